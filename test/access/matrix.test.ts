@@ -5,6 +5,7 @@
 
 import { AdminRpcs } from "@chronik-effect/core/admin/AdminRpcs.ts"
 import { apis } from "@chronik-effect/core/protocol/ApiKeys.ts"
+import { privateApis } from "@chronik-effect/core/protocol/private/PrivateApis.ts"
 import { ROUTES } from "@chronik-effect/schemas/registry/Router.ts"
 import { AccessControl } from "@chronik-effect/server/access/AccessControl.ts"
 import { OFFERED } from "@chronik-effect/server/admin/handlers/AllowedCalls.ts"
@@ -18,6 +19,7 @@ import { aclOf, type Resource, type Trial, trialsOf } from "./matrix/Grants.ts"
 import { GROUP_ROWS } from "./matrix/GroupRows.ts"
 import { ADMIN_POSTS, ADMIN_READS, REGISTRY_ROWS } from "./matrix/HttpRows.ts"
 import type { KafkaRow } from "./matrix/KafkaRow.ts"
+import { PRIVATE_ROWS } from "./matrix/PrivateRows.ts"
 import {
   ADMIN_KEY,
   type ApiName,
@@ -70,7 +72,7 @@ const titleOf = (name: string, { variant, needs }: Pick<KafkaRow, "variant" | "n
   `${variant === undefined ? name : `${name} ${variant}`} needs ${needs.map((need) => [need].flat().join(" or ")).join(", and ") || "no ACL"}`
 
 describe("the Kafka API", () => {
-  const ROWS = [...TOPIC_ROWS, ...GROUP_ROWS, ...CLUSTER_ROWS]
+  const ROWS = [...TOPIC_ROWS, ...GROUP_ROWS, ...CLUSTER_ROWS, ...PRIVATE_ROWS]
   const ERRORS: Partial<Record<Resource, string>> = {
     topic: "TOPIC_AUTHORIZATION_FAILED",
     group: "GROUP_AUTHORIZATION_FAILED",
@@ -88,6 +90,7 @@ describe("the Kafka API", () => {
     const hasRows = (api: ApiName) =>
       versionsOf({ api }).every((version) => ROWS.some((row) => row.api === api && versionsOf(row).includes(version)))
     expect(served.filter((api) => !hasRows(api))).toEqual(["SaslHandshake", "SaslAuthenticate"])
+    expect([...privateApis.values()].filter(({ name }) => !hasRows(name as ApiName))).toEqual([])
   })
 
   for (const row of ROWS) {

@@ -85,9 +85,10 @@ test("a damaged offsets partition hides only its own groups, and loses only its 
   const partition = /offsets-(\d+)/.exec(files("__consumer_offsets-*/*.log")[0]!)![1]!
   const reset = (...more: ReadonlyArray<string>) =>
     cli("cluster", "reset-partition", "__consumer_offsets", "--partition", partition, ...more)
+  // Older clients recognize a repair by the first sentence.
   expect(await reset()).toEqual({
     code: 0,
-    text: expect.stringMatching(/offsets 0 to 0 are lost.*Nothing has changed/s)
+    text: expect.stringMatching(/\d: The only replica is damaged\. .*offsets 0 to 0 are lost.*Nothing has changed/s)
   })
   expect(await cli("group", "list")).toEqual({ code: 1, text: expect.stringMatching(/shipping.*cannot be listed/s) })
   expect(await reset("--execute")).toEqual({ code: 0, text: expect.stringContaining("has been repaired") })

@@ -4,6 +4,7 @@ import { errorName } from "@chronik-effect/core/model/ErrorCode.ts"
 import { apis, type KnownApi } from "@chronik-effect/core/protocol/ApiKeys.ts"
 import type { Api } from "@chronik-effect/core/protocol/codec/Api.ts"
 import type { Partially } from "@chronik-effect/core/protocol/codec/Descriptor.ts"
+import { type PrivateApi, privateApis } from "@chronik-effect/core/protocol/private/PrivateApis.ts"
 import { RegistryPort } from "@chronik-effect/server/network/RegistryPort.ts"
 import { Started } from "@chronik-effect/server/Started.ts"
 import { Context } from "effect"
@@ -13,8 +14,8 @@ import { Peer } from "../../badinput/Peer.ts"
 import { basic, restAt } from "../../registry/Rest.ts"
 import { IN_TIME } from "../../support/Time.ts"
 
-export type ApiName = KnownApi["name"]
-type Named<Name> = Extract<KnownApi, { name: Name }>
+export type ApiName = (KnownApi | PrivateApi)["name"]
+type Named<Name> = Extract<KnownApi | PrivateApi, { name: Name }>
 export type RequestOf<Name> = Named<Name> extends Api<infer Req, unknown> ? Partially<Req> : never
 export type ResponseOf<Name> = Named<Name> extends Api<unknown, infer Res> ? Res : never
 export type Call = <Name extends ApiName>(
@@ -27,7 +28,8 @@ export type SecuredNode = Awaited<ReturnType<typeof startSecuredNode>>
 export const ADMIN_KEY = "the-admin-key-of-this-test"
 export const METRICS_KEY = "the-metrics-key"
 
-export const apiNamed = (name: ApiName): Api => [...apis.values()].find((api) => api.name === name)!
+export const apiNamed = (name: ApiName): Api =>
+  [...apis.values(), ...privateApis.values()].find((api) => api.name === name)!
 
 /** Returns the names of the distinct errors anywhere in a response. */
 export const errorsIn = (response: unknown): ReadonlyArray<string> => {

@@ -1,6 +1,6 @@
 /** The permissions for records, topics and transactions. */
 
-import { IMPORT_ACKS } from "@chronik-effect/core/record/Import.ts"
+import { IMPORT_ACKS } from "@chronik-effect/core/compatibility/OverloadedRequests.ts"
 import { batchOf } from "../../badinput/Requests.ts"
 import { type Fixture, timeoutMs } from "./Fixture.ts"
 import { changes, type KafkaRow, reads } from "./KafkaRow.ts"

@@ -46,6 +46,9 @@ export class ResetRejected extends ClientError {
   }
 }
 
+/** The fact in a plan's basis that holds the cluster's description of the loss. */
+export const LOSS = "the loss"
+
 const GROUPS_AT_ONCE = { concurrency: 16 }
 
 const INTERNAL: ReadonlyMap<string, string> = new Map([
@@ -135,7 +138,7 @@ export const resetPartition: Kind<Reset, Seen, ResetResult> = {
       ],
       basis: {
         [`the id of topic ${topic}`]: topicId,
-        "the loss": message,
+        [LOSS]: message,
         "the set of groups to move": isComplete ? fingerprint(groups) : undefined
       }
     }

@@ -118,8 +118,9 @@ const reset = (scene: Scene): void => {
   lost.settings = { ...lost.settings, acceptedLoss: [`${TOPIC}:0`] }
   lost.start()
   scene.until("all nodes are ready", () => scene.cluster.serves)
-  const { message } = scene.ask("the reset", (kafka) => resetPartition(kafka, TOPIC, 0, true))
+  const { message, restartOffset } = scene.ask("the reset", (kafka) => resetPartition(kafka, TOPIC, 0, true))
   scene.must(`the reset names the offset: ${message}`, message.includes("restarts at offset 3"))
+  scene.must("the response has the offset", restartOffset === 3)
   mustContinue(scene, lost.node)
 }
 

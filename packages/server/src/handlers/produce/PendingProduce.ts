@@ -4,7 +4,7 @@
  */
 import { importingMessage } from "@chronik-effect/core/config/MirrorSource.ts"
 import { SEQUENCE_OF_ENDED_TRANSACTION, TOO_MANY_PRODUCERS } from "@chronik-effect/core/log/ProducerState.ts"
-import { ErrorCode, errorName } from "@chronik-effect/core/model/ErrorCode.ts"
+import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import type { Partially } from "@chronik-effect/core/protocol/codec/Descriptor.ts"
 import { encodeResponseFrame } from "@chronik-effect/core/protocol/Frame.ts"
 import {
@@ -38,6 +38,7 @@ import {
 } from "./IncomingBatch.ts"
 import {
   addLeaders,
+  closeOnError,
   describeRejection,
   isPending,
   type PartitionResponse,
@@ -98,10 +99,7 @@ export class PendingProduce implements AppendWaiter, DecompressionBudget {
   /** The append that the trace follows: the last one to complete or fail, or the one that timed out. */
   #traced: Append | undefined
   readonly #waits = new ProduceWaits(isPending)
-  /**
-   * The check that returns the error for a topic that the client may not write. Undefined if the client may write all
-   * topics.
-   */
+  /** Returns the error for a topic that the client may not write. Undefined if the client may write all topics. */
   #rejection: TopicAccessCheck | undefined
 
   constructor(services: ProduceServices, request: Request, body: ProduceRequest) {
@@ -405,7 +403,7 @@ export class PendingProduce implements AppendWaiter, DecompressionBudget {
     setError(response, errorCode)
     this.#failed = errorCode
     if (errorCode === ErrorCode.NOT_LEADER_OR_FOLLOWER) this.#needsLeaderHints = true
-    if (this.#acks === 0 && this.#responded) this.#closeOnError()
+    if (this.#acks === 0 && this.#responded) closeOnError(this.#request, this.#failed)
   }
 
   #leaders(): Partially<ProduceResponse>["nodeEndpoints"] {
@@ -434,7 +432,7 @@ export class PendingProduce implements AppendWaiter, DecompressionBudget {
    */
   #finishWithoutResponse(): void {
     this.#responded = true
-    if (this.#failed !== ErrorCode.NONE) return this.#closeOnError()
+    if (this.#failed !== ErrorCode.NONE) return closeOnError(this.#request, this.#failed)
     this.#endWithoutResponse()
   }
 
@@ -447,14 +445,6 @@ export class PendingProduce implements AppendWaiter, DecompressionBudget {
     if (!this.#isEnded) this.#request.respondNothing()
     this.#isEnded = true
     this.#record(monotonicMicros())
-  }
-
-  #closeOnError(): void {
-    const { clientId, connection } = this.#request
-    connection.close(
-      `a produce request with acks=0 from client ${clientId ?? "(unnamed)"} failed with ` +
-        `${errorName(this.#failed)}; closing the connection is the only way to notify the client`
-    )
   }
 
   #respond(): void {

@@ -1,6 +1,6 @@
 /** The parts of a Produce response, and the error codes and messages that Kafka puts into them. */
 import { ZERO_UUID } from "@chronik-effect/core/base/Uuid.ts"
-import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
+import { ErrorCode, errorName } from "@chronik-effect/core/model/ErrorCode.ts"
 import type { Partially } from "@chronik-effect/core/protocol/codec/Descriptor.ts"
 import { encodeResponseFrame } from "@chronik-effect/core/protocol/Frame.ts"
 import {
@@ -116,4 +116,11 @@ export const respondInvalidAcks = (request: Request, body: ProduceRequest): void
     }))
   }))
   request.respond(encodeResponseFrame(ProduceApi, request.apiVersion, request.correlationId, { responses }))
+}
+
+export function closeOnError({ clientId, connection }: Request, errorCode: ErrorCode): void {
+  connection.close(
+    `a produce request with acks=0 from client ${clientId ?? "(unnamed)"} failed with ` +
+      `${errorName(errorCode)}; closing the connection is the only way to notify the client`
+  )
 }

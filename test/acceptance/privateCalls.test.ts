@@ -1,0 +1,131 @@
+/** The private calls against a real node. Both encodings must have the same results, metrics and audit lines. */
+import { groupOffsets } from "@chronik-effect/client/admin/GroupAdmin.ts"
+import * as PrivateCalls from "@chronik-effect/client/admin/PrivateCalls.ts"
+import type { Connection } from "@chronik-effect/client/connection/Connection.ts"
+import { type KafkaClient, makeKafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
+import { writeInt64 } from "@chronik-effect/core/base/Bytes.ts"
+import { type MirrorPhase, mirrorSource } from "@chronik-effect/core/config/MirrorSource.ts"
+import { desiredMembershipOf } from "@chronik-effect/core/metadata/DesiredMembership.ts"
+import { ErrorCode, errorName } from "@chronik-effect/core/model/ErrorCode.ts"
+import { apiName, apis } from "@chronik-effect/core/protocol/ApiKeys.ts"
+import { AnnouncementApi } from "@chronik-effect/core/protocol/private/Announcement.ts"
+import { privateApis } from "@chronik-effect/core/protocol/private/PrivateApis.ts"
+import { AccessControl } from "@chronik-effect/server/access/AccessControl.ts"
+import { Measures } from "@chronik-effect/server/observe/Measures.ts"
+import { Context, Effect, Exit, Scope } from "effect"
+import { afterAll, beforeAll, describe, expect, it, vi } from "vitest"
+import { type OpenNode, openNode } from "../badinput/OpenNode.ts"
+import { Peer } from "../badinput/Peer.ts"
+import { batchOf, createTopic } from "../badinput/Requests.ts"
+
+const run = Effect.runPromise
+const source = mirrorSource("mirror", "a:b", "id")
+const CONFIG = { "authorizer.class.name": "standard", "allow.everyone.if.no.acl.found": "true" }
+
+describe.each([true, false])("with the announcement: %s", (isAnnounced) => {
+  const scope = Scope.makeUnsafe()
+  let node: OpenNode
+  let client: KafkaClient
+  let connection: Connection
+  let topicId: string
+
+  beforeAll(async () => {
+    node = await openNode(CONFIG)
+    using peer = await Peer.connect(node.port)
+    await createTopic(peer, "t", { "import.source": source }, 2)
+    topicId = node.metadata.image().topic("t")!.topicId
+    client = await run(Scope.provide(makeKafkaClient({ bootstrap: `127.0.0.1:${node.port}` }), scope))
+    await run(groupOffsets(client, "g"))
+    connection = await run(Scope.provide(client.dedicated({ host: "127.0.0.1", port: node.port }), scope))
+    expect([...connection.offeredPrivately.keys()]).toEqual([...privateApis.keys()])
+    // Only one encoding remains possible.
+    connection[isAnnounced ? "offered" : "offeredPrivately"] = new Map()
+  })
+  afterAll(async () => {
+    await run(Scope.close(scope, Exit.void))
+    await node[Symbol.asyncDispose]()
+    expect(node.errors).toEqual([])
+  })
+
+  const measured = () =>
+    Context.get(node.services, Measures)
+      .requests()
+      .map(([key]) => apiName(key))
+  const watchAudit = () => {
+    const spy = vi.spyOn(Context.get(node.services, AccessControl).audit!, "logChange")
+    return () => spy.mock.lastCall?.slice(1)
+  }
+
+  it("shows other clients only Kafka's APIs", async () => {
+    using peer = await Peer.connect(node.port)
+    const response = await peer.call(AnnouncementApi, 3, { clientSoftwareName: "other", clientSoftwareVersion: "1" })
+    expect(response.apiKeys.map(({ apiKey }) => apiKey)).toEqual([...apis.keys()])
+    expect(response.privateApiKeys).toEqual([])
+  })
+
+  it("imports pipelined batches in order, once, and only from the topic's source", async () => {
+    const target = { topic: "t", topicId, partition: 1, source, timeoutMs: 60_000 }
+    const send = async (offset: number, from = source) => {
+      const records = batchOf(["v"])
+      writeInt64(records, 0, offset)
+      return errorName(
+        (await run(PrivateCalls.importBatches(connection, { ...target, source: from, records }))).errorCode
+      )
+    }
+    expect(await Promise.all([send(0), send(1), send(2)])).toEqual(["NONE", "NONE", "NONE"])
+    expect([await send(2), await send(3, "other")]).toEqual(["OFFSET_OUT_OF_RANGE", "INVALID_TOPIC_EXCEPTION"])
+    expect(await run(PrivateCalls.importBatches(connection, target))).toMatchObject({ errorCode: 0, endOffset: 3 })
+    expect(await run(PrivateCalls.checkImportBacklog(connection, target))).toMatchObject({ errorCode: 0 })
+    expect(measured()).toContain("Produce")
+  })
+
+  it("replaces only the expected offset, and only in the topic's phase", async () => {
+    const audited = watchAudit()
+    const commit = async (expectedOffset: number, offset: number, phase: MirrorPhase = "mirror") => {
+      const unknown = { partitionIndex: 9, offset: 77, expectedOffset: 77, metadata: "" }
+      const topics = [
+        { name: "t", partitions: [unknown, { partitionIndex: 1, offset, expectedOffset, metadata: "m" }] }
+      ]
+      const response = await run(
+        PrivateCalls.commitMirrorOffsets(connection, { groupId: "g", phase, sourceClusterId: "a:b", topics })
+      )
+      return errorName(response.topics[0]!.partitions[1]!.errorCode)
+    }
+    const large = 2 ** 40 + 5
+    expect([await commit(-1, large), await commit(-1, large)]).toEqual(["NONE", "NONE"])
+    expect(await commit(4, 7)).toBe("STALE_MEMBER_EPOCH")
+    if (isAnnounced) expect(await commit(5, 7)).toBe("STALE_MEMBER_EPOCH")
+    expect(await commit(large, 7, "cutover")).toBe("INVALID_TOPIC_EXCEPTION")
+    expect(await run(groupOffsets(client, "g"))).toMatchObject([{ partition: 1, offset: large, metadata: "m" }])
+    expect(await commit(large, -1)).toBe("NONE")
+    expect(await run(groupOffsets(client, "g"))).toEqual([])
+    expect(audited()).toEqual(["OffsetCommit", "group g, t", "UNKNOWN_TOPIC_OR_PARTITION", true])
+    expect(measured()).toContain("OffsetCommit")
+  })
+
+  it("does not reset an intact partition", async () => {
+    const audited = watchAudit()
+    expect(
+      await run(PrivateCalls.resetPartition(connection, { topic: "t", partition: 0, execute: true }))
+    ).toMatchObject({
+      errorCode: ErrorCode.ELECTION_NOT_NEEDED,
+      description: expect.stringContaining("is not lost"),
+      isRepair: false,
+      restartOffset: -1
+    })
+    expect(audited()).toEqual(["ElectLeaders", "t", "ELECTION_NOT_NEEDED", false])
+  })
+
+  it("validates and stores a membership", async () => {
+    const audited = watchAudit()
+    const alter = (nodeId: number, membership: string, validateOnly = false) =>
+      run(PrivateCalls.alterMembership(connection, { nodeId, membership, validateOnly }))
+    expect((await alter(7, "gone")).errorMessage).toContain("but is gone")
+    for (const nodeId of [-1, 2 ** 40]) expect((await alter(nodeId, "voter")).errorCode).toBe(ErrorCode.INVALID_REQUEST)
+    expect((await alter(7, "observer", true)).errorCode).toBe(ErrorCode.NONE)
+    expect(desiredMembershipOf(node.metadata.image(), 7)).toBeUndefined()
+    await alter(7, "observer")
+    expect(desiredMembershipOf(node.metadata.image(), 7)).toBe("observer")
+    expect(audited()).toEqual(["IncrementalAlterConfigs", "broker 7 (cluster.standing)", "done", false])
+  })
+})

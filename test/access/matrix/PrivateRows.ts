@@ -1,0 +1,35 @@
+/** The permissions of the private calls. Even with all of them, a topic must be one that is restored or mirrored. */
+import { MIRROR_GENERATION } from "@chronik-effect/core/compatibility/OverloadedRequests.ts"
+import { changes, type KafkaRow, reads } from "./KafkaRow.ts"
+
+const given = ["topic"] as const
+const IMPORT = ["ALTER cluster", "WRITE topic"] as const
+const COMMIT = ["ALTER cluster", "READ group", "READ topic"] as const
+const allowed = "INVALID_TOPIC_EXCEPTION"
+
+export const PRIVATE_ROWS: ReadonlyArray<KafkaRow> = [
+  reads("ImportBatches", IMPORT, { given, allowed, request: ({ topicId }) => ({ topicId }) }),
+  reads("CheckImportBacklog", IMPORT, { given, request: ({ topicId }) => ({ topicId }) }),
+  reads("CommitMirrorOffsets", COMMIT, {
+    given,
+    allowed,
+    request: (f) => ({ groupId: f.group, phase: "mirror", topics: [{ name: f.topic, partitions: [{ offset: 1 }] }] })
+  }),
+  reads("OffsetCommit", COMMIT, {
+    variant: "from an older mirror",
+    given,
+    allowed,
+    request: (f) => ({
+      groupId: f.group,
+      generationIdOrMemberEpoch: MIRROR_GENERATION,
+      memberId: "mirror::",
+      topics: f.offsets
+    })
+  }),
+  reads("ResetPartition", ["ALTER cluster"], {
+    given,
+    allowed: "ELECTION_NOT_NEEDED",
+    request: ({ topic }) => ({ topic, execute: true })
+  }),
+  changes("AlterMembership", ["ALTER_CONFIGS cluster"], { request: () => ({ nodeId: 9, membership: "observer" }) })
+]
