@@ -8,7 +8,7 @@ import {
 } from "@chronik-effect/client/connection/BearerToken.ts"
 import { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
 import { lenientText } from "@chronik-effect/core/config/TextFile.ts"
-import { httpCall } from "@chronik-effect/platform/http/HttpCall.ts"
+import { httpCall } from "@chronik-effect/platform/http/HttpPool.ts"
 import { readText } from "@chronik-effect/platform/input/InputFiles.ts"
 import { reasonOf } from "@chronik-effect/platform/runtime/Thrown.ts"
 import { CliFailure, usage } from "@chronik-effect/platform/terminal/CliFailure.ts"

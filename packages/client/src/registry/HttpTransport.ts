@@ -1,7 +1,7 @@
 /** Reaches a schema registry over HTTP. Its messages never contain credentials, not even those in a URL. */
 
 import { registryUrlsIn } from "@chronik-effect/core/config/BrokerRegistryConfigs.ts"
-import { httpCall, keepAliveAgent } from "@chronik-effect/platform/http/HttpCall.ts"
+import { httpCall, keepAliveAgent } from "@chronik-effect/platform/http/HttpPool.ts"
 import type { ClientTls } from "@chronik-effect/platform/net/NetClient.ts"
 import * as Effect from "effect/Effect"
 import { type RegistryTransport, RegistryUnreachable } from "./RegistryTransport.ts"

@@ -28,6 +28,22 @@ it("sends the URL's credentials and path, and escapes the subject", async () => 
   expect(seen).toEqual([`GET /registry/subjects/a%2F..%2Fb%3F/versions Basic ${btoa("al:p@ss%")}`])
 })
 
+it.each([false, true])("sends a body with its length in bytes, with keepsAlive: %s", async (keepsAlive) => {
+  const sockets = new Set<unknown>()
+  const { host } = await serve((request, response) => {
+    sockets.add(request.socket)
+    response.write(`${request.headers["content-length"]} `)
+    request.pipe(response)
+  })
+  const post = httpTransport(parseRegistryUrls(`http://${host}`)!, { keepsAlive })({
+    method: "POST",
+    url: "/",
+    body: "é"
+  })
+  expect(await Effect.runPromise(Effect.all([post, post]))).toEqual(Array(2).fill({ status: 200, body: "2 é" }))
+  expect(sockets.size).toBe(keepsAlive ? 1 : 2)
+})
+
 it("does not follow a redirect, and does not print the password", async () => {
   const other = await serve((_, response) => response.end("[]"))
   const { host } = await serve((_, response) => response.writeHead(307, { location: `http://${other.host}/` }).end())

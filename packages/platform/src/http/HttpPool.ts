@@ -1,10 +1,14 @@
 /**
- * Outgoing HTTP requests with large bodies, over connections that are kept alive. A transfer may take any time while it makes
- * progress. Redirects are never followed, and request bodies are not copied.
+ * Outgoing HTTP requests. A pool keeps its connections alive for transfers with large bodies, which may take any time
+ * while they make progress. `httpCall` exchanges text within a deadline, and uses no proxy. Redirects are never
+ * followed, and a transfer's body is not copied.
  */
-import type { ClientRequest, IncomingHttpHeaders, IncomingMessage } from "node:http"
-import { Data, Effect, type Scope } from "effect"
+import type { Agent, ClientRequest, IncomingHttpHeaders, IncomingMessage } from "node:http"
+import * as Data from "effect/Data"
+import * as Effect from "effect/Effect"
+import type * as Scope from "effect/Scope"
 import { countDownloaded } from "../memory/HeapGarbage.ts"
+import { type ClientTls, connectionProblem, tlsOptionsOf } from "../net/NetClient.ts"
 import { codeOf, reasonOf } from "../runtime/Thrown.ts"
 import { makeConnections, type Outgoing } from "./HttpProxy.ts"
 
@@ -42,17 +46,73 @@ export const makeHttpPool = (ca?: string): Effect.Effect<HttpPool, never, Scope.
     (connections) => (transfer) =>
       Effect.callback((resume) => {
         const tunnel = transfer.proxy && new AbortController()
-        return Effect.sync(run(connections.request(transfer, tunnel?.signal), tunnel, transfer, resume))
+        return Effect.sync(
+          run(connections.request(transfer, tunnel?.signal), { ...transfer, tunnel, onBytes: countDownloaded }, resume)
+        )
       })
   )
+
+export interface HttpCall extends Omit<Outgoing, "proxy"> {
+  readonly body?: string | undefined
+  readonly tls?: ClientTls | undefined
+  /** The time for the whole exchange. */
+  readonly timeoutMs: number
+  readonly responseBytesMax: number
+  /** Default: the request has its own connection. */
+  readonly agent?: Agent | undefined
+}
+
+export interface HttpResult {
+  readonly status: number
+  readonly body: string
+}
+
+/** `reason` ends a sentence, such as "connection refused." */
+export class HttpCallFailed extends Data.TaggedError("HttpCallFailed")<{ readonly reason: string }> {}
+
+const moduleFor = (origin: string): Pick<typeof import("node:http"), "Agent" | "request"> =>
+  origin.startsWith("https:") ? process.getBuiltinModule("node:https") : process.getBuiltinModule("node:http")
+
+/** Lets calls reuse their connections. Idle ones do not keep the process alive. */
+export const keepAliveAgent = (origin: string): Agent =>
+  new (moduleFor(origin).Agent)({ keepAlive: true, timeout: 2_000 })
+
+export const httpCall = (call: HttpCall): Effect.Effect<HttpResult, HttpCallFailed> => {
+  const { origin, path, method, tls = {}, agent = false, timeoutMs, responseBytesMax } = call
+  const reasonFor = (code: string): string =>
+    code === "oversized" ? `its response exceeds ${responseBytesMax} bytes.` : connectionProblem(code)
+  return Effect.callback<Transferred, TransferFailed>((resume) => {
+    const body = Buffer.from(call.body ?? "")
+    const headers = { ...call.headers, ...(body.length > 0 && { "Content-Length": body.length }) }
+    const request = moduleFor(origin).request(origin, { path, method, headers, agent, ...tlsOptionsOf(tls) })
+    const limits = { sliceBytes: Number.POSITIVE_INFINITY, responseBytesMax: () => responseBytesMax }
+    return Effect.sync(run(request, { headers, body: [body], ...limits }, resume))
+  }).pipe(
+    Effect.mapBoth({
+      onSuccess: ({ status, body }) => ({ status, body: body.toString() }),
+      onFailure: ({ code }) => new HttpCallFailed({ reason: reasonFor(code) })
+    }),
+    Effect.timeoutOrElse({
+      duration: timeoutMs,
+      orElse: () => Effect.fail(new HttpCallFailed({ reason: `no response within ${timeoutMs} ms.` }))
+    })
+  )
+}
+
+interface Exchange extends Pick<Transfer, "headers" | "body" | "sliceBytes" | "responseBytesMax"> {
+  /** Absent if the caller has its own deadline. */
+  readonly stallMs?: number
+  readonly tunnel?: AbortController | undefined
+  readonly onBytes?: (received: number) => void
+}
 
 /** Returns a function that cancels the transfer. */
 const run = (
   request: ClientRequest,
-  tunnel: AbortController | undefined,
-  transfer: Transfer,
+  transfer: Exchange,
   resume: (result: Effect.Effect<Transferred, TransferFailed>) => void
 ): (() => void) => {
+  const { stallMs, tunnel, onBytes } = transfer
   let hasEnded = false
   const end = (isReusable = false): void => {
     if (hasEnded) return
@@ -68,11 +128,11 @@ const run = (
     resume(Effect.fail(new TransferFailed({ code })))
   }
   const onError = (error: unknown): void => fail(codeOf(error) ?? reasonOf(error))
-  const deadline = setTimeout(() => fail("timeout"), transfer.stallMs)
+  const deadline = stallMs === undefined ? undefined : setTimeout(() => fail("timeout"), stallMs)
   const slices = slicesOf(transfer)
   const send = (error?: Error | null): void => {
     if (hasEnded || error) return
-    deadline.refresh()
+    deadline?.refresh()
     const parts = slices.next().value
     if (parts === undefined) request.end()
     else for (const part of parts) request.write(part, part === parts.at(-1) ? send : undefined)
@@ -92,14 +152,14 @@ const run = (
     const whole = length <= bytesMax ? Buffer.allocUnsafe(length) : undefined
     const chunks: Array<Buffer> = []
     let bytes = 0
-    deadline.refresh()
+    deadline?.refresh()
     response.on("error", onError).on("data", (chunk: Buffer) => {
-      if ((bytes % transfer.sliceBytes) + chunk.length >= transfer.sliceBytes) deadline.refresh()
+      if ((bytes % transfer.sliceBytes) + chunk.length >= transfer.sliceBytes) deadline?.refresh()
       bytes += chunk.length
       if (bytes > bytesMax) fail("oversized")
       else if (whole === undefined) chunks.push(chunk)
       else whole.set(chunk, bytes - chunk.length)
-      countDownloaded(chunk.length)
+      onBytes?.(chunk.length)
     })
     response.on("end", () => {
       // A server can respond before it has read the whole body.
@@ -114,7 +174,7 @@ const run = (
   return () => end()
 }
 
-function* slicesOf({ body, sliceBytes }: Transfer): Generator<ReadonlyArray<Uint8Array>, undefined> {
+function* slicesOf({ body, sliceBytes }: Exchange): Generator<ReadonlyArray<Uint8Array>, undefined> {
   let parts: Array<Uint8Array> = []
   let room = sliceBytes
   for (const chunk of body) {
