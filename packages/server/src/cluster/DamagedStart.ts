@@ -7,7 +7,7 @@
  */
 import type { Obstacle } from "@chronik-effect/core/metadata/Rebuild.ts"
 import type { PeerAddress } from "@chronik-effect/core/peer/PeerMessage.ts"
-import { Clock, Data, Effect } from "effect"
+import { Clock, Data, Effect, Schedule } from "effect"
 import { MetadataUnreadable } from "../metadata/RaftRecovery.ts"
 import { Peers } from "../peer/Peers.ts"
 import { replaceNodeFile } from "../storage/directory/NodeFile.ts"
@@ -93,7 +93,7 @@ const awaitApproval = Effect.fnUntraced(function* (configured: ReadonlyArray<Pee
     if (!firstResponseMs.has(control.term)) firstResponseMs.set(control.term, control.nowMs)
     return control.confirmedMs > firstResponseMs.get(control.term)!
   }
-  while (true) {
+  const ask = Effect.gen(function* () {
     const others = [...peers.values()].filter(({ node }) => node !== nodeId)
     links.reach(others)
     const asked = yield* Effect.forEach(others, ({ node }) => requestRebuildPlan(node, directoryId), {
@@ -107,8 +107,9 @@ const awaitApproval = Effect.fnUntraced(function* (configured: ReadonlyArray<Pee
     const waitedMs = Number((yield* Clock.monotonicTimeNanos) - startNanos) / 1e6
     if (obstacle.isFinal || waitedMs >= TIMEOUT_MS)
       return yield* new RebuildRejected({ damage, reason: obstacle.reason })
-    yield* Effect.sleep(PAUSE_MS)
-  }
+    return undefined
+  })
+  return yield* Effect.repeat(ask, { until: (approval) => approval !== undefined, schedule: Schedule.spaced(PAUSE_MS) })
 })
 
 const obstacleOf = (controller: RebuildResponse, responses: ReadonlyArray<RebuildResponse>): Obstacle | null => {

@@ -21,6 +21,7 @@ import {
 } from "@chronik-effect/queue/topics/JobTopics.ts"
 import { rangesOf } from "@chronik-effect/queue/topics/Pages.ts"
 import * as Effect from "effect/Effect"
+import * as Schedule from "effect/Schedule"
 import { importSources } from "../import/ImportState.ts"
 import { BATCH_READ } from "./FetchBatches.ts"
 import type { Manifest, SavedPartition, SavedTopic } from "./Manifest.ts"
@@ -199,12 +200,12 @@ const planPartition = Effect.fnUntraced(function* (
 ): Effect.fn.Return<SavedPartition, ClientError> {
   const startOffset = yield* Admin.listOffset(client, topic, partition, Admin.EARLIEST)
   const highWatermark = yield* Admin.listOffset(client, topic, partition, Admin.LATEST)
-  let endOffset = yield* Admin.lastStableOffset(client, topic, partition)
   // The saved offsets and marks may have passed a job whose copy is behind an open transaction, or still lacks its marker.
-  for (let ms = 0; isOfQueue && endOffset < highWatermark && ms < client.timeoutMs; ms += TRANSACTION_POLL_MS) {
-    yield* Effect.sleep(TRANSACTION_POLL_MS)
-    endOffset = yield* Admin.lastStableOffset(client, topic, partition)
-  }
+  const endOffset = yield* Effect.repeat(Admin.lastStableOffset(client, topic, partition), {
+    while: (offset) => isOfQueue && offset < highWatermark,
+    schedule: Schedule.spaced(TRANSACTION_POLL_MS),
+    times: Math.ceil(client.timeoutMs / TRANSACTION_POLL_MS)
+  })
   if (endOffset < highWatermark) {
     if (isOfQueue) yield* requireOneWriter(client, topic, partition, endOffset, highWatermark)
     progress.warn(

@@ -2,11 +2,13 @@
  * The files of an object store in a directory, which may be a network mount that several nodes share. A key is a relative
  * path. No call is synchronous, and each method uses one pool thread at a time.
  */
+
 import * as fs from "node:fs/promises"
 import { basename, dirname, join, resolve } from "node:path"
 import { syncDirectoryLater } from "@chronik-effect/platform/files/DirectorySync.ts"
 import { countGarbage } from "@chronik-effect/platform/memory/HeapGarbage.ts"
 import { codeOf } from "@chronik-effect/platform/runtime/Thrown.ts"
+import { Effect, Semaphore } from "effect"
 import { FolderNames, ifPresent } from "./FolderNames.ts"
 
 /** Files are written in this folder, and renamed when they are durable. */
@@ -29,29 +31,12 @@ const removeIfEmpty = (folder: string): Promise<void> =>
   })
 
 /** A call to a hung mount keeps its pool thread. All stores together get two, so that the WAL always finds one. */
-let freeThreads = 2
-const waiting = new Set<() => void>()
+const threads = Semaphore.makeUnsafe(2)
 
 /** Runs a method when a thread is free. An abort ends only the wait, because nothing can cancel a system call. */
-export const inTurn = async <A>(signal: AbortSignal, call: (signal: AbortSignal) => Promise<A>): Promise<A> => {
-  if (freeThreads > 0) freeThreads--
-  else {
-    await new Promise<void>((start, fail) => {
-      waiting.add(start)
-      signal.addEventListener("abort", () => waiting.delete(start) && fail(signal.reason))
-    })
-  }
-  try {
-    return await call(signal)
-  } finally {
-    const [next] = waiting
-    if (next === undefined) freeThreads++
-    else {
-      waiting.delete(next)
-      next()
-    }
-  }
-}
+export const inTurn = <A>(signal: AbortSignal, call: (signal: AbortSignal) => Promise<A>): Promise<A> =>
+  // The call has its own fiber, which keeps the permit after the caller has given up.
+  Effect.runPromise(threads.withPermit(Effect.uninterruptible(Effect.promise(() => call(signal)))), { signal })
 
 export class ObjectFiles {
   readonly root: string

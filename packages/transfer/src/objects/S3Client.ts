@@ -5,7 +5,7 @@
 
 import type { Transferred } from "@chronik-effect/platform/http/HttpPool.ts"
 import aws4 from "aws4"
-import { Clock, DateTime, Effect, Random, Result } from "effect"
+import { Clock, DateTime, Duration, Effect, Random, Result, Schedule } from "effect"
 import type { Credentials } from "../io/AwsThread.ts"
 import { regionProblem } from "./Location.ts"
 import type { CredentialSource } from "./S3Credentials.ts"
@@ -64,20 +64,29 @@ export class S3Client {
   }
 
   send<A>(request: S3Request, decode: Decode<A>): Effect.Effect<A, S3Failure> {
-    return Effect.gen({ self: this }, function* (this: S3Client) {
-      for (let attempt = 1, timeouts = 0; ; attempt++) {
-        const [region, addressing, skewMs] = [this.#region, this.#addressing, this.#skewMs]
-        const stallMs = this.#settings.stallMs * 2 ** timeouts
-        const result = yield* Effect.result(this.#attempt(request, decode, attempt > 1, stallMs))
-        if (Result.isSuccess(result)) return result.success
-        const { failure } = result
-        if (failure.code === "timeout") timeouts++
-        if (attempt === ATTEMPTS_MAX || timeouts === TIMEOUTS_MAX) return yield* Effect.fail(failure)
-        if (region !== this.#region || addressing !== this.#addressing || skewMs !== this.#skewMs) continue
-        if (failure.reason !== "unavailable") return yield* Effect.fail(failure)
-        yield* Effect.sleep((yield* Random.next) * this.#settings.backoffMs * 2 ** (attempt - 1))
-      }
+    return Effect.suspend(() => {
+      let [timeouts, learned] = [0, ""]
+      const hasLearnedMore = (): boolean => learned !== this.#learned
+      const once = Schedule.CurrentMetadata.use(({ attempt: retries }) => {
+        learned = this.#learned
+        return this.#attempt(request, decode, retries > 0, this.#settings.stallMs * 2 ** timeouts)
+      })
+      const schedule = Schedule.exponential(this.#settings.backoffMs).pipe(
+        Schedule.setInputType<S3Failure>(),
+        Schedule.upTo({ times: ATTEMPTS_MAX - 1 }),
+        Schedule.while(({ input }) => input.code !== "timeout" || ++timeouts < TIMEOUTS_MAX),
+        Schedule.while(({ input }) => input.reason === "unavailable" || hasLearnedMore()),
+        Schedule.modifyDelay(({ duration }) =>
+          hasLearnedMore() ? Effect.succeed(0) : Random.nextBetween(0, Duration.toMillis(duration))
+        )
+      )
+      return Effect.retry(once, schedule)
     })
+  }
+
+  /** What rejections can correct. After a correction, a request is repeated at once. */
+  get #learned(): string {
+    return `${this.#region} ${this.#addressing} ${this.#skewMs}`
   }
 
   /** Sends the request once more if the store rejects the credentials, and their source has others. */

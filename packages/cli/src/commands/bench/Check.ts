@@ -7,6 +7,7 @@ import { ClientError, clientError } from "@chronik-effect/client/connection/Clie
 import { recordsOf } from "@chronik-effect/client/consume/Fetch.ts"
 import { fetchBatches } from "@chronik-effect/transfer/backup/FetchBatches.ts"
 import * as Effect from "effect/Effect"
+import * as Schedule from "effect/Schedule"
 import { type RecordHeader, readHeader } from "./Content.ts"
 import type { Ledger } from "./Ledger.ts"
 import type { Setup } from "./Setup.ts"
@@ -29,17 +30,14 @@ export const readBack = (
     const ends = Effect.forEach(partitions, (p) => Admin.listOffset(client, topic, p, Admin.LATEST), {
       concurrency: 16
     })
-    let endOffsets = yield* ends
-    const arrived = () => endOffsets.reduce((sum, end, p) => sum + end - startOffsets[p]!, 0)
+    const arrived = (offsets: ReadonlyArray<number>): number =>
+      offsets.reduce((sum, end, p) => sum + end - startOffsets[p]!, 0)
     // Acknowledged records must be there already. With acks=0, the last records may still be in transit.
-    for (
-      let waited = 0;
-      pending && arrived() < ledger.confirmedTotal && waited < ARRIVAL_TIMEOUT_MS;
-      waited += ARRIVAL_POLL_MS
-    ) {
-      yield* Effect.sleep(ARRIVAL_POLL_MS)
-      endOffsets = yield* ends
-    }
+    const endOffsets = yield* Effect.repeat(ends, {
+      while: (offsets) => pending && arrived(offsets) < ledger.confirmedTotal,
+      schedule: Schedule.spaced(ARRIVAL_POLL_MS),
+      times: Math.ceil(ARRIVAL_TIMEOUT_MS / ARRIVAL_POLL_MS)
+    })
     const read = (partition: number) =>
       readPartition(setup, ledger, partition, startOffsets[partition]!, endOffsets[partition]!, progress)
     yield* Effect.forEach(partitions, read, { concurrency: READERS, discard: true })

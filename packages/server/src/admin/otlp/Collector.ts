@@ -7,7 +7,7 @@
  */
 
 import { reasonOf } from "@chronik-effect/platform/runtime/Thrown.ts"
-import { Clock, Duration, Effect, Result, Stream } from "effect"
+import { Clock, Duration, Effect, Result, Schedule, Stream } from "effect"
 import { Headers, type HttpBody, HttpClient, HttpClientRequest, type HttpClientResponse } from "effect/http"
 import type { OtlpTarget } from "../../config/OtlpSettings.ts"
 import { waitingFor } from "../../observe/Fibers.ts"
@@ -25,6 +25,11 @@ interface Failure {
   readonly retryable: boolean
   readonly retryAfterMs?: number
 }
+
+const PAUSES: Schedule.Schedule<unknown, Failure> = Schedule.exponential(BACKOFF_MS).pipe(
+  Schedule.setInputType<Failure>(),
+  Schedule.modifyDelay(({ input, duration }) => Effect.succeed(input.retryAfterMs ?? duration))
+)
 
 export interface Collector {
   /** Sends `count` items in one request. Returns false if they were dropped, which is logged. */
@@ -89,12 +94,13 @@ export const makeCollector = Effect.fnUntraced(function* (target: OtlpTarget, it
     )
 
   const send = Effect.fnUntraced(function* (body: HttpBody.HttpBody, count: number) {
+    const pauseAfter = yield* Schedule.toStepWithSleep(PAUSES)
     let failure: Failure | undefined
     for (let attempt = 0; attempt < ATTEMPTS; attempt++) {
       failure = yield* post(body)
       if (failure?.retryable !== true) break
-      // Sleep after the last attempt too: Retry-After also applies to the next export.
-      yield* Effect.sleep(failure.retryAfterMs ?? BACKOFF_MS * 2 ** attempt)
+      // Unlike `Effect.retry`, pause after the last attempt too: Retry-After also applies to the next export.
+      yield* Effect.orDie(pauseAfter(failure))
     }
     if (failure === undefined) {
       if (dropped > 0) yield* Effect.logInfo(`${who} accepts ${items} again; ${dropped} were dropped.`)
