@@ -219,7 +219,6 @@ export const SLEEPERS: ReadonlyMap<string, string> = new Map([
   ["packages/server/src/actor/Supervisor.ts", "the delay before a restart"],
   ["packages/server/src/admin/Observing.ts", "the interval at which an embedding program gets spans and metrics"],
   ["packages/server/src/admin/http/RpcCalls.ts", "the interval of keep-alives"],
-  ["packages/server/src/admin/otlp/Collector.ts", "the delay before a request is retried"],
   ["packages/server/src/admin/otlp/Otlp.ts", "the export interval for metrics and traces"],
   ["packages/server/src/admin/traces/RemoteTraces.ts", "the interval at which other nodes are asked for new traces"],
   ["packages/server/src/archive/proof/Checks.ts", "the interval at which suspected damage is examined"],
@@ -227,7 +226,6 @@ export const SLEEPERS: ReadonlyMap<string, string> = new Map([
   ["packages/server/src/archive/sweep/Sweeping.ts", "the delay between two sweeps, and for late listings"],
   ["packages/server/src/archive/tier/Downloads.ts", "the delay before a failed download is retried"],
   ["packages/server/src/archive/upload/Backlog.ts", "pauses after a failed round"],
-  ["packages/server/src/cluster/DamagedStart.ts", "the delay before the request to the cluster is retried"],
   [
     "packages/server/src/coordinator/TransactionVerification.ts",
     "the delay before a request to a remote coordinator is retried"
@@ -264,6 +262,5 @@ export const SLEEPERS: ReadonlyMap<string, string> = new Map([
   ["packages/testkit/src/operations/ClockJobs.ts", "no event says that a worker has stopped making progress"],
   ["packages/testkit/src/operations/Wait.ts", "the timeout of a wait, and the pause between costly checks"],
   ["packages/transfer/src/import/Pacing.ts", "a client that asks the nodes again while they have a backlog"],
-  ["packages/transfer/src/objects/S3Client.ts", "the delay before a request is retried"],
   ["packages/transfer/src/objects/S3Credentials.ts", "the pause between two renewals"]
 ])

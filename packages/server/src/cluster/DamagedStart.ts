@@ -109,7 +109,9 @@ const awaitApproval = Effect.fnUntraced(function* (configured: ReadonlyArray<Pee
       return yield* new RebuildRejected({ damage, reason: obstacle.reason })
     return undefined
   })
-  return yield* Effect.repeat(ask, { until: (approval) => approval !== undefined, schedule: Schedule.spaced(PAUSE_MS) })
+  const approval = yield* Effect.repeat(ask, { while: (one) => one === undefined, schedule: Schedule.spaced(PAUSE_MS) })
+  // The schedule never ends, so only an approval ends the repetition.
+  return approval!
 })
 
 const obstacleOf = (controller: RebuildResponse, responses: ReadonlyArray<RebuildResponse>): Obstacle | null => {
