@@ -388,9 +388,7 @@ describe("the sweeper", () => {
     const journal = await node.takeOver()
     await run(Effect.gen(() => journal.writeCheckpoint()))
     // The checkpoint would replace its own entry.
-    await run(
-      Effect.gen(() => journal.append({ kind: "point", timeMs: journal.head!.timeMs, state: journal.catalog.state }))
-    )
+    await run(journal.append({ kind: "point", timeMs: journal.head!.timeMs, state: journal.catalog.state }))
     const { objects } = node.store
     const last = keysIn(node.store, folder).at(-1)!
     const lost = [...objects].filter(([key]) => key === last || key === last.replace("spare/", ""))
@@ -461,7 +459,7 @@ describe("other writers", () => {
     const deposed = await node.takeOver()
     await node.sync()
     const state = { ...deposed.catalog.state, topics: [] }
-    const append = Effect.gen(() => deposed.append({ kind: "point", timeMs: 1, state }))
+    const append = deposed.append({ kind: "point", timeMs: 1, state })
     expect((await run(Effect.flip(append)))._tag).toBe("Unconfirmed")
     for (const value of "ab") await node.write(node.topic, value).then(node.sync)
     expect(await node.read()).toEqual(["0 a", "1 b"])

@@ -210,7 +210,7 @@ describe("a tiered log's start", () => {
       const report = { ...node.topic, ...metadata.image().topic("orders")!.partitions[0]!, startOffset, endOffset }
       const nodes = new Nodes("round", metadata, (() => Effect.succeed([report])) as ArchiveCall)
       await run(Effect.gen(() => nodes.poll(report.leader)))
-      return (await run(Effect.gen(() => nodes.cut()))).logs
+      return (await run(nodes.cut())).logs
     }
     expect(await cutAfterReport(2, 2)).toMatchObject([{ startOffset: 0, tierEnd: 2 }])
     expect(await cutAfterReport(0, 1)).toEqual([])

@@ -285,6 +285,12 @@ it(
     leader.crash("killed")
     const successor = scene.leaderOf("t", partition, leader.node)
     expect(named("raft election").filter(succeeded)).toHaveLength(1)
+    const stepsOf = (name: string) =>
+      spans
+        .filter((span) => succeeded(span) && Option.getOrNull(span.parent) === named(name).find(succeeded))
+        .map((span) => span.name)
+    expect(stepsOf("raft election")).toEqual(["raft pre-vote", "raft vote"])
+    expect(stepsOf("partition election")).toEqual(["election promises", "election commit"])
     expect(
       named("partition election")
         .filter(succeeded)

@@ -91,32 +91,33 @@ export const listAcls = (client: KafkaClient, filter: AclFilter): Effect.Effect<
   )
 
 /** Creates ACLs. ACLs that already exist are left unchanged. */
-export const createAcls = (client: KafkaClient, acls: ReadonlyArray<Acl>): Effect.Effect<void, ClientError> =>
-  client.atController((connection) =>
-    Effect.gen(function* () {
-      const creations = acls.map(({ patternType, permission, ...acl }) => ({
-        ...acl,
-        resourcePatternType: patternType,
-        permissionType: permission
-      }))
-      const { results } = yield* connection.request(CreateAclsApi, { creations })
-      for (const result of results) yield* check("Creating an ACL", result)
-    })
-  )
+export const createAcls = Effect.fn("AclAdmin.createAcls")(
+  (client: KafkaClient, acls: ReadonlyArray<Acl>): Effect.Effect<void, ClientError> =>
+    client.atController((connection) =>
+      Effect.gen(function* () {
+        const creations = acls.map(({ patternType, permission, ...acl }) => ({
+          ...acl,
+          resourcePatternType: patternType,
+          permissionType: permission
+        }))
+        const { results } = yield* connection.request(CreateAclsApi, { creations })
+        for (const result of results) yield* check("Creating an ACL", result)
+      })
+    )
+)
 
 /** Deletes the ACLs that match the filters, and returns them. */
-export const deleteAcls = (
-  client: KafkaClient,
-  filters: ReadonlyArray<AclFilter>
-): Effect.Effect<ReadonlyArray<Acl>, ClientError> =>
-  client.atController((connection) =>
-    Effect.gen(function* () {
-      const response = yield* connection.request(DeleteAclsApi, { filters: filters.map(filterFields) })
-      for (const result of response.filterResults.flatMap((one) => [one, ...one.matchingAcls]))
-        yield* check("Deleting ACLs", result)
-      return response.filterResults.flatMap(({ matchingAcls }) => matchingAcls.map((acl) => aclOf(acl, acl)))
-    })
-  )
+export const deleteAcls = Effect.fn("AclAdmin.deleteAcls")(
+  (client: KafkaClient, filters: ReadonlyArray<AclFilter>): Effect.Effect<ReadonlyArray<Acl>, ClientError> =>
+    client.atController((connection) =>
+      Effect.gen(function* () {
+        const response = yield* connection.request(DeleteAclsApi, { filters: filters.map(filterFields) })
+        for (const result of response.filterResults.flatMap((one) => [one, ...one.matchingAcls]))
+          yield* check("Deleting ACLs", result)
+        return response.filterResults.flatMap(({ matchingAcls }) => matchingAcls.map((acl) => aclOf(acl, acl)))
+      })
+    )
+)
 
 export interface SeenOptions extends AuthorizerOptions {
   /** The configs that are set, but whose values the broker hides, as Apache Kafka does. They count as not set. */

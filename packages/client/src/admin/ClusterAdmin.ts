@@ -207,29 +207,33 @@ export const listenersIn = (
 /**
  * Elects the preferred (first) replica of each partition as its leader. Returns the partitions for which that failed.
  */
-export const electPreferred = (client: KafkaClient): Effect.Effect<ReadonlyArray<Rejected>, ClientError> =>
-  client.atController((connection) =>
-    Effect.gen(function* () {
-      const request = { electionType: 0, topicPartitions: null, timeoutMs: client.timeoutMs }
-      const response = yield* connection.request(ElectLeadersApi, request, client.timeoutMs)
-      if (response.errorCode !== ErrorCode.NONE) return yield* brokerError(response.errorCode, "Electing leaders")
-      return response.replicaElectionResults.flatMap(({ topic, partitionResult }) =>
-        partitionResult
-          .filter(({ errorCode }) => errorCode !== ErrorCode.NONE && errorCode !== ErrorCode.ELECTION_NOT_NEEDED)
-          .map(({ partitionId, errorCode, errorMessage }) => rejectedOf(topic, partitionId, errorCode, errorMessage))
-      )
-    })
-  )
+export const electPreferred = Effect.fn("ClusterAdmin.electPreferred")(
+  (client: KafkaClient): Effect.Effect<ReadonlyArray<Rejected>, ClientError> =>
+    client.atController((connection) =>
+      Effect.gen(function* () {
+        const request = { electionType: 0, topicPartitions: null, timeoutMs: client.timeoutMs }
+        const response = yield* connection.request(ElectLeadersApi, request, client.timeoutMs)
+        if (response.errorCode !== ErrorCode.NONE) return yield* brokerError(response.errorCode, "Electing leaders")
+        return response.replicaElectionResults.flatMap(({ topic, partitionResult }) =>
+          partitionResult
+            .filter(({ errorCode }) => errorCode !== ErrorCode.NONE && errorCode !== ErrorCode.ELECTION_NOT_NEEDED)
+            .map(({ partitionId, errorCode, errorMessage }) => rejectedOf(topic, partitionId, errorCode, errorMessage))
+        )
+      })
+    )
+)
 
 /** Unregisters a node that will not return. Fails if the node is up or still has replicas. */
-export const unregisterNode = (client: KafkaClient, node: number): Effect.Effect<void, ClientError> =>
-  client.atController((connection) =>
-    Effect.gen(function* () {
-      const response = yield* connection.request(UnregisterBrokerApi, { brokerId: node }, client.timeoutMs)
-      if (response.errorCode === ErrorCode.NONE) return
-      return yield* brokerError(response.errorCode, `Unregistering node ${node}`, response.errorMessage)
-    })
-  )
+export const unregisterNode = Effect.fn("ClusterAdmin.unregisterNode")(
+  (client: KafkaClient, node: number): Effect.Effect<void, ClientError> =>
+    client.atController((connection) =>
+      Effect.gen(function* () {
+        const response = yield* connection.request(UnregisterBrokerApi, { brokerId: node }, client.timeoutMs)
+        if (response.errorCode === ErrorCode.NONE) return
+        return yield* brokerError(response.errorCode, `Unregistering node ${node}`, response.errorMessage)
+      })
+    )
+)
 
 export interface Rejected {
   readonly topic: string
@@ -246,13 +250,17 @@ const rejectedOf = (topic: string, partition: number, errorCode: number, message
 /**
  * Reassigns partitions of a topic to these replicas; the first is the preferred leader. Null cancels a reassignment.
  */
-export const reassign = (
-  client: KafkaClient,
-  topic: string,
-  partitions: ReadonlyArray<number>,
-  replicas: ReadonlyArray<number> | null
-): Effect.Effect<ReadonlyArray<Rejected>, ClientError> =>
-  reassignAll(client, [{ name: topic, partitions: partitions.map((partitionIndex) => ({ partitionIndex, replicas })) }])
+export const reassign = Effect.fn("ClusterAdmin.reassign")(
+  (
+    client: KafkaClient,
+    topic: string,
+    partitions: ReadonlyArray<number>,
+    replicas: ReadonlyArray<number> | null
+  ): Effect.Effect<ReadonlyArray<Rejected>, ClientError> =>
+    reassignAll(client, [
+      { name: topic, partitions: partitions.map((partitionIndex) => ({ partitionIndex, replicas })) }
+    ])
+)
 
 /**
  * Cancels the reassignments of these partitions. `cancelled` lists the partitions that had one; the others are not an

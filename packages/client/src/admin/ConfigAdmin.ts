@@ -96,25 +96,27 @@ export const describeConfigsAt = (
   })
 
 /** Changes configs atomically. */
-export const alterConfigs = (
-  client: KafkaClient,
-  resource: ConfigResource,
-  changes: ReadonlyArray<ConfigChange>,
-  validateOnly = false
-): Effect.Effect<void, ClientError> =>
-  atOwner(client, resource, (connection) =>
-    Effect.gen(function* () {
-      const configs = changes.map((change) =>
-        change._tag === "Set"
-          ? { name: change.name, configOperation: SET, value: change.value }
-          : { name: change.name, configOperation: DELETE, value: null }
-      )
-      const response = yield* connection.request(IncrementalAlterConfigsApi, {
-        resources: [{ resourceType: RESOURCE_TYPES[resource.kind], resourceName: resource.name, configs }],
-        validateOnly
+export const alterConfigs = Effect.fn("ConfigAdmin.alterConfigs")(
+  (
+    client: KafkaClient,
+    resource: ConfigResource,
+    changes: ReadonlyArray<ConfigChange>,
+    validateOnly = false
+  ): Effect.Effect<void, ClientError> =>
+    atOwner(client, resource, (connection) =>
+      Effect.gen(function* () {
+        const configs = changes.map((change) =>
+          change._tag === "Set"
+            ? { name: change.name, configOperation: SET, value: change.value }
+            : { name: change.name, configOperation: DELETE, value: null }
+        )
+        const response = yield* connection.request(IncrementalAlterConfigsApi, {
+          resources: [{ resourceType: RESOURCE_TYPES[resource.kind], resourceName: resource.name, configs }],
+          validateOnly
+        })
+        const result = response.responses[0]
+        const code = result?.errorCode ?? ErrorCode.UNKNOWN_SERVER_ERROR
+        if (code !== ErrorCode.NONE) return yield* rejection(code, resource, result?.errorMessage)
       })
-      const result = response.responses[0]
-      const code = result?.errorCode ?? ErrorCode.UNKNOWN_SERVER_ERROR
-      if (code !== ErrorCode.NONE) return yield* rejection(code, resource, result?.errorMessage)
-    })
-  )
+    )
+)

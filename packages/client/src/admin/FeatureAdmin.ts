@@ -25,18 +25,20 @@ export const listFeatures = (client: KafkaClient) =>
     })
   )
 
-export const updateFeature = (
-  client: KafkaClient,
-  feature: string,
-  level: number,
-  downgrade: boolean,
-  validateOnly = false
-): Effect.Effect<void, ClientError> =>
-  client.atController((connection) =>
-    Effect.gen(function* () {
-      const featureUpdates = [{ feature, maxVersionLevel: level, upgradeType: downgrade ? SAFE_DOWNGRADE : UPGRADE }]
-      const request = { featureUpdates, validateOnly, timeoutMs: client.timeoutMs }
-      const { errorCode, errorMessage } = yield* connection.request(UpdateFeaturesApi, request, client.timeoutMs)
-      if (errorCode !== ErrorCode.NONE) return yield* brokerError(errorCode, `Updating ${feature}`, errorMessage)
-    })
-  )
+export const updateFeature = Effect.fn("FeatureAdmin.updateFeature")(
+  (
+    client: KafkaClient,
+    feature: string,
+    level: number,
+    downgrade: boolean,
+    validateOnly = false
+  ): Effect.Effect<void, ClientError> =>
+    client.atController((connection) =>
+      Effect.gen(function* () {
+        const featureUpdates = [{ feature, maxVersionLevel: level, upgradeType: downgrade ? SAFE_DOWNGRADE : UPGRADE }]
+        const request = { featureUpdates, validateOnly, timeoutMs: client.timeoutMs }
+        const { errorCode, errorMessage } = yield* connection.request(UpdateFeaturesApi, request, client.timeoutMs)
+        if (errorCode !== ErrorCode.NONE) return yield* brokerError(errorCode, `Updating ${feature}`, errorMessage)
+      })
+    )
+)

@@ -298,34 +298,38 @@ export const setGroupOffsets = (
     })
   )
 
-export const deleteGroup = (client: KafkaClient, groupId: string): Effect.Effect<void, ClientError> =>
-  client.atCoordinator(groupId, (connection) =>
-    Effect.gen(function* () {
-      const response = yield* connection.request(DeleteGroupsApi, { groupsNames: [groupId] })
-      const gone = response.results[0]
-      const code = gone?.errorCode ?? ErrorCode.UNKNOWN_SERVER_ERROR
-      if (code !== ErrorCode.NONE) return yield* rejected(code, groupId, gone?.errorMessage)
-    })
-  )
+export const deleteGroup = Effect.fn("GroupAdmin.deleteGroup")(
+  (client: KafkaClient, groupId: string): Effect.Effect<void, ClientError> =>
+    client.atCoordinator(groupId, (connection) =>
+      Effect.gen(function* () {
+        const response = yield* connection.request(DeleteGroupsApi, { groupsNames: [groupId] })
+        const gone = response.results[0]
+        const code = gone?.errorCode ?? ErrorCode.UNKNOWN_SERVER_ERROR
+        if (code !== ErrorCode.NONE) return yield* rejected(code, groupId, gone?.errorMessage)
+      })
+    )
+)
 
-export const deleteOffsets = (
-  client: KafkaClient,
-  groupId: string,
-  topic: string,
-  partitions: ReadonlyArray<number>
-): Effect.Effect<void, ClientError> =>
-  client.atCoordinator(groupId, (connection) =>
-    Effect.gen(function* () {
-      const topics = [{ name: topic, partitions: partitions.map((partitionIndex) => ({ partitionIndex })) }]
-      const response = yield* connection.request(OffsetDeleteApi, { groupId, topics })
-      if (response.errorCode !== ErrorCode.NONE) return yield* rejected(response.errorCode, groupId, undefined)
-      const failed = response.topics[0]?.partitions.find(({ errorCode }) => errorCode !== ErrorCode.NONE)
-      if (failed === undefined) return
-      const isSubscribed = failed.errorCode === ErrorCode.GROUP_SUBSCRIBED_TO_TOPIC
-      return yield* brokerError(
-        failed.errorCode,
-        `Deleting the offset of group ${groupId} in ${topic}-${failed.partitionIndex}`,
-        isSubscribed ? "stop the consumers that subscribe to the topic first." : undefined
-      )
-    })
-  )
+export const deleteOffsets = Effect.fn("GroupAdmin.deleteOffsets")(
+  (
+    client: KafkaClient,
+    groupId: string,
+    topic: string,
+    partitions: ReadonlyArray<number>
+  ): Effect.Effect<void, ClientError> =>
+    client.atCoordinator(groupId, (connection) =>
+      Effect.gen(function* () {
+        const topics = [{ name: topic, partitions: partitions.map((partitionIndex) => ({ partitionIndex })) }]
+        const response = yield* connection.request(OffsetDeleteApi, { groupId, topics })
+        if (response.errorCode !== ErrorCode.NONE) return yield* rejected(response.errorCode, groupId, undefined)
+        const failed = response.topics[0]?.partitions.find(({ errorCode }) => errorCode !== ErrorCode.NONE)
+        if (failed === undefined) return
+        const isSubscribed = failed.errorCode === ErrorCode.GROUP_SUBSCRIBED_TO_TOPIC
+        return yield* brokerError(
+          failed.errorCode,
+          `Deleting the offset of group ${groupId} in ${topic}-${failed.partitionIndex}`,
+          isSubscribed ? "stop the consumers that subscribe to the topic first." : undefined
+        )
+      })
+    )
+)

@@ -35,15 +35,17 @@ export const clientQuotas = (client: KafkaClient): Effect.Effect<ReadonlyArray<C
       .sort((a, b) => (entityKey(a.entity) < entityKey(b.entity) ? -1 : 1))
   )
 
-export const alterQuotas = (
-  client: KafkaClient,
-  entry: AlterClientQuotasRequest["entries"][number],
-  validateOnly = false
-): Effect.Effect<void, ClientError> =>
-  client.atController((connection) =>
-    Effect.gen(function* () {
-      const [result] = (yield* connection.request(AlterClientQuotasApi, { entries: [entry], validateOnly })).entries
-      const code = result?.errorCode ?? ErrorCode.UNKNOWN_SERVER_ERROR
-      if (code !== ErrorCode.NONE) return yield* brokerError(code, "Changing quotas", result?.errorMessage)
-    })
-  )
+export const alterQuotas = Effect.fn("QuotaAdmin.alterQuotas")(
+  (
+    client: KafkaClient,
+    entry: AlterClientQuotasRequest["entries"][number],
+    validateOnly = false
+  ): Effect.Effect<void, ClientError> =>
+    client.atController((connection) =>
+      Effect.gen(function* () {
+        const [result] = (yield* connection.request(AlterClientQuotasApi, { entries: [entry], validateOnly })).entries
+        const code = result?.errorCode ?? ErrorCode.UNKNOWN_SERVER_ERROR
+        if (code !== ErrorCode.NONE) return yield* brokerError(code, "Changing quotas", result?.errorMessage)
+      })
+    )
+)

@@ -57,12 +57,14 @@ export const timestampOf = (timeMs: number): number =>
 const TOPIC_RESOURCE = 2
 const BROKER_DEFAULT = -1
 
-export const createTopic = (client: KafkaClient, topic: NewTopic): Effect.Effect<CreatedTopic, ClientError> =>
-  Effect.map(requestTopic(client, topic, false), (created) => ({
-    partitions: created.numPartitions,
-    replicationFactor: created.replicationFactor,
-    configs: created.configs ?? []
-  }))
+export const createTopic = Effect.fn("TopicAdmin.createTopic")(
+  (client: KafkaClient, topic: NewTopic): Effect.Effect<CreatedTopic, ClientError> =>
+    Effect.map(requestTopic(client, topic, false), (created) => ({
+      partitions: created.numPartitions,
+      replicationFactor: created.replicationFactor,
+      configs: created.configs ?? []
+    }))
+)
 
 /**
  * Checks that the topic could be created, and returns the configs that it would have. The map is empty if the broker
@@ -114,44 +116,45 @@ const requestTopic = (
   )
 
 /** Raises the number of partitions to `count`. */
-export const addPartitions = (
-  client: KafkaClient,
-  name: string,
-  count: number,
-  validateOnly = false
-): Effect.Effect<void, ClientError> =>
-  client.atController((connection) =>
-    Effect.gen(function* () {
-      const request = { topics: [{ name, count, assignments: null }], timeoutMs: client.timeoutMs, validateOnly }
-      const response = yield* connection.request(CreatePartitionsApi, request, client.timeoutMs)
-      const result = response.results[0]
-      const code = result?.errorCode ?? ErrorCode.UNKNOWN_SERVER_ERROR
-      if (code === ErrorCode.NONE) return
-      const error = brokerError(code, `Adding partitions to ${name}`, result?.errorMessage)
-      return yield* code === ErrorCode.UNKNOWN_TOPIC_OR_PARTITION ? notRetriable(error) : error
-    })
-  )
+export const addPartitions = Effect.fn("TopicAdmin.addPartitions")(
+  (client: KafkaClient, name: string, count: number, validateOnly = false): Effect.Effect<void, ClientError> =>
+    client.atController((connection) =>
+      Effect.gen(function* () {
+        const request = { topics: [{ name, count, assignments: null }], timeoutMs: client.timeoutMs, validateOnly }
+        const response = yield* connection.request(CreatePartitionsApi, request, client.timeoutMs)
+        const result = response.results[0]
+        const code = result?.errorCode ?? ErrorCode.UNKNOWN_SERVER_ERROR
+        if (code === ErrorCode.NONE) return
+        const error = brokerError(code, `Adding partitions to ${name}`, result?.errorMessage)
+        return yield* code === ErrorCode.UNKNOWN_TOPIC_OR_PARTITION ? notRetriable(error) : error
+      })
+    )
+)
 
 /** With `topicId`, a broker that has topic ids spares a newer topic of the same name. */
-export const deleteTopic = (client: KafkaClient, name: string, topicId = ZERO_UUID): Effect.Effect<void, ClientError> =>
-  client.atController((connection) =>
-    Effect.gen(function* () {
-      const version = connection.versionOf(DeleteTopicsApi)
-      if (typeof version !== "number") return yield* version
-      const named =
-        version >= 6 ? { topics: [topicId === ZERO_UUID ? { name } : { name: null, topicId }] } : { topicNames: [name] }
-      const request = { ...named, timeoutMs: client.timeoutMs }
-      const response = yield* connection.requestIn(DeleteTopicsApi, version, request, client.timeoutMs)
-      const deleted = response.responses[0]
-      const returned = deleted?.errorCode ?? ErrorCode.UNKNOWN_SERVER_ERROR
-      const code = returned === ErrorCode.UNKNOWN_TOPIC_ID ? ErrorCode.UNKNOWN_TOPIC_OR_PARTITION : returned
-      if (code === ErrorCode.NONE) return
-      const error = brokerError(code, `Deleting topic ${name}`, deleted?.errorMessage)
-      // A caller that waits for a topic to appear retries UNKNOWN_TOPIC_OR_PARTITION, but for a deletion that error is
-      // final.
-      return yield* code === ErrorCode.UNKNOWN_TOPIC_OR_PARTITION ? notRetriable(error) : error
-    })
-  )
+export const deleteTopic = Effect.fn("TopicAdmin.deleteTopic")(
+  (client: KafkaClient, name: string, topicId = ZERO_UUID): Effect.Effect<void, ClientError> =>
+    client.atController((connection) =>
+      Effect.gen(function* () {
+        const version = connection.versionOf(DeleteTopicsApi)
+        if (typeof version !== "number") return yield* version
+        const named =
+          version >= 6
+            ? { topics: [topicId === ZERO_UUID ? { name } : { name: null, topicId }] }
+            : { topicNames: [name] }
+        const request = { ...named, timeoutMs: client.timeoutMs }
+        const response = yield* connection.requestIn(DeleteTopicsApi, version, request, client.timeoutMs)
+        const deleted = response.responses[0]
+        const returned = deleted?.errorCode ?? ErrorCode.UNKNOWN_SERVER_ERROR
+        const code = returned === ErrorCode.UNKNOWN_TOPIC_ID ? ErrorCode.UNKNOWN_TOPIC_OR_PARTITION : returned
+        if (code === ErrorCode.NONE) return
+        const error = brokerError(code, `Deleting topic ${name}`, deleted?.errorMessage)
+        // A caller that waits for a topic to appear retries UNKNOWN_TOPIC_OR_PARTITION, but for a deletion that error is
+        // final.
+        return yield* code === ErrorCode.UNKNOWN_TOPIC_OR_PARTITION ? notRetriable(error) : error
+      })
+    )
+)
 
 /** Deletes the records below `offset`, or all records if it is -1. Returns the new log start offset. */
 export const deleteRecords = (

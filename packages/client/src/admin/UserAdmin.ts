@@ -62,36 +62,35 @@ const ownLast = ({ caller }: KafkaClient, user: string): ReadonlyArray<readonly 
     : [...SCRAM_MECHANISMS].reverse()
 
 /** Sets a user's password for both SCRAM mechanisms and for PLAIN. */
-export const setPassword = (
-  client: KafkaClient,
-  name: string,
-  password: string,
-  iterations: number
-): Effect.Effect<void, ClientError> =>
-  Effect.forEach(
-    ownLast(client, name),
-    ([, mechanism]) => {
-      const salt = newSalt()
-      return Effect.flatMap(deriveKey(digestOf(mechanism), password, salt, iterations), (saltedPassword) =>
-        alter(client, `Setting the password of ${name}`, {
-          deletions: [],
-          upsertions: [{ name, mechanism, iterations, salt, saltedPassword }]
-        })
-      )
-    },
-    { discard: true }
-  )
+export const setPassword = Effect.fn("UserAdmin.setPassword")(
+  (client: KafkaClient, name: string, password: string, iterations: number): Effect.Effect<void, ClientError> =>
+    Effect.forEach(
+      ownLast(client, name),
+      ([, mechanism]) => {
+        const salt = newSalt()
+        return Effect.flatMap(deriveKey(digestOf(mechanism), password, salt, iterations), (saltedPassword) =>
+          alter(client, `Setting the password of ${name}`, {
+            deletions: [],
+            upsertions: [{ name, mechanism, iterations, salt, saltedPassword }]
+          })
+        )
+      },
+      { discard: true }
+    )
+)
 
-export const removeUser = (client: KafkaClient, { name, credentials }: KnownUser): Effect.Effect<void, ClientError> =>
-  Effect.forEach(
-    ownLast(client, name).filter(([known]) => credentials.some(({ mechanism }) => mechanism === known)),
-    ([, mechanism]) =>
-      alter(client, `Removing user ${name}`, {
-        deletions: [{ name, mechanism }],
-        upsertions: []
-      }),
-    { discard: true }
-  )
+export const removeUser = Effect.fn("UserAdmin.removeUser")(
+  (client: KafkaClient, { name, credentials }: KnownUser): Effect.Effect<void, ClientError> =>
+    Effect.forEach(
+      ownLast(client, name).filter(([known]) => credentials.some(({ mechanism }) => mechanism === known)),
+      ([, mechanism]) =>
+        alter(client, `Removing user ${name}`, {
+          deletions: [{ name, mechanism }],
+          upsertions: []
+        }),
+      { discard: true }
+    )
+)
 
 export const removeUserByName = (client: KafkaClient, name: string): Effect.Effect<void, ClientError> =>
   Effect.flatMap(listUsers(client), (users) => {

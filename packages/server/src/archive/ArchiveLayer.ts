@@ -17,6 +17,7 @@ import { NodeConfig } from "../config/NodeConfig.ts"
 import { TransactionCoordinator } from "../coordinator/TransactionCoordinator.ts"
 import { processEnvironment } from "../io/process/Environment.ts"
 import { MetadataStore } from "../metadata/MetadataStore.ts"
+import { currentParent } from "../observe/Spans.ts"
 import { type CallHandler, PeerRpc } from "../peer/PeerRpc.ts"
 import { Partitions } from "../replication/Partitions.ts"
 import { TieredLogs } from "../replication/TieredLogs.ts"
@@ -83,7 +84,7 @@ const startActors = Effect.fnUntraced(function* (parts: ArchiverParts, participa
     ArchiveUpload: (upload) =>
       upload.ranges.length === 0
         ? Effect.map(checks.probe.run, (problem) => ({ ranges: [], problem }))
-        : uploader.ask((reply) => ({ upload, reply })),
+        : Effect.flatMap(currentParent, (parent) => uploader.ask((reply) => ({ upload, parent, reply }))),
     ArchiveReport: (report) => Effect.sync(() => participant.report(report)),
     ArchiveSync: (request) => checks.sync(request)
   }

@@ -215,7 +215,10 @@ export class Controller implements Behavior<ControllerInput, ControllerInput | A
       term: shared.log.term,
       confirmedMs: shared.log.confirmedMs,
       image: metadata.image,
-      proposeHere: (command, ended) => report(shared.proposeHere(command), ended),
+      proposeHere: (command, ended) => {
+        this.#elections.proposed(command)
+        report(shared.proposeHere(command), ended)
+      },
       propose: (command, ended) => report(shared.propose(command, this.#sessionMs), ended),
       changeQuorum: (request, respond) => {
         const tell = (errorCode: ErrorCode) => this.actor.tell({ _tag: "QuorumChanged", errorCode, respond })

@@ -3,12 +3,12 @@
  * lasts from the first promise request until the metadata has a new leader epoch, including any retries.
  */
 import type { Controller, PromiseRequest } from "@chronik-effect/core/controller/Controller.ts"
+import type { Command } from "@chronik-effect/core/metadata/Command.ts"
 import type { MetadataDelta } from "@chronik-effect/core/metadata/MetadataDelta.ts"
 import type { MetadataImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
-import type { Tracer } from "effect"
 import { monotonicMicros } from "../io/process/EventLoopTick.ts"
 import { nodesHave } from "../metadata/RaftReport.ts"
-import type { Spans } from "../observe/Spans.ts"
+import { type Spans, SteppedSpan } from "../observe/Spans.ts"
 
 interface OpenElection {
   readonly topicId: string
@@ -17,8 +17,10 @@ interface OpenElection {
   /** The first epoch that the replicas were asked to promise. */
   readonly epoch: number
   readonly sinceMicros: number
-  readonly span: Tracer.Span | undefined
+  readonly trace: SteppedSpan | undefined
 }
+
+const PROMISES = "election promises"
 
 const keyOf = (topicId: string, partition: number): string => `${topicId}/${partition}`
 
@@ -35,12 +37,20 @@ export class PartitionElections {
     for (const { topicId, partition, epoch } of partitions) {
       const key = keyOf(topicId, partition)
       const topic = image.topicById(topicId)?.name
+      this.#open.get(key)?.trace?.enter(PROMISES)
       if (topic === undefined || this.#open.has(key)) continue
-      const span = this.#spans.start("partition election")
-      span?.attribute("messaging.destination.name", topic)
-      span?.attribute("messaging.destination.partition.id", String(partition))
-      this.#open.set(key, { topicId, topic, partition, epoch, sinceMicros: monotonicMicros(), span })
+      const trace = SteppedSpan.start(this.#spans, "partition election")
+      trace?.enter(PROMISES)
+      trace?.span.attribute("messaging.destination.name", topic)
+      trace?.span.attribute("messaging.destination.partition.id", String(partition))
+      this.#open.set(key, { topicId, topic, partition, epoch, sinceMicros: monotonicMicros(), trace })
     }
+  }
+
+  proposed(command: Command): void {
+    if (this.#open.size === 0 || command._tag !== "PartitionOps") return
+    for (const { topicId, partition, election } of command.ops)
+      if (election !== null) this.#open.get(keyOf(topicId, partition))?.trace?.enter("election commit")
   }
 
   applied({ partitionsChanged }: MetadataDelta): void {
@@ -49,8 +59,8 @@ export class PartitionElections {
       const open = this.#open.get(keyOf(topic.topicId, partition))
       const { leader, leaderEpoch } = topic.partitions[partition]!
       if (open === undefined || leaderEpoch < open.epoch) continue
-      open.span?.attribute("chronik.leader", leader)
-      open.span?.attribute("chronik.epoch", leaderEpoch)
+      open.trace?.span.attribute("chronik.leader", leader)
+      open.trace?.span.attribute("chronik.epoch", leaderEpoch)
       this.#end(open, leader < 0 ? "no-leader" : undefined)
     }
   }
@@ -66,9 +76,9 @@ export class PartitionElections {
     for (const open of this.#open.values()) this.#end(open, errorType)
   }
 
-  #end({ topicId, partition, span }: OpenElection, errorType: string | undefined): void {
+  #end({ topicId, partition, trace }: OpenElection, errorType: string | undefined): void {
     this.#open.delete(keyOf(topicId, partition))
-    this.#spans.end(span, errorType)
+    trace?.end(errorType)
   }
 
   /** When the oldest election began. */

@@ -1,9 +1,9 @@
 /** Reports what the Raft state machine is doing: in log messages, in election spans, and as what it waits for. */
 import { sameMember } from "@chronik-effect/core/raft/Entry.ts"
 import type { Raft } from "@chronik-effect/core/raft/Raft.ts"
-import { Effect, type Tracer } from "effect"
+import { Effect } from "effect"
 import { monotonicMicros } from "../io/process/EventLoopTick.ts"
-import type { Spans } from "../observe/Spans.ts"
+import { type Spans, SteppedSpan } from "../observe/Spans.ts"
 import type { RaftShell } from "./RaftShell.ts"
 
 const ROLLED_BACK =
@@ -22,7 +22,7 @@ export class RaftReport {
   readonly #raft: Raft
   readonly #spans: Spans
   readonly #log: (line: Effect.Effect<void>) => void
-  #election: Tracer.Span | undefined
+  #election: SteppedSpan | undefined
   #hasForgotten = false
   /** When the write of the current term or vote began, if it is not durable yet. */
   #votingSinceMicros: number | undefined
@@ -41,8 +41,10 @@ export class RaftReport {
   /** Reports what has changed. Call it after each input that may change the role, or that comes from the leader. */
   update(): void {
     const { role, forgotten, rejectedSnapshot, term, leader } = this.#raft
-    if (role === "preCandidate" || role === "candidate") this.#election ??= this.#spans.start("raft election")
-    else this.endElection(role === "leader" ? undefined : "lost")
+    if (role === "preCandidate" || role === "candidate") {
+      this.#election ??= SteppedSpan.start(this.#spans, "raft election")
+      this.#election?.enter(role === "candidate" ? "raft vote" : "raft pre-vote")
+    } else this.endElection(role === "leader" ? undefined : "lost")
     this.#timeVote()
     if (forgotten !== undefined && !this.#hasForgotten) this.#log(Effect.logWarning(ROLLED_BACK))
     this.#hasForgotten = forgotten !== undefined
@@ -73,8 +75,8 @@ export class RaftReport {
 
   /** Ends the span of this node's campaign, if it has one. */
   endElection(errorType: string | undefined): void {
-    this.#election?.attribute("chronik.term", this.#raft.term)
-    this.#spans.end(this.#election, errorType)
+    this.#election?.span.attribute("chronik.term", this.#raft.term)
+    this.#election?.end(errorType)
     this.#election = undefined
   }
 }

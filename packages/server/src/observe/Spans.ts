@@ -57,6 +57,40 @@ export const makeSpans: Effect.Effect<Spans> = Effect.gen(function* () {
   }
 })
 
+/** An election can be retried without end, but its trace must not grow without end. */
+export const STEPS_MAX = 16
+
+/** The span of a state machine's operation, with one child span for each of its consecutive steps. */
+export class SteppedSpan {
+  readonly span: Tracer.Span
+  readonly #spans: Spans
+  #step: Tracer.Span | undefined
+  #steps = 0
+
+  private constructor(spans: Spans, span: Tracer.Span) {
+    this.#spans = spans
+    this.span = span
+  }
+
+  /** Starts a new trace. Returns undefined if nothing collects the node's spans. */
+  static start(spans: Spans, name: string): SteppedSpan | undefined {
+    const span = spans.start(name)
+    return span && new SteppedSpan(spans, span)
+  }
+
+  /** Ends the current step and starts the named one, unless they are the same. */
+  enter(name: string): void {
+    if (!this.span.sampled || this.#step?.name === name) return
+    this.#spans.end(this.#step)
+    this.#step = this.#steps++ < STEPS_MAX ? this.#spans.start(name, { parent: this.span }) : undefined
+  }
+
+  end(errorType: string | undefined): void {
+    this.#spans.end(this.#step, errorType)
+    this.#spans.end(this.span, errorType)
+  }
+}
+
 /** The span of the current fiber, to pass as `parent` with a message to an actor or a peer. */
 export const currentParent: Effect.Effect<Tracer.AnySpan | undefined> = Effect.withFiber((fiber) => {
   const span = Context.getOrUndefined(fiber.context, Tracer.ParentSpan)

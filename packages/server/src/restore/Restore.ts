@@ -163,7 +163,7 @@ const growTopic = Effect.fnUntraced(function* (metadata: Metadata, { name, parti
   }
 })
 
-const createTopics = Effect.fnUntraced(function* (metadata: Metadata, point: Point, mayShare: boolean) {
+const createTopics = Effect.fn("Restore.createTopics")(function* (metadata: Metadata, point: Point, mayShare: boolean) {
   const { atMs, heir } = planOf(metadata.image())!
   const { state } = point.catalog
   // A request to a node without the setting may have been under way when the restore began.
@@ -207,7 +207,7 @@ const makeProgress = Effect.fnUntraced(function* (
   return { advance, warn: (message) => void runFork(Effect.logWarning(message)) }
 })
 
-const copyRecords = Effect.fnUntraced(function* (metadata: Metadata, store: ObjectStore, point: Point) {
+const copyRecords = Effect.fn("Restore.copyRecords")(function* (metadata: Metadata, store: ObjectStore, point: Point) {
   const { state } = point.catalog
   const client = yield* (yield* inProcessClients({ clientId: CLIENT_ID })).make
   const image = metadata.image()
@@ -240,7 +240,7 @@ const copyRecords = Effect.fnUntraced(function* (metadata: Metadata, store: Obje
 }, Effect.scoped)
 
 /** The attempt's timeline names its point, so the next attempt starts another. */
-const discard = Effect.fnUntraced(function* (metadata: Metadata) {
+const discard = Effect.fn("Restore.discard")(function* (metadata: Metadata) {
   yield* Effect.logInfo("Discarding the unfinished restore of another point or archive.")
   yield* updatePlan(metadata, { stage: "discard" })
   yield* commitConfigs(metadata, () => discardCommands(metadata.image()))
@@ -251,7 +251,7 @@ const discard = Effect.fnUntraced(function* (metadata: Metadata) {
   yield* updatePlan(metadata, { stage: "topics", heir: undefined, archive: undefined, sharedLogsEnd: undefined })
 })
 
-export const restoreCluster = Effect.fnUntraced(function* (store: ObjectStore, open: OpenStore) {
+export const restoreCluster = Effect.fn("Restore.cluster")(function* (store: ObjectStore, open: OpenStore) {
   const metadata = yield* MetadataStore
   const plan = planOf(metadata.image())!
   const [{ timeline }, name] = [plan, parseEntryName(plan.entry)!]

@@ -151,7 +151,7 @@ export class JournalWriter {
   }
 
   /** Fails if another cluster has written to the journal, or if its newest entry is gone and cannot be replaced. */
-  *check(): Effect.fn.Return<void, JournalError> {
+  readonly check = Effect.fn("Journal.check")(function* (this: JournalWriter): Effect.fn.Return<void, JournalError> {
     const { store, metadata } = this.#parts
     const { head, ownership } = this
     const { hasHead } = yield* inspectJournal(store, metadata, ownership)
@@ -164,7 +164,7 @@ export class JournalWriter {
       return yield* damaged(store, TIMELINES + this.timeline.id, "is missing")
     if (!this.hasSpares || this.checkpoint?.id !== head!.id) yield* this.writeCheckpoint()
     this.hasSpares = true
-  }
+  });
 
   /** In a timeline that began without spares, a checkpoint makes later points independent of the single copies. */
   *#startSpares(): Effect.fn.Return<void, JournalError> {
@@ -193,7 +193,10 @@ export class JournalWriter {
     )
   }
 
-  *append({ kind, timeMs, state, completeMs, isWhole }: NewEntry): Effect.fn.Return<void, JournalError> {
+  readonly append = Effect.fn("Journal.append")(function* (
+    this: JournalWriter,
+    { kind, timeMs, state, completeMs, isWhole }: NewEntry
+  ): Effect.fn.Return<void, JournalError> {
     // A reader could tell two points with one number apart only by their times, and clocks differ.
     if (this.#mayHaveRival && kind !== "progress") yield* this.append({ kind: "progress", timeMs, state })
     const { store, metadata } = this.#parts
@@ -219,7 +222,7 @@ export class JournalWriter {
     this.seemsReplaced = false
     this.catalog.apply(entry)
     this.draft.committed()
-  }
+  });
 
   *writeCheckpoint(): Effect.fn.Return<void, StoreError> {
     const { head } = this

@@ -64,7 +64,7 @@ export class Nodes {
   }
 
   /** See "The cut" in docs/internals/archive.md. */
-  *cut(): Effect.fn.Return<Cut, Unconfirmed> {
+  readonly cut = Effect.fn("Archiver.cut")(function* (this: Nodes): Effect.fn.Return<Cut, Unconfirmed> {
     const step = (step: PayloadOf<"ArchiveCut">["step"]) => {
       const nodes = this.#polled.filter((node) => !this.failures.has(node))
       return this.#askAll(nodes, "ArchiveCut", { round: this.round, step })
@@ -78,7 +78,7 @@ export class Nodes {
       responses.flatMap((logs) => logs ?? []),
       yield* currentImage(this.#metadata)
     )
-  }
+  })
 
   upload(node: number, upload: Upload): Effect.Effect<Uploaded["ranges"]> {
     const response = this.#ask(node, "ArchiveUpload", upload, UPLOAD_TIMEOUT_MS)

@@ -60,7 +60,10 @@ export class Offload {
     return this.#released && this.#parts.nowMs() <= this.#released.untilMs ? this.#released.offsets : this.#localOffsets
   }
 
-  *run(cut: Cut): Effect.fn.Return<void, JournalError> {
+  readonly run = Effect.fn("Archiver.offload")(function* (
+    this: Offload,
+    cut: Cut
+  ): Effect.fn.Return<void, JournalError> {
     const [{ nowMs, prove }, journal, proofs] = [this.#parts, this.#journal, this.#proofs]
     const { catalog, draft } = journal
     assert(!draft.hasChanges, "only committed extents may join a tier")
@@ -93,7 +96,7 @@ export class Offload {
     }
     yield* advanceTiers(this.#parts, journal, cut, changes)
     this.#released = released
-  }
+  })
 
   #isDue(cut: DraftCut): boolean {
     const { catalog, draft } = this.#journal

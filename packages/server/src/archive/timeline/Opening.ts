@@ -162,7 +162,7 @@ const obstacleOf = (
 }
 
 /** Makes this node the cluster's archiver. No earlier archiver can commit an entry afterward. */
-export const openJournal = Effect.fnUntraced(function* (
+export const openJournal = Effect.fn("Journal.open")(function* (
   parts: JournalParts,
   homes: HomeFacts["reported"],
   partitions: Partitions["Service"],

@@ -12,7 +12,7 @@ import { readExtent } from "@chronik-effect/transfer/archive/Documents.ts"
 import { hasTimeline } from "@chronik-effect/transfer/archive/TimelineDocuments.ts"
 import { isUrl } from "@chronik-effect/transfer/objects/Location.ts"
 import { type ObjectStore, StoreError } from "@chronik-effect/transfer/objects/ObjectStore.ts"
-import { Deferred, Effect, Exit, Fiber } from "effect"
+import { Deferred, Effect, Exit, Fiber, type Tracer } from "effect"
 import type { Behavior } from "../../actor/Actor.ts"
 import { withBackoff } from "../../actor/Supervisor.ts"
 import type { Partitions } from "../../replication/Partitions.ts"
@@ -22,6 +22,7 @@ import { Pack } from "./Pack.ts"
 
 export interface UploadMessage {
   readonly upload: Upload
+  readonly parent?: Tracer.AnySpan | undefined
   readonly reply: Deferred.Deferred<Uploaded>
 }
 
@@ -65,10 +66,10 @@ export class Uploader implements Behavior<UploadMessage> {
   }
 
   afterRound(): Effect.Effect<unknown> {
-    const { upload, reply } = this.#current!
+    const { upload, parent, reply } = this.#current!
     const ranges: Results = []
     return Effect.scoped(Effect.gen(() => this.#upload(upload, ranges))).pipe(
-      Effect.withSpan("archive upload", { attributes: { "chronik.partitions": upload.ranges.length } }),
+      Effect.withSpan("archive upload", { parent, attributes: { "chronik.partitions": upload.ranges.length } }),
       Effect.match({ onSuccess: () => null, onFailure: ({ message }) => message }),
       Effect.map((problem) => {
         this.#current = undefined

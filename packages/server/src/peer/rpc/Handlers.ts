@@ -2,6 +2,7 @@
 import { type CallTag, type PayloadOf, PeerUnavailable } from "@chronik-effect/core/peer/RequestRpcs.ts"
 import { type Context, Effect, Fiber, type Scope, type Tracer } from "effect"
 import { supervise } from "../../actor/Supervisor.ts"
+import { withParent } from "../../observe/Spans.ts"
 import type { CallHandler, CallResult, PeerRpc } from "../PeerRpc.ts"
 
 /** The maximum number of calls of one kind that are in progress for one node. */
@@ -71,7 +72,7 @@ export class Handlers {
       const handled = Effect.match(
         traced(
           Effect.suspend(() => handler(payload, from)),
-          name,
+          tag,
           payload,
           parent
         ),
@@ -91,14 +92,15 @@ export class Handlers {
   }
 }
 
-/** Transactions and share groups continue their caller's trace. */
+/** Transactions, share groups and uploads continue their caller's trace. */
 const traced = <A, E>(
   effect: Effect.Effect<A, E>,
-  name: string,
+  tag: CallTag,
   payload: PayloadOf<CallTag>,
   parent: Tracer.AnySpan | undefined
 ): Effect.Effect<A, E> => {
+  if (tag === "ArchiveUpload") return withParent(parent)(effect)
   if (parent === undefined || !("request" in payload)) return effect
   const attributes = { "chronik.command": payload.request._tag }
-  return Effect.withSpan(effect, name, { parent, kind: "server", attributes, captureStackTrace: false })
+  return Effect.withSpan(effect, FIBERS[tag].name, { parent, kind: "server", attributes, captureStackTrace: false })
 }

@@ -50,7 +50,7 @@ const offloadUpTo = async (offloadOffset: number, epoch = 3) => {
   } as unknown as OffloadParts
   const intact = { lost: {}, findings: new Findings(), check: () => Effect.void, keepSpares: () => Effect.void }
   const journal = { ...intact, catalog, draft, timeline: { id: "l" }, ownership: {} } as unknown as JournalWriter
-  await Effect.runPromise(Effect.gen(() => new Offload(parts, journal).run({ logs, image } as unknown as Cut)))
+  await Effect.runPromise(new Offload(parts, journal).run({ logs, image } as unknown as Cut))
   return { tierEnd, merges: draft.optionalTasks().length }
 }
 
