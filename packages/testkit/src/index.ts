@@ -15,6 +15,14 @@
 export { type Broker, type ForkOptions, type StopOptions, startBroker } from "./api/Broker.ts"
 export { type ClientSettings, clientSettings } from "./api/ClientSettings.ts"
 export type { AdvanceOptions, Clock } from "./api/Clock.ts"
+export type {
+  Cluster,
+  ClusterNode,
+  ClusterOptions,
+  ClusterRestartOptions,
+  NodeIds,
+  SettleOptions
+} from "./api/Cluster.ts"
 export type { Duration, WaitOptions } from "./api/Duration.ts"
 export type { Fault, FaultBuilder, Faults, Gate } from "./api/Faults.ts"
 export type {
@@ -27,24 +35,7 @@ export type {
   ReadyOptions
 } from "./api/Group.ts"
 export type { Kit } from "./api/Kit.ts"
-export {
-  type Cluster,
-  type ClusterNode,
-  type ClusterOptions,
-  type ClusterRestartOptions,
-  type ConnectOptions,
-  connectBroker,
-  type NodeIds,
-  type RemoteBroker,
-  type RemoteFault,
-  type RemoteFaultBuilder,
-  type RemoteFaults,
-  type RemoteGate,
-  type RemoteRequest,
-  type RemoteTopic,
-  type SettleOptions,
-  startCluster
-} from "./api/OnDemand.ts"
+export { connectBroker, startCluster } from "./api/OnDemand.ts"
 export type { BrokerOptions, KitOptions, TopicOptions } from "./api/Options.ts"
 export type {
   DecodedData,
@@ -63,6 +54,16 @@ export type {
   TopicRecord,
   WaitForRecordsOptions
 } from "./api/Records.ts"
+export type {
+  ConnectOptions,
+  RemoteBroker,
+  RemoteFault,
+  RemoteFaultBuilder,
+  RemoteFaults,
+  RemoteGate,
+  RemoteRequest,
+  RemoteTopic
+} from "./api/Remote.ts"
 export type { RequestFilter, RequestQuery, Requests } from "./api/Requests.ts"
 export type { SavedState, Snapshot } from "./api/Snapshot.ts"
 export type {

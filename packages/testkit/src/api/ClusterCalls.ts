@@ -14,8 +14,8 @@ import * as Leaders from "../cluster/Leaders.ts"
 import type { TestCluster } from "../cluster/TestCluster.ts"
 import { duration } from "../rules/Duration.ts"
 import { kitCall, timeoutMsOf } from "./Calls.ts"
+import type { Cluster, ClusterNode, ClusterRestartOptions, NodeIds, SettleOptions } from "./Cluster.ts"
 import type { WaitOptions } from "./Duration.ts"
-import type { Cluster, ClusterNode, ClusterRestartOptions, NodeIds, SettleOptions } from "./OnDemand.ts"
 
 const WAIT: Checks<WaitOptions> = { timeout: duration }
 const SETTLE: Checks<SettleOptions> = { ...WAIT, wait: boolean }

@@ -9,11 +9,11 @@ import { TestCluster } from "../cluster/TestCluster.ts"
 import { Harness } from "../harness/Harness.ts"
 import { saveCluster } from "../harness/Snapshot.ts"
 import { kitCall } from "./Calls.ts"
+import type { Cluster, ClusterNode, ClusterOptions } from "./Cluster.ts"
 import { clusterCalls } from "./ClusterCalls.ts"
 import { checkTicks } from "./FakeTicks.ts"
 import { applyKitOptions } from "./KitOptions.ts"
 import { makeKit } from "./KitParts.ts"
-import type { Cluster, ClusterNode, ClusterOptions } from "./OnDemand.ts"
 import { BROKER_CHECKS } from "./OptionChecks.ts"
 
 const NODES_MAX = 5
