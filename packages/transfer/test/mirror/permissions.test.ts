@@ -1,4 +1,4 @@
-/** The commands with the permissions that docs/mirror.md lists, and a different user on each side. */
+/** The commands with the permissions that docs/reference/mirror.md lists, and a different user on each side. */
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs"
 import { tmpdir } from "node:os"
 import { join } from "node:path"
