@@ -4,11 +4,12 @@
  *   node test/manual/manual.ts [--verbose] [--jobs N] [PAGE]…   Default: every guide, one at a time
  *   node test/manual/manual.ts --release FOLDER                 The guides in the checkout of an earlier release
  */
-import { globSync } from "node:fs"
+import { globSync, readFileSync } from "node:fs"
 import { join, relative } from "node:path"
 import { parseArgs } from "node:util"
 import { addProgramsToPath } from "../ci/Programs.ts"
 import { REPOSITORY, run } from "../install/InstallEnvironment.ts"
+import { checkoutOf } from "../releases/Checkout.ts"
 import { isolateFromAws } from "../support/AwsIsolation.ts"
 import { isGuide } from "./Page.ts"
 import { type Counts, runPage } from "./PageRun.ts"
@@ -25,11 +26,16 @@ if (!/^[1-9]$/.test(values.jobs)) throw new Error(`--jobs must be from 1 to 9, b
 const root = values.release ?? REPOSITORY
 const guides = globSync("docs/**/*.md", { cwd: root }).filter(isGuide)
 const pages = positionals.length > 0 ? positionals : guides.sort().map((page) => relative("", join(root, page)))
+if (pages.length === 0) throw new Error(`Found no guides in ${root}.`)
 
 addProgramsToPath()
 isolateFromAws()
 const source = process.env.MANUAL_PACKAGE ?? REPOSITORY
 if (source === REPOSITORY) await run(process.execPath, ["packages/cli/prepare.js", "--if-changed"], { cwd: source })
+// A page's setup may use an earlier release, whose first build takes longer than a block may.
+for (const page of pages) {
+  for (const [, commit] of readFileSync(page, "utf8").matchAll(/checkoutOf\("(\w+)"\)/g)) await checkoutOf(commit!)
+}
 
 const interruption = new AbortController()
 for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"]) process.on(signal, () => interruption.abort(signal))
