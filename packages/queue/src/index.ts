@@ -9,11 +9,8 @@
  */
 
 import type { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
-import {
-  type KafkaClient,
-  type KafkaClientOptions,
-  makeKafkaClient
-} from "@chronik-effect/client/connection/KafkaClient.ts"
+import type { KafkaClientOptions } from "@chronik-effect/client/connection/ClientOptions.ts"
+import { type KafkaClient, makeKafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 import { BatchingProducer } from "@chronik-effect/client/produce/BatchingProducer.ts"
 import { checkArgument, text } from "@chronik-effect/core/base/Arguments.ts"
 import { lenientText } from "@chronik-effect/core/config/TextFile.ts"

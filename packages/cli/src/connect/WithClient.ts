@@ -4,12 +4,8 @@
 
 import { localBootstrap } from "@chronik-effect/admin/transport/LocalCluster.ts"
 import type { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
-import {
-  type KafkaClient,
-  type KafkaClientOptions,
-  makeKafkaClient,
-  parseBootstrap
-} from "@chronik-effect/client/connection/KafkaClient.ts"
+import { type KafkaClientOptions, parseBootstrap } from "@chronik-effect/client/connection/ClientOptions.ts"
+import { type KafkaClient, makeKafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 import { toConfigUnit } from "@chronik-effect/core/config/Quantity.ts"
 import { readInt } from "@chronik-effect/platform/input/Values.ts"
 import { CliFailure, EXIT_FAILED, usage } from "@chronik-effect/platform/terminal/CliFailure.ts"

@@ -10,71 +10,16 @@
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { MetadataApi, type MetadataResponse } from "@chronik-effect/core/protocol/messages/03_Metadata.ts"
 import { FindCoordinatorApi } from "@chronik-effect/core/protocol/messages/10_FindCoordinator.ts"
-import { anonymous, type Principal, userPrincipal } from "@chronik-effect/core/security/Principal.ts"
-import type { ClientTls, Connect } from "@chronik-effect/platform/net/NetClient.ts"
 import * as Clock from "effect/Clock"
 import * as Context from "effect/Context"
-import * as Duration from "effect/Duration"
 import * as Effect from "effect/Effect"
 import * as Exit from "effect/Exit"
-import * as Schedule from "effect/Schedule"
 import * as Scope from "effect/Scope"
 import { brokerError, type ClientError, clientError, notRetriable } from "./ClientError.ts"
+import { type BrokerAddress, type Caller, callerOf, type KafkaClientOptions, parseBootstrap } from "./ClientOptions.ts"
 import { type Connection, type ConnectionOptions, connect } from "./Connection.ts"
+import { retrying } from "./Retry.ts"
 import { SharedConnection } from "./SharedConnection.ts"
-
-/** A client as the broker sees it. Only a client inside a node knows its `host`. */
-export interface Caller {
-  readonly principal: Principal
-  readonly host?: string
-  /** The SASL mechanism, if the login names one. */
-  readonly mechanism?: string | undefined
-}
-
-/** Only the broker knows the principal of a token or a certificate. */
-function callerOf({ login, tls }: KafkaClientOptions): Caller | undefined {
-  if (login === undefined) return tls?.cert || tls?.pfx ? undefined : { principal: anonymous }
-  return "user" in login && !login.token
-    ? { principal: userPrincipal(login.user), mechanism: login.mechanism }
-    : undefined
-}
-
-export interface KafkaClientOptions {
-  /** A comma-separated list of `host:port`. The default port is 9092. */
-  readonly bootstrap: string
-  readonly clientId?: string | undefined
-  /** The timeout for connecting, for each response, and for all attempts of a retried call together. */
-  readonly timeoutMs?: number | undefined
-  /** Whether to wait for a broker that is not up yet, for example in a script that has just started it. */
-  readonly waitForBroker?: boolean | undefined
-  /**
-   * For calls that any broker can serve: a broker that does not respond within this time is skipped, and is tried last.
-   * Default: each broker gets `timeoutMs`.
-   */
-  readonly passOverMs?: number | undefined
-  /**
-   * A broker that has owed a response and sent nothing for this long is silent. `atResponding` leaves it out, and a call that any broker
-   * can serve is repeated at another one, as is a call at the controller. All such calls of this client must
-   * therefore be reads. Default: never.
-   */
-  readonly silentAfterMs?: number | undefined
-  /** Maps a broker's advertised address to the address to connect to, for callers that know a better route. */
-  readonly reach?: ((broker: BrokerAddress) => BrokerAddress) | undefined
-  readonly login?: ConnectionOptions["login"]
-  readonly tls?: ClientTls | undefined
-  /** The user whom plans warn about losing access. It grants nothing. Default: the user of `login`. */
-  readonly caller?: Caller | undefined
-  /** Replaces the TCP transport. */
-  readonly connect?: Connect | undefined
-  /** Called once, with the current error, when a call has been retried for a second. */
-  readonly onWaiting?: ((error: ClientError) => void) | undefined
-}
-
-export interface BrokerAddress {
-  readonly nodeId: number
-  readonly host: string
-  readonly port: number
-}
 
 export interface Responses<A> {
   readonly results: ReadonlyArray<A>
@@ -90,74 +35,12 @@ type Address = Pick<BrokerAddress, "host" | "port">
 
 const keyOf = ({ host, port }: Address): string => `${host}:${port}`
 
-const DEFAULT_PORT = 9092
 const DEFAULT_TIMEOUT_MS = 30_000
-const RETRY_FIRST_MS = 20
-const RETRY_MS_MAX = 500
-const NOTIFY_AFTER_MS = 1_000
-
-/** Parses a list such as `a:1,b,[::1]:3`. Returns undefined if a part is not an address. */
-export function parseBootstrap(text: string): ReadonlyArray<{ host: string; port: number }> | undefined {
-  const addresses: Array<{ host: string; port: number }> = []
-  for (const part of text.split(",").map((piece) => piece.trim())) {
-    if (part === "") continue
-    const match = /^(?:\[([^\]]+)\]|([^:[\]\s]+))(?::(\d{1,5}))?$/.exec(part)
-    const port = match?.[3] === undefined ? DEFAULT_PORT : Number(match[3])
-    if (match === null || port < 1 || port > 65_535) return undefined
-    addresses.push({ host: (match[1] ?? match[2])!, port })
-  }
-  return addresses.length === 0 ? undefined : addresses
-}
-
-/** Ends retries before the timeout, for a caller that has other work and tries again later. */
-export const RetryMsMax: Context.Reference<number> = Context.Reference("chronik/client/RetryMsMax", {
-  defaultValue: () => Number.POSITIVE_INFINITY
-})
 
 /** Calls at a certain broker share their connection only with calls that have the same purpose. */
 export const ConnectionPurpose: Context.Reference<string> = Context.Reference("chronik/client/ConnectionPurpose", {
   defaultValue: () => ""
 })
-
-/** Ends instead of a pause that would last beyond the timeout. It calls `onWaiting` at most once. */
-const retries = (
-  startMs: number,
-  timeoutMs: number,
-  onWaiting: ((error: ClientError) => void) | undefined
-): Schedule.Schedule<unknown, ClientError> => {
-  let notified = false
-  return Schedule.min([Schedule.exponential(RETRY_FIRST_MS), Schedule.spaced(RETRY_MS_MAX)]).pipe(
-    Schedule.setInputType<ClientError>(),
-    Schedule.while(({ input, now, duration }) =>
-      RetryMsMax.useSync(
-        (msMax) => input.retriable && now + Duration.toMillis(duration) <= startMs + Math.min(timeoutMs, msMax)
-      )
-    ),
-    Schedule.tap(({ input, now }) =>
-      Effect.sync(() => {
-        if (notified || now - startMs < NOTIFY_AFTER_MS) return
-        notified = true
-        onWaiting?.(input)
-      })
-    )
-  )
-}
-
-/** Retries after retriable errors, with exponential backoff, until `timeoutMs` has passed. */
-export const retrying = <A, R>(
-  timeoutMs: number,
-  attempt: (tries: number) => Effect.Effect<A, ClientError, R>,
-  onWaiting?: (error: ClientError) => void
-): Effect.Effect<A, ClientError, R> =>
-  Effect.flatMap(Clock.currentTimeMillis, (startMs) =>
-    // Producers and consumers call this too, so only a request that has failed pays for a schedule.
-    Effect.catch(attempt(0), (first) =>
-      Effect.retry(
-        Schedule.CurrentMetadata.use(({ attempt: tries }) => (tries === 0 ? Effect.fail(first) : attempt(tries))),
-        retries(startMs, timeoutMs, onWaiting)
-      )
-    )
-  )
 
 export class KafkaClient {
   readonly timeoutMs: number

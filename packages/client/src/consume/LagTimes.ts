@@ -16,8 +16,9 @@ import * as Effect from "effect/Effect"
 import type * as Scope from "effect/Scope"
 import { EARLIEST, LATEST } from "../admin/TopicAdmin.ts"
 import { type ClientError, clientError } from "../connection/ClientError.ts"
+import type { BrokerAddress } from "../connection/ClientOptions.ts"
 import type { Connection } from "../connection/Connection.ts"
-import type { BrokerAddress, KafkaClient } from "../connection/KafkaClient.ts"
+import type { KafkaClient } from "../connection/KafkaClient.ts"
 import { fetchOnce, recordsOf, visitBatches } from "./Fetch.ts"
 
 const REMEMBERED_MAX = 100_000

@@ -21,7 +21,8 @@ import * as Effect from "effect/Effect"
 import { listFeatures } from "../admin/FeatureAdmin.ts"
 import { brokerError, ClientError } from "../connection/ClientError.ts"
 import type { Connection } from "../connection/Connection.ts"
-import { type KafkaClient, RetryMsMax } from "../connection/KafkaClient.ts"
+import type { KafkaClient } from "../connection/KafkaClient.ts"
+import { RetryMsMax } from "../connection/Retry.ts"
 import type { Appended, ProducerIdentity } from "./Produce.ts"
 
 /** The first versions of the new protocol. Unlike later ones, they identify a topic by its name. */

@@ -2,7 +2,7 @@ import { Clock, Effect, Fiber } from "effect"
 import { TestClock } from "effect/testing"
 import { expect, test } from "vitest"
 import { ClientError } from "../../src/connection/ClientError.ts"
-import { RetryMsMax, retrying } from "../../src/connection/KafkaClient.ts"
+import { RetryMsMax, retrying } from "../../src/connection/Retry.ts"
 
 /** Runs attempts that all fail. Returns their start times, the errors that were announced, and the last error. */
 const run = (timeoutMs: number, { attemptMs = 0, retriable = true, msMax = Number.POSITIVE_INFINITY } = {}) =>

@@ -60,6 +60,7 @@ it("continues from the incomplete copy of a learner, and waits for a learner tha
   const op = { ...unchanged, replicas: [1, 3], adding: [3], removing: [], target: [1, 3] }
   const image = after(clusterWith([1]), { _tag: "PartitionOps", ops: [op] }, wipe(1))
   expect(rejectionOf(after(image, fence(3)))).toContain("Node 3 is down")
+  expect(Result.getOrThrow(decide(image)).restartOffset).toBe(-1)
   expect(partitionOf(after(image, commandOf(image)))).toMatchObject({ replicas: [3], adding: [], leader: 3 })
 })
 

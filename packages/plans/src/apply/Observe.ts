@@ -4,11 +4,8 @@ import { clientQuotas } from "@chronik-effect/client/admin/QuotaAdmin.ts"
 import { listTopics } from "@chronik-effect/client/admin/TopicAdmin.ts"
 import { listUsers } from "@chronik-effect/client/admin/UserAdmin.ts"
 import type { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
-import {
-  type KafkaClient,
-  type KafkaClientOptions,
-  makeKafkaClient
-} from "@chronik-effect/client/connection/KafkaClient.ts"
+import type { KafkaClientOptions } from "@chronik-effect/client/connection/ClientOptions.ts"
+import { type KafkaClient, makeKafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 import { ifOffered } from "@chronik-effect/client/connection/Refusal.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { ListPartitionReassignmentsApi } from "@chronik-effect/core/protocol/messages/46_ListPartitionReassignments.ts"

@@ -5,7 +5,7 @@
  */
 
 import { ClientError, clientError } from "@chronik-effect/client/connection/ClientError.ts"
-import { RetryMsMax } from "@chronik-effect/client/connection/KafkaClient.ts"
+import { RetryMsMax } from "@chronik-effect/client/connection/Retry.ts"
 import { makeUuid } from "@chronik-effect/core/base/Uuid.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { runtime } from "@chronik-effect/platform/runtime/Runtime.ts"

@@ -1,6 +1,6 @@
 /** Decides who loses or gains access when ACLs are created or deleted. Pure. */
 
-import type { Caller } from "@chronik-effect/client/connection/KafkaClient.ts"
+import type { Caller } from "@chronik-effect/client/connection/ClientOptions.ts"
 import {
   type Acl,
   aclKey,

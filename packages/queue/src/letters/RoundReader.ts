@@ -2,7 +2,8 @@
 
 import { describeGroup } from "@chronik-effect/client/admin/GroupAdmin.ts"
 import { type ClientError, clientError } from "@chronik-effect/client/connection/ClientError.ts"
-import { type KafkaClient, retrying } from "@chronik-effect/client/connection/KafkaClient.ts"
+import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
+import { retrying } from "@chronik-effect/client/connection/Retry.ts"
 import { sizeOf } from "@chronik-effect/client/produce/BatchingProducer.ts"
 import type { ReadRecord } from "@chronik-effect/core/record/Records.ts"
 import * as Effect from "effect/Effect"

@@ -5,7 +5,8 @@
  * just wakes the movers, whose own fetches then handle it.
  */
 import { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
-import type { BrokerAddress, KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
+import type { BrokerAddress } from "@chronik-effect/client/connection/ClientOptions.ts"
+import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 import { type Range, readAt } from "@chronik-effect/client/consume/RangeReader.ts"
 import * as Deferred from "effect/Deferred"
 import * as Effect from "effect/Effect"

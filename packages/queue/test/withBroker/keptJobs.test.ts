@@ -2,7 +2,7 @@
 
 import { setShareOffsets } from "@chronik-effect/client/admin/ShareGroupAdmin.ts"
 import { EARLIEST, listOffset } from "@chronik-effect/client/admin/TopicAdmin.ts"
-import { RetryMsMax } from "@chronik-effect/client/connection/KafkaClient.ts"
+import { RetryMsMax } from "@chronik-effect/client/connection/Retry.ts"
 import { makeProducer } from "@chronik-effect/client/produce/Produce.ts"
 import { openTransactions } from "@chronik-effect/client/produce/Transactions.ts"
 import { Codec } from "@chronik-effect/core/record/RecordBatch.ts"

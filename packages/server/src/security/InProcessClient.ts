@@ -3,7 +3,8 @@
  * require authentication, and the other nodes through their peer ports.
  */
 
-import { type KafkaClientOptions, makeKafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
+import type { KafkaClientOptions } from "@chronik-effect/client/connection/ClientOptions.ts"
+import { makeKafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 import type { Requester } from "@chronik-effect/core/security/Authorizer.ts"
 import type { Connect } from "@chronik-effect/platform/net/NetClient.ts"
 import { Effect } from "effect"

@@ -1,11 +1,8 @@
 /** `apply FILE` and `apply --export`, for any Kafka-compatible cluster. */
 import type { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
-import {
-  type KafkaClient,
-  type KafkaClientOptions,
-  makeKafkaClient,
-  RetryMsMax
-} from "@chronik-effect/client/connection/KafkaClient.ts"
+import type { KafkaClientOptions } from "@chronik-effect/client/connection/ClientOptions.ts"
+import { type KafkaClient, makeKafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
+import { RetryMsMax } from "@chronik-effect/client/connection/Retry.ts"
 import { plural } from "@chronik-effect/core/text/Plural.ts"
 import { exportLines } from "@chronik-effect/plans/apply/Export.ts"
 import { AT_ONCE, lacksAuthorizer, observe, type Target } from "@chronik-effect/plans/apply/Observe.ts"

@@ -6,7 +6,8 @@
 
 import * as Admin from "@chronik-effect/client/admin/TopicAdmin.ts"
 import type { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
-import { type KafkaClient, parseBootstrap } from "@chronik-effect/client/connection/KafkaClient.ts"
+import { parseBootstrap } from "@chronik-effect/client/connection/ClientOptions.ts"
+import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 import { readPartition } from "@chronik-effect/client/consume/Fetch.ts"
 import { warningsOf } from "@chronik-effect/client/health/ArchiveHealth.ts"
 import { type ClusterHealth, clusterHealth } from "@chronik-effect/client/health/ClusterHealth.ts"

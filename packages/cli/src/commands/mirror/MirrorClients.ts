@@ -1,8 +1,9 @@
 /** The two clients of `mirror`, whose errors name their cluster and its flags. */
 
 import { ClientError, type ClientErrorKind, clientError } from "@chronik-effect/client/connection/ClientError.ts"
+import { type KafkaClientOptions, parseBootstrap } from "@chronik-effect/client/connection/ClientOptions.ts"
 import type { Connection } from "@chronik-effect/client/connection/Connection.ts"
-import { KafkaClient, type KafkaClientOptions, parseBootstrap } from "@chronik-effect/client/connection/KafkaClient.ts"
+import { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { FetchApi } from "@chronik-effect/core/protocol/messages/01_Fetch.ts"
 import { ListOffsetsApi } from "@chronik-effect/core/protocol/messages/02_ListOffsets.ts"

@@ -2,8 +2,8 @@
 
 import { groupOffsetsAt, lookUpGroup, PENDING_OFFSET } from "@chronik-effect/client/admin/GroupAdmin.ts"
 import { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
-import { RetryMsMax } from "@chronik-effect/client/connection/KafkaClient.ts"
 import { orRefusal } from "@chronik-effect/client/connection/Refusal.ts"
+import { RetryMsMax } from "@chronik-effect/client/connection/Retry.ts"
 import * as Clock from "effect/Clock"
 import * as Effect from "effect/Effect"
 import type { Findings, Mirror, MirroredTopic, PlanPart } from "../state/Mirror.ts"

@@ -1,7 +1,7 @@
 /** Gives the partitions their turns to copy and to verify, in bounded memory, and saves how far they are. */
 
 import { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
-import { RetryMsMax } from "@chronik-effect/client/connection/KafkaClient.ts"
+import { RetryMsMax } from "@chronik-effect/client/connection/Retry.ts"
 import { ZERO_UUID } from "@chronik-effect/core/base/Uuid.ts"
 import { MAX_MESSAGE_BYTES_LIMIT } from "@chronik-effect/core/config/TopicConfig.ts"
 import * as Clock from "effect/Clock"

@@ -2,7 +2,7 @@
 import { deleteRecords } from "@chronik-effect/client/admin/TopicAdmin.ts"
 import { brokerError, type ClientError, clientError } from "@chronik-effect/client/connection/ClientError.ts"
 import type { Connection } from "@chronik-effect/client/connection/Connection.ts"
-import { RetryMsMax } from "@chronik-effect/client/connection/KafkaClient.ts"
+import { RetryMsMax } from "@chronik-effect/client/connection/Retry.ts"
 import { readAt } from "@chronik-effect/client/consume/RangeReader.ts"
 import { ZERO_UUID } from "@chronik-effect/core/base/Uuid.ts"
 import { mirrorSource } from "@chronik-effect/core/config/MirrorSource.ts"

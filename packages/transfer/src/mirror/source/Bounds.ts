@@ -1,8 +1,9 @@
 /** Reads the start and end offsets of many partitions, with three requests per leader. */
 import { EARLIEST, LATEST } from "@chronik-effect/client/admin/TopicAdmin.ts"
 import { brokerError, ClientError } from "@chronik-effect/client/connection/ClientError.ts"
+import type { BrokerAddress } from "@chronik-effect/client/connection/ClientOptions.ts"
 import type { Connection } from "@chronik-effect/client/connection/Connection.ts"
-import type { BrokerAddress, KafkaClient, PartitionMetadata } from "@chronik-effect/client/connection/KafkaClient.ts"
+import type { KafkaClient, PartitionMetadata } from "@chronik-effect/client/connection/KafkaClient.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { ListOffsetsApi } from "@chronik-effect/core/protocol/messages/02_ListOffsets.ts"
 import { MetadataApi, type MetadataResponse } from "@chronik-effect/core/protocol/messages/03_Metadata.ts"

@@ -1,0 +1,73 @@
+/** The options of a Kafka client, and what follows from them. */
+import { anonymous, type Principal, userPrincipal } from "@chronik-effect/core/security/Principal.ts"
+import type { ClientTls, Connect } from "@chronik-effect/platform/net/NetClient.ts"
+import type { ClientError } from "./ClientError.ts"
+import type { ConnectionOptions } from "./Connection.ts"
+
+/** A client as the broker sees it. Only a client inside a node knows its `host`. */
+export interface Caller {
+  readonly principal: Principal
+  readonly host?: string
+  /** The SASL mechanism, if the login names one. */
+  readonly mechanism?: string | undefined
+}
+
+/** Only the broker knows the principal of a token or a certificate. */
+export function callerOf({ login, tls }: KafkaClientOptions): Caller | undefined {
+  if (login === undefined) return tls?.cert || tls?.pfx ? undefined : { principal: anonymous }
+  return "user" in login && !login.token
+    ? { principal: userPrincipal(login.user), mechanism: login.mechanism }
+    : undefined
+}
+
+export interface KafkaClientOptions {
+  /** A comma-separated list of `host:port`. The default port is 9092. */
+  readonly bootstrap: string
+  readonly clientId?: string | undefined
+  /** The timeout for connecting, for each response, and for all attempts of a retried call together. */
+  readonly timeoutMs?: number | undefined
+  /** Whether to wait for a broker that is not up yet, for example in a script that has just started it. */
+  readonly waitForBroker?: boolean | undefined
+  /**
+   * For calls that any broker can serve: a broker that does not respond within this time is skipped, and is tried last.
+   * Default: each broker gets `timeoutMs`.
+   */
+  readonly passOverMs?: number | undefined
+  /**
+   * A broker that has owed a response and sent nothing for this long is silent. `atResponding` leaves it out, and a call that any broker
+   * can serve is repeated at another one, as is a call at the controller. All such calls of this client must
+   * therefore be reads. Default: never.
+   */
+  readonly silentAfterMs?: number | undefined
+  /** Maps a broker's advertised address to the address to connect to, for callers that know a better route. */
+  readonly reach?: ((broker: BrokerAddress) => BrokerAddress) | undefined
+  readonly login?: ConnectionOptions["login"]
+  readonly tls?: ClientTls | undefined
+  /** The user whom plans warn about losing access. It grants nothing. Default: the user of `login`. */
+  readonly caller?: Caller | undefined
+  /** Replaces the TCP transport. */
+  readonly connect?: Connect | undefined
+  /** Called once, with the current error, when a call has been retried for a second. */
+  readonly onWaiting?: ((error: ClientError) => void) | undefined
+}
+
+export interface BrokerAddress {
+  readonly nodeId: number
+  readonly host: string
+  readonly port: number
+}
+
+const DEFAULT_PORT = 9092
+
+/** Parses a list such as `a:1,b,[::1]:3`. Returns undefined if a part is not an address. */
+export function parseBootstrap(text: string): ReadonlyArray<{ host: string; port: number }> | undefined {
+  const addresses: Array<{ host: string; port: number }> = []
+  for (const part of text.split(",").map((piece) => piece.trim())) {
+    if (part === "") continue
+    const match = /^(?:\[([^\]]+)\]|([^:[\]\s]+))(?::(\d{1,5}))?$/.exec(part)
+    const port = match?.[3] === undefined ? DEFAULT_PORT : Number(match[3])
+    if (match === null || port < 1 || port > 65_535) return undefined
+    addresses.push({ host: (match[1] ?? match[2])!, port })
+  }
+  return addresses.length === 0 ? undefined : addresses
+}
