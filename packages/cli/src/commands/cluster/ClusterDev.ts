@@ -6,14 +6,15 @@
  */
 
 import { accessSync, constants, mkdirSync } from "node:fs"
-import { resolve } from "node:path"
+import { isAbsolute, resolve } from "node:path"
 import { DEFAULT_KAFKA_PORT } from "@chronik-effect/admin/transport/LocalCluster.ts"
 import { REGISTRY_PORT_DEFAULT } from "@chronik-effect/core/config/BrokerRegistryConfigs.ts"
 import { plural } from "@chronik-effect/core/text/Plural.ts"
 import { readInt } from "@chronik-effect/platform/input/Values.ts"
 import { CliFailure, usage } from "@chronik-effect/platform/terminal/CliFailure.ts"
-import { print, stdout } from "@chronik-effect/platform/terminal/Output.ts"
+import { print, stdout, warn } from "@chronik-effect/platform/terminal/Output.ts"
 import { shellWord } from "@chronik-effect/platform/terminal/ShellWord.ts"
+import { isUrl } from "@chronik-effect/transfer/objects/Location.ts"
 import type { Parsed } from "../../args/Command.ts"
 import { isSet } from "../../args/Flags.ts"
 import { DevCluster, PORT_MAX } from "../../dev/DevCluster.ts"
@@ -52,6 +53,18 @@ function registryPortOf(parsed: Parsed, nodes: number): number | undefined {
   )
 }
 
+/** The nodes run in the cluster's directory. Existing clusters have their archives there, so a relative path keeps that meaning. */
+function warnAboutRelativePaths({ flags }: Parsed, directory: string): void {
+  for (const flag of ["archive", "restore-from"]) {
+    const location = flags.get(flag)?.[0]?.trim()
+    if (!location || isUrl(location) || isAbsolute(location) || /^(~|file:|(off|false)$)/i.test(location)) continue
+    warn(
+      `--${flag} is relative to the cluster's directory, so it means ${resolve(directory, location)}. ` +
+        "To keep a backup when that directory is deleted, use an absolute path outside it."
+    )
+  }
+}
+
 export async function dev(parsed: Parsed): Promise<number> {
   const nodes = readInt(parsed.flags.get("nodes")?.[0] ?? DEFAULT_NODES, "--nodes", 1, NODES_MAX, "a number of nodes")
   const portText = parsed.flags.get("kafka-port")?.[0] ?? String(DEFAULT_KAFKA_PORT)
@@ -65,6 +78,7 @@ export async function dev(parsed: Parsed): Promise<number> {
   } catch (error) {
     throw new CliFailure(`Cannot use the --data-dir ${directory}: ${(error as Error).message}.`)
   }
+  warnAboutRelativePaths(parsed, directory)
   const { paint } = stdout
   const report = (node: DevNode, what: string) =>
     print(`  ${paint("bold", `node ${node.node}`)}  127.0.0.1:${node.kafkaPort}  ${what}`)

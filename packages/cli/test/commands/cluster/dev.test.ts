@@ -9,7 +9,7 @@ import { isFree } from "../../../../../test/support/Ports.ts"
 let cluster: DevCluster
 beforeAll(async () => {
   // A file cannot hold an archive.
-  cluster = await DevCluster.start({ flags: ["--archive", import.meta.filename] })
+  cluster = await DevCluster.start({ flags: ["--archive", "node-1.log"] })
 }, PATIENCE_MS)
 afterAll(() => cluster.dispose(), PATIENCE_MS)
 
@@ -21,6 +21,10 @@ describe("cluster dev", { timeout: PATIENCE_MS }, () => {
 
   it("shows the nodes' warnings about the archive", async () => {
     await expect.poll(() => cluster.shown).toMatch(/warning: The archive is falling behind.*path of a directory/)
+  })
+
+  it("says where a relative archive is", () => {
+    expect(cluster.shown).toMatch(/--archive is relative to the cluster's directory, so it means \/\S+\/node-1\.log\./)
   })
 
   it("kills a node, which the others notice, and starts it again", async () => {
