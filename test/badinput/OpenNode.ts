@@ -7,7 +7,7 @@ import { GroupCoordinator } from "@chronik-effect/server/coordinator/GroupCoordi
 import { MetadataStore } from "@chronik-effect/server/metadata/MetadataStore.ts"
 import { KafkaListener } from "@chronik-effect/server/network/KafkaListener.ts"
 import { Partitions } from "@chronik-effect/server/replication/Partitions.ts"
-import { layer } from "@chronik-effect/server/Standalone.ts"
+import { layer, layerWithoutCluster } from "@chronik-effect/server/Standalone.ts"
 import { Clock, Context, Effect, Exit, Layer, Scope } from "effect"
 import { expect, vi } from "vitest"
 import { IN_TIME, runningClock } from "../support/Time.ts"
@@ -33,15 +33,18 @@ export const openNode = async (
   const errors: Array<string> = []
   const spy = vi.spyOn(console, "error").mockImplementation((line) => void errors.push(String(line)))
   const scope = Scope.makeUnsafe()
-  const node = layer({
-    ...defaultNodeConfig,
-    kafkaPort: 0,
-    durability: "ephemeral",
-    logFormat: "json",
-    logLevel,
-    broker: new Map(Object.entries(broker)),
-    ...values
-  })
+  const node = layer(
+    {
+      ...defaultNodeConfig,
+      kafkaPort: 0,
+      durability: "ephemeral",
+      logFormat: "json",
+      logLevel,
+      broker: new Map(Object.entries(broker)),
+      ...values
+    },
+    Layer.merge(layerWithoutCluster, Layer.succeedContext(overrides))
+  )
   const services = await Effect.runPromise(
     Layer.build(node).pipe(
       Scope.provide(scope),

@@ -24,6 +24,7 @@ import { snapshotPath } from "@chronik-effect/server/storage/log/ProducerSnapsho
 import { Wal } from "@chronik-effect/server/storage/wal/Wal.ts"
 import * as WalLayer from "@chronik-effect/server/storage/wal/WalLayer.ts"
 import { Context, Effect, Exit, Layer, Scope } from "effect"
+import { withAmbient } from "../../packages/server/test/Ambient.ts"
 import type { SimulatedDisk } from "./SimulatedDisk.ts"
 
 export const DATA = "/data"
@@ -194,4 +195,4 @@ export const startStack = (disk: Disk["Service"], options: StackOptions = {}): E
       begin: () => Effect.runSyncWith(get)(startFlushing),
       close: Scope.close(scope, Exit.void)
     }
-  })
+  }).pipe(withAmbient)

@@ -13,6 +13,7 @@ import * as PeerLinks from "@chronik-effect/server/peer/PeerLinks.ts"
 import { Peers } from "@chronik-effect/server/peer/Peers.ts"
 import { Deferred, Effect } from "effect"
 import { afterEach, describe, expect, it } from "vitest"
+import { withAmbient } from "../../packages/server/test/Ambient.ts"
 import { ask, makeWriters, statusOf, untilHealthy } from "./cluster/Cluster.ts"
 import { compareDisks } from "./cluster/Disks.ts"
 import { Nodes } from "./cluster/Nodes.ts"
@@ -150,7 +151,7 @@ describe("a degraded node", { tags: ["full"], timeout: 2 * PATIENCE_MS }, () => 
     const writers = await makeWriters(nodes, "small", PARTITIONS, 5)
     const stopped = new AbortController()
     const writing = Promise.all(writers.map((writer) => writer.run(stopped.signal)))
-    await Promise.race([Effect.runPromise(flood(nodes, clusterId)), writing])
+    await Promise.race([Effect.runPromise(withAmbient(flood(nodes, clusterId))), writing])
     expect(residentBytes(nodes.processes[0]!.pid) - before).toBeLessThan(GROWTH_BYTES_MAX)
     const counts = writers.map(({ offsets }) => offsets.length)
     await expect

@@ -17,6 +17,7 @@ import { readWhole } from "@chronik-effect/server/io/disk/Disk.ts"
 import { readOldCheckpoint } from "@chronik-effect/server/storage/legacy/OldCheckpoint.ts"
 import { Effect, Logger } from "effect"
 import { expect, it } from "vitest"
+import { withAmbient } from "../../packages/server/test/Ambient.ts"
 import { makeBatch, topicIdOf } from "../../packages/server/test/storage/log/PartitionStoreWorld.ts"
 import { diskOf, markOld, startImported, summaryOf } from "./OldImages.ts"
 import { LOSSES, type SimulatedDisk } from "./SimulatedDisk.ts"
@@ -57,7 +58,7 @@ const recover = (disk: SimulatedDisk, hasPeers = true) =>
     const { store, stores } = yield* startImported(disk.service, hasPeers)
     while (disk.alive && stores.context.garbage.size > 0) yield* Effect.yieldNow
     return yield* summaryOf(store)
-  }).pipe(Effect.scoped, Effect.provide(Logger.layer([])), Effect.runPromise)
+  }).pipe(Effect.scoped, Effect.provide(Logger.layer([])), withAmbient, Effect.runPromise)
 
 const formatOf = (disk: SimulatedDisk): number =>
   JSON.parse(Buffer.from(readWhole(disk.service, "/data/node.json")).toString()).format
@@ -100,7 +101,7 @@ it.each(["relocated", "swap", "torn", "clean"])("the files of the %s disk get th
       file.scan(file.start, (bytes, pos) => timestamps.push(maxTimestamp(bytes, pos)) > 0)
       expect(file.entry.maxTimestamp).toBe(Math.max(...timestamps))
     }
-  }).pipe(Effect.scoped, Effect.provide(Logger.layer([])), Effect.runPromise)
+  }).pipe(Effect.scoped, Effect.provide(Logger.layer([])), withAmbient, Effect.runPromise)
 )
 
 it("bytes and names that a killed process left in the page cache survive a power loss after the import", async () => {

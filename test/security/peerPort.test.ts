@@ -11,6 +11,7 @@ import { Peers, PeerTunnels } from "@chronik-effect/server/peer/Peers.ts"
 import { Effect, Logger } from "effect"
 import { afterAll, beforeAll, expect, it, vi } from "vitest"
 import { startCluster } from "../../packages/server/src/Cluster.ts"
+import { withAmbient } from "../../packages/server/test/Ambient.ts"
 import { freePort } from "../support/BrokerProcess.ts"
 
 const HOST = "127.0.0.1"
@@ -88,7 +89,9 @@ it("accepts no write and opens no tunnel for a process that is not a member", as
     return yield* Effect.flip(tunnels.open(1, "kafka", { data: ignore, closed: ignore }))
   })
   const links = PeerLinks.layer({ host: HOST, port: 0, secret: SECRET, identity })
-  const rejection = await Effect.runPromise(outsider.pipe(Effect.provide(links), Effect.provide(Logger.layer([]))))
+  const rejection = await Effect.runPromise(
+    outsider.pipe(Effect.provide(links), withAmbient, Effect.provide(Logger.layer([])))
+  )
   expect(rejection.message).toContain("does not know node 99 as a member")
   // A later write is applied, so the earlier one would be too.
   await adminOf(1).createTopic({ topic: "later", partitions: 1, replicationFactor: 1 })

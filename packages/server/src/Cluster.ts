@@ -12,6 +12,7 @@ import { Deferred, Effect, Exit, Layer, Scope } from "effect"
 import { checkStoredAcls } from "./access/OpenPeerPort.ts"
 import { ClusterTiming } from "./actor/ClusterTiming.ts"
 import { supervise } from "./actor/Supervisor.ts"
+import { PeerClocks } from "./actor/WallClock.ts"
 import { serveTraces } from "./admin/traces/TraceCalls.ts"
 import { Archive } from "./archive/service/Archive.ts"
 import { BrokerLifecycle } from "./cluster/BrokerLifecycle.ts"
@@ -40,7 +41,15 @@ import { NodeConfig, type NodeConfigShape } from "./config/NodeConfig.ts"
 import type { NodeConfigValues, PeerSetting } from "./config/NodeSettings.ts"
 import type { RunningNode } from "./config/StartReport.ts"
 import { layerTransactionPeers } from "./coordinator/TransactionPeers.ts"
-import { directoryOf, layerIdentity, layerNode, type Platform, platformOf, startFlushing } from "./Layers.ts"
+import {
+  directoryOf,
+  layerIdentity,
+  layerNode,
+  layerObservability,
+  type Platform,
+  platformOf,
+  startFlushing
+} from "./Layers.ts"
 import { liveBrokerViews } from "./metadata/ClusterView.ts"
 import { ControllerRequests } from "./metadata/ControllerRequests.ts"
 import { MetadataLog } from "./metadata/MetadataLog.ts"
@@ -52,6 +61,7 @@ import { layerPeerSecurity } from "./network/PeerSecurity.ts"
 import { asIdle } from "./observe/Fibers.ts"
 import { layerNetworkPartition, layerPartitionedCalls } from "./peer/NetworkPartition.ts"
 import * as PeerLinks from "./peer/PeerLinks.ts"
+import { ClusterPeers, PeerRpc } from "./peer/PeerRpc.ts"
 import { type PeerEvents, PeerSwitch } from "./peer/PeerSwitch.ts"
 import { Peers, PeerTunnels } from "./peer/Peers.ts"
 import { layerPeerRpc } from "./peer/rpc/Layer.ts"
@@ -87,7 +97,11 @@ const layerPeers = (config: NodeConfigShape, peers: ReadonlyArray<PeerSetting>) 
   )
   const { dev } = config
   const Calls = layerPeerRpc(sessionMs)
-  return Connecting.pipe(
+  const Reachable = Layer.effect(
+    ClusterPeers,
+    Effect.all({ rpc: PeerRpc, tunnels: PeerTunnels, extension: CurrentExtension })
+  )
+  return Layer.merge(Connecting, Reachable).pipe(
     Layer.provideMerge(dev === undefined ? Calls : Layer.provide(layerPartitionedCalls(dev.isPartitioned), Calls)),
     Layer.provideMerge(PeerSwitch.layer),
     Layer.provideMerge(
@@ -335,7 +349,7 @@ export const layerClusterNode = (
   const start = startFrom(undefined)
   const PeerAccess = layerPeers(config, peers).pipe(
     Layer.provideMerge(layerIdentity(config, platform)),
-    Layer.provideMerge(platform.disk)
+    Layer.provideMerge(Layer.mergeAll(platform.disk, PeerClocks.layer, layerObservability))
   )
   return Layer.effectContext(
     Effect.catch(start, (error) =>

@@ -10,9 +10,10 @@ import { Context, Effect, Layer } from "effect"
 import * as AccessControl from "./access/AccessControl.ts"
 import { Deadlines } from "./actor/Deadlines.ts"
 import { superviseConnection } from "./actor/SupervisedConnection.ts"
-import { layerPeerClocks } from "./actor/WallClock.ts"
+import { ClockHistory, PeerClocks } from "./actor/WallClock.ts"
 import type { NodeRef, NodeServices } from "./admin/AdminServer.ts"
 import type * as ArchiveCode from "./archive/ArchiveLayer.ts"
+import { Archive } from "./archive/service/Archive.ts"
 import { type RestoreCode, restoreLayers } from "./ClusterRestore.ts"
 import { layerClusterEvents } from "./cluster/ClusterEvents.ts"
 import { Upgrade } from "./cluster/Upgrade.ts"
@@ -40,20 +41,20 @@ import { watchRestore } from "./metadata/RestoreWatch.ts"
 import { layerStoreChanges } from "./metadata/StoreChanges.ts"
 import { layerTierCheck } from "./metadata/TierCheck.ts"
 import { AdminPort } from "./network/AdminPort.ts"
+import { CurrentAuthenticator } from "./network/Authenticator.ts"
 import { makeListenerCertificates } from "./network/Certificates.ts"
 import { connectionLimitsOf, connectionRatesOf, inFlightBytesMaxOf } from "./network/ConnectionLimits.ts"
 import { KafkaListener, type KafkaListenerOptions } from "./network/KafkaListener.ts"
 import { KafkaPort } from "./network/KafkaPort.ts"
 import type { RequestHandler } from "./network/RequestHandler.ts"
-import { EventLog, Events } from "./observe/EventLog.ts"
-import { FiberRegistry, Fibers } from "./observe/Fibers.ts"
-import { MeasureSet, Measures } from "./observe/Measures.ts"
-import { NodeHealth, ProblemList } from "./observe/NodeHealth.ts"
-import { FlightRecorder, Recorder } from "./observe/Recorder.ts"
+import { Events } from "./observe/EventLog.ts"
+import { makeObservability, type Observability } from "./observe/Observability.ts"
+import { FlightRecorder } from "./observe/Recorder.ts"
 import { reportSlowRequests } from "./observe/SlowRequests.ts"
 import { ClientQuotas } from "./quota/ClientQuotas.ts"
 import * as BatchProposer from "./replication/BatchProposer.ts"
 import type * as Partitions from "./replication/Partitions.ts"
+import { layerNoTiers } from "./replication/TieredLogs.ts"
 import { type RegistryPortLayer, registryLayers } from "./SchemaRegistry.ts"
 import { makeStarted, Started } from "./Started.ts"
 import { ShareGroups } from "./share/ShareGroups.ts"
@@ -181,11 +182,11 @@ const layerSaslIfUsed = (config: NodeConfigShape) =>
           return layerAuthentication(config.durability === "ephemeral" ? undefined : config.dataDir)
         })
       )
-    : Layer.empty
+    : CurrentAuthenticator.layerOff
 
 /** The archive, loaded only if the node has one. It stops after the listener, so that its last point misses nothing. */
 const layerArchiveIfUsed = ({ archive }: NodeConfigShape, { objectStore, archiveCode }: Platform) => {
-  if (archive === undefined) return Layer.empty
+  if (archive === undefined) return Layer.merge(Archive.layerOff, layerNoTiers)
   const code = archiveCode ? Effect.succeed(archiveCode) : Effect.promise(() => import("./archive/ArchiveLayer.ts"))
   return Layer.unwrap(Effect.map(code, ({ layerArchive }) => layerArchive(archive, objectStore?.(archive))))
 }
@@ -367,24 +368,14 @@ export interface NodeParts<OM, EM, RM, EP, RP, OR, ER, RR, RS> {
   readonly rejected?: Effect.Effect<string>
 }
 
-/**
- * The node's observability state. These are context references, so that every fiber and layer writes to its own node's
- * instance.
- */
-const Observability = Layer.mergeAll(
-  Layer.sync(Measures, () => new MeasureSet()),
-  Layer.sync(Fibers, () => new FiberRegistry()),
-  Layer.succeed(ConnectionWatch, superviseConnection),
-  Layer.sync(NodeHealth, () => new ProblemList()),
-  Layer.effectContext(
-    Effect.sync(() => {
-      const events = new EventLog()
-      const recorder = new Recorder()
-      reportSlowRequests(recorder, events)
-      return Context.make(Events, events).pipe(Context.add(FlightRecorder, recorder))
-    })
+/** The node's own instances, to which all of its fibers and layers write. */
+export const layerObservability: Layer.Layer<Observability> = Layer.syncContext(() => {
+  const services = makeObservability()
+  reportSlowRequests(Context.get(services, FlightRecorder), Context.get(services, Events))
+  return Context.add(services, ConnectionWatch, (connection) =>
+    Effect.provide(superviseConnection(connection), services)
   )
-)
+})
 
 /** Starts after the listener, so that its finalizer runs first. */
 const ShareShutdown = Layer.effectDiscard(ShareGroups.use((shares) => Effect.addFinalizer(() => shares.beginShutdown)))
@@ -433,13 +424,13 @@ export const layerNode = <OM, EM, RM, EP, RP, OR, ER, RR, RS>(
   const Base = Layer.mergeAll(
     platform.registryPort?.(registry.Port) ?? registry.Port,
     platform.adminPort?.(nodeRef) ?? layerAdminPort(config, nodeRef),
-    Layer.merge(platform.disk, layerPeerClocks()),
+    Layer.merge(platform.disk, PeerClocks.layer),
     Deadlines.layer,
     BatchProposer.layer,
     layerPort(config)
   )
   const Storage = layerWal(config, platform).pipe(
-    Layer.provideMerge(platform.locks ? layerClockHistory(directory, platform.lastRunMillis) : Layer.empty),
+    Layer.provideMerge(platform.locks ? layerClockHistory(directory, platform.lastRunMillis) : ClockHistory.layerOff),
     Layer.provideMerge(layerIdentity(config, platform))
   )
   const Serving = layerHandlers.pipe(
@@ -482,6 +473,6 @@ export const layerNode = <OM, EM, RM, EP, RP, OR, ER, RR, RS>(
     Layer.provideMerge(layerStoreChanges.pipe(Layer.provideMerge(Metadata))),
     Layer.provideMerge(Storage),
     Layer.provideMerge(Base),
-    Layer.provideMerge(Layer.merge(Observability, layerTracer(config)))
+    Layer.provideMerge(Layer.merge(layerObservability, layerTracer(config)))
   )
 }

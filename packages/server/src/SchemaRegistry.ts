@@ -1,11 +1,21 @@
 /** Adds the schema registry to a node. Its code is loaded only if it is enabled. */
-import { Effect, Layer } from "effect"
+import { Context, Effect, Layer } from "effect"
 import type { NodeConfig, NodeConfigShape } from "./config/NodeConfig.ts"
 import type { ListenError } from "./io/net/Net.ts"
 import { type DescriptorShares, shareWithRegistry } from "./io/process/Descriptors.ts"
 import type { CertificateRejected } from "./io/tls/TlsServer.ts"
+import { layerNoRegistry, type RegistryPort } from "./network/RegistryPort.ts"
+import type { Observability } from "./observe/Observability.ts"
+import type { Running } from "./registry/RegistryLayers.ts"
 
-export type RegistryPortLayer = Layer.Layer<never, ListenError | CertificateRejected, NodeConfig>
+/** Connects the port with the registry that starts later. */
+export class RunningRegistry extends Context.Service<RunningRegistry, Running>()("chronik/RunningRegistry") {}
+
+export type RegistryPortLayer = Layer.Layer<
+  RegistryPort | RunningRegistry,
+  ListenError | CertificateRejected,
+  NodeConfig | Observability
+>
 
 const load = Effect.promise(() => import("./registry/RegistryLayers.ts"))
 
@@ -13,9 +23,15 @@ const load = Effect.promise(() => import("./registry/RegistryLayers.ts"))
 export const registryLayers = ({ broker }: NodeConfigShape, descriptors: DescriptorShares | undefined) => {
   const isEnabled = broker.boolean("schema.registry.enable")
   const { registry, rest } = shareWithRegistry(descriptors)
-  const Port: RegistryPortLayer = isEnabled
-    ? Layer.unwrap(Effect.map(load, ({ layerPort }) => layerPort(registry)))
+  const Bound = isEnabled
+    ? Layer.unwrap(Effect.zipWith(load, RunningRegistry, ({ layerPort }, running) => layerPort(registry, running)))
+    : layerNoRegistry
+  const Port: RegistryPortLayer = Layer.provideMerge(
+    Bound,
+    Layer.sync(RunningRegistry, () => ({ registry: undefined, highestIds: new Map() }))
+  )
+  const Running = isEnabled
+    ? Layer.unwrap(Effect.zipWith(load, RunningRegistry, ({ layerRunning }, running) => layerRunning(running)))
     : Layer.empty
-  const Running = isEnabled ? Layer.unwrap(Effect.map(load, ({ layerRunning }) => layerRunning)) : Layer.empty
   return { Port, Running, descriptors: isEnabled ? rest : descriptors }
 }

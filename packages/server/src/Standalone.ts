@@ -13,14 +13,18 @@ import { layerLogging } from "./config/Logging.ts"
 import { NodeConfig, type NodeConfigShape } from "./config/NodeConfig.ts"
 import type { NodeConfigValues } from "./config/NodeSettings.ts"
 import type { RunningNode } from "./config/StartReport.ts"
+import { TransactionPeers } from "./coordinator/TransactionPeers.ts"
 import { monotonicMicros } from "./io/process/EventLoopTick.ts"
 import { directoryOf, layerNode, type Platform, startFlushing } from "./Layers.ts"
+import { type Failovers, layerNoFailovers } from "./metadata/ClientView.ts"
+import { ControllerRequests } from "./metadata/ControllerRequests.ts"
 import { MetadataLog } from "./metadata/MetadataLog.ts"
 import { MetadataStore } from "./metadata/MetadataStore.ts"
 import { AdminPort } from "./network/AdminPort.ts"
 import { KafkaPort } from "./network/KafkaPort.ts"
 import { RegistryPort } from "./network/RegistryPort.ts"
 import { loopWatch } from "./observe/LoopWatch.ts"
+import { ClusterPeers } from "./peer/PeerRpc.ts"
 import * as Partitions from "./replication/Partitions.ts"
 import { Started } from "./Started.ts"
 import { NodeIdentity } from "./storage/directory/NodeIdentity.ts"
@@ -90,12 +94,25 @@ const layerMetadata = (directory: string) =>
     })
   )
 
+/** The services that involve other nodes in a cluster. */
+export const layerWithoutCluster: Layer.Layer<ClusterPeers | ControllerRequests | Failovers | TransactionPeers> =
+  Layer.mergeAll(
+    ClusterPeers.layerStandalone,
+    ControllerRequests.layerStandalone,
+    TransactionPeers.layerStandalone,
+    layerNoFailovers
+  )
+
 /** A standalone node with the given configuration. */
-export const layerStandaloneNode = (config: NodeConfigShape, platform?: Platform) =>
+export const layerStandaloneNode = (
+  config: NodeConfigShape,
+  platform?: Platform,
+  withoutCluster: typeof layerWithoutCluster = layerWithoutCluster
+) =>
   layerNode(
     config,
     {
-      Metadata: layerMetadata(directoryOf(config)),
+      Metadata: Layer.merge(layerMetadata(directoryOf(config)), withoutCluster),
       Replicas: Partitions.layer,
       Registration,
       PeerServices: Layer.empty
@@ -104,8 +121,8 @@ export const layerStandaloneNode = (config: NodeConfigShape, platform?: Platform
   )
 
 /** A complete standalone node as a layer. It accepts clients once the layer is built. */
-export const layer = (values: Partial<NodeConfigValues>) =>
-  Layer.unwrap(Effect.map(NodeConfig, (config) => layerStandaloneNode(config))).pipe(
+export const layer = (values: Partial<NodeConfigValues>, withoutCluster?: typeof layerWithoutCluster) =>
+  Layer.unwrap(Effect.map(NodeConfig, (config) => layerStandaloneNode(config, undefined, withoutCluster))).pipe(
     Layer.provideMerge(NodeConfig.layer(values)),
     Layer.provide(
       layerLogging({ ...values, logFormat: values.logFormat ?? "pretty", logLevel: values.logLevel ?? "info" })

@@ -27,6 +27,7 @@ import * as PartitionStores from "@chronik-effect/server/storage/log/PartitionSt
 import { Wal } from "@chronik-effect/server/storage/wal/Wal.ts"
 import * as WalLayer from "@chronik-effect/server/storage/wal/WalLayer.ts"
 import { Effect, Layer } from "effect"
+import { withAmbient } from "../../../packages/server/test/Ambient.ts"
 
 const BROKER = defaultBrokerConfig("cluster")
 const READ_BYTES = 4 * 1024 * 1024
@@ -146,7 +147,7 @@ const readDisk = (dataDir: string, clusterId: string): Promise<FoundDisk> =>
         }
       }
       return { imageAt: (endOffset: number) => encodeSnapshot(imageBelow(endOffset)), metadataEnd, logs }
-    }).pipe(Effect.provide(layerOn(dataDir)), Effect.scoped)
+    }).pipe(Effect.provide(layerOn(dataDir)), withAmbient, Effect.scoped)
   )
 
 /**

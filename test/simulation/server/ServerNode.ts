@@ -7,6 +7,7 @@
 import type { Prng } from "@chronik-effect/core/base/Prng.ts"
 import { ClusterTiming } from "@chronik-effect/server/actor/ClusterTiming.ts"
 import * as archiveCode from "@chronik-effect/server/archive/ArchiveLayer.ts"
+import type { Archive } from "@chronik-effect/server/archive/service/Archive.ts"
 import { Tuning } from "@chronik-effect/server/archive/service/Tuning.ts"
 import { type Lifecycle, layerClusterNode, makeLifecycle } from "@chronik-effect/server/Cluster.ts"
 import type { Upgrade } from "@chronik-effect/server/cluster/Upgrade.ts"
@@ -20,6 +21,7 @@ import type { Platform } from "@chronik-effect/server/Layers.ts"
 import type { MetadataLog } from "@chronik-effect/server/metadata/MetadataLog.ts"
 import type { MetadataStore } from "@chronik-effect/server/metadata/MetadataStore.ts"
 import type { KafkaListener } from "@chronik-effect/server/network/KafkaListener.ts"
+import type { Observability } from "@chronik-effect/server/observe/Observability.ts"
 import type { Partitions } from "@chronik-effect/server/replication/Partitions.ts"
 import * as restoreCode from "@chronik-effect/server/restore/Startup.ts"
 import { layerStandaloneNode } from "@chronik-effect/server/Standalone.ts"
@@ -66,6 +68,8 @@ export interface NodeParts {
 /** The services of a node that the checkers inspect. */
 export type Services =
   | Started
+  | Archive
+  | Observability
   | MetadataLog
   | MetadataStore
   | Partitions

@@ -12,7 +12,6 @@
 import { assert } from "@chronik-effect/core/base/Assert.ts"
 import type { Prng } from "@chronik-effect/core/base/Prng.ts"
 import type { Runtime } from "@chronik-effect/platform/runtime/Runtime.ts"
-import { FiberRegistry, Fibers } from "@chronik-effect/server/observe/Fibers.ts"
 import { Clock, Context, Duration, Effect, Random, Scheduler, Supervisor } from "effect"
 import { countedSlices } from "../../support/CountedSlices.ts"
 import type { Kernel } from "../kernel/Kernel.ts"
@@ -222,8 +221,6 @@ export class SimProcess {
   /** The context of every fiber in this process: its clock, randomness, scheduler and fiber tracking. */
   readonly context: Context.Context<never> = Context.empty().pipe(
     Context.add(Clock.Clock, this.#effectClock()),
-    // With the shared registry, a dead client would keep its whole simulation in memory.
-    Context.add(Fibers, new FiberRegistry()),
     Context.add(Random.Random, {
       nextIntUnsafe: () =>
         Math.floor(this.random.fraction() * (Number.MAX_SAFE_INTEGER - Number.MIN_SAFE_INTEGER + 1)) +

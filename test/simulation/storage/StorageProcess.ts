@@ -6,9 +6,6 @@
 import { Prng } from "@chronik-effect/core/base/Prng.ts"
 import { compress, decompress } from "@chronik-effect/platform/compression/Compression.ts"
 import { Disk } from "@chronik-effect/server/io/disk/Disk.ts"
-import { EventLog, Events } from "@chronik-effect/server/observe/EventLog.ts"
-import { FiberRegistry, Fibers } from "@chronik-effect/server/observe/Fibers.ts"
-import { NodeHealth, ProblemList } from "@chronik-effect/server/observe/NodeHealth.ts"
 import * as LogCleaner from "@chronik-effect/server/storage/cleaning/LogCleaner.ts"
 import * as Scrub from "@chronik-effect/server/storage/cleaning/Scrub.ts"
 import * as Flusher from "@chronik-effect/server/storage/flush/Flusher.ts"
@@ -19,6 +16,7 @@ import { SegmentFileBuffers } from "@chronik-effect/server/storage/segment/Segme
 import { Wal, WalEvents, type WalFailed } from "@chronik-effect/server/storage/wal/Wal.ts"
 import * as WalLayer from "@chronik-effect/server/storage/wal/WalLayer.ts"
 import { Cause, Clock, Context, Effect, Exit, Layer, Logger, Random, References, Scheduler, Scope } from "effect"
+import { type Ambient, makeAmbient } from "../../../packages/server/test/Ambient.ts"
 import type { SimulatedDisk } from "../../durability/SimulatedDisk.ts"
 import { EventLoop } from "./EventLoop.ts"
 import { NOW_MILLIS } from "./LogModel.ts"
@@ -85,7 +83,7 @@ export class StorageProcess {
   readonly #disk: SimulatedDisk
   readonly #around: Surroundings
   readonly #scope = Scope.makeUnsafe()
-  readonly #services: Context.Context<Scope.Scope | Disk>
+  readonly #services: Context.Context<Scope.Scope | Disk | Ambient>
   #problem: string | undefined
 
   constructor(disk: SimulatedDisk, around: Surroundings = CALM, seed = 1) {
@@ -102,22 +100,18 @@ export class StorageProcess {
       if (isExpected && !Cause.hasDies(cause) && !DEFECT.test(line)) around.warned(line.split("\n")[0]!)
       else this.fail(line)
     })
-    this.#services = Context.make(Scope.Scope, this.#scope).pipe(
+    this.#services = Context.add(makeAmbient(), Scope.Scope, this.#scope).pipe(
       Context.add(Disk, disk.service),
       Context.add(Clock.Clock, clockOf(this.loop, around)),
       Context.add(Scheduler.Scheduler, this.loop.scheduler),
       Context.add(Random.Random, { nextIntUnsafe: () => random.uint32(), nextDoubleUnsafe: () => random.fraction() }),
       Context.add(Logger.CurrentLoggers, new Set([logger])),
-      Context.add(References.TracerEnabled, false),
-      // Nothing global may refer to the fibers, because a crash does not stop them.
-      Context.add(Fibers, new FiberRegistry()),
-      Context.add(Events, new EventLog()),
-      Context.add(NodeHealth, new ProblemList())
+      Context.add(References.TracerEnabled, false)
     )
   }
 
   /** Starts the layers as a node does. The flusher waits for `flusher.start()`. */
-  get starting(): Effect.Effect<Layers, unknown, Scope.Scope | Disk> {
+  get starting(): Effect.Effect<Layers, unknown, Scope.Scope | Disk | Ambient> {
     return buildLayers(this.#around, (error) => this.#disk.alive && this.onWalFailure(error))
   }
 
@@ -142,7 +136,7 @@ export class StorageProcess {
     this.loop.inside(() => Effect.runForkWith(this.#services)(Effect.forkScoped(watched, { startImmediately: true })))
   }
 
-  run<A>(what: string, effect: Effect.Effect<A, unknown, Scope.Scope | Disk>): A {
+  run<A>(what: string, effect: Effect.Effect<A, unknown, Scope.Scope | Disk | Ambient>): A {
     const fiber = this.loop.inside(() => Effect.runForkWith(this.#services)(effect))
     this.until(what, () => fiber.pollUnsafe() !== undefined)
     const exit = fiber.pollUnsafe()!

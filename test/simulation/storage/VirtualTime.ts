@@ -2,9 +2,9 @@
 
 import { Prng } from "@chronik-effect/core/base/Prng.ts"
 import { runtime } from "@chronik-effect/platform/runtime/Runtime.ts"
-import { FiberRegistry, Fibers } from "@chronik-effect/server/observe/Fibers.ts"
 import { Cause, Clock, Effect, Exit, Logger } from "effect"
 import { vi } from "vitest"
+import { type Ambient, withAmbient } from "../../../packages/server/test/Ambient.ts"
 import { SimulatedDisk } from "../../durability/SimulatedDisk.ts"
 import { EventLoop } from "./EventLoop.ts"
 
@@ -22,7 +22,10 @@ export interface VirtualTime {
   readonly timers: () => number
 }
 
-export const inVirtualTime = (seed: number, test: (time: VirtualTime) => Effect.Effect<void, unknown>): void => {
+export const inVirtualTime = (
+  seed: number,
+  test: (time: VirtualTime) => Effect.Effect<void, unknown, Ambient>
+): void => {
   const [loop, random] = [new EventLoop(), new Prng(seed)]
   const attach = (disk: SimulatedDisk): SimulatedDisk => {
     disk.later = (_, done) => loop.after(random.below(4), done)
@@ -39,7 +42,7 @@ export const inVirtualTime = (seed: number, test: (time: VirtualTime) => Effect.
     const time = { random, attach, errors, nowMs: () => loop.nowMicros / 1000, timers: () => mock.calls.length }
     const provided = test({ ...time, disk: attach(new SimulatedDisk(seed)) }).pipe(
       Effect.provideService(Clock.Clock, clock),
-      Effect.provideService(Fibers, new FiberRegistry()),
+      withAmbient,
       Effect.provide(Logger.layer([logger]))
     )
     const fiber = Effect.runFork(provided, { scheduler: loop.scheduler })

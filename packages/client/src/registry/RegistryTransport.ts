@@ -1,6 +1,5 @@
 /** The way to a schema registry's REST API: over HTTP, or in process to the node's own registry. */
 import type { Requester } from "@chronik-effect/core/security/Authorizer.ts"
-import * as Context from "effect/Context"
 import * as Data from "effect/Data"
 import type * as Effect from "effect/Effect"
 
@@ -24,9 +23,5 @@ export class RegistryUnreachable extends Data.TaggedError("RegistryUnreachable")
 
 export type RegistryTransport = (request: RegistryRequest) => Effect.Effect<RegistryResponse, RegistryUnreachable>
 
-type BuiltIn = (request: RegistryRequest, user?: Requester) => ReturnType<RegistryTransport>
-
-/** The registry that this node runs, with a user's permissions or the node's. Undefined if the node runs none. */
-export const BuiltInRegistry = Context.Reference<BuiltIn | undefined>("chronik/BuiltInRegistry", {
-  defaultValue: () => undefined
-})
+/** The registry that a node runs, with a user's permissions or the node's. */
+export type BuiltInRegistry = (request: RegistryRequest, user?: Requester) => ReturnType<RegistryTransport>

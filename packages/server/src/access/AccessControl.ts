@@ -20,15 +20,11 @@ export interface NodeAccess {
   readonly audit: Audit | undefined
 }
 
-const OPEN: NodeAccess = { authorizer: undefined, audit: undefined }
-
-export const AccessControl: Context.Reference<NodeAccess> = Context.Reference("chronik/AccessControl", {
-  defaultValue: () => OPEN
-})
+export class AccessControl extends Context.Service<AccessControl, NodeAccess>()("chronik/AccessControl") {}
 
 const hasAuthorizer = (broker: BrokerConfig): boolean => (broker.text("authorizer.class.name") ?? "") !== ""
 
-export const layer: Layer.Layer<never, never, MetadataStore> = Layer.effect(
+export const layer: Layer.Layer<AccessControl, never, MetadataStore> = Layer.effect(
   AccessControl,
   Effect.gen(function* () {
     const store = yield* MetadataStore

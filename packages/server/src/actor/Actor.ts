@@ -23,6 +23,7 @@
 import { Cause, Deferred, Effect, Exit, type Fiber, Queue, Scope } from "effect"
 import { afterCallback, afterNextPoll, monotonicMicros } from "../io/process/EventLoopTick.ts"
 import { type ActorStatistics, type FiberEntry, type FiberRegistry, Fibers } from "../observe/Fibers.ts"
+import type { Observability } from "../observe/Observability.ts"
 import { makeMailbox } from "./Mailbox.ts"
 import { currentEntry, type Restart, superviseEntry } from "./Supervisor.ts"
 
@@ -94,11 +95,11 @@ export type Spawn = <Message, Signal = never>(behavior: Behavior<Message, Signal
 interface Parent {
   readonly fibers: FiberRegistry
   readonly entry: FiberEntry | undefined
-  readonly run: (effect: Effect.Effect<unknown, never, Scope.Scope>) => void
+  readonly run: (effect: Effect.Effect<unknown, never, Scope.Scope | Observability>) => void
 }
 
-const currentParent: Effect.Effect<Parent, never, Scope.Scope> = Effect.gen(function* () {
-  const runFork = Effect.runForkWith(yield* Effect.context<never>())
+const currentParent: Effect.Effect<Parent, never, Scope.Scope | Observability> = Effect.gen(function* () {
+  const runFork = Effect.runForkWith(yield* Effect.context<Observability>())
   const scope = yield* Effect.scope
   return { fibers: yield* Fibers, entry: yield* currentEntry, run: (effect) => runFork(Scope.provide(effect, scope)) }
 })
@@ -110,7 +111,7 @@ const relay: { micros: number | undefined } = { micros: undefined }
 
 export class Actor<Message, Signal = never> implements ActorStatistics {
   /** Returns a function that creates actors in the current scope. An actor without messages costs no fiber. */
-  static readonly spawner: Effect.Effect<Spawn, never, Scope.Scope> = Effect.map(
+  static readonly spawner: Effect.Effect<Spawn, never, Scope.Scope | Observability> = Effect.map(
     currentParent,
     (parent) => (behavior) => new Actor(behavior, parent)
   )
@@ -118,7 +119,7 @@ export class Actor<Message, Signal = never> implements ActorStatistics {
   /** Creates an actor and starts its fiber. The actor stops when the current scope closes. */
   static make<Message, Signal = never>(
     behavior: Behavior<Message, Signal>
-  ): Effect.Effect<Actor<Message, Signal>, never, Scope.Scope> {
+  ): Effect.Effect<Actor<Message, Signal>, never, Scope.Scope | Observability> {
     return Effect.map(currentParent, (parent) => {
       const actor = new Actor(behavior, parent)
       actor.#open()

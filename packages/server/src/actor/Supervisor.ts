@@ -5,9 +5,10 @@
  * or peer) is therefore started here: a failure is logged with its cause, counted, and handled by the restart policy.
  * `observe/Fibers` shows what each fiber is waiting for, and why it failed.
  */
-import { Cause, Effect, Exit, type Fiber, Pull, Schedule, type Scope, Supervisor } from "effect"
+import { Cause, Context, Effect, Exit, type Fiber, Pull, Schedule, type Scope, Supervisor } from "effect"
 import { type EventLog, Events } from "../observe/EventLog.ts"
 import { FiberEntry, type FiberOptions, Fibers } from "../observe/Fibers.ts"
+import type { Observability } from "../observe/Observability.ts"
 import { withoutParent } from "../observe/Spans.ts"
 
 /**
@@ -49,7 +50,7 @@ export const currentEntry: Effect.Effect<FiberEntry | undefined> = Effect.map(Su
 export const supervise = <E, R>(
   options: SupervisedOptions,
   run: Effect.Effect<unknown, E, R>
-): Effect.Effect<Fiber.Fiber<void>, never, R | Scope.Scope> =>
+): Effect.Effect<Fiber.Fiber<void>, never, R | Scope.Scope | Observability> =>
   Effect.flatMap(Fibers, (fibers) =>
     Effect.flatMap(currentEntry, (parent) => superviseEntry(fibers.start(options, parent), options, run))
   )
@@ -59,10 +60,10 @@ export const superviseEntry = <E, R>(
   entry: FiberEntry,
   policy: RestartPolicy,
   run: Effect.Effect<unknown, E, R>
-): Effect.Effect<Fiber.Fiber<void>, never, R | Scope.Scope> =>
-  Effect.withFiber((starter) => {
-    const fibers = starter.getRef(Fibers)
-    const outer = starter.getRef(Supervisor.Supervisor)
+): Effect.Effect<Fiber.Fiber<void>, never, R | Scope.Scope | Observability> =>
+  Effect.contextWith((context: Context.Context<Fibers>) => {
+    const fibers = Context.get(context, Fibers)
+    const outer = Context.get(context, Supervisor.Supervisor)
     // Keep any outer supervisor informed of these fibers, for example the supervisor of a program that embeds a node.
     const supervisor = outer === undefined || outer instanceof FiberEntry ? entry : Supervisor.combine(outer, entry)
     const watched = Effect.ensuring(

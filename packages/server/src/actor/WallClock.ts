@@ -3,7 +3,8 @@ import { ClockJumps, type Jump } from "@chronik-effect/core/log/ClockJumps.ts"
 import { Clock, Context, Effect, Layer } from "effect"
 
 /** What the data directory knows about the clock. Undefined if the node has no directory on disk. */
-export const ClockHistory = Context.Reference<
+export class ClockHistory extends Context.Service<
+  ClockHistory,
   | {
       /** When the node last wrote to the directory, and the jumps until then. */
       readonly lastRunMs: number
@@ -12,14 +13,14 @@ export const ClockHistory = Context.Reference<
       readonly save: () => boolean
     }
   | undefined
->("chronik/ClockHistory", { defaultValue: () => undefined })
+>()("chronik/ClockHistory") {
+  static readonly layerOff: Layer.Layer<ClockHistory> = Layer.succeed(ClockHistory, undefined)
+}
 
 /** By node id, a peer's wall clock minus this node's monotonic clock, as of the peer's latest connection. */
-export const PeerClocks = Context.Reference<Map<number, number> | undefined>("chronik/PeerClocks", {
-  defaultValue: () => undefined
-})
-
-export const layerPeerClocks = (): Layer.Layer<never> => Layer.succeed(PeerClocks, new Map())
+export class PeerClocks extends Context.Service<PeerClocks, Map<number, number>>()("chronik/PeerClocks") {
+  static readonly layer: Layer.Layer<PeerClocks> = Layer.sync(PeerClocks, () => new Map())
+}
 
 export const monotonicMsOf = (clock: Clock.Clock): number => Number(clock.monotonicTimeNanosUnsafe() / 1_000_000n)
 
@@ -36,7 +37,7 @@ export const watchClockJumps = Effect.fnUntraced(function* (reads: "always" | "a
   return (): ClockJumps => {
     const monotonicMs = monotonicMsOf(clock)
     const wallMs = reads === "always" ? clock.currentTimeMillisUnsafe() : startMs + monotonicMs - startMonotonicMs
-    jumps.observe(wallMs, monotonicMs, peers?.size ? monotonicMs + Math.max(...peers.values()) : undefined)
+    jumps.observe(wallMs, monotonicMs, peers.size > 0 ? monotonicMs + Math.max(...peers.values()) : undefined)
     history?.save()
     return jumps
   }

@@ -25,6 +25,8 @@ import type { HttpServerResponse } from "effect/http/HttpServerResponse"
 import { NodeConfig } from "../config/NodeConfig.ts"
 import type { LoadServer } from "../io/http/HttpPort.ts"
 import { clientHostOf, type RequestsInProgress, serveHttp } from "../io/http/HttpServer.ts"
+import type { CurrentAuthenticator } from "../network/Authenticator.ts"
+import type { RegistryPort } from "../network/RegistryPort.ts"
 import { INSPECT } from "./caller/Permissions.ts"
 import { type CallGroup, makeAdminCalls } from "./calls/AdminCalls.ts"
 import { type AdminUser, claimOf, makeLogIn, saslListenerOf } from "./calls/Login.ts"
@@ -38,7 +40,7 @@ import { caughtUp, consoleFile, metricsPage, pathOf, readinessWithRegistry } fro
 import { callOverRpc } from "./http/RpcCalls.ts"
 import type { MetricServices } from "./metrics/Metrics.ts"
 
-export type NodeServices = HandlerServices | MetricServices | Scope.Scope
+export type NodeServices = HandlerServices | MetricServices | CurrentAuthenticator | RegistryPort | Scope.Scope
 
 type Node = Context.Context<NodeServices>
 

@@ -7,7 +7,7 @@ import type { PayloadOf, SuccessOf } from "@chronik-effect/core/peer/RequestRpcs
 import { MEMORY } from "@chronik-effect/platform/memory/MemoryBudgets.ts"
 import type { ObjectStore, StoreError } from "@chronik-effect/transfer/objects/ObjectStore.ts"
 import { openStore } from "@chronik-effect/transfer/objects/Open.ts"
-import { Clock, Context, Effect, Exit, Layer, Option, Semaphore } from "effect"
+import { Clock, Context, Effect, Exit, Layer, Semaphore } from "effect"
 import { Actor } from "../actor/Actor.ts"
 import { Alarm } from "../actor/Alarm.ts"
 import { Deadlines } from "../actor/Deadlines.ts"
@@ -18,7 +18,7 @@ import { TransactionCoordinator } from "../coordinator/TransactionCoordinator.ts
 import { processEnvironment } from "../io/process/Environment.ts"
 import { MetadataStore } from "../metadata/MetadataStore.ts"
 import { currentParent } from "../observe/Spans.ts"
-import { type CallHandler, PeerRpc } from "../peer/PeerRpc.ts"
+import { type CallHandler, ClusterPeers } from "../peer/PeerRpc.ts"
 import { Partitions } from "../replication/Partitions.ts"
 import { TieredLogs } from "../replication/TieredLogs.ts"
 import { LogCleaner } from "../storage/cleaning/LogCleaner.ts"
@@ -72,7 +72,7 @@ const startActors = Effect.fnUntraced(function* (parts: ArchiverParts, participa
   const awaitsRestore = () =>
     !has(RESTORED_FROM) &&
     (has(RESTORE_PLAN) ? ![...parts.metadata.image().topics()].some(isTiered) : restore !== undefined)
-  const peers = Option.getOrUndefined(yield* Effect.serviceOption(PeerRpc))
+  const peers = (yield* ClusterPeers)?.rpc
   const uploader = yield* Actor.make(new Uploader(parts.store, yield* Partitions, parts.nowMs))
   const turn = Semaphore.makeUnsafe(1)
   const round = Effect.suspend(() => actor.ask<string | null>((reply) => ({ reply })))

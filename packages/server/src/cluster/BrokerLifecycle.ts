@@ -26,6 +26,7 @@ import { AdminPort } from "../network/AdminPort.ts"
 import { KafkaPort } from "../network/KafkaPort.ts"
 import { RegistryPort } from "../network/RegistryPort.ts"
 import { NodeHealth } from "../observe/NodeHealth.ts"
+import type { Observability } from "../observe/Observability.ts"
 import { Dependency } from "../observe/Recorder.ts"
 import { RequestStages } from "../observe/RequestStages.ts"
 import { currentParent, makeSpans, withoutParent } from "../observe/Spans.ts"
@@ -82,6 +83,8 @@ export class BrokerLifecycle extends Context.Service<
     | NodeConfig
     | KafkaPort
     | Wal
+    | Observability
+    | RegistryPort
   > = Layer.effect(
     BrokerLifecycle,
     Effect.suspend(() => make())

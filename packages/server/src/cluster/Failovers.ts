@@ -91,7 +91,5 @@ const make = Effect.gen(function* () {
   return { settled: settled.await, isJustLost: (node: number) => lost.isJustLost(host.nowMs(), node) }
 })
 
-export const layerFailovers: Layer.Layer<never, never, MetadataStore | ClusterHost | Peers | PeerSwitch> = Layer.effect(
-  Failovers,
-  make
-)
+export const layerFailovers: Layer.Layer<Failovers, never, MetadataStore | ClusterHost | Peers | PeerSwitch> =
+  Layer.effect(Failovers, make)

@@ -8,17 +8,18 @@ import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import type { Problem } from "@chronik-effect/core/model/Problem.ts"
 import { type HealthItem, type PartitionHealth, partitionHealth } from "@chronik-effect/core/node/HealthReport.ts"
 import { desiredRole, nextVoterChange } from "@chronik-effect/core/node/VoterPlan.ts"
-import { Effect, Option } from "effect"
+import { Effect } from "effect"
 import { ClusterTiming } from "../actor/ClusterTiming.ts"
 import { NodeConfig } from "../config/NodeConfig.ts"
 import { monotonicMicros } from "../io/process/EventLoopTick.ts"
 import type { SharedLog } from "../metadata/MetadataLog.ts"
 import { MetadataStore } from "../metadata/MetadataStore.ts"
 import { NodeHealth } from "../observe/NodeHealth.ts"
+import type { Observability } from "../observe/Observability.ts"
+import { ClusterPeers } from "../peer/PeerRpc.ts"
 import { Partitions } from "../replication/Partitions.ts"
 import { PartitionStores } from "../storage/log/PartitionStores.ts"
 import { Wal } from "../storage/wal/Wal.ts"
-import { CurrentExtension } from "./CurrentExtension.ts"
 import { Upgrade } from "./Upgrade.ts"
 
 const VOTERS_CHANGING: Problem = {
@@ -49,7 +50,7 @@ const healthOf = (partitions: Partitions["Service"], topic: string, number: numb
 export const makeHealthReport: Effect.Effect<
   () => ReadonlyArray<HealthItem>,
   never,
-  NodeConfig | MetadataStore | Partitions
+  NodeConfig | MetadataStore | Partitions | Observability
 > = Effect.gen(function* () {
   const { nodeId } = yield* NodeConfig
   const metadata = yield* MetadataStore
@@ -94,43 +95,44 @@ const ONLY_OWN_PEER =
 const warningItem = (message: string): HealthItem => ({ item: "warning", message })
 
 /** Reports what `client/ClusterWarnings` needs. A standalone node has neither a session nor reassignments. */
-export const makeWarningReport: Effect.Effect<() => ReadonlyArray<HealthItem>, never, NodeConfig | MetadataStore> =
+export const makeWarningReport: Effect.Effect<
+  () => ReadonlyArray<HealthItem>,
+  never,
+  NodeConfig | MetadataStore | ClusterPeers | Observability
+> = Effect.gen(function* () {
+  const config = yield* NodeConfig
+  const metadata = yield* MetadataStore
+  const health = yield* NodeHealth
+  const peers = yield* ClusterPeers
+  return (): ReadonlyArray<HealthItem> => {
+    const limits = health.limitWarnings().map(warningItem)
+    if (peers === undefined) return limits
+    const broker = metadata.brokerConfig()
+    const lacksPeers = config.peers?.length === 1 && metadata.image().brokers.size > 1
+    return [
+      ...limits,
+      ...[...plaintextWarnings(config.broker), ...(lacksPeers ? [ONLY_OWN_PEER] : [])].map(warningItem),
+      ...[...heartbeatWarnings(broker), ...throttleWarnings(broker)].map(warningItem),
+      { item: "session", timeoutMs: broker.integer("broker.session.timeout.ms"), extensionMs: peers.extension.ms }
+    ]
+  }
+})
+
+export const makeDiskReport: Effect.Effect<() => ReadonlyArray<HealthItem>, never, Partitions | PartitionStores | Wal> =
   Effect.gen(function* () {
-    const config = yield* NodeConfig
-    const metadata = yield* MetadataStore
-    const health = yield* NodeHealth
-    const extension = yield* Effect.serviceOption(CurrentExtension)
+    const partitions = yield* Partitions
+    const wal = yield* Wal
+    const { context } = yield* PartitionStores
     return (): ReadonlyArray<HealthItem> => {
-      const limits = health.limitWarnings().map(warningItem)
-      if (Option.isNone(extension)) return limits
-      const broker = metadata.brokerConfig()
-      const lacksPeers = config.peers?.length === 1 && metadata.image().brokers.size > 1
-      return [
-        ...limits,
-        ...[...plaintextWarnings(config.broker), ...(lacksPeers ? [ONLY_OWN_PEER] : [])].map(warningItem),
-        ...[...heartbeatWarnings(broker), ...throttleWarnings(broker)].map(warningItem),
-        { item: "session", timeoutMs: broker.integer("broker.session.timeout.ms"), extensionMs: extension.value.ms }
-      ]
+      let usedBytes = wal.stats().fileBytes
+      for (const { store } of partitions.all()) usedBytes += store.segments.bytes
+      const space = context.disk.space(context.dataDirectory)
+      return [{ item: "disk", usedBytes, freeBytes: space?.usableBytes ?? null, totalBytes: space?.totalBytes ?? null }]
     }
   })
 
-/** The report is empty without the storage services. */
-export const makeDiskReport: Effect.Effect<() => ReadonlyArray<HealthItem>, never, Partitions> = Effect.gen(
-  function* () {
-    const partitions = yield* Partitions
-    const storage = Option.all([yield* Effect.serviceOption(Wal), yield* Effect.serviceOption(PartitionStores)])
-    return () =>
-      Option.toArray(storage).map(([wal, { context }]) => {
-        let usedBytes = wal.stats().fileBytes
-        for (const { store } of partitions.all()) usedBytes += store.segments.bytes
-        const space = context.disk.space(context.dataDirectory)
-        return { item: "disk", usedBytes, freeBytes: space?.usableBytes ?? null, totalBytes: space?.totalBytes ?? null }
-      })
-  }
-)
-
-/** The report is empty without the service. */
-export const makeReleaseReport: Effect.Effect<() => ReadonlyArray<HealthItem>> = Effect.map(
-  Effect.serviceOption(Upgrade),
-  (upgrade) => () => Option.toArray(upgrade).map(({ report }) => report())
+export const makeReleaseReport: Effect.Effect<() => ReadonlyArray<HealthItem>, never, Upgrade> = Effect.map(
+  Upgrade,
+  ({ report }) =>
+    () => [report()]
 )

@@ -22,7 +22,8 @@ import { MetadataLog } from "../metadata/MetadataLog.ts"
 import { MetadataStore } from "../metadata/MetadataStore.ts"
 import type { SharedStore } from "../metadata/SharedStore.ts"
 import { asIdle } from "../observe/Fibers.ts"
-import { PeerRpc } from "../peer/PeerRpc.ts"
+import type { Observability } from "../observe/Observability.ts"
+import { ClusterPeers, type PeerRpc } from "../peer/PeerRpc.ts"
 import { NodeIdentity } from "../storage/directory/NodeIdentity.ts"
 
 /** The limit for each of the three steps of an attempt: the read of the metadata, the survey and the commit. */
@@ -48,9 +49,9 @@ export class Upgrade extends Context.Service<
   Upgrade,
   {
     /** Lets this node count as upgraded. Run it once, when nothing else can fail the startup. */
-    readonly confirmStart: Effect.Effect<void, UpgradeUnconfirmed, Scope.Scope>
+    readonly confirmStart: Effect.Effect<void, UpgradeUnconfirmed, Scope.Scope | Observability>
     /** Lets this node count as upgraded during its startup. That is safe only while the cluster has no data. */
-    readonly confirmEarly: Effect.Effect<void>
+    readonly confirmEarly: Effect.Effect<void, never, Observability>
     /**
      * Ends the upgrade of a cluster without data, unless a hold or an older release prevents that. A node that has never
      * registered does not count, because it has nothing to go back to.
@@ -69,7 +70,7 @@ export class Upgrade extends Context.Service<
   static readonly layer: Layer.Layer<
     Upgrade,
     UpgradeUnconfirmed,
-    NodeConfig | NodeIdentity | MetadataLog | MetadataStore
+    NodeConfig | NodeIdentity | MetadataLog | MetadataStore | ClusterPeers | Observability
   > = Layer.effect(
     Upgrade,
     Effect.suspend(() => make())
@@ -92,7 +93,7 @@ const make = Effect.fnUntraced(function* () {
   const { version, formats } = yield* Release
   const log = yield* MetadataLog
   const metadata = yield* MetadataStore
-  const peers = Option.getOrUndefined(yield* Effect.serviceOption(PeerRpc))
+  const peers = (yield* ClusterPeers)?.rpc
   const { format } = newestOf(formats)
   const { current, lacksSpace } = directoryFormat
   const isHeld = (): boolean => hasSetting || heldAt === current()

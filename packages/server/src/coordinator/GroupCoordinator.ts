@@ -42,11 +42,12 @@ import { Context, Effect, Layer, Random } from "effect"
 import { AccessControl } from "../access/AccessControl.ts"
 import { Deadlines } from "../actor/Deadlines.ts"
 import { SkippedTime } from "../actor/SkippedTime.ts"
-import { watchClockJumps } from "../actor/WallClock.ts"
+import { type ClockHistory, type PeerClocks, watchClockJumps } from "../actor/WallClock.ts"
 import type { NodeConfig } from "../config/NodeConfig.ts"
 import { liveBrokerViews } from "../metadata/ClusterView.ts"
 import { MetadataStore } from "../metadata/MetadataStore.ts"
 import { type EventLog, Events } from "../observe/EventLog.ts"
+import type { Observability } from "../observe/Observability.ts"
 import { makeSpans, type Spans } from "../observe/Spans.ts"
 import type { Partitions } from "../replication/Partitions.ts"
 import type { CoordinatorKind } from "./CoordinatorKind.ts"
@@ -135,11 +136,14 @@ export class GroupCoordinator extends Context.Service<
     readonly shards: () => ReadonlyArray<Shard>
   }
 >()("chronik/GroupCoordinator") {
-  static readonly layer: Layer.Layer<GroupCoordinator, never, MetadataStore | Partitions | Deadlines | NodeConfig> =
-    Layer.effect(
-      GroupCoordinator,
-      Effect.suspend(() => make)
-    )
+  static readonly layer: Layer.Layer<
+    GroupCoordinator,
+    never,
+    MetadataStore | Partitions | Deadlines | NodeConfig | AccessControl | ClockHistory | Observability | PeerClocks
+  > = Layer.effect(
+    GroupCoordinator,
+    Effect.suspend(() => make)
+  )
 }
 
 /** Extracts the group settings from the broker configuration. */

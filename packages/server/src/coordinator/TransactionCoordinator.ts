@@ -36,6 +36,7 @@ import { supervise, withBackoff } from "../actor/Supervisor.ts"
 import { NodeConfig } from "../config/NodeConfig.ts"
 import { monotonicMicros } from "../io/process/EventLoopTick.ts"
 import { MetadataStore } from "../metadata/MetadataStore.ts"
+import type { Observability } from "../observe/Observability.ts"
 import { Dependency } from "../observe/Recorder.ts"
 import { type Holder, RequestStages } from "../observe/RequestStages.ts"
 import { Partitions } from "../replication/Partitions.ts"
@@ -84,7 +85,14 @@ export class TransactionCoordinator extends Context.Service<
   static readonly layer: Layer.Layer<
     TransactionCoordinator,
     never,
-    MetadataStore | Partitions | Deadlines | NodeConfig | ProducerIds | TransactionMarkers
+    | MetadataStore
+    | Partitions
+    | Deadlines
+    | NodeConfig
+    | ProducerIds
+    | TransactionMarkers
+    | Observability
+    | TransactionPeers
   > = Layer.effect(
     TransactionCoordinator,
     Effect.suspend(() => make)
@@ -125,7 +133,7 @@ const makeMarkerWriter = Effect.fnUntraced(function* (ask: Ask, ending: Map<stri
   const partitions = yield* Partitions
   const { nodeId } = yield* NodeConfig
   const scope = yield* Effect.scope
-  const runFork = Effect.runForkWith(yield* Effect.context<never>())
+  const runFork = Effect.runForkWith(yield* Effect.context<Observability>())
   const parts: Omit<EndingParts, "isCurrent" | "progress"> = {
     nodeId,
     image: metadata.image,

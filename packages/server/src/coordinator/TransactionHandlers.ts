@@ -6,6 +6,7 @@ import type { TransactionRequest } from "@chronik-effect/core/peer/PeerMessage.t
 import { partitionSet } from "@chronik-effect/core/transaction/PartitionSet.ts"
 import { TRANSACTIONS_V2 } from "@chronik-effect/core/transaction/Transaction.ts"
 import { Effect, Layer } from "effect"
+import type { Observability } from "../observe/Observability.ts"
 import { TransactionCoordinator } from "./TransactionCoordinator.ts"
 import { TransactionMarkers } from "./TransactionMarkers.ts"
 import { TransactionPeers } from "./TransactionPeers.ts"
@@ -38,16 +39,19 @@ export const handleCoordinatorRequest = (
   )
 }
 
-export const layerTransactionHandlers: Layer.Layer<never, never, TransactionCoordinator | TransactionMarkers> =
-  Layer.effectDiscard(
-    Effect.gen(function* () {
-      const coordinator = yield* TransactionCoordinator
-      const markers = yield* TransactionMarkers
-      const peers = yield* TransactionPeers
-      yield* peers.serve((request) =>
-        request._tag === "End"
-          ? markers.writeAll(partitionsOf(request), request)
-          : handleCoordinatorRequest(coordinator, request)
-      )
-    })
-  )
+export const layerTransactionHandlers: Layer.Layer<
+  never,
+  never,
+  TransactionCoordinator | TransactionMarkers | TransactionPeers | Observability
+> = Layer.effectDiscard(
+  Effect.gen(function* () {
+    const coordinator = yield* TransactionCoordinator
+    const markers = yield* TransactionMarkers
+    const peers = yield* TransactionPeers
+    yield* peers.serve((request) =>
+      request._tag === "End"
+        ? markers.writeAll(partitionsOf(request), request)
+        : handleCoordinatorRequest(coordinator, request)
+    )
+  })
+)

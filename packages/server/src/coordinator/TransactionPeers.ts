@@ -8,6 +8,7 @@ import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import type { TransactionRequest } from "@chronik-effect/core/peer/PeerMessage.ts"
 import { Context, Effect, Layer, type Scope } from "effect"
 import { GrowingTimeout } from "../actor/GrowingTimeout.ts"
+import type { Observability } from "../observe/Observability.ts"
 import { PeerRpc, REQUEST_TIMEOUT_MS } from "../peer/PeerRpc.ts"
 
 type Codes = ReadonlyArray<ErrorCode>
@@ -18,13 +19,13 @@ export interface TransactionPeersShape {
   /** Sets the handler for requests from other nodes. */
   readonly serve: (
     respond: (question: TransactionRequest) => Effect.Effect<Codes>
-  ) => Effect.Effect<void, never, Scope.Scope>
+  ) => Effect.Effect<void, never, Scope.Scope | Observability>
 }
 
 const countOf = ({ topics }: TransactionRequest): number =>
   topics.reduce((sum, { partitions }) => sum + partitions.length, 0)
 
-/** The default for a standalone node, where no other node can lead a partition. */
+/** The implementation for a standalone node, where no other node can lead a partition. */
 const STANDALONE: TransactionPeersShape = {
   ask: (_node, question) =>
     Effect.succeed(Array.from({ length: countOf(question) }, () => ErrorCode.NOT_LEADER_OR_FOLLOWER)),
@@ -34,12 +35,14 @@ const STANDALONE: TransactionPeersShape = {
 const unavailableCodes = (question: TransactionRequest): Codes =>
   Array.from({ length: countOf(question) }, () => ErrorCode.COORDINATOR_NOT_AVAILABLE)
 
-export const TransactionPeers = Context.Reference<TransactionPeersShape>("chronik/TransactionPeers", {
-  defaultValue: () => STANDALONE
-})
+export class TransactionPeers extends Context.Service<TransactionPeers, TransactionPeersShape>()(
+  "chronik/TransactionPeers"
+) {
+  static readonly layerStandalone: Layer.Layer<TransactionPeers> = Layer.succeed(TransactionPeers, STANDALONE)
+}
 
 /** The implementation for a node in a cluster. */
-export const layerTransactionPeers: Layer.Layer<never, never, PeerRpc> = Layer.effect(
+export const layerTransactionPeers: Layer.Layer<TransactionPeers, never, PeerRpc> = Layer.effect(
   TransactionPeers,
   Effect.map(PeerRpc, ({ call, serve }): TransactionPeersShape => {
     const timeout = new GrowingTimeout(REQUEST_TIMEOUT_MS)

@@ -59,7 +59,7 @@ export class TransactionVerification extends Context.Service<
   static readonly layer: Layer.Layer<
     TransactionVerification,
     never,
-    TransactionCoordinator | Partitions | MetadataStore | NodeConfig
+    TransactionCoordinator | Partitions | MetadataStore | NodeConfig | TransactionPeers
   > = Layer.effect(
     TransactionVerification,
     Effect.gen(function* () {

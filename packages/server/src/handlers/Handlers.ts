@@ -3,6 +3,7 @@
  */
 
 import { Effect } from "effect"
+import type { Failovers } from "../metadata/ClientView.ts"
 import type { MetadataStore } from "../metadata/MetadataStore.ts"
 import { guarded } from "./access/Guards.ts"
 import * as ApiVersions from "./cluster/18_ApiVersions.ts"
@@ -117,7 +118,7 @@ const wrapAll = <E, R>(
 ) => Effect.forEach(handlers, (handler) => Effect.flatMap(guarded(handler), wait))
 
 /** Both waits precede the guard. Otherwise, a topic that is deleted meanwhile would be auto-created for any client. */
-const metadataWaits = (handler: AnyHandler): Effect.Effect<AnyHandler, never, MetadataStore> =>
+const metadataWaits = (handler: AnyHandler): Effect.Effect<AnyHandler, never, MetadataStore | Failovers> =>
   Effect.flatMap(afterFailover(handler), withCurrentMetadata(METADATA_WAIT_MS))
 
 const hotHandlers = Effect.gen(function* () {

@@ -4,9 +4,10 @@
  * A node that has lost contact with the controller cannot know whether it still leads any partition. It reports itself
  * as fenced and reports no controller, so that clients switch to the other brokers.
  */
-import { Context, Effect } from "effect"
+import { Context, Effect, Layer } from "effect"
 import { NodeConfig } from "../config/NodeConfig.ts"
 import { NodeHealth } from "../observe/NodeHealth.ts"
+import type { Observability } from "../observe/Observability.ts"
 import { allBrokerViews, type BrokerView, controllerId } from "./ClusterView.ts"
 import { MetadataStore } from "./MetadataStore.ts"
 
@@ -28,23 +29,29 @@ export interface Failovers {
 }
 
 /** Provided by `cluster/Failovers.ts`. A standalone node has no failovers. */
-export const Failovers: Context.Reference<Failovers> = Context.Reference("chronik/Failovers", {
-  defaultValue: (): Failovers => ({ settled: Effect.void, isJustLost: () => false })
+export const Failovers: Context.Service<Failovers, Failovers> = Context.Service("chronik/Failovers")
+
+export const layerNoFailovers: Layer.Layer<Failovers> = Layer.succeed(Failovers, {
+  settled: Effect.void,
+  isJustLost: () => false
 })
 
-export const makeClientView: Effect.Effect<(listener: string) => ClientView, never, MetadataStore | NodeConfig> =
-  Effect.gen(function* () {
-    const store = yield* MetadataStore
-    const { nodeId } = yield* NodeConfig
-    const health = yield* NodeHealth
-    const { isJustLost } = yield* Failovers
-    return (listener) => {
-      const isCutOff = health.has("no-controller")
-      const all = allBrokerViews(store.image(), listener).map((broker) =>
-        isCutOff && broker.nodeId === nodeId ? { ...broker, fenced: true } : broker
-      )
-      const live = all.filter(({ fenced }) => !fenced)
-      const recent = all.filter((broker) => !broker.fenced || isJustLost(broker.nodeId))
-      return { all, live, recent, controllerId: isCutOff ? -1 : controllerId(nodeId, live) }
-    }
-  })
+export const makeClientView: Effect.Effect<
+  (listener: string) => ClientView,
+  never,
+  MetadataStore | NodeConfig | Failovers | Observability
+> = Effect.gen(function* () {
+  const store = yield* MetadataStore
+  const { nodeId } = yield* NodeConfig
+  const health = yield* NodeHealth
+  const { isJustLost } = yield* Failovers
+  return (listener) => {
+    const isCutOff = health.has("no-controller")
+    const all = allBrokerViews(store.image(), listener).map((broker) =>
+      isCutOff && broker.nodeId === nodeId ? { ...broker, fenced: true } : broker
+    )
+    const live = all.filter(({ fenced }) => !fenced)
+    const recent = all.filter((broker) => !broker.fenced || isJustLost(broker.nodeId))
+    return { all, live, recent, controllerId: isCutOff ? -1 : controllerId(nodeId, live) }
+  }
+})

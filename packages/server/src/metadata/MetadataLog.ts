@@ -26,6 +26,7 @@ import { Context, Effect, Layer } from "effect"
 import { ClusterTiming } from "../actor/ClusterTiming.ts"
 import { Deadlines } from "../actor/Deadlines.ts"
 import { Disk, type DiskError } from "../io/disk/Disk.ts"
+import type { Observability } from "../observe/Observability.ts"
 import type { DirectoryFormat } from "../storage/directory/DirectoryFormat.ts"
 import { SALVAGE_ADVICE } from "../storage/directory/SalvageAdvice.ts"
 import { Wal, type WalFailed } from "../storage/wal/Wal.ts"
@@ -115,7 +116,7 @@ export class MetadataLog extends Context.Service<
    */
   static readonly layerSingle = (
     options: LogOptions
-  ): Layer.Layer<MetadataLog, MetadataUnreadable | WalFailed, Wal | Disk> =>
+  ): Layer.Layer<MetadataLog, MetadataUnreadable | WalFailed, Wal | Disk | Observability> =>
     Layer.effect(MetadataLog, makeSingle(options))
 
   /**
@@ -124,7 +125,7 @@ export class MetadataLog extends Context.Service<
    */
   static readonly layerShared = (
     options: SharedLogOptions
-  ): Layer.Layer<MetadataLog, MetadataUnreadable | WalFailed, Wal | Disk | Deadlines> =>
+  ): Layer.Layer<MetadataLog, MetadataUnreadable | WalFailed, Wal | Disk | Deadlines | Observability> =>
     Layer.effect(MetadataLog, makeShared(options))
 }
 

@@ -30,6 +30,7 @@ import type { DiskError } from "../io/disk/Disk.ts"
 import { monotonicMicros } from "../io/process/EventLoopTick.ts"
 import { RegistryPort } from "../network/RegistryPort.ts"
 import { type MeasureSet, Measures } from "../observe/Measures.ts"
+import type { Observability } from "../observe/Observability.ts"
 import { Dependency } from "../observe/Recorder.ts"
 import { type Holder, RequestStages } from "../observe/RequestStages.ts"
 import { makeSpans } from "../observe/Spans.ts"
@@ -104,7 +105,7 @@ export class MetadataStore extends Context.Service<
 >()("chronik/MetadataStore") {
   static readonly layer = (
     options: MetadataStoreOptions
-  ): Layer.Layer<MetadataStore, MetadataUnreadable, MetadataLog | NodeConfig> =>
+  ): Layer.Layer<MetadataStore, MetadataUnreadable, MetadataLog | NodeConfig | Observability | RegistryPort> =>
     Layer.effect(MetadataStore, make(options))
 }
 

@@ -6,7 +6,7 @@
  * limit and a deadline (`PendingLogins`).
  */
 import type { Principal } from "@chronik-effect/core/security/Principal.ts"
-import { Context, type Effect } from "effect"
+import { Context, type Effect, Layer } from "effect"
 import type { Connection, Request } from "./RequestHandler.ts"
 
 export interface AuthenticatingConnection extends Connection {
@@ -49,9 +49,8 @@ export interface Authenticator {
 }
 
 /** The node's authenticator. Without one, SASL listeners reject every client. */
-export const CurrentAuthenticator: Context.Reference<Authenticator | undefined> = Context.Reference(
-  "chronik/network/Authenticator",
-  {
-    defaultValue: (): Authenticator | undefined => undefined
-  }
-)
+export class CurrentAuthenticator extends Context.Service<CurrentAuthenticator, Authenticator | undefined>()(
+  "chronik/network/Authenticator"
+) {
+  static readonly layerOff: Layer.Layer<CurrentAuthenticator> = Layer.succeed(CurrentAuthenticator, undefined)
+}

@@ -21,6 +21,7 @@ import { type SecurityProtocol, usesSasl } from "../config/Listeners.ts"
 import type { ListenError, NetSocket } from "../io/net/Net.ts"
 import { openPipe } from "../io/net/Pipe.ts"
 import { asIdle } from "../observe/Fibers.ts"
+import type { Observability } from "../observe/Observability.ts"
 import { FlightRecorder } from "../observe/Recorder.ts"
 import { ACCEPT_COST } from "./AcceptRounds.ts"
 import { type Authenticator, CurrentAuthenticator } from "./Authenticator.ts"
@@ -131,11 +132,12 @@ export class KafkaListener extends Context.Service<
   /** Creates the listener on a port that is already bound. */
   static readonly layerOnPort = (
     options: KafkaListenerOptions = {}
-  ): Layer.Layer<KafkaListener, never, KafkaPort | RequestHandler> => Layer.effect(KafkaListener, make(options))
+  ): Layer.Layer<KafkaListener, never, KafkaPort | RequestHandler | CurrentAuthenticator | Observability> =>
+    Layer.effect(KafkaListener, make(options))
 
   static readonly layer = (
     options: KafkaListenerOptions & KafkaPortOptions
-  ): Layer.Layer<KafkaListener, ListenError, RequestHandler> =>
+  ): Layer.Layer<KafkaListener, ListenError, RequestHandler | CurrentAuthenticator | Observability> =>
     KafkaListener.layerOnPort(options).pipe(Layer.provide(KafkaPort.layer(options)))
 }
 
@@ -434,7 +436,7 @@ const sweeping = (
   connections: Connections,
   warnings: Warnings,
   periodMs: number
-): Effect.Effect<unknown, never, Scope.Scope> =>
+): Effect.Effect<unknown, never, Scope.Scope | Observability> =>
   supervise(
     { name: "kafka listener sweep", part: "network", waits: { time: "the next sweep" }, restart: withBackoff },
     Effect.gen(function* () {

@@ -4,10 +4,11 @@
  * The port is bound before the node registers. The registry itself starts last, because it is a client of the node.
  */
 
+import type { BuiltInRegistry } from "@chronik-effect/client/registry/RegistryTransport.ts"
 import type { TopicSettings } from "@chronik-effect/core/config/TopicSettings.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import type { RecordError } from "@chronik-effect/core/record/BatchRules.ts"
-import { Context, type Effect } from "effect"
+import { Context, type Effect, Layer } from "effect"
 
 export interface SchemaRejection {
   readonly errorCode: ErrorCode
@@ -45,11 +46,13 @@ export interface RegistryPort {
     batch: Uint8Array,
     budget: { inlineBytes: number }
   ) => SchemaVerdict | Effect.Effect<SchemaVerdict>
+  readonly respond: BuiltInRegistry
   /** Tries to read the topic, and waits briefly if it cannot. */
   readonly probe: Effect.Effect<RegistryHealth>
 }
 
 /** Undefined if the node runs no registry. */
-export const RegistryPort = Context.Reference<RegistryPort | undefined>("chronik/RegistryPort", {
-  defaultValue: () => undefined
-})
+export const RegistryPort: Context.Service<RegistryPort, RegistryPort | undefined> =
+  Context.Service("chronik/RegistryPort")
+
+export const layerNoRegistry: Layer.Layer<RegistryPort> = Layer.succeed(RegistryPort, undefined)

@@ -57,7 +57,5 @@ export class EventLog {
   }
 }
 
-/** The node's event log. Components that are started outside a node share a default instance. */
-export const Events: Context.Reference<EventLog> = Context.Reference("chronik/Events", {
-  defaultValue: () => new EventLog()
-})
+/** The node's event log. */
+export class Events extends Context.Service<Events, EventLog>()("chronik/Events") {}

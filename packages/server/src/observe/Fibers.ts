@@ -404,7 +404,5 @@ export class FiberRegistry {
   }
 }
 
-/** The node's fiber registry. Components that are started outside a node share a default instance. */
-export const Fibers: Context.Reference<FiberRegistry> = Context.Reference("chronik/Fibers", {
-  defaultValue: () => new FiberRegistry()
-})
+/** The node's fiber registry. */
+export class Fibers extends Context.Service<Fibers, FiberRegistry>()("chronik/Fibers") {}

@@ -118,9 +118,7 @@ export class MeasureSet {
   }
 }
 
-export const Measures: Context.Reference<MeasureSet> = Context.Reference("chronik/Measures", {
-  defaultValue: () => new MeasureSet()
-})
+export class Measures extends Context.Service<Measures, MeasureSet>()("chronik/Measures") {}
 
 /** The client id with which a node reads records to measure lag. Those bytes do not count as sent to consumers. */
 export const METRICS_CLIENT_ID = "chronik-effect-metrics"

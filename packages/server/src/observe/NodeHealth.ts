@@ -56,7 +56,5 @@ export class ProblemList {
   }
 }
 
-/** The node's problem list. Components that are started outside a node share a default instance. */
-export const NodeHealth: Context.Reference<ProblemList> = Context.Reference("chronik/NodeHealth", {
-  defaultValue: () => new ProblemList()
-})
+/** The node's problem list. */
+export class NodeHealth extends Context.Service<NodeHealth, ProblemList>()("chronik/NodeHealth") {}

@@ -350,7 +350,5 @@ export class Recorder {
   }
 }
 
-/** The node's flight recorder. Components that are started outside a node share a default instance. */
-export const FlightRecorder: Context.Reference<Recorder> = Context.Reference("chronik/FlightRecorder", {
-  defaultValue: () => new Recorder()
-})
+/** The node's flight recorder. */
+export class FlightRecorder extends Context.Service<FlightRecorder, Recorder>()("chronik/FlightRecorder") {}

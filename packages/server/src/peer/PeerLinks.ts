@@ -16,6 +16,7 @@ import { type ListenError, listen } from "../io/net/Net.ts"
 import { EventLoopTick, monotonicMicros } from "../io/process/EventLoopTick.ts"
 import type { WaitDescriptions } from "../observe/Fibers.ts"
 import { asIdle } from "../observe/Fibers.ts"
+import type { Observability } from "../observe/Observability.ts"
 import { InboundPeer } from "./InboundPeer.ts"
 import type { Credentials } from "./PeerAuthentication.ts"
 import { type Calls, makeCalls, serveCalls } from "./PeerCalls.ts"
@@ -85,20 +86,20 @@ class PeerLinks {
   readonly #notListening = new Set<number>()
   /** For each peer, the last incarnation that lost its connection to the process at the peer's address. */
   readonly #displaced = new Map<number, number | undefined>()
-  readonly #clocks: Map<number, number> | undefined
+  readonly #clocks: Map<number, number>
   readonly #credentials: Credentials
   readonly #sessionMs: () => number
   /** How long each inbound connection is known to have been idle. */
   readonly #idleMs = new WeakMap<InboundPeer, number>()
   readonly #scope: Scope.Scope
   readonly #turn = new EventLoopTick()
-  readonly #run: (effect: Effect.Effect<unknown>) => void
+  readonly #run: (effect: Effect.Effect<unknown, never, Observability>) => void
 
   constructor(
     options: PeerLinksOptions,
     scope: Scope.Scope,
-    run: (effect: Effect.Effect<unknown>) => void,
-    clocks: Map<number, number> | undefined
+    run: (effect: Effect.Effect<unknown, never, Observability>) => void,
+    clocks: Map<number, number>
   ) {
     this.#clocks = clocks
     this.#credentials = options
@@ -148,7 +149,7 @@ class PeerLinks {
   /** Forgets a node that is not a peer. If its clock was fast, it would hide the jumps of this node's clock. */
   forgetIfRemoved(node: number): void {
     if (this.outbound.has(node)) return
-    this.#clocks?.delete(node)
+    this.#clocks.delete(node)
     this.#displaced.delete(node)
   }
 
@@ -366,7 +367,7 @@ const deduplicated = (log: (message: string) => void): ((message: string) => voi
 const make = (options: PeerLinksOptions) =>
   Effect.gen(function* () {
     const scope = yield* Effect.scope
-    const run = Effect.runForkWith(yield* Effect.context<never>())
+    const run = Effect.runForkWith(yield* Effect.context<Observability>())
     const clocks = yield* PeerClocks
     const links = new PeerLinks(options, scope, (effect) => void run(effect), clocks)
     const warn = deduplicated((message) => void run(Effect.logWarning(printable(message))))
@@ -383,7 +384,7 @@ const make = (options: PeerLinksOptions) =>
         rejects: (peer) => links.duplicateIdError(peer),
         opened: (peer, kind) => {
           links.replace(peer.node, kind, connection)
-          if (peer.wallMs !== undefined) clocks?.set(peer.node, peer.wallMs - monotonicMsOf(clock))
+          if (peer.wallMs !== undefined) clocks.set(peer.node, peer.wallMs - monotonicMsOf(clock))
           links.handler.introduced?.(peer)
           links.retryNow(peer.node)
         },
@@ -447,5 +448,6 @@ const peersOf = (links: PeerLinks, port: number): Peers["Service"] => ({
   port
 })
 
-export const layer = (options: PeerLinksOptions): Layer.Layer<Peers | PeerTunnels, ListenError> =>
-  Layer.effectContext(make(options))
+export const layer = (
+  options: PeerLinksOptions
+): Layer.Layer<Peers | PeerTunnels, ListenError, Observability | PeerClocks> => Layer.effectContext(make(options))

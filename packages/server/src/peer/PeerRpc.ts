@@ -3,7 +3,9 @@
  * service but loads this module, which therefore imports only the contract's types.
  */
 import type { CallTag, ErrorOf, PayloadOf, SuccessOf } from "@chronik-effect/core/peer/RequestRpcs.ts"
-import { Context, type Effect, type Scope } from "effect"
+import { Context, type Effect, Layer, type Scope } from "effect"
+import type { Observability } from "../observe/Observability.ts"
+import type { PeerTunnels } from "./Peers.ts"
 
 /** The initial timeout of a call that waits for a commit. It is longer than a typical disk stall. */
 export const REQUEST_TIMEOUT_MS = 2_000
@@ -24,6 +26,20 @@ export class PeerRpc extends Context.Service<
     readonly serve: <Tag extends CallTag>(
       tag: Tag,
       handler: CallHandler<Tag>
-    ) => Effect.Effect<void, never, Scope.Scope>
+    ) => Effect.Effect<void, never, Scope.Scope | Observability>
   }
 >()("chronik/PeerRpc") {}
+
+/** The ways to other nodes, for code that also runs on a standalone node. There, the service is undefined. */
+export class ClusterPeers extends Context.Service<
+  ClusterPeers,
+  | {
+      readonly rpc: PeerRpc["Service"]
+      readonly tunnels: PeerTunnels["Service"]
+      /** The current extension of the session timeout. */
+      readonly extension: { readonly ms: number }
+    }
+  | undefined
+>()("chronik/ClusterPeers") {
+  static readonly layerStandalone: Layer.Layer<ClusterPeers> = Layer.succeed(ClusterPeers, undefined)
+}

@@ -18,7 +18,7 @@ import { AccessControl } from "../access/AccessControl.ts"
 import { MetadataStore } from "../metadata/MetadataStore.ts"
 import { type Authenticator, CurrentAuthenticator } from "../network/Authenticator.ts"
 import type { RegistryHealth, RegistryPort } from "../network/RegistryPort.ts"
-import { PeerRpc } from "../peer/PeerRpc.ts"
+import { ClusterPeers } from "../peer/PeerRpc.ts"
 import { AUDITED_API, withPermissions } from "./Access.ts"
 import { makeWriteLimits, withinRequestTime } from "./RequestLimits.ts"
 import { SchemaLog } from "./SchemaLog.ts"
@@ -76,7 +76,7 @@ const probe = Effect.fnUntraced(function* (log: SchemaLog): Effect.fn.Return<Reg
 
 /** Serves the writes of other nodes, and returns the function that forwards one. A standalone node has none. */
 const makeForward = Effect.fnUntraced(function* (write: Write, clusterId: string) {
-  const peers = Option.getOrUndefined(yield* Effect.serviceOption(PeerRpc))
+  const peers = (yield* ClusterPeers)?.rpc
   if (peers === undefined) return undefined
   const handle = (request: RegistryRequest) =>
     attempt(() => planOf(request, UNRESTRICTED, { clusterId, isForwarded: true })).pipe(

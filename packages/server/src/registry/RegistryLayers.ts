@@ -3,9 +3,8 @@
  * in use fails the start. `layerRunning` starts the registry behind that port once the node serves clients.
  */
 
-import { BuiltInRegistry } from "@chronik-effect/client/registry/RegistryTransport.ts"
 import { hostName, routableAddress } from "@chronik-effect/platform/runtime/Host.ts"
-import { Context, Effect, Layer } from "effect"
+import { Effect, Layer } from "effect"
 import { usesTls } from "../config/Listeners.ts"
 import { advertisedAddress, NodeConfig } from "../config/NodeConfig.ts"
 import { listenHttp } from "../io/http/HttpPort.ts"
@@ -18,14 +17,10 @@ import { makeRegistry, NOT_RUNNING, type Registry } from "./Registry.ts"
 import { retriable } from "./Validation.ts"
 
 /** What the port keeps. In the test kit, it outlives a run of the node. */
-interface Running {
+export interface Running {
   registry: Registry | undefined
   readonly highestIds: Map<string, number>
 }
-
-const Running = Context.Reference<Running | undefined>("chronik/RunningRegistry", {
-  defaultValue: () => undefined
-})
 
 const hostNamesOf = ({ listeners, broker }: NodeConfig["Service"]): ReadonlyArray<string> => [
   hostName(),
@@ -34,8 +29,9 @@ const hostNamesOf = ({ listeners, broker }: NodeConfig["Service"]): ReadonlyArra
   ...(broker.text("schema.registry.url") ?? "").split(",").flatMap((url) => URL.parse(url)?.hostname ?? [])
 ]
 
-export const layerPort = (connectionsMax: number) =>
-  Layer.effectContext(
+export const layerPort = (connectionsMax: number, running: Running) =>
+  Layer.effect(
+    RegistryPort,
     Effect.gen(function* () {
       const config = yield* NodeConfig
       const wanted = config.broker.text("schema.registry.listener.name")?.toUpperCase()
@@ -43,7 +39,6 @@ export const layerPort = (connectionsMax: number) =>
       const certificates = usesTls(listener.protocol)
         ? yield* makeListenerCertificates(config, listener, "registry")
         : undefined
-      const running: Running = { registry: undefined, highestIds: new Map() }
       let hostNames: ReadonlyArray<string> | undefined
       const options = {
         hostNames: () => hostNames,
@@ -68,27 +63,24 @@ export const layerPort = (connectionsMax: number) =>
       if (listener.protocol === "PLAINTEXT" && isLoopback(address)) hostNames = hostNamesOf(config)
       const { host } = advertisedAddress(listener, port, routableAddress())
       const url = `${certificates === undefined ? "http" : "https"}://${addressText({ host, port })}`
-      return Context.make(Running, running).pipe(
-        Context.add(RegistryPort, {
-          url: config.broker.text("schema.registry.url") || url,
-          validate: (...batch) =>
-            running.registry === undefined ? retriable("the node is starting") : running.registry.validate(...batch),
-          probe: Effect.suspend(() => running.registry?.probe ?? Effect.succeed("unreadable" as const))
-        }),
-        Context.add(BuiltInRegistry, (request, user) =>
+      return RegistryPort.of({
+        url: config.broker.text("schema.registry.url") || url,
+        validate: (...batch) =>
+          running.registry === undefined ? retriable("the node is starting") : running.registry.validate(...batch),
+        probe: Effect.suspend(() => running.registry?.probe ?? Effect.succeed("unreadable" as const)),
+        respond: (request, user) =>
           Effect.suspend(() => running.registry?.respond(request, user) ?? Effect.succeed(NOT_RUNNING.response))
-        )
-      )
+      })
     })
   )
 
-export const layerRunning = Layer.effectDiscard(
-  Effect.gen(function* () {
-    const running = (yield* Running)!
-    const registry = yield* makeRegistry(running.highestIds)
-    yield* Effect.addFinalizer(() => Effect.sync(() => (running.registry = undefined)))
-    yield* watchRestore((isRestoring) => {
-      running.registry = isRestoring ? undefined : registry
+export const layerRunning = (running: Running) =>
+  Layer.effectDiscard(
+    Effect.gen(function* () {
+      const registry = yield* makeRegistry(running.highestIds)
+      yield* Effect.addFinalizer(() => Effect.sync(() => (running.registry = undefined)))
+      yield* watchRestore((isRestoring) => {
+        running.registry = isRestoring ? undefined : registry
+      })
     })
-  })
-)
+  )

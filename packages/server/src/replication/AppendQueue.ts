@@ -18,6 +18,7 @@ import type { AppendRequest } from "@chronik-effect/core/replication/AppendReque
 import { MEMORY } from "@chronik-effect/platform/memory/MemoryBudgets.ts"
 import { Effect, Queue, type Scope } from "effect"
 import { supervise, withBackoff } from "../actor/Supervisor.ts"
+import type { Observability } from "../observe/Observability.ts"
 import type { Wal } from "../storage/wal/Wal.ts"
 import type { ReplicaWrites } from "./ReplicaWrites.ts"
 
@@ -105,7 +106,7 @@ export class AppendQueue {
   }
 
   /** Retries the queued requests whenever the WAL makes progress. Ends when the WAL fails. */
-  readonly run: Effect.Effect<void, never, Scope.Scope> = Effect.suspend(() =>
+  readonly run: Effect.Effect<void, never, Scope.Scope | Observability> = Effect.suspend(() =>
     Effect.asVoid(
       supervise(
         {

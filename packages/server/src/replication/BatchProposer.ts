@@ -19,6 +19,7 @@ import { Cause, Context, Deferred, Effect, Exit, Layer } from "effect"
 import { Actor, type Behavior, type Rejection } from "../actor/Actor.ts"
 import { monotonicMicros } from "../io/process/EventLoopTick.ts"
 import { METADATA_LOG_ID } from "../metadata/RaftRecords.ts"
+import type { Observability } from "../observe/Observability.ts"
 import { FlightRecorder } from "../observe/Recorder.ts"
 import { type BatchNotification, WalEvents, WalFailed } from "../storage/wal/Wal.ts"
 
@@ -213,4 +214,4 @@ const make = Effect.gen(function* () {
   return Context.make(BatchProposer, service).pipe(Context.add(WalEvents, events))
 })
 
-export const layer: Layer.Layer<BatchProposer | WalEvents> = Layer.effectContext(make)
+export const layer: Layer.Layer<BatchProposer | WalEvents, never, Observability> = Layer.effectContext(make)

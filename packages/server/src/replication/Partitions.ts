@@ -11,8 +11,10 @@
 import type { TopicImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { Context, Effect, Layer } from "effect"
+import type { LogLevels } from "../config/LogLevels.ts"
 import type { NodeConfig } from "../config/NodeConfig.ts"
 import type { MetadataStore } from "../metadata/MetadataStore.ts"
+import type { Observability } from "../observe/Observability.ts"
 import type { PartitionStores } from "../storage/log/PartitionStores.ts"
 import type { Wal } from "../storage/wal/Wal.ts"
 import type { BatchProposer } from "./BatchProposer.ts"
@@ -93,7 +95,7 @@ export const serviceOf = (registry: PartitionRegistry, replication: Replication 
 
 export type PartitionServices = NodeConfig | Wal | BatchProposer | MetadataStore | PartitionStores
 
-export const layer: Layer.Layer<Partitions, never, PartitionServices> = Layer.effect(
+export const layer: Layer.Layer<Partitions, never, PartitionServices | LogLevels | Observability> = Layer.effect(
   Partitions,
   Effect.gen(function* () {
     const registry = yield* PartitionRegistry.make

@@ -5,15 +5,15 @@
  * The log level is checked before a line is built, because a failover runs thousands of these steps in one tick.
  */
 import type { TopicImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
-import { Effect, Option } from "effect"
+import { Effect } from "effect"
 import { LogLevels } from "../config/LogLevels.ts"
 import type { Partition } from "./Partition.ts"
 
 export const makeReplicaSteps = Effect.gen(function* () {
-  const levels = Option.getOrUndefined(yield* Effect.serviceOption(LogLevels))
+  const levels = yield* LogLevels
   const runFork = Effect.runForkWith(yield* Effect.context<never>())
   const debug = (line: () => string): void => {
-    if (levels?.writes("Debug") === true) runFork(Effect.logDebug(line()))
+    if (levels.writes("Debug")) runFork(Effect.logDebug(line()))
   }
   return {
     applied: ({ name }: TopicImage, offset: number) =>

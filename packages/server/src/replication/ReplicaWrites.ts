@@ -7,6 +7,7 @@
  */
 import { Deferred, Effect, Exit, Queue, type Scope } from "effect"
 import { supervise, withBackoff } from "../actor/Supervisor.ts"
+import type { Observability } from "../observe/Observability.ts"
 import type { Wal } from "../storage/wal/Wal.ts"
 
 /** Writes the remaining part of a write to the WAL. Returns false if there is no space, and is then called again. */
@@ -64,7 +65,7 @@ export class ReplicaWrites {
   }
 
   /** Retries the queued writes whenever the WAL has space. Ends when the WAL fails. */
-  readonly run: Effect.Effect<void, never, Scope.Scope> = Effect.suspend(() =>
+  readonly run: Effect.Effect<void, never, Scope.Scope | Observability> = Effect.suspend(() =>
     Effect.asVoid(
       supervise(
         {

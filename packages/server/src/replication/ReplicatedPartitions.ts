@@ -12,7 +12,9 @@ import { isWritableWithout } from "@chronik-effect/core/metadata/UnhealthyNodes.
 import { defaultReplicaOptions } from "@chronik-effect/core/replication/Assignment.ts"
 import { Effect, Layer, Queue } from "effect"
 import { ClusterTiming } from "../actor/ClusterTiming.ts"
+import type { LogLevels } from "../config/LogLevels.ts"
 import { MetadataStore } from "../metadata/MetadataStore.ts"
+import type { Observability } from "../observe/Observability.ts"
 import { FlightRecorder } from "../observe/Recorder.ts"
 import type { PeerRpc } from "../peer/PeerRpc.ts"
 import { Peers } from "../peer/Peers.ts"
@@ -165,5 +167,7 @@ const make = Effect.fnUntraced(function* (host: ReplicationHost) {
   return serviceOf(registry, replication)
 })
 
-export const layer = (host: ReplicationHost): Layer.Layer<Partitions, never, PartitionServices | Peers | PeerRpc> =>
+export const layer = (
+  host: ReplicationHost
+): Layer.Layer<Partitions, never, PartitionServices | Peers | PeerRpc | LogLevels | Observability> =>
   Layer.effect(Partitions, make(host))

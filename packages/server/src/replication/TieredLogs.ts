@@ -1,7 +1,7 @@
 /** How a node reads the records below a partition's local start. `archive/` implements it. */
 import type { AbortedTransaction, Extent } from "@chronik-effect/core/archive/Format.ts"
 import type { ReadableBytes } from "@chronik-effect/core/purgatory/ByteWait.ts"
-import { Context, Data, Effect } from "effect"
+import { Context, Data, Effect, Layer } from "effect"
 import type { Read } from "../storage/log/LogReader.ts"
 import type { Partition } from "./Partition.ts"
 
@@ -56,11 +56,11 @@ export interface TieredLogs {
 
 const withoutArchive = () => Effect.fail(new TierUnavailable({ message: "This node runs without --archive." }))
 
-export const TieredLogs: Context.Reference<TieredLogs> = Context.Reference("chronik/TieredLogs", {
-  defaultValue: (): TieredLogs => ({
-    extents: withoutArchive,
-    read: withoutArchive,
-    readCached: (_log, offset) => offset,
-    request: () => []
-  })
+export const TieredLogs: Context.Service<TieredLogs, TieredLogs> = Context.Service("chronik/TieredLogs")
+
+export const layerNoTiers: Layer.Layer<TieredLogs> = Layer.succeed(TieredLogs, {
+  extents: withoutArchive,
+  read: withoutArchive,
+  readCached: (_log, offset) => offset,
+  request: () => []
 })

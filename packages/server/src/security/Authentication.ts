@@ -15,6 +15,7 @@ import { NodeConfig } from "../config/NodeConfig.ts"
 import type { Disk } from "../io/disk/Disk.ts"
 import { MetadataStore } from "../metadata/MetadataStore.ts"
 import { type AuthenticatingConnection, type Authenticator, CurrentAuthenticator } from "../network/Authenticator.ts"
+import type { Observability } from "../observe/Observability.ts"
 import { NodeIdentity } from "../storage/directory/NodeIdentity.ts"
 import { fixedUsers, listenerJaas } from "./FixedUsers.ts"
 import { logIn } from "./HttpLogin.ts"
@@ -55,7 +56,11 @@ const mechanismsOf = (
 /** `directory` is the data directory, which is watched for new user files. It is undefined for an in-memory node. */
 export const layerAuthentication = (
   directory: string | undefined
-): Layer.Layer<never, never, MetadataStore | NodeConfig | NodeIdentity | Deadlines | Disk> =>
+): Layer.Layer<
+  CurrentAuthenticator,
+  never,
+  MetadataStore | NodeConfig | NodeIdentity | Deadlines | Disk | Observability
+> =>
   Layer.effect(
     CurrentAuthenticator,
     Effect.gen(function* () {

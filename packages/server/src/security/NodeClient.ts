@@ -9,11 +9,11 @@
 import type { ClientLogin } from "@chronik-effect/client/connection/ClientLogin.ts"
 import type { Requester } from "@chronik-effect/core/security/Authorizer.ts"
 import { type Connect, ConnectFailed, connectSocket } from "@chronik-effect/platform/net/NetClient.ts"
-import { Effect, Option } from "effect"
+import { Effect } from "effect"
 import { usesTls } from "../config/Listeners.ts"
 import { NodeConfig, type NodeConfigShape } from "../config/NodeConfig.ts"
 import { makeCertificates } from "../network/Certificates.ts"
-import { PeerTunnels } from "../peer/Peers.ts"
+import { ClusterPeers } from "../peer/PeerRpc.ts"
 import { nodeLogin } from "./NodeLogin.ts"
 
 interface NodeAddress {
@@ -47,9 +47,9 @@ const makeDirect = Effect.fnUntraced(function* (config: NodeConfigShape) {
 /** With `user`, the connections have that user's permissions, and never use the node's credentials. */
 export const makeNodeAccess = Effect.fnUntraced(function* (
   user?: Requester
-): Effect.fn.Return<NodeAccess, never, NodeConfig> {
+): Effect.fn.Return<NodeAccess, never, NodeConfig | ClusterPeers> {
   const config = yield* NodeConfig
-  const tunnels = Option.getOrUndefined(yield* Effect.serviceOption(PeerTunnels))
+  const tunnels = (yield* ClusterPeers)?.tunnels
   const direct = yield* Effect.cached(makeDirect(config))
   const brokers = new Map<string, NodeAddress>()
   const reach = (broker: NodeAddress) => {

@@ -8,14 +8,15 @@ import { keyOf, type ShareRequest, type ShareResult } from "@chronik-effect/core
 import { ShareStatistics } from "@chronik-effect/core/share/ShareStatistics.ts"
 import type { SharePartitionId } from "@chronik-effect/core/share/StateCommands.ts"
 import { MEMORY } from "@chronik-effect/platform/memory/MemoryBudgets.ts"
-import { Context, Effect, FiberSet, Layer, Option, Semaphore } from "effect"
+import { Context, Effect, FiberSet, Layer, Semaphore } from "effect"
 import { Actor } from "../actor/Actor.ts"
 import { Deadlines } from "../actor/Deadlines.ts"
 import { GrowingTimeout } from "../actor/GrowingTimeout.ts"
 import { NodeConfig } from "../config/NodeConfig.ts"
 import { GroupCoordinator, periodically } from "../coordinator/GroupCoordinator.ts"
 import { MetadataStore } from "../metadata/MetadataStore.ts"
-import { PeerRpc, REQUEST_TIMEOUT_MS } from "../peer/PeerRpc.ts"
+import type { Observability } from "../observe/Observability.ts"
+import { ClusterPeers, REQUEST_TIMEOUT_MS } from "../peer/PeerRpc.ts"
 import { Partitions } from "../replication/Partitions.ts"
 import { TieredLogs } from "../replication/TieredLogs.ts"
 import { Retention } from "../storage/cleaning/Retention.ts"
@@ -51,7 +52,15 @@ export class ShareGroups extends Context.Service<
   static readonly layer: Layer.Layer<
     ShareGroups,
     never,
-    MetadataStore | Partitions | Deadlines | NodeConfig | GroupCoordinator | Retention
+    | MetadataStore
+    | Partitions
+    | Deadlines
+    | NodeConfig
+    | GroupCoordinator
+    | Retention
+    | ClusterPeers
+    | Observability
+    | TieredLogs
   > = Layer.effect(
     ShareGroups,
     Effect.suspend(() => make)
@@ -136,7 +145,7 @@ const makeServices = Effect.fnUntraced(function* (actors: ReadonlyMap<string, Sh
   const { nodeId, isEmbedded = false, durability } = yield* NodeConfig
   const partitions = yield* Partitions
   const coordinator = yield* GroupCoordinator
-  const peers = Option.getOrUndefined(yield* Effect.serviceOption(PeerRpc))
+  const peers = (yield* ClusterPeers)?.rpc
   const clock = yield* Effect.clockWith(Effect.succeed)
   const now = (): number => Number(clock.monotonicTimeNanosUnsafe()) / 1e6
 

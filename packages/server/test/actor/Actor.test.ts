@@ -1,17 +1,16 @@
 import { Actor, type Behavior } from "@chronik-effect/server/actor/Actor.ts"
 import { atMost, withBackoff } from "@chronik-effect/server/actor/Supervisor.ts"
-import { FiberRegistry, Fibers } from "@chronik-effect/server/observe/Fibers.ts"
+import { Fibers } from "@chronik-effect/server/observe/Fibers.ts"
 import { describe, expect, it } from "@effect/vitest"
 import { Deferred, Effect, Exit, Fiber, Logger, Scope } from "effect"
 import { TestClock } from "effect/testing"
 import { afterNextPoll, monotonicMicros } from "../../src/io/process/EventLoopTick.ts"
+import { type Ambient, withAmbient } from "../Ambient.ts"
 
 const nextTick = Effect.callback<void>((resume) => afterNextPoll(() => resume(Effect.void)))
 
-const test = <E>(name: string, body: () => Effect.Effect<void, E, Scope.Scope>) =>
-  it.effect(name, () =>
-    body().pipe(Effect.provideService(Fibers, new FiberRegistry()), Effect.provide(Logger.layer([])))
-  )
+const test = <E>(name: string, body: () => Effect.Effect<void, E, Scope.Scope | Ambient>) =>
+  it.effect(name, () => body().pipe(withAmbient, Effect.provide(Logger.layer([]))))
 
 /** A behavior that logs its calls. The input "throw" throws, and "wait" is postponed until the gate opens. */
 const recording = (overrides: Partial<Behavior<string, string>> = {}) => {

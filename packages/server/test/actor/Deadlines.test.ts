@@ -1,10 +1,13 @@
 import { Deadlines } from "@chronik-effect/server/actor/Deadlines.ts"
-import { expect, it } from "@effect/vitest"
+import { expect } from "@effect/vitest"
 import { Effect, Layer, Logger } from "effect"
 import { TestClock } from "effect/testing"
+import { type Ambient, it } from "../Ambient.ts"
 import { restartsOf } from "./restarts.ts"
 
-const onDeadlines = <A>(test: (deadlines: Deadlines["Service"], fired: Array<string>) => Effect.Effect<A>) =>
+const onDeadlines = <A>(
+  test: (deadlines: Deadlines["Service"], fired: Array<string>) => Effect.Effect<A, never, Ambient>
+) =>
   Effect.flatMap(Deadlines, (deadlines) => test(deadlines, [])).pipe(
     Effect.provide(Layer.mergeAll(Deadlines.layer, Logger.layer([])))
   )

@@ -1,7 +1,8 @@
 import { atMost, supervise, withBackoff } from "@chronik-effect/server/actor/Supervisor.ts"
-import { expect, it } from "@effect/vitest"
+import { expect } from "@effect/vitest"
 import { Cause, Effect, Exit, Fiber, Logger, Scope } from "effect"
 import { TestClock } from "effect/testing"
+import { it } from "../Ambient.ts"
 import { restartsOf } from "./restarts.ts"
 
 const quiet = Effect.provide(Logger.layer([]))

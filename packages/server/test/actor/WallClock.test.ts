@@ -1,6 +1,7 @@
 import { monotonicMsOf, PeerClocks, watchClockJumps } from "@chronik-effect/server/actor/WallClock.ts"
 import { Effect } from "effect"
 import { expect, it } from "vitest"
+import { withAmbient } from "../Ambient.ts"
 
 const DAY_MS = 86_400_000
 
@@ -14,6 +15,6 @@ it.each([
   const clock = Effect.runSync(Effect.clockWith(Effect.succeed))
   const offsetMs = clock.currentTimeMillisUnsafe() - monotonicMsOf(clock)
   const peers = new Map(peerDays.map((off, node) => [node, offsetMs + off * DAY_MS]))
-  const jumps = Effect.runSync(Effect.provideService(watchClockJumps("always"), PeerClocks, peers))()
+  const jumps = Effect.runSync(Effect.provideService(watchClockJumps("always"), PeerClocks, peers).pipe(withAmbient))()
   expect([jumps.jumpedMs, jumps.excludedMs(1)]).toEqual([days * DAY_MS, days * DAY_MS])
 })

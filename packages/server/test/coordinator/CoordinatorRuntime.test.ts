@@ -1,7 +1,7 @@
 /** The lifecycle of shards. A partition never has two, whatever the callbacks do when one closes. */
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { expect, it } from "@effect/vitest"
-import { Context, Effect, Fiber } from "effect"
+import { Effect, Fiber } from "effect"
 import { OFFSETS_TOPIC } from "../../src/coordinator/GroupCoordinator.ts"
 import { Fibers } from "../../src/observe/Fibers.ts"
 import { turns } from "../replication/PartitionHarness.ts"
@@ -17,10 +17,9 @@ const joining = {
 }
 const heartbeat = { groupId: "g", memberId: "m", generationId: 1 }
 
-const shards = () =>
-  Context.get(Context.empty(), Fibers)
-    .list({ search: `coordinator ${OFFSETS_TOPIC}`, limit: 100 })
-    .fibers.map(({ name }) => name)
+const shards = Fibers.useSync((registry) =>
+  registry.list({ search: `coordinator ${OFFSETS_TOPIC}`, limit: 100 }).fibers.map(({ name }) => name)
+)
 
 /** Whether the node has lost contact with the controller. */
 const cutOff = (node: MemoryNode, isIsolated: boolean) => {
@@ -37,7 +36,7 @@ it.effect("a caller that retries immediately after a rejection gets the same sha
         startImmediately: true
       })
       yield* turns(20)
-      expect(shards()).toHaveLength(1)
+      expect(yield* shards).toHaveLength(1)
       cutOff(node, true)
       expect((yield* call(12, 4, heartbeat)).errorCode).toBe(ErrorCode.NOT_COORDINATOR)
       cutOff(node, false)
@@ -48,7 +47,7 @@ it.effect("a caller that retries immediately after a rejection gets the same sha
         ErrorCode.UNKNOWN_MEMBER_ID
       ])
       yield* turns(20)
-      expect(shards()).toHaveLength(1)
+      expect(yield* shards).toHaveLength(1)
     })
   )
 })

@@ -38,6 +38,7 @@ import { MetadataError, type MetadataListener, MetadataStore } from "../../src/m
 import { AppendFailed } from "../../src/replication/Append.ts"
 import type { Partition } from "../../src/replication/Partition.ts"
 import { Partitions } from "../../src/replication/Partitions.ts"
+import { type Ambient, withAmbient } from "../Ambient.ts"
 import { callerOf } from "../handlers/Caller.ts"
 
 export class MemoryPartition {
@@ -197,7 +198,7 @@ export type Call = (apiKey: keyof typeof makes, apiVersion: number, request: obj
 /** Runs `use` against a fresh coordinator on `node`. */
 export const withGroups = <A>(
   node: MemoryNode,
-  use: (call: Call, groups: GroupCoordinator["Service"]) => Effect.Effect<A>
+  use: (call: Call, groups: GroupCoordinator["Service"]) => Effect.Effect<A, never, Ambient>
 ): Effect.Effect<A> =>
   Effect.gen(function* () {
     const groups = yield* GroupCoordinator
@@ -217,7 +218,7 @@ export const withGroups = <A>(
         )
       })
     return yield* use(call, groups)
-  }).pipe(Effect.provide(layerOf(node)), Effect.orDie)
+  }).pipe(Effect.provide(layerOf(node)), withAmbient, Effect.orDie)
 
 const encode = (message: AnyHandler["api"]["request"], version: number, value: object): Uint8Array => {
   const writer = new Writer()

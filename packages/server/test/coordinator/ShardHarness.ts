@@ -15,6 +15,7 @@ import { Deadlines } from "../../src/actor/Deadlines.ts"
 
 import type { CoordinatorKind } from "../../src/coordinator/CoordinatorKind.ts"
 import { CoordinatorShard } from "../../src/coordinator/CoordinatorShard.ts"
+import { type Ambient, withAmbient } from "../Ambient.ts"
 import type { MemoryLog } from "./MemoryLog.ts"
 
 const config = { ...defaultGroupConfig, initialRebalanceDelayMs: 0 }
@@ -32,14 +33,15 @@ export type Shard = CoordinatorShard<GroupMachine, GroupCommand, GroupRecord, Gr
 export const openShard = <M, C, R, A>(
   log: MemoryLog,
   kind: CoordinatorKind<M, C, R, A>
-): Effect.Effect<CoordinatorShard<M, C, R, A>, never, Deadlines | Scope.Scope> =>
+): Effect.Effect<CoordinatorShard<M, C, R, A>, never, Ambient | Deadlines | Scope.Scope> =>
   Effect.gen(function* () {
     const clock = yield* Effect.clockWith(Effect.succeed)
     const now = () => Math.floor(Number(clock.monotonicTimeNanosUnsafe()) / 1e6)
     return new CoordinatorShard(log, kind, yield* Actor.spawner, yield* Deadlines, now)
   })
 
-export const open = (log: MemoryLog): Effect.Effect<Shard, never, Deadlines | Scope.Scope> => openShard(log, groupKind)
+export const open = (log: MemoryLog): Effect.Effect<Shard, never, Ambient | Deadlines | Scope.Scope> =>
+  openShard(log, groupKind)
 
 export const join = (clientId: string, more: Partial<JoinCommand> = {}): JoinCommand => ({
   _tag: "Join",
@@ -73,5 +75,5 @@ export const offsetOf = (shard: Shard, groupId = "g") =>
     (errorCode) => -1000 - errorCode
   )
 
-export const virtual = (name: string, test: () => Effect.Effect<void, never, Deadlines | Scope.Scope>) =>
-  it.effect(name, () => Effect.provide(Effect.scoped(test()), Deadlines.layer))
+export const virtual = (name: string, test: () => Effect.Effect<void, never, Ambient | Deadlines | Scope.Scope>) =>
+  it.effect(name, () => Effect.provide(Effect.scoped(test()), Deadlines.layer).pipe(withAmbient))

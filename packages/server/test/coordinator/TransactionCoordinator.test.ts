@@ -1,6 +1,6 @@
 /** A decided transaction gets its markers, whatever happens to the fiber that writes them. */
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
-import { expect, it } from "@effect/vitest"
+import { expect } from "@effect/vitest"
 import { Effect, Layer } from "effect"
 import { TestClock } from "effect/testing"
 import { Deadlines } from "../../src/actor/Deadlines.ts"
@@ -11,6 +11,7 @@ import { TransactionCoordinator } from "../../src/coordinator/TransactionCoordin
 import { TransactionMarkers } from "../../src/coordinator/TransactionMarkers.ts"
 import { MetadataStore } from "../../src/metadata/MetadataStore.ts"
 import { Partitions } from "../../src/replication/Partitions.ts"
+import { it } from "../Ambient.ts"
 import { MemoryNode, TOPIC_ID } from "./GroupHarness.ts"
 
 const transactionalId = "payments"

@@ -8,7 +8,6 @@ import { Reader } from "@chronik-effect/core/protocol/codec/Reader.ts"
 import { Writer } from "@chronik-effect/core/protocol/codec/Writer.ts"
 import type { Principal } from "@chronik-effect/core/security/Principal.ts"
 import { Deadlines } from "@chronik-effect/server/actor/Deadlines.ts"
-import { LogLevels, make as makeLogLevels } from "@chronik-effect/server/config/LogLevels.ts"
 import type { NodeConfig } from "@chronik-effect/server/config/NodeConfig.ts"
 import { MetadataStore } from "@chronik-effect/server/metadata/MetadataStore.ts"
 import { ClientQuotas } from "@chronik-effect/server/quota/ClientQuotas.ts"
@@ -16,6 +15,7 @@ import { Partitions } from "@chronik-effect/server/replication/Partitions.ts"
 import { Effect, Layer, type Scope } from "effect"
 import type { NodeConfigValues } from "../../src/config/NodeSettings.ts"
 import type { Handler } from "../../src/handlers/request/Handler.ts"
+import { type Ambient, withAmbient } from "../Ambient.ts"
 import { layerManual, ManualLog, registration } from "../metadata/MetadataHarness.ts"
 import { callerOf } from "./Caller.ts"
 
@@ -58,11 +58,10 @@ export const onCluster = <A, E>(
   options: { readonly config?: Partial<NodeConfigValues>; readonly commands?: ReadonlyArray<Command> },
   body: (
     world: World
-  ) => Effect.Effect<A, E, MetadataStore | NodeConfig | Partitions | LogLevels | ClientQuotas | Scope.Scope>
+  ) => Effect.Effect<A, E, Ambient | MetadataStore | NodeConfig | Partitions | ClientQuotas | Scope.Scope>
 ): Effect.Effect<A, unknown> => {
   const log = new ManualLog()
   const serving = new Serving()
-  const logLevels = Layer.succeed(LogLevels, makeLogLevels("info"))
   const cluster = ClientQuotas.layer.pipe(
     Layer.provideMerge(layerManual(log, options.config)),
     Layer.provideMerge(Deadlines.layer)
@@ -71,7 +70,7 @@ export const onCluster = <A, E>(
     const store = yield* MetadataStore
     for (const command of options.commands ?? [registration(1)]) yield* store.propose(command)
     return yield* body({ store, log, serving })
-  }).pipe(Effect.provide(Layer.mergeAll(cluster, serving.layer, logLevels)), Effect.scoped)
+  }).pipe(Effect.provide(Layer.mergeAll(cluster, serving.layer)), withAmbient, Effect.scoped)
 }
 
 const through = <A>(codec: Codec<A>, value: Partially<A>): A => {

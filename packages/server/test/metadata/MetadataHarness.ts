@@ -14,6 +14,7 @@ import * as WalLayer from "@chronik-effect/server/storage/wal/WalLayer.ts"
 import { Context, Effect, Exit, Layer, Scope } from "effect"
 import type { NodeConfigValues } from "../../src/config/NodeSettings.ts"
 import { Disk } from "../../src/io/disk/Disk.ts"
+import { layerAmbient } from "../Ambient.ts"
 
 export const CLUSTER = "test-cluster"
 export const SELF: Member = { node: 1, directoryId: "directory-1" }
@@ -164,7 +165,7 @@ export const layerManual = (
   config: Partial<NodeConfigValues> = {}
 ): Layer.Layer<MetadataStore | NodeConfig, unknown> =>
   MetadataStore.layer({ clusterId: CLUSTER }).pipe(
-    Layer.provide(Layer.succeed(MetadataLog, log.service)),
+    Layer.provide([Layer.succeed(MetadataLog, log.service), layerAmbient]),
     Layer.provideMerge(NodeConfig.layer(config))
   )
 

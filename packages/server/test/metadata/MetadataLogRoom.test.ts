@@ -1,9 +1,10 @@
 import { WalRecordKind } from "@chronik-effect/core/wal/Block.ts"
 import { WalFailed } from "@chronik-effect/server/storage/wal/Wal.ts"
-import { describe, expect, it } from "@effect/vitest"
+import { describe, expect } from "@effect/vitest"
 import { Effect, Fiber, References } from "effect"
 import { SimulatedDisk } from "../../../../test/durability/SimulatedDisk.ts"
 import * as DiskMemory from "../../src/io/disk/DiskMemory.ts"
+import { it } from "../Ambient.ts"
 import { creation, startNode } from "./MetadataHarness.ts"
 import { fillLog, fillSegment, framesOf, recycle, smallDisk } from "./MetadataWal.ts"
 

@@ -9,6 +9,7 @@ import { crc32c } from "@chronik-effect/core/base/Crc32c.ts"
 import { Effect, Exit, Layer, Logger, Scope } from "effect"
 import { KafkaListener, type KafkaListenerOptions } from "../../src/network/KafkaListener.ts"
 import { type Connection, type Lease, type Request, RequestHandler } from "../../src/network/RequestHandler.ts"
+import { layerAmbient } from "../Ambient.ts"
 
 export const Command = { RESPOND: 0, HOLD: 1, NOTHING: 2, THROW: 3, CLOSE: 4, RETAIN: 5, LEASED: 6 } as const
 
@@ -113,7 +114,7 @@ export async function startRig(options: KafkaListenerOptions & { receive?: "onre
   const logged: Array<string> = []
   const scope = Scope.makeUnsafe()
   const layer = KafkaListener.layer({ host: "127.0.0.1", port: 0, ...options }).pipe(
-    Layer.provide(Layer.succeed(RequestHandler, handler)),
+    Layer.provide([Layer.succeed(RequestHandler, handler), layerAmbient]),
     Layer.provide(Logger.layer([Logger.make(({ message }) => void logged.push(String(message)))]))
   )
   const context = await Effect.runPromise(Layer.buildWithScope(layer, scope))

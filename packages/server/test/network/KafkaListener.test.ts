@@ -9,6 +9,7 @@ import { inFlightBytesMaxOf } from "../../src/network/ConnectionLimits.ts"
 import { KafkaListener } from "../../src/network/KafkaListener.ts"
 import { KafkaPort } from "../../src/network/KafkaPort.ts"
 import { RequestHandler } from "../../src/network/RequestHandler.ts"
+import { withAmbient } from "../Ambient.ts"
 import { Client, Command, type Rig, requestFrame, ScriptedHandler, startRig, until } from "./Harness.ts"
 
 const MIB = 1024 * 1024
@@ -416,7 +417,7 @@ it("serves the connections that arrived between binding and accepting", async ()
       yield* Effect.promise(() => until("it is served", () => early.responses.length === 1))
     }).pipe(Effect.provide(KafkaListener.layerOnPort()), Effect.provideService(RequestHandler, handler))
     early.socket.destroy()
-  }).pipe(Effect.provide(KafkaPort.layer({ host: "127.0.0.1", port: 0 })), Effect.runPromise)
+  }).pipe(Effect.provide(KafkaPort.layer({ host: "127.0.0.1", port: 0 })), withAmbient, Effect.runPromise)
   expect(handler.seen.length).toBe(1)
 })
 
@@ -429,6 +430,7 @@ it("fails to start on a port in use, and names the process that holds it", async
     Layer.build,
     Effect.scoped,
     Effect.flip,
+    withAmbient,
     Effect.runPromiseExit
   )
   taken.close()

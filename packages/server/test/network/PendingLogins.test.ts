@@ -1,10 +1,11 @@
-import { expect, it } from "@effect/vitest"
+import { expect } from "@effect/vitest"
 import { Effect } from "effect"
 import { CurrentAuthenticator } from "../../src/network/Authenticator.ts"
 import { KafkaListener } from "../../src/network/KafkaListener.ts"
 import { KafkaPort } from "../../src/network/KafkaPort.ts"
 import { PendingLogins } from "../../src/network/PendingLogins.ts"
 import { RequestHandler } from "../../src/network/RequestHandler.ts"
+import { it } from "../Ambient.ts"
 import { Client, Command, requestFrame, ScriptedHandler, until } from "./Harness.ts"
 
 const makeQueue = (length: number) => {

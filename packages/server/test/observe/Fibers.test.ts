@@ -1,15 +1,16 @@
 import { Actor, type Behavior } from "@chronik-effect/server/actor/Actor.ts"
 import { atMost, supervise, withBackoff } from "@chronik-effect/server/actor/Supervisor.ts"
 import { asIdle, FiberRegistry, Fibers } from "@chronik-effect/server/observe/Fibers.ts"
-import { expect, it } from "@effect/vitest"
+import { expect } from "@effect/vitest"
 import { Deferred, Effect, Exit, FiberDiagnostics, Logger, Queue, Scope, Supervisor } from "effect"
 import { TestClock } from "effect/testing"
 import { monotonicMicros } from "../../src/io/process/EventLoopTick.ts"
+import { type Ambient, it } from "../Ambient.ts"
 
 const quiet = Effect.provide(Logger.layer([]))
 
 /** Gives each test its own registry. */
-const withFibers = <A, E>(test: (fibers: FiberRegistry) => Effect.Effect<A, E, Scope.Scope>) => {
+const withFibers = <A, E>(test: (fibers: FiberRegistry) => Effect.Effect<A, E, Ambient | Scope.Scope>) => {
   const fibers = new FiberRegistry()
   return test(fibers).pipe(Effect.scoped, Effect.provideService(Fibers, fibers), quiet)
 }

@@ -7,6 +7,7 @@ import { PeerClocks } from "../../src/actor/WallClock.ts"
 import { Fibers } from "../../src/observe/Fibers.ts"
 import * as PeerLinks from "../../src/peer/PeerLinks.ts"
 import { type PeerHandler, type PeerIdentity, Peers } from "../../src/peer/Peers.ts"
+import { makeAmbient } from "../Ambient.ts"
 
 const TOPIC = "AAAAAAAAAAAAAAAAAAAAAQ"
 
@@ -30,6 +31,7 @@ class TestNode {
   readonly came: Array<Came> = []
   readonly connected: Array<PeerIdentity> = []
   readonly disconnected: Array<number> = []
+  readonly ambient = makeAmbient()
   readonly clocks = new Map<number, number>()
   readonly gone: Array<number> = []
   readonly log: Array<string> = []
@@ -72,7 +74,7 @@ class TestNode {
       secret: secret === undefined ? undefined : new TextEncoder().encode(secret),
       identity: () => ({ node, directoryId: `d${node}`, clusterId, holdsMetadata: false, incarnation, wallMs })
     }).pipe(Layer.provide(Layer.succeed(PeerClocks, self.clocks)), Layer.provide(Logger.layer([logger])))
-    const built = Layer.build(layer).pipe(Scope.provide(self.#scope))
+    const built = Layer.build(layer).pipe(Scope.provide(self.#scope), Effect.provide(self.ambient))
     const context = await Effect.runPromise(
       clock === undefined ? built : Effect.provideService(built, Clock.Clock, clock)
     )
@@ -327,7 +329,7 @@ describe("peers", () => {
       one.peers.handle({ ...one.handler, disconnected: () => one.reach([3, three], [4, four]) })
       one.reach([3, three])
       const links = (node: number) =>
-        Context.get(Context.empty(), Fibers).list({ limit: 9, search: `to node ${node}` }).fibers.length
+        Context.get(one.ambient, Fibers).list({ limit: 9, search: `to node ${node}` }).fibers.length
       expect([links(2), links(3), links(4)]).toEqual([0, 2, 2])
     })
   })

@@ -8,7 +8,7 @@ import type { TransactionRequest } from "@chronik-effect/core/peer/PeerMessage.t
 import { RequestRpcs } from "@chronik-effect/core/peer/RequestRpcs.ts"
 import { Addresses } from "@chronik-effect/platform/net/NetClient.ts"
 import { PeerNetwork, peerAddressOf } from "@chronik-effect/testkit/cluster/PeerNetwork.ts"
-import { describe, expect, it } from "@effect/vitest"
+import { describe, expect } from "@effect/vitest"
 import { Arbitrary, Context, Deferred, Effect, Exit, Fiber, Layer, Logger, Queue, Scope, type Tracer } from "effect"
 import { TestClock } from "effect/testing"
 import { layerTransactionPeers, TransactionPeers } from "../../src/coordinator/TransactionPeers.ts"
@@ -21,6 +21,7 @@ import { Peers, PeerTunnels } from "../../src/peer/Peers.ts"
 import { UNSENT_REQUESTS_MAX } from "../../src/peer/rpc/Connection.ts"
 import { INCOMING_REQUESTS_MAX } from "../../src/peer/rpc/Handlers.ts"
 import { layerPeerRpc } from "../../src/peer/rpc/Layer.ts"
+import { it } from "../Ambient.ts"
 
 const NONE = [ErrorCode.NONE]
 const RETRY = [ErrorCode.COORDINATOR_NOT_AVAILABLE]

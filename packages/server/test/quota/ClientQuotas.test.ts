@@ -7,10 +7,11 @@ import { MetadataStore } from "@chronik-effect/server/metadata/MetadataStore.ts"
 import type { Connection } from "@chronik-effect/server/network/RequestHandler.ts"
 import { ClientQuotas } from "@chronik-effect/server/quota/ClientQuotas.ts"
 import { Meters } from "@chronik-effect/server/quota/Meters.ts"
-import { describe, expect, it } from "@effect/vitest"
+import { describe, expect } from "@effect/vitest"
 import { Effect, Layer, type Scope } from "effect"
 import { TestClock } from "effect/testing"
 import { vi } from "vitest"
+import { it } from "../Ambient.ts"
 import { layerManual, ManualLog } from "../metadata/MetadataHarness.ts"
 
 /** A connection that only remembers whether it is muted. */

@@ -4,6 +4,7 @@ import type { ReplicaWrites } from "@chronik-effect/server/replication/ReplicaWr
 import type { Wal } from "@chronik-effect/server/storage/wal/Wal.ts"
 import { Deferred, Effect, Logger, Queue } from "effect"
 import { describe, expect, it } from "vitest"
+import { withAmbient } from "../Ambient.ts"
 
 const MIB = 1024 * 1024
 const data = new Uint8Array(MIB)
@@ -80,7 +81,9 @@ const withQueue = (
           })
         )
       })
-    ).pipe(Effect.provide(Logger.layer([])))
+    )
+      .pipe(withAmbient)
+      .pipe(Effect.provide(Logger.layer([])))
   )
 
 describe("append requests that cannot be processed yet", () => {

@@ -20,6 +20,7 @@ import { Context, Effect, Layer, Logger, type Scope } from "effect"
 import type { SimulatedDisk } from "../../../../test/durability/SimulatedDisk.ts"
 import { turns, until } from "../../../../test/support/Until.ts"
 import { Disk } from "../../src/io/disk/Disk.ts"
+import { type Ambient, withAmbient } from "../Ambient.ts"
 import { SETTINGS } from "../storage/log/PartitionStoreWorld.ts"
 
 export interface Node {
@@ -75,12 +76,18 @@ export const startNode = (
       })
       return partition
     }
-    return { wal, proposer, state, add, partition: (logId, leaderEpoch) => add(state(logId, leaderEpoch)) }
-  })
+    return {
+      wal,
+      proposer,
+      state,
+      add,
+      partition: (logId: number, leaderEpoch?: number) => add(state(logId, leaderEpoch))
+    }
+  }).pipe(withAmbient)
 
 /** Runs a test in its own scope, with logging disabled. */
-export const run = <A>(effect: Effect.Effect<A, unknown, Scope.Scope>): Promise<A> =>
-  Effect.runPromise(Effect.scoped(effect).pipe(Effect.provide(Logger.layer([]))))
+export const run = <A>(effect: Effect.Effect<A, unknown, Ambient | Scope.Scope>): Promise<A> =>
+  Effect.runPromise(Effect.scoped(withAmbient(effect)).pipe(Effect.provide(Logger.layer([]))))
 
 /** Append results in the order of notification, as `sender: code@offset`. */
 export class Responses {

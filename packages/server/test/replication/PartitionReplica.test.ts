@@ -18,11 +18,12 @@ import { Effect, Logger, Queue } from "effect"
 import { TestClock } from "effect/testing"
 import { describe, expect, it, vi } from "vitest"
 import { SimulatedDisk } from "../../../../test/durability/SimulatedDisk.ts"
+import { type Ambient, withAmbient } from "../Ambient.ts"
 import { append, makeBatch, openStream, SETTINGS, start, type World } from "../storage/log/PartitionStoreWorld.ts"
 import { turns, until } from "./PartitionHarness.ts"
 
-const run = <A>(effect: Effect.Effect<A, unknown>): Promise<A> =>
-  Effect.runPromise(effect.pipe(Effect.provide(Logger.layer([]))))
+const run = <A>(effect: Effect.Effect<A, unknown, Ambient>): Promise<A> =>
+  Effect.runPromise(effect.pipe(withAmbient, Effect.provide(Logger.layer([]))))
 
 const batchAt = (baseOffset: number, records: number, epoch = 0): Batch<Uint8Array> => {
   const data = makeBatch({ records, bytes: 20 * records })

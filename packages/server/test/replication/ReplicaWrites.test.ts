@@ -3,6 +3,7 @@ import { ReplicaWrites } from "@chronik-effect/server/replication/ReplicaWrites.
 import type { Wal } from "@chronik-effect/server/storage/wal/Wal.ts"
 import { Deferred, Effect, Queue } from "effect"
 import { expect, it } from "vitest"
+import { withAmbient } from "../Ambient.ts"
 
 it("a write that would fit waits behind the one that does not", () =>
   Effect.runPromise(
@@ -36,5 +37,5 @@ it("a write that would fit waits behind the one that does not", () =>
         yield* Deferred.await(rested)
         expect([written, writes.isWaiting]).toEqual([["large", "small"], false])
       })
-    )
+    ).pipe(withAmbient)
   ))

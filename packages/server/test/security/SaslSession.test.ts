@@ -20,6 +20,7 @@ import { failureOf } from "../../../../test/support/Reasons.ts"
 import { KafkaListener } from "../../src/network/KafkaListener.ts"
 import { KafkaPort } from "../../src/network/KafkaPort.ts"
 import { RequestHandler } from "../../src/network/RequestHandler.ts"
+import { withAmbient } from "../Ambient.ts"
 
 const ALICE = { user: "alice", password: "secret" }
 const USERS = { alice: "secret", bob: "secret" }
@@ -186,6 +187,7 @@ it("closes unauthenticated connections: the oldest if there are too many, and ea
       Effect.provide(KafkaListener.layerOnPort({ unauthenticatedMax: 2, authenticationTimeoutMs: 300, stuckMs: 400 })),
       Effect.provideService(RequestHandler, handler),
       Effect.provide(KafkaPort.layerOf([setting], {})),
+      withAmbient,
       Effect.runPromise
     )
   expect(await closeReasons(run)).toMatch(/^there are too many unauthenticated .*(\n.* not authenticate in time){2}$/)

@@ -1,5 +1,6 @@
 /** One node of a test cluster: the layers of `Cluster.ts` on the cluster's network and clock. */
 
+import { assert } from "@chronik-effect/core/base/Assert.ts"
 import { Addresses } from "@chronik-effect/platform/net/NetClient.ts"
 import { type Lifecycle, layerClusterNode, makeLifecycle } from "@chronik-effect/server/Cluster.ts"
 import { BrokerLifecycle } from "@chronik-effect/server/cluster/BrokerLifecycle.ts"
@@ -9,7 +10,7 @@ import { ControllerRequests } from "@chronik-effect/server/metadata/ControllerRe
 import { MetadataStore } from "@chronik-effect/server/metadata/MetadataStore.ts"
 import { KafkaListener } from "@chronik-effect/server/network/KafkaListener.ts"
 import { NodeHealth, type ProblemList } from "@chronik-effect/server/observe/NodeHealth.ts"
-import { PeerRpc } from "@chronik-effect/server/peer/PeerRpc.ts"
+import { ClusterPeers, PeerRpc } from "@chronik-effect/server/peer/PeerRpc.ts"
 import { PeerTunnels } from "@chronik-effect/server/peer/Peers.ts"
 import { Partitions } from "@chronik-effect/server/replication/Partitions.ts"
 import { Started } from "@chronik-effect/server/Started.ts"
@@ -32,7 +33,7 @@ export interface NodeView {
   readonly partitions: Partitions["Service"]
   readonly listener: KafkaListener["Service"]
   readonly health: ProblemList
-  readonly controller: ControllerRequests["Service"]
+  readonly controller: NonNullable<ControllerRequests["Service"]>
 }
 
 export interface ClusterParts {
@@ -128,14 +129,16 @@ export class ClusterNode extends TestNode {
       const started = Context.get(services, Started)
       const { nodeRef } = started
       const tunnels = this.#tunnels.over(Context.get(services, PeerTunnels))
-      const calls = this.#tunnels.overCalls(Context.get(services, PeerRpc))
-      nodeRef.node &&= nodeRef.node.pipe(Context.add(PeerTunnels, tunnels), Context.add(PeerRpc, calls))
+      const rpc = this.#tunnels.overCalls(Context.get(services, PeerRpc))
+      const [peers, controller] = [Context.get(services, ClusterPeers), Context.get(services, ControllerRequests)]
+      assert(peers !== undefined && controller !== undefined, "a cluster node has peers and a controller")
+      nodeRef.node &&= Context.add(nodeRef.node, ClusterPeers, { ...peers, rpc, tunnels })
       this.#view = {
         metadata: Context.get(services, MetadataStore),
         partitions: Context.get(services, Partitions),
         listener: Context.get(services, KafkaListener),
         health: Context.get(services, NodeHealth),
-        controller: Context.get(services, ControllerRequests)
+        controller
       }
       Context.get(services, BrokerLifecycle).watch(this.#parts.onProgress)
       this.#view.partitions.onLeadership(this.#parts.onProgress)

@@ -11,6 +11,7 @@ import { ClusterTiming } from "@chronik-effect/server/actor/ClusterTiming.ts"
 import { supervise, withBackoff } from "@chronik-effect/server/actor/Supervisor.ts"
 import { monotonicMicros } from "@chronik-effect/server/io/process/EventLoopTick.ts"
 import { asIdle } from "@chronik-effect/server/observe/Fibers.ts"
+import { makeObservability } from "@chronik-effect/server/observe/Observability.ts"
 import { Effect, Layer } from "effect"
 
 const TICK_MS = 10
@@ -43,11 +44,12 @@ export class ClusterTime implements ClusterTiming {
   /** Gives a node this clock. Every node runs the timer, so the clock advances as long as any node does. */
   readonly layer: Layer.Layer<never> = Layer.merge(
     Layer.succeed(ClusterTiming, this),
+    // The timer belongs to the kit, so the node does not list it.
     Layer.effectDiscard(
       supervise(
         { name: "cluster time", waits: { time: "the next tick" }, restart: withBackoff },
         Effect.forever(Effect.andThen(this.#tick, asIdle(Effect.sleep(TICK_MS))))
       )
-    )
+    ).pipe(Layer.provide(Layer.syncContext(makeObservability)))
   )
 }

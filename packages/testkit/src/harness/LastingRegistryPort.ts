@@ -7,22 +7,19 @@ import { type Context, Effect, Exit, Layer, Scope } from "effect"
 
 export class LastingRegistryPort {
   readonly #scope = Scope.makeUnsafe()
-  #bound: Context.Context<never> | undefined
+  #bound: Context.Context<Layer.Success<RegistryPortLayer>> | undefined
 
   /** Returns the port's layer for one run. */
   readonly layerFor = (layer: RegistryPortLayer): RegistryPortLayer =>
-    layer === Layer.empty
-      ? layer
-      : Layer.effectContext(
-          Effect.gen({ self: this }, function* () {
-            // The port needs its own logger, because that of a run is silent after a crash.
-            this.#bound ??= yield* Layer.buildWithScope(
-              Layer.provide(layer, layerLogging(yield* NodeConfig)),
-              this.#scope
-            )
-            return this.#bound
-          })
-        )
+    Layer.effectContext(
+      Effect.gen({ self: this }, function* () {
+        const config = yield* NodeConfig
+        if (!config.broker.boolean("schema.registry.enable")) return yield* Layer.build(layer)
+        // The port needs its own logger, because that of a run is silent after a crash.
+        this.#bound ??= yield* Layer.buildWithScope(Layer.provide(layer, layerLogging(config)), this.#scope)
+        return this.#bound
+      })
+    )
 
   /** Closes the port and its connections. */
   close(): Promise<void> {

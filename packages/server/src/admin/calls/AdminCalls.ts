@@ -8,6 +8,7 @@
 import { AdminRpcs } from "@chronik-effect/core/admin/AdminRpcs.ts"
 import { Context, Effect, type Layer, Option, Queue, type Scope } from "effect"
 import { type Rpc, type RpcGroup, type RpcMessage, RpcSerialization, RpcServer } from "effect/rpc"
+import type { RegistryPort } from "../../network/RegistryPort.ts"
 import { type HandlerServices, handlersFor } from "../handlers/AdminHandlers.ts"
 import { nodeRegistry } from "../handlers/NodeRegistry.ts"
 import { WarnCaller } from "../handlers/PlanHandlers.ts"
@@ -105,7 +106,7 @@ export const serveCalls = Effect.fnUntraced(function* <Rpcs extends Rpc.Any & Rp
 /** Serves the calls with the node's own permissions. */
 export const makeAdminCalls = (
   streams: OpenStreams = { count: 0 }
-): Effect.Effect<AdminCalls, never, HandlerServices | Scope.Scope> =>
+): Effect.Effect<AdminCalls, never, HandlerServices | Scope.Scope | RegistryPort> =>
   serveCalls(
     AdminRpcs,
     AdminRpcs.toLayer(Effect.flatMap(nodeRegistry, (registry) => handlersFor(undefined, registry, streams)))

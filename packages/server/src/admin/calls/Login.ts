@@ -43,7 +43,7 @@ export const claimOf = (request: HttpServerRequest): Credentials | { readonly ce
 type LogIn = (
   request: HttpServerRequest,
   claim: NonNullable<ReturnType<typeof claimOf>>
-) => Effect.Effect<AdminUser, Fault, NodeConfig | AdminPort>
+) => Effect.Effect<AdminUser, Fault, NodeConfig | AdminPort | CurrentAuthenticator>
 
 export const makeLogIn = (): LogIn => {
   const warn = makeLoginWarning("admin port")

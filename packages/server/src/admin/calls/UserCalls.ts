@@ -5,14 +5,15 @@
  * users or outlives the call. A change that has started completes, but a stream ends as soon as its user loses access.
  */
 
-import { BuiltInRegistry, type RegistryTransport } from "@chronik-effect/client/registry/RegistryTransport.ts"
+import type { RegistryTransport } from "@chronik-effect/client/registry/RegistryTransport.ts"
 import { type AdminError, Forbidden, Unauthorized, withDenials } from "@chronik-effect/core/admin/AdminErrors.ts"
 import { type AdminRpc, AdminRpcs } from "@chronik-effect/core/admin/AdminRpcs.ts"
 import { principalText } from "@chronik-effect/core/security/Principal.ts"
 import { Clock, Context, Effect, Queue, type Scope, Stream } from "effect"
 import { RpcGroup, RpcSchema } from "effect/rpc"
-import { AccessControl } from "../../access/AccessControl.ts"
+import { AccessControl, type NodeAccess } from "../../access/AccessControl.ts"
 import { MetadataStore } from "../../metadata/MetadataStore.ts"
+import { RegistryPort } from "../../network/RegistryPort.ts"
 import { isDenial } from "../caller/InternalClient.ts"
 import { allowsOf, CONTROL, denialMessage, furtherNeedsOf, INSPECT, type Need, needsOf } from "../caller/Permissions.ts"
 import { type HandlerServices, handlersFor } from "../handlers/AdminHandlers.ts"
@@ -30,7 +31,7 @@ export const demand = Effect.fnUntraced(function* (
   user: AdminUser,
   tag: string,
   needs: ReadonlyArray<Need>
-): Effect.fn.Return<void, Denied> {
+): Effect.fn.Return<void, Denied, AccessControl> {
   if (!user.isValid() || (user.expiresMs ?? Number.POSITIVE_INFINITY) <= (yield* Clock.currentTimeMillis)) {
     const message = `${principalText(user.principal)} was removed, has a new password, or has an expired token.`
     return yield* new Unauthorized({ message })
@@ -62,20 +63,27 @@ const watch = Effect.fnUntraced(function* (
 
 /** An external registry sees only the node's credentials, so using them takes an explicit permission. */
 const withNodeCredentials =
-  (user: AdminUser, tag: string, transport: RegistryTransport): RegistryTransport =>
+  (user: AdminUser, tag: string, transport: RegistryTransport, access: NodeAccess): RegistryTransport =>
   (request) =>
-    Effect.matchEffect(demand(user, tag, [request.method === "GET" || tag === "CheckSchema" ? INSPECT : CONTROL]), {
-      onSuccess: () => transport(request),
-      onFailure: ({ message }) => Effect.succeed({ status: 403, body: JSON.stringify({ error_code: 40301, message }) })
-    })
+    Effect.matchEffect(
+      demand(user, tag, [request.method === "GET" || tag === "CheckSchema" ? INSPECT : CONTROL]).pipe(
+        Effect.provideService(AccessControl, access)
+      ),
+      {
+        onSuccess: () => transport(request),
+        onFailure: ({ message }) =>
+          Effect.succeed({ status: 403, body: JSON.stringify({ error_code: 40301, message }) })
+      }
+    )
 
 /** Checks a call. `result` is its Effect or Stream, and `explain` turns a denial by the broker into `Forbidden`. */
 const prepare = Effect.fnUntraced(function* <Result>(tag: AdminRpc["_tag"], input: unknown, streams: OpenStreams) {
   const user = yield* CurrentUser
-  const check = demand(user, tag, needsOf(tag, input, user))
+  const access = yield* AccessControl
+  const check = Effect.provideService(demand(user, tag, needsOf(tag, input, user)), AccessControl, access)
   yield* check
-  const [known, builtIn] = [yield* nodeRegistry, yield* BuiltInRegistry]
-  const send = builtIn ?? (known && withNodeCredentials(user, tag, known.transport))
+  const [known, builtIn] = [yield* nodeRegistry, (yield* RegistryPort)?.respond]
+  const send = builtIn ?? (known && withNodeCredentials(user, tag, known.transport, access))
   let registryStatus = 0
   const transport: RegistryTransport = (request) =>
     Effect.tap(send!(request, user), ({ status }) => Effect.sync(() => (registryStatus = status)))
@@ -113,7 +121,7 @@ const handlerOf =
 
 export const makeUserCalls = (
   streams: OpenStreams
-): Effect.Effect<(user: AdminUser) => AdminCalls, never, HandlerServices | Scope.Scope> => {
+): Effect.Effect<(user: AdminUser) => AdminCalls, never, HandlerServices | Scope.Scope | RegistryPort> => {
   const rpcs = [...AdminRpcs.requests.values()]
   const group = RpcGroup.make(...rpcs.map(withDenials))
   // The handlers are derived from the group, so the signature of each call is of no use here.

@@ -18,7 +18,7 @@ const isGated = (node: Context.Context<NodeConfig>): boolean => Context.get(node
  * messages, which name topics and files.
  */
 export const readiness = (
-  node: Context.Context<NodeConfig> | undefined,
+  node: Context.Context<NodeConfig | NodeHealth> | undefined,
   registry: RegistryHealth = "readable"
 ): Response => {
   if (node === undefined || isGated(node)) return reply({ status: "starting" }, 503)
@@ -36,7 +36,9 @@ export const readiness = (
 }
 
 /** Asks the schema registry only if the node is otherwise ready, because that can take a moment. */
-export const readinessWithRegistry = (node: Context.Context<NodeConfig> | undefined): Effect.Effect<Response> => {
+export const readinessWithRegistry = (
+  node: Context.Context<NodeConfig | NodeHealth | RegistryPort> | undefined
+): Effect.Effect<Response> => {
   const [response, registry] = [readiness(node), node && Context.get(node, RegistryPort)]
   if (registry === undefined || response.status !== 200) return Effect.succeed(response)
   return Effect.map(registry.probe, (health) => readiness(node, health))
@@ -46,7 +48,7 @@ export const readinessWithRegistry = (node: Context.Context<NodeConfig> | undefi
  * Responds to the probe that gates a rolling update. Unlike `readiness`, it keeps passing until the node stops, so that a
  * problem that all nodes share does not take all of them away from their clients.
  */
-export const caughtUp = (node: Context.Context<NodeConfig> | undefined): Response => {
+export const caughtUp = (node: Context.Context<NodeConfig | NodeHealth> | undefined): Response => {
   if (node === undefined || isGated(node)) return reply({ status: "starting" }, 503)
   const { isCatchingUp } = Context.get(node, NodeHealth)
   return isCatchingUp ? reply({ status: "catching-up" }, 503) : reply({ status: "caught-up" })

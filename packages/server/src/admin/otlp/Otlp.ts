@@ -14,12 +14,11 @@ import { VERSION } from "../../config/Version.ts"
 import { MetadataStore } from "../../metadata/MetadataStore.ts"
 import { AdminPort } from "../../network/AdminPort.ts"
 import { asIdle } from "../../observe/Fibers.ts"
-import * as NodeTracer from "../../observe/NodeTracer.ts"
 import { RequestSpans } from "../../observe/RequestSpans.ts"
 import { metricsPage } from "../metrics/Metrics.ts"
 import { makeCollector } from "./Collector.ts"
 import { otlpMetricOf } from "./OtlpMetrics.ts"
-import { OtlpSpans, QUEUED_MAX, SpanQueue } from "./OtlpTraces.ts"
+import { QUEUED_MAX, SpanQueue } from "./OtlpTraces.ts"
 import { makeWarner } from "./Warner.ts"
 
 const SPANS_PER_REQUEST = 500
@@ -42,12 +41,15 @@ const resourceOf = Effect.fnUntraced(function* (given: OtlpSettings["resource"])
 /** Formats a time as nanoseconds. A number can hold microseconds exactly, but not nanoseconds. */
 const nanosOf = (atMs: number): string => `${Math.round(atMs * 1_000)}000`
 
-const exportTraces = Effect.fnUntraced(function* (target: OtlpTarget, attributes: OtlpSettings["resource"]) {
+const exportTraces = Effect.fnUntraced(function* (
+  target: OtlpTarget,
+  attributes: OtlpSettings["resource"],
+  queue: SpanQueue
+) {
   const { traces: encode } = yield* OtlpSerialization.OtlpSerialization
   const collector = yield* makeCollector(target, "spans")
   const resource = yield* resourceOf(attributes)
   const requests = yield* RequestSpans
-  const queue = yield* OtlpSpans
   const warn = makeWarner()
   while (true) {
     yield* asIdle(Effect.sleep(target.periodMs))
@@ -102,15 +104,11 @@ const layerSignal = <E, R>(
         ])
       )
 
-/** A `Tracer` whose spans wait for the exporter of `layerOtlp`. */
-export const layerOtlpTracer = (node: number): Layer.Layer<never> =>
-  Layer.suspend(() => {
-    const queue = new SpanQueue()
-    return Layer.merge(Layer.succeed(OtlpSpans, queue), NodeTracer.layer(queue.sink, node))
-  })
+export const makeSpanQueue = (): SpanQueue => new SpanQueue()
 
-export const layerOtlp = ({ traces, metrics, resource }: OtlpSettings) =>
+/** Without a queue, the spans go to the embedding program and the collector receives none. */
+export const layerOtlp = ({ traces, metrics, resource }: OtlpSettings, queue: SpanQueue | undefined) =>
   Layer.merge(
-    layerSignal("otlp", traces, (target) => exportTraces(target, resource)),
+    layerSignal("otlp", traces, (target) => exportTraces(target, resource, queue ?? makeSpanQueue())),
     layerSignal("otlp-metrics", metrics, (target) => exportMetrics(target, resource))
   )

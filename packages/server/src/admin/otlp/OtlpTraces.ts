@@ -1,5 +1,3 @@
-/** Holds the node's finished spans until the next export, and converts them to OpenTelemetry's format. */
-import { Context } from "effect"
 import * as Hex from "effect/encoding/Hex"
 import { OtlpResource, type OtlpTracer } from "effect/observability"
 import type { SpanContext, SpanEnd, SpanSink, SpanStart } from "../../observe/Observer.ts"
@@ -51,8 +49,3 @@ export class SpanQueue {
     return drained
   }
 }
-
-/** The node's queue. Its `Tracer` fills it from the start, long before the exporter runs. */
-export const OtlpSpans: Context.Reference<SpanQueue> = Context.Reference("chronik/OtlpSpans", {
-  defaultValue: () => new SpanQueue()
-})

@@ -5,8 +5,8 @@
  */
 import type { InFlightNode } from "@chronik-effect/core/admin/TraceRpcs.ts"
 import type { ErrorOf, PayloadOf, SuccessOf } from "@chronik-effect/core/peer/RequestRpcs.ts"
-import { Data, Effect, Option } from "effect"
-import { PeerRpc } from "../../peer/PeerRpc.ts"
+import { Data, Effect } from "effect"
+import { ClusterPeers } from "../../peer/PeerRpc.ts"
 
 type TraceTag = "Traces" | "ReplicaWrites" | "OwnInFlight" | "NewTraces" | "OwnTraffic"
 
@@ -45,14 +45,17 @@ const noResponse = (node: number, error: ErrorOf<TraceTag>): NoResponse => {
   return error.reason === "silent" ? silent(node, "to a new connection") : unreachable(node, error.message)
 }
 
-export const makeCallNode: Effect.Effect<CallNode> = Effect.map(Effect.serviceOption(PeerRpc), (peers): CallNode => {
-  if (Option.isNone(peers)) return (node) => Effect.fail(unreachable(node, "this node has no peers"))
-  return (node, { _tag, payload }, timeoutMs) =>
-    Effect.timeoutOrElse(
-      Effect.mapError(peers.value.call(node, _tag, payload), (error) => noResponse(node, error)),
-      {
-        duration: timeoutMs,
-        orElse: () => Effect.fail(silent(node, `within ${timeoutMs} ms`))
-      }
-    )
-})
+export const makeCallNode: Effect.Effect<CallNode, never, ClusterPeers> = Effect.map(
+  ClusterPeers,
+  (peers): CallNode => {
+    if (peers === undefined) return (node) => Effect.fail(unreachable(node, "this node has no peers"))
+    return (node, { _tag, payload }, timeoutMs) =>
+      Effect.timeoutOrElse(
+        Effect.mapError(peers.rpc.call(node, _tag, payload), (error) => noResponse(node, error)),
+        {
+          duration: timeoutMs,
+          orElse: () => Effect.fail(silent(node, `within ${timeoutMs} ms`))
+        }
+      )
+  }
+)

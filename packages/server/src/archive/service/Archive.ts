@@ -1,6 +1,6 @@
 /** What the rest of a node knows about its archive. This is the only module of the folder that every node loads. */
 import type { ArchiveStatus } from "@chronik-effect/core/archive/Status.ts"
-import { Context, type Effect } from "effect"
+import { Context, type Effect, Layer } from "effect"
 
 /** What this node has downloaded for readers of tiered topics since its start. */
 export interface TierReads {
@@ -31,6 +31,6 @@ export interface ArchiveService {
 }
 
 /** Undefined if the node has no archive. */
-export const Archive: Context.Reference<ArchiveService | undefined> = Context.Reference("chronik/Archive", {
-  defaultValue: (): ArchiveService | undefined => undefined
-})
+export class Archive extends Context.Service<Archive, ArchiveService | undefined>()("chronik/Archive") {
+  static readonly layerOff: Layer.Layer<Archive> = Layer.succeed(Archive, undefined)
+}

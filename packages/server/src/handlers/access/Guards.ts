@@ -49,7 +49,7 @@ export const UNGUARDED: ReadonlyMap<number, string> = new Map([
 ])
 
 /** Wraps a handler in its guard, and logs its changes in the audit log. */
-export const guarded = (handler: AnyHandler): Effect.Effect<AnyHandler, never, MetadataStore> =>
+export const guarded = (handler: AnyHandler): Effect.Effect<AnyHandler, never, MetadataStore | AccessControl> =>
   Effect.gen(function* () {
     const { authorizer, audit } = yield* AccessControl
     const store = yield* MetadataStore

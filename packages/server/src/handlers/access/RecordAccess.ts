@@ -109,11 +109,12 @@ export const shareAccessCheck =
     (topicId === undefined || mayUse(access, connection, apiKey, Operation.READ)({ topic: "", topicId }))
 
 /** Undefined without an authorizer. */
-export const makeRecordAccess: Effect.Effect<RecordAccess | undefined, never, MetadataStore> = Effect.gen(function* () {
-  const { authorizer, audit } = yield* AccessControl
-  const { image } = yield* MetadataStore
-  return authorizer === undefined ? undefined : { authorizer, audit, image }
-})
+export const makeRecordAccess: Effect.Effect<RecordAccess | undefined, never, MetadataStore | AccessControl> =
+  Effect.gen(function* () {
+    const { authorizer, audit } = yield* AccessControl
+    const { image } = yield* MetadataStore
+    return authorizer === undefined ? undefined : { authorizer, audit, image }
+  })
 
 /**
  * Whether an unvalidated batch claims to be transactional. Kafka authorizes a request before it validates the records.

@@ -34,7 +34,7 @@ const UNCLEAN = 1
 
 export const make = Effect.gen(function* () {
   const store = yield* MetadataStore
-  const controller = yield* Effect.serviceOption(ControllerRequests)
+  const controller = yield* ControllerRequests
   const resets = yield* ResetPartition.make
   const reset = (topic: string, partition: number, execute: boolean) =>
     Effect.map(resets.handle({ topic, partition, execute }), ({ errorCode, description }) =>
@@ -46,9 +46,9 @@ export const make = Effect.gen(function* () {
       const isWanted =
         checked.errorCode === ErrorCode.PREFERRED_LEADER_NOT_AVAILABLE ||
         checked.errorCode === ErrorCode.ELIGIBLE_LEADERS_NOT_AVAILABLE
-      if (!isWanted || controller._tag === "None") return Effect.succeed(checked)
+      if (!isWanted || controller === undefined) return Effect.succeed(checked)
       const election = electionType === PREFERRED ? PREFERRED_ELECTION : UNCLEAN_ELECTION
-      return runElection(store, controller.value, election, topic, partition, timeoutMs)
+      return runElection(store, controller, election, topic, partition, timeoutMs)
     })
   const handler: Handler<ElectLeadersRequest, ElectLeadersResponse> = {
     api: ElectLeadersApi,
@@ -109,7 +109,7 @@ const UNCLEAN_ELECTION: Election = {
 
 const runElection = Effect.fnUntraced(function* (
   store: MetadataStore["Service"],
-  { request }: ControllerRequests["Service"],
+  { request }: NonNullable<ControllerRequests["Service"]>,
   election: Election,
   topic: string,
   partition: number,

@@ -41,11 +41,11 @@ interface Verdict {
 
 export const make = Effect.gen(function* () {
   const store = yield* MetadataStore
-  const controller = yield* Effect.serviceOption(ControllerRequests)
+  const controller = yield* ControllerRequests
   const submit = (request: AdminRequest): Effect.Effect<Verdict> =>
-    controller._tag === "None"
+    controller === undefined
       ? Effect.succeed(NOT_IN_CLUSTER)
-      : Effect.map(controller.value.request(request), (errorCode) =>
+      : Effect.map(controller.request(request), (errorCode) =>
           errorCode === ErrorCode.NONE ? NONE : rejected(errorCode, reasonOf(errorCode))
         )
   const handler: Handler<AlterPartitionReassignmentsRequest, AlterPartitionReassignmentsResponse> = {

@@ -22,6 +22,7 @@ import { NodeConfig } from "../../config/NodeConfig.ts"
 import { allBrokerViews } from "../../metadata/ClusterView.ts"
 import { MetadataLog, type QuorumState } from "../../metadata/MetadataLog.ts"
 import { MetadataStore } from "../../metadata/MetadataStore.ts"
+import type { ClusterPeers } from "../../peer/PeerRpc.ts"
 import type { NodeAccess } from "../../security/NodeClient.ts"
 import type { Handler } from "../request/Handler.ts"
 
@@ -41,7 +42,7 @@ export const make = Effect.gen(function* () {
   const store = yield* MetadataStore
   const { nodeId } = yield* NodeConfig
   // Imported lazily, because startup does not need it.
-  const context = yield* Effect.context<NodeConfig>()
+  const context = yield* Effect.context<NodeConfig | ClusterPeers>()
   const access = yield* Effect.cached(
     Effect.flatMap(
       Effect.promise(() => import("../../security/NodeClient.ts")),

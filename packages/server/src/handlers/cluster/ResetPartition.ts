@@ -18,12 +18,12 @@ import type { Handler } from "../request/Handler.ts"
 
 export const make = Effect.gen(function* () {
   const store = yield* MetadataStore
-  const local = yield* Effect.serviceOption(Partitions)
+  const local = yield* Partitions
   const handle = Effect.fnUntraced(function* (
     request: ResetPartitionRequest
   ): Effect.fn.Return<ResetPartitionResponse> {
     const { topic, partition, execute } = request
-    const replica = local._tag === "Some" ? local.value.find(topic, partition) : undefined
+    const replica = local.find(topic, partition)
     const repair = replica === undefined ? undefined : yield* repairLastReplica(replica, execute)
     const outcome: ResetResult = repair ?? (yield* resetPartition(store, topic, partition, execute))
     const { errorCode, message: description, restartOffset = -1 } = outcome

@@ -17,7 +17,7 @@ const backlogOf = ({ leads, settings, store, tier }: Partition): number =>
 export const makeArchiveReport: Effect.Effect<
   () => ReadonlyArray<HealthItem>,
   never,
-  NodeConfig | MetadataStore | Partitions
+  NodeConfig | MetadataStore | Partitions | Archive
 > = Effect.gen(function* () {
   const { isArchiveOff = false } = yield* NodeConfig
   const metadata = yield* MetadataStore

@@ -59,7 +59,7 @@ export const withCurrentMetadata =
     )
 
 /** Wraps a handler that reports leaders, so that it first waits for a failover that is in progress. */
-export const afterFailover = (handler: AnyHandler): Effect.Effect<AnyHandler> =>
+export const afterFailover = (handler: AnyHandler): Effect.Effect<AnyHandler, never, Failovers> =>
   Effect.map(Failovers, ({ settled }) => ({
     ...handler,
     handle: (request, context) => Effect.flatMap(settled, () => handler.handle(request, context))

@@ -49,7 +49,7 @@ type TopicResponse = CreateTopicsResponse["topics"][number]
 const CREATIONS_AT_ONCE = 1_000
 
 /** The handler catches up with the controller by itself, unless its guard already needs current ACLs. */
-export const beforeGuard = (handler: AnyHandler): Effect.Effect<AnyHandler, never, MetadataStore> =>
+export const beforeGuard = (handler: AnyHandler): Effect.Effect<AnyHandler, never, MetadataStore | AccessControl> =>
   Effect.flatMap(AccessControl, ({ authorizer }) =>
     authorizer === undefined ? Effect.succeed(handler) : withCurrentMetadata()(handler)
   )

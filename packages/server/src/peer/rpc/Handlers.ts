@@ -2,6 +2,7 @@
 import { type CallTag, type PayloadOf, PeerUnavailable } from "@chronik-effect/core/peer/RequestRpcs.ts"
 import { type Context, Effect, Fiber, type Scope, type Tracer } from "effect"
 import { supervise } from "../../actor/Supervisor.ts"
+import type { Observability } from "../../observe/Observability.ts"
 import { withParent } from "../../observe/Spans.ts"
 import type { CallHandler, CallResult, PeerRpc } from "../PeerRpc.ts"
 
@@ -34,7 +35,7 @@ const FIBERS = {
 
 interface Served<Tag extends CallTag> {
   readonly handler: CallHandler<Tag>
-  readonly context: Context.Context<Scope.Scope>
+  readonly context: Context.Context<Scope.Scope | Observability>
   /** The number of calls in progress, by calling node. */
   readonly inProgress: Map<number, number>
 }
@@ -50,7 +51,7 @@ export class Handlers {
   }
 
   readonly serve: PeerRpc["Service"]["serve"] = (tag, handler) =>
-    Effect.flatMap(Effect.context<Scope.Scope>(), (context) => {
+    Effect.flatMap(Effect.context<Scope.Scope | Observability>(), (context) => {
       this.#served.set(tag, { handler, context, inProgress: new Map() } satisfies Served<typeof tag>)
       return Effect.addFinalizer(() => Effect.sync(() => this.#served.delete(tag)))
     })

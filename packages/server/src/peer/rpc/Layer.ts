@@ -2,6 +2,7 @@
 import { PeerUnavailable, REVISION_OF } from "@chronik-effect/core/peer/RequestRpcs.ts"
 import { Effect, Layer, Scope } from "effect"
 import { supervise } from "../../actor/Supervisor.ts"
+import type { Observability } from "../../observe/Observability.ts"
 import { withoutParent } from "../../observe/Spans.ts"
 import { SILENCE_MS_MIN } from "../PeerLink.ts"
 import { type Call, PeerRpc } from "../PeerRpc.ts"
@@ -16,7 +17,7 @@ const make = Effect.fnUntraced(function* (sessionMs: number) {
   const tunnels = yield* PeerTunnels
   const { subscribe, isMember } = yield* PeerSwitch
   const scope = yield* Effect.scope
-  const fork = Effect.runForkWith(yield* withoutParent(Effect.context<never>()))
+  const fork = Effect.runForkWith(yield* withoutParent(Effect.context<Observability>()))
   const handlers = new Handlers(isMember)
   const callRevision0 = yield* bridgeRevision0(handlers, fork)
   const connections = new Map<number, Connection>()
@@ -56,5 +57,7 @@ const make = Effect.fnUntraced(function* (sessionMs: number) {
 })
 
 /** `sessionMs` is `broker.session.timeout.ms`. */
-export const layerPeerRpc = (sessionMs: number): Layer.Layer<PeerRpc, never, Peers | PeerTunnels | PeerSwitch> =>
+export const layerPeerRpc = (
+  sessionMs: number
+): Layer.Layer<PeerRpc, never, Peers | PeerTunnels | PeerSwitch | Observability> =>
   Layer.effect(PeerRpc, make(sessionMs))

@@ -22,9 +22,10 @@ import type { Compressor } from "@chronik-effect/core/record/Compression.ts"
 import { forEachInSlices } from "@chronik-effect/platform/runtime/Slices.ts"
 import { Context, Duration, Effect, Layer, Queue, Semaphore } from "effect"
 import { supervise, withBackoff } from "../../actor/Supervisor.ts"
-import { watchClockJumps } from "../../actor/WallClock.ts"
+import { type ClockHistory, type PeerClocks, watchClockJumps } from "../../actor/WallClock.ts"
 import type { DiskError } from "../../io/disk/Disk.ts"
 import { asIdle } from "../../observe/Fibers.ts"
+import type { Observability } from "../../observe/Observability.ts"
 import { Flusher } from "../flush/Flusher.ts"
 import { withPartitionSpan } from "../log/PartitionSpan.ts"
 import type { PartitionStore } from "../log/PartitionStore.ts"
@@ -314,5 +315,7 @@ const makeThrottle = (bytesPerSecondMax: () => number): Throttle => {
   }
 }
 
-export const layer = (options: LogCleanerOptions): Layer.Layer<LogCleaner, never, PartitionStores | Flusher> =>
+export const layer = (
+  options: LogCleanerOptions
+): Layer.Layer<LogCleaner, never, PartitionStores | Flusher | ClockHistory | Observability | PeerClocks> =>
   Layer.effect(LogCleaner, make(options))

@@ -21,8 +21,9 @@ import { HEADER_BYTES } from "@chronik-effect/core/record/RecordBatch.ts"
 import { pace } from "@chronik-effect/platform/runtime/Slices.ts"
 import { Clock, Context, Duration, Effect, Layer } from "effect"
 import { supervise, withBackoff } from "../../actor/Supervisor.ts"
-import { ClockHistory, watchClockJumps } from "../../actor/WallClock.ts"
+import { ClockHistory, type PeerClocks, watchClockJumps } from "../../actor/WallClock.ts"
 import { asIdle } from "../../observe/Fibers.ts"
+import type { Observability } from "../../observe/Observability.ts"
 import type { PartitionStore } from "../log/PartitionStore.ts"
 import { PartitionStores } from "../log/PartitionStores.ts"
 import { ageClockMillis, onAgeClock, withoutJumps } from "./Ages.ts"
@@ -273,5 +274,7 @@ const toRetentionSegment = (
   maxTimestamp: onAgeClock(store, endOffset - 1, maxTimestamp < 0 ? changedMillis : maxTimestamp)
 })
 
-export const layer = (options: RetentionOptions): Layer.Layer<Retention, never, PartitionStores> =>
+export const layer = (
+  options: RetentionOptions
+): Layer.Layer<Retention, never, PartitionStores | ClockHistory | Observability | PeerClocks> =>
   Layer.effect(Retention, make(options))

@@ -10,6 +10,7 @@ import { scrubStart } from "@chronik-effect/core/log/ScrubStart.ts"
 import { Clock, Context, Duration, Effect, Layer, Queue } from "effect"
 import { supervise, withBackoff } from "../../actor/Supervisor.ts"
 import { asIdle } from "../../observe/Fibers.ts"
+import type { Observability } from "../../observe/Observability.ts"
 import type { PartitionStore } from "../log/PartitionStore.ts"
 import { PartitionStores } from "../log/PartitionStores.ts"
 import { gapProblem, sizeOnDisk, sizeProblem } from "../segment/FileCheck.ts"
@@ -201,4 +202,4 @@ const make = Effect.fnUntraced(function* (settings: () => ScrubSettings, subscri
 export const layer = (
   settings: () => ScrubSettings,
   subscribe: Subscribe
-): Layer.Layer<Scrub, never, PartitionStores> => Layer.effect(Scrub, make(settings, subscribe))
+): Layer.Layer<Scrub, never, PartitionStores | Observability> => Layer.effect(Scrub, make(settings, subscribe))

@@ -74,5 +74,5 @@ const make = Effect.fnUntraced(function* (directory: string, lastWriteMs: number
 export const layerClockHistory = (
   directory: string,
   lastWriteMs: number | undefined
-): Layer.Layer<never, DiskError | NodeFileRejected, Disk | NodeIdentity> =>
+): Layer.Layer<ClockHistory, DiskError | NodeFileRejected, Disk | NodeIdentity> =>
   Layer.effect(ClockHistory, make(directory, lastWriteMs))

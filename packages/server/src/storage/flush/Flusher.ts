@@ -18,6 +18,7 @@ import { Context, Deferred, Effect, Exit, Layer, Queue, Semaphore } from "effect
 import { type SupervisedOptions, supervise, withBackoff } from "../../actor/Supervisor.ts"
 import type { DiskError } from "../../io/disk/Disk.ts"
 import { asIdle } from "../../observe/Fibers.ts"
+import type { Observability } from "../../observe/Observability.ts"
 import { withPartitionSpan } from "../log/PartitionSpan.ts"
 import type { PartitionStore } from "../log/PartitionStore.ts"
 import { PartitionStores } from "../log/PartitionStores.ts"
@@ -387,4 +388,4 @@ const doPendingWork = Effect.fnUntraced(function* (parts: Parts) {
   }
 })
 
-export const layer: Layer.Layer<Flusher, never, Wal | PartitionStores> = Layer.effect(Flusher, make)
+export const layer: Layer.Layer<Flusher, never, Wal | PartitionStores | Observability> = Layer.effect(Flusher, make)

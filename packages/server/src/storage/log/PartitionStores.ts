@@ -15,6 +15,7 @@ import { logAssertion } from "../../actor/Assertions.ts"
 import { SkippedTime } from "../../actor/SkippedTime.ts"
 import { supervise, withBackoff } from "../../actor/Supervisor.ts"
 import { attemptDisk, Disk, type DiskError } from "../../io/disk/Disk.ts"
+import type { Observability } from "../../observe/Observability.ts"
 import { RECENT_WRITES_FILE, TOPICS_DIRECTORY } from "../directory/Entries.ts"
 import { makeSpaceCheck } from "../directory/Reserve.ts"
 import { Claims } from "../manifest/Claims.ts"
@@ -297,5 +298,7 @@ const makeContext = Effect.fnUntraced(function* (
 })
 
 /** Fails if the checkpoint is damaged, the WAL does not match it, or the directory cannot be read. */
-export const layer = (options: PartitionStoresOptions): Layer.Layer<PartitionStores, RecoveryError, Wal | Disk> =>
+export const layer = (
+  options: PartitionStoresOptions
+): Layer.Layer<PartitionStores, RecoveryError, Wal | Disk | Observability> =>
   Layer.effect(PartitionStores, make(options))

@@ -16,6 +16,7 @@ import { inSlices } from "@chronik-effect/platform/runtime/Slices.ts"
 import { Effect, Queue, type Scope, Semaphore } from "effect"
 import { supervise, withBackoff } from "../../actor/Supervisor.ts"
 import { type Disk, type DiskError, writeWholeLater } from "../../io/disk/Disk.ts"
+import type { Observability } from "../../observe/Observability.ts"
 import { CHECKPOINT_FILE } from "../directory/Entries.ts"
 import type { ExtraSync, Wal, WalFailed } from "../wal/Wal.ts"
 import { encodingCheckpoint } from "./Checkpoint.ts"
@@ -56,7 +57,7 @@ export class Journal {
     parts: JournalParts,
     manifest: Manifest,
     checkpointAddress: number
-  ): Effect.fn.Return<Journal, never, Scope.Scope> {
+  ): Effect.fn.Return<Journal, never, Scope.Scope | Observability> {
     const [stalls, directWrites] = [yield* Queue.sliding<void>(1), yield* Queue.sliding<void>(1)]
     const journal = new Journal(parts, manifest, checkpointAddress, stalls, directWrites)
     const onEach = (name: string, event: string, queue: Queue.Queue<void>, work: Effect.Effect<void, WalFailed>) =>

@@ -12,6 +12,7 @@ import * as RecordBatch from "@chronik-effect/core/record/RecordBatch.ts"
 import { WalRecordKind } from "@chronik-effect/core/wal/Block.ts"
 import { Effect, type Scope } from "effect"
 import type { Disk, DiskError } from "../../io/disk/Disk.ts"
+import type { Observability } from "../../observe/Observability.ts"
 import { CHECKPOINT_FILE, TOPICS_DIRECTORY } from "../directory/Entries.ts"
 import { LOG_SUFFIX, segmentName } from "../segment/Names.ts"
 import { attempt, damageIn, type StorageError } from "../segment/StorageError.ts"
@@ -142,7 +143,7 @@ class Replay {
 
 export const recover = Effect.fnUntraced(function* (
   parts: JournalParts
-): Effect.fn.Return<Recovered, RecoveryError, Disk | Scope.Scope> {
+): Effect.fn.Return<Recovered, RecoveryError, Disk | Scope.Scope | Observability> {
   const { wal, disk, dataDirectory } = parts
   const { runs, isComplete } = wal.recovered
   const checkpoint = yield* readCheckpoint(dataDirectory)

@@ -11,6 +11,7 @@ import { Disk, DiskError } from "../../io/disk/Disk.ts"
 import { asIdle } from "../../observe/Fibers.ts"
 import { Measures } from "../../observe/Measures.ts"
 import { NodeHealth } from "../../observe/NodeHealth.ts"
+import type { Observability } from "../../observe/Observability.ts"
 import { CommitRing } from "./CommitRing.ts"
 import { DiskWatch } from "./DiskWatch.ts"
 import { freshChunks, spareChunks } from "./SpareChunks.ts"
@@ -27,8 +28,9 @@ const MIB = 1 << 20
 export const GEOMETRY: Geometry = { chunkBytes: 16 * MIB, segmentChunks: 4 }
 
 /** Fails with `WalCorrupt` if the WAL is damaged, and with `DiskError` if it cannot be opened. */
-export const layer = (options: WalOptions): Layer.Layer<Wal, WalCorrupt | DiskError, Disk | WalEvents> =>
-  Layer.effect(Wal, make(options))
+export const layer = (
+  options: WalOptions
+): Layer.Layer<Wal, WalCorrupt | DiskError, Disk | WalEvents | Observability> => Layer.effect(Wal, make(options))
 
 interface Parts {
   readonly log: OpenedLog
@@ -43,13 +45,12 @@ interface Parts {
 
 export const make: (
   options: WalOptions
-) => Effect.Effect<Wal["Service"], WalCorrupt | DiskError, Disk | WalEvents | Scope.Scope> = Effect.fnUntraced(
-  function* (options: WalOptions) {
+) => Effect.Effect<Wal["Service"], WalCorrupt | DiskError, Disk | WalEvents | Scope.Scope | Observability> =
+  Effect.fnUntraced(function* (options: WalOptions) {
     const parts = yield* assemble(options)
     yield* start(parts)
     return serviceOf(parts)
-  }
-)
+  })
 
 const random32 = Random.nextIntBetween(0, 2 ** 32 - 1)
 

@@ -14,6 +14,7 @@ import { withPermissions } from "@chronik-effect/server/registry/Access.ts"
 import { attempt } from "@chronik-effect/server/registry/Tasks.ts"
 import { Effect, Layer } from "effect"
 import { expect, it } from "vitest"
+import { type Ambient, withAmbient } from "../../Ambient.ts"
 import { creation, layerManual, ManualLog, topicId } from "../../metadata/MetadataHarness.ts"
 import { callerOf } from "../Caller.ts"
 import { may } from "./GuardCheck.ts"
@@ -31,7 +32,7 @@ const DENIED = { errorCode: ErrorCode.TOPIC_AUTHORIZATION_FAILED }
 /** Runs a request, whose `wait` commits the command. Returns its result and the audit log. */
 const during = <A>(
   command: Command,
-  request: (wait: Effect.Effect<unknown>) => Effect.Effect<A, never, MetadataStore>
+  request: (wait: Effect.Effect<unknown>) => Effect.Effect<A, never, MetadataStore | Ambient>
 ) =>
   Effect.gen(function* () {
     const store = yield* MetadataStore
@@ -53,6 +54,7 @@ const during = <A>(
         layerManual(new ManualLog(), { broker: new Map([["authorizer.class.name", "standard"]]) })
       )
     ),
+    withAmbient,
     Effect.runPromise
   )
 

@@ -3,10 +3,26 @@ import { TOPIC_CONFIGS } from "@chronik-effect/core/config/TopicConfig.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { DescribeConfigsApi } from "@chronik-effect/core/protocol/messages/32_DescribeConfigs.ts"
 import { describe, expect, it } from "@effect/vitest"
-import { Effect } from "effect"
-import { make } from "../../../src/handlers/configs/32_DescribeConfigs.ts"
+import { Effect, Layer } from "effect"
+import { Upgrade } from "../../../src/cluster/Upgrade.ts"
+import * as DescribeConfigs from "../../../src/handlers/configs/32_DescribeConfigs.ts"
+import { PartitionStores } from "../../../src/storage/log/PartitionStores.ts"
+import { Wal } from "../../../src/storage/wal/Wal.ts"
 import { creation, registration } from "../../metadata/MetadataHarness.ts"
+import { start } from "../../storage/log/PartitionStoreWorld.ts"
+import { SimulatedDisk } from "../../storage/SimulatedNode.ts"
 import { ask, onCluster, versionsOf } from "../ClusterHarness.ts"
+
+/** Only the health report uses the storage and the upgrade. */
+const make = Effect.gen(function* () {
+  const { wal, stores } = yield* Effect.acquireRelease(start(new SimulatedDisk(1).service), ({ close }) => close)
+  const upgrade = Layer.mock(Upgrade, { isHeld: () => false, report: () => expect.unreachable() })
+  return yield* Effect.provide(DescribeConfigs.make, [
+    Layer.succeed(Wal, wal),
+    Layer.succeed(PartitionStores, stores),
+    upgrade
+  ])
+})
 
 /** The broker lists its own topic configs only if they are set. */
 const KAFKA_KEYS = [...TOPIC_CONFIGS.keys()]

@@ -5,8 +5,8 @@
 
 import { LeaderEpochs } from "@chronik-effect/core/log/LeaderEpochs.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
-import { expect, it } from "@effect/vitest"
-import { Effect } from "effect"
+import { expect } from "@effect/vitest"
+import { Context, Effect } from "effect"
 import * as ListOffsets from "../../../src/handlers/fetch/02_ListOffsets.ts"
 import * as OffsetForLeaderEpoch from "../../../src/handlers/fetch/23_OffsetForLeaderEpoch.ts"
 import { FetchContext, KeptFetch } from "../../../src/handlers/fetch/FetchContext.ts"
@@ -16,6 +16,7 @@ import type { FetchTarget } from "../../../src/handlers/fetch/FetchTargets.ts"
 import type { Partition } from "../../../src/replication/Partition.ts"
 import { Partitions } from "../../../src/replication/Partitions.ts"
 import { TieredLogs } from "../../../src/replication/TieredLogs.ts"
+import { it, makeAmbient } from "../../Ambient.ts"
 import { callerOf } from "../Caller.ts"
 
 /** Consumers have reached offset 100 in epoch 5. The epoch start record of epoch 6 is waiting for space in the log. */
@@ -66,7 +67,7 @@ const lookFrom = (from: Partial<FetchTarget>, epochs = partition.store.epochs) =
   const all = { readable: () => found } as unknown as Partitions["Service"]
   const looking = { partitions: all, runFork: () => {}, byId: false, committedOnly: false }
   return readPartitions(
-    { ...looking, closest: undefined, accessCheck: undefined, tiered: TieredLogs.defaultValue() },
+    { ...looking, closest: undefined, accessCheck: undefined, tiered: Context.get(makeAmbient(), TieredLogs) },
     [target],
     1
   )[0]

@@ -9,6 +9,7 @@ import type { PartitionStore } from "@chronik-effect/server/storage/log/Partitio
 import { PartitionStores } from "@chronik-effect/server/storage/log/PartitionStores.ts"
 import { Effect, Layer, Logger } from "effect"
 import { expect } from "vitest"
+import { type Ambient, withAmbient } from "../../Ambient.ts"
 import { readAll, SETTINGS, type World } from "../log/PartitionStoreWorld.ts"
 
 export const MIB: number = 1024 * 1024
@@ -21,9 +22,9 @@ export const COMPACTS = {
 }
 
 /** Runs the effect and collects the errors that it logs. */
-export const run = (effect: Effect.Effect<void, unknown>, errors: Array<string> = []): Promise<void> => {
+export const run = (effect: Effect.Effect<void, unknown, Ambient>, errors: Array<string> = []): Promise<void> => {
   const logger = Logger.make(({ logLevel, message }) => void (logLevel === "Error" && errors.push(String(message))))
-  return Effect.runPromise(effect.pipe(Effect.provide(Logger.layer([logger]))))
+  return Effect.runPromise(effect.pipe(withAmbient, Effect.provide(Logger.layer([logger]))))
 }
 
 /** The tests trigger the cleaning rounds. */

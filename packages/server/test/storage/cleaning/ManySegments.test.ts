@@ -3,11 +3,12 @@ import { installRuntime, runtime } from "@chronik-effect/platform/runtime/Runtim
 import { FiberRegistry, Fibers } from "@chronik-effect/server/observe/Fibers.ts"
 import * as Retention from "@chronik-effect/server/storage/cleaning/Retention.ts"
 import { PartitionStores } from "@chronik-effect/server/storage/log/PartitionStores.ts"
-import { expect, it, onTestFinished, vi } from "@effect/vitest"
+import { expect, onTestFinished, vi } from "@effect/vitest"
 import { Effect, Logger } from "effect"
 import { installCountedSlices } from "../../../../../test/support/CountedSlices.ts"
 import { until } from "../../../../../test/support/Until.ts"
 import * as DiskMemory from "../../../src/io/disk/DiskMemory.ts"
+import { it } from "../../Ambient.ts"
 import { appendWaiting, makeBatch, openStream, SETTINGS, start } from "../log/PartitionStoreWorld.ts"
 
 const batch = (): Uint8Array => makeBatch({ records: 1, bytes: 10, timestamp: 1 })

@@ -1,9 +1,10 @@
 import * as ScrubModule from "@chronik-effect/server/storage/cleaning/Scrub.ts"
 import { PartitionStores } from "@chronik-effect/server/storage/log/PartitionStores.ts"
-import { expect, it } from "@effect/vitest"
+import { expect } from "@effect/vitest"
 import { Context, Effect, Layer } from "effect"
 import { TestClock } from "effect/testing"
 import * as DiskMemory from "../../../src/io/disk/DiskMemory.ts"
+import { it } from "../../Ambient.ts"
 import { appendWaiting, makeBatch, openStream, start } from "../log/PartitionStoreWorld.ts"
 
 const HOUR_MS = 3_600_000

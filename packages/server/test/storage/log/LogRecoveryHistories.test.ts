@@ -13,11 +13,12 @@ import * as LogCleaner from "@chronik-effect/server/storage/cleaning/LogCleaner.
 import { Flusher } from "@chronik-effect/server/storage/flush/Flusher.ts"
 import type { PartitionStore } from "@chronik-effect/server/storage/log/PartitionStore.ts"
 import { PartitionStores } from "@chronik-effect/server/storage/log/PartitionStores.ts"
-import { describe, expect, it } from "@effect/vitest"
+import { describe, expect } from "@effect/vitest"
 import { Context, Effect, Layer } from "effect"
 import { SimulatedDisk } from "../../../../../test/durability/SimulatedDisk.ts"
 import { Disk } from "../../../src/io/disk/Disk.ts"
 import * as DiskNode from "../../../src/io/disk/DiskNode.ts"
+import { it } from "../../Ambient.ts"
 import {
   append,
   appendWaiting,

@@ -20,6 +20,7 @@ import { Wal, WalEvents } from "@chronik-effect/server/storage/wal/Wal.ts"
 import * as WalLayer from "@chronik-effect/server/storage/wal/WalLayer.ts"
 import { Context, Effect, Exit, Layer, Scope } from "effect"
 import { Disk } from "../../../src/io/disk/Disk.ts"
+import { withAmbient } from "../../Ambient.ts"
 
 export const DATA = "/data"
 export const CHUNK_BYTES = 64 * 1024
@@ -128,7 +129,7 @@ export const start = (disk: Disk["Service"], options: WorldOptions = {}): Effect
       retention: Context.get(built.value, Retention),
       close: Scope.close(scope, Exit.void)
     }
-  })
+  }).pipe(withAmbient)
 
 export const openStream = (world: World, logId: number, settings: TopicSettings = SETTINGS): PartitionStore =>
   world.stores.open({ topic: "t", topicId: topicIdOf(logId), partition: logId, logId, settings: () => settings })

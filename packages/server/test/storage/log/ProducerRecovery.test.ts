@@ -8,10 +8,11 @@ import { Context, Effect, Layer, Logger } from "effect"
 import { expect, it } from "vitest"
 import { SimulatedDisk } from "../../../../../test/durability/SimulatedDisk.ts"
 import type { Disk } from "../../../src/io/disk/Disk.ts"
+import { type Ambient, withAmbient } from "../../Ambient.ts"
 import { appendWaiting, makeBatch, openStream, SETTINGS, start, type World } from "./PartitionStoreWorld.ts"
 
-const run = <A>(effect: Effect.Effect<A, unknown>): Promise<A> =>
-  Effect.runPromise(effect.pipe(Effect.provide(Logger.layer([]))))
+const run = <A>(effect: Effect.Effect<A, unknown, Ambient>): Promise<A> =>
+  Effect.runPromise(effect.pipe(withAmbient, Effect.provide(Logger.layer([]))))
 
 const open = (world: World) =>
   openStream(world, 1, { ...SETTINGS, segmentBytes: 100_000, producerExpirationMs: Number.MAX_SAFE_INTEGER })

@@ -6,9 +6,10 @@ import { CHECKPOINT_FILE } from "@chronik-effect/server/storage/directory/Entrie
 import { encodeCheckpoint, readCheckpoint } from "@chronik-effect/server/storage/manifest/Checkpoint.ts"
 import { recover } from "@chronik-effect/server/storage/manifest/Recovery.ts"
 import { liveName } from "@chronik-effect/server/storage/wal/WalFile.ts"
-import { expect, it } from "@effect/vitest"
+import { expect } from "@effect/vitest"
 import { Effect } from "effect"
 import { Disk, readWhole, writeWhole } from "../../../src/io/disk/Disk.ts"
+import { it } from "../../Ambient.ts"
 import { append, CHUNK_BYTES, DATA, makeBatch, openStream } from "../log/PartitionStoreWorld.ts"
 import { LARGE, SimulatedDisk, simulatedNode } from "../SimulatedNode.ts"
 

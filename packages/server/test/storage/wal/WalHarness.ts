@@ -13,6 +13,7 @@ import { Effect, Exit, Scope } from "effect"
 import { SimulatedDisk } from "../../../../../test/durability/SimulatedDisk.ts"
 import { turns, until } from "../../../../../test/support/Until.ts"
 import { Disk, type DiskError } from "../../../src/io/disk/Disk.ts"
+import { withAmbient } from "../../Ambient.ts"
 
 export const DIRECTORY = "/data/wal"
 export const SMALL: WalOptions = {
@@ -64,7 +65,7 @@ export const startNode = (
       return yield* Effect.failCause(made.cause)
     }
     return Object.assign(node, { wal: made.value, close: Scope.close(scope, Exit.void) })
-  })
+  }).pipe(withAmbient)
 
 /** Creates a payload that carries its number: in a record batch with a CRC, or plain for other kinds. */
 export function payloadOf(number: number, length: number, kind: number = WalRecordKind.Batch): Uint8Array {
