@@ -16,6 +16,7 @@ import { RELEASES } from "./Commits.ts"
 import { checkHold } from "./Hold.ts"
 import { checkManual } from "./Manual.ts"
 import { missingNames, RECORD_COMMAND, readList, writeList } from "./NameList.ts"
+import { checkPrivateCalls } from "./PrivateCalls.ts"
 import { installProject } from "./Project.ts"
 import { type Group, publicNames } from "./PublicNames.ts"
 import { checkTypes } from "./Types.ts"
@@ -50,6 +51,7 @@ const PARTS: Readonly<Record<string, Part>> = {
       : console.log("This release has no examples."),
   upgrade: (checkout) => runScript("rollingUpgrade.ts", checkout),
   hold: checkHold,
+  calls: checkPrivateCalls,
   queue: (checkout) => runScript("queueDeploy.ts", checkout)
 }
 

@@ -88,8 +88,8 @@ export const commitMirrorOffsets: Call<
     }))
   })
 
-/** The clients of those releases read a description in the same way, so the broker must keep these phrases. */
-export const resetFactsIn = (description: string): Pick<ResetPartitionResponse, "isRepair" | "restartOffset"> => ({
+/** Those brokers state these facts only in their description. */
+const resetFactsIn = (description: string): Pick<ResetPartitionResponse, "isRepair" | "restartOffset"> => ({
   isRepair: description.startsWith("The only replica is damaged."),
   restartOffset: Number(/restarts at offset (\d+)/.exec(description)?.[1] ?? -1)
 })

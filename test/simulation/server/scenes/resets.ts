@@ -4,7 +4,6 @@ import { reassign } from "@chronik-effect/client/admin/ClusterAdmin.ts"
 import { setDesiredMembership } from "@chronik-effect/client/admin/MemberAdmin.ts"
 import { resetPartition } from "@chronik-effect/client/admin/ResetAdmin.ts"
 import { createTopic } from "@chronik-effect/client/admin/TopicAdmin.ts"
-import { resetFactsIn } from "@chronik-effect/client/compatibility/OverloadedRequests.ts"
 import { makeProducer } from "@chronik-effect/client/produce/Produce.ts"
 import { OffsetForLeaderEpochApi } from "@chronik-effect/core/protocol/messages/23_OffsetForLeaderEpoch.ts"
 import { Effect } from "effect"
@@ -56,7 +55,6 @@ const newDisk = (scene: Scene): void => {
   scene.must("the plan says what is lost", reset(scene, false).message.includes("All records are lost"))
   const plan = reset(scene, false)
   scene.must("the plan has the offset", plan.restartOffset === 0 && !plan.isRepair)
-  scene.must("an older client finds it in the message", resetFactsIn(plan.message).restartOffset === 0)
   scene.must("the plan changes nothing", placed().leader === -1)
   scene.must("the reset is accepted", reset(scene, true).accepted)
   write(scene, 0, 7)
