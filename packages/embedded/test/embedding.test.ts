@@ -87,6 +87,30 @@ it("gives the program's Tracer the spans of requests and of admin calls", async 
   expect(spans.filter(({ status }) => status._tag !== "Ended").map(({ name }) => name)).toEqual([])
 })
 
+it("shows the steps of an admin call, without its input", async () => {
+  const { spans, named, run } = makeProgram()
+  await run(
+    Effect.gen(function* () {
+      const admin = yield* (yield* Chronik.Broker).adminClient
+      yield* admin.createTopic({ topic: "orders" })
+      yield* admin.applyPlan(yield* admin.plan({ call: "deleteTopic", topic: "orders" }))
+    }).pipe(Effect.provide(Chronik.layerMemory()))
+  )
+  const below = (parent: Tracer.Span): ReadonlyArray<string> =>
+    spans
+      .filter((span) => parentOf(span) === parent)
+      .flatMap((span) => [span.name, ...below(span).map((line) => `  ${line}`)])
+  expect(below(named("admin.CreateTopic")[0]!)).toEqual(["TopicAdmin.createTopic"])
+  expect(below(named("admin.Plan")[0]!)).toEqual(["Plan.prepare", "  Plan.observe"])
+  expect(below(named("admin.ApplyPlan")[0]!)).toEqual([
+    "Plan.apply",
+    "  Plan.check",
+    "    Plan.observe",
+    "  TopicAdmin.deleteTopic"
+  ])
+  expect([...named("TopicAdmin.createTopic")[0]!.attributes.keys()].sort()).toEqual(["chronik.broker", "chronik.node"])
+})
+
 it("with traceSample 1, gives every request exactly one span, live or recorded", async () => {
   const REQUESTS = 300
   const { named, run } = makeProgram()

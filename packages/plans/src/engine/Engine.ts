@@ -49,7 +49,7 @@ export interface Prepared<Result = unknown, E = ClientError, C = Plan["change"],
   readonly perform: Effect.Effect<Result, E>
 }
 
-const decideNow = Effect.fnUntraced(function* <C, Seen, Result, Target, E>(
+const decideNow = Effect.fn("Plan.observe")(function* <C, Seen, Result, Target, E>(
   kind: Kind<C, Seen, Result, Target, E>,
   target: Target,
   change: C,
@@ -75,7 +75,7 @@ const decideNow = Effect.fnUntraced(function* <C, Seen, Result, Target, E>(
 })
 
 /** Fails unless the plan's basis still holds. The error of a stale plan has the kind `stale`. */
-export const checkPlan = Effect.fnUntraced(function* <C, Seen, Result, Target, E>(
+export const checkPlan = Effect.fn("Plan.check")(function* <C, Seen, Result, Target, E>(
   kind: Kind<C, Seen, Result, Target, E>,
   target: Target,
   plan: Pick<Plan<C>, "change" | "basis">
@@ -97,7 +97,7 @@ export const checkPlan = Effect.fnUntraced(function* <C, Seen, Result, Target, E
 })
 
 /** Returns the plan of a change, without changing anything. */
-export const prepare = Effect.fnUntraced(function* <C, Seen, Result, Target, E>(
+export const prepare = Effect.fn("Plan.prepare")(function* <C, Seen, Result, Target, E>(
   kind: Kind<C, Seen, Result, Target, E>,
   target: Target,
   asked: NoInfer<C>
@@ -125,7 +125,7 @@ export const prepare = Effect.fnUntraced(function* <C, Seen, Result, Target, E>(
 })
 
 /** Applies a plan that comes from another process. Calls with the same `key` must not overlap. */
-export const applyOnce = Effect.fnUntraced(function* <C, Seen, Result, Target, E>(
+export const applyOnce = Effect.fn("Plan.apply")(function* <C, Seen, Result, Target, E>(
   kind: Kind<C, Seen, Result, Target, E>,
   target: Target,
   plan: Pick<Plan<C>, "change" | "basis">,
