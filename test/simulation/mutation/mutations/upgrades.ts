@@ -7,12 +7,32 @@ const held = foundBy("an upgrade is held by one node, also while that node is do
 const remembered = foundBy("an upgrade stays held after a restart or a rebuild without the setting")
 const replaced = foundBy("an upgrade can be abandoned on an empty and on a rebuilt disk")
 const gated = foundBy("an upgrade must end before new commands and archive formats are used")
+const former = foundBy("an upgrade keeps the former directories of a node")
 
+const REGISTRATION = "core/src/metadata/RegistrationCodec.ts"
 const DECISION = "core/src/metadata/Upgrade.ts"
 const NODE_FILE = "server/src/storage/directory/NodeFile.ts"
 const RAFT_NODE = "server/src/metadata/RaftNode.ts"
 
 export const UPGRADE_MUTATIONS: ReadonlyArray<Mutation> = [
+  former(
+    "a registration gets version 2 during a hold",
+    "server/src/metadata/MetadataState.ts",
+    "encodeCommand(command, this.image.format)",
+    "encodeCommand(command, 18)"
+  ),
+  former(
+    "a registration loses its former directories in version 2",
+    REGISTRATION,
+    "node.formerDirectories?.map(packFormerDirectory) ?? []",
+    "[]"
+  ),
+  former(
+    "a registration loses its last copies in version 1",
+    "core/src/compatibility/PseudoEndpoints.ts",
+    "logIds.map(Number)",
+    "[]"
+  ),
   held("an upgrade ignores another node's hold", DECISION, 'state === "held" && !isRequested', "false"),
   held(
     "an upgrade ignores a node that is down",
