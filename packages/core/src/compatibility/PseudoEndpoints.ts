@@ -13,24 +13,7 @@ import {
   type NodeDetails,
   type Registration
 } from "../model/Registration.ts"
-
-const NAME = {
-  adminAddress: "ADMIN",
-  runsRegistry: "chronik-schema-registry",
-  peerAddress: "PEER",
-  hasArchive: "chronik-archive",
-  commandLevel: "chronik-commands",
-  newestFormat: "chronik-format",
-  directoryKind: "chronik-directory",
-  acceptedLoss: "chronik-accepted-loss",
-  formerDirectories: "chronik-former-directory",
-  diskProblem: "chronik-disk"
-} as const
-
-const NAMES: ReadonlyArray<string> = Object.values(NAME)
-
-/** Returns whether a Kafka listener of this name would be mistaken for one of the node's details. */
-export const isReservedListener = (name: string): boolean => NAMES.includes(name)
+import { isReservedListener, NAME } from "./ReservedListeners.ts"
 
 type Described = NodeDetails & Pick<Registration, "endpoints">
 
