@@ -6,8 +6,11 @@ import { OWN_SOFTWARE_NAME } from "@chronik-effect/core/protocol/private/Announc
 import type { ApiName } from "../rules/LoggedRequest.ts"
 import type { Struct } from "../rules/Parts.ts"
 
+/** Only this repository's tests change it. An announced private call is neither logged nor faulted. */
+export const announcement: { isWithheld: boolean } = { isWithheld: true }
+
 /** Returns the request to handle instead. The node treats its sender like any other Kafka client. */
 export const withoutPrivateCalls = (api: ApiName, body: Struct): Struct =>
-  api === "ApiVersions" && body.clientSoftwareName === OWN_SOFTWARE_NAME
+  api === "ApiVersions" && body.clientSoftwareName === OWN_SOFTWARE_NAME && announcement.isWithheld
     ? { ...body, clientSoftwareName: "intercepted" }
     : body

@@ -21,6 +21,7 @@ import { Effect, type Scope } from "effect"
 import { Kafka, logLevel } from "kafkajs"
 import { afterAll, expect, it, vi } from "vitest"
 import { Writer } from "../../../../test/simulation/server/scenes/Writer.ts"
+import { withholdPrivateCalls } from "../../../../test/support/PrivateCalls.ts"
 import { commandLine } from "../../../cli/test/commands/CommandLine.ts"
 import { importBatches, importedEnd } from "../../src/import/Importer.ts"
 import { restoreLogs, sourceOf } from "../../src/import/RestoreLogs.ts"
@@ -246,6 +247,7 @@ it("accepts only valid batches from the topic's source, and each only once", asy
 })
 
 it("writes many small batches once, although the leader dies before it responds", async () => {
+  withholdPrivateCalls()
   const archive = archiveOf("many")
   const offsets = Array.from({ length: 4_200 }, (_, i) => i)
   await archive.add([topicOf("many")], [{ topicId: "many", batches: offsets.map((offset) => batchAt([offset])) }])

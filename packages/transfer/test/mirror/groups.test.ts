@@ -18,6 +18,7 @@ import { Operation, PatternType, Permission, ResourceType } from "@chronik-effec
 import { Effect } from "effect"
 import { Kafka, logLevel } from "kafkajs"
 import { afterAll, beforeAll, expect, test } from "vitest"
+import { withholdPrivateCalls } from "../../../../test/support/PrivateCalls.ts"
 import { ownConfigs } from "../../src/backup/ShareGroupConfigs.ts"
 import { swapImportSources } from "../../src/import/ImportState.ts"
 import { groupChanges } from "../../src/mirror/cutover/Decision.ts"
@@ -99,7 +100,13 @@ test("offsets follow up to the copied end, and so do rewinds and deletions", asy
   expect(pair.warnings).toEqual([])
 })
 
+test("these tests use the private calls", async () => {
+  const { offeredPrivately } = await run((await pair.connect(pair.target)).any)
+  expect(offeredPrivately.size).toBeGreaterThan(0)
+})
+
 test.each(["cutover", "consumer"])("a delayed commit does not overwrite the offset of a %s", async (writer) => {
+  withholdPrivateCalls()
   const { source, target, commit, sync, move, here } = await setUp(writer)
   await commit(source, 10)
   await sync()
@@ -116,6 +123,7 @@ test.each(["cutover", "consumer"])("a delayed commit does not overwrite the offs
 })
 
 test.each(["before", "after"] as const)("a mirror that stops %s its commit causes no conflict", async (when) => {
+  withholdPrivateCalls()
   const { source, commit, sync, move, here } = await setUp(when)
   await commit(source, 10)
   await sync()
