@@ -68,7 +68,7 @@ export const startNode = async (
     stop,
     [Symbol.asyncDispose]: stop,
     sync: () => Effect.runPromise(archive.sync),
-    failedSync: () => Effect.runPromise(Effect.flip(archive.sync)),
+    failedSync: () => Effect.runPromise(Effect.flip(archive.sync)).then(({ message }) => message),
     /** Opens the journal as the next controller would. */
     takeOver: () =>
       Effect.runPromise(

@@ -21,7 +21,7 @@ const PACKAGE_LAYERS: Readonly<Record<string, ReadonlyArray<string>>> = {
   platform: ["runtime", "memory crypto compression terminal", "files net", "http input"],
   client: ["connection", "compatibility", "admin produce registry", "consume health", "share"],
   queue: ["topics", "api", "mover letters", "sender worker", "index.ts effect.ts"],
-  transfer: ["io", "objects", "archive", "import schemas", "backup", "mirror"],
+  transfer: ["errors io", "objects", "archive", "import schemas", "backup", "mirror"],
   plans: ["engine", "kinds", "apply"],
   server: [
     "io actor observe",

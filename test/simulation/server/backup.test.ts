@@ -9,11 +9,11 @@ import { readPartition } from "@chronik-effect/client/consume/Fetch.ts"
 import { makeProducer } from "@chronik-effect/client/produce/Produce.ts"
 import { copyTopics } from "@chronik-effect/transfer/backup/Backup.ts"
 import { planBackup } from "@chronik-effect/transfer/backup/BackupPlan.ts"
-import { Progress } from "@chronik-effect/transfer/backup/Progress.ts"
 import { restoreTopics } from "@chronik-effect/transfer/backup/Restore.ts"
 import { verifyTopics } from "@chronik-effect/transfer/backup/Verify.ts"
 import { Clock, Effect, Exit } from "effect"
 import { afterAll, expect, it } from "vitest"
+import { TerminalProgress } from "../../../packages/cli/src/render/TerminalProgress.ts"
 import { temporaryDirectory } from "../../support/BrokerProcess.ts"
 import { playScene, type Scene } from "./scenes/Scene.ts"
 
@@ -65,7 +65,7 @@ it("a backup and a restore survive a leader failure, and a restore fits into a s
         }
       })
     )
-    const progress = new Progress({ isTerminal: false, print: () => undefined }, true)
+    const progress = new TerminalProgress({ isTerminal: false, print: () => undefined }, true)
     const plan = scene.ask("the plan", (kafka) => planBackup(kafka, [], true, progress))
     const backup = withFailover(
       scene,

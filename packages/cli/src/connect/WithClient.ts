@@ -10,6 +10,7 @@ import { toConfigUnit } from "@chronik-effect/core/config/Quantity.ts"
 import { readInt } from "@chronik-effect/platform/input/Values.ts"
 import { CliFailure, EXIT_FAILED, usage } from "@chronik-effect/platform/terminal/CliFailure.ts"
 import { stderr } from "@chronik-effect/platform/terminal/Output.ts"
+import { TransferError } from "@chronik-effect/transfer/errors/TransferError.ts"
 import * as Cause from "effect/Cause"
 import * as Effect from "effect/Effect"
 import * as Exit from "effect/Exit"
@@ -61,12 +62,16 @@ export async function clientOptionsOf(
 /** `topics` are the topic names that the user gave, for a "Did you mean" message. */
 export async function withClient<A>(
   parsed: Parsed,
-  program: (client: KafkaClient) => Effect.Effect<A, ClientError | CliFailure, Scope.Scope>,
+  program: (client: KafkaClient) => Effect.Effect<A, ClientError | CliFailure | TransferError, Scope.Scope>,
   topics: ReadonlyArray<string> = []
 ): Promise<A> {
   const options = await clientOptionsOf(parsed, bootstrapOf(parsed))
   const explained = (client: KafkaClient) =>
-    Effect.catch(program(client), (error) => explainUnknownTopic(client, topics, error))
+    Effect.catch(
+      program(client),
+      (error): Effect.Effect<never, ClientError | CliFailure | TransferError> =>
+        error instanceof TransferError ? Effect.fail(error) : explainUnknownTopic(client, topics, error)
+    )
   return runUntilSignal(Effect.flatMap(makeKafkaClient(options), explained), (error) =>
     text(error, connectAdvice(parsed, options.bootstrap), options.login === undefined)
   )
@@ -74,7 +79,7 @@ export async function withClient<A>(
 
 /** Runs `program` to completion. The first signal interrupts it and lets it clean up; the second exits immediately. */
 export async function runUntilSignal<A>(
-  program: Effect.Effect<A, ClientError | CliFailure, Scope.Scope>,
+  program: Effect.Effect<A, ClientError | CliFailure | TransferError, Scope.Scope>,
   explain: (error: ClientError) => string
 ): Promise<A> {
   const abort = new AbortController()
@@ -89,10 +94,14 @@ export async function runUntilSignal<A>(
   process.off("SIGTERM", onSignal)
   if (Exit.isSuccess(exit)) return exit.value
   if (Cause.hasInterruptsOnly(exit.cause)) throw new CliFailure("Interrupted.", 130)
-  const error = Cause.squash(exit.cause)
+  const error = fromTransfer(Cause.squash(exit.cause))
   if (error instanceof CliFailure) throw error
   throw isClientError(error) ? new CliFailure(explain(error), EXIT_FAILED, { cause: error }) : error
 }
+
+/** Turns a `TransferError` into the command's failure, and returns any other error unchanged. */
+export const fromTransfer = (error: unknown): unknown =>
+  error instanceof TransferError ? new CliFailure(error.lines, EXIT_FAILED, { cause: error.cause }) : error
 
 const isClientError = (error: unknown): error is ClientError =>
   error instanceof Error && "_tag" in error && error._tag === "ClientError"

@@ -8,12 +8,21 @@ import { CliFailure } from "../terminal/CliFailure.ts"
 
 export type FileAction = "read" | "write"
 
-export function fileFailure(action: FileAction, path: string, error: unknown): CliFailure {
+export function describeFileError(
+  action: FileAction,
+  path: string,
+  error: unknown
+): { message: string; cause: unknown } {
   const cause = error instanceof PlatformError ? (error.reason.cause ?? error) : error
   // Node's file errors have this form, and any other error has at least a message.
   const { code, message } = cause as NodeJS.ErrnoException
   const advice = code === "ENOSPC" || code === "EDQUOT" ? " Free some space on that disk." : ""
-  return new CliFailure(`Cannot ${action} ${path}: ${message}.${advice}`, undefined, { cause })
+  return { message: `Cannot ${action} ${path}: ${message}.${advice}`, cause }
+}
+
+export function fileFailure(action: FileAction, path: string, error: unknown): CliFailure {
+  const { message, cause } = describeFileError(action, path, error)
+  return new CliFailure(message, undefined, { cause })
 }
 
 /** Reports the file errors of an effect as failures to read or write `path`. */
@@ -25,5 +34,5 @@ export const orFileFailure =
 export const withFiles = <A, E, R>(effect: Effect.Effect<A, E, R>): Effect.Effect<A, E, Exclude<R, FileSystem>> =>
   Effect.provide(effect, NodeFileSystem.layer)
 
-export const runWithFiles = <A>(effect: Effect.Effect<A, CliFailure, FileSystem | Scope.Scope>): Promise<A> =>
+export const runWithFiles = <A, E>(effect: Effect.Effect<A, E, FileSystem | Scope.Scope>): Promise<A> =>
   Effect.runPromise(Effect.scoped(withFiles(effect)))

@@ -6,6 +6,7 @@ export const EXIT_FAILED = 1
 export const EXIT_USAGE = 2
 
 export class CliFailure extends Error {
+  readonly _tag = "CliFailure"
   override readonly name = "CliFailure"
   readonly exitCode: number
   /** The message as it is printed. A line break within a line is escaped. */

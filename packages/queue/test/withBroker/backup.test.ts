@@ -9,11 +9,11 @@ import { startBroker } from "@chronik-effect/testkit/index.ts"
 import { copyTopics } from "@chronik-effect/transfer/backup/Backup.ts"
 import { planBackup } from "@chronik-effect/transfer/backup/BackupPlan.ts"
 import type { Manifest } from "@chronik-effect/transfer/backup/Manifest.ts"
-import { Progress } from "@chronik-effect/transfer/backup/Progress.ts"
 import { restoreTopics } from "@chronik-effect/transfer/backup/Restore.ts"
 import { verifyTopics } from "@chronik-effect/transfer/backup/Verify.ts"
 import * as Effect from "effect/Effect"
 import { afterAll, beforeEach, expect, it } from "vitest"
+import { TerminalProgress } from "../../../cli/src/render/TerminalProgress.ts"
 import { RejectJob } from "../../src/index.ts"
 import { redriveLogOf } from "../../src/letters/RedriveLog.ts"
 import { retryTopicOf } from "../../src/topics/JobTopics.ts"
@@ -36,7 +36,7 @@ const DEFAULTS = {
 async function withLetters() {
   const t = await setUp(source)
   const retries = retryTopicOf(t.topic, t.topic)
-  const progress = new Progress({ isTerminal: false, print: () => true }, true)
+  const progress = new TerminalProgress({ isTerminal: false, print: () => true }, true)
   await t.create(1)
   const worker = await t.work(() => Promise.reject(new RejectJob("gone")))
   await t.send(0, 1, 2, 3)

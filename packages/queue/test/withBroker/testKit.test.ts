@@ -8,10 +8,10 @@ import { JoinGroupApi } from "@chronik-effect/core/protocol/messages/11_JoinGrou
 import { startBroker } from "@chronik-effect/testkit/index.ts"
 import { copyTopics } from "@chronik-effect/transfer/backup/Backup.ts"
 import { planBackup } from "@chronik-effect/transfer/backup/BackupPlan.ts"
-import { Progress } from "@chronik-effect/transfer/backup/Progress.ts"
 import { Data, Effect } from "effect"
 import { afterAll, beforeEach, describe, expect, it, onTestFinished } from "vitest"
 import { holdSleeps } from "../../../../test/support/HeldSleeps.ts"
+import { TerminalProgress } from "../../../cli/src/render/TerminalProgress.ts"
 import { connectTo } from "../../../testkit/test/FaultWire.ts"
 import { shareMember } from "../../../testkit/test/ShareWire.ts"
 import { connectQueue, type Handler, RejectJob } from "../../src/index.ts"
@@ -185,7 +185,7 @@ it("rejects bytes that the workers of a typed topic could not read", async () =>
 
 it("warns about the waiting jobs that a backup leaves out", async () => {
   const warningsOf = async (...topics: Array<string>) => {
-    const progress = new Progress({ isTerminal: false, print: () => true }, true)
+    const progress = new TerminalProgress({ isTerminal: false, print: () => true }, true)
     const client = makeKafkaClient({ bootstrap: broker.bootstrap })
     const plan = await Effect.runPromise(
       Effect.scoped(Effect.flatMap(client, (one) => planBackup(one, topics, true, progress)))
@@ -204,7 +204,7 @@ it("warns about the waiting jobs that a backup leaves out", async () => {
 
 it("fails a backup that has missed a waiting job, but not one that began after the move", async () => {
   using directory = mkdtempDisposableSync(join(tmpdir(), "chronik-queue-"))
-  const progress = new Progress({ isTerminal: false, print: () => true }, true)
+  const progress = new TerminalProgress({ isTerminal: false, print: () => true }, true)
   const { withClient } = await setUp(broker)
   const plan = () => withClient((client) => planBackup(client, [], true, progress))
   const queue = await deploy(() => {})

@@ -40,6 +40,7 @@ export const Code = {
 } as const
 
 export class RegistryError extends Error {
+  readonly _tag = "RegistryRejection"
   override readonly name = "RegistryError"
   readonly code: number
 

@@ -30,7 +30,7 @@ import { type Checks, startChecks } from "./proof/Checks.ts"
 import { startProver } from "./proof/Prover.ts"
 import { Archiver, type ArchiverMessage } from "./rounds/Archiver.ts"
 import { ownHome } from "./rounds/CopyWatch.ts"
-import { Archive, type ArchiveService } from "./service/Archive.ts"
+import { Archive, type ArchiveService, SyncFailed } from "./service/Archive.ts"
 import { readOnlyArchive, readOnlyStore } from "./service/ReadOnly.ts"
 import { Tuning } from "./service/Tuning.ts"
 import { startSweeper } from "./sweep/Sweeping.ts"
@@ -42,6 +42,8 @@ import { Uploader } from "./upload/Uploader.ts"
 
 /** How long a shutdown or a topic's deletion waits for the last restore point. */
 const LAST_POINT_MS = 5_000
+
+const syncFailed = (message: string): SyncFailed => new SyncFailed({ message })
 
 type Handlers = { readonly [Tag in ArchiveTag]: (payload: PayloadOf<Tag>) => Effect.Effect<SuccessOf<Tag>> }
 
@@ -204,16 +206,18 @@ const make = Effect.fnUntraced(function* (location: string, replacement: ObjectS
   yield* connectStorage(participant, tiered)
   const sync = (audits: boolean) =>
     Effect.suspend(() => call(metadata.shared?.log.leader()?.node ?? nodeId, "ArchiveSync", { audits })).pipe(
-      Effect.mapError(({ message }) => `The controller is unavailable or runs without --archive: ${message}.`),
-      Effect.flatMap((problem) => (problem === null ? Effect.sync(status) : Effect.fail(problem)))
+      Effect.mapError(({ message }) =>
+        syncFailed(`The controller is unavailable or runs without --archive: ${message}.`)
+      ),
+      Effect.flatMap((problem) => (problem === null ? Effect.sync(status) : Effect.fail(syncFailed(problem))))
     )
   const trySync = (timeoutMs: number = LAST_POINT_MS) =>
     sync(false).pipe(
       Effect.timeoutOrElse({
         duration: Math.min(timeoutMs, LAST_POINT_MS),
-        orElse: () => Effect.fail("The upload did not finish in time.")
+        orElse: () => Effect.fail(syncFailed("The upload did not finish in time."))
       }),
-      Effect.catch((problem) => Effect.logWarning(`The archive may lack the newest records. ${problem}`))
+      Effect.catch(({ message }) => Effect.logWarning(`The archive may lack the newest records. ${message}`))
     )
   // A cluster node does this earlier, while it still leads its partitions.
   if (metadata.shared === undefined && !isReadOnly)

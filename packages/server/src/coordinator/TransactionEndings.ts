@@ -16,7 +16,7 @@ import { ErrorCode, errorName } from "@chronik-effect/core/model/ErrorCode.ts"
 import type { MarkersWrittenCommand, TransactionResult } from "@chronik-effect/core/transaction/Commands.ts"
 import { TransactionState } from "@chronik-effect/core/transaction/Transaction.ts"
 import type { Ending } from "@chronik-effect/core/transaction/TransactionMachine.ts"
-import { Effect, Schedule } from "effect"
+import { Data, Effect, Schedule } from "effect"
 import type { MarkerHold } from "./MarkerHold.ts"
 import type { EndOfTransaction, TopicPartition } from "./TransactionMarkers.ts"
 
@@ -135,7 +135,7 @@ export const completeTransaction = Effect.fnUntraced(
 )
 
 /** The failure that means that another node now coordinates the transaction. */
-type Replaced = "replaced"
+class Replaced extends Data.TaggedError("Replaced") {}
 
 interface Group {
   /** -1 if there is currently no leader. */
@@ -205,7 +205,7 @@ const writeAll = Effect.fnUntraced(function* (
   const remaining: Array<TopicPartition> = []
   for (const [i, one] of partitions.entries()) {
     const errorCode = codes[i] ?? ErrorCode.UNKNOWN_SERVER_ERROR
-    if (errorCode === ErrorCode.TRANSACTION_COORDINATOR_FENCED) return yield* Effect.fail<Replaced>("replaced")
+    if (errorCode === ErrorCode.TRANSACTION_COORDINATOR_FENCED) return yield* new Replaced()
     // Treat INVALID_PRODUCER_EPOCH as success: a partition with a newer producer epoch already has this marker, or one
     // from an operator. The other partitions still need their markers.
     if (errorCode === ErrorCode.NONE || errorCode === ErrorCode.INVALID_PRODUCER_EPOCH) continue

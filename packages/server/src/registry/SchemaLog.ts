@@ -23,12 +23,15 @@ import { decodeLazily } from "@chronik-effect/schemas/registry/LazyVersion.ts"
 import { REGISTRY_BYTES_MAX } from "@chronik-effect/schemas/registry/Registration.ts"
 import { RegistryState } from "@chronik-effect/schemas/registry/RegistryState.ts"
 import { SCOPES_MAX } from "@chronik-effect/schemas/registry/Settings.ts"
-import { Clock, Deferred, Effect, Exit, Schedule } from "effect"
+import { Clock, Data, Deferred, Effect, Exit, Schedule } from "effect"
 import { supervise, withBackoff } from "../actor/Supervisor.ts"
 import { MetadataStore } from "../metadata/MetadataStore.ts"
 import { Measures } from "../observe/Measures.ts"
 import { inProcessClients } from "../security/InProcessClient.ts"
 import { topicProblem } from "./SchemasTopic.ts"
+
+/** An attempt to reach the end of the topic must be repeated. */
+class NotCaughtUp extends Data.TaggedError("NotCaughtUp")<{ readonly reason: "stale" | "closed" | "moved" }> {}
 
 /** Replaying this much takes a few milliseconds. */
 const FETCH_BYTES = 512 * 1024
@@ -135,15 +138,25 @@ export class SchemaLog {
   /** Completes when the state includes every record that was committed before the call. It has no timeout. */
   readonly catchUp: Effect.Effect<void> = Effect.gen({ self: this }, function* () {
     if ((yield* this.#store.shared?.awaitCurrent(TIMEOUT_MS) ?? Effect.succeed(true)) === false)
-      return yield* Effect.fail("stale")
+      return yield* new NotCaughtUp({ reason: "stale" })
     const placement = this.#placement
     if (placement === undefined) return
     const reachEnd = this.reached(0).pipe(
-      Effect.flatMap(() => (this.#queries === undefined ? Effect.fail("closed") : Effect.succeed(this.#queries))),
+      Effect.flatMap(() =>
+        this.#queries === undefined
+          ? Effect.failSync(() => new NotCaughtUp({ reason: "closed" }))
+          : Effect.succeed(this.#queries)
+      ),
       Effect.flatMap((connection) => offsetAt(connection, SCHEMAS_TOPIC, END)),
       Effect.flatMap((end) => this.reached(end))
     )
-    yield* Effect.raceFirst(reachEnd, Effect.andThen(this.moved(placement), Effect.fail("moved")))
+    yield* Effect.raceFirst(
+      reachEnd,
+      Effect.andThen(
+        this.moved(placement),
+        Effect.failSync(() => new NotCaughtUp({ reason: "moved" }))
+      )
+    )
     this.#replayed.isLoaded = true
   }).pipe(Effect.retry(RETRIES), Effect.orDie)
 

@@ -24,13 +24,16 @@ import { type EncodedRecord, encodeRecords } from "@chronik-effect/schemas/regis
 import { Code, RegistryError } from "@chronik-effect/schemas/registry/RegistryError.ts"
 import type { Step } from "@chronik-effect/schemas/registry/Route.ts"
 import type { Outcome } from "@chronik-effect/schemas/registry/Task.ts"
-import { Clock, Deferred, Effect, Result } from "effect"
+import { Clock, Data, Deferred, Effect, Result } from "effect"
 import { Actor } from "../actor/Actor.ts"
 import { withBackoff } from "../actor/Supervisor.ts"
 import type { Partition } from "../replication/Partition.ts"
 import { Partitions } from "../replication/Partitions.ts"
 import type { SchemaLog } from "./SchemaLog.ts"
 import type { RunTask } from "./Tasks.ts"
+
+/** Ends a round. Each of its writes then fails with this reason. */
+class CommitFailed extends Data.TaggedError("CommitFailed")<{ readonly reason: string }> {}
 
 /** Commits a write, and returns the response's body. */
 export type Write = (run: Step<Outcome>) => Effect.Effect<string, RegistryError | WriteFailed>
@@ -108,7 +111,7 @@ class Round {
       step: () => {}
     })
     const result = yield* Effect.result(Effect.raceFirst(commitAll, Effect.forEach(this.messages, ended)))
-    if (Result.isFailure(result)) this.fail(result.failure)
+    if (Result.isFailure(result)) this.fail(result.failure.reason)
     this.messages = []
   })
 
@@ -117,13 +120,12 @@ class Round {
       Deferred.doneUnsafe(reply, Effect.fail(writeFailed(reason, !mayBeStored)))
   }
 
-  /** Fails with the reason. */
-  #commitGroup(): Effect.Effect<void, string> {
+  #commitGroup(): Effect.Effect<void, CommitFailed> {
     return Effect.gen({ self: this }, function* () {
       const log = this.#log
       const { placement } = log
       const partition = this.#partitions.serving(SCHEMAS_TOPIC, 0)
-      if (typeof partition === "number") return yield* Effect.fail(errorName(partition))
+      if (typeof partition === "number") return yield* new CommitFailed({ reason: errorName(partition) })
       this.waitsFor = `${SCHEMAS_TOPIC} has not been read up to offset ${partition.logEndOffset}`
       yield* Effect.raceFirst(log.reached(partition.logEndOffset), log.moved(placement))
       yield* log.indexed
@@ -143,7 +145,7 @@ class Round {
     })
   }
 
-  #decide(batchBytesMax: number, isCurrent: () => boolean): Effect.Effect<Group, string> {
+  #decide(batchBytesMax: number, isCurrent: () => boolean): Effect.Effect<Group, CommitFailed> {
     return Effect.gen({ self: this }, function* () {
       const { state } = this.#log.replayed
       const draft = new Draft(state, md5)
@@ -157,7 +159,7 @@ class Round {
         const task = this.#runTask(message.run(isFirst ? state : draft.state))
         const decided = yield* Effect.raceFirst(Effect.result(task), ended(message))
         this.deciding = undefined
-        if (!isCurrent()) return yield* Effect.fail(OUTDATED)
+        if (!isCurrent()) return yield* new CommitFailed({ reason: OUTDATED })
         if (decided === undefined) continue
         const records = Result.isSuccess(decided) ? decided.success.records : []
         const encoded = encodeRecords(records, state.keyAliases)
@@ -182,8 +184,8 @@ const append = Effect.fnUntraced(function* (
   partition: Partition,
   offset: number,
   changes: Group["changes"]
-): Effect.fn.Return<void, string> {
-  if (partition.lacksReplicas) return yield* Effect.fail(errorName(ErrorCode.NOT_ENOUGH_REPLICAS))
+): Effect.fn.Return<void, CommitFailed> {
+  if (partition.lacksReplicas) return yield* new CommitFailed({ reason: errorName(ErrorCode.NOT_ENOUGH_REPLICAS) })
   const batch = batchOf([...changes.values()].flat(), yield* Clock.currentTimeMillis)
   let isAppended = (): boolean => false
   for (const message of changes.keys()) message.mayBeStored = true
@@ -193,7 +195,7 @@ const append = Effect.fnUntraced(function* (
   })
   yield* Effect.mapError(commit, ({ errorCode }) => {
     for (const message of changes.keys()) message.mayBeStored = isAppended()
-    return errorName(errorCode)
+    return new CommitFailed({ reason: errorName(errorCode) })
   })
   assert(isAppended(), "a write must be in the log before it is confirmed")
 })

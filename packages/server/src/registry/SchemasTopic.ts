@@ -4,9 +4,12 @@ import type { BrokerConfig } from "@chronik-effect/core/config/BrokerConfig.ts"
 import { topicSettings } from "@chronik-effect/core/config/TopicSettings.ts"
 import type { TopicImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
 import { SCHEMAS_TOPIC } from "@chronik-effect/core/metadata/RegistryNodes.ts"
-import { Effect, Result } from "effect"
+import { Data, Effect, Result } from "effect"
 import type { MetadataStore } from "../metadata/MetadataStore.ts"
 import { createTopic } from "../metadata/TopicCreation.ts"
+
+/** The cluster has rejected the creation of the topic. */
+export class TopicNotCreated extends Data.TaggedError("TopicNotCreated")<{ readonly message: string }> {}
 
 /** Returns the topic, after creating it if necessary. Fails with the reason. */
 export const ensureTopic = Effect.fnUntraced(function* (store: MetadataStore["Service"]) {
@@ -19,7 +22,7 @@ export const ensureTopic = Effect.fnUntraced(function* (store: MetadataStore["Se
     assignments: [],
     configs: []
   })
-  return Result.isSuccess(created) ? created.success : yield* Effect.fail(created.failure.message)
+  return Result.isSuccess(created) ? created.success : yield* new TopicNotCreated({ message: created.failure.message })
 })
 
 /** Returns a message if the topic would lose or hide schemas. A client may have created it with other settings. */

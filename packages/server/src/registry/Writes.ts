@@ -31,7 +31,7 @@ export const makeWrites = Effect.fnUntraced(function* (log: SchemaLog, write: Wr
   ): Effect.fn.Return<RegistryResponse, RegistryError | WriteFailed> {
     const topic =
       store.image().topic(SCHEMAS_TOPIC) ??
-      (yield* Effect.mapError(createOnce, (reason) => writeFailed(`it cannot be created: ${reason}`)))
+      (yield* Effect.mapError(createOnce, ({ message }) => writeFailed(`it cannot be created: ${message}`)))
     const problem = topicProblem(topic, store.brokerConfig())
     if (problem !== undefined) return yield* Effect.fail(new RegistryError(Code.STORE_FAILED, problem))
     const { placement } = log

@@ -81,14 +81,10 @@ class Bearer implements Exchange {
       if (token === undefined || !header.startsWith("n,")) {
         return yield* rejected("the client's first message is not valid OAUTHBEARER")
       }
-      const found = yield* Effect.result(
-        Effect.tryPromise({
-          try: async () => (await this.#check())(token.trim()),
-          catch: (error) => describeKeyError(error, this.#keys)
-        })
+      const identity = yield* Effect.catch(
+        Effect.tryPromise(async () => (await this.#check())(token.trim())),
+        ({ cause }) => rejected(`the token was rejected: ${describeKeyError(cause, this.#keys)}`)
       )
-      if (found._tag === "Failure") return yield* rejected(`the token was rejected: ${found.failure}`)
-      const identity = found.success
       const wanted = /^n,a=([^,]+)/.exec(header)?.[1]
       if (wanted !== undefined && wanted !== identity.principal.name) {
         return yield* rejected(`${identity.principal.name} tried to act as ${wanted}`)

@@ -4,8 +4,11 @@ import type { TopicSettings } from "@chronik-effect/core/config/TopicSettings.ts
 import type { BatchBuilder } from "@chronik-effect/core/record/BatchBuilder.ts"
 import { CODEC_NAMES, Codec, codecId, HEADER_BYTES } from "@chronik-effect/core/record/RecordBatch.ts"
 import { compress } from "@chronik-effect/platform/compression/Compression.ts"
-import { Effect } from "effect"
+import { Data, Effect } from "effect"
 import { compressInThread } from "../io/threads/CodecPool.ts"
+
+/** Records cannot be copied to the dead-letter topic. */
+export class DeadLetterFailed extends Data.TaggedError("DeadLetterFailed")<{ readonly message: string }> {}
 
 const INLINE_BYTES_MAX = 256 * 1024
 
@@ -28,7 +31,7 @@ export const encodeDeadLetters: (
   target: TopicSettings,
   now: number,
   source?: Uint8Array
-) => Effect.Effect<Uint8Array, string> = Effect.fnUntraced(function* (builder, target, now, source) {
+) => Effect.Effect<Uint8Array, DeadLetterFailed> = Effect.fnUntraced(function* (builder, target, now, source) {
   const time = target.timestampType === "LogAppendTime" ? { logAppendTime: now } : {}
   const plain = builder.finish(time)
   const records = plain.subarray(HEADER_BYTES)
@@ -43,7 +46,7 @@ export const encodeDeadLetters: (
         ? compress(codec, records)
         : yield* Effect.mapError(
             compressInThread(codec, records, level),
-            (error) => `Compression failed: ${error.message}`
+            (error) => new DeadLetterFailed({ message: `Compression failed: ${error.message}` })
           )
     if (HEADER_BYTES + packed.length <= target.maxMessageBytes)
       return builder.finish({ ...time, codec, compress: () => packed })

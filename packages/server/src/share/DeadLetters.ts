@@ -22,7 +22,7 @@ import { createTopic } from "../metadata/TopicCreation.ts"
 import type { Partition } from "../replication/Partition.ts"
 import type { TieredLogs } from "../replication/TieredLogs.ts"
 import { attempt } from "../storage/segment/StorageError.ts"
-import { encodeDeadLetters } from "./DeadLetterEncoding.ts"
+import { DeadLetterFailed, encodeDeadLetters } from "./DeadLetterEncoding.ts"
 import { type PartitionLog, releaseRead } from "./PartitionLog.ts"
 import type { ShareServices } from "./ShareServices.ts"
 
@@ -38,11 +38,16 @@ export const writeDeadLetters: (
   group: string,
   settings: ShareGroupSettings,
   work: DeadLetterWork<PartitionLog>
-) => Effect.Effect<number, string> = Effect.fnUntraced(function* (services, group, settings, { led, ranges }) {
+) => Effect.Effect<number, DeadLetterFailed> = Effect.fnUntraced(function* (
+  services,
+  group,
+  settings,
+  { led, ranges }
+) {
   const topic = yield* findTopic(services, settings.deadLetterTopic!)
   const target = topicSettings(topic, services.metadata.brokerConfig())
   const problem = topicProblem(topic, target)
-  if (problem !== undefined) return yield* Effect.fail(problem)
+  if (problem !== undefined) return yield* new DeadLetterFailed({ message: problem })
   const now = yield* Clock.currentTimeMillis
   const source = { group, topic: led.log.topic, partition: led.partition }
   const letters = new DeadLetterBatch(source, target.maxMessageBytes, now)
@@ -76,24 +81,28 @@ export const writeDeadLetters: (
   })
   if (errorCode === ErrorCode.NONE) return count
   const reason = errorCode === ErrorCode.COORDINATOR_NOT_AVAILABLE ? "its leader did not respond" : errorName(errorCode)
-  return yield* Effect.fail(`The write to its partition ${partition} failed: ${reason}.`)
+  return yield* new DeadLetterFailed({ message: `The write to its partition ${partition} failed: ${reason}.` })
 })
 
 const findTopic = Effect.fnUntraced(function* ({ metadata }: ShareServices, name: string) {
   const broker = metadata.brokerConfig()
   const prefix = broker.text("errors.deadletterqueue.topic.name.prefix") ?? ""
-  if (shareVersion(metadata.image()) < 2) return yield* Effect.fail("Upgrade the feature share.version to level 2.")
-  if (!name.startsWith(prefix)) return yield* Effect.fail(`Choose a topic whose name starts with ${prefix}`)
+  if (shareVersion(metadata.image()) < 2)
+    return yield* new DeadLetterFailed({ message: "Upgrade the feature share.version to level 2." })
+  if (!name.startsWith(prefix))
+    return yield* new DeadLetterFailed({ message: `Choose a topic whose name starts with ${prefix}` })
   const topic = metadata.image().topic(name)
   if (topic !== undefined) return topic
   if (!broker.boolean("errors.deadletterqueue.auto.create.topics.enable"))
-    return yield* Effect.fail(`The topic does not exist. Create it with the config ${ENABLE}=true.`)
+    return yield* new DeadLetterFailed({
+      message: `The topic does not exist. Create it with the config ${ENABLE}=true.`
+    })
   const configs = [{ name: ENABLE, value: "true" }]
   const request = { name, numPartitions: -1, replicationFactor: -1, assignments: [], configs }
   const created = yield* createTopic(metadata, request, CREATION_TIMEOUT_MS)
   return Result.isSuccess(created)
     ? created.success
-    : yield* Effect.fail(`It cannot be created: ${created.failure.message}`)
+    : yield* new DeadLetterFailed({ message: `It cannot be created: ${created.failure.message}` })
 })
 
 const topicProblem = (topic: TopicImage, settings: TopicSettings): string | undefined => {
@@ -143,7 +152,7 @@ class Originals {
     return this.#offset <= offset && offset < this.#endOffset
   }
 
-  load(offset: number): Effect.Effect<void, string> {
+  load(offset: number): Effect.Effect<void, DeadLetterFailed> {
     const partition = this.#log.source
     return attempt(() => partition.read(offset, partition.highWatermark, 1, true)).pipe(
       Effect.flatMap((read) => (read.cold === undefined ? Effect.succeed(read) : partition.store.readCold(read.cold))),
@@ -155,7 +164,9 @@ class Originals {
         return Effect.map(this.#tiers.read(partition, offset, 1), ({ batches }) => batches)
       }),
       Effect.map((batch) => this.#open(batch, offset)),
-      Effect.mapError(({ message }) => `The original record cannot be read: ${message}`)
+      Effect.mapError(
+        ({ message }) => new DeadLetterFailed({ message: `The original record cannot be read: ${message}` })
+      )
     )
   }
 

@@ -181,7 +181,7 @@ export class ShareActor {
         return Effect.map(writeStates(services, groupId, work.states), (errorCodes) => ({ ...work, errorCodes }))
       case "DeadLetters":
         return writeDeadLetters(services, groupId, settings, work).pipe(
-          Effect.catch((reason) => Effect.as(this.#warn(settings.deadLetterTopic!, reason), 0)),
+          Effect.catch(({ message }) => Effect.as(this.#warn(settings.deadLetterTopic!, message), 0)),
           Effect.map((count) => ({ ...work, count }))
         )
     }

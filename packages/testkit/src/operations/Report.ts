@@ -8,7 +8,7 @@ import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.
 import { printable } from "@chronik-effect/core/base/Printable.ts"
 import { countWaiting } from "@chronik-effect/queue/topics/GroupTopics.ts"
 import { WAIT_PREFIX } from "@chronik-effect/queue/topics/JobTopics.ts"
-import { Effect } from "effect"
+import { Cause, Effect } from "effect"
 import type { InstalledFault } from "../harness/FaultTable.ts"
 import type { Harness } from "../harness/Harness.ts"
 import { type ClientCall, withClient } from "../harness/KitClient.ts"
@@ -58,8 +58,10 @@ export async function report(harness: Harness, { group, withinMs = 2_000 }: Repo
 const groupsLines = Effect.fnUntraced(function* (harness: Harness, first: string | undefined, withinMs: number) {
   const ask = <A>(call: ClientCall<A, Error>, ms: number) =>
     withClient(harness, call).pipe(
-      Effect.mapError(({ message }) => message),
-      Effect.timeoutOrElse({ duration: ms, orElse: () => Effect.fail("its coordinator or a leader did not respond") })
+      Effect.timeoutOrElse({
+        duration: ms,
+        orElse: () => Effect.fail(new Cause.TimeoutError("its coordinator or a leader did not respond"))
+      })
     )
   // Listing needs every node. The groups that clients have joined are known without it.
   const listed = yield* Effect.orElseSucceed(ask(listGroups, withinMs / 3), () => [])
@@ -72,7 +74,7 @@ const groupsLines = Effect.fnUntraced(function* (harness: Harness, first: string
     (id) =>
       Effect.match(
         ask((client) => describeGroup(client, harness, id), (withinMs * 2) / 3),
-        { onSuccess: (lines) => lines, onFailure: (why) => [`Group "${id}": ${why}`] }
+        { onSuccess: (lines) => lines, onFailure: ({ message }) => [`Group "${id}": ${message}`] }
       ),
     { concurrency: GROUPS_MAX }
   )

@@ -1,10 +1,10 @@
 /** Chooses the point and the topics that `restore` takes from an archive. */
 import { isRestoreSource, mirrorPhase } from "@chronik-effect/core/config/MirrorSource.ts"
 import { IMPORT_SOURCE } from "@chronik-effect/core/config/TopicConfig.ts"
-import { CliFailure } from "@chronik-effect/platform/terminal/CliFailure.ts"
 import * as Effect from "effect/Effect"
 import type { ArchiveError } from "../archive/Documents.ts"
 import { choosePoint, type PointRequest } from "../archive/Points.ts"
+import { TransferError } from "../errors/TransferError.ts"
 import { findDeletedTopics } from "../import/DeletedTopics.ts"
 import type { Point } from "../import/Point.ts"
 import { pointOfSource, type Target } from "../import/RestoreLogs.ts"
@@ -27,7 +27,7 @@ export const chooseTopics = Effect.fnUntraced(function* (
   options: ArchiveOptions,
   sources: ReadonlyMap<string, string>,
   progress: Progress
-): Effect.fn.Return<Choice, ArchiveError | StoreError | CliFailure> {
+): Effect.fn.Return<Choice, ArchiveError | StoreError | TransferError> {
   const [[unfinished, source] = []] = [...sources].filter(([, one]) => isRestoreSource(one))
   const begun = options.atMs === undefined && source !== undefined ? pointOfSource(source) : undefined
   const request = begun
@@ -64,12 +64,12 @@ export const chooseTopics = Effect.fnUntraced(function* (
     const earlier = last && `For the topic that was deleted, use --at ${timeOf({ name: last })}.`
     if (topic === undefined) {
       const advice = earlier ?? "Check the name, or choose another time with --at. Internal topics cannot be restored."
-      return yield* Effect.fail(new CliFailure(`${lacks(saved)} ${advice}`))
+      return yield* Effect.fail(new TransferError(`${lacks(saved)} ${advice}`))
     }
     if (earlier !== undefined) {
       const doubt = `Topic ${saved} was deleted and created again. ${earlier}`
       if (request.atMs === undefined)
-        return yield* Effect.fail(new CliFailure(`${doubt} For the new topic, use --at ${timeOf(point)}.`))
+        return yield* Effect.fail(new TransferError(`${doubt} For the new topic, use --at ${timeOf(point)}.`))
       progress.warn(doubt)
     }
     const logs = point.catalog.logs.filter(({ topicId }) => topicId === topic.topicId)

@@ -14,9 +14,9 @@ import { mirrorPhase } from "@chronik-effect/core/config/MirrorSource.ts"
 import { hasTier } from "@chronik-effect/core/config/RestoredTier.ts"
 import { IMPORT_SOURCE } from "@chronik-effect/core/config/TopicConfig.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
-import { CliFailure } from "@chronik-effect/platform/terminal/CliFailure.ts"
 import * as Effect from "effect/Effect"
 import type { ArchiveError } from "../archive/Documents.ts"
+import { TransferError } from "../errors/TransferError.ts"
 import { readGroups } from "../import/ArchivedGroups.ts"
 import { importedEnd, requestImport } from "../import/Importer.ts"
 import { importSources, setImportSources } from "../import/ImportState.ts"
@@ -32,7 +32,7 @@ import { planGroups, type SavedGroups } from "./Restore.ts"
 import { setting } from "./RestoreConfigs.ts"
 import { destinationOf, newTopic, planConfigs, type TopicShape, topicConflict } from "./RestorePlan.ts"
 
-type Failure = ClientError | CliFailure | ArchiveError | StoreError
+type Failure = ClientError | TransferError | ArchiveError | StoreError
 
 interface Plan extends Target, TopicShape {
   readonly source: string
@@ -115,7 +115,9 @@ const checkSupport = Effect.fnUntraced(function* (client: KafkaClient, topic: st
     const problem =
       "This cluster cannot write records at their original offsets. Every node must run this release of " +
       'chronik-effect or a later one. For any other cluster, use "serve --restore-from", then "backup" and "restore".'
-    return error.code === ErrorCode.INVALID_CONFIG ? Effect.fail(new CliFailure([problem, error.message])) : Effect.void
+    return error.code === ErrorCode.INVALID_CONFIG
+      ? Effect.fail(new TransferError([problem, error.message]))
+      : Effect.void
   })
   const target = { topic, topicId: ZERO_UUID, partition: 0, source: "" }
   yield* client.atAny((connection) =>
@@ -127,7 +129,7 @@ const checkSupport = Effect.fnUntraced(function* (client: KafkaClient, topic: st
   )
 })
 
-const hasHeldRecords = ({ topic, name }: Plan): CliFailure => topicConflict(topic.name, name, "has held records")
+const hasHeldRecords = ({ topic, name }: Plan): TransferError => topicConflict(topic.name, name, "has held records")
 
 /** Fails unless the topic has always been empty, or is an unfinished restore of the same topic and point. */
 const checkExisting = Effect.fnUntraced(function* (
@@ -142,7 +144,7 @@ const checkExisting = Effect.fnUntraced(function* (
   if (current !== undefined && !isBegun(plan) && current !== preparing(plan)) {
     const other = pointOfSource(current)
     const problem = `Topic ${name} has an unfinished restore of another topic or time (${other ? timeOf(other) : current}).`
-    return yield* Effect.fail(new CliFailure(`${problem} Repeat that restore without --at, or delete the topic.`))
+    return yield* Effect.fail(new TransferError(`${problem} Repeat that restore without --at, or delete the topic.`))
   }
   const replicas = partitions[0]!.replicaNodes.length
   if (replicas !== (replicationFactor ?? replicas))
@@ -166,7 +168,7 @@ const prepare = Effect.fnUntraced(function* (
   if (existing === undefined)
     return void (yield* Admin.createTopic(client, newTopic(plan, { ...configs, [IMPORT_SOURCE]: source })))
   if ((yield* importSources(client, [existing])).get(name) !== plan.current)
-    return yield* Effect.fail(new CliFailure(`Another restore is writing to topic ${name}.`))
+    return yield* Effect.fail(new TransferError(`Another restore is writing to topic ${name}.`))
   if (!isBegun(plan)) {
     yield* setImportSources(client, [[name, source]])
     const { topicId, partitions } = existing

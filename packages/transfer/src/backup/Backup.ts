@@ -13,13 +13,13 @@ import type { ProduceTarget } from "@chronik-effect/client/produce/Produce.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import * as RecordBatch from "@chronik-effect/core/record/RecordBatch.ts"
 import { lockDirectory } from "@chronik-effect/platform/files/DirectoryLock.ts"
-import { orFileFailure } from "@chronik-effect/platform/input/FileAccess.ts"
-import { CliFailure } from "@chronik-effect/platform/terminal/CliFailure.ts"
 import { CLOCK_PARTITION, REDRIVE_PREFIX, WAIT_PREFIX } from "@chronik-effect/queue/topics/JobTopics.ts"
 import * as Effect from "effect/Effect"
 import * as Exit from "effect/Exit"
 import { FileSystem } from "effect/FileSystem"
 import * as Scope from "effect/Scope"
+import { orFileError } from "../errors/FileErrors.ts"
+import { TransferError } from "../errors/TransferError.ts"
 import { planBackup } from "./BackupPlan.ts"
 import { type BatchFile, openBatchFile } from "./BatchFile.ts"
 import { isBucket, useStore } from "./Bucket.ts"
@@ -57,18 +57,18 @@ export const backUp = Effect.fnUntraced(function* (
   client: KafkaClient,
   options: BackupOptions,
   progress: Progress
-): Effect.fn.Return<Manifest, ClientError | CliFailure, FileSystem | Scope.Scope> {
+): Effect.fn.Return<Manifest, ClientError | TransferError, FileSystem | Scope.Scope> {
   const { directory } = options
   if (isBucket(directory)) return yield* backUpToBucket(client, options, progress)
   const fs = yield* FileSystem
-  const orCannotWrite = orFileFailure("write", directory)
+  const orCannotWrite = orFileError("write", directory)
   yield* orCannotWrite(fs.makeDirectory(directory, { recursive: true, mode: DIRECTORY_MODE }))
   yield* readUnfinishedManifest(directory)
   const lock = yield* Scope.fork(yield* Effect.scope)
   yield* Effect.mapError(
     Scope.provide(lockDirectory(directory), lock),
     (error) =>
-      new CliFailure(
+      new TransferError(
         error._tag === "DirectoryLocked"
           ? `Another process is writing to ${directory}. Wait for it, or choose another directory.`
           : error.message
@@ -94,7 +94,7 @@ const backUpToBucket = Effect.fnUntraced(function* (
   client: KafkaClient,
   options: BackupOptions,
   progress: Progress
-): Effect.fn.Return<Manifest, ClientError | CliFailure, FileSystem> {
+): Effect.fn.Return<Manifest, ClientError | TransferError, FileSystem> {
   const { directory } = options
   const plan = yield* planOrResume(client, options, progress)
   progress.isResumable = true
@@ -103,7 +103,7 @@ const backUpToBucket = Effect.fnUntraced(function* (
   if (JSON.stringify(yield* readManifest(directory)) !== JSON.stringify(plan)) {
     progress.isResumable = false
     return yield* Effect.fail(
-      new CliFailure(`Another process has written to ${directory} meanwhile. Choose a new prefix.`)
+      new TransferError(`Another process has written to ${directory} meanwhile. Choose a new prefix.`)
     )
   }
   yield* writeManifest(directory, manifest)
@@ -113,15 +113,15 @@ const backUpToBucket = Effect.fnUntraced(function* (
 /** Returns the manifest of an interrupted backup, or undefined for an empty directory. Fails for any other directory. */
 const readUnfinishedManifest = Effect.fnUntraced(function* (
   directory: string
-): Effect.fn.Return<Manifest | undefined, CliFailure, FileSystem> {
+): Effect.fn.Return<Manifest | undefined, TransferError, FileSystem> {
   const place = isBucket(directory) ? "prefix" : "directory"
-  const reject = (reason: string) => Effect.fail(new CliFailure(`${directory} ${reason}. Choose a new ${place}.`))
+  const reject = (reason: string) => Effect.fail(new TransferError(`${directory} ${reason}. Choose a new ${place}.`))
   const manifest = yield* readManifest(directory)
   if (manifest?.complete === true) return yield* reject(`already holds a complete backup from ${manifest.startedAt}`)
   if (manifest !== undefined) return manifest
   const names = isBucket(directory)
     ? (yield* useStore(directory, (store) => store.list(""))).objects.map(({ key }) => key)
-    : yield* FileSystem.use((fs) => fs.readDirectory(directory)).pipe(orFileFailure("read", directory))
+    : yield* FileSystem.use((fs) => fs.readDirectory(directory)).pipe(orFileError("read", directory))
   if (names.some((name) => !LEFTOVERS.includes(name))) return yield* reject("is not empty and contains no backup")
 })
 
@@ -129,7 +129,7 @@ const planOrResume = Effect.fnUntraced(function* (
   client: KafkaClient,
   { directory, topics, withGroups }: BackupOptions,
   progress: Progress
-): Effect.fn.Return<Manifest, ClientError | CliFailure, FileSystem> {
+): Effect.fn.Return<Manifest, ClientError | TransferError, FileSystem> {
   const selection = [...new Set(topics)].sort()
   const unfinished = yield* readUnfinishedManifest(directory)
   if (unfinished === undefined) {
@@ -139,7 +139,7 @@ const planOrResume = Effect.fnUntraced(function* (
   }
   const cannotResume = (reason: string) =>
     Effect.fail(
-      new CliFailure(`Cannot resume the backup in ${directory}: ${reason}. Start a new backup in another directory.`)
+      new TransferError(`Cannot resume the backup in ${directory}: ${reason}. Start a new backup in another directory.`)
     )
   if (unfinished.selection.join() !== selection.join() || unfinished.withGroups !== withGroups) {
     return yield* cannotResume("it was started with other values of --topic or --skip-groups")

@@ -10,7 +10,6 @@ import { isRestoreSource } from "@chronik-effect/core/config/MirrorSource.ts"
 import { isUnsetDefault, LOCAL_RETENTION } from "@chronik-effect/core/config/RestoredTier.ts"
 import { IMPORT_SOURCE } from "@chronik-effect/core/config/TopicConfig.ts"
 import * as RecordBatch from "@chronik-effect/core/record/RecordBatch.ts"
-import { CliFailure } from "@chronik-effect/platform/terminal/CliFailure.ts"
 import { companionsOf } from "@chronik-effect/queue/topics/Companions.ts"
 import {
   DEAD_LETTER_PREFIX,
@@ -22,6 +21,7 @@ import {
 import { rangesOf } from "@chronik-effect/queue/topics/Pages.ts"
 import * as Effect from "effect/Effect"
 import * as Schedule from "effect/Schedule"
+import { TransferError } from "../errors/TransferError.ts"
 import { importSources } from "../import/ImportState.ts"
 import { BATCH_READ } from "./FetchBatches.ts"
 import type { Manifest, SavedPartition, SavedTopic } from "./Manifest.ts"
@@ -50,7 +50,7 @@ export const planBackup = Effect.fnUntraced(function* (
   selection: ReadonlyArray<string>,
   withGroups: boolean,
   progress: Progress
-): Effect.fn.Return<Manifest, ClientError | CliFailure> {
+): Effect.fn.Return<Manifest, ClientError | TransferError> {
   const startedAt = new Date().toISOString()
   const { clusterId } = yield* client.atAny(() => client.metadata([]))
   const all = yield* Admin.listTopics(client)
@@ -64,7 +64,7 @@ export const planBackup = Effect.fnUntraced(function* (
       continue
     }
     const problem = `Topic ${name} cannot be backed up, because its restore is unfinished.`
-    if (selection.length > 0) return yield* Effect.fail(new CliFailure(problem))
+    if (selection.length > 0) return yield* Effect.fail(new TransferError(problem))
     progress.warn(problem)
   }
   const chosen = selected.filter(({ name }) => !isRestoreSource(sources.get(name!)))
@@ -73,7 +73,7 @@ export const planBackup = Effect.fnUntraced(function* (
   const missing = selection.find((name) => !names.has(name))
   if (missing !== undefined) {
     return yield* Effect.fail(
-      new CliFailure(`Topic ${missing} does not exist, is internal, or is hidden from this user.`)
+      new TransferError(`Topic ${missing} does not exist, is internal, or is hidden from this user.`)
     )
   }
   // Wait until every partition of the offsets topic has a leader. Otherwise the list of groups would silently omit the

@@ -5,7 +5,7 @@
  * covers its records, but not its offset and length.
  * **Memory** One batch, or one part in a bucket. A batch that was read is valid until the next one is read.
  * **Gotchas** Reading a record needs no Effect, unless the next part must be loaded. All calls throw or die with
- * `CliFailure`, which ends the command.
+ * `TransferError`, which ends the command.
  */
 import { createHash, type Hash } from "node:crypto"
 import { existsSync } from "node:fs"

@@ -1,8 +1,8 @@
 /** Access to a backup in a bucket. */
 
-import { CliFailure } from "@chronik-effect/platform/terminal/CliFailure.ts"
 import * as Effect from "effect/Effect"
 import * as Scope from "effect/Scope"
+import { TransferError } from "../errors/TransferError.ts"
 import type { ObjectStore, StoredObject, StoreError } from "../objects/ObjectStore.ts"
 import { openStore } from "../objects/Open.ts"
 
@@ -17,15 +17,15 @@ export const objectPath = (location: string, key: string): string => `${location
 export const useStore = <A>(
   location: string,
   call: (store: ObjectStore) => Effect.Effect<A, StoreError>
-): Effect.Effect<A, CliFailure> =>
+): Effect.Effect<A, TransferError> =>
   Effect.gen(function* () {
     const store = stores.get(location) ?? (yield* Scope.provide(openStore(location, process.env), Scope.makeUnsafe()))
     stores.set(location, store)
     return yield* call(store)
-  }).pipe(Effect.mapError(({ message }) => new CliFailure(message)))
+  }).pipe(Effect.mapError(({ message }) => new TransferError(message)))
 
 /** Returns undefined if the object does not exist. */
-export const readObject = (location: string, key: string): Effect.Effect<Uint8Array | undefined, CliFailure> =>
+export const readObject = (location: string, key: string): Effect.Effect<Uint8Array | undefined, TransferError> =>
   useStore(location, (store) =>
     Effect.catchIf(
       store.get(key),
@@ -37,7 +37,7 @@ export const readObject = (location: string, key: string): Effect.Effect<Uint8Ar
 export const listObjects = Effect.fnUntraced(function* (
   location: string,
   prefix: string
-): Effect.fn.Return<ReadonlyArray<StoredObject>, CliFailure> {
+): Effect.fn.Return<ReadonlyArray<StoredObject>, TransferError> {
   const all: Array<StoredObject> = []
   for (;;) {
     const { objects, hasMore } = yield* useStore(location, (store) => store.list(prefix, all.at(-1)?.key))

@@ -1,11 +1,12 @@
 /** The bytes of a partition's file, and their implementation on a local disk. */
 import * as fs from "node:fs"
-import { type FileAction, fileFailure } from "@chronik-effect/platform/input/FileAccess.ts"
+import type { FileAction } from "@chronik-effect/platform/input/FileAccess.ts"
 import * as Effect from "effect/Effect"
 import type * as Scope from "effect/Scope"
+import { fileError } from "../errors/FileErrors.ts"
 import { FILE_MODE } from "./Files.ts"
 
-/** Every call throws or dies with `CliFailure`, which ends the command. */
+/** Every call throws or dies with `TransferError`, which ends the command. */
 export interface FileBytes {
   /** The size when the file was opened. */
   readonly size: number
@@ -27,7 +28,7 @@ export const openLocalBytes = Effect.fnUntraced(function* (
     try {
       return call()
     } catch (error) {
-      throw fileFailure(action, path, error)
+      throw fileError(action, path, error)
     }
   }
   const fd = yield* Effect.acquireRelease(

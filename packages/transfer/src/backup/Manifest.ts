@@ -9,11 +9,11 @@
 import { createHash } from "node:crypto"
 import { join } from "node:path"
 import { lenientText } from "@chronik-effect/core/config/TextFile.ts"
-import { orFileFailure } from "@chronik-effect/platform/input/FileAccess.ts"
-import { CliFailure } from "@chronik-effect/platform/terminal/CliFailure.ts"
 import * as Effect from "effect/Effect"
 import { FileSystem } from "effect/FileSystem"
 import * as Schema from "effect/Schema"
+import { orFileError } from "../errors/FileErrors.ts"
+import { TransferError } from "../errors/TransferError.ts"
 import { isBucket, objectPath, readObject, useStore } from "./Bucket.ts"
 import { damaged, replaceFile } from "./Files.ts"
 
@@ -103,7 +103,7 @@ export const hasPolicy = (configs: SavedTopic["configs"], policy: "compact" | "d
 
 const formatOf = ({ shareGroups }: Manifest): number => (shareGroups === undefined ? 1 : FORMAT)
 
-export const writeManifest = (directory: string, backup: Manifest): Effect.Effect<void, CliFailure, FileSystem> => {
+export const writeManifest = (directory: string, backup: Manifest): Effect.Effect<void, TransferError, FileSystem> => {
   const text = `${JSON.stringify({ format: formatOf(backup), sha256: sha256Of(backup), backup }, null, 2)}\n`
   return isBucket(directory)
     ? useStore(directory, (store) => store.put(backup.complete ? MANIFEST : PLAN, [Buffer.from(text)]))
@@ -113,14 +113,14 @@ export const writeManifest = (directory: string, backup: Manifest): Effect.Effec
 /** Returns undefined if the directory has no manifest. */
 export const readManifest = Effect.fnUntraced(function* (
   directory: string
-): Effect.fn.Return<Manifest | undefined, CliFailure, FileSystem> {
+): Effect.fn.Return<Manifest | undefined, TransferError, FileSystem> {
   const fs = yield* FileSystem
   const path = pathOf(directory, MANIFEST)
   const bytes = isBucket(directory)
     ? ((yield* readObject(directory, MANIFEST)) ?? (yield* readObject(directory, PLAN)))
     : yield* fs.readFile(path).pipe(
         Effect.catchReason("PlatformError", "NotFound", () => Effect.undefined),
-        orFileFailure("read", path)
+        orFileError("read", path)
       )
   if (bytes === undefined) return undefined
   const text = lenientText(bytes)
@@ -129,7 +129,9 @@ export const readManifest = Effect.fnUntraced(function* (
   const { format, sha256, backup } = parsed ?? {}
   if (typeof format === "number" && format > FORMAT) {
     return yield* Effect.fail(
-      new CliFailure(`${path} has format ${format}, and this version reads format ${FORMAT}. Upgrade chronik-effect.`)
+      new TransferError(
+        `${path} has format ${format}, and this version reads format ${FORMAT}. Upgrade chronik-effect.`
+      )
     )
   }
   if (!Schema.is(Manifest)(backup) || format !== formatOf(backup))

@@ -5,8 +5,8 @@
  * backup therefore replaces nothing, and the checksum in the manifest identifies the last part.
  */
 import { hash } from "node:crypto"
-import { CliFailure } from "@chronik-effect/platform/terminal/CliFailure.ts"
 import * as Effect from "effect/Effect"
+import { TransferError } from "../errors/TransferError.ts"
 import type { StoredObject } from "../objects/ObjectStore.ts"
 import { listObjects, objectPath, useStore } from "./Bucket.ts"
 import type { FileBytes } from "./FileBytes.ts"
@@ -37,7 +37,7 @@ const follow = (objects: ReadonlyArray<StoredObject>, sha256?: string): { parts:
   return { parts, end }
 }
 
-export const openParts = Effect.fnUntraced(function* (file: PartitionFile): Effect.fn.Return<FileBytes, CliFailure> {
+export const openParts = Effect.fnUntraced(function* (file: PartitionFile): Effect.fn.Return<FileBytes, TransferError> {
   const { directory, folder, saved } = file
   const objects = saved.bytes === 0 ? [] : yield* listObjects(directory, folder)
   const { parts, end } = follow(objects, saved.sha256)
@@ -98,7 +98,7 @@ class Parts implements FileBytes {
   truncate(position: number, sha256: string): void {
     if (position === this.size && linkOf(sha256) === this.#link) return
     const path = objectPath(this.#file.directory, this.#file.folder)
-    throw new CliFailure(`An object in ${path} is damaged. Delete all objects there, so that they are copied again.`)
+    throw new TransferError(`An object in ${path} is damaged. Delete all objects there, so that they are copied again.`)
   }
 
   append(bytes: Uint8Array, sha256: string): Effect.Effect<void> {

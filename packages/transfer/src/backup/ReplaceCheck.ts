@@ -4,8 +4,8 @@ import type { ClientError } from "@chronik-effect/client/connection/ClientError.
 import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { cliNameOf, Operation } from "@chronik-effect/core/security/Acl.ts"
-import { CliFailure } from "@chronik-effect/platform/terminal/CliFailure.ts"
 import * as Effect from "effect/Effect"
+import { TransferError } from "../errors/TransferError.ts"
 import { describeAt } from "../import/TopicRequests.ts"
 
 const NEEDED = [Operation.READ, Operation.WRITE, Operation.DELETE, Operation.DESCRIBE_CONFIGS, Operation.ALTER_CONFIGS]
@@ -23,7 +23,7 @@ const mayCreate = (client: KafkaClient, name: string): Effect.Effect<boolean, Cl
 export const checkReplace = Effect.fnUntraced(function* (
   client: KafkaClient,
   names: ReadonlyArray<string>
-): Effect.fn.Return<void, ClientError | CliFailure> {
+): Effect.fn.Return<void, ClientError | TransferError> {
   const problems: Array<string> = []
   const topics = yield* client.atAny((at) => describeAt(at, names))
   for (const { name, errorCode, topicAuthorizedOperations: bits } of topics) {
@@ -36,5 +36,5 @@ export const checkReplace = Effect.fnUntraced(function* (
     else if (bits <= 0 && errorCode !== ErrorCode.UNKNOWN_TOPIC_OR_PARTITION)
       problems.push(`The cluster does not report this user's permissions on topic ${name}.`)
   }
-  if (problems.length > 0) return yield* Effect.fail(new CliFailure([...problems, ADVICE]))
+  if (problems.length > 0) return yield* Effect.fail(new TransferError([...problems, ADVICE]))
 })

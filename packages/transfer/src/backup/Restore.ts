@@ -16,9 +16,9 @@ import type { ClientError } from "@chronik-effect/client/connection/ClientError.
 import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 import { hasTier } from "@chronik-effect/core/config/RestoredTier.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
-import { CliFailure } from "@chronik-effect/platform/terminal/CliFailure.ts"
 import { isChronik } from "@chronik-effect/queue/topics/TopicSetup.ts"
 import * as Effect from "effect/Effect"
+import { TransferError } from "../errors/TransferError.ts"
 import { makePace, UNPACED } from "../import/Pacing.ts"
 import { CONCURRENCY } from "./FetchBatches.ts"
 import { keepWaitingJobs } from "./KeptJobs.ts"
@@ -54,7 +54,7 @@ export const restoreTopics = Effect.fnUntraced(function* (
   options: RestoreOptions,
   progress: Progress,
   shareGroups: ReadonlyArray<SavedShareGroup> = []
-): Effect.fn.Return<Restored, ClientError | CliFailure> {
+): Effect.fn.Return<Restored, ClientError | TransferError> {
   const cluster = yield* client.atAny(() => client.metadata(null))
   const existing = new Map(cluster.topics.map((topic) => [topic.name, topic]))
   const destination = yield* destinationOf(client, cluster.brokers)
@@ -92,7 +92,7 @@ export const planGroups = Effect.fnUntraced(function* (
   finished: ReadonlySet<string>,
   options: RestoreOptions,
   progress: Progress
-): Effect.fn.Return<Effect.Effect<number, ClientError | CliFailure>, ClientError | CliFailure> {
+): Effect.fn.Return<Effect.Effect<number, ClientError | TransferError>, ClientError | TransferError> {
   const byGroup = Map.groupBy(offsets, ({ group }) => group)
   const shareIds = new Set(shareGroups.map(({ group }) => group))
   const refOf = (groupId: string): GroupRef => ({ groupId, isShare: shareIds.has(groupId) })
@@ -114,7 +114,7 @@ const writeTopic = Effect.fnUntraced(function* (
   client: KafkaClient,
   plan: TopicPlan,
   progress: Progress
-): Effect.fn.Return<void, ClientError | CliFailure> {
+): Effect.fn.Return<void, ClientError | TransferError> {
   const topic = plan.name
   const temporary = duringRestore(plan.configs, yield* limitsRecords(client, plan))
   if (plan.state === "absent") yield* Admin.createTopic(client, newTopic(plan, temporary))
@@ -150,16 +150,16 @@ const planGroup = Effect.fnUntraced(function* (
   saved: ReadonlyArray<SavedOffset>,
   finished: ReadonlySet<string>,
   progress: Progress
-): Effect.fn.Return<ReadonlyArray<SavedOffset>, ClientError | CliFailure> {
+): Effect.fn.Return<ReadonlyArray<SavedOffset>, ClientError | TransferError> {
   const group = ref.groupId
   const found = yield* Effect.mapError(resolveGroup(client, group, ref.isShare), (error) =>
     error.kind === "unsupported"
-      ? new CliFailure(`${error.message} To restore only the topics, use --skip-groups.`)
+      ? new TransferError(`${error.message} To restore only the topics, use --skip-groups.`)
       : error
   )
   if (found.isShare !== ref.isShare) {
     const message = `Group ${group} is a share group, but a consumer group in the backup. Delete it, or use --skip-groups.`
-    return yield* Effect.fail(new CliFailure(message))
+    return yield* Effect.fail(new TransferError(message))
   }
   const ifUnknown = <A>(call: Effect.Effect<A, ClientError>, fallback: A) =>
     Effect.catch(call, (error) => (error.code === ErrorCode.GROUP_ID_NOT_FOUND ? Effect.succeed(fallback) : error))
@@ -178,7 +178,7 @@ const planGroup = Effect.fnUntraced(function* (
   )
   if (members === 0) return missing
   return yield* Effect.fail(
-    new CliFailure(
+    new TransferError(
       `Group ${group} has active members, so its offsets cannot be restored. Stop its consumers, or use --skip-groups.`
     )
   )

@@ -14,10 +14,10 @@ import { fittedLocalRetention, hasTier, spaceWarning, withoutTier } from "@chron
 import { TIERED } from "@chronik-effect/core/config/TierConfigs.ts"
 import { DECOMPRESSED_BYTES, IMPORT_SOURCE, RECORD_BYTES_UNLIMITED } from "@chronik-effect/core/config/TopicConfig.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
-import { CliFailure } from "@chronik-effect/platform/terminal/CliFailure.ts"
 import { REDRIVE_PREFIX } from "@chronik-effect/queue/topics/JobTopics.ts"
 import * as Clock from "effect/Clock"
 import * as Effect from "effect/Effect"
+import { TransferError } from "../errors/TransferError.ts"
 import type { Configs } from "../import/TopicRequests.ts"
 import { SET_ON_TOPIC } from "./BackupPlan.ts"
 import { CONCURRENCY } from "./FetchBatches.ts"
@@ -80,7 +80,7 @@ export const planTopic = Effect.fnUntraced(function* (
   destination: Destination,
   options: RestoreOptions,
   progress: Progress
-): Effect.fn.Return<TopicPlan, ClientError | CliFailure> {
+): Effect.fn.Return<TopicPlan, ClientError | TransferError> {
   const name = options.topics.get(saved.name) ?? saved.name
   const found =
     existing === undefined
@@ -103,7 +103,7 @@ export const planConfigs = Effect.fnUntraced(function* <Topic extends TopicShape
   { brokers, replicasMin }: Destination,
   options: RestoreOptions,
   progress: Progress
-): Effect.fn.Return<Topic, ClientError | CliFailure> {
+): Effect.fn.Return<Topic, ClientError | TransferError> {
   const { name } = saved
   const replicationFactor =
     existing?.partitions[0]?.replicaNodes.length ??
@@ -113,7 +113,7 @@ export const planConfigs = Effect.fnUntraced(function* <Topic extends TopicShape
     const [down] = existing === undefined ? yield* fencedNodes(client) : []
     if (down !== undefined) {
       return yield* Effect.fail(
-        new CliFailure(
+        new TransferError(
           `Topic ${name} needs ${saved.replicationFactor} replicas, but node ${down} is down. Start it, or pass --replication-factor ${replicationFactor}.`
         )
       )
@@ -205,7 +205,7 @@ export const newTopic = ({ name, partitions, replicationFactor }: TopicShape, co
  * Fails if retention would delete some of the restored records right away. Records keep their timestamps, so this
  * happens with an old backup.
  */
-const rejectExpired = Effect.fnUntraced(function* (plan: TopicShape): Effect.fn.Return<void, CliFailure> {
+const rejectExpired = Effect.fnUntraced(function* (plan: TopicShape): Effect.fn.Return<void, TransferError> {
   const configs = { ...plan.inherited, ...plan.configs }
   const retentionMs = Number(configs["retention.ms"])
   const oldest = plan.partitions.reduce(
@@ -216,15 +216,15 @@ const rejectExpired = Effect.fnUntraced(function* (plan: TopicShape): Effect.fn.
     hasPolicy(configs, "delete") && retentionMs >= 0 && oldest + retentionMs < (yield* Clock.currentTimeMillis)
   if (!expires) return
   return yield* Effect.fail(
-    new CliFailure(
+    new TransferError(
       `Topic ${plan.name} has records from ${new Date(oldest).toISOString()}, which retention.ms=${retentionMs} would delete right after the restore. ` +
         "Keep them with --config retention.ms=-1 or a longer time, or accept that with --allow-expired."
     )
   )
 })
 
-export const topicConflict = (savedName: string, topic: string, reason: string): CliFailure =>
-  new CliFailure(
+export const topicConflict = (savedName: string, topic: string, reason: string): TransferError =>
+  new TransferError(
     `Topic ${topic} already exists and ${reason}. Its records may not be in the backup, so restore under another name with --topic ${savedName}=NEW_NAME.`
   )
 
@@ -234,7 +234,7 @@ const checkExistingTopic = Effect.fnUntraced(function* (
   saved: VerifiedTopic,
   existing: TopicMetadata,
   progress: Progress
-): Effect.fn.Return<Pick<TopicPlan, "state" | "restored">, ClientError | CliFailure> {
+): Effect.fn.Return<Pick<TopicPlan, "state" | "restored">, ClientError | TransferError> {
   const topic = existing.name!
   const conflict = (reason: string) => Effect.fail(topicConflict(saved.name, topic, reason))
   if (existing.partitions.length !== saved.partitions.length) {

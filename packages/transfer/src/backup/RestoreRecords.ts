@@ -16,9 +16,9 @@ import { BatchBuilder } from "@chronik-effect/core/record/BatchBuilder.ts"
 import { Codec } from "@chronik-effect/core/record/RecordBatch.ts"
 import type { RecordReader } from "@chronik-effect/core/record/Records.ts"
 import { compress } from "@chronik-effect/platform/compression/Compression.ts"
-import { CliFailure } from "@chronik-effect/platform/terminal/CliFailure.ts"
 import * as Effect from "effect/Effect"
 import type * as Scope from "effect/Scope"
+import { TransferError } from "../errors/TransferError.ts"
 import { type Pace, UNPACED } from "../import/Pacing.ts"
 import { openBatchFile, RecordCursor } from "./BatchFile.ts"
 import { fetchBatches } from "./FetchBatches.ts"
@@ -64,7 +64,7 @@ export const writePartition = Effect.fnUntraced(function* (
   progress: Progress,
   messageBytesMax: number = BATCH_BYTES_MAX,
   pace: Pace = UNPACED
-): Effect.fn.Return<void, ClientError | CliFailure, Scope.Scope> {
+): Effect.fn.Return<void, ClientError | TransferError, Scope.Scope> {
   const { topic, partition } = target
   progress.advance(offset)
   if (offset === saved.records) return
@@ -90,7 +90,7 @@ export const writePartition = Effect.fnUntraced(function* (
     if (appended.baseOffset !== baseOffset) {
       progress.isResumable = false
       return yield* Effect.fail(
-        new CliFailure(
+        new TransferError(
           `Record ${baseOffset} of ${topic}-${partition} was stored at offset ${appended.baseOffset}: another producer is probably writing to the topic. Stop it, delete the topic, and restore again.`
         )
       )
@@ -98,7 +98,7 @@ export const writePartition = Effect.fnUntraced(function* (
     progress.advance(builder.count)
   }
   if (cursor.index + 1 !== saved.records) {
-    return yield* Effect.fail(new CliFailure(`${saved.file.path} has changed since it was verified.`))
+    return yield* Effect.fail(new TransferError(`${saved.file.path} has changed since it was verified.`))
   }
 }, Effect.scoped)
 

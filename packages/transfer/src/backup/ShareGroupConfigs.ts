@@ -4,8 +4,8 @@ import { alterConfigs, describeConfigs } from "@chronik-effect/client/admin/Conf
 import type { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
 import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
-import { CliFailure } from "@chronik-effect/platform/terminal/CliFailure.ts"
 import * as Effect from "effect/Effect"
+import { TransferError } from "../errors/TransferError.ts"
 import type { SavedShareGroup } from "./Manifest.ts"
 import type { Progress } from "./Progress.ts"
 
@@ -48,7 +48,7 @@ export const restoreShareConfigs = Effect.fnUntraced(function* (
   { group, configs }: SavedShareGroup,
   renamed: ReadonlyMap<string, string>,
   progress: Progress
-): Effect.fn.Return<void, ClientError | CliFailure> {
+): Effect.fn.Return<void, ClientError | TransferError> {
   if (Object.keys(configs).length === 0) return
   const current = yield* ownConfigs(client, group)
   const changes = Object.entries(configs).flatMap(([name, saved]) => {
@@ -62,7 +62,7 @@ export const restoreShareConfigs = Effect.fnUntraced(function* (
   yield* Effect.mapError(alterConfigs(client, { kind: "group", name: group }, changes), (error) =>
     error.retriable
       ? error
-      : new CliFailure([
+      : new TransferError([
           `The offsets are restored, but not all group configs. ${error.message}`,
           'To replace a rejected value, set it with "config alter group".'
         ])

@@ -3,10 +3,10 @@
  * offsets into the offsets that the records will have after the restore.
  */
 
-import { CliFailure } from "@chronik-effect/platform/terminal/CliFailure.ts"
 import * as Effect from "effect/Effect"
 import type { FileSystem } from "effect/FileSystem"
 import type * as Scope from "effect/Scope"
+import { TransferError } from "../errors/TransferError.ts"
 import { openBatchFile, RECORDS_PER_TICK, RecordCursor } from "./BatchFile.ts"
 import { damaged } from "./Files.ts"
 import {
@@ -34,14 +34,14 @@ export interface VerifiedTopic extends SavedTopic {
   readonly partitions: ReadonlyArray<VerifiedPartition>
 }
 
-export const completeManifest = (directory: string): Effect.Effect<Manifest, CliFailure, FileSystem> =>
+export const completeManifest = (directory: string): Effect.Effect<Manifest, TransferError, FileSystem> =>
   Effect.flatMap(readManifest(directory), (manifest) => {
     if (manifest?.complete === true) return Effect.succeed(manifest)
     const message =
       manifest === undefined
         ? `${directory} contains no backup: it has no ${MANIFEST}.`
         : `The backup in ${directory} is incomplete. Run the same backup command again to finish it.`
-    return Effect.fail(new CliFailure(message))
+    return Effect.fail(new TransferError(message))
   })
 
 /** Verifies the named topics, or all topics if `names` is empty. */
@@ -50,10 +50,10 @@ export const verifyTopics = Effect.fnUntraced(function* (
   manifest: Manifest,
   names: ReadonlyArray<string>,
   progress: Progress
-): Effect.fn.Return<ReadonlyArray<VerifiedTopic>, CliFailure> {
+): Effect.fn.Return<ReadonlyArray<VerifiedTopic>, TransferError> {
   const missing = names.find((name) => !manifest.topics.some((topic) => topic.name === name))
   if (missing !== undefined)
-    return yield* Effect.fail(new CliFailure(`The backup in ${directory} has no topic ${missing}.`))
+    return yield* Effect.fail(new TransferError(`The backup in ${directory} has no topic ${missing}.`))
   const chosen = [...manifest.topics.entries()].filter(([, { name }]) => names.length === 0 || names.includes(name))
   const ranges = chosen.flatMap(([, { partitions }]) => partitions)
   progress.start(
@@ -78,7 +78,7 @@ const verifyPartition = Effect.fnUntraced(function* (
   location: PartitionFile,
   committed: ReadonlyArray<SavedOffset>,
   progress: Progress
-): Effect.fn.Return<VerifiedPartition, CliFailure, Scope.Scope> {
+): Effect.fn.Return<VerifiedPartition, TransferError, Scope.Scope> {
   const { path, saved } = location
   const file = yield* openBatchFile(location, "read")
   const cursor = new RecordCursor(file, saved.startOffset)

@@ -76,15 +76,17 @@ export const askAws = Effect.fnUntraced(function* (
   const env = Object.fromEntries(Object.entries({ ...process.env, ...variables }).filter(([, value]) => value?.trim()))
   const failed = (problem = "no answer"): Effect.Effect<AwsAnswer> => Effect.succeed({ source: "thread", problem })
   return yield* Effect.acquireUseRelease(
-    Effect.try({
-      try: () => new Worker(awsThreadSource, { workerData: question, env, execArgv: ["--no-warnings"], name: "aws" }),
-      catch: codeOf
-    }),
+    Effect.try(
+      () => new Worker(awsThreadSource, { workerData: question, env, execArgv: ["--no-warnings"], name: "aws" })
+    ),
     (worker) =>
       Effect.callback<AwsAnswer>((resume) => {
         worker.on("message", (answer: AwsAnswer) => resume(Effect.succeed(answer)))
         worker.on("error", (error) => resume(failed(codeOf(error)))).on("exit", () => resume(failed()))
       }),
     (worker) => Effect.promise(() => worker.terminate())
-  ).pipe(Effect.catch(failed), Effect.timeoutOrElse({ duration: ANSWER_MS_MAX, orElse: () => failed("timeout") }))
+  ).pipe(
+    Effect.catch(({ cause }) => failed(codeOf(cause))),
+    Effect.timeoutOrElse({ duration: ANSWER_MS_MAX, orElse: () => failed("timeout") })
+  )
 })

@@ -46,3 +46,5 @@ export interface ObjectStore {
   /** Deletes the objects. A missing object is no error. */
   readonly remove: (keys: ReadonlyArray<string>) => Effect.Effect<void, StoreError>
 }
+
+export const rejected = (message: string): StoreError => new StoreError({ reason: "rejected", message })

@@ -1,12 +1,10 @@
 /** Opens the object store at a location. */
-import { Effect, type Scope } from "effect"
+import { Effect, Result, type Scope } from "effect"
 import { makeDirectoryStore } from "./DirectoryStore.ts"
 import { isValidKey, parseLocation } from "./Location.ts"
-import { type ObjectStore, StoreError } from "./ObjectStore.ts"
+import { type ObjectStore, rejected, type StoreError } from "./ObjectStore.ts"
 import { findS3Settings } from "./S3Settings.ts"
 import { makeS3Store } from "./S3Store.ts"
-
-const rejected = (message: string): StoreError => new StoreError({ reason: "rejected", message })
 
 /** Checks the settings, but sends no request to the store. `environment` has the variables of the process. */
 export const openStore = (
@@ -14,12 +12,10 @@ export const openStore = (
   environment: Readonly<Record<string, string | undefined>>
 ): Effect.Effect<ObjectStore, StoreError, Scope.Scope> =>
   Effect.gen(function* () {
-    const parsed = yield* Effect.fromResult(parseLocation(location))
+    const parsed = yield* Effect.fromResult(Result.mapError(parseLocation(location), rejected))
     if (parsed._tag === "Directory") return makeDirectoryStore(parsed.path)
     return yield* makeS3Store(yield* findS3Settings(parsed, environment))
-  }).pipe(
-    Effect.mapBoth({ onFailure: (error) => (typeof error === "string" ? rejected(error) : error), onSuccess: confined })
-  )
+  }).pipe(Effect.map(confined))
 
 /** Keys can come from stored documents, so none may lead out of the store. */
 const confined = (store: ObjectStore): ObjectStore => {

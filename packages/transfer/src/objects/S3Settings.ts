@@ -4,7 +4,7 @@ import type { Variables } from "@chronik-effect/platform/http/HttpProxy.ts"
 import { Effect, Redacted, Result } from "effect"
 import { type AwsProfile, askAws, type Credentials, hasAwsSettings } from "../io/AwsThread.ts"
 import { type BucketLocation, endpointProblem, regionProblem } from "./Location.ts"
-import { StoreError } from "./ObjectStore.ts"
+import { rejected, StoreError } from "./ObjectStore.ts"
 import { credentialFailure } from "./S3Failure.ts"
 import { warn } from "./S3Route.ts"
 
@@ -107,8 +107,8 @@ const profileForKeys = Effect.fnUntraced(function* (
 export const findS3Settings = Effect.fnUntraced(function* (
   location: BucketLocation,
   variables: Variables
-): Effect.fn.Return<S3Settings, string | StoreError> {
-  const settings = yield* Effect.fromResult(s3Settings(location, variables))
+): Effect.fn.Return<S3Settings, StoreError> {
+  const settings = yield* Effect.fromResult(Result.mapError(s3Settings(location, variables), rejected))
   const hasKeys = settings.credentials !== undefined
   if (hasKeys && !(yield* hasAwsSettings(variables))) return settings
   const answer = yield* askAws({ needsCredentials: false, region: location.region }, variables)
@@ -124,12 +124,12 @@ export const findS3Settings = Effect.fnUntraced(function* (
   }
   if (profile.ca?.includes("CERTIFICATE-----") === false) {
     const text = "AWS_CA_BUNDLE or the profile's ca_bundle must name a readable file with PEM certificates."
-    yield* hasKeys ? warn(text) : Effect.fail(text)
+    yield* hasKeys ? warn(text) : Effect.fail(rejected(text))
   }
   for (const name of profile.unsupported ?? [])
     yield* warn(`The AWS setting ${name} is not supported, and has no effect.`)
   const applied = hasKeys ? yield* profileForKeys(location, settings, profile) : profile
-  return yield* Effect.fromResult(s3Settings(location, variables, applied))
+  return yield* Effect.fromResult(Result.mapError(s3Settings(location, variables, applied), rejected))
 })
 
 export const fipsProblem = ({ profile, endpoint }: S3Settings, host: string): string | undefined =>

@@ -25,8 +25,8 @@ import { CliFailure } from "@chronik-effect/platform/terminal/CliFailure.ts"
 import { Effect, type Scope } from "effect"
 import { afterAll, afterEach, beforeAll, describe, expect, it, onTestFinished, vi } from "vitest"
 import { Writer } from "../../../../test/simulation/server/scenes/Writer.ts"
+import { TerminalProgress } from "../../../cli/src/render/TerminalProgress.ts"
 import { commandLine } from "../../../cli/test/commands/CommandLine.ts"
-import { Progress } from "../../src/backup/Progress.ts"
 import { writePartition } from "../../src/backup/RestoreRecords.ts"
 import { completeManifest, verifyTopics } from "../../src/backup/Verify.ts"
 import { sendError } from "../objects/Endpoint.ts"
@@ -116,8 +116,8 @@ const backedUp = async (topic: string, records: ReadonlyArray<RecordInput> = [re
 
 /** Ends the next command after its first piece of work in the phase. */
 const interruptIn = (phase: string): void => {
-  const start = vi.spyOn(Progress.prototype, "start")
-  const advance = vi.spyOn(Progress.prototype, "advance").mockImplementation((units) => {
+  const start = vi.spyOn(TerminalProgress.prototype, "start")
+  const advance = vi.spyOn(TerminalProgress.prototype, "advance").mockImplementation((units) => {
     if (units === 0 || start.mock.lastCall?.[0] !== phase) return
     advance.mockRestore()
     throw new CliFailure("Interrupted.", 130)
@@ -344,7 +344,7 @@ describe("restore", () => {
   })
 
   it("stores the request of a killed run only once, and notices another producer", async () => {
-    const progress = new Progress({ isTerminal: false, print: () => undefined }, true)
+    const progress = new TerminalProgress({ isTerminal: false, print: () => undefined }, true)
     const directory = join(folder, "intact")
     const [saved] = await Effect.runPromise(
       verifyTopics(directory, await runWithFiles(completeManifest(directory)), [], progress)

@@ -124,7 +124,7 @@ const outcome = async (variables: Variables): Promise<string> => {
       .send({ method: "GET" }, () => undefined)
       .pipe(Effect.mapError(({ text }) => text))
   ).pipe(Effect.flip, Effect.provide(Logger.layer([Logger.make(({ message }) => lines.push(message))])), run)
-  return [...lines, last].join(" ")
+  return [...lines, typeof last === "string" ? last : last.message].join(" ")
 }
 
 it.each<[string, Variables, RegExp]>([

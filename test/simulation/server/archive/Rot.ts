@@ -97,7 +97,10 @@ export class Rot {
   /** Returns why `archive sync` fails on that node, or "". */
   sync(until: Until, { process, services }: ServerNode): string {
     let result: string | undefined
-    const sync = Effect.match(Context.get(services!, Archive)!.sync, { onSuccess: () => "", onFailure: String })
+    const sync = Effect.match(Context.get(services!, Archive)!.sync, {
+      onSuccess: () => "",
+      onFailure: ({ message }) => message
+    })
     const noted = Effect.map(sync, (text) => {
       result = text
     })

@@ -9,11 +9,11 @@ import { verifyArchive } from "@chronik-effect/transfer/archive/Verify.ts"
 import { restoreFromArchive } from "@chronik-effect/transfer/backup/ArchiveRestore.ts"
 import { copyTopics } from "@chronik-effect/transfer/backup/Backup.ts"
 import { planBackup } from "@chronik-effect/transfer/backup/BackupPlan.ts"
-import { Progress } from "@chronik-effect/transfer/backup/Progress.ts"
 import { restoreTopics } from "@chronik-effect/transfer/backup/Restore.ts"
 import { verifyTopics } from "@chronik-effect/transfer/backup/Verify.ts"
 import { Effect } from "effect"
 import { expect, it, onTestFinished } from "vitest"
+import { TerminalProgress } from "../../../../packages/cli/src/render/TerminalProgress.ts"
 import { HandMadeArchive, TIMELINE, topicOf } from "../../../../packages/transfer/test/import/HandMadeArchive.ts"
 import { MemoryStore, type StoreFault, storeFailure } from "../../../../packages/transfer/test/objects/MemoryStore.ts"
 import { temporaryDirectory } from "../../../support/BrokerProcess.ts"
@@ -74,7 +74,7 @@ const restart = ({ cluster }: Scene, from: MemoryStore | undefined, archive: Mem
 }
 
 const ready = (scene: Scene) => scene.until("all nodes are ready", () => scene.cluster.serves, 60_000)
-const newProgress = () => new Progress({ isTerminal: false, print: () => undefined }, true)
+const newProgress = () => new TerminalProgress({ isTerminal: false, print: () => undefined }, true)
 const warningsOf = ({ cluster }: Scene) => cluster.nodes.flatMap(({ warnings }) => [...warnings])
 const logOf = (scene: Scene, topic = "t") => scene.partition(scene.leaderOf(topic), topic)!
 

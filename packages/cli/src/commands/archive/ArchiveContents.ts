@@ -18,7 +18,6 @@ import {
 import { quickCheck } from "@chronik-effect/transfer/archive/QuickCheck.ts"
 import { cancelRetirement, retireTimeline } from "@chronik-effect/transfer/archive/Retire.ts"
 import { reportDamage, type Verification, verifyArchive } from "@chronik-effect/transfer/archive/Verify.ts"
-import { Progress } from "@chronik-effect/transfer/backup/Progress.ts"
 import type { ObjectStore } from "@chronik-effect/transfer/objects/ObjectStore.ts"
 import { openStore } from "@chronik-effect/transfer/objects/Open.ts"
 import * as Effect from "effect/Effect"
@@ -26,6 +25,7 @@ import * as Result from "effect/Result"
 import type { Parsed } from "../../args/Command.ts"
 import { isSet } from "../../args/Flags.ts"
 import { confirm } from "../../connect/Confirm.ts"
+import { TerminalProgress } from "../../render/TerminalProgress.ts"
 import { renderTable } from "../../render/table.ts"
 import { readLocation, readPointTime, readTimeline } from "../../settings/ArchiveSettings.ts"
 
@@ -116,7 +116,7 @@ export async function status(parsed: Parsed): Promise<number> {
 }
 
 export async function verify(parsed: Parsed): Promise<number> {
-  const progress = new Progress(stderr, isSet(parsed, "json"))
+  const progress = new TerminalProgress(stderr, isSet(parsed, "json"))
   const found = await withArchive(parsed, (store, request) =>
     Effect.flatMap(verifyArchive(store, request, progress), (result) =>
       Effect.map(report(store, result), (told) => ({ ...result, ...told }))

@@ -6,23 +6,25 @@ import { CliFailure, usage } from "@chronik-effect/platform/terminal/CliFailure.
 import { print, stderr } from "@chronik-effect/platform/terminal/Output.ts"
 import { backUp } from "@chronik-effect/transfer/backup/Backup.ts"
 import { readManifest } from "@chronik-effect/transfer/backup/Manifest.ts"
-import { Progress, type Summary } from "@chronik-effect/transfer/backup/Progress.ts"
+import type { Progress } from "@chronik-effect/transfer/backup/Progress.ts"
 import { checkReplace } from "@chronik-effect/transfer/backup/ReplaceCheck.ts"
 import { countRecords, restoreTopics } from "@chronik-effect/transfer/backup/Restore.ts"
 import type { RestoreOptions } from "@chronik-effect/transfer/backup/RestorePlan.ts"
 import { completeManifest, verifyTopics } from "@chronik-effect/transfer/backup/Verify.ts"
 import type { Parsed } from "../../args/Command.ts"
 import { isSet } from "../../args/Flags.ts"
-import { withClient } from "../../connect/WithClient.ts"
+import { fromTransfer, withClient } from "../../connect/WithClient.ts"
+import { type Summary, TerminalProgress } from "../../render/TerminalProgress.ts"
 import { optionalInt, pairs } from "../../settings/ConfigFlags.ts"
 import { backupPath } from "./BackupPath.ts"
 import { isArchive, restoreArchive } from "./RestoreArchive.ts"
 
 /** Runs a command with a progress line, and prints its summary. */
 async function runWithProgress(parsed: Parsed, run: (progress: Progress) => Promise<Summary>): Promise<number> {
-  const progress = new Progress(stderr, isSet(parsed, "quiet"))
+  const progress = new TerminalProgress(stderr, isSet(parsed, "quiet"))
   const { sentence: message, fields } = await run(progress)
-    .catch((error: unknown) => {
+    .catch((thrown: unknown) => {
+      const error = fromTransfer(thrown)
       if (!(error instanceof CliFailure) || !progress.isResumable) throw error
       const advice = `The ${parsed.command.name} is incomplete (${progress.percent}% of the records). Run the same command again to resume it.`
       throw new CliFailure([...error.lines, advice], error.exitCode, { cause: error })

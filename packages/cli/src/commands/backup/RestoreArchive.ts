@@ -13,8 +13,9 @@ import {
   timeOf
 } from "@chronik-effect/transfer/backup/ArchiveChoice.ts"
 import { archivedBytes, restoreFromArchive } from "@chronik-effect/transfer/backup/ArchiveRestore.ts"
-import type { Progress, Summary } from "@chronik-effect/transfer/backup/Progress.ts"
+import type { Progress } from "@chronik-effect/transfer/backup/Progress.ts"
 import type { RestoreOptions } from "@chronik-effect/transfer/backup/RestorePlan.ts"
+import type { TransferError } from "@chronik-effect/transfer/errors/TransferError.ts"
 import { lossSummary } from "@chronik-effect/transfer/import/Losses.ts"
 import { type ObjectStore, StoreError } from "@chronik-effect/transfer/objects/ObjectStore.ts"
 import { openStore } from "@chronik-effect/transfer/objects/Open.ts"
@@ -22,12 +23,13 @@ import * as Effect from "effect/Effect"
 import type { Parsed } from "../../args/Command.ts"
 import { isSet } from "../../args/Flags.ts"
 import { withClient } from "../../connect/WithClient.ts"
+import type { Summary } from "../../render/TerminalProgress.ts"
 import { readPointTime, readTimeline } from "../../settings/ArchiveSettings.ts"
 
 const withStore = <A>(
   location: string,
-  use: (store: ObjectStore) => Effect.Effect<A, ArchiveError | StoreError | ClientError | CliFailure>
-): Effect.Effect<A, ClientError | CliFailure> =>
+  use: (store: ObjectStore) => Effect.Effect<A, ArchiveError | StoreError | ClientError | CliFailure | TransferError>
+): Effect.Effect<A, ClientError | CliFailure | TransferError> =>
   Effect.mapError(Effect.scoped(Effect.flatMap(openStore(location, process.env), use)), (error) =>
     error instanceof ArchiveError || error instanceof StoreError ? new CliFailure(error.message) : error
   )
@@ -39,7 +41,7 @@ const verify = Effect.fnUntraced(function* (
   store: ObjectStore,
   options: ArchiveOptions,
   progress: Progress
-): Effect.fn.Return<Choice, ArchiveError | StoreError | CliFailure> {
+): Effect.fn.Return<Choice, ArchiveError | StoreError | CliFailure | TransferError> {
   const choice = yield* chooseTopics(store, options, new Map(), progress)
   const { timeline, name } = choice.point
   const { isPointIntact, problems } = yield* verifyArchive(store, { timeline, atMs: name.timeMs }, progress)

@@ -10,6 +10,7 @@ import { ListOffsetsApi } from "@chronik-effect/core/protocol/messages/02_ListOf
 import { MetadataApi } from "@chronik-effect/core/protocol/messages/03_Metadata.ts"
 import { type CliFailure, usage } from "@chronik-effect/platform/terminal/CliFailure.ts"
 import { stderr } from "@chronik-effect/platform/terminal/Output.ts"
+import type { TransferError } from "@chronik-effect/transfer/errors/TransferError.ts"
 import { LOCKED_OUT } from "@chronik-effect/transfer/mirror/fence/Fence.ts"
 import { BrokenApis } from "@chronik-effect/transfer/mirror/source/BrokenApis.ts"
 import * as Effect from "effect/Effect"
@@ -87,7 +88,10 @@ function withAdvice({ kind, code, message }: ClientError, reached: ReadonlySet<s
 export async function withClusters<A>(
   parsed: Parsed,
   inform: (line: string) => void,
-  program: (source: KafkaClient, target: KafkaClient) => Effect.Effect<A, ClientError | CliFailure, Scope.Scope>
+  program: (
+    source: KafkaClient,
+    target: KafkaClient
+  ) => Effect.Effect<A, ClientError | CliFailure | TransferError, Scope.Scope>
 ): Promise<A> {
   const address = parsed.flags.get("from")?.[0]
   if (address === undefined) throw usage("Pass the address of the source cluster with --from HOST:PORT.")

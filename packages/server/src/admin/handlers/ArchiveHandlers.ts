@@ -8,5 +8,5 @@ export const archiveHandlers = (archive: ArchiveService | undefined) => ({
   SyncArchive: (): Effect.Effect<ArchiveStatus, InvalidInput | Unavailable> =>
     archive === undefined
       ? Effect.fail(new InvalidInput({ message: "This node has no archive. Start all nodes with --archive." }))
-      : Effect.mapError(archive.sync, (message) => new Unavailable({ message }))
+      : Effect.mapError(archive.sync, ({ message }) => new Unavailable({ message }))
 })

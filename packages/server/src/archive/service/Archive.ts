@@ -1,6 +1,9 @@
 /** What the rest of a node knows about its archive. This is the only module of the folder that every node loads. */
 import type { ArchiveStatus } from "@chronik-effect/core/archive/Status.ts"
-import { Context, type Effect, Layer } from "effect"
+import { Context, Data, type Effect, Layer } from "effect"
+
+/** The archive has no restore point with the newest records. */
+export class SyncFailed extends Data.TaggedError("SyncFailed")<{ readonly message: string }> {}
 
 /** What this node has downloaded for readers of tiered topics since its start. */
 export interface TierReads {
@@ -19,7 +22,7 @@ export interface ArchiveService {
    * Completes when the archive has everything that was committed before the call. Fails with the reason if an attempt
    * fails. It has no timeout.
    */
-  readonly sync: Effect.Effect<ArchiveStatus, string>
+  readonly sync: Effect.Effect<ArchiveStatus, SyncFailed>
   /** Waits a few seconds at most for a restore point, and warns if none is made. It does not look for lost objects. */
   readonly trySync: (timeoutMs?: number) => Effect.Effect<unknown>
   /** Returns why the restore of this topic and of the importing ones must wait, if it must. It speeds up their offloading. */

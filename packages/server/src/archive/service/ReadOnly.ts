@@ -2,7 +2,7 @@
 import type { ArchiveStatus } from "@chronik-effect/core/archive/Status.ts"
 import { type ObjectStore, StoreError } from "@chronik-effect/transfer/objects/ObjectStore.ts"
 import { Effect } from "effect"
-import type { ArchiveService } from "./Archive.ts"
+import { type ArchiveService, SyncFailed } from "./Archive.ts"
 
 export const READ_ONLY: string =
   "The archive is read-only, so nothing new is backed up or offloaded. Unless this is a rehearsal, restart all nodes " +
@@ -27,7 +27,7 @@ export const readOnlyArchive = (archive: ArchiveService): ArchiveService => ({
     lagMs: null,
     warnings: [...(archive.status().warnings ?? []), { kind: "read-only", message: READ_ONLY }]
   }),
-  sync: Effect.fail(READ_ONLY),
+  sync: Effect.fail(new SyncFailed({ message: READ_ONLY })),
   trySync: () => Effect.void,
   backlog: () => Effect.undefined
 })

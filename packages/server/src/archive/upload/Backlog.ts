@@ -2,7 +2,7 @@
 import { Effect, type Scope } from "effect"
 import { Partitions } from "../../replication/Partitions.ts"
 import { backlogBytesOf } from "../../storage/cleaning/Retention.ts"
-import type { ArchiveService } from "../service/Archive.ts"
+import type { ArchiveService, SyncFailed } from "../service/Archive.ts"
 import { Tuning } from "../service/Tuning.ts"
 import { isServing } from "./LedLog.ts"
 
@@ -11,14 +11,14 @@ const BACKLOG_PACKS_MAX = 8
 const RETRY_MS = 2_000
 
 export const makeBacklog = Effect.fnUntraced(function* (
-  round: Effect.Effect<unknown, string>
+  round: Effect.Effect<unknown, SyncFailed>
 ): Effect.fn.Return<ArchiveService["backlog"], never, Partitions | Scope.Scope> {
   const partitions = yield* Partitions
   const scope = yield* Effect.scope
   const bytesMax = BACKLOG_PACKS_MAX * (yield* Tuning).packBytes
   let [isRunning, problem] = [false, ""]
   const runRound = Effect.gen(function* () {
-    problem = yield* Effect.match(round, { onSuccess: () => "", onFailure: (reason) => ` ${reason}` })
+    problem = yield* Effect.match(round, { onSuccess: () => "", onFailure: ({ message }) => ` ${message}` })
     if (problem !== "") yield* Effect.sleep(RETRY_MS)
     isRunning = false
   })

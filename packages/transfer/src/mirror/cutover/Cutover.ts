@@ -2,10 +2,10 @@
 
 import { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
 import { type MirrorPhase, mirrorSource } from "@chronik-effect/core/config/MirrorSource.ts"
-import { CliFailure } from "@chronik-effect/platform/terminal/CliFailure.ts"
 import * as Clock from "effect/Clock"
 import * as Effect from "effect/Effect"
 import * as Schema from "effect/Schema"
+import { TransferError } from "../../errors/TransferError.ts"
 import { swapImportSources } from "../../import/ImportState.ts"
 import { readFences } from "../fence/Fence.ts"
 import { moveGroups, readGroups } from "../groups/Groups.ts"
@@ -41,16 +41,16 @@ const REPEAT_MS = 100
 const LINES_MAX = 20
 const AT_ONCE = { concurrency: "unbounded" } as const
 
-type Failure = ClientError | CliFailure
+type Failure = ClientError | TransferError
 type Mirrored = ReadonlyArray<MirroredTopic>
 
 const abort: OnFailure = (_, error) => Effect.fail(error)
 
-const requireNone = (problems: ReadonlyArray<string>): Effect.Effect<void, CliFailure> => {
+const requireNone = (problems: ReadonlyArray<string>): Effect.Effect<void, TransferError> => {
   if (problems.length === 0) return Effect.void
   const more = problems.length > LINES_MAX ? [`There are ${problems.length - LINES_MAX} more problems.`] : []
   const lines = [...problems.slice(0, LINES_MAX), ...more].map((line) => `  - ${line}`)
-  return Effect.fail(new CliFailure(["This run has cut over no topic:", ...lines]))
+  return Effect.fail(new TransferError(["This run has cut over no topic:", ...lines]))
 }
 
 const changePhase = ({ target, clusterId }: Mirror, topics: Mirrored, from: MirrorPhase, to: MirrorPhase | "") =>
@@ -64,7 +64,7 @@ const changePhase = ({ target, clusterId }: Mirror, topics: Mirrored, from: Mirr
   )
 
 /** Fails if the decision is a refusal. */
-const judge = (observed: Observations): Effect.Effect<Decision, CliFailure> =>
+const judge = (observed: Observations): Effect.Effect<Decision, TransferError> =>
   Effect.tap(
     Effect.sync(() => decide(observed)),
     (decision) => (decision._tag === "Refuse" ? requireNone(decision.reasons) : Effect.void)
@@ -279,7 +279,7 @@ export const cutover = Effect.fnUntraced(function* (
     Effect.andThen(saveMoved(mirror.state, mirrored)),
     Effect.mapError(
       (cause) =>
-        new CliFailure([
+        new TransferError([
           cause.message,
           "Some topics may be writable already. Keep the clients stopped, and run the command again."
         ])

@@ -1,17 +1,17 @@
 /** The job queue marks redriven jobs under the id of their dead-letter topic, and the copy of that topic has another id. */
 
 import { BatchingProducer } from "@chronik-effect/client/produce/BatchingProducer.ts"
-import { CliFailure } from "@chronik-effect/platform/terminal/CliFailure.ts"
 import { Marks } from "@chronik-effect/queue/letters/Marks.ts"
 import { readRedriveLog } from "@chronik-effect/queue/letters/RedriveLog.ts"
 import { REDRIVE_PREFIX } from "@chronik-effect/queue/topics/JobTopics.ts"
 import * as Effect from "effect/Effect"
 import * as Schema from "effect/Schema"
+import { TransferError } from "../../errors/TransferError.ts"
 import type { Mirror } from "../state/Mirror.ts"
 import { cutoverEnds, movedKey, originKey } from "../state/State.ts"
 
 /** Writes the missing marks under the new ids. It covers earlier cutovers too, because one may have been killed. */
-export const carryRedrives = ({ target, state }: Mirror): Effect.Effect<void, CliFailure> =>
+export const carryRedrives = ({ target, state }: Mirror): Effect.Effect<void, TransferError> =>
   Effect.gen(function* () {
     const { topics } = yield* target.retry(() => target.metadata(null))
     const moved = topics.filter(({ name, topicId }) => state.get(movedKey(name ?? ""), Schema.String) === topicId)
@@ -32,7 +32,7 @@ export const carryRedrives = ({ target, state }: Mirror): Effect.Effect<void, Cl
     Effect.scoped,
     Effect.mapError(
       ({ message }) =>
-        new CliFailure([
+        new TransferError([
           message,
           "The topics are writable, but the job queue may list redriven jobs as dead. Run the command again before a redrive."
         ])
