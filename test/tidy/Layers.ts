@@ -34,7 +34,7 @@ const PACKAGE_LAYERS: Readonly<Record<string, ReadonlyArray<string>>> = {
   ],
   admin: ["api", "client", "transport", "index.ts promises.ts NodeClient.ts"],
   embedded: ["broker telemetry", "index.ts effect.ts"],
-  testkit: ["rules", "harness", "operations", "cluster", "api", "index.ts", "runners"],
+  testkit: ["rules", "compatibility", "harness", "operations", "cluster", "api", "index.ts", "runners"],
   cli: [
     "args process",
     "settings render",

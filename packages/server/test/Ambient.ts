@@ -14,6 +14,7 @@ import { ClusterPeers } from "@chronik-effect/server/peer/PeerRpc.ts"
 import { layerNoTiers } from "@chronik-effect/server/replication/TieredLogs.ts"
 import { it as plain, type TestOptions, type Vitest } from "@effect/vitest"
 import { Context, Effect, Layer, type Scope } from "effect"
+import { it as vitestIt } from "vitest"
 
 export const layerAmbient = Layer.mergeAll(
   Layer.syncContext(makeObservability),
@@ -58,7 +59,7 @@ const testerOf = (tester: Vitest.Tester<Scope.Scope>) =>
 export const it = Object.assign(
   (name: string, test: () => unknown, timeoutMs?: number) => plain(name, test, timeoutMs),
   {
-    each: plain.each,
+    each: vitestIt.each.bind(vitestIt),
     effect: testerOf(plain.effect),
     live: testerOf(plain.live)
   }
