@@ -262,6 +262,19 @@ describe.for(["default", "strict"])("lag and waitUntilCaughtUp, %s", (mode) => {
     await expect(group.waitUntilReady({ timeout: 0 })).rejects.toThrow(`no member is assigned topic "${other}"`)
   })
 
+  test("a timeout names a rejected commit", async () => {
+    const topic = await oldTopic()
+    using _fault = broker.faults.on("OffsetCommit", { group: topic }).error("COORDINATOR_NOT_AVAILABLE")
+    const consumer = kafkaOf().consumer({ ...clientSettings.kafkajs.consumer, groupId: topic })
+    onTestFinished(() => consumer.disconnect())
+    await consumer.subscribe({ topic, fromBeginning: true })
+    void consumer.run({ eachMessage: async () => {} })
+    await broker.waitForRequest({ api: "OffsetCommit", group: topic, outcome: "answered" })
+    await expect(broker.group(topic).waitUntilCaughtUp({ timeout: 0 })).rejects.toThrow(
+      "Its last commit was rejected with COORDINATOR_NOT_AVAILABLE."
+    )
+  })
+
   test("a latest consumer is suspicious until it has read a record, even if it commits its start", async () => {
     const topic = await oldTopic()
     const group = broker.group(topic)

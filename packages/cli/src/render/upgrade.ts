@@ -6,6 +6,9 @@ import { nodeList } from "@chronik-effect/core/text/Plural.ts"
 export const releaseText = (release: NodeRelease | null | undefined): string =>
   release === undefined ? "unknown" : release === null ? "older" : `${release.version} (format ${release.format})`
 
+const WAY_BACK =
+  "To abandon the upgrade instead, restart one node at a time with the previous release, without --hold-upgrade."
+
 export function renderUpgrade({ upgrade, nodes }: Pick<ClusterHealth, "upgrade" | "nodes">): ReadonlyArray<string> {
   if (upgrade === undefined || upgrade.state === "none") return []
   const { state, format, targetFormat, heldBy } = upgrade
@@ -15,12 +18,13 @@ export function renderUpgrade({ upgrade, nodes }: Pick<ClusterHealth, "upgrade" 
     state === "held"
       ? `${obstacles.length > 0 ? "Then run" : "Run"} "chronik-effect cluster finish-upgrade" to end the upgrade.`
       : "The upgrade ends by itself once all nodes run the new release, unless one has --hold-upgrade."
+  const wayBack = state === "held" && marked.length === 0 ? [WAY_BACK] : []
   return [
     `The upgrade from data format ${format} to ${targetFormat} is ` +
       (state === "held" ? `held by ${nodeList(heldBy)}. ` : "in progress. ") +
       (marked.length === 0
         ? `Nodes can return to a release of format ${format}.`
         : `The previous release can no longer open the data of ${nodeList(marked)}.`),
-    ...[...obstacles, end].map((line) => `  ${line}`)
+    ...[...obstacles, end, ...wayBack].map((line) => `  ${line}`)
   ]
 }

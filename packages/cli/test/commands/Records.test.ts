@@ -140,9 +140,7 @@ describe("produce --json --file", () => {
   it("reports how far it got when the broker rejects a record", async () => {
     const { code, stderr } = await produce("half", `${many}{"value":"${"x".repeat(2_000_000)}"}\n`)
     expect(code).toBe(1)
-    expect(stderr).toMatch(
-      /MESSAGE_TOO_LARGE.*\n100 records written to half, up to and including line 100 of .*The next 1 record may/
-    )
+    expect(stderr).toMatch(/MESSAGE_TOO_LARGE.*\n100 records written to half, up to and including line 100 of \S+\n$/)
   })
 })
 

@@ -20,11 +20,13 @@ it("lists the remaining steps of an upgrade in order", () => {
   expect(linesOf({ state: "held", heldBy: [1], older: [2] })).toEqual([
     "The upgrade from data format 14 to 15 is held by node 1. Nodes can return to a release of format 14.",
     "  Node 2 runs an older release. Upgrade it.",
-    '  Then run "chronik-effect cluster finish-upgrade" to end the upgrade.'
+    '  Then run "chronik-effect cluster finish-upgrade" to end the upgrade.',
+    "  To abandon the upgrade instead, restart one node at a time with the previous release, without --hold-upgrade."
   ])
 })
 
 it("promises no way back for a node that has marked its directory", () => {
+  expect(linesOf({ state: "held", heldBy: [1] }, { ...RELEASE, directoryFormat: 15 }).join()).not.toContain("abandon")
   expect(linesOf({}, { ...RELEASE, directoryFormat: 15 })[0]).toBe(
     "The upgrade from data format 14 to 15 is in progress. The previous release can no longer open the data of node 1."
   )

@@ -191,6 +191,8 @@ export interface ProducerOptions {
   readonly codec?: Codec | undefined
   /** Whether to use a producer id and sequence numbers, so that a retried batch is stored once. Implies acks=-1. */
   readonly idempotent?: boolean | undefined
+  /** Wraps each attempt to send a batch, including retries. */
+  readonly watch?: (attempt: Effect.Effect<Appended, ClientError>) => Effect.Effect<Appended, ClientError>
 }
 
 export interface Producer {
@@ -250,7 +252,7 @@ export const makeProducer = Effect.fnUntraced(function* (
         Effect.gen(function* () {
           const { topicId } = yield* client.placement(topic)
           const lane = yield* produceLane(connection, { topic, topicId, partition }, acks, client.timeoutMs)
-          const appended = yield* lane.produce(batch)
+          const appended = yield* options.watch?.(lane.produce(batch)) ?? lane.produce(batch)
           if (acks === 0) yield* untilReceived(connection)
           // Advance only after the response: an unacknowledged batch is retried with the same sequence number.
           state.nextSequence = incrementSequence(state.nextSequence, records.length)

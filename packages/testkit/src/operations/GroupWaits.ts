@@ -138,6 +138,12 @@ const missingFetches = Effect.fnUntraced(function* (client: KafkaClient, claims:
         "assignment. Give each consumer its own client id."
 })
 
+function rejectedCommit({ requests }: Harness, group: string): string | undefined {
+  const errors = requests.find({ api: "OffsetCommit", group, outcome: "answered" }).at(-1)?.errors ?? []
+  if (errors.length === 0) return undefined
+  return ` Its last commit was rejected with ${errors.join(", ")}. Some clients commit again only after another record.`
+}
+
 /**
  * Waits until a group has partitions, and has read and committed their records. `topic` selects one of its topics.
  * Returns a warning if the group has skipped records or may have misspelled its topic.
@@ -177,7 +183,8 @@ export async function waitUntilCaughtUp(
         group.type !== "share" && positions.every(({ committed }) => committed === null)
           ? " The group has not committed any offset. If it commits on a timer, shorten that with clientSettings."
           : ""
-      if (lag > 0) return `Its lag is ${counted(lag, "record")}.${lost === undefined ? hint : ` ${lost.message}`}`
+      if (lag > 0)
+        return `Its lag is ${counted(lag, "record")}.${lost === undefined ? (rejectedCommit(harness, id) ?? hint) : ` ${lost.message}`}`
       const retries = yield* pendingRetries(client, view)
       if (retries > 0) {
         yield* skipBackoff(client, harness, view)

@@ -19,7 +19,7 @@ const kind: Kind<ChangeOf<"finishUpgrade">, Versions.SeenUpgrade, Finished, Admi
       "the upgrade",
       Effect.tryPromise({
         try: async () => (await admin.cluster()).upgrade,
-        catch: (error) => ({ message: String(error) })
+        catch: (error) => ({ message: error instanceof Error ? error.message : String(error) })
       })
     ),
   decide: Versions.finishUpgrade.decide,

@@ -41,7 +41,9 @@ export async function configPrint(parsed: Parsed): Promise<number> {
   }
   if (isSet(parsed, "json")) print(JSON.stringify(lines))
   else {
-    const rows = lines.map(({ name, value, from: origin }) => [name, value, origin])
+    const originOf = (line: Line): string =>
+      line.name === "default-partitions" && !origins.has(line.name) ? from("num.partitions") : line.from
+    const rows = lines.map((line) => [line.name, line.value, originOf(line)])
     print(renderTable([{ title: "SETTING" }, { title: "VALUE" }, { title: "FROM" }], rows))
   }
   return 0

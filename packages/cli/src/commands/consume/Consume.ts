@@ -241,6 +241,19 @@ function outputFormatOf(parsed: Parsed): OutputFormat {
   }
 }
 
+const ADVICE: Readonly<Record<number, string>> = {
+  [ErrorCode.TOPIC_AUTHORIZATION_FAILED]:
+    'This user may not read the topic. An administrator can allow it with "chronik-effect acl add USER read --topic TOPIC".',
+  [ErrorCode.CORRUPT_MESSAGE]:
+    'A stored batch is damaged. For details, run "chronik-effect cluster status", or read the log of the broker.'
+}
+
+function rethrowWithAdvice(error: unknown): never {
+  if (!(error instanceof CliFailure && error.cause instanceof ClientError)) throw error
+  const advice = ADVICE[error.cause.code]
+  throw advice === undefined ? error : new CliFailure([...error.lines, advice], error.exitCode, { cause: error.cause })
+}
+
 /** The flags that a share group cannot obey, each with the alternative. */
 const NOT_WITH_SHARE = {
   from: 'Set the start offsets with "group reset --share".',
@@ -262,7 +275,7 @@ async function consumeInShareGroup(parsed: Parsed, topic: string, form: OutputFo
     const output = { topic, form, decoding: yield* Effect.cached(decodingOf(parsed, client, registry)) }
     yield* consumeShared(client, { ...run, print: (partition, records) => printRecords(output, partition, records) })
   })
-  await withClient(parsed, program, [topic])
+  await withClient(parsed, program, [topic]).catch(rethrowWithAdvice)
   return 0
 }
 
@@ -326,6 +339,6 @@ export async function consume(parsed: Parsed): Promise<number> {
         return yield* consumeAlone(state)
       }),
     [topic]
-  )
+  ).catch(rethrowWithAdvice)
   return 0
 }

@@ -9,7 +9,7 @@ import { brokerError, type ClientError } from "@chronik-effect/client/connection
 import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 import { type Acks, makeProducer, type Producer } from "@chronik-effect/client/produce/Produce.ts"
 import { didYouMean } from "@chronik-effect/core/base/Suggest.ts"
-import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
+import { ErrorCode, errorName } from "@chronik-effect/core/model/ErrorCode.ts"
 import { partitionOfKey } from "@chronik-effect/core/record/Partitioner.ts"
 import { Codec } from "@chronik-effect/core/record/RecordBatch.ts"
 import type { RecordHeader } from "@chronik-effect/core/record/Records.ts"
@@ -133,11 +133,17 @@ interface Progress {
   upTo: string
   /** Records that were sent, but whose chunk is not acknowledged completely. */
   inFlight: number
+  /** The attempts to send a batch of that chunk, except those that a broker has definitely rejected. */
+  attempts: number
 }
 
-const describeProgress = ({ written, upTo, inFlight }: Progress, topic: string): string =>
+/** A broker returns these errors only before it appends a batch. */
+const REJECTION =
+  /^(MESSAGE_TOO_LARGE|INVALID_(RECORD|TIMESTAMP|TOPIC_EXCEPTION)|TOPIC_AUTHORIZATION_FAILED|NOT_ENOUGH_REPLICAS)$/
+
+const describeProgress = ({ written, upTo, inFlight, attempts }: Progress, topic: string): string =>
   `${plural(written, "record")} written to ${topic}${written === 0 ? "" : `, up to and including ${upTo}`}.` +
-  (inFlight === 0 ? "" : ` The next ${plural(inFlight, "record")} may have been written, in part or in full.`)
+  (attempts === 0 ? "" : ` The next ${plural(inFlight, "record")} may have been written, in part or in full.`)
 
 interface SendTarget {
   readonly producer: Producer
@@ -242,7 +248,12 @@ export async function produce(parsed: Parsed): Promise<number> {
   const form = { ...format, encoding: await encodingOf(parsed) }
   const isChecked = (form.json || form.encoding !== undefined) && !whole
   const highest = isChecked ? await Effect.runPromise(checkFiles(sources, form)) : 0
-  const progress: Progress = { written: 0, upTo: "", inFlight: 0 }
+  const progress: Progress = { written: 0, upTo: "", inFlight: 0, attempts: 0 }
+  const watch = <A>(attempt: Effect.Effect<A, ClientError>): Effect.Effect<A, ClientError> => {
+    progress.attempts++
+    const discount = ({ code }: ClientError) => REJECTION.test(errorName(code)) && progress.attempts--
+    return Effect.tapError(attempt, (error) => Effect.sync(() => discount(error)))
+  }
   await withClient(
     parsed,
     (client) =>
@@ -256,14 +267,14 @@ export async function produce(parsed: Parsed): Promise<number> {
           )
         }
         if (highest >= partitions) yield* requirePartition(client, topic, highest)
-        const producer = yield* makeProducer(client, { acks, codec, idempotent: acks === -1 })
+        const producer = yield* makeProducer(client, { acks, codec, idempotent: acks === -1, watch })
         const target: SendTarget = { producer, topic, partitions, partition }
         const sendChunk = Effect.fnUntraced(function* ({ records, end }: Chunk) {
           const needed = highestPartition(records)
           if (needed >= partitions) yield* requirePartition(client, topic, needed)
           progress.inFlight = records.length
           yield* send(target, records)
-          Object.assign(progress, { written: progress.written + records.length, upTo: end, inFlight: 0 })
+          Object.assign(progress, { written: progress.written + records.length, upTo: end, inFlight: 0, attempts: 0 })
         })
         for (const source of sources) yield* Stream.runForEach(chunksOf(source, whole, form), sendChunk)
       }),
