@@ -2,7 +2,7 @@
  * `npm run bench -- accepting`: the cost of validating a produced batch before it is acknowledged, for each codec.
  *
  * It runs on one thread without a broker. It checks the header and the CRC, decompresses the batch and parses every
- * record, as `handlers/IncomingBatch` does on the event loop. The result is CPU time, as the median of several rounds.
+ * record, as `handlers/produce/IncomingBatch` does on the event loop. The result is CPU time, as the median of several rounds.
  */
 
 import { Prng } from "@chronik-effect/core/base/Prng.ts"

@@ -254,6 +254,9 @@ export function staleExceptions(sources: ReadonlyArray<Source>): Problems {
 
 const SLEEP: ReadonlySet<string> = new Set([
   "Effect.sleep",
+  "Schedule.exponential",
+  "Schedule.fixed",
+  "Schedule.spaced",
   "afterMillis",
   "setTimeout",
   "setInterval",

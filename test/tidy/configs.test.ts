@@ -21,7 +21,7 @@ const SAYS_SO = "Accepted for compatibility with Kafka's tools"
 
 const withoutComments = (text: string): string => text.replace(/^\s*(?:\/\*\*?|\*|\/\/).*$/gm, "")
 
-const sources = ["core", "server", "cli"].flatMap((name) => {
+const sources = ["core", "transfer", "plans", "server", "admin", "embedded", "testkit", "cli"].flatMap((name) => {
   const directory = join(packages, name, "src")
   return readdirSync(directory, { recursive: true, encoding: "utf8" })
     .filter((path) => path.endsWith(".ts"))

@@ -253,6 +253,11 @@ describe("waiting, on a deliberate violation", () => {
     expect(Checks.sleepProblems(fixture("packages/server/src/storage/X.ts", poll))).toHaveLength(1)
     expect(Checks.sleepProblems(fixture("packages/cli/src/X.ts", poll))).toEqual([])
   })
+
+  it("detects a poll on a schedule", () => {
+    const poll = "Effect.repeat(check, Schedule.spaced(10))"
+    expect(Checks.sleepProblems(fixture("packages/server/src/storage/X.ts", poll))).toHaveLength(1)
+  })
 })
 
 describe("exception handlers, on a deliberate violation", () => {

@@ -78,7 +78,7 @@ export const threadPrograms: Plugin = {
 /**
  * Copies each name that is imported from the two large chunks (`line` and `node`) into a constant at load time.
  * Otherwise each use is a lookup among a thousand exports and a getter call, which V8 cannot inline. Copying is safe,
- * because both chunks are fully initialized by then, and only simulations ever reassign an export (`io/Runtime`).
+ * because both chunks are fully initialized by then, and only simulations ever reassign an export (`runtime/Runtime`).
  */
 export const hoistImports: Plugin = {
   name: "taken-once",

@@ -1,3 +1,4 @@
+/** The layers that a standalone node and a cluster node have in common, and the order in which they start. */
 import { ConnectionWatch } from "@chronik-effect/client/connection/ConnectionWatch.ts"
 import { ConfigSource } from "@chronik-effect/core/config/BrokerConfig.ts"
 import { FORMAT_BASE } from "@chronik-effect/core/metadata/MetadataImage.ts"

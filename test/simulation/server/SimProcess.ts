@@ -6,7 +6,7 @@
  * of the simulation's heap, so a seed determines the run. A paused process does its overdue work when it resumes, and a
  * dead process never runs again.
  *
- * `running` is the process whose callback is running. `io/Runtime` delegates to it.
+ * `running` is the process whose callback is running. `platform/runtime/Runtime` delegates to it.
  */
 
 import { assert } from "@chronik-effect/core/base/Assert.ts"

@@ -1,4 +1,4 @@
-/** Adapts the ends of simulated connections to the socket interfaces of `io/Net` and `io/NetClient`. */
+/** Adapts the ends of simulated connections to the socket interfaces of `server/io/net/Net` and `platform/net/NetClient`. */
 
 import type { ClientSocket, ClientSocketHandlers } from "@chronik-effect/platform/net/NetClient.ts"
 import type { NetSocket, SocketEvents } from "@chronik-effect/server/io/net/Net.ts"

@@ -1,4 +1,4 @@
-/** Writes the file through which clients find a running `cluster dev` (`admin/LocalCluster`). */
+/** Writes the file through which clients find a running `cluster dev` (`admin/transport/LocalCluster`). */
 
 import { mkdirSync, writeFileSync } from "node:fs"
 import { dirname } from "node:path"

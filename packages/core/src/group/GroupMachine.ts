@@ -4,7 +4,7 @@
  *
  * Durable state (offsets, and a generation with its assignment) changes only in `replay`, after its records are
  * committed. Consumer and share groups are the exception: their records take effect before the commit and are rolled
- * back if the write fails (`consumer/Journal.ts`). No response exposes that uncommitted state.
+ * back if the write fails (`state/Journal.ts`). No response exposes that uncommitted state.
  *
  * The log does not record which members are joining, waiting or alive. After a restart, the members of the last
  * committed generation therefore count as alive for one session timeout. An unused group that is not in the log is

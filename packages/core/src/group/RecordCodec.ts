@@ -6,7 +6,7 @@
  * offset  key int16 type 1 (0 in very old logs), group, topic, partition     value int16 version 4: offset, epoch, …
  * group   key int16 type 2, group                                           value int16 version 3: generation, members
  * …
- * others  `consumer/ConsumerRecordCodec.ts` and `share/ShareRecord.ts`
+ * others  `consumer/ConsumerRecordCodec.ts` and `model/ShareRecord.ts`
  * ```
  * Values are written in the same versions as in Kafka 4.3. An offset uses version 1 if it has its own expiration time
  * (later versions lack the field), and version 3 if its topic id is unknown. All older versions can be read.

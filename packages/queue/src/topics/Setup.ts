@@ -1,3 +1,4 @@
+/** Prepares a topic before jobs are sent to it. */
 import type { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
 import { refusesRecord } from "@chronik-effect/client/produce/Transactions.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"

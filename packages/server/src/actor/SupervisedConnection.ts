@@ -1,3 +1,4 @@
+/** Puts the connections of a node's own Kafka clients into its supervision tree. */
 import type { Connection } from "@chronik-effect/client/connection/Connection.ts"
 import type { Effect, Scope } from "effect"
 import type { Observability } from "../observe/Observability.ts"

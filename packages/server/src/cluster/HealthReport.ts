@@ -94,7 +94,7 @@ const ONLY_OWN_PEER =
 
 const warningItem = (message: string): HealthItem => ({ item: "warning", message })
 
-/** Reports what `client/ClusterWarnings` needs. A standalone node has neither a session nor reassignments. */
+/** Reports what `client/health/ClusterWarnings` needs. A standalone node has neither a session nor reassignments. */
 export const makeWarningReport: Effect.Effect<
   () => ReadonlyArray<HealthItem>,
   never,

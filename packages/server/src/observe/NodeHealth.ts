@@ -15,7 +15,7 @@ export class ProblemList {
   readonly #listeners = new Set<ProblemListener>()
   /** Whether a cluster node has yet to catch up after its start (`core/node/CatchUp`). Once false, it stays false. */
   isCatchingUp = false
-  /** Describes the limits that are nearly full. `handlers/LimitUsage` sets it once their owners have started. */
+  /** Describes the limits that are nearly full. `handlers/configs/LimitUsage` sets it once their owners have started. */
   limitWarnings: () => ReadonlyArray<string> = () => []
 
   /** Replaces the problem with the same key. Repeating an unchanged problem has no effect. */

@@ -1,3 +1,4 @@
+/** The admin tokens that `serve` generates, and the files that hold them. */
 import { randomBytes } from "node:crypto"
 import { existsSync, mkdirSync, readFileSync, statSync, writeFileSync } from "node:fs"
 import { join } from "node:path"

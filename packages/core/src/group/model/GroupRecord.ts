@@ -1,8 +1,8 @@
 /**
  * The `__consumer_offsets` records that this coordinator reads and writes, as plain data.
  *
- * A `null` value is a tombstone. Consumer group records are in `consumer/ConsumerRecord.ts`, and share group records in
- * `share/ShareRecord.ts`. The codec skips all other types.
+ * A `null` value is a tombstone. Consumer group records are in `ConsumerRecord.ts`, and share group records in
+ * `ShareRecord.ts`. The codec skips all other types.
  */
 
 import type { ConsumerRecord } from "./ConsumerRecord.ts"

@@ -1,3 +1,4 @@
+/** Holds the node's finished spans until the next export, and converts them to OpenTelemetry's format. */
 import * as Hex from "effect/encoding/Hex"
 import { OtlpResource, type OtlpTracer } from "effect/observability"
 import type { SpanContext, SpanEnd, SpanSink, SpanStart } from "../../observe/Observer.ts"

@@ -1,3 +1,4 @@
+/** Opens the journal for a new archiver, as `core/archive/OpeningPlan.ts` decides. */
 import type { Timeline } from "@chronik-effect/core/archive/Format.ts"
 import { PAGED_FORMAT } from "@chronik-effect/core/archive/Format.ts"
 import { type HomeFacts, identityOf } from "@chronik-effect/core/archive/Homes.ts"

@@ -119,7 +119,7 @@ const rejected = (errorCode: ErrorCode, errorMessage: string): Verdict => ({ err
 
 /**
  * Validates a reassignment of the metadata log. Such a reassignment only selects the log's leader. The log's members
- * are changed through `cluster.standing`.
+ * are changed through AlterMembership.
  */
 const validateMetadataLeader = (
   log: SharedLog | undefined,

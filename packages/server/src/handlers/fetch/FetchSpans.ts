@@ -1,6 +1,6 @@
 /**
  * Sends a fetch response whose records go directly from their files to the socket. Each range of a file is called a
- * span (`storage/log/FileSpan`).
+ * span (`storage/segment/FileSpan`).
  *
  * The encoder needs only the length of the records and returns the same arrays that it was given, so each span is
  * represented by a placeholder array of the same length. This class sends as much as the socket accepts immediately.
