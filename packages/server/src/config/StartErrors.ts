@@ -128,6 +128,8 @@ export function explainStart(error: unknown, at: ListenConfig): string | undefin
         : diskMessage(link.code, at, path)
       if (message !== undefined) return tagged ?? message
     }
+    // A command's own failure must keep its lines and its exit code.
+    if (link._tag === "CliFailure") continue
     // A tagged server error already has a readable message, unless the message is empty or a single word.
     if (typeof link._tag === "string" && typeof link.message === "string" && link.message.includes(" ")) {
       tagged ??= link.message
