@@ -1,4 +1,4 @@
-/** `backup` and `restore`: flags, the summary, and advice after a failure. The implementation is in `../backup`. */
+/** `backup` and `restore`: flags, the summary, and advice after a failure. The implementation is in `transfer/backup`. */
 
 import { plural } from "@chronik-effect/core/text/Plural.ts"
 import { runWithFiles, withFiles } from "@chronik-effect/platform/input/FileAccess.ts"

@@ -1,4 +1,4 @@
-/** `mirror` and `mirror cutover`. The implementation is in `../mirror`. */
+/** `mirror` and `mirror cutover`. The implementation is in `transfer/mirror`. */
 
 import type { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
 import type { KafkaClient, TopicMetadata } from "@chronik-effect/client/connection/KafkaClient.ts"
