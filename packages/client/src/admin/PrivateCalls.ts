@@ -10,6 +10,7 @@ import { CheckImportBacklogApi } from "@chronik-effect/core/protocol/private/Che
 import { CommitMirrorOffsetsApi } from "@chronik-effect/core/protocol/private/CommitMirrorOffsets.ts"
 import { ImportBatchesApi } from "@chronik-effect/core/protocol/private/ImportBatches.ts"
 import { ResetPartitionApi } from "@chronik-effect/core/protocol/private/ResetPartition.ts"
+import * as Effect from "effect/Effect"
 import * as Overloaded from "../compatibility/OverloadedRequests.ts"
 
 const call =
@@ -17,10 +18,20 @@ const call =
     api: Api<Wire, Res>,
     fallback: Overloaded.Call<Req, Res>
   ): Overloaded.Call<Req, Res> =>
-  (connection, request, waitMs) =>
-    connection.offeredPrivately.has(api.key)
-      ? connection.request(api, request, waitMs)
-      : fallback(connection, request, waitMs)
+  (connection, request, waitMs) => {
+    const { address, passesPrivateCalls: passes } = connection
+    if (!connection.offeredPrivately.has(api.key) || passes.get(address) === false)
+      return fallback(connection, request, waitMs)
+    return connection.request(api, request, waitMs).pipe(
+      Effect.tap(() => Effect.sync(() => passes.set(address, true))),
+      Effect.tapError(() =>
+        Effect.sync(() => {
+          // A proxy may forward the announcement and still reject the key. The caller's retry then uses the fallback.
+          if (!connection.isOpen && !passes.has(address)) passes.set(address, false)
+        })
+      )
+    )
+  }
 
 export const importBatches = call(ImportBatchesApi, Overloaded.importBatches)
 export const checkImportBacklog = call(CheckImportBacklogApi, Overloaded.checkImportBacklog)

@@ -64,6 +64,8 @@ export interface ConnectionOptions {
   readonly login?: ClientLogin | BearerLogin | undefined
   readonly tls?: ClientTls | undefined
   readonly connect?: Connect | undefined
+  /** Whether private calls get through to each address that has been tried. A client's connections share it. */
+  readonly passesPrivateCalls?: Map<string, boolean>
 }
 
 /** The callbacks for the response to one request. Exactly one of them is called, once. */
@@ -103,6 +105,7 @@ export class Connection {
   offered: ReadonlyMap<number, VersionBounds> = new Map()
   /** The same for the private calls. Empty for Apache Kafka, and for an older release. */
   offeredPrivately: ReadonlyMap<number, VersionBounds> = new Map()
+  readonly passesPrivateCalls: Map<string, boolean>
   /** The number of requests that wait for their responses. */
   inFlight = 0
   /** The bytes received since `watch` last looked. */
@@ -129,6 +132,7 @@ export class Connection {
     this.address = `${options.host}:${options.port}`
     this.clientId = options.clientId
     this.timeoutMs = options.timeoutMs
+    this.passesPrivateCalls = options.passesPrivateCalls ?? new Map()
     this.clock = clock
   }
 

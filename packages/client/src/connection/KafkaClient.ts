@@ -63,7 +63,7 @@ export class KafkaClient {
   /** Returns the address at which this client connects to a broker. */
   readonly reach: (broker: BrokerAddress) => BrokerAddress
   private readonly onWaiting: ((error: ClientError) => void) | undefined
-  private readonly transport: Pick<ConnectionOptions, "login" | "tls" | "connect">
+  private readonly transport: Pick<ConnectionOptions, "login" | "tls" | "connect" | "passesPrivateCalls">
   private readonly scope: Scope.Scope
   private readonly connections = new Map<string, SharedConnection>()
   private hasConnected = false
@@ -86,7 +86,7 @@ export class KafkaClient {
     this.clientId = options.clientId ?? "chronik-effect"
     this.caller = options.caller ?? callerOf(options)
     this.bootstrap = bootstrap
-    this.transport = { login: options.login, tls: options.tls, connect: options.connect }
+    this.transport = { login: options.login, tls: options.tls, connect: options.connect, passesPrivateCalls: new Map() }
     this.waitForBroker = options.waitForBroker ?? false
     this.passOverMs = options.passOverMs
     this.silentAfterMs = options.silentAfterMs
