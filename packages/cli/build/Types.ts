@@ -1,6 +1,7 @@
 /**
  * Publishes the types of the package's entries. `tsc` emits the declarations of the source once, and only those that an
- * entry reaches are copied. `src/exports/x.ts` becomes `dist/x.d.ts`, and the modules of other packages go to `dist/types`.
+ * entry reaches are copied. The module that `src/exports/x.ts` re-exports becomes `dist/x.d.ts`, and the others go to
+ * `dist/types`.
  */
 import { execFileSync } from "node:child_process"
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs"
@@ -88,14 +89,33 @@ const portable = (text: string): string =>
     /\bNoInfer</.test(text) ? NO_INFER : ""
   ].join("")
 
-function write(out: string, texts: ReadonlyMap<string, string>, format: "js" | "cjs"): void {
+/**
+ * Maps each re-exported module to its entry, whose place it takes. Behind `export *`, a user's declarations could name
+ * its types only if that program imported this very entry (TS2742).
+ */
+function entryPlaces(texts: ReadonlyMap<string, string>): ReadonlyMap<string, string> {
+  const places = new Map<string, string>()
   for (const [module, text] of texts) {
+    if (module.startsWith("types/")) continue
+    const specifier = /^(?:\/\*\*.*\n)?export \* from "(.+)";\s*(?:export \{\};\s*)?$/.exec(text)?.[1]
+    const target = specifier && resolve(module, specifier)
+    if (!target) throw new Error(`src/exports/${module}.ts must consist of one "export *" from a published package.`)
+    places.set(target, module)
+  }
+  return places
+}
+
+function write(out: string, texts: ReadonlyMap<string, string>, format: "js" | "cjs"): void {
+  const places = entryPlaces(texts)
+  const placeOf = (module: string): string => places.get(module) ?? module
+  for (const [module, text] of texts) {
+    if (!module.startsWith("types/")) continue
     const relocated = text.replace(SPECIFIER, (quoted, specifier: string) => {
       const target = resolve(module, specifier)
       if (target === undefined) return quoted
-      return `"${posix.relative(posix.dirname(module), `${target}.${format}`).replace(/^(?!\.)/, "./")}"`
+      return `"${posix.relative(posix.dirname(placeOf(module)), `${placeOf(target)}.${format}`).replace(/^(?!\.)/, "./")}"`
     })
-    const file = join(out, `${module}.d.${format === "js" ? "ts" : "cts"}`)
+    const file = join(out, `${placeOf(module)}.d.${format === "js" ? "ts" : "cts"}`)
     mkdirSync(dirname(file), { recursive: true })
     writeFileSync(file, portable(relocated))
   }
