@@ -23,7 +23,8 @@ export interface FakeBroker {
 /** `offered` is the ApiVersions response. `handle` may respond later, or never. */
 export async function startFakeBroker(
   offered: ReadonlyArray<{ api: { readonly key: number }; minVersion: number; maxVersion: number }>,
-  handle: (asked: Asked) => void
+  handle: (asked: Asked) => void,
+  features: ReadonlyArray<string> = []
 ): Promise<FakeBroker> {
   const asked: Array<Asked> = []
   const sockets = new Set<net.Socket>()
@@ -41,7 +42,7 @@ export async function startFakeBroker(
         minVersion,
         maxVersion
       }))
-      reply({ apiKeys })
+      reply({ apiKeys, supportedFeatures: features.map((name) => ({ name })) })
       return
     }
     asked.push(entry)

@@ -13,6 +13,7 @@ import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import type { Partially } from "@chronik-effect/core/protocol/codec/Descriptor.ts"
 import { ProduceApi } from "@chronik-effect/core/protocol/messages/00_Produce.ts"
 import { OffsetCommitApi } from "@chronik-effect/core/protocol/messages/08_OffsetCommit.ts"
+import { ApiVersionsApi } from "@chronik-effect/core/protocol/messages/18_ApiVersions.ts"
 import { ElectLeadersApi } from "@chronik-effect/core/protocol/messages/43_ElectLeaders.ts"
 import { IncrementalAlterConfigsApi } from "@chronik-effect/core/protocol/messages/44_IncrementalAlterConfigs.ts"
 import type {
@@ -36,8 +37,8 @@ import type {
   ResetPartitionResponse
 } from "@chronik-effect/core/protocol/private/ResetPartition.ts"
 import * as Effect from "effect/Effect"
-import type { ClientError } from "../connection/ClientError.ts"
-import type { Connection } from "../connection/Connection.ts"
+import { type ClientError, clientError } from "../connection/ClientError.ts"
+import { type Connection, SOFTWARE } from "../connection/Connection.ts"
 
 export type Call<Req, Res> = (connection: Connection, request: Req, waitMs?: number) => Effect.Effect<Res, ClientError>
 
@@ -51,6 +52,7 @@ const BROKER_RESOURCE = 4
 const SET = 0
 const NO_RESULT = { errorCode: ErrorCode.UNKNOWN_SERVER_ERROR, errorMessage: null, baseOffset: -1 }
 const NO_RESETS = "This broker cannot reset a partition. Upgrade all nodes to the current chronik-effect."
+const NO_MEMBERSHIP = "This broker is Apache Kafka. Add and remove its nodes with Kafka's own tools."
 
 export const importBatches: Call<Partially<ImportBatchesRequest> & Named, ImportBatchesResponse> = (
   connection,
@@ -112,14 +114,17 @@ export const resetPartition: Call<ResetPartitionRequest, ResetPartitionResponse>
   })
 }
 
-export const alterMembership: Call<AlterMembershipRequest, AlterMembershipResponse> = (
+export const alterMembership: Call<AlterMembershipRequest, AlterMembershipResponse> = Effect.fnUntraced(function* (
   connection,
   { nodeId, membership, validateOnly }
-) => {
+) {
+  // Apache Kafka would store the unknown config, and report success.
+  const { supportedFeatures } = yield* connection.request(ApiVersionsApi, SOFTWARE)
+  if (supportedFeatures.some(({ name }) => name === "kraft.version"))
+    return yield* clientError("unsupported", NO_MEMBERSHIP)
   const configs = [{ name: MEMBERSHIP_KEY, configOperation: SET, value: membership }]
   const resources = [{ resourceType: BROKER_RESOURCE, resourceName: String(nodeId), configs }]
-  return Effect.map(connection.request(IncrementalAlterConfigsApi, { resources, validateOnly }), (response) => {
-    const { errorCode, errorMessage } = response.responses[0] ?? NO_RESULT
-    return { throttleTimeMs: response.throttleTimeMs, errorCode, errorMessage }
-  })
-}
+  const response = yield* connection.request(IncrementalAlterConfigsApi, { resources, validateOnly })
+  const { errorCode, errorMessage } = response.responses[0] ?? NO_RESULT
+  return { throttleTimeMs: response.throttleTimeMs, errorCode, errorMessage }
+})

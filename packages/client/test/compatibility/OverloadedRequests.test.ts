@@ -79,3 +79,13 @@ it("sends a membership as a broker config", async () => {
   const configs = [{ name: "cluster.standing", configOperation: 0, value: "leaving" }]
   expect(sent).toEqual({ resources: [{ resourceType: 4, resourceName: "3", configs }], validateOnly: true })
 })
+
+it("sends no membership to Apache Kafka, which would store it", async () => {
+  await using broker = await startFakeBroker(OFFERED, ({ reply }) => reply({}), ["kraft.version"])
+  const altering = Effect.flatMap(
+    connect({ host: "127.0.0.1", port: broker.port, clientId: "c", timeoutMs: 60_000 }),
+    (at) => PrivateCalls.alterMembership(at, { nodeId: 1, membership: "leaving", validateOnly: false })
+  )
+  await expect(Effect.runPromise(Effect.scoped(altering))).rejects.toThrow("This broker is Apache Kafka.")
+  expect(broker.asked).toEqual([])
+})
