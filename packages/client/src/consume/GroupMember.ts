@@ -52,9 +52,6 @@ export class GroupMember {
         this.#owned = new Set()
         return { assigned: this.#owned, nextMs: 0 }
       }
-      if (response.errorCode !== ErrorCode.NONE) {
-        return yield* brokerError(response.errorCode, `Group ${this.#groupId}`, response.errorMessage)
-      }
       this.#epoch = response.memberEpoch
       const nextMs = response.heartbeatIntervalMs
       if (response.assignment === null) return { assigned: this.#owned, nextMs }
@@ -75,13 +72,22 @@ export class GroupMember {
     const { size } = this.#owned
     const joins = memberEpoch === 0
     return this.#client.atCoordinator(this.#groupId, (connection) =>
-      connection.request(ConsumerGroupHeartbeatApi, {
-        groupId: this.#groupId,
-        memberId: this.#memberId,
-        memberEpoch,
-        ...(joins ? { rebalanceTimeoutMs: REBALANCE_TIMEOUT_MS, subscribedTopicNames: [this.#topic] } : {}),
-        topicPartitions: size === 0 ? [] : [{ topicId: this.#topicId, partitions: [...this.#owned] }]
-      })
+      connection
+        .request(ConsumerGroupHeartbeatApi, {
+          groupId: this.#groupId,
+          memberId: this.#memberId,
+          memberEpoch,
+          ...(joins ? { rebalanceTimeoutMs: REBALANCE_TIMEOUT_MS, subscribedTopicNames: [this.#topic] } : {}),
+          topicPartitions: size === 0 ? [] : [{ topicId: this.#topicId, partitions: [...this.#owned] }]
+        })
+        .pipe(
+          Effect.tap(({ errorCode, errorMessage }) => {
+            // A failed leave only delays the other members, so it must not fail the caller.
+            if (errorCode === ErrorCode.NONE || MEMBERSHIP_LOST.has(errorCode) || memberEpoch === LEAVE_EPOCH)
+              return Effect.void
+            return brokerError(errorCode, `Group ${this.#groupId}`, errorMessage)
+          })
+        )
     )
   }
 
