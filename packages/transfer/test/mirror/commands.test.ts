@@ -57,6 +57,7 @@ it("plans, resumes after kill -9 despite a bad topic, cuts over, and stops at Ct
   expect(killed.stderr.match(/\S+(?= does not use SASL)/g)).toEqual([target.bootstrap])
 
   expect(await commandLine("mirror", ...both)).toMatchObject(failure(1, /last start: --topic.*The plan has 1 problem/s))
+  expect((await commandLine("mirror", ...both, "--dry-run")).stderr).toContain("this selection would replace")
 
   await source.adminClient.deleteTopic({ topic: "gone" })
   await source.produce("shop.orders", { value: "last" })
@@ -72,13 +73,14 @@ it("plans, resumes after kill -9 despite a bad topic, cuts over, and stops at Ct
   expect(await target.topic("shop.orders").records()).toEqual(await source.topic("shop.orders").records())
   await target.produce("shop.orders", { value: "here" })
   await second.prints("only watches the source for late writes")
-  expect(await second.stop("SIGINT")).toMatchObject(failure(130, /Run the same command again to resume/))
+  expect(await second.stop("SIGINT")).toMatchObject(failure(130, /cut over, so there is nothing to resume/))
 
   await target.adminClient.deleteTopic({ topic: "shop.orders" })
   const third = start(flags)
   await third.prints("deleted after their cutover, and are mirrored again: shop.orders.")
   await third.prints("The last start had --skip quotas")
   await expect.poll(() => target.topic("shop.orders").records()).toHaveLength(21)
+  expect(await third.stop("SIGINT")).toMatchObject(failure(130, /Run the same command again to resume/))
 })
 
 it("gives each cluster its own TLS and login, and names the cluster and its flag in errors", async () => {

@@ -27,7 +27,7 @@ import { bootstrapOf } from "../../connect/WithClient.ts"
 import { withClusters } from "./MirrorClients.ts"
 import { followersOf } from "./MirrorFollowers.ts"
 import { makePlan, renderPlan, tryPlan } from "./MirrorPlan.ts"
-import { MirrorProgress } from "./MirrorProgress.ts"
+import { MirrorProgress, stageOf } from "./MirrorProgress.ts"
 import {
   addsTopics,
   cutoverWants,
@@ -116,11 +116,12 @@ export function mirror(parsed: Parsed): Promise<number> {
   const bytesPerSecond = quantity(parsed, "throttle", "bytes", 1_024, 2 ** 40)
   const output = new MirrorProgress(stderr)
   const connection = connectionText(parsed)
-  const report = (progress: Progress): void =>
-    isJson
-      ? print(JSON.stringify({ type: "progress", ...progress }))
-      : output.report(progress, `${programName()} mirror cutover ${connection}`)
-  let hasStarted = false
+  let [hasStarted, isCutOver] = [false, false]
+  const report = (progress: Progress): void => {
+    isCutOver = stageOf(progress) === "Cut over"
+    if (isJson) print(JSON.stringify({ type: "progress", ...progress }))
+    else output.report(progress, `${programName()} mirror cutover ${connection}`)
+  }
   const program = Effect.fnUntraced(function* (source: KafkaClient, target: KafkaClient) {
     const { clusters, saved, names, targetNames } = yield* open(source, target, output.warn)
     const { mirror, queues, companions } = yield* select(clusters, mirrorWants(selection), false)
@@ -133,8 +134,9 @@ export function mirror(parsed: Parsed): Promise<number> {
       unmatched(flag, selection[flag], known, SOURCE_TOPIC).forEach(output.warn)
     }
     const before = flagsText(Object.entries(saved ?? selection))
+    const replaces = isDryRun ? "Without --dry-run, this selection would replace" : "This selection replaces"
     if (before !== flagsText(Object.entries(selection)))
-      output.warn(`This selection replaces that of the last start: ${before || "all topics and groups"}.`)
+      output.warn(`${replaces} that of the last start: ${before || "all topics and groups"}.`)
     const followers = [queues, ...(yield* followersOf(parsed, mirror, clientConfigOf(parsed, "from-"), false))]
     const deleted = names.filter(
       (name) => !targetNames.has(name) && mirror.wantsTopic(name, false) && movedId(mirror.state, name)
@@ -175,7 +177,7 @@ export function mirror(parsed: Parsed): Promise<number> {
     if (!(error instanceof CliFailure) || !hasStarted) throw error
     const advice = "Run the same command again to resume. Mirrored topics stay read-only until their cutover."
     if (error.exitCode !== 130) throw new CliFailure([...error.lines, advice], error.exitCode, { cause: error })
-    output.inform(`Stopped. ${advice}`)
+    output.inform(`Stopped. ${isCutOver ? "All selected topics are cut over, so there is nothing to resume." : advice}`)
     return error.exitCode
   })
 }

@@ -15,7 +15,7 @@ type Target = Pick<Output, "isTerminal" | "columns" | "print">
 const WATCHING =
   "All selected topics are cut over. The mirror now only watches the source for late writes and new topics. Stop it when all clients have moved."
 
-function stageOf({ topics, movedTopics, isCaughtUp, isCuttingOver, unavailable, problems }: Progress): string {
+export function stageOf({ topics, movedTopics, isCaughtUp, isCuttingOver, unavailable, problems }: Progress): string {
   if (problems.length > 0) return plural(problems.length, "problem")
   if (topics === 0) return movedTopics > 0 ? "Cut over" : "No topics"
   if (isCuttingOver) return "Cutting over"
