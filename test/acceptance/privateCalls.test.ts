@@ -79,15 +79,15 @@ describe.each([true, false])("with the announcement: %s", (isAnnounced) => {
     expect(measured()).toContain("Produce")
   })
 
-  it("replaces only the expected offset, and only in the topic's phase", async () => {
+  it("replaces only the expected offset, and only for the topic's phase and source cluster", async () => {
     const audited = watchAudit()
-    const commit = async (expectedOffset: number, offset: number, phase: MirrorPhase = "mirror") => {
+    const commit = async (expectedOffset: number, offset: number, phase: MirrorPhase = "mirror", cluster = "a:b") => {
       const unknown = { partitionIndex: 9, offset: 77, expectedOffset: 77, metadata: "" }
       const topics = [
         { name: "t", partitions: [unknown, { partitionIndex: 1, offset, expectedOffset, metadata: "m" }] }
       ]
       const response = await run(
-        PrivateCalls.commitMirrorOffsets(connection, { groupId: "g", phase, sourceClusterId: "a:b", topics })
+        PrivateCalls.commitMirrorOffsets(connection, { groupId: "g", phase, sourceClusterId: cluster, topics })
       )
       return errorName(response.topics[0]!.partitions[1]!.errorCode)
     }
@@ -96,6 +96,7 @@ describe.each([true, false])("with the announcement: %s", (isAnnounced) => {
     expect(await commit(4, 7)).toBe("STALE_MEMBER_EPOCH")
     if (isAnnounced) expect(await commit(5, 7)).toBe("STALE_MEMBER_EPOCH")
     expect(await commit(large, 7, "cutover")).toBe("INVALID_TOPIC_EXCEPTION")
+    for (const other of ["c", "a"]) expect(await commit(large, 7, "mirror", other)).toBe("INVALID_TOPIC_EXCEPTION")
     expect(await run(groupOffsets(client, "g"))).toMatchObject([{ partition: 1, offset: large, metadata: "m" }])
     expect(await commit(large, -1)).toBe("NONE")
     expect(await run(groupOffsets(client, "g"))).toEqual([])

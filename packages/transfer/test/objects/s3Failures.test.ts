@@ -110,6 +110,12 @@ it.each<[string, Call, Handler]>([
   expect(server.requests).toHaveLength(5)
 })
 
+it("lets the store reject a repeated upload before its body is sent", async () => {
+  first(error(503, "SlowDown"))
+  await use((store) => Effect.andThen(put(store), put(store)))
+  expect(server.requests.map(({ headers }) => headers.expect)).toEqual([undefined, "100-continue", undefined])
+})
+
 it.each<[string, Call, Handler]>([
   ["s3:ListBucket", get, error(403, "AccessDenied")],
   ["address of an S3 API", get, respond(404, "<html>")],
