@@ -93,3 +93,9 @@ it("rejects an unknown kind of directory in version 2", () => {
   const damaged = RECORDED[18]!.stored.replace(hexOf(Buffer.from("durable")), hexOf(Buffer.from("curable")))
   expect(() => decodeCommand(bytesOf(damaged))).toThrow("should be durable or ephemeral")
 })
+
+it.each([17, 18])("stores an absent flag as false and an absent list as empty in format %i", (format) => {
+  const bare: Command = { _tag: "RegisterNode", nodeId: 1, incarnation: 1, directoryId: "d", endpoints: [], rack: null }
+  const absent = { runsRegistry: false, hasArchive: false, acceptedLoss: [], formerDirectories: [] }
+  expect(decodeCommand(encodeCommand(bare, format))).toEqual({ ...bare, ...absent })
+})
