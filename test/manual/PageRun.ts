@@ -87,11 +87,14 @@ async function runBackground(run: Run, command: Command, script: string): Promis
   run.report(line, problem(), job.output())
 }
 
-/** Removes jobs from the list, and reports those that have failed. A code above 128 means that the page sent a signal. */
+/** A job may still run, succeed, or end through a signal that a page sends. Bash adds 128 to the number of a signal. */
+const EXPECTED_ENDS: ReadonlySet<unknown> = new Set([null, 0, 130, 137, 143, "SIGINT", "SIGKILL", "SIGTERM"])
+
+/** Removes jobs from the list, and reports those that have failed. */
 function takeBackground({ background, report }: Run, from: number): ReadonlyArray<Job> {
   return background.splice(from).map(({ command, job }) => {
     const status = job.status()
-    const hasFailed = typeof status === "number" && status > 0 && status < 128 && !command.markers.has("fails")
+    const hasFailed = !EXPECTED_ENDS.has(status) && !command.markers.has("fails")
     if (hasFailed) report(command.line, `The background block exited with ${status}.`, job.output())
     return job
   })

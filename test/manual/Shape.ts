@@ -31,8 +31,8 @@ const TOKEN = new RegExp(`${VALUES.map(([shown]) => `(${shown})`).join("|")}|[^\
 const BAR = /\|[ █▓░]+\||[▁-▓]+/g
 /** Vitest sorts the parts of its duration by their size. */
 const VITEST_PARTS = /(?<=Duration +\S+) \(.*/
-/** Any trace can have these lines on a busy host. */
-const STALL = /^! (event-loop|garbage-collection|disk)\b/
+/** On a busy host, a trace can show stalls, and a backup or a restore can show its progress. */
+const STALL = /^! (event-loop|garbage-collection|disk)\b|^[A-Z][\w -]*: \d+%$/
 
 const linesOf = (text: string): ReadonlyArray<string> =>
   text

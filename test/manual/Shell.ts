@@ -49,7 +49,7 @@ export class Shell {
     const folder = this.#folder
     const variables = 'for _name in $(compgen -v | grep -vxF "$_builtin" | grep -vE "^(_|BASH|FUNCNAME|PIPESTATUS)")'
     const save = `{ export -p; declare -f; ${variables}; do declare -p $_name; done; } >"${folder}/state"; pwd >"${folder}/cwd"`
-    const prelude = `_builtin=$(compgen -v); . "${folder}/state"; ${isBackground ? "" : `trap '${save}' EXIT;`} set -e`
+    const prelude = `_builtin=$(compgen -v); . "${folder}/state"; ${isBackground ? "" : `trap '${save}' EXIT;`} set -eo pipefail`
     const file = join(folder, `output-${this.#jobs.length}`)
     const output = openSync(file, "a")
     // Background processes inherit the pipe, so "close" follows the end of the last one.

@@ -5,12 +5,13 @@ import { FORMAT } from "@chronik-effect/server/storage/directory/NodeFile.ts"
 import { expect, it } from "vitest"
 import { REPOSITORY, read } from "./Documents.ts"
 
-it("uses the newest format only to check what the release can read, and to decide an upgrade", () => {
+it("uses the newest format only to check or announce what the release can read, and to decide an upgrade", () => {
   const users = globSync("packages/*/src/**/*.ts", { cwd: REPOSITORY })
     .map((path) => path.replaceAll("\\", "/"))
     .filter((path) => /^import \{[^}]*\b(FORMATS?|ARCHIVE_FORMAT|newestOf)\b/m.test(read(path)))
   expect(users.sort()).toEqual([
     "packages/core/src/archive/Format.ts",
+    "packages/server/src/cluster/BrokerLifecycle.ts",
     "packages/server/src/cluster/Upgrade.ts",
     "packages/server/src/config/Release.ts",
     "packages/server/src/salvage/Identity.ts",

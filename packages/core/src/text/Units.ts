@@ -17,3 +17,7 @@ export function ageText(ms: number): string {
   if (ms >= 60_000) return `${whole(60_000)}m${whole(1_000) % 60}s`
   return ms >= 1_000 || ms === 0 ? `${whole(1_000)}s` : `${whole(1)}ms`
 }
+
+/** The size in a sentence about a backup. A small one must not look empty. */
+export const backupSizeText = (bytes: number): string =>
+  bytes < 1e5 ? `${Math.ceil(bytes / 1e3)} kB` : `${(bytes / 1e6).toFixed(1)} MB`

@@ -9,7 +9,6 @@ import {
 } from "@chronik-effect/client/admin/ConfigAdmin.ts"
 import { type ClientError, clientError } from "@chronik-effect/client/connection/ClientError.ts"
 import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
-
 import * as Effect from "effect/Effect"
 import type { QueueError } from "../api/QueueError.ts"
 import { configError } from "../api/Reports.ts"

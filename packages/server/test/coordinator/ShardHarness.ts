@@ -12,7 +12,6 @@ import { it } from "@effect/vitest"
 import { Effect, type Scope } from "effect"
 import { Actor } from "../../src/actor/Actor.ts"
 import { Deadlines } from "../../src/actor/Deadlines.ts"
-
 import type { CoordinatorKind } from "../../src/coordinator/CoordinatorKind.ts"
 import { CoordinatorShard } from "../../src/coordinator/CoordinatorShard.ts"
 import { type Ambient, withAmbient } from "../Ambient.ts"

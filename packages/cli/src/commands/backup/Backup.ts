@@ -18,6 +18,7 @@ import { type Summary, TerminalProgress } from "../../render/TerminalProgress.ts
 import { optionalInt, pairs } from "../../settings/ConfigFlags.ts"
 import { backupPath } from "./BackupPath.ts"
 import { isArchive, restoreArchive } from "./RestoreArchive.ts"
+import { backupSizeText } from "@chronik-effect/core/text/Units.ts"
 
 /** Runs a command with a progress line, and prints its summary. */
 async function runWithProgress(parsed: Parsed, run: (progress: Progress) => Promise<Summary>): Promise<number> {
@@ -45,7 +46,7 @@ export function backup(parsed: Parsed): Promise<number> {
     const topics = manifest.topics.map(({ name }) => name)
     const bytes = manifest.topics.flatMap(({ partitions }) => partitions).reduce((sum, { bytes = 0 }) => sum + bytes, 0)
     const groups = new Set(manifest.offsets.map(({ group }) => group)).size
-    const size = `${(bytes / 1e6).toFixed(1)} MB`
+    const size = backupSizeText(bytes)
     return {
       sentence: `Backed up ${plural(topics.length, "topic")} (${size}) and the offsets of ${plural(groups, "group")} to ${directory}.`,
       fields: { topics, bytes, groups }

@@ -25,6 +25,7 @@ import { isSet } from "../../args/Flags.ts"
 import { withClient } from "../../connect/WithClient.ts"
 import type { Summary } from "../../render/TerminalProgress.ts"
 import { readPointTime, readTimeline } from "../../settings/ArchiveSettings.ts"
+import { backupSizeText } from "@chronik-effect/core/text/Units.ts"
 
 const withStore = <A>(
   location: string,
@@ -53,7 +54,7 @@ const verify = Effect.fnUntraced(function* (
 const contentOf = (choice: Choice): { readonly text: string; readonly fields: object } => {
   const [topics, bytes, time] = [choice.targets.map(({ name }) => name), archivedBytes(choice), timeOf(choice.point)]
   return {
-    text: `${plural(topics.length, "topic")} (${(bytes / 1e6).toFixed(1)} MB) as of ${time}`,
+    text: `${plural(topics.length, "topic")} (${backupSizeText(bytes)}) as of ${time}`,
     fields: { topics, bytes, time, timeline: choice.point.timeline }
   }
 }

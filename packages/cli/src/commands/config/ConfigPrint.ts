@@ -26,7 +26,7 @@ export async function configPrint(parsed: Parsed): Promise<number> {
     readFile: (path) => readFileSync(path)
   })
   for (const warning of warnings) warn(warning)
-  const from = (name: string) => origins.get(name) ?? "default"
+  const from = (name: string) => origins.get(name) ?? (name === "default-partitions" ? origins.get("num.partitions") : undefined) ?? "default"
   const lines: Array<Line> = SETTINGS.map(({ name, show }) => ({ name, value: show(values), from: from(name) }))
   for (const [name, definition] of BROKER_CONFIGS) {
     const set = values.broker.get(name)
@@ -41,9 +41,7 @@ export async function configPrint(parsed: Parsed): Promise<number> {
   }
   if (isSet(parsed, "json")) print(JSON.stringify(lines))
   else {
-    const originOf = (line: Line): string =>
-      line.name === "default-partitions" && !origins.has(line.name) ? from("num.partitions") : line.from
-    const rows = lines.map((line) => [line.name, line.value, originOf(line)])
+    const rows = lines.map(({ name, value, from: origin }) => [name, value, origin])
     print(renderTable([{ title: "SETTING" }, { title: "VALUE" }, { title: "FROM" }], rows))
   }
   return 0
