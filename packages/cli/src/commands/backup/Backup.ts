@@ -1,6 +1,7 @@
 /** `backup` and `restore`: flags, the summary, and advice after a failure. The implementation is in `transfer/backup`. */
 
 import { plural } from "@chronik-effect/core/text/Plural.ts"
+import { backupSizeText } from "@chronik-effect/core/text/Units.ts"
 import { runWithFiles, withFiles } from "@chronik-effect/platform/input/FileAccess.ts"
 import { CliFailure, usage } from "@chronik-effect/platform/terminal/CliFailure.ts"
 import { print, stderr } from "@chronik-effect/platform/terminal/Output.ts"
@@ -18,7 +19,6 @@ import { type Summary, TerminalProgress } from "../../render/TerminalProgress.ts
 import { optionalInt, pairs } from "../../settings/ConfigFlags.ts"
 import { backupPath } from "./BackupPath.ts"
 import { isArchive, restoreArchive } from "./RestoreArchive.ts"
-import { backupSizeText } from "@chronik-effect/core/text/Units.ts"
 
 /** Runs a command with a progress line, and prints its summary. */
 async function runWithProgress(parsed: Parsed, run: (progress: Progress) => Promise<Summary>): Promise<number> {

@@ -2,6 +2,7 @@
 import type { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
 import { IMPORT_SOURCE } from "@chronik-effect/core/config/TopicConfig.ts"
 import { plural } from "@chronik-effect/core/text/Plural.ts"
+import { backupSizeText } from "@chronik-effect/core/text/Units.ts"
 import { CliFailure, usage } from "@chronik-effect/platform/terminal/CliFailure.ts"
 import { ArchiveError } from "@chronik-effect/transfer/archive/Documents.ts"
 import { listTimelines } from "@chronik-effect/transfer/archive/Journal.ts"
@@ -25,7 +26,6 @@ import { isSet } from "../../args/Flags.ts"
 import { withClient } from "../../connect/WithClient.ts"
 import type { Summary } from "../../render/TerminalProgress.ts"
 import { readPointTime, readTimeline } from "../../settings/ArchiveSettings.ts"
-import { backupSizeText } from "@chronik-effect/core/text/Units.ts"
 
 const withStore = <A>(
   location: string,

@@ -26,7 +26,8 @@ export async function configPrint(parsed: Parsed): Promise<number> {
     readFile: (path) => readFileSync(path)
   })
   for (const warning of warnings) warn(warning)
-  const from = (name: string) => origins.get(name) ?? (name === "default-partitions" ? origins.get("num.partitions") : undefined) ?? "default"
+  const from = (name: string) =>
+    origins.get(name) ?? (name === "default-partitions" ? origins.get("num.partitions") : undefined) ?? "default"
   const lines: Array<Line> = SETTINGS.map(({ name, show }) => ({ name, value: show(values), from: from(name) }))
   for (const [name, definition] of BROKER_CONFIGS) {
     const set = values.broker.get(name)
