@@ -16,6 +16,7 @@ import { OffsetCommitApi } from "@chronik-effect/core/protocol/messages/08_Offse
 import { ApiVersionsApi } from "@chronik-effect/core/protocol/messages/18_ApiVersions.ts"
 import { ElectLeadersApi } from "@chronik-effect/core/protocol/messages/43_ElectLeaders.ts"
 import { IncrementalAlterConfigsApi } from "@chronik-effect/core/protocol/messages/44_IncrementalAlterConfigs.ts"
+import { AddRaftVoterApi } from "@chronik-effect/core/protocol/messages/80_AddRaftVoter.ts"
 import type {
   AlterMembershipRequest,
   AlterMembershipResponse
@@ -52,7 +53,7 @@ const BROKER_RESOURCE = 4
 const SET = 0
 const NO_RESULT = { errorCode: ErrorCode.UNKNOWN_SERVER_ERROR, errorMessage: null, baseOffset: -1 }
 const NO_RESETS = "This broker cannot reset a partition. Upgrade all nodes to the current chronik-effect."
-const NO_MEMBERSHIP = "This broker is Apache Kafka. Add and remove its nodes with Kafka's own tools."
+const NO_MEMBERSHIP = "This broker is not chronik-effect. Add and remove its nodes with its own tools."
 
 export const importBatches: Call<Partially<ImportBatchesRequest> & Named, ImportBatchesResponse> = (
   connection,
@@ -118,9 +119,11 @@ export const alterMembership: Call<AlterMembershipRequest, AlterMembershipRespon
   connection,
   { nodeId, membership, validateOnly }
 ) {
-  // Apache Kafka would store the unknown config, and report success.
+  // Apache Kafka would store the unknown config, and report success. Kafka 3.9 added both `kraft.version`, which we
+  // lack, and AddRaftVoter, which all our releases have.
   const { supportedFeatures } = yield* connection.request(ApiVersionsApi, SOFTWARE)
-  if (supportedFeatures.some(({ name }) => name === "kraft.version"))
+  const isOlderKafka = !connection.offered.has(AddRaftVoterApi.key) && connection.offeredPrivately.size === 0
+  if (isOlderKafka || supportedFeatures.some(({ name }) => name === "kraft.version"))
     return yield* clientError("unsupported", NO_MEMBERSHIP)
   const configs = [{ name: MEMBERSHIP_KEY, configOperation: SET, value: membership }]
   const resources = [{ resourceType: BROKER_RESOURCE, resourceName: String(nodeId), configs }]

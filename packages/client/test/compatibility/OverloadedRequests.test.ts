@@ -80,12 +80,15 @@ it("sends a membership as a broker config", async () => {
   expect(sent).toEqual({ resources: [{ resourceType: 4, resourceName: "3", configs }], validateOnly: true })
 })
 
-it("sends no membership to Apache Kafka, which would store it", async () => {
-  await using broker = await startFakeBroker(OFFERED, ({ reply }) => reply({}), ["kraft.version"])
+it.each([
+  ["4.3", OFFERED, ["kraft.version"]],
+  ["2.8", OFFERED.filter(({ api }) => api.key < 62), []]
+])("sends no membership to Apache Kafka %s, which would store it", async (_version, offered, features) => {
+  await using broker = await startFakeBroker(offered, ({ reply }) => reply({}), features)
   const altering = Effect.flatMap(
     connect({ host: "127.0.0.1", port: broker.port, clientId: "c", timeoutMs: 60_000 }),
     (at) => PrivateCalls.alterMembership(at, { nodeId: 1, membership: "leaving", validateOnly: false })
   )
-  await expect(Effect.runPromise(Effect.scoped(altering))).rejects.toThrow("This broker is Apache Kafka.")
+  await expect(Effect.runPromise(Effect.scoped(altering))).rejects.toThrow("This broker is not chronik-effect.")
   expect(broker.asked).toEqual([])
 })
