@@ -20,6 +20,7 @@ import {
 import { ListPartitionReassignmentsApi } from "@chronik-effect/core/protocol/messages/46_ListPartitionReassignments.ts"
 import { DescribeQuorumApi } from "@chronik-effect/core/protocol/messages/55_DescribeQuorum.ts"
 import { DescribeClusterApi } from "@chronik-effect/core/protocol/messages/60_DescribeCluster.ts"
+import { AddRaftVoterApi } from "@chronik-effect/core/protocol/messages/80_AddRaftVoter.ts"
 import { describe, expect, it } from "vitest"
 import { type Asked, startFakeBroker } from "../../../client/test/FakeBroker.ts"
 import { commandLine, rowsOf } from "./CommandLine.ts"
@@ -27,7 +28,7 @@ import { commandLine, rowsOf } from "./CommandLine.ts"
 const OFFERED = [
   ...[ProduceApi, FetchApi, ListOffsetsApi, MetadataApi, DescribeGroupsApi, DescribeConfigsApi, DescribeLogDirsApi],
   ...[AlterPartitionReassignmentsApi, ListPartitionReassignmentsApi, DescribeClusterApi],
-  ...[IncrementalAlterConfigsApi, DescribeQuorumApi]
+  ...[IncrementalAlterConfigsApi, DescribeQuorumApi, AddRaftVoterApi]
 ]
   .map((api) => ({ api: api as { key: number }, minVersion: 0, maxVersion: Math.min(api.maxVersion, 12) }))
   .concat([FindCoordinatorApi, OffsetFetchApi].map((api) => ({ api, minVersion: 0, maxVersion: 3 })))

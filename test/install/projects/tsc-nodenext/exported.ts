@@ -1,4 +1,0 @@
-// This file is also compiled alone: its declaration must name the types of an entry point that it does not import.
-import { withBroker } from "chronik-effect/testing/jest"
-
-export const fixtures = { withBroker }
