@@ -4,6 +4,7 @@
  */
 
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
+import { fitMessage } from "@chronik-effect/core/protocol/codec/Codec.ts"
 import {
   ResetPartitionApi,
   type ResetPartitionRequest,
@@ -26,7 +27,8 @@ export const make = Effect.gen(function* () {
     const replica = local.find(topic, partition)
     const repair = replica === undefined ? undefined : yield* repairLastReplica(replica, execute)
     const outcome: ResetResult = repair ?? (yield* resetPartition(store, topic, partition, execute))
-    const { errorCode, message: description, restartOffset = -1 } = outcome
+    const { errorCode, message, restartOffset = -1 } = outcome
+    const description = message && fitMessage(message)
     return { throttleTimeMs: 0, errorCode, description, isRepair: repair?.errorCode === ErrorCode.NONE, restartOffset }
   })
   return { api: ResetPartitionApi, handle } satisfies Handler<ResetPartitionRequest, ResetPartitionResponse>
