@@ -10,6 +10,7 @@ import { MetadataApi } from "@chronik-effect/core/protocol/messages/03_Metadata.
 import { OffsetFetchApi } from "@chronik-effect/core/protocol/messages/09_OffsetFetch.ts"
 import { FindCoordinatorApi } from "@chronik-effect/core/protocol/messages/10_FindCoordinator.ts"
 import { DescribeGroupsApi } from "@chronik-effect/core/protocol/messages/15_DescribeGroups.ts"
+import { ApiVersionsApi } from "@chronik-effect/core/protocol/messages/18_ApiVersions.ts"
 import { DescribeConfigsApi } from "@chronik-effect/core/protocol/messages/32_DescribeConfigs.ts"
 import { DescribeLogDirsApi } from "@chronik-effect/core/protocol/messages/35_DescribeLogDirs.ts"
 import { IncrementalAlterConfigsApi } from "@chronik-effect/core/protocol/messages/44_IncrementalAlterConfigs.ts"
@@ -28,7 +29,7 @@ import { commandLine, rowsOf } from "./CommandLine.ts"
 const OFFERED = [
   ...[ProduceApi, FetchApi, ListOffsetsApi, MetadataApi, DescribeGroupsApi, DescribeConfigsApi, DescribeLogDirsApi],
   ...[AlterPartitionReassignmentsApi, ListPartitionReassignmentsApi, DescribeClusterApi],
-  ...[IncrementalAlterConfigsApi, DescribeQuorumApi, AddRaftVoterApi]
+  ...[IncrementalAlterConfigsApi, DescribeQuorumApi, AddRaftVoterApi, ApiVersionsApi]
 ]
   .map((api) => ({ api: api as { key: number }, minVersion: 0, maxVersion: Math.min(api.maxVersion, 12) }))
   .concat([FindCoordinatorApi, OffsetFetchApi].map((api) => ({ api, minVersion: 0, maxVersion: 3 })))
