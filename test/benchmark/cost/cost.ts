@@ -1,7 +1,7 @@
 /**
  * Counts the work of the built program per produce request, summed over all nodes: `npm run bench -- cost`. The load
  * (`Round.ts`) and the nodes' clock advance in lock step, so the host need not be idle. Needs Linux, cc, strace and Valgrind.
- * Instructions on one node repeat within 1 %. On three nodes they vary by about 5 %, as do heap bytes and system calls.
+ * Instructions on one node repeat within 1 %. On three nodes they can vary by half, and heap bytes and system calls by 10 %.
  *
  *   --before CHECKOUT           also measures another built checkout, and prints the ratios
  *   --only calls,instructions   `calls` counts system calls and heap bytes in seconds. `instructions` takes minutes
