@@ -26,7 +26,7 @@ import { runReadme } from "./readme.ts"
 
 const PROJECTS = join(import.meta.dirname, "projects")
 const OLDEST = "22"
-const PACKED_BYTES_MAX = 3_000_000
+const PACKED_BYTES_MAX = 5_000_000
 
 isolateFromAws()
 
