@@ -116,13 +116,14 @@ export function comment(doc: string): string {
 
 function printObject(ast: SchemaAST.Objects, root: Declaration): string {
   const [index] = ast.indexSignatures
-  if (index !== undefined) return `Readonly<Record<string, ${print(index.type, root)}>>`
   const names = ast.propertySignatures.map(({ name }) => String(name))
+  if (index !== undefined && names.length === 0) return `Readonly<Record<string, ${print(index.type, root)}>>`
   const docs = fieldDocs(root, names)
   const fields = ast.propertySignatures.map(({ type }, at) => {
     const name = names[at]!
     return `${comment(docs?.get(name) ?? "")}readonly ${name}${type.context?.isOptional ? "?" : ""}: ${print(type, root)}`
   })
+  if (index !== undefined) fields.push(`readonly [field: string]: ${print(index.type, root)}`)
   const line = `{ ${fields.join("; ")} }`
   return line.length <= WIDTH && !line.includes("\n") ? line : `{\n${indented(fields)}\n}`
 }
