@@ -12,7 +12,7 @@ const PACKAGE_LAYERS: Readonly<Record<string, ReadonlyArray<string>>> = {
     "raft log",
     "replication coordinator share",
     "metadata",
-    "archive controller group transaction",
+    "archive conditions controller group transaction",
     "admin",
     "peer",
     "node"

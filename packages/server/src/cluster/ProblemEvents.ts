@@ -11,7 +11,7 @@ export const announceProblems: Effect.Effect<void, never, NodeConfig | Scope.Sco
     const health = yield* NodeHealth
     const events = yield* Events
     const run = Effect.runForkWith(yield* Effect.context<never>())
-    const announce: ProblemListener = ({ kind, message, ...place }, change) => {
+    const announce: ProblemListener = ({ kind, message, reason: _, ...place }, change) => {
       const name = place.topic === undefined ? kind : `${kind} on ${place.topic}-${place.partition}`
       const isCleared = change === "cleared"
       const text = isCleared ? `Node ${subject}, ${name}: resolved.` : `Node ${subject}, ${name}: ${message}`

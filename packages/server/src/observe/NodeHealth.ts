@@ -1,22 +1,67 @@
 /**
- * The current problems of this node. Every health check reads this one list, so that all of them agree.
+ * The lasting conditions of this node (`core/conditions`). Every health check reads this one list, so that all of them
+ * agree. Only problems affect the node's health, and only their changes are logged here.
  *
- * The list is in memory. A component whose problem outlasts a restart reports it again at startup.
+ * The list is in memory. A component whose condition outlasts a restart raises it again at startup.
  */
-import { type Problem, type ProblemKey, type ProblemKind, WRITE_PROBLEMS } from "@chronik-effect/core/model/Problem.ts"
-import { Context } from "effect"
+import { type ConditionCode, type ConditionReason, conditionOf } from "@chronik-effect/core/conditions/Conditions.ts"
+import type { ProblemReason } from "@chronik-effect/core/conditions/ProblemConditions.ts"
+import { isProblemKind, type Problem, type ProblemKind, WRITE_PROBLEMS } from "@chronik-effect/core/model/Problem.ts"
+import type { Reason } from "@chronik-effect/core/model/Reason.ts"
+import { Context, Effect, type Scope } from "effect"
 
 export type ProblemListener = (problem: Problem, change: "reported" | "cleared") => void
 
-const keyOf = ({ kind, topic, partition }: ProblemKey): string => `${kind}/${topic ?? ""}/${partition ?? ""}`
+/** The reason of a condition that leaves the node healthy. */
+export type WarningReason = Exclude<ConditionReason, ProblemReason>
+
+/** Returns the conditions that hold now. It runs for each health report and scrape, so it must be quick and do no I/O. */
+export type ConditionSource = () => ReadonlyArray<WarningReason>
+
+/** A node has at most one raised condition per code, topic and partition, which bounds the list. */
+export interface ConditionKey {
+  readonly kind: ConditionCode
+  readonly topic?: string
+  readonly partition?: number
+}
+
+const keyOf = ({ kind, topic, partition }: ConditionKey): string => `${kind}/${topic ?? ""}/${partition ?? ""}`
+
+const placeOf = ({ topic, partition }: Reason): Omit<ConditionKey, "kind"> => ({
+  ...(typeof topic === "string" && { topic }),
+  ...(typeof partition === "number" && { partition })
+})
+
+const isProblem = (reason: ConditionReason): reason is ProblemReason => isProblemKind(reason._tag)
+
+export const problemOf = (reason: ProblemReason): Problem => ({
+  kind: reason._tag,
+  ...placeOf(reason),
+  message: conditionOf(reason).message,
+  reason
+})
 
 export class ProblemList {
   readonly #problems = new Map<string, Problem>()
+  readonly #warnings = new Map<string, WarningReason>()
+  readonly #sources = new Set<ConditionSource>()
   readonly #listeners = new Set<ProblemListener>()
   /** Whether a cluster node has yet to catch up after its start (`core/node/CatchUp`). Once false, it stays false. */
   isCatchingUp = false
   /** Describes the limits that are nearly full. `handlers/configs/LimitUsage` sets it once their owners have started. */
   limitWarnings: () => ReadonlyArray<string> = () => []
+
+  /** Adds a condition until `clear` is called. It replaces the one with the same code, `topic` and `partition`. */
+  raise(reason: ConditionReason): void {
+    if (isProblem(reason)) this.report(problemOf(reason))
+    else this.#warnings.set(keyOf({ kind: (reason as ConditionReason)._tag, ...placeOf(reason) }), reason)
+  }
+
+  /** Asks the source whenever the list is read, until the returned function is called. Such a condition cannot go stale. */
+  derive(source: ConditionSource): () => void {
+    this.#sources.add(source)
+    return () => void this.#sources.delete(source)
+  }
 
   /** Replaces the problem with the same key. Repeating an unchanged problem has no effect. */
   report(problem: Problem): void {
@@ -26,8 +71,9 @@ export class ProblemList {
     for (const listener of this.#listeners) listener(problem, "reported")
   }
 
-  clear(problemKey: ProblemKey): void {
-    const key = keyOf(problemKey)
+  clear(conditionKey: ConditionKey): void {
+    const key = keyOf(conditionKey)
+    this.#warnings.delete(key)
     const problem = this.#problems.get(key)
     if (problem === undefined) return
     this.#problems.delete(key)
@@ -44,7 +90,12 @@ export class ProblemList {
     return WRITE_PROBLEMS.some((kind) => this.has(kind)) || this.has("no-controller")
   }
 
-  /** Oldest first. */
+  /** The conditions that are not problems. */
+  get warnings(): ReadonlyArray<WarningReason> {
+    return [...this.#warnings.values(), ...[...this.#sources].flatMap((source) => source())]
+  }
+
+  /** The problems, oldest first. */
   get all(): ReadonlyArray<Problem> {
     return [...this.#problems.values()]
   }
@@ -58,3 +109,10 @@ export class ProblemList {
 
 /** The node's problem list. */
 export class NodeHealth extends Context.Service<NodeHealth, ProblemList>()("chronik/NodeHealth") {}
+
+/** Adds the source's conditions to the node's list while the scope is open. */
+export const deriveConditions = (source: ConditionSource): Effect.Effect<void, never, NodeHealth | Scope.Scope> =>
+  Effect.gen(function* () {
+    const stop = (yield* NodeHealth).derive(source)
+    yield* Effect.addFinalizer(() => Effect.sync(stop))
+  })

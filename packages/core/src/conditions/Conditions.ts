@@ -1,0 +1,43 @@
+/**
+ * The one table of lasting conditions: states of a node or a cluster that hold until something changes.
+ *
+ * `doctor`, `cluster status`, the admin API, the metric `chronik_conditions`, the alert rules and
+ * `docs/troubleshooting.md` all derive from it. `test/conditions` provokes and clears every code.
+ */
+import { plainReason, type Reason } from "../model/Reason.ts"
+import { ARCHIVE_CONDITIONS, type ArchiveReason } from "./ArchiveConditions.ts"
+import { NODE_CONDITIONS, type NodeReason } from "./NodeConditions.ts"
+import { PROBLEM_CONDITIONS, type ProblemReason } from "./ProblemConditions.ts"
+import type { Row, Rows, Severity } from "./Row.ts"
+import { STORAGE_CONDITIONS, type StorageReason } from "./StorageConditions.ts"
+
+export type ConditionReason = ProblemReason | NodeReason | StorageReason | ArchiveReason
+export type ConditionCode = ConditionReason["_tag"]
+
+export const CONDITIONS: Rows<ConditionReason> = {
+  ...PROBLEM_CONDITIONS,
+  ...NODE_CONDITIONS,
+  ...STORAGE_CONDITIONS,
+  ...ARCHIVE_CONDITIONS
+}
+
+export const CONDITION_CODES = Object.keys(CONDITIONS) as ReadonlyArray<ConditionCode>
+
+/** A condition that holds now. It carries its texts, because it may come from a newer node with a code that is not in this table. */
+export interface Condition {
+  /** The tag of the reason. */
+  readonly code: string
+  readonly severity: Severity
+  readonly reason: Reason
+  readonly message: string
+  readonly remedy: string
+  /** The node that has the condition. Absent if it belongs to the cluster. */
+  readonly node?: number
+}
+
+export const conditionOf = (reason: ConditionReason, node?: number): Condition => {
+  // TypeScript cannot relate a union's tag to the same member's row.
+  const { severity, remedy, sentence } = CONDITIONS[reason._tag] as Row<ConditionReason>
+  const condition = { code: reason._tag, severity, reason: plainReason(reason), message: sentence(reason), remedy }
+  return node === undefined ? condition : { ...condition, node }
+}

@@ -1,0 +1,27 @@
+/** What the table of lasting conditions (`Conditions.ts`) says about each code. */
+import type { Reason, ReasonOf } from "../model/Reason.ts"
+
+/**
+ * - `problem`: something has failed, and `doctor` exits with 1
+ * - `warning`: the cluster keeps serving, but an operator should act
+ * - `unknown`: a check could not be made, so a problem may be hidden
+ */
+export const SEVERITIES = ["problem", "warning", "unknown"] as const
+export type Severity = (typeof SEVERITIES)[number]
+
+export interface Row<R extends Reason> {
+  readonly severity: Severity
+  /** What the condition means, in sentences that are true of every instance. */
+  readonly summary: string
+  /** What makes the condition clear. Commands are in double quotes. */
+  readonly remedy: string
+  /** What failed, why, and what to do. It must be complete, because an older client shows nothing else. */
+  readonly sentence: (reason: R) => string
+  /** The alerts in `monitoring/alerts.yml` that cover this fault with other metrics. Without any, a general alert does. */
+  readonly alerts?: ReadonlyArray<string>
+  /** Set if only a client can find the condition, by comparing nodes or by its own attempts. No metric counts it. */
+  readonly isFoundByClient?: true
+}
+
+/** The row for each member of a union of reasons. The tag is the condition's code. */
+export type Rows<R extends Reason> = { readonly [Tag in R["_tag"]]: Row<ReasonOf<R, Tag>> }
