@@ -15,7 +15,7 @@ import type * as Rpc from "effect/rpc/Rpc"
 import * as Schema from "effect/Schema"
 
 /** The fields of every admin error. */
-const fields = { message: Defect.fields.message, code: Defect.fields.code }
+const fields = { message: Defect.fields.message, code: Defect.fields.code, reason: Defect.fields.reason }
 
 /** The client cannot connect to an admin port at the address, or has lost the connection. */
 export class Unreachable extends Schema.TaggedError<Unreachable>()("Unreachable", fields) {}

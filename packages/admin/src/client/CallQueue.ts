@@ -59,7 +59,8 @@ const enter = Effect.fnUntraced(function* (
   yield* entered.await
   if (lane.stall !== undefined && lane.stall !== stall && lane.stall.timeoutMs >= timeoutMs) {
     return yield* new Unavailable({
-      message: `${lane.stall.error.message} This call was still queued, and was not sent.`
+      message: `${lane.stall.error.message} This call was still queued, and was not sent.`,
+      reason: { _tag: "not-sent", node }
     })
   }
   return { lane, leave: left.open }
@@ -93,7 +94,10 @@ export const queuedCall = Effect.fnUntraced(function* (
     const { responses } = lane
     const result = Option.getOrUndefined(yield* Effect.timeoutOption(Effect.result(call), timeoutMs))
     if (result === undefined) {
-      const error = new Unavailable({ message: `The node at ${node} did not respond in time.` })
+      const error = new Unavailable({
+        message: `The node at ${node} did not respond in time.`,
+        reason: { _tag: "node-timeout", node, timeoutMs }
+      })
       if (lane.responses === responses) lane.stall = { timeoutMs, error }
       return yield* error
     }

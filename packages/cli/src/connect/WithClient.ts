@@ -17,6 +17,7 @@ import * as Exit from "effect/Exit"
 import type * as Scope from "effect/Scope"
 import type { Parsed } from "../args/Command.ts"
 import { accessOf } from "./ClientAccess.ts"
+import { withFlagAdvice } from "./FlagAdvice.ts"
 import type { FlagPrefix } from "./LoginFlags.ts"
 import { explainUnknownTopic } from "./UnknownTopic.ts"
 
@@ -54,7 +55,8 @@ export async function clientOptionsOf(
     clientId: "chronik-effect-cli",
     waitForBroker: true,
     passOverMs: SKIP_BROKER_AFTER_MS,
-    onWaiting: (error) => stderr.print(`Waiting up to ${timeoutMs / 1_000} s (--timeout): ${error.message}`),
+    onWaiting: (error) =>
+      stderr.print(`Waiting up to ${timeoutMs / 1_000} s (--timeout): ${withFlagAdvice(error, prefix)}`),
     ...access
   }
 }
@@ -111,8 +113,9 @@ const connectAdvice = (parsed: Parsed, bootstrap: string): string =>
     ? 'A node of the running "cluster dev" is down. Start it with "chronik-effect cluster dev restart NODE".'
     : `Is a broker running at ${bootstrap}? Start one with "chronik-effect serve", or pass another address with --bootstrap-server.`
 
-function text({ kind, message }: ClientError, advice: string, anonymous: boolean): string {
+function text(error: ClientError, advice: string, anonymous: boolean): string {
+  const { kind, message } = error
   if (kind === "closed" && anonymous) return `${message} The broker may require authentication. If so, pass --user.`
   if (kind === "connect") return `${message} ${advice}`
-  return /[.?]$/.test(message) ? message : `${message}.`
+  return withFlagAdvice(error)
 }

@@ -2,7 +2,7 @@
 import { rethrowAssertion } from "@chronik-effect/core/base/Assert.ts"
 import { reasonOf } from "@chronik-effect/platform/runtime/Thrown.ts"
 import * as Effect from "effect/Effect"
-import { ClientError } from "./ClientError.ts"
+import { ClientError, errorFor } from "./ClientError.ts"
 
 export interface BearerLogin {
   /** Returns a token or `{ token, extensions }`, or a promise of either. A `ClientError` that it throws is passed on. */
@@ -20,8 +20,8 @@ export interface BearerToken extends Pick<BearerLogin, "onNoSasl"> {
 }
 
 /** The error is retriable, because an outage of the identity provider passes. */
-const callbackError = (what: string, origin: string = "The sasl.token callback"): ClientError =>
-  new ClientError({ kind: "login", code: 0, retriable: true, message: `${origin} ${what}` })
+const callbackError = (detail: string, origin: string = "The sasl.token callback"): ClientError =>
+  errorFor({ _tag: "token-unavailable", origin, detail }).with({ retriable: true })
 
 /** Removes everything that looks like a JWT. */
 export const withoutTokens = (text: string): string => text.replace(/\beyJ[\w.-]*/g, "[token]")

@@ -1,8 +1,16 @@
 /**
- * The client's single error type. Each error has a message, and says whether a retry may succeed.
+ * The client's single error type. Each error has a reason and a message, and says whether a retry may succeed.
  */
 import { errorName } from "@chronik-effect/core/model/ErrorCode.ts"
+import { sentenceOf } from "@chronik-effect/core/model/Reason.ts"
 import * as Data from "effect/Data"
+import {
+  type BrokerReason,
+  type ClientReason,
+  type GeneralReason,
+  SENTENCES,
+  type SpecificReason
+} from "./ClientReason.ts"
 
 export type ClientErrorKind =
   /** The connection could not be established. */
@@ -25,13 +33,70 @@ export type ClientErrorKind =
   /** The cluster has changed since a plan was made. */
   | "stale"
 
-export class ClientError extends Data.TaggedError("ClientError")<{
+interface Fields {
   readonly kind: ClientErrorKind
+  readonly reason: ClientReason
   readonly message: string
   readonly retriable: boolean
   /** Kafka's error code when `kind` is `broker`, otherwise 0. */
   readonly code: number
-}> {}
+  /** The cluster that failed. Only a program that uses several clusters sets it. */
+  readonly cluster?: string | undefined
+}
+
+export class ClientError extends Data.TaggedError("ClientError")<Fields> {
+  /** Without a reason, the error gets the general reason of its kind. */
+  constructor(fields: Omit<Fields, "reason"> & { readonly reason?: ClientReason }) {
+    const { kind, code, reason = kind === "broker" ? brokerReason(code) : { _tag: GENERAL_TAGS[kind] } } = fields
+    super({ ...fields, reason })
+  }
+
+  /** Returns a copy with other fields. Use it to add context to a message, because it keeps the reason. */
+  with(changes: Partial<Fields>): ClientError {
+    const { kind, reason, message, retriable, code, cluster } = this
+    return new ClientError({ kind, reason, message, retriable, code, cluster, ...changes })
+  }
+}
+
+type OwnKind = Exclude<ClientErrorKind, "broker">
+
+const GENERAL_TAGS: Readonly<Record<OwnKind, GeneralReason["_tag"]>> = {
+  connect: "unreachable",
+  certificate: "unreachable",
+  advertised: "unreachable",
+  closed: "closed",
+  timeout: "timeout",
+  login: "login-failed",
+  unsupported: "unsupported",
+  protocol: "bad-response",
+  stale: "stale-plan"
+}
+
+const KINDS: Readonly<Record<SpecificReason["_tag"], OwnKind>> = {
+  "connect-failed": "connect",
+  "tls-failed": "certificate",
+  "advertised-unreachable": "advertised",
+  "connection-closed": "closed",
+  "broker-timeout": "timeout",
+  "sasl-not-enabled": "login",
+  "mechanism-not-offered": "login",
+  "mechanism-unknown": "login",
+  "password-rejected": "login",
+  "token-rejected": "login",
+  "token-unavailable": "login",
+  "broker-not-verified": "login",
+  "api-not-offered": "unsupported",
+  "api-version-mismatch": "unsupported",
+  "broker-not-found": "unsupported",
+  "text-too-long": "unsupported"
+}
+
+const brokerReason = (code: number, detail?: string | null): BrokerReason => ({
+  _tag: "broker-error",
+  error: errorName(code),
+  code,
+  ...(detail ? { detail } : {})
+})
 
 /** The errors that fresh metadata or a short wait can resolve. */
 export const RETRIABLE_NAMES: ReadonlySet<string> = new Set([
@@ -62,6 +127,7 @@ export const brokerError = (code: number, what: string, detail?: string | null):
   const name = errorName(code)
   return new ClientError({
     kind: "broker",
+    reason: brokerReason(code, detail),
     code,
     retriable: RETRIABLE_NAMES.has(name),
     message: `${what}: the broker returned ${name} (${code})${detail ? `: ${detail}` : ""}`
@@ -76,9 +142,16 @@ const RETRIABLE_KINDS: ReadonlySet<ClientErrorKind> = new Set([
   "timeout"
 ])
 
-export const clientError = (kind: Exclude<ClientErrorKind, "broker">, message: string): ClientError =>
+/** Returns an error with the general reason of its kind. */
+export const clientError = (kind: OwnKind, message: string): ClientError =>
   new ClientError({ kind, message, code: 0, retriable: RETRIABLE_KINDS.has(kind) })
 
+/** Returns an error whose kind and message derive from its reason. */
+export const errorFor = (reason: SpecificReason): ClientError => {
+  const kind = KINDS[reason._tag]
+  const message = sentenceOf(SENTENCES, reason)
+  return new ClientError({ kind, reason, message, code: 0, retriable: RETRIABLE_KINDS.has(kind) })
+}
+
 /** Returns the same error, marked as not retriable. */
-export const notRetriable = (error: ClientError): ClientError =>
-  new ClientError({ kind: error.kind, message: error.message, code: error.code, retriable: false })
+export const notRetriable = (error: ClientError): ClientError => error.with({ retriable: false })

@@ -16,7 +16,7 @@ import { runtime } from "@chronik-effect/platform/runtime/Runtime.ts"
 import * as Clock from "effect/Clock"
 import * as Effect from "effect/Effect"
 import { type BearerToken, withoutTokens } from "./BearerToken.ts"
-import { type ClientError, clientError } from "./ClientError.ts"
+import { type ClientError, errorFor } from "./ClientError.ts"
 import type { Connection } from "./Connection.ts"
 
 export interface ClientLogin {
@@ -44,34 +44,28 @@ const encoded = (text: string): Uint8Array => new TextEncoder().encode(text)
 const base64 = (bytes: Uint8Array): string => Buffer.from(bytes).toString("base64")
 const fromBase64 = (text: string): Uint8Array => Uint8Array.from(Buffer.from(text, "base64"))
 
-/** Returns an authentication error. It is not retriable. */
-const authenticationError = (connection: Connection, why: string): ClientError =>
-  clientError("login", `Authentication with the broker ${connection.address} failed: ${why}`)
-
 /** Returns the session's lifetime, if the broker limits it. */
 export const authenticate = Effect.fnUntraced(function* (
   connection: Connection,
   login: Credentials
 ): Effect.fn.Return<SaslLifetime | undefined, ClientError> {
+  const { address } = connection
   const isBearer = "bearer" in login
   const mechanism = isBearer ? "OAUTHBEARER" : (login.mechanism ?? DEFAULT_MECHANISM)
   const chosen = yield* connection.requestIn(SaslHandshakeApi, 1, { mechanism })
   if (chosen.errorCode === ErrorCode.ILLEGAL_SASL_STATE) {
-    if (login.onNoSasl !== undefined) return void login.onNoSasl(connection.address)
-    return yield* authenticationError(
-      connection,
-      "that listener does not use SASL. Connect to a SASL listener, or remove the credentials."
-    )
+    if (login.onNoSasl !== undefined) return void login.onNoSasl(address)
+    return yield* errorFor({ _tag: "sasl-not-enabled", address })
   }
   if (chosen.errorCode !== ErrorCode.NONE) {
-    const offered = chosen.mechanisms.join(", ")
-    return yield* authenticationError(
-      connection,
-      `it offers ${offered}, not ${mechanism}. Set sasl.mechanism (for a command, in a --command-config file).`
-    )
+    return yield* errorFor({ _tag: "mechanism-not-offered", address, mechanism, offered: chosen.mechanisms })
   }
-  const rejected = (why: string) =>
-    authenticationError(connection, isBearer ? withoutTokens(why.replaceAll(login.bearer, "[token]")) : why)
+  const rejected = (why: string): ClientError =>
+    errorFor({
+      _tag: isBearer || login.token ? "token-rejected" : "password-rejected",
+      address,
+      detail: isBearer ? withoutTokens(why.replaceAll(login.bearer, "[token]")) : why
+    })
   let lifetime: SaslLifetime | undefined
   const exchange = Effect.fnUntraced(function* (message: string) {
     const startMs = yield* Clock.currentTimeMillis
@@ -99,24 +93,24 @@ export const authenticate = Effect.fnUntraced(function* (
 })
 
 const scram = Effect.fnUntraced(function* (
-  connection: Connection,
+  { address }: Connection,
   { user, password, token = false }: ClientLogin,
   name: string,
   exchange: (token: string) => Effect.Effect<string, ClientError>
 ): Effect.fn.Return<void, ClientError> {
   const mechanism = SCRAM_MECHANISMS.get(name)
-  if (mechanism === undefined) return yield* authenticationError(connection, `this client does not support ${name}.`)
+  if (mechanism === undefined) return yield* errorFor({ _tag: "mechanism-unknown", address, mechanism: name })
+  const unverified = (detail: string): ClientError => errorFor({ _tag: "broker-not-verified", address, detail })
   const nonce = Buffer.from(runtime.randomBytes(24)).toString("base64url")
   const first = `n=${scramName(user)},r=${nonce}${token ? ",tokenauth=true" : ""}`
   const challenge = yield* exchange(`n,,${first}`)
   const parsed = parseScramChallenge(challenge)
   if (parsed === undefined || !parsed.nonce.startsWith(nonce)) {
-    return yield* authenticationError(connection, "its response is not a valid SCRAM message.")
+    return yield* unverified("its response is not a valid SCRAM message.")
   }
   // With fewer iterations, the password would be easier to guess from the proof.
   if (parsed.iterations < SCRAM_ITERATIONS_MIN) {
-    return yield* authenticationError(
-      connection,
+    return yield* unverified(
       `it asks for ${parsed.iterations} SCRAM iterations, but the minimum is ${SCRAM_ITERATIONS_MIN}.`
     )
   }
@@ -132,8 +126,7 @@ const scram = Effect.fnUntraced(function* (
   const response = yield* exchange(`${final},p=${base64(proof)}`)
   const signature = /^v=([A-Za-z0-9+/]+=*)/.exec(response)?.[1]
   if (signature === undefined || !sameHash(fromBase64(signature), serverSignature)) {
-    return yield* authenticationError(
-      connection,
+    return yield* unverified(
       "its SCRAM signature is invalid, so it does not know the password. Is this the right broker?"
     )
   }

@@ -12,7 +12,7 @@
 
 import { rethrowAssertion } from "@chronik-effect/core/base/Assert.ts"
 import { readInt32 } from "@chronik-effect/core/base/Bytes.ts"
-import { isTooLong, VALUE_BYTES_MAX } from "@chronik-effect/core/config/ConfigDefinition.ts"
+import { isTooLong } from "@chronik-effect/core/config/ConfigDefinition.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import type { Api } from "@chronik-effect/core/protocol/codec/Api.ts"
 import type { Partially } from "@chronik-effect/core/protocol/codec/Message.ts"
@@ -40,7 +40,7 @@ import * as Effect from "effect/Effect"
 import type * as Scope from "effect/Scope"
 import manifest from "../../../../package.json" with { type: "json" }
 import type { BearerLogin } from "./BearerToken.ts"
-import { brokerError, type ClientError, clientError } from "./ClientError.ts"
+import { brokerError, type ClientError, clientError, errorFor } from "./ClientError.ts"
 import type { ClientLogin } from "./ClientLogin.ts"
 import { ConnectionWatch } from "./ConnectionWatch.ts"
 import { FrameAssembler } from "./FrameAssembler.ts"
@@ -157,15 +157,20 @@ export class Connection {
   /** Returns the newest version that both sides support, or an error that says what is missing. */
   versionOf(api: Pick<Api<unknown, unknown>, "key" | "name" | "maxVersion" | "serves">): number | ClientError {
     const bounds = this.offered.get(api.key) ?? this.offeredPrivately.get(api.key)
-    if (bounds === undefined)
-      return clientError("unsupported", `The broker ${this.address} does not support ${api.name}.`)
-    const version = Math.min(bounds.maxVersion, api.maxVersion)
-    if (version < bounds.minVersion || !api.serves(version)) {
-      return clientError(
-        "unsupported",
-        `The broker ${this.address} supports ${api.name} versions ${bounds.minVersion}-${bounds.maxVersion}, ` +
-          `but this client supports versions up to ${api.maxVersion}.`
-      )
+    const { address } = this
+    if (bounds === undefined) return errorFor({ _tag: "api-not-offered", address, api: api.name })
+    const { minVersion, maxVersion } = bounds
+    const clientMaxVersion = api.maxVersion
+    const version = Math.min(maxVersion, clientMaxVersion)
+    if (version < minVersion || !api.serves(version)) {
+      return errorFor({
+        _tag: "api-version-mismatch",
+        address,
+        api: api.name,
+        minVersion,
+        maxVersion,
+        clientMaxVersion
+      })
     }
     return version
   }
@@ -353,14 +358,14 @@ export const connect = Effect.fnUntraced(function* (
       )
     }
   }
-  const closed = (reason: string) =>
-    connection.close(clientError("closed", `The connection to ${connection.address} is closed: ${reason}.`))
+  const closed = (detail: string) =>
+    connection.close(errorFor({ _tag: "connection-closed", address: connection.address, detail }))
   const openMs = Math.min(options.openMs ?? options.timeoutMs, options.timeoutMs)
   yield* Effect.acquireRelease(
     (options.connect ?? connectSocket)({ ...options, timeoutMs: openMs }, { data, closed }).pipe(
       // Attach it here, because a caller that was interrupted meanwhile runs nothing but the release.
       Effect.map((socket) => connection.attach(socket)),
-      Effect.mapError((error) => clientError(kindOf(error), error.message))
+      Effect.mapError(connectError)
     ),
     () => Effect.sync(() => closed("the client closed it")),
     { interruptible: options.connect === undefined }
@@ -384,10 +389,7 @@ export const connect = Effect.fnUntraced(function* (
 function tooLongIn(value: unknown): ClientError | undefined {
   if (typeof value === "string" && isTooLong(value)) {
     // The text is not shown, because it may be a secret.
-    return clientError(
-      "unsupported",
-      `A name or value has ${Buffer.byteLength(value)} bytes, but Kafka's protocol allows at most ${VALUE_BYTES_MAX}.`
-    )
+    return errorFor({ _tag: "text-too-long", bytes: Buffer.byteLength(value) })
   }
   if (typeof value !== "object" || value === null || ArrayBuffer.isView(value)) return undefined
   for (const field of Object.values(value)) {
@@ -397,11 +399,12 @@ function tooLongIn(value: unknown): ClientError | undefined {
   return undefined
 }
 
-const timeoutError = ({ address }: Connection): ClientError =>
-  clientError("timeout", `The broker ${address} did not respond in time.`)
+const timeoutError = ({ address }: Connection): ClientError => errorFor({ _tag: "broker-timeout", address })
 
-const kindOf = ({ code, isAnswered: hasResponse }: ConnectFailed) =>
-  code === "timeout" ? "timeout" : hasResponse ? "certificate" : "connect"
+const connectError = ({ host, port, code, isAnswered }: ConnectFailed): ClientError => {
+  const error = errorFor({ _tag: isAnswered ? "tls-failed" : "connect-failed", address: `${host}:${port}`, code })
+  return code === "timeout" ? error.with({ kind: "timeout" }) : error
+}
 
 const negotiate = Effect.fnUntraced(function* (connection: Connection) {
   const first = yield* apiVersions(connection, API_VERSIONS_FIRST, SOFTWARE)

@@ -15,7 +15,7 @@ import * as Context from "effect/Context"
 import * as Effect from "effect/Effect"
 import * as Exit from "effect/Exit"
 import * as Scope from "effect/Scope"
-import { brokerError, type ClientError, clientError, notRetriable } from "./ClientError.ts"
+import { brokerError, type ClientError, clientError, errorFor, notRetriable } from "./ClientError.ts"
 import { type BrokerAddress, type Caller, callerOf, type KafkaClientOptions, parseBootstrap } from "./ClientOptions.ts"
 import { type Connection, type ConnectionOptions, connect } from "./Connection.ts"
 import { retrying } from "./Retry.ts"
@@ -117,15 +117,11 @@ export class KafkaClient {
       // Keep the original error if the advertised address is not the cause: the caller supplied its own transport
       // (`connect`), or the address is also in the bootstrap list.
       error.kind !== "connect" ||
+      error.reason._tag !== "connect-failed" ||
       this.transport.connect !== undefined ||
       this.bootstrap.some(({ host, port }) => host === broker.host && port === broker.port)
         ? error
-        : clientError(
-            "advertised",
-            `The cluster advertises ${broker.host}:${broker.port}, but this host cannot connect to it ` +
-              `(${error.message.replace(/\.$/, "")}). Either that broker is down, or it must be started with an ` +
-              "--advertised-addr that its clients can reach."
-          )
+        : errorFor({ ...error.reason, _tag: "advertised-unreachable" }).with({ cluster: error.cluster })
     )
   }
 
@@ -343,8 +339,8 @@ export class KafkaClient {
         yield* this.metadata([])
         const broker = this.brokers.get(nodeId)
         if (broker === undefined) {
-          const known = [...this.brokers.keys()].sort((a, b) => a - b).join(", ")
-          return yield* clientError("unsupported", `The cluster has no broker ${nodeId}. Its brokers are ${known}.`)
+          const nodes = [...this.brokers.keys()].sort((a, b) => a - b)
+          return yield* errorFor({ _tag: "broker-not-found", node: nodeId, nodes })
         }
         return yield* Effect.flatMap(this.advertised(broker), call)
       })
@@ -373,7 +369,7 @@ export class KafkaClient {
       if (silentAfterMs === undefined || this.brokers.size < 2) return yield* work
       // This attempt outlives the call, so that later calls fail at once until the broker is back.
       if (!shared.isOpening) yield* Effect.forkIn(shared.get(), this.scope, { startImmediately: true })
-      const error = clientError("timeout", `The broker ${keyOf(broker)} did not respond in time.`)
+      const error = errorFor({ _tag: "broker-timeout", address: keyOf(broker) })
       const silence: Effect.Effect<never, ClientError> = Effect.flatMap(Clock.currentTimeMillis, (nowMs) => {
         const leftMs = silentAfterMs - shared.silentMs(nowMs)
         return leftMs > 0 ? Effect.delay(silence, leftMs) : Effect.fail(error)

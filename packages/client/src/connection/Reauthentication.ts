@@ -13,7 +13,7 @@ import * as Effect from "effect/Effect"
 import * as Latch from "effect/Latch"
 import type * as Scope from "effect/Scope"
 import { type BearerLogin, fetchBearerToken } from "./BearerToken.ts"
-import { ClientError, clientError } from "./ClientError.ts"
+import { type ClientError, clientError } from "./ClientError.ts"
 import { authenticate, type ClientLogin, type Credentials, type SaslLifetime } from "./ClientLogin.ts"
 import type { Connection } from "./Connection.ts"
 
@@ -92,7 +92,7 @@ export const logIn = Effect.fnUntraced(function* (
   yield* connection.reauthentication.run(connection, credentials, timeoutMs).pipe(
     Effect.raceFirst(connection.closed),
     // A new connection may succeed, for example if the token now names another user.
-    Effect.catch(({ kind, code, message }) => close(new ClientError({ kind, code, message, retriable: true }))),
+    Effect.catch((error) => close(error.with({ retriable: true }))),
     Effect.catchDefect((defect) =>
       close(clientError("protocol", `Re-authentication failed: ${Cause.pretty(Cause.die(defect))}`))
     ),

@@ -2,11 +2,14 @@
 import type * as Rpc from "effect/rpc/Rpc"
 import * as Schema from "effect/Schema"
 import { ErrorName } from "./KafkaNames.ts"
+import { Reason } from "./Reasons.ts"
 
 const fields = {
   message: Schema.String,
   /** Kafka's name for the error, such as `TOPIC_ALREADY_EXISTS`, if the broker returned one. */
-  code: Schema.optionalKey(ErrorName)
+  code: Schema.optionalKey(ErrorName),
+  /** Why the call failed, as data. The admin client fills it in if the node sent none. */
+  reason: Schema.optionalKey(Reason)
 }
 
 /** The request is invalid, or the cluster's state does not allow it. Retrying does not help. */

@@ -76,11 +76,11 @@ export const makeInternalClient = Effect.fnUntraced(function* (user?: Requester,
 /** An error with such a code reaches the user as `Forbidden`. */
 export const isDenial = (code: string | undefined): code is string => code?.endsWith("_AUTHORIZATION_FAILED") === true
 
-const fieldsOf = ({ code, message }: ClientError) =>
-  code === ErrorCode.NONE ? { message } : { message, code: errorName(code) }
+const fieldsOf = ({ code, message, reason }: ClientError) =>
+  code === ErrorCode.NONE ? { message, reason } : { message, reason, code: errorName(code) }
 
 export const adminErrorOf = (error: ClientError): InvalidInput | NotFound | Unavailable => {
-  if (error.kind === "stale") return new InvalidInput({ message: error.message, code: "STALE_PLAN" })
+  if (error.kind === "stale") return new InvalidInput({ ...fieldsOf(error), code: "STALE_PLAN" })
   if (UNKNOWN.has(error.code)) return new NotFound(fieldsOf(error))
   return error.retriable ? new Unavailable(fieldsOf(error)) : new InvalidInput(fieldsOf(error))
 }

@@ -1,0 +1,90 @@
+/** Why a call of the client failed. Admin calls and `--json` pass these reasons on, so their tags and fields are public. */
+import { VALUE_BYTES_MAX } from "@chronik-effect/core/config/ConfigDefinition.ts"
+import type { Sentences } from "@chronik-effect/core/model/Reason.ts"
+import { connectionProblem } from "@chronik-effect/platform/net/NetClient.ts"
+
+/** The address of a broker, as HOST:PORT. */
+type At = { readonly address: string }
+
+/** `code` is the code of the operating system or of OpenSSL, such as `ECONNREFUSED`, or `timeout`. */
+type Unconnected = At & { readonly code: string }
+
+/** The reasons from which the client derives a message. */
+export type SpecificReason =
+  | ({ readonly _tag: "connect-failed" } & Unconnected)
+  /** One side rejected the other's certificate, or the broker does not use TLS. */
+  | ({ readonly _tag: "tls-failed" } & Unconnected)
+  | ({ readonly _tag: "advertised-unreachable" } & Unconnected)
+  | ({ readonly _tag: "connection-closed"; readonly detail: string } & At)
+  | ({ readonly _tag: "broker-timeout" } & At)
+  | ({ readonly _tag: "sasl-not-enabled" } & At)
+  | ({
+      readonly _tag: "mechanism-not-offered"
+      readonly mechanism: string
+      readonly offered: ReadonlyArray<string>
+    } & At)
+  | ({ readonly _tag: "mechanism-unknown"; readonly mechanism: string } & At)
+  /** The user name or the password is wrong. `detail` is the broker's explanation. */
+  | ({ readonly _tag: "password-rejected"; readonly detail: string } & At)
+  /** The broker rejected an OAuth token or a delegation token. */
+  | ({ readonly _tag: "token-rejected"; readonly detail: string } & At)
+  /** The client could not get a token from `origin`, which is a callback, a file or a command. */
+  | { readonly _tag: "token-unavailable"; readonly origin: string; readonly detail: string }
+  /** The broker did not prove that it knows the credentials, or its SCRAM challenge is unsafe. */
+  | ({ readonly _tag: "broker-not-verified"; readonly detail: string } & At)
+  | ({ readonly _tag: "api-not-offered"; readonly api: string } & At)
+  | ({
+      readonly _tag: "api-version-mismatch"
+      readonly api: string
+      readonly minVersion: number
+      readonly maxVersion: number
+      readonly clientMaxVersion: number
+    } & At)
+  | { readonly _tag: "broker-not-found"; readonly node: number; readonly nodes: ReadonlyArray<number> }
+  | { readonly _tag: "text-too-long"; readonly bytes: number }
+
+/** The broker returned an error code. `error` is Kafka's name for it, and `detail` the explanation that came with it. */
+export type BrokerReason = {
+  readonly _tag: "broker-error"
+  readonly error: string
+  readonly code: number
+  readonly detail?: string
+}
+
+/** The reason of an error that has nothing to add to its kind. */
+export type GeneralReason = {
+  readonly _tag: "unreachable" | "closed" | "timeout" | "login-failed" | "unsupported" | "bad-response" | "stale-plan"
+}
+
+export type ClientReason = SpecificReason | BrokerReason | GeneralReason
+
+const cannotConnect = ({ address, code }: Unconnected): string =>
+  `Cannot connect to ${address}: ${connectionProblem(code)}`
+
+const loginFailed = ({ address }: At, why: string): string => `Authentication with the broker ${address} failed: ${why}`
+
+export const SENTENCES: Sentences<SpecificReason> = {
+  "connect-failed": cannotConnect,
+  "tls-failed": cannotConnect,
+  "advertised-unreachable": (reason) =>
+    `The cluster advertises ${reason.address}, but this host cannot connect to it (${cannotConnect(reason).slice(0, -1)}). ` +
+    "Either that broker is down, or it must advertise an address that its clients can reach.",
+  "connection-closed": ({ address, detail }) => `The connection to ${address} is closed: ${detail}.`,
+  "broker-timeout": ({ address }) => `The broker ${address} did not respond in time.`,
+  "sasl-not-enabled": (reason) =>
+    loginFailed(reason, "that listener does not use SASL. Connect to a SASL listener, or remove the credentials."),
+  "mechanism-not-offered": (reason) =>
+    loginFailed(reason, `it offers ${reason.offered.join(", ")}, not ${reason.mechanism}. Set sasl.mechanism.`),
+  "mechanism-unknown": (reason) => loginFailed(reason, `this client does not support ${reason.mechanism}.`),
+  "password-rejected": (reason) => loginFailed(reason, reason.detail),
+  "token-rejected": (reason) => loginFailed(reason, reason.detail),
+  "token-unavailable": ({ origin, detail }) => `${origin} ${detail}`,
+  "broker-not-verified": (reason) => loginFailed(reason, reason.detail),
+  "api-not-offered": ({ address, api }) => `The broker ${address} does not support ${api}.`,
+  "api-version-mismatch": ({ address, api, minVersion, maxVersion, clientMaxVersion }) =>
+    `The broker ${address} supports ${api} versions ${minVersion}-${maxVersion}, ` +
+    `but this client supports versions up to ${clientMaxVersion}.`,
+  "broker-not-found": ({ node, nodes }) => `The cluster has no broker ${node}. Its brokers are ${nodes.join(", ")}.`,
+  "text-too-long": ({ bytes }) =>
+    `A name or value has ${bytes} bytes, but Kafka's protocol allows at most ${VALUE_BYTES_MAX}.`
+}
