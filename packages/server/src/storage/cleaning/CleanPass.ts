@@ -108,9 +108,7 @@ const cleanFiles = Effect.fnUntraced(function* (pass: Pass, files: ReadonlyArray
   if (endOffset === plan.dirtyFrom && plan.endOffset > plan.dirtyFrom) {
     return yield* new StorageError({
       path: store.segments.directory,
-      reason:
-        `the keys of one batch do not fit into log.cleaner.dedupe.buffer.size=${pass.dedupeBufferBytes}. ` +
-        "Increase that setting"
+      reason: { _tag: "keys-exceed-buffer", bufferBytes: pass.dedupeBufferBytes }
     })
   }
   assert(endOffset >= plan.dirtyFrom, "the collected keys must start at the dirty range")
@@ -167,7 +165,7 @@ const collectDirtyKeys = Effect.fnUntraced(function* (
  * Fails the pass without marking this replica as damaged: the checksum is correct, so every replica has the same batch.
  */
 const failOnInvalidRecords = (file: SegmentFile, bytes: Uint8Array, pos: number, problem: string) => {
-  const reason = `the records of the batch at offset ${RecordBatch.baseOffset(bytes, pos)}: ${problem}`
+  const reason = { _tag: "invalid-records", offset: RecordBatch.baseOffset(bytes, pos), detail: problem } as const
   return Effect.fail(new StorageError({ path: file.logPath, reason }))
 }
 
@@ -299,9 +297,7 @@ const addTo = (
   const at = result._tag === "Kept" ? pos : 0
   const length = result._tag === "Kept" ? size : from.length
   if (!cleanedFile.hasSpaceFor(length)) {
-    return Effect.fail(
-      new StorageError({ path: old.logPath, reason: "it would be larger than 2^31 bytes when compacted" })
-    )
+    return Effect.fail(new StorageError({ path: old.logPath, reason: { _tag: "compacted-copy-too-large" } }))
   }
   const writing = cleanedFile.add(from, at, length)
   return writing?.pipe(Effect.andThen(pass.throttle.used(Math.max(BUFFER_BYTES, length))), Effect.as(undefined))

@@ -27,7 +27,12 @@ export const checkCleanedFile = Effect.fnUntraced(function* (
     checkedBytes += size
     endOffset = RecordBatch.endOffset(bytes, pos)
     return undefined
-  }).pipe(Effect.catchTag("StorageError", (error) => Effect.fail(mismatchError(file, error.reason))))
+  }).pipe(
+    // Damage in the copy must not fail the replica, whose files are intact. Any other error keeps its reason.
+    Effect.mapError((error) =>
+      error._tag === "StorageError" && error.isDamage ? mismatchError(file, error.message) : error
+    )
+  )
   if (checkedBytes === file.size && endOffset === file.endOffset) return
   return yield* mismatchError(
     file,
@@ -35,10 +40,5 @@ export const checkCleanedFile = Effect.fnUntraced(function* (
   )
 })
 
-const mismatchError = (file: SegmentFile, problem: string): StorageError =>
-  new StorageError({
-    path: file.logPath,
-    reason:
-      `the compacted copy differs from what was written (${problem}), so the log is left unchanged. Please ` +
-      "report this"
-  })
+const mismatchError = (file: SegmentFile, detail: string): StorageError =>
+  new StorageError({ path: file.logPath, reason: { _tag: "compacted-copy-differs", detail } })

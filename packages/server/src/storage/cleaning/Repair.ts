@@ -71,13 +71,14 @@ const walk = (
   )
 
 const changed = ({ segments }: PartitionStore): StorageError =>
-  new StorageError({ path: segments.directory, reason: "the log changed while it was being read. Try again" })
+  new StorageError({ path: segments.directory, reason: { _tag: "log-changed" } })
 
 /** Reads the whole log, and changes nothing. Fails if there is damage outside the files, which it cannot repair. */
 export const findDamage = Effect.fnUntraced(function* (store: PartitionStore): Effect.fn.Return<Damage, Failure> {
   const { segments, index } = store
   const gap = gapProblem(store.manifest, segments.directory)
-  if (gap !== undefined) return yield* new StorageError({ path: segments.directory, reason: gap })
+  if (gap !== undefined)
+    return yield* new StorageError({ path: segments.directory, reason: { _tag: "gap", detail: gap } })
   const buffer = new Uint8Array(READ_BYTES)
   yield* attempt(() => {
     for (let i = index.indexOf(store.logStartOffset); i < index.size; i++) walBatch(store, i, buffer)

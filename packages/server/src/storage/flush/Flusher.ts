@@ -206,7 +206,7 @@ const flushAll = Effect.fnUntraced(function* (flusher: FlusherParts) {
  * Called when nothing can be flushed for now. Stops writers from waiting for the flusher, and deletes pending files
  * immediately.
  */
-const freeDiskSpace = ({ wal, context, stores }: FlusherParts, cause: string): void => {
+const freeDiskSpace = ({ wal, context, stores }: FlusherParts, cause: FlushError): void => {
   wal.reportFlushProgress(Number.POSITIVE_INFINITY, cause)
   for (const logId of stores.kept.all.keys()) {
     const copy = stores.find(logId)
@@ -219,7 +219,7 @@ const RETRY_DELAY = "1 second"
 
 const retryOnShortage = (
   round: Effect.Effect<void, FlushError>,
-  freeSpace: (cause: string) => void,
+  freeSpace: (cause: FlushError) => void,
   tryAgain: () => void
 ): Effect.Effect<void, FlushError> => {
   let lastWarning = ""
@@ -228,17 +228,18 @@ const retryOnShortage = (
       lastWarning = ""
     })
   )
-  const wait = (problem: string): Effect.Effect<void> => {
+  const wait = (error: FlushError): Effect.Effect<void> => {
+    const problem = error.message
     const isNew = problem !== lastWarning
     lastWarning = problem
-    freeSpace(problem)
+    freeSpace(error)
     const message = `Flushing to segment files is paused: ${problem} Records stay in the write-ahead log and are served from there.`
     return (isNew ? Effect.logWarning(message) : Effect.void).pipe(
       Effect.andThen(Effect.sleep(RETRY_DELAY)),
       Effect.andThen(Effect.sync(tryAgain))
     )
   }
-  return Effect.catch(done, (error) => (error instanceof WalFailed ? Effect.fail(error) : wait(error.message)))
+  return Effect.catch(done, (error) => (error instanceof WalFailed ? Effect.fail(error) : wait(error)))
 }
 
 const flushSegment = Effect.fnUntraced(function* (parts: Parts, segment: SealedSegment) {
@@ -260,8 +261,7 @@ const flushSegment = Effect.fnUntraced(function* (parts: Parts, segment: SealedS
   const [left] = portionsOf(parts, segment)
   if (left !== undefined) {
     const path = stores.find(left.logId)?.segments.directory ?? parts.context.directory
-    const reason = "these files cannot be written, and the write-ahead log has no space left to keep their records."
-    return yield* new StorageError({ path, reason })
+    return yield* new StorageError({ path, reason: { _tag: "cannot-relocate" } })
   }
   yield* journal.proven
   yield* journal.checkpoint(wal.segments().find(({ sequence }) => sequence > segment.sequence)!.startAddress)

@@ -9,8 +9,8 @@
  */
 import { Cause, Effect } from "effect"
 import { logAssertion } from "../../actor/Assertions.ts"
+import { isShortage } from "../directory/Shortage.ts"
 import type { PartitionStore } from "../log/PartitionStore.ts"
-import { isShortage } from "../segment/StorageError.ts"
 import { WalFailed } from "../wal/Wal.ts"
 
 export class Unflushed {
@@ -38,7 +38,7 @@ export class Unflushed {
     Effect.catchCause(flush, (cause) => {
       const error = Cause.squash(cause)
       const affectsAll = Cause.hasInterrupts(cause) || error instanceof WalFailed
-      if (affectsAll || (error instanceof Error && isShortage(error))) return Effect.failCause(cause)
+      if (affectsAll || isShortage(error)) return Effect.failCause(cause)
       return Effect.map(logAssertion(cause), () =>
         this.#recordFailure(store, error instanceof Error ? error.message : String(error))
       )

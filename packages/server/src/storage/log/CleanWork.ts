@@ -105,4 +105,4 @@ const inCodecThread = (request: CodecRequest): Effect.Effect<CodecResult, Storag
  * nothing about the log.
  */
 const asStorageError = (error: CodecThreadFailed): StorageError =>
-  new StorageError({ path: "memory", reason: `ENOMEM: ${error.message}` })
+  new StorageError({ path: "memory", reason: { _tag: "codec-thread-failed", detail: error.reason } })

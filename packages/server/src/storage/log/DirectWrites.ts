@@ -9,6 +9,7 @@
 import { assert } from "@chronik-effect/core/base/Assert.ts"
 import type { DirectWrite, Edit } from "@chronik-effect/core/log/Edit.ts"
 import * as RecordBatch from "@chronik-effect/core/record/RecordBatch.ts"
+import { shortageOf } from "../directory/Shortage.ts"
 import { addHeaderCrc } from "../manifest/DirectWriteCheck.ts"
 import type { SegmentBuilder } from "../segment/SegmentBuilder.ts"
 import type { SegmentFile } from "../segment/SegmentFile.ts"
@@ -132,7 +133,7 @@ export const writeDirect = (log: LogView, logRolls: LogRolls, batch: Uint8Array,
 /** Waits for a free descriptor if necessary, because an error would fail the whole WAL. */
 const syncDirectory = (context: StoreContext, path: string, done: Parameters<ExtraSync["sync"]>[0]): void =>
   context.disk.syncDirectoryLater(path, (error) => {
-    if (error?.code !== "EMFILE" && error?.code !== "ENFILE") return done(error)
+    if (shortageOf(error) !== "descriptors") return done(error)
     context.later(DESCRIPTOR_RETRY_MS, () => syncDirectory(context, path, done))
   })
 

@@ -18,7 +18,7 @@ import type { Lease } from "../../io/net/Slabs.ts"
 import type { FileSpan } from "../segment/FileSpan.ts"
 import { batchSizeAt, type ScanStart, type SegmentFile } from "../segment/SegmentFile.ts"
 import { BUFFER_BYTES, type PooledBuffer, type SegmentFileBuffers } from "../segment/SegmentFileBuffers.ts"
-import { attempt, StorageError } from "../segment/StorageError.ts"
+import { attempt, damageError, StorageError } from "../segment/StorageError.ts"
 import type { LogView } from "./StoreContext.ts"
 import { checkWalBatch, hasRecordedEpoch, lastOfRun, readFailed } from "./WalBatches.ts"
 
@@ -127,11 +127,7 @@ export const readWarm = (
 }
 
 const missingOffsetError = (log: LogView, offset: number): StorageError =>
-  new StorageError({
-    path: log.segments.directory,
-    reason: `offset ${offset} is neither in a segment file nor in the WAL`,
-    isDamage: true
-  })
+  damageError(log.segments.directory, `offset ${offset} is neither in a segment file nor in the WAL`)
 
 const fileAt = (log: LogView, offset: number): SegmentFile => {
   const file = log.segments.find(offset)
@@ -150,8 +146,7 @@ export const readCold: (log: LogView, plan: ColdRead) => Effect.Effect<Read, Sto
     })
     // The log start has moved meanwhile. The next read finds that the offset is out of range.
     if (plan.offset < manifest.state.startOffset) return read
-    const changed = () =>
-      new StorageError({ path: segments.directory, reason: "the log was truncated during the read. Try again" })
+    const changed = () => new StorageError({ path: segments.directory, reason: { _tag: "log-truncated" } })
     if (plan.offset >= segments.endOffset) return yield* changed()
     let file = segments.find(plan.offset)
     let { size } = file

@@ -376,7 +376,7 @@ export class PartitionStore implements LogView {
   }
 
   failIfDamaged(error: unknown): void {
-    if (!(error instanceof StorageError && error.isDamage === true)) return
+    if (!(error instanceof StorageError && error.isDamage)) return
     this.fail({ kind: "damaged", reason: damageIn(this.segments.directory, error) })
   }
 

@@ -16,7 +16,7 @@ import { encodedLength, encodeProducers } from "@chronik-effect/core/log/Produce
 import { Effect } from "effect"
 import { attemptDisk, type DiskError, readWhole, writeWhole } from "../../io/disk/Disk.ts"
 import { snapshotName } from "../segment/Names.ts"
-import { StorageError } from "../segment/StorageError.ts"
+import { damageError } from "../segment/StorageError.ts"
 import type { LogView } from "./StoreContext.ts"
 
 /** The amount that is encoded per tick. */
@@ -110,8 +110,7 @@ export const loadSnapshot = (log: LogView, { bytes: inline, stored }: SnapshotEn
   const { disk } = log.context
   const bytes = stored === undefined ? inline! : readWhole(disk, snapshotPath(log, stored.id)).subarray(0, stored.size)
   if (stored !== undefined && (bytes.length < stored.size || disk.crc32(bytes) !== stored.crc)) {
-    const reason = "the producer snapshot has an invalid checksum"
-    throw new StorageError({ path: snapshotPath(log, stored.id), reason, isDamage: true })
+    throw damageError(snapshotPath(log, stored.id), "the producer snapshot has an invalid checksum")
   }
   if (costlyAssertions) assert(log.producers.size === 0, "a snapshot must be loaded into an empty state")
   const producersAt = 4 + readInt32(bytes, 0)

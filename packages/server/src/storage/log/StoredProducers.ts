@@ -3,8 +3,9 @@ import type { Edit, SnapshotEntry } from "@chronik-effect/core/log/Edit.ts"
 import type { ReplicaFailure } from "@chronik-effect/core/node/ReplicaFailure.ts"
 import { Effect } from "effect"
 import { DiskError } from "../../io/disk/Disk.ts"
+import { shortageOf } from "../directory/Shortage.ts"
 import type { ReplayedHeaders } from "../manifest/ReplayedHeaders.ts"
-import { damageIn, isDiskFull } from "../segment/StorageError.ts"
+import { damageIn } from "../segment/StorageError.ts"
 import { rebuildProducers, replayProducers, rewindProducers } from "./ProducerRecovery.ts"
 import {
   emptySnapshot,
@@ -153,8 +154,8 @@ export class StoredProducers {
   /** On a full disk, deleted files cannot wait for a snapshot, because the snapshot waits for their space. */
   #releaseDeletedFiles(error: DiskError): void {
     const first = this.#log.segments.files[0]
-    if (!isDiskFull(error) || !this.needsSnapshot || first === undefined || first.endOffset > this.#log.logStartOffset)
-      return
+    if (shortageOf(error) !== "space" || !this.needsSnapshot) return
+    if (first === undefined || first.endOffset > this.#log.logStartOffset) return
     this.#reportUnsaved(error, this.#log.logStartOffset)
     this.#record({ _tag: "Snapshot", snapshot: emptySnapshot(this.#log.logStartOffset) })
   }

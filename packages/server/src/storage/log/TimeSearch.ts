@@ -233,7 +233,7 @@ const walkInline = (log: LogView, batch: Uint8Array, visit: Visit): "whole" | "e
 const unreadableRecordsError = (log: LogView, batch: Uint8Array, problem: string): StorageError =>
   new StorageError({
     path: log.segments.directory,
-    reason: `the records of the batch at offset ${RecordBatch.baseOffset(batch, 0)} cannot be read: ${problem}`
+    reason: { _tag: "invalid-records", offset: RecordBatch.baseOffset(batch, 0), detail: problem }
   })
 
 /** Scans the batch that contains `offset`, whatever its size. Returns the batch's end offset. */

@@ -3,7 +3,7 @@ import { assert, costlyAssertions } from "@chronik-effect/core/base/Assert.ts"
 import type { ReadonlyLeaderEpochs } from "@chronik-effect/core/log/LeaderEpochs.ts"
 import * as RecordBatch from "@chronik-effect/core/record/RecordBatch.ts"
 import { BUFFER_BYTES } from "../segment/SegmentFileBuffers.ts"
-import { StorageError, storageError } from "../segment/StorageError.ts"
+import { damageError, type StorageError, storageError } from "../segment/StorageError.ts"
 import type { LogView } from "./StoreContext.ts"
 
 /**
@@ -47,8 +47,8 @@ export const checkWalBatch = (
     RecordBatch.verifyCrc(bytes, pos) &&
     hasRecordedEpoch(epochs, bytes, pos)
   if (isExpected) return
-  const reason = `the batch at offset ${index.baseOffset(i)} is damaged in the WAL (address ${index.address(i)})`
-  throw new StorageError({ path: segments.directory, reason, isDamage: true })
+  const detail = `the batch at offset ${index.baseOffset(i)} is damaged in the WAL (address ${index.address(i)})`
+  throw damageError(segments.directory, detail)
 }
 
 /**

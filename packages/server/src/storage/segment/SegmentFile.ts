@@ -18,7 +18,7 @@ import type { PageCache } from "./PageCache.ts"
 import type { SegmentFileBuffers } from "./SegmentFileBuffers.ts"
 import type { SegmentFileHandles } from "./SegmentFileHandles.ts"
 import type { SegmentFileIndexes } from "./SegmentFileIndexes.ts"
-import { StorageError, storageError } from "./StorageError.ts"
+import { damageError, type StorageError, storageError } from "./StorageError.ts"
 
 export const SCAN_BYTES = 64 * 1024
 /** The interval of a rebuilt index. */
@@ -322,7 +322,7 @@ export class SegmentFile {
   /** Returns the error for damage in this file. No later read skips the checksums. */
   damaged(what: string): StorageError {
     this.#verifiedFrom = this.#verifiedTo = 0
-    return new StorageError({ path: this.logPath, reason: `${what}. The file is damaged`, isDamage: true })
+    return damageError(this.logPath, `${what}. The file is damaged`)
   }
 
   get indexBytes(): number {

@@ -14,6 +14,7 @@ import type { Problem } from "@chronik-effect/core/model/Problem.ts"
 import type { DiskProblem } from "@chronik-effect/core/model/Registration.ts"
 import { Effect } from "effect"
 import type { ProblemList } from "../../observe/NodeHealth.ts"
+import { shortageOf } from "../directory/Shortage.ts"
 import { Signal } from "./WalSignal.ts"
 
 export interface WatchedLog {
@@ -24,7 +25,7 @@ export interface WatchedLog {
   readonly waitingMs: () => number
   readonly isOutOfSpace: () => boolean
   /** Returns the error that last kept the WAL from growing. */
-  readonly shortage: () => string
+  readonly shortage: () => Error | undefined
   /** Called after `problem` has changed. */
   readonly changed: () => void
 }
@@ -112,15 +113,17 @@ export class DiskWatch {
       const message = `A write or fsync in ${directory} has taken more than ${stallMs} ms (disk.stall.timeout.ms), so no records are stored. Check the volume; writes resume automatically when it responds.`
       return { kind: "disk-stalled", message }
     }
-    const cause = this.#log.shortage()
-    if (/\b(?:EMFILE|ENFILE)\b/.test(cause)) {
+    const error = this.#log.shortage()
+    const cause = error?.message ?? ""
+    if (shortageOf(error) === "descriptors") {
       const message = `No more files can be opened, so no records are stored. ${cause} Close client connections, or raise the limit (ulimit -n, or fs.file-max for ENFILE); writes resume automatically.`
       return { kind: "out-of-descriptors", message }
     }
-    const message = /\b(?:ENOSPC|EDQUOT|ESHORT)\b/.test(cause)
-      ? `The disk of ${directory} is full, so no records are stored. ${cause} Free space, delete a topic or lower its retention; writes resume automatically.`
-      : `The write-ahead log in ${directory} is full, so no records are stored. ${cause} Writes resume ` +
-        "automatically when that error is resolved."
+    const message =
+      shortageOf(error) === "space"
+        ? `The disk of ${directory} is full, so no records are stored. ${cause} Free space, delete a topic or lower its retention; writes resume automatically.`
+        : `The write-ahead log in ${directory} is full, so no records are stored. ${cause} Writes resume ` +
+          "automatically when that error is resolved."
     return { kind: "disk-full", message }
   }
 }

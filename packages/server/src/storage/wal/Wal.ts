@@ -47,7 +47,7 @@ export class WalCorrupt extends Data.TaggedError("WalCorrupt")<{
   }
 
   get finding(): string {
-    return `The write-ahead log is damaged at ${this.path}: ${this.reason.replace(/\.$/, "")}.`
+    return `The write-ahead log is damaged at ${this.path}: ${this.reason}`
   }
 
   override get message() {
@@ -302,7 +302,7 @@ export class Wal extends Context.Service<
      * a whole segment. Infinity means that the flusher is stuck and writers should not wait for it; `cause` then says
      * why.
      */
-    readonly reportFlushProgress: (part: number, cause?: string) => void
+    readonly reportFlushProgress: (part: number, cause?: Error) => void
     /**
      * Makes the next record start a new segment, if one is ready, so that the open segment can be flushed and released.
      */

@@ -18,9 +18,11 @@
  * metadata that the flusher waits for. They may use a segment beyond `segmentsMax`, and on a full disk they get space
  * from the reserve (`Reserve`, a file that sets disk space aside).
  */
+
 import { Deferred, Effect, Exit } from "effect"
 import { attemptDisk, type DiskError, diskCallback } from "../../io/disk/Disk.ts"
 import { openReserve } from "../directory/Reserve.ts"
+import { shortageOf } from "../directory/Shortage.ts"
 import { BackgroundPace, PACED_BYTES_MIN } from "./BackgroundPace.ts"
 import { SLICE_BYTES, syncOrYield, type WalFolder, type WalSegmentFile } from "./WalFile.ts"
 import type { WalSegments } from "./WalSegments.ts"
@@ -72,8 +74,8 @@ const AMPLE_SPACE_FACTOR = 16
 const RECOVERED_SHARE = 1 / 4
 const RETRY_AFTER_NO_SPACE = "1 second"
 
-/** Returns whether time or an operator can resolve the error. A short write is caused by a full disk. */
-const isShortage = (error: DiskError) => ["ENOSPC", "EDQUOT", "ESHORT", "EMFILE", "ENFILE"].includes(error.code)
+/** Returns whether the WAL waits for the error to end. It stops if a write or an fsync fails for lack of memory. */
+const isAwaited = (error: DiskError): boolean => shortageOf(error) === "space" || shortageOf(error) === "descriptors"
 
 export class WalMaintainer {
   /** The number of sealed segments that may wait for a quiet time to be flushed. */
@@ -94,7 +96,7 @@ export class WalMaintainer {
   #written = 0
   #noSpace = false
   #isWithheld = false
-  #shortage = ""
+  #shortage: Error | undefined
   /** The WAL's end address when a record was rejected for lack of space. Undefined once there is ample space again. */
   #ranOutAt: number | undefined
   /** Whether an essential record is waiting for space. */
@@ -114,7 +116,7 @@ export class WalMaintainer {
   }
 
   /** The error that last kept a file from being created or filled, or a segment from being flushed. */
-  get shortage(): string {
+  get shortage(): Error | undefined {
     return this.#shortage
   }
 
@@ -169,7 +171,7 @@ export class WalMaintainer {
   }
 
   /** See `Wal.reportFlushProgress`. */
-  reportFlushProgress(part: number, cause?: string): void {
+  reportFlushProgress(part: number, cause?: Error): void {
     if (cause !== undefined && !this.#noSpace) this.#shortage = cause
     this.#flushedPart = part === Number.POSITIVE_INFINITY ? part : Math.min(part, FLUSH_PROGRESS_MAX)
     this.#options.onProgress()
@@ -254,10 +256,10 @@ export class WalMaintainer {
         else if (outcome.success === "filledAhead") yield* pace.rest(SLICE_BYTES)
         continue
       }
-      if (!isShortage(outcome.failure)) return yield* Effect.fail(outcome.failure)
+      if (!isAwaited(outcome.failure)) return yield* Effect.fail(outcome.failure)
       yield* this.#segments.dropSpare()
       this.#noSpace = true
-      this.#shortage = outcome.failure.message
+      this.#shortage = outcome.failure
       this.#isReportingFailure = true
       this.#notifyProgress()
       this.#isReportingFailure = false
@@ -382,5 +384,5 @@ export class WalMaintainer {
       )
       return true
     }
-  ).pipe(Effect.catchIf(isShortage, () => Effect.succeed(false)))
+  ).pipe(Effect.catchIf(isAwaited, () => Effect.succeed(false)))
 }

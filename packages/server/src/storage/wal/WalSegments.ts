@@ -98,7 +98,7 @@ export class WalSegments {
     if (segment === undefined)
       throw new DiskError({ operation: "read", path: `WAL address ${address}`, code: "ENOENT" })
     const got = segment.file.read(into, at, length, address - segment.startAddress)
-    if (got < length) throw new DiskError({ operation: "read", path: segment.path, code: "ESHORT" })
+    if (got < length) throw new DiskError({ operation: "read", path: segment.path, code: "EOF" })
   }
 
   advance(endAddress: number): void {

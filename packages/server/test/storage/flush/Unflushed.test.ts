@@ -1,60 +1,105 @@
+import { isShortage } from "@chronik-effect/server/storage/directory/Shortage.ts"
 import { Effect } from "effect"
 import { expect, it, vi } from "vitest"
 import { SimulatedDisk } from "../../../../../test/durability/SimulatedDisk.ts"
+import { until } from "../../../../../test/support/Until.ts"
 import {
   appendWaiting,
   ModelLog,
   makeBatch,
   openStream,
   readAll,
+  SETTINGS,
   start,
-  topicIdOf
+  topicIdOf,
+  type World
 } from "../log/PartitionStoreWorld.ts"
 
 const run = <A>(effect: Effect.Effect<A, unknown>): Promise<A> => Effect.runPromise(effect)
 
-it.each(["ENAMETOOLONG", "EACCES", "EIO"])(
-  "a partition whose files fail with %s blocks no other and loses nothing",
-  (code) =>
-    run(
-      Effect.gen(function* () {
-        const disk = new SimulatedDisk(1)
-        const broken = (path: string) => path.includes(topicIdOf(2))
-        disk.reject = (operation, path) => (operation === "open" && broken(path) ? code : undefined)
-        const world = yield* start(disk.service)
-        const progress = vi.spyOn(world.wal, "reportFlushProgress")
-        const logs = [1, 2, 3].map((logId) => ({ store: openStream(world, logId), log: new ModelLog() }))
-        world.flusher.start()
-        const write = Effect.fnUntraced(function* (rounds: number) {
-          for (let i = 0; i < rounds; i++) {
-            for (const { store, log } of logs) {
-              // The broken partition gets less data than the others, but more than would be relocated anyway.
-              if (store.logId === 2 && i % 10 > 0) continue
-              log.add(yield* appendWaiting(world, store, makeBatch({ records: 1, bytes: 2_000 })))
-            }
-          }
-          yield* world.wal.awaitDurable
-          yield* world.flusher.idle
-        })
-        const check = Effect.gen(function* () {
+const openTopic = (world: World, topic: string, logId: number) =>
+  world.stores.open({ topic, topicId: topicIdOf(logId), partition: logId, logId, settings: () => SETTINGS })
+
+it.each([
+  ["ENAMETOOLONG", "t"],
+  ["EACCES", "t"],
+  ["EIO", "t"],
+  ["EIO", "errors.ENOSPC"],
+  ["EACCES", "EMFILE"]
+])("a partition whose files fail with %s blocks no other and loses nothing: topic %s", (code, topic) =>
+  run(
+    Effect.gen(function* () {
+      const disk = new SimulatedDisk(1)
+      const broken = (path: string) => path.includes(topicIdOf(2))
+      disk.reject = (operation, path) => (operation === "open" && broken(path) ? code : undefined)
+      const world = yield* start(disk.service)
+      const progress = vi.spyOn(world.wal, "reportFlushProgress")
+      const logs = [1, 2, 3].map((logId) => ({ store: openTopic(world, topic, logId), log: new ModelLog() }))
+      world.flusher.start()
+      const write = Effect.fnUntraced(function* (rounds: number) {
+        for (let i = 0; i < rounds; i++) {
           for (const { store, log } of logs) {
-            const bytes = yield* readAll(store, 0, log.end, 100_000)
-            expect(Buffer.compare(bytes, log.from(0))).toBe(0)
+            // The broken partition gets less data than the others, but more than would be relocated anyway.
+            if (store.logId === 2 && i % 10 > 0) continue
+            log.add(yield* appendWaiting(world, store, makeBatch({ records: 1, bytes: 2_000 })))
           }
-        })
-        yield* write(500)
-        expect(logs.map(({ store }) => store.segments.files.length > 0)).toEqual([true, false, true])
-        expect(world.wal.segments().length).toBeLessThan(4)
-        // A pause of the flusher would reject the writes of all partitions.
-        expect(progress.mock.calls.flatMap(([, cause]) => cause ?? [])).toEqual([])
-        yield* check
-        disk.reject = () => undefined
-        yield* write(200)
-        expect(logs[1]!.store.segments.files.length).toBeGreaterThan(0)
-        yield* check
-        yield* world.close
+        }
+        yield* world.wal.awaitDurable
+        yield* world.flusher.idle
       })
-    )
+      const check = Effect.gen(function* () {
+        for (const { store, log } of logs) {
+          const bytes = yield* readAll(store, 0, log.end, 100_000)
+          expect(Buffer.compare(bytes, log.from(0))).toBe(0)
+        }
+      })
+      yield* write(500)
+      expect(logs.map(({ store }) => store.segments.files.length > 0)).toEqual([true, false, true])
+      expect(world.wal.segments().length).toBeLessThan(4)
+      // A pause of the flusher would reject the writes of all partitions.
+      expect(progress.mock.calls.flatMap(([, cause]) => cause ?? [])).toEqual([])
+      yield* check
+      disk.reject = () => undefined
+      yield* write(200)
+      expect(logs[1]!.store.segments.files.length).toBeGreaterThan(0)
+      yield* check
+      yield* world.close
+    })
+  )
+)
+
+it.each([
+  ["open", "ENOSPC"],
+  ["write", "ENOSPC"],
+  ["write", "EDQUOT"],
+  ["write", "ESHORT"],
+  ["open", "EMFILE"],
+  ["open", "ENFILE"],
+  ["read", "EMFILE"],
+  ["read", "ENOMEM"],
+  ["write", "EAGAIN"]
+])("a flush whose %s fails with %s is paused, and fails no replica", (failing, code) =>
+  run(
+    Effect.gen(function* () {
+      const disk = new SimulatedDisk(1)
+      const world = yield* start(disk.service)
+      const progress = vi.spyOn(world.wal, "reportFlushProgress")
+      const store = openTopic(world, "errors.EIO", 1)
+      for (let i = 0; i < 400; i++) yield* appendWaiting(world, store, makeBatch({ records: 1, bytes: 2_000 }))
+      yield* world.wal.awaitDurable
+      // A flush reads the WAL, and writes the partition's files.
+      const folder = failing === "read" ? "/wal/" : topicIdOf(1)
+      disk.reject = (operation, path) => (operation === failing && path.includes(folder) ? code : undefined)
+      world.flusher.start()
+      yield* Effect.forkChild(world.flusher.idle)
+      const causes = () => progress.mock.calls.flatMap(([, cause]) => cause ?? [])
+      yield* until("the flush has failed", () => causes().length > 0 || store.failure !== undefined)
+      expect(store.failure).toBeUndefined()
+      expect(isShortage(causes()[0])).toBe(true)
+      disk.reject = () => undefined
+      yield* world.close
+    })
+  )
 )
 
 it("a truncation that fails on one partition's files blocks no other, and is not forgotten", () =>

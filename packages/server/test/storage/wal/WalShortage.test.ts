@@ -1,6 +1,8 @@
 /** The WAL when the disk or the process runs out of a resource, and when its files disappear. */
 import { WalRecordKind } from "@chronik-effect/core/wal/Block.ts"
+import { DiskError } from "@chronik-effect/server/io/disk/Disk.ts"
 import { NodeHealth, ProblemList } from "@chronik-effect/server/observe/NodeHealth.ts"
+import { storageError } from "@chronik-effect/server/storage/segment/StorageError.ts"
 import { liveName } from "@chronik-effect/server/storage/wal/WalFile.ts"
 import { expect, it } from "@effect/vitest"
 import { Effect, Fiber } from "effect"
@@ -73,11 +75,25 @@ it.effect("a log that is full because the flusher has no file descriptors says s
     const { node, problems } = yield* startWatched(new SimulatedDisk(1), 3)
     node.wal.reportFlushProgress(
       Number.POSITIVE_INFINITY,
-      'The disk operation "open" failed on /data/topics/t-0/0.log: EMFILE.'
+      storageError(
+        "/data/topics/t-0",
+        new DiskError({ operation: "open", path: "/data/topics/t-0/0.log", code: "EMFILE" })
+      )
     )
     yield* fillUp(node)
     yield* pass(1)
     expect(problems()).toEqual([expect.stringMatching(/^out-of-descriptors: .*t-0/)])
+  })
+)
+
+it.effect("the name of a topic does not decide why the log is full", () =>
+  Effect.gen(function* () {
+    const { node, problems } = yield* startWatched(new SimulatedDisk(1), 3)
+    const error = new DiskError({ operation: "write", path: "/data/topics/errors.EMFILE-0/0.log", code: "ENOSPC" })
+    node.wal.reportFlushProgress(Number.POSITIVE_INFINITY, error)
+    yield* fillUp(node)
+    yield* pass(1)
+    expect(problems()).toEqual([expect.stringContaining("disk-full: The disk of /data/wal is full")])
   })
 )
 
