@@ -7,10 +7,19 @@
  */
 export type StoreValues = ReadonlyMap<string, string>
 
+export interface StoresInUse {
+  /** The certificates that the port presents, as PEM. */
+  readonly cert?: string | undefined
+  /** The certificates that the port trusts, as PEM. */
+  readonly ca?: string | undefined
+  /** Why the changed files cannot be used. */
+  readonly rejection?: string | undefined
+}
+
 export class LiveStores {
   values: StoreValues = new Map()
   /** One check per TLS port. Each returns the reason why its port could not use these values, if any. */
   readonly checks = new Set<(values: StoreValues) => string | undefined>()
-  /** By port, a function that returns the certificates that it presents and trusts now, as PEM. */
-  readonly inUse = new Map<string, () => { readonly cert?: string | undefined; readonly ca?: string | undefined }>()
+  /** By port, a function that returns what it uses now. */
+  readonly inUse = new Map<string, () => StoresInUse>()
 }

@@ -73,6 +73,8 @@ export interface StartGate {
   /** Whether the listeners reject clients, which could otherwise auto-create a topic or act before an ACL exists. */
   isClosed: boolean
   isReady: boolean
+  /** Why the last attempt to apply the file failed. */
+  failure?: { readonly path: string; readonly cause: string } | undefined
 }
 
 /** A node's settings, from whichever source. */

@@ -5,13 +5,12 @@
  * and supervised.
  */
 
-import { constants, readFileSync, statSync } from "node:fs"
+import { readFileSync } from "node:fs"
 import { flushCompileCache } from "node:module"
-import { join, resolve } from "node:path"
+import { resolve } from "node:path"
 import { unitWarnings } from "@chronik-effect/core/config/RetentionChange.ts"
 import { CliFailure, EXIT_FAILED, EXIT_USAGE, usage } from "@chronik-effect/platform/terminal/CliFailure.ts"
 import { print, stderr, stdout } from "@chronik-effect/platform/terminal/Output.ts"
-import { shellWord } from "@chronik-effect/platform/terminal/ShellWord.ts"
 import { DEFAULT_ADMIN } from "@chronik-effect/server/config/NodeConfig.ts"
 import type { NodeConfigValues } from "@chronik-effect/server/config/NodeSettings.ts"
 import { explainStart } from "@chronik-effect/server/config/StartErrors.ts"
@@ -78,7 +77,6 @@ export async function serve(parsed: Parsed): Promise<number> {
   const { report } = node
   // The banner of the pretty format includes this warning.
   if (config.logFormat !== "pretty") openWarnings(report.listeners).forEach(warn)
-  if (restrictsClients(values) && report.dataDir !== undefined) warnIfReadable(report.dataDir, warn)
   if (report.dataDir !== undefined) directoryWarnings(directoryFacts(report.dataDir)).forEach(warn)
   if (config.archive !== undefined && !isUrl(config.archive))
     archiveWarnings(config.archive, report.dataDir).forEach(warn)
@@ -110,18 +108,6 @@ async function checkStore(location: string): Promise<void> {
       ({ reason, message }) =>
         new CliFailure(`Cannot use --archive. ${message}`, reason === "rejected" ? EXIT_USAGE : EXIT_FAILED)
     )
-  )
-}
-
-/**
- * Warns if other users can read the data directory, whose WAL holds records and SCRAM keys. This happens if an older
- * release created the directory, because the permissions are never changed.
- */
-function warnIfReadable(dataDir: string, warn: (message: string) => void): void {
-  const isOpen = (path: string) => (statSync(path).mode & constants.S_IXOTH) !== 0
-  if (process.platform === "win32" || !isOpen(dataDir) || !isOpen(join(dataDir, "wal"))) return
-  warn(
-    `Every user of this host can read the records and credentials in ${dataDir}. Run: chmod o-rwx ${shellWord(dataDir)}`
   )
 }
 

@@ -36,7 +36,8 @@ export function withFile({ values, startNode }: Mode, path: string, log: ApplyLo
       const { failure } = result
       if (isStandalone)
         throw failure instanceof CliFailure ? failure : new CliFailure(`Cannot apply ${path}. ${failure.message}`)
-      const reason = failure instanceof CliFailure ? failure.lines[1] : failure.message
+      const reason = failure instanceof CliFailure ? (failure.lines[1] ?? failure.message) : failure.message
+      gate.failure = { path, cause: reason }
       log.warn(`The node is not ready until it has applied its file, and tries again. ${reason}`)
       await pause(pauseMs)
     }
