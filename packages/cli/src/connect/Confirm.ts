@@ -5,6 +5,8 @@
 
 import type { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
 import { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
+import { needsConfirmation } from "@chronik-effect/core/admin/Notices.ts"
+import type { Finding } from "@chronik-effect/core/model/Reason.ts"
 import { type Prepared, prepare } from "@chronik-effect/plans/engine/Engine.ts"
 import type { Kind, Plan } from "@chronik-effect/plans/engine/Plan.ts"
 import { CliFailure } from "@chronik-effect/platform/terminal/CliFailure.ts"
@@ -13,7 +15,7 @@ import * as Effect from "effect/Effect"
 import type { Parsed } from "../args/Command.ts"
 import { isSet } from "../args/Flags.ts"
 
-export type ShownPlan = Pick<Plan, "effects" | "warnings" | "unknowns">
+export type ShownPlan = Pick<Plan, "effects" | "warnings" | "unknowns"> & Partial<Pick<Plan, "findings">>
 
 /** The member of a `Prepared` to run. After a question, time has passed, so the plan must be checked again. */
 export type Step = "apply" | "perform"
@@ -36,8 +38,27 @@ const answer: Effect.Effect<string> = Effect.acquireUseRelease(
   (lines) => Effect.sync(() => lines.close())
 )
 
+/** Returns the flag that follows a finding's advice. */
+function hintOf({ reason }: Finding): string {
+  if (reason._tag === "quota-wildcard") return ` Use --default-${reason.type}.`
+  if (reason._tag === "quota-overridden") return " For the default user, use --default-user."
+  return reason._tag === "key-partitioner" ? " To name the partition, use --partition." : ""
+}
+
+const textOf = (finding: Finding): string => finding.message + hintOf(finding)
+
+export function warnAboutFindings(findings: ReadonlyArray<Finding>): void {
+  for (const finding of findings) warn(textOf(finding))
+}
+
+/** The warnings come last, next to the question. */
+const textsOf = ({ unknowns, warnings, findings }: ShownPlan): ReadonlyArray<string> =>
+  findings === undefined
+    ? [...unknowns, ...warnings]
+    : ["unknown", "warning"].flatMap((level) => findings.filter((one) => one.level === level).map(textOf))
+
 export function warnAbout(plans: ReadonlyArray<ShownPlan>): void {
-  for (const text of new Set(plans.flatMap(({ unknowns, warnings }) => [...unknowns, ...warnings]))) warn(text)
+  for (const text of new Set(plans.flatMap(textsOf))) warn(text)
 }
 
 /** Prints plans, and asks once for all of them. Returns undefined in a dry run, and fails if the answer is no. */
@@ -52,7 +73,7 @@ export const confirm = Effect.fnUntraced(function* (
   warnAbout(plans)
   if (isDryRun) return void print(`Dry run: nothing ${effects.length > 0 ? "has changed" : "would change"}.`)
   const mayAsk = !isSet(parsed, "yes") && !process.env.CI && stderr.isTerminal && hasTerminalInput()
-  if (!mayAsk || plans.every(({ warnings }) => warnings.length === 0)) return "perform"
+  if (!mayAsk || !plans.some(needsConfirmation)) return "perform"
   if (/^y(es)?$/i.test((yield* answer).trim())) return "apply"
   return yield* Effect.fail(new CliFailure("Cancelled. This change was not made."))
 })

@@ -6,6 +6,7 @@
  */
 
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
+import { type Finding, findingOf, type Sentences } from "@chronik-effect/core/model/Reason.ts"
 import { DescribeQuorumApi } from "@chronik-effect/core/protocol/messages/55_DescribeQuorum.ts"
 import * as Effect from "effect/Effect"
 import { brokerError, type ClientError } from "../connection/ClientError.ts"
@@ -34,26 +35,38 @@ export const setDesiredMembership = (
 
 const NAMED_MAX = 5
 
-const topicsOf = (partitions: ClusterStatus["partitions"]): string => {
+const topicsOf = (partitions: ReadonlyArray<{ readonly topic: string }>): string => {
   const topics = [...new Set(partitions.map(({ topic }) => topic))]
   const more = topics.length > NAMED_MAX ? ` and ${topics.length - NAMED_MAX} more topics` : ""
   return `${topics.slice(0, NAMED_MAX).join(", ")}${more}`
 }
 
-/**
- * Returns an error message if a leaving node has replicas that cannot be moved, because their partitions have no leader
- * to copy from.
- */
-export const leavingProblem = ({ partitions }: ClusterStatus, node: number): string | undefined => {
-  const stuck = partitions.filter(({ leader, replicas }) => leader < 0 && replicas.includes(node))
-  if (stuck.length === 0) return undefined
-  return (
-    `Node ${node} cannot leave yet: partitions of ${topicsOf(stuck)} have no leader to copy from. Start the ` +
+/** A leaving node has replicas that cannot be moved, because their partitions have no leader to copy from. */
+type LeavingReason = {
+  readonly _tag: "no-leader-to-copy"
+  readonly node: number
+  readonly partitions: ReadonlyArray<{ readonly topic: string; readonly partition: number }>
+}
+
+const SENTENCES: Sentences<LeavingReason> = {
+  "no-leader-to-copy": ({ node, partitions }) =>
+    `Node ${node} cannot leave yet: partitions of ${topicsOf(partitions)} have no leader to copy from. Start the ` +
     "nodes that hold them. If their disks are lost, elect a surviving replica with " +
     `unclean.leader.election.enable=true. If no replica survives, run "cluster reset-partition ` +
-    `${stuck[0]!.topic} --partition ${stuck[0]!.partition}". Both lose records.`
-  )
+    `${partitions[0]!.topic} --partition ${partitions[0]!.partition}". Both lose records.`
 }
+
+export const leavingFindings = (status: ClusterStatus, node: number): ReadonlyArray<Finding> => {
+  const partitions = status.partitions
+    .filter(({ leader, replicas }) => leader < 0 && replicas.includes(node))
+    .map(({ topic, partition }) => ({ topic, partition }))
+  return partitions.length === 0
+    ? []
+    : [findingOf("warning", SENTENCES, { _tag: "no-leader-to-copy", node, partitions })]
+}
+
+export const leavingProblem = (status: ClusterStatus, node: number): string | undefined =>
+  leavingFindings(status, node)[0]?.message
 
 /**
  * Returns an error message if removing the node would leave topics with fewer replicas. `overrideOption` names the option that

@@ -58,8 +58,8 @@ const TOPIC_RESOURCE = 2
 const BROKER_DEFAULT = -1
 
 export const createTopic = Effect.fn("TopicAdmin.createTopic")(
-  (client: KafkaClient, topic: NewTopic): Effect.Effect<CreatedTopic, ClientError> =>
-    Effect.map(requestTopic(client, topic, false), (created) => ({
+  (client: KafkaClient, topic: NewTopic, validateOnly = false): Effect.Effect<CreatedTopic, ClientError> =>
+    Effect.map(requestTopic(client, topic, validateOnly), (created) => ({
       partitions: created.numPartitions,
       replicationFactor: created.replicationFactor,
       configs: created.configs ?? []

@@ -1,5 +1,7 @@
-/** The warning about topics that cannot survive the loss of a node, shared by the commands that show it. */
+/** The warning about topics that cannot survive the loss of a node, for every operation that creates or finds one. */
+
 import { SAFE_REPLICAS } from "@chronik-effect/core/metadata/Replicas.ts"
+import { type Finding, findingOf, type Sentences } from "@chronik-effect/core/model/Reason.ts"
 import { plural } from "@chronik-effect/core/text/Plural.ts"
 
 const NAMED_MAX = 20
@@ -25,3 +27,24 @@ export const fewReplicasWarning = (topics: ReadonlyArray<string>, replicas: numb
       : "Such a partition rejects writes while either node is down, even during a rolling restart."
   return `${subject} only ${plural(replicas, "replica")}. ${risk} ${fewReplicasRemedy(nodes, only)}`
 }
+
+export type FewReplicasReason = {
+  readonly _tag: "few-replicas"
+  readonly topic: string
+  readonly replicas: number
+  readonly nodes: number
+}
+
+const SENTENCES: Sentences<FewReplicasReason> = {
+  "few-replicas": ({ topic, replicas, nodes }) => fewReplicasWarning([topic], replicas, nodes)
+}
+
+/** Returns the warning about a new topic, if it has too few replicas. */
+export const fewReplicasFindings = (
+  topic: string,
+  replicas: number,
+  nodes: number
+): ReadonlyArray<Finding<FewReplicasReason>> =>
+  hasFewReplicas(replicas, nodes)
+    ? [findingOf("warning", SENTENCES, { _tag: "few-replicas", topic, replicas, nodes })]
+    : []

@@ -1,4 +1,5 @@
 /** The dialog of every destructive action. It shows the node's plan for a change, and applies exactly that plan. */
+import { needsConfirmation } from "@chronik-effect/core/admin/Notices.ts"
 import type { ComponentChildren } from "preact"
 import { useEffect, useState } from "preact/hooks"
 import { CallError, call, type Payload, type Success } from "../api/Calls.ts"
@@ -26,7 +27,7 @@ interface Planned {
 }
 
 /** Never returns the plan of an earlier input, and never replaces a plan unless `round` changes. */
-function usePlan(change: Change | undefined, round: number): Planned {
+export function usePlan(change: Change | undefined, round: number): Planned {
   const [last, setLast] = useState<Planned & { readonly input: string }>()
   const input = JSON.stringify([change, round])
   useEffect(() => {
@@ -110,7 +111,7 @@ export function PlanDialog({ change, ready = true, fits, isDangerous = true, onD
   const { plan, error: planError } = usePlan(change, round)
   const [accepted, setAccepted] = useState<Plan>()
   const { busy, error, run } = useAction()
-  const hasWarnings = plan !== undefined && plan.warnings.length > 0
+  const hasWarnings = plan !== undefined && needsConfirmation(plan)
   const apply = async (shown: Plan) => {
     try {
       await call("ApplyPlan", { id: shown.id, basis: shown.basis, change: withSecrets(shown, change) })

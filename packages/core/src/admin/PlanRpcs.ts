@@ -1,4 +1,5 @@
 /** Admin calls that show the effects of a destructive call, and then make exactly that change. */
+
 import { Rpc } from "effect/rpc"
 import * as Schema from "effect/Schema"
 import { CreateAcls, DeleteAcls, DeleteUser, SetPassword } from "./AccessRpcs.ts"
@@ -9,9 +10,10 @@ import { DeleteGroup, DeleteOffsets, ResetGroup, ResetTo } from "./GroupRpcs.ts"
 import { Discard } from "./JobRpcs.ts"
 import { openLiterals } from "./Literals.ts"
 import { AlterQuotas } from "./QuotaRpcs.ts"
+import { Finding } from "./Reasons.ts"
 import { DeleteSchemaVersion, DeleteSubject, SetCompatibility } from "./SchemaRpcs.ts"
 import { ExpireDelegationToken } from "./TokenRpcs.ts"
-import { AddPartitions, DeleteTopic } from "./TopicRpcs.ts"
+import { AddPartitions, CreateTopic, DeleteTopic } from "./TopicRpcs.ts"
 import { AbortTransaction } from "./TransactionRpcs.ts"
 
 const change = <const Call extends string, const Fields extends Schema.Struct.Fields>(call: Call, fields: Fields) =>
@@ -23,11 +25,12 @@ const moves = Schema.optional(
 const Move = Schema.Struct({ topic: Schema.String, partition: Schema.Int, offset: Schema.Int })
 
 /**
- * The name of a destructive call, with the request of that call. Some changes have further fields, with which a plan
+ * The name of a destructive call or of `createTopic`, with its request. Some changes have further fields, with which a plan
  * fixes their scope. `deleteRecords` takes either one `partition` or a list of `offsets`. For `setCompatibility`, a
  * null `subject` means the registry's default level.
  */
 export const Change = Schema.Union([
+  change("createTopic", CreateTopic.payloadSchema.fields),
   change("deleteTopic", { ...DeleteTopic.payloadSchema.fields, topicId: Schema.optional(Schema.String) }),
   change("deleteRecords", {
     topic: Schema.String,
@@ -115,7 +118,9 @@ export const ChangePlan = Schema.Struct({
   /** The reasons why the change is likely to be a mistake. */
   warnings: Schema.Array(Schema.String),
   /** What the plan could not find out, and why. */
-  unknowns: Schema.Array(Schema.String)
+  unknowns: Schema.Array(Schema.String),
+  /** The warnings and the unknowns, each with its reason. Older releases omit this field. */
+  findings: Schema.optional(Schema.Array(Finding))
 })
 export type ChangePlan = typeof ChangePlan.Type
 

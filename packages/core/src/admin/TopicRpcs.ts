@@ -1,8 +1,10 @@
 /** Admin calls that list, describe and change topics. */
+
 import { Rpc } from "effect/rpc"
 import * as Schema from "effect/Schema"
 import { InvalidInput, RequestError, ResourceError } from "./AdminErrors.ts"
 import { ConfigsAsked } from "./ConfigRpcs.ts"
+import { Finding } from "./Reasons.ts"
 
 export const TopicSummary = Schema.Struct({
   topic: Schema.String,
@@ -89,7 +91,12 @@ export const CreateTopic = Rpc.make("CreateTopic", {
     replicationFactor: Schema.optional(Schema.Int),
     configs: Schema.optional(ConfigsAsked)
   },
-  success: Schema.Struct({ partitions: Schema.Int, replicationFactor: Schema.Int }),
+  success: Schema.Struct({
+    partitions: Schema.Int,
+    replicationFactor: Schema.Int,
+    /** What you should know about the new topic, such as too few replicas. Absent if there is nothing. */
+    findings: Schema.optional(Schema.Array(Finding))
+  }),
   error: RequestError
 })
 

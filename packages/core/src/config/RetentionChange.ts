@@ -2,6 +2,7 @@
  * Describes the changes that make a topic lose data, for the warnings of the node and the command line. Kafka accepts
  * all of these changes, so none is rejected.
  */
+import { type Finding, findingOf, type Sentences } from "../model/Reason.ts"
 import type { TopicSettings } from "./TopicSettings.ts"
 
 export type RetentionRules = Pick<TopicSettings, "deletes" | "compacts" | "retentionMs" | "retentionBytes">
@@ -43,18 +44,42 @@ const SHORT_RETENTION_MS = 3_600_000
 const SMALL_RETENTION_BYTES = 1024 * 1024
 const DAY_SECONDS = 86_400
 
-/** Returns a warning if a config is a retention limit that, as the user wrote it, is probably meant in another unit. */
-export function unitWarning(name: string, text: string = ""): string | undefined {
+/** `value` is the config's value as the user wrote it. */
+export type UnitReason = {
+  readonly _tag: "retention-unit"
+  readonly config: string
+  readonly value: string
+  readonly unit: "bytes" | "minutes" | "milliseconds"
+}
+
+const UNIT_SENTENCES: Sentences<UnitReason> = {
+  "retention-unit": ({ config, value, unit }) =>
+    ({
+      bytes: `${config}=${value} is in bytes. If you meant another unit, add it, as in ${config}=10GB. For no limit, use -1.`,
+      minutes: `${config}=${value} means minutes. If you meant months, use days, as in ${config}=30d.`,
+      milliseconds: `${config}=${value} keeps records for only ${durationInWords(Number(value))}. If you meant another unit, add it, as in ${config}=7d.`
+    })[unit]
+}
+
+function doubtfulUnit(name: string, text: string): UnitReason["unit"] | undefined {
   const bare = /^\d+$/.test(text) ? Number(text) : Number.NaN
-  if (/^(log\.)?retention\.bytes$/.test(name) && bare < SMALL_RETENTION_BYTES)
-    return `${name}=${text} is in bytes. If you meant another unit, add it, as in ${name}=10GB. For no limit, use -1.`
+  if (/^(log\.)?retention\.bytes$/.test(name) && bare < SMALL_RETENTION_BYTES) return "bytes"
   if (!/^(log\.)?retention\.ms$/.test(name)) return undefined
-  if (/\d\s*M$/.test(text)) return `${name}=${text} means minutes. If you meant months, use days, as in ${name}=30d.`
+  if (/\d\s*M$/.test(text)) return "minutes"
   // Such a number is whole days if read as seconds, but not even whole minutes as milliseconds.
   const looksLikeSeconds = bare % DAY_SECONDS === 0 && bare % 60_000 !== 0
-  if (!(bare < SHORT_RETENTION_MS || looksLikeSeconds)) return undefined
-  return `${name}=${text} keeps records for only ${durationInWords(bare)}. If you meant another unit, add it, as in ${name}=7d.`
+  return bare < SHORT_RETENTION_MS || looksLikeSeconds ? "milliseconds" : undefined
 }
+
+/** Returns a warning if a config is a retention limit that, as the user wrote it, is probably meant in another unit. */
+export function unitFindings(config: string, value: string = ""): ReadonlyArray<Finding<UnitReason>> {
+  const unit = doubtfulUnit(config, value)
+  return unit === undefined
+    ? []
+    : [findingOf("warning", UNIT_SENTENCES, { _tag: "retention-unit", config, value, unit })]
+}
+
+export const unitWarning = (name: string, text?: string): string | undefined => unitFindings(name, text)[0]?.message
 
 export const unitWarnings = (configs: Iterable<readonly [name: string, text: string]>): ReadonlyArray<string> =>
   [...configs].flatMap(([name, text]) => unitWarning(name, text) ?? [])

@@ -2,6 +2,7 @@
  * The size configs for which Kafka allows more than this broker does. A higher value is lowered before it is stored, so
  * that a configuration for Kafka works, and DescribeConfigs reports the limit that applies.
  */
+import { type Finding, findingOf, messagesOf, type Sentences } from "../model/Reason.ts"
 import { BROKER_CONFIGS } from "./BrokerConfigDefinitions.ts"
 import { MAX_MESSAGE_BYTES_LIMIT } from "./TopicConfig.ts"
 
@@ -26,12 +27,26 @@ export function withinSizeLimit(name: string, text: string): string {
   return value > limit && value < 2 ** (BROKER_CONFIGS.get(name)?.type === "long" ? 63 : 31) ? `${limit}` : text
 }
 
+export type SizeReason = {
+  readonly _tag: "size-lowered"
+  readonly config: string
+  readonly value: string
+  readonly limit: number
+}
+
+const SENTENCES: Sentences<SizeReason> = {
+  "size-lowered": ({ config, value, limit }) =>
+    `${config}=${value} is lowered to ${limit}, the most that chronik-effect supports. ${LIMITS.get(config)![1]}.`
+}
+
+type Configs = ReadonlyArray<{ readonly name: string; readonly value?: string | null }>
+
 /** Returns a warning for each config that `withinSizeLimit` lowers. */
-export const sizeWarnings = (
-  configs: ReadonlyArray<{ readonly name: string; readonly value?: string | null }>
-): ReadonlyArray<string> =>
+export const sizeFindings = (configs: Configs): ReadonlyArray<Finding<SizeReason>> =>
   configs.flatMap(({ name, value }) => {
     if (!value || withinSizeLimit(name, value) === value) return []
-    const [limit, effect] = LIMITS.get(name)!
-    return `${name}=${value.trim()} is lowered to ${limit}, the most that chronik-effect supports. ${effect}.`
+    const [limit] = LIMITS.get(name)!
+    return findingOf("warning", SENTENCES, { _tag: "size-lowered", config: name, value: value.trim(), limit })
   })
+
+export const sizeWarnings = (configs: Configs): ReadonlyArray<string> => messagesOf(sizeFindings(configs), "warning")

@@ -8,12 +8,14 @@ import { ClientError, clientError } from "@chronik-effect/client/connection/Clie
 import { RetryMsMax } from "@chronik-effect/client/connection/Retry.ts"
 import { makeUuid } from "@chronik-effect/core/base/Uuid.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
+import { type Finding, messagesOf } from "@chronik-effect/core/model/Reason.ts"
 import { runtime } from "@chronik-effect/platform/runtime/Runtime.ts"
 import * as Clock from "effect/Clock"
 import * as Effect from "effect/Effect"
 import * as Predicate from "effect/Predicate"
 import type { Attempts } from "./Attempts.ts"
-import { type Kind, type Look, type Plan, verdictOf } from "./Plan.ts"
+import { unchecked } from "./Checks.ts"
+import { distinct, type Kind, type Look, type Plan, verdictOf } from "./Plan.ts"
 import { GroupsMax } from "./Readers.ts"
 
 const LOOK_MS = 4_000
@@ -49,29 +51,30 @@ export interface Prepared<Result = unknown, E = ClientError, C = Plan["change"],
   readonly perform: Effect.Effect<Result, E>
 }
 
-const decideNow = Effect.fn("Plan.observe")(function* <C, Seen, Result, Target, E>(
+/** Observes and decides. Its findings are the warnings, followed by the unknowns. */
+export const decideNow = Effect.fn("Plan.observe")(function* <C, Seen, Result, Target, E>(
   kind: Kind<C, Seen, Result, Target, E>,
   target: Target,
   change: C,
   allLooksMs: number = ALL_LOOKS_MS
 ) {
-  const unknowns = new Set<string>()
+  const unknowns: Array<Finding> = []
   const endMs = (yield* Clock.currentTimeMillis) + allLooksMs
   const retryMs = Math.min(RETRY_MS, yield* RetryMsMax)
-  const late = Effect.fail({ message: "The cluster did not respond in time." })
-  const look: Look = (what, observation) =>
+  const late = Effect.fail(clientError("timeout", "The cluster did not respond in time."))
+  const look: Look = (check, observation) =>
     Clock.currentTimeMillis.pipe(
       Effect.map((nowMs) => Math.min(LOOK_MS, endMs - nowMs)),
       Effect.flatMap((duration) =>
         duration > 0 ? Effect.timeoutOrElse(observation, { duration, orElse: () => late }) : late
       ),
       Effect.provideService(RetryMsMax, retryMs),
-      Effect.catch(({ message }) =>
-        Effect.sync(() => void unknowns.add(`Could not check ${what}. ${message.replace(/(?<![.?])$/, ".")}`))
-      )
+      Effect.catch((error) => Effect.sync(() => void unknowns.push(unchecked(check, error))))
     )
   const seen = yield* kind.observe(target, change, look)
-  return { ...kind.decide(seen, change), seen, unknowns: [...unknowns].sort() }
+  const { warnings, ...decision } = kind.decide(seen, change)
+  unknowns.sort((a, b) => (a.message < b.message ? -1 : 1))
+  return { ...decision, seen, findings: distinct([...warnings, ...unknowns]) }
 })
 
 /** Fails unless the plan's basis still holds. The error of a stale plan has the kind `stale`. */
@@ -82,11 +85,12 @@ export const checkPlan = Effect.fn("Plan.check")(function* <C, Seen, Result, Tar
 ): Effect.fn.Return<void, E | ClientError> {
   // The readers of a topic change with ordinary traffic, so they are in no basis.
   const decided = Effect.provideService(decideNow(kind, target, plan.change), GroupsMax, 0)
-  const { basis, unknowns } = yield* Effect.mapError(decided, (error) =>
+  const { basis, findings } = yield* Effect.mapError(decided, (error) =>
     isMissing(error) ? stale("what it would change no longer exists") : error
   )
   const verdict = verdictOf(plan.basis, basis)
   if (verdict._tag === "Current") return
+  const unknowns = messagesOf(findings, "unknown")
   if (verdict._tag === "Unverified" && unknowns.length > 0) {
     // Trying again would not help an invalid change.
     if (kind.validate) yield* kind.validate(target, plan.change)
@@ -103,21 +107,21 @@ export const prepare = Effect.fn("Plan.prepare")(function* <C, Seen, Result, Tar
   asked: NoInfer<C>
 ): Effect.fn.Return<Prepared<Result, E, C, Seen>, E> {
   if (kind.validate) yield* kind.validate(target, asked)
-  const {
-    change,
-    shown = change,
-    effects,
-    warnings,
-    unknowns,
-    basis: facts,
-    seen
-  } = yield* decideNow(kind, target, asked)
+  const { change, shown = change, effects, findings, basis: facts, seen } = yield* decideNow(kind, target, asked)
   const basis = Object.fromEntries(
     Object.entries(facts).flatMap(([fact, value]) => (value === undefined ? [] : [[fact, value] as const]))
   )
   const perform = yield* Effect.cached(Effect.suspend(() => kind.perform(target, change)))
   return {
-    plan: { id: makeUuid(runtime.randomBytes(16)), change: shown, effects, warnings, unknowns, basis },
+    plan: {
+      id: makeUuid(runtime.randomBytes(16)),
+      change: shown,
+      effects,
+      warnings: messagesOf(findings, "warning"),
+      unknowns: messagesOf(findings, "unknown"),
+      findings,
+      basis
+    },
     seen,
     apply: Effect.andThen(checkPlan(kind, target, { change, basis }), perform),
     perform
@@ -145,14 +149,14 @@ export const applyOnce = Effect.fn("Plan.apply")(function* <C, Seen, Result, Tar
   return { repeated: false, result }
 })
 
-/** Returns the warnings that a short observation finds, for a change that is made without a plan. */
-export const warningsOf = <C, Seen, Result, Target, E>(
+/** Returns the findings of a short observation, for a change that is made without a plan. */
+export const findingsOf = <C, Seen, Result, Target, E>(
   kind: Kind<C, Seen, Result, Target, E>,
   target: Target,
   change: C
-): Effect.Effect<ReadonlyArray<string>> =>
+): Effect.Effect<ReadonlyArray<Finding>> =>
   decideNow(kind, target, change, GLANCE_MS).pipe(
-    Effect.map(({ warnings }) => warnings),
+    Effect.map(({ findings }) => findings),
     Effect.provideService(RetryMsMax, 0),
     Effect.provideService(GroupsMax, GLANCE_GROUPS),
     Effect.timeout(GLANCE_MS + RETRY_MS),

@@ -47,7 +47,9 @@ export const lookAtTopic = Effect.fnUntraced(function* (
   if (topic?.errorCode === ErrorCode.NONE) return topic
   const isMissing = topic === undefined || topic.errorCode === ErrorCode.INVALID_TOPIC_EXCEPTION
   const error = brokerError(isMissing ? MISSING : topic.errorCode, `Topic ${name}`)
-  return error.code === MISSING ? yield* notRetriable(error) : yield* look(`topic ${name}`, Effect.fail(error))
+  return error.code === MISSING
+    ? yield* notRetriable(error)
+    : yield* look({ _tag: "topic", topic: name }, Effect.fail(error))
 })
 
 /** Fails at once if a partition does not exist, whereas a request for it would be retried until the timeout. */

@@ -4,12 +4,18 @@ import type { ClientError } from "@chronik-effect/client/connection/ClientError.
 import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 import type { Change, ChangePlan, PlanEffect } from "@chronik-effect/core/admin/PlanRpcs.ts"
 import { utf8Bytes } from "@chronik-effect/core/base/Bytes.ts"
+import { type Finding, findingOf, type Reason, type Sentences } from "@chronik-effect/core/model/Reason.ts"
 import { murmur2 } from "@chronik-effect/core/record/Partitioner.ts"
 import type * as Effect from "effect/Effect"
+import type { Check, Failure } from "./Checks.ts"
 
+export { counted, digits, listed } from "./Wording.ts"
 export type { Change, PlanEffect }
 export type ChangeOf<Call extends Change["call"]> = Extract<Change, { readonly call: Call }>
-export type Plan<C = Change> = Omit<ChangePlan, "change"> & { readonly change: C }
+export type Plan<C = Change> = Omit<ChangePlan, "change" | "findings"> & {
+  readonly change: C
+  readonly findings: ReadonlyArray<Finding>
+}
 
 /**
  * Facts by their description, such as "the id of topic orders". A fact that could not be observed is undefined. A fact
@@ -23,18 +29,15 @@ export interface Decision<C> {
   /** The same without its secrets, if it has any. */
   readonly shown?: C
   readonly effects: ReadonlyArray<PlanEffect>
-  readonly warnings: ReadonlyArray<string>
+  readonly warnings: ReadonlyArray<Finding>
   readonly basis: Basis
 }
 
 /**
  * Makes an observation that the change itself does not need. If it fails or is slow, the result is undefined, and the
- * plan says "Could not check `what`".
+ * plan has an unknown with the tag `unchecked`.
  */
-export type Look = <A>(
-  what: string,
-  observation: Effect.Effect<A, { readonly message: string }>
-) => Effect.Effect<A | undefined>
+export type Look = <A>(check: Check, observation: Effect.Effect<A, Failure>) => Effect.Effect<A | undefined>
 
 /** One kind of change. `observe` and `decide` get the pinned change when a plan is applied. */
 export interface Kind<C, Seen, Result = void, Target = KafkaClient, E = ClientError> {
@@ -72,21 +75,22 @@ export function verdictOf(planned: Plan["basis"], present: Basis): Verdict {
   return verdict
 }
 
-export const digits = (count: number): string => String(count).replace(/\B(?=(\d{3})+$)/g, ",")
-
-/** Returns a count with its noun, such as "1,200 records". */
-export const counted = (count: number, noun: string): string => `${digits(count)} ${noun}${count === 1 ? "" : "s"}`
-
-const LISTED_MAX = 10
-
-/** Joins the first items, and counts the others. */
-export const listed = (items: ReadonlyArray<string>): string =>
-  items.slice(0, LISTED_MAX).join(", ") +
-  (items.length > LISTED_MAX ? ` and ${digits(items.length - LISTED_MAX)} more` : "")
-
 /** Returns the effects or warnings whose condition holds. */
 export const present = <A>(items: ReadonlyArray<A | false | "" | null | undefined>): ReadonlyArray<A> =>
   items.filter((item): item is A => Boolean(item))
+
+/** Returns a warning for each reason whose condition holds. */
+export const warningsFrom = <R extends Reason>(
+  sentences: Sentences<R>,
+  reasons: ReadonlyArray<NoInfer<R> | false | undefined>
+): ReadonlyArray<Finding<R>> => present(reasons).map((reason) => findingOf("warning", sentences, reason))
+
+export const reasonKey = ({ reason }: Finding): string => JSON.stringify(reason)
+
+/** Drops the findings that repeat an earlier reason. */
+export const distinct = (findings: ReadonlyArray<Finding>): ReadonlyArray<Finding> => [
+  ...new Map(findings.map((one) => [reasonKey(one), one])).values()
+]
 
 export const sumOf = <A>(items: ReadonlyArray<A>, figureOf: (item: A) => number): number =>
   items.reduce((sum, item) => sum + figureOf(item), 0)

@@ -13,6 +13,7 @@ import { brokerError, type ClientError, clientError } from "@chronik-effect/clie
 import type { Connection } from "@chronik-effect/client/connection/Connection.ts"
 import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
+import type { Finding, Sentences } from "@chronik-effect/core/model/Reason.ts"
 import { OffsetFetchApi } from "@chronik-effect/core/protocol/messages/09_OffsetFetch.ts"
 import { ListGroupsApi } from "@chronik-effect/core/protocol/messages/16_ListGroups.ts"
 import { pace } from "@chronik-effect/platform/runtime/Slices.ts"
@@ -21,7 +22,7 @@ import * as Context from "effect/Context"
 import * as Effect from "effect/Effect"
 import * as Fiber from "effect/Fiber"
 import { countOf, type Span } from "./Logs.ts"
-import { counted, type Look, listed } from "./Plan.ts"
+import { counted, type Look, listed, warningsFrom } from "./Plan.ts"
 
 const GROUPS_PER_REQUEST = 128
 const BATCHES_AT_ONCE = { concurrency: 3 }
@@ -152,7 +153,7 @@ export const lookAtReaders = Effect.fnUntraced(function* (
   look: Look
 ): Effect.fn.Return<ReadonlyArray<Reader>> {
   const { readers, run } = (yield* SharedSurvey) ?? surveyOf(client, (name) => name === topic)
-  yield* look(`all groups that may read ${topic}`, run)
+  yield* look({ _tag: "readers", topic }, run)
   return readers.get(topic)?.toSorted((a, b) => (a.group < b.group ? -1 : 1)) ?? []
 })
 
@@ -160,12 +161,23 @@ export const lookAtReaders = Effect.fnUntraced(function* (
 export const unreadBy = ({ offsets }: Reader, spans: ReadonlyArray<Span>): number =>
   countOf(spans.map((span) => ({ ...span, start: Math.max(span.start, offsets.get(span.partition) ?? 0) })))
 
-export function unreadWarning(readers: ReadonlyArray<Reader>, deleted: ReadonlyArray<Span>): string | undefined {
-  const behind = readers.flatMap((reader) => {
-    const count = unreadBy(reader, deleted)
-    return count === 0 ? [] : [`${reader.group} (${counted(count, "record")})`]
-  })
-  return behind.length === 0
-    ? undefined
-    : `These groups will lose records of ${deleted[0]!.topic} that they have not read: ${listed(behind)}.`
+type UnreadReason = {
+  readonly _tag: "unread-records-lost"
+  readonly topic: string
+  readonly groups: ReadonlyArray<{ readonly group: string; readonly records: number }>
+}
+
+const SENTENCES: Sentences<UnreadReason> = {
+  "unread-records-lost": ({ topic, groups }) =>
+    `These groups will lose records of ${topic} that they have not read: ` +
+    `${listed(groups.map(({ group, records }) => `${group} (${counted(records, "record")})`))}.`
+}
+
+export function unreadWarnings(readers: ReadonlyArray<Reader>, deleted: ReadonlyArray<Span>): ReadonlyArray<Finding> {
+  const groups = readers
+    .map((reader) => ({ group: reader.group, records: unreadBy(reader, deleted) }))
+    .filter(({ records }) => records > 0)
+  return warningsFrom(SENTENCES, [
+    groups.length > 0 && { _tag: "unread-records-lost", topic: deleted[0]!.topic, groups }
+  ])
 }

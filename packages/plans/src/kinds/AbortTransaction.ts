@@ -5,9 +5,10 @@ import * as TransactionAdmin from "@chronik-effect/client/admin/TransactionAdmin
 import { ClientError, clientError } from "@chronik-effect/client/connection/ClientError.ts"
 import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
+import type { Sentences } from "@chronik-effect/core/model/Reason.ts"
 import * as Effect from "effect/Effect"
 import { requirePartitions } from "../engine/Logs.ts"
-import type { ChangeOf, Kind } from "../engine/Plan.ts"
+import { type ChangeOf, type Kind, warningsFrom } from "../engine/Plan.ts"
 
 type Abort = ChangeOf<"abortTransaction">
 
@@ -32,14 +33,16 @@ const find = Effect.fnUntraced(function* (
   )
 })
 
-const LIVE =
-  "The transaction is not hanging: its coordinator will complete it. If it commits in its other partitions, it is no longer atomic."
+const SENTENCES: Sentences<{ readonly _tag: "transaction-not-hanging"; readonly producerId: number }> = {
+  "transaction-not-hanging": () =>
+    "The transaction is not hanging: its coordinator will complete it. If it commits in its other partitions, it is no longer atomic."
+}
 
 export const abortTransaction: Kind<Abort, Seen> = {
   observe: Effect.fnUntraced(function* (client, change, look) {
     const { topicId } = yield* findTopic(client, change.topic)
     const found = yield* find(client, change)
-    const hanging = yield* look("whether the transaction is hanging", TransactionAdmin.hangingAmong(client, [found]))
+    const hanging = yield* look({ _tag: "hanging-transaction" }, TransactionAdmin.hangingAmong(client, [found]))
     return { topicId, producerId: found.producer.producerId, isLive: hanging?.length === 0 }
   }),
   decide: ({ topicId, producerId, isLive }, change) => {
@@ -50,7 +53,7 @@ export const abortTransaction: Kind<Abort, Seen> = {
     return {
       change,
       effects: [{ kind: "records", topic, partition, from: offset, text }],
-      warnings: isLive ? [LIVE] : [],
+      warnings: warningsFrom(SENTENCES, [isLive && { _tag: "transaction-not-hanging", producerId }]),
       basis: { [`the id of topic ${topic}`]: topicId, "the transaction's producer": String(producerId) }
     }
   },

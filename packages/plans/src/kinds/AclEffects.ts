@@ -1,6 +1,7 @@
 /** Decides who loses or gains access when ACLs are created or deleted. Pure. */
 
 import type { Caller } from "@chronik-effect/client/connection/ClientOptions.ts"
+import type { Sentences } from "@chronik-effect/core/model/Reason.ts"
 import {
   type Acl,
   aclKey,
@@ -17,7 +18,7 @@ import {
 import { Authorizer, type Requester } from "@chronik-effect/core/security/Authorizer.ts"
 import { parsePrincipal, principalText } from "@chronik-effect/core/security/Principal.ts"
 import * as Result from "effect/Result"
-import { type Decision, fingerprint, type PlanEffect } from "../engine/Plan.ts"
+import { type Decision, distinct, fingerprint, type PlanEffect, warningsFrom } from "../engine/Plan.ts"
 
 export interface AccessSettings {
   /** Apache Kafka hides the values of this config and the next, which are then undefined. */
@@ -42,13 +43,12 @@ const isEveryTopic = (acl: Acl): boolean =>
 /** Returns a name that the ACL covers, but no narrower pattern does. */
 const sampleOf = (acl: Acl): string => (isPrefix(acl) ? `${acl.resourceName}\0` : acl.resourceName)
 
-const resourceText = (acl: Acl): string =>
-  acl.resourceType === ResourceType.CLUSTER
-    ? "the cluster"
-    : `${aclWithNames(acl).resourceType} ${acl.resourceName}${isPrefix(acl) ? "*" : ""}`
+const resourceText = ({ resourceType, resourceName, patternType }: Resource): string =>
+  resourceType === "cluster" ? "the cluster" : `${resourceType} ${resourceName}${patternType === "prefixed" ? "*" : ""}`
 
-const accessText = (acl: Acl): string =>
-  `"${aclWithNames(acl).operation}" on ${resourceText(acl)}${acl.host === WILDCARD ? "" : ` from ${acl.host}`}`
+const fromText = (host: string): string => (host === WILDCARD ? "" : ` from ${host}`)
+
+const accessText = (acl: AclNames): string => `"${acl.operation}" on ${resourceText(acl)}${fromText(acl.host)}`
 
 /** Returns a test for whether any of `acls` covers all resources of an ACL. */
 function coveredBy(acls: ReadonlyArray<Acl>): (acl: Acl) => boolean {
@@ -85,12 +85,40 @@ function grantedBy(acls: ReadonlyArray<Acl>): (acl: Acl) => boolean {
   }
 }
 
-const LOCKOUT = 'will lose "alter" on the cluster'
+type AclNames = ReturnType<typeof aclWithNames>
+type Resource = Pick<AclNames, "resourceType" | "resourceName" | "patternType">
 
-export const isLockout = (warning: string): boolean => warning.includes(LOCKOUT)
+/** `isCertain` is false if the broker hides a config that could prevent the outcome. */
+type AclReason =
+  | { readonly _tag: "lockout"; readonly principal: string; readonly host: string; readonly isCertain: boolean }
+  | { readonly _tag: "first-acl"; readonly resource: Resource; readonly isCertain: boolean }
+  | { readonly _tag: "last-acl"; readonly resource: Resource; readonly isCertain: boolean }
+  | { readonly _tag: "host-range"; readonly host: string }
+  | { readonly _tag: "denies-everyone"; readonly acl: AclNames }
+  | { readonly _tag: "covers-registry" }
+
+const ifOpen = (isCertain: boolean): string => `${isCertain ? "Because" : "If"} allow.everyone.if.no.acl.found is true,`
+
+const SENTENCES: Sentences<AclReason> = {
+  lockout: ({ principal, host, isCertain }) =>
+    `You (${principal}) will lose "alter" on the cluster${fromText(host)}, and cannot undo this change` +
+    `${isCertain ? "" : ", unless you are a super user"}.`,
+  "first-acl": ({ resource, isCertain }) =>
+    `This is the first ACL for ${resourceText(resource)}. ${ifOpen(isCertain)} all users have access now, and will keep only what an ACL allows.`,
+  "last-acl": ({ resource, isCertain }) =>
+    `This is the last ACL for ${resourceText(resource)}. ${ifOpen(isCertain)} all users will have full access.`,
+  "host-range": ({ host }) =>
+    `The host ${host} is a range, which matches no client of chronik-effect or of Apache Kafka 4.3. Add one ACL per address.`,
+  "denies-everyone": ({ acl }) =>
+    `A deny rule overrides every allow rule, so only super users will keep ${accessText(acl)}.`,
+  "covers-registry": () =>
+    "An ACL for the topic * also covers all subjects of the schema registry, and the topic _schemas. To avoid that, name topics or a prefix."
+}
+
+export const isLockout = (warning: string): boolean => warning.includes('will lose "alter" on the cluster')
 
 /** Warns if the caller could no longer change ACLs. A caller that does not know its address tries each that ACLs name. */
-function lockout({ acls, settings, caller }: SeenAccess, after: ReadonlyArray<Acl>): ReadonlyArray<string> {
+function lockout({ acls, settings, caller }: SeenAccess, after: ReadonlyArray<Acl>): ReadonlyArray<AclReason> {
   if (caller === undefined) return []
   const onCluster = (some: ReadonlyArray<Acl>) => some.filter((acl) => acl.resourceType === ResourceType.CLUSTER)
   const [old, next] = [onCluster(acls ?? []), onCluster(after)]
@@ -106,9 +134,7 @@ function lockout({ acls, settings, caller }: SeenAccess, after: ReadonlyArray<Ac
   const hosts = caller.host === undefined ? [WILDCARD, ...own.map(({ host }) => host)] : [caller.host]
   const host = hosts.find((host) => mayAlter(before, { ...caller, host }) && !mayAlter(later, { ...caller, host }))
   if (host === undefined) return []
-  const where = host === WILDCARD ? "" : ` from ${host}`
-  const unless = settings?.superUsers === undefined ? ", unless you are a super user" : ""
-  return [`You (${name}) ${LOCKOUT}${where}, and cannot undo this change${unless}.`]
+  return [{ _tag: "lockout", principal: name, host, isCertain: settings?.superUsers !== undefined }]
 }
 
 /** Warns if a resource gets its first ACL or loses its last, where that changes the access of all other users. */
@@ -117,41 +143,35 @@ function openings(
   changed: ReadonlyArray<Acl>,
   others: ReadonlyArray<Acl>,
   creates: boolean
-): ReadonlyArray<string> {
+): ReadonlyArray<AclReason> {
   if (acls === undefined || settings === undefined || settings.allowUnlisted === false) return []
   const isCovered = coveredBy(others)
-  const reason = `${settings.allowUnlisted ? "Because" : "If"} allow.everyone.if.no.acl.found is true,`
-  return Array.from(new Set(changed.filter((acl) => !isCovered(acl)).map(resourceText)), (resource) =>
-    creates
-      ? `This is the first ACL for ${resource}. ${reason} all users have access now, and will keep only what an ACL allows.`
-      : `This is the last ACL for ${resource}. ${reason} all users will have full access.`
-  )
+  return changed
+    .filter((acl) => !isCovered(acl))
+    .map((acl) => {
+      const { resourceType, resourceName, patternType } = aclWithNames(acl)
+      const resource = { resourceType, resourceName, patternType }
+      return { _tag: creates ? "first-acl" : "last-acl", resource, isCertain: settings.allowUnlisted === true }
+    })
 }
 
-function breadth(acl: Acl, settings: AccessSettings | undefined): ReadonlyArray<string> {
-  const warnings: Array<string> = []
-  if (acl.host.includes("/"))
-    warnings.push(
-      `The host ${acl.host} is a range, which matches no client of chronik-effect or of Apache Kafka 4.3. Add one ACL per address.`
-    )
-  if (isDeny(acl) && acl.principal === WILDCARD_PRINCIPAL && acl.host === WILDCARD)
-    warnings.push(`A deny rule overrides every allow rule, so only super users will keep ${accessText(acl)}.`)
-  if (isEveryTopic(acl) && settings?.runsRegistry === true)
-    warnings.push(
-      "An ACL for the topic * also covers all subjects of the schema registry, and the topic _schemas. To avoid that, name topics or a prefix."
-    )
-  return warnings
-}
+const breadth = (acl: Acl, settings: AccessSettings | undefined): ReadonlyArray<AclReason | false> => [
+  acl.host.includes("/") && { _tag: "host-range", host: acl.host },
+  isDeny(acl) &&
+    acl.principal === WILDCARD_PRINCIPAL &&
+    acl.host === WILDCARD && { _tag: "denies-everyone", acl: aclWithNames(acl) },
+  isEveryTopic(acl) && settings?.runsRegistry === true && { _tag: "covers-registry" }
+]
 
 function creationText(acl: Acl, settings: AccessSettings | undefined): string {
-  const text = `${acl.principal} will ${isDeny(acl) ? "be denied" : "get an ACL that allows"} ${accessText(acl)}.`
+  const text = `${acl.principal} will ${isDeny(acl) ? "be denied" : "get an ACL that allows"} ${accessText(aclWithNames(acl))}.`
   return isEveryTopic(acl) && (settings === undefined || settings.runsRegistry === false)
     ? `${text} That also covers all subjects if the built-in schema registry is enabled.`
     : text
 }
 
 function deletionText(acl: Acl, isGranted: (acl: Acl) => boolean): string {
-  const text = `${acl.principal} will lose the ACL that ${isDeny(acl) ? "denies" : "allows"} ${accessText(acl)}.`
+  const text = `${acl.principal} will lose the ACL that ${isDeny(acl) ? "denies" : "allows"} ${accessText(aclWithNames(acl))}.`
   return isGranted(acl) ? `${text} Another ACL allows this access.` : text
 }
 
@@ -173,14 +193,18 @@ export function decideAcls(
       text: creates ? creationText(acl, settings) : deletionText(acl, isGranted)
     })
   )
-  const warnings = [
-    ...lockout(seen, creates ? [...others, ...changed] : others),
-    ...openings(seen, changed, others, creates),
-    ...new Set(creates ? changed.flatMap((acl) => breadth(acl, settings)) : [])
-  ]
+  const warnings = distinct(
+    warningsFrom(SENTENCES, [
+      ...lockout(seen, creates ? [...others, ...changed] : others),
+      ...openings(seen, changed, others, creates),
+      ...(creates ? changed.flatMap((acl) => breadth(acl, settings)) : [])
+    ])
+  )
+  // The checksum covers what the user was shown, as in older releases, whose nodes may have made the plan.
+  const shown = [...effects.map(({ text }) => text), ...warnings.map(({ message }) => message)]
   const basis = {
     "the set of matching ACLs": acls && fingerprint(changed.map(aclKey).sort()),
-    "the resulting access": acls && settings && fingerprint([...effects.map(({ text }) => text), ...warnings].sort())
+    "the resulting access": acls && settings && fingerprint(shown.sort())
   }
   return { effects, warnings, basis }
 }

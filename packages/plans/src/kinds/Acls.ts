@@ -46,8 +46,8 @@ const observe = (
   look: Look
 ): Effect.Effect<SeenAccess> =>
   Effect.all({
-    acls: look("the present ACLs", aclsAround(client, acls.map(AclAdmin.aclOfNames))),
-    settings: look("the authorizer's configs", settingsOf(client)),
+    acls: look({ _tag: "acls" }, aclsAround(client, acls.map(AclAdmin.aclOfNames))),
+    settings: look({ _tag: "authorizer" }, settingsOf(client)),
     caller: Effect.succeed(client.caller)
   })
 

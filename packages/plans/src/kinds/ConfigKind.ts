@@ -8,14 +8,16 @@ import { ConfigSource } from "@chronik-effect/core/config/BrokerConfig.ts"
 import { definitionOf } from "@chronik-effect/core/config/ListenerConfig.ts"
 import { toConfigUnit } from "@chronik-effect/core/config/Quantity.ts"
 import { durationInWords } from "@chronik-effect/core/config/RetentionChange.ts"
-import { sizeWarnings, withinSizeLimit } from "@chronik-effect/core/config/SizeLimits.ts"
+import { sizeFindings, withinSizeLimit } from "@chronik-effect/core/config/SizeLimits.ts"
 import { TOPIC_CONFIGS } from "@chronik-effect/core/config/TopicConfig.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
+import type { Finding } from "@chronik-effect/core/model/Reason.ts"
 import { DescribeConfigsApi } from "@chronik-effect/core/protocol/messages/32_DescribeConfigs.ts"
 import { pace } from "@chronik-effect/platform/runtime/Slices.ts"
 import { isChronik } from "@chronik-effect/queue/topics/TopicSetup.ts"
 import { chunksOf } from "effect/Array"
 import * as Effect from "effect/Effect"
+import { resourceLabel } from "../engine/Checks.ts"
 import { lookAtTopic } from "../engine/Logs.ts"
 import {
   type Basis,
@@ -25,12 +27,12 @@ import {
   idFact,
   type Kind,
   type Look,
-  listed,
   type PlanEffect,
   present,
-  sumOf
+  sumOf,
+  warningsFrom
 } from "../engine/Plan.ts"
-import { lookAtReaders, type Reader, unreadWarning } from "../engine/Readers.ts"
+import { lookAtReaders, type Reader, unreadWarnings } from "../engine/Readers.ts"
 import {
   brokerTransition,
   type Edits,
@@ -40,7 +42,7 @@ import {
   unknownTransition,
   type Value
 } from "./ConfigValues.ts"
-import { topicWarnings, valueWarnings } from "./ConfigWarnings.ts"
+import { CONFIG_SENTENCES, topicWarnings, valueWarnings } from "./ConfigWarnings.ts"
 import {
   type Affected,
   LOSS_CONFIGS,
@@ -50,7 +52,7 @@ import {
   lossEffect,
   threatOf
 } from "./Losses.ts"
-import { roleWarning } from "./TopicRoles.ts"
+import { roleWarnings } from "./TopicRoles.ts"
 
 type Change = ChangeOf<"alterConfigs">
 
@@ -86,9 +88,6 @@ function alter(client: KafkaClient, change: Change, validateOnly: boolean): Effe
   return ConfigAdmin.alterConfigs(client, change, [...sets, ...resets], validateOnly)
 }
 
-const labelOf = ({ kind, name }: Change): string =>
-  kind === "broker" && name === "" ? "all brokers" : `${kind} ${name}`
-
 const lookAtValues = Effect.fnUntraced(function* (
   client: KafkaClient,
   change: Change,
@@ -106,14 +105,14 @@ const lookAtValues = Effect.fnUntraced(function* (
   )
   const isForAll = change.kind === "broker" && change.name === ""
   const described = yield* look(
-    `the configs of ${labelOf(change)}`,
+    { _tag: "configs", kind: change.kind, name: change.name },
     isForAll ? ofBroker : ConfigAdmin.describeConfigs(client, change)
   )
   if (described === undefined) return unknownTransition(edits)
   if (change.kind === "broker") return brokerTransition(described, isForAll, edits)
   const values = ownTransition(change.kind, described, edits, undefined)
   if ([...edits.keys()].every((name) => values.after(name).text !== undefined)) return values
-  return ownTransition(change.kind, described, edits, yield* look("the broker's defaults", ofBroker))
+  return ownTransition(change.kind, described, edits, yield* look({ _tag: "broker-defaults" }, ofBroker))
 })
 
 /** Returns the topics whose effective configs change with those of a broker, or of all brokers. */
@@ -150,7 +149,10 @@ const heirsOf = Effect.fnUntraced(function* (
     }
   }
   if (closed.length > 0)
-    yield* look(`the configs of ${listed(closed)}`, Effect.fail({ message: "The broker did not describe them." }))
+    yield* look(
+      { _tag: "topic-configs", topics: closed },
+      Effect.fail({ message: "The broker did not describe them." })
+    )
   return heirs
 })
 
@@ -164,7 +166,7 @@ function wordsOf(name: string, { text, isOwn }: Value): string {
 function valueEffect({ before, after }: Transition, change: Change, name: string): PlanEffect | undefined {
   const [from, to] = [before(name), after(name)]
   const about = { kind: "value", name, ...(change.kind !== "broker" && { [change.kind]: change.name }) }
-  const text = `${name} of ${labelOf(change)} will change`
+  const text = `${name} of ${resourceLabel(change)} will change`
   if (from.text !== undefined && from.text === to.text && from.isOwn === to.isOwn) return undefined
   if (isSecret(name)) return { ...about, text: `${text}. Its value is secret.` }
   return {
@@ -179,10 +181,8 @@ function valueEffect({ before, after }: Transition, change: Change, name: string
 const defaultsOf = (seen: Seen, { kind }: Change): Transition | undefined =>
   kind === "broker" ? inheritedTransition(new Map(), seen) : undefined
 
-function lossWarnings(seen: Seen, change: Change): ReadonlyArray<string> {
+function lossWarnings(seen: Seen, change: Change): ReadonlyArray<Finding> {
   const lost = seen.losses.map(lossEffect).filter(({ count }) => count !== 0)
-  const names = listed(lost.map(({ topic }) => topic!))
-  const about = seen.losses.some(({ threat }) => threat.bytes !== undefined) ? "about " : ""
   const defaults = defaultsOf(seen, change)
   const threat = defaults && threatOf(defaults)
   const { after } = defaults ?? seen
@@ -190,22 +190,23 @@ function lossWarnings(seen: Seen, change: Change): ReadonlyArray<string> {
     const name = edit.replace(/^log\./, "")
     return LOSS_CONFIGS.includes(name) && (after(name).text === undefined || seen.before(edit).text === undefined)
   })
-  return present([
-    lost.length > 0 &&
-      (lost.every(({ count }) => count !== undefined)
-        ? `This change deletes ${about}${counted(
-            sumOf(lost, ({ count }) => count!),
-            "record"
-          )} of ${names}.`
-        : `This change can delete records of ${names}.`),
-    isBlind && "It is unknown whether records will be deleted, because a present value or a default cannot be read.",
-    threat && `Every topic that inherits this config will delete ${threat.text}.`,
-    ...seen.losses.map(({ topic }) => roleWarning(topic)),
-    unreadWarning(seen.readers, seen.losses[0]?.expired ?? [])
-  ])
+  return [
+    ...warningsFrom(CONFIG_SENTENCES, [
+      lost.length > 0 && {
+        _tag: "records-deleted",
+        topics: lost.map(({ topic }) => topic!),
+        records: lost.every(({ count }) => count !== undefined) ? sumOf(lost, ({ count }) => count!) : null,
+        isEstimate: seen.losses.some(({ threat }) => threat.bytes !== undefined)
+      },
+      isBlind && { _tag: "record-loss-unknown" },
+      threat && { _tag: "default-deletes-records", deletes: threat.text }
+    ]),
+    ...seen.losses.flatMap(({ topic }) => roleWarnings(topic)),
+    ...unreadWarnings(seen.readers, seen.losses[0]?.expired ?? [])
+  ]
 }
 
-function replicaWarning(topics: ReadonlyArray<Affected>): string | undefined {
+function replicaWarnings(topics: ReadonlyArray<Affected>): ReadonlyArray<Finding> {
   const short = topics.filter(({ before, after, metadata }) => {
     const wanted = after(MIN_IN_SYNC).text
     return (
@@ -213,8 +214,9 @@ function replicaWarning(topics: ReadonlyArray<Affected>): string | undefined {
       metadata?.partitions.some(({ isrNodes }) => isrNodes.length < Number(wanted))
     )
   })
-  const names = listed(short.map(({ topic }) => topic))
-  return names && `${MIN_IN_SYNC} will exceed the in-sync replicas of ${names}, so writes with acks=all can fail.`
+  return warningsFrom(CONFIG_SENTENCES, [
+    short.length > 0 && { _tag: "too-few-in-sync", topics: short.map(({ topic }) => topic) }
+  ])
 }
 
 function basisOf(seen: Seen, change: Change): Basis {
@@ -222,7 +224,7 @@ function basisOf(seen: Seen, change: Change): Basis {
   const edited = [...edits.keys()].filter((name) => !isSecret(name))
   const isAboutLoss = edited.some((name) => LOSS_CONFIGS.includes(name.replace(/^log\./, "")))
   const fact = (what: string, name: string, value: Value) =>
-    [`${what} of ${labelOf(change)}`, value.text === undefined ? undefined : wordsOf(name, value)] as const
+    [`${what} of ${resourceLabel(change)}`, value.text === undefined ? undefined : wordsOf(name, value)] as const
   const related = isAboutLoss ? LOSS_CONFIGS : []
   const threats = topics?.flatMap((one) => threatOf(one)?.text.concat(` in ${one.topic}`) ?? []).sort()
   return {
@@ -245,13 +247,14 @@ export const alterConfigs: Kind<Change, Seen> = {
     const { kind, name, reset = [] } = change
     const metadata = kind === "topic" ? yield* lookAtTopic(client, name, look) : undefined
     const sets = setsOf(change)
-    const lowersSizes = sizeWarnings(sets).length > 0 && (yield* look("the size limits", isChronik(client))) === true
+    const lowersSizes =
+      sizeFindings(sets).length > 0 && (yield* look({ _tag: "size-limits" }, isChronik(client))) === true
     const edits = new Map<string, string | null>(reset.map((config) => [config, null]))
     for (const one of sets) edits.set(one.name, lowersSizes ? withinSizeLimit(one.name, one.value) : one.value)
     const values = yield* lookAtValues(client, change, edits, look)
     const own = kind === "topic" ? [{ topic: name, metadata, ...values }] : []
     const topics =
-      kind === "broker" ? yield* look("the topics that inherit the change", heirsOf(client, name, values, look)) : own
+      kind === "broker" ? yield* look({ _tag: "inheriting-topics" }, heirsOf(client, name, values, look)) : own
     const lowered = yield* lookAtLosses(client, topics ?? [], look)
     const losses = lowered.length === 0 ? yield* lookAtSparedJobs(client, topics ?? [], look) : lowered
     const expires = kind === "topic" && losses[0]?.expired?.some(({ start, end }) => start < end)
@@ -286,13 +289,13 @@ export const alterConfigs: Kind<Change, Seen> = {
         },
         ...losses.map(lossEffect)
       ]),
-      warnings: present([
+      warnings: [
         ...names.flatMap((name) => valueWarnings(name, change.set?.[name]?.toString().trim(), seen)),
         ...lossWarnings(seen, change),
         ...(change.kind === "topic" ? topicWarnings(change.name, seen) : []),
-        ...(seen.lowersSizes ? sizeWarnings(sets) : []),
-        replicaWarning(topics)
-      ]),
+        ...(seen.lowersSizes ? sizeFindings(sets) : []),
+        ...replicaWarnings(topics)
+      ],
       basis: basisOf(seen, change)
     }
   },

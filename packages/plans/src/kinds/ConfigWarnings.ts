@@ -1,11 +1,13 @@
 /** The config values that are valid, but probably not intended. It is pure. */
+
 import { booleanOf } from "@chronik-effect/core/config/ConfigDefinition.ts"
 import { DEAD_LETTER_TOPIC } from "@chronik-effect/core/config/GroupConfig.ts"
 import { LEFT_MIRROR, mirrorPhase } from "@chronik-effect/core/config/MirrorSource.ts"
-import { unitWarning } from "@chronik-effect/core/config/RetentionChange.ts"
-import { type EffectiveConfigs, tierWarnings } from "@chronik-effect/core/config/TierConfigs.ts"
+import { unitFindings } from "@chronik-effect/core/config/RetentionChange.ts"
+import { type EffectiveConfigs, tierFindings } from "@chronik-effect/core/config/TierConfigs.ts"
 import { IMPORT_SOURCE } from "@chronik-effect/core/config/TopicConfig.ts"
-import { present } from "../engine/Plan.ts"
+import type { Finding, Sentences } from "@chronik-effect/core/model/Reason.ts"
+import { counted, listed, warningsFrom } from "../engine/Plan.ts"
 import type { Transition, Values } from "./ConfigValues.ts"
 
 /** What follows if one of these configs is lowered. */
@@ -19,20 +21,54 @@ const LOWERED: ReadonlyArray<readonly [RegExp, string]> = [
   [/^archive\..*retention/, "older restore points will be deleted"]
 ]
 
+type ConfigReason =
+  | { readonly _tag: "config-lowered"; readonly config: string; readonly from: string; readonly to: string }
+  | { readonly _tag: "unclean-election"; readonly config: string }
+  | { readonly _tag: "dead-letters-disabled"; readonly config: string }
+  | { readonly _tag: "mirror-without-cutover"; readonly topic: string }
+  | { readonly _tag: "too-few-in-sync"; readonly topics: ReadonlyArray<string> }
+  | { readonly _tag: "record-loss-unknown" }
+  | { readonly _tag: "default-deletes-records"; readonly deletes: string }
+  | {
+      readonly _tag: "records-deleted"
+      readonly topics: ReadonlyArray<string>
+      /** Null unless all records were considered. */
+      readonly records: number | null
+      readonly isEstimate: boolean
+    }
+
+const consequenceOf = (config: string): string | undefined => LOWERED.find(([names]) => names.test(config))?.[1]
+
+export const CONFIG_SENTENCES: Sentences<ConfigReason> = {
+  "config-lowered": ({ config, from, to }) =>
+    `${config} will be lowered from ${from} to ${to}, so ${consequenceOf(config)}.`,
+  "unclean-election": ({ config }) => `With ${config}=true, a failover can lose acknowledged records.`,
+  "dead-letters-disabled": ({ config }) => `Without ${config}, the group will discard the records that fail.`,
+  "mirror-without-cutover": ({ topic }) => `After this change, topic ${topic} ${LEFT_MIRROR}`,
+  "too-few-in-sync": ({ topics }) =>
+    `min.insync.replicas will exceed the in-sync replicas of ${listed(topics)}, so writes with acks=all can fail.`,
+  "record-loss-unknown": () =>
+    "It is unknown whether records will be deleted, because a counted, listed value or a default cannot be read.",
+  "default-deletes-records": ({ deletes }) => `Every topic that inherits this config will delete ${deletes}.`,
+  "records-deleted": ({ topics, records, isEstimate }) =>
+    records === null
+      ? `This change can delete records of ${listed(topics)}.`
+      : `This change deletes ${isEstimate ? "about " : ""}${counted(records, "record")} of ${listed(topics)}.`
+}
+
 /** `typed` is the new value as the user wrote it. */
-export function valueWarnings(name: string, typed: string | undefined, values: Transition): ReadonlyArray<string> {
+export function valueWarnings(name: string, typed: string | undefined, values: Transition): ReadonlyArray<Finding> {
   const [from, to] = [values.before(name).text, values.after(name).text]
   if (from === to || to === undefined) return []
   const isLower = !!from && !!to && Number(to) >= 0 && (Number(to) < Number(from) || Number(from) < 0)
-  const consequence = LOWERED.find(([names]) => names.test(name))?.[1]
-  return present([
-    unitWarning(name, typed),
-    isLower && consequence && `${name} will be lowered from ${from} to ${to}, so ${consequence}.`,
-    name === "unclean.leader.election.enable" &&
-      booleanOf(to ?? "") &&
-      `With ${name}=true, a failover can lose acknowledged records.`,
-    name === DEAD_LETTER_TOPIC && from && !to && `Without ${name}, the group will discard the records that fail.`
-  ])
+  return [
+    ...unitFindings(name, typed),
+    ...warningsFrom(CONFIG_SENTENCES, [
+      isLower && consequenceOf(name) !== undefined && { _tag: "config-lowered", config: name, from, to },
+      name === "unclean.leader.election.enable" && booleanOf(to ?? "") && { _tag: "unclean-election", config: name },
+      name === DEAD_LETTER_TOPIC && !!from && !to && { _tag: "dead-letters-disabled", config: name }
+    ])
+  ]
 }
 
 const effectiveOf = (values: Values): EffectiveConfigs => ({
@@ -40,8 +76,9 @@ const effectiveOf = (values: Values): EffectiveConfigs => ({
   isOwn: (name) => values(name).isOwn
 })
 
-export const topicWarnings = (topic: string, { before, after }: Transition): ReadonlyArray<string> =>
-  present([
-    ...tierWarnings(effectiveOf(after), effectiveOf(before)),
-    mirrorPhase(before(IMPORT_SOURCE).text) && !after(IMPORT_SOURCE).text && LEFT_MIRROR
-  ]).map((text) => `After this change, topic ${topic} ${text}`)
+export const topicWarnings = (topic: string, { before, after }: Transition): ReadonlyArray<Finding> => [
+  ...tierFindings(topic, effectiveOf(after), effectiveOf(before)),
+  ...warningsFrom(CONFIG_SENTENCES, [
+    !!mirrorPhase(before(IMPORT_SOURCE).text) && !after(IMPORT_SOURCE).text && { _tag: "mirror-without-cutover", topic }
+  ])
+]

@@ -14,8 +14,9 @@ import { loadMarks } from "@chronik-effect/queue/letters/RedriveLog.ts"
 import { scan } from "@chronik-effect/queue/topics/Pages.ts"
 import * as Effect from "effect/Effect"
 import { countOf, keyOf, logsOf, placesOf, requirePartitions, type Span } from "../engine/Logs.ts"
-import { type ChangeOf, counted, type Decision, idFact, type Kind, type Look, present } from "../engine/Plan.ts"
-import { type GroupState, lookAtGroup, membersWarning, moversWarning, offsetsFact } from "./GroupState.ts"
+import { type ChangeOf, counted, type Decision, idFact, type Kind, type Look, warningsFrom } from "../engine/Plan.ts"
+import { type GroupState, lookAtGroup, offsetsFact } from "./GroupState.ts"
+import { GROUP_SENTENCES, membersReason, moverReason } from "./GroupWarnings.ts"
 
 const SCAN_BYTES_MAX = 16 * 1024 * 1024
 
@@ -35,19 +36,20 @@ const lookAtOffsets = Effect.fnUntraced(function* (
   yield* client.retry(() => client.metadata([]))
   const state = yield* lookAtGroup(client, groupId, look)
   // Kafka has types of groups that this client can list and delete, but not describe.
-  const all = state.type === "none" ? yield* look(`group ${groupId}`, GroupAdmin.listGroups(client)) : undefined
+  const all =
+    state.type === "none" ? yield* look({ _tag: "group", group: groupId }, GroupAdmin.listGroups(client)) : undefined
   if (all?.every((one) => one.groupId !== groupId))
     return yield* brokerError(ErrorCode.GROUP_ID_NOT_FOUND, `Group ${groupId}`)
   if (state.type === undefined) return { state, offsets: undefined, logs: undefined }
   const stored = yield* look(
-    `the offsets of group ${groupId}`,
+    { _tag: "offsets", group: groupId },
     storedOffsets(client, { groupId, isShare: state.type === "share" })
   )
   const offsets = stored
     ?.filter(isChosen)
     .map(({ topic, partition, offset }) => ({ topic, partition, from: offset }))
     .sort(byTopicPartition)
-  return { state, offsets, logs: offsets && (yield* look(`the lag of group ${groupId}`, logsOf(client, offsets))) }
+  return { state, offsets, logs: offsets && (yield* look({ _tag: "lag", group: groupId }, logsOf(client, offsets))) }
 })
 
 function lossOfOffsets({ offsets, logs = [] }: Seen, group: string): Omit<Decision<never>, "change"> {
@@ -60,10 +62,9 @@ function lossOfOffsets({ offsets, logs = [] }: Seen, group: string): Omit<Decisi
       to: null,
       text: `In ${keyOf(one)}, group ${group} will lose its offset ${one.from}.`
     })) ?? [{ kind: "offsets", group, text: `Group ${group} will lose an unknown number of offsets.` }],
-    warnings: present([
-      moversWarning(group),
-      unread > 0 &&
-        `Group ${group} has ${counted(unread, "unread record")}. If it starts again, it will skip or repeat records.`
+    warnings: warningsFrom(GROUP_SENTENCES, [
+      moverReason(group),
+      unread > 0 && { _tag: "unread-records", group, records: unread }
     ]),
     basis: offsetsFact(group, offsets)
   }
@@ -78,12 +79,13 @@ export const deleteGroup: Kind<ChangeOf<"deleteGroup">, Seen, { readonly warning
     return {
       change,
       effects: [{ kind: "offsets", group, text: `Group ${group} will be deleted${retries}.` }, ...effects],
-      warnings: present([
-        membersWarning(group, state),
+      warnings: [
+        ...warningsFrom(GROUP_SENTENCES, [membersReason(group, state)]),
         ...warnings,
-        state.waiting &&
-          `The group has ${state.waiting}. Such jobs stay stored, and run if a worker uses this group ID again.`
-      ]),
+        ...warningsFrom(GROUP_SENTENCES, [
+          !!state.waiting && { _tag: "jobs-outlive-group", group, jobs: state.waiting }
+        ])
+      ],
       basis
     }
   },
@@ -116,7 +118,12 @@ export const deleteOffsets: Kind<ChangeOf<"deleteOffsets">, Seen & Effect.Succes
     return {
       change: isShare ? change : { ...change, partitions: seen.chosen },
       effects,
-      warnings: present([(isShare || state.subscribed.includes(topic)) && membersWarning(group, state), ...warnings]),
+      warnings: [
+        ...warningsFrom(GROUP_SENTENCES, [
+          (isShare || state.subscribed.includes(topic)) && membersReason(group, state)
+        ]),
+        ...warnings
+      ],
       basis: { ...idFact(topic, seen.topicId), ...basis }
     }
   },
@@ -152,7 +159,7 @@ export const discard: Kind<ChangeOf<"discard">, DeadJobs, { readonly discarded: 
         SCAN_BYTES_MAX
       )
     )
-    const isComplete = (yield* look("the number of dead jobs", counting)) === true
+    const isComplete = (yield* look({ _tag: "dead-jobs" }, counting)) === true
     return { letters, count, isComplete }
   }),
   decide: ({ letters: { topic, topicId, endOffsets }, count, isComplete }, change) => {

@@ -2,17 +2,17 @@
 import { lookUpGroup, type TopicPartition } from "@chronik-effect/client/admin/GroupAdmin.ts"
 import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 import { countWaiting, jobGroupOf } from "@chronik-effect/queue/topics/GroupTopics.ts"
-import { retryTopicOf, WAIT_PREFIX } from "@chronik-effect/queue/topics/JobTopics.ts"
+import { retryTopicOf } from "@chronik-effect/queue/topics/JobTopics.ts"
 import * as Effect from "effect/Effect"
-import { type Basis, counted, fingerprint, type Look } from "../engine/Plan.ts"
+import { type Basis, fingerprint, type Look } from "../engine/Plan.ts"
 
 export interface GroupState {
   /** "none" if the group does not exist, and undefined if that is unknown. */
   readonly type: string | undefined
   readonly members: number
   readonly subscribed: ReadonlyArray<string>
-  /** Such as "3 delayed or retrying jobs", if there are any. */
-  readonly waiting: string | undefined
+  /** The number of delayed or retrying jobs, if that is known. */
+  readonly waiting: number | undefined
 }
 
 export const lookAtGroup = Effect.fnUntraced(function* (
@@ -21,7 +21,7 @@ export const lookAtGroup = Effect.fnUntraced(function* (
   look: Look
 ): Effect.fn.Return<GroupState> {
   const group = yield* look(
-    `group ${id}`,
+    { _tag: "group", group: id },
     Effect.map(lookUpGroup(client, id), (found) => found ?? ("none" as const))
   )
   if (typeof group !== "object") return { type: group, members: 0, subscribed: [], waiting: undefined }
@@ -31,18 +31,9 @@ export const lookAtGroup = Effect.fnUntraced(function* (
       topics.flatMap((topic) => [topic, retryTopicOf(id, topic)])
     )
   )
-  const count = group.type === "share" ? yield* look("for waiting jobs", jobs) : 0
-  const waiting = count ? counted(count, "delayed or retrying job") : undefined
+  const waiting = group.type === "share" ? yield* look({ _tag: "group-jobs", group: id }, jobs) : 0
   return { type: group.type, members: group.members.length, subscribed: group.subscribed, waiting }
 })
-
-export const membersWarning = (group: string, { members }: GroupState): string | false =>
-  members > 0 &&
-  `Group ${group} has ${counted(members, "active member")}. Stop its consumers first, or the change will fail.`
-
-export const moversWarning = (group: string): string | false =>
-  group.startsWith(WAIT_PREFIX) &&
-  `Group ${group} moves the waiting jobs of a queue. With other offsets, it will repeat or drop jobs.`
 
 export const offsetsFact = (
   group: string,

@@ -5,11 +5,19 @@ import * as UserAdmin from "@chronik-effect/client/admin/UserAdmin.ts"
 import { brokerError, clientError } from "@chronik-effect/client/connection/ClientError.ts"
 import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
+import type { Sentences } from "@chronik-effect/core/model/Reason.ts"
 import { samePrincipal, userPrincipal } from "@chronik-effect/core/security/Principal.ts"
 import * as Effect from "effect/Effect"
-import { type Basis, type ChangeOf, counted, type Kind } from "../engine/Plan.ts"
+import { type Basis, type ChangeOf, counted, type Kind, warningsFrom } from "../engine/Plan.ts"
 
 type Users = ReadonlyArray<UserAdmin.KnownUser>
+
+type UserReason = { readonly user: string } & ({ readonly _tag: "own-user" } | { readonly _tag: "last-user" })
+
+const SENTENCES: Sentences<UserReason> = {
+  "own-user": ({ user }) => `You are authenticated as ${user}, so you may lock yourself out.`,
+  "last-user": ({ user }) => `${user} is the last user, so no client will be able to use a SCRAM password.`
+}
 
 const isCaller = ({ caller }: KafkaClient, user: string): boolean =>
   caller !== undefined && samePrincipal(caller.principal, userPrincipal(user))
@@ -34,10 +42,10 @@ export const deleteUser: Kind<ChangeOf<"deleteUser">, { readonly users: Users; r
     return {
       change,
       effects: [{ kind: "access", name: user, text }],
-      warnings: [
-        ...(isSelf ? [`You are authenticated as ${user}, so you may lock yourself out.`] : []),
-        ...(users.length === 1 ? [`${user} is the last user, so no client will be able to use a SCRAM password.`] : [])
-      ],
+      warnings: warningsFrom(SENTENCES, [
+        isSelf && { _tag: "own-user", user },
+        users.length === 1 && { _tag: "last-user", user }
+      ]),
       basis: basisOf(users, user)
     }
   },
@@ -48,7 +56,7 @@ export const setPassword: Kind<ChangeOf<"setPassword">, Users | undefined> = {
   observe: (client, { user }, look) => {
     const problem = UserAdmin.nameProblem(user)
     if (problem !== undefined) return Effect.fail(clientError("unsupported", problem))
-    return look("the present users", UserAdmin.listUsers(client))
+    return look({ _tag: "users" }, UserAdmin.listUsers(client))
   },
   decide: (users, change) => {
     const { password: _, ...shown } = change

@@ -137,13 +137,13 @@ const lookAtThreat = Effect.fnUntraced(function* (
   threat: Threat,
   look: Look
 ): Effect.fn.Return<ReadonlyArray<Loss>> {
-  const what = "how many records will be deleted"
+  const check = { _tag: "deleted-records" } as const
   const places = topics.flatMap(({ metadata }) => (metadata ? placesOf(metadata) : []))
-  const all = places.length === 0 ? undefined : yield* look(what, logsOf(client, places))
+  const all = places.length === 0 ? undefined : yield* look(check, logsOf(client, places))
   const logs = all?.filter(({ start, end }) => start < end)
-  const expired = logs && (yield* look(what, expiredOf(client, logs, threat)))
+  const expired = logs && (yield* look(check, expiredOf(client, logs, threat)))
   const rest = threat.compacts ? logs?.map((log, at) => ({ ...log, from: expired?.[at]?.end ?? log.start })) : []
-  const compacted = rest && (yield* look(what, compactedOf(client, rest)))
+  const compacted = rest && (yield* look(check, compactedOf(client, rest)))
   const [logsBy, expiredBy] = [logs, expired].map((spans) => spans && Map.groupBy(spans, ({ topic }) => topic))
   return topics.map(({ topic }) => ({
     topic,

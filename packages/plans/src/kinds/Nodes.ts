@@ -1,10 +1,19 @@
 /** The plans for removing a node, and for forgetting one. */
 
 import { type ClusterStatus, clusterStatus, unregisterNode } from "@chronik-effect/client/admin/ClusterAdmin.ts"
-import { leavingProblem, removalProblem, setDesiredMembership } from "@chronik-effect/client/admin/MemberAdmin.ts"
+import { leavingFindings, removalProblem, setDesiredMembership } from "@chronik-effect/client/admin/MemberAdmin.ts"
 import { clientError } from "@chronik-effect/client/connection/ClientError.ts"
+import type { Finding, Sentences } from "@chronik-effect/core/model/Reason.ts"
 import * as Effect from "effect/Effect"
-import { type Basis, type ChangeOf, counted, fingerprint, type Kind, type PlanEffect } from "../engine/Plan.ts"
+import {
+  type Basis,
+  type ChangeOf,
+  counted,
+  fingerprint,
+  type Kind,
+  type PlanEffect,
+  warningsFrom
+} from "../engine/Plan.ts"
 import { lookAtUpgrade, type SeenUpgrade, upgradeWarnings } from "./Versions.ts"
 
 interface Seen {
@@ -32,17 +41,26 @@ function replicaEffects({ nodes, partitions }: ClusterStatus, node: number): Rea
   )
 }
 
-function removalWarnings(status: ClusterStatus, node: number): ReadonlyArray<string> {
+type NodeReason = { readonly _tag: "other-nodes-down"; readonly node: number; readonly down: ReadonlyArray<number> }
+
+const SENTENCES: Sentences<NodeReason> = {
+  "other-nodes-down": ({ node, down }) =>
+    `These other nodes are down: ${down.join(", ")}. Check that node ${node} is the one to remove.`
+}
+
+function removalWarnings(status: ClusterStatus, node: number): ReadonlyArray<Finding> {
   const down = status.nodes.filter(({ alive }) => !alive).map((one) => one.node)
-  const mixUp = `These other nodes are down: ${down.join(", ")}. Check that node ${node} is the one to remove.`
-  return [down.length > 0 && !down.includes(node) ? mixUp : [], leavingProblem(status, node) ?? []].flat()
+  return [
+    ...warningsFrom(SENTENCES, [down.length > 0 && !down.includes(node) && { _tag: "other-nodes-down", node, down }]),
+    ...leavingFindings(status, node)
+  ]
 }
 
 /** `option` is the caller's name for `fewerReplicas`. */
 export const nodeRemoval = (option: string): Kind<ChangeOf<"removeNode">, Seen> => ({
   validate: (client, { node }) => setDesiredMembership(client, node, "leaving", true),
   observe: Effect.fnUntraced(function* (client, { node, fewerReplicas }, look) {
-    const status = yield* fewerReplicas ? look("the node's replicas", clusterStatus(client)) : clusterStatus(client)
+    const status = yield* fewerReplicas ? look({ _tag: "node-replicas" }, clusterStatus(client)) : clusterStatus(client)
     const problem = fewerReplicas ? undefined : status && removalProblem(status, node, option)
     if (problem !== undefined) return yield* clientError("unsupported", problem)
     return { status, upgrade: yield* lookAtUpgrade(client, look) }
@@ -61,7 +79,7 @@ export const nodeRemoval = (option: string): Kind<ChangeOf<"removeNode">, Seen> 
 
 export const forgetNode: Kind<ChangeOf<"forgetNode">, ClusterStatus | undefined> = {
   observe: Effect.fnUntraced(function* (client, { node }, look) {
-    const status = yield* look("the nodes", clusterStatus(client))
+    const status = yield* look({ _tag: "nodes" }, clusterStatus(client))
     const found = status?.nodes.find((one) => one.node === node)
     if (status === undefined || (found?.alive === false && found.replicas === 0)) return status
     const problem = found ? "is up or has replicas. Remove the node instead" : "is not registered"

@@ -4,7 +4,7 @@ import { listenersIn } from "@chronik-effect/client/admin/ClusterAdmin.ts"
 import { describeConfigs } from "@chronik-effect/client/admin/ConfigAdmin.ts"
 import { listUsers } from "@chronik-effect/client/admin/UserAdmin.ts"
 import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
-import { didYouMean } from "@chronik-effect/core/base/Suggest.ts"
+import { didYouMean, nearest } from "@chronik-effect/core/base/Suggest.ts"
 import {
   type ClientQuota,
   entityKey,
@@ -12,9 +12,11 @@ import {
   type QuotaKey,
   quotaOf
 } from "@chronik-effect/core/metadata/ClientQuotas.ts"
+import type { Finding, Sentences } from "@chronik-effect/core/model/Reason.ts"
 import { anonymous } from "@chronik-effect/core/security/Principal.ts"
 import * as Effect from "effect/Effect"
 import * as HashMap from "effect/HashMap"
+import { counted, warningsFrom } from "../engine/Plan.ts"
 
 const NOUNS = { "client-id": "client ID", ip: "IP address", user: "user" } as const
 
@@ -42,21 +44,49 @@ export const loginsOf = (client: KafkaClient): Effect.Effect<Logins> =>
     Effect.catch((error) => Effect.as(Effect.logDebug("Cannot list the users.", error), "unknown" as const))
   )
 
-const nameWarnings = ({ entity }: ClientQuota, logins: Logins): ReadonlyArray<string> =>
-  entity.flatMap(([type, name]) => {
-    if (name === null) return []
-    const start = `The quota of ${entityText(entity)}`
+type EntityType = QuotaEntity[number][0]
+
+export type QuotaReason = { readonly entity: QuotaEntity } & (
+  | { readonly _tag: "quota-wildcard"; readonly type: EntityType; readonly name: string }
+  | { readonly _tag: "quota-user-prefix"; readonly name: string }
+  | { readonly _tag: "quota-list"; readonly name: string }
+  | { readonly _tag: "quota-without-logins" }
+  | { readonly _tag: "quota-unknown-user"; readonly name: string; readonly similar: string | undefined }
+  | { readonly _tag: "quota-overridden"; readonly key: string; readonly by: QuotaEntity }
+  | { readonly _tag: "quota-above-one-thread"; readonly key: string }
+  | { readonly _tag: "quota-unit"; readonly key: string; readonly value: number }
+)
+
+const subjectOf = (entity: QuotaEntity, key = "quota"): string => `The ${key} of ${entityText(entity)}`
+
+export const QUOTA_SENTENCES: Sentences<QuotaReason> = {
+  "quota-wildcard": ({ entity, type, name }) =>
+    `${subjectOf(entity)} matches only "${name}" itself, because quotas have no wildcards. The default ${NOUNS[type]} matches every name.`,
+  "quota-user-prefix": ({ entity, name }) =>
+    `${subjectOf(entity)} does not match ${name.slice("User:".length)}. Delete it and set it again.`,
+  "quota-list": ({ entity, name }) =>
+    `${subjectOf(entity)} matches only "${name}" itself. Set one quota per client ID.`,
+  "quota-without-logins": ({ entity }) =>
+    `${subjectOf(entity)} has no effect, because no listener authenticates its clients. Limit a client ID without a user instead.`,
+  "quota-unknown-user": ({ entity, name, similar }) =>
+    `${subjectOf(entity)} has no effect unless a certificate, a token or a JAAS config provides that user, who is not in "user list".${didYouMean(name, similar === undefined ? [] : [similar])}`,
+  "quota-overridden": ({ entity, key, by }) =>
+    `${subjectOf(entity, key)} has no effect, because that of ${entityText(by)} takes precedence. A quota for both a user (or the default user) and a client ID comes first.`,
+  "quota-above-one-thread": ({ entity, key }) =>
+    `${subjectOf(entity, key)} has no effect on a chronik-effect node, which handles requests on one thread. Set it below 100.`,
+  "quota-unit": ({ key, value }) => `${key}=${value} allows only ${counted(value, "byte")} per second. Check the unit.`
+}
+
+const nameReasons = ({ entity }: ClientQuota, logins: Logins): ReadonlyArray<QuotaReason | false> =>
+  entity.map(([type, name]) => {
+    if (name === null) return false
     if (/\*|^(<default>|default)$/.test(name) || (type === "ip" && ["0.0.0.0", "::"].includes(name)))
-      return `${start} matches only "${name}" itself, because quotas have no wildcards. Use --default-${type}.`
-    if (type === "user" && name.startsWith("User:"))
-      return `${start} does not match ${name.slice("User:".length)}. Delete it and set it again.`
-    if (type === "client-id" && name.includes(","))
-      return `${start} matches only "${name}" itself. Set one quota per client ID.`
-    if (type !== "user" || name === anonymous.name || logins === "unknown") return []
-    if (logins === "none")
-      return `${start} has no effect, because no listener authenticates its clients. Limit a client ID without a user instead.`
-    if (logins.includes(name)) return []
-    return `${start} has no effect unless a certificate, a token or a JAAS config provides that user, who is not in "user list".${didYouMean(name, logins)}`
+      return { _tag: "quota-wildcard", entity, type, name }
+    if (type === "user" && name.startsWith("User:")) return { _tag: "quota-user-prefix", entity, name }
+    if (type === "client-id" && name.includes(",")) return { _tag: "quota-list", entity, name }
+    if (type !== "user" || name === anonymous.name || logins === "unknown") return false
+    if (logins === "none") return { _tag: "quota-without-logins", entity }
+    return !logins.includes(name) && { _tag: "quota-unknown-user", entity, name, similar: nearest(name, logins) }
   })
 
 /** Returns the warnings about `some` of `all` quotas. */
@@ -64,22 +94,19 @@ export function quotaWarnings(
   some: ReadonlyArray<ClientQuota>,
   all: ReadonlyArray<ClientQuota>,
   logins: Logins
-): ReadonlyArray<string> {
+): ReadonlyArray<Finding<QuotaReason>> {
   const image = { clientQuotas: HashMap.fromIterable(all.map((one) => [entityKey(one.entity), one] as const)) }
   return some.flatMap((quota) => {
     const names = new Map(quota.entity)
     // This client matches as few other quotas as possible.
     const user = names.get("user") ?? (logins === "none" ? anonymous.name : "")
     const client = { user, clientId: names.get("client-id") ?? "", ip: names.get("ip") ?? "" }
-    const overridden = [...quota.values].flatMap(([key, value]) => {
-      const start = `The ${key} of ${entityText(quota.entity)} has no effect`
-      const winner = quotaOf(image, client, key as QuotaKey)?.entity ?? quota.entity
-      if (entityKey(winner) !== entityKey(quota.entity))
-        return `${start}, because that of ${entityText(winner)} takes precedence. A quota for both a user (or --default-user) and a client ID comes first.`
-      return key === "request_percentage" && value >= 100
-        ? `${start} on a chronik-effect node, which handles requests on one thread. Set it below 100.`
-        : []
+    const { entity } = quota
+    const ineffective = Array.from(quota.values, ([key, value]): QuotaReason | false => {
+      const by = quotaOf(image, client, key as QuotaKey)?.entity ?? entity
+      if (entityKey(by) !== entityKey(entity)) return { _tag: "quota-overridden", entity, key, by }
+      return key === "request_percentage" && value >= 100 && { _tag: "quota-above-one-thread", entity, key }
     })
-    return [...nameWarnings(quota, logins), ...overridden]
+    return warningsFrom(QUOTA_SENTENCES, [...nameReasons(quota, logins), ...ineffective])
   })
 }

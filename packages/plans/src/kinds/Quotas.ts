@@ -4,9 +4,10 @@ import * as QuotaAdmin from "@chronik-effect/client/admin/QuotaAdmin.ts"
 import type { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
 import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 import { type ClientQuota, entityKey, type QuotaEntity } from "@chronik-effect/core/metadata/ClientQuotas.ts"
+import type { Finding } from "@chronik-effect/core/model/Reason.ts"
 import * as Effect from "effect/Effect"
-import { type ChangeOf, counted, type Kind, type PlanEffect } from "../engine/Plan.ts"
-import { entityText, type Logins, loginsOf, quotaWarnings } from "./QuotaWarnings.ts"
+import { type ChangeOf, type Kind, type PlanEffect, reasonKey, warningsFrom } from "../engine/Plan.ts"
+import { entityText, type Logins, loginsOf, QUOTA_SENTENCES, quotaWarnings } from "./QuotaWarnings.ts"
 
 type AlterQuotas = ChangeOf<"alterQuotas">
 
@@ -27,18 +28,18 @@ const entityOf = ({ entity }: AlterQuotas): QuotaEntity =>
 const limitsOf = ({ set = {} }: AlterQuotas): ReadonlyArray<readonly [string, number]> =>
   Object.entries(set).flatMap(([key, value]) => (value === undefined ? [] : [[key, value] as const]))
 
-function warningsOf({ quotas = [], logins }: Seen, set: ClientQuota, result: ClientQuota): ReadonlyArray<string> {
+function warningsOf({ quotas = [], logins }: Seen, set: ClientQuota, result: ClientQuota): ReadonlyArray<Finding> {
   if (set.values.size === 0) return []
   const others = quotas.filter(({ entity }) => entityKey(entity) !== entityKey(set.entity))
   const after = [result, ...others]
   // Comparing every other quota with every user would take quadratic time.
   const withoutUsers = logins === "none" ? logins : "unknown"
-  const known = new Set(quotaWarnings(others, quotas, withoutUsers))
+  const known = new Set(quotaWarnings(others, quotas, withoutUsers).map(reasonKey))
   const tiny = [...set.values]
     .filter(([key, value]) => key.endsWith("_byte_rate") && value < BYTE_RATE_MIN)
-    .map(([key, value]) => `${key}=${value} allows only ${counted(value, "byte")} per second. Check the unit.`)
+    .flatMap(([key, value]) => warningsFrom(QUOTA_SENTENCES, [{ _tag: "quota-unit", entity: set.entity, key, value }]))
   return [...tiny, ...quotaWarnings([set], after, logins), ...quotaWarnings(others, after, withoutUsers)].filter(
-    (warning) => !known.has(warning)
+    (warning) => !known.has(reasonKey(warning))
   )
 }
 
@@ -65,7 +66,7 @@ const alter = (client: KafkaClient, change: AlterQuotas, validateOnly: boolean):
 export const alterQuotas: Kind<AlterQuotas, Seen> = {
   validate: (client, change) => alter(client, change, true),
   observe: (client, _, look) =>
-    Effect.all({ quotas: look("the present quotas", QuotaAdmin.clientQuotas(client)), logins: loginsOf(client) }),
+    Effect.all({ quotas: look({ _tag: "quotas" }, QuotaAdmin.clientQuotas(client)), logins: loginsOf(client) }),
   decide: (seen, change) => {
     const [entity, limits] = [entityOf(change), limitsOf(change)]
     const old = seen.quotas?.find((one) => entityKey(one.entity) === entityKey(entity))?.values

@@ -6,8 +6,17 @@ import { findTopic } from "@chronik-effect/client/admin/TopicAdmin.ts"
 import { type ClientError, clientError } from "@chronik-effect/client/connection/ClientError.ts"
 import type { KafkaClient, TopicMetadata } from "@chronik-effect/client/connection/KafkaClient.ts"
 import type { PlacedPartition } from "@chronik-effect/core/metadata/Spread.ts"
+import type { Sentences } from "@chronik-effect/core/model/Reason.ts"
 import * as Effect from "effect/Effect"
-import { type ChangeOf, counted, type Decision, fingerprint, type Kind, type PlanEffect } from "../engine/Plan.ts"
+import {
+  type ChangeOf,
+  counted,
+  type Decision,
+  fingerprint,
+  type Kind,
+  type PlanEffect,
+  warningsFrom
+} from "../engine/Plan.ts"
 import { lookAtUpgrade, type SeenUpgrade, upgradeWarnings } from "./Versions.ts"
 
 interface Seen<Status = ClusterAdmin.ClusterStatus | undefined> {
@@ -41,30 +50,57 @@ function moveEffect(move: PlacedPartition, from: Nodes | undefined): PlanEffect 
   return { kind: "replicas", topic, partition, from: from?.join(), to: to.join(), text }
 }
 
-/** `advice` follows the warning about fewer replicas. */
+type MoveReason =
+  | {
+      readonly _tag: "fewer-replicas"
+      readonly topic: string
+      readonly from: number
+      readonly to: number
+      readonly isListed: boolean
+    }
+  | { readonly _tag: "unknown-node"; readonly node: number }
+  | { readonly _tag: "target-node-down"; readonly node: number }
+
+const SENTENCES: Sentences<MoveReason> = {
+  "fewer-replicas": ({ topic, from, to, isListed }) =>
+    `In topic ${topic}, this leaves ${counted(to, "replica")} instead of ${from}. ` +
+    (isListed
+      ? "The replicas are a list of node IDs. To choose their number, set the replication factor instead."
+      : "The topic will survive fewer failures."),
+  "unknown-node": ({ node }) => `The cluster does not list a node ${node}, so it may reject the reassignment.`,
+  "target-node-down": ({ node }) => `Node ${node} is down, so the reassignment cannot finish until it returns.`
+}
+
+/** `isListed` says whether the caller has listed the replicas. */
 function decideMoves(
   { status, topic, upgrade }: Seen,
   moves: ReadonlyArray<PlacedPartition>,
-  advice: string
+  isListed: boolean
 ): Omit<Decision<never>, "change"> {
   const settled = settledReplicas(status)
   const steps = moves.map((move) => ({ move, from: settled.get(nameOf(move)) }))
   const changing = steps.filter(({ move, from }) => from?.join() !== move.replicas.join())
   const down = status?.nodes.filter(({ alive }) => !alive).map(({ node }) => node) ?? []
-  const warnings = changing.flatMap(({ move: { topic, replicas }, from = [] }) => [
-    ...(replicas.length < from.length
-      ? [`In topic ${topic}, this leaves ${counted(replicas.length, "replica")} instead of ${from.length}. ${advice}`]
-      : []),
-    ...replicas
-      .filter((node) => status?.nodes.every((one) => one.node !== node) && !from.includes(node))
-      .map((node) => `The cluster does not list a node ${node}, so it may reject the reassignment.`),
-    ...down
-      .filter((node) => replicas.includes(node) && !from.includes(node))
-      .map((node) => `Node ${node} is down, so the reassignment cannot finish until it returns.`)
-  ])
+  const reasons = changing.flatMap(
+    ({ move: { topic, replicas }, from = [] }): ReadonlyArray<MoveReason | false> => [
+      replicas.length < from.length && {
+        _tag: "fewer-replicas",
+        topic,
+        from: from.length,
+        to: replicas.length,
+        isListed
+      },
+      ...replicas
+        .filter((node) => status?.nodes.every((one) => one.node !== node) && !from.includes(node))
+        .map((node) => ({ _tag: "unknown-node", node }) as const),
+      ...down
+        .filter((node) => replicas.includes(node) && !from.includes(node))
+        .map((node) => ({ _tag: "target-node-down", node }) as const)
+    ]
+  )
   return {
     effects: changing.map(({ move, from }) => moveEffect(move, from)),
-    warnings: [...new Set(warnings), ...(changing.length > 0 ? upgradeWarnings(upgrade) : [])],
+    warnings: [...warningsFrom(SENTENCES, reasons), ...(changing.length > 0 ? upgradeWarnings(upgrade) : [])],
     basis: {
       "the id of the topic": topic?.topicId,
       "the placement of the replicas": status && fingerprint(steps.map(({ from }) => from?.toSorted((a, b) => a - b)))
@@ -99,16 +135,15 @@ const partitionsOf = (topic: TopicMetadata | undefined): ReadonlyArray<number> =
 export const reassign: Kind<ChangeOf<"reassign">, Seen, ReadonlyArray<ClusterAdmin.Rejected>> = {
   observe: (client, { topic, partitions }, look) =>
     Effect.all({
-      topic: partitions ? look(`topic ${topic}`, findTopic(client, topic)) : findTopic(client, topic),
-      status: look("the present replicas", ClusterAdmin.clusterStatus(client)),
+      topic: partitions ? look({ _tag: "topic", topic }, findTopic(client, topic)) : findTopic(client, topic),
+      status: look({ _tag: "replicas" }, ClusterAdmin.clusterStatus(client)),
       upgrade: lookAtUpgrade(client, look)
     }),
   decide: (seen, change) => {
     const { topic, replicas, partitions = partitionsOf(seen.topic) } = change
     if (replicas === null) return decideCancel(seen, change)
     const moves = partitions.map((partition) => ({ topic, partition, replicas }))
-    const advice = "The replicas are a list of node IDs. To choose their number, set the replication factor instead."
-    return { change: { ...change, partitions }, ...decideMoves(seen, moves, advice) }
+    return { change: { ...change, partitions }, ...decideMoves(seen, moves, true) }
   },
   perform: Effect.fnUntraced(function* (client, { topic, partitions, replicas }) {
     const all = partitions ?? partitionsOf(yield* client.placement(topic, true))
@@ -138,7 +173,7 @@ const spreading = <C extends Spread>(): Kind<C, Seen<ClusterAdmin.ClusterStatus>
   }),
   decide: (seen, change) => {
     const moves = ClusterAdmin.spreadOf(seen.status, scopeOf(change), change.moves).moves
-    return { change: { ...change, moves }, ...decideMoves(seen, moves, "The topic will survive fewer failures.") }
+    return { change: { ...change, moves }, ...decideMoves(seen, moves, false) }
   },
   perform: (client: KafkaClient, change: C): Effect.Effect<SpreadResult, ClientError> =>
     Effect.map(ClusterAdmin.spreadReplicas(client, scopeOf(change), change.moves), ({ moves, refused }) => ({

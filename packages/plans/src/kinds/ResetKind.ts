@@ -14,9 +14,10 @@ import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.
 import { withoutRetryTopics } from "@chronik-effect/queue/topics/GroupTopics.ts"
 import * as Clock from "effect/Clock"
 import * as Effect from "effect/Effect"
-import { keyOf, requirePartitions } from "../engine/Logs.ts"
-import { type ChangeOf, counted, idFact, type Kind, listed, type PlanEffect, present } from "../engine/Plan.ts"
-import { type GroupState, lookAtGroup, membersWarning, moversWarning, offsetsFact } from "./GroupState.ts"
+import { keyOf, logsOf, requirePartitions, type Span } from "../engine/Logs.ts"
+import { type ChangeOf, counted, idFact, type Kind, type PlanEffect, sumOf, warningsFrom } from "../engine/Plan.ts"
+import { type GroupState, lookAtGroup, offsetsFact } from "./GroupState.ts"
+import { GROUP_SENTENCES, type GroupReason, membersReason, moverReason } from "./GroupWarnings.ts"
 
 type Change = ChangeOf<"resetGroup">
 
@@ -73,41 +74,46 @@ export const movesOf = Effect.fnUntraced(function* (
   }
 })
 
-function effectOf(group: string, move: Move): PlanEffect {
+/** Only the offsets within the log have records to skip or repeat. Without `log`, their number is unknown. */
+function effectOf(group: string, move: Move, log: Span | undefined): PlanEffect {
   const { from, to } = move
-  const count = Math.abs(to - (from ?? to))
+  const first = from === null || from === to ? to : log && Math.min(log.end, Math.max(log.start, from))
+  const count = first === undefined ? undefined : Math.abs(to - first)
+  const records = count === undefined ? `up to ${counted(Math.abs(to - from!), "record")}` : counted(count, "record")
   const action =
     from === null || from === to
       ? `${from === null ? "start" : "stay"} at offset ${to}`
-      : `move from offset ${from} to ${to}, and ${to > from ? "skip" : "repeat"} ${counted(count, "record")}`
+      : `move from offset ${from} to ${to}, and ${to > from ? "skip" : "repeat"} ${records}`
   return { kind: "offsets", group, ...move, count, text: `In ${keyOf(move)}, group ${group} will ${action}.` }
 }
 
-function targetWarnings({ to, topics }: Change, moves: ReadonlyArray<Move>, nowMs: number): ReadonlyArray<string> {
+function targetReasons(
+  { group, to, topics }: Change,
+  moves: ReadonlyArray<Move>,
+  nowMs: number
+): ReadonlyArray<GroupReason | false> {
   const target = targetOf(to)
   const moved = [...new Set(moves.filter((move) => move.from !== move.to).map(({ topic }) => topic))]
   const outside = moves.filter((move) =>
     target._tag === "Each" ? target.offsetOf(move) !== move.to : target._tag === "Offset" && target.offset !== move.to
   )
-  return present([
+  const partitions = outside.map(({ topic, partition }) => ({ topic, partition }))
+  const timeMs = target._tag === "Time" ? target.timestampMs : 0
+  return [
     topics === undefined &&
       target._tag !== "Each" &&
-      moved.length > 1 &&
-      `No topic was named, so the reset moves all of these: ${listed(moved)}.`,
-    outside.length > 0 && `The offset is outside the log of ${listed(outside.map(keyOf))}, so the nearest one is used.`,
-    target._tag === "Time" &&
-      target.timestampMs > SECONDS.min &&
-      target.timestampMs < SECONDS.max &&
-      `The time ${target.timestampMs} is before 1974. If it is in seconds, multiply it by 1,000.`,
-    target._tag === "Time" &&
-      target.timestampMs > nowMs + CLOCK_SKEW_MS &&
-      "The time is in the future, so the group will skip every record until now. Check the date and the time zone."
-  ])
+      moved.length > 1 && { _tag: "all-topics-reset", group, topics: moved },
+    partitions.length > 0 && { _tag: "offset-outside-log", group, partitions },
+    timeMs > SECONDS.min && timeMs < SECONDS.max && { _tag: "time-before-1974", group, timeMs },
+    timeMs > nowMs + CLOCK_SKEW_MS && { _tag: "time-in-future", group, timeMs }
+  ]
 }
 
 interface Seen extends Moves {
   readonly state: GroupState
   readonly nowMs: number
+  /** The logs in which an offset moves. */
+  readonly logs: ReadonlyArray<Span> | undefined
   readonly ids: ReadonlyArray<readonly [topic: string, id: string]>
 }
 
@@ -117,19 +123,26 @@ export const resetGroup: Kind<Change, Seen, ReadonlyArray<Move>> = {
     const { topics } = yield* client.retry(() => client.metadata([...new Set(moves.map(({ topic }) => topic))]))
     const ids = topics.map(({ name, topicId }) => [name ?? "", topicId] as const)
     const nowMs = yield* Clock.currentTimeMillis
-    return { ref, moves, ids, nowMs, state: yield* lookAtGroup(client, change.group, look) }
+    const state = yield* lookAtGroup(client, change.group, look)
+    const moving = moves.filter(({ from, to }) => from !== null && from !== to)
+    const logs = yield* look({ _tag: "lag", group: change.group }, logsOf(client, moving))
+    return { ref, moves, ids, nowMs, state, logs }
   }),
-  decide: ({ ref, moves, ids, nowMs, state }, change) => {
+  decide: ({ ref, moves, ids, nowMs, state, logs }, change) => {
     const { call, group } = change
     const offsets = moves.map(({ topic, partition, to }) => ({ topic, partition, offset: to }))
+    const logOf = new Map(logs?.map((log) => [keyOf(log), log]))
+    const deleted = sumOf(moves, (move) => Math.max(0, (logOf.get(keyOf(move))?.start ?? 0) - (move.from ?? 0)))
     return {
       change: { call, group, to: { offsets }, share: ref.isShare },
-      effects: moves.map((move) => effectOf(group, move)),
-      warnings: present([
-        membersWarning(group, state),
-        moversWarning(group),
-        ...targetWarnings(change, moves, nowMs),
-        state.waiting && `The group has ${state.waiting}, which a reset does not cancel. See "group jobs".`
+      effects: moves.map((move) => effectOf(group, move, logOf.get(keyOf(move)))),
+      warnings: warningsFrom(GROUP_SENTENCES, [
+        state.type === "none" && moves.length > 0 && { _tag: "group-created", group },
+        membersReason(group, state),
+        moverReason(group),
+        ...targetReasons(change, moves, nowMs),
+        deleted > 0 && { _tag: "unread-records-deleted", group, records: deleted },
+        !!state.waiting && { _tag: "jobs-outlive-reset", group, jobs: state.waiting }
       ]),
       basis: {
         ...Object.fromEntries(ids.flatMap(([topic, id]) => Object.entries(idFact(topic, id)))),

@@ -14,8 +14,10 @@ import * as ResetAdmin from "@chronik-effect/client/admin/ResetAdmin.ts"
 import { EARLIEST, findTopic, listOffset } from "@chronik-effect/client/admin/TopicAdmin.ts"
 import { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
 import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
+import { type Finding, messagesOf, type Sentences } from "@chronik-effect/core/model/Reason.ts"
 import * as Effect from "effect/Effect"
-import { type ChangeOf, fingerprint, type Kind, type Look, type PlanEffect } from "../engine/Plan.ts"
+import type { Failure } from "../engine/Checks.ts"
+import { type ChangeOf, fingerprint, type Kind, type Look, type PlanEffect, warningsFrom } from "../engine/Plan.ts"
 
 type Reset = ChangeOf<"resetPartition">
 
@@ -36,13 +38,15 @@ export interface ResetResult {
   readonly message: string
   /** One sentence for each group that could not be moved. */
   readonly warnings: ReadonlyArray<string>
+  readonly findings: ReadonlyArray<Finding>
 }
 
 export class ResetRejected extends ClientError {
-  readonly reason: string
-  constructor({ topic, partition }: Reset, reason: string) {
-    super({ kind: "unsupported", code: 0, retriable: false, message: `Cannot reset ${topic}-${partition}. ${reason}` })
-    this.reason = reason
+  /** The cluster's explanation. */
+  readonly detail: string
+  constructor({ topic, partition }: Reset, detail: string) {
+    super({ kind: "unsupported", code: 0, retriable: false, message: `Cannot reset ${topic}-${partition}. ${detail}` })
+    this.detail = detail
   }
 }
 
@@ -61,7 +65,24 @@ const INTERNAL: ReadonlyMap<string, string> = new Map([
 const LOST_DISK =
   'If a lost disk returns after the reset, the partition does not use its records. "salvage" can read them.'
 
-const remedy = ({ topic, partition }: Reset, group: string): string =>
+type Place = Pick<Reset, "topic" | "partition">
+
+type RewindReason = Place &
+  (
+    | { readonly _tag: "group-not-movable"; readonly group: string }
+    | { readonly _tag: "groups-not-listed" }
+    | { readonly _tag: "group-not-moved"; readonly group: string; readonly error: Failure }
+  )
+
+const SENTENCES: Sentences<RewindReason> = {
+  "group-not-movable": ({ group }) => `Group ${group} cannot be moved while it has members. Stop them first.`,
+  "groups-not-listed": (place) =>
+    `A group that is not listed may skip new records. Afterward, ${remedy(place, "GROUP")}.`,
+  "group-not-moved": ({ group, error, ...place }) =>
+    `Group ${group} was not moved, and may skip new records (${error.message}). Stop it, and ${remedy(place, group)}.`
+}
+
+const remedy = ({ topic, partition }: Place, group: string): string =>
   `run "group reset ${group} --topic ${topic}:${partition} --to-earliest --execute"`
 
 const request = (
@@ -86,10 +107,10 @@ const readersOf = Effect.fnUntraced(function* (client: KafkaClient, change: Rese
     if (offset <= restart) return []
     return [{ group, offset, isActive: Boolean((yield* lookUpGroup(client, group))?.members.length) }]
   })
-  const groups = yield* look("the groups", listGroups(client))
+  const groups = yield* look({ _tag: "groups" }, listGroups(client))
   const found = yield* Effect.forEach(
     groups ?? [],
-    ({ groupId, groupType }) => look("the offsets of all groups", read(groupId, groupType === "share")),
+    ({ groupId, groupType }) => look({ _tag: "all-offsets" }, read(groupId, groupType === "share")),
     GROUPS_AT_ONCE
   )
   return { readers: found.flatMap((one) => one ?? []), isComplete: groups !== undefined && !found.includes(undefined) }
@@ -110,7 +131,7 @@ const rewind = Effect.fnUntraced(function* (
 
 export const resetPartition: Kind<Reset, Seen, ResetResult> = {
   observe: Effect.fnUntraced(function* (client, change, look) {
-    const topicId = (yield* look(`topic ${change.topic}`, findTopic(client, change.topic)))?.topicId
+    const topicId = (yield* look({ _tag: "topic", topic: change.topic }, findTopic(client, change.topic)))?.topicId
     const outcome = yield* request(client, change, false)
     if (outcome.isRepair || INTERNAL.has(change.topic)) return { ...outcome, topicId, readers: [], isComplete: true }
     return { ...outcome, topicId, ...(yield* readersOf(client, change, outcome.restartOffset ?? 0, look)) }
@@ -130,12 +151,10 @@ export const resetPartition: Kind<Reset, Seen, ResetResult> = {
         { kind: "records", topic, partition, text: [`${topic}-${partition}:`, message, ...notes].join(" ") },
         ...moves
       ],
-      warnings: [
-        ...active.map(({ group }) => `Group ${group} cannot be moved while it has members. Stop them first.`),
-        ...(isComplete
-          ? []
-          : [`A group that is not listed may skip new records. Afterward, ${remedy(change, "GROUP")}.`])
-      ],
+      warnings: warningsFrom(SENTENCES, [
+        ...active.map(({ group }) => ({ _tag: "group-not-movable", topic, partition, group }) as const),
+        !isComplete && { _tag: "groups-not-listed", topic, partition }
+      ]),
       basis: {
         [`the id of topic ${topic}`]: topicId,
         [LOSS]: message,
@@ -145,17 +164,18 @@ export const resetPartition: Kind<Reset, Seen, ResetResult> = {
   },
   perform: Effect.fnUntraced(function* (client, change) {
     const { message, isRepair, restartOffset } = yield* request(client, change, true)
+    const { topic, partition } = change
     const failures = yield* Effect.forEach(
       isRepair ? [] : (change.groups ?? []),
       (group) =>
         Effect.match(rewind(client, change, restartOffset, group), {
           onSuccess: () => [],
-          onFailure: (error) => [
-            `Group ${group} was not moved, and may skip new records (${error.message}). Stop it, and ${remedy(change, group)}.`
-          ]
+          onFailure: ({ message, reason }: Failure) =>
+            warningsFrom(SENTENCES, [{ _tag: "group-not-moved", topic, partition, group, error: { message, reason } }])
         }),
       GROUPS_AT_ONCE
     )
-    return { message, warnings: failures.flat() }
+    const findings = failures.flat()
+    return { message, warnings: messagesOf(findings, "warning"), findings }
   })
 }

@@ -2,9 +2,11 @@
 
 import { RegistryError, segmentOf } from "@chronik-effect/client/registry/RegistryCalls.ts"
 import type { RegistryClient } from "@chronik-effect/client/registry/RegistryClient.ts"
+import type { Sentences } from "@chronik-effect/core/model/Reason.ts"
 import * as Effect from "effect/Effect"
 import * as Schema from "effect/Schema"
-import { type ChangeOf, counted, type Kind, listed, present } from "../engine/Plan.ts"
+import { levelLabel } from "../engine/Checks.ts"
+import { type ChangeOf, counted, type Kind, listed, warningsFrom } from "../engine/Plan.ts"
 
 type Deletion = ChangeOf<"deleteSubject" | "deleteSchemaVersion">
 type SchemaKind<C, Seen, Result = void> = Kind<C, Seen, Result, RegistryClient, RegistryError>
@@ -13,6 +15,17 @@ interface Versions {
   readonly versions: ReadonlyArray<number> | undefined
   /** The schema id of the last of them. After a permanent deletion, a version's number is used again. */
   readonly lastId: number | undefined
+}
+
+type SchemaReason =
+  | { readonly _tag: "records-undecodable"; readonly subject: string }
+  | { readonly _tag: "weaker-compatibility"; readonly subject: string | null; readonly to: string }
+
+const SENTENCES: Sentences<SchemaReason> = {
+  "records-undecodable": ({ subject }) =>
+    `Records that use a deleted schema of ${subject} can no longer be decoded, unless another subject has it.`,
+  "weaker-compatibility": ({ to }) =>
+    `With ${to}, the registry will accept schemas that it rejects now, and that can break consumers.`
 }
 
 const VERSION_NOT_FOUND = 40402
@@ -28,7 +41,7 @@ const deletion: SchemaKind<Deletion, Versions, { readonly versions: ReadonlyArra
       registry.call("GET", url, Schema.Array(Schema.Int)),
       // Not every registry lists the versions that are soft-deleted.
       ({ kind }) => kind === "rejected" || (kind === "missing" && permanent),
-      (error) => look(`the versions of ${subject}`, Effect.fail(error))
+      (error) => look({ _tag: "schema-versions", subject }, Effect.fail(error))
     )
     if (version !== undefined && !permanent && all?.includes(version) === false) {
       const message = `Version ${version} not found. Subject ${subject} has the versions ${listed(all.map(String))}.`
@@ -36,7 +49,7 @@ const deletion: SchemaKind<Deletion, Versions, { readonly versions: ReadonlyArra
     }
     const versions = version === undefined ? all?.toSorted((a, b) => a - b) : [version]
     const last =
-      versions && (yield* look(`the schema of ${subject}`, registry.version(subject, versions.at(-1), permanent)))
+      versions && (yield* look({ _tag: "schema", subject }, registry.version(subject, versions.at(-1), permanent)))
     return { versions, lastId: last?.id }
   }),
   decide: ({ versions, lastId }, change) => {
@@ -46,10 +59,7 @@ const deletion: SchemaKind<Deletion, Versions, { readonly versions: ReadonlyArra
     return {
       change,
       effects: [{ kind: "schemas", name: subject, count: versions?.length, text }],
-      warnings: present([
-        permanent &&
-          `Records that use a deleted schema of ${subject} can no longer be decoded, unless another subject has it.`
-      ]),
+      warnings: warningsFrom(SENTENCES, [permanent && { _tag: "records-undecodable", subject }]),
       basis: { [`the versions of ${subject}`]: versions?.join(), [`the schema id of ${subject}`]: lastId?.toString() }
     }
   },
@@ -65,26 +75,21 @@ const checksOf = (level: string): ReadonlyArray<string> =>
     .split("_")
     .filter((check) => check !== "NONE")
 
-const scopeOf = (subject: string | null): string =>
-  subject === null ? "default compatibility level" : `compatibility level of ${subject}`
-
 type Level = { readonly compatibility: string; readonly inherited: boolean } | undefined
 
 const setCompatibility: SchemaKind<ChangeOf<"setCompatibility">, Level> = {
   observe: (registry, { subject }, look) =>
-    look(`the ${scopeOf(subject)}`, registry.compatibility(subject ?? undefined)),
+    look({ _tag: "compatibility", subject }, registry.compatibility(subject ?? undefined)),
   decide: (level, change) => {
     const [{ subject, compatibility: to }, from] = [change, level?.compatibility]
     const was = level && `${level.inherited ? "the default " : ""}${from}`
-    const text = `The ${scopeOf(subject)} will change from ${was ?? "an unknown value"} to ${to}.`
+    const text = `The ${levelLabel(subject)} will change from ${was ?? "an unknown value"} to ${to}.`
     const isWeaker = from === undefined ? to === "NONE" : checksOf(from).some((check) => !checksOf(to).includes(check))
     return {
       change,
-      effects: was === to ? [] : [{ kind: "value", name: subject ?? undefined, from, to, text }],
-      warnings: present([
-        isWeaker && `With ${to}, the registry will accept schemas that it rejects now, and that can break consumers.`
-      ]),
-      basis: { [`the ${scopeOf(subject)}`]: was }
+      effects: from === to && !level?.inherited ? [] : [{ kind: "value", name: subject ?? undefined, from, to, text }],
+      warnings: warningsFrom(SENTENCES, [isWeaker && { _tag: "weaker-compatibility", subject, to }]),
+      basis: { [`the ${levelLabel(subject)}`]: was }
     }
   },
   perform: (registry, { subject, compatibility }) => registry.setCompatibility(subject ?? undefined, compatibility)

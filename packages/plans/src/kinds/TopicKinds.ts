@@ -1,10 +1,12 @@
 /** The plans for deleting a topic, deleting records and adding partitions. */
+
 import * as Admin from "@chronik-effect/client/admin/TopicAdmin.ts"
-import { brokerError, ClientError, clientError } from "@chronik-effect/client/connection/ClientError.ts"
+import { brokerError, type ClientError, clientError } from "@chronik-effect/client/connection/ClientError.ts"
 import type { KafkaClient, TopicMetadata } from "@chronik-effect/client/connection/KafkaClient.ts"
 import { durationInWords } from "@chronik-effect/core/config/RetentionChange.ts"
 import { IMPORT_SOURCE } from "@chronik-effect/core/config/TopicConfig.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
+import type { Sentences } from "@chronik-effect/core/model/Reason.ts"
 import { countWaiting, waitingIn } from "@chronik-effect/queue/topics/GroupTopics.ts"
 import { retryTopicOf, WAIT_PREFIX } from "@chronik-effect/queue/topics/JobTopics.ts"
 import { configsOf, ifAllowed } from "@chronik-effect/queue/topics/TopicSetup.ts"
@@ -21,11 +23,48 @@ import {
   type Span,
   spansBefore
 } from "../engine/Logs.ts"
-import { type ChangeOf, counted, idFact, type Kind, listed, type PlanEffect, present } from "../engine/Plan.ts"
-import { lookAtReaders, type Reader, unreadWarning } from "../engine/Readers.ts"
-import { roleOf, roleWarning } from "./TopicRoles.ts"
+import {
+  type ChangeOf,
+  counted,
+  idFact,
+  type Kind,
+  listed,
+  type PlanEffect,
+  present,
+  warningsFrom
+} from "../engine/Plan.ts"
+import { lookAtReaders, type Reader, unreadWarnings } from "../engine/Readers.ts"
+import { roleOf, roleWarnings } from "./TopicRoles.ts"
 
 const RECENT_MS = 600_000
+
+type TopicReason = { readonly topic: string } & (
+  | { readonly _tag: "topic-use-unknown" }
+  | { readonly _tag: "active-readers"; readonly groups: ReadonlyArray<string> }
+  | { readonly _tag: "recent-writes"; readonly records: number; readonly withinMs: number }
+  | { readonly _tag: "topic-has-jobs"; readonly jobs: number }
+  | { readonly _tag: "deletion-forbidden" }
+  | { readonly _tag: "topic-emptied"; readonly records: number }
+  | { readonly _tag: "internal-topic-grows" }
+  | { readonly _tag: "keys-move" }
+)
+
+const SENTENCES: Sentences<TopicReason> = {
+  "topic-use-unknown": ({ topic }) => `It is unknown whether topic ${topic} is still in use.`,
+  "active-readers": ({ topic, groups }) => `These groups are reading ${topic} now: ${listed(groups)}.`,
+  "recent-writes": ({ topic, records, withinMs }) =>
+    `Topic ${topic} received ${counted(records, "record")} in the last ${durationInWords(withinMs)}.`,
+  "topic-has-jobs": ({ topic, jobs }) =>
+    `Topic ${topic} belongs to a queue with ${counted(jobs, "delayed or retrying job")}.`,
+  "deletion-forbidden": ({ topic }) =>
+    `The broker will reject this change, because the cleanup.policy of ${topic} lacks "delete".`,
+  "topic-emptied": ({ topic, records }) =>
+    `This change empties topic ${topic}, which has ${counted(records, "record")}.`,
+  "internal-topic-grows": ({ topic }) =>
+    `The internal topic ${topic} depends on its partition count, so its records may no longer be found.`,
+  "keys-move": ({ topic }) =>
+    `Topic ${topic} has records. New records of a key can go to another partition, and be read before the older ones.`
+}
 
 interface TopicSeen {
   readonly metadata: TopicMetadata | undefined
@@ -59,12 +98,12 @@ export const deleteTopic: Kind<ChangeOf<"deleteTopic">, TopicUse> = {
         "stale",
         `Topic ${topic} was deleted and created again. Nothing was changed. Make a new plan.`
       )
-    const logs = metadata && (yield* look(`the records of ${topic}`, logsOf(client, placesOf(metadata))))
+    const logs = metadata && (yield* look({ _tag: "records", topic }, logsOf(client, placesOf(metadata))))
     const readers = yield* lookAtReaders(client, topic, look)
-    const waiting = yield* look(`the jobs that wait for ${topic}`, waitingFor(client, topic, readers))
+    const waiting = yield* look({ _tag: "topic-jobs", topic }, waitingFor(client, topic, readers))
     const sinceMs = Math.max(0, (yield* Clock.currentTimeMillis) - RECENT_MS)
     const filled = logs?.filter(({ start, end }) => start < end)
-    const old = filled && (yield* look(`the recent writes to ${topic}`, spansBefore(client, filled, sinceMs)))
+    const old = filled && (yield* look({ _tag: "recent-writes", topic }, spansBefore(client, filled, sinceMs)))
     return { metadata, logs, readers, old, waiting }
   }),
   decide: ({ metadata, logs, readers, old, waiting }, { call, topic, topicId = metadata?.topicId }) => {
@@ -94,14 +133,18 @@ export const deleteTopic: Kind<ChangeOf<"deleteTopic">, TopicUse> = {
         ),
         !!waiting && { kind: "jobs", topic, count: waiting, text: `${jobs} will end with the topic.` }
       ]),
-      warnings: present([
-        roleWarning(topic),
-        old === undefined && `It is unknown whether topic ${topic} is still in use.`,
-        active.length > 0 && `These groups are reading ${topic} now: ${listed(active)}.`,
-        unreadWarning(readers, logs ?? []),
-        recent > 0 && `Topic ${topic} received ${counted(recent, "record")} in the last ${durationInWords(RECENT_MS)}.`,
-        !!waiting && `Topic ${topic} belongs to a queue with ${jobs}.`
-      ]),
+      warnings: [
+        ...roleWarnings(topic),
+        ...warningsFrom(SENTENCES, [
+          old === undefined && { _tag: "topic-use-unknown", topic },
+          active.length > 0 && { _tag: "active-readers", topic, groups: active }
+        ]),
+        ...unreadWarnings(readers, logs ?? []),
+        ...warningsFrom(SENTENCES, [
+          recent > 0 && { _tag: "recent-writes", topic, records: recent, withinMs: RECENT_MS },
+          !!waiting && { _tag: "topic-has-jobs", topic, jobs: waiting }
+        ])
+      ],
       basis: idFact(topic, metadata?.topicId)
     }
   },
@@ -145,14 +188,14 @@ export const deleteRecords: Kind<ChangeOf<"deleteRecords">, RecordsSeen, { reado
     const open = asked.filter(({ offset }) => offset === Admin.LATEST)
     const ends = new Map((yield* offsetsAt(client, open, Admin.LATEST)).map((end, at) => [open[at]!.partition, end]))
     const offsets = asked.map(({ partition, offset }) => ({ partition, offset: ends.get(partition) ?? offset }))
-    const logs = yield* look(`the records of ${topic}`, logsOf(client, asked))
+    const logs = yield* look({ _tag: "records", topic }, logsOf(client, asked))
     for (const [at, log] of (logs ?? []).entries()) {
       const { offset } = offsets[at]!
       if (offset >= 0 && offset <= log.end) continue
       const what = `Deleting records of ${keyOf(log)} below ${offset}`
       return yield* brokerError(ErrorCode.OFFSET_OUT_OF_RANGE, what, `Use an offset from ${log.start} to ${log.end}.`)
     }
-    const isForbidden = yield* look(`the cleanup.policy of ${topic}`, forbidsDeletion(client, topic))
+    const isForbidden = yield* look({ _tag: "cleanup-policy", topic }, forbidsDeletion(client, topic))
     return { metadata, logs, offsets, isForbidden, readers: yield* lookAtReaders(client, topic, look) }
   }),
   decide: ({ metadata, logs, offsets, isForbidden, readers }, { call, topic }) => {
@@ -169,25 +212,20 @@ export const deleteRecords: Kind<ChangeOf<"deleteRecords">, RecordsSeen, { reado
     return {
       change: { call, topic, offsets },
       effects,
-      warnings: present([
-        effects.length > 0 && roleWarning(topic),
-        isForbidden && `The broker will reject this change, because the cleanup.policy of ${topic} lacks "delete".`,
-        unreadWarning(readers, deleted),
-        empties && `This change empties topic ${topic}, which has ${counted(total, "record")}.`
-      ]),
+      warnings: [
+        ...(effects.length > 0 ? roleWarnings(topic) : []),
+        ...warningsFrom(SENTENCES, [isForbidden && { _tag: "deletion-forbidden", topic }]),
+        ...unreadWarnings(readers, deleted),
+        ...warningsFrom(SENTENCES, [empties && { _tag: "topic-emptied", topic, records: total }])
+      ],
       basis: idFact(topic, metadata?.topicId)
     }
   },
   perform: Effect.fnUntraced(function* (client, change) {
     const startOffsets: Array<Offsets[number]> = []
-    const withProgress = ({ kind, code, retriable, message }: ClientError): ClientError => {
+    const withProgress = (error: ClientError): ClientError => {
       const done = listed(startOffsets.map(({ partition }) => String(partition)))
-      return new ClientError({
-        kind,
-        code,
-        retriable,
-        message: done ? `${message} (finished partitions: ${done})` : message
-      })
+      return done ? error.with({ message: `${error.message} (finished partitions: ${done})` }) : error
     }
     for (const { partition, offset } of yield* offsetsOf(change)) {
       const deletion = Admin.deleteRecords(client, change.topic, partition, offset)
@@ -201,7 +239,7 @@ export const addPartitions: Kind<ChangeOf<"addPartitions">, TopicSeen> = {
   validate: (client, { topic, partitions }) => Admin.addPartitions(client, topic, partitions, true),
   observe: Effect.fnUntraced(function* (client, { topic }, look) {
     const metadata = yield* lookAtTopic(client, topic, look)
-    return { metadata, logs: metadata && (yield* look(`the records of ${topic}`, logsOf(client, placesOf(metadata)))) }
+    return { metadata, logs: metadata && (yield* look({ _tag: "records", topic }, logsOf(client, placesOf(metadata)))) }
   }),
   decide: ({ metadata, logs }, change) => {
     const { topic, partitions: to } = change
@@ -210,11 +248,10 @@ export const addPartitions: Kind<ChangeOf<"addPartitions">, TopicSeen> = {
     return {
       change,
       effects: [{ kind: "partitions", topic, from, to, text }],
-      warnings: present([
+      warnings: warningsFrom(SENTENCES, [
         roleOf(topic)
-          ? `The internal topic ${topic} depends on its partition count, so its records may no longer be found.`
-          : countOf(logs ?? []) > 0 &&
-            `Topic ${topic} has records. New records of a key can go to another partition, and be read before the older ones.`
+          ? { _tag: "internal-topic-grows", topic }
+          : countOf(logs ?? []) > 0 && { _tag: "keys-move", topic }
       ]),
       basis: { ...idFact(topic, metadata?.topicId), [`the partition count of ${topic}`]: from?.toString() }
     }

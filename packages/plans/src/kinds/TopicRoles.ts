@@ -1,6 +1,9 @@
 /** The topics whose records are the state of the cluster or of a job queue. */
+
 import { SCHEMAS_TOPIC } from "@chronik-effect/core/metadata/RegistryNodes.ts"
+import type { Finding, Sentences } from "@chronik-effect/core/model/Reason.ts"
 import { REDRIVE_PREFIX, RETRY_PREFIX, WAIT_PREFIX } from "@chronik-effect/queue/topics/JobTopics.ts"
+import { warningsFrom } from "../engine/Plan.ts"
 
 /** A name that ends with a dot is a prefix. */
 const ROLES: ReadonlyArray<readonly [name: string, holds: string, loss: string]> = [
@@ -16,8 +19,13 @@ const ROLES: ReadonlyArray<readonly [name: string, holds: string, loss: string]>
 export const roleOf = (topic: string): (typeof ROLES)[number] | undefined =>
   ROLES.find(([name]) => (name.endsWith(".") ? topic.startsWith(name) : topic === name))
 
-/** Returns the warning for a change that deletes records of such a topic. */
-export function roleWarning(topic: string): string | undefined {
-  const role = roleOf(topic)
-  return role && `The internal topic ${topic} holds ${role[1]}. Without them, ${role[2]}.`
+const SENTENCES: Sentences<{ readonly _tag: "internal-topic"; readonly topic: string }> = {
+  "internal-topic": ({ topic }) => {
+    const [, holds, loss] = roleOf(topic)!
+    return `The internal topic ${topic} holds ${holds}. Without them, ${loss}.`
+  }
 }
+
+/** Returns the warning for a change that deletes records of such a topic. */
+export const roleWarnings = (topic: string): ReadonlyArray<Finding> =>
+  warningsFrom(SENTENCES, [roleOf(topic) && { _tag: "internal-topic", topic }])

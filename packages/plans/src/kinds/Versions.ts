@@ -5,15 +5,16 @@ import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.
 import { clusterHealth } from "@chronik-effect/client/health/ClusterHealth.ts"
 import { FORMAT_BASE } from "@chronik-effect/core/metadata/MetadataImage.ts"
 import type { UpgradeStatus } from "@chronik-effect/core/metadata/Upgrade.ts"
+import type { Finding, Sentences } from "@chronik-effect/core/model/Reason.ts"
 import * as Effect from "effect/Effect"
-import type { ChangeOf, Kind, Look, PlanEffect } from "../engine/Plan.ts"
+import { type ChangeOf, type Kind, type Look, type PlanEffect, warningsFrom } from "../engine/Plan.ts"
 
 /** Undefined if no node has reported its release. */
 export type SeenUpgrade = Pick<UpgradeStatus, "format" | "targetFormat" | "older" | "unknown"> | undefined
 
 export const lookAtUpgrade = (client: KafkaClient, look: Look): Effect.Effect<SeenUpgrade> =>
   look(
-    "whether an upgrade is in progress",
+    { _tag: "upgrade" },
     Effect.flatMap(clusterHealth(client), ({ upgrade, unchecked }) =>
       unchecked.length === 0
         ? Effect.succeed(upgrade)
@@ -21,14 +22,21 @@ export const lookAtUpgrade = (client: KafkaClient, look: Look): Effect.Effect<Se
     )
   )
 
-/** The releases that can lose records report no version, and can be members only while the cluster has the base format. */
-export function upgradeWarnings(upgrade: SeenUpgrade): ReadonlyArray<string> {
-  const nodes = upgrade?.format === FORMAT_BASE ? [...upgrade.older, ...upgrade.unknown] : []
-  if (nodes.length === 0) return []
-  return [
+type VersionReason =
+  | { readonly _tag: "upgrade-in-progress"; readonly nodes: ReadonlyArray<number> }
+  | { readonly _tag: "feature-downgrade"; readonly feature: string; readonly from: number; readonly to: number }
+
+const SENTENCES: Sentences<VersionReason> = {
+  "upgrade-in-progress": ({ nodes }) =>
     `An upgrade is in progress, and these nodes run an older release or do not respond: ${nodes.join(", ")}. A controller ` +
-      "of data format 13 or lower can lose acknowledged records when it moves replicas. Upgrade all nodes first."
-  ]
+    "of data format 13 or lower can lose acknowledged records when it moves replicas. Upgrade all nodes first.",
+  "feature-downgrade": ({ feature, from }) => `Clients that need level ${from} of ${feature} will stop working.`
+}
+
+/** The releases that can lose records report no version, and can be members only while the cluster has the base format. */
+export function upgradeWarnings(upgrade: SeenUpgrade): ReadonlyArray<Finding> {
+  const nodes = upgrade?.format === FORMAT_BASE ? [...upgrade.older, ...upgrade.unknown] : []
+  return warningsFrom(SENTENCES, [nodes.length > 0 && { _tag: "upgrade-in-progress", nodes }])
 }
 
 /** Kafka's protocol cannot end an upgrade, so the caller supplies `perform`. */
@@ -53,7 +61,7 @@ export const updateFeature: Kind<ChangeOf<"updateFeature">, number | undefined> 
     FeatureAdmin.updateFeature(client, feature, level, downgrade, true),
   observe: (client, { feature }, look) =>
     Effect.map(
-      look("the feature flags", FeatureAdmin.listFeatures(client)),
+      look({ _tag: "features" }, FeatureAdmin.listFeatures(client)),
       (features) => features?.find((one) => one.feature === feature)?.level
     ),
   decide: (from, change) => {
@@ -63,7 +71,9 @@ export const updateFeature: Kind<ChangeOf<"updateFeature">, number | undefined> 
     return {
       change,
       effects: from === to ? [] : [effect],
-      warnings: to < (from ?? 0) ? [`Clients that need level ${from} of ${name} will stop working.`] : [],
+      warnings: warningsFrom(SENTENCES, [
+        from !== undefined && to < from && { _tag: "feature-downgrade", feature: name, from, to }
+      ]),
       basis: { [`the level of ${name}`]: from?.toString() }
     }
   },

@@ -37,14 +37,19 @@ it("warns exactly if the caller is locked out, or a resource opens or closes", (
     const states = creates ? [all.slice(count), all] : [all, all.slice(count)]
     const [before, after] = states.map((some) => new Authorizer({ superUsers: new Set(), allowUnlisted }, some))
     const settings = { superUsers: [], allowUnlisted, runsRegistry: false }
-    const text = decideAcls({ acls: states[0], settings, caller }, all.slice(0, count), creates).warnings.join()
+    const { warnings } = decideAcls({ acls: states[0], settings, caller }, all.slice(0, count), creates)
+    const reasons = warnings.map(({ reason }) => reason)
     const mayAlter = (one: Authorizer) => one.authorize(caller, Operation.ALTER, CLUSTER, CLUSTER_NAME)
-    expect(text.includes("cannot undo")).toBe(mayAlter(before!) && !mayAlter(after!))
+    expect(reasons.some(({ _tag }) => _tag === "lockout")).toBe(mayAlter(before!) && !mayAlter(after!))
     const unlisted = (one: Authorizer) =>
       ["a", "ab", "ac", "abc", "b"]
         .filter((name) => one.explain(caller, Operation.READ, TOPIC, name)._tag === "Unlisted")
         .join()
-    expect(/(first|last) ACL for topic/.test(text)).toBe(allowUnlisted && unlisted(before!) !== unlisted(after!))
+    const opensOrCloses = reasons.some(
+      ({ _tag, resource }) =>
+        _tag === (creates ? "first-acl" : "last-acl") && Reflect.get(Object(resource), "resourceType") === "topic"
+    )
+    expect(opensOrCloses).toBe(allowUnlisted && unlisted(before!) !== unlisted(after!))
   })
   fc.assert(property, { seed: 1, numRuns: 3_000 })
 })

@@ -56,7 +56,7 @@ export async function reset(parsed: Parsed): Promise<number> {
   const { text: lines, ...outcome } = await withClient(parsed, (client) =>
     Effect.catch(run(parsed, client, { call: "resetPartition", topic, partition }), (error) =>
       error instanceof ResetRejected
-        ? Effect.succeed({ possible: false, done: false, message: error.reason, text: error.message })
+        ? Effect.succeed({ possible: false, done: false, message: error.detail, text: error.message })
         : Effect.fail(error)
     )
   )

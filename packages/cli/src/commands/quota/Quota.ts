@@ -11,11 +11,11 @@ import { keyOf, limitsOf, limitText } from "@chronik-effect/plans/apply/QuotaLim
 import { alterQuotas } from "@chronik-effect/plans/kinds/Quotas.ts"
 import { entityText, loginsOf, quotaWarnings } from "@chronik-effect/plans/kinds/QuotaWarnings.ts"
 import { CliFailure } from "@chronik-effect/platform/terminal/CliFailure.ts"
-import { print, warn } from "@chronik-effect/platform/terminal/Output.ts"
+import { print } from "@chronik-effect/platform/terminal/Output.ts"
 import * as Effect from "effect/Effect"
 import type { Parsed } from "../../args/Command.ts"
 import { isSet } from "../../args/Flags.ts"
-import { runChange } from "../../connect/Confirm.ts"
+import { runChange, warnAboutFindings } from "../../connect/Confirm.ts"
 import { withClient } from "../../connect/WithClient.ts"
 import { renderTable } from "../../render/table.ts"
 import { canonical, requiredEntity, typedEntity } from "./QuotaText.ts"
@@ -59,7 +59,7 @@ export async function list(parsed: Parsed): Promise<number> {
   else if (found.length > 0) print(tableOf(found))
   else print(all.length === 0 ? "There are no quotas." : `No quota names ${entityText(wanted)}.`)
   // The users of certificates and tokens would be reported on every listing.
-  for (const warning of quotaWarnings(found, all, logins === "none" ? logins : "unknown")) warn(warning)
+  warnAboutFindings(quotaWarnings(found, all, logins === "none" ? logins : "unknown"))
   return 0
 }
 

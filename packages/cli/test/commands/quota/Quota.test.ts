@@ -59,7 +59,11 @@ test("a quota without effect warns", async () => {
   expect(await warning("--client-id second")).toContain("client ID second has no effect")
   expect(await warning("--client-id third --default-user")).toBe("")
   const typo = [{ entity: [["user", "alcie"]] as const, values: new Map([["request_percentage", 200]]) }]
-  expect(quotaWarnings(typo, typo, ["alice"]).join()).toMatch(/Did you mean.*alice.*below 100/)
+  expect(
+    quotaWarnings(typo, typo, ["alice"])
+      .map(({ message }) => message)
+      .join()
+  ).toMatch(/Did you mean.*alice.*below 100/)
 })
 
 test.each([

@@ -3,11 +3,12 @@
 import { type ClientError, clientError } from "@chronik-effect/client/connection/ClientError.ts"
 import type { ResourceError } from "@chronik-effect/core/admin/AdminErrors.ts"
 import type { Input } from "@chronik-effect/core/admin/AdminRpcs.ts"
+import { isLikelyMistake } from "@chronik-effect/core/admin/Notices.ts"
 import { printable } from "@chronik-effect/core/base/Printable.ts"
 import { makeUuid } from "@chronik-effect/core/base/Uuid.ts"
 import type { Requester } from "@chronik-effect/core/security/Authorizer.ts"
 import { Attempts } from "@chronik-effect/plans/engine/Attempts.ts"
-import { applyOnce, prepare, warningsOf } from "@chronik-effect/plans/engine/Engine.ts"
+import { applyOnce, findingsOf, prepare } from "@chronik-effect/plans/engine/Engine.ts"
 import { type Change, fingerprint, type Kind } from "@chronik-effect/plans/engine/Plan.ts"
 import { abortIfHanging } from "@chronik-effect/plans/kinds/AbortTransaction.ts"
 import { KINDS } from "@chronik-effect/plans/kinds/Kinds.ts"
@@ -108,8 +109,10 @@ export const planHandlers = Effect.fnUntraced(function* (
 
 type Handler = (request: { readonly dryRun?: boolean } | undefined) => Effect.Effect<unknown, unknown>
 
-/** The call `resetPartition` describes its own loss. */
-const WARNED = Object.keys({ ...KINDS, ...SCHEMA_KINDS }).filter((call) => call !== "resetPartition")
+/** The results of `createTopic` and `resetPartition` have their own findings. */
+const WARNED = Object.keys({ ...KINDS, ...SCHEMA_KINDS }).filter(
+  (call) => call !== "createTopic" && call !== "resetPartition"
+)
 
 /** Adds a warning to the response of the present call. */
 export const WarnCaller = Context.Reference<((warning: string) => void) | undefined>("chronik/admin/WarnCaller", {
@@ -135,7 +138,8 @@ export const withWarnings = Effect.fnUntraced(function* <Handlers extends object
       if (request?.dryRun) return yield* handler(request)
       // A change is the name of a call with the request of that call.
       const change = { ...request, call } as Change
-      const warnings = yield* withKind(change.call, (kind, target) => warningsOf(kind, target, change))
+      const findings = yield* withKind(change.call, (kind, target) => findingsOf(kind, target, change))
+      const warnings = findings.filter(isLikelyMistake).map(({ message }) => message)
       const result = yield* handler(request)
       if (warnings.length === 0) return result
       const [doubt, reasons] = [`The admin call ${call} may be a mistake.`, printable(warnings.join(" "))]

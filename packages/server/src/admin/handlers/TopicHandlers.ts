@@ -10,12 +10,12 @@ import type { Input } from "@chronik-effect/core/admin/AdminRpcs.ts"
 import type { MetadataImage, PartitionImage, TopicImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
 import { SCHEMAS_TOPIC } from "@chronik-effect/core/metadata/RegistryNodes.ts"
 import { isTiered } from "@chronik-effect/core/metadata/Tiers.ts"
+import { createTopic } from "@chronik-effect/plans/kinds/TopicCreation.ts"
 import { Effect } from "effect"
 import { MetadataStore } from "../../metadata/MetadataStore.ts"
 import { Partitions } from "../../replication/Partitions.ts"
 import { type InternalClient, pageOf } from "../caller/InternalClient.ts"
 import { type Allows, onCluster, onTopic } from "../caller/Permissions.ts"
-import { textsOf } from "./ConfigHandlers.ts"
 import { diskSizes, recordCounts } from "./TopicUsage.ts"
 
 const CONCURRENCY = 16
@@ -100,12 +100,11 @@ export const topicHandlers = Effect.fnUntraced(function* (kafka: InternalClient,
         const configs = allows(onTopic("DESCRIBE_CONFIGS", name)) ? topic.configs : []
         return { topic: name, id, internal, partitions: positions, configs: Object.fromEntries(configs) }
       }),
-    CreateTopic: (request: Input<"CreateTopic">) => {
-      const { topic: name, configs = {}, ...sizes } = request
-      return kafka
-        .request((client) => Admin.createTopic(client, { name, ...sizes, configs: new Map(textsOf(configs)) }))
-        .pipe(Effect.map(({ partitions, replicationFactor }) => ({ partitions, replicationFactor })))
-    },
+    CreateTopic: (request: Input<"CreateTopic">) =>
+      Effect.map(
+        kafka.request((client) => createTopic.perform(client, { ...request, call: "createTopic" })),
+        ({ findings, ...sizes }) => ({ ...sizes, ...(findings.length > 0 && { findings }) })
+      ),
     DeleteTopic: ({ topic }: Input<"DeleteTopic">) => kafka((client) => Admin.deleteTopic(client, topic)),
     AddPartitions: ({ topic, partitions: count }: { readonly topic: string; readonly partitions: number }) =>
       kafka((client) => Admin.addPartitions(client, topic, count))

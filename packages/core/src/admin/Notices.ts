@@ -1,0 +1,17 @@
+/** Tells the warnings that need a confirmation from the notices, which are facts that are also true of intended changes. */
+
+const NOTICES: ReadonlyArray<string> = ["group-created", "unread-records-deleted"]
+
+interface Leveled {
+  readonly level: string
+  readonly reason: { readonly _tag: string }
+}
+
+export const isLikelyMistake = ({ level, reason }: Leveled): boolean =>
+  level === "warning" && !NOTICES.includes(reason._tag)
+
+/** A plan without findings has only the text of its warnings, so each of them counts. */
+export const needsConfirmation = (plan: {
+  readonly warnings: ReadonlyArray<string>
+  readonly findings?: ReadonlyArray<Leveled> | undefined
+}): boolean => plan.findings?.some(isLikelyMistake) ?? plan.warnings.length > 0

@@ -1,0 +1,96 @@
+/** The observations that a plan can do without, and the unknown that it reports if one of them fails. It is pure. */
+
+import { type Finding, findingOf, type Reason, type Sentences, sentenceOf } from "@chronik-effect/core/model/Reason.ts"
+import { endSentence } from "@chronik-effect/core/text/Sentence.ts"
+import { listed } from "./Wording.ts"
+
+type TopicCheck = "topic" | "records" | "recent-writes" | "readers" | "topic-jobs" | "cleanup-policy" | "topic-defaults"
+
+type ClusterCheck =
+  | "broker-defaults"
+  | "inheriting-topics"
+  | "size-limits"
+  | "deleted-records"
+  | "groups"
+  | "all-offsets"
+  | "dead-jobs"
+  | "hanging-transaction"
+  | "acls"
+  | "authorizer"
+  | "users"
+  | "quotas"
+  | "nodes"
+  | "node-replicas"
+  | "replicas"
+  | "upgrade"
+  | "features"
+
+/** Gives each tag a member of its own, so that a sentence gets the fields of its tag. */
+type Each<Tag extends string, Fields = unknown> = Tag extends string ? { readonly _tag: Tag } & Fields : never
+
+export type Check =
+  | Each<ClusterCheck>
+  | Each<TopicCheck, { readonly topic: string }>
+  | Each<"group" | "offsets" | "lag" | "group-jobs", { readonly group: string }>
+  | Each<"schema-versions" | "schema", { readonly subject: string }>
+  | { readonly _tag: "compatibility"; readonly subject: string | null }
+  | { readonly _tag: "configs"; readonly kind: string; readonly name: string }
+  | { readonly _tag: "topic-configs"; readonly topics: ReadonlyArray<string> }
+
+export const resourceLabel = ({ kind, name }: { readonly kind: string; readonly name: string }): string =>
+  kind === "broker" && name === "" ? "all brokers" : `${kind} ${name}`
+
+export const levelLabel = (subject: string | null): string =>
+  subject === null ? "default compatibility level" : `compatibility level of ${subject}`
+
+/** Each text follows "Could not check". */
+const SUBJECTS: Sentences<Check> = {
+  topic: ({ topic }) => `topic ${topic}`,
+  records: ({ topic }) => `the records of ${topic}`,
+  "recent-writes": ({ topic }) => `the recent writes to ${topic}`,
+  readers: ({ topic }) => `all groups that may read ${topic}`,
+  "topic-jobs": ({ topic }) => `the jobs that wait for ${topic}`,
+  "cleanup-policy": ({ topic }) => `the cleanup.policy of ${topic}`,
+  "topic-defaults": ({ topic }) => `the defaults that apply to topic ${topic}`,
+  configs: (resource) => `the configs of ${resourceLabel(resource)}`,
+  "topic-configs": ({ topics }) => `the configs of ${listed(topics)}`,
+  "broker-defaults": () => "the broker's defaults",
+  "inheriting-topics": () => "the topics that inherit the change",
+  "size-limits": () => "the size limits",
+  "deleted-records": () => "how many records will be deleted",
+  group: ({ group }) => `group ${group}`,
+  offsets: ({ group }) => `the offsets of group ${group}`,
+  lag: ({ group }) => `the lag of group ${group}`,
+  "group-jobs": () => "for waiting jobs",
+  groups: () => "the groups",
+  "all-offsets": () => "the offsets of all groups",
+  "dead-jobs": () => "the number of dead jobs",
+  "hanging-transaction": () => "whether the transaction is hanging",
+  acls: () => "the present ACLs",
+  authorizer: () => "the authorizer's configs",
+  users: () => "the present users",
+  quotas: () => "the present quotas",
+  nodes: () => "the nodes",
+  "node-replicas": () => "the node's replicas",
+  replicas: () => "the present replicas",
+  upgrade: () => "whether an upgrade is in progress",
+  features: () => "the feature flags",
+  "schema-versions": ({ subject }) => `the versions of ${subject}`,
+  schema: ({ subject }) => `the schema of ${subject}`,
+  compatibility: ({ subject }) => `the ${levelLabel(subject)}`
+}
+
+/** The error of an observation. */
+export interface Failure {
+  readonly message: string
+  readonly reason?: Reason | undefined
+}
+
+type Unchecked = { readonly _tag: "unchecked"; readonly check: Check; readonly error: Failure }
+
+const SENTENCES: Sentences<Unchecked> = {
+  unchecked: ({ check, error }) => `Could not check ${sentenceOf(SUBJECTS, check)}. ${endSentence(error.message)}`
+}
+
+export const unchecked = (check: Check, { message, reason }: Failure): Finding =>
+  findingOf("unknown", SENTENCES, { _tag: "unchecked", check, error: { message, reason } })

@@ -1,0 +1,51 @@
+/** The reasons to warn about a change to a group. It is pure. */
+import type { TopicPartition } from "@chronik-effect/client/admin/GroupAdmin.ts"
+import type { Sentences } from "@chronik-effect/core/model/Reason.ts"
+import { WAIT_PREFIX } from "@chronik-effect/queue/topics/JobTopics.ts"
+import { keyOf } from "../engine/Logs.ts"
+import { counted, listed } from "../engine/Plan.ts"
+import type { GroupState } from "./GroupState.ts"
+
+export type GroupReason = { readonly group: string } & (
+  | { readonly _tag: "active-members"; readonly members: number }
+  | { readonly _tag: "queue-mover" }
+  | { readonly _tag: "unread-records"; readonly records: number }
+  | { readonly _tag: "jobs-outlive-group"; readonly jobs: number }
+  | { readonly _tag: "jobs-outlive-reset"; readonly jobs: number }
+  | { readonly _tag: "group-created" }
+  | { readonly _tag: "unread-records-deleted"; readonly records: number }
+  | { readonly _tag: "all-topics-reset"; readonly topics: ReadonlyArray<string> }
+  | { readonly _tag: "offset-outside-log"; readonly partitions: ReadonlyArray<TopicPartition> }
+  | { readonly _tag: "time-before-1974"; readonly timeMs: number }
+  | { readonly _tag: "time-in-future"; readonly timeMs: number }
+)
+
+const jobsText = (jobs: number): string => counted(jobs, "delayed or retrying job")
+
+export const GROUP_SENTENCES: Sentences<GroupReason> = {
+  "active-members": ({ group, members }) =>
+    `Group ${group} has ${counted(members, "active member")}. Stop its consumers first, or the change will fail.`,
+  "queue-mover": ({ group }) =>
+    `Group ${group} moves the waiting jobs of a queue. With other offsets, it will repeat or drop jobs.`,
+  "unread-records": ({ group, records }) =>
+    `Group ${group} has ${counted(records, "unread record")}. If it starts again, it will skip or repeat records.`,
+  "jobs-outlive-group": ({ jobs }) =>
+    `The group has ${jobsText(jobs)}. Such jobs stay stored, and run if a worker uses this group ID again.`,
+  "jobs-outlive-reset": ({ jobs }) =>
+    `The group has ${jobsText(jobs)}, which a reset does not cancel. See "group jobs".`,
+  "group-created": ({ group }) => `Group ${group} does not exist, so the reset creates it.`,
+  "unread-records-deleted": ({ group, records }) =>
+    `Retention or DeleteRecords removed ${counted(records, "record")} that group ${group} had not read. No reset can bring a deleted record back.`,
+  "all-topics-reset": ({ topics }) => `No topic was named, so the reset moves all of these: ${listed(topics)}.`,
+  "offset-outside-log": ({ partitions }) =>
+    `The offset is outside the log of ${listed(partitions.map(keyOf))}, so the nearest one is used.`,
+  "time-before-1974": ({ timeMs }) => `The time ${timeMs} is before 1974. If it is in seconds, multiply it by 1,000.`,
+  "time-in-future": () =>
+    "The time is in the future, so the group will skip every record until now. Check the date and the time zone."
+}
+
+export const membersReason = (group: string, { members }: GroupState): GroupReason | false =>
+  members > 0 && { _tag: "active-members", group, members }
+
+export const moverReason = (group: string): GroupReason | false =>
+  group.startsWith(WAIT_PREFIX) && { _tag: "queue-mover", group }
