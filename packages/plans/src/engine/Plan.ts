@@ -82,8 +82,8 @@ export const present = <A>(items: ReadonlyArray<A | false | "" | null | undefine
 /** Returns a warning for each reason whose condition holds. */
 export const warningsFrom = <R extends Reason>(
   sentences: Sentences<R>,
-  reasons: ReadonlyArray<NoInfer<R> | false | undefined>
-): ReadonlyArray<Finding<R>> => present(reasons).map((reason) => findingOf("warning", sentences, reason))
+  reasons: NoInfer<ReadonlyArray<R | false | undefined>>
+): ReadonlyArray<Finding<R>> => present<R>(reasons).map((reason) => findingOf("warning", sentences, reason))
 
 export const reasonKey = ({ reason }: Finding): string => JSON.stringify(reason)
 

@@ -1,6 +1,7 @@
 /** What the plans about records, configs, offsets and schemas show, through the admin API of a real broker. */
 import { makeKafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 import { AdminRpcs, AdminViews } from "@chronik-effect/core/admin/AdminRpcs.ts"
+import type { Change, ChangePlan as Plan } from "@chronik-effect/core/admin/PlanRpcs.ts"
 import { Change as ChangeSchema } from "@chronik-effect/core/admin/PlanRpcs.ts"
 import { connectQueue, RejectJob } from "@chronik-effect/queue/index.ts"
 import { waitTopicOf } from "@chronik-effect/queue/topics/JobTopics.ts"
@@ -10,7 +11,6 @@ import { uncapitalize } from "effect/String"
 import { afterAll, beforeEach, describe, expect, it, onTestFinished } from "vitest"
 import { IN_TIME } from "../../../../test/support/Time.ts"
 import { prepare } from "../../src/engine/Engine.ts"
-import type { Change, Plan } from "../../src/engine/Plan.ts"
 import { KINDS } from "../../src/kinds/Kinds.ts"
 
 const DAY_MS = 86_400_000

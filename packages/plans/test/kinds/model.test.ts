@@ -3,11 +3,11 @@
  * must agree with a model that knows nothing of a plan's basis.
  */
 
+import type { Change, ChangePlan as Plan } from "@chronik-effect/core/admin/PlanRpcs.ts"
 import { Prng } from "@chronik-effect/core/base/Prng.ts"
 import { startBroker } from "@chronik-effect/testkit/index.ts"
 import { afterAll, expect, it } from "vitest"
 import { ATTEMPTS_MAX, Attempts } from "../../src/engine/Attempts.ts"
-import type { Change, Plan } from "../../src/engine/Plan.ts"
 
 const broker = await startBroker()
 const admin = broker.adminClient
