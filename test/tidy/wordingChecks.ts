@@ -27,6 +27,7 @@ export const FOREIGN_TEXT: Exceptions = new Map([
   ["client/connection/ClientLogin.ts#authenticate", "removes the user's token from any broker's message"],
   ["plans/apply/YamlReader.ts#YamlReader", "reads the YAML parser's message"],
   ["platform/files/SocketOwner.ts#isBoundByOthers", "parses /proc"],
+  ["platform/net/NetClient.ts#tlsProblem", "reads OpenSSL's message"],
   ["platform/runtime/Host.ts#openFilesLimit", "parses /proc"],
   ["queue/api/Reports.ts#stackOf", "finds the frames in V8's stack trace"],
   ["queue/mover/Lane.ts#Lane", "parses the released encoding of a commit's metadata"],
@@ -239,7 +240,8 @@ function isMessage(module: Module, node: Node, depth = 0): boolean {
 /** The variables that a statement stores. To compare a text with its stored copy only suppresses repetitions. */
 function storedNames(statement: Node): ReadonlySet<string> {
   const stored = [...walk(statement, undefined)].flatMap(([node]) => {
-    if (node.type === "AssignmentExpression") return [child(node, "right")]
+    const value = node.type === "AssignmentExpression" ? child(node, "right") : undefined
+    if (value !== undefined) return [value, ...children(value, "properties").map((one) => (one.value ?? one) as Node)]
     return /^(add|set|push)$/.test(nameOf(node.callee as Node)) ? children(node, "arguments") : []
   })
   return new Set(stored.filter(({ type }) => type === "Identifier").map(nameOf))

@@ -9,6 +9,7 @@
 import type { DecodedParts } from "@chronik-effect/client/registry/RecordDecoder.ts"
 import type { RecordInput } from "@chronik-effect/core/record/BatchBuilder.ts"
 import type { ReadRecord, RecordHeader } from "@chronik-effect/core/record/Records.ts"
+import { endSentence } from "@chronik-effect/core/text/Sentence.ts"
 import { decodeBase64 } from "@chronik-effect/platform/input/Base64.ts"
 import type { RecordPart } from "@chronik-effect/schemas/records/Framing.ts"
 
@@ -86,7 +87,7 @@ export function recordOfJson(
     text = new TextDecoder("utf-8", { fatal: true }).decode(line)
     parsed = JSON.parse(text)
   } catch (error) {
-    throw invalid(error instanceof Error ? error.message.replace(/\.$/, "") : String(error))
+    throw invalid(error instanceof Error ? endSentence(error.message, "") : String(error))
   }
   const fields = fieldsOf(parsed, FIELDS, "it", invalid)
   // Parsing may have rounded numbers, and dropped or reordered members, unless printing gives the same text.

@@ -69,3 +69,8 @@ it("folds the requests that had the same cause at the same time", () => {
   ]
   expect(foldSameWaits(traces).map(({ others }) => others)).toEqual([1, 0, 0])
 })
+
+it("folds by the span of the cause, whatever its words are", () => {
+  const at = (cause: string, node: number) => traceWith([], { cause, causeSpan: { name: "sync", node } })
+  expect(foldSameWaits([at("a", 2), at("b", 2), at("a", 3)]).map(({ others }) => others)).toEqual([1, 0])
+})

@@ -64,6 +64,8 @@ export const Trace = Schema.Struct({
   traceparent: Schema.NullOr(Schema.String),
   /** A human-readable summary of what took the most time. */
   cause: Schema.String,
+  /** The span that `cause` describes. Older nodes omit it, and so does a trace without measurable latency. */
+  causeSpan: Schema.optional(Schema.Struct({ name: Schema.String, node: Schema.Int })),
   /** Sorted by start time. */
   spans: Schema.Array(TraceSpan)
 })

@@ -1,4 +1,6 @@
 /** Times and summaries of traces that the server, the command line and the console must compute alike. */
+import { causeLabelOf } from "../compatibility/TraceCause.ts"
+
 interface Span {
   readonly name: string
   readonly fromMs: number
@@ -43,10 +45,12 @@ interface Caused extends Timed {
   readonly api: string
   readonly atMs: number
   readonly cause: string
+  readonly causeSpan?: { readonly name: string; readonly node: number } | undefined
   readonly error: string | null
 }
 
-const labelOf = ({ cause }: Caused): string => cause.replace(/: (up to )?[\d.]+ ms.*$/, "").replace(/offset \d+/, "")
+const causeKeyOf = ({ cause, causeSpan }: Caused): string =>
+  causeSpan === undefined ? causeLabelOf(cause) : `${causeSpan.name}@${causeSpan.node}`
 
 const isSameWait = (a: Caused, b: Caused): boolean =>
   a.node === b.node &&
@@ -54,7 +58,7 @@ const isSameWait = (a: Caused, b: Caused): boolean =>
   a.error === b.error &&
   a.atMs < b.atMs + b.durationMs &&
   b.atMs < a.atMs + a.durationMs &&
-  labelOf(a) === labelOf(b)
+  causeKeyOf(a) === causeKeyOf(b)
 
 /**
  * Keeps the first of the traces that had the same cause at the same time, and counts the others. One stall then cannot

@@ -32,7 +32,7 @@ export interface Transferred {
   readonly body: Buffer
 }
 
-/** `code` is `timeout`, `oversized`, `proxy STATUS`, or the code of a Node.js error. */
+/** `code` is `timeout`, `oversized`, `proxy-STATUS`, or the code of a Node.js error. */
 export class TransferFailed extends Data.TaggedError("TransferFailed")<{ readonly code: string }> {}
 
 export type HttpPool = (transfer: Transfer) => Effect.Effect<Transferred, TransferFailed>

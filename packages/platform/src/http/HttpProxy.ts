@@ -68,7 +68,7 @@ export interface Outgoing {
 }
 
 export interface Connections {
-  /** `ended` closes a tunnel that is not ready yet. If a proxy rejects a tunnel, the error's code is `proxy STATUS`. */
+  /** `ended` closes a tunnel that is not ready yet. If a proxy rejects a tunnel, the error's code is `proxy-STATUS`. */
   readonly request: (outgoing: Outgoing, ended?: AbortSignal) => ClientRequest
   readonly close: () => void
 }
@@ -91,7 +91,7 @@ const openTunnel = (options: RequestOptions, done?: (error: Error | null, socket
       return void secure.once("secureConnect", () => done?.(null, secure))
     }
     socket.destroy()
-    fail(Object.assign(new Error("The proxy rejected the tunnel."), { code: `proxy ${statusCode}` }))
+    fail(Object.assign(new Error("The proxy rejected the tunnel."), { code: `proxy-${statusCode}` }))
   })
 }
 

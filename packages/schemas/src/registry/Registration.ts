@@ -20,7 +20,7 @@ import { hasContract } from "./Guid.ts"
 import { equivalent } from "./Identity.ts"
 import { findVersion, versionsOf } from "./Queries.ts"
 import type { Content, JsonObject, Reference, RegistryRecord, Version } from "./Records.ts"
-import { Code, fail } from "./RegistryError.ts"
+import { Code, fail, UnparsedSchema } from "./RegistryError.ts"
 import { bytesOf, type RegistryState } from "./RegistryState.ts"
 import { checkSize, type SchemaRequest } from "./SchemaRequest.ts"
 import { checkWritable, isImporting } from "./Settings.ts"
@@ -89,7 +89,7 @@ function* storedText(state: RegistryState, given: Candidate): Task<string> {
   const type = content.schemaType
   const needsOnlySyntax = type === "PROTOBUF" && state.setting("configs", subject, "validateFields") === false
   if (needsOnlySyntax && (yield { kind: "fields", type, source }).invalid === undefined) return source.text
-  return fail(Code.INVALID_SCHEMA, `Invalid schema of type ${type}, details: ${invalid}`)
+  throw new UnparsedSchema(type, invalid)
 }
 
 /** Returns the one of `versions` that is the candidate. Among equally close ones, the newest wins. */

@@ -2,6 +2,7 @@
  * The errors of the REST API. The HTTP status is the first three digits of the code. The common messages begin with
  * Confluent's words, because clients and their tests compare them.
  */
+import { INVALID_SCHEMA_START } from "../compatibility/ConfluentText.ts"
 
 export const Code = {
   BAD_REQUEST: 400,
@@ -52,6 +53,13 @@ export class RegistryError extends Error {
   get response(): { readonly status: number; readonly body: string } {
     const status = Number(String(this.code).slice(0, 3))
     return { status, body: JSON.stringify({ error_code: this.code, message: this.message }) }
+  }
+}
+
+/** The schema's text cannot be parsed. */
+export class UnparsedSchema extends RegistryError {
+  constructor(type: string, detail: string | undefined) {
+    super(Code.INVALID_SCHEMA, `${INVALID_SCHEMA_START} of type ${type}, details: ${detail}`)
   }
 }
 

@@ -3,7 +3,7 @@ import { REFERENCES_MAX, SOURCE_BYTES_MAX } from "../model/Limits.ts"
 import type { SchemaSource } from "../model/SchemaFormat.ts"
 import type { RuleJob } from "../rules/RuleJob.ts"
 import type { Content, Reference, Version } from "./Records.ts"
-import { Code, fail } from "./RegistryError.ts"
+import { Code, fail, UnparsedSchema } from "./RegistryError.ts"
 import type { RegistryState } from "./RegistryState.ts"
 import { contextOf, qualify } from "./Subject.ts"
 import type { Task } from "./Task.ts"
@@ -59,5 +59,6 @@ export const referenced = (state: RegistryState, owner: string, { name, subject,
 /** Runs a job that prints a schema. */
 export function* textOf(job: RuleJob): Task<string> {
   const { text, invalid } = yield job
-  return text ?? fail(Code.INVALID_SCHEMA, `Invalid schema of type ${job.type}, details: ${invalid}`)
+  if (text === undefined) throw new UnparsedSchema(job.type, invalid)
+  return text
 }

@@ -1,5 +1,6 @@
 /** The routes of subjects and their versions. */
 
+import { INVALID_SCHEMA_START } from "../compatibility/ConfluentText.ts"
 import type { Call } from "./Call.ts"
 import { propertyOf } from "./Contracts.ts"
 import { deleteSubject, deleteVersion } from "./Deletion.ts"
@@ -7,7 +8,7 @@ import { importVersion } from "./ImportMode.ts"
 import { findVersion, versionFields, versionsOf } from "./Queries.ts"
 import type { Version } from "./Records.ts"
 import { check, lookUp, type Proposal, register, repeatedRegistration } from "./Registration.ts"
-import { Code, fail, RegistryError } from "./RegistryError.ts"
+import { Code, fail, RegistryError, UnparsedSchema } from "./RegistryError.ts"
 import type { RegistryState } from "./RegistryState.ts"
 import { immediate, type Plan, type Routes, read } from "./Route.ts"
 import { readSchemaRequest } from "./SchemaRequest.ts"
@@ -96,7 +97,7 @@ const checkCompatibility = (call: Call): Plan => {
         if (!(verbose && error instanceof RegistryError && error.code === Code.INVALID_SCHEMA)) throw error
         return outcome({
           is_compatible: false,
-          messages: [error.message.replace(/^(?!Invalid schema)/, "Invalid schema: ")]
+          messages: [error instanceof UnparsedSchema ? error.message : `${INVALID_SCHEMA_START}: ${error.message}`]
         })
       }
     }

@@ -16,6 +16,7 @@ import { IMPORT_SOURCE } from "@chronik-effect/core/config/TopicConfig.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import * as Effect from "effect/Effect"
 import type { ArchiveError } from "../archive/Documents.ts"
+import { preparing } from "../compatibility/RestoreSource.ts"
 import { TransferError } from "../errors/TransferError.ts"
 import { readGroups } from "../import/ArchivedGroups.ts"
 import { importedEnd, requestImport } from "../import/Importer.ts"
@@ -42,9 +43,6 @@ interface Plan extends Target, TopicShape {
 }
 
 const CONCURRENT = { concurrency: 16 } as const
-
-/** The source while a topic is closed to clients, but is not yet known to be empty and may lack its group offsets. */
-const preparing = ({ source }: Plan): string => `${source} preparing`
 
 const isBegun = ({ source, current }: Plan): boolean => current === source
 

@@ -1,6 +1,6 @@
 /** Writes the batches of another log to a partition, at the same offsets. It knows nothing about archives. */
 import * as PrivateCalls from "@chronik-effect/client/admin/PrivateCalls.ts"
-import { brokerError, ClientError, clientError } from "@chronik-effect/client/connection/ClientError.ts"
+import { brokerError, type ClientError, clientError } from "@chronik-effect/client/connection/ClientError.ts"
 import type { Connection } from "@chronik-effect/client/connection/Connection.ts"
 import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 import type { ProduceTarget } from "@chronik-effect/client/produce/Produce.ts"
@@ -73,9 +73,9 @@ export const requestImport = Effect.fnUntraced(function* (
   const request = { topic, topicId, partition, source, records, timeoutMs: Math.ceil(timeoutMs / 3) }
   const { errorCode: code, errorMessage, endOffset } = yield* PrivateCalls.importBatches(connection, request)
   if (code === ErrorCode.NONE) return endOffset
-  const { message, retriable } = brokerError(code, `Writing to ${topic}-${partition}`, errorMessage)
+  const error = brokerError(code, `Writing to ${topic}-${partition}`, errorMessage)
   const isOvertaken = code === ErrorCode.OFFSET_OUT_OF_RANGE
-  return yield* new ClientError({ kind: "broker", code, message, retriable: retriable || isOvertaken })
+  return yield* error.with({ retriable: error.retriable || isOvertaken })
 })
 
 /** Returns the offset at which an import continues. */

@@ -10,12 +10,12 @@ import {
   isContiguous
 } from "@chronik-effect/core/archive/Catalog.ts"
 import type { ArchivedTopic } from "@chronik-effect/core/archive/ClusterState.ts"
-import { formatEntryName, parseEntryName } from "@chronik-effect/core/archive/Names.ts"
 import { IMPORT_SOURCE } from "@chronik-effect/core/config/TopicConfig.ts"
 import * as RecordBatch from "@chronik-effect/core/record/RecordBatch.ts"
 import { countGarbage } from "@chronik-effect/platform/memory/HeapGarbage.ts"
 import { Effect, Stream } from "effect"
 import { type ArchiveError, damaged } from "../archive/Documents.ts"
+import { sourceOf } from "../compatibility/RestoreSource.ts"
 import type { ObjectStore, StoreError } from "../objects/ObjectStore.ts"
 import { batchesOf } from "./ArchivedBatches.ts"
 import { type ReadExtent, readExtents } from "./ExtentReader.ts"
@@ -47,16 +47,7 @@ const CONCURRENT = { concurrency: 128 } as const
 const BATCHES_MAX = 4_096
 const BATCH_GARBAGE_BYTES = 1_024
 
-/** Returns the `import.source` of a topic that is being restored from this point. */
-export const sourceOf = ({ timeline, name }: Omit<Point, "catalog">, { topicId }: ArchivedTopic): string =>
-  `archive ${timeline} ${formatEntryName(name)} ${topicId}`
-
-/** Returns undefined if the source is not an archive. */
-export const pointOfSource = (source: string): Omit<Point, "catalog"> | undefined => {
-  const [kind, timeline = "", entry = ""] = source.split(" ")
-  const name = parseEntryName(entry)
-  return kind === "archive" && name !== undefined ? { timeline, name } : undefined
-}
+export { pointOfSource, sourceOf } from "../compatibility/RestoreSource.ts"
 
 export const logsOf = (catalog: Catalog, { topicId, partitions }: ArchivedTopic): ReadonlyArray<ArchivedLog> =>
   Array.from({ length: partitions }, (_, partition) => catalog.log({ topicId, partition }))

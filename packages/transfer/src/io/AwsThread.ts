@@ -56,6 +56,10 @@ export interface AwsAnswer {
   readonly expiresAtMs?: number | undefined
   /** Only codes, because the library's messages can quote a token, a response or a command line. */
   readonly problem?: string
+  /** The error code of the library, or `timeout`. */
+  readonly code?: string | undefined
+  /** The status of the first request that failed, if it got a response. */
+  readonly status?: number | undefined
 }
 
 /** Whether an `AwsProfile` may have any setting. If not, a process with keys needs no thread. */

@@ -27,15 +27,17 @@ const profile = profileOf(variables, settings, services)
 // The providers for metadata services use this agent, to which NODE_USE_ENV_PROXY would give a proxy.
 http.globalAgent = new http.Agent()
 
+type Failure = Pick<AwsAnswer, "problem" | "code" | "status">
+
 /** The provider chain replaces the errors of metadata services with a general one, so the requests are observed. */
-let firstProblem: string | undefined
+let first: Failure | undefined
 subscribe("http.client.response.finish", (message) => {
   const { statusCode = 0 } = (message as { response: IncomingMessage }).response
-  if (statusCode >= 300) firstProblem ??= `HTTP ${statusCode}`
+  if (statusCode >= 300) first ??= { problem: `HTTP ${statusCode}`, status: statusCode }
 })
 subscribe("http.client.request.error", (message) => {
   const { code = "ECONNRESET" } = (message as { error: NodeJS.ErrnoException }).error
-  firstProblem ??= code === "ECONNRESET" ? "no response" : code
+  first ??= code === "ECONNRESET" ? { problem: "no response", code: "timeout" } : { problem: code, code }
 })
 
 /** Sends the requests to STS and IAM Identity Center. */
@@ -64,10 +66,11 @@ const sourceOf = (settings: object): AwsAnswer["source"] => {
   return (variables.AWS_EC2_METADATA_DISABLED ?? "false") === "false" ? "instance" : "none"
 }
 
-const problemOf = ({ name, code = name }: NodeJS.ErrnoException): string => {
-  if (name === "AbortError") return "timeout"
+const failureOf = ({ name, code = name }: NodeJS.ErrnoException): Failure => {
+  if (name === "AbortError") return { problem: "timeout", code: "timeout" }
   const isTelling = /^[a-z][\w ]{2,35}$/i.test(code) && !/^(\w*Provider|Type|Syntax)?Error$/.test(code)
-  return [...new Set([firstProblem, isTelling && code])].filter(Boolean).join(", ") || "no valid credentials"
+  const problem = [...new Set([first?.problem, isTelling && code])].filter(Boolean).join(", ")
+  return { ...first, problem: problem || "no valid credentials", ...(isTelling && { code }) }
 }
 
 const fetchFrom = async (source: AwsAnswer["source"]): Promise<Partial<AwsAnswer>> => {
@@ -96,7 +99,7 @@ const answer = async (): Promise<AwsAnswer> => {
   if (source === "missingRole") return { source, problem: "no role" }
   if (source === "none") return { source, problem: "AWS_EC2_METADATA_DISABLED is set" }
   if (source !== "instance" && !question.needsCredentials) return { source }
-  return { source, ...(await fetchFrom(source).catch((error) => ({ problem: problemOf(error) }))) }
+  return { source, ...(await fetchFrom(source).catch(failureOf)) }
 }
 
 parentPort!.postMessage({ ...(await answer()), profile })

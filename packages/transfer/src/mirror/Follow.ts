@@ -1,6 +1,7 @@
 /** `mirror`: independent loops that copy records, verify them, and follow everything else. No failure ends a loop. */
 
 import { type ClientError, clientError } from "@chronik-effect/client/connection/ClientError.ts"
+import { endSentence } from "@chronik-effect/core/text/Sentence.ts"
 import * as Clock from "effect/Clock"
 import * as Effect from "effect/Effect"
 import * as FiberMap from "effect/FiberMap"
@@ -42,7 +43,7 @@ type Step = Effect.Effect<ReadonlyArray<string>, ClientError>
 const withAdvice = ({ message }: ClientError, nodeId: number): ClientError =>
   clientError(
     "timeout",
-    `${message.replace(/\.?$/, ".")} The partitions and groups of the source's broker ${nodeId} wait for it, while the ` +
+    `${endSentence(message)} The partitions and groups of the source's broker ${nodeId} wait for it, while the ` +
       "others follow. Restore the connection, or stop that broker so that its replicas take over. If it is only slow, raise --timeout."
   )
 

@@ -103,8 +103,8 @@ export const invalidResponse = (problem: string): S3Failure => ({
 export const transferFailure = (code: string): S3Failure => {
   const rejected = (text: string): S3Failure => ({ reason: "rejected", code, text })
   if (code === "oversized") return rejected(`the response is too large. ${CHECK_ENDPOINT}`)
-  if (code === "proxy 407") return rejected("the proxy needs a valid user and password in its URL (HTTP 407).")
-  if (code.startsWith("proxy ")) {
+  if (code === "proxy-407") return rejected("the proxy needs a valid user and password in its URL (HTTP 407).")
+  if (code.startsWith("proxy-")) {
     const text = `the proxy responded with HTTP ${code.slice(6)}.`
     return /429|5..$/.test(code) ? { reason: "unavailable", code, text } : rejected(text)
   }
@@ -146,9 +146,9 @@ const SOURCES: Readonly<Record<AwsAnswer["source"], readonly [failed: string, ad
 }
 
 /** A source that may recover on its own is `unavailable`. */
-export const credentialFailure = ({ source, problem = "" }: AwsAnswer): S3Failure => {
+export const credentialFailure = ({ source, problem = "", code = "" }: AwsAnswer): S3Failure => {
   const [failed, advice] = SOURCES[source]
-  const isFinal = /^(none|missing)/.test(source) || /AccessDenied|Unauthorized/.test(problem)
-  const code = problem === "no response" ? "timeout" : problem
+  const isFinal = /^(none|missing)/.test(source) || /AccessDenied|Unauthorized/.test(code)
+
   return { reason: isFinal ? "rejected" : "unavailable", code, text: `${failed} (${problem}). ${advice}` }
 }

@@ -29,7 +29,7 @@ export const makeRoute = (pool: HttpPool, variables: Variables): Route => {
     return direct({ ...transfer, proxy: url }).pipe(
       Effect.filterOrFail(
         (response) => ![403, 407, 502, 503, 504].includes(response.status) || isFromStore(response),
-        ({ status }) => transferFailure(`proxy ${status}`)
+        ({ status }) => transferFailure(`proxy-${status}`)
       ),
       Effect.mapError((failure) => ({
         ...failure,

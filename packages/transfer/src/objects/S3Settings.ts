@@ -112,10 +112,10 @@ export const findS3Settings = Effect.fnUntraced(function* (
   const hasKeys = settings.credentials !== undefined
   if (hasKeys && !(yield* hasAwsSettings(variables))) return settings
   const answer = yield* askAws({ needsCredentials: false, region: location.region }, variables)
-  const { problem, profile = {} } = answer
+  const { problem, status = 0, profile = {} } = answer
   if (problem !== undefined && hasKeys)
     yield* warn(`The AWS settings cannot be read (${problem}), so they do not apply.`)
-  else if (problem !== undefined && !/^HTTP (429|5)/.test(problem)) {
+  else if (problem !== undefined && status !== 429 && status < 500) {
     const { reason, text } = credentialFailure(answer)
     return yield* new StoreError({
       reason,

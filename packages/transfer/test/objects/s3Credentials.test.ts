@@ -177,7 +177,7 @@ it("quotes no secret, and takes no other identity after a failure", async () => 
 const issuedAt = (minutes: ReadonlyArray<number>, lifeMinutes: number, down: ReadonlyArray<number> = []) =>
   Effect.gen(function* () {
     const answer = Effect.map(Clock.currentTimeMillis, (nowMs): AwsAnswer => {
-      if (down.includes(nowMs / 60_000)) return { source: "container", problem: "down" }
+      if (down.includes(nowMs / 60_000)) return { source: "container", code: "down" }
       const credentials = { accessKeyId: `${nowMs / 60_000}`, secretAccessKey: "" }
       return { source: "container", credentials, expiresAtMs: nowMs + lifeMinutes * 60_000 }
     })

@@ -118,7 +118,7 @@ export function mirror(parsed: Parsed): Promise<number> {
   const connection = connectionText(parsed)
   let [hasStarted, isCutOver] = [false, false]
   const report = (progress: Progress): void => {
-    isCutOver = stageOf(progress) === "Cut over"
+    isCutOver = stageOf(progress) === "cut-over"
     if (isJson) print(JSON.stringify({ type: "progress", ...progress }))
     else output.report(progress, `${programName()} mirror cutover ${connection}`)
   }

@@ -1,6 +1,6 @@
 /** The two clients of `mirror`, whose errors name their cluster and its flags. */
 
-import { ClientError, type ClientErrorKind, clientError } from "@chronik-effect/client/connection/ClientError.ts"
+import { type ClientError, type ClientErrorKind, clientError } from "@chronik-effect/client/connection/ClientError.ts"
 import { type KafkaClientOptions, parseBootstrap } from "@chronik-effect/client/connection/ClientOptions.ts"
 import type { Connection } from "@chronik-effect/client/connection/Connection.ts"
 import { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
@@ -13,15 +13,19 @@ import { stderr } from "@chronik-effect/platform/terminal/Output.ts"
 import type { TransferError } from "@chronik-effect/transfer/errors/TransferError.ts"
 import { LOCKED_OUT } from "@chronik-effect/transfer/mirror/fence/Fence.ts"
 import { BrokenApis } from "@chronik-effect/transfer/mirror/source/BrokenApis.ts"
+import { onSide, type Side, sideOf } from "@chronik-effect/transfer/mirror/state/Sides.ts"
 import * as Effect from "effect/Effect"
 import type * as Scope from "effect/Scope"
 import type { Parsed } from "../../args/Command.ts"
+import { withFlagAdvice } from "../../connect/FlagAdvice.ts"
 import { bootstrapOf, clientOptionsOf, readBootstrap, runUntilSignal, timeoutOf } from "../../connect/WithClient.ts"
 
 /** After this time without a response, nothing waits for a broker of the source except its own partitions. */
 const SILENCE = { partOfTimeout: 1 / 6, msMin: 2_000 }
-const SOURCE = "Source cluster: "
-const TARGET = "Target cluster: "
+const FLAGS = {
+  source: { address: "--from", prefix: "from-" },
+  target: { address: "--bootstrap-server", prefix: "" }
+} as const
 
 /** Earlier versions hide open transactions, or create the topics that they are asked about. */
 const REQUIRED = [
@@ -37,49 +41,44 @@ function requireVersions({ address, offered }: Connection): Effect.Effect<void, 
   return clientError("unsupported", `The broker ${address} lacks ${names}. Upgrade it to Kafka 2.1 or later.`)
 }
 
-function named(name: string, error: ClientError): ClientError {
-  const { kind, code, retriable, message } = error
-  if (message.includes(SOURCE) || message.includes(TARGET)) return error
-  const text =
-    name === TARGET
-      ? message
-      : message.replace("--command-config", "--from-command-config").replace("--advertised-addr", "advertised listener")
-  const cause = code === ErrorCode.KAFKA_STORAGE_ERROR ? ". Check whether a disk is full or has failed." : ""
-  return new ClientError({ kind, code, retriable, message: name + text + cause })
+function named(side: Side, error: ClientError): ClientError {
+  if (error.cluster !== undefined) return error
+  const cause = error.code === ErrorCode.KAFKA_STORAGE_ERROR ? ". Check whether a disk is full or has failed." : ""
+  return onSide(side, error.with({ message: error.message + cause }))
 }
 
-/** Adds `name` to `reached` when the cluster has responded. */
-function namedClient(name: string, options: KafkaClientOptions, scope: Scope.Scope, reached: Set<string>): KafkaClient {
-  const withName = Effect.mapError((error: ClientError) => named(name, error))
+/** Adds `side` to `reached` when the cluster has responded. */
+function namedClient(side: Side, options: KafkaClientOptions, scope: Scope.Scope, reached: Set<Side>): KafkaClient {
+  const withName = Effect.mapError((error: ClientError) => named(side, error))
   const brokenApis = new BrokenApis()
   class NamedClient extends KafkaClient {
     override retry: KafkaClient["retry"] = (attempt) => super.retry((tries) => withName(attempt(tries)))
     override metadata: KafkaClient["metadata"] = (...all) =>
-      Effect.tap(withName(super.metadata(...all)), () => Effect.sync(() => reached.add(name)))
+      Effect.tap(withName(super.metadata(...all)), () => Effect.sync(() => reached.add(side)))
     override leaderAddress: KafkaClient["leaderAddress"] = (...all) => withName(super.leaderAddress(...all))
     override dedicated: KafkaClient["dedicated"] = (...all) => {
       const open = withName(Effect.tap(super.dedicated(...all), requireVersions))
-      return name === SOURCE ? Effect.map(open, (connection) => brokenApis.watch(connection, open)) : open
+      return side === "source" ? Effect.map(open, (connection) => brokenApis.watch(connection, open)) : open
     }
   }
   return new NamedClient(options, parseBootstrap(options.bootstrap)!, scope)
 }
 
-function withAdvice({ kind, code, message }: ClientError, reached: ReadonlySet<string>): string {
-  const sentence = message.replace(/\.?$/, ".")
-  if (code === ErrorCode.TOPIC_AUTHORIZATION_FAILED && !message.includes(TARGET)) return `${sentence} ${LOCKED_OUT}`
-  if (!message.includes(SOURCE) && !message.includes(TARGET)) return sentence
+function withAdvice(error: ClientError, reached: ReadonlySet<Side>): string {
+  const { kind, code, reason } = error
+  const side = sideOf(error)
+  const sentence = withFlagAdvice(error, FLAGS[side ?? "target"].prefix)
+  if (code === ErrorCode.TOPIC_AUTHORIZATION_FAILED && side !== "target") return `${sentence} ${LOCKED_OUT}`
+  if (side === undefined || reason._tag === "token-rejected" || reason._tag === "token-unavailable") return sentence
   // A cluster that has responded needs no other address or protocol.
-  if ((kind === "closed" || kind === "connect") && reached.has(message.includes(SOURCE) ? SOURCE : TARGET))
-    return sentence
-  const [address, prefix] = message.includes(SOURCE) ? ["--from", "--from-"] : ["--bootstrap-server", "--"]
+  if ((kind === "closed" || kind === "connect") && reached.has(side)) return sentence
+  const { address } = FLAGS[side]
+  const prefix = `--${FLAGS[side].prefix}`
   const security = ` If the listener needs TLS or a login, pass ${prefix}tls-ca, ${prefix}user, ${prefix}token-file, ${prefix}token-command or ${prefix}command-config.`
   const advice: Partial<Record<ClientErrorKind, string>> = {
     connect: ` Check ${address}, and that the cluster is running.`,
     certificate: ` Check ${prefix}tls-ca or ${prefix}command-config.`,
-    login: /\btoken\b/i.test(message)
-      ? ""
-      : ` Check ${prefix}user and ${prefix}password-file, or ${prefix}command-config.`,
+    login: ` Check ${prefix}user and ${prefix}password-file, or ${prefix}command-config.`,
     closed: security
   }
   return sentence + (advice[kind] ?? "")
@@ -100,12 +99,12 @@ export async function withClusters<A>(
   // A closed pipe must not end a cutover halfway.
   stderr.onError(() => {})
   const silentAfterMs = Math.max(SILENCE.msMin, SILENCE.partOfTimeout * timeoutOf(parsed))
-  const reached = new Set<string>()
+  const reached = new Set<Side>()
   const onWaiting = (error: ClientError): void => inform(`Retrying. ${withAdvice(error, reached)}`)
   const run = Effect.flatMap(Effect.scope, (scope) =>
     program(
-      namedClient(SOURCE, { ...from, onWaiting, silentAfterMs }, scope, reached),
-      namedClient(TARGET, { ...to, onWaiting }, scope, reached)
+      namedClient("source", { ...from, onWaiting, silentAfterMs }, scope, reached),
+      namedClient("target", { ...to, onWaiting }, scope, reached)
     )
   )
   return runUntilSignal(run, (error) => withAdvice(error, reached))

@@ -15,12 +15,24 @@ type Target = Pick<Output, "isTerminal" | "columns" | "print">
 const WATCHING =
   "All selected topics are cut over. The mirror now only watches the source for late writes and new topics. Stop it when all clients have moved."
 
-export function stageOf({ topics, movedTopics, isCaughtUp, isCuttingOver, unavailable, problems }: Progress): string {
-  if (problems.length > 0) return plural(problems.length, "problem")
-  if (topics === 0) return movedTopics > 0 ? "Cut over" : "No topics"
-  if (isCuttingOver) return "Cutting over"
-  if (unavailable > 0) return `${plural(unavailable, "partition")} unavailable`
-  return isCaughtUp ? "Caught up" : "Copying"
+type Stage = "problems" | "cut-over" | "no-topics" | "cutting-over" | "unavailable" | "caught-up" | "copying"
+
+export function stageOf({ topics, movedTopics, isCaughtUp, isCuttingOver, unavailable, problems }: Progress): Stage {
+  if (problems.length > 0) return "problems"
+  if (topics === 0) return movedTopics > 0 ? "cut-over" : "no-topics"
+  if (isCuttingOver) return "cutting-over"
+  if (unavailable > 0) return "unavailable"
+  return isCaughtUp ? "caught-up" : "copying"
+}
+
+const LABELS: Readonly<Record<Stage, (progress: Progress) => string>> = {
+  problems: ({ problems }) => plural(problems.length, "problem"),
+  "cut-over": () => "Cut over",
+  "no-topics": () => "No topics",
+  "cutting-over": () => "Cutting over",
+  unavailable: ({ unavailable }) => `${plural(unavailable, "partition")} unavailable`,
+  "caught-up": () => "Caught up",
+  copying: () => "Copying"
 }
 
 export class MirrorProgress {
@@ -29,7 +41,7 @@ export class MirrorProgress {
   readonly #warnedAtMs = new Map<string, number>()
   #problems: ReadonlySet<string> = new Set()
   #shown = { line: "", atMs: 0, copiedBytes: 0, isLagKnown: true }
-  #hint: string | undefined
+  #hint: Stage | undefined
   #isLineOpen = false
 
   constructor(output: Target, nowMs: () => number = () => performance.now()) {
@@ -67,15 +79,15 @@ export class MirrorProgress {
     this.#problems = new Set(problems)
 
     const [stage, atMs, shown] = [stageOf(progress), this.#nowMs(), this.#shown]
-    const hasHint = (stage === "Caught up" || stage === "Cut over") && stage !== this.#hint
+    const hasHint = (stage === "caught-up" || stage === "cut-over") && stage !== this.#hint
     if (hasHint) {
       this.#hint = stage
       const ready = ["Caught up, and ready for cutover. Stop the source's clients, and run:", `  ${cutoverCommand}`]
-      this.inform(stage === "Cut over" ? WATCHING : ready)
+      this.inform(stage === "cut-over" ? WATCHING : ready)
     }
     const rate = sizeText(Math.round((1_000 * (copiedBytes - shown.copiedBytes)) / Math.max(1, atMs - shown.atMs)))
     const lagText = isLagKnown ? lag : `unknown${lag > 0 ? ` (at least ${lag})` : ""}`
-    const line = `${stage}: lag ${lagText}, ${unverified} to verify, ${sizeText(copiedBytes)} copied, ${rate}/s`
+    const line = `${LABELS[stage](progress)}: lag ${lagText}, ${unverified} to verify, ${sizeText(copiedBytes)} copied, ${rate}/s`
     const { isTerminal, columns } = this.#output
     const isNews = hasHint || shown.line === "" || isLagKnown !== shown.isLagKnown
     if (!isTerminal && !isNews && atMs - shown.atMs < LOG_INTERVAL_MS) return

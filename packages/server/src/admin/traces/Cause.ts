@@ -1,5 +1,5 @@
 /** Summarizes what took the most time in a trace. */
-import type { TraceSpan } from "@chronik-effect/core/admin/TraceRpcs.ts"
+import type { Trace, TraceSpan } from "@chronik-effect/core/admin/TraceRpcs.ts"
 
 /** A span explains another span if it covers more than this fraction of it. */
 export const EXPLAINED_SHARE_MIN = 0.5
@@ -14,29 +14,38 @@ const explains = (whole: TraceSpan) => (span: TraceSpan) => overlap(span, whole)
 /** Rounds down, so that a cause is never longer than its request. */
 const msOf = (ms: number): string => `${(Math.floor(ms * 10) / 10).toFixed(1)} ms`
 
-/** Describes a span, or the stall on its node that covers most of it. */
-const summaryOf = (span: TraceSpan, spans: ReadonlyArray<TraceSpan>): string => {
-  const pauses = spans.filter((one) => one.kind === "pause" && one.node === span.node).filter(explains(span))
-  // A throttle would have lasted as long without the stall.
-  const stall = span.name === "throttle" ? undefined : longest(pauses.filter(({ name }) => name !== "disk"))
+type Cause = Pick<Trace, "cause" | "causeSpan">
+
+const pausesOver = (span: TraceSpan, spans: ReadonlyArray<TraceSpan>): ReadonlyArray<TraceSpan> =>
+  spans.filter((one) => one.kind === "pause" && one.node === span.node).filter(explains(span))
+
+/** Returns the stall that covers most of a span. A throttle would have lasted as long without it. */
+const stallOf = (span: TraceSpan, spans: ReadonlyArray<TraceSpan>): TraceSpan | undefined =>
+  span.name === "throttle" ? undefined : longest(pausesOver(span, spans).filter(({ name }) => name !== "disk"))
+
+/** Describes a span, or its stall. */
+const summaryOf = (span: TraceSpan, spans: ReadonlyArray<TraceSpan>): Cause => {
+  const stall = stallOf(span, spans)
+  const causeSpan = { name: (stall ?? span).name, node: span.node }
   if (stall !== undefined) {
-    return `${stall.text} on node ${span.node}: ${span.name === "unread" ? "up to " : ""}${msOf(overlap(stall, span))}`
+    const time = `${span.name === "unread" ? "up to " : ""}${msOf(overlap(stall, span))}`
+    return { cause: `${stall.text} on node ${span.node}: ${time}`, causeSpan }
   }
-  const isBehindSync = span.name === "write" && pauses.length > 0
-  return `${span.text}${isBehindSync ? ", behind a slow fsync" : ""}: ${msOf(lengthOf(span))}`
+  const isBehindSync = span.name === "write" && pausesOver(span, spans).length > 0
+  return { cause: `${span.text}${isBehindSync ? ", behind a slow fsync" : ""}: ${msOf(lengthOf(span))}`, causeSpan }
 }
 
 /**
  * Returns the main cause of a request's latency: its longest stage other than a long poll. If that stage is the wait for
  * replicas, the cause is the longest span of the follower whose acknowledgment ended the wait.
  */
-export const causeOf = (spans: ReadonlyArray<TraceSpan>, lastFollower: number | undefined): string => {
+export const causeOf = (spans: ReadonlyArray<TraceSpan>, lastFollower: number | undefined): Cause => {
   const stage = longest(spans.filter(({ kind, name }) => kind === "stage" && name !== "wait"))
-  if (stage === undefined) return "No measurable latency"
-  const summary = summaryOf(stage, spans)
-  const isForFollower = (stage.name === "replicate" || stage.name === "unexplained") && summary.startsWith(stage.text)
+  if (stage === undefined) return { cause: "No measurable latency" }
+  const isForFollower =
+    (stage.name === "replicate" || stage.name === "unexplained") && stallOf(stage, spans) === undefined
   const follower = spans.filter(({ kind, node }) => kind === "replica" && node === lastFollower)
   const coveredMs = follower.reduce((sum, span) => sum + overlap(span, stage), 0)
-  if (!isForFollower || coveredMs <= EXPLAINED_SHARE_MIN * lengthOf(stage)) return summary
+  if (!isForFollower || coveredMs <= EXPLAINED_SHARE_MIN * lengthOf(stage)) return summaryOf(stage, spans)
   return summaryOf(longest(follower)!, spans)
 }

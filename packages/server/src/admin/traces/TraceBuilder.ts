@@ -136,7 +136,7 @@ export const traceOf = (recorded: Recorded, parts: ReadonlyArray<ReplicaPart>, s
     endOffset,
     requestBytes: row[At.bytes]!,
     traceparent: partition === undefined || endOffset === null ? null : traceparentOf(partition, endOffset),
-    cause: causeOf(spans, errorCode === 0 ? acknowledged.at(-1)?.node : undefined),
+    ...causeOf(spans, errorCode === 0 ? acknowledged.at(-1)?.node : undefined),
     spans
   }
 }

@@ -8,7 +8,12 @@
  * nothing.
  */
 import { TIERED } from "@chronik-effect/core/config/TierConfigs.ts"
+import { IMPORT_SOURCE } from "@chronik-effect/core/config/TopicConfig.ts"
+import { ConfigResource } from "@chronik-effect/core/metadata/Command.ts"
 import { decideReplaceConfigs } from "@chronik-effect/core/metadata/DecideConfigs.ts"
+import { disablingProblem, omissionProblem } from "@chronik-effect/core/metadata/TieredTopics.ts"
+import { isTiered } from "@chronik-effect/core/metadata/Tiers.ts"
+import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import {
   AlterConfigsApi,
   type AlterConfigsRequest,
@@ -21,11 +26,33 @@ import { MetadataStore } from "../../metadata/MetadataStore.ts"
 import { withUsableStores } from "../../metadata/StoreChanges.ts"
 import type { Handler } from "../request/Handler.ts"
 
+type Resource = AlterConfigsRequest["resources"][number]
+
+/** Returns whether the new configs would turn off a topic's tier, or reset a retention that keeps its records. */
+function deletesTieredRecords(
+  store: MetadataStore["Service"],
+  { resourceType, resourceName, configs }: Resource
+): boolean {
+  const topic = resourceType === ConfigResource.TOPIC ? store.image().topic(resourceName) : undefined
+  if (topic === undefined) return false
+  const after = { configs: new Map(configs.map(({ name, value }) => [name, value ?? ""])) }
+  const omitted = [...topic.configs.keys()].filter((name) => !after.configs.has(name) && name !== IMPORT_SOURCE)
+  const loss = isTiered(after)
+    ? omissionProblem(topic.configs, omitted, store.brokerConfig())
+    : disablingProblem(topic, after)
+  return loss !== undefined
+}
+
 /** KafkaJS hides the response's message, and shows only "Configuration is invalid". */
-const logKeptTier = (responses: ReadonlyArray<ResourceResponse>): Effect.Effect<void> => {
-  const kept = responses.find(({ errorMessage }) =>
-    /disable remote storage|this tiered topic would delete/.test(errorMessage ?? "")
+const logKeptTier = (
+  store: MetadataStore["Service"],
+  resources: ReadonlyArray<Resource>,
+  responses: ReadonlyArray<ResourceResponse>
+): Effect.Effect<void> => {
+  const rejected = new Set(
+    responses.filter(({ errorCode }) => errorCode === ErrorCode.INVALID_CONFIG).map(({ resourceName }) => resourceName)
   )
+  const kept = resources.find((one) => rejected.has(one.resourceName) && deletesTieredRecords(store, one))
   if (kept === undefined) return Effect.void
   return Effect.logWarning(
     `Rejected an AlterConfigs request that would delete records of topic ${kept.resourceName}. It replaces all configs, so list all that the topic has, including ${TIERED} and its retention.`
@@ -47,7 +74,7 @@ export const make = Effect.gen(function* () {
           liveStores
         )
       ).pipe(
-        Effect.tap(logKeptTier),
+        Effect.tap((responses) => logKeptTier(store, resources, responses)),
         Effect.map((responses) => ({ throttleTimeMs: 0, responses }))
       )
     }

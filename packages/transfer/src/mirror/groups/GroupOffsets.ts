@@ -12,6 +12,7 @@ import { isRefusal } from "@chronik-effect/client/connection/Refusal.ts"
 import type { MirrorPhase } from "@chronik-effect/core/config/MirrorSource.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { quoted } from "@chronik-effect/core/text/Quoted.ts"
+import { endSentence } from "@chronik-effect/core/text/Sentence.ts"
 import * as Effect from "effect/Effect"
 import * as Schema from "effect/Schema"
 import type { Mirror, MirroredTopic } from "../state/Mirror.ts"
@@ -54,7 +55,7 @@ const byTopic = <A extends TopicPartition>(all: ReadonlyArray<A>): Map<string, A
   Map.groupBy(all, ({ topic }) => topic)
 
 export const cannotCopy = (groupId: string, reason: string): string =>
-  `The offsets of group ${groupId} cannot be copied. ${reason.replace(/\.$/, "")}. Correct that, or leave the group ` +
+  `The offsets of group ${groupId} cannot be copied. ${endSentence(reason)} Correct that, or leave the group ` +
   `out with --skip-group ${quoted(groupId)}.`
 
 const savedMarks = (round: Round, here: Group, topic: string): ReadonlyArray<string> | undefined =>

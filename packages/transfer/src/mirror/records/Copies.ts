@@ -11,6 +11,7 @@ import * as Semaphore from "effect/Semaphore"
 import { makePace, type Pace, UNPACED } from "../../import/Pacing.ts"
 import { type Bounds, type ByPartition, pollBounds } from "../source/Bounds.ts"
 import type { Mirror, MirroredTopic } from "../state/Mirror.ts"
+import { onSide } from "../state/Sides.ts"
 import { Offsets } from "../state/State.ts"
 import { Activity, withTotal } from "./Activity.ts"
 import { PartitionCopy } from "./Copy.ts"
@@ -250,15 +251,7 @@ const observed = (
   source: Bounds | ClientError
 ): Effect.Effect<void, ClientError> =>
   target instanceof ClientError
-    ? from("Target", target)
+    ? onSide("target", target)
     : source instanceof ClientError
-      ? from("Source", source)
+      ? onSide("source", source)
       : copy.observe(target, source)
-
-const from = (side: string, { kind, code, retriable, message }: ClientError): ClientError =>
-  new ClientError({
-    kind,
-    code,
-    retriable,
-    message: message.startsWith(side) ? message : `${side} cluster: ${message}`
-  })

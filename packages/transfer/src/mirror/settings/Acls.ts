@@ -8,18 +8,17 @@ import { SCHEMAS_TOPIC } from "@chronik-effect/core/metadata/RegistryNodes.ts"
 import {
   type Acl,
   aclKey,
-  aclWithNames,
   EVERY_ACL,
   Operation,
   operationsOf,
   PatternType,
   Permission,
   ResourceType,
-  WILDCARD,
   WILDCARD_PRINCIPAL
 } from "@chronik-effect/core/security/Acl.ts"
 import * as Effect from "effect/Effect"
 import * as Schema from "effect/Schema"
+import { decodeRevoked, encodeRevoked, type Revoked, storedAcl } from "../../compatibility/RevokedAcls.ts"
 import { coversAny } from "../fence/Coverage.ts"
 import { deniesWrites, fenceGrants } from "../fence/Fence.ts"
 import { fatesOf, isForTopics } from "../fence/Revocations.ts"
@@ -34,18 +33,13 @@ type Acls = ReadonlyArray<Acl & Entry>
 /** The state's key for the last permissions that were revoked, which a cutover names again. */
 const REVOKED = "revoked-acls"
 const REVOKED_MAX = 100
-const NARROWED = " (except for what has moved)"
 
 const entryOf = (acl: Acl): Acl & Entry => ({ ...acl, id: `acl:${aclKey(acl)}`, value: 1 })
 
 const list = (client: KafkaClient): Effect.Effect<Acls, ClientError> =>
   Effect.map(listAcls(client, EVERY_ACL), (acls) => acls.map(entryOf))
 
-const textOf = (acl: Acl): string => {
-  const { permission, principal, operation, resourceType, resourceName, patternType, host } = aclWithNames(acl)
-  const suffix = `${patternType === "prefixed" ? "*" : ""}${host === WILDCARD ? "" : ` from ${host}`}`
-  return `${permission} ${principal} ${operation} on ${resourceType} ${resourceName}${suffix}`
-}
+const revokedText = ({ acl, isNarrowed }: Revoked): string => (isNarrowed ? `${acl} (except for what has moved)` : acl)
 
 const isDeny = (acl: Acl): boolean => acl.permission === Permission.DENY
 const isAllow = (acl: Acl): boolean => !isDeny(acl)
@@ -64,47 +58,47 @@ const isPortable = (acl: Acl): boolean => isSupported(acl) && !deniesWrites(acl)
 const undo = (command: string): string =>
   `If that only stops the source's clients, undo it after the cutover with "acl ${command}".`
 
-const differencesOf = (selected: Acls, revoked: ReadonlyArray<string>): ReadonlyArray<string> => [
+const differencesOf = (selected: Acls, revoked: ReadonlyArray<Revoked>): ReadonlyArray<string> => [
   ...naming(
     "These ACLs are not supported, and are not copied",
-    selected.filter((acl) => !isSupported(acl)).map(textOf)
+    selected.filter((acl) => !isSupported(acl)).map(storedAcl)
   ),
   ...naming(
     "These ACLs would stop all producers, and are not copied",
-    selected.filter(deniesWrites).map(textOf),
+    selected.filter(deniesWrites).map(storedAcl),
     'To keep one, run "acl add --deny" after the cutover, once other ACLs allow reading that topic.'
   ),
   ...naming(
     "These ACLs deny access in the target too",
-    selected.filter(isPortable).filter(isDeny).filter(isForClients).map(textOf),
+    selected.filter(isPortable).filter(isDeny).filter(isForClients).map(storedAcl),
     undo("remove --deny")
   ),
-  ...naming("These permissions are revoked in the target too", revoked, undo("add"))
+  ...naming("These permissions are revoked in the target too", revoked.map(revokedText), undo("add"))
 ]
 
 /** Leaves out the permissions that the operator has added to the target again. */
 function stillRevoked(
-  revoked: ReadonlyArray<string>,
+  revoked: ReadonlyArray<Revoked>,
   target: ReadonlyMap<string, Acl>,
   removed: Acls
-): ReadonlyArray<string> {
+): ReadonlyArray<Revoked> {
   if (revoked.length === 0) return revoked
-  const held = new Set(Array.from(target.values(), textOf))
-  for (const acl of removed) held.delete(textOf(acl))
-  return revoked.filter((text) => !held.has(text.replace(NARROWED, "")))
+  const held = new Set(Array.from(target.values(), storedAcl))
+  for (const acl of removed) held.delete(storedAcl(acl))
+  return revoked.filter(({ acl }) => !held.has(acl))
 }
 
 const roleDenials = (selected: Acls): ReadonlyArray<string> =>
   naming(
     "It is unknown which users these ACLs apply to, so the target may allow what the source denies",
-    selected.filter((acl) => isDeny(acl) && !acl.principal.startsWith("User:")).map(textOf),
+    selected.filter((acl) => isDeny(acl) && !acl.principal.startsWith("User:")).map(storedAcl),
     'Run "acl add --deny" for each of those users.'
   )
 
 const notNarrowed = (acls: Acls): ReadonlyArray<string> =>
   naming(
     "The source has removed these ACLs, but the target has no room to replace them with one for each moved topic or group",
-    acls.map(textOf),
+    acls.map(storedAcl),
     'Run "acl add" in the target for what the moved clients need, and then "acl remove" for these ACLs.'
   )
 
@@ -204,12 +198,13 @@ const review = Effect.fnUntraced(function* (
   const gone = [...target.values()].filter((acl) => !source.has(acl.id) && isCopy(mirror, acl) && follows(acl))
   const { removed, kept, narrowed, remainders, tooWide } = yield* revocations(mirror, gone, target, names)
   const { differences = [], problems = [] } = yield* lockout(mirror, user, [...target.values()], added, mirrored)
-  const granted = new Set(wanted.map(textOf))
+  const granted = new Set(wanted.map(storedAcl))
   const earlier = mirror.state.get(REVOKED, Schema.Array(Schema.String)) ?? []
-  const revokedText = (acl: Acl & Entry): string => textOf(acl) + (narrowed.includes(acl) ? NARROWED : "")
-  const revoked = [...new Set([...earlier, ...removed.filter(isAllow).filter(isForClients).map(revokedText)])].filter(
-    (text) => !granted.has(text.replace(NARROWED, ""))
-  )
+  const latest = removed
+    .filter(isAllow)
+    .filter(isForClients)
+    .map((acl) => encodeRevoked({ acl: storedAcl(acl), isNarrowed: narrowed.includes(acl) }))
+  const revoked = Array.from(new Set([...earlier, ...latest]), decodeRevoked).filter(({ acl }) => !granted.has(acl))
   const create = (acls: Acls) => changeEntries(mirror, target, "set", acls, (some) => createAcls(mirror.target, some))
   const remove = (acls: Acls) =>
     changeEntries(mirror, target, "remove", acls, (some) => deleteAcls(mirror.target, some))
@@ -225,19 +220,21 @@ const review = Effect.fnUntraced(function* (
       ...naming("The ACLs that allow everything but write on these topics count as a fence, and are not copied", [
         ...new Set([...grants].filter(isMirrored).map(({ resourceName }) => resourceName))
       ]),
-      ...naming("Copying or removing these ACLs also affects topics that are not mirrored", wide.map(textOf))
+      ...naming("Copying or removing these ACLs also affects topics that are not mirrored", wide.map(storedAcl))
     ],
     unknowns: [
       ...roleDenials(selected),
       ...naming(
         "The source has removed these ACLs, but the target keeps them for the clients that have moved",
-        [...kept, ...remainders].map(textOf),
+        [...kept, ...remainders].map(storedAcl),
         'Whether those clients need them is unknown. To remove one, run "acl remove".'
       )
     ],
     // Access is narrowed before it is widened.
     apply: Effect.gen(function* () {
-      yield* mirror.state.set([[REVOKED, revoked.length > 0 ? revoked.slice(-REVOKED_MAX) : undefined]])
+      yield* mirror.state.set([
+        [REVOKED, revoked.length > 0 ? revoked.slice(-REVOKED_MAX).map(encodeRevoked) : undefined]
+      ])
       yield* create(remainders)
       yield* remove(removed.filter(isAllow))
       if (problems.length > 0) return
