@@ -1,5 +1,7 @@
 /** Combines what the nodes report about their archive. The cluster keeps serving, so this is no part of `healthy`. */
 import type { ArchiveStatus, ArchiveWarning } from "@chronik-effect/core/archive/Status.ts"
+import { ARCHIVE_CONDITIONS, type ArchiveReason } from "@chronik-effect/core/conditions/ArchiveConditions.ts"
+import { type Condition, conditionOf } from "@chronik-effect/core/conditions/Conditions.ts"
 import type { HealthItem, TierHealth } from "@chronik-effect/core/node/HealthReport.ts"
 
 export interface ArchiveHealth {
@@ -8,70 +10,111 @@ export interface ArchiveHealth {
   readonly problems: ReadonlyArray<string>
 }
 
-const STOPPED =
-  "This cluster had an archive, but no node runs with --archive, so nothing new is backed up. Set --archive on all " +
-  'nodes again. If you have turned the archive off on purpose, set it to "off".'
+type Reports = ReadonlyMap<number, ReadonlyArray<HealthItem>>
+type Node = { readonly node: number; readonly status?: ArchiveStatus | null; readonly tiers?: TierHealth }
 
-const lagProblem = ({ lagMs, lagMaxMs, problem }: ArchiveStatus): string | null =>
-  problem !== null || lagMs === null || lagMs <= lagMaxMs
-    ? problem
-    : `The archive is further behind than archive.lag.max.ms (${lagMaxMs}). Check the speed of the store, and the controller's log.`
+/** The code for each kind of warning. An older node sends only the kind and the message. */
+const CODES: ReadonlyMap<string, ArchiveReason["_tag"]> = new Map([
+  ["tier", "tiered-records-lost"],
+  ["skipped", "tiered-records-skipped"],
+  ["damage", "archive-damaged"],
+  ["unreadable", "archive-unreadable"],
+  ["read-only", "archive-read-only"],
+  ["points", "archive-points-lost"],
+  ["sweep", "archive-upkeep-failing"],
+  ["scrub", "archive-upkeep-failing"],
+  ["pages", "archive-upkeep-failing"],
+  ["checkpoint", "archive-upkeep-failing"],
+  ["rehearsal", "archive-continued"],
+  ["timelines", "archive-old-timelines"],
+  ["expiring", "archive-old-timelines"]
+])
 
-const configsOf = ({ lagMaxMs, retentionMs }: ArchiveStatus): string =>
-  `archive.lag.max.ms=${lagMaxMs} and archive.retention.ms=${retentionMs}`
+/** A newer node may send a kind that this release does not know. Its message is then the only advice. */
+const conditionOfWarning = ({ kind, message, reason }: ArchiveWarning): Condition => {
+  const known = CODES.get(kind)
+  const code = reason?._tag ?? known ?? `archive-${kind}`
+  const { severity = "warning", remedy = message } = known === undefined ? {} : ARCHIVE_CONDITIONS[known]
+  return { code, severity, reason: reason ?? { _tag: code }, message, remedy }
+}
 
 export const isReadOnly = (status: ArchiveStatus | null | undefined): boolean =>
   status?.warnings?.some(({ kind }) => kind === "read-only") ?? false
 
-/** A backlog is normal between two rounds. */
-const tierProblems = (node: number, { backlogBytes, readFailure }: TierHealth, isBehind: boolean): Array<string> => [
-  ...(readFailure === null
-    ? []
-    : [`Node ${node} has failed to read tiered records within the last minute. ${readFailure}`]),
-  ...(isBehind && backlogBytes > 0
-    ? [
-        `Node ${node} keeps ${Math.ceil(backlogBytes / 1e6)} MB beyond the local retention until the archive catches up. Watch its free disk space.`
-      ]
-    : [])
-]
-
 /** Returns whether the warning means that the archive has known damage or cannot be read. */
-export const isFailure = ({ kind }: ArchiveWarning): boolean =>
-  kind === "tier" || kind === "damage" || kind === "unreadable"
+export const isFailure = (warning: ArchiveWarning): boolean => conditionOfWarning(warning).severity === "problem"
 
 /** Returns the warnings that are not among the problems. */
 export const warningsOf = (status: ArchiveStatus | null): ReadonlyArray<string> =>
   status?.warnings?.filter((one) => !isFailure(one)).map(({ message }) => message) ?? []
 
-/** `reports` has the nodes that have responded. Returns undefined for a cluster without an archive. */
-export const archiveHealth = (
-  reports: ReadonlyMap<number, ReadonlyArray<HealthItem>>,
-  controller: number
-): ArchiveHealth | undefined => {
-  const nodes = Array.from(reports, ([node, items]) => ({
-    node,
-    ...items.find((one) => one.item === "archive")
-  }))
-  if (nodes.every(({ status }) => status === undefined)) return undefined
-  // The other nodes learn the status from the controller.
-  const status = nodes.find(({ node }) => node === controller)?.status ?? nodes.find(({ status }) => status)?.status
-  if (!status) return { status: null, problems: [STOPPED] }
-  const differences = nodes.flatMap(({ node, status: own }) => {
-    if (own?.location === status.location) {
-      if (configsOf(own) === configsOf(status)) return []
-      return `Node ${node} has ${configsOf(own)}, but the cluster uses ${configsOf(status)}. Give all nodes the same values, because a node's own apply once it is the controller.`
-    }
-    const setting = own ? `archives to ${own.location}` : "runs without --archive"
-    return `Node ${node} ${setting}, but the cluster's archive is ${status.location}. Give all nodes the same --archive.`
+const lagReasons = ({ lagMs, lagMaxMs, problem }: ArchiveStatus): ReadonlyArray<ArchiveReason> => {
+  if (problem !== null) return [{ _tag: "archive-failing", cause: problem }]
+  return lagMs !== null && lagMs > lagMaxMs ? [{ _tag: "archive-behind", lagMs, lagMaxMs }] : []
+}
+
+/** A backlog is normal between two rounds. */
+const tierReasons = ({ node, tiers }: Node, isBehind: boolean): ReadonlyArray<ArchiveReason> => {
+  const { backlogBytes: bytes = 0, readFailure: cause = null } = tiers ?? {}
+  return [
+    ...(cause === null ? [] : [{ _tag: "tiered-reads-failing", node, cause } as const]),
+    ...(isBehind && bytes > 0 ? [{ _tag: "offload-behind", node, bytes } as const] : [])
+  ]
+}
+
+const termsOf = ({ lagMaxMs, retentionMs }: ArchiveStatus) => ({ lagMaxMs, retentionMs })
+
+const differences = (nodes: ReadonlyArray<Node>, cluster: ArchiveStatus): ReadonlyArray<ArchiveReason> => {
+  const _tag = "archive-settings-differ"
+  const { location } = cluster
+  const settings = nodes.flatMap(({ node, status: own }): ReadonlyArray<ArchiveReason> => {
+    if (!own) return [{ _tag: "archive-not-configured", node, location }]
+    if (own.location !== location) return [{ _tag, node, setting: "location", own: own.location, cluster: location }]
+    if (own.lagMaxMs === cluster.lagMaxMs && own.retentionMs === cluster.retentionMs) return []
+    return [{ _tag, node, setting: "terms", own: termsOf(own), cluster: termsOf(cluster) }]
   })
-  if (nodes.some((one) => one.status && !isReadOnly(one.status)))
-    for (const { node } of nodes.filter((one) => isReadOnly(one.status)))
-      differences.push(
-        `Node ${node} has archive.read.only, but other nodes do not. Remove it for a complete backup, or set it on all nodes for a rehearsal.`
-      )
-  const lag = lagProblem(status)
-  const unreadable = nodes.flatMap((one) => one.status?.warnings?.filter(({ kind }) => kind === "unreadable") ?? [])
-  const lost = new Set([...(status.warnings?.filter(isFailure) ?? []), ...unreadable].map(({ message }) => message))
-  const ofTiers = nodes.flatMap(({ node, tiers }) => (tiers ? tierProblems(node, tiers, lag !== null) : []))
-  return { status, problems: [...differences, ...(lag === null ? [] : [lag]), ...lost, ...ofTiers] }
+  const hasWriter = nodes.some(({ status }) => status && !isReadOnly(status))
+  const readOnly = nodes.filter(({ status }) => hasWriter && isReadOnly(status))
+  return [...settings, ...readOnly.map(({ node }): ArchiveReason => ({ _tag, node, setting: "read-only" }))]
+}
+
+const nodesOf = (reports: Reports): ReadonlyArray<Node> =>
+  Array.from(reports, ([node, items]) => ({ node, ...items.find((one) => one.item === "archive") }))
+
+/** Returns undefined for a cluster without an archive. The other nodes learn the status from the controller. */
+const statusOf = (nodes: ReadonlyArray<Node>, controller: number): ArchiveStatus | null | undefined => {
+  if (nodes.every(({ status }) => status === undefined)) return undefined
+  return nodes.find(({ node }) => node === controller)?.status ?? nodes.find(({ status }) => status)?.status ?? null
+}
+
+/** Only a node itself knows that it cannot read the archive. */
+const allWarnings = (nodes: ReadonlyArray<Node>, status: ArchiveStatus): ReadonlyArray<ArchiveWarning> => [
+  ...(status.warnings ?? []),
+  ...nodes.flatMap((one) =>
+    one.status === status ? [] : (one.status?.warnings?.filter(({ kind }) => kind === "unreadable") ?? [])
+  )
+]
+
+/** Returns the lasting conditions of the archive and its tiers. `reports` has the nodes that have responded. */
+export const archiveConditions = (reports: Reports, controller: number): ReadonlyArray<Condition> => {
+  const nodes = nodesOf(reports)
+  const status = statusOf(nodes, controller)
+  if (status === undefined) return []
+  if (status === null) return [conditionOf({ _tag: "archive-not-configured" })]
+  const lag = lagReasons(status)
+  const isIncomplete = status.lagMs === null && lag.length === 0 && !isReadOnly(status)
+  return [
+    ...[...differences(nodes, status), ...lag].map((reason) => conditionOf(reason)),
+    ...(isIncomplete ? [conditionOf({ _tag: "archive-incomplete", location: status.location })] : []),
+    ...allWarnings(nodes, status).map(conditionOfWarning),
+    ...nodes.flatMap((node) => tierReasons(node, lag.length > 0)).map((reason) => conditionOf(reason))
+  ]
+}
+
+/** Returns undefined for a cluster without an archive. */
+export const archiveHealth = (reports: Reports, controller: number): ArchiveHealth | undefined => {
+  const status = statusOf(nodesOf(reports), controller)
+  if (status === undefined) return undefined
+  const problems = archiveConditions(reports, controller).filter(({ severity }) => severity === "problem")
+  return { status, problems: problems.map(({ message }) => message) }
 }

@@ -1,6 +1,6 @@
 import type { ArchiveStatus } from "@chronik-effect/core/archive/Status.ts"
 import { expect, it } from "vitest"
-import { archiveHealth } from "../../src/health/ArchiveHealth.ts"
+import { archiveConditions, archiveHealth } from "../../src/health/ArchiveHealth.ts"
 
 const well: ArchiveStatus = {
   location: "s3://a",
@@ -39,4 +39,28 @@ it("names a read-only node, unless all nodes are read-only", () => {
   expect(problemsOf(well, readOnly)).toContain("Node 1 has archive.read.only")
   expect(problemsOf(readOnly, well)).toContain("Node 0 has archive.read.only")
   expect(problemsOf(readOnly, readOnly)).toBe("")
+})
+
+const conditionsOf = (status: ArchiveStatus) => archiveConditions(new Map([[1, [{ item: "archive", status }]]]), 1)
+
+it("gives the warnings of an older node their codes, and keeps their text", () => {
+  const warnings = ["tier", "pages", "expiring"].map((kind) => ({ kind, message: `Old text of ${kind}.` }))
+  expect(conditionsOf({ ...well, warnings })).toMatchObject([
+    { code: "tiered-records-lost", severity: "problem", message: "Old text of tier." },
+    { code: "archive-upkeep-failing", severity: "warning", reason: { _tag: "archive-upkeep-failing" } },
+    { code: "archive-old-timelines", severity: "warning", remedy: expect.stringContaining("archive retire") }
+  ])
+})
+
+it("shows a warning of a newer node whose kind it does not know", () => {
+  const reason = { _tag: "archive-locked", days: 3 }
+  expect(conditionsOf({ ...well, warnings: [{ kind: "locked", message: "Unlock it.", reason }] })).toEqual([
+    { code: "archive-locked", severity: "warning", reason, message: "Unlock it.", remedy: "Unlock it." }
+  ])
+})
+
+it("warns of an archive that has never been complete, which is no problem", () => {
+  const first = { ...well, lagMs: null }
+  expect(conditionsOf(first)).toMatchObject([{ code: "archive-incomplete", severity: "warning" }])
+  expect(problemsOf(first)).toBe("")
 })

@@ -1,5 +1,16 @@
 /** How current a cluster's archive is. */
-import { Finite, Int, Array as List, NullOr, optionalKey, Struct, String as Text } from "effect/Schema"
+import {
+  Finite,
+  Int,
+  Array as List,
+  NullOr,
+  optionalKey,
+  Struct,
+  StructWithRest,
+  Record as Table,
+  String as Text,
+  Unknown
+} from "effect/Schema"
 
 /**
  * A lasting fault that does not stop new points. The kinds are `tier` (the only copy of records is missing), `points`
@@ -7,9 +18,14 @@ import { Finite, Int, Array as List, NullOr, optionalKey, Struct, String as Text
  * `pages` means that the catalog cannot be sealed. Other timelines keep old records, for good (`timelines`) or for now
  * (`expiring`).
  * The checks add `damage` (a repair is pending), `unreadable` (this node cannot read the store), `skipped` (an accepted
- * loss) and `scrub` (the scrub is stalled).
+ * loss) and `scrub` (the scrub is stalled). `checkpoint` means that a checkpoint cannot be written.
  */
-export const ArchiveWarning = Struct({ kind: Text, message: Text })
+export const ArchiveWarning = Struct({
+  kind: Text,
+  message: Text,
+  /** The condition's code and its fields. Older nodes do not send it. */
+  reason: optionalKey(StructWithRest(Struct({ _tag: Text }), [Table(Text, Unknown)]))
+})
 export type ArchiveWarning = typeof ArchiveWarning.Type
 
 /** Offsets of which some or all cannot be read from the archive. `key` names the first object that is to blame. */

@@ -1,6 +1,270 @@
-/** The lasting conditions of the archive and its tiers. */
+/**
+ * The lasting conditions of the archive and its tiers. They belong to the cluster, so a sentence names a node itself if
+ * only one is affected.
+ */
+import { SKIP_DAMAGED } from "../config/TopicConfig.ts"
+import type { ReasonOf } from "../model/Reason.ts"
 import type { Rows } from "./Row.ts"
 
-export type ArchiveReason = never
+/** The first items of a list that may be long, and the number of the others. */
+export type Sample<A> = { readonly first: ReadonlyArray<A>; readonly more: number }
 
-export const ARCHIVE_CONDITIONS: Rows<ArchiveReason> = {}
+const SAMPLE_MAX = 5
+
+export const sampleOf = <A>(all: ReadonlyArray<A>): Sample<A> => ({
+  first: all.slice(0, SAMPLE_MAX),
+  more: Math.max(0, all.length - SAMPLE_MAX)
+})
+
+type Range = {
+  readonly topic: string
+  readonly partition: number
+  readonly baseOffset: number
+  readonly endOffset: number
+}
+export type Damage = { readonly location: string; readonly ranges: Sample<Range>; readonly objects: Sample<string> }
+type Terms = { readonly lagMaxMs: number; readonly retentionMs: number }
+
+/** `note` says which of its records this cluster lacks. */
+export type OldTimeline = { readonly id: string; readonly note?: string } & (
+  | { readonly state: "retired" | "replaced"; readonly keptMs: number }
+  | { readonly state: "kept"; readonly mayBeOriginal: boolean }
+)
+
+/** A `cause` quotes the error behind the condition. `shellLocation` is the archive's location, quoted for a shell. */
+export type ArchiveReason =
+  /** Without `node`, no node that was asked has an archive. */
+  | { readonly _tag: "archive-not-configured"; readonly node?: number; readonly location?: string }
+  | ({ readonly _tag: "archive-settings-differ"; readonly node: number } & (
+      | { readonly setting: "location"; readonly own: string; readonly cluster: string }
+      | { readonly setting: "terms"; readonly own: Terms; readonly cluster: Terms }
+      | { readonly setting: "read-only" }
+    ))
+  | { readonly _tag: "archive-failing"; readonly cause: string }
+  | { readonly _tag: "archive-behind"; readonly lagMs: number; readonly lagMaxMs: number }
+  | { readonly _tag: "archive-incomplete"; readonly location: string }
+  | { readonly _tag: "archive-read-only" }
+  | { readonly _tag: "archive-unreadable"; readonly node: number; readonly cause: string }
+  | ({ readonly _tag: "archive-damaged" } & Damage)
+  | { readonly _tag: "archive-points-lost"; readonly location: string }
+  | { readonly _tag: "archive-upkeep-failing"; readonly task: keyof typeof UPKEEP; readonly cause: string }
+  | {
+      readonly _tag: "archive-continued"
+      readonly shellLocation: string
+      readonly timeline: string
+      readonly rivals: Sample<string>
+    }
+  | { readonly _tag: "archive-old-timelines"; readonly shellLocation: string; readonly timelines: Sample<OldTimeline> }
+  | ({ readonly _tag: "tiered-records-lost" } & Damage)
+  | ({ readonly _tag: "tiered-records-skipped" } & Damage)
+  | { readonly _tag: "tiered-reads-failing"; readonly node: number; readonly cause: string }
+  | { readonly _tag: "offload-behind"; readonly node: number; readonly bytes: number }
+
+const UPKEEP = {
+  sweep: "Expired restore points stay in the archive for now.",
+  scrub: "The scrub makes no progress, so damage in the archive may go unnoticed.",
+  pages: "The archive's catalog grows in memory, because a page cannot be stored.",
+  checkpoint: "The archive's checkpoint cannot be written, so old restore points cannot expire."
+}
+
+const listed = <A>({ first, more }: Sample<A>, text: (item: A) => string): string =>
+  first.map(text).join(", ") + (more > 0 ? ` and ${more} more` : "")
+
+const rangesText = (ranges: Sample<Range>): string =>
+  listed(ranges, (one) => `${one.topic}-${one.partition} (offsets ${one.baseOffset} to ${one.endOffset - 1})`)
+
+const lossSentence = ({ location, ranges, objects }: Damage, effect: string): string =>
+  `${location} has lost the only copy of records in ${rangesText(ranges)}, so consumers ${effect}. ` +
+  `Put ${listed(objects, String)} back, and run "archive sync".`
+
+const termsText = ({ lagMaxMs, retentionMs }: Terms): string =>
+  `archive.lag.max.ms=${lagMaxMs} and archive.retention.ms=${retentionMs}`
+
+const otherArchive = (node: number, setting: string, location: string | undefined): string =>
+  `Node ${node} ${setting}, but the cluster's archive is ${location}. Give all nodes the same --archive.`
+
+const differenceSentence = (reason: ReasonOf<ArchiveReason, "archive-settings-differ">): string => {
+  switch (reason.setting) {
+    case "location":
+      return otherArchive(reason.node, `archives to ${reason.own}`, reason.cluster)
+    case "terms":
+      return `Node ${reason.node} has ${termsText(reason.own)}, but the cluster uses ${termsText(reason.cluster)}. Give all nodes the same values, because a node's own apply once it is the controller.`
+    case "read-only":
+      return `Node ${reason.node} has archive.read.only, but other nodes do not. Remove it for a complete backup, or set it on all nodes for a rehearsal.`
+  }
+}
+
+const retireAdvice = (shellLocation: string, id: string): string =>
+  `If no cluster uses it, not even a stopped one, and you need none of its points, run "archive retire ${shellLocation} --timeline ${id}".`
+
+/** Rounds up to a second, because an operator may wait for this time: "2h 40s". */
+const durationText = (ms: number): string => {
+  const s = Math.ceil(ms / 1_000)
+  const parts = { d: s / 86_400, h: (s / 3_600) % 24, m: (s / 60) % 60, s: s % 60 }
+  return (
+    Object.entries(parts)
+      .flatMap(([unit, count]) => (count < 1 ? [] : `${Math.floor(count)}${unit}`))
+      .join(" ") || "0s"
+  )
+}
+
+const oldTimelineSentence = (shellLocation: string, old: OldTimeline): string => {
+  const note = old.note === undefined ? "" : `${old.note} `
+  const keeps = `${note}Timeline ${old.id} keeps its records in the archive, even those that are deleted here.`
+  if (old.state === "kept") {
+    const caution = old.mayBeOriginal ? "If this cluster is a copy, the original needs that timeline, so keep it. " : ""
+    return `${keeps} It does not expire on its own. ${caution}${retireAdvice(shellLocation, old.id)}`
+  }
+  return old.state === "retired"
+    ? `${keeps} It is retired, and expires unless its cluster writes within ${durationText(old.keptMs)}.`
+    : `${keeps} It expires ${durationText(old.keptMs)} after it was replaced.`
+}
+
+const perTimeline = <A>({ first, more }: Sample<A>, sentence: (timeline: A) => string): string =>
+  [...first.map(sentence), ...(more > 0 ? ['"archive status LOCATION" lists further timelines.'] : [])].join(" ")
+
+const alerts = ["ChronikArchiveWarning"]
+
+export const ARCHIVE_CONDITIONS: Rows<ArchiveReason> = {
+  "archive-not-configured": {
+    severity: "problem",
+    summary: "The cluster has had an archive, but a node runs without it. New records may have no backup.",
+    remedy:
+      "Restart the nodes with the same --archive. If you have turned the archive off on purpose, use --archive off on all nodes.",
+    sentence: ({ node, location }) =>
+      node === undefined
+        ? 'This cluster had an archive, but no node runs with --archive, so nothing new is backed up. Set --archive on all nodes again. If you have turned the archive off on purpose, set it to "off".'
+        : otherArchive(node, "runs without --archive", location),
+    alerts: ["ChronikArchiveNotConfigured"]
+  },
+  "archive-settings-differ": {
+    severity: "problem",
+    summary: "A node's archive settings differ from the controller's, and would apply if it became the controller.",
+    remedy:
+      "Restart the node with the same --archive, archive.lag.max.ms, archive.retention.ms and archive.read.only as the other nodes.",
+    sentence: differenceSentence,
+    isFoundByClient: true
+  },
+  "archive-failing": {
+    severity: "problem",
+    summary: "The last attempts to make a restore point have failed, so the newest records have no backup.",
+    remedy:
+      'Correct the error that the message quotes, such as a missing permission or a partition without a leader. The archiver retries automatically, and "chronik-effect archive sync" waits for it.',
+    sentence: ({ cause }) => cause,
+    alerts: ["ChronikArchiveFailing"]
+  },
+  "archive-behind": {
+    severity: "problem",
+    summary: "Uploads report no error, but the archive lacks records that are older than archive.lag.max.ms.",
+    remedy: "Check that the store responds, and that the network is fast enough. Otherwise, raise archive.lag.max.ms.",
+    sentence: ({ lagMaxMs }) =>
+      `The archive is further behind than archive.lag.max.ms (${lagMaxMs}). Check the speed of the store, and the controller's log.`,
+    alerts: ["ChronikArchiveBehind"]
+  },
+  "archive-incomplete": {
+    severity: "warning",
+    summary: "The archive has no complete restore point yet. The first upload of a large cluster can take hours.",
+    remedy: 'Keep the nodes running. "chronik-effect archive sync" waits until the archive is complete.',
+    sentence: ({ location }) =>
+      `The archive ${location} has no complete restore point yet, so some records have no backup. "archive sync" waits for one.`,
+    alerts: ["ChronikArchiveIncomplete"]
+  },
+  "archive-read-only": {
+    severity: "warning",
+    summary: "The nodes run with archive.read.only, so nothing new is backed up or offloaded.",
+    remedy: "Unless this is a rehearsal, restart all nodes without archive.read.only.",
+    sentence: () =>
+      "The archive is read-only, so nothing new is backed up or offloaded. Unless this is a rehearsal, restart all nodes without archive.read.only.",
+    alerts
+  },
+  "archive-unreadable": {
+    severity: "problem",
+    summary: "A node cannot read the archive, so it can neither serve tiered records nor check the backup.",
+    remedy: "Correct the error that the message quotes. Every node needs permission to read and list the archive.",
+    sentence: ({ node, cause }) => `Node ${node} cannot read the archive. ${cause}`,
+    alerts
+  },
+  "archive-damaged": {
+    severity: "problem",
+    summary: "Objects in the archive are damaged or missing, and the archiver has not replaced them yet.",
+    remedy:
+      'Check that the store accepts writes, and that all partitions have a leader with a readable disk. Then run "chronik-effect archive sync".',
+    sentence: ({ location, ranges, objects }) =>
+      `${location} has damaged or missing objects that are not repaired yet: ${listed(objects, String)}.` +
+      (ranges.first.length === 0 ? "" : ` This affects ${rangesText(ranges)}.`) +
+      " If this lasts, check that the store accepts writes, and that all partitions have a leader with a readable disk.",
+    alerts
+  },
+  "archive-points-lost": {
+    severity: "warning",
+    summary: "Objects were missing from the archive, or were damaged. Earlier restore points may be lost.",
+    remedy:
+      "Stop any lifecycle rule or other program that deletes objects there. The warning ends when the earlier points have expired after archive.retention.ms.",
+    sentence: ({ location }) =>
+      `Objects are missing from the archive ${location}, or are damaged. What the nodes have is uploaded again, but earlier restore points may be lost. Check that no lifecycle rule or other program deletes objects there.`,
+    alerts
+  },
+  "archive-upkeep-failing": {
+    severity: "warning",
+    summary:
+      "The archiver makes restore points, but cannot delete expired ones, check old objects, or store a catalog page or a checkpoint.",
+    remedy:
+      "Correct the error that the message quotes. The nodes need permission to read, list, write and delete objects. The work is retried automatically.",
+    sentence: ({ task, cause }) => `${UPKEEP[task]} ${cause}`,
+    alerts
+  },
+  "archive-continued": {
+    severity: "warning",
+    summary:
+      "Another cluster was restored from this cluster's archive, and writes to it. A restore may choose that cluster.",
+    remedy:
+      'If the other cluster was a rehearsal, stop it, and run "chronik-effect archive retire LOCATION --timeline ID" with its timeline.',
+    sentence: ({ shellLocation, timeline, rivals }) =>
+      perTimeline(
+        rivals,
+        (id) =>
+          `Another cluster has continued the archive as timeline ${id}, so a restore of this one needs --restore-timeline ${timeline}. If that was a rehearsal, stop it. ${retireAdvice(shellLocation, id)}`
+      ),
+    alerts
+  },
+  "archive-old-timelines": {
+    severity: "warning",
+    summary: "Other timelines keep their records in the archive, even those that this cluster has deleted.",
+    remedy:
+      'A replaced or retired timeline expires by itself. If no cluster uses another one, run "chronik-effect archive retire LOCATION --timeline ID".',
+    sentence: ({ shellLocation, timelines }) =>
+      perTimeline(timelines, (old) => oldTimelineSentence(shellLocation, old)),
+    alerts
+  },
+  "tiered-records-lost": {
+    severity: "problem",
+    summary: "The archive has lost tiered records that are on no disk, so consumers stop at them.",
+    remedy: `Put the objects back, and run "chronik-effect archive sync". To accept the loss, set ${SKIP_DAMAGED}=true on the topics.`,
+    sentence: (damage) =>
+      `${lossSentence(damage, "stop there")} To accept the loss, set ${SKIP_DAMAGED}=true on their topics.`,
+    alerts: ["ChronikTieredRecordsLost"]
+  },
+  "tiered-records-skipped": {
+    severity: "warning",
+    summary: `The archive has lost tiered records, and consumers skip them because their topic has ${SKIP_DAMAGED}=true.`,
+    remedy:
+      'Put the objects back, and run "chronik-effect archive sync". The warning also ends when the records are deleted.',
+    sentence: (damage) => lossSentence(damage, "skip the unreadable batches"),
+    alerts: ["ChronikTieredRecordsLost"]
+  },
+  "tiered-reads-failing": {
+    severity: "problem",
+    summary: "A node has failed to read tiered records within the last minute, so their consumers wait.",
+    remedy: "Correct the error that the message quotes. The condition ends one minute after the last failure.",
+    sentence: ({ node, cause }) => `Node ${node} has failed to read tiered records within the last minute. ${cause}`,
+    alerts: ["ChronikTieredReadsFailing"]
+  },
+  "offload-behind": {
+    severity: "problem",
+    summary: "The archive is behind, so tiered topics stay on a node's disk beyond their local retention.",
+    remedy: "Resolve the archive's other problem, and watch the node's free disk space until then.",
+    sentence: ({ node, bytes }) =>
+      `Node ${node} keeps ${Math.ceil(bytes / 1e6)} MB beyond the local retention until the archive catches up. Watch its free disk space.`,
+    alerts: ["ChronikOffloadBehind"]
+  }
+}

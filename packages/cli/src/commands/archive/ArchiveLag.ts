@@ -37,8 +37,7 @@ export function sync(parsed: Parsed): Promise<number> {
     parsed,
     async ({ admin }) => {
       const status = await admin.syncArchive().catch((cause: unknown) => {
-        if (!isAdminError(cause, "Unavailable") || !/^The node at .* did not respond in time/.test(cause.message))
-          throw cause
+        if (!isAdminError(cause, "Unavailable") || cause.reason?._tag !== "node-timeout") throw cause
         const message = `The node has not confirmed the upload within ${seconds} s. Check "archive status", or raise --timeout.`
         throw new CliFailure(message, EXIT_FAILED, { cause })
       })

@@ -186,11 +186,7 @@ export class JournalWriter {
 
   warnOfLostPoints(): Effect.Effect<void> {
     this.intactFrom = this.nextSequence - (this.findings.damage.isEmpty ? 1 : 0)
-    return this.warnings.set(
-      "points",
-      `Objects are missing from the archive ${this.#parts.store.location}, or are damaged. What the nodes have is uploaded again, but earlier ` +
-        "restore points may be lost. Check that no lifecycle rule or other program deletes objects there."
-    )
+    return this.warnings.set("points", { _tag: "archive-points-lost", location: this.#parts.store.location })
   }
 
   readonly append = Effect.fn("Journal.append")(function* (

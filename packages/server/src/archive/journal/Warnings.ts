@@ -1,38 +1,45 @@
 /** An archiver's lasting warnings. The next archiver's audit finds them again, except for the lost points. */
 import type { ArchiveWarning } from "@chronik-effect/core/archive/Status.ts"
-import { Effect } from "effect"
+import type { ArchiveReason } from "@chronik-effect/core/conditions/ArchiveConditions.ts"
+import { conditionOf } from "@chronik-effect/core/conditions/Conditions.ts"
+import type { ReasonOf } from "@chronik-effect/core/model/Reason.ts"
+import { Effect, Equal } from "effect"
 
-type Kind =
-  | "tier"
-  | "damage"
-  | "skipped"
-  | "scrub"
-  | "pages"
-  | "points"
-  | "sweep"
-  | "rehearsal"
-  | "timelines"
-  | "expiring"
+type Upkeep = ReasonOf<ArchiveReason, "archive-upkeep-failing">["task"]
+
+/** The label of `chronik_archive_warnings`. Several kinds may share a code. */
+type Kind = Upkeep | "tier" | "damage" | "skipped" | "points" | "rehearsal" | "timelines" | "expiring"
+
+export const warningOf = (kind: Kind | "unreadable" | "read-only", found: ArchiveReason): ArchiveWarning => {
+  const { message, reason } = conditionOf(found)
+  return { kind, message, reason }
+}
 
 export class Warnings {
-  readonly #messages = new Map<Kind, string>()
+  readonly #byKind = new Map<Kind, ArchiveWarning>()
 
   get all(): ReadonlyArray<ArchiveWarning> {
-    return Array.from(this.#messages, ([kind, message]) => ({ kind, message }))
+    return [...this.#byKind.values()]
   }
 
-  get(kind: Kind): string | undefined {
-    return this.#messages.get(kind)
+  get(kind: Kind): ArchiveWarning | undefined {
+    return this.#byKind.get(kind)
   }
 
-  /** Logs the message if it is new. Without a message, the warning ends. */
-  set(kind: Kind, message: string | undefined): Effect.Effect<void> {
+  /** Logs the warning if it is new. Without a reason, the warning ends. */
+  set(kind: Kind, reason: ArchiveReason | undefined): Effect.Effect<void> {
     return Effect.suspend(() => {
-      const before = this.#messages.get(kind)
-      if (message === undefined) this.#messages.delete(kind)
-      else this.#messages.set(kind, message)
-      if (message === undefined || message === before) return Effect.void
+      if (reason === undefined) return Effect.asVoid(Effect.succeed(this.#byKind.delete(kind)))
+      const warning = warningOf(kind, reason)
+      if (Equal.equals(warning.reason, this.#byKind.get(kind)?.reason)) return Effect.void
+      this.#byKind.set(kind, warning)
+      const { message } = warning
       return kind === "tier" || kind === "points" ? Effect.logError(message) : Effect.logWarning(message)
     })
+  }
+
+  /** Notes why a task has failed. Without a cause, the task has succeeded. */
+  setUpkeep(task: Upkeep, cause: string | undefined): Effect.Effect<void> {
+    return this.set(task, cause === undefined ? undefined : { _tag: "archive-upkeep-failing", task, cause })
   }
 }

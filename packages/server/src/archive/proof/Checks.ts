@@ -78,9 +78,8 @@ export const startChecks = Effect.fnUntraced(function* (parts: CheckParts) {
         : round
     },
     warnings: () => {
-      const message = probe.problem()
-      const own = message === undefined ? [] : [{ kind: "unreadable", message }]
-      return [...(journal()?.warnings.all ?? lastReport()?.warnings ?? []), ...own]
+      const own = probe.problem()
+      return [...(journal()?.warnings.all ?? lastReport()?.warnings ?? []), ...(own === undefined ? [] : [own])]
     }
   }
   return checks

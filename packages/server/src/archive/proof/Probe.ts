@@ -2,6 +2,7 @@
 
 import { LAST_SEQUENCE } from "@chronik-effect/core/archive/Garbage.ts"
 import { parseEntryName } from "@chronik-effect/core/archive/Names.ts"
+import type { ArchiveWarning } from "@chronik-effect/core/archive/Status.ts"
 import { listReports } from "@chronik-effect/transfer/archive/DamageReports.ts"
 import { checkReadable, oldestPack } from "@chronik-effect/transfer/archive/Survey.ts"
 import { timelineKeys } from "@chronik-effect/transfer/archive/TimelineDocuments.ts"
@@ -12,6 +13,7 @@ import { supervise, withBackoff } from "../../actor/Supervisor.ts"
 import { asIdle } from "../../observe/Fibers.ts"
 import type { ArchiverParts } from "../journal/ArchiverParts.ts"
 import type { JournalError, JournalWriter } from "../journal/JournalWriter.ts"
+import { warningOf } from "../journal/Warnings.ts"
 import { pendingAdoption } from "../timeline/AdoptedTimeline.ts"
 import { adoptReports, settle } from "./Suspects.ts"
 
@@ -32,7 +34,7 @@ export interface ProbeParts extends ArchiverParts {
 
 export interface Probe {
   /** Returns why this node could not read the archive in its last attempt. */
-  readonly problem: () => string | undefined
+  readonly problem: () => ArchiveWarning | undefined
   /** Probes, and returns the problem. */
   readonly run: Effect.Effect<string | null>
   /** Makes `problem` current within a few seconds. */
@@ -77,10 +79,10 @@ const probe = Effect.fnUntraced(function* (parts: ProbeParts): Effect.fn.Return<
 
 export const startProbe = Effect.fnUntraced(function* (parts: ProbeParts) {
   const { store, nodeId, lagMaxMs } = parts
-  const cannotRead = `Node ${nodeId} cannot read the archive.`
+  const cannotRead = (cause: string) => warningOf("unreadable", { _tag: "archive-unreadable", node: nodeId, cause })
   const isAsked = Latch.makeUnsafe(false)
   let next = Deferred.makeUnsafe<string | null>()
-  let problem: string | undefined
+  let problem: ArchiveWarning | undefined
   /** Whether a caller has given up on the running probe. Others then do not wait for it. */
   let isOverdue = false
   const probing = Effect.gen(function* () {
@@ -91,9 +93,9 @@ export const startProbe = Effect.fnUntraced(function* (parts: ProbeParts) {
       next = Deferred.makeUnsafe()
       const attempt = Effect.map(Effect.result(probe(parts)), (result) => {
         const error = result._tag === "Failure" && result.failure._tag !== "Unconfirmed" ? result.failure : undefined
-        problem = error && `${cannotRead} ${error.message}`
+        problem = error && cannotRead(error.message)
         isOverdue = false
-        return problem ?? null
+        return problem?.message ?? null
       })
       yield* Effect.onExit(attempt, (exit) => Deferred.done(done, exit))
     }
@@ -105,7 +107,7 @@ export const startProbe = Effect.fnUntraced(function* (parts: ProbeParts) {
     if (isOverdue) return
     if ((yield* Effect.timeoutOption(run, WAIT_MS))._tag === "Some") return
     isOverdue = true
-    problem ??= `${cannotRead} ${store.location} did not respond within ${WAIT_MS} ms. Check the store and the network.`
+    problem ??= cannotRead(`${store.location} did not respond within ${WAIT_MS} ms. Check the store and the network.`)
   })
   const made: Probe = { problem: () => problem, run, refresh }
   return made

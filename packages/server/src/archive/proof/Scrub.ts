@@ -137,7 +137,7 @@ class Scrub {
     if (this.#parts.journal() !== journal) return yield* new Unconfirmed()
     this.#position = { ...this.#position!, ...change }
     this.failures = 0
-    yield* journal.warnings.set("scrub", undefined)
+    yield* journal.warnings.setUpkeep("scrub", undefined)
     if (change.part !== null && nowMs() - this.#savedMs < intervalMsOf(lagMaxMs)) return
     if ((yield* journal.format) < PAGED_FORMAT) return
     // The next archiver would not come back to what this one has found.
@@ -191,9 +191,10 @@ export const startScrub = (parts: ScrubParts) => {
       if (journal?.head === undefined) continue
       const pass = journal.findings.watch("scrub", parts.store, (store) => Effect.gen(() => scrub!.run(store)))
       yield* Effect.catch(pass, ({ _tag, message }) => {
-        const warning = `The scrub makes no progress, so damage in the archive may go unnoticed. ${message}`
         const isStalled = _tag !== "Unconfirmed" && ++scrub!.failures >= FAILURES_MAX
-        return isStalled ? journal.warnings.set("scrub", warning) : Effect.logDebug(warning)
+        return isStalled
+          ? journal.warnings.setUpkeep("scrub", message)
+          : Effect.logDebug(`The scrub will be retried. ${message}`)
       })
     }
   })

@@ -62,7 +62,7 @@ export const auditedSync = Effect.fnUntraced(
       const failure = (hasNews ? yield* round : null) ?? (yield* probeNodes(parts, journal))
       return failure ?? journal.warnings.all.find(isFailure)?.message ?? null
     }
-    const details = parts.journal()?.warnings.get("damage") ?? ""
+    const details = parts.journal()?.warnings.get("damage")?.message ?? ""
     return `${store.location} keeps losing objects, or they cannot be replaced. Check that no lifecycle rule or other program deletes them. ${details}`.trim()
   },
   Effect.catch(({ message }) => Effect.succeed(message))

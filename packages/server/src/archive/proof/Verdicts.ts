@@ -1,8 +1,8 @@
 /** Turns known damage into the warnings that fail `doctor`, `archive status` and `archive sync`. */
 import { endOffsetOf } from "@chronik-effect/core/archive/Catalog.ts"
 import { type DamagedRange, KnownDamage } from "@chronik-effect/core/archive/KnownDamage.ts"
-import { SKIP_DAMAGED } from "@chronik-effect/core/config/TopicConfig.ts"
-import { describeRanges, listText, skipsDamage } from "@chronik-effect/transfer/archive/DamageText.ts"
+import { type Damage, sampleOf } from "@chronik-effect/core/conditions/ArchiveConditions.ts"
+import { skipsDamage } from "@chronik-effect/transfer/archive/DamageText.ts"
 import { Effect } from "effect"
 import type { JournalWriter } from "../journal/JournalWriter.ts"
 
@@ -21,17 +21,17 @@ export const publishDamage = Effect.fnUntraced(function* (
   for (const range of repairable) rest.clear(range, range.baseOffset, range.endOffset)
   findings.beyondRepair = rest
   const { tier, skipped } = Object.groupBy(rest.ranges, (one) => (skipsDamage(catalog, one) ? "skipped" : "tier"))
-  const keysOf = (ranges: ReadonlyArray<DamagedRange>) => ranges.map(({ key }) => key)
-  const lost = (ranges: ReadonlyArray<DamagedRange>, effect: string): string =>
-    `${location} has lost the only copy of records in ${describeRanges(catalog, ranges)}, so consumers ${effect}. ` +
-    `Put ${listText(keysOf(ranges))} back, and run "archive sync".`
-  const accept = `To accept the loss, set ${SKIP_DAMAGED}=true on their topics.`
-  yield* warnings.set("tier", tier && `${lost(tier, "stop there")} ${accept}`)
-  yield* warnings.set("skipped", skipped && lost(skipped, "skip the unreadable batches"))
-  const keys = [...keysOf(repairable), ...documents]
-  const records = repairable.length === 0 ? "" : ` This affects ${describeRanges(catalog, repairable)}.`
-  const pending =
-    `${location} has damaged or missing objects that are not repaired yet: ${listText(keys)}.${records} If this ` +
-    "lasts, check that the store accepts writes, and that all partitions have a leader with a readable disk."
-  yield* warnings.set("damage", keys.length === 0 ? undefined : pending)
+  const describe = (ranges: ReadonlyArray<DamagedRange>, others: Iterable<string> = []): Damage => {
+    const { first, more } = sampleOf(ranges)
+    const named = first.map(({ topicId, partition, baseOffset, endOffset }) => {
+      const topic = catalog.state.topics.find((one) => one.topicId === topicId)?.name ?? topicId
+      return { topic, partition, baseOffset, endOffset }
+    })
+    const keys = new Set([...ranges.map(({ key }) => key), ...others])
+    return { location, ranges: { first: named, more }, objects: sampleOf([...keys]) }
+  }
+  yield* warnings.set("tier", tier && { _tag: "tiered-records-lost", ...describe(tier) })
+  yield* warnings.set("skipped", skipped && { _tag: "tiered-records-skipped", ...describe(skipped) })
+  const isPending = repairable.length + documents.size > 0
+  yield* warnings.set("damage", isPending ? { _tag: "archive-damaged", ...describe(repairable, documents) } : undefined)
 })

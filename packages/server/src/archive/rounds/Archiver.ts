@@ -45,6 +45,14 @@ interface Parts extends OffloadParts {
   readonly alarm: Alarm
 }
 
+const checkpointIfDue = ({ isCheckpointDue, journal }: Rounds): Effect.Effect<void> =>
+  Effect.matchEffect(isCheckpointDue ? Effect.gen(() => journal.writeCheckpoint()) : Effect.void, {
+    onSuccess: () => journal.warnings.setUpkeep("checkpoint", undefined),
+    // The store's message names a new checkpoint each time, so the first one stays.
+    onFailure: ({ message }) =>
+      journal.warnings.get("checkpoint") === undefined ? journal.warnings.setUpkeep("checkpoint", message) : Effect.void
+  })
+
 export class Archiver implements Behavior<ArchiverMessage> {
   readonly name = "archiver"
   readonly part = "archive"
@@ -140,13 +148,7 @@ export class Archiver implements Behavior<ArchiverMessage> {
     const isFinal = result.outcome !== "failed" || this.#failures > SILENT_FAILURES
     yield* report(isFinal ? result : { ...result, problem: null })
     if (isFinal) yield* this.#log(result.problem)
-    if (result.outcome !== "failed" && this.#rounds?.isCheckpointDue) {
-      const { journal } = this.#rounds
-      yield* Effect.catch(
-        Effect.gen(() => journal.writeCheckpoint()),
-        ({ message }) => Effect.logWarning(`The archive's checkpoint will be retried. ${message}`)
-      )
-    }
+    if (result.outcome !== "failed" && this.#rounds !== undefined) yield* checkpointIfDue(this.#rounds)
     if (result.problem === null) this.#waitingSinceMs = undefined
     if (isFinal) this.#reply(result.problem)
     return result

@@ -65,9 +65,7 @@ export class Pager {
     if (due.length > 0) this.#settledFormat = undefined
     const { failure } = this.#round
     // The store's message names a new page each time.
-    const warning =
-      warnings.get("pages") ?? `The archive's catalog grows in memory, because a page cannot be stored. ${failure}`
-    yield* warnings.set("pages", failure && warning)
+    if (failure === undefined || warnings.get("pages") === undefined) yield* warnings.setUpkeep("pages", failure)
   }
 
   get #isOver(): boolean {

@@ -2,11 +2,11 @@
 import type { ArchiveStatus } from "@chronik-effect/core/archive/Status.ts"
 import { type ObjectStore, StoreError } from "@chronik-effect/transfer/objects/ObjectStore.ts"
 import { Effect } from "effect"
+import { warningOf } from "../journal/Warnings.ts"
 import { type ArchiveService, SyncFailed } from "./Archive.ts"
 
-export const READ_ONLY: string =
-  "The archive is read-only, so nothing new is backed up or offloaded. Unless this is a rehearsal, restart all nodes " +
-  "without archive.read.only."
+const WARNING = warningOf("read-only", { _tag: "archive-read-only" })
+export const READ_ONLY: string = WARNING.message
 
 const reject = (): Effect.Effect<never, StoreError> =>
   Effect.fail(new StoreError({ reason: "rejected", message: READ_ONLY }))
@@ -25,7 +25,7 @@ export const readOnlyArchive = (archive: ArchiveService): ArchiveService => ({
   status: (): ArchiveStatus => ({
     ...archive.status(),
     lagMs: null,
-    warnings: [...(archive.status().warnings ?? []), { kind: "read-only", message: READ_ONLY }]
+    warnings: [...(archive.status().warnings ?? []), WARNING]
   }),
   sync: Effect.fail(new SyncFailed({ message: READ_ONLY })),
   trySync: () => Effect.void,

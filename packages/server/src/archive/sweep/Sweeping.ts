@@ -20,7 +20,8 @@ const RECHECK_MS = 300_000
 /** Until an idle cluster has noticed a rehearsal, a restore takes the rehearsal for its successor. */
 const reviewIntervalMs = (lagMaxMs: number): number => Math.min(30 * lagMaxMs, RECHECK_MS)
 const SETTLE_MS_MAX = 10_000
-const STAYING = "Expired restore points stay in the archive for now."
+/** The kinds of warnings that no sweep or audit can end soon. */
+const UNWATCHED = ["points", "skipped", "timelines", "expiring", "checkpoint"]
 
 export const loadPlan = ({ metadata }: JournalParts): SweepPlan => {
   const value = metadata.image().variables.get(PLAN)
@@ -58,7 +59,7 @@ export const sweep = Effect.fnUntraced(function* (
   }
   const { oldest, problem } = yield* Effect.gen(() => sweeper.run(own))
   if (oldest !== undefined && oldest.sequence >= journal.intactFrom) yield* warnings.set("points", undefined)
-  yield* warnings.set("sweep", problem && `${STAYING} ${problem}`)
+  yield* warnings.setUpkeep("sweep", problem)
   if (warnings.get("expiring") !== undefined) yield* reviewTimelines(store, journal)
 }, Effect.withSpan("archive sweep"))
 
@@ -83,13 +84,14 @@ export const startSweeper = Effect.fnUntraced(function* (
     })
     let reviewedMs = nowMs()
     for (let sweptMs = Number.NEGATIVE_INFINITY; archiver.journal === journal; ) {
-      const isWatching = warnings.all.some(({ kind }) => !["points", "skipped", "timelines", "expiring"].includes(kind))
+      const isWatching = warnings.all.some(({ kind }) => !UNWATCHED.includes(kind))
       if (nowMs() - sweptMs >= (isWatching ? Math.min(intervalMs, RECHECK_MS) : intervalMs)) {
         sweptMs = reviewedMs = nowMs()
-        yield* Effect.catch(sweep(parts, journal, sweeper, turn), ({ _tag, message }) => {
-          const warning = `${STAYING} ${message}`
-          return _tag === "Unconfirmed" ? Effect.logDebug(warning) : warnings.set("sweep", warning)
-        })
+        yield* Effect.catch(sweep(parts, journal, sweeper, turn), ({ _tag, message }) =>
+          _tag === "Unconfirmed"
+            ? Effect.logDebug(`The sweep will be retried. ${message}`)
+            : warnings.setUpkeep("sweep", message)
+        )
       } else if (nowMs() - reviewedMs >= reviewIntervalMs(lagMaxMs) && journal.head !== undefined) {
         reviewedMs = nowMs()
         yield* Effect.catch(turn.withPermit(reviewTimelines(parts.store, journal)), ({ message }) =>

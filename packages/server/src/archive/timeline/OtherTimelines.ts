@@ -11,40 +11,27 @@ import {
   type TimelineFacts
 } from "@chronik-effect/core/archive/Expiry.ts"
 import { isFork } from "@chronik-effect/core/archive/OpeningPlan.ts"
+import { type OldTimeline, sampleOf } from "@chronik-effect/core/conditions/ArchiveConditions.ts"
+import { shellWord } from "@chronik-effect/platform/terminal/ShellWord.ts"
 import { ArchiveError } from "@chronik-effect/transfer/archive/Documents.ts"
-import { readFacts, retireAdvice } from "@chronik-effect/transfer/archive/TimelineFacts.ts"
+import { readFacts } from "@chronik-effect/transfer/archive/TimelineFacts.ts"
 import type { ObjectStore } from "@chronik-effect/transfer/objects/ObjectStore.ts"
-import { Duration, Effect } from "effect"
+import { Effect } from "effect"
 import type { JournalError, JournalWriter } from "../journal/JournalWriter.ts"
 import { GIVE_UP } from "../journal/TierCoverage.ts"
 
-const NAMED_MAX = 5
-
-const durationText = (ms: number): string => Duration.format(Duration.seconds(Math.ceil(ms / 1_000)))
-
-const joined = (messages: ReadonlyArray<string>): string | undefined => {
-  const rest = messages.length > NAMED_MAX ? ['"archive status LOCATION" lists further timelines.'] : []
-  return [...messages.slice(0, NAMED_MAX), ...rest].join(" ") || undefined
-}
-
 const describeOld = (
-  store: ObjectStore,
   { timeline, terms }: JournalWriter,
   all: ReadonlyArray<TimelineFacts>,
   old: TimelineFacts
-): readonly [kind: "timelines" | "expiring", message: string] => {
-  const note = old.id === timeline.parent && timeline.note !== undefined ? `${timeline.note} ` : ""
-  const keeps = `${note}Timeline ${old.id} keeps its records in the archive, even those that are deleted here.`
-  if (stateOf(old) === "retired") {
-    const wait = durationText(objectionMs(old.terms ?? terms))
-    return ["expiring", `${keeps} It is retired, and expires unless its cluster writes within ${wait}.`]
-  }
+): OldTimeline => {
+  const isParent = old.id === timeline.parent
+  const named = { id: old.id, ...(isParent && timeline.note !== undefined && { note: timeline.note }) }
+  if (stateOf(old) === "retired") return { ...named, state: "retired", keptMs: objectionMs(old.terms ?? terms) }
   const keptMs = keptForMs(all, { timeline: timeline.id, terms }, old)
-  if (keptMs !== undefined && Number.isFinite(keptMs))
-    return ["expiring", `${keeps} It expires ${durationText(keptMs)} after it was replaced.`]
-  const mayBeOriginal = old.id === timeline.parent && isFork(timeline.origin) && timeline.origin !== "recovery"
-  const caution = mayBeOriginal ? "If this cluster is a copy, the original needs that timeline, so keep it. " : ""
-  return ["timelines", `${keeps} It does not expire on its own. ${caution}${retireAdvice(store, old.id)}`]
+  if (keptMs !== undefined && Number.isFinite(keptMs)) return { ...named, state: "replaced", keptMs }
+  const mayBeOriginal = isParent && isFork(timeline.origin) && timeline.origin !== "recovery"
+  return { ...named, state: "kept", mayBeOriginal }
 }
 
 /** Others go by the terms of the newest entry, so an idle cluster must tell them of longer ones. */
@@ -74,11 +61,14 @@ export const reviewTimelines = Effect.fnUntraced(function* (
   const rivals = others.filter((one) => one.document?.parent === own.id && !isGivenUp(one))
   const seemsOlder = rivals.some((one) => own.head.timeMs <= ((one.root?.name ?? one.head)?.timeMs ?? -1))
   if (seemsOlder || mustObject(all, own) || hasLongerTerms(journal)) journal.seemsReplaced = true
-  const describeRival = ({ id }: TimelineFacts): string =>
-    `Another cluster has continued the archive as timeline ${id}, so a restore of this one needs --restore-timeline ` +
-    `${own.id}. If that was a rehearsal, stop it. ${retireAdvice(store, id)}`
-  yield* warnings.set("rehearsal", joined(rivals.map(describeRival)))
-  const old = others.filter((one) => !rivals.includes(one)).map((one) => describeOld(store, journal, all, one))
-  for (const kind of ["timelines", "expiring"] as const)
-    yield* warnings.set(kind, joined(old.flatMap(([of, message]) => (of === kind ? [message] : []))))
+  const shellLocation = shellWord(store.location)
+  const ids = sampleOf(rivals.map(({ id }) => id))
+  const continued = { _tag: "archive-continued", shellLocation, timeline: own.id, rivals: ids } as const
+  yield* warnings.set("rehearsal", rivals.length > 0 ? continued : undefined)
+  const old = others.filter((one) => !rivals.includes(one)).map((one) => describeOld(journal, all, one))
+  const byKind = Object.groupBy(old, ({ state }) => (state === "kept" ? "timelines" : "expiring"))
+  for (const kind of ["timelines", "expiring"] as const) {
+    const found = byKind[kind]
+    yield* warnings.set(kind, found && { _tag: "archive-old-timelines", shellLocation, timelines: sampleOf(found) })
+  }
 })

@@ -10,9 +10,11 @@
  * Batches stay where they are, and the normal startup clears away whatever the manifest does not list. A file that cannot
  * be read therefore fails the startup: leaving it out would turn a temporary error into a permanent loss.
  */
+
 import { LogManifest } from "@chronik-effect/core/log/LogManifest.ts"
 import { Manifest } from "@chronik-effect/core/log/Manifest.ts"
 import { FORMAT_BASE } from "@chronik-effect/core/metadata/MetadataImage.ts"
+import { endSentence } from "@chronik-effect/core/text/Sentence.ts"
 import { Data, Effect } from "effect"
 import { Disk, DiskError, writeWhole } from "../../io/disk/Disk.ts"
 import { CHECKPOINT_FILE, TOPICS_DIRECTORY } from "../directory/Entries.ts"
@@ -51,7 +53,7 @@ export class ImportFailed extends Data.TaggedError("ImportFailed")<{
   readonly advice: string
 }> {
   override get message() {
-    return `Cannot upgrade the data directory ${this.directory}. ${this.reason.replace(/\.$/, "")}. No data was lost. ${this.advice}`
+    return `Cannot upgrade the data directory ${this.directory}. ${endSentence(this.reason)} No data was lost. ${this.advice}`
   }
 }
 
