@@ -227,6 +227,8 @@ export const contractTypes = (): string =>
   readonly _tag: Tag
   /** Kafka's name for the error, such as \`TOPIC_ALREADY_EXISTS\`, if the broker returned one. */
   readonly code?: ErrorName
+  /** Why the call failed, as data. The client always sets it. */
+  readonly reason?: Reason
 } : never`,
     `export interface Calls {\n${calls.map(callType).join("\n")}\n}\n`
   ].join("\n")

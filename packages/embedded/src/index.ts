@@ -8,7 +8,7 @@ import { startStandalone } from "@chronik-effect/server/Standalone.ts"
 import type { EmbeddedBroker } from "./broker/EmbeddedBroker.ts"
 import { valuesOf } from "./broker/NodeValues.ts"
 import type { EmbeddedOptions } from "./broker/Options.ts"
-import { embeddedBrokerOf, explained, inOptionTerms } from "./broker/Started.ts"
+import { embeddedBrokerOf, explained } from "./broker/Started.ts"
 
 export type { EmbeddedBroker, EmbeddedOptions }
 
@@ -16,5 +16,5 @@ export type { EmbeddedBroker, EmbeddedOptions }
 export async function startEmbedded(options: EmbeddedOptions = {}): Promise<EmbeddedBroker> {
   checkNode()
   const values = { ...valuesOf(options), isEmbedded: true }
-  return embeddedBrokerOf(await inOptionTerms(explained(startStandalone(values), values), values))
+  return embeddedBrokerOf(await explained(startStandalone(values), values))
 }

@@ -1,6 +1,8 @@
 /** Adds the restore from an archive to a node's start. Its code is loaded only if there is one. */
+
 import { isRestoring } from "@chronik-effect/core/metadata/RestoreVariables.ts"
 import { Effect, Layer } from "effect"
+import { layerDevWarnings } from "./config/Logging.ts"
 import type { NodeConfigShape } from "./config/NodeConfig.ts"
 import { MetadataStore } from "./metadata/MetadataStore.ts"
 import { watchRestore } from "./metadata/RestoreWatch.ts"
@@ -14,13 +16,13 @@ const load = (code: RestoreCode | undefined): Effect.Effect<RestoreCode> =>
 
 /** `Claimed` precedes the Kafka listener. `Completed` follows it, because the restore is a Kafka client of the nodes. */
 export const restoreLayers = (
-  { restore }: NodeConfigShape,
+  { restore, dev }: NodeConfigShape,
   host: Startup.RestoreHost,
   code: RestoreCode | undefined
 ) => ({
   Claimed: Layer.effectDiscard(
     restore === undefined ? Effect.void : Effect.flatMap(load(code), ({ beginRestore }) => beginRestore(restore, host))
-  ),
+  ).pipe(Layer.provide(layerDevWarnings(dev))),
   Completed: Layer.effectDiscard(
     Effect.gen(function* () {
       const { disconnectAll } = yield* KafkaListener
@@ -28,5 +30,5 @@ export const restoreLayers = (
       if (restore !== undefined || isRestoring((yield* MetadataStore).image()))
         yield* (yield* load(code)).completeRestore(host)
     })
-  )
+  ).pipe(Layer.provide(layerDevWarnings(dev)))
 })

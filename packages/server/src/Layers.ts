@@ -1,4 +1,5 @@
 /** The layers that a standalone node and a cluster node have in common, and the order in which they start. */
+
 import { ConnectionWatch } from "@chronik-effect/client/connection/ConnectionWatch.ts"
 import { ConfigSource } from "@chronik-effect/core/config/BrokerConfig.ts"
 import { FORMAT_BASE } from "@chronik-effect/core/metadata/MetadataImage.ts"
@@ -19,6 +20,7 @@ import { type RestoreCode, restoreLayers } from "./ClusterRestore.ts"
 import { layerClusterEvents } from "./cluster/ClusterEvents.ts"
 import { Upgrade } from "./cluster/Upgrade.ts"
 import { usesSasl, usesTls } from "./config/Listeners.ts"
+import { layerDevWarnings } from "./config/Logging.ts"
 import { NodeConfig, type NodeConfigShape } from "./config/NodeConfig.ts"
 import { DIRECTORY_STEPS } from "./coordinator/DirectorySteps.ts"
 import { GroupCoordinator } from "./coordinator/GroupCoordinator.ts"
@@ -186,10 +188,12 @@ const layerSaslIfUsed = (config: NodeConfigShape) =>
     : CurrentAuthenticator.layerOff
 
 /** The archive, loaded only if the node has one. It stops after the listener, so that its last point misses nothing. */
-const layerArchiveIfUsed = ({ archive }: NodeConfigShape, { objectStore, archiveCode }: Platform) => {
+const layerArchiveIfUsed = ({ archive, dev }: NodeConfigShape, { objectStore, archiveCode }: Platform) => {
   if (archive === undefined) return Layer.merge(Archive.layerOff, layerNoTiers)
   const code = archiveCode ? Effect.succeed(archiveCode) : Effect.promise(() => import("./archive/ArchiveLayer.ts"))
-  return Layer.unwrap(Effect.map(code, ({ layerArchive }) => layerArchive(archive, objectStore?.(archive))))
+  return Layer.unwrap(Effect.map(code, ({ layerArchive }) => layerArchive(archive, objectStore?.(archive)))).pipe(
+    Layer.provide(layerDevWarnings(dev))
+  )
 }
 
 /** Returns the directory of the node's files. */

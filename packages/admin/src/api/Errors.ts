@@ -1,4 +1,5 @@
 /** The errors that any admin call can have, in addition to its own, and how a failed `RpcClient` call maps to them. */
+
 import {
   AdminError,
   Defect,
@@ -8,11 +9,15 @@ import {
   Unavailable
 } from "@chronik-effect/core/admin/AdminErrors.ts"
 import type { AdminRpc } from "@chronik-effect/core/admin/AdminRpcs.ts"
+import type { AdminReason } from "@chronik-effect/core/model/AdminReason.ts"
+import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
+import type { Reason } from "@chronik-effect/core/model/Reason.ts"
 import * as Cause from "effect/Cause"
 import * as Option from "effect/Option"
 import * as Predicate from "effect/Predicate"
 import type * as Rpc from "effect/rpc/Rpc"
 import * as Schema from "effect/Schema"
+import { olderReasonOf } from "../compatibility/OlderErrors.ts"
 
 /** The fields of every admin error. */
 const fields = { message: Defect.fields.message, code: Defect.fields.code, reason: Defect.fields.reason }
@@ -48,9 +53,48 @@ export const isDeclared: (value: unknown) => value is AdminError | CommonError =
 
 export const nameOf = (tag: unknown): string => `AdminError(${tag})`
 
-/** Sets the error's `name`, by which the guards recognize an error from another copy of this module. */
-export const named = <E extends Error & { readonly _tag: string }>(error: E): E =>
-  Object.defineProperty(error, "name", { value: nameOf(error._tag), configurable: true, writable: true })
+/** Returns the fields of an error that the client itself detects. */
+export const because = (
+  reason: AdminReason,
+  message: string
+): { readonly reason: Reason; readonly message: string } => ({ reason, message })
+
+interface Failure extends Error {
+  readonly _tag: string
+  readonly code?: string
+  readonly reason?: Reason
+}
+
+/** The reason of an error that has nothing to add to its class. */
+const GENERAL_TAGS: Readonly<Record<string, string>> = {
+  InvalidInput: "invalid-input",
+  NotFound: "not-found",
+  Unavailable: "unavailable",
+  Unauthorized: "unauthorized",
+  Forbidden: "forbidden",
+  Defect: "internal-error",
+  TimedOut: "timeout"
+}
+
+/** Returns the error's own reason, or derives one from its other fields. */
+export const reasonOf = ({ _tag, code, message, reason }: Failure): Reason => {
+  if (reason !== undefined) return reason
+  if (code === "STALE_PLAN") return { _tag: "stale-plan" }
+  if (code !== undefined && Object.hasOwn(ErrorCode, code)) {
+    return { _tag: "broker-error", error: code, code: ErrorCode[code as keyof typeof ErrorCode] }
+  }
+  return olderReasonOf(_tag, message) ?? { _tag: GENERAL_TAGS[_tag] ?? "failed" }
+}
+
+/**
+ * Prepares an error for the caller. It gets a reason, and the `name` by which the guards recognize an error from another
+ * copy of this module.
+ */
+export const completed = <E extends Failure>(error: E): E =>
+  Object.defineProperties(error, {
+    name: { value: nameOf(error._tag), configurable: true, writable: true },
+    reason: { value: reasonOf(error), configurable: true, writable: true, enumerable: true }
+  })
 
 const CAUSES_MAX = 8
 
@@ -63,22 +107,25 @@ const chainOf = (error: unknown, depth = 0): ReadonlyArray<unknown> => {
 }
 
 /** Returns the innermost message, such as "connect ECONNREFUSED", which says the most. */
-const reasonOf = (error: unknown): string => {
+const innermostMessage = (error: unknown): string => {
   const messages = chainOf(error).map((one) => (Predicate.hasProperty(one, "message") ? one.message : one))
   return String(messages.findLast((message) => typeof message === "string" && message !== "") ?? error)
 }
 
+const systemErrorIn = (failure: unknown): unknown =>
+  chainOf(failure).findLast((one) => Predicate.hasProperty(one, "stack") && !("_tag" in one))
+
 /** Keeps only a system error as the cause. The tagged errors around it hold the request, with the key and any password. */
-const withCause = <E extends Error>(error: E, failure: unknown): E => {
-  const value = chainOf(failure).findLast((one) => Predicate.hasProperty(one, "stack") && !("_tag" in one))
-  return Object.defineProperty(error, "cause", { value, configurable: true, writable: true })
-}
+const withCause = <E extends Error>(error: E, failure: unknown): E =>
+  Object.defineProperty(error, "cause", { value: systemErrorIn(failure), configurable: true, writable: true })
 
 /** Returns the typed error for a call that failed. `node` names the node. */
 export const errorOf = (cause: Cause.Cause<unknown>, node: string, rpc: Rpc.AnyWithProps): AdminError | CommonError => {
   const { _tag: tag } = rpc
   if (Cause.hasInterruptsOnly(cause)) {
-    return new Unavailable({ message: `The node at ${node} canceled the call. It may be stopping.` })
+    return new Unavailable(
+      because({ _tag: "node-stopping" }, `The node at ${node} canceled the call. It may be stopping.`)
+    )
   }
   const error = Cause.squash(cause)
   const declared = chainOf(error).find(isDeclared)
@@ -87,16 +134,21 @@ export const errorOf = (cause: Cause.Cause<unknown>, node: string, rpc: Rpc.AnyW
   const isOwn: (value: unknown) => boolean = Schema.is(rpc.errorSchema)
   if (isOwn(error)) return error as AdminError
   if (Option.isSome(Cause.findErrorOption(cause))) {
-    return withCause(new Unreachable({ message: `Cannot connect to ${node}: ${reasonOf(error)}.` }), error)
+    const { code } = Object(systemErrorIn(error))
+    const reason: AdminReason = { _tag: "node-unreachable", node, ...(typeof code === "string" && { code }) }
+    return withCause(
+      new Unreachable({ reason, message: `Cannot connect to ${node}: ${innermostMessage(error)}.` }),
+      error
+    )
   }
   // An RPC server reports a request that it cannot decode as a defect that is a string.
   if (error === `Unknown request tag: ${tag}`) {
     const message = `The node at ${node} does not support the call ${tag}, because it is older than this client.`
-    return new Unsupported({ message })
+    return new Unsupported(because({ _tag: "call-not-supported", node, call: tag }, message))
   }
   if (typeof error === "string") return new InvalidInput({ message: error })
-  const message = Schema.isSchemaError(error)
-    ? `The response of the node at ${node} to ${tag} is not valid: ${error.message}`
-    : `${tag} failed with an internal error on the node at ${node}: ${reasonOf(error)}`
-  return withCause(new Defect({ message }), error)
+  const fields = Schema.isSchemaError(error)
+    ? because({ _tag: "bad-response" }, `The response of the node at ${node} to ${tag} is not valid: ${error.message}`)
+    : { message: `${tag} failed with an internal error on the node at ${node}: ${innermostMessage(error)}` }
+  return withCause(new Defect(fields), error)
 }

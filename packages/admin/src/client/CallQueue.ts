@@ -5,6 +5,7 @@
  * Time in the queue does not count toward a call's timeout. If the node stops responding, the queued calls fail together
  * with the first one that times out.
  */
+
 import { Unavailable } from "@chronik-effect/core/admin/AdminErrors.ts"
 import * as Effect from "effect/Effect"
 import * as Latch from "effect/Latch"
@@ -13,6 +14,7 @@ import type * as Scope from "effect/Scope"
 import * as Semaphore from "effect/Semaphore"
 import * as Stream from "effect/Stream"
 import type { AdminError } from "../api/AdminApi.ts"
+import { because, reasonOf } from "../api/Errors.ts"
 
 /**
  * Each kind has its own queue, so that the test kit's waits cannot hold up the call that they wait for. A stream counts
@@ -22,9 +24,7 @@ const WIDTHS = { call: 16, wait: 48, stream: 72 }
 const RETRY_MS_MIN = 100
 const RETRY_MS_MAX = 500
 
-/** Older nodes mark these rejections only by their text. */
-const isOverload = ({ _tag, message }: AdminError): boolean =>
-  _tag === "Unavailable" && /^(The admin port has reached its limit|This node has memory for \d+ streams)/.test(message)
+const isOverload = (error: AdminError): boolean => reasonOf(error)._tag === "overloaded"
 
 interface Lane {
   readonly places: Semaphore.Semaphore
@@ -58,10 +58,8 @@ const enter = Effect.fnUntraced(function* (
   yield* Effect.forkScoped(lane.places.withPermit(Effect.andThen(entered.open, left.await)), { startImmediately: true })
   yield* entered.await
   if (lane.stall !== undefined && lane.stall !== stall && lane.stall.timeoutMs >= timeoutMs) {
-    return yield* new Unavailable({
-      message: `${lane.stall.error.message} This call was still queued, and was not sent.`,
-      reason: { _tag: "not-sent", node }
-    })
+    const message = `${lane.stall.error.message} This call was still queued, and was not sent.`
+    return yield* new Unavailable(because({ _tag: "not-sent", node }, message))
   }
   return { lane, leave: left.open }
 })
@@ -94,10 +92,8 @@ export const queuedCall = Effect.fnUntraced(function* (
     const { responses } = lane
     const result = Option.getOrUndefined(yield* Effect.timeoutOption(Effect.result(call), timeoutMs))
     if (result === undefined) {
-      const error = new Unavailable({
-        message: `The node at ${node} did not respond in time.`,
-        reason: { _tag: "node-timeout", node, timeoutMs }
-      })
+      const message = `The node at ${node} did not respond in time.`
+      const error = new Unavailable(because({ _tag: "node-timeout", node, timeoutMs }, message))
       if (lane.responses === responses) lane.stall = { timeoutMs, error }
       return yield* error
     }

@@ -25,7 +25,7 @@ import type * as Scope from "effect/Scope"
 import * as Stream from "effect/Stream"
 import type { AdminError, AdminMethod, AdminResults } from "../api/AdminApi.ts"
 import type { Calls } from "../api/Contract.ts"
-import { type CommonError, type ErrorOf, errorOf, named } from "../api/Errors.ts"
+import { type CommonError, completed, type ErrorOf, errorOf } from "../api/Errors.ts"
 import { queuedCall, queuedStream } from "./CallQueue.ts"
 
 /** The node of one call, and the way to reach it. */
@@ -117,7 +117,7 @@ const call = Effect.fnUntraced(function* (transport: Transport, rpc: Rpc.AnyWith
     Effect.catchCause((cause) => Effect.fail(errorOf(cause, target.name, rpc))),
     (sent) => queuedCall(target.name, rpc._tag.startsWith("Wait") ? "wait" : "call", ms, sent)
   )
-}, Effect.mapError(named))
+}, Effect.mapError(completed))
 
 const stream = (
   transport: Transport,
@@ -133,7 +133,7 @@ const stream = (
       Stream.map((item) => (rpc._tag === "Records" ? withTruncatedAt(item as typeof RecordView.Type) : item)),
       (sent) => (target.isInProcess ? sent : queuedStream(target.name, ms, sent))
     )
-  }).pipe(Stream.unwrap, Stream.mapError(named))
+  }).pipe(Stream.unwrap, Stream.mapError(completed))
 
 /** Returns the methods by name. */
 export const makeMethods = (

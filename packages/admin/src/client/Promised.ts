@@ -3,7 +3,7 @@ import { InvalidInput } from "@chronik-effect/core/admin/AdminErrors.ts"
 import * as Effect from "effect/Effect"
 import * as Stream from "effect/Stream"
 import type { Abortable, AdminApi } from "../api/AdminApi.ts"
-import { named } from "../api/Errors.ts"
+import { completed } from "../api/Errors.ts"
 import { type Method, makeMethods, type Transport } from "./Client.ts"
 
 /** Fails with the signal's reason when it aborts. */
@@ -49,7 +49,7 @@ const promised =
     const { signal, ...fields } = request ?? {}
     const call = method(typeof request === "object" ? fields : request)
     const misplaced =
-      second?.signal === undefined ? undefined : Effect.fail(named(new InvalidInput({ message: MISPLACED_SIGNAL })))
+      second?.signal === undefined ? undefined : Effect.fail(completed(new InvalidInput({ message: MISPLACED_SIGNAL })))
     return Effect.isEffect(call)
       ? run(misplaced ?? call, signal)
       : iterate(misplaced === undefined ? call : Stream.fromEffect(misplaced), signal)

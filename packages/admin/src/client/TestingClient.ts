@@ -2,7 +2,7 @@
 import { type TestingRpc, TestingRpcs, WAIT_MS_MAX } from "@chronik-effect/core/admin/TestingRpcs.ts"
 import * as Effect from "effect/Effect"
 import type * as Rpc from "effect/rpc/Rpc"
-import { named, Unsupported } from "../api/Errors.ts"
+import { because, completed, Unsupported } from "../api/Errors.ts"
 import { makeMethods, type Transport } from "./Client.ts"
 
 export type TestingApi = {
@@ -15,10 +15,11 @@ export type TestingApi = {
 const TIMEOUT_MS = WAIT_MS_MAX + 30_000
 
 const notForTesting = Effect.fnUntraced(function* (transport: Transport) {
+  const { name: node } = yield* transport
   const message =
-    `The broker at ${(yield* transport).name} is not a test broker. Start the broker with --testing, or with ` +
+    `The broker at ${node} is not a test broker. Start the broker with --testing, or with ` +
     "startBroker({ adminPort: 0, remoteControl: true })."
-  return yield* named(new Unsupported({ message }))
+  return yield* completed(new Unsupported(because({ _tag: "not-a-test-broker", node }, message)))
 })
 
 export function makeTestingClient(transport: Transport): TestingApi {

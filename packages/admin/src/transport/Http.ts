@@ -19,7 +19,7 @@ import * as RpcClient from "effect/rpc/RpcClient"
 import * as RpcSerialization from "effect/rpc/RpcSerialization"
 import * as Schema from "effect/Schema"
 import type { AdminOptions } from "../api/AdminApi.ts"
-import { CommonError, Unreachable } from "../api/Errors.ts"
+import { because, CommonError, Unreachable } from "../api/Errors.ts"
 import type { Transport } from "../client/Client.ts"
 import { hasStartedBrokerWithoutPort } from "./BrokerWithoutPort.ts"
 import { localAdminAddress } from "./LocalCluster.ts"
@@ -131,7 +131,9 @@ const rejectionOf = (url: string, response: HttpClientResponse.HttpClientRespons
   const message = `${url} is not an admin port: it returned HTTP status ${response.status} without an admin error.`
   return response.json.pipe(
     Effect.flatMap(Schema.decodeUnknownEffect(CommonError)),
-    Effect.orElseSucceed(() => new Unreachable({ message }))
+    Effect.orElseSucceed(
+      () => new Unreachable(because({ _tag: "not-an-admin-port", node: url, status: response.status }, message))
+    )
   )
 }
 

@@ -10,7 +10,7 @@ import { RpcClientDefect, RpcClientError } from "effect/rpc/RpcClientError"
 import type * as RpcMessage from "effect/rpc/RpcMessage"
 import * as RpcSerialization from "effect/rpc/RpcSerialization"
 import * as Stream from "effect/Stream"
-import { Unreachable } from "../api/Errors.ts"
+import { because, Unreachable } from "../api/Errors.ts"
 import type { Transport } from "../client/Client.ts"
 
 export interface Link {
@@ -35,7 +35,9 @@ export const inProcess = ({ name, exchange }: Link): Transport => {
       Stream.runLast
     )
     if (Option.exists(last, ({ _tag }) => _tag !== "Chunk")) return
-    const cause = new Unreachable({ message: `The broker at ${name} has stopped.` })
+    const cause = new Unreachable(
+      because({ _tag: "node-unreachable", node: name }, `The broker at ${name} has stopped.`)
+    )
     return yield* new RpcClientError({ reason: new RpcClientDefect({ message: cause.message, cause }) })
   })
   const protocol = RpcClient.Protocol.make((write) =>

@@ -6,12 +6,12 @@ import {
   isToken,
   withoutTokens
 } from "@chronik-effect/client/connection/BearerToken.ts"
-import { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
+import { type ClientError, errorFor } from "@chronik-effect/client/connection/ClientError.ts"
 import { lenientText } from "@chronik-effect/core/config/TextFile.ts"
 import { httpCall } from "@chronik-effect/platform/http/HttpPool.ts"
 import { readText } from "@chronik-effect/platform/input/InputFiles.ts"
 import { reasonOf } from "@chronik-effect/platform/runtime/Thrown.ts"
-import { CliFailure, usage } from "@chronik-effect/platform/terminal/CliFailure.ts"
+import { CliFailure, EXIT_FAILED, usage } from "@chronik-effect/platform/terminal/CliFailure.ts"
 import * as Effect from "effect/Effect"
 import * as Option from "effect/Option"
 import type { LoginFlag } from "./LoginFlags.ts"
@@ -124,7 +124,7 @@ export function tokenLogin({ origin, read }: TokenSource, extensions?: Extension
   let hasWorked = false
   let pending: Promise<unknown> | undefined
   const failed = ({ reason, isOutage = false }: Failure): ClientError =>
-    new ClientError({ kind: "login", code: 0, retriable: hasWorked || isOutage, message: `${origin} ${reason}` })
+    errorFor({ _tag: "token-unavailable", origin, detail: reason }).with({ retriable: hasWorked || isOutage })
   const fetch = async (timeoutMs: number): Promise<unknown> => {
     const token = (await Effect.runPromise(Effect.mapError(read(timeoutMs, authorities), failed))).trim()
     if (!isToken(token) || /^["{]/.test(token)) throw failed({ reason: token === "" ? "provides no token." : NO_TOKEN })
@@ -142,6 +142,9 @@ export function tokenLogin({ origin, read }: TokenSource, extensions?: Extension
 
 export const oneToken = (flag: LoginFlag): Promise<string> =>
   fetchBearerToken(tokenLogin(sourceOf(flag)), ONE_TOKEN_MS_MAX).pipe(
-    Effect.mapBoth({ onSuccess: ({ bearer }) => bearer, onFailure: ({ message }) => new CliFailure(message) }),
+    Effect.mapBoth({
+      onSuccess: ({ bearer }) => bearer,
+      onFailure: (cause) => new CliFailure(cause.message, EXIT_FAILED, { cause })
+    }),
     Effect.runPromise
   )

@@ -89,7 +89,7 @@ export async function withAdmin(
   }
 }
 
-const message = ({ _tag, message }: AdminError, address: string): Text => {
+const message = ({ _tag, message, reason }: AdminError, address: string): Text => {
   // A wait of the test kit adds a report.
   if (String(_tag) === "TimedOut") return linesOf(message)
   if (_tag === "Unreachable") {
@@ -98,7 +98,7 @@ const message = ({ _tag, message }: AdminError, address: string): Text => {
       "it with --admin."
     )
   }
-  return _tag === "Unauthorized" && message.includes(" key") && !message.includes("--admin-key-file")
+  return reason?._tag === "key-rejected" || reason?._tag === "login-not-offered"
     ? `${message} Pass the key file with --admin-key-file.`
     : message
 }

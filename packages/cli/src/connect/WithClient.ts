@@ -95,7 +95,8 @@ export async function runUntilSignal<A>(
   process.off("SIGINT", onSignal)
   process.off("SIGTERM", onSignal)
   if (Exit.isSuccess(exit)) return exit.value
-  if (Cause.hasInterruptsOnly(exit.cause)) throw new CliFailure("Interrupted.", 130)
+  if (Cause.hasInterruptsOnly(exit.cause))
+    throw new CliFailure("Interrupted.", 130, { reason: { _tag: "interrupted" } })
   const error = fromTransfer(Cause.squash(exit.cause))
   if (error instanceof CliFailure) throw error
   throw isClientError(error) ? new CliFailure(explain(error), EXIT_FAILED, { cause: error }) : error

@@ -9,7 +9,7 @@ import { type Call, RegistryError } from "@chronik-effect/client/registry/Regist
 import { RegistryClient } from "@chronik-effect/client/registry/RegistryClient.ts"
 import { type RegistryTransport, RegistryUnreachable } from "@chronik-effect/client/registry/RegistryTransport.ts"
 import type { ClientTls } from "@chronik-effect/platform/net/NetClient.ts"
-import { CliFailure } from "@chronik-effect/platform/terminal/CliFailure.ts"
+import { CliFailure, EXIT_FAILED } from "@chronik-effect/platform/terminal/CliFailure.ts"
 import * as Effect from "effect/Effect"
 import type { Parsed } from "../args/Command.ts"
 import { accessOf, clientConfigOf } from "./ClientAccess.ts"
@@ -117,8 +117,14 @@ export async function findRegistry(parsed: Parsed): Promise<Registry> {
     Effect.catchIf(
       discoverRegistry(parsed, kafka, settings, timeoutMs),
       (error) => !(error instanceof CliFailure) && error.kind === "broker",
-      ({ message }) =>
-        Effect.fail(new CliFailure(`Cannot ask for the schema registry's URL. Pass --schema-registry-url. ${message}`))
+      (cause) =>
+        Effect.fail(
+          new CliFailure(
+            `Cannot ask for the schema registry's URL. Pass --schema-registry-url. ${cause.message}`,
+            EXIT_FAILED,
+            { cause }
+          )
+        )
     )
   )
   if (found === undefined) throw new CliFailure(NO_REGISTRY)

@@ -4,9 +4,11 @@
  * Its output goes to a log file. It runs in its own session, so that Ctrl-C in the terminal reaches only the parent
  * process, and it stops when the parent exits. A failed node is deliberately not restarted.
  */
+
 import { type ChildProcess, spawn } from "node:child_process"
 import { appendFileSync, realpathSync } from "node:fs"
 import type { DevState } from "@chronik-effect/core/admin/DevRpcs.ts"
+import { duration } from "../render/banner.ts"
 import { DEV_NODE_VARIABLE, type DevSupervisor, notifyCut, serveNode } from "./DevLink.ts"
 
 export type { DevState }
@@ -27,11 +29,6 @@ export interface DevNodeOptions {
   readonly changed: () => void
 }
 
-const READY = /^chronik-effect \S+ ready in (.+)$/m
-const ADMIN = /^ {2}console +http:\/\/([^/\s]+)\//m
-const ARCHIVE_WARNING = /^\S+ (?:WARN|ERROR) \S+ (.*(?: archived?\b| restore\b| timeline | its retention\.ms).*)$/gm
-/** The amount of recent output that is kept to explain an exit. */
-const TAIL_CHARACTERS = 8_192
 /** How long to wait for a node's last output after it exits. Another process may be holding its pipes open. */
 const LAST_OUTPUT_MS_MAX = 1_000
 /**
@@ -56,11 +53,12 @@ export class DevNode {
   readonly #options: DevNodeOptions
   #child: ChildProcess | undefined
   #exited: Promise<void> = Promise.resolve()
-  #tail = ""
+  /** The error that the node has reported, which explains its exit. */
+  #failure: string | undefined
   /** Whether the exit was requested and needs no explanation. */
   #expected = false
   #state: DevState = "stopped"
-  /** The admin address as `host:port`, from the node's banner. Empty until the node is first ready. */
+  /** The admin address as `host:port`. Empty until the node is first ready. */
   admin = ""
 
   constructor(options: DevNodeOptions) {
@@ -83,7 +81,7 @@ export class DevNode {
     return this.state === "stopped" ? undefined : this.#child?.pid
   }
 
-  /** Resolves with the startup time that the node printed. Rejects if the node exits before it is ready. */
+  /** Resolves with the startup time that the node reported. Rejects if the node exits before it is ready. */
   start(): Promise<string> {
     const program = realpathSync(process.argv[1]!)
     const child = spawn(process.execPath, [...process.execArgv, program, "serve", ...this.#options.args], {
@@ -97,23 +95,20 @@ export class DevNode {
       stdio: ["ignore", "pipe", "pipe", "ipc"]
     })
     this.#child = child
-    serveNode(child, this.#options.terminal)
-    this.#tail = ""
+    this.#failure = undefined
     this.#expected = false
     this.#enter("starting")
     return new Promise((ready, failed) => {
-      const read = (text: string) => {
-        appendFileSync(this.logFile, text)
-        for (const [, message] of text.matchAll(ARCHIVE_WARNING)) this.#options.warned(message!)
-        this.#tail = (this.#tail + text).slice(-TAIL_CHARACTERS)
-        if (this.state !== "starting") return
-        const found = READY.exec(this.#tail)
-        const admin = ADMIN.exec(this.#tail)
-        if (found === null || admin === null) return
-        this.admin = admin[1]!
+      serveNode(child, this.#options.terminal, (received) => {
+        if (this.#child !== child) return
+        if (received.event === "warning") this.#options.warned(received.message)
+        if (received.event === "failed") this.#failure = received.message
+        if (received.event !== "ready" || this.state !== "starting") return
+        this.admin = received.admin
         this.#enter("ready")
-        ready(found[1]!)
-      }
+        ready(duration(received.readyMs))
+      })
+      const read = (text: string) => appendFileSync(this.logFile, text)
       child.stdout!.setEncoding("utf8").on("data", read)
       child.stderr!.setEncoding("utf8").on("data", read)
       this.#exited = new Promise((resolveExited) => {
@@ -134,10 +129,9 @@ export class DevNode {
     })
   }
 
-  /** Returns the node's own error message, if it printed one. */
+  /** Returns the node's own error message, if it reported one. */
   #reason(how: string): string {
-    const message = this.#tail.split("\n").findLast((line) => /^error: |^The node has to stop: /.test(line))
-    return message?.replace(/^error: /, "") ?? `${how} Its log is ${this.logFile}.`
+    return this.#failure ?? `${how} Its log is ${this.logFile}.`
   }
 
   /** Deno's `child.kill` sends only a child's first signal, so it is kept for SIGKILL. */

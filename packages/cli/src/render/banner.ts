@@ -48,8 +48,9 @@ function recovered(report: StartReport): string {
 /**
  * Returns the web console's URL. A wildcard address cannot be opened in a browser, so the loopback address replaces it.
  */
-const consoleUrl = ({ host, port }: NonNullable<StartReport["admin"]>): string =>
-  `http://${address(host === "0.0.0.0" ? "127.0.0.1" : host === "::" ? "::1" : host, port)}/`
+/** Returns the address at which a browser on this host reaches the admin port. */
+export const consoleAddress = ({ host, port }: NonNullable<StartReport["admin"]>): string =>
+  address(host === "0.0.0.0" ? "127.0.0.1" : host === "::" ? "::1" : host, port)
 
 function admin({ host, port, insteadOf, keyFile }: NonNullable<StartReport["admin"]>): string {
   const moved = insteadOf === undefined ? "" : ` (port ${insteadOf} is in use)`
@@ -96,7 +97,7 @@ export function renderBanner(report: StartReport, paint: Paint = plain): Readonl
       ? []
       : ([
           ["admin", admin(report.admin)],
-          ["console", consoleUrl(report.admin)]
+          ["console", `http://${consoleAddress(report.admin)}/`]
         ] as const)),
     ...(report.schemaRegistryUrl === undefined ? [] : [["schemas", report.schemaRegistryUrl] as const]),
     ...openWarnings(report.listeners).map((text) => ["access", paint("yellow", text)] as const),

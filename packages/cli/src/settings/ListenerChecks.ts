@@ -52,8 +52,8 @@ export function checkListeners(values: NodeConfigValues, resolution: Resolution)
       `A listener's name, an advertised host or a peer's host has more than ${NAME_LENGTH_MAX} characters. Correct it.`
     )
   }
-  for (const { name, message } of review.problems) {
-    const hint = message.includes("no such broker config") ? didYouMean(name, BROKER_CONFIGS.keys()) : ""
+  for (const { name, message, isUnknown } of review.problems) {
+    const hint = isUnknown ? didYouMean(name, BROKER_CONFIGS.keys()) : ""
     problems.push(`${origins.has(name) ? `In ${origins.get(name)}: ` : ""}${message}${hint}`)
   }
   warnings.push(...review.warnings)

@@ -2,7 +2,9 @@
  * The state while a node's settings are resolved from all sources. Problems are collected, so that one start reports
  * all of them.
  */
+
 import type { ConfigEnvironment } from "@chronik-effect/core/config/ConfigProviders.ts"
+import { endSentence } from "@chronik-effect/core/text/Sentence.ts"
 import { CliFailure, usage } from "@chronik-effect/platform/terminal/CliFailure.ts"
 import * as Result from "effect/Result"
 import type { Draft } from "./Draft.ts"
@@ -20,7 +22,7 @@ export interface Resolution {
 
 export const newResolution = (env: ConfigEnvironment["env"], readFile: (path: string) => string): Resolution => {
   const readText = (path: string) =>
-    Result.try({ try: () => readFile(path), catch: (error) => (error as Error).message.replace(/\.$/, "") })
+    Result.try({ try: () => readFile(path), catch: (error) => endSentence((error as Error).message, "") })
   return {
     draft: { broker: new Map() },
     environment: { env, readText },

@@ -1,7 +1,9 @@
 /** A client for the built-in schema registry, or any other with Confluent's REST API. It caches nothing. */
+
 import type { SchemaHandle } from "@chronik-effect/schemas/records/Framing.ts"
 import * as Effect from "effect/Effect"
 import * as Schema from "effect/Schema"
+import { isDetail, isInvalidSchema } from "../compatibility/RegistryTexts.ts"
 import { callsOver, ifMissing, RegistryError, rejected, segmentOf } from "./RegistryCalls.ts"
 import type { RegistryTransport } from "./RegistryTransport.ts"
 
@@ -42,8 +44,6 @@ const Numbers = Schema.Array(Schema.Int)
 
 const SUBJECT_NOT_FOUND = 40401
 const INVALID_SCHEMA = 42201
-/** These follow the reasons for an incompatibility. */
-const DETAIL = /^\{(oldSchemaVersion|oldSchema|compatibility): /
 
 const bodyOf = ({ schema, schemaType, references }: typeof Body.Type): SchemaBody => ({
   type: schemaType ?? "AVRO",
@@ -131,9 +131,8 @@ export class RegistryClient {
               : Effect.fail(error)
           )
         )
-    const messages = (verdict.messages ?? []).filter((message) => !DETAIL.test(message))
-    // With `verbose`, a registry calls an invalid schema incompatible.
-    if (messages[0]?.startsWith("Invalid schema"))
+    const messages = (verdict.messages ?? []).filter((message) => !isDetail(message))
+    if (messages[0] !== undefined && isInvalidSchema(messages[0]))
       return yield* new RegistryError({ kind: "rejected", message: messages[0], code: INVALID_SCHEMA })
     return { compatible: verdict.is_compatible, messages }
   })

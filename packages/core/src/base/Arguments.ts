@@ -15,10 +15,25 @@ export type Check = (value: unknown, name: string) => string | undefined
 /** One check for each field of `T`. A new field does not compile until it has a check. */
 export type Checks<T> = Readonly<Record<keyof T & string, Check>>
 
+export interface RejectedArgument {
+  readonly name: string
+  readonly value: unknown
+  readonly check: Check
+}
+
+/** Not a field of the error, because a value may be a secret. */
+const rejectedArguments = new WeakMap<Error, RejectedArgument>()
+
+/** Returns the argument that caused an error of `checkArgument`, for a front end that has other names for it. */
+export const rejectedArgumentOf = (error: Error): RejectedArgument | undefined => rejectedArguments.get(error)
+
 /** Throws a `TypeError` if an argument is invalid. The fields of an argument named `options` are called options. */
 export function checkArgument(caller: string, name: string, value: unknown, check: Check): void {
   const problem = check(value, name)
-  if (problem !== undefined) throw new TypeError(`${caller}: ${problem}`)
+  if (problem === undefined) return
+  const error = new TypeError(`${caller}: ${problem}`)
+  rejectedArguments.set(error, { name, value, check })
+  throw error
 }
 
 const SHOWN_LENGTH_MAX = 60

@@ -20,7 +20,7 @@ import {
   type ConfigDefinition,
   define,
   definitionTable,
-  NO_EFFECT
+  noEffect
 } from "./ConfigDefinition.ts"
 import { connectionOverrides } from "./ConnectionOverrides.ts"
 
@@ -72,11 +72,11 @@ const GENERAL: ReadonlyArray<ConfigDefinition> = [
       max: 32_767
     }
   ),
-  define("background.threads", "int", 10, NO_EFFECT, { min: 1, ...CLUSTER_WIDE }),
-  define("num.io.threads", "int", 8, NO_EFFECT, { min: 1, ...CLUSTER_WIDE }),
-  define("num.network.threads", "int", 3, NO_EFFECT, { min: 1, ...CLUSTER_WIDE }),
-  define("num.recovery.threads.per.data.dir", "int", 2, NO_EFFECT, { min: 1, ...CLUSTER_WIDE }),
-  define("num.replica.fetchers", "int", 1, NO_EFFECT, { min: 1, ...CLUSTER_WIDE }),
+  define("background.threads", "int", 10, noEffect(), { min: 1, ...CLUSTER_WIDE }),
+  define("num.io.threads", "int", 8, noEffect(), { min: 1, ...CLUSTER_WIDE }),
+  define("num.network.threads", "int", 3, noEffect(), { min: 1, ...CLUSTER_WIDE }),
+  define("num.recovery.threads.per.data.dir", "int", 2, noEffect(), { min: 1, ...CLUSTER_WIDE }),
+  define("num.replica.fetchers", "int", 1, noEffect(), { min: 1, ...CLUSTER_WIDE }),
   define(
     "num.tls.threads",
     "int",
@@ -138,8 +138,8 @@ const NETWORK: ReadonlyArray<ConfigDefinition> = [
       min: 1
     }
   ),
-  define("socket.send.buffer.bytes", "int", 102_400, `${NO_EFFECT}The operating system's default is used.`),
-  define("socket.receive.buffer.bytes", "int", 102_400, `${NO_EFFECT}The operating system's default is used.`),
+  define("socket.send.buffer.bytes", "int", 102_400, noEffect("The operating system's default is used.")),
+  define("socket.receive.buffer.bytes", "int", 102_400, noEffect("The operating system's default is used.")),
   define("socket.listen.backlog.size", "int", 1024, "The maximum number of connections waiting to be accepted.", {
     min: 1
   }),
@@ -152,8 +152,8 @@ const NETWORK: ReadonlyArray<ConfigDefinition> = [
     min: 0,
     ...CLUSTER_WIDE
   }),
-  define("queued.max.requests", "int", 500, NO_EFFECT, { min: 1 }),
-  define("request.timeout.ms", "int", 30_000, `${NO_EFFECT}Requests between nodes have their own timeouts.`, {
+  define("queued.max.requests", "int", 500, noEffect(), { min: 1 }),
+  define("request.timeout.ms", "int", 30_000, noEffect("Requests between nodes have their own timeouts."), {
     min: 0
   }),
   define(
@@ -204,19 +204,19 @@ const NETWORK: ReadonlyArray<ConfigDefinition> = [
     "fetch.purgatory.purge.interval.requests",
     "int",
     1000,
-    `${NO_EFFECT}Completed requests leave nothing to purge.`
+    noEffect("Completed requests leave nothing to purge.")
   ),
   define(
     "producer.purgatory.purge.interval.requests",
     "int",
     1000,
-    `${NO_EFFECT}Completed requests leave nothing to purge.`
+    noEffect("Completed requests leave nothing to purge.")
   ),
   define(
     "delete.records.purgatory.purge.interval.requests",
     "int",
     1,
-    `${NO_EFFECT}Completed requests leave nothing to purge.`
+    noEffect("Completed requests leave nothing to purge.")
   ),
   define(
     "max.incremental.fetch.session.cache.slots",
@@ -242,10 +242,10 @@ const QUOTAS: ReadonlyArray<ConfigDefinition> = [
   define("controller.quota.window.size.seconds", "int", 1, "The time span of each controller_mutation_rate sample.", {
     min: 1
   }),
-  define("replication.quota.window.num", "int", 11, NO_EFFECT, { min: 1 }),
-  define("replication.quota.window.size.seconds", "int", 1, NO_EFFECT, { min: 1 }),
-  define("alter.log.dirs.replication.quota.window.num", "int", 11, NO_EFFECT, { min: 1 }),
-  define("alter.log.dirs.replication.quota.window.size.seconds", "int", 1, NO_EFFECT, { min: 1 })
+  define("replication.quota.window.num", "int", 11, noEffect(), { min: 1 }),
+  define("replication.quota.window.size.seconds", "int", 1, noEffect(), { min: 1 }),
+  define("alter.log.dirs.replication.quota.window.num", "int", 11, noEffect(), { min: 1 }),
+  define("alter.log.dirs.replication.quota.window.size.seconds", "int", 1, noEffect(), { min: 1 })
 ]
 
 const REPLICATION: ReadonlyArray<ConfigDefinition> = [
@@ -266,15 +266,15 @@ const REPLICATION: ReadonlyArray<ConfigDefinition> = [
     30_000,
     `${CLUSTER_ONLY}A replica is out of sync if it has not caught up to the leader's log end offset for this long.`
   ),
-  define("replica.fetch.max.bytes", "int", MIB, NO_EFFECT, { min: 0 }),
-  define("replica.fetch.wait.max.ms", "int", 500, NO_EFFECT),
-  define("replica.fetch.min.bytes", "int", 1, NO_EFFECT),
-  define("replica.fetch.response.max.bytes", "int", 10 * MIB, NO_EFFECT, { min: 0 }),
-  define("replica.fetch.backoff.ms", "int", 1000, NO_EFFECT, { min: 0 }),
-  define("replica.socket.receive.buffer.bytes", "int", 65_536, NO_EFFECT),
-  define("replica.high.watermark.checkpoint.interval.ms", "long", 5000, NO_EFFECT),
-  define("num.replica.alter.log.dirs.threads", "int", null, NO_EFFECT),
-  define("replica.socket.timeout.ms", "int", 30_000, NO_EFFECT),
+  define("replica.fetch.max.bytes", "int", MIB, noEffect(), { min: 0 }),
+  define("replica.fetch.wait.max.ms", "int", 500, noEffect()),
+  define("replica.fetch.min.bytes", "int", 1, noEffect()),
+  define("replica.fetch.response.max.bytes", "int", 10 * MIB, noEffect(), { min: 0 }),
+  define("replica.fetch.backoff.ms", "int", 1000, noEffect(), { min: 0 }),
+  define("replica.socket.receive.buffer.bytes", "int", 65_536, noEffect()),
+  define("replica.high.watermark.checkpoint.interval.ms", "long", 5000, noEffect()),
+  define("num.replica.alter.log.dirs.threads", "int", null, noEffect()),
+  define("replica.socket.timeout.ms", "int", 30_000, noEffect()),
   define(
     "replica.selector.class",
     "string",
@@ -327,7 +327,7 @@ const REPLICATION: ReadonlyArray<ConfigDefinition> = [
     "controlled.shutdown.enable",
     "boolean",
     true,
-    `${NO_EFFECT}A node always transfers leadership during a graceful shutdown.`
+    noEffect("A node always transfers leadership during a graceful shutdown.")
   ),
   define(
     "metadata.log.max.record.bytes.between.snapshots",

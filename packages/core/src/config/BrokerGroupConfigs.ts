@@ -1,7 +1,7 @@
 /**
  * Broker configs for the group coordinator: classic groups, consumer groups (KIP-848) and committed offsets.
  */
-import { CLUSTER_WIDE, type ConfigDefinition, define, NO_EFFECT } from "./ConfigDefinition.ts"
+import { CLUSTER_WIDE, type ConfigDefinition, define, noEffect } from "./ConfigDefinition.ts"
 
 const MIB = 1024 * 1024
 
@@ -36,20 +36,20 @@ export const GROUP_COORDINATOR_CONFIGS: ReadonlyArray<ConfigDefinition> = [
       values: ["classic", "consumer", "share", "streams"]
     }
   ),
-  define("group.coordinator.threads", "int", 4, `${NO_EFFECT}All coordinators run on one event loop.`, { min: 1 }),
-  define("group.coordinator.background.threads", "int", 2, `${NO_EFFECT}All coordinators run on one event loop.`, {
+  define("group.coordinator.threads", "int", 4, noEffect("All coordinators run on one event loop."), { min: 1 }),
+  define("group.coordinator.background.threads", "int", 2, noEffect("All coordinators run on one event loop."), {
     min: 1
   }),
   define(
     "group.coordinator.append.linger.ms",
     "int",
     -1,
-    `${NO_EFFECT}Instead of lingering, the coordinator batches the records that arrive during an fsync.`,
+    noEffect("Instead of lingering, the coordinator batches the records that arrive during an fsync."),
     {
       min: -1
     }
   ),
-  define("group.coordinator.cached.buffer.max.bytes", "int", 1_048_588, NO_EFFECT, { min: 524_288, ...CLUSTER_WIDE }),
+  define("group.coordinator.cached.buffer.max.bytes", "int", 1_048_588, noEffect(), { min: 524_288, ...CLUSTER_WIDE }),
   // --- consumer groups
   define(
     "group.consumer.heartbeat.interval.ms",
@@ -157,7 +157,7 @@ export const GROUP_COORDINATOR_CONFIGS: ReadonlyArray<ConfigDefinition> = [
   define("offsets.topic.segment.bytes", "int", 100 * MIB, "The segment.bytes value for __consumer_offsets.", {
     min: 1
   }),
-  define("offsets.topic.compression.codec", "int", 0, NO_EFFECT, { min: 0, max: 4 }),
+  define("offsets.topic.compression.codec", "int", 0, noEffect(), { min: 0, max: 4 }),
   define("offsets.retention.minutes", "int", 10_080, "How long the committed offsets of an empty group are retained.", {
     min: 1
   }),
@@ -175,10 +175,10 @@ export const GROUP_COORDINATOR_CONFIGS: ReadonlyArray<ConfigDefinition> = [
     "offsets.commit.timeout.ms",
     "int",
     5000,
-    `${NO_EFFECT}A commit waits until it is replicated or the coordinator loses leadership.`,
+    noEffect("A commit waits until it is replicated or the coordinator loses leadership."),
     {
       min: 1
     }
   ),
-  define("offsets.load.buffer.size", "int", 5 * MIB, NO_EFFECT, { min: 1 })
+  define("offsets.load.buffer.size", "int", 5 * MIB, noEffect(), { min: 1 })
 ]

@@ -2,7 +2,7 @@
  * Broker configs for the log: the defaults that topics inherit under different names, plus retention, compaction,
  * flushing and the archive.
  */
-import { CLUSTER_WIDE, type ConfigDefinition, define, LONG_MAX, NO_EFFECT } from "./ConfigDefinition.ts"
+import { CLUSTER_WIDE, type ConfigDefinition, define, LONG_MAX, noEffect } from "./ConfigDefinition.ts"
 import { DECOMPRESSED_BYTES, messageBytesProblem, RECORD_BYTES_UNLIMITED } from "./TopicConfig.ts"
 
 const MIB = 1024 * 1024
@@ -112,8 +112,8 @@ export const LOG_CONFIGS: ReadonlyArray<ConfigDefinition> = [
     ...CLUSTER_WIDE
   }),
   define("log.flush.interval.ms", "long", null, "The default for the topic config flush.ms.", CLUSTER_WIDE),
-  define("log.flush.scheduler.interval.ms", "long", LONG_MAX, NO_EFFECT),
-  define("log.flush.offset.checkpoint.interval.ms", "int", 60_000, NO_EFFECT, { min: 0 }),
+  define("log.flush.scheduler.interval.ms", "long", LONG_MAX, noEffect()),
+  define("log.flush.offset.checkpoint.interval.ms", "int", 60_000, noEffect(), { min: 0 }),
   define("log.cleaner.enable", "boolean", true, "Whether compaction runs on this node."),
   define(
     "log.verify.recent.reads",
@@ -133,13 +133,13 @@ export const LOG_CONFIGS: ReadonlyArray<ConfigDefinition> = [
     min: 1,
     ...CLUSTER_WIDE
   }),
-  define("log.cleaner.threads", "int", 1, NO_EFFECT, { min: 0, ...CLUSTER_WIDE }),
+  define("log.cleaner.threads", "int", 1, noEffect(), { min: 0, ...CLUSTER_WIDE }),
   define("log.cleaner.backoff.ms", "long", 15_000, "How long compaction pauses when there is nothing to compact.", {
     min: 0,
     ...CLUSTER_WIDE
   }),
-  define("log.cleaner.io.buffer.size", "int", 524_288, NO_EFFECT, { min: 0, ...CLUSTER_WIDE }),
-  define("log.cleaner.io.buffer.load.factor", "double", 0.9, NO_EFFECT, CLUSTER_WIDE),
+  define("log.cleaner.io.buffer.size", "int", 524_288, noEffect(), { min: 0, ...CLUSTER_WIDE }),
+  define("log.cleaner.io.buffer.load.factor", "double", 0.9, noEffect(), CLUSTER_WIDE),
   define(
     "log.cleaner.io.max.bytes.per.second",
     "double",
@@ -220,8 +220,8 @@ export const LOG_CONFIGS: ReadonlyArray<ConfigDefinition> = [
       ...CLUSTER_WIDE
     }
   ),
-  define("log.flush.start.offset.checkpoint.interval.ms", "int", 60_000, NO_EFFECT, { min: 0 }),
-  define("log.dir.failure.timeout.ms", "long", 30_000, `${NO_EFFECT}A node stops immediately if its disk fails.`, {
+  define("log.flush.start.offset.checkpoint.interval.ms", "int", 60_000, noEffect(), { min: 0 }),
+  define("log.dir.failure.timeout.ms", "long", 30_000, noEffect("A node stops immediately if its disk fails."), {
     min: 1
   }),
   define("log.local.retention.ms", "long", -2, "The default for the topic config local.retention.ms.", {

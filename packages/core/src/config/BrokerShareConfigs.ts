@@ -1,5 +1,5 @@
 /** Broker configs for share groups (KIP-932) and their dead-letter topics (KIP-1191). */
-import { CLUSTER_WIDE, type ConfigDefinition, type DefinitionOptions, define, NO_EFFECT } from "./ConfigDefinition.ts"
+import { CLUSTER_WIDE, type ConfigDefinition, type DefinitionOptions, define, noEffect } from "./ConfigDefinition.ts"
 
 type Value = readonly [fallback: number, options: DefinitionOptions]
 
@@ -68,7 +68,7 @@ export const SHARE_GROUP_CONFIGS: ReadonlyArray<ConfigDefinition> = [
   ]),
   integer("max.size", [200, { min: 1, max: 1000 }], "The maximum number of members in a share group."),
   integer("max.share.sessions", [2000, { min: 1 }], "The maximum number of share sessions per node."),
-  define("group.share.assignors", "list", "simple", `${NO_EFFECT}Share groups always use the simple assignor.`),
+  define("group.share.assignors", "list", "simple", noEffect("Share groups always use the simple assignor.")),
   define(
     "errors.deadletterqueue.topic.name.prefix",
     "string",

@@ -1,7 +1,7 @@
 /**
  * Broker configs for transactions and idempotent producers.
  */
-import { CLUSTER_WIDE, type ConfigDefinition, define, NO_EFFECT } from "./ConfigDefinition.ts"
+import { CLUSTER_WIDE, type ConfigDefinition, define, noEffect } from "./ConfigDefinition.ts"
 
 const MIB = 1024 * 1024
 
@@ -60,7 +60,7 @@ export const TRANSACTION_CONFIGS: ReadonlyArray<ConfigDefinition> = [
     "How long a partition retains the state of an idle idempotent producer.",
     { min: 1, ...CLUSTER_WIDE }
   ),
-  define("transaction.state.log.load.buffer.size", "int", 5 * MIB, NO_EFFECT, { min: 1 }),
+  define("transaction.state.log.load.buffer.size", "int", 5 * MIB, noEffect(), { min: 1 }),
   define(
     "transaction.remove.expired.transaction.cleanup.interval.ms",
     "int",
@@ -68,7 +68,7 @@ export const TRANSACTION_CONFIGS: ReadonlyArray<ConfigDefinition> = [
     "How often the coordinator checks for expired transactional ids.",
     { min: 1 }
   ),
-  define("add.partitions.to.txn.retry.backoff.ms", "int", 20, NO_EFFECT, { min: 1 }),
-  define("add.partitions.to.txn.retry.backoff.max.ms", "int", 100, NO_EFFECT, { min: 0 }),
-  define("transaction.two.phase.commit.enable", "boolean", false, NO_EFFECT)
+  define("add.partitions.to.txn.retry.backoff.ms", "int", 20, noEffect(), { min: 1 }),
+  define("add.partitions.to.txn.retry.backoff.max.ms", "int", 100, noEffect(), { min: 0 }),
+  define("transaction.two.phase.commit.enable", "boolean", false, noEffect())
 ]

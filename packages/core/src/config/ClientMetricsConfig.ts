@@ -10,7 +10,7 @@ import {
   definitionTable,
   displayText,
   listElements,
-  NO_EFFECT
+  noEffect
 } from "./ConfigDefinition.ts"
 
 const SELECTORS: ReadonlySet<string> = new Set([
@@ -27,13 +27,13 @@ const INTERVAL_MS_MAX = 3_600_000
 
 /** All client metrics config definitions, keyed and sorted by name. */
 export const CLIENT_METRICS_CONFIGS: ReadonlyMap<string, ConfigDefinition> = definitionTable([
-  define("interval.ms", "int", 300_000, `${NO_EFFECT}In Kafka, it sets how often clients push their metrics.`, {
+  define("interval.ms", "int", 300_000, noEffect("In Kafka, it sets how often clients push their metrics."), {
     mutability: "cluster-wide"
   }),
-  define("match", "list", "", `${NO_EFFECT}In Kafka, it selects the clients that push metrics, as selector=pattern.`, {
+  define("match", "list", "", noEffect("In Kafka, it selects the clients that push metrics, as selector=pattern."), {
     mutability: "cluster-wide"
   }),
-  define("metrics", "list", "", `${NO_EFFECT}In Kafka, it lists the prefixes of the metrics to push, or * for all.`, {
+  define("metrics", "list", "", noEffect("In Kafka, it lists the prefixes of the metrics to push, or * for all."), {
     mutability: "cluster-wide"
   })
 ])

@@ -42,6 +42,8 @@ export interface ConfigDefinition {
   /** The default value. If `null`, the key is unset and another key in the synonym list supplies the value. */
   readonly default: string | null
   readonly documentation: string
+  /** False for a key that is accepted, stored and described, but that nothing reads. */
+  readonly hasEffect: boolean
   readonly mutability: Mutability
   /** The broker keys that supply a fallback value, highest precedence first. */
   readonly synonyms: ReadonlyArray<Synonym>
@@ -171,18 +173,22 @@ export interface DefinitionOptions {
   readonly check?: (text: string) => string | undefined
 }
 
+/** A key's documentation, or the result of `noEffect`. */
+export type Description = string | { readonly withoutEffect: string }
+
 /** Creates a definition. A synonym given as a bare name has the factor 1. */
 export const define = (
   name: string,
   type: ConfigType,
   defaultValue: string | number | boolean | null,
-  documentation: string,
+  description: Description,
   options: DefinitionOptions = {}
 ): ConfigDefinition => ({
   name,
   type,
   default: defaultValue === null ? null : String(defaultValue),
-  documentation,
+  documentation: typeof description === "string" ? description : NO_EFFECT + description.withoutEffect,
+  hasEffect: typeof description === "string",
   mutability: options.mutability ?? "read-only",
   synonyms: (options.synonyms ?? []).map((synonym) =>
     typeof synonym === "string" ? { name: synonym, factor: 1 } : { name: synonym[0], factor: synonym[1] }
@@ -203,6 +209,9 @@ export const CLUSTER_ONLY = "Has no effect on a standalone node. "
  * unused key has this prefix.
  */
 export const NO_EFFECT = "Accepted for compatibility with Kafka's tools, but has no effect. "
+
+/** Describes a key that has no effect. `why` follows the prefix. */
+export const noEffect = (why = ""): Description => ({ withoutEffect: why })
 
 /** Indexes definitions by name, in the sorted order in which responses list them. */
 export const definitionTable = (definitions: ReadonlyArray<ConfigDefinition>): ReadonlyMap<string, ConfigDefinition> =>

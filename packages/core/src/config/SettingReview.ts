@@ -22,6 +22,8 @@ export interface SettingProblem {
   /** The key as the user wrote it. */
   readonly name: string
   readonly message: string
+  /** Whether the key is unknown, and looks like a security setting. */
+  readonly isUnknown?: boolean
 }
 
 export interface Review {
@@ -56,7 +58,7 @@ export const reviewSettings = (given: ReadonlyMap<string, string>, node: Reviewe
     const resolved = resolvePlaceholders(name, written, given, node.environment)
     const value = Result.getOrElse(resolved, () => written).trim()
     const verdict = verdictOf(name, value)
-    if (verdict.kind === "rejected") report(name, verdict.message)
+    if (verdict.kind === "rejected") problems.push({ name, message: verdict.message, isUnknown: verdict.isUnknown })
     else if (verdict.kind === "unknown") {
       report(name, `${name} is not a known broker config. Check the spelling or remove it.`)
     } else if (verdict.kind === "harmless" && !BROKER_CONFIGS.has(name)) harmless.push(name)

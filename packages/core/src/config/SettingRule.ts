@@ -6,7 +6,7 @@
  * This module checks one key at a time. `SettingReview.ts` checks a node's settings as a whole.
  */
 import { BROKER_CONFIGS } from "./BrokerConfigDefinitions.ts"
-import { displayText, listElements, NO_EFFECT } from "./ConfigDefinition.ts"
+import { displayText, listElements } from "./ConfigDefinition.ts"
 import { PROVIDER_CLASSES } from "./ConfigProviders.ts"
 import { type ListenerKey, listenerKey, parseListenerKey } from "./ListenerConfig.ts"
 
@@ -14,7 +14,8 @@ export type Verdict =
   | { readonly kind: "obeyed" | "harmless" }
   /** The key is unknown to both Kafka and this broker, and is not about security. */
   | { readonly kind: "unknown" }
-  | { readonly kind: "rejected"; readonly message: string }
+  /** `isUnknown` marks a key that is unknown too, but looks like a security setting. */
+  | { readonly kind: "rejected"; readonly message: string; readonly isUnknown: boolean }
 
 /** The path of the JAAS file. It is a system property in Kafka and a broker config here. */
 export const JAAS_FILE = "java.security.auth.login.config"
@@ -131,14 +132,15 @@ export const keepsEmptyValue = (name: string): boolean =>
   !UNSET_IF_EMPTY.test(name) &&
   verdictOf(name, "").kind === "obeyed"
 
-const rejectionVerdict = (name: string, reason: string): Verdict => ({
+const rejectionVerdict = (name: string, reason: string, isUnknown = false): Verdict => ({
   kind: "rejected",
+  isUnknown,
   message: `${displayText(name)} ${reason}.`
 })
 
 const verdictOfKey = (name: string, key: string, value: string): Verdict => {
   const definition = BROKER_CONFIGS.get(key)
-  if (definition !== undefined) return { kind: definition.documentation.startsWith(NO_EFFECT) ? "harmless" : "obeyed" }
+  if (definition !== undefined) return { kind: definition.hasEffect ? "obeyed" : "harmless" }
   if (PROVIDER_KEY.test(key) && key.endsWith(".class") && !PROVIDER_CLASSES.includes(value)) {
     return rejectionVerdict(name, `${NO_JAVA}. Use one of ${PROVIDER_CLASSES.join(", ")}`)
   }
@@ -150,7 +152,8 @@ const verdictOfKey = (name: string, key: string, value: string): Verdict => {
   return isAboutSecurity(name)
     ? rejectionVerdict(
         name,
-        "looks like a security or cluster setting, but there is no such broker config. Correct it or remove it"
+        "looks like a security or cluster setting, but there is no such broker config. Correct it or remove it",
+        true
       )
     : { kind: "unknown" }
 }

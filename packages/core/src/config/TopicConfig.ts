@@ -10,11 +10,12 @@ import {
   type ConfigDefinition,
   type ConfigType,
   type DefinitionOptions,
+  type Description,
   define,
   definitionTable,
   LONG_MAX,
   listElements,
-  NO_EFFECT
+  noEffect
 } from "./ConfigDefinition.ts"
 
 const HOUR_MS = 3_600_000
@@ -50,10 +51,10 @@ const topic = (
   type: ConfigType,
   defaultValue: string | number | boolean,
   synonyms: NonNullable<DefinitionOptions["synonyms"]>,
-  documentation: string,
+  description: Description,
   options: DefinitionOptions = {}
 ): ConfigDefinition =>
-  define(name, type, defaultValue, documentation, { ...options, synonyms, mutability: "cluster-wide" })
+  define(name, type, defaultValue, description, { ...options, synonyms, mutability: "cluster-wide" })
 
 const RETENTION: ReadonlyArray<ConfigDefinition> = [
   topic(
@@ -255,7 +256,7 @@ const RECORDS: ReadonlyArray<ConfigDefinition> = [
     "int",
     9,
     ["compression.lz4.level"],
-    `${NO_EFFECT}The broker's lz4 compressor has only one level.`,
+    noEffect("The broker's lz4 compressor has only one level."),
     {
       min: 1,
       max: 17
@@ -296,7 +297,7 @@ const REPLICATION: ReadonlyArray<ConfigDefinition> = [
     "list",
     "",
     [],
-    `${NO_EFFECT}The broker's throttle rates apply to all reassignments, so you do not need to list replicas.`,
+    noEffect("The broker's throttle rates apply to all reassignments, so you do not need to list replicas."),
     {
       check: throttledReplicasProblem
     }
@@ -306,7 +307,7 @@ const REPLICATION: ReadonlyArray<ConfigDefinition> = [
     "list",
     "",
     [],
-    `${NO_EFFECT}The broker's throttle rates apply to all reassignments, so you do not need to list replicas.`,
+    noEffect("The broker's throttle rates apply to all reassignments, so you do not need to list replicas."),
     {
       check: throttledReplicasProblem
     }
@@ -347,7 +348,7 @@ const REMOTE: ReadonlyArray<ConfigDefinition> = [
     "long",
     0,
     [],
-    `${NO_EFFECT}Must be 0: the archive is also the backup, so a topic cannot delay its uploads.`,
+    noEffect("Must be 0: the archive is also the backup, so a topic cannot delay its uploads."),
     {
       min: -1,
       check: (text) =>
@@ -361,7 +362,7 @@ const REMOTE: ReadonlyArray<ConfigDefinition> = [
     "long",
     -1,
     [],
-    `${NO_EFFECT}As in Kafka, no value delays an upload while remote.copy.lag.ms is 0.`,
+    noEffect("As in Kafka, no value delays an upload while remote.copy.lag.ms is 0."),
     { min: -1 }
   ),
   topic(

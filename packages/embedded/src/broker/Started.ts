@@ -3,37 +3,32 @@
 import { brokerClient } from "@chronik-effect/admin/transport/BrokerClient.ts"
 import { noteBrokerWithoutPort } from "@chronik-effect/admin/transport/BrokerWithoutPort.ts"
 import type { NodeConfigValues } from "@chronik-effect/server/config/NodeSettings.ts"
-import { explainStart } from "@chronik-effect/server/config/StartErrors.ts"
+import { explainStart, type SettingNames } from "@chronik-effect/server/config/StartErrors.ts"
 import type { RunningNode } from "@chronik-effect/server/config/StartReport.ts"
 import type { EmbeddedBroker } from "./EmbeddedBroker.ts"
 
-/** Replaces the error of a failed start with one that says what is wrong and what to do. */
-export const explained = <A>(start: Promise<A>, values: NodeConfigValues): Promise<A> =>
-  start.catch((error: unknown) => {
-    const message = explainStart(error, values)
-    throw message === undefined ? error : new Error(message, { cause: error })
-  })
-
 const LISTENERS = 'the config "listeners"'
 
-const optionsByFlag = ({ broker }: NodeConfigValues): Readonly<Record<string, string>> => ({
-  "--kafka-port": broker.has("listeners") ? LISTENERS : "the port option",
-  "--admin-port": "the adminPort option",
-  "--schema-registry-port": 'the config "schema.registry.port"',
-  "--host": broker.has("listeners") ? LISTENERS : "the host option",
-  "--data-dir": "the dataDir option",
-  "--listener": broker.has("listeners") ? LISTENERS : "the host and port options",
-  "--tls-cert": 'the config "ssl.keystore.location"'
-})
+function optionNames({ broker }: NodeConfigValues): SettingNames {
+  const names = {
+    adminPort: "the adminPort option",
+    registryPort: 'the config "schema.registry.port"',
+    dataDir: "the dataDir option"
+  }
+  return broker.has("listeners")
+    ? { ...names, host: LISTENERS, kafkaPort: LISTENERS, listener: LISTENERS }
+    : { ...names, host: "the host option", kafkaPort: "the port option", listener: "the host and port options" }
+}
 
-/** Makes the error of a failed start name options instead of `serve`'s flags. Flags inside a command stay. */
-export const inOptionTerms = <A>(start: Promise<A>, values: NodeConfigValues): Promise<A> =>
+/** Replaces the error of a failed start with one that says what is wrong and what to do. By default, it names options. */
+export const explained = <A>(
+  start: Promise<A>,
+  values: NodeConfigValues,
+  names: SettingNames = optionNames(values)
+): Promise<A> =>
   start.catch((error: unknown) => {
-    if (error instanceof Error) {
-      const named = error.message.replace(/(?<= with | by )--[a-z-]+/g, (flag) => optionsByFlag(values)[flag] ?? flag)
-      if (named !== error.message) throw new Error(named, { cause: error.cause })
-    }
-    throw error
+    const message = explainStart(error, values, names)
+    throw message === undefined ? error : new Error(message, { cause: error })
   })
 
 export function embeddedBrokerOf(node: RunningNode): EmbeddedBroker {

@@ -2,20 +2,40 @@
  * An expected command failure: a message (what failed, why, what to do) and an exit code. It is printed without a stack
  * trace.
  */
+import type { Reason } from "@chronik-effect/core/model/Reason.ts"
+
 export const EXIT_FAILED = 1
 export const EXIT_USAGE = 2
+
+export interface FailureOptions extends ErrorOptions {
+  /** Default: the reason of the nearest cause that has one, or else a general one. */
+  readonly reason?: Reason
+}
+
+const CAUSES_MAX = 8
+
+/** Takes only plain data. The reasons of Effect's errors are instances, which may hold a request with its secrets. */
+function reasonIn(error: unknown, depth = 0): Reason | undefined {
+  if (!(error instanceof Error) || depth === CAUSES_MAX) return undefined
+  const { reason } = Object(error)
+  const isPlain = typeof reason?._tag === "string" && Object.getPrototypeOf(reason) === Object.prototype
+  return isPlain ? reason : reasonIn(error.cause, depth + 1)
+}
 
 export class CliFailure extends Error {
   readonly _tag = "CliFailure"
   override readonly name = "CliFailure"
   readonly exitCode: number
+  /** What a command prints with `--json`. */
+  readonly reason: Reason
   /** The message as it is printed. A line break within a line is escaped. */
   readonly lines: ReadonlyArray<string>
-  constructor(message: string | ReadonlyArray<string>, exitCode: number = EXIT_FAILED, options?: ErrorOptions) {
+  constructor(message: string | ReadonlyArray<string>, exitCode: number = EXIT_FAILED, options?: FailureOptions) {
     const lines = [message].flat()
     super(lines.join("\n"), options)
     this.lines = lines
     this.exitCode = exitCode
+    this.reason = options?.reason ?? reasonIn(options?.cause) ?? { _tag: exitCode === EXIT_USAGE ? "usage" : "failed" }
   }
 }
 

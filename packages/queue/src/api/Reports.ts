@@ -1,7 +1,9 @@
 /** Builds and reports the errors of a queue. */
+
 import { inspect } from "node:util"
 import type { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
 import { escapedText } from "@chronik-effect/core/base/Escapes.ts"
+import { endSentence } from "@chronik-effect/core/text/Sentence.ts"
 import { QueueError, type QueueErrorCode } from "./QueueError.ts"
 import { runningHeaders } from "./Records.ts"
 import type { Job } from "./Types.ts"
@@ -10,7 +12,7 @@ const STACK_MESSAGE_LENGTH_MAX = 300
 const ONE_LINE = { breakLength: Number.POSITIVE_INFINITY }
 
 export const configError = (problem: string, cause: ClientError, advice: string): QueueError =>
-  new QueueError("CONFIG", `${problem}. ${cause.message.replace(/\.$/, "")}. ${advice}.`, cause)
+  new QueueError("CONFIG", `${problem}. ${endSentence(cause.message)} ${advice}.`, cause)
 
 export const queueErrorOf = (error: ClientError | QueueError): QueueError =>
   error instanceof QueueError ? error : new QueueError("BROKER", error.message, error)

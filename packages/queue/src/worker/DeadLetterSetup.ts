@@ -68,7 +68,9 @@ const prefixOf = (client: KafkaClient): Effect.Effect<string | undefined, Client
         )
       ),
       // If that broker has left the cluster, the retry chooses another.
-      Effect.mapError((error) => (error.kind === "unsupported" ? clientError("connect", error.message) : error)),
+      Effect.mapError((error) =>
+        error.kind === "unsupported" ? error.with({ kind: "connect", retriable: true }) : error
+      ),
       Effect.map((configs) => configs.find(({ name }) => name === PREFIX)?.value?.trim())
     )
   )

@@ -4,6 +4,7 @@
  *
  * The level can change at run time, so each line checks `LogLevels` instead of Effect's fixed minimum level.
  */
+
 import * as Cause from "effect/Cause"
 import * as Context from "effect/Context"
 import * as Layer from "effect/Layer"
@@ -14,6 +15,7 @@ import { contextOf } from "../observe/NodeTracer.ts"
 import type { LogLine, Observer } from "../observe/Observer.ts"
 import { LogLevels, make } from "./LogLevels.ts"
 import type { LogFormat, LogLevel } from "./NodeConfig.ts"
+import type { DevCluster } from "./NodeSettings.ts"
 
 const logger = (format: LogFormat): Logger.Logger<unknown, void> => {
   switch (format) {
@@ -60,4 +62,14 @@ export const layerLogging = (
     Layer.succeed(References.MinimumLogLevel, "All"),
     Layer.succeed(LogLevels, levels)
   )
+}
+
+/** Also passes the warnings and errors of one part of a node to `cluster dev`, whose user does not watch the node's log. */
+export const layerDevWarnings = (dev: DevCluster | undefined): Layer.Layer<never> => {
+  const warn = dev?.warn
+  if (warn === undefined) return Layer.empty
+  const shown = forwardingLogger(({ level, message }) => {
+    if (level === "Warn" || level === "Error") warn(message.join(" "))
+  })
+  return Logger.layer([shown], { mergeWithExisting: true })
 }

@@ -49,6 +49,8 @@ export interface GeneratedKeys {
 export interface DevCluster {
   /** Returns whether this node is partitioned from its peers. */
   readonly isPartitioned: () => boolean
+  /** Shows a warning in the terminal of `cluster dev`. */
+  readonly warn?: (message: string) => void
   readonly nodes: () => Promise<ReadonlyArray<{ readonly node: number; readonly state: DevState }>>
   readonly execute: (order: { readonly node: number; readonly action: DevAction }) => Promise<{
     readonly done: boolean

@@ -2,7 +2,7 @@
  * Turns a startup error from the operating system or the server into a message for the operator.
  *
  * An error that is neither a tagged server error with a message nor a known error code is a bug. It gets no message, so
- * that the caller shows its stack trace.
+ * that the caller shows its stack trace. The caller also supplies its own names for the settings.
  */
 import { REGISTRY_PORT_DEFAULT } from "@chronik-effect/core/config/BrokerRegistryConfigs.ts"
 import { booleanOf } from "@chronik-effect/core/config/ConfigDefinition.ts"
@@ -14,7 +14,26 @@ type ListenConfig = Pick<
 > &
   Partial<Pick<NodeConfigValues, "broker">>
 
+type Setting =
+  | "host"
+  | "kafkaPort"
+  | "listener"
+  | "adminHost"
+  | "adminPort"
+  | "peerPort"
+  | "registryPort"
+  | "dataDir"
+  | "certificate"
+
+/** What a front end calls each setting, such as `--data-dir` or `the dataDir option`. It omits those that it lacks. */
+export type SettingNames = Readonly<Partial<Record<Setting, string>>>
+
+/** Returns a phrase such as " with --data-dir", or nothing. */
+const naming = (preposition: string, name: string | undefined): string =>
+  name === undefined ? "" : ` ${preposition} ${name}`
+
 interface ErrorFields {
+  readonly isMissing?: unknown
   readonly code?: unknown
   readonly _tag?: unknown
   readonly message?: unknown
@@ -33,47 +52,47 @@ function* chain(error: unknown): Generator<ErrorFields> {
   }
 }
 
-/** Returns the address that the node tried to listen on, and the flags that set it. */
-function listenAddress(port: unknown, at: ListenConfig) {
+/** Returns the address that the node tried to listen on, and the names of its settings. */
+function listenAddress(port: unknown, at: ListenConfig, names: SettingNames) {
   const { admin, host, kafkaPort, nodeId, peers } = at
   const peerPort = at.peerPort ?? peers?.find(({ node }) => node === nodeId)?.port
   if (port !== kafkaPort && typeof admin === "object" && port === admin.port) {
-    return { host: admin.host, port: admin.port, hostFlag: "--admin-host", portFlag: "--admin-port" }
+    return { host: admin.host, port: admin.port, hostName: names.adminHost, portName: names.adminPort }
   }
   if (port !== kafkaPort && peerPort !== undefined && port === peerPort) {
-    return { host, port: peerPort, hostFlag: "--host", portFlag: "--peer-port" }
+    return { host, port: peerPort, hostName: names.host, portName: names.peerPort }
   }
   const registryPort = Number(at.broker?.get("schema.registry.port") ?? REGISTRY_PORT_DEFAULT)
   if (port === registryPort && booleanOf(at.broker?.get("schema.registry.enable") ?? "false")) {
-    return { host, port: registryPort, hostFlag: "--host", portFlag: "--schema-registry-port" }
+    return { host, port: registryPort, hostName: names.host, portName: names.registryPort }
   }
   const listener = at.listeners?.find((one) => one.port === port)
-  if (listener !== undefined) return { ...listener, hostFlag: "--listener", portFlag: "--listener" }
-  return { host, port: typeof port === "number" ? port : kafkaPort, hostFlag: "--host", portFlag: "--kafka-port" }
+  if (listener !== undefined) return { ...listener, hostName: names.listener, portName: names.listener }
+  return { host, port: typeof port === "number" ? port : kafkaPort, hostName: names.host, portName: names.kafkaPort }
 }
 
 function listenMessage(code: string, at: ReturnType<typeof listenAddress>): string | undefined {
-  const { host, port, hostFlag, portFlag } = at
+  const { host, port, hostName, portName } = at
   switch (code) {
     case "EADDRINUSE":
       return (
-        `Port ${port} on ${host} is in use by another process. Stop that process, or choose another port with ` +
-        `${portFlag}.`
+        `Port ${port} on ${host} is in use by another process. Stop that process, or choose another ` +
+        `port${naming("with", portName)}.`
       )
     case "EADDRNOTAVAIL":
       return (
-        `${host} is not an address of this host. Choose a local address with ${hostFlag} (0.0.0.0 means all ` +
+        `${host} is not an address of this host. Choose a local address${naming("with", hostName)} (0.0.0.0 means all ` +
         "interfaces)."
       )
     case "ENOTFOUND":
     case "EAI_AGAIN":
       return (
-        `The name ${host} given by ${hostFlag} cannot be resolved. Use an IP address, or a name that this host ` +
+        `The name ${host}${naming("given by", hostName)} cannot be resolved. Use an IP address, or a name that this host ` +
         "can resolve."
       )
     case "EACCES":
       return (
-        `Listening on ${host}:${port} is not permitted. Choose a port of 1024 or higher with ${portFlag}, or ` +
+        `Listening on ${host}:${port} is not permitted. Choose a port of 1024 or higher${naming("with", portName)}, or ` +
         "allow this process to bind the port."
       )
     default:
@@ -81,7 +100,8 @@ function listenMessage(code: string, at: ReturnType<typeof listenAddress>): stri
   }
 }
 
-function diskMessage(code: string, at: ListenConfig, path: string): string | undefined {
+function diskMessage(code: string, at: ListenConfig, path: string, names: SettingNames): string | undefined {
+  const withDataDir = naming("with", names.dataDir)
   const where = path === "" ? at.dataDir : path
   switch (code) {
     case "EACCES":
@@ -91,20 +111,20 @@ function diskMessage(code: string, at: ListenConfig, path: string): string | und
         `to all of it. After a run as root, for example, run: sudo chown -R USER ${at.dataDir}`
       )
     case "EROFS":
-      return `The data directory ${at.dataDir} is on a read-only file system. Choose another directory with --data-dir.`
+      return `The data directory ${at.dataDir} is on a read-only file system. Choose another directory${withDataDir}.`
     case "ENOTDIR":
     case "EEXIST":
       return (
         `The data directory ${at.dataDir} is not a directory. Remove the file with that name, or choose another ` +
-        "path with --data-dir."
+        `path${withDataDir}.`
       )
     case "ENOENT":
-      return `${where} does not exist and cannot be created. Check the path given by --data-dir.`
+      return `${where} does not exist and cannot be created. Check the path${naming("given by", names.dataDir)}.`
     case "ENOSPC":
     case "EDQUOT":
       return (
-        `There is no space left for the data directory ${at.dataDir}. Free some space, or choose another disk ` +
-        "with --data-dir."
+        `There is no space left for the data directory ${at.dataDir}. Free some space, or choose another ` +
+        `disk${withDataDir}.`
       )
     case "EMFILE":
     case "ENFILE":
@@ -117,22 +137,25 @@ function diskMessage(code: string, at: ListenConfig, path: string): string | und
 const NETWORK_CALLS: ReadonlySet<unknown> = new Set(["listen", "bind", "getaddrinfo"])
 
 /** Returns the message for a failed start, or undefined if the error is unexpected. */
-export function explainStart(error: unknown, at: ListenConfig): string | undefined {
+export function explainStart(error: unknown, at: ListenConfig, names: SettingNames): string | undefined {
   let tagged: string | undefined
   for (const link of chain(error)) {
     if (typeof link.code === "string") {
       const network = NETWORK_CALLS.has(link.syscall) || /^EADDR|^ENOTFOUND|^EAI_/.test(link.code)
       const path = typeof link.path === "string" ? link.path : ""
       const message = network
-        ? listenMessage(link.code, listenAddress(link.port, at))
-        : diskMessage(link.code, at, path)
+        ? listenMessage(link.code, listenAddress(link.port, at, names))
+        : diskMessage(link.code, at, path, names)
       if (message !== undefined) return tagged ?? message
     }
     // A command's own failure must keep its lines and its exit code.
     if (link._tag === "CliFailure") continue
-    // A tagged server error already has a readable message, unless the message is empty or a single word.
-    if (typeof link._tag === "string" && typeof link.message === "string" && link.message.includes(" ")) {
-      tagged ??= link.message
+    // A tagged server error already has a readable message, if it has one.
+    if (typeof link._tag === "string" && typeof link.message === "string" && link.message !== "") {
+      const lacksCertificate = link._tag === "CertificateRefused" && link.isMissing === true && names.certificate
+      tagged ??= lacksCertificate
+        ? `${link.message} You can also pass the file with ${names.certificate}.`
+        : link.message
     }
   }
   return tagged

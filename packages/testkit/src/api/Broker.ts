@@ -4,9 +4,10 @@ import { boolean, type Check, checkArgument, fields, text } from "@chronik-effec
 import type { EmbeddedBroker } from "@chronik-effect/embedded/broker/EmbeddedBroker.ts"
 import { valuesOf } from "@chronik-effect/embedded/broker/NodeValues.ts"
 import { readOptions } from "@chronik-effect/embedded/broker/OptionReading.ts"
-import { embeddedBrokerOf, explained, inOptionTerms } from "@chronik-effect/embedded/broker/Started.ts"
+import { embeddedBrokerOf, explained } from "@chronik-effect/embedded/broker/Started.ts"
 import { checkNode } from "@chronik-effect/platform/runtime/NodeVersion.ts"
 import type { NodeConfigValues } from "@chronik-effect/server/config/NodeSettings.ts"
+import type { SettingNames } from "@chronik-effect/server/config/StartErrors.ts"
 import { MEMORY_DIRECTORY } from "@chronik-effect/server/Layers.ts"
 import { Harness } from "../harness/Harness.ts"
 import { saveSnapshot, startFrom, takeSnapshot } from "../harness/Snapshot.ts"
@@ -52,7 +53,7 @@ export const startBroker: (options?: BrokerOptions) => Promise<Broker> = withCal
   const options = readOptions("startBroker()", given, BROKER_CHECKS)
   checkTicks("startBroker()")
   const values = valuesOf(options)
-  const node = await inOptionTerms(startNode(values, options), values)
+  const node = await startNode(values, options)
   const { harness, failed, callAdmin } = node
   return {
     ...embeddedBrokerOf({ ...(await node.start()), failed, callAdmin, close: () => harness.close() }),
@@ -63,7 +64,11 @@ export const startBroker: (options?: BrokerOptions) => Promise<Broker> = withCal
 })
 
 /** Starts the only node of a new harness. Of `options`, it uses only those that are not among a node's settings. */
-export async function startNode(values: NodeConfigValues, options: BrokerOptions): Promise<TestNode> {
+export async function startNode(
+  values: NodeConfigValues,
+  options: BrokerOptions,
+  names?: SettingNames
+): Promise<TestNode> {
   const harness = new Harness()
   applyKitOptions(harness, options)
   const node = new TestNode(harness, values)
@@ -72,7 +77,7 @@ export async function startNode(values: NodeConfigValues, options: BrokerOptions
     if (values.admin === undefined) throw new TypeError("remoteControl needs an admin port. Add adminPort: 0.")
     node.adminPort.moreCalls = async () => (await import("./RemoteHandlers.ts")).serveTestingCalls(node)
   }
-  await explained(harness.start(), values).catch((error: unknown) => {
+  await explained(harness.start(), values, names).catch((error: unknown) => {
     // The node knows only the path of its copy in memory.
     if (error instanceof Error && typeof options.from === "string") {
       error.message = error.message.split(MEMORY_DIRECTORY).join(options.from)
@@ -87,7 +92,7 @@ const STOP_OPTIONS = fields({ crash: boolean })
 function lifecycleOf(node: TestNode): Pick<Broker, "restart" | "stop" | "start"> {
   const { harness } = node
   const inTurn = async (step: () => Promise<unknown>): Promise<void> => {
-    await inOptionTerms(explained(harness.inTurn(step), node.values), node.values)
+    await explained(harness.inTurn(step), node.values)
   }
   return {
     restart: kitCall(harness, (options: StopOptions = {}) => {

@@ -2,7 +2,7 @@
 import { type Check, type Checks, checkArgument, integer, text } from "@chronik-effect/core/base/Arguments.ts"
 import { valuesOf } from "@chronik-effect/embedded/broker/NodeValues.ts"
 import { readOptions } from "@chronik-effect/embedded/broker/OptionReading.ts"
-import { embeddedBrokerOf, explained, inOptionTerms } from "@chronik-effect/embedded/broker/Started.ts"
+import { embeddedBrokerOf, explained } from "@chronik-effect/embedded/broker/Started.ts"
 import type { NodeConfigValues } from "@chronik-effect/server/config/NodeSettings.ts"
 import { monotonicMicros } from "@chronik-effect/server/io/process/EventLoopTick.ts"
 import { TestCluster } from "../cluster/TestCluster.ts"
@@ -59,7 +59,7 @@ export async function start(given: ClusterOptions): Promise<Cluster> {
   const harness = new Harness()
   const cluster = new TestCluster(harness, count, values)
   applyKitOptions(harness, options)
-  await inOptionTerms(explained(harness.start(), values), values)
+  await explained(harness.start(), values)
   const close = () => harness.close({ crash: true })
   const { callAdmin } = cluster
   const failed = Promise.race(harness.nodes.map(async (node) => `Node ${node.values.nodeId}: ${await node.failed}`))

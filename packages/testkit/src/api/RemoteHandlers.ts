@@ -1,4 +1,5 @@
 /** Serves the testing calls on the admin port. Each one runs the part of the kit that a test in this process would use. */
+
 import { mkdtemp } from "node:fs/promises"
 import { tmpdir } from "node:os"
 import { join } from "node:path"
@@ -14,7 +15,7 @@ import {
   TimedOut,
   WAIT_MS_MAX
 } from "@chronik-effect/core/admin/TestingRpcs.ts"
-import { checkArgument, integer } from "@chronik-effect/core/base/Arguments.ts"
+import { checkArgument, integer, rejectedArgumentOf } from "@chronik-effect/core/base/Arguments.ts"
 import { type CallGroup, serveCalls } from "@chronik-effect/server/admin/calls/AdminCalls.ts"
 import { Effect, type Scope } from "effect"
 import { evictMembers } from "../harness/Eviction.ts"
@@ -28,18 +29,25 @@ import { WaitTimeoutError, withWaitSignal } from "../operations/Wait.ts"
 import { durationMs } from "../rules/Duration.ts"
 import type { FaultRule } from "../rules/FaultRule.ts"
 import type { LoggedRequest } from "../rules/LoggedRequest.ts"
+import { checkRule, errorName } from "../rules/RuleChecks.ts"
 import { verify } from "./FaultBuilder.ts"
 import { caughtUp } from "./Group.ts"
 import { makeKit } from "./KitParts.ts"
 import type { RecordsOptions, TopicRecord } from "./Records.ts"
 import type { RequestQuery } from "./Requests.ts"
 
-/** The library's function and parameter in a message, as in `requests(): filter.api must be`. A call has neither. */
-const LIBRARY_NAMES = /^[\w.]+\(\): (?:options\.|filter\.)?|(?<=^Cannot add the fault: )fault\.(?:action\.)?/
+/** The checks name the fields of an argument with this name without a prefix, as a call has them. */
+const FLAT = "options"
+
+/** A call has no function name to show, and has the fields of a filter at its top level. */
+function messageOf(error: Error): string {
+  const argument = rejectedArgumentOf(error)
+  return argument?.check(argument.value, argument.name === "filter" ? FLAT : argument.name) ?? error.message
+}
 
 /** The kit rejects a wrong argument with a `TypeError` or a `RangeError`. */
 const rejectionOf = (error: unknown): InvalidInput | Failed => {
-  const message = (error instanceof Error ? error.message : String(error)).replace(LIBRARY_NAMES, "")
+  const message = error instanceof Error ? messageOf(error) : String(error)
   return error instanceof TypeError || error instanceof RangeError
     ? new InvalidInput({ message })
     : new Failed({ message })
@@ -86,8 +94,10 @@ function ruleOf({ after, error, delay, disconnect, hold, evict, ...match }: Test
   if (action === undefined || others.length > 0) {
     throw new TypeError("A fault needs exactly one action: error, delay, disconnect, hold or evict.")
   }
-  // The fault table checks the names of the API and the error.
-  return { ...match, action, phase: after === true ? "after" : "before" } as FaultRule
+  if (error !== undefined) checkArgument("error()", "error", error, errorName)
+  const rule = { ...match, action, phase: after === true ? "after" : "before" } as FaultRule
+  checkRule(rule, FLAT)
+  return rule
 }
 
 const faultHandlers = (harness: Harness) => {

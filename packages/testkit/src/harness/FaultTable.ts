@@ -1,7 +1,7 @@
 /** The faults of a harness, in the order in which they were added. They outlive restarts. */
 import { describeRule, type FaultRule } from "../rules/FaultRule.ts"
 import type { LoggedRequest } from "../rules/LoggedRequest.ts"
-import { ruleProblem } from "../rules/RuleChecks.ts"
+import { checkRule } from "../rules/RuleChecks.ts"
 import type { LogEntry } from "./RequestLog.ts"
 
 export const FAULTS_MAX = 1_000
@@ -95,8 +95,7 @@ export class FaultTable {
 
   /** Adds a fault that strikes requests. Throws an error that explains what is wrong with an invalid rule. */
   add(rule: FaultRule, where?: FaultDefinition["where"]): InstalledFault {
-    const problem = ruleProblem(rule)
-    if (problem !== undefined) throw new TypeError(`Cannot add the fault: ${problem}`)
+    checkRule(rule)
     return this.install({ description: describeRule(rule), rule, where, optional: rule.optional })
   }
 

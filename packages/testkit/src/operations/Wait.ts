@@ -7,6 +7,7 @@ import { Deferred, Effect } from "effect"
 import type { Harness } from "../harness/Harness.ts"
 import { watchLogs } from "./Changes.ts"
 import { report } from "./Report.ts"
+import { noteReport } from "./Reported.ts"
 
 /**
  * The result of a wait, or a sentence that says what the check saw instead. A wait returns a doubtful result only after
@@ -26,6 +27,11 @@ export interface Wait<A> {
 }
 
 export class WaitTimeoutError extends Error {
+  constructor(message: string) {
+    super(message)
+    noteReport(message)
+  }
+
   override get name(): string {
     return "WaitTimeoutError"
   }

@@ -108,6 +108,8 @@ const unreachableApi = (rule: FaultRule): string | undefined => {
     : undefined
 }
 
-/** Returns what is wrong with a fault rule, if anything. */
-export const ruleProblem = (rule: FaultRule): string | undefined =>
-  fields(RULE_CHECKS)(rule, "fault") ?? inapplicableField(rule) ?? unreachableApi(rule)
+/** Throws an error that explains what is wrong with an invalid rule. Its messages call the rule `name`. */
+export function checkRule(rule: FaultRule, name = "fault"): void {
+  const problem = fields(RULE_CHECKS)(rule, name) ?? inapplicableField(rule) ?? unreachableApi(rule)
+  if (problem !== undefined) throw new TypeError(`Cannot add the fault: ${problem}`)
+}

@@ -1,4 +1,5 @@
 /** The life of a broker or cluster that belongs to one test. All runners share it. */
+
 import { mkdirSync, mkdtempSync } from "node:fs"
 import { join } from "node:path"
 import { checkArgument, recordOf, text } from "@chronik-effect/core/base/Arguments.ts"
@@ -14,6 +15,7 @@ import {
   startBroker,
   startCluster
 } from "../index.ts"
+import { hasReport } from "../operations/Reported.ts"
 
 interface FixtureOptions {
   /**
@@ -40,7 +42,7 @@ const messageOf = (error: unknown): string => String(Object(error).message ?? er
 
 async function report(kit: Broker | Cluster, message: string): Promise<string> {
   // The error of a wait that timed out has a report of its own.
-  if (/Timed out after \S+ ms waiting for /.test(message)) return ""
+  if (hasReport(message)) return ""
   return `\n\n${await kit.report().catch((error: unknown) => `There is no report: ${messageOf(error)}`)}`
 }
 

@@ -3,6 +3,7 @@
  */
 
 import * as ConfigAdmin from "@chronik-effect/client/admin/ConfigAdmin.ts"
+import { isStaticConfig } from "@chronik-effect/client/compatibility/KafkaTexts.ts"
 import { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
 import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 import { didYouMean } from "@chronik-effect/core/base/Suggest.ts"
@@ -142,10 +143,9 @@ function valuesOf(parsed: Parsed): ReadonlyMap<string, string> {
 
 /** Adds the remedy to Kafka's message about a static config. */
 const explainStatic = <E>(error: E): E | ClientError => {
-  if (!(error instanceof ClientError && error.message.includes("Cannot update these configs dynamically"))) return error
+  if (!(error instanceof ClientError && isStaticConfig(error))) return error
   const remedy = "Change them in each node's config file or --set flags, and restart the nodes one at a time."
-  const { kind, code, retriable, message } = error
-  return new ClientError({ kind, code, retriable, message: `${message}. ${remedy}` })
+  return error.with({ message: `${error.message}. ${remedy}` })
 }
 
 export async function alter(parsed: Parsed): Promise<number> {

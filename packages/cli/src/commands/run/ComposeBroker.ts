@@ -97,7 +97,7 @@ function onHost(
   if (name === "authorizer.class.name" && ZOOKEEPER_AUTHORIZER.test(value)) return [{ ...property, value: "standard" }]
   const verdict = verdictOf(name, value)
   // `serve` rejects an unknown security setting. Tests should see what they saw with Kafka, which ignores it.
-  if (verdict.kind === "rejected" && verdict.message.includes("no such broker config")) {
+  if (verdict.kind === "rejected" && verdict.isUnknown) {
     warnings.push(`${where} has no effect, because there is no such broker config.`)
     return []
   }

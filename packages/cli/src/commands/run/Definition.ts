@@ -31,10 +31,12 @@ export const run: Command = {
     },
     { name: "topic", value: "NAME[:PARTITIONS]", doc: "Create this topic before the command runs", repeated: true },
     ...settings("apply schema-registry"),
-    ...settings("kafka-port schema-registry-port admin-port", { fallback: "0" }).map((flag) => ({
-      ...flag,
-      doc: flag.doc.replace(/, and "off".*/, "")
-    })),
+    ...settings("kafka-port schema-registry-port", { fallback: "0" }),
+    // Unlike `serve`, this command needs the port.
+    ...settings("admin-port", {
+      fallback: "0",
+      doc: "HTTP port for the web console, traces, metrics and health checks; 0 picks a free port"
+    }),
     { name: "set", value: "NAME=VALUE", doc: "Set a Kafka broker config, such as num.partitions=3", repeated: true },
     { name: "config", value: "FILE", doc: "Read settings from a TOML file or from Kafka's server.properties" },
     { name: "from", value: "DIR", doc: "Start from a copy of this data directory, which is only read" },

@@ -1,4 +1,5 @@
 /** Starts the test broker of `run`, or a test cluster if a Compose file has several brokers. */
+
 import { randomBytes } from "node:crypto"
 import { CliFailure, EXIT_FAILED } from "@chronik-effect/platform/terminal/CliFailure.ts"
 import type { NodeConfigValues } from "@chronik-effect/server/config/NodeSettings.ts"
@@ -6,6 +7,7 @@ import { startNode } from "@chronik-effect/testkit/api/Broker.ts"
 import type { Harness } from "@chronik-effect/testkit/harness/Harness.ts"
 import { LOOPBACK } from "../../settings/PeerChecks.ts"
 import { restrictsClients } from "../../settings/Protection.ts"
+import { START_FLAGS } from "../../settings/StartFlags.ts"
 import type { Plan } from "./Plan.ts"
 import type { Addresses } from "./Variables.ts"
 
@@ -16,9 +18,12 @@ export interface RunBroker extends Addresses {
   readonly close: () => Promise<void>
 }
 
+/** The listeners may come from a Compose file instead of a flag. */
+const { listener: _, ...FLAGS } = START_FLAGS
+
 async function startHarness(first: NodeConfigValues, plan: Plan): Promise<Harness> {
-  if (plan.nodes.length === 1) return (await startNode(first, plan.options)).harness
-  return (await import("./RunCluster.ts")).startRunCluster(first, plan)
+  if (plan.nodes.length === 1) return (await startNode(first, plan.options, FLAGS)).harness
+  return (await import("./RunCluster.ts")).startRunCluster(first, plan, FLAGS)
 }
 
 /** Protects the admin port of a broker that restricts its clients, or that other hosts can reach. */
@@ -33,8 +38,7 @@ export async function startRunBroker(plan: Plan): Promise<RunBroker> {
   const first = withAdminKey(plan.nodes[0]!)
   const harness = await startHarness(first, plan).catch((cause: unknown) => {
     if (!(cause instanceof Error) || cause instanceof CliFailure) throw cause
-    // The listeners of a Compose file do not come from that flag.
-    throw new CliFailure(cause.message.replace(" with --listener", ""), EXIT_FAILED, { cause })
+    throw new CliFailure(cause.message, EXIT_FAILED, { cause })
   })
   const running = await Promise.all(harness.nodes.map((node) => node.start()))
   const { admin, schemaRegistryUrl } = running[0]!.report

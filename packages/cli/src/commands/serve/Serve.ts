@@ -19,14 +19,15 @@ import { isUrl } from "@chronik-effect/transfer/objects/Location.ts"
 import * as Effect from "effect/Effect"
 import type { Parsed } from "../../args/Command.ts"
 import { isSet } from "../../args/Flags.ts"
-import { devLink } from "../../dev/DevLink.ts"
+import { devLink, tellParent } from "../../dev/DevLink.ts"
 import { watchParent } from "../../process/ParentWatch.ts"
 import { VERSION } from "../../process/Version.ts"
-import { openWarnings, renderBanner } from "../../render/banner.ts"
+import { consoleAddress, openWarnings, renderBanner } from "../../render/banner.ts"
 import { type ProcessEvent, renderEvent } from "../../render/event.ts"
 import { LOOPBACK } from "../../settings/PeerChecks.ts"
 import { restrictsClients } from "../../settings/Protection.ts"
 import { type ResolvedSettings, resolveSettings } from "../../settings/Sources.ts"
+import { START_FLAGS } from "../../settings/StartFlags.ts"
 import { archiveWarnings, directoryFacts, directoryWarnings } from "./DirectoryWarnings.ts"
 import { generateKeys } from "./GeneratedKeys.ts"
 import type { Mode } from "./Mode.ts"
@@ -86,6 +87,7 @@ export async function serve(parsed: Parsed): Promise<number> {
     archive: config.archive,
     version: VERSION
   })
+  tellParent({ event: "ready", readyMs: report.readyMs, admin: report.admin ? consoleAddress(report.admin) : "" })
   // Write the compile cache now rather than at exit, because a killed process would never save its compiled code for
   // the next start. Deno has no compile cache.
   flushCompileCache?.()
@@ -170,7 +172,7 @@ async function start(startNode: Mode["startNode"], config: NodeConfigValues): Pr
   try {
     return await startNode(config)
   } catch (error) {
-    const message = explainStart(error, config)
+    const message = explainStart(error, config, START_FLAGS)
     if (message === undefined) throw error
     throw new CliFailure(message, EXIT_FAILED, { cause: error })
   }
@@ -223,7 +225,9 @@ function untilStopped(config: NodeConfigValues, node: RunningNode, signals: Sign
     node.failed.then((reason) => {
       // Ignore a failure that is reported while the node is already stopping.
       if (stopping) return
-      failed(`The node has to stop: ${reason}`)
+      const message = `The node has to stop: ${reason}`
+      failed(message)
+      tellParent({ event: "failed", message })
       stop(EXIT_FAILED)
     })
   })

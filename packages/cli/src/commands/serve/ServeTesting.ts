@@ -7,12 +7,13 @@ import { startNode } from "@chronik-effect/testkit/api/Broker.ts"
 import type { BrokerOptions } from "@chronik-effect/testkit/api/Options.ts"
 import type { Parsed } from "../../args/Command.ts"
 import type { ResolvedSettings } from "../../settings/Sources.ts"
+import { START_FLAGS } from "../../settings/StartFlags.ts"
 import { checkSettings, testingOptions } from "../../settings/TestingSettings.ts"
 import type { Mode } from "./Mode.ts"
 
 async function start(config: NodeConfigValues, options: BrokerOptions): Promise<RunningNode> {
   const gate = { isClosed: false, isReady: false }
-  const node = await startNode({ ...config, gate }, options).catch((cause: unknown) => {
+  const node = await startNode({ ...config, gate }, options, START_FLAGS).catch((cause: unknown) => {
     if (cause instanceof CliFailure) throw cause
     throw cause instanceof Error ? new CliFailure(cause.message, EXIT_FAILED, { cause }) : cause
   })

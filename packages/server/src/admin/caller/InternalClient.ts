@@ -56,9 +56,9 @@ export const makeInternalClient = Effect.fnUntraced(function* (user?: Requester,
       error.retriable || UNKNOWN.has(error.code) ? new Unavailable(fieldsOf(error)) : new InvalidInput(fieldsOf(error))
     )
   const describe = <A>(call: Call<A>) =>
-    Effect.catchTag(request(call), "InvalidInput", ({ message, code }) =>
+    Effect.catchTag(request(call), "InvalidInput", ({ message, code, reason }) =>
       isDenial(code)
-        ? Effect.fail(new Defect({ message, code }))
+        ? Effect.fail(new Defect({ message, code, ...(reason && { reason }) }))
         : Effect.andThen(Effect.logError(`An admin call failed: ${message}`), Effect.fail(new Defect({ message })))
     )
   const atThisNode: InternalClient["atThisNode"] = (call) => (own) =>

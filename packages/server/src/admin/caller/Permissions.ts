@@ -4,7 +4,9 @@
  * A user's Kafka requests and registry requests pass the broker's own checks in any case. For them, the table lets a
  * denial name the permission, and ends a stream that loses it. For all other calls, it is the only check.
  */
+
 import type { AdminRpc, Input } from "@chronik-effect/core/admin/AdminRpcs.ts"
+import type { AdminReason } from "@chronik-effect/core/model/AdminReason.ts"
 import { CLUSTER_NAME, cliNameOf, Operation, ResourceType } from "@chronik-effect/core/security/Acl.ts"
 import type { Authorizer, Requester } from "@chronik-effect/core/security/Authorizer.ts"
 import { principalText } from "@chronik-effect/core/security/Principal.ts"
@@ -191,3 +193,11 @@ export const denialMessage = ({ principal }: Requester, need: Need, hasAuthorize
     : "This call needs an ACL, but the node has no authorizer. Use the admin key, or set authorizer.class.name=standard."
   return `${principalText(principal)} lacks the permission "${operation}" on the ${what}. ${remedy}`
 }
+
+export const denialReason = ({ principal }: Requester, need: Need): AdminReason => ({
+  _tag: "permission-denied",
+  principal: principalText(principal),
+  operation: cliNameOf(Operation, need.operation),
+  resourceType: cliNameOf(ResourceType, need.resourceType),
+  resource: need.name
+})

@@ -2,7 +2,9 @@
  * Authenticates a user at the admin port. Passwords and tokens are those of one SASL listener: the schema registry's, or
  * else the first. Client certificates are those of the first listener with TLS.
  */
+
 import { clientAuthOf } from "@chronik-effect/core/config/ListenerConfig.ts"
+import type { AdminReason } from "@chronik-effect/core/model/AdminReason.ts"
 import type { Requester } from "@chronik-effect/core/security/Authorizer.ts"
 import { NODE } from "@chronik-effect/core/security/Principal.ts"
 import { subjectOf } from "@chronik-effect/core/security/Subject.ts"
@@ -20,7 +22,10 @@ export interface AdminUser extends Requester, Identity {}
 
 const JWT = /^[\w-]+\.[\w-]+\.[\w-]*$/
 
-const reject = (message: string): Effect.Effect<never, Fault> => Effect.fail(fault(401, "Unauthorized", message))
+const reject = (reason: AdminReason, message: string): Effect.Effect<never, Fault> =>
+  Effect.fail(fault(401, "Unauthorized", message, reason))
+
+const NOT_OFFERED: AdminReason = { _tag: "login-not-offered" }
 
 export const saslListenerOf = ({ listeners, broker }: NodeConfigShape): ListenerSetting | undefined => {
   const withSasl = listeners.filter(({ protocol }) => usesSasl(protocol))
@@ -56,20 +61,31 @@ export const makeLogIn = (): LogIn => {
       const subject = withTls?.protocol === "SSL" ? subjectOf(claim.certificate) : undefined
       const principal = subject === undefined ? undefined : (yield* AdminPort).certificates?.principalOf(subject)
       if (principal !== undefined) return { principal, host, isValid: () => true }
-      return yield* reject("The client certificate identifies no user. Send a user's password, or the admin key.")
+      return yield* reject(
+        NOT_OFFERED,
+        "The client certificate identifies no user. Send a user's password, or the admin key."
+      )
     }
     const [listener, authenticator] = [saslListenerOf(config), yield* CurrentAuthenticator]
     if (listener === undefined || authenticator === undefined) {
-      return yield* reject("This node has no listener with SASL, so it accepts no users and requires its admin key.")
+      return yield* reject(
+        NOT_OFFERED,
+        "This node has no listener with SASL, so it accepts no users and requires its admin key."
+      )
     }
     const hasCertificate = listener === withTls && clientCertificateOf(request) !== undefined
     if (clientAuthOf(config.broker, listener) === "required" && !hasCertificate) {
-      return yield* reject(`The users of the listener ${listener.name} also need a client certificate.`)
+      return yield* reject(
+        { _tag: "certificate-required" },
+        `The users of the listener ${listener.name} also need a client certificate.`
+      )
     }
+    const rejected: AdminReason = { _tag: "token" in claim ? "token-rejected" : "password-rejected" }
     const identity = yield* Effect.catch(authenticator.logIn(listener.name, claim), ({ message, reason }) =>
-      Effect.andThen(warn(host, reason), reject(message))
+      Effect.andThen(warn(host, reason), reject(rejected, message))
     )
-    if (identity.principal.type === NODE) return yield* reject("A node's login does not work at the admin port.")
+    if (identity.principal.type === NODE)
+      return yield* reject(rejected, "A node's login does not work at the admin port.")
     if (!hasWarnedOfPlainHttp && !isLoopback(host) && !isEncrypted(request)) {
       hasWarnedOfPlainHttp = true
       yield* Effect.logWarning(

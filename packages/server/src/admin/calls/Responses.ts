@@ -1,5 +1,8 @@
 /** The request bodies and the plain JSON responses of the admin port. */
+
 import { repeatedKeyProblem } from "@chronik-effect/core/base/JsonKeys.ts"
+import type { AdminReason } from "@chronik-effect/core/model/AdminReason.ts"
+import type { Reason } from "@chronik-effect/core/model/Reason.ts"
 import { ByteSize, Effect, Stream } from "effect"
 import { MaxBodySize } from "effect/http/HttpIncomingMessage"
 import type { HttpServerRequest } from "effect/http/HttpServerRequest"
@@ -17,11 +20,20 @@ export interface Fault {
   readonly message: string
   /** Kafka's name for the error, if the broker returned one. */
   readonly code?: string | undefined
+  readonly reason?: Reason | undefined
   /** For status 405, the methods that the path accepts. */
   readonly allow?: string
 }
 
-export const fault = (status: number, _tag: string, message: string): Fault => ({ status, _tag, message })
+export const fault = (status: number, _tag: string, message: string, reason?: AdminReason): Fault => ({
+  status,
+  _tag,
+  message,
+  reason
+})
+
+/** Returns the error as a client receives it. */
+export const errorBodyOf = ({ _tag, message, code, reason }: Fault): object => ({ _tag, message, code, reason })
 
 export const wrongMethod = (allow: string, message: string): Effect.Effect<never, Fault> =>
   Effect.fail({ ...fault(405, "InvalidInput", message), allow })
@@ -69,14 +81,9 @@ export const json = (value: unknown): string => `${JSON.stringify(value)}\n`
 export const reply = (value: unknown, status = 200): HttpServerResponse.HttpServerResponse =>
   HttpServerResponse.text(json(value), { status, headers: HEADERS, contentType: "application/json; charset=utf-8" })
 
-export const replyWithFault = ({
-  status,
-  _tag,
-  message,
-  code,
-  allow
-}: Fault): HttpServerResponse.HttpServerResponse => {
-  const response = reply({ _tag, message, code }, status)
+export const replyWithFault = (failure: Fault): HttpServerResponse.HttpServerResponse => {
+  const { status, allow } = failure
+  const response = reply(errorBodyOf(failure), status)
   if (allow !== undefined) return HttpServerResponse.setHeader(response, "allow", allow)
   return status === 401 ? HttpServerResponse.setHeader(response, "www-authenticate", "Bearer") : response
 }

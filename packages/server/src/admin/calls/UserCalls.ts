@@ -8,6 +8,7 @@
 import type { RegistryTransport } from "@chronik-effect/client/registry/RegistryTransport.ts"
 import { type AdminError, Forbidden, Unauthorized, withDenials } from "@chronik-effect/core/admin/AdminErrors.ts"
 import { type AdminRpc, AdminRpcs } from "@chronik-effect/core/admin/AdminRpcs.ts"
+import type { AdminReason } from "@chronik-effect/core/model/AdminReason.ts"
 import { principalText } from "@chronik-effect/core/security/Principal.ts"
 import { Clock, Context, Effect, Queue, type Scope, Stream } from "effect"
 import { RpcGroup, RpcSchema } from "effect/rpc"
@@ -15,7 +16,16 @@ import { AccessControl, type NodeAccess } from "../../access/AccessControl.ts"
 import { MetadataStore } from "../../metadata/MetadataStore.ts"
 import { RegistryPort } from "../../network/RegistryPort.ts"
 import { isDenial } from "../caller/InternalClient.ts"
-import { allowsOf, CONTROL, denialMessage, furtherNeedsOf, INSPECT, type Need, needsOf } from "../caller/Permissions.ts"
+import {
+  allowsOf,
+  CONTROL,
+  denialMessage,
+  denialReason,
+  furtherNeedsOf,
+  INSPECT,
+  type Need,
+  needsOf
+} from "../caller/Permissions.ts"
 import { type HandlerServices, handlersFor } from "../handlers/AdminHandlers.ts"
 import { nodeRegistry } from "../handlers/NodeRegistry.ts"
 import type { OpenStreams } from "../handlers/RecordHandlers.ts"
@@ -33,15 +43,19 @@ export const demand = Effect.fnUntraced(function* (
   needs: ReadonlyArray<Need>
 ): Effect.fn.Return<void, Denied, AccessControl> {
   if (!user.isValid() || (user.expiresMs ?? Number.POSITIVE_INFINITY) <= (yield* Clock.currentTimeMillis)) {
-    const message = `${principalText(user.principal)} was removed, has a new password, or has an expired token.`
-    return yield* new Unauthorized({ message })
+    const reason = { _tag: "credentials-revoked", principal: principalText(user.principal) } satisfies AdminReason
+    const message = `${reason.principal} was removed, has a new password, or has an expired token.`
+    return yield* new Unauthorized({ message, reason })
   }
   const { authorizer, audit } = yield* AccessControl
   const allows = allowsOf(authorizer, user)
   const missing = needs.find((need) => !allows(need))
   if (missing === undefined) return
   audit?.logDenial(user, `admin.${tag}`, missing)
-  return yield* new Forbidden({ message: denialMessage(user, missing, authorizer !== undefined) })
+  return yield* new Forbidden({
+    message: denialMessage(user, missing, authorizer !== undefined),
+    reason: denialReason(user, missing)
+  })
 })
 
 /** Repeats a check after each change of the metadata, and when the user's token expires. */
@@ -89,14 +103,14 @@ const prepare = Effect.fnUntraced(function* <Result>(tag: AdminRpc["_tag"], inpu
     Effect.tap(send!(request, user), ({ status }) => Effect.sync(() => (registryStatus = status)))
   const handlers = yield* handlersFor(user, known && { ...known, transport }, streams)
   const explain = (error: AdminError): Effect.Effect<never, AdminError | Denied> => {
-    const { _tag, code, message } = error
+    const { _tag, code, message, reason } = error
     if (!isDenial(code)) {
       return Effect.fail(_tag === "InvalidInput" && registryStatus === 403 ? new Forbidden({ message }) : error)
     }
     const needs = furtherNeedsOf(tag, input)
     const further = needs ? ` The call needs ${needs}.` : ""
     const text = `${principalText(user.principal)} lacks a permission.${further} ${message}`
-    return Effect.andThen(check, Effect.fail(new Forbidden({ message: text, code })))
+    return Effect.andThen(check, Effect.fail(new Forbidden({ message: text, code, ...(reason && { reason }) })))
   }
   return { result: (handlers[tag] as (input: unknown) => Result)(input), explain, revoked: watch(user, check) }
 })

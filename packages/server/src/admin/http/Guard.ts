@@ -19,7 +19,11 @@ import { type Fault, fault } from "../calls/Responses.ts"
 /** The loopback host names. */
 const LOOPBACK_HOST = /^(localhost|127(\.\d{1,3}){3}|\[::1\])(:\d+)?$/i
 
-const forbidden = (message: string): Fault => fault(403, "Forbidden", message)
+const forbidden = (_tag: "origin-not-allowed" | "host-not-allowed", message: string): Fault =>
+  fault(403, "Forbidden", message, { _tag })
+
+const unauthorized = (_tag: "key-required" | "key-rejected", message: string): Fault =>
+  fault(401, "Unauthorized", message, { _tag })
 
 /**
  * Returns the host of an origin. The scheme is ignored, because the page may be served over https by a proxy that
@@ -40,7 +44,10 @@ const CONSOLE_HEADER = "x-chronik-console"
 const rejectCrossOrigin = (headers: Headers, isPublic: boolean, hasKey: boolean): Fault | undefined => {
   if (isPublic && followsLink(headers)) return undefined
   const { host, origin, "sec-fetch-site": site } = headers
-  const crossOrigin = forbidden(`Cross-origin requests from ${origin ?? "another site"} are not allowed.`)
+  const crossOrigin = forbidden(
+    "origin-not-allowed",
+    `Cross-origin requests from ${origin ?? "another site"} are not allowed.`
+  )
   if (site === "cross-site" || site === "same-site") return crossOrigin
   if (origin === undefined || hostOf(origin) === host) return undefined
   // Browsers send `Sec-Fetch-Site` only over HTTPS and to localhost.
@@ -48,6 +55,7 @@ const rejectCrossOrigin = (headers: Headers, isPublic: boolean, hasKey: boolean)
   // A proxy has replaced `Host`, so only the origin can show DNS rebinding. With HTTPS, the certificate prevents it.
   if (hasKey || origin.startsWith("https://") || !isForeignHost(hostOf(origin), [])) return undefined
   return forbidden(
+    "origin-not-allowed",
     `The admin port has no key, so it rejects ${origin}, which could be DNS rebinding. Start the node with ` +
       "--admin-key-file, or let the proxy use HTTPS."
   )
@@ -73,30 +81,39 @@ export const makeGuard = ({ host = "localhost", key, metricsKey, generated }: Ad
   const needsKey = { public: false, metrics: !isLocal || metricsKey !== undefined, private: ofAdmin.length > 0 }
   const where =
     key === undefined ? " The node generated the key: see admin.key in its data directory, or its startup output." : ""
-  const keyProblem = (headers: Headers, exposure: Exposure): string | undefined => {
+  const keyProblem = (headers: Headers, exposure: Exposure): Fault | undefined => {
     const given = /^Bearer +(\S+) *$/i.exec(headers.authorization ?? "")?.[1]
     const hash = hashOf(new TextEncoder().encode(given))
     const isGiven = (one: Uint8Array): boolean => given !== undefined && sameHash(hash, one)
     if (ofAdmin.some(isGiven)) return undefined
-    if (ofMetrics.some(isGiven)) return exposure === "metrics" ? undefined : "The metrics key opens only /metrics."
-    if (exposure === "metrics" && metricsKey !== undefined) {
-      return "/metrics requires the metrics key or the admin key, in the header Authorization: Bearer KEY."
+    if (ofMetrics.some(isGiven)) {
+      return exposure === "metrics" ? undefined : unauthorized("key-rejected", "The metrics key opens only /metrics.")
     }
-    return given === undefined
-      ? "This node requires its admin key or a user. Pass --admin-key-file or --user, or send the header " +
-          `Authorization: Bearer KEY, or Basic credentials.${where}`
-      : "This is not the admin key of this node."
+    const tag = given === undefined ? "key-required" : "key-rejected"
+    if (exposure === "metrics" && metricsKey !== undefined) {
+      return unauthorized(
+        tag,
+        "/metrics requires the metrics key or the admin key, in the header Authorization: Bearer KEY."
+      )
+    }
+    return unauthorized(
+      tag,
+      given === undefined
+        ? "This node requires its admin key or a user. Pass --admin-key-file or --user, or send the header " +
+            `Authorization: Bearer KEY, or Basic credentials.${where}`
+        : "This is not the admin key of this node."
+    )
   }
   return (headers, exposure) => {
     const page = rejectCrossOrigin(headers, exposure === "public", needsKey.private)
     if (page !== undefined) return page
     if (isLocal && !LOOPBACK_HOST.test(headers.host ?? "")) {
       return forbidden(
+        "host-not-allowed",
         `The request's Host header is "${headers.host ?? ""}", but without --admin-key-file the admin port ` +
           "accepts only localhost."
       )
     }
-    const problem = needsKey[exposure] ? keyProblem(headers, exposure) : undefined
-    return problem === undefined ? undefined : fault(401, "Unauthorized", problem)
+    return needsKey[exposure] ? keyProblem(headers, exposure) : undefined
   }
 }

@@ -1,9 +1,9 @@
 /**
  * `/api/<Call>`: serves an admin call as plain JSON, for curl and web pages.
  *
- * The body is the call's result, or NDJSON for a stream. An error is `{ "_tag", "message", "code"? }` with a matching HTTP
- * status. A stream that fails after its response has started ends with the line `{ "failed": … }`. Blank lines are
- * keep-alives.
+ * The body is the call's result, or NDJSON for a stream. An error is `{ "_tag", "message", "code"?, "reason"? }` with a
+ * matching HTTP status. A stream that fails after its response has started ends with the line `{ "failed": … }`. Blank
+ * lines are keep-alives.
  */
 
 import type { AdminError, Forbidden, Unauthorized } from "@chronik-effect/core/admin/AdminErrors.ts"
@@ -14,7 +14,7 @@ import type { HttpServerRequest } from "effect/http/HttpServerRequest"
 import type { HttpServerResponse } from "effect/http/HttpServerResponse"
 import { type Rpc, type RpcMessage, RpcSchema } from "effect/rpc"
 import type { AdminCalls, Caller, CallGroup } from "../calls/AdminCalls.ts"
-import { type Fault, fault, json, lines, reply } from "../calls/Responses.ts"
+import { errorBodyOf, type Fault, fault, json, lines, reply } from "../calls/Responses.ts"
 import { payloadOf } from "./JsonPayload.ts"
 
 /** A stream's headers are sent after this much idle time, so that the client knows that its request was accepted. */
@@ -70,9 +70,7 @@ export const callOverJson = Effect.fnUntraced(function* (
     Effect.timeoutOrElse({ duration: HEARTBEAT_MS, orElse: () => Effect.succeed("\n") })
   )
   return lines(
-    Stream.catch(Stream.fromEffectRepeat(next), ({ _tag, message, code }) =>
-      Stream.succeed(json({ failed: { _tag, message, code } }))
-    )
+    Stream.catch(Stream.fromEffectRepeat(next), (failure) => Stream.succeed(json({ failed: errorBodyOf(failure) })))
   )
 })
 
@@ -115,7 +113,7 @@ const outcomeOf = (exit: RpcMessage.ResponseExitEncoded["exit"]): Fault | { read
     return { ...error, status: STATUS[error._tag] }
   }
   if (exit.cause.every(({ _tag }) => _tag === "Interrupt")) {
-    return fault(503, "Unavailable", "The node canceled the call, because it is stopping.")
+    return fault(503, "Unavailable", "The node canceled the call, because it is stopping.", { _tag: "node-stopping" })
   }
   return fault(500, "Defect", "The call failed with an internal error. See the node's log for details.")
 }

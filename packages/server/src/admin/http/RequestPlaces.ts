@@ -4,9 +4,10 @@ import { REQUESTS_MAX } from "../../io/http/HttpPort.ts"
 import { RequestsInProgress } from "../../io/http/HttpServer.ts"
 import { type Fault, fault } from "../calls/Responses.ts"
 
-export const OVERLOADED: Fault = fault(
-  503,
-  "Unavailable",
+/** Released clients recognize these errors by their first words, in order to retry. */
+const overloaded = (message: string): Fault => fault(503, "Unavailable", message, { _tag: "overloaded" })
+
+export const OVERLOADED: Fault = overloaded(
   `The admin port has reached its limit of ${REQUESTS_MAX} requests and streams in progress. ` +
     "Close streams that are no longer needed, or try again in a moment."
 )
@@ -17,16 +18,12 @@ const ALL_USERS_MAX = REQUESTS_MAX - 16
 /** Above the limit per user, so that one client with an old password does not lock out the other users of a proxy. */
 const LOGINS_PER_HOST_MAX = 24
 
-const HOST_OVERLOADED: Fault = fault(
-  503,
-  "Unavailable",
+const HOST_OVERLOADED: Fault = overloaded(
   `The admin port has reached its limit of ${LOGINS_PER_HOST_MAX} logins in progress per host. ` +
     "Stop clients that send wrong passwords, or try again in a moment."
 )
 
-export const USER_OVERLOADED: Fault = fault(
-  503,
-  "Unavailable",
+export const USER_OVERLOADED: Fault = overloaded(
   `The admin port has reached its limit of ${PER_USER_MAX} requests and streams per user, or ${ALL_USERS_MAX} for ` +
     "all users. Close streams that are no longer needed, or try again in a moment."
 )

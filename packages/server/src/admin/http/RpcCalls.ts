@@ -59,8 +59,8 @@ export const callOverRpc = Effect.fnUntraced(function* (
 })
 
 const overloaded = ({ id }: RpcMessage.RequestEncoded, user: string | undefined): RpcMessage.FromServerEncoded => {
-  const { _tag, message } = user === undefined ? OVERLOADED : USER_OVERLOADED
-  const error = { _tag, message }
+  const { _tag, message, reason } = user === undefined ? OVERLOADED : USER_OVERLOADED
+  const error = { _tag, message, reason }
   return { _tag: "Exit", requestId: id, exit: { _tag: "Failure", cause: [{ _tag: "Fail", error }] } }
 }
 
