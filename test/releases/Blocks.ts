@@ -34,6 +34,7 @@ const RULES: ReadonlyArray<readonly [RegExp, Treatment]> = [
   [/^(test|it)[.(]/m, { kind: "vitest" }],
   [/broker\.group\(|^const \[sent\] = /m, compiles("it waits for the reader's own service")],
   [/^docs\/(testing\/|security\.md)|^(?![\s\S]*\nimport )/, { kind: "excerpt" }],
+  [/^README\.md(?![\s\S]*"kafkajs")[\s\S]*new Kafka\(/, { kind: "excerpt" }],
   [/^docs\/getting-started\.md[\s\S]*consumer\.run/, { kind: "node", until: "carol ordered a chair" }],
   [/^docs\/queue\.md[\s\S]*(SIGTERM|Effect\.never)/, { kind: "node", until: "alice@example.com" }]
 ]

@@ -1,4 +1,7 @@
-/** Upgrades all nodes under `--hold-upgrade`, returns them to the release, upgrades them again, and ends the hold. */
+/**
+ * Upgrades all nodes under `--hold-upgrade`, and returns them to the release. If today's format is newer, it then upgrades
+ * them again, and ends the hold.
+ */
 import assert from "node:assert/strict"
 import { readFileSync, rmSync } from "node:fs"
 import { join } from "node:path"
@@ -67,7 +70,8 @@ async function holdAndFinish(nodes: Nodes, old: Release, now: Release): Promise<
   await roll(nodes, now)
   await work("held", old)
   const held = await cluster("status", "-b", bootstrap)
-  assert.partialDeepStrictEqual(held.upgrade, { state: "held", format: old.format, targetFormat: now.format })
+  const state = old.format === now.format ? "none" : "held"
+  assert.partialDeepStrictEqual(held.upgrade, { state, format: old.format, targetFormat: now.format })
   const release = { version, format: now.format, directoryFormat: old.format, holdsUpgrade: true }
   assert.partialDeepStrictEqual(
     held.nodes,
@@ -75,6 +79,7 @@ async function holdAndFinish(nodes: Nodes, old: Release, now: Release): Promise<
   )
   await roll(nodes, old)
   await work("returned", old)
+  if (state === "none") return
 
   await roll(nodes, now)
   assert.deepEqual(await cluster("finish-upgrade", "--admin", address), { format: now.format, changed: true })
@@ -88,9 +93,7 @@ export async function checkHold(checkout: string): Promise<void> {
   buildBundle()
   const releaseOf = async (entry: string): Promise<Release> => ({ entry, format: await formatWrittenBy(entry) })
   const [old, now] = [await releaseOf(join(checkout, "packages/cli/dist/main.cjs")), await releaseOf(PATHS.bundle)]
-  if (old.format < RETURN_FORMAT || old.format === now.format) {
-    return console.log(`An upgrade from format ${old.format} to format ${now.format} has no hold.`)
-  }
+  if (old.format < RETURN_FORMAT) return console.log(`An upgrade from format ${old.format} has no hold.`)
   for (const count of [1, NODES] as const) {
     const archive = temporaryDirectory()
     const args = ["--archive", archive, "--set", "broker.session.timeout.ms=9000"]
@@ -99,7 +102,7 @@ export async function checkHold(checkout: string): Promise<void> {
     const nodes = await Nodes.make({ links: false, admin: true, count, args, entry: old.entry })
     try {
       await holdAndFinish(nodes, old, now)
-      console.log(`${count === 1 ? "A single node" : "A cluster"} returned from a hold, and then finished its upgrade.`)
+      console.log(`${count === 1 ? "A single node" : "A cluster"} returned to format ${old.format} from a hold.`)
     } catch (error) {
       await reportStall(String(error))
       for (const [index, { output }] of nodes.processes.entries())

@@ -132,7 +132,8 @@ function printCounts(blocks: ReadonlyArray<Block>): void {
 
 export async function checkManual(checkout: string, project: string): Promise<void> {
   const blocks = blocksOf(checkout)
-  assert(ofKind(blocks, "node").length > 0, `Found no programs in the manual of ${checkout}.`)
+  const programs = [...ofKind(blocks, "node"), ...ofKind(blocks, "excerpt")]
+  assert(programs.length > 0, `Found no programs in the manual of ${checkout}.`)
   printCounts(blocks)
   const cwd = makeModuleFolder(join(project, "manual"))
   // Jest has its own globals, and ts-jest checks the types.
@@ -159,7 +160,7 @@ export async function checkManual(checkout: string, project: string): Promise<vo
   await runPrograms(cwd, ofKind(blocks, "node")).catch(keep)
   await run(process.execPath, [TSC], { cwd }).catch(keep)
   if (blocks.some(({ treatment }) => ["vitest", "excerpt"].includes(treatment.kind))) await runner(cwd, "vitest", "run")
-  await runner(jest, "jest", "--runInBand", `--testTimeout=${LIMIT_MS}`)
+  if (ofKind(blocks, "jest").length > 0) await runner(jest, "jest", "--runInBand", `--testTimeout=${LIMIT_MS}`)
   if (hasPlaywright) await runner(cwd, "playwright", "test", ".spec.", `--timeout=${LIMIT_MS}`)
   if (failures.length > 0) throw new AggregateError(failures, "Programs in the release's manual no longer work.")
 }

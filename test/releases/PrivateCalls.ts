@@ -56,7 +56,7 @@ async function runCommands(entry: string, source: Nodes, archive: string, target
   assert.match(await command(...reset), /restarts at offset 0.*Nothing has changed/s)
   assert.match(await command(...reset, "--execute"), /has been reset/)
   // The command of 4fcd69e moves no groups.
-  if (entry === PATHS.bundle) assert.equal(await committed("lost"), 0)
+  if (!entry.includes("4fcd69e")) assert.equal(await committed("lost"), 0)
 }
 
 export async function checkPrivateCalls(checkout: string): Promise<void> {

@@ -4,7 +4,8 @@
  */
 import { spawnSync } from "node:child_process"
 import { cpSync, readFileSync, writeFileSync } from "node:fs"
-import { join } from "node:path"
+import { join, relative } from "node:path"
+import { packageOf } from "./Checkout.ts"
 import { type Export, exportsOf } from "./Exports.ts"
 import { makeModuleFolder, TSC } from "./Project.ts"
 
@@ -44,8 +45,9 @@ function assignmentsOf({ entry, name, kind, arity, members }: Export): ReadonlyA
 /** `tsc` takes two packages of the same name and version for one. */
 function installAsReleased(checkout: string, project: string): void {
   const folder = join(project, "node_modules/released")
-  cpSync(join(checkout, "packages/cli/dist"), join(folder, "packages/cli/dist"), { recursive: true })
-  const manifest = JSON.parse(readFileSync(join(checkout, "package.json"), "utf8"))
+  const dist = join(checkout, "packages/cli/dist")
+  cpSync(dist, join(folder, relative(packageOf(checkout), dist)), { recursive: true })
+  const manifest = JSON.parse(readFileSync(join(packageOf(checkout), "package.json"), "utf8"))
   writeFileSync(join(folder, "package.json"), JSON.stringify({ ...manifest, name: "released" }))
 }
 

@@ -11,7 +11,7 @@ import { tmpdir } from "node:os"
 import { join } from "node:path"
 import { parseArgs } from "node:util"
 import { hasRunnableGuides } from "./Blocks.ts"
-import { checkoutOf } from "./Checkout.ts"
+import { checkoutOf, hasClusters } from "./Checkout.ts"
 import { RELEASES } from "./Commits.ts"
 import { checkHold } from "./Hold.ts"
 import { checkManual } from "./Manual.ts"
@@ -19,6 +19,7 @@ import { missingNames, RECORD_COMMAND, readList, writeList } from "./NameList.ts
 import { checkPrivateCalls } from "./PrivateCalls.ts"
 import { installProject } from "./Project.ts"
 import { type Group, publicNames } from "./PublicNames.ts"
+import { checkScripts } from "./Scripts.ts"
 import { checkTypes } from "./Types.ts"
 
 async function runScript(path: string, ...args: ReadonlyArray<string>): Promise<void> {
@@ -38,6 +39,11 @@ async function checkNames(checkout: string): Promise<void> {
 /** `project` installs the packed package on its first call. */
 type Part = (checkout: string, project: () => Promise<string>) => Promise<void>
 
+const withClusters =
+  (part: Part): Part =>
+  async (checkout, project) =>
+    hasClusters(checkout) ? part(checkout, project) : console.log("This release has no clusters.")
+
 const PARTS: Readonly<Record<string, Part>> = {
   names: checkNames,
   types: async (checkout, project) => checkTypes(checkout, await project()),
@@ -49,8 +55,9 @@ const PARTS: Readonly<Record<string, Part>> = {
     existsSync(join(checkout, "examples"))
       ? runScript("../install/examples.ts", "--from", join(checkout, "examples"))
       : console.log("This release has no examples."),
-  upgrade: (checkout) => runScript("rollingUpgrade.ts", checkout),
-  hold: checkHold,
+  scripts: checkScripts,
+  upgrade: withClusters((checkout) => runScript("rollingUpgrade.ts", checkout)),
+  hold: withClusters(checkHold),
   calls: checkPrivateCalls,
   queue: (checkout) => runScript("queueDeploy.ts", checkout)
 }
