@@ -5,6 +5,7 @@
  * A broker without such a report, such as Apache Kafka, is assessed from the metadata alone.
  */
 
+import { type Condition, conditionOf } from "@chronik-effect/core/conditions/Conditions.ts"
 import {
   type NodeRelease,
   type Survey,
@@ -16,12 +17,13 @@ import { type DiskUse, HEALTH_KEY, type HealthItem } from "@chronik-effect/core/
 import { DescribeConfigsApi } from "@chronik-effect/core/protocol/messages/32_DescribeConfigs.ts"
 import { DescribeLogDirsApi } from "@chronik-effect/core/protocol/messages/35_DescribeLogDirs.ts"
 import * as Effect from "effect/Effect"
-import { type ClusterStatus, clusterStatus, type NodeStatus, type PartitionStatus } from "../admin/ClusterAdmin.ts"
+import { type ClusterStatus, clusterStatus, type NodeStatus } from "../admin/ClusterAdmin.ts"
 import { RESOURCE_TYPES } from "../admin/ConfigAdmin.ts"
 import { brokerError, type ClientError, clientError } from "../connection/ClientError.ts"
 import type { Connection } from "../connection/Connection.ts"
 import type { KafkaClient } from "../connection/KafkaClient.ts"
 import { type ArchiveHealth, archiveHealth } from "./ArchiveHealth.ts"
+import { clusterConditions, type PartitionTrouble, problemConditions, troubleOf } from "./ClusterConditions.ts"
 import { clusterWarnings } from "./ClusterWarnings.ts"
 
 export interface NodeProblem {
@@ -33,17 +35,15 @@ export interface NodeProblem {
   readonly partition?: number
 }
 
-export interface PartitionTrouble extends PartitionStatus {
-  /** Whether the partition rejects writes. A partition without a leader does. */
-  readonly rejectsWrites: boolean
-  readonly behind: ReadonlyArray<number>
-}
+export type { PartitionTrouble }
 
 export interface ClusterHealth extends ClusterStatus {
   /** A node that returned no report has no `disk` and no `release`. An older node's `release` is null. */
   readonly nodes: ReadonlyArray<NodeStatus & { readonly disk?: DiskUse; readonly release?: NodeRelease | null }>
   /** Whether there is a controller, no node has a problem, and every replica has caught up. */
   readonly healthy: boolean
+  /** All lasting conditions. The fields below describe some of them in other forms. */
+  readonly conditions: ReadonlyArray<Condition>
   readonly problems: ReadonlyArray<NodeProblem>
   readonly trouble: ReadonlyArray<PartitionTrouble>
   /** Nodes whose report this client is not authorized to read. That requires DescribeConfigs on the cluster. */
@@ -119,56 +119,61 @@ const withReleases = (
   return { nodes: described, upgrade: { ...status, unknown } }
 }
 
-const DOWN = "The controller receives no heartbeats from it. Start the node, or check its log and its network."
+/** Takes a condition that belongs to a node. */
+export const nodeProblemOf = ({ node, code, message, reason: { topic, partition } }: Condition): NodeProblem => ({
+  node: node!,
+  kind: code,
+  message,
+  ...(typeof topic === "string" && { topic }),
+  ...(typeof partition === "number" && { partition })
+})
+
+const unreadCondition = ({ node, host, port }: NodeStatus, { code, message }: ClientError): Condition =>
+  code === ErrorCode.CLUSTER_AUTHORIZATION_FAILED
+    ? conditionOf({ _tag: "unchecked" }, node)
+    : conditionOf({ _tag: "unreachable", address: `${host}:${port}`, cause: message }, node)
 
 export const clusterHealth: (client: KafkaClient) => Effect.Effect<ClusterHealth, ClientError> = Effect.fnUntraced(
   function* (client) {
     const status = yield* clusterStatus(client)
-    const reports = yield* Effect.forEach(status.nodes, (node) => requestReport(client, node), {
+    const results = yield* Effect.forEach(status.nodes, (node) => requestReport(client, node), {
       concurrency: NODES_AT_ONCE
     })
-    const problems: Array<NodeProblem> = []
-    const unchecked: Array<number> = []
-    const reported = new Map<string, Extract<HealthItem, { readonly item: "partition" }>>()
-    for (const [i, { node, alive, host, port }] of status.nodes.entries()) {
-      const report = reports[i]!
-      const before = problems.length
-      for (const found of report._tag === "Success" ? report.success : []) {
-        if (found.item === "partition") reported.set(`${node}/${found.partition}/${found.topic}`, found)
-        if (found.item !== "problem") continue
-        const { item: _, ...problem } = found
-        problems.push({ node, ...problem })
-      }
-      if (!alive && problems.length === before) problems.push({ node, kind: "down", message: DOWN })
-      if (!alive || report._tag === "Success") continue
-      const message = `Its health cannot be checked at ${host}:${port}. ${report.failure.message}`
-      if (report.failure.code === ErrorCode.CLUSTER_AUTHORIZATION_FAILED) unchecked.push(node)
-      else problems.push({ node, kind: "unreachable", message })
+    const reports = new Map<number, ReadonlyArray<HealthItem>>()
+    const unread: Array<Condition> = []
+    for (const [i, node] of status.nodes.entries()) {
+      const result = results[i]!
+      if (result._tag === "Success") reports.set(node.node, result.success)
+      else if (node.alive) unread.push(unreadCondition(node, result.failure))
     }
-    const trouble = status.partitions.flatMap((one): ReadonlyArray<PartitionTrouble> => {
-      const report = reported.get(`${one.leader}/${one.partition}/${one.topic}`)
-      const outOfSync = one.replicas.filter((node) => !one.inSync.includes(node))
-      const behind = [...new Set([...outOfSync, ...(report?.behind ?? [])])]
-      const rejectsWrites = one.leader < 0 || report?.rejectsWrites === true
-      return rejectsWrites || behind.length > 0 ? [{ ...one, rejectsWrites, behind }] : []
-    })
-    // Count `reported` too: if a partition's leader has changed since the metadata was read, its report is missing from
-    // `trouble`, but the cluster is still unhealthy.
-    const healthy = status.controller >= 0 && problems.length + trouble.length + reported.size === 0
-    const nodes = status.nodes.map((node, i) => {
-      const report = reports[i]!
-      const found = report._tag === "Success" ? report.success.find((one) => one.item === "disk") : undefined
+    const problems = [...problemConditions(status, reports), ...unread.filter(({ code }) => code === "unreachable")]
+      .map(nodeProblemOf)
+      .sort((a, b) => a.node - b.node)
+    const unchecked = unread.filter(({ code }) => code === "unchecked").map(({ node }) => node!)
+    const trouble = troubleOf(status, reports)
+    // If a partition's leader has changed since the metadata was read, its report is missing from `trouble`, but the
+    // cluster is still unhealthy.
+    const reportsTrouble = [...reports.values()].some((report) => report.some(({ item }) => item === "partition"))
+    const healthy = status.controller >= 0 && problems.length + trouble.length === 0 && !reportsTrouble
+    const nodes = status.nodes.map((node) => {
+      const found = reports.get(node.node)?.find((one) => one.item === "disk")
       if (found === undefined) return node
       const { item: _, ...disk } = found
       return { ...node, disk }
     })
-    const responses = reports.flatMap((report, i) =>
-      report._tag === "Success" ? [[status.nodes[i]!.node, report.success] as const] : []
-    )
-    const archive = archiveHealth(new Map(responses), status.controller)
-    const releases = withReleases(nodes, new Map(responses))
-    const warnings = clusterWarnings(new Map(responses), status.controller)
+    const conditions = clusterConditions(status, reports, unread)
+    const archive = archiveHealth(reports, status.controller)
+    const warnings = clusterWarnings(reports, status.controller)
     const optional = { ...(archive && { archive }), ...(warnings.length > 0 && { warnings }) }
-    return { ...status, ...releases, healthy, problems, trouble, unchecked, ...optional }
+    return {
+      ...status,
+      ...withReleases(nodes, reports),
+      healthy,
+      conditions,
+      problems,
+      trouble,
+      unchecked,
+      ...optional
+    }
   }
 )

@@ -1,38 +1,34 @@
 /** Combines the nodes' health reports into warnings: conditions that an operator should know, even in a healthy cluster. */
+import { type Condition, conditionOf } from "@chronik-effect/core/conditions/Conditions.ts"
+import { mergedByNodes } from "@chronik-effect/core/conditions/Lists.ts"
 import type { HealthItem } from "@chronik-effect/core/node/HealthReport.ts"
+import { reportedCondition } from "../compatibility/HealthItems.ts"
 
-type Reported = HealthItem & { readonly node: number }
+/** The health reports of the nodes that have responded. */
+export type Reports = ReadonlyMap<number, ReadonlyArray<HealthItem>>
 
-const nodesOf = (items: ReadonlyArray<Reported>): string =>
-  `${items.length === 1 ? "node" : "nodes"} ${items.map(({ node }) => node).join(", ")}`
-
-export const clusterWarnings = (
-  reports: ReadonlyMap<number, ReadonlyArray<HealthItem>>,
-  controller: number
-): ReadonlyArray<string> => {
-  const items = [...reports].flatMap(([node, report]) => report.map((one): Reported => ({ ...one, node })))
-  const own = items.filter((one) => one.item === "warning")
-  const byMessage = Map.groupBy(own, ({ message }) => message)
-  const warnings = Array.from(byMessage, ([message, alike]) => `On ${nodesOf(alike)}: ${message}`)
-
-  const sessions = items.filter((one) => one.item === "session")
-  const byTimeout = Map.groupBy(sessions, ({ timeoutMs }) => timeoutMs)
-  if (byTimeout.size > 1) {
-    const values = Array.from(byTimeout, ([timeoutMs, alike]) => `${timeoutMs} on ${nodesOf(alike)}`)
-    warnings.push(
-      `broker.session.timeout.ms is ${values.join(" and ")}. The failover time then depends on which node is the ` +
-        "controller. Start all nodes with the same value."
-    )
-  }
+const sessionConditions = (reports: Reports, controller: number): ReadonlyArray<Condition> => {
+  const sessions = [...reports].flatMap(([node, report]) =>
+    report.filter((one) => one.item === "session").map((one) => ({ ...one, node }))
+  )
+  const values = Array.from(
+    Map.groupBy(sessions, ({ timeoutMs }) => timeoutMs),
+    ([timeoutMs, alike]) => ({ timeoutMs, nodes: alike.map(({ node }) => node) })
+  )
   // The other nodes repeat the controller's extension, which helps if the controller itself is frozen.
-  const current = sessions.find(({ node }) => node === controller) ?? sessions[0]
-  if (current !== undefined && current.extensionMs > 0) {
-    const { timeoutMs, extensionMs } = current
-    warnings.push(
-      `A node was recently silent but had not failed, so a frozen or unreachable node now keeps its partitions for ` +
-        `${timeoutMs + extensionMs} ms instead of ${timeoutMs} ms. The timeout recovers by itself. If this warning ` +
-        "stays, look for an overloaded host."
-    )
-  }
-  return warnings
+  const { timeoutMs = 0, extensionMs = 0 } = sessions.find(({ node }) => node === controller) ?? sessions[0] ?? {}
+  return [
+    ...(values.length > 1 ? [conditionOf({ _tag: "session-timeouts-differ", values })] : []),
+    ...(extensionMs > 0 ? [conditionOf({ _tag: "session-extended", timeoutMs, extensionMs })] : [])
+  ]
 }
+
+export const warningConditions = (reports: Reports, controller: number): ReadonlyArray<Condition> => [
+  ...[...reports].flatMap(([node, report]) =>
+    report.filter((one) => one.item === "warning").map((one) => reportedCondition(one, node))
+  ),
+  ...sessionConditions(reports, controller)
+]
+
+export const clusterWarnings = (reports: Reports, controller: number): ReadonlyArray<string> =>
+  mergedByNodes(warningConditions(reports, controller)).map(({ text }) => text)

@@ -1,10 +1,13 @@
 /** Admin calls for the whole cluster: its nodes, its problems and the placement of replicas. */
+
 import { Rpc } from "effect/rpc"
 import * as Schema from "effect/Schema"
 import { ArchiveStatus } from "../archive/Status.ts"
+import { SEVERITIES } from "../conditions/Row.ts"
 import { PROBLEM_KINDS } from "../model/Problem.ts"
 import { DescribeError, RequestError, ResourceError } from "./AdminErrors.ts"
 import { openLiterals } from "./Literals.ts"
+import { Reason } from "./Reasons.ts"
 
 export const PartitionProblem = Schema.Struct({
   topic: Schema.String,
@@ -63,6 +66,22 @@ export const NodeProblem = Schema.Struct({
   partition: Schema.optional(Schema.Int)
 })
 
+/** A state that lasts until something changes. docs/troubleshooting.md has a section for each code. */
+export const Condition = Schema.Struct({
+  /** The tag of the reason. Newer nodes may add codes. */
+  code: Schema.String,
+  /** `unknown` means that a check could not be made. */
+  severity: openLiterals(SEVERITIES),
+  reason: Reason,
+  /** The reason in words, which may change between releases. */
+  message: Schema.String,
+  remedy: Schema.String,
+  /** The node that has the condition. Absent if it belongs to the cluster. */
+  node: Schema.optional(Schema.Int),
+  /** The number of further conditions with this code and node that the list leaves out. */
+  omitted: Schema.optional(Schema.Int)
+})
+
 /**
  * Returns the cluster's health: its nodes, controller, problems, unhealthy partitions and reassignments in progress.
  */
@@ -76,6 +95,8 @@ export const Cluster = Rpc.make("Cluster", {
     partitions: Schema.Int,
     /** Whether `cluster status` reports the cluster as healthy. Older releases omit this field and `problems`. */
     healthy: Schema.optional(Schema.Boolean),
+    /** All lasting conditions, at most 20 per code and node. Not all affect `healthy`. Older releases omit this field. */
+    conditions: Schema.optional(Schema.Array(Condition)),
     /** The problems of unhealthy nodes, at most 1,000. */
     problems: Schema.optional(Schema.Array(NodeProblem)),
     /** The nodes whose problems are not included, because the user lacks `describe-configs` on the cluster. */

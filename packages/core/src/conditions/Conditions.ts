@@ -4,18 +4,23 @@
  * `doctor`, `cluster status`, the admin API, the metric `chronik_conditions`, the alert rules and
  * `docs/troubleshooting.md` all derive from it. `test/conditions` provokes and clears every code.
  */
+
 import { plainReason, type Reason } from "../model/Reason.ts"
 import { ARCHIVE_CONDITIONS, type ArchiveReason } from "./ArchiveConditions.ts"
+import { CLUSTER_CONDITIONS, type ClusterReason } from "./ClusterConditions.ts"
 import { NODE_CONDITIONS, type NodeReason } from "./NodeConditions.ts"
 import { PROBLEM_CONDITIONS, type ProblemReason } from "./ProblemConditions.ts"
 import type { Row, Rows, Severity } from "./Row.ts"
+import { SETTING_CONDITIONS, type SettingReason } from "./SettingConditions.ts"
 import { STORAGE_CONDITIONS, type StorageReason } from "./StorageConditions.ts"
 
-export type ConditionReason = ProblemReason | NodeReason | StorageReason | ArchiveReason
+export type ConditionReason = ProblemReason | ClusterReason | SettingReason | NodeReason | StorageReason | ArchiveReason
 export type ConditionCode = ConditionReason["_tag"]
 
 export const CONDITIONS: Rows<ConditionReason> = {
   ...PROBLEM_CONDITIONS,
+  ...CLUSTER_CONDITIONS,
+  ...SETTING_CONDITIONS,
   ...NODE_CONDITIONS,
   ...STORAGE_CONDITIONS,
   ...ARCHIVE_CONDITIONS
@@ -33,6 +38,8 @@ export interface Condition {
   readonly remedy: string
   /** The node that has the condition. Absent if it belongs to the cluster. */
   readonly node?: number
+  /** The number of further conditions with this code and node that the list leaves out. */
+  readonly omitted?: number
 }
 
 export const conditionOf = (reason: ConditionReason, node?: number): Condition => {

@@ -17,7 +17,7 @@ export interface Row<R extends Reason> {
   readonly remedy: string
   /** What failed, why, and what to do. It must be complete, because an older client shows nothing else. */
   readonly sentence: (reason: R) => string
-  /** The alerts in `monitoring/alerts.yml` that cover this fault with other metrics. Without any, a general alert does. */
+  /** The alerts in `monitoring/alerts.yml` that cover this fault with other metrics. If absent, a rule is generated. */
   readonly alerts?: ReadonlyArray<string>
   /** Set if only a client can find the condition, by comparing nodes or by its own attempts. No metric counts it. */
   readonly isFoundByClient?: true

@@ -6,7 +6,9 @@
  * key `HEALTH_KEY` by name, with one entry per item, each a JSON object. Other Kafka brokers return no entry for that
  * key.
  */
+
 import type { ArchiveStatus } from "../archive/Status.ts"
+import type { Condition } from "../conditions/Conditions.ts"
 import { countedReplicas } from "../metadata/Replicas.ts"
 import type { NodeRelease } from "../metadata/Upgrade.ts"
 import type { Problem } from "../model/Problem.ts"
@@ -58,8 +60,10 @@ export type HealthItem =
     }
   /** The node's `broker.session.timeout.ms`, and the time that false alarms have added to it. */
   | { readonly item: "session"; readonly timeoutMs: number; readonly extensionMs: number }
-  /** Unlike a problem, a warning leaves the node healthy. */
-  | { readonly item: "warning"; readonly message: string }
+  /** Unlike a problem, a warning leaves the node healthy. An older node sends only the message. */
+  | ({ readonly item: "warning"; readonly message: string } & Partial<Condition>)
+  /** A condition of the whole cluster, from the controller. Older clients ignore it, and look for such conditions themselves. */
+  | ({ readonly item: "condition" } & Condition)
   | ({ readonly item: "problem" } & Problem)
   | ({ readonly item: "partition"; readonly topic: string; readonly partition: number } & PartitionHealth)
 

@@ -1,11 +1,15 @@
 /** Builds this node's health report (`core/node/HealthReport`) from its current state, for `cluster status` and the metrics. */
+
+import { importReasons } from "@chronik-effect/core/conditions/ClusterConditions.ts"
+import { conditionOf } from "@chronik-effect/core/conditions/Conditions.ts"
+import { shortened } from "@chronik-effect/core/conditions/Lists.ts"
 import type { BrokerConfig } from "@chronik-effect/core/config/BrokerConfig.ts"
 import { plaintextWarnings } from "@chronik-effect/core/config/PeerTls.ts"
 import { rateOf, THROTTLED_RATES } from "@chronik-effect/core/config/ReassignmentThrottle.ts"
 import { heartbeatWarnings } from "@chronik-effect/core/config/SessionTimeout.ts"
+import { IMPORT_SOURCE } from "@chronik-effect/core/config/TopicConfig.ts"
 import type { MetadataImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
-import type { Problem } from "@chronik-effect/core/model/Problem.ts"
 import { type HealthItem, type PartitionHealth, partitionHealth } from "@chronik-effect/core/node/HealthReport.ts"
 import { desiredRole, nextVoterChange } from "@chronik-effect/core/node/VoterPlan.ts"
 import { Effect } from "effect"
@@ -14,19 +18,13 @@ import { NodeConfig } from "../config/NodeConfig.ts"
 import { monotonicMicros } from "../io/process/EventLoopTick.ts"
 import type { SharedLog } from "../metadata/MetadataLog.ts"
 import { MetadataStore } from "../metadata/MetadataStore.ts"
-import { NodeHealth } from "../observe/NodeHealth.ts"
+import { NodeHealth, problemOf, type WarningReason } from "../observe/NodeHealth.ts"
 import type { Observability } from "../observe/Observability.ts"
 import { ClusterPeers } from "../peer/PeerRpc.ts"
 import { Partitions } from "../replication/Partitions.ts"
 import { PartitionStores } from "../storage/log/PartitionStores.ts"
 import { Wal } from "../storage/wal/Wal.ts"
 import { Upgrade } from "./Upgrade.ts"
-
-const VOTERS_CHANGING: Problem = {
-  kind: "voters-changing",
-  message:
-    "The voters of the metadata log are changing, so the cluster may not tolerate a failure yet. Wait until the new voters have caught up."
-}
 
 /** Whether a voter change is pending. Only the leader of the metadata log knows the current voters. */
 const areVotersChanging = (log: SharedLog, image: MetadataImage, nodeId: number): boolean => {
@@ -61,7 +59,7 @@ export const makeHealthReport: Effect.Effect<
     const nowMs = msAt(monotonicMicros())
     const image = metadata.image()
     const isChanging = metadata.shared !== undefined && areVotersChanging(metadata.shared.log, image, nodeId)
-    const problems = isChanging ? [...health.all, VOTERS_CHANGING] : health.all
+    const problems = isChanging ? [...health.all, problemOf({ _tag: "voters-changing" })] : health.all
     const items = problems.map((problem): HealthItem => ({ item: "problem", ...problem }))
     const { isUnavailable } = health
     for (const { name: topic, partitions: all } of image.topics()) {
@@ -78,23 +76,39 @@ export const makeHealthReport: Effect.Effect<
   }
 })
 
-const throttleWarnings = (broker: BrokerConfig): ReadonlyArray<string> =>
-  [...THROTTLED_RATES.keys()].flatMap((name) => {
-    const rate = rateOf(broker.text(name))
-    if (rate === undefined) return []
-    return (
-      `${name} limits reassignments and rebuilds to ${rate} bytes per second. To remove the limit, run ` +
-      `"config alter broker --unset ${name}", with the node's ID after "broker" if it was set for one node.`
-    )
+const throttleReasons = (broker: BrokerConfig): ReadonlyArray<WarningReason> =>
+  [...THROTTLED_RATES.keys()].flatMap((config) => {
+    const bytesPerSecond = rateOf(broker.text(config))
+    return bytesPerSecond === undefined ? [] : { _tag: "reassignment-throttle", config, bytesPerSecond }
   })
 
-const ONLY_OWN_PEER =
-  "--peer names no other node, so a start with an empty disk could create a second cluster. Add the other nodes " +
-  "to --peer before the next start."
+const peerReasons = (config: NodeConfig["Service"], metadata: MetadataStore["Service"]): Array<WarningReason> => {
+  const broker = metadata.brokerConfig()
+  const reasons: Array<WarningReason> = []
+  if (plaintextWarnings(config.broker).length > 0) reasons.push({ _tag: "plaintext-peers" })
+  if (config.peers?.length === 1 && metadata.image().brokers.size > 1) reasons.push({ _tag: "only-own-peer" })
+  if (heartbeatWarnings(broker).length > 0) {
+    const timeoutMs = broker.integer("broker.session.timeout.ms")
+    reasons.push({ _tag: "short-session", timeoutMs, heartbeatMs: broker.integer("broker.heartbeat.interval.ms") })
+  }
+  return [...reasons, ...throttleReasons(broker)]
+}
 
-const warningItem = (message: string): HealthItem => ({ item: "warning", message })
+const itemsOf = (item: "warning" | "condition", reasons: ReadonlyArray<WarningReason>): ReadonlyArray<HealthItem> =>
+  shortened(reasons.map((reason) => conditionOf(reason))).map((condition) => ({ item, ...condition }))
 
-/** Reports what `client/health/ClusterWarnings` needs. A standalone node has neither a session nor reassignments. */
+/** Only the controller reports the unfinished imports, so that a client gets each of them once. */
+const importItems = (metadata: MetadataStore["Service"]): ReadonlyArray<HealthItem> => {
+  if (metadata.shared?.log.leads() === false) return []
+  const sources = new Map<string, string>()
+  for (const { name, configs } of metadata.image().topics()) {
+    const source = configs.get(IMPORT_SOURCE)
+    if (source) sources.set(name, source)
+  }
+  return itemsOf("condition", importReasons(sources))
+}
+
+/** Reports the conditions that leave the node healthy. A standalone node has neither a session nor reassignments. */
 export const makeWarningReport: Effect.Effect<
   () => ReadonlyArray<HealthItem>,
   never,
@@ -105,15 +119,13 @@ export const makeWarningReport: Effect.Effect<
   const health = yield* NodeHealth
   const peers = yield* ClusterPeers
   return (): ReadonlyArray<HealthItem> => {
-    const limits = health.limitWarnings().map(warningItem)
-    if (peers === undefined) return limits
-    const broker = metadata.brokerConfig()
-    const lacksPeers = config.peers?.length === 1 && metadata.image().brokers.size > 1
+    const imports = importItems(metadata)
+    if (peers === undefined) return [...itemsOf("warning", health.warnings), ...imports]
+    const timeoutMs = metadata.brokerConfig().integer("broker.session.timeout.ms")
     return [
-      ...limits,
-      ...[...plaintextWarnings(config.broker), ...(lacksPeers ? [ONLY_OWN_PEER] : [])].map(warningItem),
-      ...[...heartbeatWarnings(broker), ...throttleWarnings(broker)].map(warningItem),
-      { item: "session", timeoutMs: broker.integer("broker.session.timeout.ms"), extensionMs: peers.extension.ms }
+      ...itemsOf("warning", [...health.warnings, ...peerReasons(config, metadata)]),
+      ...imports,
+      { item: "session", timeoutMs, extensionMs: peers.extension.ms }
     ]
   }
 })

@@ -48,13 +48,11 @@ export class ProblemList {
   readonly #listeners = new Set<ProblemListener>()
   /** Whether a cluster node has yet to catch up after its start (`core/node/CatchUp`). Once false, it stays false. */
   isCatchingUp = false
-  /** Describes the limits that are nearly full. `handlers/configs/LimitUsage` sets it once their owners have started. */
-  limitWarnings: () => ReadonlyArray<string> = () => []
 
   /** Adds a condition until `clear` is called. It replaces the one with the same code, `topic` and `partition`. */
   raise(reason: ConditionReason): void {
     if (isProblem(reason)) this.report(problemOf(reason))
-    else this.#warnings.set(keyOf({ kind: (reason as ConditionReason)._tag, ...placeOf(reason) }), reason)
+    else this.#warnings.set(keyOf({ kind: reason._tag, ...placeOf(reason) }), reason)
   }
 
   /** Asks the source whenever the list is read, until the returned function is called. Such a condition cannot go stale. */

@@ -3,13 +3,16 @@
  */
 
 import { openListeners, type Reassignment } from "@chronik-effect/client/admin/ClusterAdmin.ts"
+import { withFewReplicas } from "@chronik-effect/client/health/ClusterConditions.ts"
 import {
   type ClusterHealth,
   clusterHealth,
   type NodeProblem,
   type PartitionTrouble
 } from "@chronik-effect/client/health/ClusterHealth.ts"
-import { fewReplicasRemedy } from "@chronik-effect/client/health/FewReplicas.ts"
+import { fewReplicasRemedy } from "@chronik-effect/core/conditions/ClusterConditions.ts"
+import { type ConditionCode, conditionOf } from "@chronik-effect/core/conditions/Conditions.ts"
+import { mergedByNodes, shortened } from "@chronik-effect/core/conditions/Lists.ts"
 import { SAFE_REPLICAS } from "@chronik-effect/core/metadata/Replicas.ts"
 import { nodeList } from "@chronik-effect/core/text/Plural.ts"
 import { sizeText } from "@chronik-effect/core/text/Units.ts"
@@ -19,7 +22,7 @@ import * as Effect from "effect/Effect"
 import type { Parsed } from "../../args/Command.ts"
 import { isSet } from "../../args/Flags.ts"
 import { withClient } from "../../connect/WithClient.ts"
-import { describeProblem, NO_CONTROLLER, nameOf, withFewReplicas } from "../../render/problems.ts"
+import { describeProblem, nameOf, renderCodes } from "../../render/problems.ts"
 import { renderTable } from "../../render/table.ts"
 import { releaseText, renderUpgrade } from "../../render/upgrade.ts"
 
@@ -51,7 +54,8 @@ export async function status(parsed: Parsed): Promise<number> {
     )
   } else {
     const lines = open.map(({ node, listener }) => `Node ${node} accepts unauthenticated clients on ${listener}.`)
-    print([...renderNodes(found), "", ...renderFindings(found), ...renderUpgrade(found), ...lines])
+    const codes = renderCodes(found.conditions.map(({ code }) => code))
+    print([...renderNodes(found), "", ...renderFindings(found), ...renderUpgrade(found), ...lines, ...codes])
   }
   return found.healthy ? 0 : EXIT_FAILED
 }
@@ -89,14 +93,30 @@ const NO_COPY =
   "If a partition stays without a leader although all nodes are up, its last copy may be in a previous data directory. " +
   'Start its node on that directory, or see "A partition that lost all replicas" in docs/failures.md.'
 
+/** The conditions that have their own lines, as the nodes' problems do. */
+const DETAILED: ReadonlySet<string> = new Set<ConditionCode>([
+  "no-quorum",
+  "leaderless",
+  "rejecting-writes",
+  "under-replicated",
+  "few-replicas",
+  "unchecked"
+])
+
+function renderOtherConditions({ conditions, problems }: ClusterHealth): ReadonlyArray<string> {
+  const kinds = new Set(problems.map(({ kind }) => kind))
+  const others = conditions.filter(({ code }) => !DETAILED.has(code) && !kinds.has(code))
+  return mergedByNodes(shortened(others)).map(({ text }) => text)
+}
+
 function renderFindings(health: ClusterHealth): ReadonlyArray<string> {
-  const { controller, nodes, topics, partitions, moves, problems, trouble, unchecked, warnings = [] } = health
+  const { controller, nodes, topics, partitions, moves, problems, trouble, unchecked } = health
   const leaderless = trouble.filter(({ leader }) => leader < 0)
   const rejecting = trouble.filter(({ rejectsWrites }) => rejectsWrites)
   const behind = trouble.filter(({ behind }) => behind.length > 0)
   const fragile = withFewReplicas(health)
   return [
-    ...(controller < 0 ? [NO_CONTROLLER] : []),
+    ...(controller < 0 ? [conditionOf({ _tag: "no-quorum" }).message] : []),
     `Topics: ${topics}, partitions: ${partitions.length}; ${leaderless.length} without a leader, ` +
       `${behind.length} under-replicated, ${rejecting.length} rejecting writes`,
     ...firstLines(problems, describeProblem),
@@ -114,7 +134,7 @@ function renderFindings(health: ClusterHealth): ReadonlyArray<string> {
           ...firstLines(fragile, (partition) => `${nameOf(partition)}  only on ${nodeList(partition.replicas)}`),
           fewReplicasRemedy(nodes.length)
         ]),
-    ...warnings,
+    ...renderOtherConditions(health),
     ...(unchecked.length === 0
       ? []
       : [

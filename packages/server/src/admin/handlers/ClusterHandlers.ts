@@ -4,6 +4,7 @@ import * as ClusterAdmin from "@chronik-effect/client/admin/ClusterAdmin.ts"
 import { listFeatures, updateFeature } from "@chronik-effect/client/admin/FeatureAdmin.ts"
 import { clusterHealth } from "@chronik-effect/client/health/ClusterHealth.ts"
 import type { Input } from "@chronik-effect/core/admin/AdminRpcs.ts"
+import { shortened } from "@chronik-effect/core/conditions/Lists.ts"
 import { prepare } from "@chronik-effect/plans/engine/Engine.ts"
 import { KINDS } from "@chronik-effect/plans/kinds/Kinds.ts"
 import { LOSS } from "@chronik-effect/plans/kinds/ResetPartition.ts"
@@ -21,6 +22,7 @@ export const clusterHandlers = (kafka: InternalClient) => ({
         ...status,
         ...(unchecked.length > 0 && { unchecked }),
         partitions: partitions.length,
+        conditions: shortened(status.conditions),
         problems: problems.slice(0, TROUBLE_MAX),
         trouble: worstFirst.slice(0, TROUBLE_MAX),
         troubleLeftOut: Math.max(0, trouble.length - TROUBLE_MAX)

@@ -8,7 +8,7 @@
 import { inSlices, pace } from "@chronik-effect/platform/runtime/Slices.ts"
 import { Clock, Effect } from "effect"
 import { Archive } from "../../archive/service/Archive.ts"
-import { makeHealthReport } from "../../cluster/HealthReport.ts"
+import { makeDiskReport, makeHealthReport, makeWarningReport } from "../../cluster/HealthReport.ts"
 import { NodeConfig } from "../../config/NodeConfig.ts"
 import { GroupCoordinator } from "../../coordinator/GroupCoordinator.ts"
 import { makeArchiveReport } from "../../handlers/configs/ArchiveReport.ts"
@@ -31,6 +31,7 @@ import { Wal } from "../../storage/wal/Wal.ts"
 import { archiveMetrics } from "./ArchiveMetrics.ts"
 import { certificateMetrics } from "./CertificateMetrics.ts"
 import { clusterMetrics, healthMetrics, replicaMetrics } from "./ClusterMetrics.ts"
+import { clusterStateOf, conditionMetrics } from "./ConditionMetrics.ts"
 import { endOffsets, groupMetrics } from "./GroupMetrics.ts"
 import { lagTimeMetrics } from "./LagTimeMetrics.ts"
 import { fiberMetrics, loopMetrics, processMetrics } from "./NodeMetrics.ts"
@@ -62,16 +63,25 @@ export const metricsMatching = Effect.fnUntraced(function* (search: string) {
   scrubMetrics(page, (yield* Scrub).stats)
   yield* topicMetrics(page, partitions, image, measures)
   const fenced = [...image.brokers.values()].filter((broker) => broker.fenced).length
-  clusterMetrics(page, (yield* MetadataLog).quorum(), nodeId, fenced, measures)
+  const quorum = (yield* MetadataLog).quorum()
+  clusterMetrics(page, quorum, nodeId, fenced, measures)
   page.counter(
     "chronik_replicas_created_total",
     "Replicas created on this node, including those opened at startup.",
     partitions.replicasCreated()
   )
   yield* pace
-  healthMetrics(page, nodeId, (yield* makeHealthReport)())
+  const reports = yield* Effect.all([makeHealthReport, makeDiskReport, makeArchiveReport, makeWarningReport])
+  const report = reports.flatMap((make) => make())
+  healthMetrics(page, nodeId, report)
   yield* pace
-  archiveMetrics(page, (yield* makeArchiveReport)(), yield* Archive)
+  conditionMetrics(page, nodeId, clusterStateOf(image, quorum.leader?.node ?? -1), report)
+  yield* pace
+  archiveMetrics(
+    page,
+    report.filter(({ item }) => item === "archive"),
+    yield* Archive
+  )
   replicaMetrics(page, partitions.replication)
   const groups = yield* (yield* GroupCoordinator).summarize(endOffsets(partitions))
   const sharePairs = yield* shareMetrics(page, yield* ShareGroups, groups)

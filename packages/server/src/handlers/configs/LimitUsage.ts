@@ -3,6 +3,7 @@
  * and the metric `chronik_limit_usage_ratio` all read this list.
  */
 
+import { conditionOf } from "@chronik-effect/core/conditions/Conditions.ts"
 import { GROUPS_ADVICE, GROUPS_MAX, SHARE_PARTITIONS_MAX } from "@chronik-effect/core/group/model/GroupConfig.ts"
 import {
   GROUP_CONFIGS_ADVICE,
@@ -20,7 +21,7 @@ import { GroupCoordinator, periodically } from "../../coordinator/GroupCoordinat
 import { TransactionCoordinator } from "../../coordinator/TransactionCoordinator.ts"
 import { MetadataStore } from "../../metadata/MetadataStore.ts"
 import { type LimitUsage, Measures } from "../../observe/Measures.ts"
-import { NodeHealth } from "../../observe/NodeHealth.ts"
+import { deriveConditions, type WarningReason } from "../../observe/NodeHealth.ts"
 import { PartitionStores } from "../../storage/log/PartitionStores.ts"
 
 /** The same as in the alert `ChronikLimitNear`. */
@@ -87,16 +88,19 @@ export const limitUsages = Effect.gen(function* () {
 
 const isNearlyFull = ([, used, max]: LimitUsage): boolean => used >= max * WARNING_RATIO
 
-const warningOf = ([limit, used, max, advice]: LimitUsage): string =>
-  `The limit "${limit}" is ${Math.floor((100 * used) / max)}% full (${used} of ${max}). ` +
-  `At 100%, the node ${limit === "memory" ? "can run out of memory" : "rejects requests that need more"}. ${advice}`
+const reasonOf = ([limit, used, max, advice]: LimitUsage): WarningReason => ({
+  _tag: "limit-nearly-full",
+  limit,
+  used,
+  max,
+  advice
+})
 
 /** Adds each limit that is nearly full to the health report, and logs it once an hour. */
 export const layerLimitWarnings = Layer.effectDiscard(
   Effect.gen(function* () {
     const run = Effect.runSyncWith(yield* Effect.context<Effect.Services<typeof limitUsages>>())
-    const health = yield* NodeHealth
-    health.limitWarnings = () => run(limitUsages).filter(isNearlyFull).map(warningOf)
+    yield* deriveConditions(() => run(limitUsages).filter(isNearlyFull).map(reasonOf))
     const quietUntil = new Map<string, number>()
     let checks = 0
     const check = (): void => {
@@ -105,7 +109,7 @@ export const layerLimitWarnings = Layer.effectDiscard(
         const [limit] = usage
         if (checks < (quietUntil.get(limit) ?? 0)) continue
         quietUntil.set(limit, checks + CHECKS_PER_WARNING)
-        run(Effect.logWarning(warningOf(usage)))
+        run(Effect.logWarning(conditionOf(reasonOf(usage)).message))
       }
     }
     yield* periodically(yield* Deadlines, () => CHECK_INTERVAL_MS, check)

@@ -1,0 +1,165 @@
+/** The lasting conditions that follow from the cluster's metadata, and from comparing the nodes' health reports. */
+import { mirrorPhase } from "../config/MirrorSource.ts"
+import { subjectOf } from "../config/RetentionChange.ts"
+import { SAFE_REPLICAS } from "../metadata/Replicas.ts"
+import type { ReasonOf } from "../model/Reason.ts"
+import { nodeList, plural } from "../text/Plural.ts"
+import type { Rows } from "./Row.ts"
+
+export type ClusterReason =
+  | { readonly _tag: "down" }
+  | { readonly _tag: "unreachable"; readonly address: string; readonly cause: string }
+  | { readonly _tag: "unchecked" }
+  | { readonly _tag: "no-quorum" }
+  | { readonly _tag: "shared-address"; readonly address: string; readonly nodes: ReadonlyArray<number> }
+  | { readonly _tag: "leaderless"; readonly topic: string; readonly partitions: number }
+  | { readonly _tag: "rejecting-writes"; readonly topic: string; readonly partitions: number }
+  | { readonly _tag: "under-replicated"; readonly topic: string; readonly partitions: number }
+  | {
+      readonly _tag: "few-replicas"
+      readonly topics: ReadonlyArray<string>
+      readonly replicas: number
+      /** The size of the cluster. */
+      readonly nodes: number
+    }
+  | { readonly _tag: "unfinished-restore"; readonly topic: string }
+  | { readonly _tag: "unfinished-cutover"; readonly topics: ReadonlyArray<string> }
+  | {
+      readonly _tag: "session-timeouts-differ"
+      readonly values: ReadonlyArray<{ readonly timeoutMs: number; readonly nodes: ReadonlyArray<number> }>
+    }
+  | { readonly _tag: "session-extended"; readonly timeoutMs: number; readonly extensionMs: number }
+
+/** Takes the `import.source` of each topic that has one. A topic that is still mirrored is in no condition. */
+export const importReasons = (sources: ReadonlyMap<string, string>): ReadonlyArray<ClusterReason> => {
+  const byPhase = Map.groupBy(sources.keys(), (topic) => mirrorPhase(sources.get(topic)))
+  const restores = byPhase.get(undefined)?.map((topic): ClusterReason => ({ _tag: "unfinished-restore", topic })) ?? []
+  const topics = byPhase.get("cutover")
+  return topics === undefined ? restores : [...restores, { _tag: "unfinished-cutover", topics }]
+}
+
+const NAMED_MAX = 20
+
+/** Returns the advice that gives one topic, or else all topics, enough replicas. */
+export const fewReplicasRemedy = (nodes: number, topic?: string): string =>
+  `${nodes < SAFE_REPLICAS ? "Add a third node, and run" : "Run"} "chronik-effect cluster ` +
+  `${topic === undefined ? "rebalance" : `reassign ${topic}`} --replication-factor ${SAFE_REPLICAS}".`
+
+const fewReplicasSentence = ({ topics, replicas, nodes }: ReasonOf<ClusterReason, "few-replicas">): string => {
+  const [only] = topics.length === 1 ? topics : []
+  const more = topics.length > NAMED_MAX ? ` and ${topics.length - NAMED_MAX} more` : ""
+  const subject =
+    only === undefined ? `Topics ${topics.slice(0, NAMED_MAX).join(", ")}${more} have` : `Topic ${only} has`
+  const risk =
+    replicas === 1
+      ? "Such a partition is offline while its node is down, and its records are lost with that node's disk."
+      : "Such a partition rejects writes while either node is down, even during a rolling restart."
+  return `${subject} only ${plural(replicas, "replica")}. ${risk} ${fewReplicasRemedy(nodes, only)}`
+}
+
+export const CLUSTER_CONDITIONS: Rows<ClusterReason> = {
+  down: {
+    severity: "warning",
+    summary: "The controller receives no heartbeats from a node. Other nodes now lead its partitions if they can.",
+    remedy: "Start the node, or check its log and its network.",
+    sentence: () => "The controller receives no heartbeats from it. Start the node, or check its log and its network.",
+    alerts: ["ChronikNodeFenced"]
+  },
+  unreachable: {
+    severity: "unknown",
+    summary: "The controller counts a node as up, but the node returns no health report, so its state is not known.",
+    remedy: "Check that the node is running, and that clients can reach the address that it advertises.",
+    sentence: ({ address, cause }) => `Its health cannot be checked at ${address}. ${cause}`,
+    isFoundByClient: true
+  },
+  unchecked: {
+    severity: "unknown",
+    summary: "The user may not read a node's health report, so the state of its disk and replicas is not known.",
+    remedy: "Give the user the DescribeConfigs permission on the cluster, or check as another user.",
+    sentence: () =>
+      "The disks and replicas were not checked, because that needs the DescribeConfigs permission on the cluster.",
+    isFoundByClient: true
+  },
+  "no-quorum": {
+    severity: "problem",
+    summary: "The metadata log has no leader, so topics cannot be changed and no partition leaders are elected.",
+    remedy: "Start a majority of the voting nodes, and check that they reach each other's peer ports.",
+    sentence: () =>
+      "There is no controller: a majority of the voting nodes cannot reach each other. This status is the last known state.",
+    alerts: ["ChronikNoMetadataLeader"]
+  },
+  "shared-address": {
+    severity: "problem",
+    summary: "Several nodes advertise the same address, so requests reach the wrong node.",
+    remedy: "Restart each node with its own --advertised-addr.",
+    sentence: ({ address, nodes }) =>
+      `Brokers ${nodes.join(", ")} all advertise ${address}, so requests reach the wrong broker. Start each with its own --advertised-addr.`
+  },
+  leaderless: {
+    severity: "problem",
+    summary: "Partitions have no leader, so clients can neither read nor write them.",
+    remedy:
+      'Start the nodes that are down. If all nodes are up, the last copy may be in a previous data directory: start its node on that directory, or give up the records with "chronik-effect cluster reset-partition".',
+    sentence: ({ topic, partitions }) =>
+      `Topic ${topic} has ${plural(partitions, "partition")} without a leader, because brokers are down.`,
+    alerts: ["ChronikPartitionsWithoutLeader"]
+  },
+  "rejecting-writes": {
+    severity: "problem",
+    summary:
+      "Partitions reject writes with acks=all, because their leader has a problem or too few replicas are in sync.",
+    remedy: "Resolve the leader's problem, or start the nodes of the missing replicas.",
+    sentence: ({ topic, partitions }) =>
+      `Topic ${topic} has ${plural(partitions, "partition")} rejecting writes. "cluster status" has the details.`,
+    alerts: ["ChronikPartitionsRejectWrites"]
+  },
+  "under-replicated": {
+    severity: "warning",
+    summary: "Partitions have replicas that are lagging or down, so they may not tolerate another failure.",
+    remedy:
+      "Start the nodes that are down, and wait until they have caught up. If a node keeps lagging, check its disk and network.",
+    sentence: ({ topic, partitions }) =>
+      `Topic ${topic} has ${plural(partitions, "partition")} with replicas that are lagging or down.`,
+    alerts: ["ChronikUnderReplicated"]
+  },
+  "few-replicas": {
+    severity: "warning",
+    summary: "Topics of a cluster have one or two replicas, so they reject writes while one of their nodes is down.",
+    remedy: `With at least three nodes, run "chronik-effect cluster rebalance --replication-factor ${SAFE_REPLICAS}".`,
+    sentence: fewReplicasSentence
+  },
+  "unfinished-restore": {
+    severity: "problem",
+    summary: "The restore of a topic has begun and has not finished, so clients cannot use the topic.",
+    remedy: 'If "chronik-effect restore" is not running, run it again, or delete the topic.',
+    sentence: ({ topic }) =>
+      `The restore of topic ${topic} is unfinished, so clients cannot use it. If "restore" is not running, run it again, or delete the topic.`
+  },
+  "unfinished-cutover": {
+    severity: "problem",
+    summary:
+      "The cutover of mirrored topics has begun and has not finished, so they neither follow their source nor accept writes.",
+    remedy: 'If "chronik-effect mirror cutover" is not running, run it again.',
+    sentence: ({ topics }) =>
+      `${subjectOf(topics)} has an unfinished cutover. If "mirror cutover" is not running, run it again.`
+  },
+  "session-timeouts-differ": {
+    severity: "warning",
+    summary:
+      "The nodes have different values of broker.session.timeout.ms, so the failover time depends on which is the controller.",
+    remedy: "Start all nodes with the same value.",
+    sentence: ({ values }) =>
+      `broker.session.timeout.ms is ${values.map(({ timeoutMs, nodes }) => `${timeoutMs} on ${nodeList(nodes)}`).join(" and ")}. ` +
+      "The failover time then depends on which node is the controller. Start all nodes with the same value.",
+    isFoundByClient: true
+  },
+  "session-extended": {
+    severity: "warning",
+    summary: "A node was recently silent but had not failed, so the controller now waits longer before a failover.",
+    remedy: "The timeout recovers by itself. If the condition stays, look for an overloaded host.",
+    sentence: ({ timeoutMs, extensionMs }) =>
+      "A node was recently silent but had not failed, so a frozen or unreachable node now keeps its partitions for " +
+      `${timeoutMs + extensionMs} ms instead of ${timeoutMs} ms. The timeout recovers by itself. If this warning ` +
+      "stays, look for an overloaded host."
+  }
+}

@@ -1,0 +1,43 @@
+/** Shortens, counts and merges lists of conditions. It does not load the table, so the console can use it. */
+import { nodeList } from "../text/Plural.ts"
+
+/** What these functions read of a condition, which may come from an admin call. */
+interface Listed {
+  readonly code: string
+  readonly reason: { readonly [field: string]: unknown }
+  readonly message: string
+  readonly node?: number | undefined
+  readonly omitted?: number | undefined
+}
+
+/** The limit is per code, so that a flood of one code cannot hide another. */
+export const LISTED_PER_CODE_MAX = 20
+
+export const countOf = (conditions: ReadonlyArray<Listed>): number =>
+  conditions.reduce((sum, { omitted = 0 }) => sum + 1 + omitted, 0)
+
+/** Keeps the first conditions of each code and node. The last of those counts the others, also in its message. */
+export const shortened = <C extends Listed>(conditions: ReadonlyArray<C>): ReadonlyArray<C> =>
+  [...Map.groupBy(conditions, ({ code, node }) => `${node}/${code}`).values()].flatMap((alike) => {
+    if (alike.length <= LISTED_PER_CODE_MAX) return alike
+    const last = alike[LISTED_PER_CODE_MAX - 1]!
+    const omitted = countOf(alike.slice(LISTED_PER_CODE_MAX - 1)) - 1
+    const message = `${last.message} The list leaves out ${omitted} more of this kind.`
+    return [...alike.slice(0, LISTED_PER_CODE_MAX - 1), { ...last, message, omitted }]
+  })
+
+export interface Merged<C> {
+  readonly condition: C
+  readonly nodes: ReadonlyArray<number>
+  /** The message, after the nodes that have the condition. */
+  readonly text: string
+}
+
+/** Merges the conditions that several nodes have alike. If a reason has a `node`, its message already names that node. */
+export const mergedByNodes = <C extends Listed>(conditions: ReadonlyArray<C>): ReadonlyArray<Merged<C>> =>
+  Array.from(Map.groupBy(conditions, ({ code, message }) => `${code}/${message}`).values(), (alike) => {
+    const condition = alike[0]!
+    const nodes = [...new Set(alike.flatMap(({ node }) => node ?? []))]
+    const needsNodes = nodes.length > 0 && condition.reason.node === undefined
+    return { condition, nodes, text: needsNodes ? `On ${nodeList(nodes)}: ${condition.message}` : condition.message }
+  })

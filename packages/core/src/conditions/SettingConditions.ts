@@ -1,0 +1,89 @@
+/** The lasting conditions of a node's settings and capacity. */
+import { ALLOW_PLAINTEXT } from "../config/PeerTls.ts"
+import type { Rows } from "./Row.ts"
+
+export interface DiskSpace {
+  readonly node: number
+  readonly freeBytes: number
+  readonly totalBytes: number
+  /** Absent if the check does not know the data directory. */
+  readonly directory?: string
+}
+
+export type SettingReason =
+  | ({ readonly _tag: "low-disk-space" } & DiskSpace)
+  | {
+      readonly _tag: "limit-nearly-full"
+      readonly limit: string
+      readonly used: number
+      readonly max: number
+      /** How to make room, according to the limit's owner. */
+      readonly advice: string
+    }
+  | { readonly _tag: "plaintext-peers" }
+  | { readonly _tag: "only-own-peer" }
+  | { readonly _tag: "short-session"; readonly timeoutMs: number; readonly heartbeatMs: number }
+  | { readonly _tag: "reassignment-throttle"; readonly config: string; readonly bytesPerSecond: number }
+
+const FREE_SHARE_MIN = 0.1
+
+export const isLow = ({ freeBytes, totalBytes }: DiskSpace): boolean => freeBytes < totalBytes * FREE_SHARE_MIN
+
+const gibibytes = (bytes: number): string => `${(bytes / 1024 ** 3).toFixed(1)} GiB`
+
+export const freeSpaceSentence = ({ node, freeBytes, totalBytes, directory }: DiskSpace): string =>
+  `${gibibytes(freeBytes)} of ${gibibytes(totalBytes)} are free${directory === undefined ? "" : ` for ${directory}`} on node ${node}.`
+
+export const SETTING_CONDITIONS: Rows<SettingReason> = {
+  "low-disk-space": {
+    severity: "warning",
+    summary: `Less than ${100 * FREE_SHARE_MIN}% of a node's disk is free. A node with a full disk rejects writes.`,
+    remedy: "Lower retention.ms of large topics, or add disk space.",
+    sentence: (space) =>
+      `${freeSpaceSentence(space)} A broker with a full disk rejects writes. Lower retention.ms of large topics, or add disk space.`,
+    alerts: ["ChronikDiskSoonFull", "ChronikDiskLow"]
+  },
+  "limit-nearly-full": {
+    severity: "warning",
+    summary:
+      "A limit that fills up over time, such as the number of groups or ACLs, is nearly full. A full limit rejects clients.",
+    remedy:
+      "Delete what is unused, or let it expire sooner. The message names the limit, and says how to make room in it.",
+    sentence: ({ limit, used, max, advice }) =>
+      `The limit "${limit}" is ${Math.floor((100 * used) / max)}% full (${used} of ${max}). ` +
+      `At 100%, the node ${limit === "memory" ? "can run out of memory" : "rejects requests that need more"}. ${advice}`,
+    alerts: ["ChronikLimitNear"]
+  },
+  "plaintext-peers": {
+    severity: "warning",
+    summary: "The peer port still accepts connections without TLS, which is meant only for the change to TLS.",
+    remedy: `When all nodes use TLS, restart each without ${ALLOW_PLAINTEXT}.`,
+    sentence: () =>
+      `The peer port still accepts connections without TLS or a certificate. When all nodes use TLS, restart each without ${ALLOW_PLAINTEXT}.`
+  },
+  "only-own-peer": {
+    severity: "warning",
+    summary:
+      "The --peer flags of a node in a cluster name no other node, so a start with an empty disk could create a second cluster.",
+    remedy: "Add the other nodes to --peer and restart the node.",
+    sentence: () =>
+      "--peer names no other node, so a start with an empty disk could create a second cluster. Add the other nodes to --peer before the next start."
+  },
+  "short-session": {
+    severity: "warning",
+    summary: "One late heartbeat can end the node's session, so a healthy node may reject writes.",
+    remedy: "Restart the node with a broker.session.timeout.ms of at least twice its broker.heartbeat.interval.ms.",
+    sentence: ({ timeoutMs, heartbeatMs }) =>
+      `broker.session.timeout.ms (${timeoutMs} ms) is less than twice broker.heartbeat.interval.ms (${heartbeatMs} ms), ` +
+      "so a healthy node may reject writes between its heartbeats. Raise the timeout, or shorten the interval."
+  },
+  "reassignment-throttle": {
+    severity: "warning",
+    summary: "A replication throttle is set. It also slows down the rebuild of a failed replica.",
+    remedy:
+      'When the reassignment has ended, remove the throttle with "chronik-effect config alter broker --unset NAME".',
+    sentence: ({ config, bytesPerSecond }) =>
+      `${config} limits reassignments and rebuilds to ${bytesPerSecond} bytes per second. To remove the limit, run ` +
+      `"config alter broker --unset ${config}", with the node's ID after "broker" if it was set for one node.`
+  }
+}

@@ -1,0 +1,46 @@
+/** The metric of the lasting conditions. It derives them in the same way as `doctor`, from what this node knows. */
+import { type ClusterState, clusterConditions } from "@chronik-effect/client/health/ClusterConditions.ts"
+import { CONDITION_CODES, CONDITIONS } from "@chronik-effect/core/conditions/Conditions.ts"
+import { countOf } from "@chronik-effect/core/conditions/Lists.ts"
+import type { MetadataImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
+import type { HealthItem } from "@chronik-effect/core/node/HealthReport.ts"
+import { allBrokerViews, liveBrokerViews, nodeIds, partitionView } from "../../metadata/ClusterView.ts"
+import type { MetricPage } from "../../observe/MetricPage.ts"
+
+/** Returns what a client of the default listener would read from this node's metadata. */
+export const clusterStateOf = (image: MetadataImage, controller: number): ClusterState => {
+  const live = nodeIds(liveBrokerViews(image))
+  return {
+    controller,
+    nodes: allBrokerViews(image).map(({ nodeId, endpoint: { host, port }, fenced }) => ({
+      node: nodeId,
+      host,
+      port,
+      alive: !fenced
+    })),
+    partitions: [...image.topics()].flatMap(({ name, partitions }) =>
+      partitions.map((one) => {
+        const { leaderId, replicaNodes, isrNodes } = partitionView(one, live)
+        return { topic: name, partition: one.partition, leader: leaderId, replicas: replicaNodes, inSync: isrNodes }
+      })
+    ),
+    moves: null
+  }
+}
+
+export const conditionMetrics = (
+  page: MetricPage,
+  node: number,
+  state: ClusterState,
+  report: ReadonlyArray<HealthItem>
+): void => {
+  const byCode = Map.groupBy(clusterConditions(state, new Map([[node, report]]), []), ({ code }) => code)
+  page.labelled(
+    "chronik_conditions",
+    "gauge",
+    "Lasting conditions of this node, and those of the cluster that it knows, by code. Several nodes can count the same condition.",
+    CONDITION_CODES.filter((code) => !CONDITIONS[code].isFoundByClient).map(
+      (code) => [{ code, severity: CONDITIONS[code].severity }, countOf(byCode.get(code) ?? [])] as const
+    )
+  )
+}

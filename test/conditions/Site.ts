@@ -1,0 +1,152 @@
+/** The nodes of one test. They run in this process, with real ports and directories that outlast a restart. */
+import { mkdtempSync, rmSync } from "node:fs"
+import { tmpdir } from "node:os"
+import { join } from "node:path"
+import type { AdminApi } from "@chronik-effect/admin/api/AdminApi.ts"
+import { embeddedBrokerOf } from "@chronik-effect/embedded/broker/Started.ts"
+import type { MetricServices } from "@chronik-effect/server/admin/metrics/Metrics.ts"
+import { layerClusterNode, makeLifecycle } from "@chronik-effect/server/Cluster.ts"
+import { layerLogging } from "@chronik-effect/server/config/Logging.ts"
+import { defaultNodeConfig, NodeConfig, type NodeConfigShape } from "@chronik-effect/server/config/NodeConfig.ts"
+import type { NodeConfigValues, PeerSetting } from "@chronik-effect/server/config/NodeSettings.ts"
+import type { RunningNode } from "@chronik-effect/server/config/StartReport.ts"
+import { Disk } from "@chronik-effect/server/io/disk/Disk.ts"
+import { type Platform, platformOf } from "@chronik-effect/server/Layers.ts"
+import { layerStandaloneNode, start } from "@chronik-effect/server/Standalone.ts"
+import type { Started } from "@chronik-effect/server/Started.ts"
+import { type Context, Effect, Layer } from "effect"
+import { expect } from "vitest"
+import { commandLine } from "../../packages/cli/test/commands/CommandLine.ts"
+import { freePort } from "../support/Ports.ts"
+
+export interface NodeOptions extends Partial<Omit<NodeConfigValues, "broker">> {
+  /** Broker configs, by Kafka's names. */
+  readonly config?: Readonly<Record<string, string | number | boolean>>
+  /** Wraps the real disk, to inject faults. */
+  readonly disk?: (real: Disk["Service"]) => Disk["Service"]
+  readonly platform?: Partial<Platform>
+  /** Wraps the node's layer, for example to provide a clock or a tunable. */
+  readonly around?: <E>(node: Layer.Layer<Started, E>) => Layer.Layer<Started, E>
+}
+
+export interface SiteNode extends RunningNode {
+  readonly admin: AdminApi
+  readonly services: Context.Context<MetricServices>
+}
+
+/** No case may depend on how full the host's disk is. */
+const SPACE = { totalBytes: 100 * 2 ** 30, usableBytes: 50 * 2 ** 30 }
+
+const platformWith = (config: NodeConfigShape, { disk = (real) => real, platform }: NodeOptions): Platform => {
+  const usual = platformOf(config)
+  const wrapped = Effect.map(Disk, (real) => disk({ ...real, space: () => SPACE }))
+  return { ...usual, disk: Layer.provide(Layer.effect(Disk, wrapped), usual.disk), ...platform }
+}
+
+async function startNode(values: NodeConfigValues, options: NodeOptions): Promise<SiteNode> {
+  let services: Context.Context<MetricServices> | undefined
+  const layerOf = (config: NodeConfigShape): Layer.Layer<Started | MetricServices, unknown> =>
+    config.peers === undefined
+      ? layerStandaloneNode(config, platformWith(config, options))
+      : layerClusterNode(config, makeLifecycle(), platformWith(config, options))
+  const layer = Layer.unwrap(Effect.map(NodeConfig, layerOf)).pipe(
+    Layer.provide(NodeConfig.layer(values)),
+    Layer.provide(layerLogging(values)),
+    Layer.tap((built) =>
+      Effect.sync(() => {
+        services = built
+      })
+    )
+  )
+  const node = await start(values, options.around?.(layer) ?? layer)
+  return { ...node, admin: embeddedBrokerOf(node).adminClient, services: services! }
+}
+
+export class Site implements AsyncDisposable {
+  /** For the nodes' data directories, and for any other files of the test. */
+  readonly folder: string = mkdtempSync(join(tmpdir(), "chronik-conditions-"))
+  /** Added to every command, for example to log in. */
+  flags: ReadonlyArray<string> = []
+  /** Runs its callbacks after the nodes have stopped. */
+  readonly cleanup: AsyncDisposableStack = new AsyncDisposableStack()
+  readonly #running = new Map<number, SiteNode>()
+  readonly #ports = new Map<number, number>()
+  #peers: ReadonlyArray<PeerSetting> | undefined = undefined
+
+  /** The running nodes, by ascending id. */
+  get nodes(): ReadonlyArray<SiteNode> {
+    return [...this.#running.values()].sort((a, b) => a.report.nodeId - b.report.nodeId)
+  }
+
+  get bootstrap(): string {
+    return this.nodes.map(({ host, port }) => `${host}:${port}`).join()
+  }
+
+  get peers(): ReadonlyArray<PeerSetting> | undefined {
+    return this.#peers
+  }
+
+  node(id = 1): SiteNode {
+    const node = this.#running.get(id)
+    if (node === undefined) throw new Error(`Node ${id} is not running.`)
+    return node
+  }
+
+  dataDir(id = 1): string {
+    return join(this.folder, `node-${id}`)
+  }
+
+  /** Starts a node, by default node 1. It is standalone unless `startCluster` was called. Earlier options do not carry over. */
+  async start(options: NodeOptions = {}): Promise<SiteNode> {
+    const { nodeId = 1, config = {}, disk: _disk, platform: _platform, around: _around, ...given } = options
+    if (!this.#ports.has(nodeId)) this.#ports.set(nodeId, await freePort())
+    const values: NodeConfigValues = {
+      ...defaultNodeConfig,
+      nodeId,
+      dataDir: this.dataDir(nodeId),
+      kafkaPort: this.#ports.get(nodeId)!,
+      admin: { host: "127.0.0.1", port: 0, exactly: true },
+      peers: this.#peers,
+      logLevel: "none",
+      broker: new Map(Object.entries(config).map(([name, value]) => [name, String(value)])),
+      ...given
+    }
+    const node = await startNode(values, options)
+    this.#running.set(nodeId, node)
+    return node
+  }
+
+  /** Starts the nodes 1 to `count` as a cluster, and waits until it is healthy. */
+  async startCluster(count = 3, optionsOf: (id: number) => NodeOptions = () => ({})): Promise<void> {
+    const peers: Array<PeerSetting> = []
+    for (let node = 1; node <= count; node++) peers.push({ node, host: "127.0.0.1", port: await freePort() })
+    this.#peers = peers
+    await Promise.all(peers.map(({ node }) => this.start({ nodeId: node, ...optionsOf(node) })))
+    await expect.poll(() => this.node().admin.cluster()).toMatchObject({ healthy: true, nodes: { length: count } })
+  }
+
+  /** Stops a node without moving its leaderships first. */
+  async stop(id = 1): Promise<void> {
+    const node = this.node(id)
+    this.#running.delete(id)
+    await node.close()
+  }
+
+  async restart(options: NodeOptions = {}): Promise<SiteNode> {
+    await this.stop(options.nodeId)
+    return this.start(options)
+  }
+
+  /** Runs a command against the running nodes, expects it to succeed, and returns its output. */
+  async run(...argv: ReadonlyArray<string>): Promise<string> {
+    const printed = await commandLine(...argv, "-b", this.bootstrap, ...this.flags)
+    expect(printed, argv.join(" ")).toMatchObject({ code: 0 })
+    return printed.stdout
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await Promise.all(this.nodes.map((node) => node.close()))
+    await this.cleanup.disposeAsync()
+    rmSync(this.folder, { recursive: true })
+  }
+}
