@@ -99,6 +99,16 @@ groups:
         annotations:
           summary: "The disk of {{ $labels.instance }} will be full within a day at the current rate"
           description: Lower retention.ms or retention.bytes of the largest topics, or add space.
+      # A disk can be nearly full without filling any further.
+      - alert: ChronikDiskLow
+        expr: >-
+          chronik_conditions{code="low-disk-space"} > 0
+          unless on (job, instance) ALERTS{alertname=~"ChronikDiskSoonFull|ChronikLogFull"}
+        for: 30m
+        labels: { severity: warning }
+        annotations:
+          summary: "The disk of {{ $labels.instance }} is nearly full"
+          description: Lower retention.ms or retention.bytes of the largest topics, or add space.
       - alert: ChronikDiskSlow
         expr: histogram_quantile(0.99, rate(chronik_wal_sync_seconds_bucket[5m])) > 0.25
         for: 10m
@@ -235,3 +245,87 @@ groups:
         annotations:
           summary: "The node at {{ $labels.instance }} runs without its cluster's archive"
           description: Set --archive on all nodes. If you have turned the archive off on purpose, set it to "off".
+  # "npm run docs" generates the rest of this file from the table of conditions. Do not edit it.
+  - name: chronik-effect-conditions
+    rules:
+      - alert: ChronikCondition
+        expr: max by (cluster) (chronik_conditions{code="few-replicas"} * on (job, instance) group_left (cluster) chronik_node_info) > 0
+        for: 15m
+        labels:
+          severity: warning
+          code: few-replicas
+        annotations:
+          summary: Cluster {{ $labels.cluster }} has the condition few-replicas
+          description: Topics of a cluster have one or two replicas, so they reject writes while one of their nodes is down. With at least three nodes, run "chronik-effect cluster rebalance --replication-factor 3".
+      - alert: ChronikCondition
+        expr: max by (cluster) (chronik_conditions{code="only-own-peer"} * on (job, instance) group_left (cluster) chronik_node_info) > 0
+        for: 15m
+        labels:
+          severity: warning
+          code: only-own-peer
+        annotations:
+          summary: Cluster {{ $labels.cluster }} has the condition only-own-peer
+          description: The --peer flags of a node in a cluster name no other node, so a start with an empty disk could create a second cluster. Add the other nodes to --peer and restart the node.
+      - alert: ChronikCondition
+        expr: max by (cluster) (chronik_conditions{code="plaintext-peers"} * on (job, instance) group_left (cluster) chronik_node_info) > 0
+        for: 15m
+        labels:
+          severity: warning
+          code: plaintext-peers
+        annotations:
+          summary: Cluster {{ $labels.cluster }} has the condition plaintext-peers
+          description: The peer port still accepts connections without TLS, which is meant only for the change to TLS. When all nodes use TLS, restart each without security.inter.broker.allow.plaintext.
+      - alert: ChronikCondition
+        expr: max by (cluster) (chronik_conditions{code="reassignment-throttle"} * on (job, instance) group_left (cluster) chronik_node_info) > 0
+        for: 15m
+        labels:
+          severity: warning
+          code: reassignment-throttle
+        annotations:
+          summary: Cluster {{ $labels.cluster }} has the condition reassignment-throttle
+          description: A replication throttle is set. It also slows down the rebuild of a failed replica. When the reassignment has ended, remove the throttle with "chronik-effect config alter broker --unset NAME".
+      - alert: ChronikCondition
+        expr: max by (cluster) (chronik_conditions{code="session-extended"} * on (job, instance) group_left (cluster) chronik_node_info) > 0
+        for: 15m
+        labels:
+          severity: warning
+          code: session-extended
+        annotations:
+          summary: Cluster {{ $labels.cluster }} has the condition session-extended
+          description: A node was recently silent but had not failed, so the controller now waits longer before a failover. The timeout recovers by itself. If the condition stays, look for an overloaded host.
+      - alert: ChronikCondition
+        expr: max by (cluster) (chronik_conditions{code="shared-address"} * on (job, instance) group_left (cluster) chronik_node_info) > 0
+        for: 15m
+        labels:
+          severity: critical
+          code: shared-address
+        annotations:
+          summary: Cluster {{ $labels.cluster }} has the condition shared-address
+          description: Several nodes advertise the same address, so requests reach the wrong node. Restart each node with its own --advertised-addr.
+      - alert: ChronikCondition
+        expr: max by (cluster) (chronik_conditions{code="short-session"} * on (job, instance) group_left (cluster) chronik_node_info) > 0
+        for: 15m
+        labels:
+          severity: warning
+          code: short-session
+        annotations:
+          summary: Cluster {{ $labels.cluster }} has the condition short-session
+          description: One late heartbeat can end the node's session, so a healthy node may reject writes. Restart the node with a broker.session.timeout.ms of at least twice its broker.heartbeat.interval.ms.
+      - alert: ChronikCondition
+        expr: max by (cluster) (chronik_conditions{code="unfinished-cutover"} * on (job, instance) group_left (cluster) chronik_node_info) > 0
+        for: 15m
+        labels:
+          severity: critical
+          code: unfinished-cutover
+        annotations:
+          summary: Cluster {{ $labels.cluster }} has the condition unfinished-cutover
+          description: The cutover of mirrored topics has begun and has not finished, so they neither follow their source nor accept writes. If "chronik-effect mirror cutover" is not running, run it again.
+      - alert: ChronikCondition
+        expr: max by (cluster) (chronik_conditions{code="unfinished-restore"} * on (job, instance) group_left (cluster) chronik_node_info) > 0
+        for: 15m
+        labels:
+          severity: critical
+          code: unfinished-restore
+        annotations:
+          summary: Cluster {{ $labels.cluster }} has the condition unfinished-restore
+          description: The restore of a topic has begun and has not finished, so clients cannot use the topic. If "chronik-effect restore" is not running, run it again, or delete the topic.

@@ -50,7 +50,7 @@ async function startNode(values: NodeConfigValues, options: NodeOptions): Promis
       ? layerStandaloneNode(config, platformWith(config, options))
       : layerClusterNode(config, makeLifecycle(), platformWith(config, options))
   const layer = Layer.unwrap(Effect.map(NodeConfig, layerOf)).pipe(
-    Layer.provide(NodeConfig.layer(values)),
+    Layer.provideMerge(NodeConfig.layer(values)),
     Layer.provide(layerLogging(values)),
     Layer.tap((built) =>
       Effect.sync(() => {

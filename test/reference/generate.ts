@@ -1,4 +1,4 @@
-/** `npm run docs`: writes the pages in `docs/reference` from the code, and the Helm chart's copies of `monitoring/`. */
+/** `npm run docs`: writes the generated pages and alert rules from the code, and the Helm chart's copies of `monitoring/`. */
 import { mkdirSync, writeFileSync } from "node:fs"
 import { dirname, join } from "node:path"
 import { REPOSITORY } from "../tidy/Documents.ts"

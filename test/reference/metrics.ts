@@ -2,8 +2,9 @@
  * Renders the metrics reference from the `MetricPage` calls in the source. A scrape would not be enough: some metrics depend on the
  * host, and others have samples, and thus labels, only in a cluster or after a failure. A smoke test compares the result with a scrape.
  */
+import { CONDITIONS } from "@chronik-effect/core/conditions/Conditions.ts"
+import { PROBLEM_KINDS } from "@chronik-effect/core/model/Problem.ts"
 import { parseAst } from "rolldown/parseAst"
-import { docBefore } from "../../packages/cli/build/ContractTypes.ts"
 import { read } from "../tidy/Documents.ts"
 import { listFiles, type Node, walk } from "../tidy/Source.ts"
 import { code, codes, page, prose, table } from "./markdown.ts"
@@ -107,13 +108,6 @@ export const metricsPage = (): string =>
     "The per-topic metrics (`chronik_topic_*`) cover at most 100 topics. If a node has more, it selects the " +
       "busiest ones. To keep counters continuous, it does not replace a selected topic when another becomes busier.",
     "## Problem kinds",
-    "The `kind` label of `chronik_node_problems` has these values:",
-    problemKinds()
-      .replace(/^[\s\S]*?\n\n/, "")
-      .replace(/; has `topic` and `partition`/g, "")
+    "The `kind` label of `chronik_node_problems` has the values below. [Troubleshooting](../troubleshooting.md) explains them, and every `code` of `chronik_conditions`.",
+    PROBLEM_KINDS.map((kind) => `- ${code(kind)}: ${prose(CONDITIONS[kind].summary)}`).join("\n")
   )
-
-function problemKinds(): string {
-  const source = read("packages/core/src/model/Problem.ts")
-  return docBefore(source, source.indexOf("export const PROBLEM_KINDS"))
-}

@@ -1,4 +1,5 @@
 /** The generated pages, by path. */
+
 import { parse } from "yaml"
 import { read } from "../tidy/Documents.ts"
 import { adminApiPage } from "./adminApi.ts"
@@ -7,6 +8,7 @@ import { kafkaApisPage } from "./kafkaApis.ts"
 import { metricsPage } from "./metrics.ts"
 import { settingsPage } from "./settings.ts"
 import { testingApiPage } from "./testingApi.ts"
+import { alertRules, troubleshootingPage } from "./troubleshooting.ts"
 
 /** Helm reads no file outside the chart, and npm packs no symbolic link, so the chart gets a copy. */
 const copyOf = (path: string) => (): string => `${JSON.stringify(parse(read(path)))}\n`
@@ -18,6 +20,8 @@ export const REFERENCE_PAGES: ReadonlyArray<readonly [path: string, render: () =
   ["docs/reference/testing-api.md", testingApiPage],
   ["docs/reference/metrics.md", metricsPage],
   ["docs/reference/kafka-apis.md", kafkaApisPage],
+  ["docs/troubleshooting.md", troubleshootingPage],
+  ["monitoring/alerts.yml", alertRules],
   ["deploy/chart/generated/alerts.json", copyOf("monitoring/alerts.yml")],
   ["deploy/chart/generated/grafana.json", copyOf("monitoring/grafana.json")]
 ]

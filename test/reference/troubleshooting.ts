@@ -1,0 +1,68 @@
+/** Renders the troubleshooting page and the alert rules that derive from the table of lasting conditions. */
+import { UNCLASSIFIED } from "@chronik-effect/client/compatibility/HealthItems.ts"
+import { CONDITION_CODES, CONDITIONS, type ConditionCode } from "@chronik-effect/core/conditions/Conditions.ts"
+import { stringify } from "yaml"
+import { read } from "../tidy/Documents.ts"
+import { code, codes, page, prose, table } from "./markdown.ts"
+
+const ALERT = "ChronikCondition"
+const SORTED_CODES = CONDITION_CODES.toSorted()
+
+const hasGeneratedRule = (name: ConditionCode): boolean =>
+  CONDITIONS[name].alerts === undefined && !CONDITIONS[name].isFoundByClient
+
+function section(name: ConditionCode): string {
+  const { severity, summary, remedy, alerts = [], isFoundByClient } = CONDITIONS[name]
+  const names = hasGeneratedRule(name) ? [ALERT] : alerts
+  return [
+    `## ${name}`,
+    prose(summary),
+    `**Remedy:** ${prose(remedy)}`,
+    [
+      `The severity is ${code(severity)}.`,
+      ...(isFoundByClient ? ["Only a client can find this condition, so the metric does not count it."] : []),
+      ...(names.length === 0 ? [] : [`The ${names.length === 1 ? "alert is" : "alerts are"} ${codes(names)}.`])
+    ].join(" ")
+  ].join("\n\n")
+}
+
+export const troubleshootingPage = (): string =>
+  page(
+    "Troubleshooting",
+    "Run `chronik-effect doctor`. Its last line names the code of each lasting condition that it found, and this page has a section for each code. " +
+      "`cluster status`, the console, the admin call `cluster` and the metric `chronik_conditions` use the same codes. " +
+      "See [Monitoring](monitoring.md) for the alerts.",
+    table(
+      ["Severity", "Meaning"],
+      [
+        [code("problem"), "Something has failed. `doctor` exits with 1."],
+        [code("warning"), "The cluster keeps serving, but you should act."],
+        [code("unknown"), "A check could not be made, so a problem may be hidden. `doctor` shows it as a warning."]
+      ]
+    ),
+    `A node of an older release sends warnings without a code. They are listed as ${code(UNCLASSIFIED)}, and their message says what to do.`,
+    ...SORTED_CODES.map(section)
+  )
+
+const GENERATED = '  # "npm run docs" generates the rest of this file from the table of conditions. Do not edit it.\n'
+
+const ruleOf = (name: ConditionCode) => {
+  const { severity, summary, remedy } = CONDITIONS[name]
+  return {
+    alert: ALERT,
+    expr: `max by (cluster) (chronik_conditions{code="${name}"} * on (job, instance) group_left (cluster) chronik_node_info) > 0`,
+    for: "15m",
+    labels: { severity: severity === "problem" ? "critical" : "warning", code: name },
+    annotations: {
+      summary: `Cluster {{ $labels.cluster }} has the condition ${name}`,
+      description: `${summary} ${remedy}`
+    }
+  }
+}
+
+/** Keeps the handwritten rules, and adds one rule for each code that none of them covers. */
+export const alertRules = (): string => {
+  const [handwritten] = read("monitoring/alerts.yml").split(GENERATED)
+  const group = { name: "chronik-effect-conditions", rules: SORTED_CODES.filter(hasGeneratedRule).map(ruleOf) }
+  return `${handwritten}${GENERATED}${stringify([group], { lineWidth: 0 }).replace(/^(?=.)/gm, "  ")}`
+}
