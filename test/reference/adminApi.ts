@@ -47,7 +47,7 @@ export function adminApiPage(): string {
       `HTTP: ${route(call)}. [Errors](#errors): ${codes(call.errors) || "none of its own"}.`
     ]),
     "## Errors",
-    'A failed call rejects with an `AdminError`, which has a `_tag` and a `message`. If the broker returned a Kafka error, `code` has its name, such as `TOPIC_ALREADY_EXISTS`. Over HTTP, the response has an error status, and a JSON body with these fields. If a stream fails after it has started, its last line is `{"failed": ...}` with the same fields.',
+    'A failed call rejects with an `AdminError`, which has a `_tag`, a `message` and a [`reason`](errors.md). If the broker returned a Kafka error, `code` has its name, such as `TOPIC_ALREADY_EXISTS`. Over HTTP, the response has an error status, and a JSON body with these fields. If a stream fails after it has started, its last line is `{"failed": ...}` with the same fields.',
     "Each call lists its own errors. In addition, any call can fail with `Unavailable`, `Defect` and the last four errors in this table.",
     table(
       ["Tag", "Meaning"],
