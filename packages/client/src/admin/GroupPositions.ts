@@ -2,13 +2,12 @@
  * Computes a group's offsets and lag per partition, and the target offsets of a reset.
  */
 
-import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
+import { type GroupProgress, type LagPosition, lagIn } from "@chronik-effect/core/model/Lag.ts"
 import * as Effect from "effect/Effect"
 import { type ClientError, clientError } from "../connection/ClientError.ts"
 import type { KafkaClient } from "../connection/KafkaClient.ts"
 import {
   type DescribedGroup,
-  describeGroup,
   type GroupMember,
   groupOffsets,
   lookUpGroup,
@@ -16,20 +15,14 @@ import {
   setGroupOffsets,
   type TopicPartition
 } from "./GroupAdmin.ts"
+import { readTopicLogs, type TopicLogs } from "./LogSpans.ts"
 import { lookUpShareGroup, setShareOffsets, shareOffsets } from "./ShareGroupAdmin.ts"
 import * as Admin from "./TopicAdmin.ts"
 
 /** The number of partitions that are queried concurrently. */
 const CONCURRENCY = 16
 
-export interface Position extends TopicPartition {
-  /** For a share group, the start offset. */
-  readonly committed: number | undefined
-  /** Undefined while the partition has no leader. */
-  readonly end: number | undefined
-  readonly lag: number | undefined
-  /** For a share group, how many records were deleted before it finished them. */
-  readonly deleted?: number | undefined
+export interface Position extends LagPosition {
   readonly members: ReadonlyArray<GroupMember>
   /** One of `members`. Only a share group assigns a partition to several. */
   readonly member: GroupMember | undefined
@@ -80,61 +73,67 @@ export const resolveGroup = Effect.fnUntraced(function* (
   )
 })
 
-export interface GroupPositions {
-  readonly group: DescribedGroup
-  readonly positions: ReadonlyArray<Position>
+/** The partitions of a group, each with its stored offset if it has one. */
+export type GroupPlaces = ReadonlyArray<TopicPartition & Partial<StoredOffset>>
+
+/** Returns the partitions that have a stored offset or are assigned to a member. */
+export const groupPlaces = (
+  client: KafkaClient,
+  group: GroupRef,
+  members: ReadonlyArray<GroupMember>
+): Effect.Effect<GroupPlaces, ClientError> =>
+  Effect.map(storedOffsets(client, group), (offsets) => {
+    const all = [...members.flatMap(({ assignment }) => assignment), ...offsets]
+    return [...new Map(all.map((one) => [`${one.topic} ${one.partition}`, one])).values()].sort(byTopicPartition)
+  })
+
+/** Reads the logs of the places' topics. Call it after the offsets are read, so that no offset overtakes its log's end. */
+export const logsOfPlaces = (
+  client: KafkaClient,
+  places: GroupPlaces,
+  isVisible: (topic: string) => boolean
+): Effect.Effect<TopicLogs, ClientError> => {
+  const names = Map.groupBy(new Set(places.map(({ topic }) => topic)), isVisible)
+  // Half of the timeout leaves a caller the time to report the other partitions.
+  return Effect.map(readTopicLogs(client, names.get(true) ?? [], client.timeoutMs / 2), ({ spans, hidden }) => ({
+    spans,
+    hidden: new Set([...hidden, ...(names.get(false) ?? [])])
+  }))
 }
 
-/** Returns the committed offset, the assigned member and the end offset of each of the group's partitions. */
-export const groupPositions = (client: KafkaClient, groupId: string): Effect.Effect<GroupPositions, ClientError> =>
-  Effect.flatMap(describeGroup(client, groupId), (group) => positionsOf(client, group))
-
-export const positionsOf = (client: KafkaClient, group: DescribedGroup): Effect.Effect<GroupPositions, ClientError> =>
-  Effect.gen(function* () {
-    const { groupId } = group
-    const isShare = group.type === "share"
-    const known = new Map<string, TopicPartition & Partial<StoredOffset>>()
-    const assigned = group.members.flatMap(({ assignment }) => assignment)
-    for (const one of [...assigned, ...(yield* storedOffsets(client, { groupId, isShare }))]) {
-      known.set(`${one.topic} ${one.partition}`, one)
-    }
-    const membersAt = membersOf(group)
-    const names = [...new Set([...known.values()].map(({ topic }) => topic))]
-    const { topics } = yield* client.atAny(() => client.metadata(names))
-    const leaderless = new Set(
-      topics.flatMap(({ name, partitions }) =>
-        partitions.filter(({ leaderId }) => leaderId < 0).map(({ partitionIndex }) => `${name} ${partitionIndex}`)
-      )
-    )
-    // A member's assignment may name a topic that this client may not describe.
-    const hidden = new Set(
-      topics.filter((one) => one.errorCode === ErrorCode.TOPIC_AUTHORIZATION_FAILED).map(({ name }) => name)
-    )
-    const endOf = ({ topic, partition }: TopicPartition): Effect.Effect<number | undefined, ClientError> =>
-      leaderless.has(`${topic} ${partition}`)
-        ? Effect.succeed(undefined)
-        : Admin.listOffset(client, topic, partition, Admin.LATEST)
-    const positions = yield* Effect.forEach(
-      [...known.values()].filter(({ topic }) => !hidden.has(topic)).sort(byTopicPartition),
-      ({ offset: committed, lag, deleted, topic, partition }) =>
-        Effect.map(endOf({ topic, partition }), (end) => {
-          const distance = committed === undefined || end === undefined ? undefined : end - committed
-          const members = membersAt({ topic, partition })
-          return {
-            topic,
-            partition,
-            committed,
-            end,
-            lag: isShare ? lag : distance,
-            deleted,
-            members,
-            member: members.at(-1)
-          }
-        }),
-      { concurrency: CONCURRENCY }
-    )
-    return { group, positions }
+/** A share group's lag comes from the broker, because only the broker knows which records are finished. */
+export function progressIn({ spans, hidden }: TopicLogs, places: GroupPlaces, isShare: boolean): GroupProgress {
+  const visible = places.filter(({ topic }) => !hidden.has(topic))
+  const positions = visible.map(({ topic, partition, offset: committed, lag, deleted }): LagPosition => {
+    const log = spans.get(topic)?.[partition]
+    const own = isShare || log === undefined ? { lag, deleted } : lagIn(log, committed)
+    return { topic, partition, committed, end: log?.end, ...own }
   })
+  const unassigned = [...Map.groupBy(isShare ? [] : visible, ({ topic }) => topic)].flatMap(([topic, own]) => {
+    const known = new Set(own.map(({ partition }) => partition))
+    return (spans.get(topic) ?? []).flatMap((log, partition) =>
+      known.has(partition) || (log !== undefined && log.start === log.end) ? [] : [{ topic, partition }]
+    )
+  })
+  return { isShare, positions, unassigned, hasHiddenTopics: visible.length < places.length }
+}
+
+/** Returns the group's position in each of its partitions. `isVisible` hides topics that the client itself may see. */
+export const positionsOf = Effect.fnUntraced(function* (
+  client: KafkaClient,
+  group: DescribedGroup,
+  isVisible: (topic: string) => boolean = () => true
+): Effect.fn.Return<GroupProgress<Position>, ClientError> {
+  const isShare = group.type === "share"
+  const places = yield* groupPlaces(client, { groupId: group.groupId, isShare }, group.members)
+  const progress = progressIn(yield* logsOfPlaces(client, places, isVisible), places, isShare)
+  const membersAt = membersOf(group)
+  const positions = progress.positions.map((position) => {
+    const members = membersAt(position)
+    return { ...position, members, member: members.at(-1) }
+  })
+  return { ...progress, positions }
+})
 
 export const byTopicPartition = (a: TopicPartition, b: TopicPartition): number =>
   a.topic === b.topic ? a.partition - b.partition : a.topic < b.topic ? -1 : 1

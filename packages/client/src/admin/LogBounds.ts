@@ -51,16 +51,17 @@ const askLeaders = Effect.fnUntraced(function* (
   return bounds
 })
 
-/** Like `Admin.listOffset` at read_committed, without retries. */
+/** Like `Admin.listOffset`, without retries. */
 export const boundsAt = (
   client: KafkaClient,
   topic: string,
   partitions: Iterable<number>,
-  timestamp: number
+  timestamp: number,
+  isolationLevel: number = READ_COMMITTED
 ): Effect.Effect<Bounds, ClientError> =>
   askLeaders(client, topic, partitions, (connection, led) => {
     const topics = [{ name: topic, partitions: led.map((partitionIndex) => ({ partitionIndex, timestamp })) }]
-    const request = { replicaId: -1, isolationLevel: READ_COMMITTED, topics, timeoutMs: client.timeoutMs }
+    const request = { replicaId: -1, isolationLevel, topics, timeoutMs: client.timeoutMs }
     return Effect.map(connection.request(ListOffsetsApi, request), (response) =>
       (response.topics[0]?.partitions ?? []).map((one) => ({ ...one, partition: one.partitionIndex }))
     )

@@ -1,21 +1,20 @@
 /** Adds the lag as time to the positions of one group. */
+import type { LagPosition } from "@chronik-effect/core/model/Lag.ts"
 import { MetadataApi } from "@chronik-effect/core/protocol/messages/03_Metadata.ts"
 import { Operation } from "@chronik-effect/core/security/Acl.ts"
 import * as Effect from "effect/Effect"
-import type { TopicPartition } from "../admin/GroupAdmin.ts"
 import type { KafkaClient } from "../connection/KafkaClient.ts"
 import type { LagLimits, LagPlace, LagTimes } from "./LagTimes.ts"
 
-interface Lagging extends TopicPartition {
-  readonly committed: number | null | undefined
-  readonly lag: number | null | undefined
-}
-
 /** Leaves out the topics that the client may not read, because each attempt would be logged as a denial. */
-const placesOf = Effect.fnUntraced(function* (client: KafkaClient, group: string, positions: ReadonlyArray<Lagging>) {
-  const places = new Map<Lagging, LagPlace>()
+const placesOf = Effect.fnUntraced(function* (
+  client: KafkaClient,
+  group: string,
+  positions: ReadonlyArray<LagPosition>
+) {
+  const places = new Map<LagPosition, LagPlace>()
   const byTopic = Map.groupBy(
-    positions.filter(({ lag }) => (lag ?? 0) > 0),
+    positions.filter(({ lag = 0 }) => lag > 0),
     ({ topic }) => topic
   )
   if (byTopic.size === 0) return places
@@ -28,10 +27,11 @@ const placesOf = Effect.fnUntraced(function* (client: KafkaClient, group: string
     if (allowed >= 0 && (allowed & (1 << Operation.READ)) === 0) continue
     const byIndex = new Map(partitions.map((one) => [one.partitionIndex, one]))
     for (const position of byTopic.get(name ?? "") ?? []) {
-      const { topic, partition, committed: offset } = position
+      // Without a commit, the search begins at the start of the log.
+      const { topic, partition, committed: offset = 0 } = position
       const { leaderId, leaderEpoch = -1 } = byIndex.get(partition) ?? {}
       const leader = brokers.find(({ nodeId }) => nodeId === leaderId)
-      if (leader === undefined || typeof offset !== "number") continue
+      if (leader === undefined) continue
       places.set(position, { group, topic, topicId, partition, offset, leader, leaderEpoch, mayCompact: true })
     }
   }
@@ -39,7 +39,7 @@ const placesOf = Effect.fnUntraced(function* (client: KafkaClient, group: string
 })
 
 /** Never fails. `lagMs` is null if it is unknown. */
-export const withLagTimes = <P extends Lagging>(
+export const withLagTimes = <P extends LagPosition>(
   client: KafkaClient,
   group: string,
   positions: ReadonlyArray<P>,
@@ -54,7 +54,6 @@ export const withLagTimes = <P extends Lagging>(
     const lags = yield* times.measure(client, [...(places?.values() ?? [])], limits)
     return positions.map((position) => {
       const place = places?.get(position)
-      const isCaughtUp = typeof position.lag === "number" && position.lag <= 0
-      return { ...position, lagMs: isCaughtUp ? 0 : ((place && lags.get(place)) ?? null) }
+      return { ...position, lagMs: position.lag === 0 ? 0 : ((place && lags.get(place)) ?? null) }
     })
   })

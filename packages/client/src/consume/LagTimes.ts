@@ -8,13 +8,12 @@
  * measurements find every partition in which a group is stuck.
  */
 import { grouping } from "@chronik-effect/core/base/Work.ts"
-import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
-import { ListOffsetsApi } from "@chronik-effect/core/protocol/messages/02_ListOffsets.ts"
+import type { LogSpan } from "@chronik-effect/core/model/Lag.ts"
 import { forEachInSlices, inSlices, pace } from "@chronik-effect/platform/runtime/Slices.ts"
 import * as Clock from "effect/Clock"
 import * as Effect from "effect/Effect"
 import type * as Scope from "effect/Scope"
-import { EARLIEST, LATEST } from "../admin/TopicAdmin.ts"
+import { type LogSpans, readSpansAt } from "../admin/LogSpans.ts"
 import { type ClientError, clientError } from "../connection/ClientError.ts"
 import type { BrokerAddress } from "../connection/ClientOptions.ts"
 import type { Connection } from "../connection/Connection.ts"
@@ -28,12 +27,6 @@ const RECHECK_AFTER_MS = 10_000
 const RECHECKS_MAX = 20
 /** A timestamp that is further in the future says nothing about the record's age. */
 const CLOCK_SKEW_MS_MAX = 5_000
-const OFFSETS_PER_REQUEST = 1_000
-
-interface Bounds {
-  readonly start: number
-  readonly end: number
-}
 
 /** A group's offset in one partition. */
 export interface LagPlace {
@@ -47,7 +40,7 @@ export interface LagPlace {
   /** Whether compaction may remove a remembered record, which is then read again from time to time. */
   readonly mayCompact: boolean
   /** The log's current offsets, if the caller knows them. */
-  readonly bounds?: Bounds | undefined
+  readonly bounds?: LogSpan | undefined
 }
 
 export interface LagLimits {
@@ -108,27 +101,9 @@ const boundsAt = Effect.fnUntraced(function* (connection: Connection, places: Re
   const distinct = [...Map.groupBy(places, ({ topic }) => topic).values()].flatMap((all) => [
     ...new Map(all.map((one) => [one.partition, one])).values()
   ])
-  const logs = new Map(distinct.map(({ topic }) => [topic, { starts: [] as Array<number>, ends: [] as Array<number> }]))
-  for (let at = 0; at < distinct.length; at += OFFSETS_PER_REQUEST) {
-    const byTopic = Map.groupBy(distinct.slice(at, at + OFFSETS_PER_REQUEST), ({ topic }) => topic)
-    for (const timestamp of [EARLIEST, LATEST]) {
-      const topics = Array.from(byTopic, ([name, all]) => ({
-        name,
-        partitions: all.map(({ partition }) => ({ partitionIndex: partition, timestamp }))
-      }))
-      const response = yield* connection.request(ListOffsetsApi, { replicaId: -1, topics })
-      for (const { name, partitions } of response.topics) {
-        const offsets = logs.get(name)?.[timestamp === EARLIEST ? "starts" : "ends"] ?? []
-        for (const { partitionIndex, errorCode, offset } of partitions)
-          if (errorCode === ErrorCode.NONE) offsets[partitionIndex] = offset
-      }
-    }
-  }
-  return ({ topic, partition }: LagPlace): Bounds | undefined => {
-    const { starts, ends } = logs.get(topic)!
-    const [start, end] = [starts[partition], ends[partition]]
-    return start === undefined || end === undefined ? undefined : { start, end }
-  }
+  const spans: LogSpans = new Map()
+  yield* readSpansAt(connection, distinct, spans)
+  return spans
 })
 
 /** Looks for the first record from `offset` in one response. */
@@ -225,7 +200,7 @@ export class LagTimes {
         for (const pair of Map.groupBy(ofGroup, ({ topic }) => topic).values()) {
           const searches = this.#searches.get(pairOf(pair[0]!))
           const readings = pair.map((place) => {
-            const log = place.bounds ?? listed?.(place)
+            const log = place.bounds ?? listed?.get(place.topic)?.[place.partition]
             return log && { place, end: log.end, search: resume(searches?.get(place.partition), place, log.start) }
           })
           pairs.push(readings.filter((reading) => reading !== undefined))

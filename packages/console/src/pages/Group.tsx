@@ -7,7 +7,8 @@ import { useCall } from "../api/Hooks.ts"
 import { count, lagTime, plural } from "../model/Format.ts"
 import { goTo, hrefOf } from "../model/Route.ts"
 import { Chart, useHistory } from "../parts/Chart.tsx"
-import { Empty, Problem, Unloaded } from "../parts/Notes.tsx"
+import { ChoiceField } from "../parts/Fields.tsx"
+import { Findings, Problem, Unloaded } from "../parts/Notes.tsx"
 import { useOrder } from "../parts/Order.ts"
 import { PlanDialog } from "../parts/PlanDialog.tsx"
 import { RowButton, Table } from "../parts/Table.tsx"
@@ -21,23 +22,23 @@ const SHARE_CONFIGS = /^(share|errors)\./
 
 type GroupView = Success<"Group">
 
-function lagTitle({ positions }: GroupView, lag: number): string {
-  const unknown = positions.filter(({ end }) => end < 0).length
-  if (unknown > 0) return `Lag: ${plural(lag, "record")}, not counting ${plural(unknown, "unavailable partition")}`
-  return lag === 0 ? "No lag" : `Lag: ${plural(lag, "record")}`
+function lagTitle({ lag = 0, isLagPartial, deleted, type }: GroupView): string {
+  if (isLagPartial) return lag === 0 ? "Lag: unknown" : `Lag: at least ${plural(lag, "record")}`
+  // A share group's deletions may be long past, but a consumer group has yet to pass its own.
+  return lag === 0 && (deleted === undefined || type === "share") ? "No lag" : `Lag: ${plural(lag, "record")}`
 }
 
 export function GroupPage({ group }: { readonly group: string }) {
   const { value, error, refresh } = useCall("Group", { group }, POLL_MS)
-  const [open, setOpen] = useState<"reset" | "delete" | Position | undefined>(undefined)
+  const [open, setOpen] = useState<"reset" | "delete" | "deleteOffsets" | Position | undefined>(undefined)
   const may = useAllowed("group", group)
   const close = () => {
     setOpen(undefined)
     refresh()
   }
-  const lag = value?.positions.reduce((sum, position) => sum + (position.lag ?? 0), 0)
-  const points = useHistory(`lag ${group}`, lag, useFirstSeenMs(value))
-  if (value === undefined || lag === undefined) return <Unloaded title={group} error={error} />
+  const points = useHistory(`lag ${group}`, value?.isLagPartial ? undefined : value?.lag, useFirstSeenMs(value))
+  if (value === undefined) return <Unloaded title={group} error={error} />
+  const committedTopics = [...new Set(value.positions.flatMap((one) => (one.committed === null ? [] : one.topic)))]
   const oldestMs = value.positions.reduce((oldest, { lagMs }) => Math.max(oldest, lagMs ?? 0), 0)
   const isShare = value.type === "share"
   return (
@@ -60,6 +61,11 @@ export function GroupPage({ group }: { readonly group: string }) {
               Delete
             </button>
           )}
+          {may("DeleteGroup") && committedTopics.length > 0 && (
+            <button type="button" onClick={() => setOpen("deleteOffsets")}>
+              Remove a topic
+            </button>
+          )}
           {may("ResetGroup") && (
             <button type="button" class="main" onClick={() => setOpen("reset")}>
               Reset
@@ -68,9 +74,12 @@ export function GroupPage({ group }: { readonly group: string }) {
         </div>
       </header>
       <Problem error={error} />
-      {value.deliveries !== undefined && <DeliveryTotals deliveries={value.deliveries} />}
+      {value.deliveries !== undefined && (
+        <DeliveryTotals deliveries={value.deliveries} isPartial={value.positions.some(({ end }) => end < 0)} />
+      )}
       <section>
-        <h2>{lagTitle(value, lag)}</h2>
+        <h2>{lagTitle(value)}</h2>
+        <Findings findings={value.findings} />
         {oldestMs > 0 && <p class="soft">The oldest unread record is at least {lagTime(oldestMs)} old.</p>}
         <Chart points={points} label="Lag over time" text={count} />
       </section>
@@ -89,6 +98,7 @@ export function GroupPage({ group }: { readonly group: string }) {
       )}
       {open === "reset" && <ResetGroup view={value} onClose={close} />}
       {open === "delete" && <DeleteGroup group={group} onClose={close} />}
+      {open === "deleteOffsets" && <DeleteOffsets group={group} topics={committedTopics} onClose={close} />}
       {typeof open === "object" && <SkipRecord view={value} position={open} onClose={close} />}
     </>
   )
@@ -113,7 +123,7 @@ interface PositionsProps {
 
 function Positions({ view: { positions }, onSkip }: PositionsProps) {
   const order = useOrder(POSITION_KEYS)
-  if (positions.length === 0) return <Empty>The group has no committed offsets yet.</Empty>
+  if (positions.length === 0) return null
   return (
     <section>
       <h2>Offsets</h2>
@@ -133,7 +143,7 @@ function Positions({ view: { positions }, onSkip }: PositionsProps) {
             <td class="code">{member ?? "none"}</td>
             <td class={lagMs === 0 ? "number soft" : "number"}>{lagTime(lagMs)}</td>
             <td class="actions">
-              {onSkip && committed !== null && committed < end && (
+              {onSkip && committed !== null && lag !== null && lag > 0 && (
                 <RowButton
                   text="Skip a record"
                   label={`Skip a record of ${topic}-${partition}`}
@@ -170,6 +180,27 @@ function Members({ view: { members } }: { readonly view: GroupView }) {
         ))}
       </Table>
     </section>
+  )
+}
+
+interface DeleteOffsetsProps {
+  readonly group: string
+  readonly topics: ReadonlyArray<string>
+  readonly onClose: () => void
+}
+
+function DeleteOffsets({ group, topics, onClose }: DeleteOffsetsProps) {
+  const [topic, setTopic] = useState(topics[0]!)
+  return (
+    <PlanDialog
+      title={`Remove a topic from ${group}`}
+      action="Delete offsets"
+      change={{ call: "deleteOffsets", group, topic }}
+      onClose={onClose}
+    >
+      <p>This deletes the group's offsets for one topic. The topic and its records stay.</p>
+      <ChoiceField label="Topic" value={topic} options={topics.map((one) => [one, one] as const)} onValue={setTopic} />
+    </PlanDialog>
   )
 }
 

@@ -1,18 +1,17 @@
 /** The list of consumer groups with their lag, for the whole cluster or for one topic. */
 
+import { lagText } from "@chronik-effect/core/model/Lag.ts"
 import { useState } from "preact/hooks"
 import type { Success } from "../api/Calls.ts"
 import { useCall } from "../api/Hooks.ts"
 import { count, plural } from "../model/Format.ts"
 import { hrefOf } from "../model/Route.ts"
 import { Bar, Search } from "../parts/Fields.tsx"
-import { Empty, Problem, Waiting } from "../parts/Notes.tsx"
+import { Empty, Findings, Problem, Waiting } from "../parts/Notes.tsx"
 import { ALL_ROWS, measuredRows, useOrder } from "../parts/Order.ts"
 import { More, PAGE_SIZE, Table } from "../parts/Table.tsx"
 
 const POLL_MS = 5_000
-
-const lagText = (lag: number | undefined): string => (lag === undefined ? "–" : count(lag))
 
 const toneOf = (state: string): string =>
   /stable/i.test(state) ? "good" : /rebalance|assigning|reconciling/i.test(state) ? "warn" : "soft"
@@ -51,12 +50,15 @@ export function GroupList({ topic }: { readonly topic?: string }) {
       </Bar>
       <Problem error={error ?? measured.error} />
       {figures?.rows.some(({ isLagPartial }) => isLagPartial) && (
-        <p class="warn">A lag with ≥ leaves out partitions that are unavailable.</p>
+        <p class="warn">A lag that is unknown or has ≥ leaves out partitions. The group's page says why.</p>
       )}
-      {value?.groups.length === 0 && <Empty>{search === "" ? none : `No group has “${search}” in its name.`}</Empty>}
+      <Findings findings={value?.findings} />
+      {value?.groups.length === 0 && value.findings === undefined && (
+        <Empty>{search === "" ? none : `No group has “${search}” in its name.`}</Empty>
+      )}
       {value !== undefined && value.groups.length > 0 && (
         <Table columns={Object.keys(order.keys)} order={order} numbers={[lagColumn]}>
-          {rows?.map(({ group, state, type, lag, isLagPartial }) => (
+          {rows?.map(({ group, state, type, lag, isLagPartial, deleted }) => (
             <tr key={group}>
               <td>
                 <a data-row href={hrefOf("groups", group)} class="code">
@@ -66,8 +68,8 @@ export function GroupList({ topic }: { readonly topic?: string }) {
               <td class={toneOf(state)}>{state}</td>
               <td>{type}</td>
               <td class="number">
-                {isLagPartial && "≥ "}
-                {lagText(lag)}
+                {deleted !== undefined && <span class="tag bad">{count(deleted)} deleted</span>}{" "}
+                {lag === undefined ? "–" : lagText({ lag, isLagPartial }, count)}
               </td>
             </tr>
           ))}

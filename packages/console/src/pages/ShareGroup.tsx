@@ -33,19 +33,24 @@ export const POSITION_KEYS: Order<Position>["keys"] = {
   ...Object.fromEntries(COUNTS.map(([title, name]) => [title, ({ deliveries }: Position) => deliveries?.[name]]))
 }
 
-export const DeliveryTotals = ({ deliveries }: { readonly deliveries: NonNullable<GroupView["deliveries"]> }) => (
+interface TotalsProps {
+  readonly deliveries: NonNullable<GroupView["deliveries"]>
+  /** Whether a leader did not say how many of its records are in flight. */
+  readonly isPartial: boolean
+}
+
+export const DeliveryTotals = ({ deliveries, isPartial }: TotalsProps) => (
   <section>
-    <Facts facts={Object.fromEntries(COUNTS.map(([title, name]) => [title, count(deliveries[name])]))} />
+    <Facts
+      facts={{
+        ...Object.fromEntries(COUNTS.map(([title, name]) => [title, count(deliveries[name])])),
+        ...(isPartial && { "In flight": `≥ ${count(deliveries.inFlight)}` })
+      }}
+    />
     {deliveries.deadLettersPending > 0 && (
       <p class="warn">
         The dead-letter topic has yet to take {plural(deliveries.deadLettersPending, "record")}. If this lasts, check
         that the topic exists and has <code>errors.deadletterqueue.group.enable=true</code>.
-      </p>
-    )}
-    {deliveries.deleted !== undefined && (
-      <p class="warn">
-        Retention or DeleteRecords removed {plural(deliveries.deleted, "record")} that the group had not finished. Keep
-        the topic's retention longer than the group's longest backlog.
       </p>
     )}
   </section>
@@ -71,7 +76,7 @@ export function SharePartitions({ view: { positions } }: { readonly view: GroupV
             <Cell value={end} />
             <Cell value={lag} />
             {COUNTS.map(([, name]) => (
-              <Cell key={name} value={deliveries?.[name]} />
+              <Cell key={name} value={name === "inFlight" && end < 0 ? undefined : deliveries?.[name]} />
             ))}
             <Cell value={members?.length} />
             <td class={lagMs === 0 ? "number soft" : "number"}>{lagTime(lagMs)}</td>

@@ -22,8 +22,19 @@ const TABS = ["records", "consumers", "partitions", "configs"] as const
 
 type TopicView = Success<"Topic">
 
-const recordsOf = ({ partitions }: TopicView): number =>
-  partitions.reduce((sum, { startOffset, endOffset }) => sum + ((endOffset ?? 0) - (startOffset ?? 0)), 0)
+/** Counts offsets, some of which may have no record. */
+function recordsText({ partitions }: TopicView): string {
+  const sizes = partitions.flatMap(({ startOffset, endOffset }) =>
+    startOffset === null || endOffset === null ? [] : endOffset - startOffset
+  )
+  if (sizes.length === 0) return "an unknown number of records"
+  const known = `up to ${plural(
+    sizes.reduce((a, b) => a + b),
+    "record"
+  )}`
+  const unknown = partitions.length - sizes.length
+  return unknown === 0 ? known : `${known}, not counting ${plural(unknown, "unavailable partition")}`
+}
 
 const hasTier = ({ partitions }: TopicView): boolean =>
   partitions.some(({ startOffset, localStartOffset }) => (localStartOffset ?? 0) > (startOffset ?? 0))
@@ -42,7 +53,7 @@ export function TopicPage({ topic, tab = "records" }: { readonly topic: string; 
           </p>
           <h1 class="code">{topic}</h1>
           <p class="soft">
-            {plural(value.partitions.length, "partition")}, up to {plural(recordsOf(value), "record")}
+            {plural(value.partitions.length, "partition")}, {recordsText(value)}
           </p>
         </div>
         <div class="buttons">

@@ -7,7 +7,7 @@ import { type CallState, useCall } from "../api/Hooks.ts"
 import { count, formatDuration, formatTime, plural } from "../model/Format.ts"
 import { hrefOf } from "../model/Route.ts"
 import { Bar, Choice, Search } from "../parts/Fields.tsx"
-import { Empty, Facts, Problem, Unloaded, Waiting } from "../parts/Notes.tsx"
+import { Empty, Facts, Findings, Problem, Unloaded, Waiting } from "../parts/Notes.tsx"
 import { ALL_ROWS, useOrder } from "../parts/Order.ts"
 import { PlanDialog } from "../parts/PlanDialog.tsx"
 import { More, PAGE_SIZE, RowButton, Table } from "../parts/Table.tsx"
@@ -56,8 +56,9 @@ export function TransactionsPage() {
           {value !== undefined && <span class="soft">{plural(value.transactions.length + value.leftOut, "id")}</span>}
         </Bar>
         <Problem error={error} />
+        <Findings findings={value?.findings} />
         {value === undefined && error === undefined && <Waiting />}
-        {value?.transactions.length === 0 && (
+        {value?.transactions.length === 0 && value.findings === undefined && (
           <Empty>
             {search === "" ? "No transactional producers yet." : `No transactional id contains “${search}”.`}
           </Empty>

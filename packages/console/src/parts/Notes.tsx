@@ -11,6 +11,21 @@ export function Problem({ error }: { readonly error: CallError | undefined }) {
   )
 }
 
+interface FindingsProps {
+  readonly findings: ReadonlyArray<{ readonly message: string }> | undefined
+}
+
+/** Says what a result leaves out, and what else to know about it. */
+export const Findings = ({ findings = [] }: FindingsProps) => (
+  <>
+    {findings.map(({ message }) => (
+      <p key={message} class="warn">
+        {message}
+      </p>
+    ))}
+  </>
+)
+
 /** The content of a page that has not loaded. */
 export const Unloaded = ({ title, error }: { readonly title: string; readonly error: CallError | undefined }) =>
   error === undefined ? (

@@ -55,11 +55,23 @@ export interface Loaded {
 export const isSearch = ({ search, matches }: Query): boolean => search !== "" || matches !== undefined
 
 async function logsOf({ topic, partition }: Query, signal: AbortSignal, time?: { timeMs: number }): Promise<Logs> {
-  const { topicId, ranges, missing } = await call("RecordRanges", { topic, ...time }, signal)
+  const { topicId, ranges, missing, findings = [] } = await call("RecordRanges", { topic, ...time }, signal)
   const isChosen = (one: { readonly partition: number }) => one.partition === (partition ?? one.partition)
-  const logs = { topicId, ranges: ranges.filter(isChosen), missing: missing.filter(isChosen) }
+  const logs = {
+    topicId,
+    ranges: ranges.filter(isChosen),
+    missing: missing.filter(isChosen),
+    findings: findings.filter(({ reason }) => partition === undefined || reason.partition === partition)
+  }
   if (logs.ranges.length === 0 && logs.missing[0]) throw new CallError("Unavailable", logs.missing[0].problem)
   return logs
+}
+
+/** Most transactions end within moments, so a live page shows only those that were also open at the previous poll. */
+function withLastingFindings(logs: Logs, before: Logs): Logs {
+  const endsBefore = new Map<unknown, number>(cursorAt(before.ranges, "endOffset"))
+  const findings = logs.findings?.filter(({ reason }) => reason.offset === endsBefore.get(reason.partition))
+  return { ...logs, findings }
 }
 
 async function cursorOf(query: Query, { ranges }: Logs, signal: AbortSignal): Promise<Cursor> {
@@ -108,7 +120,7 @@ async function advance(query: Query, loaded: Loaded, signal: AbortSignal): Promi
     const page = await scan(query, loaded.logs, loaded.page, signal)
     return { ...loaded, page, isFilling: loaded.isFilling && page.wanted.length > 0 }
   }
-  const logs = loaded.update?.logs ?? (await logsOf(query, signal))
+  const logs = loaded.update?.logs ?? withLastingFindings(await logsOf(query, signal), loaded.logs)
   if (JSON.stringify(logs) === JSON.stringify(loaded.logs)) return loaded
   const seen = cursorAt(coveredBy(loaded.page), "endOffset")
   const isTruncated = logs.ranges.some(({ partition, endOffset }) => endOffset < (seen.get(partition) ?? 0))

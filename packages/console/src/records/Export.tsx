@@ -1,6 +1,6 @@
 /** The dialog that exports records to a file. The browser builds the file in memory, so an export has limits. */
 import { useEffect, useState } from "preact/hooks"
-import { follow } from "../api/Calls.ts"
+import { follow, type Success } from "../api/Calls.ts"
 import { useAction } from "../api/Hooks.ts"
 import { bytes, count, plural } from "../model/Format.ts"
 import { Dialog } from "../parts/Dialog.tsx"
@@ -8,6 +8,7 @@ import { ChoiceField } from "../parts/Fields.tsx"
 import { download } from "../parts/LongText.tsx"
 import type { Query } from "./Browsing.ts"
 import type { Decoders, RecordItem } from "./Decoders.ts"
+import { Hidden } from "./Hidden.tsx"
 import { type ExportFormat, FORMATS } from "./RecordLines.ts"
 import { UNLIMITED_BYTES, wholeRecord } from "./WholeRecord.ts"
 
@@ -19,6 +20,7 @@ interface Props {
   /** The records to export, oldest first. Without them, the export reads from the start position. */
   readonly listed: ReadonlyArray<RecordItem> | undefined
   readonly decoders: Decoders
+  readonly findings: Success<"RecordRanges">["findings"]
   readonly onClose: () => void
 }
 
@@ -81,6 +83,7 @@ export function Export(props: Props) {
           : `Exports the ${plural(props.listed.length, "record")} in the list. To export more, choose a start position.`}{" "}
         An export stops at {count(RECORDS_MAX)} records or {bytes(BYTES_MAX)}. Values are never truncated.
       </p>
+      <Hidden findings={props.findings} />
       <ChoiceField label="Format" value={name} options={OPTIONS} onValue={setName} />
       <p class="soft">{format.description}</p>
       <p class={done?.isCut ? "warn" : "good"} role="status">

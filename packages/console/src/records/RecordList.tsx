@@ -6,6 +6,7 @@ import { Empty, Problem } from "../parts/Notes.tsx"
 import { isSearch, type Loaded, type Query, type Turn, useBrowsing } from "./Browsing.ts"
 import type { Decoders, RecordItem } from "./Decoders.ts"
 import { Export } from "./Export.tsx"
+import { Hidden } from "./Hidden.tsx"
 import { coveredBy, cursorAt, offsetsIn, recordsOf } from "./Paging.ts"
 import { RecordRow } from "./RecordRow.tsx"
 
@@ -75,11 +76,12 @@ function RecordPage(props: PageProps) {
       {loaded !== undefined && isSearch(query) && <Progress {...loaded} />}
       <Problem error={error} />
       {loaded !== undefined && <Missing {...loaded} />}
+      <Hidden findings={loaded?.logs.findings} />
       {linked !== "" && !isFilling && !records.some((record) => idOf(record) === linked) && (
         <p class="problem">There is no committed record at {linked}. It may have been deleted or compacted.</p>
       )}
       {records.length === 0 ? (
-        error === undefined && <Empty>{emptyText(props, isFilling)}</Empty>
+        error === undefined && <Empty>{emptyText(props, isFilling, isPartial(loaded))}</Empty>
       ) : (
         <ol class={records.every(({ timestampMs }) => isToday(timestampMs)) ? "records" : "records dated"}>
           {(isNewestFirst ? records.toReversed() : records).map((record) => {
@@ -94,6 +96,7 @@ function RecordPage(props: PageProps) {
           query={query}
           listed={isNewestFirst || turn ? records : undefined}
           decoders={decoders}
+          findings={loaded?.logs.findings}
           onClose={() => setExporting(false)}
         />
       )}
@@ -172,7 +175,8 @@ function Progress(loaded: Loaded) {
   return (
     <p class="more searched">
       {isFilling && <progress aria-label="Progress" value={done} max={done + (page.backward ? older : newer)} />}
-      Searched {count(done)} of {plural(total, "offset")} in {where}, {page.backward ? "newest" : "oldest"} first.
+      Searched {count(done)} of {plural(total, isPartial(loaded) ? "readable offset" : "offset")} in {where},{" "}
+      {page.backward ? "newest" : "oldest"} first.
       {!isFilling && rest !== "" && ` Other pages cover the rest: ${rest}.`}
     </p>
   )
@@ -186,10 +190,14 @@ const Missing = ({ logs: { missing } }: Loaded) =>
     </p>
   )
 
-function emptyText({ query, turn, hasTier }: PageProps, isFilling: boolean): string {
+const isPartial = (loaded: Loaded | undefined): boolean =>
+  loaded !== undefined && (loaded.logs.missing.length > 0 || Boolean(loaded.logs.findings?.length))
+
+function emptyText({ query, turn, hasTier }: PageProps, isFilling: boolean, isPart: boolean): string {
   if (isFilling && isSearch(query)) return "No matches yet."
   if (isFilling)
     return hasTier ? "Reading… If old records do not appear, check the archive on the Cluster page." : "Reading…"
+  if (isPart) return `The part that can be read has no ${isSearch(query) ? "matches" : "records"} here.`
   if (turn !== undefined)
     return `There are no ${turn.backward ? "older" : "newer"} ${isSearch(query) ? "matches" : "records"}.`
   if (query.matches !== undefined) return "No record matches the filter."

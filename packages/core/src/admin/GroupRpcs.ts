@@ -5,6 +5,7 @@ import type { GroupState as ClassicGroupState } from "../group/classic/ClassicGr
 import type { ConsumerGroupState } from "../group/state/ConsumerGroup.ts"
 import { RequestError, ResourceError } from "./AdminErrors.ts"
 import { keysOf, openLiterals } from "./Literals.ts"
+import { Finding } from "./Reasons.ts"
 
 /** The group's protocol. `consumer` is the protocol of KIP-848, and `share` is a share group. */
 export const GroupType = openLiterals(["classic", "consumer", "share"])
@@ -37,14 +38,22 @@ export const Deliveries = Schema.Struct({
   deleted: Schema.optionalKey(Schema.Number)
 })
 
+const lagTotal = {
+  /** The total lag across all partitions, in offsets. A list has it only on request. */
+  lag: Schema.optional(Schema.Number),
+  /** Present if `lag` is only a lower bound, for example because a partition has no leader. */
+  isLagPartial: Schema.optional(Schema.Boolean),
+  /** The total of the partitions' `deleted`. Absent if it is 0. */
+  deleted: Schema.optional(Schema.Number),
+  /** What the lag leaves out, and what else to know about it. Absent if there is nothing. */
+  findings: Schema.optional(Schema.Array(Finding))
+}
+
 export const GroupSummary = Schema.Struct({
   group: Schema.String,
   type: GroupType,
   state: GroupState,
-  /** The total lag across all partitions, in records. Present only if requested. */
-  lag: Schema.optional(Schema.Number),
-  /** Present if `lag` leaves out a partition whose end is unknown, for example because it has no leader. */
-  isLagPartial: Schema.optional(Schema.Boolean),
+  ...lagTotal,
   /** Present for a share group, if the lag was requested. */
   deliveries: Schema.optional(Deliveries)
 })
@@ -63,7 +72,12 @@ export const Groups = Rpc.make("Groups", {
     /** Lists only the groups that have committed an offset or are assigned a partition in this topic. */
     topic: Schema.optional(Schema.String)
   },
-  success: Schema.Struct({ groups: Schema.Array(GroupSummary), leftOut: Schema.Int }),
+  success: Schema.Struct({
+    groups: Schema.Array(GroupSummary),
+    leftOut: Schema.Int,
+    /** Present if the list may lack groups, because a coordinator is unavailable. */
+    findings: Schema.optional(Schema.Array(Finding))
+  }),
   error: RequestError
 })
 
@@ -72,8 +86,12 @@ export const GroupPosition = Schema.Struct({
   partition: Schema.Int,
   /** Null if the group has not committed an offset. For a share group, this is the start offset. */
   committed: Schema.NullOr(Schema.Number),
+  /** It is -1 if it is unknown. */
   end: Schema.Number,
+  /** The unread offsets that the log still has, from its start if there is no commit. Null if it is unknown. */
   lag: Schema.NullOr(Schema.Number),
+  /** The offsets that were deleted before the group read or finished them. They are not in `lag`. Absent if it is 0. */
+  deleted: Schema.optional(Schema.Number),
   /**
    * The age of the first unread record, by its timestamp, or 0 if there is none. Null if it is unknown, for example
    * without the Read permission on the topic. Older nodes omit it.
@@ -101,6 +119,7 @@ const GroupDetails = Schema.Struct({
     })
   ),
   positions: Schema.Array(GroupPosition),
+  ...lagTotal,
   /** For a share group: the sums over all partitions. */
   deliveries: Schema.optional(Deliveries)
 })

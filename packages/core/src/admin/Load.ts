@@ -32,8 +32,8 @@ export interface Load {
   readonly partitionsLed: number
   readonly underReplicated: number
   readonly offline: number
-  /** The lag of each group, largest first. */
-  readonly lags: ReadonlyArray<{ readonly group: string; readonly records: number }>
+  /** The lag of each group that the node coordinates, largest first. `isPartial` marks a lower bound. */
+  readonly lags: ReadonlyArray<{ readonly group: string; readonly records: number; readonly isPartial?: boolean }>
   readonly replicaLagRecords: number
   readonly loopDelayP99Ms: number
   readonly syncP50Ms: number
@@ -80,6 +80,20 @@ export const quantile = ({ value: total, buckets = [] }: Sample, share: number):
   return from
 }
 
+/** Adds up each group's topics. */
+function lagsOf(snapshot: MetricsSnapshot): Load["lags"] {
+  const byGroup = (name: string) => Map.groupBy(samplesOf(snapshot, name), ({ labels }) => labels.group ?? "")
+  const known = byGroup("chronik_group_lag_records")
+  const unknown = byGroup("chronik_group_lag_unknown_partitions")
+  // The metric does not say to which groups its omitted topics belong.
+  const isCut = sumOf(snapshot, "chronik_group_lag_records_unnamed") > 0
+  return Array.from(new Set([...known.keys(), ...unknown.keys()]), (group) => ({
+    group,
+    records: (known.get(group) ?? []).reduce((sum, { value }) => sum + value, 0),
+    ...((isCut || unknown.has(group)) && { isPartial: true })
+  })).sort((a, b) => b.records - a.records)
+}
+
 export const loadBetween = (before: MetricsSnapshot, now: MetricsSnapshot): Load => {
   const seconds = Math.max(0.001, (now.atMs - before.atMs) / 1_000)
   const rate = (name: string) => Math.max(0, sumOf(now, name) - sumOf(before, name)) / seconds
@@ -106,9 +120,7 @@ export const loadBetween = (before: MetricsSnapshot, now: MetricsSnapshot): Load
     partitionsLed: sumOf(now, "chronik_partitions_led"),
     underReplicated: sumOf(now, "chronik_partitions_under_replicated"),
     offline: sumOf(now, "chronik_partitions_offline"),
-    lags: samplesOf(now, "chronik_group_lag_records")
-      .map(({ labels, value }) => ({ group: labels.group ?? "", records: value }))
-      .sort((a, b) => b.records - a.records),
+    lags: lagsOf(now),
     replicaLagRecords: sumOf(now, "chronik_replica_lag_records_max"),
     loopDelayP99Ms: ms(loop, 0.99),
     syncP50Ms: ms(sync, 0.5),

@@ -2,6 +2,7 @@
 import { Rpc } from "effect/rpc"
 import * as Schema from "effect/Schema"
 import { ResourceError } from "./AdminErrors.ts"
+import { Finding } from "./Reasons.ts"
 import { SchemaTypeName } from "./SchemaRpcs.ts"
 
 /** The default of `valueBytesMax` on a node. Whole values could exceed the line limit of a program's own RPC client. */
@@ -73,7 +74,11 @@ export const ReadFrom = Schema.Union([
   Schema.Struct({ timeMs: Schema.Number })
 ])
 
-/** Streams the committed records of a topic up to its current end or, with `follow`, indefinitely. */
+/**
+ * Streams the committed records of a topic up to its current end or, with `follow`, indefinitely. An open transaction
+ * hides the later records of its partition. If the stream ends there, the admin clients emit a process warning, and
+ * `recordRanges` has the same facts as `findings`.
+ */
 export const Records = Rpc.make("Records", {
   payload: {
     topic: Schema.String,
@@ -113,7 +118,9 @@ export const RecordRanges = Rpc.make("RecordRanges", {
     topicId: Schema.String,
     ranges: Schema.Array(RecordRange),
     /** The partitions whose offsets are unknown. */
-    missing: Schema.Array(Schema.Struct({ partition: Schema.Int, problem: Schema.String }))
+    missing: Schema.Array(Schema.Struct({ partition: Schema.Int, problem: Schema.String })),
+    /** Has an `open-transaction` for each range that ends at one, and so hides later records. Absent if there is none. */
+    findings: Schema.optional(Schema.Array(Finding))
   }),
   error: ResourceError
 })

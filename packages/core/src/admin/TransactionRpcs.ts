@@ -4,6 +4,7 @@ import * as Schema from "effect/Schema"
 import { TransactionState } from "../transaction/Transaction.ts"
 import { RequestError, ResourceError } from "./AdminErrors.ts"
 import { keysOf, openLiterals } from "./Literals.ts"
+import { Finding } from "./Reasons.ts"
 
 export const TransactionSummary = Schema.Struct({
   transactionalId: Schema.String,
@@ -28,7 +29,12 @@ export const Transactions = Rpc.make("Transactions", {
     /** Default: 100. The result's `leftOut` counts the matches beyond the limit. */
     limit: Schema.optional(Schema.Int)
   },
-  success: Schema.Struct({ transactions: Schema.Array(TransactionSummary), leftOut: Schema.Int }),
+  success: Schema.Struct({
+    transactions: Schema.Array(TransactionSummary),
+    leftOut: Schema.Int,
+    /** Present if the list may lack transactional ids, because a coordinator is unavailable. */
+    findings: Schema.optional(Schema.Array(Finding))
+  }),
   error: RequestError
 })
 

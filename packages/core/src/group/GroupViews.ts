@@ -5,6 +5,8 @@
 import { ZERO_UUID } from "../base/Uuid.ts"
 import { visiting, type Work } from "../base/Work.ts"
 import { ErrorCode } from "../model/ErrorCode.ts"
+import { type LogSpan, lagIn } from "../model/Lag.ts"
+import { assignedPartitions } from "./AssignedPartitions.ts"
 import { metadataFor } from "./classic/Member.ts"
 import { validateConsumerFetch } from "./consumer/ConsumerOffsets.ts"
 import { type ConsumerGroupDescription, describeConsumer, noConsumerGroup } from "./consumer/ConsumerViews.ts"
@@ -111,13 +113,15 @@ export const listGroups = (
 
 export interface TopicLag {
   readonly topic: string
-  /**
-   * The number of records between the committed offset and the end offset, summed over all partitions known to this
-   * node. Undefined if it knows none.
-   */
+  /** The sums of `lagIn` over the partitions whose logs are known. The lag is undefined if none is known. */
   readonly lag: number | undefined
-  /** The number of committed offsets, and the time of the newest. */
+  readonly deleted: number
+  /** The number of partitions that have a committed offset or a member, and of those whose logs are unknown. */
   readonly partitions: number
+  readonly unknown: number
+  /** The partitions that have a member, but no committed offset. */
+  readonly uncommitted: ReadonlyArray<number>
+  /** The time of the newest commit, or 0. */
   readonly committedAtMs: number
 }
 
@@ -127,25 +131,44 @@ export interface GroupSummary extends Omit<GroupListing, "protocolType"> {
   readonly topics: ReadonlyArray<TopicLag>
 }
 
-/**
- * Returns a short summary of each group. `endOf` returns a partition's end offset, or undefined if this node does not
- * know it.
- */
-export const summarizeGroups = (
-  machine: GroupMachine,
-  endOf: (topic: string, partition: number) => number | undefined
-): Work<ReadonlyArray<GroupSummary>> =>
+/** Returns the offsets of a partition's log, or undefined if they are unknown. */
+export type SpanOf = (topic: string, partition: number) => LogSpan | undefined
+
+function topicLags(machine: GroupMachine, { group, offsets }: GroupEntry, spanOf: SpanOf): ReadonlyArray<TopicLag> {
+  const assigned = assignedPartitions(group, machine.environment.topics())
+  return Array.from(new Set([...offsets.topics(), ...assigned.keys()]), (topic) => {
+    // Some clients commit -1 to say that they have no offset.
+    const commits = new Map([...(offsets.byTopic.get(topic) ?? [])].filter(([, { offset }]) => offset >= 0))
+    const uncommitted = [...(assigned.get(topic) ?? [])].filter((partition) => !commits.has(partition))
+    const all = [...commits.keys(), ...uncommitted]
+    const sums = { lag: 0, deleted: 0, unknown: 0, committedAtMs: 0 }
+    for (const partition of all) {
+      const commit = commits.get(partition)
+      const log = spanOf(topic, partition)
+      sums.committedAtMs = Math.max(sums.committedAtMs, commit?.commitTimestamp ?? 0)
+      if (log === undefined) {
+        sums.unknown++
+        continue
+      }
+      const { lag, deleted } = lagIn(log, commit?.offset)
+      sums.lag += lag
+      sums.deleted += deleted
+    }
+    return {
+      topic,
+      ...sums,
+      lag: sums.unknown < all.length ? sums.lag : undefined,
+      partitions: all.length,
+      uncommitted
+    }
+  })
+}
+
+/** Returns a short summary of each group. */
+export const summarizeGroups = (machine: GroupMachine, spanOf: SpanOf): Work<ReadonlyArray<GroupSummary>> =>
   viewGroups(machine, ({ groupId, state: groupState, type: groupType, members }) => {
-    const topics = Array.from(machine.groups.get(groupId)?.offsets.byTopic ?? [], ([topic, offsets]): TopicLag => {
-      let lag: number | undefined
-      let committedAtMs = 0
-      offsets.forEach(({ offset, commitTimestamp }, partition) => {
-        const end = endOf(topic, partition)
-        if (end !== undefined) lag = (lag ?? 0) + Math.max(0, end - offset)
-        committedAtMs = Math.max(committedAtMs, commitTimestamp)
-      })
-      return { topic, lag, partitions: offsets.size, committedAtMs }
-    })
+    const entry = machine.groups.get(groupId)
+    const topics = entry === undefined ? [] : topicLags(machine, entry, spanOf)
     return { groupId, groupState, groupType, members: members.size, topics }
   })
 

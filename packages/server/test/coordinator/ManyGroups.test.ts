@@ -22,15 +22,15 @@ it.effect("loads, summarizes and sweeps a few groups per slice, in all shards to
         for (let index = 0; index < GROUPS; index++) yield* groups.ask(commit(1, { groupId: `g${index}` }))
       })
     )
-    const endOf = vi.fn(() => 5)
-    const steps = [vi.spyOn(GroupMachine.prototype, "load"), endOf, vi.spyOn(GroupMachine.prototype, "replay")]
+    const spanOf = vi.fn(() => ({ start: 0, end: 5 }))
+    const steps = [vi.spyOn(GroupMachine.prototype, "load"), spanOf, vi.spyOn(GroupMachine.prototype, "replay")]
     const done = (): number => steps.reduce((sum, { mock }) => sum + mock.calls.length, 0)
     const totals = [0]
     onTestFinished(installCountedSlices(STEPS, () => totals.push(done())))
     yield* withGroups(node, (_, groups) =>
       Effect.gen(function* () {
         expect((yield* groups.list([], [])).value).toHaveLength(GROUPS)
-        expect((yield* groups.summarize(endOf)).filter(({ topics }) => topics[0]!.lag === 4)).toHaveLength(GROUPS)
+        expect((yield* groups.summarize(spanOf)).filter(({ topics }) => topics[0]!.lag === 4)).toHaveLength(GROUPS)
         node.apply({ _tag: "DeleteTopic", topicId: TOPIC_ID })
         yield* until("all tombstones", () => done() === 3 * GROUPS)
       })

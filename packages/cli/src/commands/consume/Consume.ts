@@ -10,6 +10,7 @@ import { brokerError, ClientError } from "@chronik-effect/client/connection/Clie
 import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 import { noRecordsError, recordsIn } from "@chronik-effect/client/consume/Fetch.ts"
 import { GroupMember } from "@chronik-effect/client/consume/GroupMember.ts"
+import { openTransactionAt, watchOpenTransactions } from "@chronik-effect/client/consume/OpenTransactions.ts"
 import { type Range, type Read, readAt, readNext } from "@chronik-effect/client/consume/RangeReader.ts"
 import { firstOffset, type StartAt } from "@chronik-effect/client/consume/TopicReader.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
@@ -27,6 +28,7 @@ import { timeoutOf, withClient } from "../../connect/WithClient.ts"
 import { templateOf } from "../../records/RecordFormat.ts"
 import { type OutputFormat, writeRecords } from "../../records/RecordOutput.ts"
 import type { DecodeSome } from "./ConsumeDecoding.ts"
+import { warnOfHidden } from "./ConsumeHidden.ts"
 import { resolveEpochMs, startOf } from "./ConsumeStart.ts"
 
 /** The maximum long-poll time of a fetch. It is short, because partitions are fetched one after another. */
@@ -35,6 +37,7 @@ const STALL_WARNING_MS = 10_000
 const FETCH_BYTES = 4 * 1024 * 1024
 /** The index of each name is its value in Kafka's protocol. */
 const ISOLATION_LEVELS = ["read_uncommitted", "read_committed"] as const
+const READ_UNCOMMITTED_ADVICE = "use --isolation-level read_uncommitted"
 
 const textOf = (parsed: Parsed, name: string): string | undefined => parsed.flags.get(name)?.[0]
 
@@ -101,9 +104,11 @@ const readSome = Effect.fnUntraced(function* (
   )
   const dueMs = stalls.get(partition) ?? performance.now() + Math.min(STALL_WARNING_MS, client.timeoutMs)
   stalls.delete(partition)
-  if (read.nextOffset > from || (ends === undefined && read.state !== "empty")) return read
+  const hidden = read.state === "current" ? openTransactionAt(range, read.stableOffset, read.highWatermark) : []
+  if (read.nextOffset > from || (ends === undefined && read.state !== "empty" && hidden.length === 0)) return read
   const isDue = performance.now() >= dueMs
-  if (isDue && read.state !== "throttled") warn(`Still waiting: ${noRecordsError(topic, partition, from).message}`)
+  if (isDue && hidden.length > 0) warnOfHidden(hidden, READ_UNCOMMITTED_ADVICE)
+  else if (isDue && read.state !== "throttled") warn(`Still waiting: ${noRecordsError(topic, partition, from).message}`)
   if (isDue && topicId !== undefined) return yield* readNext(client, { ...range, topicId }, options)
   stalls.set(partition, isDue ? Number.POSITIVE_INFINITY : dueMs)
   return read
@@ -155,10 +160,13 @@ const fetchAll = (state: ConsumeState): Effect.Effect<boolean, ClientError | Cli
     return gotRecords
   })
 
-const consumeAlone = (state: ConsumeState): Effect.Effect<void, ClientError | CliFailure> =>
+const consumeAlone = (state: ConsumeState, partitions: ReadonlyArray<number>, start: StartAt) =>
   Effect.gen(function* () {
+    const { client, topic, isolationLevel, positions } = state
+    for (const partition of partitions)
+      positions.set(partition, yield* firstOffset(client, topic, partition, start, isolationLevel))
     while (state.remaining > 0) {
-      if ([...state.positions.keys()].every((partition) => isAtEnd(state, partition))) return
+      if (partitions.every((partition) => isAtEnd(state, partition))) return
       yield* fetchAll(state)
     }
   })
@@ -312,6 +320,8 @@ export async function consume(parsed: Parsed): Promise<number> {
         const read = only === undefined ? numbers : [only]
         const isolationLevel = ISOLATION_LEVELS.indexOf(level)
         const needsEnds = !follow || from._tag === "Offset"
+        const mayHide = !follow && level === "read_committed"
+        const hiddenBeyond = yield* watchOpenTransactions(client, topic, mayHide ? read : [])
         const ends = new Map(
           yield* Effect.forEach(needsEnds ? read : [], (partition) =>
             Effect.map(
@@ -320,6 +330,7 @@ export async function consume(parsed: Parsed): Promise<number> {
             )
           )
         )
+        const hidden = yield* hiddenBeyond([...ends])
         const start = resolveEpochMs(from, ends.values())
         const state: ConsumeState = {
           client,
@@ -333,10 +344,9 @@ export async function consume(parsed: Parsed): Promise<number> {
           ends: follow ? undefined : ends,
           remaining
         }
-        if (groupId !== undefined) return yield* consumeInGroup(state, groupId, start, follow)
-        for (const partition of read)
-          state.positions.set(partition, yield* firstOffset(client, topic, partition, start, isolationLevel))
-        return yield* consumeAlone(state)
+        yield* groupId === undefined ? consumeAlone(state, read, start) : consumeInGroup(state, groupId, start, follow)
+        const reached = hidden.filter(({ reason }) => state.positions.has(reason.partition))
+        if (state.remaining > 0) warnOfHidden(reached, READ_UNCOMMITTED_ADVICE)
       }),
     [topic]
   ).catch(rethrowWithAdvice)

@@ -1,17 +1,21 @@
 /** `consume --share`: reads as a member of a share group, and accepts each record once it is printed. */
 
 import { fstatSync } from "node:fs"
+import { describeConfigs } from "@chronik-effect/client/admin/ConfigAdmin.ts"
 import { resolveGroup } from "@chronik-effect/client/admin/GroupPositions.ts"
 import { shareOffsets } from "@chronik-effect/client/admin/ShareGroupAdmin.ts"
 import { type ClientError, clientError } from "@chronik-effect/client/connection/ClientError.ts"
 import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
+import { openTransactionsIn } from "@chronik-effect/client/consume/OpenTransactions.ts"
 import { type Delivery, makeShareConsumer } from "@chronik-effect/client/share/ShareConsumer.ts"
 import type { ReadRecord } from "@chronik-effect/core/record/Records.ts"
 import { CliFailure } from "@chronik-effect/platform/terminal/CliFailure.ts"
 import { warn } from "@chronik-effect/platform/terminal/Output.ts"
+import { ifAllowed } from "@chronik-effect/queue/topics/TopicSetup.ts"
 import * as Deferred from "effect/Deferred"
 import * as Effect from "effect/Effect"
 import type * as Scope from "effect/Scope"
+import { warnOfHidden } from "./ConsumeHidden.ts"
 
 /** The most records that the command holds at a time. */
 const RECORDS_MAX = 500
@@ -44,6 +48,18 @@ const printAndAccept = Effect.fnUntraced(function* ({ print, follow }: ShareRun,
   }
 }, Effect.uninterruptible)
 
+/** A user who may not read the group's isolation level gets the warning too. The records are printed, so it cannot fail. */
+const warnOfHiddenShares = Effect.fnUntraced(
+  function* (client: KafkaClient, { group, topic }: ShareRun) {
+    const findings = yield* openTransactionsIn(client, topic)
+    if (findings.length === 0) return
+    const configs = yield* ifAllowed(describeConfigs(client, { kind: "group", name: group }), [])
+    if (configs.find(({ name }) => name === "share.isolation.level")?.value === "read_uncommitted") return
+    warnOfHidden(findings, "consume without --share, and with --isolation-level read_uncommitted")
+  },
+  Effect.catch(({ message }) => Effect.sync(() => warn(`Cannot check for open transactions. ${message}`)))
+)
+
 export const consumeShared = Effect.fnUntraced(function* (
   client: KafkaClient,
   run: ShareRun
@@ -75,7 +91,7 @@ export const consumeShared = Effect.fnUntraced(function* (
           '"group reset" with --to-earliest.'
       )
     }
-    if (deliveries.length === 0 && !follow) return
+    if (deliveries.length === 0 && !follow) return yield* warnOfHiddenShares(client, run)
     yield* Effect.tapError(printAndAccept(run, deliveries), ({ exitCode }) =>
       Effect.sync(() => {
         if (exitCode === 0 && printed > 0) warn(`The pipe was closed. The records in it stay accepted, ${UNREAD}`)

@@ -6,7 +6,7 @@ export const consume: Command = {
   name: "consume",
   doc: "Print the records of a topic",
   notes: [
-    "By default, the command prints one value per line and exits at the end of the topic.",
+    "By default, the command prints one value per line and exits at the end of the topic. If an open transaction hides later records, it says so on stderr.",
     "If there is a schema registry, keys and values that name a schema are printed as JSON."
   ],
   arguments: [TOPIC],

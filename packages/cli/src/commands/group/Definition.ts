@@ -29,7 +29,8 @@ export const group: Command = {
       name: "describe",
       doc: "Show a group's members, offsets and lag",
       notes: [
-        "LAG counts offsets. LAG-TIME is the age of the first unread record, by its timestamp, and needs the Read permission on the topic."
+        "LAG counts the unread offsets that the log still has. Without a committed offset, it counts from the start of the log.",
+        "LAG-TIME is the age of the first unread record, by its timestamp, and needs the Read permission on the topic."
       ],
       arguments: [GROUP],
       flags: [JSON_OUTPUT, ...CLUSTER],
@@ -138,6 +139,23 @@ export const group: Command = {
       flags: [...PLAN_FLAGS, ...CLUSTER],
       examples: [["Delete a group", "chronik-effect group delete billing"]],
       run: async (parsed) => (await import("./Group.ts")).remove(parsed)
+    },
+    {
+      name: "delete-offsets",
+      doc: "Delete a group's offsets for one topic",
+      notes: [
+        "The group keeps its other offsets. No member may subscribe to the topic. A share group must have no members, and its offsets can be deleted only for a whole topic."
+      ],
+      arguments: [GROUP],
+      flags: [
+        { name: "topic", value: "TOPIC[:P,P]", doc: "The topic, or some of its partitions, such as orders:0,2" },
+        ...PLAN_FLAGS,
+        ...CLUSTER
+      ],
+      examples: [
+        ["Remove a topic that the group no longer reads", "chronik-effect group delete-offsets billing --topic orders"]
+      ],
+      run: async (parsed) => (await import("./Group.ts")).removeOffsets(parsed)
     }
   ]
 }

@@ -1,18 +1,20 @@
 /**
- * `group list | describe | reset | delete`, for consumer groups and share groups of any Kafka-compatible cluster.
+ * `group list | describe | reset | delete | delete-offsets`, for consumer groups and share groups of any Kafka-compatible cluster.
  */
 
+import { visibleCoordinatorFindings } from "@chronik-effect/client/admin/Coordinators.ts"
 import * as GroupAdmin from "@chronik-effect/client/admin/GroupAdmin.ts"
-import { groupPositions, type Position } from "@chronik-effect/client/admin/GroupPositions.ts"
+import { type Position, positionsOf } from "@chronik-effect/client/admin/GroupPositions.ts"
 import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 import { withLagTimes } from "@chronik-effect/client/consume/GroupLagTimes.ts"
 import { LagTimes } from "@chronik-effect/client/consume/LagTimes.ts"
 import { printable } from "@chronik-effect/core/base/Printable.ts"
 import { didYouMean } from "@chronik-effect/core/base/Suggest.ts"
+import { type LagTotal, totalLag } from "@chronik-effect/core/model/Lag.ts"
 import { plural } from "@chronik-effect/core/text/Plural.ts"
 import { ageText } from "@chronik-effect/core/text/Units.ts"
 import type { ChangeOf } from "@chronik-effect/plans/engine/Plan.ts"
-import { deleteGroup } from "@chronik-effect/plans/kinds/GroupKinds.ts"
+import { deleteGroup, deleteOffsets } from "@chronik-effect/plans/kinds/GroupKinds.ts"
 import { resetGroup } from "@chronik-effect/plans/kinds/ResetKind.ts"
 import { CliFailure, usage } from "@chronik-effect/platform/terminal/CliFailure.ts"
 import { print, warn } from "@chronik-effect/platform/terminal/Output.ts"
@@ -29,18 +31,18 @@ import { resetTargetOf } from "./ResetTarget.ts"
 
 const COUNT_MS_MAX = 5_000
 const LAG_LIMITS = { readsPerLeader: 10_000, timeoutMs: 5_000 }
-const UNKNOWN_LAG_TIME =
-  "LAG-TIME is unknown without the Read permission on the topic, if the record's timestamp is missing or in the " +
-  "future, or if reading takes too long."
 
 type TimedPosition = Position & { readonly lagMs: number | null }
 
 export async function list(parsed: Parsed): Promise<number> {
-  const { groups, isComplete } = await withClient(parsed, GroupAdmin.listReadableGroups)
+  const [{ groups, isComplete }, findings] = await withClient(parsed, (client) =>
+    Effect.all([GroupAdmin.listReadableGroups(client), visibleCoordinatorFindings(client, "groups")])
+  )
   if (isSet(parsed, "json")) {
     print(JSON.stringify(groups.map(({ groupId, groupType, groupState }) => ({ groupId, groupType, groupState }))))
   } else if (groups.length > 0) printGroups(groups)
-  else if (isComplete) print("There are no groups.")
+  else if (isComplete && findings.length === 0) print("There are no groups.")
+  for (const { message } of findings) warn(message)
   if (!isComplete) throw new CliFailure(GroupAdmin.GROUPS_MISSING)
   return 0
 }
@@ -76,13 +78,24 @@ const waitingJobs = (client: KafkaClient, groupId: string): Effect.Effect<string
   )
 
 const timedPositions = Effect.fnUntraced(function* (client: KafkaClient, groupId: string) {
-  const { group, positions } = yield* groupPositions(client, groupId)
-  return { group, positions: yield* withLagTimes(client, groupId, positions, new LagTimes(), LAG_LIMITS) }
+  const group = yield* GroupAdmin.describeGroup(client, groupId)
+  const progress = yield* positionsOf(client, group)
+  const positions = yield* withLagTimes(client, groupId, progress.positions, new LagTimes(), LAG_LIMITS)
+  return { group, positions, total: totalLag({ ...progress, positions }) }
 })
+
+/** Losses are part of the description. The other findings qualify it, and go to stderr. */
+function printFindings({ lag, isLagPartial, findings = [] }: LagTotal): void {
+  for (const { reason, message } of findings) {
+    if (reason._tag === "unread-records-deleted" || reason._tag === "unfinished-records-deleted") print(["", message])
+    else if (reason._tag !== "group-without-offsets") warn(message)
+  }
+  if (isLagPartial && lag > 0) warn(`The total lag is at least ${lag}.`)
+}
 
 export async function describe(parsed: Parsed): Promise<number> {
   const groupId = parsed.arguments[0]!
-  const [{ group, positions }, waiting] = await withClient(parsed, (client) =>
+  const [{ group, positions, total }, waiting] = await withClient(parsed, (client) =>
     Effect.all([
       timedPositions(client, groupId),
       isSet(parsed, "json") ? Effect.undefined : waitingJobs(client, groupId)
@@ -101,24 +114,16 @@ export async function describe(parsed: Parsed): Promise<number> {
       lagMs: position.lagMs
     }))
     const { subscribed: _, ...described } = group
-    print(JSON.stringify({ ...described, positions: shown }))
+    print(JSON.stringify({ ...described, positions: shown, ...total }))
     return 0
   }
   const { type, state, assignor, members } = group
   const by = assignor === "" ? "" : `  assignor ${printable(assignor)}`
   print(`Group ${groupId}  ${type}  ${state}  ${plural(members.length, "member")}${by}`)
-  if (positions.length === 0) {
+  if (total.findings?.some(({ reason }) => reason._tag === "group-without-offsets")) {
     print(`The group has no ${type === "share" ? "start" : "committed"} offsets and no assigned partitions.`)
-  } else print(type === "share" ? shareTables(group, positions) : offsetsTable(positions))
-  for (const [topic, own] of Map.groupBy(positions, ({ topic }) => topic)) {
-    const count = own.reduce((sum, { deleted = 0 }) => sum + deleted, 0)
-    if (count > 0)
-      print([
-        "",
-        `Retention or DeleteRecords removed ${plural(count, "record")} of ${topic} that the group had not finished.`
-      ])
-  }
-  if (positions.some(({ lag, lagMs }) => lag !== undefined && lagMs === null)) warn(UNKNOWN_LAG_TIME)
+  } else if (positions.length > 0) print(type === "share" ? shareTables(group, positions) : offsetsTable(positions))
+  printFindings(total)
   if (waiting) print(["", `The lag does not include ${waiting}. See "group jobs".`])
   return 0
 }
@@ -245,6 +250,26 @@ export async function reset(parsed: Parsed): Promise<number> {
     execute
       ? `The offsets of group ${groupId} have been reset.`
       : "Nothing has changed. Add --execute to reset the offsets."
+  )
+  return 0
+}
+
+export async function removeOffsets(parsed: Parsed): Promise<number> {
+  const group = parsed.arguments[0]!
+  const [scope] = topicsOf(parsed) ?? []
+  if (scope === undefined) throw usage('Specify the topic with --topic. To delete all offsets, use "group delete".')
+  const { topic } = scope
+  const done = await withClient(
+    parsed,
+    (client) => runChange(parsed, deleteOffsets, client, { call: "deleteOffsets", group, ...scope }),
+    [topic]
+  )
+  if (done === undefined) return 0
+  const where = scope.partitions?.map((partition) => `${topic}-${partition}`).join(", ") ?? topic
+  print(
+    done.plan.effects.length === 0
+      ? `Group ${group} has no offsets in ${where}.`
+      : `The offsets of group ${group} in ${where} have been deleted.`
   )
   return 0
 }

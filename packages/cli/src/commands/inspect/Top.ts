@@ -2,6 +2,8 @@
 
 import { setTimeout as pause } from "node:timers/promises"
 import { type ApiLoad, type Load, loadBetween } from "@chronik-effect/core/admin/Load.ts"
+import { lagText } from "@chronik-effect/core/model/Lag.ts"
+import { plural } from "@chronik-effect/core/text/Plural.ts"
 import { print, stdout } from "@chronik-effect/platform/terminal/Output.ts"
 import { CLEAR_SCREEN } from "@chronik-effect/platform/terminal/Paint.ts"
 import type { Parsed } from "../../args/Command.ts"
@@ -35,6 +37,11 @@ const apiRow = ({ api, perSecond, p50Ms, p99Ms }: ApiLoad): ReadonlyArray<string
   milliseconds(p99Ms)
 ]
 
+const lagRow = ({ group, records, isPartial }: Load["lags"][number]): ReadonlyArray<string> => [
+  group,
+  lagText({ lag: records, isLagPartial: isPartial }, amount)
+]
+
 export const renderLoad = (load: Load): ReadonlyArray<string> => [
   `in ${amount(load.recordsInPerSecond)} records/s, ${amount(load.bytesInPerSecond)}B/s   out ${amount(load.bytesOutPerSecond)}B/s   errors ${amount(load.errorsPerSecond)}/s`,
   `partitions ${load.partitionsLed} led, ${load.underReplicated} under-replicated, ${load.offline} offline   ` +
@@ -50,8 +57,9 @@ export const renderLoad = (load: Load): ReadonlyArray<string> => [
         "",
         ...renderTable(
           [{ title: "GROUP" }, { title: "LAG", align: "right" }],
-          load.lags.slice(0, GROUPS_MAX).map(({ group, records }) => [group, amount(records)])
-        )
+          load.lags.slice(0, GROUPS_MAX).map(lagRow)
+        ),
+        ...(load.lags.length > GROUPS_MAX ? [`and ${plural(load.lags.length - GROUPS_MAX, "more group")}`] : [])
       ])
 ]
 

@@ -6,11 +6,13 @@
  * hanging transactions; older Kafka clusters may.
  */
 
+import { visibleCoordinatorFindings } from "@chronik-effect/client/admin/Coordinators.ts"
 import * as TransactionAdmin from "@chronik-effect/client/admin/TransactionAdmin.ts"
 import { plural } from "@chronik-effect/core/text/Plural.ts"
 import { abortTransaction } from "@chronik-effect/plans/kinds/AbortTransaction.ts"
 import { readInt } from "@chronik-effect/platform/input/Values.ts"
-import { print } from "@chronik-effect/platform/terminal/Output.ts"
+import { print, warn } from "@chronik-effect/platform/terminal/Output.ts"
+import * as Effect from "effect/Effect"
 import type { Parsed } from "../../args/Command.ts"
 import { isSet } from "../../args/Flags.ts"
 import { runChange } from "../../connect/Confirm.ts"
@@ -21,10 +23,13 @@ const MINUTE_MS = 60_000
 const RIGHT = "right" as const
 
 export async function list(parsed: Parsed): Promise<number> {
-  const found = await withClient(parsed, (client) => TransactionAdmin.listTransactions(client))
+  const [found, findings] = await withClient(parsed, (client) =>
+    Effect.all([TransactionAdmin.listTransactions(client), visibleCoordinatorFindings(client, "transactions")])
+  )
+  for (const { message } of findings) warn(message)
   if (isSet(parsed, "json")) print(JSON.stringify(found))
-  else if (found.length === 0) print("There are no transactional IDs.")
-  else {
+  else if (found.length === 0 && findings.length === 0) print("There are no transactional IDs.")
+  else if (found.length > 0) {
     const rows = found.map((one) => [one.transactionalId, one.transactionState, String(one.producerId)])
     print(renderTable([{ title: "TRANSACTIONAL ID" }, { title: "STATE" }, { title: "PRODUCER", align: RIGHT }], rows))
   }

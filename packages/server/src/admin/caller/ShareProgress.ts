@@ -3,10 +3,10 @@
 import { byTopicPartition } from "@chronik-effect/client/admin/GroupPositions.ts"
 import { brokerError, type ClientError } from "@chronik-effect/client/connection/ClientError.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
+import type { LagPosition } from "@chronik-effect/core/model/Lag.ts"
 import { Effect } from "effect"
 import type { ShareGroups } from "../../share/ShareGroups.ts"
 import type { SharePartitionProgress } from "../../share/ShareProgress.ts"
-import { type Allows, onTopic } from "./Permissions.ts"
 
 /** Returns the group's partitions, sorted by topic and partition. */
 export const shareProgress = (
@@ -19,16 +19,13 @@ export const shareProgress = (
       : brokerError(errorCode, `Group ${groupId}`)
   )
 
-/** Leaves out the progress in topics that the caller may not describe, as Kafka's protocol does. */
-export const visibleShares = (shares: ShareGroups["Service"], allows: Allows): ShareGroups["Service"] => ({
-  ...shares,
-  progress: (groupId) =>
-    Effect.map(shares.progress(groupId), (found) => ({
-      ...found,
-      partitions: found.partitions.filter(({ topic }) => allows(onTopic("DESCRIBE", topic)))
-    }))
-})
+const ifKnown = (value: number): number | undefined => (value < 0 ? undefined : value)
 
-/** Adds up the lag of the partitions in which it is known. */
-export const knownLag = (partitions: ReadonlyArray<SharePartitionProgress>): number =>
-  partitions.reduce((sum, { lag }) => sum + Math.max(0, lag), 0)
+export const sharePosition = (progress: SharePartitionProgress): LagPosition => ({
+  topic: progress.topic,
+  partition: progress.partition,
+  committed: ifKnown(progress.startOffset),
+  end: ifKnown(progress.endOffset),
+  lag: ifKnown(progress.lag),
+  deleted: progress.deleted
+})

@@ -10,7 +10,6 @@ import { NodeConfig } from "../../config/NodeConfig.ts"
 import { ShareGroups } from "../../share/ShareGroups.ts"
 import { makeInternalClient } from "../caller/InternalClient.ts"
 import { type Allows, allowsOf } from "../caller/Permissions.ts"
-import { visibleShares } from "../caller/ShareProgress.ts"
 import { inFlightHandlers } from "../traces/InFlight.ts"
 import { traceHandlers } from "../traces/TraceHandlers.ts"
 import { accessHandlers } from "./AccessHandlers.ts"
@@ -55,7 +54,7 @@ export const handlersFor = Effect.fnUntraced(function* (
     ...(yield* topicHandlers(kafka, allows)),
     ...(yield* planHandlers(kafka, registry, user, unrestricted)),
     ...configHandlers(kafka),
-    ...groupHandlers(kafka, visibleShares(yield* ShareGroups, allows), allows, yield* NodeConfig),
+    ...groupHandlers(kafka, { unrestricted, shares: yield* ShareGroups, allows, node: yield* NodeConfig }),
     ...jobHandlers(kafka),
     ...memberHandlers(kafka),
     ...transactionHandlers(kafka, unrestricted, allows),

@@ -1,21 +1,23 @@
 /** Admin handlers for consumer groups and share groups. */
 
+import { coordinatorFindings } from "@chronik-effect/client/admin/Coordinators.ts"
 import * as GroupAdmin from "@chronik-effect/client/admin/GroupAdmin.ts"
 import { positionsOf } from "@chronik-effect/client/admin/GroupPositions.ts"
 import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 import { withLagTimes } from "@chronik-effect/client/consume/GroupLagTimes.ts"
 import { LagTimes } from "@chronik-effect/client/consume/LagTimes.ts"
 import type { Input } from "@chronik-effect/core/admin/AdminRpcs.ts"
-import { sumDeliveries } from "@chronik-effect/core/admin/Deliveries.ts"
+import { type Deliveries, sumDeliveries } from "@chronik-effect/core/admin/Deliveries.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
+import { type GroupProgress, type LagPosition, totalLag } from "@chronik-effect/core/model/Lag.ts"
 import { deleteOffsets } from "@chronik-effect/plans/kinds/GroupKinds.ts"
 import { movesOf, resetGroup } from "@chronik-effect/plans/kinds/ResetKind.ts"
 import { deleteGroupAndRetries } from "@chronik-effect/queue/letters/GroupDeletion.ts"
 import { Effect } from "effect"
 import type { ShareGroups } from "../../share/ShareGroups.ts"
 import { type InternalClient, pageOf } from "../caller/InternalClient.ts"
-import { type Allows, onGroup } from "../caller/Permissions.ts"
-import { knownLag, shareProgress } from "../caller/ShareProgress.ts"
+import { type Allows, onGroup, onTopic } from "../caller/Permissions.ts"
+import { sharePosition, shareProgress } from "../caller/ShareProgress.ts"
 import { groupLags } from "./GroupLags.ts"
 import { consumersOf } from "./TopicUsage.ts"
 
@@ -25,22 +27,43 @@ const CONCURRENCY = 4
 const UNKNOWN_OFFSET = -1
 const LAG_LIMITS = { readsPerLeader: 500, timeoutMs: 2_000 }
 
-type Shares = ShareGroups["Service"]
+interface Sources {
+  /** Kafka's protocol silently omits the offsets in hidden topics, so only the node can tell that a total lacks them. */
+  readonly unrestricted: InternalClient
+  readonly shares: ShareGroups["Service"]
+  readonly allows: Allows
+  readonly node: object
+}
 
-/** Retries while the group's coordinator moves or loads. */
-const progressOf = (client: KafkaClient, shares: Shares, group: string) =>
-  client.atAny(() => shareProgress(shares, group))
+const visibleTo =
+  ({ allows }: Sources) =>
+  (topic: string): boolean =>
+    allows(onTopic("DESCRIBE", topic))
+
+/** Retries while the group's coordinator moves or loads. With a topic, it covers only that topic. */
+const progressOfShares = Effect.fnUntraced(function* (
+  client: KafkaClient,
+  sources: Sources,
+  group: string,
+  topic?: string
+) {
+  const all = yield* client.atAny(() => shareProgress(sources.shares, group))
+  const chosen = all.filter((one) => topic === undefined || one.topic === topic)
+  const visible = chosen.filter((one) => visibleTo(sources)(one.topic))
+  return {
+    isShare: true,
+    positions: visible.map((one) => ({ ...sharePosition(one), deliveries: sumDeliveries([one]) })),
+    unassigned: [],
+    hasHiddenTopics: visible.length < chosen.length,
+    deliveries: sumDeliveries(visible)
+  }
+})
 
 /** A listed group has no totals if it was deleted since, or if share groups are disabled. */
-const shareTotals = (kafka: InternalClient, shares: Shares, group: string, topic: string | undefined) =>
+const shareTotals = (kafka: InternalClient, sources: Sources, group: string, topic: string | undefined) =>
   kafka.request((client) =>
-    progressOf(client, shares, group).pipe(
-      Effect.map((all) => all.filter((one) => topic === undefined || one.topic === topic)),
-      Effect.map((partitions) => ({
-        lag: knownLag(partitions),
-        ...(partitions.some(({ endOffset }) => endOffset < 0) && { isLagPartial: true }),
-        deliveries: sumDeliveries(partitions)
-      })),
+    progressOfShares(client, sources, group, topic).pipe(
+      Effect.map((progress) => ({ ...totalLag(progress), deliveries: progress.deliveries })),
       Effect.catchIf(
         ({ code }) => code === ErrorCode.GROUP_ID_NOT_FOUND,
         () => Effect.undefined
@@ -48,41 +71,31 @@ const shareTotals = (kafka: InternalClient, shares: Shares, group: string, topic
     )
   )
 
-const consumerPositions = (client: KafkaClient, group: GroupAdmin.DescribedGroup) =>
-  Effect.map(positionsOf(client, group), ({ positions }) => ({
-    positions: positions.map(({ topic, partition, committed = null, end = UNKNOWN_OFFSET, lag = null, member }) => ({
-      topic,
-      partition,
-      committed,
-      end,
-      lag,
-      member: member?.memberId ?? null
-    }))
-  }))
+type Position = LagPosition & { readonly deliveries?: Deliveries }
 
-const sharePositions = (client: KafkaClient, shares: Shares, group: GroupAdmin.DescribedGroup) =>
-  Effect.map(progressOf(client, shares, group.groupId), (partitions) => {
-    const membersAt = GroupAdmin.membersOf(group)
-    const positions = partitions.map((one) => {
-      const members = membersAt(one).map(({ memberId }) => memberId)
-      return {
-        topic: one.topic,
-        partition: one.partition,
-        committed: one.startOffset < 0 ? null : one.startOffset,
-        end: one.endOffset,
-        lag: one.lag < 0 ? null : one.lag,
-        member: members.at(-1) ?? null,
-        members,
-        deliveries: sumDeliveries([one])
-      }
-    })
-    return { positions, deliveries: sumDeliveries(partitions) }
-  })
+const positionView = (
+  { topic, partition, committed, end, lag, lagMs, deleted, deliveries }: Position,
+  members: ReadonlyArray<GroupAdmin.GroupMember>
+) => ({
+  topic,
+  partition,
+  committed: committed ?? null,
+  end: end ?? UNKNOWN_OFFSET,
+  lag: lag ?? null,
+  lagMs,
+  ...(deleted ? { deleted } : {}),
+  member: members.at(-1)?.memberId ?? null,
+  ...(deliveries && { members: members.map(({ memberId }) => memberId), deliveries })
+})
 
-const details = Effect.fnUntraced(function* (client: KafkaClient, shares: Shares, times: LagTimes, groupId: string) {
+const details = Effect.fnUntraced(function* (client: KafkaClient, sources: Sources, times: LagTimes, groupId: string) {
   const group = yield* GroupAdmin.describeGroup(client, groupId)
-  const progress =
-    group.type === "share" ? yield* sharePositions(client, shares, group) : yield* consumerPositions(client, group)
+  const progress: GroupProgress<Position> & { readonly deliveries?: Deliveries } =
+    group.type === "share"
+      ? yield* progressOfShares(client, sources, groupId)
+      : yield* positionsOf(yield* Effect.orDie(sources.unrestricted(Effect.succeed)), group, visibleTo(sources))
+  const positions = yield* withLagTimes(client, groupId, progress.positions, times, LAG_LIMITS)
+  const membersAt = GroupAdmin.membersOf(group)
   return {
     group: groupId,
     type: group.type,
@@ -94,15 +107,17 @@ const details = Effect.fnUntraced(function* (client: KafkaClient, shares: Shares
       host: clientHost.replace(/^\//, ""),
       partitions: assignment.length
     })),
-    ...progress,
-    positions: yield* withLagTimes(client, groupId, progress.positions, times, LAG_LIMITS)
+    positions: positions.map((position) => positionView(position, membersAt(position))),
+    ...totalLag({ ...progress, positions }),
+    ...(progress.deliveries && { deliveries: progress.deliveries })
   }
 })
 
 /** The handlers of a node's users share what they have read. `withLagTimes` checks each user's permission. */
 const lagTimes = new WeakMap<object, LagTimes>()
 
-export const groupHandlers = (kafka: InternalClient, shares: Shares, allows: Allows, node: object) => {
+export const groupHandlers = (kafka: InternalClient, sources: Sources) => {
+  const { unrestricted, allows, node } = sources
   const times = lagTimes.get(node) ?? new LagTimes()
   lagTimes.set(node, times)
   return {
@@ -116,20 +131,23 @@ export const groupHandlers = (kafka: InternalClient, shares: Shares, allows: All
         // A user who may describe the cluster sees the names of all groups, but not their offsets.
         const hasLag = (groupId: string): boolean => request.lag === true && allows(onGroup("DESCRIBE", groupId))
         const ids = page.flatMap(({ groupId, groupType }) => (groupType !== "share" && hasLag(groupId) ? groupId : []))
-        const lags = yield* kafka.request((client) => groupLags(client, ids, topic))
+        const empty = new Set(page.filter(({ groupState }) => groupState === "Empty").map(({ groupId }) => groupId))
+        const scope = { topic, empty, isVisible: visibleTo(sources) }
+        const lags = yield* unrestricted.request((client) => groupLags(client, ids, scope))
         const groups = yield* Effect.forEach(
           page,
           ({ groupId, groupType, groupState }) => {
             const summary = { group: groupId, type: groupType, state: groupState }
             return groupType === "share" && hasLag(groupId)
-              ? Effect.map(shareTotals(kafka, shares, groupId, topic), (totals) => ({ ...summary, ...totals }))
+              ? Effect.map(shareTotals(kafka, sources, groupId, topic), (totals) => ({ ...summary, ...totals }))
               : Effect.succeed({ ...summary, ...lags.get(groupId) })
           },
           { concurrency: CONCURRENCY }
         )
-        return { groups, leftOut }
+        const findings = yield* unrestricted.request((client) => coordinatorFindings(client, "groups"))
+        return { groups, leftOut, ...(findings.length > 0 && { findings }) }
       }),
-    Group: ({ group }: { readonly group: string }) => kafka((client) => details(client, shares, times, group)),
+    Group: ({ group }: { readonly group: string }) => kafka((client) => details(client, sources, times, group)),
     ResetGroup: (request: Input<"ResetGroup">) =>
       kafka((client) =>
         request.dryRun

@@ -3,6 +3,7 @@
 import { everyBound, restoredBoundsAt } from "@chronik-effect/client/admin/LogBounds.ts"
 import * as Admin from "@chronik-effect/client/admin/TopicAdmin.ts"
 import type { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
+import { watchOpenTransactions } from "@chronik-effect/client/consume/OpenTransactions.ts"
 import { type FoundRecord, firstOffset, type StartAt, TopicReader } from "@chronik-effect/client/consume/TopicReader.ts"
 import {
   type Decoded,
@@ -20,11 +21,13 @@ import {
   VALUE_BYTES_MAX
 } from "@chronik-effect/core/admin/RecordRpcs.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
+import type { Finding } from "@chronik-effect/core/model/Reason.ts"
 import { MEMORY } from "@chronik-effect/platform/memory/MemoryBudgets.ts"
 import { hasFramedPart } from "@chronik-effect/schemas/records/FramedParts.ts"
 import { Effect, Option, Stream } from "effect"
 import { adminErrorOf, type InternalClient, partitionsOf } from "../caller/InternalClient.ts"
 import type { NodeRegistry } from "./NodeRegistry.ts"
+import { WarnCaller } from "./PlanHandlers.ts"
 import { RecordSearch } from "./RecordSearch.ts"
 
 /** The number of partitions whose start offsets are looked up concurrently. */
@@ -143,6 +146,16 @@ export const readErrorOf = (error: ClientError): ReturnType<typeof adminErrorOf>
     ? new Unavailable({ message: error.message, code: "OFFSET_NOT_AVAILABLE" })
     : adminErrorOf(error)
 
+/** Released clients accept only records in the stream, so the findings go into the message that ends it. */
+const warningAbout = (findings: ReadonlyArray<Finding>): Stream.Stream<never> =>
+  Stream.fromEffectDrain(
+    WarnCaller.useSync((warn) => {
+      if (findings.length === 0) return
+      const facts = findings.map(({ message }) => message).join(" ")
+      warn?.(`The records are incomplete. ${facts} To find the transaction, call "producers" and "transactions".`)
+    })
+  )
+
 const readTopic = (kafka: InternalClient, request: Input<"Records">, decoder: RecordDecoder | undefined) =>
   Effect.gen(function* () {
     const { topic, follow = false, valueBytesMax = VALUE_BYTES_MAX } = request
@@ -160,9 +173,11 @@ const readTopic = (kafka: InternalClient, request: Input<"Records">, decoder: Re
       Effect.forEach(partitions, (partition) => Effect.map(lookUp(partition), (found) => [partition, found] as const), {
         concurrency: start._tag === "Last" ? COUNTING_CONCURRENCY : CONCURRENCY
       })
+    const hiddenBeyond = yield* watchOpenTransactions(client, topic, follow ? [] : partitions)
     const ends = follow
       ? undefined
       : yield* everyBound(client, topic, restoredBoundsAt(client, topic, partitions, Admin.LATEST))
+    const hidden = yield* hiddenBeyond(Array.from(ends ?? [], ([partition, { offset }]) => [partition, offset]))
     const starts = yield* each((one) => firstOffset(client, topic, one, start, READ_COMMITTED, ends?.get(one)?.offset))
     const reader = new TopicReader(client, topic, new Map(starts), { topicId, ends })
     const search = new RecordSearch(request.search ?? "", decoder !== undefined)
@@ -176,7 +191,8 @@ const readTopic = (kafka: InternalClient, request: Input<"Records">, decoder: Re
     )
     const records = Stream.chunks(unfiltered).pipe(
       Stream.flatMap((page) => decodePage(decoder, page)),
-      Stream.filter(({ record, parts }) => search.matches(record, parts))
+      Stream.filter(({ record, parts }) => search.matches(record, parts)),
+      Stream.concat(warningAbout(hidden))
     )
     const limited = request.limit === undefined ? records : Stream.take(records, Math.max(0, request.limit))
     return Stream.map(limited, ({ record, parts }): RecordView => {
@@ -205,7 +221,9 @@ export const streamLimit = (streams: OpenStreams, isUser: boolean) => {
     "Close streams that are no longer needed, or give the node more memory."
   return Effect.acquireRelease(
     Effect.suspend(() =>
-      streams.count < limit ? Effect.succeed(streams.count++) : Effect.fail(new Unavailable({ message }))
+      streams.count < limit
+        ? Effect.succeed(streams.count++)
+        : Effect.fail(new Unavailable({ message, reason: { _tag: "overloaded" } }))
     ),
     () => Effect.sync(() => streams.count--)
   )

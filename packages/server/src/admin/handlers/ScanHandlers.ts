@@ -8,6 +8,7 @@ import { EARLIEST, LATEST, timestampOf } from "@chronik-effect/client/admin/Topi
 import { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
 import { ConnectionPurpose, type KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 import { RetryMsMax } from "@chronik-effect/client/connection/Retry.ts"
+import { watchOpenTransactions } from "@chronik-effect/client/consume/OpenTransactions.ts"
 import type { Range } from "@chronik-effect/client/consume/RangeReader.ts"
 import { RangeWalk } from "@chronik-effect/client/consume/RangeWalk.ts"
 import type { RecordDecoder } from "@chronik-effect/client/registry/RecordDecoder.ts"
@@ -134,6 +135,7 @@ const scanRecords = Effect.fnUntraced(function* (
 const recordRanges = Effect.fnUntraced(function* (client: KafkaClient, { topic, timeMs }: Input<"RecordRanges">) {
   const { topicId, partitions } = yield* client.placement(topic, true)
   const all = partitions.map(({ partitionIndex }) => partitionIndex)
+  const hiddenBeyond = yield* watchOpenTransactions(client, topic, all)
   const ends = yield* restoredBoundsAt(client, topic, all, LATEST)
   const served = all.filter((partition) => !(ends.get(partition) instanceof ClientError))
   const starts = yield* boundsAt(client, topic, served, timeMs === undefined ? EARLIEST : timestampOf(timeMs))
@@ -147,7 +149,8 @@ const recordRanges = Effect.fnUntraced(function* (client: KafkaClient, { topic, 
     const startOffset = start.offset < 0 ? end.offset : Math.min(start.offset, end.offset)
     ranges.push({ partition, startOffset, endOffset: end.offset })
   }
-  return { topicId, ranges, missing }
+  const findings = yield* hiddenBeyond(ranges.map(({ partition, endOffset }) => [partition, endOffset]))
+  return { topicId, ranges, missing, ...(findings.length > 0 && { findings }) }
 })
 
 export const scanHandlers = (

@@ -4,15 +4,14 @@
  */
 
 import { describeLogDir } from "@chronik-effect/client/admin/ClusterAdmin.ts"
-import { assignmentOf, type GroupListing, type TopicPartition } from "@chronik-effect/client/admin/GroupAdmin.ts"
-import { EARLIEST, LATEST } from "@chronik-effect/client/admin/TopicAdmin.ts"
+import { assignmentOf, type GroupListing } from "@chronik-effect/client/admin/GroupAdmin.ts"
+import { readTopicLogs } from "@chronik-effect/client/admin/LogSpans.ts"
 import { brokerError, type ClientError } from "@chronik-effect/client/connection/ClientError.ts"
 import type { Connection } from "@chronik-effect/client/connection/Connection.ts"
 import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 import { filtering, grouping } from "@chronik-effect/core/base/Work.ts"
 import type { TopicImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
-import { ListOffsetsApi } from "@chronik-effect/core/protocol/messages/02_ListOffsets.ts"
 import { OffsetFetchApi } from "@chronik-effect/core/protocol/messages/09_OffsetFetch.ts"
 import { DescribeGroupsApi } from "@chronik-effect/core/protocol/messages/15_DescribeGroups.ts"
 import { ListGroupsApi } from "@chronik-effect/core/protocol/messages/16_ListGroups.ts"
@@ -22,11 +21,9 @@ import { inSlices, pace } from "@chronik-effect/platform/runtime/Slices.ts"
 import { Array as Arrays, Effect } from "effect"
 import type { InternalClient } from "../caller/InternalClient.ts"
 
-/** The number of partitions per request. It bounds how long one request occupies a broker. */
-const BATCH_SIZE = 500
 /** The response has every offset of each group. */
 const GROUPS_PER_REQUEST = 128
-/** How long a count waits for one batch. A leader that is down must not delay the counts of the other topics for long. */
+/** How long a count waits for one node. A leader that is down must not delay the counts of the other topics for long. */
 const COUNT_TIMEOUT_MS = 5_000
 /** The last version of OffsetFetch that identifies topics by name. */
 const OFFSETS_BY_NAME = 9
@@ -38,59 +35,17 @@ const HARMLESS: ReadonlySet<number> = new Set([
   ErrorCode.UNSUPPORTED_VERSION
 ])
 
-const keyOf = (topic: string, partition: number): string => `${topic} ${partition}`
-
-/** Returns the number of offsets in each partition, and omits a partition for which the broker returns an error. */
-const sizesAt = Effect.fnUntraced(function* (connection: Connection, places: ReadonlyArray<TopicPartition>) {
-  const offsetsAt = Effect.fnUntraced(function* (timestamp: number) {
-    const topics = [...Map.groupBy(places, ({ topic }) => topic)].map(([name, all]) => ({
-      name,
-      partitions: all.map(({ partition }) => ({ partitionIndex: partition, timestamp }))
-    }))
-    const response = yield* connection.request(ListOffsetsApi, { replicaId: -1, topics })
-    return response.topics.flatMap(({ name, partitions }) =>
-      partitions
-        .filter(({ errorCode }) => errorCode === ErrorCode.NONE)
-        .map(({ partitionIndex, offset }) => [keyOf(name, partitionIndex), offset] as const)
-    )
-  })
-  // The start is read first, so that it cannot overtake the end.
-  const starts = new Map(yield* offsetsAt(EARLIEST))
-  return (yield* offsetsAt(LATEST)).flatMap(([key, end]) =>
-    starts.has(key) ? [[key, end - starts.get(key)!] as const] : []
-  )
-})
-
 /** Returns the record count of each topic. A topic is missing if the size of one of its partitions is unknown. */
 export const recordCounts = Effect.fnUntraced(function* (kafka: InternalClient, topics: ReadonlyArray<TopicImage>) {
-  const places = topics.flatMap(({ name, partitions }) =>
-    partitions.filter(({ leader }) => leader >= 0).map(({ partition, leader }) => ({ topic: name, partition, leader }))
-  )
-  const sizes = new Map<string, number>()
-  const askLeader = Effect.fnUntraced(function* (leader: number, led: ReadonlyArray<TopicPartition>) {
-    for (const batch of Arrays.chunksOf(led, BATCH_SIZE)) {
-      yield* pace
-      const found = yield* kafka
-        .request((client) => client.atBroker(leader, (connection) => sizesAt(connection, batch)))
-        .pipe(Effect.timeout(COUNT_TIMEOUT_MS))
-      for (const [key, size] of found) sizes.set(key, size)
-    }
-  })
-  yield* Effect.forEach(
-    Map.groupBy(places, ({ leader }) => leader),
-    ([leader, led]) =>
-      Effect.catch(askLeader(leader, led), (error) =>
-        Effect.logDebug(`Cannot count the records on node ${leader}.`, error)
-      ),
-    { concurrency: "unbounded", discard: true }
-  )
+  const names = topics.map(({ name }) => name)
+  const { spans } = yield* kafka.request((client) => readTopicLogs(client, names, COUNT_TIMEOUT_MS))
   const counts = new Map<string, number>()
   for (const { name, partitions } of topics) {
-    const known = partitions.flatMap(({ partition }) => sizes.get(keyOf(name, partition)) ?? [])
+    const known = spans.get(name)?.filter((log) => log !== undefined) ?? []
     if (known.length < partitions.length) continue
     counts.set(
       name,
-      known.reduce((sum, size) => sum + size, 0)
+      known.reduce((sum, { start, end }) => sum + end - start, 0)
     )
   }
   return counts

@@ -1,5 +1,6 @@
 /** Admin handlers that list transactions and producers, and abort hanging transactions. */
 
+import { coordinatorFindings } from "@chronik-effect/client/admin/Coordinators.ts"
 import * as TransactionAdmin from "@chronik-effect/client/admin/TransactionAdmin.ts"
 import type { Input } from "@chronik-effect/core/admin/AdminRpcs.ts"
 import { abortIfHanging } from "@chronik-effect/plans/kinds/AbortTransaction.ts"
@@ -22,7 +23,8 @@ export const transactionHandlers = (kafka: InternalClient, unrestricted: Interna
     Effect.gen(function* () {
       const all = yield* kafka.request(TransactionAdmin.listTransactions)
       const { page, leftOut } = yield* pageOf(all, (one) => one.transactionalId, request)
-      return { transactions: page.map(summaryOf), leftOut }
+      const findings = yield* unrestricted.request((client) => coordinatorFindings(client, "transactions"))
+      return { transactions: page.map(summaryOf), leftOut, ...(findings.length > 0 && { findings }) }
     }),
   Transaction: Effect.fnUntraced(function* ({ transactionalId }: Input<"Transaction">) {
     const found = yield* kafka((client) => TransactionAdmin.describeTransaction(client, transactionalId))

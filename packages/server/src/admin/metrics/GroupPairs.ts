@@ -18,9 +18,13 @@ export interface Pair {
 }
 
 export interface LaggingPair extends Pair {
-  /** Undefined if this node knows no end offset of the topic. */
+  /** Undefined if it is unknown in every partition. */
   readonly lag: number | undefined
   readonly partitions: number
+  /** The number of partitions that `lag` leaves out. */
+  readonly unknown: number
+  /** The partitions that have a member, but no committed offset. */
+  readonly uncommitted?: ReadonlyArray<number>
   /** Absent if they must be read from the coordinator. */
   readonly offsets?: ReadonlyArray<{ readonly partition: number; readonly offset: number }>
 }

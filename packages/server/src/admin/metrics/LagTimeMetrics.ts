@@ -66,20 +66,24 @@ const offsetsOf = Effect.fnUntraced(function* (pairs: ReadonlyArray<LaggingPair>
   const coordinator = yield* GroupCoordinator
   const found = new Map<LaggingPair, Offsets>()
   yield* forEachGroup(yield* inSlices(grouping(pairs, ({ group }) => group)), ([group, own]) =>
-    Effect.map(coordinator.fetchOffsets(group, null, false), ({ value = [] }) => {
-      const topics = new Map(value.map(({ name, partitions }) => [name, partitions]))
+    Effect.map(coordinator.fetchOffsets(group, null, false), ({ value }) => {
+      const topics = new Map(value?.map(({ name, partitions }) => [name, partitions]))
       for (const pair of own) {
-        const offsets =
-          pair.offsets ??
-          topics.get(pair.topic)?.map((one) => ({ partition: one.partitionIndex, offset: one.committedOffset }))
-        if (offsets !== undefined) found.set(pair, offsets)
+        const committed = topics
+          .get(pair.topic)
+          ?.filter(({ committedOffset }) => committedOffset >= 0)
+          .map((one) => ({ partition: one.partitionIndex, offset: one.committedOffset }))
+        // Without a commit, the search begins at the start of the log.
+        const uncommitted = pair.uncommitted?.map((partition) => ({ partition, offset: 0 })) ?? []
+        const offsets = pair.offsets ?? [...(committed ?? []), ...uncommitted]
+        if (pair.offsets !== undefined || (value !== undefined && offsets.length > 0)) found.set(pair, offsets)
       }
     })
   )
   return found
 })
 
-/** Returns the places of each group and topic. A place is undefined while its partition has no leader. */
+/** Returns the places of each group and topic. A place is undefined without a leader, or without a start offset. */
 const placesOf = Effect.fnUntraced(function* (pairs: ReadonlyMap<LaggingPair, Offsets>) {
   const [metadata, partitions] = [yield* MetadataStore, yield* Partitions]
   const image = metadata.image()
@@ -88,9 +92,8 @@ const placesOf = Effect.fnUntraced(function* (pairs: ReadonlyMap<LaggingPair, Of
   const all = new Map<Pair, ReadonlyArray<LagPlace | undefined>>()
   yield* forEachInSlices(pairs, ([pair, offsets]) => {
     const { group, topic } = pair
-    const own = offsets.filter(({ offset }) => offset >= 0)
     const found = image.topic(topic)
-    if (found === undefined || own.length === 0) return
+    if (found === undefined) return
     const mayCompact = topicSettings(found, metadata.brokerConfig()).compacts
     const logs =
       logsByTopic.get(topic) ??
@@ -104,9 +107,9 @@ const placesOf = Effect.fnUntraced(function* (pairs: ReadonlyMap<LaggingPair, Of
         return { leader, leaderEpoch, bounds }
       })
     logsByTopic.set(topic, logs)
-    const places = own.map(({ partition, offset }): LagPlace | undefined => {
+    const places = offsets.map(({ partition, offset }): LagPlace | undefined => {
       const log = logs[partition]
-      if (log === undefined) return undefined
+      if (log === undefined || offset < 0) return undefined
       const { leader, leaderEpoch, bounds } = log
       return { group, topic, topicId: found.topicId, partition, offset, leader, leaderEpoch, mayCompact, bounds }
     })
@@ -178,7 +181,7 @@ export const lagTimeMetrics = Effect.fnUntraced(function* (
   )
   page.gauge(
     unknownName,
-    "Partitions of groups that chronik_group_lag_seconds leaves out: the leader did not respond, the timestamp is " +
+    "Partitions of groups that chronik_group_lag_seconds leaves out: the offsets are unknown, the timestamp is " +
       "missing or in the future, or the scrape reached its limit of reads or of groups without members.",
     unmeasured
   )

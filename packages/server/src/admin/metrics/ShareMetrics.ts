@@ -9,11 +9,12 @@
 import { type Deliveries, sumDeliveries } from "@chronik-effect/core/admin/Deliveries.ts"
 import type { GroupSummary } from "@chronik-effect/core/group/GroupViews.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
+import { totalLag } from "@chronik-effect/core/model/Lag.ts"
 import { inSlices, pace } from "@chronik-effect/platform/runtime/Slices.ts"
 import { Effect } from "effect"
 import type { MetricPage } from "../../observe/MetricPage.ts"
 import type { ShareGroups } from "../../share/ShareGroups.ts"
-import { knownLag } from "../caller/ShareProgress.ts"
+import { sharePosition } from "../caller/ShareProgress.ts"
 import { byLag, type LaggingPair, PAIRS_MAX, ranking } from "./GroupPairs.ts"
 
 const CONCURRENCY = 64
@@ -104,7 +105,11 @@ export const shareMetrics = Effect.fnUntraced(function* (
       const activity =
         members > 0 ? "members" : counts.deadLettersPending > 0 || hasLosses(counts) ? "recent" : "abandoned"
       const offsets = own.map(({ partition, startOffset: offset }) => ({ partition, offset }))
-      found.push({ group, topic, activity, lag: knownLag(own), partitions: own.length, offsets, ...counts })
+      const positions = own.map(sharePosition)
+      const unknown = positions.filter(({ lag }) => lag === undefined).length
+      const total = totalLag({ isShare: true, positions, unassigned: [], hasHiddenTopics: false })
+      const lag = unknown < own.length ? total.lag : undefined
+      found.push({ group, topic, activity, lag, unknown, partitions: own.length, offsets, ...counts })
     }
   })
   // Abandoned groups must not use up the time.

@@ -12,7 +12,17 @@ const groupsOf = (kind: string, length: number, lag: number): Array<GroupSummary
     groupType: "classic",
     groupState: kind === "live" ? "Stable" : "Empty",
     members: kind === "live" ? 1 : 0,
-    topics: [{ topic: "t", lag: lag + index, partitions: 1, committedAtMs: kind === "recent" ? DAY_MS : 0 }]
+    topics: [
+      {
+        topic: "t",
+        lag: lag + index,
+        deleted: 0,
+        partitions: 1,
+        unknown: 0,
+        uncommitted: [],
+        committedAtMs: kind === "recent" ? DAY_MS : 0
+      }
+    ]
   }))
 
 it.each([

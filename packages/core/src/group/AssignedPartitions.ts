@@ -1,0 +1,39 @@
+/** Finds the partitions that a group's members are assigned, in either protocol. */
+import { ProtocolError } from "../protocol/codec/ProtocolError.ts"
+import { ConsumerProtocolAssignment } from "../protocol/records/ConsumerProtocol.ts"
+import { decodeVersionedLenient } from "../protocol/records/CoordinatorRecord.ts"
+import { currentAssignmentOf } from "./consumer/ConsumerContext.ts"
+import type { TopicsView, TopicView } from "./state/ConsumerEnvironment.ts"
+import type { Group } from "./state/GroupTable.ts"
+
+/** A client chooses the bytes, so undecodable ones count as empty. */
+function classicAssignment(bytes: Uint8Array): ConsumerProtocolAssignment["assignedPartitions"] {
+  if (bytes.length === 0) return []
+  try {
+    return decodeVersionedLenient(ConsumerProtocolAssignment, bytes).assignedPartitions
+  } catch (error) {
+    if (error instanceof ProtocolError) return []
+    throw error
+  }
+}
+
+/** Returns the assigned partitions that exist, by topic name. */
+export function assignedPartitions(group: Group, topics: TopicsView): ReadonlyMap<string, ReadonlySet<number>> {
+  const assigned = new Map<string, Set<number>>()
+  const add = (topic: TopicView | undefined, partitions: Iterable<number>): void => {
+    if (topic === undefined) return
+    for (const partition of partitions) {
+      if (partition < 0 || partition >= topic.partitions) continue
+      assigned.set(topic.name, (assigned.get(topic.name) ?? new Set<number>()).add(partition))
+    }
+  }
+  if (group.type === "consumer") {
+    for (const memberId of group.members.keys())
+      for (const [topicId, epochs] of currentAssignmentOf(group, memberId).assigned)
+        add(topics.topicById(topicId), epochs.keys())
+  } else if (group.protocolType === "consumer") {
+    for (const { assignment } of group.members.values())
+      for (const { topic, partitions } of classicAssignment(assignment)) add(topics.topic(topic), partitions)
+  }
+  return assigned
+}

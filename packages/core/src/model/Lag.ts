@@ -1,0 +1,166 @@
+/**
+ * The rule for a group's lag, which the commands, the admin API and the metrics share.
+ *
+ * A group has a position in each partition for which it has an offset or an assigned member. The lag counts the offsets
+ * that the log still has from that position on, or from the start of the log if the group has not committed. Offsets
+ * that were deleted unread are counted separately. An unknown lag is never 0, and makes a total a lower bound.
+ */
+import { plural } from "../text/Plural.ts"
+import { type Finding, findingOf, type Sentences } from "./Reason.ts"
+
+/** The offsets that a log has, from `start` up to `end` (exclusive). */
+export interface LogSpan {
+  readonly start: number
+  readonly end: number
+}
+
+/** Returns a consumer group's lag in one partition, and the number of offsets that were deleted before it read them. */
+export const lagIn = (
+  { start, end }: LogSpan,
+  committed: number = start
+): { readonly lag: number; readonly deleted: number } => ({
+  lag: Math.max(0, end - Math.max(start, committed)),
+  deleted: Math.max(0, start - committed)
+})
+
+interface Place {
+  readonly topic: string
+  readonly partition: number
+}
+
+export interface LagPosition extends Place {
+  /** For a share group, the start offset. */
+  readonly committed: number | undefined
+  /** Undefined if the partition's offsets cannot be read. */
+  readonly end: number | undefined
+  readonly lag: number | undefined
+  /** For a share group, this is a total since its creation or its last reset. */
+  readonly deleted?: number | undefined
+  /** The lag as time. It is null if it is unknown, and absent if it was not measured. */
+  readonly lagMs?: number | null
+}
+
+export interface GroupProgress<Position extends LagPosition = LagPosition> {
+  readonly isShare: boolean
+  readonly positions: ReadonlyArray<Position>
+  /** The other partitions of the positions' topics, unless they are empty. */
+  readonly unassigned: ReadonlyArray<Place>
+  /** Whether `positions` leaves out a topic that the caller may not describe. */
+  readonly hasHiddenTopics: boolean
+}
+
+type InPartitions<Tag> = { readonly _tag: Tag; readonly topic: string; readonly partitions: ReadonlyArray<number> }
+
+export type LagReason =
+  | { readonly _tag: "group-without-offsets" }
+  | { readonly _tag: "lag-topics-hidden" }
+  | InPartitions<"lag-unknown">
+  | InPartitions<"lag-without-start-offset">
+  | InPartitions<"lag-omits-partitions">
+  | InPartitions<"lag-time-unknown">
+  | InPartitions<"lag-from-log-start">
+  | InPartitions<"offset-beyond-log-end">
+  | (InPartitions<"unread-records-deleted"> & { readonly offsets: number })
+  | (InPartitions<"unfinished-records-deleted"> & { readonly records: number })
+
+const NAMED_MAX = 5
+
+function where({ topic, partitions }: InPartitions<string>): string {
+  const named = partitions.slice(0, NAMED_MAX).map((partition) => `${topic}-${partition}`)
+  const more = partitions.length - named.length
+  return named.join(", ") + (more > 0 ? ` and ${plural(more, "more partition")}` : "")
+}
+
+const SENTENCES: Sentences<LagReason> = {
+  "group-without-offsets": () => "The lag is unknown, because the group has no offsets and no assigned partitions.",
+  "lag-topics-hidden": () => "The lag leaves out topics for which you lack the Describe permission.",
+  "lag-unknown": (reason) =>
+    `The lag in ${where(reason)} is unknown, because no leader returned the offsets. Check the cluster's status.`,
+  "lag-without-start-offset": (reason) =>
+    `The lag in ${where(reason)} is unknown until a member's first fetch sets the start offset.`,
+  "lag-omits-partitions": (reason) =>
+    `The lag leaves out ${where(reason)}, where the group has neither a committed offset nor a member.`,
+  "lag-time-unknown": (reason) =>
+    `The lag time in ${where(reason)} is unknown. That happens without the Read permission on the topic, if the ` +
+    "record's timestamp is missing or in the future, or if reading takes too long.",
+  "lag-from-log-start": (reason) =>
+    `The group has not committed an offset in ${where(reason)}, so the lag there counts from the start of the log.`,
+  "offset-beyond-log-end": (reason) =>
+    `The committed offset in ${where(reason)} is beyond the end of the log, so the group may skip records. Reset ` +
+    "its offsets.",
+  "unread-records-deleted": (reason) =>
+    `Retention or DeleteRecords removed up to ${plural(reason.offsets, "record")} that the group had not read in ` +
+    `${where(reason)}. The lag counts only what remains.`,
+  "unfinished-records-deleted": ({ topic, records }) =>
+    `Retention or DeleteRecords removed ${plural(records, "record")} of ${topic} that the group had not finished.`
+}
+
+const sumOf = (positions: ReadonlyArray<LagPosition>, field: "lag" | "deleted"): number =>
+  positions.reduce((sum, position) => sum + (position[field] ?? 0), 0)
+
+/** Returns one reason per topic. */
+const byTopic = <A extends Place, const Tag>(_tag: Tag, places: ReadonlyArray<A>): Array<InPartitions<Tag>> =>
+  Array.from(
+    Map.groupBy(places, ({ topic }) => topic),
+    ([topic, own]) => ({ _tag, topic, partitions: own.map(({ partition }) => partition) })
+  )
+
+/** Returns the reasons why the total lacks a part. */
+function gapsOf({ positions, unassigned, hasHiddenTopics }: GroupProgress): ReadonlyArray<LagReason> {
+  const unknown = positions.filter(({ lag }) => lag === undefined)
+  const isUnstarted = ({ committed, end }: LagPosition): boolean => committed === undefined && end !== undefined
+  return [
+    ...(hasHiddenTopics ? [{ _tag: "lag-topics-hidden" } as const] : []),
+    ...(positions.length === 0 && !hasHiddenTopics ? [{ _tag: "group-without-offsets" } as const] : []),
+    ...byTopic(
+      "lag-unknown",
+      unknown.filter((one) => !isUnstarted(one))
+    ),
+    ...byTopic("lag-without-start-offset", unknown.filter(isUnstarted)),
+    ...byTopic("lag-omits-partitions", unassigned)
+  ]
+}
+
+function warningsOf({ isShare, positions }: GroupProgress): ReadonlyArray<LagReason> {
+  const losing = positions.filter(({ deleted = 0 }) => deleted > 0)
+  const losses = byTopic("unread-records-deleted", losing).map((reason): LagReason => {
+    const own = losing.filter(({ topic }) => topic === reason.topic)
+    const count = sumOf(own, "deleted")
+    return isShare ? { ...reason, _tag: "unfinished-records-deleted", records: count } : { ...reason, offsets: count }
+  })
+  const uncommitted = positions.filter(({ committed, lag = 0 }) => committed === undefined && lag > 0)
+  const ahead = positions.filter(({ committed = 0, end = committed }) => committed > end)
+  return [...losses, ...byTopic("lag-from-log-start", uncommitted), ...byTopic("offset-beyond-log-end", ahead)]
+}
+
+/** The optional fields are absent unless they have something to say. */
+export interface LagTotal {
+  readonly lag: number
+  /** Whether `lag` is only a lower bound. */
+  readonly isLagPartial?: boolean
+  readonly deleted?: number
+  readonly findings?: ReadonlyArray<Finding<LagReason>>
+}
+
+export function totalLag(progress: GroupProgress): LagTotal {
+  const { positions } = progress
+  const gaps = gapsOf(progress)
+  const untimed = positions.filter(({ lag, lagMs }) => lag !== undefined && lagMs === null)
+  const findings = [
+    ...warningsOf(progress).map((reason) => findingOf("warning", SENTENCES, reason)),
+    ...[...gaps, ...byTopic("lag-time-unknown", untimed)].map((reason) => findingOf("unknown", SENTENCES, reason))
+  ]
+  const deleted = sumOf(positions, "deleted")
+  return {
+    lag: sumOf(positions, "lag"),
+    ...(gaps.length > 0 && { isLagPartial: true }),
+    ...(deleted > 0 && { deleted }),
+    ...(findings.length > 0 && { findings })
+  }
+}
+
+/** Formats a total for a table. A lower bound of 0 says nothing, so it is shown as unknown. */
+export const lagText = (
+  { lag, isLagPartial }: { readonly lag: number; readonly isLagPartial?: boolean | undefined },
+  format: (count: number) => string
+): string => (!isLagPartial ? format(lag) : lag > 0 ? `≥ ${format(lag)}` : "unknown")
