@@ -168,7 +168,9 @@ export const ResetGroup = Rpc.make("ResetGroup", {
       topic: Schema.String,
       partition: Schema.Int,
       from: Schema.NullOr(Schema.Number),
-      to: Schema.Number
+      to: Schema.Number,
+      /** What you should know about the reset, such as that it creates the group. Only the first row has it. */
+      findings: Schema.optional(Schema.Array(Finding))
     })
   ),
   error: ResourceError

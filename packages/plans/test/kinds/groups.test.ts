@@ -45,14 +45,14 @@ it("asks again for a group that has moved, and reports a group that it cannot re
   expect((await plan()).unknowns).toEqual([expect.stringContaining("GROUP_AUTHORIZATION_FAILED")])
 })
 
-it("reads the starts and the ends for the lags of many groups in one request each", async () => {
+it("reads the ends for the lags of many groups in one request", async () => {
   const names = ["a", "b", "c"]
   await using broker = await startBroker({ topics: names })
   for (const name of names) await commit(broker.bootstrap, name, [name])
   await broker.produce("b", { value: "unread" })
   const lags = await Effect.flatMap(makeKafkaClient({ bootstrap: broker.bootstrap }), (client) =>
-    groupLags(client, names)
+    groupLags(client, names, undefined)
   ).pipe(Effect.scoped, Effect.runPromise)
   expect(Object.fromEntries(lags)).toEqual({ a: { lag: 0 }, b: { lag: 1 }, c: { lag: 0 } })
-  expect(broker.requests({ api: "ListOffsets" })).toHaveLength(2)
+  expect(broker.requests({ api: "ListOffsets" })).toHaveLength(1)
 })

@@ -119,6 +119,7 @@ export const group: Command = {
         },
         { name: "share", doc: "If the group does not exist yet, create it as a share group" },
         { name: "execute", doc: "Apply the reset. Without this flag, the command only shows the new offsets" },
+        JSON_OUTPUT,
         YES,
         ...CLUSTER
       ],

@@ -216,28 +216,34 @@ export async function reset(parsed: Parsed): Promise<number> {
   const to = resetTargetOf(parsed)
   const topics = topicsOf(parsed)
   const execute = isSet(parsed, "execute")
-  const moves = await withClient(
+  const { moves, findings } = await withClient(
     parsed,
     (client) =>
       Effect.gen(function* () {
         const change = { call: "resetGroup", group: groupId, to, topics, share: isSet(parsed, "share") } as const
         const prepared = yield* planOf(resetGroup, client, change)
         const { plan } = prepared
-        if (plan.effects.length === 0) return yield* Effect.as(requireGroup(client, groupId), [])
+        const { findings } = plan
+        if (plan.effects.length === 0) return yield* Effect.as(requireGroup(client, groupId), { moves: [], findings })
         if (!execute) {
-          warnAbout([plan])
-          return plan.effects
+          if (!isSet(parsed, "json")) warnAbout([plan])
+          return { moves: plan.effects, findings }
         }
         yield* rejectLiveGroup(client, groupId)
         const step = yield* confirm(parsed, [plan])
-        return step ? yield* prepared[step] : []
+        return { moves: step ? yield* prepared[step] : [], findings }
       }),
     topics?.map(({ topic }) => topic)
   )
+  const nothing = `Group ${groupId} has no committed offsets. Specify the topics with --topic.`
+  if (moves.length === 0 && execute) throw new CliFailure(nothing)
+  if (isSet(parsed, "json")) {
+    const shown = moves.map(({ topic, partition, from = null, to }) => ({ topic, partition, from, to }))
+    print(JSON.stringify({ group: groupId, executed: execute, moves: shown, findings }))
+    return 0
+  }
   if (moves.length === 0) {
-    const message = `Group ${groupId} has no committed offsets. Specify the topics with --topic.`
-    if (execute) throw new CliFailure(message)
-    print(message)
+    print(nothing)
     return 0
   }
   print(

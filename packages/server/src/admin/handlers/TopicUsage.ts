@@ -38,10 +38,12 @@ const HARMLESS: ReadonlySet<number> = new Set([
 /** Returns the record count of each topic. A topic is missing if the size of one of its partitions is unknown. */
 export const recordCounts = Effect.fnUntraced(function* (kafka: InternalClient, topics: ReadonlyArray<TopicImage>) {
   const names = topics.map(({ name }) => name)
-  const { spans } = yield* kafka.request((client) => readTopicLogs(client, names, COUNT_TIMEOUT_MS))
+  const logs = yield* kafka
+    .request((client) => readTopicLogs(client, names, COUNT_TIMEOUT_MS))
+    .pipe(Effect.catch((error) => Effect.as(Effect.logDebug("Cannot count the records.", error), undefined)))
   const counts = new Map<string, number>()
   for (const { name, partitions } of topics) {
-    const known = spans.get(name)?.filter((log) => log !== undefined) ?? []
+    const known = logs?.spans.get(name)?.filter((log) => log !== undefined) ?? []
     if (known.length < partitions.length) continue
     counts.set(
       name,

@@ -106,7 +106,7 @@ export function* groupMetrics(
     NAMES.unknown,
     "gauge",
     `Partitions that ${NAMES.lag} leaves out because their offsets are unknown, by group and topic. Absent if 0. ${LIMITED}`,
-    yield* nonzero(pairs, ({ unknown }) => unknown)
+    yield* nonzero(pairs, ({ unknown = 0 }) => unknown)
   )
   page.labelled(
     NAMES.deleted,

@@ -22,7 +22,7 @@ export interface LaggingPair extends Pair {
   readonly lag: number | undefined
   readonly partitions: number
   /** The number of partitions that `lag` leaves out. */
-  readonly unknown: number
+  readonly unknown?: number
   /** The partitions that have a member, but no committed offset. */
   readonly uncommitted?: ReadonlyArray<number>
   /** Absent if they must be read from the coordinator. */

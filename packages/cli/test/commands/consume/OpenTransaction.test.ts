@@ -1,0 +1,85 @@
+/** Every reader that stops at an open transaction says so. */
+
+import { connectAdmin } from "@chronik-effect/admin/promises.ts"
+import { startEmbedded } from "@chronik-effect/embedded/index.ts"
+import { afterAll, expect, it, onTestFinished, vi } from "vitest"
+import { Peer } from "../../../../../test/badinput/Peer.ts"
+import { createTopic } from "../../../../../test/badinput/Requests.ts"
+import { TransactionClient } from "../../../../../test/badinput/TransactionClient.ts"
+import { commandLine } from "../CommandLine.ts"
+
+const broker = await startEmbedded({ adminPort: 0 })
+const admin = connectAdmin({ address: broker.admin })
+const peer = await Peer.connect(broker.port)
+afterAll(async () => {
+  peer.end()
+  await broker.close()
+})
+
+/** Partition 1 gets a record, an open transaction and another record. */
+async function withOpenTransaction(name: string): Promise<TransactionClient> {
+  const topic = await createTopic(peer, name, {}, 2)
+  const producer = new TransactionClient(peer, name, 2)
+  await producer.initialize(900_000)
+  await admin.produce({ topic: name, records: [{ value: "first", partition: 1 }] })
+  await producer.send(topic, "open", 1)
+  await admin.produce({ topic: name, records: [{ value: "paid", partition: 1 }] })
+  return producer
+}
+
+await withOpenTransaction("ledger")
+const HIDDEN = "hides 2 offsets of ledger-1, from offset 1 on"
+const consume = (flags: string) => commandLine(...`consume ledger ${flags}`.trim().split(" "), "-b", broker.bootstrap)
+
+it.each(["", "--partition 1", "--from -5", "--count 2", "--group readers"])("consume %s warns", async (flags) => {
+  const { code, stdout, stderr } = await consume(flags)
+  expect({ code, stdout }).toEqual({ code: 0, stdout: "first\n" })
+  expect(stderr).toContain(HIDDEN)
+  expect(stderr).toContain("--isolation-level read_uncommitted")
+})
+
+it.each([
+  ["--isolation-level read_uncommitted", "first\nopen\npaid\n"],
+  ["--partition 0", ""],
+  ["--count 1", "first\n"]
+])("consume %s is complete, and does not warn", async (flags, stdout) => {
+  expect(await consume(flags)).toEqual({ code: 0, stdout, stderr: "" })
+})
+
+it.each([
+  ["read_committed", "first\n", true],
+  ["read_uncommitted", "first\nopen\npaid\n", false]
+])("consume --share warns only if the group stops there (%s)", async (level, printed, warns) => {
+  await admin.alterConfigs({ kind: "group", name: level, set: { "share.isolation.level": level } })
+  await admin.resetGroup({ group: level, topics: [{ topic: "ledger" }], to: "earliest", share: true })
+  const { stdout, stderr } = await consume(`--share --group ${level}`)
+  expect([stdout, stderr.includes(HIDDEN)]).toEqual([printed, warns])
+})
+
+it("consume --follow says what it waits for", async () => {
+  const producer = await withOpenTransaction("followed")
+  const following = commandLine(..."consume followed -f -n 3 --timeout 2s -b".split(" "), broker.bootstrap)
+  const written = vi.spyOn(process.stderr, "write")
+  await expect.poll(() => written.mock.calls.join(), { timeout: 30_000 }).toContain("hides 2 offsets of followed-1")
+  await producer.end(true)
+  expect(await following).toMatchObject({ code: 0, stdout: "first\nopen\npaid\n" })
+})
+
+it("the admin client has a finding, and warns at the end of a search, until the transaction ends", async () => {
+  const producer = await withOpenTransaction("books")
+  const warn = vi.spyOn(process, "emitWarning").mockImplementation(() => {})
+  onTestFinished(() => warn.mockRestore())
+  const search = () => Array.fromAsync(admin.records({ topic: "books", search: "paid" }))
+  expect((await admin.recordRanges({ topic: "books" })).findings).toMatchObject([
+    {
+      level: "unknown",
+      reason: { _tag: "open-transaction", topic: "books", partition: 1, offset: 1, hiddenOffsets: 2 }
+    }
+  ])
+  expect(await search()).toEqual([])
+  expect(warn).toHaveBeenCalledExactlyOnceWith(expect.stringContaining("hides 2 offsets of books-1"))
+  await producer.end(false)
+  await expect.poll(() => admin.recordRanges({ topic: "books" })).not.toHaveProperty("findings")
+  expect(await search()).toMatchObject([{ value: "paid" }])
+  expect(warn).toHaveBeenCalledOnce()
+})
