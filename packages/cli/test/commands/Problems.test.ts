@@ -2,10 +2,11 @@
  * Commands against a degraded cluster: the test scripts node 1's responses, and node 2 is down.
  */
 
+import { EARLIEST } from "@chronik-effect/client/admin/TopicAdmin.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { ProduceApi } from "@chronik-effect/core/protocol/messages/00_Produce.ts"
 import { FetchApi } from "@chronik-effect/core/protocol/messages/01_Fetch.ts"
-import { ListOffsetsApi } from "@chronik-effect/core/protocol/messages/02_ListOffsets.ts"
+import { ListOffsetsApi, type ListOffsetsRequest } from "@chronik-effect/core/protocol/messages/02_ListOffsets.ts"
 import { MetadataApi } from "@chronik-effect/core/protocol/messages/03_Metadata.ts"
 import { OffsetFetchApi } from "@chronik-effect/core/protocol/messages/09_OffsetFetch.ts"
 import { FindCoordinatorApi } from "@chronik-effect/core/protocol/messages/10_FindCoordinator.ts"
@@ -87,7 +88,11 @@ describe("a partition without a leader", () => {
   })
 
   it("is shown by group describe, without a lag", async () => {
-    await using cluster = await startCluster()
+    await using cluster = await startCluster(({ apiKey, value }) =>
+      apiKey === ListOffsetsApi.key && (value as ListOffsetsRequest).topics[0]!.partitions[0]!.timestamp === EARLIEST
+        ? { topics: [{ name: "t", partitions: [{ partitionIndex: 0, offset: 0 }] }] }
+        : undefined
+    )
     const { stdout, stderr } = await cluster.run("group", "describe", "g", "--json")
     expect(stderr).toBe("")
     expect(JSON.parse(stdout).positions).toMatchObject([
