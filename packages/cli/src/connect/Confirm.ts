@@ -42,7 +42,9 @@ const answer: Effect.Effect<string> = Effect.acquireUseRelease(
 function hintOf({ reason }: Finding): string {
   if (reason._tag === "quota-wildcard") return ` Use --default-${reason.type}.`
   if (reason._tag === "quota-overridden") return " For the default user, use --default-user."
-  return reason._tag === "key-partitioner" ? " To name the partition, use --partition." : ""
+  if (reason._tag === "schema-not-used")
+    return ` To encode it, use --${reason.part === "key" ? "key-" : ""}schema ${reason.subject}.`
+  return reason._tag === "key-partitioner" ? " Use --partition." : ""
 }
 
 const textOf = (finding: Finding): string => finding.message + hintOf(finding)

@@ -1,6 +1,7 @@
 /** The topics page: a searchable list of topics, and a dialog to create one. */
 
-import { unitWarnings } from "@chronik-effect/core/config/RetentionChange.ts"
+import { unitFindings } from "@chronik-effect/core/config/RetentionChange.ts"
+import type { Finding } from "@chronik-effect/core/model/Reason.ts"
 import { useState } from "preact/hooks"
 import { useAllowed } from "../api/Allowed.ts"
 import { call, type Payload, type Success } from "../api/Calls.ts"
@@ -9,9 +10,11 @@ import { bytes, count, plural } from "../model/Format.ts"
 import { goTo, hrefOf } from "../model/Route.ts"
 import { Dialog } from "../parts/Dialog.tsx"
 import { Bar, Field, Search } from "../parts/Fields.tsx"
+import { Findings } from "../parts/Findings.tsx"
 import { InternalSwitch, isInternal, useInternalChoice } from "../parts/Internal.tsx"
 import { Empty, Problem, Waiting } from "../parts/Notes.tsx"
 import { ALL_ROWS, measuredRows, type Order, useOrder } from "../parts/Order.ts"
+import { usePlan } from "../parts/PlanDialog.tsx"
 import { More, PAGE_SIZE, Table } from "../parts/Table.tsx"
 
 const POLL_MS = 5_000
@@ -143,18 +146,44 @@ function NewTopic({ onClose }: { readonly onClose: () => void }) {
   const [replicas, setReplicas] = useState("")
   const [configs, setConfigs] = useState("")
   const { busy, error, run } = useAction()
-  const warning = unitWarnings(Object.entries(configsOf(configs))).join(" ")
+  const [missed, setMissed] = useState<ReadonlyArray<Finding>>()
+  const payload: Payload<"CreateTopic"> = {
+    topic,
+    ...(partitions === "" ? {} : { partitions: Number(partitions) }),
+    ...(replicas === "" ? {} : { replicationFactor: Number(replicas) }),
+    configs: configsOf(configs)
+  }
+  // The creation does not wait for the plan, and reports an invalid input itself.
+  const { plan, error: planError } = usePlan(
+    topic === "" || missed ? undefined : { call: "createTopic", ...payload },
+    0
+  )
+  const shown = plan?.findings ?? Object.entries(configsOf(configs)).flatMap(([name, text]) => unitFindings(name, text))
+  const open = () => goTo("topics", topic)
   const create = () =>
     run(async () => {
-      const payload: Payload<"CreateTopic"> = {
-        topic,
-        ...(partitions === "" ? {} : { partitions: Number(partitions) }),
-        ...(replicas === "" ? {} : { replicationFactor: Number(replicas) }),
-        configs: configsOf(configs)
-      }
-      await call("CreateTopic", payload)
-      goTo("topics", topic)
+      const { findings = [] } = await call("CreateTopic", payload)
+      if (findings.length > shown.length) setMissed(findings)
+      else open()
     })
+  if (missed) {
+    return (
+      <Dialog
+        title="New topic"
+        action="Open the topic"
+        busy={false}
+        error={undefined}
+        ready
+        onAction={open}
+        onClose={onClose}
+      >
+        <p class="good" role="status">
+          Topic {topic} was created.
+        </p>
+        <Findings findings={missed} />
+      </Dialog>
+    )
+  }
   return (
     <Dialog
       title="New topic"
@@ -171,7 +200,7 @@ function NewTopic({ onClose }: { readonly onClose: () => void }) {
         <Field label="Replicas" type="number" value={replicas} onValue={setReplicas} hint="broker default" />
       </div>
       <Field label="Configs, one per line" rows={3} value={configs} onValue={setConfigs} hint="retention.ms=86400000" />
-      {warning !== "" && <p class="warn">{warning}</p>}
+      <Findings findings={shown} isPending={topic !== "" && !plan && !planError} />
     </Dialog>
   )
 }

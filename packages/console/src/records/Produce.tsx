@@ -1,10 +1,12 @@
 /** The dialog for producing a record. It stays open for the next record. */
 
+import type { Finding } from "@chronik-effect/core/model/Reason.ts"
 import { useId, useState } from "preact/hooks"
-import { call } from "../api/Calls.ts"
+import { call, type Success } from "../api/Calls.ts"
 import { useAction, useCall } from "../api/Hooks.ts"
 import { Dialog } from "../parts/Dialog.tsx"
 import { Check, Field } from "../parts/Fields.tsx"
+import { Findings } from "../parts/Findings.tsx"
 import { type Expected, type Part, useExpected } from "./TopicSubjects.ts"
 
 interface Props {
@@ -32,6 +34,9 @@ const schemasOf = ({ key, value, message }: Subjects) => ({
   ...(value === "" ? {} : { valueSchema: { subject: value, ...(message === "" ? {} : { message }) } })
 })
 
+/** `PlainWarning` has said this before the record was sent. */
+const isNews = ({ reason }: Finding): boolean => reason._tag !== "schema-not-used"
+
 export function Produce({ topic, partitions, onClose }: Props) {
   const [key, setKey] = useState("")
   const [value, setValue] = useState("")
@@ -42,11 +47,11 @@ export function Produce({ topic, partitions, onClose }: Props) {
   const [chosen, setChosen] = useState<Partial<Subjects>>({})
   const subjects = { key: keys?.subject ?? "", value: values?.subject ?? "", message: "", ...chosen }
   const registry = useCall("SchemaRegistry", undefined).value
-  const [done, setDone] = useState("")
+  const [done, setDone] = useState<Success<"Produce">[number]>()
   const { busy, error, run } = useAction()
   const send = () =>
     run(async () => {
-      setDone("")
+      setDone(undefined)
       const record = {
         key: key === "" ? null : key,
         value: isNull ? null : value,
@@ -55,7 +60,7 @@ export function Produce({ topic, partitions, onClose }: Props) {
       }
       const asked = { topic, records: [record], ...schemasOf(subjects) }
       const [place] = await call(subjects.key === "" && subjects.value === "" ? "Produce" : "ProduceWithSchema", asked)
-      setDone(`Committed at offset ${place!.offset} of partition ${place!.partition}.`)
+      setDone(place)
     })
   return (
     <Dialog
@@ -74,7 +79,8 @@ export function Produce({ topic, partitions, onClose }: Props) {
         )}
       </div>
       <Field label="Value" rows={6} value={value} onValue={setValue} isFirst disabled={isNull} />
-      <Check label="Null value (deletes the key in a compacted topic)" value={isNull} onValue={setNull} />
+      <Check label="Null value (tombstone)" value={isNull} onValue={setNull} />
+      {isNull && <p class="note">In a compacted topic, a tombstone deletes the key only from its own partition.</p>}
       {registry !== undefined && registry.kind !== "none" && (
         <SubjectFields topic={topic} subjects={subjects} onSubjects={(edit) => setChosen({ ...chosen, ...edit })} />
       )}
@@ -82,8 +88,9 @@ export function Produce({ topic, partitions, onClose }: Props) {
       {subjects.value === "" && !isNull && <PlainWarning part="value" expected={values} />}
       <Field label="Headers, one per line" rows={2} value={headers} onValue={setHeaders} hint="name: value" />
       <p class="good" role="status">
-        {done}
+        {done && `Committed at offset ${done.offset} of partition ${done.partition}.`}
       </p>
+      <Findings findings={done?.findings?.filter(isNews) ?? []} />
     </Dialog>
   )
 }

@@ -3,10 +3,12 @@
  *
  * JSON has no bytes, so a client sends a `Uint8Array` as base64 and marks the field. Nodes of every release accept that.
  */
+
 import { Rpc } from "effect/rpc"
 import * as Schema from "effect/Schema"
 import * as SchemaGetter from "effect/SchemaGetter"
 import { ResourceError } from "./AdminErrors.ts"
+import { Finding } from "./Reasons.ts"
 import { VersionNumber } from "./SchemaRpcs.ts"
 import { truncationProblem, wholeValueOf } from "./TruncatedValues.ts"
 
@@ -14,7 +16,7 @@ const recordWith = <Data extends Schema.Top>(data: Data) =>
   Schema.Struct({
     /** Text is written as UTF-8. */
     key: Schema.optional(Schema.NullOr(data)),
-    /** Null is a tombstone, which deletes the key in a compacted topic. */
+    /** Null is a tombstone, which deletes the key from its own partition of a compacted topic. */
     value: Schema.NullOr(data),
     /** The fields whose text is base64-encoded bytes. */
     base64: Schema.optional(Schema.Array(Schema.Literals(["key", "value"]))),
@@ -93,7 +95,14 @@ export const RecordToProduce = JsonRecord.pipe(
   })
 )
 
-const Places = Schema.Array(Schema.Struct({ partition: Schema.Int, offset: Schema.Number }))
+const Places = Schema.Array(
+  Schema.Struct({
+    partition: Schema.Int,
+    offset: Schema.Number,
+    /** What you should know about the write, such as timestamps that are past the retention. Only the first row can have it. */
+    findings: Schema.optional(Schema.Array(Finding))
+  })
+)
 
 /** Writes records to a topic, and returns the partition and offset of each record once all are committed. */
 export const Produce = Rpc.make("Produce", {

@@ -49,7 +49,8 @@ export const isTierConfig = (name: string): boolean => /^(remote|local)\./.test(
 export type TierReason =
   | { readonly _tag: "tier-keeps-all-on-disk" }
   | { readonly _tag: "tier-large-segments"; readonly segmentBytes: number }
-  | { readonly _tag: "local-retention-without-tier"; readonly config: string }
+  | { readonly _tag: "local-retention-without-tier"; readonly config: string; readonly value: string }
+  | { readonly _tag: "remote-config-without-tier"; readonly config: string }
   | { readonly _tag: "tier-not-compacted" }
   | { readonly _tag: "tier-deletes-on-disable" }
   | { readonly _tag: "tier-default-retention" }
@@ -62,6 +63,7 @@ const SENTENCES: Sentences<TierReason> = {
   "tier-large-segments": ({ segmentBytes }) =>
     `can exceed its local retention by two segments of ${Math.round(segmentBytes / 2 ** 20)} MiB per replica, because only whole segments leave the disk. Lower segment.bytes.`,
   "local-retention-without-tier": ({ config }) => `has ${config}, which has no effect without ${TIERED}=true.`,
+  "remote-config-without-tier": ({ config }) => `has ${config}=true, which has no effect without ${TIERED}=true.`,
   "tier-not-compacted": () => "is tiered, so it is not compacted. Set its cleanup.policy to delete.",
   "tier-deletes-on-disable": () =>
     `has ${DELETE_ON_DISABLE}=true, so resetting ${TIERED} deletes its old records at once. Unless you mean to, set it to false.`,
@@ -87,9 +89,14 @@ const diskTraps = ({ text }: EffectiveConfigs): ReadonlyArray<TierReason> => {
 const tierTraps = (configs: EffectiveConfigs): ReadonlyArray<TierReason> => {
   const { text, isOwn } = configs
   if (!booleanOf(text(TIERED))) {
-    return ["local.retention.ms", "local.retention.bytes"]
-      .filter((name) => isOwn(name) && Number(text(name)) >= 0)
-      .map((config) => ({ _tag: "local-retention-without-tier", config }))
+    const limits = ["local.retention.ms", "local.retention.bytes"].filter(
+      (name) => isOwn(name) && Number(text(name)) >= 0
+    )
+    const switches = [COPY_DISABLE, "remote.log.skip.damaged"].filter((name) => isOwn(name) && booleanOf(text(name)))
+    return [
+      ...limits.map((config): TierReason => ({ _tag: "local-retention-without-tier", config, value: text(config) })),
+      ...switches.map((config): TierReason => ({ _tag: "remote-config-without-tier", config }))
+    ]
   }
   const traps: Array<TierReason> = []
   if (compactsTier(configs)) traps.push({ _tag: "tier-not-compacted" })

@@ -4,7 +4,15 @@ import { type Finding, findingOf, type Reason, type Sentences, sentenceOf } from
 import { endSentence } from "@chronik-effect/core/text/Sentence.ts"
 import { listed } from "./Wording.ts"
 
-type TopicCheck = "topic" | "records" | "recent-writes" | "readers" | "topic-jobs" | "cleanup-policy" | "topic-defaults"
+type TopicCheck =
+  | "topic"
+  | "records"
+  | "recent-writes"
+  | "readers"
+  | "topic-jobs"
+  | "cleanup-policy"
+  | "retention"
+  | "topic-defaults"
 
 type ClusterCheck =
   | "broker-defaults"
@@ -51,6 +59,7 @@ const SUBJECTS: Sentences<Check> = {
   readers: ({ topic }) => `all groups that may read ${topic}`,
   "topic-jobs": ({ topic }) => `the jobs that wait for ${topic}`,
   "cleanup-policy": ({ topic }) => `the cleanup.policy of ${topic}`,
+  retention: ({ topic }) => `whether the records are older than the retention of ${topic}`,
   "topic-defaults": ({ topic }) => `the defaults that apply to topic ${topic}`,
   configs: (resource) => `the configs of ${resourceLabel(resource)}`,
   "topic-configs": ({ topics }) => `the configs of ${listed(topics)}`,

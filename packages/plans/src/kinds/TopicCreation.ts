@@ -45,6 +45,15 @@ const effectiveOf = ({ configs }: Admin.CreatedTopic): EffectiveConfigs => ({
 
 const sizeOf = (reported: number, asked = -1): number | undefined => [reported, asked].find((size) => size > 0)
 
+/** Reports an unknown if a check needs a default that the broker has not reported. */
+export function lookAtDefaults({ nodes, topic }: SeenCreation, change: Change, look: Look): Effect.Effect<void> {
+  const lacksReplicas = sizeOf(topic.replicationFactor, change.replicationFactor) === undefined && nodes !== 1
+  const lacksConfigs = topic.configs.length === 0 && Object.keys(change.configs ?? {}).some(isTierConfig)
+  return lacksReplicas || lacksConfigs
+    ? look({ _tag: "topic-defaults", topic: change.topic }, Effect.fail(UNREPORTED))
+    : Effect.void
+}
+
 const observeWith = Effect.fnUntraced(function* (
   client: KafkaClient,
   change: Change,
@@ -58,11 +67,8 @@ const observeWith = Effect.fnUntraced(function* (
   const lowersSizes = exceedsLimit && (yield* look({ _tag: "size-limits" }, isChronik(client))) === true
   const request = { name, partitions, replicationFactor, configs: new Map(configs.map((one) => [one.name, one.value])) }
   const topic = yield* Admin.createTopic(client, request, validateOnly)
-  const replicas = sizeOf(topic.replicationFactor, replicationFactor)
-  const lacksReplicas = replicas === undefined && nodes !== 1
-  const lacksConfigs = topic.configs.length === 0 && configs.some((one) => isTierConfig(one.name))
-  if (lacksReplicas || lacksConfigs) yield* look({ _tag: "topic-defaults", topic: name }, Effect.fail(UNREPORTED))
-  return { nodes, lowersSizes, topic }
+  const seen = { nodes, lowersSizes, topic }
+  return yield* Effect.as(lookAtDefaults(seen, change, look), seen)
 })
 
 export const createTopic: Kind<Change, SeenCreation, Created> = {

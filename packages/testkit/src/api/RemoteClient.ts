@@ -113,8 +113,12 @@ const produceWith = (admin: AdminApi): Produce =>
       headers: headers.map((header) => ({ name: header.key, value: header.value }))
     }))
     const choices = choicesOf(options)
-    if (choices === undefined) return [...(await admin.produce({ topic, records }))]
-    return [...(await admin.produceWithSchema({ topic, records, keySchema: choices.key, valueSchema: choices.value }))]
+    // Tests compare the whole result, which must not depend on where the broker runs.
+    const placeOf = ({ partition, offset }: Record<"partition" | "offset", number>) => ({ partition, offset })
+    if (choices === undefined) return (await admin.produce({ topic, records })).map(placeOf)
+    return (await admin.produceWithSchema({ topic, records, keySchema: choices.key, valueSchema: choices.value })).map(
+      placeOf
+    )
   })
 
 export async function connect(options: AdminOptions): Promise<RemoteBroker> {

@@ -4,16 +4,15 @@
  */
 
 import { createReadStream, existsSync, statSync } from "node:fs"
-import { listTopics } from "@chronik-effect/client/admin/TopicAdmin.ts"
-import { brokerError, type ClientError } from "@chronik-effect/client/connection/ClientError.ts"
+import type { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
 import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 import { type Acks, makeProducer, type Producer } from "@chronik-effect/client/produce/Produce.ts"
-import { didYouMean } from "@chronik-effect/core/base/Suggest.ts"
-import { ErrorCode, errorName } from "@chronik-effect/core/model/ErrorCode.ts"
+import { errorName } from "@chronik-effect/core/model/ErrorCode.ts"
 import { partitionOfKey } from "@chronik-effect/core/record/Partitioner.ts"
 import { Codec } from "@chronik-effect/core/record/RecordBatch.ts"
 import type { RecordHeader } from "@chronik-effect/core/record/Records.ts"
 import { plural } from "@chronik-effect/core/text/Plural.ts"
+import { makeWriteChecks } from "@chronik-effect/plans/kinds/WriteChecks.ts"
 import { fileFailure } from "@chronik-effect/platform/input/FileAccess.ts"
 import { readChoice, readInt } from "@chronik-effect/platform/input/Values.ts"
 import { CliFailure, usage } from "@chronik-effect/platform/terminal/CliFailure.ts"
@@ -23,10 +22,12 @@ import * as Effect from "effect/Effect"
 import * as Stream from "effect/Stream"
 import type { Parsed } from "../../args/Command.ts"
 import { isSet, warnIfOverridden } from "../../args/Flags.ts"
+import { warnAboutFindings } from "../../connect/Confirm.ts"
 import { withClient } from "../../connect/WithClient.ts"
 import { encodingOf } from "../../records/ProduceEncoding.ts"
 import { type InputFormat, isSkipped, Lines, lineCleaner, recordOf, recordOfLine } from "../../records/RecordInput.ts"
 import type { PartitionedRecord } from "../../records/RecordJson.ts"
+import { openTopic, partitionsOf, registryOf } from "./OpenTopic.ts"
 
 const LINE_BYTES_MAX = 64 * 1024 * 1024
 /** The batch size limit: below the brokers' default maximum, with space for record overhead. */
@@ -199,34 +200,6 @@ function* batchesOf(records: ReadonlyArray<PartitionedRecord>): Generator<Readon
 const ACKS: Readonly<Record<string, Acks>> = { all: -1, "-1": -1, "1": 1, "0": 0 }
 const CODECS = { none: Codec.NONE, gzip: Codec.GZIP, snappy: Codec.SNAPPY, lz4: Codec.LZ4, zstd: Codec.ZSTD } as const
 
-/** Returns the topic's partition count. The broker may auto-create the topic, as it does for other producers. */
-const partitionsOf = (client: KafkaClient, topic: string): Effect.Effect<number, ClientError> =>
-  client.atAny(() =>
-    Effect.gen(function* () {
-      const response = yield* client.metadata([topic], true)
-      const found = response.topics[0]
-      const code = found?.errorCode ?? ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
-      if (found === undefined || code !== ErrorCode.NONE) return yield* brokerError(code, `Topic ${topic}`)
-      return found.partitions.length
-    })
-  )
-
-/** Like `partitionsOf`, but warns if that creates the topic, because its name may be misspelled. */
-const openTopic = Effect.fnUntraced(function* (
-  client: KafkaClient,
-  topic: string
-): Effect.fn.Return<number, ClientError> {
-  const [before] = (yield* client.atAny(() => client.metadata([topic]))).topics
-  if (before?.errorCode === ErrorCode.NONE) return before.partitions.length
-  const partitions = yield* partitionsOf(client, topic)
-  if (before?.errorCode !== ErrorCode.UNKNOWN_TOPIC_OR_PARTITION) return partitions
-  const others = (yield* listTopics(client)).flatMap(({ name }) => (name === null || name === topic ? [] : [name]))
-  warn(
-    `Topic ${topic} did not exist, so it was created with ${plural(partitions, "partition")}.${didYouMean(topic, others)}`
-  )
-  return partitions
-})
-
 export async function produce(parsed: Parsed): Promise<number> {
   const topic = parsed.arguments[0]!
   const format = inputFormatOf(parsed)
@@ -269,11 +242,14 @@ export async function produce(parsed: Parsed): Promise<number> {
         if (highest >= partitions) yield* requirePartition(client, topic, highest)
         const producer = yield* makeProducer(client, { acks, codec, idempotent: acks === -1, watch })
         const target: SendTarget = { producer, topic, partitions, partition }
+        const check = yield* makeWriteChecks(client, { ...target, registry: registryOf(parsed, client) })
         const sendChunk = Effect.fnUntraced(function* ({ records, end }: Chunk) {
           const needed = highestPartition(records)
           if (needed >= partitions) yield* requirePartition(client, topic, needed)
+          const findings = yield* check(records)
           progress.inFlight = records.length
           yield* send(target, records)
+          warnAboutFindings(findings)
           Object.assign(progress, { written: progress.written + records.length, upTo: end, inFlight: 0, attempts: 0 })
         })
         for (const source of sources) yield* Stream.runForEach(chunksOf(source, whole, form), sendChunk)
@@ -293,7 +269,7 @@ const requirePartition = (
   topic: string,
   partition: number
 ): Effect.Effect<void, ClientError | CliFailure> =>
-  Effect.flatMap(partitionsOf(client, topic), (partitions) =>
+  Effect.flatMap(partitionsOf(client, topic), ({ length: partitions }) =>
     partition < partitions
       ? Effect.void
       : Effect.fail(

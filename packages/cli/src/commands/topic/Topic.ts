@@ -2,38 +2,29 @@
  * `topic create | list | describe | alter | delete`, for any Kafka-compatible cluster.
  */
 
-import { nodeCount } from "@chronik-effect/client/admin/ClusterAdmin.ts"
 import * as Admin from "@chronik-effect/client/admin/TopicAdmin.ts"
 import type { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
 import type { KafkaClient, TopicMetadata } from "@chronik-effect/client/connection/KafkaClient.ts"
-import { fewReplicasWarning, hasFewReplicas } from "@chronik-effect/client/health/FewReplicas.ts"
-import { ConfigSource } from "@chronik-effect/core/config/BrokerConfig.ts"
 import { booleanOf } from "@chronik-effect/core/config/ConfigDefinition.ts"
 import { importingMessage } from "@chronik-effect/core/config/MirrorSource.ts"
-import { unitWarnings } from "@chronik-effect/core/config/RetentionChange.ts"
-import { type EffectiveConfigs, TIERED, tierWarnings } from "@chronik-effect/core/config/TierConfigs.ts"
+import { TIERED } from "@chronik-effect/core/config/TierConfigs.ts"
 import { IMPORT_SOURCE } from "@chronik-effect/core/config/TopicConfig.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { plural } from "@chronik-effect/core/text/Plural.ts"
 import type { Prepared } from "@chronik-effect/plans/engine/Engine.ts"
 import { alterConfigs } from "@chronik-effect/plans/kinds/ConfigKind.ts"
+import { type Created, createTopic } from "@chronik-effect/plans/kinds/TopicCreation.ts"
 import { addPartitions, deleteTopic } from "@chronik-effect/plans/kinds/TopicKinds.ts"
 import { type CliFailure, usage } from "@chronik-effect/platform/terminal/CliFailure.ts"
-import { print, stderr, type Text, warn } from "@chronik-effect/platform/terminal/Output.ts"
-import { checkSizes } from "@chronik-effect/transfer/backup/SizeWarning.ts"
+import { print, stderr, type Text } from "@chronik-effect/platform/terminal/Output.ts"
 import * as Effect from "effect/Effect"
 import type { Parsed } from "../../args/Command.ts"
 import { isSet } from "../../args/Flags.ts"
-import { confirm, planOf } from "../../connect/Confirm.ts"
+import { confirm, planOf, warnAboutFindings } from "../../connect/Confirm.ts"
 import { explainUnknownTopic } from "../../connect/UnknownTopic.ts"
 import { withClient } from "../../connect/WithClient.ts"
 import { type Column, renderTable } from "../../render/table.ts"
-import { inConfigUnits, optionalInt, typedPairs } from "../../settings/ConfigFlags.ts"
-
-const effectiveOf = (configs: ReadonlyArray<Admin.CreatedConfig>): EffectiveConfigs => ({
-  text: (key) => configs.find(({ name }) => name === key)?.value ?? "",
-  isOwn: (key) => configs.some(({ name, configSource }) => name === key && configSource === ConfigSource.TOPIC)
-})
+import { optionalInt, typedPairs } from "../../settings/ConfigFlags.ts"
 
 /** Runs `action` for each topic argument in order, and prints its result. Stops at the first failure. */
 async function forEachTopic(
@@ -52,38 +43,35 @@ async function forEachTopic(
 }
 
 export function create(parsed: Parsed): Promise<number> {
-  const typed = typedPairs(parsed, "config")
-  for (const text of unitWarnings(typed)) warn(text)
   const settings = {
+    call: "createTopic",
     partitions: optionalInt(parsed, "partitions", 100_000, "a partition count"),
     replicationFactor: optionalInt(parsed, "replication-factor", 1_000, "a replication factor"),
-    configs: inConfigUnits(typed)
-  }
-  return forEachTopic(parsed, (client, name) =>
+    configs: Object.fromEntries(typedPairs(parsed, "config"))
+  } as const
+  const json = isSet(parsed, "json")
+  return forEachTopic(parsed, (client, topic) =>
     Effect.gen(function* () {
-      // Ask first, so that nothing can fail once the topic exists.
-      const nodes = yield* nodeCount(client)
-      yield* checkSizes(
-        client,
-        Array.from(settings.configs, ([name, value]) => ({ name, value })),
-        warn
-      )
-      const created = yield* Admin.createTopic(client, { name, ...settings })
-      for (const text of tierWarnings(effectiveOf(created.configs))) warn(`Topic ${name} ${text}`)
-      if (hasFewReplicas(created.replicationFactor, nodes))
-        warn(fewReplicasWarning([name], created.replicationFactor, nodes))
-      return `Topic ${name} created${sizeOf(created)}.`
+      // The checks do not wait for a broker that is still starting.
+      yield* client.atAny(() => client.metadata([]))
+      const created = yield* createTopic.perform(client, { ...settings, topic })
+      warnAboutFindings(created.findings)
+      return json
+        ? JSON.stringify({ name: topic, created: true, ...created })
+        : `Topic ${topic} created${sizeOf(created)}.`
     }).pipe(
-      Effect.catch((error) =>
-        error.code === ErrorCode.TOPIC_ALREADY_EXISTS && isSet(parsed, "if-not-exists")
-          ? Effect.succeed(`Topic ${name} already exists.`)
-          : Effect.fail(error)
+      Effect.catchIf(
+        ({ code }) => code === ErrorCode.TOPIC_ALREADY_EXISTS && isSet(parsed, "if-not-exists"),
+        () =>
+          Effect.succeed(
+            json ? JSON.stringify({ name: topic, created: false, findings: [] }) : `Topic ${topic} already exists.`
+          )
       )
     )
   )
 }
 
-const sizeOf = (made: Admin.CreatedTopic): string =>
+const sizeOf = (made: Created): string =>
   made.partitions < 0
     ? ""
     : ` with ${plural(made.partitions, "partition")} and replication factor ${made.replicationFactor}`

@@ -6,12 +6,14 @@ import type { Input } from "@chronik-effect/core/admin/AdminRpcs.ts"
 import { isLikelyMistake } from "@chronik-effect/core/admin/Notices.ts"
 import { printable } from "@chronik-effect/core/base/Printable.ts"
 import { makeUuid } from "@chronik-effect/core/base/Uuid.ts"
+import type { Finding } from "@chronik-effect/core/model/Reason.ts"
 import type { Requester } from "@chronik-effect/core/security/Authorizer.ts"
 import { Attempts } from "@chronik-effect/plans/engine/Attempts.ts"
 import { applyOnce, findingsOf, prepare } from "@chronik-effect/plans/engine/Engine.ts"
-import { type Change, fingerprint, type Kind } from "@chronik-effect/plans/engine/Plan.ts"
+import { type Change, type ChangeOf, fingerprint, type Kind } from "@chronik-effect/plans/engine/Plan.ts"
 import { abortIfHanging } from "@chronik-effect/plans/kinds/AbortTransaction.ts"
 import { KINDS } from "@chronik-effect/plans/kinds/Kinds.ts"
+import { type Move, resetGroup } from "@chronik-effect/plans/kinds/ResetKind.ts"
 import { SCHEMA_KINDS } from "@chronik-effect/plans/kinds/SchemaKinds.ts"
 import { finishUpgrade } from "@chronik-effect/plans/kinds/Versions.ts"
 import { runtime } from "@chronik-effect/platform/runtime/Runtime.ts"
@@ -19,8 +21,9 @@ import { Clock, Context, Effect } from "effect"
 import { capitalize } from "effect/String"
 import { Upgrade } from "../../cluster/Upgrade.ts"
 import { NodeConfig } from "../../config/NodeConfig.ts"
-import { adminErrorOf, type InternalClient } from "../caller/InternalClient.ts"
+import { adminErrorOf, type InternalClient, makeInternalClient } from "../caller/InternalClient.ts"
 import type { NodeRegistry } from "./NodeRegistry.ts"
+import { withFindings } from "./RowFindings.ts"
 import { fromRegistry, withRegistry } from "./SchemaHandlers.ts"
 import { inTurn } from "./Turns.ts"
 import { upgradeHandlers } from "./UpgradeHandlers.ts"
@@ -122,9 +125,19 @@ export const WarnCaller = Context.Reference<((warning: string) => void) | undefi
 /** The node's observation can name groups and topics that a user may not see. */
 const FOR_USER = `The node's log has the reasons. To see them before a change, call "plan".`
 
+/** A user who may reset a group may lack access to its queue, and the denial would reach the audit log. */
+const resetAsUser: typeof resetGroup = {
+  ...resetGroup,
+  observe: (client, change, look) =>
+    resetGroup.observe(client, change, (check, observation) =>
+      check._tag === "group-jobs" ? Effect.undefined : look(check, observation)
+    )
+}
+
 /**
  * Makes each destructive call report the warnings that its plan would have shown. The clients must be the node's, so that
- * the audit log shows no denial of something that the user never asked for.
+ * the audit log shows no denial of something that the user never asked for. A reset also returns its findings, as far as
+ * its caller may see them.
  */
 export const withWarnings = Effect.fnUntraced(function* <Handlers extends object>(
   handlers: Handlers,
@@ -133,15 +146,25 @@ export const withWarnings = Effect.fnUntraced(function* <Handlers extends object
   user: Requester | undefined
 ) {
   const withKind = yield* kindsOver(kafka, registry)
+  const own = user && (yield* makeInternalClient(user))
+  const reset = Effect.fnUntraced(function* (
+    change: ChangeOf<"resetGroup">,
+    call: Effect.Effect<unknown, unknown>,
+    findings: ReadonlyArray<Finding>
+  ) {
+    const visible = own ? yield* own((client) => findingsOf(resetAsUser, client, change)) : findings
+    // The handler of `ResetGroup` returns the moves.
+    return withFindings((yield* call) as ReadonlyArray<Move>, visible)
+  })
   const warning = (call: string, handler: Handler): Handler =>
     Effect.fnUntraced(function* (request) {
-      if (request?.dryRun) return yield* handler(request)
+      if (request?.dryRun && call !== "resetGroup") return yield* handler(request)
       // A change is the name of a call with the request of that call.
       const change = { ...request, call } as Change
       const findings = yield* withKind(change.call, (kind, target) => findingsOf(kind, target, change))
       const warnings = findings.filter(isLikelyMistake).map(({ message }) => message)
-      const result = yield* handler(request)
-      if (warnings.length === 0) return result
+      const result = yield* change.call === "resetGroup" ? reset(change, handler(request), findings) : handler(request)
+      if (warnings.length === 0 || request?.dryRun) return result
       const [doubt, reasons] = [`The admin call ${call} may be a mistake.`, printable(warnings.join(" "))]
       const warnCaller = yield* WarnCaller
       warnCaller?.(`${doubt} ${user === undefined ? reasons : FOR_USER}`)

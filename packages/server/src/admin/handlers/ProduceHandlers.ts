@@ -4,15 +4,18 @@ import { LATEST, listOffset } from "@chronik-effect/client/admin/TopicAdmin.ts"
 import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 import { makeProducer } from "@chronik-effect/client/produce/Produce.ts"
 import { encodeRecords } from "@chronik-effect/client/registry/RecordEncoder.ts"
+import { RegistryClient } from "@chronik-effect/client/registry/RegistryClient.ts"
 import { InvalidInput } from "@chronik-effect/core/admin/AdminErrors.ts"
 import type { Input } from "@chronik-effect/core/admin/AdminRpcs.ts"
 import { headersOf, type RecordToProduce } from "@chronik-effect/core/admin/ProduceRpcs.ts"
 import type { RecordInput } from "@chronik-effect/core/record/BatchBuilder.ts"
 import { partitionOfKey } from "@chronik-effect/core/record/Partitioner.ts"
+import { makeWriteChecks } from "@chronik-effect/plans/kinds/WriteChecks.ts"
 import { decodeBase64 } from "@chronik-effect/platform/input/Base64.ts"
 import { Clock, Effect } from "effect"
 import { type InternalClient, partitionsOf } from "../caller/InternalClient.ts"
 import type { NodeRegistry } from "./NodeRegistry.ts"
+import { withFindings } from "./RowFindings.ts"
 import { withRegistry } from "./SchemaHandlers.ts"
 
 interface Outgoing extends RecordInput {
@@ -23,9 +26,9 @@ interface Outgoing extends RecordInput {
 const bytesOf = (data: string | Uint8Array | null, base64: boolean): Uint8Array | null =>
   typeof data !== "string" ? data : base64 ? Buffer.from(data, "base64") : new TextEncoder().encode(data)
 
-const toWrite = (record: RecordToProduce, nowMs: number): Outgoing => ({
+const toWrite = (record: RecordToProduce): Outgoing => ({
   partition: record.partition,
-  timestamp: record.createTimeMs ?? nowMs,
+  ...(record.createTimeMs !== undefined && { timestamp: record.createTimeMs }),
   key: bytesOf(record.key ?? null, record.base64?.includes("key") === true),
   value: bytesOf(record.value, record.base64?.includes("value") === true),
   headers: headersOf(record).map(({ name, nameBase64, value, valueBase64 }) => ({
@@ -48,14 +51,15 @@ const outgoingOf = (records: ReadonlyArray<RecordToProduce>): Effect.Effect<Read
           message: `Record ${records.findIndex(hasInvalidBase64) + 1} has invalid base64. Nothing was written.`
         })
       )
-    : Effect.map(Clock.currentTimeMillis, (nowMs) => records.map((record) => toWrite(record, nowMs)))
+    : Effect.succeed(records.map(toWrite))
 
 const send = Effect.fnUntraced(function* (client: KafkaClient, topic: string, records: ReadonlyArray<Outgoing>) {
   const { length: count } = (yield* client.placement(topic)).partitions
-  const keylessPartition = (yield* Clock.currentTimeMillis) % count
+  const timestamp = yield* Clock.currentTimeMillis
+  const keylessPartition = timestamp % count
   const placed = records.map((input, at) => ({
     at,
-    input,
+    input: { timestamp, ...input },
     partition: input.partition ?? (input.key === null ? keylessPartition : partitionOfKey(input.key, count))
   }))
   const producer = yield* makeProducer(client)
@@ -82,13 +86,26 @@ const awaitThrottle = (client: KafkaClient, topic: string, written: ReadonlyArra
   )
 
 /** Checks the partitions first, so that one that does not exist leaves no records in the others. */
-const write = Effect.fnUntraced(function* (kafka: InternalClient, topic: string, records: ReadonlyArray<Outgoing>) {
+const write = Effect.fnUntraced(function* (
+  kafka: InternalClient,
+  registry: NodeRegistry | undefined,
+  topic: string,
+  records: ReadonlyArray<Outgoing>
+) {
   const named = new Set(records.flatMap(({ partition }) => partition ?? []))
   // This also refreshes the partition count, which decides where a key belongs.
   yield* partitionsOf(kafka, topic, [...named])
+  const findings = yield* kafka(
+    Effect.fnUntraced(function* (client) {
+      const { length: partitions } = (yield* client.placement(topic)).partitions
+      const subjects = Effect.succeed(registry && new RegistryClient(registry.transport))
+      const check = yield* makeWriteChecks(client, { topic, partitions, registry: subjects })
+      return yield* check(records)
+    })
+  )
   const written = yield* kafka((client) => send(client, topic, records))
   if (kafka.isUser) yield* kafka((client) => awaitThrottle(client, topic, written))
-  return written
+  return withFindings(written, findings)
 })
 
 const ENCODED =
@@ -96,7 +113,7 @@ const ENCODED =
 
 export const produceHandlers = (kafka: InternalClient, registry: NodeRegistry | undefined) => ({
   Produce: ({ topic, records }: Input<"Produce">) =>
-    Effect.flatMap(outgoingOf(records), (outgoing) => write(kafka, topic, outgoing)),
+    Effect.flatMap(outgoingOf(records), (outgoing) => write(kafka, registry, topic, outgoing)),
   ProduceWithSchema: ({ topic, records, keySchema: key, valueSchema: value }: Input<"ProduceWithSchema">) =>
     Effect.gen(function* () {
       if (key === undefined && value === undefined) {
@@ -107,6 +124,6 @@ export const produceHandlers = (kafka: InternalClient, registry: NodeRegistry | 
       const at = outgoing.findIndex((record) => (key && record.key?.[0] === 0) || (value && record.value?.[0] === 0))
       if (at >= 0) return yield* new InvalidInput({ message: `Record ${at + 1} ${ENCODED}` })
       const encoded = yield* withRegistry(registry, (client) => encodeRecords(client, { key, value }, outgoing))
-      return yield* write(kafka, topic, encoded)
+      return yield* write(kafka, registry, topic, encoded)
     })
 })
