@@ -21,7 +21,7 @@ beforeAll(async () => {
 
 afterAll(async () => {
   await browser?.close()
-  await cluster.stop()
+  await cluster.close()
 })
 
 let names = 0
