@@ -16,7 +16,7 @@ import type { StoreValues } from "../config/LiveStores.ts"
 import type { NodeConfigShape } from "../config/NodeConfig.ts"
 import { bytesOfFile, isSmallFile } from "../io/disk/FileText.ts"
 import { readJavaStore } from "../io/tls/JavaStores.ts"
-import { anchorsOf, identityOf, isValidNow, namesOf, WRONG_PASSWORD } from "../io/tls/Pem.ts"
+import { anchorsOf, identityOf, isValidNow, namesOf, WRONG_PASSWORD, WrongPassword } from "../io/tls/Pem.ts"
 import { CertificateRejected, type TlsFiles } from "../io/tls/TlsServer.ts"
 
 const GIVE_PASSWORD = "Set ssl.key.password for a PEM key, or ssl.keystore.password for a key store."
@@ -57,8 +57,6 @@ const keyFileBeside = (chain: Source | undefined): string | undefined => {
   return lenientText(chain.bytes()).includes("PRIVATE KEY") ? undefined : file
 }
 
-const isWrongPassword = (error: unknown): boolean => /password|Cannot recover key|is encrypted/i.test(reasonOf(error))
-
 const readIdentity = (view: BrokerConfig, chain: Source, key: Source) => {
   const [storePassword, keyPassword] = [view.text("ssl.keystore.password"), view.text("ssl.key.password")]
   const bytes = chain.bytes()
@@ -70,7 +68,7 @@ const readIdentity = (view: BrokerConfig, chain: Source, key: Source) => {
     const store = readJavaStore(format, bytes, storePassword || (format === "PKCS12" && keyPassword) || "")
     return identityOf(store.certificates, store.key(keyPassword || storePassword || "") ?? "", "")
   } catch (error) {
-    if (isWrongPassword(error)) throw reject(`${chain.name}: ${WRONG_PASSWORD}.`, GIVE_PASSWORD)
+    if (error instanceof WrongPassword) throw reject(`${chain.name}: ${WRONG_PASSWORD}.`, GIVE_PASSWORD)
     const convert = format === "JKS" ? jksConversionHint(chain.name) : pkcs12ConversionHint(chain.name)
     throw reject(`${chain.name}: ${reasonOf(error)}.`, format === "PEM" ? undefined : `${convert}.`)
   }
@@ -84,7 +82,7 @@ const readAnchors = (view: BrokerConfig, source: Source): string => {
     return anchorsOf(format === "PEM" ? lenientText(bytes) : readJavaStore(format, bytes, password).trusted)
   } catch (error) {
     const convert =
-      format === "PEM" || isWrongPassword(error) ? "" : ` ${trustStoreConversionHint(format, source.name)}.`
+      format === "PEM" || error instanceof WrongPassword ? "" : ` ${trustStoreConversionHint(format, source.name)}.`
     throw reject(
       `the trust store ${source.name} cannot be read: ${reasonOf(error).replace(/[.?]$/, "")}.`,
       CHECK_TRUST_STORE + convert

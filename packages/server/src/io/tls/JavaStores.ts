@@ -1,8 +1,9 @@
 /** Converts JKS and PKCS12 stores to PEM. The libraries are large, so only a node that uses TLS loads this module. */
 import type { StoreFormat } from "@chronik-effect/core/config/KeyStores.ts"
+import { reasonOf } from "@chronik-effect/platform/runtime/Thrown.ts"
 import jks from "jks-js"
 import forge from "node-forge"
-import { pemOf } from "./Pem.ts"
+import { pemOf, WrongPassword } from "./Pem.ts"
 
 export interface JavaStore {
   /** Returns the first private key, decrypted, or undefined if the store has none. */
@@ -18,6 +19,17 @@ export interface JavaStore {
 
 const certificatePem = (der: Uint8Array): string => pemOf("CERTIFICATE", der)
 
+/** The errors of jks-js and node-forge have no codes, so only their text tells a wrong password from damage. */
+const LIBRARY_PASSWORD_ERRORS = /Password verification failed|Cannot recover key|(Invalid|wrong) password\?/
+
+const decrypting = <A>(read: () => A): A => {
+  try {
+    return read()
+  } catch (cause) {
+    throw LIBRARY_PASSWORD_ERRORS.test(String(cause)) ? new WrongPassword({ message: reasonOf(cause), cause }) : cause
+  }
+}
+
 const readJks = (bytes: Buffer, password: string): JavaStore => {
   const entries = jks.parseJks(bytes, password)
   const chains = entries.map((entry) =>
@@ -25,7 +37,7 @@ const readJks = (bytes: Buffer, password: string): JavaStore => {
   )
   const keyEntry = entries.find((entry) => "chain" in entry)
   return {
-    key: (keyPassword) => keyEntry && jks.decrypt(keyEntry.protectedPrivateKey, keyPassword),
+    key: (keyPassword) => keyEntry && decrypting(() => jks.decrypt(keyEntry.protectedPrivateKey, keyPassword)),
     certificates: chains.flat().join(""),
     trusted: chains.map((chain) => chain[0] ?? "").join("")
   }
@@ -79,6 +91,6 @@ const readPkcs12 = (bytes: Buffer, password: string): JavaStore => {
   }
 }
 
-/** Reads a store. Throws if the password is wrong or the store is corrupt. */
+/** Reads a store. Throws `WrongPassword`, or another error if the store is corrupt. */
 export const readJavaStore = (format: Exclude<StoreFormat, "PEM">, bytes: Buffer, password: string): JavaStore =>
-  format === "JKS" ? readJks(bytes, password) : readPkcs12(bytes, password)
+  decrypting(() => (format === "JKS" ? readJks(bytes, password) : readPkcs12(bytes, password)))

@@ -5,6 +5,7 @@
 
 import { createPrivateKey, type KeyObject, X509Certificate } from "node:crypto"
 import { visiting, type Work } from "@chronik-effect/core/base/Work.ts"
+import { Data } from "effect"
 
 export const pemOf = (label: string, der: Uint8Array): string =>
   `-----BEGIN ${label}-----\n${Buffer.from(der)
@@ -32,6 +33,12 @@ const blocksOf = (text: string): ReadonlyArray<Block> => {
   return blocks
 }
 
+/** The password of a key or a store is missing or wrong. */
+export class WrongPassword extends Data.TaggedError("WrongPassword")<{
+  readonly message: string
+  readonly cause: unknown
+}> {}
+
 export const WRONG_PASSWORD = "its key is encrypted, and the password is missing or wrong"
 
 const keyIn = (text: string, passphrase: string): KeyObject => {
@@ -40,7 +47,8 @@ const keyIn = (text: string, passphrase: string): KeyObject => {
   try {
     return createPrivateKey({ key: block.text, passphrase })
   } catch (cause) {
-    throw new Error(block.text.includes("ENCRYPTED") ? WRONG_PASSWORD : "its private key is corrupt", { cause })
+    if (block.text.includes("ENCRYPTED")) throw new WrongPassword({ message: WRONG_PASSWORD, cause })
+    throw new Error("its private key is corrupt", { cause })
   }
 }
 
