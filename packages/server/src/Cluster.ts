@@ -28,10 +28,11 @@ import {
   errorFor,
   errorForRefusal,
   markDirectory,
-  warnAboutDirectory
+  warnAboutReplacement
 } from "./cluster/DirectoryReview.ts"
 import { layerFailovers } from "./cluster/Failovers.ts"
 import { LostHistory } from "./cluster/LostHistory.ts"
+import { deriveMemberConditions } from "./cluster/NodeConditions.ts"
 import { serveRebuildPlans } from "./cluster/RebuildPlans.ts"
 import { trackRebuilds } from "./cluster/RebuildProgress.ts"
 import { explainSlowStartup } from "./cluster/SlowStartup.ts"
@@ -271,7 +272,8 @@ const layerRegistration = (config: NodeConfigShape, lifecycle: Lifecycle, hasRep
       yield* checkStoredAcls(config)
       lifecycle.leave = node.leave
       yield* warnAboutSharedAddresses(config)
-      yield* warnAboutDirectory(directory, hasReplaced)
+      if (hasReplaced) yield* warnAboutReplacement(config, directory)
+      yield* deriveMemberConditions
       yield* watchCatchUp
       yield* startFlushing
       yield* trackRebuilds(directory)

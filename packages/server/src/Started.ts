@@ -1,13 +1,11 @@
-/** The last step of a node's start: its report, and the warnings about its host. */
+/** The last step of a node's start: its report, and the conditions of its host. */
 import { clientAuthOf, isOpen } from "@chronik-effect/core/config/ListenerConfig.ts"
-import { directoryWithoutSync } from "@chronik-effect/platform/files/DirectorySync.ts"
-import { MEMORY, memoryWarning } from "@chronik-effect/platform/memory/MemoryBudgets.ts"
 import { Context, Effect } from "effect"
 import type { NodeRef } from "./admin/AdminServer.ts"
+import { deriveHostConditions } from "./cluster/NodeConditions.ts"
 import { NodeConfig } from "./config/NodeConfig.ts"
 import type { CallAdmin, StartReport } from "./config/StartReport.ts"
 import { VERSION } from "./config/Version.ts"
-import { weakSyncWarning } from "./io/disk/FileSyncs.ts"
 import { MetadataStore } from "./metadata/MetadataStore.ts"
 import { AdminPort } from "./network/AdminPort.ts"
 import { KafkaListener } from "./network/KafkaListener.ts"
@@ -48,11 +46,7 @@ export const makeStarted = Effect.fnUntraced(function* (nodeRef: NodeRef) {
   }
   const { listeners } = yield* KafkaPort
   const { advertised } = listeners[0]!
-  yield* warnAboutUnsyncedDirectories
-  const weakSync = weakSyncWarning()
-  if (weakSync !== undefined && config.durability === "durable") yield* Effect.logWarning(weakSync)
-  const warning = memoryWarning(MEMORY.totalBytes)
-  if (warning !== undefined) yield* Effect.logWarning(warning)
+  yield* deriveHostConditions
   return Started.of({
     nodeRef,
     callAdmin: async (request) => (await import("./admin/InProcessCalls.ts")).callInProcess(nodeRef, request),
@@ -91,17 +85,4 @@ export const makeStarted = Effect.fnUntraced(function* (nodeRef: NodeRef) {
       readyMs
     })
   })
-})
-
-/**
- * Warns once if directories cannot be synced. It must run after startup has created and renamed files, because only an
- * attempted sync reveals this.
- */
-const warnAboutUnsyncedDirectories = Effect.suspend(() => {
-  const directory = directoryWithoutSync()
-  if (directory === undefined) return Effect.void
-  return Effect.logWarning(
-    `The file system of ${directory} cannot sync directories, so a power loss may lose newly created files. ` +
-      "Killing the process is safe. Use a local disk or a named volume to avoid this."
-  )
 })

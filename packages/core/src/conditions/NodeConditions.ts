@@ -1,6 +1,220 @@
 /** The lasting conditions of a node's networking, security, metadata, replication and coordinators. */
+import { printable, shortened } from "../base/Printable.ts"
+import type { ReasonOf } from "../model/Reason.ts"
+import { DEAD_LETTERS_MAX } from "../share/DeadLetterQueue.ts"
+import { endSentence } from "../text/Sentence.ts"
 import type { Rows } from "./Row.ts"
 
-export type NodeReason = never
+type Peer = { readonly peer: number; readonly address: string; readonly cause: string }
 
-export const NODE_CONDITIONS: Rows<NodeReason> = {}
+/** A `cause` quotes the error behind the condition. Each of the `ports` is a listener's name, `peer`, `admin` or `registry`. */
+export type NodeReason =
+  | ({ readonly _tag: "peer-unreachable" } & Peer)
+  | ({ readonly _tag: "peer-rejected" } & Peer)
+  | { readonly _tag: "certificate-rejected"; readonly ports?: ReadonlyArray<string>; readonly cause: string }
+  | {
+      readonly _tag: "certificate-expiring"
+      readonly ports: ReadonlyArray<string>
+      readonly subject: string
+      readonly expiresAtMs: number
+      readonly hasExpired: boolean
+    }
+  | { readonly _tag: "key-set-unavailable"; readonly url: string; readonly hasKeys: boolean; readonly cause: string }
+  | ({ readonly _tag: "user-import-failing"; readonly path: string } & (
+      | { readonly state: "invalid" }
+      | { readonly state: "failed" | "unwatched"; readonly cause: string }
+    ))
+  | { readonly _tag: "coordinator-topic-rejected"; readonly topic: string; readonly cause: string }
+  | {
+      readonly _tag: "internal-log-unreadable"
+      readonly reader: "coordinator" | "registry"
+      readonly topic: string
+      readonly partition: number
+      readonly cause: string
+    }
+  /** With one partition, the fault is the cleanup policy. */
+  | { readonly _tag: "schema-topic-unsafe"; readonly topic: string; readonly partitions: number }
+  | { readonly _tag: "dead-letters-blocked"; readonly group: string; readonly topic: string; readonly cause: string }
+  | {
+      readonly _tag: "collector-failing"
+      readonly url: string
+      readonly items: "spans" | "data points"
+      readonly cause: string
+    }
+  | { readonly _tag: "old-files-kept"; readonly paths: ReadonlyArray<string> }
+  /** `partitions` has the syntax of `--accept-data-loss`. */
+  | { readonly _tag: "former-directory-needed"; readonly partitions: string }
+  | { readonly _tag: "data-loss-accepted" }
+  | { readonly _tag: "apply-failing"; readonly path: string; readonly cause: string }
+  | { readonly _tag: "directory-exposed"; readonly directory: string; readonly command: string }
+  | ({ readonly _tag: "sync-unsupported" } & (
+      | { readonly by: "file-system"; readonly directory: string }
+      | { readonly by: "runtime" }
+    ))
+  | { readonly _tag: "memory-low"; readonly bytes: number; readonly bytesMin: number }
+
+const MIB = 1024 ** 2
+
+const userImportSentence = (reason: ReasonOf<NodeReason, "user-import-failing">): string => {
+  const { path } = reason
+  if (reason.state === "invalid")
+    return `${path} is not a valid user file. Delete it, and create one with "chronik-effect user add --data-dir".`
+  const cause = endSentence(reason.cause)
+  return reason.state === "failed"
+    ? `Cannot import the user file ${path}: ${cause} Delete it, and add the user again.`
+    : `Cannot watch ${path}, so its user files are imported only at the next startup: ${cause}`
+}
+
+export const NODE_CONDITIONS: Rows<NodeReason> = {
+  "peer-unreachable": {
+    severity: "warning",
+    summary:
+      "The node cannot connect to another node that is running, so the two cannot replicate to each other. The next failure may leave partitions without a quorum.",
+    remedy:
+      "Check the network and the firewall between the two nodes, and the other node's address in --peer. The node reconnects automatically.",
+    sentence: ({ peer, address, cause }) =>
+      `Node ${peer} is running, but this node has no connection to it at ${address}. ${cause} Check the network, the firewall and the address in --peer.`
+  },
+  "peer-rejected": {
+    severity: "warning",
+    summary:
+      "A process listens at another node's address, but the handshake with it fails. Its cluster secret, cluster ID, node ID or TLS settings do not match.",
+    remedy: "Correct the setting that the message names, and restart the node that has the wrong one.",
+    sentence: ({ peer, address, cause }) => `The handshake with node ${peer} at ${address} fails. ${cause}`
+  },
+  "certificate-rejected": {
+    severity: "warning",
+    summary:
+      "A port's certificate, key or trust store has changed but cannot be used. The port keeps the previous one, which a restart would lose.",
+    remedy: "Replace the files with a valid certificate and its key. The node loads them without a restart.",
+    sentence: ({ ports, cause }) =>
+      `The certificate${ports === undefined ? "" : ` on ${ports.join(", ")}`} has changed but cannot be used, so the previous one is still in use: ${cause} Replace the files before the node restarts.`
+  },
+  "certificate-expiring": {
+    severity: "warning",
+    summary:
+      "A certificate that the node presents has expired, or expires within 14 days and is in the last fifth of its lifetime.",
+    remedy: "Renew the certificate, and replace its files. The node loads them without a restart.",
+    sentence: ({ ports, subject, expiresAtMs, hasExpired }) =>
+      `The certificate ${printable(subject)} on ${ports.join(", ")} ${hasExpired ? "has expired" : "expires"} at ${new Date(expiresAtMs).toISOString()}. Renew it, and replace its files; the node needs no restart.`,
+    alerts: ["ChronikCertificateExpiresSoon", "ChronikCertificateExpires"]
+  },
+  "key-set-unavailable": {
+    severity: "warning",
+    summary:
+      "The node cannot read the keys that verify OAuth tokens. It keeps its last keys, so it rejects new keys and accepts revoked ones.",
+    remedy:
+      "Restore the key server or the file in sasl.oauthbearer.jwks.endpoint.url. The node tries again within 10 seconds.",
+    sentence: ({ url, hasKeys, cause }) =>
+      `The key set ${url} cannot be ${hasKeys ? "refreshed, so its last keys stay in use" : "read, so every token is rejected"}: ${endSentence(cause)} Check sasl.oauthbearer.jwks.endpoint.url and its server.`
+  },
+  "user-import-failing": {
+    severity: "warning",
+    summary: "The node cannot import a user file from its data directory, so that user cannot log in.",
+    remedy:
+      'Delete the file, and run "chronik-effect user add --data-dir" again. If the message names the folder, correct the error and restart the node.',
+    sentence: userImportSentence
+  },
+  "coordinator-topic-rejected": {
+    severity: "warning",
+    summary:
+      "A client needs a group or transaction coordinator, but the cluster rejects the creation of the coordinator's topic.",
+    remedy:
+      "Change the limit or the broker config that the message names. The client's next attempt creates the topic.",
+    sentence: ({ topic, cause }) =>
+      `The topic ${topic} cannot be created, so clients find no coordinator: ${endSentence(cause)}`
+  },
+  "internal-log-unreadable": {
+    severity: "warning",
+    summary:
+      "A coordinator or the schema registry cannot read its partition, so its groups, transactions or schemas are unavailable.",
+    remedy:
+      'Correct the error that the message names. If "chronik-effect cluster status" shows a failed replica of the partition, repair it. The node keeps trying.',
+    sentence: ({ reader, topic, partition, cause }) =>
+      `The ${reader === "registry" ? "schema registry" : "coordinator"} of ${topic}-${partition} is unavailable until it can read its log. ${endSentence(cause)}`
+  },
+  "schema-topic-unsafe": {
+    severity: "warning",
+    summary:
+      "The schema registry's topic would lose or hide schemas, because it has several partitions or is not only compacted. The registry rejects writes.",
+    remedy:
+      'Run "chronik-effect topic alter _schemas --config cleanup.policy=compact". If the topic has several partitions, create it again with one.',
+    sentence: ({ topic, partitions }) =>
+      partitions > 1
+        ? `The topic ${topic} has ${partitions} partitions, but the schema registry reads only the first. Create the topic again with one partition.`
+        : `The cleanup policy of the topic ${topic} is "delete". Unless a restore is in progress, run "chronik-effect topic alter ${topic} --config cleanup.policy=compact".`
+  },
+  "dead-letters-blocked": {
+    severity: "warning",
+    summary:
+      "A share group cannot write to its dead-letter topic. Its dead letters wait, and eventually stop deliveries.",
+    remedy:
+      "Create the dead-letter topic with the config errors.deadletterqueue.group.enable=true, or correct what the message names. The node keeps trying.",
+    sentence: ({ group, topic, cause }) =>
+      `The dead letters of share group ${printable(shortened(group))} are waiting for the topic ${topic}. ${cause} A partition with ${DEAD_LETTERS_MAX} of them delivers no new records.`,
+    alerts: ["ChronikDeadLettersPending"]
+  },
+  "collector-failing": {
+    severity: "warning",
+    summary: "The OpenTelemetry collector has not accepted the node's last export, so spans or metrics are dropped.",
+    remedy:
+      "Check the collector, and the node's OTEL_EXPORTER_OTLP_ENDPOINT and OTEL_EXPORTER_OTLP_HEADERS. The next successful export clears the condition.",
+    sentence: ({ url, items, cause }) =>
+      `The collector at ${url} does not accept ${items} (${cause}). They are dropped until it does.`
+  },
+  "old-files-kept": {
+    severity: "warning",
+    summary: "The node was rebuilt, and has kept old files that may hold records that the cluster does not have.",
+    remedy:
+      'If you need the records, copy them with "chronik-effect salvage". Then run "chronik-effect directory delete PATH" for each path.',
+    sentence: ({ paths }) =>
+      `${paths.join(", ")} may hold records that the cluster does not have. These files stay until you delete them with "chronik-effect directory delete".`
+  },
+  "former-directory-needed": {
+    severity: "warning",
+    summary: "Partitions are offline, because their last copy may be in a data directory that the node used before.",
+    remedy:
+      'Start the node on its previous directory, or give up the records with "chronik-effect cluster reset-partition".',
+    sentence: ({ partitions }) =>
+      `These partitions are offline, because their last copy may be in a previous data directory of this node: ${partitions}. Start the node on that directory, or give them up: see "A partition that lost all replicas" in docs/failures.md.`
+  },
+  "data-loss-accepted": {
+    severity: "warning",
+    summary:
+      "The node was started with --accept-data-loss, which would also apply to a later start on a wrong directory.",
+    remedy: "Remove --accept-data-loss from the node's settings, and restart the node.",
+    sentence: () =>
+      "Remove --accept-data-loss from this node's settings now. It would also apply to a later start on a wrong directory."
+  },
+  "apply-failing": {
+    severity: "warning",
+    summary: "The node cannot apply the file of --apply, so it is not ready.",
+    remedy:
+      "Start the nodes that the file needs; the node keeps trying. If the file is wrong, correct it and restart the node.",
+    sentence: ({ path, cause }) => `The node is not ready until it has applied ${path}, and tries again. ${cause}`
+  },
+  "directory-exposed": {
+    severity: "warning",
+    summary: "The node restricts its clients, but every user of its host can read its data directory.",
+    remedy: 'Run "chmod o-rwx" on the data directory.',
+    sentence: ({ directory, command }) =>
+      `Every user of this host can read the records and credentials in ${directory}. Run: ${command}`
+  },
+  "sync-unsupported": {
+    severity: "warning",
+    summary:
+      "The file system or the runtime cannot make writes durable, so a power loss may lose acknowledged records.",
+    remedy: "Move the directory to a local disk or a named volume. On macOS, run the broker with Node instead of Bun.",
+    sentence: (reason) =>
+      reason.by === "runtime"
+        ? "Bun on macOS may not flush the drive's cache, so a power loss may lose acknowledged records. Killing the process is safe. Run the broker with Node to avoid this."
+        : `The file system of ${reason.directory} cannot sync directories, so a power loss may lose newly created files. Killing the process is safe. Use a local disk or a named volume to avoid this.`
+  },
+  "memory-low": {
+    severity: "warning",
+    summary: "The node has less memory than it needs, so the kernel may kill it under load.",
+    remedy: "Raise the container's memory limit, and restart the node.",
+    sentence: ({ bytes, bytesMin }) =>
+      `This node has ${Math.floor(bytes / MIB)} MiB of memory, but needs at least ${bytesMin / MIB} MiB. Under load, the kernel may kill it. Raise the container's memory limit.`
+  }
+}

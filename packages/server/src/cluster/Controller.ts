@@ -24,7 +24,6 @@ import type { BrokerConfig } from "@chronik-effect/core/config/BrokerConfig.ts"
 import type { MetadataDelta } from "@chronik-effect/core/metadata/MetadataDelta.ts"
 import type { CommandResult, MetadataImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
-import type { Problem } from "@chronik-effect/core/model/Problem.ts"
 import type { AdminCallback } from "@chronik-effect/core/node/AdminRequests.ts"
 import {
   ControllerDriver,
@@ -126,24 +125,6 @@ const ITERATION_BUDGET_MS = 5
  * budget of its event-loop iteration.
  */
 const CHANGES_PER_ITERATION_MAX = 1_000
-
-const NO_CONTROLLER: Problem = {
-  kind: "no-controller",
-  message:
-    "No controller has confirmed this node within broker.session.timeout.ms, so it rejects writes. A controller needs a majority of the voters that is running, reachable and able to complete fsyncs. The log of each voter names lost connections and slow fsyncs."
-}
-const STALE_METADATA: Problem = {
-  kind: "no-controller",
-  message:
-    "This node cannot follow the controller until its disk accepts writes again, so it directs clients to " +
-    "other nodes."
-}
-const CONTROLLER_FAILED: Problem = {
-  kind: "controller-failed",
-  message:
-    "The controller has failed because of a bug, and is being retried. Partitions keep their leaders, but a leader " +
-    "that stops may not be replaced, so keep all nodes running. Report the error in this node's log."
-}
 
 export class Controller implements Behavior<ControllerInput, ControllerInput | Applied> {
   readonly name = "controller"
@@ -378,7 +359,7 @@ export class Controller implements Behavior<ControllerInput, ControllerInput | A
     this.#pump()
     const membershipMs = driver.standby.holdsBack(host.nowMs()) ? Number.POSITIVE_INFINITY : participants.nextDeadline()
     this.#alarm.set(Math.min(driver.nextDeadline(), membershipMs, disk.nextDeadline()))
-    if (!driver.standby.hasFailed) health.clear(CONTROLLER_FAILED)
+    if (!driver.standby.hasFailed) health.clear({ kind: "controller-failed" })
     replication.onControllerContact()
     this.#reportContact()
     this.#publishExtension()
@@ -417,9 +398,10 @@ export class Controller implements Behavior<ControllerInput, ControllerInput | A
     if (driver.registered) this.#contactDueMs = Math.min(this.#contactDueMs, host.nowMs() + this.#sessionMs)
     if (!driver.lostController) {
       this.#contactDueMs = 0
-      health.clear(NO_CONTROLLER)
-    } else if (driver.cannotFollow) health.report(STALE_METADATA)
-    else if (!driver.wantsToStop && host.nowMs() >= this.#contactDueMs) health.report(NO_CONTROLLER)
+      health.clear({ kind: "no-controller" })
+    } else if (driver.cannotFollow) health.raise({ _tag: "no-controller", state: "cannot-follow" })
+    else if (!driver.wantsToStop && host.nowMs() >= this.#contactDueMs)
+      health.raise({ _tag: "no-controller", state: "no-contact" })
   }
 
   #publishExtension(): void {
@@ -465,7 +447,7 @@ export class Controller implements Behavior<ControllerInput, ControllerInput | A
     this.actor.tell({ _tag: "NextIteration" })
     this.#resign("stopped")
     this.#endRequests()
-    health.report(CONTROLLER_FAILED)
+    health.raise({ _tag: "controller-failed" })
   }
 
   #endRequests(): void {

@@ -6,16 +6,14 @@
  * as it is, so that it can be used once the cause is gone.
  */
 import {
-  awaitingFormerDirectory,
   type DirectoryClaim,
   historyOf,
-  lossList,
   type Objection,
   reviewDirectory
 } from "@chronik-effect/core/metadata/DirectoryChange.ts"
 import { replayAll } from "@chronik-effect/core/node/KnownHistory.ts"
 import { Data, Effect } from "effect"
-import { NodeConfig } from "../config/NodeConfig.ts"
+import { NodeConfig, type NodeConfigShape } from "../config/NodeConfig.ts"
 import { MetadataStore } from "../metadata/MetadataStore.ts"
 import type { SharedStore } from "../metadata/SharedStore.ts"
 import { ClusterBootstrap } from "./ClusterBootstrap.ts"
@@ -96,26 +94,14 @@ export const errorForRefusal = Effect.fnUntraced(function* (directory: string, c
   return objection === undefined ? new NodeRejected({ directory }) : errorFor(directory, objection)
 })
 
-/** Warns about the consequences of a changed directory. The node must be registered. */
-export const warnAboutDirectory = Effect.fnUntraced(function* (directory: string, hasReplaced: boolean) {
-  const host = yield* ClusterHost
-  const { acceptedLoss, durability } = yield* NodeConfig
-  const offline = awaitingFormerDirectory((yield* MetadataStore).image(), host)
-  if (hasReplaced && durability !== "ephemeral") {
-    yield* Effect.logWarning(
-      `Node ${host.node} last ran on another data directory than ${directory}, and copies what it lacks from the other ` +
-        "nodes. If this is the wrong directory, stop the node and start it on the right one."
-    )
-  }
-  if (offline.length > 0) {
-    yield* Effect.logWarning(
-      `These partitions are offline, because their last copy may be in a previous data directory of this node: ${lossList(offline)}. ` +
-        'Start the node on that directory, or give them up: see "A partition that lost all replicas" in docs/failures.md.'
-    )
-  }
-  if (acceptedLoss !== undefined) {
-    yield* Effect.logWarning(
-      "Remove --accept-data-loss from this node's settings now. It would also apply to a later start on a wrong directory."
-    )
-  }
-})
+/** Warns that the node has replaced its former directory. */
+export const warnAboutReplacement = (
+  { nodeId, durability }: NodeConfigShape,
+  directory: string
+): Effect.Effect<void> =>
+  durability === "ephemeral"
+    ? Effect.void
+    : Effect.logWarning(
+        `Node ${nodeId} last ran on another data directory than ${directory}, and copies what it lacks from the other ` +
+          "nodes. If this is the wrong directory, stop the node and start it on the right one."
+      )

@@ -3,16 +3,17 @@
  * its old files once all of its replicas count toward their quorums again.
  *
  * The rebuild note, a file named `refill.<old directory id>.json`, lists the logs to wait for. Old files without such a
- * note are never deleted.
+ * note are never deleted, and are reported as `old-files-kept`.
  */
 
+import { conditionOf } from "@chronik-effect/core/conditions/Conditions.ts"
 import { rebuildState } from "@chronik-effect/core/metadata/Rebuild.ts"
 import { Effect, Queue, Schema } from "effect"
 import { supervise } from "../actor/Supervisor.ts"
 import { attemptDisk, Disk, type DiskError, readWhole, writeWhole } from "../io/disk/Disk.ts"
 import { MetadataStore } from "../metadata/MetadataStore.ts"
 import { asIdle } from "../observe/Fibers.ts"
-import { NodeHealth } from "../observe/NodeHealth.ts"
+import { deriveConditions, NodeHealth } from "../observe/NodeHealth.ts"
 import { damagedName, deleteDamaged } from "../storage/directory/DamagedFiles.ts"
 import { NodeIdentity } from "../storage/directory/NodeIdentity.ts"
 import { incarnationIn } from "../storage/segment/Names.ts"
@@ -51,7 +52,8 @@ export const trackRebuilds = Effect.fnUntraced(function* (directory: string) {
   const names = yield* attemptDisk(() => disk.list(directory))
   // Skip a note with the current directory id. It comes from a startup that crashed before it replaced the directory.
   const oldIds = names.flatMap((name) => NOTE.exec(name)?.[1] ?? []).filter((id) => id !== directoryId)
-  if (oldIds.length === 0) return
+  const oldFiles = names.filter((name) => name.endsWith(".damaged")).map((name) => disk.join(directory, name))
+  if (oldIds.length === 0) return yield* reportOldFiles(oldFiles)
   const each = oldIds.map((id) =>
     Effect.catch(trackRebuild(directory, id), ({ message }) =>
       Effect.logWarning(
@@ -64,9 +66,24 @@ export const trackRebuilds = Effect.fnUntraced(function* (directory: string) {
     { name: "rebuild", part: "log", waits: { queue: "a metadata change" }, restart: "never" },
     Effect.andThen(
       asIdle(Effect.all(each, { concurrency: "unbounded" })),
-      Effect.sync(() => health.clear({ kind: "directory-damaged" }))
+      Effect.andThen(
+        reportOldFiles(oldFiles),
+        Effect.sync(() => health.clear({ kind: "directory-damaged" }))
+      )
     )
   )
+})
+
+/** Reports those of the paths that still exist. The operator deletes them from another process. */
+const reportOldFiles = Effect.fnUntraced(function* (candidates: ReadonlyArray<string>) {
+  const disk = yield* Disk
+  const kept = candidates.filter((path) => disk.exists(path))
+  if (kept.length === 0) return
+  yield* Effect.logWarning(conditionOf({ _tag: "old-files-kept", paths: kept }).message)
+  yield* deriveConditions(() => {
+    const paths = kept.filter((path) => disk.exists(path))
+    return paths.length === 0 ? [] : [{ _tag: "old-files-kept", paths }]
+  })
 })
 
 const filesOf = (disk: Disk["Service"], directory: string, oldId: string): string =>
@@ -78,26 +95,18 @@ const trackRebuild = Effect.fnUntraced(function* (directory: string, oldId: stri
   const path = disk.join(directory, noteName(oldId))
   const text = new TextDecoder().decode(yield* attemptDisk(() => readWhole(disk, path)))
   const note = yield* Schema.decodeUnknownEffect(Schema.fromJsonString(RebuildNote))(text)
-  const files = filesOf(disk, directory, oldId)
-  const message =
-    `${note.damage} The node is being rebuilt from the other nodes. Its old files stay in ${files} until every ` +
-    "replica is copied."
-  health.report({ kind: "directory-damaged", message })
+  health.raise({ _tag: "directory-damaged", cause: note.damage, oldFiles: filesOf(disk, directory, oldId) })
   const logIds = new Set(note.streams)
   const keys = new Set<string | undefined>()
   for (const { topicId, partitions } of (yield* MetadataStore).image().topics()) {
     for (const { partition, logId } of partitions) if (logIds.has(logId)) keys.add(`${partition}.${topicId}`)
   }
   const isCopied = (name: string): boolean => keys.has(incarnationIn(name)?.key)
-  const kept = (yield* awaitEnd(note)) === "whole" ? yield* deleteDamaged(directory, oldId, isCopied) : [files]
+  if ((yield* awaitEnd(note)) === "whole") yield* deleteDamaged(directory, oldId, isCopied)
   yield* attemptDisk(() => {
     disk.remove(path)
     disk.syncDirectory(directory)
   })
-  if (kept.length === 0) return
-  yield* Effect.logWarning(
-    `${kept.join(", ")} may hold records that the cluster does not have. These files stay until you delete them with "chronik-effect directory delete".`
-  )
 })
 
 const awaitEnd = Effect.fnUntraced(function* (note: RebuildNote) {

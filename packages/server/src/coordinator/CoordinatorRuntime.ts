@@ -17,6 +17,9 @@
  * `Partitions` must subscribe to metadata changes before this module does, so that a lookup here finds the updated
  * partition.
  */
+
+import { makeUuid } from "@chronik-effect/core/base/Uuid.ts"
+import type { NodeReason } from "@chronik-effect/core/conditions/NodeConditions.ts"
 import { coordinatorPartition } from "@chronik-effect/core/coordinator/CoordinatorPartition.ts"
 import type { MetadataDelta } from "@chronik-effect/core/metadata/MetadataDelta.ts"
 import type { TopicImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
@@ -28,7 +31,8 @@ import { Deadlines } from "../actor/Deadlines.ts"
 import { NodeConfig } from "../config/NodeConfig.ts"
 import { MetadataStore } from "../metadata/MetadataStore.ts"
 import { watchRestore } from "../metadata/RestoreWatch.ts"
-import { createTopic } from "../metadata/TopicCreation.ts"
+import { createTopic, decide } from "../metadata/TopicCreation.ts"
+import { deriveConditions } from "../observe/NodeHealth.ts"
 import type { Partition } from "../replication/Partition.ts"
 import { Partitions } from "../replication/Partitions.ts"
 import type { CoordinatorKind } from "./CoordinatorKind.ts"
@@ -92,8 +96,17 @@ export const makeCoordinatorRuntime = Effect.fnUntraced(function* <Machine, Comm
     })
   )
 
+  yield* deriveConditions(() => hostedShards.shards().flatMap(({ loadFailure }) => loadFailure ?? []))
+  let isTopicWanted = false
+  yield* deriveConditions(() => (isTopicWanted ? rejectionsOf(topic, metadata) : []))
+
   const oneAtATime = yield* Semaphore.make(1)
   const ready = ensureTopic(topic, metadata, partitions).pipe(
+    Effect.tap((errorCode) =>
+      Effect.sync(() => {
+        isTopicWanted = errorCode !== ErrorCode.NONE
+      })
+    ),
     oneAtATime.withPermits(1),
     Effect.timeoutOrElse({
       duration: TOPIC_CREATION_TIMEOUT_MS,
@@ -115,6 +128,17 @@ export const makeCoordinatorRuntime = Effect.fnUntraced(function* <Machine, Comm
  * ones.
  */
 const DEFAULT_TOPIC_SETTINGS = { numPartitions: -1, replicationFactor: -1, assignments: [], configs: [] }
+/** The topic ID of a creation that is only validated. */
+const UNUSED_ID = makeUuid(new Uint8Array(16).fill(1))
+
+/** Returns why the missing topic could not be created now. */
+const rejectionsOf = (topic: string, metadata: MetadataStore["Service"]): ReadonlyArray<NodeReason> => {
+  if (metadata.image().topic(topic) !== undefined) return []
+  const decision = decide(metadata, { name: topic, topicId: UNUSED_ID, ...DEFAULT_TOPIC_SETTINGS })
+  return Result.isSuccess(decision)
+    ? []
+    : [{ _tag: "coordinator-topic-rejected", topic, cause: decision.failure.message }]
+}
 
 const ensureTopic = Effect.fnUntraced(function* (
   topic: string,

@@ -23,6 +23,8 @@
 
 import { assert } from "@chronik-effect/core/base/Assert.ts"
 import type { Work } from "@chronik-effect/core/base/Work.ts"
+import { conditionOf } from "@chronik-effect/core/conditions/Conditions.ts"
+import type { NodeReason } from "@chronik-effect/core/conditions/NodeConditions.ts"
 import {
   type Decision,
   NO_TICKET,
@@ -87,7 +89,7 @@ export class CoordinatorShard<Machine, Command, Record, Response> {
   #writer: DecisionWriter<Machine, Command, Record, Response> | undefined
   #watcher: MachineWatcher<Command> | undefined
   /** Why the last attempt to load failed. */
-  #loadError: string | undefined
+  #loadFailure: NodeReason | undefined
   #closed: ErrorCode = ErrorCode.NONE
   /** The calls that have entered the mailbox and have no response yet. */
   readonly #calls = new Set<AnyCall>()
@@ -188,6 +190,10 @@ export class CoordinatorShard<Machine, Command, Record, Response> {
     this.#respond(call, yield* view)
   }
 
+  get loadFailure(): NodeReason | undefined {
+    return this.#loadFailure
+  }
+
   /** Closes the shard because the coordinator is moving or stopping. All waiting requests fail, and the actor stops. */
   close(errorCode: ErrorCode): void {
     assert(errorCode !== ErrorCode.NONE, "a coordinator must be closed with an error code")
@@ -223,22 +229,22 @@ export class CoordinatorShard<Machine, Command, Record, Response> {
 
   /** Loads the log. An unreadable log is not a bug in the coordinator, so this retries instead of failing the actor. */
   #loadWhenReadable(): Effect.Effect<void> {
-    const { name, topic, partition } = this.#log
+    const { topic, partition } = this.#log
     return this.#load().pipe(
       Effect.withSpan("coordinator load", {
         attributes: { "messaging.destination.name": topic, "messaging.destination.partition.id": String(partition) }
       }),
       Effect.tapError(({ message }) => {
-        if (message === this.#loadError) return Effect.void
-        this.#loadError = message
-        return Effect.logError(`The coordinator of ${name} is unavailable until it can read its log. ${message}`)
+        const isNew = this.#loadFailure === undefined
+        this.#loadFailure = { _tag: "internal-log-unreadable", reader: "coordinator", topic, partition, cause: message }
+        return isNew ? Effect.logError(conditionOf(this.#loadFailure).message) : Effect.void
       }),
       Effect.retry(withBackoff),
       Effect.orDie,
       Effect.flatMap((writer) => {
         this.#writer = writer
         this.#watcher = this.#kind.watch?.(writer.machine)
-        this.#loadError = undefined
+        this.#loadFailure = undefined
         this.#lastRoundMs = this.#now()
         writer.add(NO_TICKET, undefined, writer.machine.loaded(this.#now()))
         this.#loaded.openUnsafe()
@@ -395,6 +401,6 @@ export class CoordinatorShard<Machine, Command, Record, Response> {
 
   #waitsFor(): string | undefined {
     if (this.#writer !== undefined) return this.#log.waitsFor()
-    return `the log ${this.#log.name} ${this.#loadError === undefined ? "is loading" : "cannot be read"}`
+    return `the log ${this.#log.name} ${this.#loadFailure === undefined ? "is loading" : "cannot be read"}`
   }
 }

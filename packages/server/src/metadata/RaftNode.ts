@@ -158,10 +158,8 @@ export class RaftNode implements Behavior<RaftMessage, RaftMessage | RaftSignal>
   #awaitsSpace = false
   #raisesFormat = false
   #leader: Member | undefined
-  /** Why the last check of a message failed. The peer repeats its message, so the same reason is logged only once. */
-  #checkError: string | undefined
-  /** What the log waited for after the last round, and since when. */
-  #wait: { readonly text: string | undefined; readonly sinceMicros: number } = { text: undefined, sinceMicros: 0 }
+  /** The last term in which the check of a message failed. The peer repeats its message, so this is logged once per term. */
+  #uncheckedTerm: number | undefined
 
   constructor(
     { log, files, directoryFormat, options, peers }: RaftNodeOptions,
@@ -297,13 +295,12 @@ export class RaftNode implements Behavior<RaftMessage, RaftMessage | RaftSignal>
     try {
       return check?.admits(message) ?? true
     } catch (error) {
-      const reason = reasonOf(error)
-      if (reason === this.#checkError) return false
-      this.#checkError = reason
+      if (this.#uncheckedTerm === message.term) return false
+      this.#uncheckedTerm = message.term
       this.#effects.push(
         Effect.logError(
           `Dropped a metadata log message from node ${message.from.node}, because this node cannot check it against ` +
-            `its own history. Check that node's version and disk. The cause: ${reason}`
+            `its own history. Check that node's version and disk. The cause: ${reasonOf(error)}`
         )
       )
       return false

@@ -3,6 +3,7 @@
  * own setup.
  */
 
+import { conditionOf } from "@chronik-effect/core/conditions/Conditions.ts"
 import { listenerView } from "@chronik-effect/core/config/BrokerConfig.ts"
 import { listElements } from "@chronik-effect/core/config/ConfigDefinition.ts"
 import { clientAuthOf, type Listener, listenerKey } from "@chronik-effect/core/config/ListenerConfig.ts"
@@ -77,11 +78,13 @@ export const makeCertificates = (
     ? peerCertificates(config).pipe(monitored(config, "peer"))
     : certificatesOf(config, firstWithTls(config) ?? "", clients)
 
-/** Adds a port's certificates to the metrics. */
+/** Adds a port's certificates to the metrics and the conditions. */
 export const monitored =
   ({ liveStores }: NodeConfigShape, port: string) =>
   <E>(made: Effect.Effect<Certificates, E>): Effect.Effect<Certificates, E> =>
-    Effect.tap(made, ({ server }) => Effect.sync(() => liveStores.inUse.set(port, server.settings)))
+    Effect.tap(made, ({ server }) =>
+      Effect.sync(() => liveStores.inUse.set(port, () => ({ ...server.settings(), rejection: server.rejection() })))
+    )
 
 const peerCertificates = Effect.fnUntraced(function* (config: NodeConfigShape) {
   const preferred = listenerOfPeers(config) ?? ""
@@ -132,8 +135,10 @@ const certificatesOf = Effect.fnUntraced(function* (
     return reader.read()
   }
   const warn = (message: string) => void run(Effect.logWarning(message))
+  const onRejected = (cause: string) => warn(conditionOf({ _tag: "certificate-rejected", cause }).message)
+  const generation = () => liveStores.values
   const server = yield* Effect.try({
-    try: () => makeTlsServer({ read, clients, warn, checkRenewal: checkValidity, generation: () => liveStores.values }),
+    try: () => makeTlsServer({ read, clients, warn, onRejected, checkRenewal: checkValidity, generation }),
     catch: rejectionOf
   })
   const ownOf = (values: StoreValues) => [...values].filter(([key]) => key.startsWith(listenerKey(listener, "")))

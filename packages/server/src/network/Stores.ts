@@ -11,6 +11,7 @@ import {
 } from "@chronik-effect/core/config/KeyStores.ts"
 import { listenerKey } from "@chronik-effect/core/config/ListenerConfig.ts"
 import { lenientText } from "@chronik-effect/core/config/TextFile.ts"
+import { endSentence } from "@chronik-effect/core/text/Sentence.ts"
 import { reasonOf } from "@chronik-effect/platform/runtime/Thrown.ts"
 import type { StoreValues } from "../config/LiveStores.ts"
 import type { NodeConfigShape } from "../config/NodeConfig.ts"
@@ -84,7 +85,7 @@ const readAnchors = (view: BrokerConfig, source: Source): string => {
     const convert =
       format === "PEM" || error instanceof WrongPassword ? "" : ` ${trustStoreConversionHint(format, source.name)}.`
     throw reject(
-      `the trust store ${source.name} cannot be read: ${reasonOf(error).replace(/[.?]$/, "")}.`,
+      `the trust store ${source.name} cannot be read: ${endSentence(reasonOf(error))}`,
       CHECK_TRUST_STORE + convert
     )
   }

@@ -28,7 +28,8 @@ export interface InboundEvents {
   readonly message: (peer: number, kind: LinkKind, bytes: Uint8Array, start: number, end: number) => void
   readonly drained: () => void
   readonly closed: () => void
-  readonly warn: (message: string) => void
+  /** Warnings with the same key are logged once in a while. */
+  readonly warn: (key: string, message: string) => void
 }
 
 const PONG = frame(FrameType.Pong, [])
@@ -85,6 +86,7 @@ export class InboundPeer {
     } catch (error) {
       const who = this.peer === undefined ? this.#socket.remoteAddress : `node ${this.peer.node}`
       this.#events.warn(
+        `${error instanceof AssertionError ? "bug" : "protocol"}/${who}`,
         error instanceof AssertionError
           ? `Closed the connection from ${who} because of a bug in this node; please report it. ${error.stack}`
           : `Closed the connection from ${who}: it does not use the chronik-effect peer protocol ` +
@@ -120,7 +122,9 @@ export class InboundPeer {
     if (response !== undefined) this.#socket.writeAll(frame(FrameType.Handshake, [encodeHandshake(response)]))
     if (step._tag === "Refused") {
       this.#isRejected = true
-      this.#events.warn(`Rejected a connection from ${this.#socket.remoteAddress}. ${step.sentence}`)
+      const { remoteAddress } = this.#socket
+      const key = `rejected/${remoteAddress}/${this.#acceptor.caller}`
+      this.#events.warn(key, `Rejected a connection from ${remoteAddress}. ${step.sentence}`)
       this.#socket.endWriting()
     } else if (step._tag === "Done") {
       this.#frames.maxBytes = FRAME_BYTES_MAX

@@ -124,6 +124,8 @@ export class HandshakeAcceptor {
   #peer: PeerClaims | undefined
   /** The purpose of the connection. Valid once `Hello` has arrived. */
   kind: ConnectionKind = "calls"
+  /** The node and the directory that the caller claims, which it has not proved. Valid once `Hello` has arrived. */
+  caller = ""
 
   constructor(credentials: Credentials) {
     this.#credentials = credentials
@@ -139,6 +141,7 @@ export class HandshakeAcceptor {
     const secrets = secretsOf(this.#credentials)
     if (message._tag === "Hello" && this.#peer === undefined) {
       const { claims } = message
+      this.caller = `${claims.node}/${claims.directoryId}`
       const text = mismatchReason({ ...this.#self, version: PEER_PROTOCOL_VERSION }, claims, message.to)
       if (text !== undefined) return reject(text)
       this.#peer = claims

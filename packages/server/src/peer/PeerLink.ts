@@ -21,7 +21,7 @@ import { Deferred, Duration, Effect, Exit, Random } from "effect"
 import { type EndOfTickTask, type EventLoopTick, monotonicMicros } from "../io/process/EventLoopTick.ts"
 import { type Credentials, HandshakeInitiator, type Step } from "./PeerAuthentication.ts"
 import { FrameType, frame, IncomingFrames } from "./PeerFrames.ts"
-import type { PeerAddress, PeerIdentity } from "./Peers.ts"
+import type { PeerAddress, PeerIdentity, PeerOutage } from "./Peers.ts"
 
 export interface LinkParts {
   readonly peer: PeerAddress
@@ -37,6 +37,15 @@ export interface LinkParts {
   readonly connectionRefused: () => void
 }
 
+/** Why a connection ended, or could not be opened. */
+type LinkEnd = { readonly sentence: string } & (
+  | { readonly _tag: "not-connected"; readonly code: string }
+  /** `rejected` means that the other side has responded, but is not the peer or does not accept this node. */
+  | { readonly _tag: "rejected" | "closed" | "no-handshake" | "silent" }
+)
+
+const kindOf = (end: LinkEnd): string => (end._tag === "not-connected" ? end.code : end._tag)
+
 const CONNECT_MS_MAX = 1_000
 export const HANDSHAKE_MS_MAX = 2_000
 export const PING_MS = 1_000
@@ -51,6 +60,10 @@ const RETRY_MS_MIN = 50
 const RETRY_MS_MAX = 1_000
 
 const PING = frame(FrameType.Ping, [])
+const NO_HANDSHAKE: LinkEnd = {
+  _tag: "no-handshake",
+  sentence: "The node accepted the connection but did not respond to the handshake."
+}
 
 export class PeerLink implements EndOfTickTask {
   readonly #parts: LinkParts
@@ -70,8 +83,8 @@ export class PeerLink implements EndOfTickTask {
   #isUpElsewhere = false
   /** Whether `retryNow` was called during the current attempt. */
   #skipNextPause = false
-  /** The failure reason that was logged last. The same reason is not logged twice in a row. */
-  #lastLogged = ""
+  /** Why the last attempt ended. Undefined while the link is open. */
+  #lastEnd: LinkEnd | undefined
 
   constructor(parts: LinkParts) {
     this.#parts = parts
@@ -135,21 +148,36 @@ export class PeerLink implements EndOfTickTask {
     let failures = 0
     while (true) {
       this.#skipNextPause = false
-      const reason = yield* this.#runOnce().pipe(Effect.onExit(() => Effect.sync(() => this.#close())))
-      failures = reason.wasOpen ? 0 : failures + 1
-      if (reason.sentence !== this.#lastLogged) {
-        this.#lastLogged = reason.sentence
+      const { wasOpen, end } = yield* this.#runOnce().pipe(Effect.onExit(() => Effect.sync(() => this.#close())))
+      failures = wasOpen ? 0 : failures + 1
+      const isRepeated = this.#lastEnd !== undefined && kindOf(this.#lastEnd) === kindOf(end)
+      this.#lastEnd = end
+      if (!isRepeated) {
         const { node, host, port } = this.#parts.peer
-        yield* Effect.logWarning(`No connection to node ${node} at ${host}:${port}; retrying. ${reason.sentence}`)
+        yield* Effect.logWarning(`No connection to node ${node} at ${host}:${port}; retrying. ${end.sentence}`)
       }
       const most = Math.min(RETRY_MS_MIN * 2 ** failures, RETRY_MS_MAX)
-      const pauseMs = reason.wasOpen ? RECONNECT_MS : RETRY_MS_MIN + (most - RETRY_MS_MIN) * (yield* Random.next)
+      const pauseMs = wasOpen ? RECONNECT_MS : RETRY_MS_MIN + (most - RETRY_MS_MIN) * (yield* Random.next)
       if (this.#skipNextPause) continue
       this.#pause = Deferred.makeUnsafe<void>()
       yield* Effect.timeoutOption(Deferred.await(this.#pause), Duration.millis(pauseMs))
       this.#pause = undefined
     }
   })
+
+  /** Returns the link's condition. A lost connection counts only when it has lasted as long as a peer may be silent. */
+  condition(): PeerOutage | undefined {
+    if (this.#lastEnd === undefined) return undefined
+    const { node, host, port } = this.#parts.peer
+    const fields = { peer: node, address: `${host}:${port}`, cause: this.#lastEnd.sentence }
+    if (this.#lastEnd._tag === "rejected") return { _tag: "peer-rejected", ...fields }
+    const closedMs = (monotonicMicros() - this.#closedMicros) / 1_000
+    return closedMs < this.#silenceMsMax() ? undefined : { _tag: "peer-unreachable", ...fields }
+  }
+
+  #silenceMsMax(): number {
+    return Math.max(SILENCE_MS_MIN, this.#parts.sessionMs())
+  }
 
   /** Describes a missing connection for the listing of fibers. */
   readonly outage = {
@@ -168,12 +196,12 @@ export class PeerLink implements EndOfTickTask {
   }
 
   /** Runs one connection from connect to close, and returns the reason why it ended. */
-  #runOnce(): Effect.Effect<{ readonly wasOpen: boolean; readonly sentence: string }> {
+  #runOnce(): Effect.Effect<{ readonly wasOpen: boolean; readonly end: LinkEnd }> {
     const { peer, kind, credentials } = this.#parts
     return Effect.gen({ self: this }, function* () {
-      const ended = Deferred.makeUnsafe<string>()
+      const ended = Deferred.makeUnsafe<LinkEnd>()
       const handshakeDone = Deferred.makeUnsafe<PeerIdentity>()
-      const end = (message: string) => void Deferred.doneUnsafe(ended, Effect.succeed(message))
+      const end = (reason: LinkEnd) => void Deferred.doneUnsafe(ended, Effect.succeed(reason))
       const caller = new HandshakeInitiator(credentials, peer.node)
       const frames = new IncomingFrames((type, bytes, start, stop) => {
         this.#responded = true
@@ -183,53 +211,43 @@ export class PeerLink implements EndOfTickTask {
       })
       const connected = yield* Effect.result(
         this.connect({
-          data: (bytes) => feedFrames(frames, bytes, end),
-          closed: (reason) => end(`The connection ended: ${reason}.`)
+          data: (bytes) => feedFrames(frames, bytes, (sentence) => end({ _tag: "rejected", sentence })),
+          closed: (reason) => end({ _tag: "closed", sentence: `The connection ended: ${reason}.` })
         })
       )
       if (connected._tag === "Failure") {
-        if (connected.failure.code === "ECONNREFUSED") this.#parts.connectionRefused()
-        return { wasOpen: false, sentence: connected.failure.message }
+        const { code, isAnswered, message: sentence } = connected.failure
+        if (code === "ECONNREFUSED") this.#parts.connectionRefused()
+        const failure: LinkEnd = isAnswered ? { _tag: "rejected", sentence } : { _tag: "not-connected", code, sentence }
+        return { wasOpen: false, end: failure }
       }
       this.#socket = connected.success
       this.#socket.write(frame(FrameType.Handshake, [encodeHandshake(caller.hello(kind))]))
-      const greeted = yield* Effect.raceFirst(
-        Effect.map(Deferred.await(handshakeDone), (identity) => ({ identity, sentence: "" })),
-        Effect.map(Deferred.await(ended), (message) => ({ identity: undefined, sentence: message }))
-      ).pipe(
-        Effect.timeoutOrElse({
-          duration: HANDSHAKE_MS_MAX,
-          orElse: () =>
-            Effect.succeed({
-              identity: undefined,
-              sentence: "The node accepted the connection but did not respond to the handshake."
-            })
-        })
+      const greeted = yield* Effect.raceFirst(Deferred.await(handshakeDone), Deferred.await(ended)).pipe(
+        Effect.timeoutOrElse({ duration: HANDSHAKE_MS_MAX, orElse: () => Effect.succeed(NO_HANDSHAKE) })
       )
-      if (greeted.identity === undefined) return { wasOpen: false, sentence: greeted.sentence }
+      if ("_tag" in greeted) return { wasOpen: false, end: greeted }
       this.#open = true
       this.#skipNextPause = false
-      this.#lastLogged = ""
-      this.#parts.opened(greeted.identity)
-      const message = yield* Effect.raceFirst(Deferred.await(ended), this.#pingUntilSilent())
-      return { wasOpen: true, sentence: message }
+      this.#lastEnd = undefined
+      this.#parts.opened(greeted)
+      return { wasOpen: true, end: yield* Effect.raceFirst(Deferred.await(ended), this.#pingUntilSilent()) }
     })
   }
 
-  #handshake(step: Step, end: (message: string) => void, handshakeDone: Deferred.Deferred<PeerIdentity>): void {
+  #handshake(step: Step, end: (reason: LinkEnd) => void, handshakeDone: Deferred.Deferred<PeerIdentity>): void {
     const response = step._tag === "Answer" ? step.message : step.answer
     if (response !== undefined) this.#socket?.write(frame(FrameType.Handshake, [encodeHandshake(response)]))
-    if (step._tag === "Refused") end(printable(step.sentence))
+    if (step._tag === "Refused") end({ _tag: "rejected", sentence: printable(step.sentence) })
     else if (step._tag === "Done") Deferred.doneUnsafe(handshakeDone, Effect.succeed(step.peer))
   }
 
   /** Pings the peer, and completes when it has not responded for too long. */
-  #pingUntilSilent(): Effect.Effect<string> {
+  #pingUntilSilent(): Effect.Effect<LinkEnd> {
     return Effect.gen({ self: this }, function* () {
-      const silenceMsMax = () => Math.max(SILENCE_MS_MIN, this.#parts.sessionMs())
       let silentMs = 0
       this.#responded = true
-      while (silentMs < (this.#isUpElsewhere ? SILENCE_MS_MIN : silenceMsMax())) {
+      while (silentMs < (this.#isUpElsewhere ? SILENCE_MS_MIN : this.#silenceMsMax())) {
         if (this.#responded) silentMs = 0
         this.#responded = false
         this.#socket?.write(PING)
@@ -237,7 +255,7 @@ export class PeerLink implements EndOfTickTask {
         this.#isSilent = !this.#responded
         if (this.#isSilent) silentMs += PING_MS
       }
-      return `The node is down: it has not responded for ${silentMs} ms.`
+      return { _tag: "silent", sentence: `The node is down: it has not responded for ${silentMs} ms.` } as const
     })
   }
 

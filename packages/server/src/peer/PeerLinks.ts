@@ -352,13 +352,14 @@ const tunnelsOf = (links: PeerLinks, credentials: Credentials, connect: Connect)
   }
 }
 
-const deduplicated = (log: (message: string) => void): ((message: string) => void) => {
+/** `key` names the kind of the warning and its sender. */
+const deduplicated = (log: (message: string) => void): ((key: string, message: string) => void) => {
   const loggedMs = new Map<string, number>()
-  return (message) => {
+  return (key, message) => {
     const nowMs = monotonicMicros() / 1_000
-    if (nowMs - (loggedMs.get(message) ?? Number.NEGATIVE_INFINITY) < REPEATED_MS) return
-    loggedMs.delete(message)
-    loggedMs.set(message, nowMs)
+    if (nowMs - (loggedMs.get(key) ?? Number.NEGATIVE_INFINITY) < REPEATED_MS) return
+    loggedMs.delete(key)
+    loggedMs.set(key, nowMs)
     for (const [oldest] of loggedMs) if (loggedMs.size > MESSAGES_MAX) loggedMs.delete(oldest)
     log(message)
   }
@@ -377,37 +378,40 @@ const make = (options: PeerLinksOptions) =>
       raft: (from, message) => links.handler.receive(from, "raft", message),
       control: (from, message, parent) => links.handler.receive(from, "control", message, parent),
       replica: (from, message) => links.handler.receive(from, "replica", message),
-      rejected: (from, message) => warn(`Cannot decode a call from node ${from}: ${message}`)
+      rejected: (from, message) => warn(`call/${from}`, `Cannot decode a call from node ${from}: ${message}`)
     })
-    listening.accept((socket) => {
-      const connection: InboundPeer = new InboundPeer(socket, options, {
-        rejects: (peer) => links.duplicateIdError(peer),
-        opened: (peer, kind) => {
-          links.replace(peer.node, kind, connection)
-          if (peer.wallMs !== undefined) clocks.set(peer.node, peer.wallMs - monotonicMsOf(clock))
-          links.handler.introduced?.(peer)
-          links.retryNow(peer.node)
-        },
-        tunnel: (from, kind) => {
-          // A request that is delayed on the old connection must not run after its retry.
-          if (kind === "requests") links.replace(from, kind, connection)
-          return links.tunnels.get(kind)
-        },
-        message: (from, kind, bytes, start, end) => {
-          countGarbage(end - start)
-          take(from, kind, bytes, start, end)
-        },
-        drained: () => links.handler.drained(),
-        closed: () => {
-          links.accepted.delete(connection)
-          if (connection.peer === undefined) return
-          links.forgetIfRemoved(connection.peer.node)
-          if (!connection.isTunnel) links.handler.disconnected(connection.peer.node)
-        },
-        warn
-      })
-      links.add(connection)
-    }, warn)
+    listening.accept(
+      (socket) => {
+        const connection: InboundPeer = new InboundPeer(socket, options, {
+          rejects: (peer) => links.duplicateIdError(peer),
+          opened: (peer, kind) => {
+            links.replace(peer.node, kind, connection)
+            if (peer.wallMs !== undefined) clocks.set(peer.node, peer.wallMs - monotonicMsOf(clock))
+            links.handler.introduced?.(peer)
+            links.retryNow(peer.node)
+          },
+          tunnel: (from, kind) => {
+            // A request that is delayed on the old connection must not run after its retry.
+            if (kind === "requests") links.replace(from, kind, connection)
+            return links.tunnels.get(kind)
+          },
+          message: (from, kind, bytes, start, end) => {
+            countGarbage(end - start)
+            take(from, kind, bytes, start, end)
+          },
+          drained: () => links.handler.drained(),
+          closed: () => {
+            links.accepted.delete(connection)
+            if (connection.peer === undefined) return
+            links.forgetIfRemoved(connection.peer.node)
+            if (!connection.isTunnel) links.handler.disconnected(connection.peer.node)
+          },
+          warn
+        })
+        links.add(connection)
+      },
+      (message) => warn("accept", message)
+    )
     yield* supervise(
       { name: "idle peer sweep", part: "peers", waits: { time: "the next sweep" }, restart: withBackoff },
       Effect.forever(
@@ -435,6 +439,8 @@ const peersOf = (links: PeerLinks, port: number): Peers["Service"] => ({
     const peer = links.outbound.get(to)
     return peer?.calls.open === true && peer.replicas.open
   },
+  outages: () =>
+    [...links.outbound.values()].flatMap(({ calls, replicas }) => calls.condition() ?? replicas.condition() ?? []),
   revisionOf: (to) => links.revisionOf(to),
   hasExited: (to) => links.hasExited(to),
   handle: (handler) => {

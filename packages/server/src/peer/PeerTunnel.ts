@@ -6,6 +6,7 @@
  */
 
 import { encodeHandshake, type TunnelKind } from "@chronik-effect/core/peer/Handshake.ts"
+import { endSentence } from "@chronik-effect/core/text/Sentence.ts"
 import { type ClientSocket, type ClientSocketHandlers, ConnectFailed } from "@chronik-effect/platform/net/NetClient.ts"
 import { Deferred, Effect } from "effect"
 import { type Credentials, HandshakeInitiator } from "./PeerAuthentication.ts"
@@ -24,7 +25,7 @@ export const openTunnel = Effect.fnUntraced(function* (
   const accepted = Deferred.makeUnsafe<void, ConnectFailed>()
   let isOpen = false
   const fail = (message: string) => {
-    Deferred.doneUnsafe(accepted, Effect.fail(new ConnectFailed({ host, port, code: message.replace(/\.$/, "") })))
+    Deferred.doneUnsafe(accepted, Effect.fail(new ConnectFailed({ host, port, code: endSentence(message, "") })))
     socket.close()
   }
   const frames = new IncomingFrames((type, bytes, start, end) => {

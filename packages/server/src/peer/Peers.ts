@@ -15,6 +15,8 @@
  * This service does not interpret messages, and does not decide which nodes are up or which node leads.
  */
 
+import type { NodeReason } from "@chronik-effect/core/conditions/NodeConditions.ts"
+import type { ReasonOf } from "@chronik-effect/core/model/Reason.ts"
 import type { TunnelKind } from "@chronik-effect/core/peer/Handshake.ts"
 import type { PeerAddress, PeerLane, PeerLanes } from "@chronik-effect/core/peer/PeerMessage.ts"
 import type { ClientSocket, ClientSocketHandlers, ConnectFailed } from "@chronik-effect/platform/net/NetClient.ts"
@@ -105,6 +107,8 @@ export interface PeerHandler {
   readonly drained: () => void
 }
 
+export type PeerOutage = ReasonOf<NodeReason, "peer-unreachable" | "peer-rejected">
+
 export class Peers extends Context.Service<
   Peers,
   {
@@ -121,6 +125,8 @@ export class Peers extends Context.Service<
       parent?: Tracer.AnySpan
     ) => void
     readonly isConnected: (to: number) => boolean
+    /** Returns the peers that fail the handshake, or that have been without a connection for a session timeout. */
+    readonly outages: () => ReadonlyArray<PeerOutage>
     /**
      * Returns the peer's `PEER_REVISION`: 0 for an older release, and unless both outbound connections are open. It
      * changes only just before `connected` or `disconnected`.

@@ -12,6 +12,9 @@ import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.
 import { type Fetched, fetchOnce, recordsOf, visitBatches } from "@chronik-effect/client/consume/Fetch.ts"
 import { assert, costlyAssertions, rethrowAssertion } from "@chronik-effect/core/base/Assert.ts"
 import { printable } from "@chronik-effect/core/base/Printable.ts"
+import { conditionOf } from "@chronik-effect/core/conditions/Conditions.ts"
+import type { NodeReason } from "@chronik-effect/core/conditions/NodeConditions.ts"
+import { IMPORT_SOURCE } from "@chronik-effect/core/config/TopicConfig.ts"
 import { SCHEMAS_TOPIC } from "@chronik-effect/core/metadata/RegistryNodes.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { baseOffset, partitionLeaderEpoch } from "@chronik-effect/core/record/RecordBatch.ts"
@@ -25,8 +28,10 @@ import { RegistryState } from "@chronik-effect/schemas/registry/RegistryState.ts
 import { SCOPES_MAX } from "@chronik-effect/schemas/registry/Settings.ts"
 import { Clock, Data, Deferred, Effect, Exit, Schedule } from "effect"
 import { supervise, withBackoff } from "../actor/Supervisor.ts"
+import { monotonicMicros } from "../io/process/EventLoopTick.ts"
 import { MetadataStore } from "../metadata/MetadataStore.ts"
 import { Measures } from "../observe/Measures.ts"
+import { deriveConditions } from "../observe/NodeHealth.ts"
 import { inProcessClients } from "../security/InProcessClient.ts"
 import { topicProblem } from "./SchemasTopic.ts"
 
@@ -76,6 +81,8 @@ export class SchemaLog {
   #warningsRenewedMs = Number.NEGATIVE_INFINITY
   /** Why the last session has failed. */
   lastError = "it has no leader"
+  /** Since when every session with the current leader has failed. */
+  #failingSinceMicros: number | undefined
 
   /** `highestIds` is shared with earlier states: clients may still have those ids in their caches. */
   static readonly make = Effect.fnUntraced(function* (highestIds: Map<string, number>) {
@@ -95,6 +102,7 @@ export class SchemaLog {
         ["schema_settings", Math.max(configs.size, modes.size), SCOPES_MAX, "Delete the settings of unused subjects."]
       ]
     }
+    yield* deriveConditions(() => log.#conditions())
     const onDown = () => log.#startOver(log.#placement?.topicId)
     const waitsFor = () =>
       log.#placement === undefined || log.#queries !== undefined
@@ -165,6 +173,22 @@ export class SchemaLog {
     while (this.#replayed.state.indexSome(FETCH_BYTES)) yield* nextSlice
   })
 
+  /** Failures count once they outlast a request's timeout. A restore may change the topic's cleanup policy meanwhile. */
+  #conditions(): ReadonlyArray<NodeReason> {
+    const topic = this.#store.image().topic(SCHEMAS_TOPIC)
+    if (topic === undefined || topic.configs.get(IMPORT_SOURCE)) return []
+    const nowMicros = monotonicMicros()
+    const isFailing = nowMicros - (this.#failingSinceMicros ?? nowMicros) > TIMEOUT_MS * 1_000
+    const place = { topic: SCHEMAS_TOPIC, partition: 0 }
+    const unreadable: NodeReason = {
+      _tag: "internal-log-unreadable",
+      reader: "registry",
+      ...place,
+      cause: this.lastError
+    }
+    return [topicProblem(topic, this.#store.brokerConfig()) ?? [], isFailing ? unreadable : []].flat()
+  }
+
   #until(holds: () => boolean): Effect.Effect<void> {
     return Effect.whileLoop({ while: () => !holds(), body: () => Deferred.await(this.#changed), step: () => {} })
   }
@@ -190,6 +214,7 @@ export class SchemaLog {
       leaderEpoch: partition!.leaderEpoch
     }
     this.#queries = undefined
+    this.#failingSinceMicros = undefined
     if (topic?.topicId !== this.#replayed.topicId) this.#startOver(topic?.topicId)
     this.#notify()
   }
@@ -218,6 +243,7 @@ export class SchemaLog {
 
   #failed({ code, message }: ClientError): void {
     this.lastError = message
+    this.#failingSinceMicros ??= monotonicMicros()
     if (code === ErrorCode.OFFSET_OUT_OF_RANGE) this.#startOver(this.#replayed.topicId)
   }
 
@@ -226,7 +252,8 @@ export class SchemaLog {
       const { topicId, leader } = placement
       const image = this.#store.image()
       const problem = topicProblem(image.topicById(topicId)!, this.#store.brokerConfig())
-      if (problem !== undefined && this.#replayed.offset === undefined) yield* Effect.logWarning(problem)
+      if (problem !== undefined && this.#replayed.offset === undefined)
+        yield* Effect.logWarning(conditionOf(problem).message)
       const { host = "", port = 0 } = image.brokers.get(leader)?.endpoints[0] ?? {}
       const connect = this.#client.dedicated(this.#client.reach({ nodeId: leader, host, port }))
       const [fetches, queries] = [yield* connect, yield* connect]
@@ -263,12 +290,15 @@ export class SchemaLog {
       while (true) {
         this.#notify()
         // The broker closes an idle connection. The session then starts again.
-        const fetched: Fetched = yield* Effect.raceFirst(fetchFrom(replayed.offset, FETCH_WAIT_MS), queries.closed)
+        // After a failure, the first fetch does not wait for new records, so that its success is known at once.
+        const waitMs = this.#failingSinceMicros === undefined ? FETCH_WAIT_MS : 0
+        const fetched: Fetched = yield* Effect.raceFirst(fetchFrom(replayed.offset, waitMs), queries.closed)
         if (replayed.isLoaded) this.#renewWarnings(yield* Clock.currentTimeMillis)
         const next = visitBatches(fetched, replayed.offset, (bytes, pos) => this.#replay(replayed, bytes, pos))
         if (typeof next !== "number") return yield* next
         if (costlyAssertions) assert(next >= replayed.offset, "no record may be replayed twice")
         replayed.offset = next
+        this.#failingSinceMicros = undefined
         for (const warning of this.#warnings.splice(0)) yield* Effect.logWarning(warning)
         if (next < fetched.highWatermark) yield* nextSlice
         else {

@@ -1,5 +1,6 @@
 /** Creates the topic `_schemas`, and checks that an existing one is safe to write to. */
 
+import type { NodeReason } from "@chronik-effect/core/conditions/NodeConditions.ts"
 import type { BrokerConfig } from "@chronik-effect/core/config/BrokerConfig.ts"
 import { topicSettings } from "@chronik-effect/core/config/TopicSettings.ts"
 import type { TopicImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
@@ -25,17 +26,8 @@ export const ensureTopic = Effect.fnUntraced(function* (store: MetadataStore["Se
   return Result.isSuccess(created) ? created.success : yield* new TopicNotCreated({ message: created.failure.message })
 })
 
-/** Returns a message if the topic would lose or hide schemas. A client may have created it with other settings. */
-export const topicProblem = (topic: TopicImage, broker: BrokerConfig): string | undefined => {
-  if (topic.partitions.length > 1) {
-    return (
-      `The topic ${SCHEMAS_TOPIC} has ${topic.partitions.length} partitions, but the schema registry reads only the ` +
-      "first. Create the topic again with one partition."
-    )
-  }
-  if (!topicSettings(topic, broker).deletes) return undefined
-  return (
-    `The cleanup policy of the topic ${SCHEMAS_TOPIC} is "delete". Unless a restore is in progress, run ` +
-    `"chronik-effect topic alter ${SCHEMAS_TOPIC} --config cleanup.policy=compact".`
-  )
-}
+/** Returns a condition if the topic would lose or hide schemas. A client may have created it with other settings. */
+export const topicProblem = (topic: TopicImage, broker: BrokerConfig): NodeReason | undefined =>
+  topic.partitions.length > 1 || topicSettings(topic, broker).deletes
+    ? { _tag: "schema-topic-unsafe", topic: SCHEMAS_TOPIC, partitions: topic.partitions.length }
+    : undefined

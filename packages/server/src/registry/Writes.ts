@@ -1,6 +1,7 @@
 /** Takes a write to the node that leads `_schemas`, and tries again while the leadership is changing. */
 
 import type { RegistryRequest, RegistryResponse } from "@chronik-effect/client/registry/RegistryTransport.ts"
+import { conditionOf } from "@chronik-effect/core/conditions/Conditions.ts"
 import { SCHEMAS_TOPIC } from "@chronik-effect/core/metadata/RegistryNodes.ts"
 import type { WriteFailed } from "@chronik-effect/core/peer/RequestRpcs.ts"
 import { Code, RegistryError } from "@chronik-effect/schemas/registry/RegistryError.ts"
@@ -33,7 +34,8 @@ export const makeWrites = Effect.fnUntraced(function* (log: SchemaLog, write: Wr
       store.image().topic(SCHEMAS_TOPIC) ??
       (yield* Effect.mapError(createOnce, ({ message }) => writeFailed(`it cannot be created: ${message}`)))
     const problem = topicProblem(topic, store.brokerConfig())
-    if (problem !== undefined) return yield* Effect.fail(new RegistryError(Code.STORE_FAILED, problem))
+    if (problem !== undefined)
+      return yield* Effect.fail(new RegistryError(Code.STORE_FAILED, conditionOf(problem).message))
     const { placement } = log
     if (placement === undefined || placement.leader < 0) return yield* Effect.fail(writeFailed("it has no leader"))
     const { leader } = placement

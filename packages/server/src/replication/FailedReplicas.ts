@@ -22,14 +22,9 @@ type LocalReplica = PartitionRef & Pick<Partition, "logId" | "store" | "replicas
 
 const keyOf = ({ topic, partition }: PartitionRef): ProblemKey => ({ kind: "replica-failed", topic, partition })
 
-const REPLACED =
-  "The replica will be rebuilt from the leader as soon as the other replicas are healthy and can do without it."
-const ONLY_COPY =
-  'This is the only replica, so it keeps serving the records that are readable. Restore the damaged file, or give up its unreadable records with "cluster reset-partition".'
-
-const describeNextStep = ({ kind }: ReplicaFailure, replicas: number): string => {
-  if (replicas > 1) return REPLACED
-  return kind === "broken" ? "The partition is offline until the node is restarted." : ONLY_COPY
+const stateOf = ({ kind }: ReplicaFailure, replicas: number): "awaits-rebuild" | "offline" | "only-copy" => {
+  if (replicas > 1) return "awaits-rebuild"
+  return kind === "broken" ? "offline" : "only-copy"
 }
 
 /**
@@ -67,8 +62,9 @@ export class FailedReplicas {
     if (failure === undefined) this.#forget(partition)
     else {
       this.#failed.set(partition.logId, partition)
-      const message = `${failure.reason} ${describeNextStep(failure, partition.replicas)}`
-      this.#health.report({ ...keyOf(partition), message })
+      const place = { topic: partition.topic, partition: partition.partition }
+      const state = stateOf(failure, partition.replicas)
+      this.#health.raise({ _tag: "replica-failed", ...place, state, cause: failure.reason })
     }
   }
 
@@ -94,10 +90,8 @@ export class FailedReplicas {
   #keep(logId: number, partitionRef: PartitionRef, path: string): void {
     this.#kept.set(logId, partitionRef)
     if (this.#failed.has(logId)) return
-    const message =
-      `The replica failed and is being rebuilt from the leader. Its old files stay in ${path} until the rebuild ` +
-      "is complete."
-    this.#health.report({ ...keyOf(partitionRef), message })
+    const { topic, partition } = partitionRef
+    this.#health.raise({ _tag: "replica-failed", topic, partition, state: "rebuilding", oldFiles: path })
   }
 
   #forget(partition: LocalReplica): void {

@@ -65,8 +65,8 @@ export class FollowerReads implements CatchUpReader {
   readonly #diskReads = new Map<number, DiskRead>()
   /** The offset at which the last read from the store started, by peer. */
   readonly #readFrom = new Map<number, number>()
-  /** The last read error that was logged, by peer. */
-  readonly #readErrors = new Map<number, string>()
+  /** The offset of the last failed read, by peer. A retry is not logged again. */
+  readonly #failedFrom = new Map<number, number>()
 
   constructor(state: PartitionState, parts: ReadParts, replica: ReadingReplica) {
     this.#state = state
@@ -181,9 +181,11 @@ export class FollowerReads implements CatchUpReader {
       Effect.suspend(() => {
         const error = Cause.squash(cause)
         const reason = error instanceof StorageError ? error.message : Cause.pretty(cause)
-        const line = `Cannot read ${topic}-${partition} at offset ${from} for node ${node}; retrying. ${reason}`
-        if (this.#readErrors.get(node) !== line) this.#store.context.report(line)
-        this.#readErrors.set(node, line)
+        if (this.#failedFrom.get(node) !== from)
+          this.#store.context.report(
+            `Cannot read ${topic}-${partition} at offset ${from} for node ${node}; retrying. ${reason}`
+          )
+        this.#failedFrom.set(node, from)
         this.#diskReads.get(node)!.isRunning = false
         return Effect.andThen(Effect.sleep(READ_RETRY_MS), tryAgain)
       })
@@ -210,7 +212,7 @@ export class FollowerReads implements CatchUpReader {
     for (const { read } of this.#diskReads.values()) if (read !== undefined) release(read)
     this.#diskReads.clear()
     this.#readFrom.clear()
-    this.#readErrors.clear()
+    this.#failedFrom.clear()
   }
 
   /**

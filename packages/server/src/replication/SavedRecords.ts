@@ -8,21 +8,22 @@
  *   them. A node cannot always know what was acknowledged, so these records are kept for a day, within a size limit. A
  *   failure to save them does not block the replica.
  */
-import type { Problem } from "@chronik-effect/core/model/Problem.ts"
+import type { ProblemReason } from "@chronik-effect/core/conditions/ProblemConditions.ts"
 import { ownedAppendRequest } from "@chronik-effect/core/peer/ReplicaCodec.ts"
 import type { AppendRequest } from "@chronik-effect/core/replication/AppendRequest.ts"
 import { comparePositions } from "@chronik-effect/core/replication/OffsetAndEpoch.ts"
 import type { Discard, SaveState } from "@chronik-effect/core/replication/Output.ts"
 import { Effect, Queue } from "effect"
 import { supervise, withBackoff } from "../actor/Supervisor.ts"
-import { attemptDisk, type Disk } from "../io/disk/Disk.ts"
+import { attemptDisk, type Disk, DiskError } from "../io/disk/Disk.ts"
 import { asIdle } from "../observe/Fibers.ts"
 import { NodeHealth, type ProblemList } from "../observe/NodeHealth.ts"
 import type { PartitionStore } from "../storage/log/PartitionStore.ts"
 import type { StoreContext } from "../storage/log/StoreContext.ts"
+import type { StorageError } from "../storage/segment/StorageError.ts"
 import type { AppendQueue } from "./AppendQueue.ts"
 import type { ReplicaWrites } from "./ReplicaWrites.ts"
-import { listSaved, removeUnfinished, type SavedFile, saveRecords } from "./SavedFiles.ts"
+import { listSaved, removeUnfinished, saveRecords } from "./SavedFiles.ts"
 
 export const CONFLICTS_FOLDER = "conflicts"
 export const TRUNCATED_FOLDER = "truncated"
@@ -123,14 +124,15 @@ export class SavedRecords {
           ? Effect.logWarning(`${what}, which an unclean election discarded, ${kept}`)
           : Effect.logInfo(`${what}, which were not known to be committed, ${kept}`)
       },
-      onFailure: ({ message }) => {
+      onFailure: (error) => {
         if (!isConflict) {
           this.#finish(save, "not-saved")
-          return Effect.logWarning(`${what} were truncated without saving a copy. ${message}`)
+          return Effect.logWarning(`${what} were truncated without saving a copy. ${error.message}`)
         }
         // The leader resends its append request, which starts the next attempt.
         this.#saves.delete(store)
-        this.#unsaved.set(store, message.replace(/\.\d+\.log\.tmp/, ".….log"))
+        // Each attempt writes a file with a new name. The cause names the folder, so that it stays the same.
+        this.#unsaved.set(store, causeIn(folder, error))
         return Effect.void
       }
     })
@@ -171,20 +173,22 @@ export class SavedRecords {
   #reportConflicts(): boolean {
     const { disk } = this.#parts.context
     const folder = this.#folder(CONFLICTS_FOLDER)
-    const problems = new Map<string, Problem>()
-    const add = (topic: string, partition: number, message: string) =>
-      problems.set(`${topic}/${partition}`, { kind: KIND, topic, partition, message })
-    for (const files of Map.groupBy(listSaved(disk, folder), (file) => `${file.topic}/${file.partition}`).values()) {
-      add(files[0]!.topic, files[0]!.partition, conflictMessage(disk, files))
+    const problems = new Map<string, ProblemReason>()
+    const saved = Map.groupBy(listSaved(disk, folder), (file) => `${file.topic}/${file.partition}`)
+    for (const [key, files] of saved) {
+      const { topic, partition, path } = files[0]!
+      const firstFile = disk.absolute(path)
+      problems.set(key, { _tag: KIND, topic, partition, state: "saved", firstFile, files: files.length })
     }
-    for (const [{ identity, deleted }, error] of this.#unsaved) {
-      if (!deleted) add(identity.topic, identity.partition, unsavedMessage(error))
+    for (const [{ identity, deleted }, cause] of this.#unsaved) {
+      const { topic, partition } = identity
+      if (!deleted) problems.set(`${topic}/${partition}`, { _tag: KIND, topic, partition, state: "unsaved", cause })
     }
     for (const store of this.#unsaved.keys()) if (store.deleted) this.#unsaved.delete(store)
     for (const problem of this.#health.all) {
       if (problem.kind === KIND && !problems.has(`${problem.topic}/${problem.partition}`)) this.#health.clear(problem)
     }
-    for (const problem of problems.values()) this.#health.report(problem)
+    for (const problem of problems.values()) this.#health.raise(problem)
     removeUnfinished(this.#parts.context, folder)
     return problems.size > 0
   }
@@ -231,16 +235,10 @@ const sizeOf = (disk: Disk["Service"], path: string): number => {
   }
 }
 
-const LOST =
-  "The leader is missing records that were committed, probably because another node was restored from a snapshot."
-
-const conflictMessage = (disk: Disk["Service"], files: ReadonlyArray<SavedFile>): string => {
-  const more = files.length > 1 ? ` and ${files.length - 1} more in that folder` : ""
-  return `${LOST} They are saved in ${disk.absolute(files[0]!.path)}${more}. "chronik-effect cluster conflict FILE" prints them for "produce --json". Afterward, "chronik-effect directory delete FILE" clears this problem.`
-}
-
-const unsavedMessage = (error: string): string =>
-  `${LOST} The replica keeps trying to save them, and does not follow the leader until it succeeds. ${error}`
+const causeIn = (folder: string, error: DiskError | StorageError): string =>
+  error._tag === "DiskError"
+    ? new DiskError({ operation: error.operation, path: folder, code: error.code }).message
+    : error.message
 
 export const makeSavedRecords = Effect.fnUntraced(function* (
   context: StoreContext,

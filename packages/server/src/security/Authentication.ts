@@ -5,6 +5,7 @@
  * responses are sent. The client gets an error when it next authenticates.
  */
 
+import { conditionOf } from "@chronik-effect/core/conditions/Conditions.ts"
 import { type BrokerConfig, listenerView } from "@chronik-effect/core/config/BrokerConfig.ts"
 import { principalText } from "@chronik-effect/core/security/Principal.ts"
 import { SCRAM_MECHANISMS } from "@chronik-effect/platform/crypto/ScramKeys.ts"
@@ -15,24 +16,24 @@ import { NodeConfig } from "../config/NodeConfig.ts"
 import type { Disk } from "../io/disk/Disk.ts"
 import { MetadataStore } from "../metadata/MetadataStore.ts"
 import { type AuthenticatingConnection, type Authenticator, CurrentAuthenticator } from "../network/Authenticator.ts"
+import { deriveConditions } from "../observe/NodeHealth.ts"
 import type { Observability } from "../observe/Observability.ts"
 import { NodeIdentity } from "../storage/directory/NodeIdentity.ts"
 import { fixedUsers, listenerJaas } from "./FixedUsers.ts"
 import { logIn } from "./HttpLogin.ts"
+import type { KeySetFailure } from "./KeySet.ts"
 import { bytesOf, type Mechanism } from "./Mechanism.ts"
 import { nodeLogin } from "./NodeLogin.ts"
-import { oauthBearer, tokenRules } from "./OAuthBearer.ts"
+import { type Environment, oauthBearer, tokenRules } from "./OAuthBearer.ts"
 import { plain } from "./Plain.ts"
 import { type SaslRules, SaslSession } from "./SaslSession.ts"
 import { scram } from "./Scram.ts"
 import { importUsers } from "./UserImport.ts"
 import { Users } from "./Users.ts"
 
-interface MechanismDependencies {
+interface MechanismDependencies extends Environment {
   /** Returns the cluster's users together with the users in a JAAS configuration. */
   readonly usersWith: (jaas: string) => Users
-  readonly nowMs: () => number
-  readonly warn: (message: string) => void
 }
 
 const mechanismsOf = (
@@ -52,6 +53,19 @@ const mechanismsOf = (
       if (name === "PLAIN") return [plain(users, own === undefined ? undefined : fixedUsers(own))]
       return [{ ...scram(name, SCRAM_MECHANISMS.get(name)!, users), withPassword: plain(users) }]
     })
+
+/** Reports the key sets that cannot be read. Returns the callback for each listener's key set. */
+const watchKeySets = Effect.gen(function* () {
+  const runFork = Effect.runForkWith(yield* Effect.context<never>())
+  const failures = new Map<string, KeySetFailure>()
+  yield* deriveConditions(() => [...new Map(Array.from(failures.values(), (one) => [one.url, one])).values()])
+  return (listener: string): Environment["onRead"] =>
+    (failure) => {
+      if (failure === undefined) return void failures.delete(listener)
+      if (!failures.has(listener)) runFork(Effect.logWarning(conditionOf(failure).message))
+      failures.set(listener, failure)
+    }
+})
 
 /** `directory` is the data directory, which is watched for new user files. It is undefined for an in-memory node. */
 export const layerAuthentication = (
@@ -85,15 +99,12 @@ export const layerAuthentication = (
           usersByJaas.set(jaas, new Users(store.image, fixed, { secretKey, nowMs }, saltSecret))
         return usersByJaas.get(jaas)!
       }
-      const dependencies: MechanismDependencies = {
-        usersWith,
-        nowMs,
-        warn: (message) => void runFork(Effect.logWarning(message))
-      }
+      const after = (delayMs: number, callback: () => void): void => void deadlines.add(delayMs, callback)
+      const onReadOf = yield* watchKeySets
       const rulesOf = (listener: string): Omit<SaslRules, "rejected" | "run"> => ({
-        mechanisms: mechanismsOf(broker, listener, dependencies),
+        mechanisms: mechanismsOf(broker, listener, { usersWith, nowMs, after, onRead: onReadOf(listener) }),
         sessionMsMax: (mechanism) => listenerView(broker, listener, mechanism).integer("connections.max.reauth.ms"),
-        after: (delayMs, callback) => void deadlines.add(delayMs, callback),
+        after,
         rejectionDelayMs: listenerView(broker, listener).integer("connection.failed.authentication.delay.ms"),
         nowMs
       })

@@ -3,6 +3,8 @@
  * in use.
  */
 
+import type { NodeReason } from "@chronik-effect/core/conditions/NodeConditions.ts"
+import type { ReasonOf } from "@chronik-effect/core/model/Reason.ts"
 import { codeOf, reasonOf } from "@chronik-effect/platform/runtime/Thrown.ts"
 import type { JWTVerifyGetKey } from "jose"
 import { textOfFile } from "../io/disk/FileText.ts"
@@ -12,9 +14,14 @@ export interface KeySetOptions {
   readonly url: string
   readonly refreshMs: number
   readonly nowMs: () => number
-  readonly warn: (message: string) => void
+  readonly after: (delayMs: number, callback: () => void) => void
+  /** Called after each attempt to read the keys. After a failure, attempts repeat until one succeeds. */
+  readonly onRead: (failure: KeySetFailure | undefined) => void
 }
 
+export type KeySetFailure = ReasonOf<NodeReason, "key-set-unavailable">
+
+const RETRY_MS_MIN = 100
 const RETRY_MS_MAX = 10_000
 
 /** Describes an error. `fetch` gives the reason for a failure only in the error's cause. */
@@ -28,52 +35,74 @@ export const describeKeyError = (error: unknown, url: string): string => {
   return `the keys at ${url} cannot be read: ${reasonOf(cause)}${remedy}`
 }
 
-export const openKeySet = async ({ url, refreshMs, nowMs, warn }: KeySetOptions): Promise<JWTVerifyGetKey> => {
-  const { createLocalJWKSet, createRemoteJWKSet } = await import("jose")
-  let isFailing = false
-  const failed = (error: unknown) => {
-    if (!isFailing)
-      warn(`The key set ${url} cannot be refreshed, so its last keys stay in use: ${describeKeyError(error, url)}`)
-    isFailing = true
+/** Returns a function that records the outcome of a read, and schedules `retry` after a failure. */
+const makeOutcomes = ({ url, refreshMs, after, onRead }: KeySetOptions, retry: () => void) => {
+  let isRetryScheduled = false
+  return (failure?: { readonly error: unknown; readonly hasKeys: boolean }): void => {
+    if (failure === undefined) return onRead(undefined)
+    onRead({ _tag: "key-set-unavailable", url, hasKeys: failure.hasKeys, cause: describeKeyError(failure.error, url) })
+    if (isRetryScheduled) return
+    isRetryScheduled = true
+    after(Math.max(RETRY_MS_MIN, Math.min(refreshMs, RETRY_MS_MAX)), () => {
+      isRetryScheduled = false
+      retry()
+    })
   }
-  const address = new URL(url)
-  if (address.protocol === "file:") {
-    const read = textOfFile(address)
-    let last: { readonly text: string; readonly keys: JWTVerifyGetKey } | undefined
-    return (header, token) => {
-      try {
-        const text = read()
-        if (last?.text !== text) last = { text, keys: createLocalJWKSet(JSON.parse(text)) }
-        isFailing = false
-      } catch (error) {
-        if (last === undefined) throw error
-        failed(error)
-      }
-      return last.keys(header, token)
+}
+
+const openFile = async (options: KeySetOptions): Promise<JWTVerifyGetKey> => {
+  const { createLocalJWKSet } = await import("jose")
+  const read = textOfFile(new URL(options.url))
+  let last: { readonly text: string; readonly keys: JWTVerifyGetKey } | undefined
+  /** Returns the error if the file is unusable. */
+  const refresh = (): unknown => {
+    try {
+      const text = read()
+      if (last?.text !== text) last = { text, keys: createLocalJWKSet(JSON.parse(text)) }
+      return ended()
+    } catch (error) {
+      ended({ error, hasKeys: last !== undefined })
+      return error
     }
   }
+  const ended = makeOutcomes(options, refresh)
+  return (header, token) => {
+    const error = refresh()
+    if (last === undefined) throw error
+    return last.keys(header, token)
+  }
+}
+
+const openRemote = async (options: KeySetOptions): Promise<JWTVerifyGetKey> => {
+  const { createRemoteJWKSet } = await import("jose")
+  const { url, refreshMs, nowMs } = options
   // Refreshes are scheduled below, so the library's cache never expires. The library still fetches the set itself if it
-  // has no keys, or no key with a token's key id.
-  const remote = createRemoteJWKSet(address, { cacheMaxAge: Number.POSITIVE_INFINITY })
-  let dueMs = nowMs() + refreshMs
-  const refresh = () =>
+  // has no key with a token's key id.
+  const remote = createRemoteJWKSet(new URL(url), { cacheMaxAge: Number.POSITIVE_INFINITY })
+  const hasKeys = (): boolean => remote.jwks() !== undefined
+  let dueMs = 0
+  /** Returns the error if the keys cannot be fetched. */
+  const refresh = (): Promise<unknown> =>
     remote.reload().then(
       () => {
-        isFailing = false
         dueMs = nowMs() + refreshMs
+        ended()
       },
       (error: unknown) => {
-        failed(error)
-        dueMs = nowMs() + Math.min(refreshMs, RETRY_MS_MAX)
+        // The key server may stay down, so logins do not wait for the retries.
+        dueMs = Number.POSITIVE_INFINITY
+        ended({ error, hasKeys: hasKeys() })
+        return error
       }
     )
+  const ended = makeOutcomes(options, refresh)
   return async (header, token) => {
-    if (remote.jwks() !== undefined && dueMs <= nowMs()) {
-      // Wait for the refresh, so that a revoked key is not accepted again. Do not wait if the last refresh failed,
-      // because the key server may still be down.
-      const refreshed = refresh()
-      if (!isFailing) await refreshed
-    }
+    // Wait for the refresh, so that a revoked key is not accepted again.
+    const error = !hasKeys() || dueMs <= nowMs() ? await refresh() : undefined
+    if (!hasKeys()) throw error
     return remote(header, token)
   }
 }
+
+export const openKeySet = (options: KeySetOptions): Promise<JWTVerifyGetKey> =>
+  new URL(options.url).protocol === "file:" ? openFile(options) : openRemote(options)

@@ -41,7 +41,7 @@ export const tokenRules = (broker: BrokerConfig): TokenRules | undefined => {
 
 type Check = (token: string) => Promise<Identity>
 
-type Environment = Pick<KeySetOptions, "nowMs" | "warn">
+export type Environment = Pick<KeySetOptions, "nowMs" | "after" | "onRead">
 
 /** Creates the token check. The library uses Node's own cryptography and is loaded when the first token arrives. */
 const makeCheck = async (rules: TokenRules, environment: Environment): Promise<Check> => {

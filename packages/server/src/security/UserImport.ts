@@ -3,66 +3,72 @@
  * It runs before the node serves any client, and again whenever a file appears.
  */
 
+import { conditionOf } from "@chronik-effect/core/conditions/Conditions.ts"
+import type { NodeReason } from "@chronik-effect/core/conditions/NodeConditions.ts"
+import type { ReasonOf } from "@chronik-effect/core/model/Reason.ts"
 import { PENDING_USERS } from "@chronik-effect/core/security/Credentials.ts"
 import { decodePendingUser } from "@chronik-effect/core/security/PendingUser.ts"
-import { Effect, Queue } from "effect"
+import { reasonOf } from "@chronik-effect/platform/runtime/Thrown.ts"
+import { Cause, Effect, Queue } from "effect"
 import { logAssertion } from "../actor/Assertions.ts"
 import { supervise, withBackoff } from "../actor/Supervisor.ts"
 import { Disk, DiskError, readWhole } from "../io/disk/Disk.ts"
 import { watchFolder } from "../io/disk/FolderWatch.ts"
 import { MetadataStore } from "../metadata/MetadataStore.ts"
+import { deriveConditions } from "../observe/NodeHealth.ts"
+
+const _tag = "user-import-failing"
+type ImportFailure = ReasonOf<NodeReason, typeof _tag>
 
 export const importUsers = Effect.fnUntraced(function* (directory: string) {
   const disk = yield* Disk
   const store = yield* MetadataStore
   const folder = disk.join(directory, PENDING_USERS)
 
-  const importFile = Effect.fnUntraced(function* (name: string) {
-    const path = disk.join(folder, name)
+  /** The files that the last round could not import, and the folder if it is not watched. */
+  const failures = new Map<string, ImportFailure>()
+  yield* deriveConditions(() => [...failures.values()])
+  const fail = (failure: ImportFailure): Effect.Effect<void> =>
+    Effect.suspend(() => {
+      const isNew = !failures.has(failure.path)
+      failures.set(failure.path, failure)
+      return isNew ? Effect.logWarning(conditionOf(failure).message) : Effect.void
+    })
+  const failWatch = (cause: string): Effect.Effect<void> => fail({ _tag, path: folder, state: "unwatched", cause })
+
+  const importFile = Effect.fnUntraced(function* (path: string) {
     const found = decodePendingUser(new TextDecoder().decode(readWhole(disk, path)))
-    if (found === undefined) {
-      return yield* Effect.logWarning(
-        `${path} is not a valid user file. Create one with "chronik-effect user add --data-dir".`
-      )
-    }
+    if (found === undefined) return yield* fail({ _tag, path, state: "invalid" })
     const changes = found.credentials.map(({ mechanism, ...credential }) => ({ mechanism, credential }))
     yield* store.propose({ _tag: "AlterScramCredentials", user: found.user, changes })
     // Delete the file only after the change is in the log. After a crash in between, the user is imported again.
     disk.remove(path)
+    failures.delete(path)
     yield* Effect.logInfo(`Imported the user ${found.user} from ${folder}.`)
   })
 
-  const importAll = Effect.suspend(() =>
-    Effect.forEach(
-      disk.list(folder).filter((name) => name.endsWith(".json")),
-      (name) =>
-        importFile(name).pipe(
-          Effect.catchCause((cause) =>
-            Effect.andThen(
-              logAssertion(cause),
-              Effect.logWarning(`Cannot import the user file ${name} from ${folder}.`, cause)
-            )
-          )
-        ),
-      { discard: true }
-    )
-  )
+  const importAll = Effect.gen(function* () {
+    const paths = disk.list(folder).flatMap((name) => (name.endsWith(".json") ? disk.join(folder, name) : []))
+    for (const path of failures.keys()) if (path !== folder && !paths.includes(path)) failures.delete(path)
+    for (const path of paths) {
+      yield* Effect.catchCause(importFile(path), (cause) =>
+        Effect.andThen(logAssertion(cause), fail({ _tag, path, state: "failed", cause: reasonOf(Cause.squash(cause)) }))
+      )
+    }
+  })
 
   try {
     disk.makeDirectory(folder)
   } catch (error) {
     if (!(error instanceof DiskError)) throw error
-    return yield* Effect.logWarning(`Cannot create the folder for user files in the data directory: ${error.message}`)
+    return yield* failWatch(error.message)
   }
   const changes = yield* Queue.sliding<void>(1)
   const run = Effect.runForkWith(yield* Effect.context<never>())
   yield* watchFolder(
     folder,
     () => void Queue.offerUnsafe(changes, undefined),
-    (reason) =>
-      void run(
-        Effect.logWarning(`Cannot watch ${folder}, so its user files are imported only at the next startup: ${reason}`)
-      )
+    (reason) => void run(failWatch(reason))
   )
   yield* importAll
   yield* supervise(

@@ -7,9 +7,11 @@
  */
 import { assert } from "@chronik-effect/core/base/Assert.ts"
 import { printable, shortened } from "@chronik-effect/core/base/Printable.ts"
+import { conditionOf } from "@chronik-effect/core/conditions/Conditions.ts"
+import type { NodeReason } from "@chronik-effect/core/conditions/NodeConditions.ts"
 import { type ShareGroupSettings, shareGroupSettings } from "@chronik-effect/core/config/ShareGroupSettings.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
-import { DEAD_LETTERS_MAX } from "@chronik-effect/core/share/DeadLetterQueue.ts"
+import type { LedPartition } from "@chronik-effect/core/share/LedPartition.ts"
 import { ShareLeader } from "@chronik-effect/core/share/ShareLeader.ts"
 import { failedResult, type ShareRequest, type ShareResult } from "@chronik-effect/core/share/ShareRequest.ts"
 import type { ShareWork, WorkResult } from "@chronik-effect/core/share/ShareWork.ts"
@@ -30,7 +32,6 @@ type Message =
   | { readonly _tag: "Wake" }
 
 const MAILBOX_MAX = 16_384
-const WARNING_INTERVAL_MS = 60_000
 
 const DONE: ShareResult = { error: undefined, lockDurationMs: 0, partitions: [] }
 const SESSION_LOST = failedResult({
@@ -56,7 +57,8 @@ export class ShareActor {
   readonly #outbox: Array<readonly [Reply, ShareResult]> = []
   #settings: ShareGroupSettings
   #isWaking = false
-  #warnedAt = Number.NEGATIVE_INFINITY
+  /** Why the last write of a partition's dead letters has failed. */
+  readonly #blocked = new WeakMap<LedPartition<PartitionLog>, NodeReason>()
 
   constructor(groupId: string, services: ShareServices, onStop: () => void) {
     const { metadata, partitions, statistics, hasPeers, isEmbedded } = services
@@ -123,6 +125,14 @@ export class ShareActor {
     this.#actor.tell({ _tag: "Wake" })
   }
 
+  /** Returns why dead letters are waiting, if the last attempt to write them has failed. */
+  condition(): NodeReason | undefined {
+    for (const led of this.leader.partitions.values()) {
+      if (this.#blocked.has(led) && (led.records?.deadLetters.size ?? 0) > 0) return this.#blocked.get(led)
+    }
+    return undefined
+  }
+
   settingsChanged(): void {
     this.#settings = this.#currentSettings()
     this.wake()
@@ -181,19 +191,17 @@ export class ShareActor {
         return Effect.map(writeStates(services, groupId, work.states), (errorCodes) => ({ ...work, errorCodes }))
       case "DeadLetters":
         return writeDeadLetters(services, groupId, settings, work).pipe(
-          Effect.catch(({ message }) => Effect.as(this.#warn(settings.deadLetterTopic!, message), 0)),
+          Effect.tap(() => Effect.sync(() => this.#blocked.delete(work.led))),
+          Effect.catch(({ message }) => Effect.as(this.#block(work.led, settings.deadLetterTopic!, message), 0)),
           Effect.map((count) => ({ ...work, count }))
         )
     }
   }
 
-  #warn(topic: string, reason: string): Effect.Effect<void> {
-    const now = this.#services.now()
-    if (now < this.#warnedAt + WARNING_INTERVAL_MS) return Effect.void
-    this.#warnedAt = now
-    return Effect.logWarning(
-      `The dead letters of ${this.#actor.name} are waiting for the topic ${topic}. ${reason} ` +
-        `A partition with ${DEAD_LETTERS_MAX} of them delivers no new records.`
-    )
+  #block(led: LedPartition<PartitionLog>, topic: string, cause: string): Effect.Effect<void> {
+    const isNew = this.condition() === undefined
+    const reason: NodeReason = { _tag: "dead-letters-blocked", group: this.#groupId, topic, cause }
+    this.#blocked.set(led, reason)
+    return isNew ? Effect.logWarning(conditionOf(reason).message) : Effect.void
   }
 }

@@ -15,6 +15,7 @@ import { GrowingTimeout } from "../actor/GrowingTimeout.ts"
 import { NodeConfig } from "../config/NodeConfig.ts"
 import { GroupCoordinator, periodically } from "../coordinator/GroupCoordinator.ts"
 import { MetadataStore } from "../metadata/MetadataStore.ts"
+import { deriveConditions } from "../observe/NodeHealth.ts"
 import type { Observability } from "../observe/Observability.ts"
 import { ClusterPeers, REQUEST_TIMEOUT_MS } from "../peer/PeerRpc.ts"
 import { Partitions } from "../replication/Partitions.ts"
@@ -92,6 +93,7 @@ const make = Effect.gen(function* () {
       for (const actor of actors.values()) actor.stop()
     })
   )
+  yield* deriveConditions(() => [...actors.values()].flatMap((actor) => actor.condition() ?? []))
   yield* watchDeletions(services)
   const retention = yield* Retention
   retention.respect(unfinishedJobs(services))

@@ -3,7 +3,7 @@ import { createServer } from "node:http"
 import type { AddressInfo } from "node:net"
 import { exportJWK, generateKeyPair, jwtVerify, SignJWT } from "jose"
 import { expect, it } from "vitest"
-import { openKeySet } from "../../src/security/KeySet.ts"
+import { type KeySetFailure, openKeySet } from "../../src/security/KeySet.ts"
 
 it("keeps its keys during an outage, and drops a withdrawn key at the next refresh", async () => {
   const { privateKey, publicKey } = await generateKeyPair("ES256")
@@ -11,14 +11,18 @@ it("keeps its keys during an outage, and drops a withdrawn key at the next refre
   let keys: ReadonlyArray<object> | undefined = [{ ...(await exportJWK(publicKey)), kid: "a" }]
   await using server = createServer((_, response) => response.writeHead(keys ? 200 : 503).end(JSON.stringify({ keys })))
   await once(server.listen(0, "127.0.0.1"), "listening")
-  const warnings: Array<string> = []
+  let failure: KeySetFailure | undefined
+  const retries: Array<() => void> = []
   let nowMs = 0
   const url = `http://127.0.0.1:${(server.address() as AddressInfo).port}/`
   const keySet = await openKeySet({
     url,
     refreshMs: 1_000,
     nowMs: () => nowMs,
-    warn: (message) => warnings.push(message)
+    after: (_, retry) => void retries.push(retry),
+    onRead: (found) => {
+      failure = found
+    }
   })
   const isAcceptedLater = () => {
     nowMs += 1_000
@@ -30,7 +34,10 @@ it("keeps its keys during an outage, and drops a withdrawn key at the next refre
   expect(await isAcceptedLater()).toBe(true)
   keys = undefined
   expect([await isAcceptedLater(), await isAcceptedLater()]).toEqual([true, true])
-  expect(warnings).toEqual([expect.stringContaining("last keys stay in use")])
+  expect(failure).toMatchObject({ _tag: "key-set-unavailable", url, hasKeys: true })
+  expect(retries).toHaveLength(1)
   keys = []
-  await expect.poll(isAcceptedLater, { timeout: 10_000 }).toBe(false)
+  retries[0]!()
+  await expect.poll(() => failure, { timeout: 10_000 }).toBeUndefined()
+  expect(await isAcceptedLater()).toBe(false)
 })

@@ -6,6 +6,8 @@
  * @see https://opentelemetry.io/docs/specs/otlp/#otlphttp-response
  */
 
+import { conditionOf } from "@chronik-effect/core/conditions/Conditions.ts"
+import type { NodeReason } from "@chronik-effect/core/conditions/NodeConditions.ts"
 import { reasonOf } from "@chronik-effect/platform/runtime/Thrown.ts"
 import { Clock, Duration, Effect, Result, Schedule, Stream } from "effect"
 import { Headers, type HttpBody, HttpClient, HttpClientRequest, type HttpClientResponse } from "effect/http"
@@ -36,6 +38,8 @@ export interface Collector {
   readonly send: (body: HttpBody.HttpBody, count: number) => Effect.Effect<boolean>
   /** Counts items that were dropped without a request. */
   readonly drop: (count: number) => void
+  /** Returns why the collector has not accepted all of the last request. */
+  readonly conditions: () => ReadonlyArray<NodeReason>
 }
 
 /** Returns the innermost cause, because `fetch failed` alone explains nothing. */
@@ -73,6 +77,10 @@ export const makeCollector = Effect.fnUntraced(function* (target: OtlpTarget, it
   const who = `The collector at ${target.url}`
   /** The items dropped since the last successful request. */
   let dropped = 0
+  let condition: NodeReason | undefined
+  // The query may hold a credential, and every client that may describe the cluster sees a condition.
+  const { origin, pathname } = new URL(target.url)
+  const failing = (cause: string): NodeReason => ({ _tag: "collector-failing", url: origin + pathname, items, cause })
 
   const post = (body: HttpBody.HttpBody): Effect.Effect<Failure | undefined> =>
     Effect.gen(function* () {
@@ -81,6 +89,9 @@ export const makeCollector = Effect.fnUntraced(function* (target: OtlpTarget, it
       const bytes = yield* bodyOf(response)
       if (response.status < 200 || response.status > 299) return failureOf(response, yield* Clock.currentTimeMillis)
       const rejection = rejectionOf(bytes, response.headers["content-type"] ?? "")
+      condition = rejection?.count
+        ? failing(`it rejected ${rejection.count}: ${JSON.stringify(rejection.message)}`)
+        : undefined
       if (rejection === undefined) return undefined
       yield* warnOfRejection(`${who} rejected ${rejection.count} ${items}: ${JSON.stringify(rejection.message)}.`)
       return undefined
@@ -107,17 +118,17 @@ export const makeCollector = Effect.fnUntraced(function* (target: OtlpTarget, it
       dropped = 0
       return true
     }
-    if (dropped === 0) {
-      yield* Effect.logWarning(`${who} does not accept ${items} (${failure.reason}). They are dropped until it does.`)
-    }
+    condition = failing(failure.reason)
+    if (dropped === 0) yield* Effect.logWarning(conditionOf(condition).message)
     dropped += count
     return false
   })
   const collector: Collector = {
-    send: (body, count) => waitingFor(`the collector at ${new URL(target.url).origin}`, send(body, count)),
+    send: (body, count) => waitingFor(`the collector at ${origin}`, send(body, count)),
     drop: (count) => {
       dropped += count
-    }
+    },
+    conditions: () => (condition === undefined ? [] : [condition])
   }
   return collector
 })

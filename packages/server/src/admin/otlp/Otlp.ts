@@ -14,6 +14,7 @@ import { VERSION } from "../../config/Version.ts"
 import { MetadataStore } from "../../metadata/MetadataStore.ts"
 import { AdminPort } from "../../network/AdminPort.ts"
 import { asIdle } from "../../observe/Fibers.ts"
+import { deriveConditions } from "../../observe/NodeHealth.ts"
 import { RequestSpans } from "../../observe/RequestSpans.ts"
 import { metricsPage } from "../metrics/Metrics.ts"
 import { makeCollector } from "./Collector.ts"
@@ -48,6 +49,7 @@ const exportTraces = Effect.fnUntraced(function* (
 ) {
   const { traces: encode } = yield* OtlpSerialization.OtlpSerialization
   const collector = yield* makeCollector(target, "spans")
+  yield* deriveConditions(collector.conditions)
   const resource = yield* resourceOf(attributes)
   const requests = yield* RequestSpans
   const warn = makeWarner()
@@ -72,6 +74,7 @@ const exportTraces = Effect.fnUntraced(function* (
 const exportMetrics = Effect.fnUntraced(function* (target: OtlpTarget, attributes: OtlpSettings["resource"]) {
   const { metrics: encode } = yield* OtlpSerialization.OtlpSerialization
   const collector = yield* makeCollector(target, "data points")
+  yield* deriveConditions(collector.conditions)
   const resource = yield* resourceOf(attributes)
   const startTimeUnixNano = nanosOf((yield* AdminPort).startedAtMs)
   while (true) {
@@ -95,7 +98,7 @@ const layerSignal = <E, R>(
         supervise(
           { name, part: "admin", restart: withBackoff, waits: { time: "the next export" } },
           // Without this, each export would produce a span for the next export.
-          Effect.withTracerEnabled(run(target), false)
+          Effect.withTracerEnabled(Effect.scoped(run(target)), false)
         )
       ).pipe(
         Layer.provide([

@@ -54,8 +54,5 @@ export class FileSyncs {
 }
 
 /** On macOS, only F_FULLFSYNC flushes the drive's cache. Node uses it for every sync, and Bun does not. */
-export const weakSyncWarning = (versions: object = process.versions): string | undefined =>
+export const hasWeakSync = (versions: object = process.versions): boolean =>
   process.platform === "darwin" && "bun" in versions
-    ? "Bun on macOS may not flush the drive's cache, so a power loss may lose acknowledged records. Killing the " +
-      "process is safe. Run the broker with Node to avoid this."
-    : undefined

@@ -106,14 +106,20 @@ export const namesOf = (cert: string): { readonly subject: string; readonly alte
 export interface Expiry {
   readonly subject: string
   readonly serial: string
+  readonly startsAtMs: number
   readonly expiresAtMs: number
 }
 
 export function* expiriesOf(certificates: string): Work<ReadonlyArray<Expiry>> {
   const expiries: Array<Expiry> = []
   yield* visiting(blocksOf(certificates), ({ text }) => {
-    const { subject = "", serialNumber: serial, validToDate } = new X509Certificate(text)
-    expiries.push({ subject: subject.split("\n").reverse().join(","), serial, expiresAtMs: validToDate.getTime() })
+    const { subject = "", serialNumber: serial, validFromDate, validToDate } = new X509Certificate(text)
+    expiries.push({
+      subject: subject.split("\n").reverse().join(","),
+      serial,
+      startsAtMs: validFromDate.getTime(),
+      expiresAtMs: validToDate.getTime()
+    })
   })
   return expiries
 }

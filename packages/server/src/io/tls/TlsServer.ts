@@ -9,6 +9,7 @@
  */
 import type * as net from "node:net"
 import type { SecureContextOptions, TLSSocket } from "node:tls"
+import { endSentence } from "@chronik-effect/core/text/Sentence.ts"
 import { runtime } from "@chronik-effect/platform/runtime/Runtime.ts"
 import { codeOf, reasonOf } from "@chronik-effect/platform/runtime/Thrown.ts"
 import { Data } from "effect"
@@ -36,6 +37,8 @@ export interface TlsSettings {
   readonly checkRenewal?: (current: TlsFiles, next: TlsFiles) => void
   readonly clients: ClientCertificates
   readonly warn: (message: string) => void
+  /** Called when the files become unusable, and not again until they were usable. */
+  readonly onRejected?: (reason: string) => void
 }
 
 const PEM_REMEDY = "Provide the certificate chain and key as PEM, and set ssl.key.password if the key is encrypted."
@@ -57,6 +60,8 @@ export interface TlsServer {
   readonly secureIfOffered: (socket: NetSocket) => NetSocket
   /** Returns the certificate files in use: their current content if it is usable, or else their last usable content. */
   readonly settings: () => TlsFiles
+  /** Returns why the files were unusable at their last check, if they were. */
+  readonly rejection: () => string | undefined
   /** Throws if these files would be rejected as a replacement for the current ones. */
   readonly check: (files: TlsFiles) => void
   /**
@@ -70,13 +75,20 @@ const RELOAD_CHECK_MICROS = 1_000_000
 const QUIET_MICROS = 1_000_000
 
 /** Creates a TLS server. Throws `CertificateRejected`. */
-export const makeTlsServer = ({ read, generation, checkRenewal, clients, warn }: TlsSettings): TlsServer => {
+export const makeTlsServer = ({
+  read,
+  generation,
+  checkRenewal,
+  clients,
+  warn,
+  onRejected
+}: TlsSettings): TlsServer => {
   const { createSecureContext, createServer } = process.getBuiltinModule("node:tls")
   const clientAuth = { requestCert: clients !== "none", rejectUnauthorized: clients === "required" }
   let presented = createOrReject(read)
   const server = createOrReject(() => createServer({ ...presented, ...clientAuth }))
   let seen = generation?.()
-  let lastWarning = ""
+  let rejection: string | undefined
   let checkedMicros = runtime.micros()
   const reloadIfChanged = () => {
     const now = runtime.micros()
@@ -85,27 +97,26 @@ export const makeTlsServer = ({ read, generation, checkRenewal, clients, warn }:
     checkedMicros = now
     try {
       const fresh = read()
-      if (JSON.stringify(fresh) === JSON.stringify(presented)) return
-      checkRenewal?.(presented, fresh)
-      server.setSecureContext(fresh)
-      presented = fresh
-      lastWarning = ""
+      if (JSON.stringify(fresh) !== JSON.stringify(presented)) {
+        checkRenewal?.(presented, fresh)
+        server.setSecureContext(fresh)
+        presented = fresh
+      }
+      rejection = undefined
     } catch (error) {
       const { reason } = rejectionOf(error)
-      // Warn only once, although a missing file is checked repeatedly.
-      if (reason === lastWarning) return
-      lastWarning = reason
-      warn(`The certificate has changed but cannot be used, so the previous one is still in use: ${reason}`)
+      if (rejection === undefined) onRejected?.(reason)
+      rejection = reason
     }
   }
   /** Pending handshakes, keyed by remote address, because Node does not say which plain socket a TLS socket wraps. */
   const pending = new Map<string, Outcome>()
   const addressOf = (socket: net.Socket) => `${socket.remoteAddress} ${socket.remotePort}`
-  const completeHandshake = (socket: TLSSocket, rejection: string | undefined) => {
+  const completeHandshake = (socket: TLSSocket, failure: string | undefined) => {
     const outcome = pending.get(addressOf(socket))
     pending.delete(addressOf(socket))
     if (outcome === undefined) socket.destroy()
-    else outcome(rejection === undefined ? socket : undefined, rejection ?? "")
+    else outcome(failure === undefined ? socket : undefined, failure ?? "")
   }
   server.on("secureConnection", (socket) =>
     completeHandshake(socket, hasUntrustedCertificate(socket, clients) ? rejectionReason(socket) : undefined)
@@ -127,6 +138,7 @@ export const makeTlsServer = ({ read, generation, checkRenewal, clients, warn }:
       reloadIfChanged()
       return presented
     },
+    rejection: () => rejection,
     check: (files) => {
       checkRenewal?.(presented, files)
       createSecureContext(files)
@@ -185,9 +197,7 @@ const createOrReject = <A>(make: () => A): A => {
 }
 
 export const rejectionOf = (error: unknown): CertificateRejected =>
-  error instanceof CertificateRejected
-    ? error
-    : new CertificateRejected({ reason: `${reasonOf(error).replace(/\.$/, "")}.` })
+  error instanceof CertificateRejected ? error : new CertificateRejected({ reason: endSentence(reasonOf(error)) })
 
 /** Translates common OpenSSL errors into plain messages. */
 const messageOf = (error: Error): string => {

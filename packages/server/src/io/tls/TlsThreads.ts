@@ -7,6 +7,7 @@
  */
 import * as net from "node:net"
 import { Worker } from "node:worker_threads"
+import { endSentence } from "@chronik-effect/core/text/Sentence.ts"
 import { runtime } from "@chronik-effect/platform/runtime/Runtime.ts"
 import { codeOf, reasonOf } from "@chronik-effect/platform/runtime/Thrown.ts"
 import type { NetSocket } from "../net/Net.ts"
@@ -144,7 +145,7 @@ export class TlsThreads {
     if (!this.#isUsable) return
     this.#isUsable = false
     this.#options.warn(
-      `A TLS thread failed: ${reason.replace(/\.$/, "")}. Its clients must reconnect. New connections do their ` +
+      `A TLS thread failed: ${endSentence(reason)} Its clients must reconnect. New connections do their ` +
         "TLS work on the event loop until the node restarts."
     )
   }

@@ -5,6 +5,7 @@
 
 import type { TunnelKind } from "@chronik-effect/core/peer/Handshake.ts"
 import { type CallTag, type PayloadOf, PeerUnavailable, RequestRpcs } from "@chronik-effect/core/peer/RequestRpcs.ts"
+import { endSentence } from "@chronik-effect/core/text/Sentence.ts"
 import type { ClientSocket, ClientSocketHandlers } from "@chronik-effect/platform/net/NetClient.ts"
 import { Cause, Deferred, Effect, type Fiber, type Scope, type Tracer } from "effect"
 import { RpcClient, RpcMessage, RpcServer } from "effect/rpc"
@@ -39,7 +40,7 @@ export const openScoped = (
     ({ code, message }) =>
       new PeerUnavailable({
         reason: code === "timeout" ? "silent" : "unreachable",
-        message: message.replace(/\.$/, "")
+        message: endSentence(message, "")
       })
   )
 

@@ -5,7 +5,7 @@
 import * as fs from "node:fs"
 import { expect, onTestFinished, test, vi } from "vitest"
 import { onPlatform } from "../../../../../test/support/Platform.ts"
-import { FileSyncs, weakSyncWarning } from "../../../src/io/disk/FileSyncs.ts"
+import { FileSyncs, hasWeakSync } from "../../../src/io/disk/FileSyncs.ts"
 
 vi.mock("node:fs", { spy: true })
 
@@ -52,8 +52,8 @@ test("on macOS the later one waits", () => {
   expect(heard).toEqual(["first EIO", "second undefined"])
 })
 
-test("only Bun on macOS gets a warning about its syncs", () => {
-  expect(onPlatform("darwin", () => weakSyncWarning({ bun: "1" }))).toContain("a power loss may lose")
-  expect(onPlatform("darwin", () => weakSyncWarning())).toBeUndefined()
-  expect(onPlatform("linux", () => weakSyncWarning({ bun: "1" }))).toBeUndefined()
+test("only Bun on macOS has weak syncs", () => {
+  expect(onPlatform("darwin", () => hasWeakSync({ bun: "1" }))).toBe(true)
+  expect(onPlatform("darwin", () => hasWeakSync())).toBe(false)
+  expect(onPlatform("linux", () => hasWeakSync({ bun: "1" }))).toBe(false)
 })

@@ -13,7 +13,8 @@ it("keeps the previous certificate while the new one is unusable, and logs that 
   const server = makeTlsServer({
     read: () => read(),
     clients: "none",
-    warn: (message) => void warnings.push(message)
+    warn: expect.unreachable,
+    onRejected: (reason) => void warnings.push(reason)
   })
   const looks = async (until: () => void) => {
     await vi.waitFor(
@@ -33,7 +34,9 @@ it("keeps the previous certificate while the new one is unusable, and logs that 
     throw new Error("no such file")
   }
   await looks(() => expect(times).toBe(2))
-  expect(warnings.slice(1)).toEqual([expect.stringContaining("no such file")])
+  expect([warnings.length, server.rejection()]).toEqual([1, "no such file."])
+  read = () => good
+  await looks(() => expect(server.rejection()).toBeUndefined())
   expect(server.settings()).toBe(good)
   read = () => ({ ...good, key: `${good.key}\n` })
   await looks(() => expect(server.settings()).not.toBe(good))
