@@ -149,7 +149,7 @@ export class CoordinatorShard<Machine, Command, Record, Response> {
 
   /** Whether the shard cannot load until an operator repairs its log. */
   get needsRepair(): boolean {
-    return this.#loadError !== undefined && this.#log.needsRepair?.() === true
+    return this.#loadFailure !== undefined && this.#log.needsRepair?.() === true
   }
 
   get isSweeping(): boolean {

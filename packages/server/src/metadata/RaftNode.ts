@@ -160,6 +160,8 @@ export class RaftNode implements Behavior<RaftMessage, RaftMessage | RaftSignal>
   #leader: Member | undefined
   /** The last term in which the check of a message failed. The peer repeats its message, so this is logged once per term. */
   #uncheckedTerm: number | undefined
+  /** What the log waited for after the last round, and since when. */
+  #wait: { readonly text: string | undefined; readonly sinceMicros: number } = { text: undefined, sinceMicros: 0 }
 
   constructor(
     { log, files, directoryFormat, options, peers }: RaftNodeOptions,

@@ -139,10 +139,10 @@ export const storeReader = (config: NodeConfigShape, listener: string, live: Sto
   return () => {
     if (chain === undefined || key === undefined) {
       const own = listener === "" ? "" : ` or ${listenerKey(listener, "ssl.keystore.location")}`
-      throw reject(
-        `no certificate is configured. Set its file with --tls-cert${own}. "chronik-effect cert dev" creates a ` +
-          "certificate for testing."
-      )
+      const reason =
+        `no certificate is configured. Set its file with the config "ssl.keystore.location"${own}. ` +
+        '"chronik-effect cert dev" creates a certificate for testing.'
+      throw new CertificateRejected({ reason, isMissing: true })
     }
     const from = [chain, key, trusted].map((source) => source?.bytes())
     if (last?.from.every((bytes, i) => bytes === from[i])) return last.files

@@ -46,6 +46,8 @@ const PEM_REMEDY = "Provide the certificate chain and key as PEM, and set ssl.ke
 export class CertificateRejected extends Data.TaggedError("CertificateRefused")<{
   readonly reason: string
   readonly remedy?: string
+  /** Set if no certificate is configured, so that a front end can name its own option. */
+  readonly isMissing?: boolean
 }> {
   override get message() {
     return `The certificate of this node cannot be used: ${this.reason} ${this.remedy ?? PEM_REMEDY}`
