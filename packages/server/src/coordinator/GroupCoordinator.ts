@@ -21,6 +21,7 @@ import {
   listGroups,
   notClassicGroupMessage,
   type OffsetsOfTopic,
+  type SpanOf,
   summarizeGroups,
   validateOffsetFetch
 } from "@chronik-effect/core/group/GroupViews.ts"
@@ -113,9 +114,7 @@ export class GroupCoordinator extends Context.Service<
      * Summarizes this node's groups with their lag. Groups in `__consumer_offsets` partitions that are still loading
      * are omitted. See `summarizeGroups`.
      */
-    readonly summarize: (
-      endOf: (topic: string, partition: number) => number | undefined
-    ) => Effect.Effect<ReadonlyArray<GroupSummary>>
+    readonly summarize: (spanOf: SpanOf) => Effect.Effect<ReadonlyArray<GroupSummary>>
     /**
      * Returns the committed offsets for `topics`, or for all topics if it is null. A consumer group member identifies
      * itself in `reader`.
@@ -319,10 +318,10 @@ const listAll = Effect.fnUntraced(function* (
 
 const summarize = (
   shards: ReadonlyArray<Shard>,
-  endOf: (topic: string, partition: number) => number | undefined
+  spanOf: SpanOf
 ): Effect.Effect<ReadonlyArray<GroupSummary>> =>
   Effect.map(
-    Effect.forEach(shards, (shard) => shard.scan((machine) => summarizeGroups(machine, endOf)), {
+    Effect.forEach(shards, (shard) => shard.scan((machine) => summarizeGroups(machine, spanOf)), {
       concurrency: "unbounded"
     }),
     (parts) => ([] as ReadonlyArray<GroupSummary>).concat(...parts.filter((part) => typeof part !== "number"))
