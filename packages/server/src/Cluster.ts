@@ -32,7 +32,7 @@ import {
 } from "./cluster/DirectoryReview.ts"
 import { layerFailovers } from "./cluster/Failovers.ts"
 import { LostHistory } from "./cluster/LostHistory.ts"
-import { deriveMemberConditions } from "./cluster/NodeConditions.ts"
+import { deriveMemberConditions } from "./cluster/MemberConditions.ts"
 import { serveRebuildPlans } from "./cluster/RebuildPlans.ts"
 import { trackRebuilds } from "./cluster/RebuildProgress.ts"
 import { explainSlowStartup } from "./cluster/SlowStartup.ts"

@@ -2,7 +2,7 @@
 import { clientAuthOf, isOpen } from "@chronik-effect/core/config/ListenerConfig.ts"
 import { Context, Effect } from "effect"
 import type { NodeRef } from "./admin/AdminServer.ts"
-import { deriveHostConditions } from "./cluster/NodeConditions.ts"
+import { deriveHostConditions } from "./cluster/HostConditions.ts"
 import { NodeConfig } from "./config/NodeConfig.ts"
 import type { CallAdmin, StartReport } from "./config/StartReport.ts"
 import { VERSION } from "./config/Version.ts"
