@@ -249,6 +249,60 @@ groups:
   - name: chronik-effect-conditions
     rules:
       - alert: ChronikCondition
+        expr: max by (cluster) (chronik_conditions{code="apply-failing"} * on (job, instance) group_left (cluster) chronik_node_info) > 0
+        for: 15m
+        labels:
+          severity: warning
+          code: apply-failing
+        annotations:
+          summary: Cluster {{ $labels.cluster }} has the condition apply-failing
+          description: The node cannot apply the file of --apply, so it is not ready. Start the nodes that the file needs; the node keeps trying. If the file is wrong, correct it and restart the node.
+      - alert: ChronikCondition
+        expr: max by (cluster) (chronik_conditions{code="certificate-rejected"} * on (job, instance) group_left (cluster) chronik_node_info) > 0
+        for: 15m
+        labels:
+          severity: warning
+          code: certificate-rejected
+        annotations:
+          summary: Cluster {{ $labels.cluster }} has the condition certificate-rejected
+          description: A port's certificate, key or trust store has changed but cannot be used. The port keeps the previous one, which a restart would lose. Replace the files with a valid certificate and its key. The node loads them without a restart.
+      - alert: ChronikCondition
+        expr: max by (cluster) (chronik_conditions{code="collector-failing"} * on (job, instance) group_left (cluster) chronik_node_info) > 0
+        for: 15m
+        labels:
+          severity: warning
+          code: collector-failing
+        annotations:
+          summary: Cluster {{ $labels.cluster }} has the condition collector-failing
+          description: The OpenTelemetry collector has not accepted the node's last export, so spans or metrics are dropped. Check the collector, and the node's OTEL_EXPORTER_OTLP_ENDPOINT and OTEL_EXPORTER_OTLP_HEADERS. The next successful export clears the condition.
+      - alert: ChronikCondition
+        expr: max by (cluster) (chronik_conditions{code="coordinator-topic-rejected"} * on (job, instance) group_left (cluster) chronik_node_info) > 0
+        for: 15m
+        labels:
+          severity: warning
+          code: coordinator-topic-rejected
+        annotations:
+          summary: Cluster {{ $labels.cluster }} has the condition coordinator-topic-rejected
+          description: A client needs a group or transaction coordinator, but the cluster rejects the creation of the coordinator's topic. Change the limit or the broker config that the message names. The client's next attempt creates the topic.
+      - alert: ChronikCondition
+        expr: max by (cluster) (chronik_conditions{code="data-loss-accepted"} * on (job, instance) group_left (cluster) chronik_node_info) > 0
+        for: 15m
+        labels:
+          severity: warning
+          code: data-loss-accepted
+        annotations:
+          summary: Cluster {{ $labels.cluster }} has the condition data-loss-accepted
+          description: The node was started with --accept-data-loss, which would also apply to a later start on a wrong directory. Remove --accept-data-loss from the node's settings, and restart the node.
+      - alert: ChronikCondition
+        expr: max by (cluster) (chronik_conditions{code="directory-exposed"} * on (job, instance) group_left (cluster) chronik_node_info) > 0
+        for: 15m
+        labels:
+          severity: warning
+          code: directory-exposed
+        annotations:
+          summary: Cluster {{ $labels.cluster }} has the condition directory-exposed
+          description: The node restricts its clients, but every user of its host can read its data directory. Run "chmod o-rwx" on the data directory.
+      - alert: ChronikCondition
         expr: max by (cluster) (chronik_conditions{code="few-replicas"} * on (job, instance) group_left (cluster) chronik_node_info) > 0
         for: 15m
         labels:
@@ -258,6 +312,51 @@ groups:
           summary: Cluster {{ $labels.cluster }} has the condition few-replicas
           description: Topics of a cluster have one or two replicas, so they reject writes while one of their nodes is down. With at least three nodes, run "chronik-effect cluster rebalance --replication-factor 3".
       - alert: ChronikCondition
+        expr: max by (cluster) (chronik_conditions{code="former-directory-needed"} * on (job, instance) group_left (cluster) chronik_node_info) > 0
+        for: 15m
+        labels:
+          severity: warning
+          code: former-directory-needed
+        annotations:
+          summary: Cluster {{ $labels.cluster }} has the condition former-directory-needed
+          description: Partitions are offline, because their last copy may be in a data directory that the node used before. Start the node on its previous directory, or give up the records with "chronik-effect cluster reset-partition".
+      - alert: ChronikCondition
+        expr: max by (cluster) (chronik_conditions{code="internal-log-unreadable"} * on (job, instance) group_left (cluster) chronik_node_info) > 0
+        for: 15m
+        labels:
+          severity: warning
+          code: internal-log-unreadable
+        annotations:
+          summary: Cluster {{ $labels.cluster }} has the condition internal-log-unreadable
+          description: A coordinator or the schema registry cannot read its partition, so its groups, transactions or schemas are unavailable. Correct the error that the message names. If "chronik-effect cluster status" shows a failed replica of the partition, repair it. The node keeps trying.
+      - alert: ChronikCondition
+        expr: max by (cluster) (chronik_conditions{code="key-set-unavailable"} * on (job, instance) group_left (cluster) chronik_node_info) > 0
+        for: 15m
+        labels:
+          severity: warning
+          code: key-set-unavailable
+        annotations:
+          summary: Cluster {{ $labels.cluster }} has the condition key-set-unavailable
+          description: The node cannot read the keys that verify OAuth tokens. It keeps its last keys, so it rejects new keys and accepts revoked ones. Restore the key server or the file in sasl.oauthbearer.jwks.endpoint.url. The node tries again within 10 seconds.
+      - alert: ChronikCondition
+        expr: max by (cluster) (chronik_conditions{code="memory-low"} * on (job, instance) group_left (cluster) chronik_node_info) > 0
+        for: 15m
+        labels:
+          severity: warning
+          code: memory-low
+        annotations:
+          summary: Cluster {{ $labels.cluster }} has the condition memory-low
+          description: The node has less memory than it needs, so the kernel may kill it under load. Raise the container's memory limit, and restart the node.
+      - alert: ChronikCondition
+        expr: max by (cluster) (chronik_conditions{code="old-files-kept"} * on (job, instance) group_left (cluster) chronik_node_info) > 0
+        for: 15m
+        labels:
+          severity: warning
+          code: old-files-kept
+        annotations:
+          summary: Cluster {{ $labels.cluster }} has the condition old-files-kept
+          description: The node was rebuilt, and has kept old files that may hold records that the cluster does not have. If you need the records, copy them with "chronik-effect salvage". Then run "chronik-effect directory delete PATH" for each path.
+      - alert: ChronikCondition
         expr: max by (cluster) (chronik_conditions{code="only-own-peer"} * on (job, instance) group_left (cluster) chronik_node_info) > 0
         for: 15m
         labels:
@@ -266,6 +365,24 @@ groups:
         annotations:
           summary: Cluster {{ $labels.cluster }} has the condition only-own-peer
           description: The --peer flags of a node in a cluster name no other node, so a start with an empty disk could create a second cluster. Add the other nodes to --peer and restart the node.
+      - alert: ChronikCondition
+        expr: max by (cluster) (chronik_conditions{code="peer-rejected"} * on (job, instance) group_left (cluster) chronik_node_info) > 0
+        for: 15m
+        labels:
+          severity: warning
+          code: peer-rejected
+        annotations:
+          summary: Cluster {{ $labels.cluster }} has the condition peer-rejected
+          description: A process listens at another node's address, but the handshake with it fails. Its cluster secret, cluster ID, node ID or TLS settings do not match. Correct the setting that the message names, and restart the node that has the wrong one.
+      - alert: ChronikCondition
+        expr: max by (cluster) (chronik_conditions{code="peer-unreachable"} * on (job, instance) group_left (cluster) chronik_node_info) > 0
+        for: 15m
+        labels:
+          severity: warning
+          code: peer-unreachable
+        annotations:
+          summary: Cluster {{ $labels.cluster }} has the condition peer-unreachable
+          description: The node cannot connect to another node that is running, so the two cannot replicate to each other. The next failure may leave partitions without a quorum. Check the network and the firewall between the two nodes, and the other node's address in --peer. The node reconnects automatically.
       - alert: ChronikCondition
         expr: max by (cluster) (chronik_conditions{code="plaintext-peers"} * on (job, instance) group_left (cluster) chronik_node_info) > 0
         for: 15m
@@ -284,6 +401,15 @@ groups:
         annotations:
           summary: Cluster {{ $labels.cluster }} has the condition reassignment-throttle
           description: A replication throttle is set. It also slows down the rebuild of a failed replica. When the reassignment has ended, remove the throttle with "chronik-effect config alter broker --unset NAME".
+      - alert: ChronikCondition
+        expr: max by (cluster) (chronik_conditions{code="schema-topic-unsafe"} * on (job, instance) group_left (cluster) chronik_node_info) > 0
+        for: 15m
+        labels:
+          severity: warning
+          code: schema-topic-unsafe
+        annotations:
+          summary: Cluster {{ $labels.cluster }} has the condition schema-topic-unsafe
+          description: The schema registry's topic would lose or hide schemas, because it has several partitions or is not only compacted. The registry rejects writes. Run "chronik-effect topic alter _schemas --config cleanup.policy=compact". If the topic has several partitions, create it again with one.
       - alert: ChronikCondition
         expr: max by (cluster) (chronik_conditions{code="session-extended"} * on (job, instance) group_left (cluster) chronik_node_info) > 0
         for: 15m
@@ -312,6 +438,15 @@ groups:
           summary: Cluster {{ $labels.cluster }} has the condition short-session
           description: One late heartbeat can end the node's session, so a healthy node may reject writes. Restart the node with a broker.session.timeout.ms of at least twice its broker.heartbeat.interval.ms.
       - alert: ChronikCondition
+        expr: max by (cluster) (chronik_conditions{code="sync-unsupported"} * on (job, instance) group_left (cluster) chronik_node_info) > 0
+        for: 15m
+        labels:
+          severity: warning
+          code: sync-unsupported
+        annotations:
+          summary: Cluster {{ $labels.cluster }} has the condition sync-unsupported
+          description: The file system or the runtime cannot make writes durable, so a power loss may lose acknowledged records. Move the directory to a local disk or a named volume. On macOS, run the broker with Node instead of Bun.
+      - alert: ChronikCondition
         expr: max by (cluster) (chronik_conditions{code="unfinished-cutover"} * on (job, instance) group_left (cluster) chronik_node_info) > 0
         for: 15m
         labels:
@@ -329,3 +464,12 @@ groups:
         annotations:
           summary: Cluster {{ $labels.cluster }} has the condition unfinished-restore
           description: The restore of a topic has begun and has not finished, so clients cannot use the topic. If "chronik-effect restore" is not running, run it again, or delete the topic.
+      - alert: ChronikCondition
+        expr: max by (cluster) (chronik_conditions{code="user-import-failing"} * on (job, instance) group_left (cluster) chronik_node_info) > 0
+        for: 15m
+        labels:
+          severity: warning
+          code: user-import-failing
+        annotations:
+          summary: Cluster {{ $labels.cluster }} has the condition user-import-failing
+          description: The node cannot import a user file from its data directory, so that user cannot log in. Delete the file, and run "chronik-effect user add --data-dir" again. If the message names the folder, correct the error and restart the node.
