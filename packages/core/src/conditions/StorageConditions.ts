@@ -1,6 +1,118 @@
 /** The lasting conditions of a node's storage. */
+import { printable, shortened } from "../base/Printable.ts"
+import { durationInWords } from "../config/RetentionChange.ts"
+import type { ReasonOf } from "../model/Reason.ts"
+import { sizeText } from "../text/Units.ts"
 import type { Rows } from "./Row.ts"
 
-export type StorageReason = never
+/** The first few files. */
+export type Files = { readonly paths: ReadonlyArray<string>; readonly hasMore: boolean }
 
-export const STORAGE_CONDITIONS: Rows<StorageReason> = {}
+/** A `cause` quotes the error behind the condition. `bytes` is the size of the segments that would have expired. */
+export type StorageReason =
+  /** A restart forgets a jump that is `unstored`. */
+  | {
+      readonly _tag: "clock-jumped"
+      readonly state: "ahead-of-peers" | "stored" | "unstored"
+      readonly jumpedMs: number
+      readonly bytes: number
+    }
+  /** A share group whose offsets are unknown may need any record. */
+  | {
+      readonly _tag: "records-held"
+      readonly topic: string
+      readonly group: string
+      readonly areOffsetsKnown: boolean
+      readonly bytes: number
+    }
+  | { readonly _tag: "flush-paused"; readonly cause: string }
+  | {
+      readonly _tag: "compaction-failed"
+      readonly topic: string
+      readonly partition: number
+      readonly isRetried: boolean
+      readonly cause: string
+    }
+  | ({ readonly _tag: "stray-files" } & Files)
+  | ({ readonly _tag: "files-not-deleted"; readonly cause: string } & Files)
+
+const CLOCK_ADVICE = {
+  "ahead-of-peers": "Correct the clock that is wrong, and restart its node.",
+  stored:
+    'If the clock is wrong, correct it. If it is right, "chronik-effect directory accept-clock" lets those records expire.',
+  unstored:
+    "If the clock is wrong, correct it before you restart the node. If it is right, a restart deletes those records."
+}
+
+const clockSentence = ({ state, jumpedMs, bytes }: ReasonOf<StorageReason, "clock-jumped">): string => {
+  const time = durationInWords(jumpedMs)
+  const fact =
+    state === "ahead-of-peers"
+      ? `The clock of this node is ${time} ahead of all other nodes. Retention follows their time`
+      : `The clock has jumped ahead by ${time}, or this node was not running for that long. Retention does not count that time`
+  return `${fact}, and keeps records that would have expired (${sizeText(bytes)}). ${CLOCK_ADVICE[state]}`
+}
+
+const heldSentence = ({ topic, group, areOffsetsKnown, bytes }: ReasonOf<StorageReason, "records-held">): string => {
+  const name = `share group ${printable(shortened(group))}`
+  const why = areOffsetsKnown
+    ? `${name} has not finished them. Start its workers, or delete the group if it is unused.`
+    : `the offsets of ${name} are unavailable. Check "cluster status".`
+  return `Topic ${topic} keeps records beyond the default retention time, because ${why} They take up ${sizeText(bytes)}. To let such records expire, set retention.ms on the topic.`
+}
+
+const filesText = ({ paths, hasMore }: Files): string => paths.join(", ") + (hasMore ? " and more" : "")
+
+export const STORAGE_CONDITIONS: Rows<StorageReason> = {
+  "clock-jumped": {
+    severity: "warning",
+    summary:
+      "The node's clock has jumped ahead by a day or more, or the node was stopped for that long. Retention does not count that time, so it keeps records that would have expired.",
+    remedy:
+      'If the clock is wrong, correct it. If it is right, stop the node, run "chronik-effect directory accept-clock --data-dir DIR --execute", and start it again. The warning ends with the next retention check.',
+    sentence: clockSentence
+  },
+  "records-held": {
+    severity: "warning",
+    summary:
+      "A topic keeps records beyond the default retention time, because a share group has not finished them. The disk can fill up.",
+    remedy:
+      "Start the group's workers, or delete the group if it is unused. To let unfinished records expire, set retention.ms on the topic. The warning ends with the next retention check.",
+    sentence: heldSentence
+  },
+  "flush-paused": {
+    severity: "warning",
+    summary:
+      "The node cannot move records from its write-ahead log to the partitions' files. It rejects writes once that log is full.",
+    remedy:
+      "Correct the error that the message quotes: for example, free some disk space, or raise the limit of open files. The flush is retried every second.",
+    sentence: ({ cause }) =>
+      `Flushing to segment files is paused: ${cause} Records stay in the write-ahead log and are served from there. Correct that error before the log is full.`
+  },
+  "compaction-failed": {
+    severity: "warning",
+    summary: "The node cannot compact a partition, so old values of its keys stay on disk. No record is lost.",
+    remedy:
+      "Correct the error that the message quotes. Compaction is retried after a lack of space, memory or file descriptors. After any other error, restart the node.",
+    sentence: ({ topic, partition, isRetried, cause }) =>
+      isRetried
+        ? `Compaction of ${topic}-${partition} is paused: ${cause} The log is unchanged, and compaction resumes when that shortage ends.`
+        : `Compaction of ${topic}-${partition} is disabled until the next start; other logs are not affected. ${cause} Correct that error, and restart the node.`
+  },
+  "stray-files": {
+    severity: "warning",
+    summary:
+      "The node has set aside files that are damaged, or that it has no record of. They may hold the only copy of some records.",
+    remedy:
+      'If you need their records, read them with "chronik-effect salvage". Then list the files with "chronik-effect directory list", and delete each one with "chronik-effect directory delete FILE --execute".',
+    sentence: (files) =>
+      `Files that may hold the only copy of some records were set aside: ${filesText(files)}. If you need their records, run "chronik-effect salvage". Then "chronik-effect directory delete FILE" deletes each of them.`
+  },
+  "files-not-deleted": {
+    severity: "warning",
+    summary: "The node has failed to delete files, so deleted records stay on its disk and take up space.",
+    remedy: "Correct the error that the message quotes, such as a missing permission, and restart the node.",
+    sentence: (files) =>
+      `Cannot remove ${filesText(files)}; the next start will try again: ${files.cause} Correct that error, and restart the node.`
+  }
+}

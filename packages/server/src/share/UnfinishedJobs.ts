@@ -3,7 +3,6 @@
  *
  * A queue's group starts at the earliest offset. That config is in the metadata, so a cluster without queues asks no coordinator.
  */
-import { printable, shortened } from "@chronik-effect/core/base/Printable.ts"
 import type { MetadataImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
 import { shareVersion } from "@chronik-effect/core/metadata/ShareVersion.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
@@ -36,13 +35,11 @@ function startsOf(image: MetadataImage, groupId: string, { errorCode, partitions
 /** Pure. A group with unknown offsets may need any record. */
 export function holdsOf(groups: ReadonlyMap<string, Starts>): (partition: string) => Hold | undefined {
   const lowest = new Map<string, Hold>()
-  for (const [groupId, starts] of groups) {
-    const group = `share group ${printable(shortened(groupId))}`
-    if (starts === undefined)
-      return () => ({ offset: 0, reason: `the offsets of ${group} are unavailable. Check "cluster status".` })
-    const reason = `${group} has not finished them. Start its workers, or delete the group if it is unused.`
+  for (const [group, starts] of groups) {
+    if (starts === undefined) return () => ({ offset: 0, group, areOffsetsKnown: false })
     for (const [key, offset] of starts)
-      if (offset < (lowest.get(key)?.offset ?? Number.POSITIVE_INFINITY)) lowest.set(key, { offset, reason })
+      if (offset < (lowest.get(key)?.offset ?? Number.POSITIVE_INFINITY))
+        lowest.set(key, { offset, group, areOffsetsKnown: true })
   }
   return (partition) => lowest.get(partition)
 }

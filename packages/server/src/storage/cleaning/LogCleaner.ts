@@ -14,10 +14,13 @@
  * waits for `log.cleaner.backoff.ms`. Broker configs are read in each round.
  */
 
+import { conditionOf } from "@chronik-effect/core/conditions/Conditions.ts"
+import type { StorageReason } from "@chronik-effect/core/conditions/StorageConditions.ts"
 import { type CleanableFile, planCleaning } from "@chronik-effect/core/log/CleanPlan.ts"
 import type { ClockJumps } from "@chronik-effect/core/log/ClockJumps.ts"
 import type { FileEntry } from "@chronik-effect/core/log/Edit.ts"
 import { isInternalTopic } from "@chronik-effect/core/metadata/Decide.ts"
+import type { ReasonOf } from "@chronik-effect/core/model/Reason.ts"
 import type { Compressor } from "@chronik-effect/core/record/Compression.ts"
 import { forEachInSlices } from "@chronik-effect/platform/runtime/Slices.ts"
 import { Context, Duration, Effect, Layer, Queue, Semaphore } from "effect"
@@ -25,6 +28,7 @@ import { supervise, withBackoff } from "../../actor/Supervisor.ts"
 import { type ClockHistory, type PeerClocks, watchClockJumps } from "../../actor/WallClock.ts"
 import type { DiskError } from "../../io/disk/Disk.ts"
 import { asIdle } from "../../observe/Fibers.ts"
+import { deriveConditions } from "../../observe/NodeHealth.ts"
 import type { Observability } from "../../observe/Observability.ts"
 import { isShortage } from "../directory/Shortage.ts"
 import { Flusher } from "../flush/Flusher.ts"
@@ -81,10 +85,8 @@ interface Cleaner {
   readonly context: StoreContext
   readonly stats: CleanerStats
   readonly throttle: Throttle
-  /** The partitions for which a warning about missing disk space has already been logged. */
-  readonly warned: WeakSet<PartitionStore>
-  /** The partitions that are skipped until the next startup. */
-  readonly uncleanable: WeakSet<PartitionStore>
+  /** Why a partition's last pass has failed. Unless the pass is retried, the partition is skipped until the next startup. */
+  readonly failures: WeakMap<PartitionStore, ReasonOf<StorageReason, "compaction-failed">>
   readonly horizons: WeakMap<SegmentFile, number>
   readonly jumps: () => ClockJumps
   limit: (store: PartitionStore) => number
@@ -109,14 +111,14 @@ const make = Effect.fnUntraced(function* (options: LogCleanerOptions) {
     context,
     stats,
     throttle,
-    warned: new WeakSet(),
-    uncleanable: new WeakSet(),
+    failures: new WeakMap(),
     horizons: new WeakMap(),
     jumps: yield* watchClockJumps("always"),
     limit: ({ logEndOffset }) => logEndOffset,
     seed: 0
   }
   const rounds = yield* Semaphore.make(1)
+  yield* deriveConditions(() => failuresOf(cleaner, stores.all()))
 
   const { uncleaned } = context.pending
 
@@ -124,7 +126,7 @@ const make = Effect.fnUntraced(function* (options: LogCleanerOptions) {
   const candidates = (): ReadonlyArray<PartitionStore> =>
     [...uncleaned].flatMap((logId) => {
       const store = stores.find(logId)
-      if (store?.identity.settings().compacts && !cleaner.uncleanable.has(store)) return [store]
+      if (store?.identity.settings().compacts && cleaner.failures.get(store)?.isRetried !== false) return [store]
       uncleaned.delete(logId)
       return []
     })
@@ -140,6 +142,7 @@ const make = Effect.fnUntraced(function* (options: LogCleanerOptions) {
     yield* forEachInSlices(candidates(), (store) => {
       const pass = store.deleted || !store.identity.settings().compacts ? undefined : duePassOf(cleaner, store)
       if (pass !== undefined) due.push(pass)
+      else cleaner.failures.delete(store)
     })
     due.sort((a, b) => b.plan.dirtyRatio - a.plan.dirtyRatio)
     let passes = 0
@@ -254,7 +257,7 @@ const clean = Effect.fnUntraced(function* (cleaner: Cleaner, due: DuePass) {
       stats.bytesRead += bytesRead
       stats.bytesWritten += bytesWritten
       stats.filesReplaced += filesReplaced
-      cleaner.warned.delete(store)
+      cleaner.failures.delete(store)
       // Have the removed records erased from the WAL too. Internal topics are exempt: their records are superseded all
       // the time and are not user data.
       if (filesReplaced > 0 && !isInternalTopic(store.identity.topic))
@@ -268,36 +271,30 @@ const clean = Effect.fnUntraced(function* (cleaner: Cleaner, due: DuePass) {
 })
 
 const handlePassFailure = (
-  cleaner: Cleaner,
+  { stats, failures }: Cleaner,
   store: PartitionStore,
   error: DiskError | StorageError
 ): Effect.Effect<void> => {
   // The files were deleted with the topic.
   if (store.deleted) return Effect.void
-  if (!isShortage(error)) {
-    return Effect.sync(() => markUncleanable(cleaner, store, error))
-  }
-  const isFirstWarning = !cleaner.warned.has(store)
-  cleaner.warned.add(store)
-  const message =
-    `Compaction of ${store.segments.directory} is paused: ${error.message} The log is unchanged. Free some disk ` +
-    "space."
-  return isFirstWarning ? Effect.logWarning(message) : Effect.void
-}
-
-const markUncleanable = (
-  { context, stats, uncleanable }: Cleaner,
-  store: PartitionStore,
-  error: DiskError | StorageError
-): void => {
-  uncleanable.add(store)
+  const { topic, partition } = store.identity
+  const isRetried = isShortage(error)
+  const reason = { _tag: "compaction-failed", topic, partition, isRetried, cause: error.message } as const
+  const { message } = conditionOf(reason)
+  const isNew = !failures.has(store)
+  failures.set(store, reason)
+  if (isRetried) return isNew ? Effect.logWarning(message) : Effect.void
   stats.uncleanable++
   store.failIfDamaged(error)
-  context.report(
-    `Compaction of ${store.segments.directory} is disabled until the next start; other logs are not affected. ` +
-      `${error.message}`
-  )
+  return Effect.logError(message)
 }
+
+/** A failure no longer matters once nothing asks for the partition to be compacted. */
+const failuresOf = ({ failures, options }: Cleaner, stores: Iterable<PartitionStore>): ReadonlyArray<StorageReason> =>
+  [...stores].flatMap((store) => {
+    const reason = failures.get(store)
+    return reason !== undefined && store.identity.settings().compacts && options.settings().enabled ? [reason] : []
+  })
 
 /** The throttle sleeps once its accumulated delay reaches this. */
 const DEBT_MS_MAX = 100

@@ -12,7 +12,7 @@
  */
 
 import { assert, costlyAssertions } from "@chronik-effect/core/base/Assert.ts"
-import { durationInWords, UNDO_MS } from "@chronik-effect/core/config/RetentionChange.ts"
+import { UNDO_MS } from "@chronik-effect/core/config/RetentionChange.ts"
 import type { ClockJumps } from "@chronik-effect/core/log/ClockJumps.ts"
 import { TABLES_PER_EXPIRY } from "@chronik-effect/core/log/ProducerState.ts"
 import { planRetention, type RetentionSegment } from "@chronik-effect/core/log/Retention.ts"
@@ -23,11 +23,13 @@ import { Clock, Context, Duration, Effect, Layer } from "effect"
 import { supervise, withBackoff } from "../../actor/Supervisor.ts"
 import { ClockHistory, type PeerClocks, watchClockJumps } from "../../actor/WallClock.ts"
 import { asIdle } from "../../observe/Fibers.ts"
+import { deriveConditions } from "../../observe/NodeHealth.ts"
 import type { Observability } from "../../observe/Observability.ts"
 import type { PartitionStore } from "../log/PartitionStore.ts"
 import { PartitionStores } from "../log/PartitionStores.ts"
 import { ageClockMillis, onAgeClock, withoutJumps } from "./Ages.ts"
-import { HeldTopics, type Hold, type Holds } from "./Holds.ts"
+import type { Hold, Holds } from "./Holds.ts"
+import { type Kept, KeptRecords } from "./KeptRecords.ts"
 
 export interface RetentionOptions {
   /** `log.retention.check.interval.ms`. */
@@ -93,16 +95,21 @@ const make = Effect.fnUntraced(function* (options: RetentionOptions) {
   const stores = yield* PartitionStores
   const observeJumps = yield* watchClockJumps("always")
   const history = yield* ClockHistory
-  let warnedJumpMs = 0
   let retainTiered: TierRetention = () => Effect.void
   let readHolds: Effect.Effect<Holds> | undefined = options.awaitsHolds ? undefined : Effect.succeed(() => undefined)
-  const held = new HeldTopics()
+  const keptRecords = new KeptRecords()
+  yield* deriveConditions(keptRecords.conditions)
   const roundWithout = Effect.fnUntraced(function* (skipped: Pick<ReadonlySet<string>, "has">) {
     if (readHolds === undefined) return 0
     const holdOf = yield* readHolds
     let moved = 0
     let seen = 0
-    let hasSpared = false
+    const kept = new Map<PartitionStore, Kept>()
+    const noteKept = (store: PartitionStore, older: ReadonlyArray<RetentionSegment>, startOffset: number): void => {
+      const found = keptOf(store, { older, startOffset, jumps: observeJumps(), hold: holdOf(store) })
+      if (found === undefined) kept.delete(store)
+      else kept.set(store, found)
+    }
     for (const store of [...stores.all()]) {
       if (store.producers.tables.length > TABLES_PER_EXPIRY) yield* expireAllProducers(store)
       if (hasLimits(store)) yield* store.rolls.updateFully()
@@ -110,8 +117,6 @@ const make = Effect.fnUntraced(function* (options: RetentionOptions) {
       const nowMillis = stores.context.nowMillis()
       const jumps = observeJumps()
       const hold = holdOf(store)
-      if (hold !== undefined && !store.deleted && hasLimits(store))
-        held.note(store, hold, plannedStart(store, nowMillis, jumps))
       let before = store.logStartOffset
       if (applyRetention(store, nowMillis, jumps, hold)) moved++
       while (store.logStartOffset > before) {
@@ -120,26 +125,18 @@ const make = Effect.fnUntraced(function* (options: RetentionOptions) {
         if (!skipped.has(store.identity.topicId))
           applyRetention(store, stores.context.nowMillis(), observeJumps(), hold)
       }
-      if (jumps.jumpedMs !== warnedJumpMs) hasSpared ||= isSpared(store, nowMillis, jumps)
+      noteKept(store, [], store.logStartOffset)
       seen++
       yield* pace
     }
     yield* retainTiered((store, start, older) => {
       if (skipped.has(store.identity.topicId)) return start
-      const [nowMillis, jumps] = [stores.context.nowMillis(), observeJumps()]
-      const planned = plannedStart(store, nowMillis, jumps, start, older)
-      hasSpared ||= jumps.jumpedMs > 0 && plannedStart(store, nowMillis, undefined, start, older) > planned
-      const hold = holdOf(store)
-      if (hold === undefined) return planned
-      held.note(store, hold, planned)
-      return plannedStart(store, nowMillis, jumps, start, older, hold)
+      noteKept(store, older, start)
+      return plannedStart(store, stores.context.nowMillis(), observeJumps(), start, older, holdOf(store))
     })
-    yield* held.endRound()
     const { jumpedMs, isAheadOfPeers } = observeJumps()
-    if (hasSpared && jumpedMs > 0 && jumpedMs !== warnedJumpMs) {
-      warnedJumpMs = jumpedMs
-      yield* Effect.logWarning(isAheadOfPeers ? aheadWarning(jumpedMs) : jumpWarning(jumpedMs, history?.save()))
-    }
+    const state = isAheadOfPeers ? "ahead-of-peers" : history?.save() ? "stored" : "unstored"
+    yield* keptRecords.endRound(kept, jumpedMs > 0 ? { state, jumpedMs } : undefined)
     yield* Effect.annotateCurrentSpan({ "chronik.partitions": seen, "chronik.partitions_trimmed": moved })
     return moved
   }, Effect.withSpan("log retention"))
@@ -155,23 +152,29 @@ const make = Effect.fnUntraced(function* (options: RetentionOptions) {
   })
 })
 
-const aheadWarning = (aheadMs: number): string =>
-  `The clock of this node is ${durationInWords(aheadMs)} ahead of all other nodes. Retention follows their time, and ` +
-  "keeps records that would have expired. Correct the clock that is wrong, and restart its node."
+interface Keepers {
+  readonly older: ReadonlyArray<RetentionSegment>
+  readonly startOffset: number
+  readonly jumps: ClockJumps
+  readonly hold: Hold | undefined
+}
 
-const jumpWarning = (jumpedMs: number, isStored: boolean = false): string =>
-  `The clock has jumped ahead by ${durationInWords(jumpedMs)}, or this node ` +
-  "was not running for that long. Retention does not count that time, and keeps records that would have expired. " +
-  (isStored
-    ? 'If the clock is wrong, correct it. If it is right, "chronik-effect directory accept-clock" lets those records expire.'
-    : "If the clock is wrong, correct it before you restart the node. If it is right, a restart deletes those records.")
-
-/** Returns whether a jump of the clock is the only reason why some of the partition's records have not expired. */
-const isSpared = (store: PartitionStore, nowMillis: number, jumps: ClockJumps): boolean =>
-  jumps.jumpedMs > 0 &&
-  !store.deleted &&
-  hasLimits(store) &&
-  plannedStart(store, nowMillis) > plannedStart(store, nowMillis, jumps)
+/** Returns what retention would delete without the hold, and also without the clock's jumps. It examines all segments. */
+const keptOf = (store: PartitionStore, { older, startOffset, jumps, hold }: Keepers): Kept | undefined => {
+  if ((hold === undefined && jumps.jumpedMs === 0) || store.deleted || !hasLimits(store)) return undefined
+  const segments = older.concat(retentionSegments(store, store.rolls.oldest(startOffset, Number.POSITIVE_INFINITY)))
+  const endOffset = Math.min(store.listener.highWatermark(), store.logEndOffset)
+  const expiredBytes = (all: ReadonlyArray<RetentionSegment>, heldOffset?: number): number => {
+    const limits = store.identity.settings()
+    const end = planRetention(all, startOffset, endOffset, limits, ageClockMillis(store.context), heldOffset)
+    return all.reduce((sum, one) => sum + (one.endOffset <= end ? one.bytes : 0), 0)
+  }
+  const younger = segments.map((one) => withoutJumps(one, jumps))
+  const unheldBytes = expiredBytes(younger)
+  const heldBytes = unheldBytes - expiredBytes(younger, hold?.offset)
+  const sparedBytes = expiredBytes(segments) - unheldBytes
+  return heldBytes > 0 || sparedBytes > 0 ? { hold, heldBytes, sparedBytes } : undefined
+}
 
 export const hasLimits = (store: PartitionStore): boolean => {
   const { deletes, retentionMs, retentionBytes } = store.identity.settings()

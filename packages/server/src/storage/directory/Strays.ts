@@ -3,6 +3,7 @@
  * copy of its records, so it gets the suffix `.stray`. A node never reads, overwrites, renames or deletes such a name.
  */
 import { type Disk, DiskError } from "../../io/disk/Disk.ts"
+import type { LeftFiles } from "./LeftFiles.ts"
 
 const STRAY_SUFFIX = ".stray"
 const NAME_BYTES_MAX = 255
@@ -18,6 +19,8 @@ const ADVICE =
 export interface StrayContext {
   readonly disk: Disk["Service"]
   readonly warn: (message: string) => void
+  /** Absent outside of a running node. */
+  readonly left?: LeftFiles
 }
 
 export const isStray = (name: string): boolean => name.endsWith(STRAY_SUFFIX)
@@ -32,15 +35,21 @@ const freePath = (disk: Disk["Service"], directory: string, name: string): strin
 }
 
 /** Renames a file or folder to a stray name, and logs a warning. Throws `DiskError`. */
-export const setAside = ({ disk, warn }: StrayContext, directory: string, name: string, why = UNKNOWN): void => {
+export const setAside = ({ disk, warn, left }: StrayContext, directory: string, name: string, why = UNKNOWN): void => {
   const [path, stray] = [disk.join(directory, name), freePath(disk, directory, name)]
   disk.rename(path, stray)
+  left?.strays.add(stray)
   warn(`${path} ${why}, and was renamed to ${stray}. ${ADVICE}`)
   disk.syncDirectory(directory)
 }
 
 /** Copies a file's bytes from `from` on to a stray file, and logs a warning. Throws `DiskError`. */
-export const copyTailAside = ({ disk, warn }: StrayContext, directory: string, name: string, from: number): void => {
+export const copyTailAside = (
+  { disk, warn, left }: StrayContext,
+  directory: string,
+  name: string,
+  from: number
+): void => {
   const [path, stray] = [disk.join(directory, name), freePath(disk, directory, `${name}.tail`)]
   const source = disk.open(path, "read")
   try {
@@ -63,6 +72,7 @@ export const copyTailAside = ({ disk, warn }: StrayContext, directory: string, n
     source.close()
   }
   disk.syncDirectory(directory)
+  left?.strays.add(stray)
   warn(`${path} has data after byte ${from} that this node has no record of. It was moved to ${stray}. ${ADVICE}`)
 }
 
@@ -78,9 +88,16 @@ export const tryToClear = ({ warn }: StrayContext, path: string, clear: () => vo
   }
 }
 
-/** Warns about entries that stay where they are, because they cannot get in the node's way. */
-export const warnOfUnknown = ({ warn }: StrayContext, directory: string, names: ReadonlyArray<string>): void => {
-  const unknown = names.filter((name) => !isStray(name) && !name.endsWith(".salvaged") && !SYSTEM_NAMES.test(name))
+const isSetAside = (name: string): boolean => isStray(name) || name.endsWith(".salvaged")
+
+/** Warns about entries that stay where they are, because they cannot get in the node's way. Notes earlier strays. */
+export const warnOfUnknown = (
+  { disk, warn, left }: StrayContext,
+  directory: string,
+  names: ReadonlyArray<string>
+): void => {
+  for (const name of names.filter(isSetAside)) left?.strays.add(disk.join(directory, name))
+  const unknown = names.filter((name) => !isSetAside(name) && !SYSTEM_NAMES.test(name))
   if (unknown.length > 0)
     warn(`The node ignores these entries of ${directory}, and never deletes them: ${unknown.join(", ")}`)
 }

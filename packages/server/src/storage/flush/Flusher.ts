@@ -14,10 +14,14 @@
  * regularly while copying, and its syncs run in the thread pool, a few at a time. A failed write or sync leaves the log unchanged.
  */
 import { assert } from "@chronik-effect/core/base/Assert.ts"
+import { conditionOf } from "@chronik-effect/core/conditions/Conditions.ts"
+import type { StorageReason } from "@chronik-effect/core/conditions/StorageConditions.ts"
+import type { ReasonOf } from "@chronik-effect/core/model/Reason.ts"
 import { Context, Deferred, Effect, Exit, Layer, Queue, Semaphore } from "effect"
 import { type SupervisedOptions, supervise, withBackoff } from "../../actor/Supervisor.ts"
 import type { DiskError } from "../../io/disk/Disk.ts"
 import { asIdle } from "../../observe/Fibers.ts"
+import { deriveConditions } from "../../observe/NodeHealth.ts"
 import type { Observability } from "../../observe/Observability.ts"
 import { withPartitionSpan } from "../log/PartitionSpan.ts"
 import type { PartitionStore } from "../log/PartitionStore.ts"
@@ -104,6 +108,8 @@ interface FlusherParts {
   readonly requests: Array<FlushRequest>
   /** The callers that are waiting for all sealed segments to be flushed. */
   readonly waiters: Array<Deferred.Deferred<void>>
+  /** Why the last round has failed, until a segment is flushed or nothing is due. */
+  readonly pause: { reason: ReasonOf<StorageReason, "flush-paused"> | undefined }
 }
 
 /** The parts of one round of work. */
@@ -137,12 +143,16 @@ const make = Effect.gen(function* () {
     unflushed: new Unflushed(wal.segmentBytes),
     dependents: new Map(),
     requests: [],
-    waiters: []
+    waiters: [],
+    pause: { reason: undefined }
   }
+  yield* deriveConditions(() => (parts.pause.reason === undefined ? [] : [parts.pause.reason]))
   let isStarted = false
   const woken = Queue.take(context.pending.flusherWakeUps)
   const wake = () => void Queue.offerUnsafe(context.pending.flusherWakeUps, undefined)
-  const round = retryOnShortage(flushAll(parts), (cause) => freeDiskSpace(parts, cause), wake)
+  const round = Effect.catch(flushAll(parts), (error) =>
+    error instanceof WalFailed ? Effect.fail(error) : Effect.andThen(pauseAfter(parts, error), Effect.sync(wake))
+  )
   yield* supervise(
     { name: "flusher", part: "log", waits: { queue: "a sealed segment" }, restart: withBackoff, onDown: wake },
     Effect.gen(function* () {
@@ -198,7 +208,9 @@ const flushAll = Effect.fnUntraced(function* (flusher: FlusherParts) {
       attributes: { "chronik.wal.segment": segment.sequence }
     })
     policy.markFlushed(segment.sequence)
+    flusher.pause.reason = undefined
   }
+  flusher.pause.reason = undefined
   for (const waiter of waiters.splice(0)) Deferred.doneUnsafe(waiter, Exit.void)
 })
 
@@ -217,30 +229,14 @@ const freeDiskSpace = ({ wal, context, stores }: FlusherParts, cause: FlushError
 
 const RETRY_DELAY = "1 second"
 
-const retryOnShortage = (
-  round: Effect.Effect<void, FlushError>,
-  freeSpace: (cause: FlushError) => void,
-  tryAgain: () => void
-): Effect.Effect<void, FlushError> => {
-  let lastWarning = ""
-  const done = Effect.tap(round, () =>
-    Effect.sync(() => {
-      lastWarning = ""
-    })
-  )
-  const wait = (error: FlushError): Effect.Effect<void> => {
-    const problem = error.message
-    const isNew = problem !== lastWarning
-    lastWarning = problem
-    freeSpace(error)
-    const message = `Flushing to segment files is paused: ${problem} Records stay in the write-ahead log and are served from there.`
-    return (isNew ? Effect.logWarning(message) : Effect.void).pipe(
-      Effect.andThen(Effect.sleep(RETRY_DELAY)),
-      Effect.andThen(Effect.sync(tryAgain))
-    )
-  }
-  return Effect.catch(done, (error) => (error instanceof WalFailed ? Effect.fail(error) : wait(error)))
-}
+const pauseAfter = Effect.fnUntraced(function* (parts: FlusherParts, error: FlushError) {
+  const reason = { _tag: "flush-paused", cause: error.message } as const
+  const isNew = parts.pause.reason === undefined
+  parts.pause.reason = reason
+  freeDiskSpace(parts, error)
+  if (isNew) yield* Effect.logWarning(conditionOf(reason).message)
+  yield* Effect.sleep(RETRY_DELAY)
+})
 
 const flushSegment = Effect.fnUntraced(function* (parts: Parts, segment: SealedSegment) {
   const { wal, stores, stats } = parts

@@ -48,12 +48,13 @@ export class KeptLogs {
    * was to be rebuilt from.
    */
   salvage(logId: number, partition: string): void {
-    const { disk, directory, warn } = this.#context
+    const { disk, directory, warn, left } = this.#context
     const { path, at } = this.#kept.get(logId)!
     const salvaged = disk.join(directory, `${logId}.${at}.salvaged`)
     try {
       if (disk.exists(path)) {
         disk.rename(path, salvaged)
+        left?.strays.add(salvaged)
         disk.syncDirectory(directory)
         warn(
           `The damaged files of ${partition} may hold records that the partition has lost. They stay in ${salvaged} until you delete them with "chronik-effect directory delete".`

@@ -10,13 +10,15 @@ import { assert, costlyAssertions } from "@chronik-effect/core/base/Assert.ts"
 import type { KeptDirectory } from "@chronik-effect/core/log/Edit.ts"
 import { PRODUCER_BYTES, ProducerBudget } from "@chronik-effect/core/log/ProducerState.ts"
 import type { Decompressor } from "@chronik-effect/core/record/Compression.ts"
-import { Context, Effect, Layer, Queue } from "effect"
+import { Context, Effect, Layer, Queue, type Scope } from "effect"
 import { logAssertion } from "../../actor/Assertions.ts"
 import { SkippedTime } from "../../actor/SkippedTime.ts"
 import { supervise, withBackoff } from "../../actor/Supervisor.ts"
 import { attemptDisk, Disk, type DiskError } from "../../io/disk/Disk.ts"
+import { deriveConditions, type NodeHealth } from "../../observe/NodeHealth.ts"
 import type { Observability } from "../../observe/Observability.ts"
 import { RECENT_WRITES_FILE, TOPICS_DIRECTORY } from "../directory/Entries.ts"
+import { LeftFiles } from "../directory/LeftFiles.ts"
 import { makeSpaceCheck } from "../directory/Reserve.ts"
 import { Claims } from "../manifest/Claims.ts"
 import { Garbage } from "../manifest/Garbage.ts"
@@ -246,7 +248,7 @@ const make = Effect.fnUntraced(function* (options: PartitionStoresOptions) {
 const makeContext = Effect.fnUntraced(function* (
   options: PartitionStoresOptions,
   journal: Journal
-): Effect.fn.Return<StoreContext, DiskError, Disk | Wal> {
+): Effect.fn.Return<StoreContext, DiskError, Disk | Wal | NodeHealth | Scope.Scope> {
   const disk = yield* Disk
   const wal = yield* Wal
   const clock = yield* Effect.clockWith(Effect.succeed)
@@ -257,7 +259,9 @@ const makeContext = Effect.fnUntraced(function* (
   const dataDirectory = options.dataDir
   const directory = disk.join(dataDirectory, TOPICS_DIRECTORY)
   const warn = (message: string): void => void runFork(Effect.logWarning(message))
-  const parts = { wal, disk, journal, handles, dataDirectory, directory, warn }
+  const left = new LeftFiles(disk)
+  yield* deriveConditions(left.conditions)
+  const parts = { wal, disk, journal, handles, dataDirectory, directory, warn, left }
   const recent = yield* attemptDisk(() => readRecentWrites(disk, disk.join(dataDirectory, RECENT_WRITES_FILE)))
   const claims = new Claims(parts, recent, yield* signal)
   let fileId = 0

@@ -10,6 +10,7 @@
 import { assert } from "@chronik-effect/core/base/Assert.ts"
 import { DeadlineHeap } from "@chronik-effect/core/base/DeadlineHeap.ts"
 import { atOnce } from "@chronik-effect/core/base/Work.ts"
+import { conditionOf } from "@chronik-effect/core/conditions/Conditions.ts"
 import { inSlices, pace } from "@chronik-effect/platform/runtime/Slices.ts"
 import { Effect, Queue } from "effect"
 import { attemptDisk, type DiskError, diskCallback } from "../../io/disk/Disk.ts"
@@ -134,9 +135,11 @@ export class Garbage {
   })
 
   #tryRemove(removal: Removal): Effect.Effect<void> {
-    return Effect.catch(Effect.andThen(pace, this.#remove(removal)), ({ message }) =>
-      Effect.logWarning(`Cannot remove ${removal.path}; the next start will try again: ${message}`)
-    )
+    return Effect.catch(Effect.andThen(pace, this.#remove(removal)), ({ message: cause }) => {
+      const { path } = removal
+      this.#parts.left?.undeleted.set(path, cause)
+      return Effect.logWarning(conditionOf({ _tag: "files-not-deleted", paths: [path], hasMore: false, cause }).message)
+    })
   }
 
   #add(removal: Removal, delayMs: number): void {

@@ -10,7 +10,7 @@
  * marginal disk does not move leadership back and forth. No timer runs while the WAL is idle.
  */
 
-import type { Problem } from "@chronik-effect/core/model/Problem.ts"
+import type { ProblemReason } from "@chronik-effect/core/conditions/ProblemConditions.ts"
 import type { DiskProblem } from "@chronik-effect/core/model/Registration.ts"
 import { Effect } from "effect"
 import type { ProblemList } from "../../observe/NodeHealth.ts"
@@ -42,7 +42,7 @@ export class DiskWatch {
   readonly #signal = new Signal()
   readonly #checkMs: number
   #problem: DiskProblem | undefined
-  #reported: Problem | undefined
+  #reported: ProblemReason | undefined
   #wasOverdue = false
   #healthyMs = 0
   #recoveryMs = RECOVERY_MS_MIN
@@ -92,7 +92,7 @@ export class DiskWatch {
     const before = this.#problem
     const old = this.#reported
     const next = problem && this.#describe(problem)
-    if (next?.kind === old?.kind) return
+    if (next?._tag === old?._tag) return
     const nowMs = this.#log.nowMs()
     if (problem === undefined) this.#recoveredAtMs = nowMs
     if (before === undefined) {
@@ -102,28 +102,17 @@ export class DiskWatch {
     this.#problem = problem
     this.#reported = next
     // Report the new problem first, so that the node never looks healthy in between.
-    if (next !== undefined) this.#health.report(next)
-    if (old !== undefined) this.#health.clear(old)
+    if (next !== undefined) this.#health.raise(next)
+    if (old !== undefined) this.#health.clear({ kind: old._tag })
     this.#log.changed()
   }
 
-  #describe(problem: DiskProblem): Problem {
+  #describe(problem: DiskProblem): ProblemReason {
     const { directory, stallMs } = this.#log
-    if (problem === "stalled") {
-      const message = `A write or fsync in ${directory} has taken more than ${stallMs} ms (disk.stall.timeout.ms), so no records are stored. Check the volume; writes resume automatically when it responds.`
-      return { kind: "disk-stalled", message }
-    }
+    if (problem === "stalled") return { _tag: "disk-stalled", directory, stallMs }
     const error = this.#log.shortage()
     const cause = error?.message ?? ""
-    if (shortageOf(error) === "descriptors") {
-      const message = `No more files can be opened, so no records are stored. ${cause} Close client connections, or raise the limit (ulimit -n, or fs.file-max for ENFILE); writes resume automatically.`
-      return { kind: "out-of-descriptors", message }
-    }
-    const message =
-      shortageOf(error) === "space"
-        ? `The disk of ${directory} is full, so no records are stored. ${cause} Free space, delete a topic or lower its retention; writes resume automatically.`
-        : `The write-ahead log in ${directory} is full, so no records are stored. ${cause} Writes resume ` +
-          "automatically when that error is resolved."
-    return { kind: "disk-full", message }
+    if (shortageOf(error) === "descriptors") return { _tag: "out-of-descriptors", cause }
+    return { _tag: "disk-full", directory, lacksSpace: shortageOf(error) === "space", cause }
   }
 }

@@ -10,7 +10,7 @@ import { supervise, withBackoff } from "../../actor/Supervisor.ts"
 import { Disk, DiskError } from "../../io/disk/Disk.ts"
 import { asIdle } from "../../observe/Fibers.ts"
 import { Measures } from "../../observe/Measures.ts"
-import { NodeHealth } from "../../observe/NodeHealth.ts"
+import { deriveConditions, NodeHealth } from "../../observe/NodeHealth.ts"
 import type { Observability } from "../../observe/Observability.ts"
 import { CommitRing } from "./CommitRing.ts"
 import { DiskWatch } from "./DiskWatch.ts"
@@ -66,6 +66,7 @@ const assemble = Effect.fnUntraced(function* (options: WalOptions) {
   const salt = { low: yield* random32, high: yield* random32 }
   const log = yield* attemptOpen(() => openLog(folder, geometry, memory, salt, options))
   for (const warning of log.warnings) yield* Effect.logWarning(warning)
+  yield* deriveConditions(log.left.conditions)
   const { lastSequence, lastCrc } = log.scan
   const onProgress = (): void => committer.progressed()
   const watch: DiskWatch = new DiskWatch(yield* NodeHealth, {

@@ -33,6 +33,7 @@ import {
   visitRecords
 } from "@chronik-effect/core/wal/Scanner.ts"
 import { type Disk, type DiskFile, readWhole, writeWhole } from "../../io/disk/Disk.ts"
+import { LeftFiles } from "../directory/LeftFiles.ts"
 import { setAside, warnOfUnknown } from "../directory/Strays.ts"
 import { type ChunkMemory, freshChunks } from "./SpareChunks.ts"
 import { type DamageCheck, WalCorrupt, type WalOptions, type WalRecordVisitor } from "./Wal.ts"
@@ -55,6 +56,7 @@ export interface OpenedLog {
   readonly free: ReadonlyArray<WalSegmentFile>
   readonly scan: ScannedLog
   readonly warnings: ReadonlyArray<string>
+  readonly left: LeftFiles
 }
 
 const START_FILE = "start"
@@ -101,7 +103,8 @@ export function openLog(
   }
   if (syncs) for (const run of scan.unproven) rewrite(segmentAt(files, run.start, segmentBytes)!, run)
   const warnings = excused.map((block) => obsoleteDamage(folder, block))
-  const context = { disk, warn: (message: string) => void warnings.push(message) }
+  const left = new LeftFiles(disk)
+  const context = { disk, left, warn: (message: string) => void warnings.push(message) }
   const unknown = names.filter((name) => ![LIVE, FREE, OTHER_FILES].some((known) => known.test(name)))
   warnOfUnknown(context, directory, unknown)
   const live: Array<WalSegmentFile> = []
@@ -121,7 +124,7 @@ export function openLog(
   live.push(makeHead(folder, Math.max(-1, ...all.map(({ sequence }) => sequence)) + 1, free.pop()))
   // This also syncs the directory, so the new file names are durable before any block is written to those files.
   writeSalt(folder, salt)
-  return { live, free, scan, warnings }
+  return { live, free, scan, warnings, left }
 }
 
 /**
