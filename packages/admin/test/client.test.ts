@@ -382,7 +382,7 @@ describe("the queue", () => {
 
   it.each([
     ["did not respond in time.", Effect.never],
-    ["has reached its limit", Effect.fail(new Unavailable({ message: OVERLOADED.message }))]
+    ["has reached its limit", Effect.fail(new Unavailable({ message: OVERLOADED.message, reason: OVERLOADED.reason! }))]
   ])("fails as a whole if the node %s", async (reason, call) => {
     expect(await outcomes(many("call", call))).toEqual([
       expect.stringContaining(reason),

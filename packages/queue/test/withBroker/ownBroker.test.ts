@@ -37,7 +37,10 @@ describe("send", () => {
   it("stores the job after one that failed although it was stored", async () => {
     const { broker, t } = await withBroker()
     broker.faults.on("Produce").times(1).after().error("UNKNOWN_SERVER_ERROR")
-    await expect(t.send("a")).rejects.toMatchObject({ code: "BROKER" })
+    await expect(t.send("a")).rejects.toMatchObject({
+      code: "BROKER",
+      reason: { _tag: "broker-error", error: "UNKNOWN_SERVER_ERROR" }
+    })
     expect(await t.send("b")).toMatchObject([{ offset: 1 }])
   })
 })

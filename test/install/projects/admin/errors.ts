@@ -6,4 +6,5 @@ try {
 } catch (error) {
   if (!isAdminError(error, "InvalidInput") || error.code !== "TOPIC_ALREADY_EXISTS") throw error
   console.log(error.message)
+  console.log(JSON.stringify(error.reason))
 }
