@@ -10,7 +10,7 @@ import { linesOf } from "@chronik-effect/core/base/Escapes.ts"
 import { CliFailure, EXIT_FAILED } from "@chronik-effect/platform/terminal/CliFailure.ts"
 import { print, printError, stderr, stdout } from "@chronik-effect/platform/terminal/Output.ts"
 import { parse } from "./args/Command.ts"
-import { isGiven } from "./args/Flags.ts"
+import { wantsJson } from "./args/Flags.ts"
 import { ROOT } from "./Commands.ts"
 import { tellParent } from "./dev/DevLink.ts"
 import { VERSION } from "./process/Version.ts"
@@ -25,7 +25,7 @@ export async function run(argv: ReadonlyArray<string>): Promise<number> {
       return 0
     }
     const parsed = parse(ROOT, argv)
-    isJson = isGiven(parsed, "json")
+    isJson = wantsJson(parsed)
     if (parsed.help || parsed.command.run === undefined) {
       const page = renderHelp(parsed.command, parsed.path)
       // Help that the user asked for goes to stdout. Help for an incomplete command, such as `chronik-effect topic`, is

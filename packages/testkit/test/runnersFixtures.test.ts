@@ -111,6 +111,15 @@ describe("a failed test", () => {
     throw new Error("Oops.")
   })
 
+  test.fails("waits in vain", async ({ broker, onTestFailed }) => {
+    keepMessage("waits", onTestFailed)
+    await expect(broker.topic("orders")).toHaveRecordCount(1, { timeout: 0 })
+  })
+
+  test("shows the report of a wait only once", () => {
+    expect(messages.get("waits")?.match(/No client has sent a request/g)).toHaveLength(1)
+  })
+
   test("names the unused fault, and keeps its own error if there is no report", () => {
     expect(messages.get("unused")).toContain('(topic "ordres")')
     expect(messages.get("closed")).toMatch(/^Oops\.\n\n/)

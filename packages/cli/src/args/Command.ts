@@ -24,6 +24,8 @@ export interface Flag {
   readonly fallback?: string
   /** Whether the flag may be given more than once. */
   readonly repeated?: boolean
+  /** For `--json`: the flag describes the input, and does not ask for JSON output. */
+  readonly describesInput?: boolean
   /** The environment variable that the command reads if the flag is absent, as shown in the help. */
   readonly variable?: string
   /** Whether the help lists the flag under "Connection flags", after the command's own flags. */

@@ -11,6 +11,10 @@ export const isGiven = (parsed: Parsed, name: string): boolean =>
     ? isSet(parsed, name)
     : parsed.flags.has(name)
 
+/** Returns whether the user has asked for JSON output. */
+export const wantsJson = (parsed: Parsed): boolean =>
+  isGiven(parsed, "json") && !parsed.command.flags.some((flag) => flag.name === "json" && flag.describesInput)
+
 /** `overridden` lists, by flag, the flags that have no effect beside it. */
 export function warnIfOverridden(parsed: Parsed, overridden: Readonly<Record<string, ReadonlyArray<string>>>): void {
   for (const [winner, losers] of Object.entries(overridden)) {

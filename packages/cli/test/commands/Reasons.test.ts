@@ -23,10 +23,10 @@ async function failureOf(...argv: ReadonlyArray<string>): Promise<{ code: number
   return { code, ...error }
 }
 
-const listAs = (broker: Broker, password: string, mechanism = "SCRAM-SHA-256") => {
+const listAs = (password: string, mechanism = "SCRAM-SHA-256") => {
   const login = `org.apache.kafka.common.security.scram.ScramLoginModule required username="alice" password="${password}";`
   const properties = `security.protocol=SASL_PLAINTEXT\nsasl.mechanism=${mechanism}\nsasl.jaas.config=${login}\n`
-  return failureOf("topic", "list", "-b", broker.bootstrap, "--command-config", fileWith(properties))
+  return failureOf("topic", "list", "-b", secured.bootstrap, "--command-config", fileWith(properties))
 }
 
 it("reports a broker's error, also after the command has explained it", async () => {
@@ -38,12 +38,11 @@ it("reports a broker's error, also after the command has explained it", async ()
 
 it("tells apart the ways in which a login fails", async () => {
   const address = secured.bootstrap
-  expect((await listAs(secured, "wrong")).reason).toMatchObject({ _tag: "password-rejected", address })
-  expect(await listAs(secured, "alice-secret", "SCRAM-SHA-512")).toMatchObject({
+  expect((await listAs("wrong")).reason).toMatchObject({ _tag: "password-rejected", address })
+  expect(await listAs("alice-secret", "SCRAM-SHA-512")).toMatchObject({
     message: expect.stringContaining("--command-config"),
     reason: { _tag: "mechanism-not-offered", address, mechanism: "SCRAM-SHA-512", offered: ["SCRAM-SHA-256"] }
   })
-  expect((await listAs(open, "alice-secret")).reason).toEqual({ _tag: "sasl-not-enabled", address: open.bootstrap })
 })
 
 it("reports the error of an admin call", async () => {

@@ -51,6 +51,22 @@ describe("KafkaClient", () => {
     expect(broker.connections()).toBe(1)
   })
 
+  it("tells an unreachable advertised address from an unreachable bootstrap address", async () => {
+    const gone = await startFakeBroker(OFFERED, () => {})
+    await using broker = await startFakeBroker(OFFERED, ({ reply }) => reply(topicOn(gone.port)))
+    await gone[Symbol.asyncDispose]()
+    const refused = { address: `127.0.0.1:${gone.port}`, code: "ECONNREFUSED" }
+    const advertised = (client: KafkaClient) => client.advertised({ nodeId: 1, host: "127.0.0.1", port: gone.port })
+    expect((await run(broker.port, (client) => Effect.flip(advertised(client)))).reason).toEqual({
+      _tag: "advertised-unreachable",
+      ...refused
+    })
+    expect((await run(gone.port, (client) => Effect.flip(client.any))).reason).toEqual({
+      _tag: "connect-failed",
+      ...refused
+    })
+  })
+
   it("fails immediately on a non-retriable error", async () => {
     await using broker = await startFakeBroker(OFFERED, ({ apiKey, reply }) =>
       reply(apiKey === MetadataApi.key ? topicOn(broker.port) : listed(ErrorCode.INVALID_REQUEST, -1))
@@ -58,6 +74,7 @@ describe("KafkaClient", () => {
     const error = await run(broker.port, (client) => Effect.flip(listOffset(client, "t", 0, -1)))
     expect(error).toMatchObject({ kind: "broker", code: ErrorCode.INVALID_REQUEST, retriable: false })
     expect(error.message).toContain("INVALID_REQUEST (42)")
+    expect(error.reason).toEqual({ _tag: "broker-error", error: "INVALID_REQUEST", code: 42 })
   })
 
   it("uses the newest common version, and reports if there is none", async () => {

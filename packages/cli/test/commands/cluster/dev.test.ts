@@ -44,6 +44,22 @@ describe("cluster dev", { timeout: PATIENCE_MS }, () => {
     await cluster.statusWhere(({ healthy }) => healthy)
   })
 
+  it("shows the error of a node that does not start", async () => {
+    const port = String(cluster.port)
+    const second = await cluster.run(
+      "cluster",
+      "dev",
+      "--kafka-port",
+      port,
+      "--data-dir",
+      `${cluster.directory}/second`
+    )
+    expect(second).toMatchObject({
+      code: 1,
+      stderr: expect.stringMatching(/Node \d did not start: Port \d+ .* is in use/)
+    })
+  })
+
   it("allows one cluster per directory, and stops all nodes on a signal", async () => {
     const port = String(cluster.port)
     const second = await cluster.run("cluster", "dev", "--kafka-port", port, "--data-dir", cluster.directory)
