@@ -22,13 +22,11 @@ import { byLag, type LaggingPair, PAIRS_MAX, type Pair, ranking } from "./GroupP
 const RECENT_MS = 3_600_000
 const TIMEOUT_MS = 1_000
 
-const NAMES = {
-  lag: "chronik_group_lag_records",
-  unnamed: "chronik_group_lag_records_unnamed",
-  unknown: "chronik_group_lag_unknown_partitions",
-  deleted: "chronik_group_deleted_records"
-}
-const LIMITED = `Limited to ${PAIRS_MAX} pairs: groups in use first, then the largest values.`
+const NAMES = [
+  "chronik_group_lag_records_unnamed",
+  "chronik_group_lag_unknown_partitions",
+  "chronik_group_deleted_records"
+]
 
 /** Returns a lookup of the logs that this node has. */
 export const endOffsets =
@@ -53,7 +51,7 @@ export const groupSummaries = Effect.fnUntraced(function* (search: string) {
     return log && { start: log.logStartOffset, end: log.highWatermark }
   }
   const groups = yield* coordinator.summarize(here)
-  if (elsewhere.size === 0 || !Object.values(NAMES).some((name) => name.includes(search))) return groups
+  if (elsewhere.size === 0 || !NAMES.some((name) => name.includes(search))) return groups
   const { make } = yield* inProcessClients({ clientId: METRICS_CLIENT_ID, timeoutMs: TIMEOUT_MS })
   const logs = yield* Effect.flatMap(make, (client) => readTopicLogs(client, elsewhere, TIMEOUT_MS)).pipe(
     Effect.scoped,
@@ -96,22 +94,26 @@ export function* groupMetrics(
   )
   const lags = yield* ranking(yield* filtering(pairs, ({ lag }) => lag !== undefined), byLag)
   page.labelled(
-    NAMES.lag,
+    "chronik_group_lag_records",
     "gauge",
-    `Unread offsets in the log, by group and topic. An assigned partition without a commit counts from its start. ${LIMITED}`,
+    `Unread offsets in the log, by group and topic. An assigned partition without a commit counts from its start. Limited to ${PAIRS_MAX} pairs: groups in use first, then the largest values.`,
     lags.slice(0, PAIRS_MAX).map(({ group, topic, lag }) => [{ group, topic }, lag!] as const)
   )
-  page.gauge(NAMES.unnamed, `Group and topic pairs omitted from ${NAMES.lag}.`, Math.max(0, lags.length - PAIRS_MAX))
+  page.gauge(
+    "chronik_group_lag_records_unnamed",
+    "Group and topic pairs omitted from chronik_group_lag_records.",
+    Math.max(0, lags.length - PAIRS_MAX)
+  )
   page.labelled(
-    NAMES.unknown,
+    "chronik_group_lag_unknown_partitions",
     "gauge",
-    `Partitions that ${NAMES.lag} leaves out because their offsets are unknown, by group and topic. Absent if 0. ${LIMITED}`,
+    `Partitions that chronik_group_lag_records leaves out because their offsets are unknown, by group and topic. Absent if 0. Limited to ${PAIRS_MAX} pairs: groups in use first, then the largest values.`,
     yield* nonzero(pairs, ({ unknown = 0 }) => unknown)
   )
   page.labelled(
-    NAMES.deleted,
+    "chronik_group_deleted_records",
     "gauge",
-    `Offsets between a consumer group's commit and the start of the log, which were deleted unread, by group and topic. Absent if 0. ${LIMITED}`,
+    `Offsets between a consumer group's commit and the start of the log, which were deleted unread, by group and topic. Absent if 0. Limited to ${PAIRS_MAX} pairs: groups in use first, then the largest values.`,
     yield* nonzero(consumerPairs, ({ deleted }) => deleted)
   )
   return pairs
