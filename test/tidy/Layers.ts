@@ -17,11 +17,11 @@ const PACKAGE_LAYERS: Readonly<Record<string, ReadonlyArray<string>>> = {
     "peer",
     "node"
   ],
-  schemas: ["model", "avro json protobuf", "records rules", "registry"],
+  schemas: ["compatibility model", "avro json protobuf", "records rules", "registry"],
   platform: ["runtime", "memory crypto compression terminal", "files net", "http input"],
   client: ["connection", "compatibility", "admin produce registry", "consume health", "share"],
   queue: ["topics", "api", "mover letters", "sender worker", "index.ts effect.ts"],
-  transfer: ["errors io", "objects", "archive", "import schemas", "backup", "mirror"],
+  transfer: ["compatibility errors io", "objects", "archive", "import schemas", "backup", "mirror"],
   plans: ["engine", "kinds", "apply"],
   server: [
     "io actor observe",

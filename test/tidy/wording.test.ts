@@ -29,6 +29,7 @@ it.each([
   "plan.warnings.some((one) => one.includes(name))",
   "for (const one of plan.unknowns) one.split(':')",
   "message.slice(7)",
+  'const text = (name) => name + " is full."; text(name).slice(0, -1)',
   'message.replace(/\\.$/, "")',
   'message === "Timeout"',
   'switch (error.message) { case "Timeout": }',

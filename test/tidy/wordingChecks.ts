@@ -26,6 +26,7 @@ export const FOREIGN_TEXT: Exceptions = new Map([
   ["cli/settings/Sources.ts#parseFile", "shortens the TOML parser's message"],
   ["client/connection/ClientLogin.ts#authenticate", "removes the user's token from any broker's message"],
   ["plans/apply/YamlReader.ts#YamlReader", "reads the YAML parser's message"],
+  ["plans/engine/Plan.ts#isReadable", "reads the released encoding of a value in a plan's basis"],
   ["platform/files/SocketOwner.ts#isBoundByOthers", "parses /proc"],
   ["platform/net/NetClient.ts#tlsProblem", "reads OpenSSL's message"],
   ["platform/runtime/Host.ts#openFilesLimit", "parses /proc"],
@@ -37,6 +38,8 @@ export const FOREIGN_TEXT: Exceptions = new Map([
   ["server/io/tls/JavaStores.ts#openPkcs12", "node-forge's errors have only text"],
   ["server/security/Mechanism.ts#principalOf", "the reserved user name of nodes starts with a space"],
   ["server/security/OAuthBearer.ts#Bearer", "parses a SASL message"],
+  ["testkit/api/Broker.ts#startNode", "replaces a path, and reads no words"],
+  ["testkit/operations/Reported.ts#hasReport", "looks for a message that was thrown at run time, whatever it says"],
   ["testkit/rules/Where.ts#neverReturns", "parses the user's function"],
   ["testkit/runners/jest.ts#wrapper", "parses the user's function"],
   ["transfer/objects/S3Store.ts#get", "parses an HTTP header"],
@@ -111,6 +114,11 @@ class Module {
           String(child(parent!, "source").value),
           nameOf(child(node, "imported"))
         ])
+      if (node.type === "ExportSpecifier" && parent!.source)
+        this.#imports.set(nameOf(child(node, "exported")), [
+          String(child(parent!, "source").value),
+          nameOf(child(node, "local"))
+        ])
       if (node.type === "FunctionDeclaration")
         this.#bind(child(node, "id"), parent!.type.startsWith("Export") ? this.program : parent!, node)
       if (node.type === "VariableDeclarator") {
@@ -151,7 +159,7 @@ class Module {
     const other = this.#modules.get(path)
     if (other === undefined || isFrozen(path)) return undefined
     const value = other.#bindings.get(name || (member ?? ""))?.find(({ scope }) => scope === other.program)?.value
-    return value && [other, value]
+    return value ? [other, value] : other.#imported(name || (member ?? ""))
   }
 
   isTag(value: unknown): boolean {
@@ -273,8 +281,12 @@ function readsWording(module: Module, node: Node, statement: Node): boolean {
   if (method === "has") return whole(object) || (/^(Literal|Identifier)$/.test(first.type) && whole(first))
   // These read a text's lines, a list of words and a text's start, whatever the words are.
   if (method === "split" && (first.value === "\n" || (first.value === " " && !message(object)))) return false
-  if (method === "slice")
-    return first.value !== 0 && !/s$/.test(nameOf(object)) && object.callee === undefined && message(object)
+  if (method === "slice") {
+    const isStart = first.value === 0 && children(node, "arguments")[1]?.type !== "UnaryExpression"
+    const isList =
+      /s$/.test(nameOf(object)) || object.type === "ArrayExpression" || nameOf(object.callee as Node) === "filter"
+    return !isStart && !isList && (message(object) || phrase(object))
+  }
   if (OF_STRINGS.test(method)) return phrase(first) || phrase(object) || message(object)
   return OF_BOTH.test(method) && !isStored(first) && (phrase(first) || whole(object) || message(object))
 }

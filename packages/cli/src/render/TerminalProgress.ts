@@ -1,5 +1,6 @@
 /** Progress and warnings of `backup` and `restore`, on stderr: one updating line on a terminal, a line every few seconds elsewhere. */
 
+import { type Finding, plainReason, type Reason } from "@chronik-effect/core/model/Reason.ts"
 import type { Output } from "@chronik-effect/platform/terminal/Output.ts"
 import { CLEAR_LINE } from "@chronik-effect/platform/terminal/Paint.ts"
 import type { Progress } from "@chronik-effect/transfer/backup/Progress.ts"
@@ -17,6 +18,7 @@ export interface Summary {
 
 export class TerminalProgress implements Progress {
   readonly warnings: Array<string> = []
+  readonly findings: Array<Finding> = []
   isResumable = false
   readonly #output: Target
   readonly #quiet: boolean
@@ -53,8 +55,9 @@ export class TerminalProgress implements Progress {
     else this.#output.print(line)
   }
 
-  warn(message: string): void {
+  readonly warn = (message: string, reason: Reason): void => {
     this.warnings.push(message)
+    this.findings.push({ level: "warning", reason: plainReason(reason), message })
     this.clear()
     this.#output.print(`warning: ${message}`)
   }

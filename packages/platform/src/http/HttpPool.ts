@@ -68,7 +68,11 @@ export interface HttpResult {
 }
 
 /** `reason` ends a sentence, such as "connection refused." */
-export class HttpCallFailed extends Data.TaggedError("HttpCallFailed")<{ readonly reason: string }> {}
+export class HttpCallFailed extends Data.TaggedError("HttpCallFailed")<{
+  readonly reason: string
+  /** The code of the `TransferFailed`, if the call was sent. */
+  readonly code?: string
+}> {}
 
 const moduleFor = (origin: string): Pick<typeof import("node:http"), "Agent" | "request"> =>
   origin.startsWith("https:") ? process.getBuiltinModule("node:https") : process.getBuiltinModule("node:http")
@@ -90,7 +94,7 @@ export const httpCall = (call: HttpCall): Effect.Effect<HttpResult, HttpCallFail
   }).pipe(
     Effect.mapBoth({
       onSuccess: ({ status, body }) => ({ status, body: body.toString() }),
-      onFailure: ({ code }) => new HttpCallFailed({ reason: reasonFor(code) })
+      onFailure: ({ code }) => new HttpCallFailed({ reason: reasonFor(code), code })
     }),
     Effect.timeoutOrElse({
       duration: timeoutMs,

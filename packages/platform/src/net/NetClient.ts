@@ -32,20 +32,26 @@ export class ConnectFailed extends Data.TaggedError("ConnectFailed")<{
 /** Error codes from OpenSSL and from Node's own TLS checks. */
 const TLS_FAILURE = /^(ERR_(SSL|TLS)_|CERT_|CRL_|SELF_SIGNED_|DEPTH_ZERO_|UNABLE_TO_|INVALID_CA|HOSTNAME_MISMATCH)/
 
+/** Returns whether the code means that no trusted CA has signed the server's certificate. */
+export const isUntrusted = (code: string): boolean =>
+  [
+    "SELF_SIGNED_CERT_IN_CHAIN",
+    "DEPTH_ZERO_SELF_SIGNED_CERT",
+    "UNABLE_TO_VERIFY_LEAF_SIGNATURE",
+    "UNABLE_TO_GET_ISSUER_CERT_LOCALLY",
+    "CERT_SIGNATURE_FAILURE"
+  ].includes(code)
+
 /** Explains a socket's error code, as the end of a sentence. */
 export const connectionProblem = (code: string): string => {
+  if (isUntrusted(code)) return "its certificate is not signed by a trusted CA."
   switch (code) {
     case "ECONNREFUSED":
       return "connection refused."
     case "ENOTFOUND":
     case "EAI_AGAIN":
       return "the hostname cannot be resolved."
-    case "SELF_SIGNED_CERT_IN_CHAIN":
-    case "DEPTH_ZERO_SELF_SIGNED_CERT":
-    case "UNABLE_TO_VERIFY_LEAF_SIGNATURE":
-    case "UNABLE_TO_GET_ISSUER_CERT_LOCALLY":
-    case "CERT_SIGNATURE_FAILURE":
-      return "its certificate is not signed by a trusted CA."
+
     case "CERT_HAS_EXPIRED":
       return "its certificate has expired."
     case "ERR_TLS_CERT_ALTNAME_INVALID":

@@ -9,7 +9,7 @@ const SHOWN_MAX = 5
 type Topics = Catalog["state"]["topics"]
 const topicsById = new WeakMap<Topics, ReadonlyMap<string, Topics[number]>>()
 
-const topicOf = ({ state: { topics } }: Catalog, { topicId }: LogName): Topics[number] | undefined => {
+export const topicOf = ({ state: { topics } }: Catalog, { topicId }: LogName): Topics[number] | undefined => {
   if (!topicsById.has(topics)) topicsById.set(topics, new Map(topics.map((one) => [one.topicId, one])))
   return topicsById.get(topics)!.get(topicId)
 }

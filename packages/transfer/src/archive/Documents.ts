@@ -19,6 +19,8 @@ export class ArchiveError extends Data.TaggedError("ArchiveError")<{
    */
   readonly reason: "damaged" | "rejected"
   readonly message: string
+  /** The damaged object. */
+  readonly key?: string
 }> {}
 
 const NEWLINE = 10
@@ -28,7 +30,7 @@ const LINE_BYTES_MAX = 500 * 1024 * 1024
 const DOCUMENT_BYTES_MAX = 2 ** 30
 
 export const damaged = (store: ObjectStore, key: string, problem: string): ArchiveError =>
-  new ArchiveError({ reason: "damaged", message: `The archive ${store.location} is damaged: ${key} ${problem}.` })
+  new ArchiveError({ reason: "damaged", key, message: `The archive ${store.location} is damaged: ${key} ${problem}.` })
 
 /** Returns undefined instead of reporting damage. */
 export const ifIntact = <A>(

@@ -5,20 +5,16 @@ import { isGap, withGaps } from "@chronik-effect/core/archive/Gaps.ts"
 import type { EntryName } from "@chronik-effect/core/archive/Names.ts"
 import { Effect } from "effect"
 import type { ObjectStore, StoreError } from "../objects/ObjectStore.ts"
+import { type ArchiveReason, SKIP_FLAG, type Warned, warned } from "./ArchiveReason.ts"
 import { ArchiveError } from "./Documents.ts"
 import { ifIntact, listEntries, loadCatalog, readEntry } from "./Journal.ts"
 
-export const SKIP_FLAG = "--skip-damaged (for serve, --restore-skip-damaged)"
+export { SKIP_FLAG }
 
-export interface PointCatalog {
+/** It has no warnings unless entries were passed over. No timeline may then inherit the catalog. */
+export interface PointCatalog extends Warned {
   readonly catalog: Catalog
-  /** Empty unless entries were passed over. No timeline may then inherit the catalog. */
-  readonly warnings: ReadonlyArray<string>
 }
-
-export const lostEntryWarning = (sequences: string): string =>
-  `Skipped the unreadable journal ${sequences}. A partition that got no later records may end early, so a transaction ` +
-  "may be incomplete. The last change to the topics, configs, users or ACLs may be missing, so check them."
 
 /** Names the topics that only a lost entry has described. */
 const unnamedTopics = ({ logs, state }: Catalog): ReadonlyArray<ArchivedTopic> => {
@@ -35,18 +31,22 @@ const unnamedTopics = ({ logs, state }: Catalog): ReadonlyArray<ArchivedTopic> =
 }
 
 /** Fills the gaps in the logs, adds the topics and partitions that the state lacks, and returns warnings. */
-const fillGaps = (catalog: Catalog): ReadonlyArray<string> => {
+const fillGaps = (catalog: Catalog): ReadonlyArray<ArchiveReason> => {
   const unnamed = unnamedTopics(catalog)
   const logs = catalog.logs.map((log) => ({ ...withGaps(log), replaces: true }))
   const byTopic = Map.groupBy(logs, ({ topicId }) => topicId)
-  const warnings = unnamed.map(({ name }) => `A topic has lost its name and its configs, and is now called ${name}.`)
+  const warnings = unnamed.map(({ name }): ArchiveReason => ({ _tag: "topic-unnamed", topic: name }))
   const topics = [...catalog.state.topics, ...unnamed].map((topic) => {
     const own = byTopic.get(topic.topicId) ?? []
     for (const { partition, extents } of own)
       for (const { firstOffset, lastOffset } of extents.filter(isGap).flatMap(({ aborted = [] }) => aborted))
-        warnings.push(
-          `The outcome of a transaction is lost, so its records among the offsets ${firstOffset} to ${lastOffset - 1} of ${topic.name}-${partition} are left out.`
-        )
+        warnings.push({
+          _tag: "transaction-outcome-lost",
+          topic: topic.name,
+          partition,
+          firstOffset,
+          lastOffset: lastOffset - 1
+        })
     return { ...topic, partitions: own.reduce((most, log) => Math.max(most, log.partition + 1), topic.partitions) }
   })
   catalog.apply({ name: "", state: { ...catalog.state, topics }, logs, packsFrom: catalog.packsFrom })
@@ -60,11 +60,10 @@ const loadAcrossGaps = Effect.fnUntraced(function* (
   last: EntryName
 ): Effect.fn.Return<PointCatalog | undefined, ArchiveError | StoreError> {
   const catalog = new Catalog()
-  const lost: Array<string> = []
+  const lost: Array<{ first: number; last: number }> = []
   let reached = 0
   const loseBefore = (sequence: number): void => {
-    if (sequence === reached + 2) lost.push(`entry ${reached + 1}`)
-    else if (sequence > reached + 2) lost.push(`entries ${reached + 1} to ${sequence - 1}`)
+    if (sequence > reached + 1) lost.push({ first: reached + 1, last: sequence - 1 })
   }
   const apply = (folder: "journal" | "checkpoints", name: EntryName) =>
     Effect.map(ifIntact(readEntry(store, timeline, folder, name)), (entry) => {
@@ -82,7 +81,8 @@ const loadAcrossGaps = Effect.fnUntraced(function* (
     if (name.sequence > reached && name.id === (continued.get(name.sequence) ?? name.id)) yield* apply("journal", name)
   loseBefore(last.sequence + 1)
   if (catalog.isEmpty) return undefined
-  return { catalog, warnings: [...(lost.length > 0 ? [lostEntryWarning(lost.join(", "))] : []), ...fillGaps(catalog)] }
+  const skipped: ReadonlyArray<ArchiveReason> = lost.length > 0 ? [{ _tag: "entries-skipped", entries: lost }] : []
+  return { catalog, ...warned([...skipped, ...fillGaps(catalog)]) }
 })
 
 export const loadPoint = Effect.fnUntraced(function* (
@@ -92,7 +92,7 @@ export const loadPoint = Effect.fnUntraced(function* (
   skipsDamaged = false
 ): Effect.fn.Return<PointCatalog, ArchiveError | StoreError> {
   const whole = yield* Effect.result(loadCatalog(store, timeline, name))
-  if (whole._tag === "Success") return { catalog: whole.success.catalog, warnings: [] }
+  if (whole._tag === "Success") return { catalog: whole.success.catalog, ...warned([]) }
   const rest = whole.failure.reason === "damaged" ? yield* loadAcrossGaps(store, timeline, name) : undefined
   if (rest === undefined) return yield* whole.failure
   if (skipsDamaged) return rest

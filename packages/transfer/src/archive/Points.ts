@@ -14,10 +14,19 @@ import type { Notice } from "@chronik-effect/core/archive/Notices.ts"
 import { isRival } from "@chronik-effect/core/archive/OpeningPlan.ts"
 import { Clock, DateTime, Effect } from "effect"
 import type { ObjectStore, StoreError } from "../objects/ObjectStore.ts"
+import {
+  type ArchiveReason,
+  PARTIAL_RISK,
+  reasonsOf,
+  SKIP_FLAG,
+  TIMELINE_FLAG,
+  type Warned,
+  warned
+} from "./ArchiveReason.ts"
 import { ArchiveError, damaged } from "./Documents.ts"
 import { type History, readHistory } from "./History.ts"
 import { forEachObject, ifIntact, listEntries, listEntryCopies, loadCatalog, readTimelines } from "./Journal.ts"
-import { loadPoint, lostEntryWarning, SKIP_FLAG } from "./LostEntries.ts"
+import { loadPoint } from "./LostEntries.ts"
 import type { FoundTimeline } from "./TimelineDocuments.ts"
 import { readNotices, retireAdvice } from "./TimelineFacts.ts"
 
@@ -30,12 +39,11 @@ export interface PointRequest {
   readonly skipsDamaged?: boolean | undefined
 }
 
-export interface ChosenPoint {
+export interface ChosenPoint extends Warned {
   /** The timeline's id. */
   readonly timeline: string
   readonly name: EntryName
   readonly catalog: Catalog
-  readonly warnings: ReadonlyArray<string>
 }
 
 export interface TimelineHistory extends FoundTimeline, History {
@@ -45,7 +53,7 @@ export interface TimelineHistory extends FoundTimeline, History {
 type Timelines = ReadonlyArray<TimelineHistory>
 
 const TIME_FLAG = "--at (for serve, --restore-at)"
-const TIMELINE_FLAG = "--timeline (for serve, --restore-timeline)"
+
 const WARNINGS_MAX = 20
 const NEWEST = Number.POSITIVE_INFINITY
 
@@ -165,15 +173,13 @@ const endsBeforePack = Effect.fnUntraced(function* (
 const missingAfter = Effect.fnUntraced(function* (
   store: ObjectStore,
   { id, head }: TimelineHistory,
-  warnings: Array<string>
+  warnings: Array<ArchiveReason>
 ): Effect.fn.Return<number | undefined, StoreError> {
   const next = (head?.sequence ?? 0) + 1
   if (!(yield* endsBeforePack(store, id, next, next))) return undefined
   if (yield* endsBeforePack(store, id, next, next + 1)) return next
   if ((yield* listEntryCopies(store, spareOf(id), "journal", next - 1)).length === 0)
-    warnings.push(
-      `Records were uploaded after this point. Either that upload has not finished, or entry ${next} is lost.`
-    )
+    warnings.push({ _tag: "later-upload", entry: next })
   return undefined
 })
 
@@ -191,32 +197,38 @@ const lostSuccessor = Effect.fnUntraced(function* (
   return activeNotices(found).find(({ kind, by }) => kind === "replaced" && isLost(by))?.by
 })
 
-const behindWarnings = (catalog: Catalog): ReadonlyArray<string> => {
+const behindWarnings = (catalog: Catalog): ReadonlyArray<ArchiveReason> => {
   const names = new Map(catalog.state.topics.map(({ topicId, name }) => [topicId, name]))
-  const all = catalog.logs.flatMap(({ topicId, partition, behindSinceMs: ms }) => {
+  const all = catalog.logs.flatMap(({ topicId, partition, behindSinceMs: ms }): ReadonlyArray<ArchiveReason> => {
     if (ms === undefined) return []
-    const loss = ms === 0 ? "some or all of its records" : `the records after ${timeText(ms)}`
-    return [`Partition ${partition} of ${names.get(topicId)} could not be archived, so this point may lack ${loss}.`]
+    return [
+      {
+        _tag: "partition-behind",
+        topic: names.get(topicId) ?? topicId,
+        partition,
+        since: ms === 0 ? null : timeText(ms)
+      }
+    ]
   })
   const more = all.length - WARNINGS_MAX
-  return more > 1 ? [...all.slice(0, WARNINGS_MAX), `${more} more partitions are behind.`] : all
+  return more > 1 ? [...all.slice(0, WARNINGS_MAX), { _tag: "more-partitions-behind", count: more }] : all
 }
 
 /** Earlier releases let operators delete an old timeline, or copy only the newest one. */
-const absentTimelineWarnings = ({ logs }: Catalog, all: Timelines): ReadonlyArray<string> => {
-  const isAbsent = (id: string | undefined): boolean => id !== undefined && !all.some((one) => one.id === id)
+const absentTimelineWarnings = ({ logs }: Catalog, all: Timelines): ReadonlyArray<ArchiveReason> => {
+  const isAbsent = (id: string | undefined): id is string => id !== undefined && !all.some((one) => one.id === id)
   if (!all.some(({ parent }) => isAbsent(parent))) return []
   const absent = new Set(logs.flatMap(({ extents }) => extents.map(({ timeline }) => timeline).filter(isAbsent)))
-  return [...absent].map(
-    (id) =>
-      `This point shares objects with timeline ${id}, which the archive lacks. Put ${id}/ and ${TIMELINES}${id} back, or use a copy of the whole prefix.`
-  )
+  return [...absent].map((id) => ({ _tag: "timeline-absent", timeline: id }))
 }
 
 const chooseTimeline = Effect.fnUntraced(function* (
   store: ObjectStore,
   { atMs = NEWEST, timeline }: PointRequest
-): Effect.fn.Return<{ found: TimelineHistory; all: Timelines; warnings: Array<string> }, ArchiveError | StoreError> {
+): Effect.fn.Return<
+  { found: TimelineHistory; all: Timelines; warnings: Array<ArchiveReason> },
+  ArchiveError | StoreError
+> {
   const all = yield* readHistories(store, atMs)
   const usable = all.map((one) => (isGivenUp(one) ? withoutPoints(one) : one))
   const named =
@@ -258,17 +270,25 @@ const chooseTimeline = Effect.fnUntraced(function* (
     .filter((one) => !isGivenUp(one))
     .filter(({ chosen, first }) => chosen === undefined && (first?.timeMs ?? sinceMs + 1) <= atMs)
     .filter(({ parent, head }) => parent === found.id || (head?.timeMs ?? 0) > sinceMs)
-    .map((one) => {
-      const advice = mayHavePoint(one) ? "" : ` ${retireAdvice(store, one.id)}`
-      return `The later timeline ${one.id} had no point yet, so nothing that its cluster wrote is included.${advice}`
-    })
+    .map(
+      (one): ArchiveReason => ({
+        _tag: "later-timeline-empty",
+        timeline: one.id,
+        advice: mayHavePoint(one) ? undefined : retireAdvice(store, one.id)
+      })
+    )
   for (const one of timeline === undefined ? all : [])
     if (stateOf(one) === "retired" && (one.chosen?.timeMs ?? 0) > sinceMs)
-      warnings.push(`Timeline ${one.id} has a later point, but is retired. To use it, set ${TIMELINE_FLAG}.`)
+      warnings.push({ _tag: "later-timeline-retired", timeline: one.id })
   for (const { id, isUnreadable } of all)
-    if (isUnreadable) warnings.push(damaged(store, TIMELINES + id, "has no intact copy").message)
+    if (isUnreadable)
+      warnings.push({
+        _tag: "object-damaged",
+        key: TIMELINES + id,
+        detail: damaged(store, TIMELINES + id, "has no intact copy").message
+      })
   if (found.note !== undefined && named.some((one) => one.id === found.parent && !isGivenUp(one)))
-    warnings.push(`Timeline ${found.id} is used instead of ${found.parent}, which it continues. ${found.note}`)
+    warnings.push({ _tag: "parent-timeline-replaced", timeline: found.id, parent: found.parent, detail: found.note })
   return { found, all, warnings }
 })
 
@@ -287,24 +307,23 @@ export const choosePoint: (
         : ""
       return yield* damaged(store, keyOf(timeline, "journal"), `lacks entry ${missing}${advice}`)
     }
-    if (missing !== undefined) warnings.push(lostEntryWarning(`entry ${missing}`))
+    if (missing !== undefined) warnings.push({ _tag: "entries-skipped", entries: [{ first: missing, last: missing }] })
     const time = timeText(name.timeMs)
     if (name.kind === "partial") {
-      const risk = "may contain part of a transaction, because some partitions could not be archived"
       const other = consistent ? `, or to ${timeText(consistent.timeMs)} for the last consistent point` : ""
       if (atMs !== name.timeMs)
-        return yield* rejected(store, `has a point that ${risk}. Set ${TIME_FLAG} to ${time} to accept it${other}.`)
-      warnings.push(`The point of ${time} ${risk}.`)
+        return yield* rejected(
+          store,
+          `has a point that ${PARTIAL_RISK}. Set ${TIME_FLAG} to ${time} to accept it${other}.`
+        )
+      warnings.push({ _tag: "point-partial", time })
     }
-    const { catalog, warnings: skipped } = yield* Effect.mapError(
-      loadPoint(store, timeline, name, skipsDamaged),
-      (error) => {
-        const message = `${error.message} The point of ${time} cannot be read. Try an earlier time with ${TIME_FLAG}.`
-        return error.reason === "damaged" ? new ArchiveError({ reason: "damaged", message }) : error
-      }
-    )
+    const { catalog, ...skipped } = yield* Effect.mapError(loadPoint(store, timeline, name, skipsDamaged), (error) => {
+      const message = `${error.message} The point of ${time} cannot be read. Try an earlier time with ${TIME_FLAG}.`
+      return error.reason === "damaged" ? new ArchiveError({ reason: "damaged", message }) : error
+    })
     warnings.push(...absentTimelineWarnings(catalog, all))
-    return { timeline, name, catalog, warnings: [...warnings, ...skipped, ...behindWarnings(catalog)] }
+    return { timeline, name, catalog, ...warned([...warnings, ...reasonsOf(skipped), ...behindWarnings(catalog)]) }
   },
   // The sweeper may have deleted an object between its listing and its use.
   (choose) => Effect.retry(choose, { times: 2, while: ({ reason }) => reason === "damaged" })

@@ -1,15 +1,17 @@
-/** What a verification has found: messages for the operator, and a report for the cluster. */
+/** What a verification has found: reasons for the operator, and a report for the cluster. */
 import { KnownDamage } from "@chronik-effect/core/archive/KnownDamage.ts"
-import { Effect } from "effect"
+import { Effect, Equal } from "effect"
+import { findingsOf } from "../errors/Findings.ts"
 import type { ObjectStore, StoreError } from "../objects/ObjectStore.ts"
+import { type ArchiveFinding, type ArchiveReason, archiveText, type Damage, type Offsets } from "./ArchiveReason.ts"
 import { type Copies, checkCopies } from "./Copies.ts"
 import type { ArchiveError } from "./Documents.ts"
 
-const MESSAGES_MAX = 100
+const FOUND_MAX = 100
 const DOCUMENTS_MAX = 10_000
 
 export class Problems {
-  readonly messages = new Set<string>()
+  readonly found: Array<Damage> = []
   readonly damage: KnownDamage = new KnownDamage()
   /** The documents with a bad copy. */
   readonly documents = new Set<string>()
@@ -18,15 +20,26 @@ export class Problems {
   /** The newest format of any document. */
   format = 0
 
-  /** Leaves out a message that only repeats the start of another. */
-  note(message: string): void {
-    if (this.messages.size < MESSAGES_MAX && ![...this.messages].some((known) => known.startsWith(message)))
-      this.messages.add(message)
+  /** Leaves out what adds nothing to a known damage. */
+  note(damage: Damage): void {
+    const covers = (known: Damage): boolean =>
+      known.key === damage.key &&
+      known.detail === damage.detail &&
+      (damage.affects === undefined || Equal.equals(known.affects, damage.affects))
+    if (this.found.length < FOUND_MAX && !this.found.some(covers)) this.found.push(damage)
   }
 
-  add({ messages, documents, unfinished, format }: Problems): void {
+  get findings(): ReadonlyArray<ArchiveFinding> {
+    return findingsOf<ArchiveReason>(
+      "problem",
+      this.found.map((one) => ({ _tag: "object-damaged", ...one })),
+      archiveText
+    )
+  }
+
+  add({ found, documents, unfinished, format }: Problems): void {
     for (const key of unfinished) if (this.unfinished.size < DOCUMENTS_MAX) this.unfinished.add(key)
-    for (const message of messages) this.note(message)
+    for (const damage of found) this.note(damage)
     for (const key of documents) if (this.documents.size < DOCUMENTS_MAX) this.documents.add(key)
     this.format = Math.max(this.format, format)
   }
@@ -34,18 +47,20 @@ export class Problems {
   /** Records damage and continues. A store that does not respond says nothing about the archive, so that still fails. */
   noting<A>(
     check: Effect.Effect<A, ArchiveError | StoreError>,
-    detail = ""
+    affects?: Offsets
   ): Effect.Effect<A | undefined, ArchiveError | StoreError> {
     return Effect.catch(check, (error) =>
-      error.reason === "damaged" ? Effect.sync(() => void this.note(error.message + detail)) : Effect.fail(error)
+      error.reason === "damaged"
+        ? Effect.sync(() => void this.note({ key: error.key ?? "", detail: error.message, affects }))
+        : Effect.fail(error)
     )
   }
 
-  /** Checks both copies. `loss` says what it means if neither is intact. `mayLack` has the copies that need not exist. */
+  /** Checks both copies. `affects` says what is lost if neither is intact. `mayLack` has the copies that need not exist. */
   checkDocument(
     store: ObjectStore,
     key: string,
-    loss = "",
+    affects?: Offsets,
     mayLack: ReadonlyArray<string> = []
   ): Effect.Effect<Copies["intact"], ArchiveError | StoreError> {
     return Effect.map(checkCopies(store, key), ({ intact, bad }) => {
@@ -53,7 +68,7 @@ export class Problems {
       this.format = Math.max(this.format, intact?.format ?? 0)
       if (intact !== undefined && copy?.isMissing && mayLack.includes(copy.key)) this.unfinished.add(copy.key)
       else if (copy !== undefined) {
-        this.note(copy.message + (intact ? " Its other copy is intact." : loss))
+        this.note({ key: copy.key, detail: copy.message, ...(intact ? { hasIntactCopy: true } : { affects }) })
         if (this.documents.size < DOCUMENTS_MAX) this.documents.add(key)
       }
       return intact

@@ -8,9 +8,10 @@ import { type DamageReport, KnownDamage, rangeOf } from "@chronik-effect/core/ar
 import { packKey, pageKeys, TIMELINES } from "@chronik-effect/core/archive/Names.ts"
 import * as RecordBatch from "@chronik-effect/core/record/RecordBatch.ts"
 import { Effect } from "effect"
+import { textsOf } from "../errors/Findings.ts"
 import type { ObjectStore, StoreError } from "../objects/ObjectStore.ts"
+import { type ArchiveReason, type Offsets, reasonsOf, warned } from "./ArchiveReason.ts"
 import { listReports, readReports, writeReport } from "./DamageReports.ts"
-import { listText } from "./DamageText.ts"
 import { ArchiveError, checkExtent, damaged, getExisting } from "./Documents.ts"
 import { readStart } from "./History.ts"
 import { readPageCopy } from "./PageStore.ts"
@@ -57,8 +58,12 @@ const verifyPoint = Effect.fnUntraced(function* (
   const names = new Map(catalog.state.topics.map(({ topicId, name }) => [topicId, name]))
   const totals = { bytes: catalog.logs.reduce((sum, { extents }) => sum + bytesOf(extents), 0), batches: 0 }
   progress?.start("Verifying records", totals.bytes)
-  const lossOf = ({ log, extent }: Use): string =>
-    ` This affects offsets ${extent.baseOffset} to ${extent.endOffset - 1} of ${names.get(log.topicId)}-${log.partition}.`
+  const lossOf = ({ log, extent: { baseOffset, endOffset } }: Use): Offsets => ({
+    topic: names.get(log.topicId) ?? log.topicId,
+    partition: log.partition,
+    baseOffset,
+    endOffset
+  })
   const verifyPage = Effect.fnUntraced(function* (use: Use) {
     const [key] = pageKeys(timeline, use.extent)
     const intact = yield* problems.checkDocument(store, key, lossOf(use))
@@ -92,13 +97,8 @@ const verifyPoint = Effect.fnUntraced(function* (
   return totals
 })
 
-const unfinishedWarning = ({ unfinished }: Problems): ReadonlyArray<string> =>
-  unfinished.size === 0
-    ? []
-    : [
-        `These copies are missing, as after an interrupted write or sweep: ${listText([...unfinished])}. Their other ` +
-          "copies are intact, and a running cluster completes or deletes them."
-      ]
+const unfinishedWarning = ({ unfinished }: Problems): ReadonlyArray<ArchiveReason> =>
+  unfinished.size === 0 ? [] : [{ _tag: "copies-unfinished", keys: [...unfinished] }]
 
 export const verifyArchive = Effect.fnUntraced(function* (
   store: ObjectStore,
@@ -110,18 +110,19 @@ export const verifyArchive = Effect.fnUntraced(function* (
     const problems = new Problems()
     const totals = yield* verifyPoint(store, point, problems, progress)
     const isPointIntact = problems.damage.isEmpty
-    const oldest = problems.messages.size === 0 ? undefined : (yield* readStart(store, point.timeline)).base
+    const oldest = problems.found.length === 0 ? undefined : (yield* readStart(store, point.timeline)).base
     if (point.name.sequence < (oldest?.sequence ?? 0)) continue
     yield* verifyJournal(store, point.timeline, problems, progress)
     yield* problems.checkDocument(store, TIMELINES + point.timeline)
     const report = { ranges: problems.damage.ranges, documents: [...problems.documents] }
-    const warnings = [...point.warnings, ...unfinishedWarning(problems)]
+    const { warnings, findings } = warned([...reasonsOf(point), ...unfinishedWarning(problems)])
     return {
       ...point,
       ...totals,
       warnings,
       isPointIntact,
-      problems: [...problems.messages],
+      problems: textsOf(problems.findings),
+      findings: [...problems.findings, ...findings],
       report,
       format: problems.format
     }

@@ -80,7 +80,7 @@ class JournalPart {
       ...(folder === "checkpoints" || name.sequence > this.#ends.committed ? [key] : []),
       ...(name.sequence < this.#ends.swept ? [spareKey(key)] : [])
     ]
-    return Effect.flatMap(this.problems.checkDocument(this.#store, key, "", mayLack), (intact) => {
+    return Effect.flatMap(this.problems.checkDocument(this.#store, key, undefined, mayLack), (intact) => {
       if (intact === undefined) return Effect.undefined
       const downloaded = { ...this.#store, get: () => Effect.succeed(intact.bytes) }
       return this.problems.noting(readEntryCopy(downloaded, this.#timeline, folder, name))
@@ -109,7 +109,7 @@ class JournalPart {
   }
 
   #note(key: string, problem: string): void {
-    this.problems.note(damaged(this.#store, key, problem).message)
+    this.problems.note({ key, detail: damaged(this.#store, key, problem).message })
   }
 }
 
@@ -138,7 +138,7 @@ export const verifyJournal = Effect.fnUntraced(function* (
     for (const name of start.checkpoints.filter(({ sequence }) => sequence > done && sequence <= last))
       yield* part.read("checkpoints", name)
     const before = start
-    if (part.problems.messages.size > 0) start = yield* readOldest(store, timeline)
+    if (part.problems.found.length > 0) start = yield* readOldest(store, timeline)
     // If the sweeper has deleted something meanwhile, check what it has left.
     if (
       start.swept !== before.swept ||

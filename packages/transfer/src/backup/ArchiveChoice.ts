@@ -5,6 +5,7 @@ import * as Effect from "effect/Effect"
 import type { ArchiveError } from "../archive/Documents.ts"
 import { choosePoint, type PointRequest } from "../archive/Points.ts"
 import { TransferError } from "../errors/TransferError.ts"
+import { type CopyReason, copyText, partialTopicText, warnOf } from "../import/CopyReason.ts"
 import { findDeletedTopics } from "../import/DeletedTopics.ts"
 import type { Point } from "../import/Point.ts"
 import { pointOfSource, type Target } from "../import/RestoreLogs.ts"
@@ -33,28 +34,25 @@ export const chooseTopics = Effect.fnUntraced(function* (
   const request = begun
     ? { ...options, atMs: begun.name.timeMs, timeline: options.timeline ?? begun.timeline }
     : options
-  if (begun !== undefined)
-    progress.warn(`Resuming the restore of ${unfinished} as of ${timeOf(begun)}. To start over, delete the topic.`)
+  if (begun !== undefined) warnOf(progress, { _tag: "restore-resumed", topic: unfinished, time: timeOf(begun) })
   const point = yield* choosePoint(store, request)
-  for (const warning of point.warnings) progress.warn(warning)
+  for (const { message, reason } of point.findings) progress.warn(message, reason)
   const all = point.catalog.state.topics.filter(({ internal }) => !internal)
   const complete = new Map(
     all.filter(({ configs }) => !isRestoreSource(configs[IMPORT_SOURCE])).map((topic) => [topic.name, topic])
   )
   const lacks = (name: string): string =>
     all.some((topic) => topic.name === name)
-      ? `The archive has only part of topic ${name} as of ${timeOf(point)}, because the topic was being restored.`
+      ? partialTopicText({ topic: name, time: timeOf(point) })
       : `The archive has no topic ${name} as of ${timeOf(point)}.`
   const targetOf = (topic: Target["topic"], name: string): Target => {
     const { [IMPORT_SOURCE]: mark, ...configs } = topic.configs
-    if (mirrorPhase(mark))
-      progress.warn(
-        `Topic ${topic.name} was mirrored as of ${timeOf(point)}, and may lack records of its source. It is restored as a writable topic.`
-      )
+    if (mirrorPhase(mark)) warnOf(progress, { _tag: "topic-was-mirrored", topic: topic.name, time: timeOf(point) })
     return { topic: { ...topic, configs }, name }
   }
   if (options.topics.size === 0) {
-    for (const { name } of all) if (!complete.has(name)) progress.warn(`${lacks(name)} It is left out.`)
+    for (const { name } of all)
+      if (!complete.has(name)) warnOf(progress, { _tag: "topic-partial", topic: name, time: timeOf(point) })
     return { point, targets: Array.from(complete, ([name, topic]) => targetOf(topic, name)) }
   }
   const deleted = yield* findDeletedTopics(store, point, [...options.topics.keys()])
@@ -66,15 +64,15 @@ export const chooseTopics = Effect.fnUntraced(function* (
       const advice = earlier ?? "Check the name, or choose another time with --at. Internal topics cannot be restored."
       return yield* Effect.fail(new TransferError(`${lacks(saved)} ${advice}`))
     }
-    if (earlier !== undefined) {
-      const doubt = `Topic ${saved} was deleted and created again. ${earlier}`
+    if (last !== undefined) {
+      const doubt: CopyReason = { _tag: "topic-recreated", topic: saved, earlierTime: timeOf({ name: last }) }
       if (request.atMs === undefined)
-        return yield* Effect.fail(new TransferError(`${doubt} For the new topic, use --at ${timeOf(point)}.`))
-      progress.warn(doubt)
+        return yield* Effect.fail(new TransferError(`${copyText(doubt)} For the new topic, use --at ${timeOf(point)}.`))
+      warnOf(progress, doubt)
     }
     const logs = point.catalog.logs.filter(({ topicId }) => topicId === topic.topicId)
     if (logs.every(({ extents }) => extents.length === 0))
-      progress.warn(`Topic ${saved} has no records as of ${timeOf(point)}. For deleted records, use an earlier --at.`)
+      warnOf(progress, { _tag: "topic-empty", topic: saved, time: timeOf(point) })
     targets.push(targetOf(topic, name))
   }
   return { point, targets }

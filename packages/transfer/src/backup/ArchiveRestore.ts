@@ -19,6 +19,7 @@ import type { ArchiveError } from "../archive/Documents.ts"
 import { preparing } from "../compatibility/RestoreSource.ts"
 import { TransferError } from "../errors/TransferError.ts"
 import { readGroups } from "../import/ArchivedGroups.ts"
+import { warnOf } from "../import/CopyReason.ts"
 import { importedEnd, requestImport } from "../import/Importer.ts"
 import { importSources, setImportSources } from "../import/ImportState.ts"
 import { Losses, type LostOffsets } from "../import/Losses.ts"
@@ -26,7 +27,7 @@ import type { Point } from "../import/Point.ts"
 import { logsOf, pointOfSource, restoreLogs, sourceOf, type Target } from "../import/RestoreLogs.ts"
 import type { ObjectStore, StoreError } from "../objects/ObjectStore.ts"
 import { type ArchiveOptions, type Choice, chooseTopics, timeOf } from "./ArchiveChoice.ts"
-import { omittedJobTopics } from "./BackupPlan.ts"
+import { omittedCompanions } from "./BackupPlan.ts"
 import { keepWaitingJobs } from "./KeptJobs.ts"
 import type { Progress } from "./Progress.ts"
 import { planGroups, type SavedGroups } from "./Restore.ts"
@@ -71,7 +72,7 @@ export const restoreFromArchive = Effect.fnUntraced(function* (
     plans.push(yield* planConfigs(client, saved, found, destination, options, progress))
   }
   const begun = new Set(plans.filter(isBegun).map(({ name }) => name))
-  const warn = (message: string): void => progress.warn(message)
+  const { warn } = progress
   const losses = new Losses(store, point, { skips: options.skipsDamaged === true, flag: "--skip-damaged", warn })
   const saved = yield* groupsOf(store, choice, options, progress, losses)
   const restoreGroups = yield* planGroups(client, saved, begun, options, progress)
@@ -181,7 +182,7 @@ const prepare = Effect.fnUntraced(function* (
   const leftover = (isBegun(plan) ? [] : yield* Admin.topicConfigs(client, name))
     .filter((one) => one.source === ConfigSource.TOPIC && one.name !== IMPORT_SOURCE && !(one.name in configs))
     .map((one) => ({ _tag: "Unset", name: one.name }) as const)
-  for (const one of leftover) progress.warn(`Topic ${name} loses its ${one.name}, which the archived topic lacks.`)
+  for (const one of leftover) warnOf(progress, { _tag: "config-removed", topic: name, config: one.name })
   yield* alterConfigs(client, { kind: "topic", name }, [...setting(configs), ...leftover])
 })
 
@@ -198,10 +199,7 @@ const groupsOf = Effect.fnUntraced(function* (
   const configs = new Map(catalog.state.groupConfigs.map(({ name, configs }) => [name, configs]))
   const shareIds = new Set(all.filter(({ isShare }) => isShare).map(({ group }) => group))
   const shareGroups = Array.from(shareIds, (group) => ({ group, configs: configs.get(group) ?? {} }))
-  const omitted = omittedJobTopics(catalog.state.topics, new Set(names.keys()), { offsets, shareGroups }).join(" ")
-  if (omitted !== "")
-    progress.warn(
-      `The job queue's delayed jobs and retries, or its dead letters, are left out. To restore them, use ${omitted}.`
-    )
+  const omitted = omittedCompanions(catalog.state.topics, new Set(names.keys()), { offsets, shareGroups })
+  if (omitted.length > 0) warnOf(progress, { _tag: "queue-topics-not-restored", topics: omitted })
   return { offsets: offsets.map((one) => ({ ...one, topic: names.get(one.topic)! })), shareGroups }
 })

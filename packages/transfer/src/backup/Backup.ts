@@ -20,6 +20,7 @@ import { FileSystem } from "effect/FileSystem"
 import * as Scope from "effect/Scope"
 import { orFileError } from "../errors/FileErrors.ts"
 import { TransferError } from "../errors/TransferError.ts"
+import { warnOf } from "../import/CopyReason.ts"
 import { planBackup } from "./BackupPlan.ts"
 import { type BatchFile, openBatchFile } from "./BatchFile.ts"
 import { isBucket, useStore } from "./Bucket.ts"
@@ -149,7 +150,7 @@ const planOrResume = Effect.fnUntraced(function* (
   const ids = new Map(current.topics.map(({ name, topicId }) => [name, topicId]))
   const deleted = unfinished.topics.find(({ name, topicId }) => ids.get(name) !== topicId)
   if (deleted !== undefined) return yield* cannotResume(`topic ${deleted.name} has been deleted since it started`)
-  progress.warn(`Resuming the backup that started at ${unfinished.startedAt}. It does not include newer records.`)
+  warnOf(progress, { _tag: "backup-resumed", startedAt: unfinished.startedAt })
   return unfinished
 })
 
@@ -280,8 +281,6 @@ const skipDeleted = Effect.fnUntraced(function* (
   const next = Math.min(endOffset, yield* Admin.listOffset(client, topic, partition, Admin.EARLIEST))
   if (next <= offset) return yield* error
   if (waitingFrom !== undefined) return next <= waitingFrom ? next : yield* jobsMissed(topic)
-  progress.warn(
-    `The cluster deleted offsets ${offset} to ${next - 1} of ${topic}-${partition} before they were copied.`
-  )
+  warnOf(progress, { _tag: "records-deleted", topic, partition, firstOffset: offset, lastOffset: next - 1 })
   return next
 })

@@ -22,6 +22,7 @@ import { rangesOf } from "@chronik-effect/queue/topics/Pages.ts"
 import * as Effect from "effect/Effect"
 import * as Schedule from "effect/Schedule"
 import { TransferError } from "../errors/TransferError.ts"
+import { type CopyReason, copyText, warnOf } from "../import/CopyReason.ts"
 import { importSources } from "../import/ImportState.ts"
 import { BATCH_READ } from "./FetchBatches.ts"
 import type { Manifest, SavedPartition, SavedTopic } from "./Manifest.ts"
@@ -60,12 +61,12 @@ export const planBackup = Effect.fnUntraced(function* (
   const sources = yield* importSources(client, selected)
   for (const [name, source] of sources) {
     if (!isRestoreSource(source)) {
-      progress.warn(`Topic ${name} is mirrored. The backup has only the records that were copied so far.`)
+      warnOf(progress, { _tag: "topic-mirrored", topic: name })
       continue
     }
-    const problem = `Topic ${name} cannot be backed up, because its restore is unfinished.`
-    if (selection.length > 0) return yield* Effect.fail(new TransferError(problem))
-    progress.warn(problem)
+    const reason: CopyReason = { _tag: "restore-unfinished", topic: name }
+    if (selection.length > 0) return yield* Effect.fail(new TransferError(copyText(reason)))
+    warnOf(progress, reason)
   }
   const chosen = selected.filter(({ name }) => !isRestoreSource(sources.get(name!)))
   chosen.sort((a, b) => urgencyOf(b) - urgencyOf(a))
@@ -95,10 +96,7 @@ export const planBackup = Effect.fnUntraced(function* (
   if (selection.length === 0) topics.unshift(...(yield* Effect.forEach(created, plan)))
   const companions = omittedCompanions([...all, ...created], new Set(topics.map(({ name }) => name)), groups)
   const omitted = yield* Effect.filter(companions, (name) => mayHoldJobs(client, name))
-  if (omitted.length > 0)
-    progress.warn(
-      `The backup lacks the job queue's delayed jobs and retries, or its dead letters. To include them, add --topic ${omitted.join(" --topic ")}.`
-    )
+  if (omitted.length > 0) warnOf(progress, { _tag: "queue-topics-not-backed-up", topics: omitted })
   return { complete: false, startedAt, clusterId, selection, withGroups, topics, ...groups }
 })
 
@@ -112,7 +110,7 @@ const mayHoldJobs = (client: KafkaClient, name: string): Effect.Effect<boolean> 
       })
 
 /** Returns each topic of the job queue that belongs to the named topics, but is not among them. */
-const omittedCompanions = (
+export const omittedCompanions = (
   all: ReadonlyArray<Pick<TopicMetadata, "name">>,
   names: ReadonlySet<string>,
   { offsets, shareGroups = [] }: Pick<Manifest, "offsets" | "shareGroups">
@@ -126,10 +124,6 @@ const omittedCompanions = (
   return topics.filter((name) => !names.has(name) && owners.get(name)?.some((owner) => names.has(owner)))
 }
 
-/** Returns a flag for each omitted companion. */
-export const omittedJobTopics: typeof omittedCompanions = (all, names, groups) =>
-  omittedCompanions(all, names, groups).map((name) => `--topic ${name}`)
-
 const planGroups = Effect.fnUntraced(function* (
   client: KafkaClient,
   topics: ReadonlySet<string>,
@@ -139,7 +133,7 @@ const planGroups = Effect.fnUntraced(function* (
   const groups = new Map((yield* listGroups(client)).map(({ groupId, groupType }) => [groupId, groupType === "share"]))
   for (const [group, isShare] of groups) {
     if (!isShare || (yield* resolveGroup(client, group, false)).isShare) continue
-    progress.warn(`The backup lacks share group ${group}: it was just deleted, or share groups are disabled.`)
+    warnOf(progress, { _tag: "share-group-missing", group })
     groups.delete(group)
   }
   const byGroup = yield* Effect.forEach(
@@ -208,9 +202,7 @@ const planPartition = Effect.fnUntraced(function* (
   })
   if (endOffset < highWatermark) {
     if (isOfQueue) yield* requireOneWriter(client, topic, partition, endOffset, highWatermark)
-    progress.warn(
-      `${topic}-${partition} has an open transaction. The backup ends before it, at offset ${endOffset} of ${highWatermark}.`
-    )
+    warnOf(progress, { _tag: "open-transaction", topic, partition, endOffset, highWatermark })
   }
   return { startOffset, endOffset }
 })

@@ -5,13 +5,15 @@ import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { keepTopicOf, mayHoldJobsOf } from "@chronik-effect/queue/topics/JobTopics.ts"
 import * as Effect from "effect/Effect"
+import type { Warn } from "../errors/Findings.ts"
+import { warnOf } from "../import/CopyReason.ts"
 import { importSources } from "../import/ImportState.ts"
 
 /** Call this before the topics are created. It does nothing unless the cluster has their wait or retry topics. */
 export const keepWaitingJobs = Effect.fnUntraced(function* (
   client: KafkaClient,
   restored: ReadonlyArray<{ readonly name: string }>,
-  warn: (message: string) => void
+  warn: Warn
 ): Effect.fn.Return<void, ClientError> {
   if (restored.length === 0) return
   const names = new Set(restored.map(({ name }) => name))
@@ -22,12 +24,12 @@ export const keepWaitingJobs = Effect.fnUntraced(function* (
   for (const topic of names) {
     const name = keepTopicOf(topic)
     if (names.has(name) || own.includes(name) || !own.some((one) => mayHoldJobsOf(one, topic))) continue
-    const jobs = `the delayed jobs and retries of ${topic}`
+
     yield* Effect.match(createTopic(client, { name, partitions: 1 }), {
-      onSuccess: () => warn(`Created the empty topic ${name}, which keeps ${jobs}. Delete it after they have run.`),
+      onSuccess: () => warnOf({ warn }, { _tag: "keep-topic-created", topic, keepTopic: name }),
       onFailure: ({ code, message }) => {
         if (code !== ErrorCode.TOPIC_ALREADY_EXISTS)
-          warn(`The job queue may DROP ${jobs}. To keep them, create the topic ${name} now. ${message}`)
+          warnOf({ warn }, { _tag: "keep-topic-missing", topic, keepTopic: name, detail: message })
       }
     })
   }

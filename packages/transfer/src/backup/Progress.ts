@@ -1,9 +1,9 @@
-/** Receives the progress and the warnings of a backup or a restore. */
+import type { Warn } from "../errors/Findings.ts"
 export interface Progress {
   /** Whether writing has started. A failure then leaves work that can be resumed. */
   isResumable: boolean
   /** Starts a phase of `total` units of work. */
   start(phase: string, total: number): void
   advance(units: number): void
-  warn(message: string): void
+  readonly warn: Warn
 }

@@ -19,6 +19,7 @@ import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { isChronik } from "@chronik-effect/queue/topics/TopicSetup.ts"
 import * as Effect from "effect/Effect"
 import { TransferError } from "../errors/TransferError.ts"
+import { warnOf } from "../import/CopyReason.ts"
 import { makePace, UNPACED } from "../import/Pacing.ts"
 import { CONCURRENCY } from "./FetchBatches.ts"
 import { keepWaitingJobs } from "./KeptJobs.ts"
@@ -69,7 +70,7 @@ export const restoreTopics = Effect.fnUntraced(function* (
   const finished = new Set(plans.filter(({ state }) => state === "restored").map(({ name }) => name))
   const restoreGroups = yield* planGroups(client, { offsets, shareGroups }, finished, options, progress)
   const unfinished = plans.filter(({ state }) => state !== "restored")
-  yield* keepWaitingJobs(client, unfinished, (message) => progress.warn(message))
+  yield* keepWaitingJobs(client, unfinished, progress.warn)
   progress.start("Restoring", countRecords(unfinished))
   progress.isResumable = true
   for (const plan of unfinished) yield* writeTopic(client, plan, progress)
@@ -122,7 +123,7 @@ const writeTopic = Effect.fnUntraced(function* (
   const { topicId } = yield* client.atAny(() => client.placement(topic, true))
   const messageBytesMax = Number(plan.configs["max.message.bytes"] ?? Number.POSITIVE_INFINITY)
   const isPaced = hasTier(plan.configs) && (yield* isChronik(client))
-  const pace = isPaced ? makePace(client, { topic, topicId }, (text) => progress.warn(text)) : UNPACED
+  const pace = isPaced ? makePace(client, { topic, topicId }, progress.warn) : UNPACED
   yield* Effect.forEach(
     plan.partitions,
     (saved, partition) =>
@@ -168,7 +169,7 @@ const planGroup = Effect.fnUntraced(function* (
     committed.filter(({ topic }) => finished.has(topic)).map((one) => [`${one.topic}/${one.partition}`, one.offset])
   )
   if (saved.some(({ topic, partition, offset }) => (current.get(`${topic}/${partition}`) ?? offset) !== offset)) {
-    progress.warn(`Group ${group} has committed other offsets since the restore, and keeps them.`)
+    warnOf(progress, { _tag: "group-offsets-kept", group })
   }
   const missing = saved.filter(({ topic, partition }) => !current.has(`${topic}/${partition}`))
   if (missing.length === 0) return missing

@@ -8,6 +8,7 @@ import { readRedriveLog } from "@chronik-effect/queue/letters/RedriveLog.ts"
 import { REDRIVE_PREFIX } from "@chronik-effect/queue/topics/JobTopics.ts"
 import * as Effect from "effect/Effect"
 import type * as Scope from "effect/Scope"
+import { warnOf } from "../import/CopyReason.ts"
 import type { Progress } from "./Progress.ts"
 import type { VerifiedTopic } from "./Verify.ts"
 
@@ -25,9 +26,7 @@ export const restoreMarks = Effect.fnUntraced(function* (
       const original = all.get(saved.topicId)
       if (original === undefined) continue
       if (saved.partitions.some(({ startOffset, endOffset, records }) => records !== endOffset - startOffset)) {
-        progress.warn(
-          `The offsets of ${name} had gaps, so its redriven and discarded jobs may be listed as dead again.`
-        )
+        warnOf(progress, { _tag: "redrive-marks-lost", topic: name })
         continue
       }
       const { topicId } = yield* client.atAny(() => client.placement(name, true))

@@ -8,7 +8,7 @@ import { defaultFactorOf } from "@chronik-effect/client/admin/ClusterGrowth.ts"
 import * as Admin from "@chronik-effect/client/admin/TopicAdmin.ts"
 import type { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
 import type { KafkaClient, TopicMetadata } from "@chronik-effect/client/connection/KafkaClient.ts"
-import { fewReplicasWarning, hasFewReplicas } from "@chronik-effect/client/health/FewReplicas.ts"
+import { hasFewReplicas } from "@chronik-effect/client/health/FewReplicas.ts"
 import { mirrorPhase } from "@chronik-effect/core/config/MirrorSource.ts"
 import { fittedLocalRetention, hasTier, spaceWarning, withoutTier } from "@chronik-effect/core/config/RestoredTier.ts"
 import { TIERED } from "@chronik-effect/core/config/TierConfigs.ts"
@@ -18,6 +18,7 @@ import { REDRIVE_PREFIX } from "@chronik-effect/queue/topics/JobTopics.ts"
 import * as Clock from "effect/Clock"
 import * as Effect from "effect/Effect"
 import { TransferError } from "../errors/TransferError.ts"
+import { warnOf } from "../import/CopyReason.ts"
 import type { Configs } from "../import/TopicRequests.ts"
 import { SET_ON_TOPIC } from "./BackupPlan.ts"
 import { CONCURRENCY } from "./FetchBatches.ts"
@@ -118,16 +119,21 @@ export const planConfigs = Effect.fnUntraced(function* <Topic extends TopicShape
         )
       )
     }
-    progress.warn(`Topic ${name} gets replication factor ${replicationFactor} instead of ${saved.replicationFactor}.`)
+    warnOf(progress, {
+      _tag: "replication-factor-changed",
+      topic: name,
+      replicationFactor,
+      saved: saved.replicationFactor
+    })
   }
   if (existing === undefined && options.replicationFactor === undefined && hasFewReplicas(replicationFactor, brokers))
-    progress.warn(fewReplicasWarning([name], replicationFactor, brokers))
+    warnOf(progress, { _tag: "few-replicas", topic: name, replicationFactor, nodes: brokers })
   const kept = (all: Configs) => Object.fromEntries(Object.entries(all).filter(([key]) => !options.unset.includes(key)))
   // An older release saves the mark of a mirrored topic.
   const { [IMPORT_SOURCE]: _, ...configs } = kept(saved.configs)
   if (Number(configs["min.insync.replicas"]) > replicationFactor && !("min.insync.replicas" in options.configs)) {
     configs["min.insync.replicas"] = String(replicationFactor)
-    progress.warn(`Topic ${name} gets min.insync.replicas=${replicationFactor} to match its replication factor.`)
+    warnOf(progress, { _tag: "min-insync-replicas-lowered", topic: name, replicationFactor })
   }
   const check = (all: Configs) =>
     validate(client, { ...saved, replicationFactor, configs: all }, existing !== undefined)
@@ -141,19 +147,25 @@ export const planConfigs = Effect.fnUntraced(function* <Topic extends TopicShape
   for (const [key, value] of Object.entries(plan.inherited)) {
     if (key in plan.configs || defaults.get(key) === value) continue
     plan.configs[key] = value
-    progress.warn(`Topic ${name} gets ${key}=${value}, which was the default in the source cluster.`)
+    warnOf(progress, { _tag: "source-default-set", topic: name, config: key, value })
   }
   for (const [key, value] of Object.entries(fittedLocalRetention(plan.configs, (key) => defaults.get(key)))) {
     if (key in options.configs) continue
     plan.configs[key] = value
-    progress.warn(`Topic ${name} gets ${key}=${value}, to match its total retention.`)
+    warnOf(progress, { _tag: "local-retention-fitted", topic: name, config: key, value })
   }
   if (hasTier(plan.configs)) yield* check(plan.configs)
   const bytes = saved.partitions.reduce((sum, { bytes = 0 }) => sum + bytes, 0)
   const space = spaceWarning(name, saved.configs, plan.configs, bytes)
-  if (space !== undefined) progress.warn(obstacle === undefined ? space : `${space} ${obstacle}`)
+  if (space !== undefined)
+    warnOf(progress, {
+      _tag: "needs-disk-space",
+      topic: name,
+      bytes,
+      detail: obstacle === undefined ? space : `${space} ${obstacle}`
+    })
   const final = Object.entries(plan.configs).map(([name, value]) => ({ name, value }))
-  yield* checkSizes(client, final, (warning) => progress.warn(`Topic ${name}: ${warning}`))
+  yield* checkSizes(client, final, (detail) => warnOf(progress, { _tag: "size-lowered", topic: name, detail }))
   return plan
 })
 

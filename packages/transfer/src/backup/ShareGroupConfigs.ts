@@ -6,6 +6,7 @@ import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import * as Effect from "effect/Effect"
 import { TransferError } from "../errors/TransferError.ts"
+import { warnOf } from "../import/CopyReason.ts"
 import type { SavedShareGroup } from "./Manifest.ts"
 import type { Progress } from "./Progress.ts"
 
@@ -35,7 +36,7 @@ export const saveShareGroup = (
     Effect.catchIf(
       ({ code }) => code === ErrorCode.GROUP_AUTHORIZATION_FAILED,
       () => {
-        progress.warn(`The backup lacks the configs of share group ${group}. Allow this user DescribeConfigs on it.`)
+        warnOf(progress, { _tag: "group-configs-denied", group })
         return Effect.succeed({})
       }
     ),
@@ -55,7 +56,7 @@ export const restoreShareConfigs = Effect.fnUntraced(function* (
     const value = name === DEAD_LETTER_TOPIC ? (renamed.get(saved) ?? saved) : saved
     if (current[name] === undefined) return [{ _tag: "Set", name, value } as const]
     if (current[name] !== value)
-      progress.warn(`Group ${group} keeps ${name}=${current[name]}. The backup has ${value}.`)
+      warnOf(progress, { _tag: "group-config-kept", group, config: name, value: current[name], saved: value })
     return []
   })
   if (changes.length === 0) return

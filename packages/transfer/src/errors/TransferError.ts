@@ -1,4 +1,6 @@
 /** An expected failure of a backup, a restore or a mirror. Its message says what failed, why, and what to do. */
+
+import type { Reason } from "@chronik-effect/core/model/Reason.ts"
 import * as Data from "effect/Data"
 
 export class TransferError extends Data.TaggedError("TransferError")<{
@@ -6,8 +8,9 @@ export class TransferError extends Data.TaggedError("TransferError")<{
   /** The lines of the message. A line break within one of them is data, such as part of a name. */
   readonly lines: ReadonlyArray<string>
   readonly cause?: unknown
+  readonly reason?: Reason
 }> {
-  constructor(message: string | ReadonlyArray<string>, options?: ErrorOptions) {
+  constructor(message: string | ReadonlyArray<string>, options?: ErrorOptions & { readonly reason?: Reason }) {
     const lines = [message].flat()
     super({ ...options, message: lines.join("\n"), lines })
   }

@@ -9,39 +9,29 @@ import type { Effect } from "effect"
 import { ArchiveError } from "../archive/Documents.ts"
 import { readStart } from "../archive/History.ts"
 import { readNotices } from "../archive/TimelineFacts.ts"
+import type { Warn } from "../errors/Findings.ts"
 import type { ObjectStore, StoreError } from "../objects/ObjectStore.ts"
+import { type CopyReason, copyText, type LostOffsets, lostText } from "./CopyReason.ts"
 import type { Point } from "./Point.ts"
 
-export interface LostOffsets {
-  /** The name in the archive. */
-  readonly topic: string
-  readonly partition: number
-  readonly firstOffset: number
-  readonly lastOffset: number
-}
+export type { LostOffsets }
 
 export interface LossPolicy {
   readonly skips: boolean
   /** The flag that sets `skips`. */
   readonly flag: string
-  readonly warn: (message: string) => void
+  readonly warn: Warn
 }
-
-const lostText = ({ topic, partition, firstOffset, lastOffset }: LostOffsets): string =>
-  `offsets ${firstOffset} to ${lastOffset} of ${topic}-${partition}`
 
 /** Returns a sentence to append to the message that ends a restore. */
 export const lossSummary = (lost: ReadonlyArray<LostOffsets>): string =>
   lost.length === 0 ? "" : ` The archive is damaged, so these are lost: ${lost.map(lostText).join(", ")}.`
 
-const consequenceFor = ({ name, configs }: ArchivedTopic, defaults: ArchivedTopic["configs"]): string => {
-  if (name === "__consumer_offsets")
-    return "A group whose last commit is lost resumes at an earlier commit, or else where auto.offset.reset says. Check the groups before you start their consumers."
-  if (name === SCHEMAS_TOPIC)
-    return "The registry may lack schemas or changes to them, and may assign their ids again. Import the lost schemas with their ids before you register others."
+const consequenceFor = ({ name, configs }: ArchivedTopic, defaults: ArchivedTopic["configs"]): CopyReason => {
+  if (name === "__consumer_offsets") return { _tag: "group-commits-lost" }
+  if (name === SCHEMAS_TOPIC) return { _tag: "schemas-lost" }
   const isCompacted = (configs["cleanup.policy"] ?? defaults["cleanup.policy"])?.includes("compact")
-  const keys = isCompacted ? " The topic is compacted, so a key may have an older value, even if it was deleted." : ""
-  return `If the lost records of ${name} were in a committed transaction, it is restored without them.${keys}`
+  return { _tag: "transactions-incomplete", topic: name, isCompacted: isCompacted === true }
 }
 
 export class Losses {
@@ -98,7 +88,7 @@ export class Losses {
       }))
       .filter(({ firstOffset, lastOffset }) => firstOffset <= lastOffset)
       .map((range) => ({ topic: topic.name, partition, ...range }))
-    if (ranges.length === 0) this.#warn(`${cause} Its records of ${topic.name}-${partition} were recovered.`)
+    if (ranges.length === 0) this.#warn({ _tag: "records-recovered", topic: topic.name, partition, detail: cause })
     if (lost.length === 0) return
     const notices = yield* readNotices(this.#store, timeline)
     if (hasExpired({ notices }) || name.sequence < ((yield* readStart(this.#store, timeline)).base?.sequence ?? 0)) {
@@ -111,12 +101,13 @@ export class Losses {
       return yield* new ArchiveError({ reason: "damaged", message: `${cause} Cannot read ${offsets}. ${advice}` })
     }
     this.#lost.push(...lost)
-    this.#warn(`${cause} Skipped ${offsets}.`)
+    this.#warn({ _tag: "records-skipped", lost, detail: cause })
     this.#warn(consequenceFor(topic, catalog.state.topicDefaults))
   }
 
-  #warn(message: string): void {
-    if (!this.#warned.has(message)) this.#policy.warn(message)
+  #warn(reason: CopyReason): void {
+    const message = copyText(reason)
+    if (!this.#warned.has(message)) this.#policy.warn(message, reason)
     this.#warned.add(message)
   }
 }

@@ -5,6 +5,8 @@ import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.
 import type { ProduceTarget } from "@chronik-effect/client/produce/Produce.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { Effect, Semaphore } from "effect"
+import type { Warn } from "../errors/Findings.ts"
+import { warnOf } from "./CopyReason.ts"
 
 const CHECK_BYTES = 4 * 1024 * 1024
 const PAUSE_MS_MIN = 20
@@ -21,7 +23,7 @@ export const UNPACED: Pace = () => Effect.void
 export const makePace = (
   client: KafkaClient,
   { topic: name, topicId }: Omit<ProduceTarget, "partition">,
-  warn: (message: string) => void
+  warn: Warn
 ): Pace => {
   const ask = client.atEach((at) => PrivateCalls.checkImportBacklog(at, { topic: name, topicId }))
   const turn = Semaphore.makeUnsafe(1)
@@ -31,12 +33,12 @@ export const makePace = (
       const responses = yield* ask
       const busy = responses.find((one) => one.errorCode === ErrorCode.THROTTLING_QUOTA_EXCEEDED)
       if (responses.some((one) => one.errorCode === ErrorCode.CLUSTER_AUTHORIZATION_FAILED)) {
-        warn(`Topic ${name} may fill the disks. To wait for the archive, the restore needs Alter on the cluster.`)
+        warnOf({ warn }, { _tag: "restore-unpaced", topic: name })
         allowedBytes = Number.POSITIVE_INFINITY
       } else if (busy === undefined) allowedBytes = CHECK_BYTES
       else {
         if (waitedMs >= warningMs) {
-          warn(`The restore has to wait: ${busy.errorMessage}`)
+          warnOf({ warn }, { _tag: "restore-waiting", detail: busy.errorMessage })
           warningMs += WARNING_INTERVAL_MS
         }
         const pauseMs = Math.min(PAUSE_MS_MIN + Math.floor(waitedMs / 8), PAUSE_MS_MAX)

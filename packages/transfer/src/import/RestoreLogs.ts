@@ -16,6 +16,7 @@ import { countGarbage } from "@chronik-effect/platform/memory/HeapGarbage.ts"
 import { Effect, Stream } from "effect"
 import { type ArchiveError, damaged } from "../archive/Documents.ts"
 import { sourceOf } from "../compatibility/RestoreSource.ts"
+import type { Warn } from "../errors/Findings.ts"
 import type { ObjectStore, StoreError } from "../objects/ObjectStore.ts"
 import { batchesOf } from "./ArchivedBatches.ts"
 import { type ReadExtent, readExtents } from "./ExtentReader.ts"
@@ -38,7 +39,7 @@ export interface Target {
 export interface RestoreProgress {
   /** The values add up to the size of the archived logs. */
   readonly advance: (bytes: number) => void
-  readonly warn: (message: string) => void
+  readonly warn: Warn
 }
 
 /** Concurrent requests share an fsync. */
@@ -110,7 +111,8 @@ export const restoreLogs = Effect.fnUntraced(function* (
   let pace = UNPACED
   for (const { topic, name, isTiered, firstOffsets } of targets) {
     const { topicId } = yield* client.atAny(() => client.placement(name, true))
-    if (isTiered) pace = makePace(client, { topic: name, topicId }, (message) => progress?.warn(message))
+    if (isTiered)
+      pace = makePace(client, { topic: name, topicId }, (message, reason) => progress?.warn(message, reason))
     for (const log of logsOf(point.catalog, topic)) {
       if (!isContiguous(log)) return yield* damaged(store, `${topic.name}-${log.partition}`, "has a gap")
       const target = { topic: name, topicId, partition: log.partition, source: sourceOf(point, topic) }

@@ -28,7 +28,7 @@ export type ConfigChanges = ReadonlyArray<readonly [name: string, value: string 
 
 export type Configs = Readonly<Record<string, string>>
 
-export type Failures = ReadonlyArray<readonly [topic: string, message: string]>
+export type Failures = ReadonlyArray<readonly [topic: string, error: ClientError]>
 
 export interface NewCopy {
   readonly name: string
@@ -102,7 +102,7 @@ export const createCopies = Effect.fnUntraced(function* (
     )
     for (const { name, errorCode, errorMessage } of response.topics) {
       if (errorCode === ErrorCode.NONE || errorCode === ErrorCode.TOPIC_ALREADY_EXISTS) continue
-      failures.push([name, brokerError(errorCode, `Creating topic ${name} in the target`, errorMessage).message])
+      failures.push([name, brokerError(errorCode, `Creating topic ${name} in the target`, errorMessage)])
     }
   }
   return failures
@@ -126,7 +126,7 @@ export const alterCopies = Effect.fnUntraced(function* (
     const { responses } = yield* client.atController((at) => at.request(IncrementalAlterConfigsApi, { resources }))
     for (const { resourceName: name, errorCode, errorMessage } of responses) {
       if (errorCode === ErrorCode.NONE) continue
-      failures.push([name, brokerError(errorCode, `Configuring topic ${name} in the target`, errorMessage).message])
+      failures.push([name, brokerError(errorCode, `Configuring topic ${name} in the target`, errorMessage)])
     }
   }
   return failures

@@ -1,12 +1,12 @@
 /** `mirror`: independent loops that copy records, verify them, and follow everything else. No failure ends a loop. */
 
 import { type ClientError, clientError } from "@chronik-effect/client/connection/ClientError.ts"
-import { endSentence } from "@chronik-effect/core/text/Sentence.ts"
 import * as Clock from "effect/Clock"
 import * as Effect from "effect/Effect"
 import * as FiberMap from "effect/FiberMap"
 import * as Schema from "effect/Schema"
 import type * as Scope from "effect/Scope"
+import { findingsOf, textsOf } from "../errors/Findings.ts"
 import { makeGroupSync } from "./groups/Groups.ts"
 import { RECORD_PAUSES, type Timing } from "./records/BrokerLoop.ts"
 import { BrokerLoops } from "./records/BrokerLoops.ts"
@@ -17,6 +17,7 @@ import { Troubles } from "./records/Troubles.ts"
 import { pollBounds } from "./source/Bounds.ts"
 import { requireCurrentLeaders } from "./source/StaleBrokers.ts"
 import type { Follower, Mirror, MirroredTopic, Progress, Topics } from "./state/Mirror.ts"
+import { failureOf, type MirrorReason, mirrorText } from "./state/MirrorReason.ts"
 import { movedKey } from "./state/State.ts"
 import { makeTopicSync } from "./topics/Topics.ts"
 
@@ -38,14 +39,7 @@ const CAUGHT_UP_TICKS = 8
 /** Older offsets of the source no longer tell the lag. */
 const STALE_TICKS = 5
 
-type Step = Effect.Effect<ReadonlyArray<string>, ClientError>
-
-const withAdvice = ({ message }: ClientError, nodeId: number): ClientError =>
-  clientError(
-    "timeout",
-    `${endSentence(message)} The partitions and groups of the source's broker ${nodeId} wait for it, while the ` +
-      "others follow. Restore the connection, or stop that broker so that its replicas take over. If it is only slow, raise --timeout."
-  )
+type Step = Effect.Effect<ReadonlyArray<MirrorReason>, ClientError>
 
 class Following {
   readonly copies: Copies
@@ -84,8 +78,8 @@ class Following {
       this.copies.select(this.active)
       const taken = mirrored.find(({ phase }) => phase === "cutover")
       if (taken !== undefined) {
-        const message = `Topic ${taken.name} waits for a cutover. If none is running, run "mirror cutover" again.`
-        troubles.add("cutover", clientError("timeout", message))
+        const reason: MirrorReason = { _tag: "cutover-pending", topic: taken.name }
+        troubles.add("cutover", clientError("timeout", mirrorText(reason)), reason)
       }
       return [...problems, ...(yield* lateWrites(this.#mirror, moved, pollBounds))]
     })
@@ -112,7 +106,10 @@ class Following {
     let copiedAt = this.#ticks()
     const onMissed = (error: ClientError, nodeId?: number): void => {
       copiedAt = Number.NEGATIVE_INFINITY
-      troubles.add(nodeId, nodeId === undefined ? error : withAdvice(error, nodeId))
+      if (nodeId === undefined) return troubles.add(nodeId, error)
+      // Another broker may take over, so any failure gets the patience of a timeout.
+      const reason: MirrorReason = { _tag: "broker-silent", node: nodeId, ...failureOf(error) }
+      troubles.add(nodeId, clientError("timeout", mirrorText(reason)), reason)
     }
     return Effect.map(this.#syncGroups(this.active, this.copies.copiedEnd, onMissed), (problems) => {
       this.#groupsCopiedAt = copiedAt
@@ -151,7 +148,8 @@ class Following {
     }
     const unavailable = partitions - all.filter(isKnown).length
     const rounds = [...this.troubles, ...brokers.all].map(({ problems }) => problems)
-    const problems = [...new Set([...faults.values(), ...rounds.flatMap((found) => found ?? [])])]
+    const findings = findingsOf("problem", [...faults.values(), ...rounds.flatMap((found) => found ?? [])], mirrorText)
+    const problems = textsOf(findings)
     return {
       isCaughtUp: all.every(isDone) && unavailable === 0 && problems.length === 0 && !rounds.includes(undefined),
       topics: mirrored.length,
@@ -163,7 +161,8 @@ class Following {
       lag: sum(lagOf),
       isLagKnown: unavailable === 0,
       unverified: sum(({ verified, start, end }) => Math.max(0, end - Math.max(start, verified))),
-      problems
+      problems,
+      findings
     }
   }
 }

@@ -11,7 +11,9 @@ import { contextOf } from "@chronik-effect/schemas/registry/Subject.ts"
 import * as Effect from "effect/Effect"
 import * as Schedule from "effect/Schedule"
 import * as Schema from "effect/Schema"
-import { nameOf, planImport, type Step } from "./ImportPlan.ts"
+import { findingsOf, type TransferFinding, textsOf } from "../errors/Findings.ts"
+import { planImport, type Step } from "./ImportPlan.ts"
+import { type ImportReason, importText } from "./ImportReason.ts"
 import { CONCURRENTLY, type Inventory, pathOf, readInventory, readSource, schemaBy, UNLISTED } from "./Inventory.ts"
 
 export interface ImportReport {
@@ -23,6 +25,7 @@ export interface ImportReport {
   /** Empty only if the copy is true. */
   readonly problems: ReadonlyArray<string>
   readonly warnings: ReadonlyArray<string>
+  readonly findings: ReadonlyArray<TransferFinding<ImportReason>>
 }
 
 const ROUNDS_MAX = 4
@@ -61,24 +64,28 @@ const write = Effect.fnUntraced(function* (target: Call, step: Step, maxIds: Inv
 
 /** Asks for a schema as consumers do. */
 const lookupProblems = Effect.fnUntraced(function* (target: Call, version: Version) {
-  const problems: Array<string> = []
+  const problems: Array<ImportReason> = []
   for (const by of ["id", "guid"] as const) {
     if (version[by] === undefined || (yield* schemaBy(target, by, version))?.schema === version.schema) continue
-    problems.push(`The target does not return ${nameOf(version)} for ${version[by]}.`)
+    problems.push({ _tag: "lookup-failed", subject: version.subject, version: version.version, key: version[by] })
   }
   return problems
 })
 
-const warningsOf = (source: Inventory, target: Inventory, kept: ReadonlyArray<Version>): ReadonlyArray<string> => {
+const warningsOf = (
+  source: Inventory,
+  target: Inventory,
+  kept: ReadonlyArray<Version>
+): ReadonlyArray<ImportReason> => {
   const unlisted = source.versions.filter(({ subject }) => subject === UNLISTED).map(({ id }) => id)
   const mode = target.settings.get(null)!.mode ?? "READWRITE"
-  return [
-    source.versions.length === 0 && "The source has no schemas that this user may read.",
-    mode !== "READWRITE" && `The target's mode is ${mode}. Set it to READWRITE before clients register schemas.`,
-    unlisted.length > 0 &&
-      `The source lists no subject for some ids, such as ${unlisted[0]}. They are copied as deleted versions of ${UNLISTED}.`,
-    ...kept.map((one) => `Only the target has ${nameOf(one)}. It was kept.`)
-  ].filter((warning) => warning !== false)
+  const warnings: ReadonlyArray<ImportReason | false> = [
+    source.versions.length === 0 && { _tag: "source-empty" },
+    mode !== "READWRITE" && { _tag: "target-not-writable", mode },
+    unlisted.length > 0 && { _tag: "ids-unlisted", firstId: unlisted[0]! },
+    ...kept.map((one): ImportReason => ({ _tag: "version-kept", subject: one.subject, version: one.version }))
+  ]
+  return warnings.filter((warning) => warning !== false)
 }
 
 /** With `only`, it may skip other subjects, but still finds their conflicts. */
@@ -94,9 +101,17 @@ export const importRegistry = Effect.fnUntraced(function* (
     const source = yield* readSource(from, only)
     const target = yield* readInventory(to, source.settings.keys(), only !== undefined)
     const { steps, conflicts, omissions, kept } = planImport(source, target)
-    const report = (problems: ReadonlyArray<string>, warnings: ReadonlyArray<string> = []): ImportReport => {
+    const report = (failed: ReadonlyArray<ImportReason>, noted: ReadonlyArray<ImportReason> = []): ImportReport => {
       const subjects = new Set(source.versions.map(({ subject }) => subject)).size
-      return { subjects, versions: source.versions.length, changed: changed.size, problems, warnings }
+      const problems = findingsOf("problem", failed, importText)
+      const warnings = findingsOf("warning", noted, importText)
+      const counts = { subjects, versions: source.versions.length, changed: changed.size }
+      return {
+        ...counts,
+        problems: textsOf(problems),
+        warnings: textsOf(warnings),
+        findings: [...problems, ...warnings]
+      }
     }
     if (conflicts.length > 0) return report(conflicts)
     if (steps.length === 0) {
@@ -105,9 +120,7 @@ export const importRegistry = Effect.fnUntraced(function* (
       return report([...problems.flat(), ...omissions], warningsOf(source, target, kept))
     }
     if (round === ROUNDS_MAX) {
-      return report(
-        steps.map(({ scope }) => `${scope ?? "The global config"} still differs. Stop the writes to both registries.`)
-      )
+      return report(steps.map(({ scope }) => ({ _tag: "still-differs", scope })))
     }
     progress("Copying.")
     yield* Effect.forEach(steps, (step) => write(to, step, source.maxIds), CONCURRENTLY)

@@ -5,6 +5,7 @@ import { RegistryError } from "@chronik-effect/schemas/registry/RegistryError.ts
 import { readSchemaRequest } from "@chronik-effect/schemas/registry/SchemaRequest.ts"
 import { CONFIG_FIELDS } from "@chronik-effect/schemas/registry/Settings.ts"
 import { checkSubject, contextOf } from "@chronik-effect/schemas/registry/Subject.ts"
+import type { ImportReason } from "./ImportReason.ts"
 import type { Inventory, Settings } from "./Inventory.ts"
 
 /** The writes for one scope. `config` has all fields of a request, with null for those to remove. */
@@ -18,14 +19,14 @@ export interface Step extends Settings {
 export interface ImportPlan {
   readonly steps: ReadonlyArray<Step>
   /** Why nothing may be written. */
-  readonly conflicts: ReadonlyArray<string>
+  readonly conflicts: ReadonlyArray<ImportReason>
   /** The configs that the target cannot have. They do not stop the rest of the import. */
-  readonly omissions: ReadonlyArray<string>
+  readonly omissions: ReadonlyArray<ImportReason>
   /** The live versions that only the target has. */
   readonly kept: ReadonlyArray<Version>
 }
 
-export const nameOf = ({ subject, version }: Version): string => `version ${version} of ${subject}`
+const placeOf = ({ subject, version }: Version): string => `${version} ${subject}`
 const idOf = ({ subject, id }: Version): string => `${id} ${contextOf(subject)}`
 
 const outlineOf = (one: Version): string =>
@@ -68,20 +69,39 @@ const configRequest = ({
 }
 
 /** Returns the source's versions that the target lacks, or has in another state. */
-const missingVersions = (source: Inventory, target: Inventory, conflicts: Array<string>): ReadonlyArray<Version> => {
-  const places = new Map(target.versions.map((one) => [nameOf(one), one]))
+const missingVersions = (
+  source: Inventory,
+  target: Inventory,
+  conflicts: Array<ImportReason>
+): ReadonlyArray<Version> => {
+  const places = new Map(target.versions.map((one) => [placeOf(one), one]))
   const holders = new Map([...source.versions, ...target.versions].map((one) => [idOf(one), one]))
   const reserved = new Map(target.maxIds)
   return source.versions.filter((one) => {
-    const [name, context] = [nameOf(one), contextOf(one.subject)]
-    const [present, holder] = [places.get(name), holders.get(idOf(one))!]
+    const context = contextOf(one.subject)
+    const [present, holder] = [places.get(placeOf(one)), holders.get(idOf(one))!]
     const rejection = present ? undefined : rejectionOf(() => checkVersion(one))
-    if (rejection !== undefined) conflicts.push(`The target cannot store ${name}: ${rejection}`)
+    if (rejection !== undefined)
+      conflicts.push({ _tag: "version-rejected", subject: one.subject, version: one.version, detail: rejection })
     if (present !== undefined && present.id !== one.id) {
-      conflicts.push(`The id of ${name} is ${one.id} in the source, but ${present.id} in the target.`)
+      conflicts.push({
+        _tag: "id-differs",
+        subject: one.subject,
+        version: one.version,
+        sourceId: one.id,
+        targetId: present.id
+      })
     } else if (!isSame(present ?? holder, one)) {
-      const other = `${nameOf(present ?? holder)} in the ${places.has(nameOf(holder)) ? "target" : "source"}`
-      conflicts.push(`The id ${one.id} of ${name} belongs to a different schema: ${other}.`)
+      const { subject, version } = present ?? holder
+      const side = places.has(placeOf(holder)) ? "target" : "source"
+      conflicts.push({
+        _tag: "id-taken",
+        subject: one.subject,
+        version: one.version,
+        id: one.id,
+        holder: { subject, version },
+        side
+      })
     }
     // Any version's request can raise the highest id of its context.
     const maxId = source.maxIds.get(context)!
@@ -92,36 +112,35 @@ const missingVersions = (source: Inventory, target: Inventory, conflicts: Array<
 }
 
 export const planImport = (source: Inventory, target: Inventory): ImportPlan => {
-  const [conflicts, omissions]: [Array<string>, Array<string>] = [[], []]
+  const [conflicts, omissions]: [Array<ImportReason>, Array<ImportReason>] = [[], []]
   const writes = [...missingVersions(source, target, conflicts)]
   const kept: Array<Version> = []
-  const places = new Set(source.versions.map(nameOf))
+  const places = new Set(source.versions.map(placeOf))
   const subjects = Map.groupBy(source.versions, ({ subject }) => subject)
   for (const one of target.versions) {
-    if (one.deleted || places.has(nameOf(one))) continue
+    if (one.deleted || places.has(placeOf(one))) continue
     const siblings = subjects.get(one.subject)
     if (siblings === undefined || one.id > source.maxIds.get(contextOf(one.subject))!) kept.push(one)
     // The source has deleted it permanently. Its records stay readable here.
     else if (siblings.some(({ version }) => version > one.version)) writes.push({ ...one, deleted: true })
-    else
-      conflicts.push(`Only the target has ${nameOf(one)}. If the source has deleted it, delete it in the target too.`)
+    else conflicts.push({ _tag: "version-deleted-in-source", subject: one.subject, version: one.version })
   }
   const bySubject = Map.groupBy(writes, ({ subject }): Scope => subject)
   const steps = [...source.settings].flatMap(([scope, { config, mode }]): ReadonlyArray<Step> => {
     const [present, versions] = [target.settings.get(scope)!, bySubject.get(scope) ?? []]
     const { body, omitted } = configRequest(config)
-    omissions.push(...omitted.map((name) => `The config ${name} of ${scope ?? "the registry"} is not supported.`))
+    omissions.push(...omitted.map((name): ImportReason => ({ _tag: "config-unsupported", config: name, scope })))
     const hasSameConfig = JSON.stringify(body) === JSON.stringify(configRequest(present.config).body)
     if (versions.length === 0 && hasSameConfig && (scope === null || mode === present.mode)) return []
     return [{ scope, versions, config: body, mode, hasConfig: Object.keys(present.config).length > 0 }]
   })
   // The copy would replace the configs of a registry in use with the defaults of a new one.
   if (source.versions.length === 0 && target.versions.length > 0) {
-    conflicts.push("Only the target has schemas. Check that the two are not swapped, and that you may read the source.")
+    conflicts.push({ _tag: "source-empty-target-not" })
   }
   const mode = target.settings.get(null)!.mode
   if (steps.some(({ scope }) => mode === "READONLY_OVERRIDE" || (mode === "READONLY" && scope === null))) {
-    conflicts.push(`The target's mode is ${mode}. Set it to READWRITE.`)
+    conflicts.push({ _tag: "target-read-only", mode })
   }
   return { steps, conflicts, omissions, kept }
 }

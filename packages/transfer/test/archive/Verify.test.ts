@@ -30,6 +30,13 @@ it.each([
   expect(await verify(make())).toMatchObject({ isPointIntact, problems: [expect.stringContaining(problem)] })
 })
 
+it("names a damaged object and its records in a reason", async () => {
+  const { problems, findings } = await verify(sample().without(/packs.*-40/))
+  const affects = { topic: "orders", partition: 0, baseOffset: 3, endOffset: 4 }
+  const reason = { _tag: "object-damaged", key: expect.stringMatching(/packs.*4-40$/), affects }
+  expect(findings).toMatchObject([{ level: "problem", reason, message: problems[0] }])
+})
+
 it("does not take a store that is down for damage", async () => {
   const store = sample()
   store.fault = ({ key }, perform) => (/packs\/./.test(key) ? storeFailure("unavailable") : perform)

@@ -104,7 +104,8 @@ const configsOf = async (broker: EmbeddedBroker, topic: string) => {
 const topicsOf = async (broker: EmbeddedBroker) => (await on(broker, Admin.listTopics)).map(({ name }) => name)
 
 /** Each topic is backed up into a directory of its name. */
-const backup = (topic: string) => commandLine("backup", join(folder, topic), "--topic", topic, "-b", source.bootstrap)
+const backup = (topic: string, ...flags: ReadonlyArray<string>) =>
+  commandLine("backup", join(folder, topic), "--topic", topic, ...flags, "-b", source.bootstrap)
 const restore = (name: string, ...flags: ReadonlyArray<string>) =>
   commandLine("restore", join(folder, name), ...flags, "-b", target.bootstrap)
 
@@ -238,7 +239,9 @@ describe("backup and restore", () => {
     const file = join(folder, "resumed", "0-0.batches")
     appendFileSync(file, readFileSync(file).subarray(0, 1_000))
     await write(source, "resumed", [record("after the start")])
-    expect(await backup("resumed")).toMatchObject({ code: 0 })
+    const { warnings, findings } = JSON.parse((await backup("resumed", "--json")).stdout)
+    const reason = { _tag: "backup-resumed", startedAt: expect.any(String) }
+    expect(findings).toEqual([{ level: "warning", reason, message: warnings[0] }])
     interruptIn("Restoring")
     expect(await restore("resumed")).toMatchObject({ code: 130 })
     expect(JSON.parse((await restore("resumed", "--json")).stdout)).toMatchObject({ records: 9, alreadyRestored: 1 })

@@ -24,6 +24,7 @@ import { userDifferences } from "../../src/mirror/settings/Users.ts"
 import type { Mirror, MirroredTopic, Topics } from "../../src/mirror/state/Mirror.ts"
 import { openState, saveMoved } from "../../src/mirror/state/State.ts"
 import { type Pair, run, startPair } from "./Pair.ts"
+import { saying } from "./Reasons.ts"
 
 let pair: Pair
 let source: KafkaClient
@@ -154,6 +155,18 @@ test("a permission that is revoked after a cutover reaches nothing that moves la
   }
 })
 
+test("the revoked permissions that a release has stored are named until the source grants them again", async () => {
+  const stored = ["allow User:x read on topic a (except for what has moved)", "allow User:y read on topic b"]
+  await run((await open()).state.set([["revoked-acls", stored]]))
+  await add(source, "allow y read b")
+  await sync()
+  expect(pair.warnings).toContainEqual(has("too: allow User:x read on topic a (except for what has moved). If"))
+  await add(source, "allow x read a")
+  pair.warnings.length = 0
+  await sync()
+  expect(pair.warnings).not.toContainEqual(has("revoked"))
+})
+
 test("denies arrive first, and an ACL that was copied just before a kill is still removed", async () => {
   await add(source, "allow * read a", "deny x read a")
   await expect(run(aclFollower(await killedAfter(1)).sync(BOTH))).rejects.toThrow("killed")
@@ -172,7 +185,7 @@ test("an unreadable list removes nothing, and forbids a cutover if there are cop
   expect([await run(blind), pair.warnings]).toEqual([[], [has("source's ACLs cannot be read")]])
   await add(source, "deny x read a")
   await sync()
-  expect(await run(blind)).toEqual([has("source's ACLs cannot be read")])
+  expect(await run(blind)).toEqual([saying("source's ACLs cannot be read")])
   await expectAcls("deny x read a")
 })
 
@@ -203,7 +216,7 @@ test.each(["deny * all a", "allow x read b"])(
     expect(await sync(BOTH, "mover")).toEqual([])
     await revokeAll()
     await add(source, text)
-    expect(await sync(BOTH, "mover")).toEqual([has("from the mirror's User:mover: read,write")])
+    expect(await sync(BOTH, "mover")).toEqual([saying("from the mirror's User:mover: read,write")])
     await expectAcls("allow mover all a")
   }
 )

@@ -17,9 +17,11 @@ import { cutover } from "../../src/mirror/cutover/Cutover.ts"
 import { follow } from "../../src/mirror/Follow.ts"
 import { Copies, type OnFailure } from "../../src/mirror/records/Copies.ts"
 import type { Follower } from "../../src/mirror/state/Mirror.ts"
+import type { MirrorReason } from "../../src/mirror/state/MirrorReason.ts"
 import { syncTopics } from "../../src/mirror/topics/Topics.ts"
 import { cutOver, expectSame, mirrorOnce, startMirror, write } from "./Commands.ts"
 import { narrowed, type Pair, run, startPair } from "./Pair.ts"
+import { rejected } from "./Reasons.ts"
 
 let shared: Pair
 let pair: Pair
@@ -133,7 +135,10 @@ it("opens nothing while a group's first offset of a topic is in an open transact
 })
 
 it("opens nothing if the schemas or ACLs have a problem", async () => {
-  await expect(cutOver(await pair.open(), midway(Effect.succeed(["A conflict."])))).rejects.toThrow("A conflict.")
+  await expect(cutOver(await pair.open(), midway(Effect.succeed([rejected("A conflict.")])))).rejects.toMatchObject({
+    message: expect.stringContaining("A conflict."),
+    reason: { _tag: "cutover-rejected", findings: [{ level: "problem", reason: rejected("A conflict.") }] }
+  })
   expect(await phaseOf(t)).toBe("mirror")
 })
 
@@ -237,11 +242,12 @@ it("copies a topic again after its copy was deleted", async () => {
 })
 
 it("is not caught up while a follower has a problem", async () => {
-  const problems: Array<string> = []
+  const problems: Array<MirrorReason> = []
   await using running = startMirror(await pair.open(), midway(Effect.succeed(problems)))
   await running.caughtUp()
-  problems.push("A conflict.")
+  problems.push(rejected("A conflict."))
   await running.reported(/A conflict/)
+  expect(running.reports.at(-1)).toMatchObject({ findings: [{ level: "problem", reason: rejected("A conflict.") }] })
   expect(running.reports.filter((one) => one.isCaughtUp && one.problems.length > 0)).toEqual([])
 })
 

@@ -24,7 +24,9 @@ import { swapImportSources } from "../../src/import/ImportState.ts"
 import { groupChanges } from "../../src/mirror/cutover/Decision.ts"
 import { makeGroupSync, moveGroups, planGroups, readGroups } from "../../src/mirror/groups/Groups.ts"
 import type { MirroredTopic } from "../../src/mirror/state/Mirror.ts"
+import { mirrorText } from "../../src/mirror/state/MirrorReason.ts"
 import { type Pair, run, startPair } from "./Pair.ts"
+import { saying } from "./Reasons.ts"
 
 let pair: Pair
 beforeAll(async () => {
@@ -61,7 +63,9 @@ const setUp = async (name: string) => {
       ),
     here: async () => (await run(groupOffsets(target, name))).map(({ offset }) => offset),
     sync: async (ends = [100, 100]) =>
-      void pair.warnings.push(...(await run(makeGroupSync(await open())(topics, (_, partition) => ends[partition])))),
+      void pair.warnings.push(
+        ...(await run(makeGroupSync(await open())(topics, (_, partition) => ends[partition]))).map(mirrorText)
+      ),
     move: async (end = 100) => {
       await run(swapImportSources(target, [[name, following, cutting]]))
       return run(moveGroups(await open(), topics, await read(), () => end))
@@ -74,7 +78,8 @@ const setUp = async (name: string) => {
   }
 }
 const MOVED = { groups: 1, problems: [] }
-const only = (pattern: RegExp) => [expect.stringMatching(pattern)]
+const text = (pattern: RegExp) => [expect.stringMatching(pattern)]
+const only = (pattern: RegExp) => [saying(pattern)]
 
 test("offsets follow up to the copied end, and so do rewinds and deletions", async () => {
   const { source, target, commit, sync, here } = await setUp("follow")
@@ -146,11 +151,11 @@ test("a group that is ahead here keeps its offsets, and stops the cutover until 
   }
   await commit(target, 50)
   await sync()
-  const conflict = only(/ahead of the source in topic trial.*--skip-group trial.*delete the group here/)
-  expect(pair.warnings).toEqual(conflict)
+  const conflict = /ahead of the source in topic trial.*--skip-group trial.*delete the group here/
+  expect(pair.warnings).toEqual(text(conflict))
   await run(deleteGroup(source, "trial"))
   await sync()
-  expect((await move()).problems).toEqual(conflict)
+  expect((await move()).problems).toEqual(only(conflict))
   expect(await here()).toEqual([50, 7])
   await commit(source, 10, 200)
   await run(deleteGroup(target, "trial"))
@@ -235,7 +240,7 @@ test("a share group gets its start offsets and configs", async () => {
   )
   expect(await run(planGroups(await open()))).toMatchObject({
     counts: { groups: 1 },
-    differences: only(/only at the cutover/)
+    differences: text(/only at the cutover/)
   })
   expect(await run(ownConfigs(target, "jobs"))).toEqual({})
   expect(await move(3)).toEqual(MOVED)
@@ -243,7 +248,7 @@ test("a share group gets its start offsets and configs", async () => {
   expect(await run(ownConfigs(target, "jobs"))).toEqual({ "share.auto.offset.reset": "earliest" })
   expect(pair.warnings).toEqual([])
   await move(4)
-  expect(pair.warnings).toEqual(only(/jobs-0. They are delivered again/))
+  expect(pair.warnings).toEqual(text(/jobs-0. They are delivered again/))
 })
 
 // It is the last test, because no user can remove its ACLs.
@@ -266,11 +271,11 @@ test("missing permissions are reported, and the commit needs Alter on the cluste
   await commit(source, 1)
   await deny(target, ResourceType.CLUSTER, "kafka-cluster")
   await sync()
-  expect(pair.warnings.splice(0)).toEqual(only(/CLUSTER_AUTHORIZATION_FAILED/))
+  expect(pair.warnings.splice(0)).toEqual(text(/CLUSTER_AUTHORIZATION_FAILED/))
   expect(await here()).toEqual([])
   await deny(source, ResourceType.GROUP, "denied")
   expect((await read()).problems).toEqual(only(/GROUP_AUTHORIZATION_FAILED.*--skip-group denied/))
   await deny(source, ResourceType.CLUSTER, "kafka-cluster")
   await read()
-  expect(pair.warnings).toEqual(only(/Describe on the cluster/))
+  expect(pair.warnings).toEqual(text(/Describe on the cluster/))
 })

@@ -6,9 +6,11 @@ import { afterEach, beforeEach, describe, expect, it, vi } from "vitest"
 import { withholdPrivateCalls } from "../../../../test/support/PrivateCalls.ts"
 import { alterCopies } from "../../src/import/TopicRequests.ts"
 import { Copies, type OnFailure } from "../../src/mirror/records/Copies.ts"
+import type { MirrorReason } from "../../src/mirror/state/MirrorReason.ts"
 import { syncTopics } from "../../src/mirror/topics/Topics.ts"
 import { cutOver, expectSame, mirrorOnce, startMirror, write } from "./Commands.ts"
 import { type Pair, run, startPair } from "./Pair.ts"
+import { rejected } from "./Reasons.ts"
 
 let pair: Pair
 beforeEach(async () => {
@@ -50,9 +52,11 @@ it("gives the first turn of a round to the partition with the most lag", async (
 })
 
 it("opens nothing after a second cutover has released a topic", async () => {
-  const midway = (work: Effect.Effect<Array<string>>) => ({ followers: [{ plan: Effect.never, sync: () => work }] })
+  const midway = (work: Effect.Effect<Array<MirrorReason>>) => ({
+    followers: [{ plan: Effect.never, sync: () => work }]
+  })
   const onlyU = await pair.open({ wantsTopic: (name) => name === "u" })
-  const second = () => expect(cutOver(onlyU, midway(Effect.succeed(["No."])))).rejects.toThrow("No.")
+  const second = () => expect(cutOver(onlyU, midway(Effect.succeed([rejected("No.")])))).rejects.toThrow("No.")
   await expect(cutOver(await pair.open(), midway(Effect.as(Effect.promise(second), [])))).rejects.toThrow(
     /cut over no topic.*Another cutover has released topic u/s
   )

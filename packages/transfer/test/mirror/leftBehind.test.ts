@@ -12,7 +12,7 @@ import { Effect } from "effect"
 import { beforeEach, expect, it } from "vitest"
 import { mirrorWants, SELECTION_KEY, type Selection } from "../../../cli/src/commands/mirror/MirrorSelection.ts"
 import { commandLine } from "../../../cli/test/commands/CommandLine.ts"
-import { omittedJobTopics } from "../../src/backup/BackupPlan.ts"
+import { omittedCompanions } from "../../src/backup/BackupPlan.ts"
 import { DEAD_LETTER_TOPIC } from "../../src/backup/ShareGroupConfigs.ts"
 import { readHistories } from "../../src/mirror/cutover/Tails.ts"
 import { readBounds } from "../../src/mirror/source/Bounds.ts"
@@ -21,6 +21,7 @@ import { QueueSurvey } from "../../src/mirror/topics/QueueSurvey.ts"
 import { syncTopics } from "../../src/mirror/topics/Topics.ts"
 import { cutOver, startMirror, write } from "./Commands.ts"
 import { type Pair, run, startPair } from "./Pair.ts"
+import { rejected } from "./Reasons.ts"
 
 let pair: Pair
 let clusters: Mirror
@@ -148,7 +149,10 @@ it("says that it cannot know about recent producers, unless the source denies wr
   await create("__amazon_msk_canary")
   await addAcl(Permission.ALLOW, Operation.ALL, "hosted")
   await addAcl(Permission.DENY, Operation.WRITE, "hosted")
-  expect(await reportOf("--topic", "hosted")).toMatchObject({ unknowns: [has("only pausing: hosted.")] })
+  expect(await reportOf("--topic", "hosted")).toMatchObject({
+    unknowns: [has("only pausing: hosted.")],
+    findings: [{ level: "unknown", reason: { _tag: "producers-may-pause", names: ["hosted"] }, message: has("hosted") }]
+  })
 })
 
 it("repeats what it cannot know about producers, until the source is fenced", async () => {
@@ -229,7 +233,7 @@ it("refuses to leave a hidden wait topic behind, unless it is skipped", async ()
 it("names the same companions for a backup, also without their group", () => {
   const companions = [waitTopicOf("a.b"), retryTopicOf("g.h", "a.b"), "dlq.g.h"]
   const all = ["a.b", "b", waitTopicOf("b"), ...companions].map((name) => ({ name }))
-  expect(omittedJobTopics(all, new Set(["a.b"]), { offsets: [] })).toEqual(companions.map((name) => `--topic ${name}`))
+  expect(omittedCompanions(all, new Set(["a.b"]), { offsets: [] })).toEqual(companions)
 })
 
 it("moves the named groups of a source that lists none, and fails for one that it cannot move", async () => {
@@ -261,7 +265,7 @@ it("moves the named groups of a source that lists none, and fails for one that i
 
 it("follows the ACLs again after the copy, because the source may have revoked one meanwhile", async () => {
   await create("revoked")
-  const results = [[], ["A late change."]]
+  const results = [[], [rejected("A late change.")]]
   const follower = { protectsRecords: true, plan: Effect.never, sync: () => Effect.sync(() => results.shift()!) }
   await expect(cutOver(clusters, { followers: [follower] })).rejects.toThrow("A late change.")
 })

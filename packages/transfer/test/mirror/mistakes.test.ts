@@ -3,6 +3,7 @@ import { Effect } from "effect"
 import { afterEach, beforeEach, expect, it } from "vitest"
 import type { Parsed } from "../../../cli/src/args/Command.ts"
 import { withClusters } from "../../../cli/src/commands/mirror/MirrorClients.ts"
+import { mirrorText } from "../../src/mirror/state/MirrorReason.ts"
 import { cutoverKey } from "../../src/mirror/state/State.ts"
 import { planTopics, syncTopics } from "../../src/mirror/topics/Topics.ts"
 import { cutOver, write } from "./Commands.ts"
@@ -41,8 +42,8 @@ it("does not advise deleting the original if the addresses are swapped", async (
   expect((await run(plan)).differences.join()).toContain("--from is the old cluster")
   await sync()
   const { problems } = await run(plan)
-  expect(problems.join()).toContain("swapped")
-  expect(problems.join()).not.toMatch(/delete/i)
+  expect(problems.map(mirrorText).join()).toContain("swapped")
+  expect(problems.map(mirrorText).join()).not.toMatch(/delete/i)
 })
 
 it("gives no advice about flags after a cluster has responded", async () => {

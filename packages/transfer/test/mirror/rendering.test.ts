@@ -16,7 +16,8 @@ const COPYING: Progress = {
   lag: 5,
   isLagKnown: true,
   unverified: 0,
-  problems: []
+  problems: [],
+  findings: []
 }
 
 function screen(isTerminal: boolean) {

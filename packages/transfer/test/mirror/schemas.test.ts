@@ -7,6 +7,7 @@ import { avro, MemoryRegistry } from "../../../schemas/test/registry/MemoryRegis
 import { schemaFollower } from "../../src/mirror/settings/Schemas.ts"
 import type { Mirror } from "../../src/mirror/state/Mirror.ts"
 import { type Pair, run, startPair } from "./Pair.ts"
+import { saying } from "./Reasons.ts"
 
 const TOPICS = { mirrored: [], moved: [], problems: [] }
 let pair: Pair
@@ -76,7 +77,7 @@ test("the mirror pauses between polls, and an unchanged poll does not read every
 
 test("a subject does not stay in import mode after a failure", async () => {
   const failing = callsTo(target, (request) => request.replace("DELETE /mode/d", "PUT /subjects"))
-  expect(await cutOver(undefined, failing)).toEqual([expect.stringContaining("but not PUT")])
+  expect(await cutOver(undefined, failing)).toEqual([saying("but not PUT")])
   await expectCopy()
 })
 
@@ -97,7 +98,7 @@ test("a conflict is a problem of the plan and of the cutover", async () => {
   await expectCopy()
   target.register("own", '"int"')
   source.register("new", '"long"')
-  const problems = [expect.stringContaining("belongs to a different schema: version 1 of own")]
+  const problems = [saying("belongs to a different schema: version 1 of own")]
   expect(await run(schemaFollower(mirror, callsTo(source), callsTo(target), false).plan)).toMatchObject({ problems })
   expect(await cutOver()).toEqual(problems)
 })

@@ -8,10 +8,12 @@ import { Effect } from "effect"
 import { afterAll, beforeAll, expect, it } from "vitest"
 import { swapImportSources } from "../../src/import/ImportState.ts"
 import type { Mirror } from "../../src/mirror/state/Mirror.ts"
+import { mirrorText } from "../../src/mirror/state/MirrorReason.ts"
 import { cutoverKey } from "../../src/mirror/state/State.ts"
 import { preparing } from "../../src/mirror/topics/TopicSurvey.ts"
 import { makeTopicSync, planTopics, syncTopics } from "../../src/mirror/topics/Topics.ts"
 import { type Pair, run, startPair } from "./Pair.ts"
+import { saying } from "./Reasons.ts"
 
 let pair: Pair
 /** Another command's clients and state. */
@@ -26,6 +28,7 @@ const open = (prefix: string) => pair.open({ wantsTopic: (name) => name.startsWi
 const sync = (mirror: Mirror) => run(syncTopics(mirror))
 const names = (topics: ReadonlyArray<{ name: string | null }>) => topics.map(({ name }) => name)
 const matching = (...patterns: Array<string | RegExp>) => patterns.map((one) => expect.stringMatching(one))
+const reasons = (...patterns: Array<string>) => patterns.map((one) => saying(new RegExp(one)))
 const create = (client: KafkaClient, name: string, partitions = 1, configs: Record<string, string> = {}) =>
   run(Admin.createTopic(client, { name, partitions, configs: new Map(Object.entries(configs)) }))
 const set = (topic: string, name: string, value: string) =>
@@ -82,7 +85,7 @@ it("reports copies that do not fit the disks", async () => {
   connection.request = (api, ...rest) =>
     Effect.map(request(api, ...rest), (found) => (api.name === "DescribeLogDirs" ? { ...found, ...full } : found))
   const { problems } = await run(planTopics(mirror))
-  expect(problems).toEqual(matching("disks have 1B free"))
+  expect(problems).toEqual(reasons("disks have 1B free"))
   expect((await run(planTopics({ ...mirror, wantsTopic: () => false }))).problems).toEqual([])
   full.results[0]!.usableBytes = 1_000
   expect((await run(planTopics(mirror))).problems).toEqual([])
@@ -116,7 +119,7 @@ it("reports each topic that does not match, and mirrors the others", async () =>
   await run(Admin.deleteRecords(target, "bad-used", 0, -1))
   const { mirrored, problems } = await sync(mirror)
   expect(names(mirrored)).toEqual(["bad-not"])
-  expect(problems.toSorted()).toEqual(
+  expect(problems.map(mirrorText).toSorted()).toEqual(
     matching(
       /has deleted it\./,
       "another cluster",
@@ -136,7 +139,7 @@ it("does not advise a deletion because of stale metadata", async () => {
   await create(other.source, "stale")
   await sync(mirror)
   mirror.source.metadata = () => Effect.succeed(stale)
-  expect((await sync(mirror)).problems).toEqual(matching("until the source's brokers agree"))
+  expect((await sync(mirror)).problems).toEqual(reasons("until the source's brokers agree"))
 })
 
 it("mirrors a source without topic ids", async () => {
@@ -158,7 +161,7 @@ it("adopts empty topics, also after a crash", async () => {
     await run(swapImportSources(other.target, [[name, "", preparing(other.clusterId)]]))
   const { mirrored, problems } = await sync(await open("empty"))
   expect(names(mirrored)).toEqual(["empty", "empty-closed"])
-  expect(problems).toEqual(matching("empty-not.*held records"))
+  expect(problems).toEqual(reasons("empty-not.*held records"))
   expect(Object.keys(await configsOf("empty"))).toEqual(["import.source", "retention.ms"])
   expect(await configsOf("empty-not")).toEqual({ "retention.bytes": "9999" })
   expect(pair.warnings.join()).toMatch("retention.bytes is removed")
@@ -220,10 +223,10 @@ it("names the missing permissions, and leaves _schemas to the registry", async (
   await deny(mirror.target, "kafka-cluster", Operation.CREATE, ResourceType.CLUSTER)
   const { problems, differences, topics } = await run(planTopics(mirror))
   const [a, c] = ["Topic a .* needs DescribeConfigs", "Creating topic c .*AUTHORIZATION"]
-  expect(problems).toEqual(matching(a, "b: The source's user needs Read", "b: The target's user needs AlterConfigs", c))
+  expect(problems).toEqual(reasons(a, "b: The source's user needs Read", "b: The target's user needs AlterConfigs", c))
   expect(differences).toEqual(matching("_schemas: Left out", "broker configs", "hidden", "--ephemeral", "disk usage"))
   expect(topics[0]).toMatchObject({ offsets: 0, bytes: null })
-  expect(await sync(mirror)).toMatchObject({ mirrored: [{ name: "b" }], problems: matching(a, c) })
+  expect(await sync(mirror)).toMatchObject({ mirrored: [{ name: "b" }], problems: reasons(a, c) })
   await deny(mirror.target, "kafka-cluster", Operation.ALTER, ResourceType.CLUSTER)
   await expect(run(planTopics(mirror))).rejects.toThrow("needs Alter on the cluster")
 })

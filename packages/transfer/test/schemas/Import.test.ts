@@ -62,7 +62,9 @@ it("follows the source's changes, but stays writable and removes no schema", asy
   expect([target.call("GET /subjects/b/versions"), target.call("GET /config/b")]).toEqual([[3, 4], 40408])
   expect(target.call("GET /schemas/ids/1").schema).toBe(avro("x?"))
   expect(target.register("b", avro("own?"))).toBe(5)
-  expect(await run()).toMatchObject({ problems: [], warnings: ["Only the target has version 5 of b. It was kept."] })
+  const message = "Only the target has version 5 of b. It was kept."
+  const findings = [{ level: "warning", reason: { _tag: "version-kept", subject: "b", version: 5 }, message }]
+  expect(await run()).toMatchObject({ problems: [], warnings: [message], findings })
 })
 
 it.each<[string, () => unknown]>([

@@ -7,6 +7,7 @@ import { plural } from "@chronik-effect/core/text/Plural.ts"
 import { sizeText } from "@chronik-effect/core/text/Units.ts"
 import { CliFailure, EXIT_FAILED, usage } from "@chronik-effect/platform/terminal/CliFailure.ts"
 import { print, stderr, warn } from "@chronik-effect/platform/terminal/Output.ts"
+import type { ArchiveFinding } from "@chronik-effect/transfer/archive/ArchiveReason.ts"
 import { SKIP_FLAG } from "@chronik-effect/transfer/archive/LostEntries.ts"
 import {
   type ChosenPoint,
@@ -61,12 +62,21 @@ const describePoint = ({ timeline, name, catalog, warnings }: ChosenPoint) => {
   return { timeline, time: timeOf(name), topics, warnings }
 }
 
+const unreadable = ({ message }: { readonly message: string }) => {
+  const finding: ArchiveFinding = { level: "problem", reason: { _tag: "archive-unreadable", detail: message }, message }
+  return { problems: [message], warnings: [], findings: [finding] }
+}
+
 const checkPoint = Effect.fnUntraced(function* (store: ObjectStore, request: PointRequest) {
   const point = yield* choosePoint(store, request)
-  const { problems, warnings } = yield* Effect.catch(quickCheck(store, point), ({ message }) =>
-    Effect.succeed({ problems: [message], warnings: [] })
+  const { problems, warnings, findings } = yield* Effect.catch(quickCheck(store, point), (error) =>
+    Effect.succeed(unreadable(error))
   )
-  return { point: describePoint({ ...point, warnings: [...point.warnings, ...warnings] }), problems }
+  return {
+    point: describePoint({ ...point, warnings: [...point.warnings, ...warnings] }),
+    problems,
+    findings: [...point.findings, ...findings]
+  }
 })
 
 /** Returns whether the cluster will learn of the damage, and what that means. */
@@ -99,8 +109,8 @@ export async function status(parsed: Parsed): Promise<number> {
     newest: timeOf(newest),
     state: stateOf({ head, notices })
   }))
-  const { point, problems } = Result.getOrElse(chosen, ({ message }) => ({ point: null, problems: [message] }))
-  if (isSet(parsed, "json")) print(JSON.stringify({ timelines, point, problems }))
+  const { point, problems, findings } = Result.getOrElse(chosen, (error) => ({ point: null, ...unreadable(error) }))
+  if (isSet(parsed, "json")) print(JSON.stringify({ timelines, point, problems, findings }))
   else {
     const rows = timelines.map((one) => Object.values(one).map((cell) => cell ?? "-"))
     print([...renderTable(titled("TIMELINE", "CLUSTER", "PARENT", "OLDEST", "NEWEST", "STATE"), rows), ""])
@@ -122,11 +132,13 @@ export async function verify(parsed: Parsed): Promise<number> {
       Effect.map(report(store, result), (told) => ({ ...result, ...told }))
     )
   ).finally(() => progress.clear())
-  const { bytes, batches, isPointIntact: pointIntact, problems, reported, advice } = found
+  const { bytes, batches, isPointIntact: pointIntact, problems, findings, reported, advice } = found
   const point = describePoint(found)
   const intact = problems.length === 0
   if (isSet(parsed, "json"))
-    print(JSON.stringify({ intact, pointIntact, point, bytes, batches, problems, ...(!intact && { reported }) }))
+    print(
+      JSON.stringify({ intact, pointIntact, point, bytes, batches, problems, findings, ...(!intact && { reported }) })
+    )
   else {
     for (const message of point.warnings) warn(message)
     const verdict = pointIntact

@@ -31,7 +31,8 @@ async function runWithProgress(parsed: Parsed, run: (progress: Progress) => Prom
       throw new CliFailure([...error.lines, advice], error.exitCode, { cause: error })
     })
     .finally(() => progress.clear())
-  if (isSet(parsed, "json")) print(JSON.stringify({ ...fields, warnings: progress.warnings }))
+  const { warnings, findings } = progress
+  if (isSet(parsed, "json")) print(JSON.stringify({ ...fields, warnings, findings }))
   else if (!isSet(parsed, "quiet")) print(message)
   return 0
 }

@@ -45,9 +45,9 @@ const verify = Effect.fnUntraced(function* (
 ): Effect.fn.Return<Choice, ArchiveError | StoreError | CliFailure | TransferError> {
   const choice = yield* chooseTopics(store, options, new Map(), progress)
   const { timeline, name } = choice.point
-  const { isPointIntact, problems } = yield* verifyArchive(store, { timeline, atMs: name.timeMs }, progress)
+  const { isPointIntact, problems, findings } = yield* verifyArchive(store, { timeline, atMs: name.timeMs }, progress)
   if (!isPointIntact) return yield* Effect.fail(new CliFailure(problems))
-  for (const problem of problems) progress.warn(problem)
+  for (const { level, message, reason } of findings) if (level === "problem") progress.warn(message, reason)
   return choice
 })
 

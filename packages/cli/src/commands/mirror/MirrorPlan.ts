@@ -3,15 +3,20 @@
 import { type ClientError, clientError } from "@chronik-effect/client/connection/ClientError.ts"
 import { plural } from "@chronik-effect/core/text/Plural.ts"
 import { sizeText } from "@chronik-effect/core/text/Units.ts"
+import { findingsOf, type TransferFinding, textsOf } from "@chronik-effect/transfer/errors/Findings.ts"
 import { type FencePlan, planFence, type SourceAccess } from "@chronik-effect/transfer/mirror/fence/FencePlan.ts"
 import { planGroups } from "@chronik-effect/transfer/mirror/groups/Groups.ts"
 import { planClients } from "@chronik-effect/transfer/mirror/settings/Clients.ts"
 import type { Follower, Mirror, PlanPart } from "@chronik-effect/transfer/mirror/state/Mirror.ts"
+import { mirrorText } from "@chronik-effect/transfer/mirror/state/MirrorReason.ts"
 import { planTopics, type TopicRow } from "@chronik-effect/transfer/mirror/topics/Topics.ts"
 import * as Effect from "effect/Effect"
 import { renderTable } from "../../render/table.ts"
 
-export interface Plan extends PlanPart {
+export interface Plan extends Pick<PlanPart, "counts" | "differences"> {
+  readonly problems: ReadonlyArray<string>
+  /** The problems, and the differences that are unknowns. */
+  readonly findings?: ReadonlyArray<TransferFinding>
   readonly topics: ReadonlyArray<TopicRow>
   /** What every client may notice, whatever its topics are. */
   readonly clients?: ReadonlyArray<string>
@@ -36,11 +41,22 @@ export const makePlan = Effect.fnUntraced(function* (
 ): Effect.fn.Return<Plan, ClientError> {
   const first = yield* planTopics(mirror)
   const parts = [first, ...(yield* Effect.all([planGroups(mirror), ...followers.map(({ plan }) => plan)]))]
+  const problems = findingsOf(
+    "problem",
+    parts.flatMap(({ problems }) => problems),
+    mirrorText
+  )
+  const unknowns = findingsOf(
+    "unknown",
+    parts.flatMap(({ unknowns = [] }) => unknowns),
+    mirrorText
+  )
   return {
     topics: first.topics,
     counts: Object.assign({}, ...parts.map(({ counts }) => counts)),
     differences: parts.flatMap(({ differences }) => differences),
-    problems: parts.flatMap(({ problems }) => problems),
+    problems: textsOf(problems),
+    findings: [...problems, ...unknowns],
     clients: yield* planClients(mirror),
     fence: yield* planFence(
       mirror.source,

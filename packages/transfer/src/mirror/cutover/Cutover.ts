@@ -5,6 +5,7 @@ import { type MirrorPhase, mirrorSource } from "@chronik-effect/core/config/Mirr
 import * as Clock from "effect/Clock"
 import * as Effect from "effect/Effect"
 import * as Schema from "effect/Schema"
+import { findingsOf, textsOf } from "../../errors/Findings.ts"
 import { TransferError } from "../../errors/TransferError.ts"
 import { swapImportSources } from "../../import/ImportState.ts"
 import { readFences } from "../fence/Fence.ts"
@@ -13,12 +14,12 @@ import { strandedGroups } from "../groups/NamedGroups.ts"
 import { carryRedrives } from "../groups/Redrives.ts"
 import { awaitRemovedMembers, removeStoppedMembers } from "../groups/StoppedMembers.ts"
 import { Copies, type OnFailure } from "../records/Copies.ts"
-import { doubtNotes } from "../records/Doubts.ts"
+import { doubtReasons } from "../records/Doubts.ts"
 import { lateWrites } from "../records/LateWrites.ts"
 import { pollBounds, readBounds } from "../source/Bounds.ts"
 import { requireCurrentLeaders } from "../source/StaleBrokers.ts"
-import { naming } from "../state/Entries.ts"
 import type { CutoverReport, Findings, Follower, Mirror, MirroredTopic, Topics } from "../state/Mirror.ts"
+import { keyOfReason, type MirrorReason, mirrorText, named } from "../state/MirrorReason.ts"
 import { cutoverKey, originKey, pauseKey, saveMoved } from "../state/State.ts"
 import { syncTopics } from "../topics/Topics.ts"
 import { type Decision, decide, type Observations, pausingProducers, type Reading } from "./Decision.ts"
@@ -46,11 +47,19 @@ type Mirrored = ReadonlyArray<MirroredTopic>
 
 const abort: OnFailure = (_, error) => Effect.fail(error)
 
-const requireNone = (problems: ReadonlyArray<string>): Effect.Effect<void, TransferError> => {
+const requireNone = (reasons: ReadonlyArray<MirrorReason>): Effect.Effect<void, TransferError> => {
+  const findings = findingsOf("problem", reasons, mirrorText)
+  const problems = textsOf(findings)
   if (problems.length === 0) return Effect.void
   const more = problems.length > LINES_MAX ? [`There are ${problems.length - LINES_MAX} more problems.`] : []
   const lines = [...problems.slice(0, LINES_MAX), ...more].map((line) => `  - ${line}`)
-  return Effect.fail(new TransferError(["This run has cut over no topic:", ...lines]))
+  const reason = { _tag: "cutover-rejected", findings }
+  return Effect.fail(new TransferError(["This run has cut over no topic:", ...lines], { reason }))
+}
+
+const reportOf = (reasons: ReadonlyArray<MirrorReason>): Pick<CutoverReport, "unknowns" | "findings"> => {
+  const findings = findingsOf("unknown", reasons, mirrorText)
+  return { unknowns: textsOf(findings), findings }
 }
 
 const changePhase = ({ target, clusterId }: Mirror, topics: Mirrored, from: MirrorPhase, to: MirrorPhase | "") =>
@@ -70,15 +79,15 @@ const judge = (observed: Observations): Effect.Effect<Decision, TransferError> =
     (decision) => (decision._tag === "Refuse" ? requireNone(decision.reasons) : Effect.void)
   )
 
-const topicChanges = (before: Mirrored, after: Topics): Array<string> => {
+const topicChanges = (before: Mirrored, after: Topics): Array<MirrorReason> => {
   const keyOf = ({ name, targetId, partitions }: MirroredTopic) => `${name} ${targetId} ${partitions}`
   const known = new Set(before.map(keyOf))
   const changed = after.mirrored.filter((topic) => !known.has(keyOf(topic)))
   const released = after.mirrored.filter((topic) => known.has(keyOf(topic)) && topic.phase !== "cutover")
   return [
     ...after.problems,
-    ...released.map(({ name }) => `Another cutover has released topic ${name}. Run one at a time.`),
-    ...changed.map(({ name }) => `Topic ${name} was created or enlarged during the cutover. Run it again.`)
+    ...released.map(({ name }): MirrorReason => ({ _tag: "topic-released", topic: name })),
+    ...changed.map(({ name }): MirrorReason => ({ _tag: "topic-changed", topic: name }))
   ]
 }
 
@@ -148,7 +157,7 @@ const readAgain = Effect.fnUntraced(function* (
     unknowns: [
       ...groups.unknowns,
       ...(yield* unconfirmedEnds(mirror.source, topics, bounds)),
-      ...doubtNotes(mirror.state, topics),
+      ...doubtReasons(mirror.state, topics),
       ...[queues, ...followers].flatMap((one) => one?.unknowns?.() ?? [])
     ]
   }
@@ -200,8 +209,8 @@ const prepare = Effect.fnUntraced(function* (
     ...earlier.unknowns,
     ...pausingProducers(decision.pauses, 0, known.fences),
     ...(options.queues?.unknowns?.() ?? [])
-  ]
-  const lasting = decision.unknowns.filter((text) => !foundAgain.includes(text))
+  ].map(keyOfReason)
+  const lasting = decision.unknowns.filter((one) => !foundAgain.includes(keyOfReason(one)))
   yield* mirror.state.set(unknownEntries(topics, lasting))
   const pauses = new Map(decision.pauses.map(({ name, untilMs }) => [name, untilMs]))
   yield* mirror.state.set(
@@ -217,7 +226,7 @@ const prepare = Effect.fnUntraced(function* (
     partitions: copies.all.length,
     groups: moved.groups,
     copiedBytes: copies.copiedBytes,
-    unknowns: decision.unknowns
+    ...reportOf(decision.unknowns)
   }
 })
 
@@ -232,19 +241,19 @@ const checkEarlier = Effect.fnUntraced(function* (
     return untilMs === undefined ? [] : { name, untilMs }
   })
   const fences = pauses.length === 0 ? undefined : yield* readFences(mirror.source, pauses)
-  const unknowns = [...pausingProducers(pauses, atMs, fences), ...doubtNotes(mirror.state, moved)]
+  const unknowns = [...pausingProducers(pauses, atMs, fences), ...doubtReasons(mirror.state, moved)]
   const bounds = yield* (mirrored.length === 0 ? readBounds : pollBounds)(mirror.source, moved)
   const late = yield* lateWrites(mirror, moved, () => Effect.succeed(bounds))
   if (mirrored.length === 0) return { problems: late, unknowns }
-  for (const problem of late) mirror.warn(problem)
+  for (const problem of late) mirror.warn(mirrorText(problem))
   const unread = moved
     .filter(({ name, partitions }) =>
       [...Array(partitions).keys()].some((at) => bounds(name, at) instanceof ClientError)
     )
     .map(({ name }) => name)
-  const what = "A leader does not respond, so it is unknown whether these topics got records after their cutover"
+
   // Whether the operator has produced late records again is unknown too.
-  return { problems: [], unknowns: [...late, ...naming(what, unread), ...unknowns] }
+  return { problems: [], unknowns: [...late, ...named("late-writes-unknown", unread), ...unknowns] }
 })
 
 export const cutover = Effect.fnUntraced(function* (
@@ -264,11 +273,9 @@ export const cutover = Effect.fnUntraced(function* (
   if (mirrored.length === 0) {
     yield* carryRedrives(mirror)
     yield* requireNone(problems)
-    yield* requireNone(moved.length > 0 ? [] : ["None of the selected topics is mirrored."])
-    const unknowns = [
-      ...new Set([...late.unknowns, ...savedUnknowns(mirror, moved), ...(options.queues?.unknowns?.() ?? [])])
-    ]
-    return { ...names, partitions: 0, groups: 0, copiedBytes: 0, unknowns }
+    yield* requireNone(moved.length > 0 ? [] : [{ _tag: "nothing-mirrored" }])
+    const unknowns = [...late.unknowns, ...savedUnknowns(mirror, moved), ...(options.queues?.unknowns?.() ?? [])]
+    return { ...names, partitions: 0, groups: 0, copiedBytes: 0, ...reportOf(unknowns) }
   }
   // This also releases the topics of a cutover that was killed.
   const release = Effect.catch(changePhase(mirror, mirrored, "cutover", "mirror"), ({ message }) =>

@@ -4,8 +4,8 @@ import type { Fences } from "../fence/Fence.ts"
 import type { Group } from "../groups/GroupList.ts"
 import type { Activity } from "../records/Activity.ts"
 import type { Bounds, ByPartition } from "../source/Bounds.ts"
-import { naming } from "../state/Entries.ts"
 import type { Findings } from "../state/Mirror.ts"
+import { distinct, type MirrorReason, named } from "../state/MirrorReason.ts"
 import { type History, silenceOf, WAIT_MS_MAX } from "./Rhythm.ts"
 
 /** One read of the source, with what the checks of its topics, groups, queues and settings have found. */
@@ -41,35 +41,34 @@ export interface Observations {
 }
 
 export type Decision =
-  | { readonly _tag: "Refuse"; readonly reasons: ReadonlyArray<string> }
+  | { readonly _tag: "Refuse"; readonly reasons: ReadonlyArray<MirrorReason> }
   /** It needs a reading after `untilMs` and after the copy. `topic` is set if its producers' pauses decide that time. */
   | { readonly _tag: "Wait"; readonly untilMs: number; readonly topic: string | undefined }
   /** `pauses` must be saved for later cutovers. It includes fenced topics, because a fence can be lifted. */
-  | { readonly _tag: "Proceed"; readonly unknowns: ReadonlyArray<string>; readonly pauses: ReadonlyArray<Pause> }
+  | { readonly _tag: "Proceed"; readonly unknowns: ReadonlyArray<MirrorReason>; readonly pauses: ReadonlyArray<Pause> }
 
 const IDLE_MS = 2_000
 
 const partitionsOf = ({ partitions }: ObservedTopic): ReadonlyArray<number> =>
   Array.from({ length: partitions }, (_, index) => index)
 
-function topicProblems(topic: ObservedTopic, { first, last, copies }: Observations): ReadonlyArray<string> {
+function topicProblems(topic: ObservedTopic, { first, last, copies }: Observations): ReadonlyArray<MirrorReason> {
   const { name } = topic
   const partitions = partitionsOf(topic).map((index) => ({ index, ...last.bounds(name, index) }))
   if (partitions.some(({ index, end }) => end !== first.bounds(name, index).end))
-    return [`Topic ${name} still gets records in the source. Stop its producers.`]
+    return [{ _tag: "topic-written", topic: name }]
   const open = partitions.find(({ stable, end }) => stable < end)
-  if (open !== undefined)
-    return [
-      `Partition ${name}-${open.index} has an open transaction in the source, at offset ${open.stable}, or is being ` +
-        "written. Stop its producer. The transaction of a killed producer ends after its transaction.timeout.ms."
-    ]
+  if (open !== undefined) return [{ _tag: "open-transaction", topic: name, partition: open.index, offset: open.stable }]
   return partitions
     .filter(({ index, end }) => copies !== undefined && copies(name, index).end !== end)
-    .map(({ index }) => `The source deleted records of ${name}-${index} during the cutover. Run it again.`)
+    .map(({ index }) => ({ _tag: "records-deleted", topic: name, partition: index }))
 }
 
 /** Finds consumers that commit without being members. */
-export function groupChanges(before: Pick<Reading, "groups">, after: Pick<Reading, "groups">): ReadonlyArray<string> {
+export function groupChanges(
+  before: Pick<Reading, "groups">,
+  after: Pick<Reading, "groups">
+): ReadonlyArray<MirrorReason> {
   const texts = (groups: Reading["groups"]): Map<string, string> =>
     new Map(
       groups.map(({ groupId, offsets }) => [
@@ -84,30 +83,31 @@ export function groupChanges(before: Pick<Reading, "groups">, after: Pick<Readin
   const [old, now] = [texts(before.groups), texts(after.groups)]
   return [...new Set([...old.keys(), ...now.keys()])]
     .filter((id) => (old.get(id) ?? "") !== (now.get(id) ?? ""))
-    .map((id) => `The offsets of group ${id} changed on the source during the cutover. Stop its consumers.`)
+    .map((id) => ({ _tag: "group-offsets-changed", group: id }))
 }
 
 /** Returns the unknowns about the producers of topics that have had no new record up to `atMs`. */
-export function pausingProducers(pauses: ReadonlyArray<Pause>, atMs: number, fences?: Fences): ReadonlyArray<string> {
+export function pausingProducers(
+  pauses: ReadonlyArray<Pause>,
+  atMs: number,
+  fences?: Fences
+): ReadonlyArray<MirrorReason> {
   const names = pauses.filter(({ untilMs }) => atMs < untilMs).map(({ name }) => name)
-  const what = "It is unknown whether the producers of these topics have stopped, or are only pausing"
+
   const open = names.filter((name) => !fences?.topics.has(name))
   const fenced = names.filter((name) => fences?.topics.has(name) && fences.mayHaveSuperUsers)
-  return [
-    ...naming(what, open, "Make sure that they have stopped."),
-    ...naming(what, fenced, "The fence does not apply to super users, so make sure that those have stopped.")
-  ]
+  return [...named("producers-may-pause", open), ...named("super-users-may-pause", fenced)]
 }
 
 export function decide(observed: Observations): Decision {
   const { topics, first, last, copies, fences, idleMs } = observed
-  const reasons = new Set([
+  const reasons = distinct([
     ...topics.flatMap((topic) => topicProblems(topic, observed)),
     ...first.problems,
     ...last.problems,
     ...groupChanges(first, last)
   ])
-  if (reasons.size > 0) return { _tag: "Refuse", reasons: [...reasons] }
+  if (reasons.length > 0) return { _tag: "Refuse", reasons }
   const silences = topics.map((topic) => {
     const isPartial = partitionsOf(topic).some((index) => first.bounds(topic.name, index).end > 0)
     return { ...topic, ...silenceOf(topic.history ?? { rhythms: [], isPartial }, topic.activity, first.atMs) }
@@ -130,6 +130,6 @@ export function decide(observed: Observations): Decision {
   const pauses = silences
     .filter(({ conclusiveMs }) => silentMs < conclusiveMs)
     .map(({ name, conclusiveMs }): Pause => ({ name, untilMs: first.atMs + conclusiveMs }))
-  const unknowns = new Set([...pausingProducers(pauses, last.atMs, fences), ...first.unknowns, ...last.unknowns])
-  return { _tag: "Proceed", unknowns: [...unknowns], pauses }
+  const unknowns = distinct([...pausingProducers(pauses, last.atMs, fences), ...first.unknowns, ...last.unknowns])
+  return { _tag: "Proceed", unknowns, pauses }
 }

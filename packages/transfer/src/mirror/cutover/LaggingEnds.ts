@@ -6,8 +6,8 @@ import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { ListOffsetsApi } from "@chronik-effect/core/protocol/messages/02_ListOffsets.ts"
 import * as Effect from "effect/Effect"
 import type { Bounds, ByPartition } from "../source/Bounds.ts"
-import { naming } from "../state/Entries.ts"
 import type { MirroredTopic } from "../state/Mirror.ts"
+import { type MirrorReason, named } from "../state/MirrorReason.ts"
 
 const RELIABLE_ENDS_VERSION = 5
 
@@ -16,7 +16,7 @@ export const unconfirmedEnds = Effect.fnUntraced(function* (
   source: KafkaClient,
   topics: ReadonlyArray<MirroredTopic>,
   bounds: ByPartition<Bounds>
-): Effect.fn.Return<ReadonlyArray<string>, ClientError> {
+): Effect.fn.Return<ReadonlyArray<MirrorReason>, ClientError> {
   const version = yield* source.atAny((at) => Effect.succeed(Number(at.versionOf(ListOffsetsApi))))
   if (version >= RELIABLE_ENDS_VERSION) return []
   const ranges = topics.flatMap(({ name: topic, sourceId: topicId, partitions: length }) =>
@@ -26,13 +26,12 @@ export const unconfirmedEnds = Effect.fnUntraced(function* (
     })
   )
   const reads = yield* readRound(source, ranges, { maxBytes: 1 })
-  return naming(
-    "It is unknown whether these partitions have more records than their leaders report",
+  return named(
+    "end-offsets-unconfirmed",
     reads.flatMap((read, at) =>
       "code" in read && read.code === ErrorCode.OFFSET_OUT_OF_RANGE
         ? []
         : `${ranges[at]!.topic}-${ranges[at]!.partition}`
-    ),
-    "Repeat the cutover in a minute, which reports any such records."
+    )
   )
 })

@@ -4,19 +4,22 @@
  */
 import * as Schema from "effect/Schema"
 import type { Mirror } from "../state/Mirror.ts"
+import { type MirrorReason, mirrorText } from "../state/MirrorReason.ts"
 
 type Topics = ReadonlyArray<{ readonly targetId: string }>
 
 const listKey = (targetId: string): string => `unknowns/${targetId}`
 const ownerKey = (targetId: string): string => `unknowns-at/${targetId}`
 
-export function unknownEntries(topics: Topics, unknowns: ReadonlyArray<string>): Array<[string, unknown]> {
+export function unknownEntries(topics: Topics, unknowns: ReadonlyArray<MirrorReason>): Array<[string, unknown]> {
   const owner = unknowns.length === 0 ? undefined : topics[0]?.targetId
   const entries = topics.map(({ targetId }): [string, unknown] => [ownerKey(targetId), owner])
-  return owner === undefined ? entries : [[listKey(owner), unknowns], ...entries]
+  return owner === undefined ? entries : [[listKey(owner), unknowns.map(mirrorText)], ...entries]
 }
 
-export function savedUnknowns({ state }: Mirror, topics: Topics): ReadonlyArray<string> {
+export function savedUnknowns({ state }: Mirror, topics: Topics): ReadonlyArray<MirrorReason> {
   const owners = new Set(topics.flatMap(({ targetId }) => state.get(ownerKey(targetId), Schema.String) ?? []))
-  return [...owners].flatMap((owner) => state.get(listKey(owner), Schema.Array(Schema.String)) ?? [])
+  return [...owners]
+    .flatMap((owner) => state.get(listKey(owner), Schema.Array(Schema.String)) ?? [])
+    .map((detail) => ({ _tag: "earlier-unknown", detail }))
 }

@@ -29,10 +29,6 @@ export const OPEN = "allow.everyone.if.no.acl.found"
 export const APACHE_AUTHORIZER = /^(org\.apache\.)?kafka\..*\.(Standard|Acl|SimpleAcl)Authorizer$/
 const CONFIGS_MS_MAX = 5_000
 
-export const LOCKED_OUT =
-  `With ${OPEN}=true, a topic's first ACL ends all other access to it. If you have denied writes, undo that with ` +
-  '"acl remove --deny", and use the commands that "mirror --dry-run" then prints.'
-
 /** What a fence allows on a topic that had no ACL. */
 export const ALL_BUT_WRITE: ReadonlyArray<Operation> = operationsOf(ResourceType.TOPIC).filter(
   (one) => one !== Operation.WRITE

@@ -9,6 +9,7 @@ import { DescribeConfigsApi } from "@chronik-effect/core/protocol/messages/32_De
 import * as Effect from "effect/Effect"
 import { ownConfigs, SET_ON_GROUP } from "../../backup/ShareGroupConfigs.ts"
 import type { Mirror } from "../state/Mirror.ts"
+import { failureOf, type MirrorReason, mirrorText } from "../state/MirrorReason.ts"
 import { type Group, isShare, PIPELINED } from "./GroupList.ts"
 
 const UNREPORTED =
@@ -19,9 +20,9 @@ export const copyGroupConfigs = Effect.fnUntraced(function* (
   { source, target }: Mirror,
   groups: ReadonlyArray<Group>,
   validateOnly: boolean
-): Effect.fn.Return<{ differences: ReadonlyArray<string>; problems: ReadonlyArray<string> }, ClientError> {
+): Effect.fn.Return<{ differences: ReadonlyArray<string>; problems: ReadonlyArray<MirrorReason> }, ClientError> {
   const differences: Array<string> = []
-  const problems: Array<string> = []
+  const problems: Array<MirrorReason> = []
   const shares = new Set(groups.filter(isShare).map(({ groupId }) => groupId))
   const resources = groups
     .filter((group) => isShare(group) || group.groupType.toLowerCase() === "consumer")
@@ -49,10 +50,11 @@ export const copyGroupConfigs = Effect.fnUntraced(function* (
     })
     if (changes.length > 0) yield* alterConfigs(target, { kind: "group", name: id }, changes, validateOnly)
   })
-  const report = (id: string, { code, message }: ClientError): void => {
-    const hint = code === ErrorCode.INVALID_CONFIG ? ' Set another value here with "config alter group".' : ""
-    const list = shares.has(id) ? problems : differences
-    list.push(`Group configs cannot be copied. ${message}${hint}`)
+  const report = (group: string, error: ClientError): void => {
+    const isInvalid = error.code === ErrorCode.INVALID_CONFIG
+    const reason: MirrorReason = { _tag: "group-configs-rejected", group, isInvalid, ...failureOf(error) }
+    if (shares.has(group)) problems.push(reason)
+    else differences.push(mirrorText(reason))
   }
   yield* Effect.forEach(
     results,

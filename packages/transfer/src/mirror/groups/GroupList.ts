@@ -19,6 +19,7 @@ import { ListGroupsApi } from "@chronik-effect/core/protocol/messages/16_ListGro
 import { DescribeClusterApi } from "@chronik-effect/core/protocol/messages/60_DescribeCluster.ts"
 import { Operation } from "@chronik-effect/core/security/Acl.ts"
 import * as Effect from "effect/Effect"
+import type { MirrorReason } from "../state/MirrorReason.ts"
 
 export interface ListedGroup extends GroupListing {
   /** The broker that listed the group, which is normally its coordinator. */
@@ -84,7 +85,7 @@ export const withOffsets = (
 export interface GroupList {
   readonly groups: ReadonlyArray<ListedGroup>
   /** Why it may be incomplete. */
-  readonly doubts: ReadonlyArray<string>
+  readonly doubts: ReadonlyArray<MirrorReason>
   /** Why it is incomplete. */
   readonly gap?: ClientError | undefined
 }
@@ -128,12 +129,13 @@ export const listChecked = Effect.fnUntraced(function* (source: KafkaClient): Ef
   const gap = isDown
     ? brokerError(ErrorCode.COORDINATOR_NOT_AVAILABLE, "Listing the source's groups", reason)
     : failures.find(() => mayLackGroups)?.error
-  const doubts: Array<string> = []
-  if (isHidden && (isDenied || !exists)) doubts.push(UNCHECKED)
-  if (hidesMembers) doubts.push(NO_MEMBERS)
-  if (results.some(([, groups]) => groups === undefined)) doubts.push(NO_LIST)
+  const doubts: Array<MirrorReason> = []
+  if (isHidden && (isDenied || !exists)) doubts.push({ _tag: "coordinators-unchecked" })
+  if (hidesMembers) doubts.push({ _tag: "groups-not-described" })
+  if (results.some(([, groups]) => groups === undefined)) doubts.push({ _tag: "groups-not-listed" })
   else doubts.push(...(yield* source.atAny(hiddenGroups)))
-  if (Number((yield* source.any).versionOf(OffsetFetchApi)) < STABLE_FROM) doubts.push(NO_PENDING)
+  if (Number((yield* source.any).versionOf(OffsetFetchApi)) < STABLE_FROM)
+    doubts.push({ _tag: "pending-offsets-unknown" })
   return { groups: results.flatMap(([, groups]) => groups ?? []), doubts, gap }
 })
 
@@ -146,32 +148,17 @@ const NO_COORDINATOR: ReadonlySet<number> = new Set([
   ErrorCode.COORDINATOR_NOT_AVAILABLE,
   ErrorCode.COORDINATOR_LOAD_IN_PROGRESS
 ])
-const UNCHECKED =
-  "If a group coordinator of the source is down, its groups are left out. To detect that, allow the source's user " +
-  "Describe on the topic __consumer_offsets."
-const HIDDEN =
-  "The source lists only the groups that its user may describe. Any others are neither copied nor checked. To list " +
-  "them all, allow that user Describe on the cluster. If the source omits stopped groups, name them with --group."
-const MAYBE_HIDDEN =
-  "It is unknown whether the source lists all its groups, because it does not report its user's permissions. Check " +
-  "that this user has Describe on the cluster, or name each group with --group."
-const NO_LIST = "The source does not list its groups, so they are unknown. Name each group that must move with --group."
-const NO_MEMBERS =
-  "The source does not describe its groups, so their members are unknown. Check that all consumers have stopped before the cutover."
-const NO_PENDING =
-  "Group offsets in open transactions are unknown, because Kafka reports them only from 2.5 on. Shut down transactional " +
-  "applications gracefully before the cutover."
 
 /** Before Kafka 2.8, Metadata reports the permissions on the cluster. They are negative if they are not reported. */
 const hiddenGroups = Effect.fnUntraced(function* (
   at: Connection
-): Effect.fn.Return<ReadonlyArray<string>, ClientError> {
+): Effect.fn.Return<ReadonlyArray<MirrorReason>, ClientError> {
   const asked = { includeClusterAuthorizedOperations: true }
   const isInMetadata = [8, 9, 10].includes(Number(at.versionOf(MetadataApi)))
   const response = isInMetadata
     ? yield* at.request(MetadataApi, { ...asked, topics: [] })
     : yield* ifOffered(at.request(DescribeClusterApi, asked))
   const bits = response?.clusterAuthorizedOperations ?? -1
-  if (bits < 0) return [MAYBE_HIDDEN]
-  return bits & (1 << Operation.DESCRIBE) ? [] : [HIDDEN]
+  if (bits < 0) return [{ _tag: "groups-maybe-hidden" }]
+  return bits & (1 << Operation.DESCRIBE) ? [] : [{ _tag: "groups-hidden" }]
 })

@@ -11,11 +11,10 @@ import type { Connection } from "@chronik-effect/client/connection/Connection.ts
 import { isRefusal } from "@chronik-effect/client/connection/Refusal.ts"
 import type { MirrorPhase } from "@chronik-effect/core/config/MirrorSource.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
-import { quoted } from "@chronik-effect/core/text/Quoted.ts"
-import { endSentence } from "@chronik-effect/core/text/Sentence.ts"
 import * as Effect from "effect/Effect"
 import * as Schema from "effect/Schema"
 import type { Mirror, MirroredTopic } from "../state/Mirror.ts"
+import type { MirrorReason } from "../state/MirrorReason.ts"
 import { atGroup, type Group, isShare, listAt, PIPELINED, withOffsets } from "./GroupList.ts"
 
 export type CopiedEnd = (topic: string, partition: number) => number | undefined
@@ -38,7 +37,7 @@ interface Change {
   /** The offsets here that the mirror wrote. */
   readonly own: ReadonlyArray<CommittedOffset>
   readonly writes: ReadonlyArray<Write>
-  readonly problem?: string | undefined
+  readonly problem?: MirrorReason | undefined
 }
 
 const NONE = -1
@@ -54,9 +53,11 @@ const byPlace = (offsets: ReadonlyArray<CommittedOffset>): Map<string, Committed
 const byTopic = <A extends TopicPartition>(all: ReadonlyArray<A>): Map<string, Array<A>> =>
   Map.groupBy(all, ({ topic }) => topic)
 
-export const cannotCopy = (groupId: string, reason: string): string =>
-  `The offsets of group ${groupId} cannot be copied. ${endSentence(reason)} Correct that, or leave the group ` +
-  `out with --skip-group ${quoted(groupId)}.`
+export const cannotCopy = (group: string, detail: string): MirrorReason => ({
+  _tag: "group-offsets-rejected",
+  group,
+  detail
+})
 
 const savedMarks = (round: Round, here: Group, topic: string): ReadonlyArray<string> | undefined =>
   round.topics.has(topic) ? round.mirror.state.get(keyOf(round, here, topic), Marks) : undefined
@@ -96,12 +97,12 @@ const planChange = (round: Round, source: Group, here: Group): Change => {
   }
   if (conflict === undefined) return { here, own, writes }
   const { topic } = conflict[1]
-  const problem =
-    `Group ${groupId} has been used here, and is ahead of the source in topic ${topic}. If its consumers have moved, ` +
-    `keep the offsets here with --skip-group ${quoted(groupId)}. After a trial run, take the source's: ` +
-    (here.offsets.every(isCopied)
-      ? "delete the group here."
-      : "delete only that topic's offsets here, with kafka-consumer-groups.sh --delete-offsets.")
+  const problem: MirrorReason = {
+    _tag: "group-ahead",
+    group: groupId,
+    topic,
+    hasOnlyCopies: here.offsets.every(isCopied)
+  }
   return { here, own, writes, problem }
 }
 
@@ -142,7 +143,7 @@ const commit = Effect.fnUntraced(function* (
 })
 
 /** Returns the problem, if the offsets are rejected. */
-const write = (round: Round, change: Change): Effect.Effect<string | undefined, ClientError> =>
+const write = (round: Round, change: Change): Effect.Effect<MirrorReason | undefined, ClientError> =>
   (isShare(change.here)
     ? setShareOffsets(round.mirror.target, change.here.groupId, change.writes)
     : atGroup(round.mirror.target, change.here, (connection) => commit(round, change, connection))
@@ -162,7 +163,7 @@ export const copyOffsets = Effect.fnUntraced(function* (
   round: Round,
   listed: ReadonlyArray<Group>,
   isListComplete: boolean = true
-): Effect.fn.Return<{ changed: ReadonlyArray<string>; problems: ReadonlyArray<string> }, ClientError> {
+): Effect.fn.Return<{ changed: ReadonlyArray<string>; problems: ReadonlyArray<MirrorReason> }, ClientError> {
   const { source, target, state, wantsGroup } = round.mirror
   const ids = new Set(listed.map(({ groupId }) => groupId))
   const local = (yield* target.atEach(listAt))

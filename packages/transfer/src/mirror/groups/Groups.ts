@@ -7,6 +7,7 @@ import { RetryMsMax } from "@chronik-effect/client/connection/Retry.ts"
 import * as Clock from "effect/Clock"
 import * as Effect from "effect/Effect"
 import type { Findings, Mirror, MirroredTopic, PlanPart } from "../state/Mirror.ts"
+import { type MirrorReason, mirrorText } from "../state/MirrorReason.ts"
 import { copyGroupConfigs } from "./GroupConfigs.ts"
 import {
   atGroup,
@@ -34,7 +35,7 @@ export interface SourceGroups extends Findings {
 
 const RENEW_MS = 3_600_000
 const UNLISTED_RETRY_MS = 1_000
-const NAMED_MEMBERS = 5
+
 /** Up to this product of groups and partitions, every pair is checked for a pending first offset. */
 const CHECKED_PAIRS = 20_000
 const MOVE_ROUNDS = 3
@@ -46,7 +47,7 @@ const byName = (topics: ReadonlyArray<MirroredTopic>): Round["topics"] => new Ma
 const narrow = (groups: ReadonlyArray<Group>, wants: (topic: string) => boolean): ReadonlyArray<Group> =>
   groups.map((group) => ({ ...group, offsets: group.offsets.filter(({ topic }) => wants(topic)) }))
 
-const unreadable = (groups: ReadonlyArray<Group>): ReadonlyArray<string> =>
+const unreadable = (groups: ReadonlyArray<Group>): ReadonlyArray<MirrorReason> =>
   groups.flatMap(({ groupId, error }) => (error === undefined ? [] : [cannotCopy(groupId, error)]))
 
 /** Drops the groups that use only other topics. A share group without offsets still needs its configs. */
@@ -62,7 +63,11 @@ export const planGroups = Effect.fnUntraced(function* (mirror: Mirror): Effect.f
   const all = listed.gap ? read : yield* withNamed(mirror, read, [])
   const groups = concerned(all, (topic) => mirror.wantsTopic(topic, false))
   const configs = yield* copyGroupConfigs(mirror, groups, true)
-  const differences = [...listed.doubts, ...unreadable(all), ...configs.differences, ...configs.problems]
+  const differences = [
+    ...[...listed.doubts, ...unreadable(all)].map(mirrorText),
+    ...configs.differences,
+    ...configs.problems.map(mirrorText)
+  ]
   if (listed.gap) differences.push(`Some groups are unknown, which a cutover does not accept. ${listed.gap.message}`)
   for (const { groupId, offsets } of all)
     if (offsets.length === 0 && mirror.namedGroups?.includes(groupId))
@@ -79,7 +84,7 @@ export const planGroups = Effect.fnUntraced(function* (mirror: Mirror): Effect.f
           "before that. Otherwise, some finished records may be delivered again."
       )
   }
-  return { counts: { groups: groups.length }, differences, problems: [] }
+  return { counts: { groups: groups.length }, differences, unknowns: listed.doubts, problems: [] }
 })
 
 /** A sync returns its problems. It leaves out share groups, because the broker cannot fence a change of their offsets. */
@@ -89,7 +94,7 @@ export const makeGroupSync = (
   topics: ReadonlyArray<MirroredTopic>,
   copiedEnd: CopiedEnd,
   onMissed?: (error: ClientError, nodeId?: number) => void
-) => Effect.Effect<ReadonlyArray<string>, ClientError>) => {
+) => Effect.Effect<ReadonlyArray<MirrorReason>, ClientError>) => {
   let renewAtMs = 0
   return Effect.fnUntraced(function* (topics, copiedEnd, onMissed) {
     if (topics.length === 0) return []
@@ -130,7 +135,7 @@ const activeMembers = Effect.fnUntraced(function* (
   // Old sources list no states, and a named group may have none.
   if (group === undefined && groupState === "") {
     const isHidden = found !== undefined && offsets.some(({ topic }) => topics.has(topic))
-    const doubt = `It is unknown whether group ${groupId} still has members, because the source does not describe it.`
+    const doubt: MirrorReason = { _tag: "group-members-unknown", group: groupId }
     return { problems: [], unknowns: isHidden ? [doubt] : [] }
   }
   if (group?.members.length === 0) return NOTHING
@@ -142,16 +147,11 @@ const activeMembers = Effect.fnUntraced(function* (
   const isUnknown =
     used.length === 0 && group?.state !== "Stable" && ["consumer", "share", "streams"].includes(protocolType)
   if (topic === undefined && !isUnknown) return NOTHING
-  const names = members
-    .slice(0, NAMED_MEMBERS)
-    .map(({ clientId, clientHost }) => `${clientId} at ${clientHost.replace(/^\//, "")}`)
-  if (members.length > names.length) names.push(`and ${members.length - names.length} more`)
+  const names = members.map(({ clientId, clientHost }) => `${clientId} at ${clientHost.replace(/^\//, "")}`)
+
   const mayLinger = group !== undefined && group.type !== "share"
-  const problems = [
-    `Group ${groupId} still consumes ${topic === undefined ? "unknown topics" : `topic ${topic}`} on the source` +
-      `${names.length > 0 ? ` (${names.join(", ")})` : ""}. Stop its consumers. Static members and Kafka Streams ` +
-      "instances stay in the group until their session times out." +
-      (mayLinger ? " Once they have shut down, --remove-stopped-members shortens that wait." : "")
+  const problems: ReadonlyArray<MirrorReason> = [
+    { _tag: "group-consuming", group: groupId, topic, members: names, mayLinger }
   ]
   return { problems, unknowns: [] }
 })
@@ -162,7 +162,7 @@ const pendingOffsets = Effect.fnUntraced(function* (
   group: Group,
   topics: Round["topics"],
   searched: "all topics" | "its topics" | "no topics"
-): Effect.fn.Return<ReadonlyArray<string>, ClientError> {
+): Effect.fn.Return<ReadonlyArray<MirrorReason>, ClientError> {
   if (isShare(group)) return []
   const known = Map.groupBy(group.offsets, ({ topic }) => topic)
   const names = searched === "no topics" ? [] : (searched === "all topics" || known.size === 0 ? topics : known).keys()
@@ -176,10 +176,7 @@ const pendingOffsets = Effect.fnUntraced(function* (
     ({ topic, offset }) => offset === PENDING_OFFSET && topics.has(topic)
   )
   if (pending === undefined) return []
-  return [
-    `Group ${group.groupId} has an offset of ${placeOf(pending)} in an open transaction on the source. Stop the ` +
-      "application, and wait until the transaction ends or times out."
-  ]
+  return [{ _tag: "group-offset-pending", group: group.groupId, topic: pending.topic, partition: pending.partition }]
 })
 
 /** The search for pending first offsets is costly, and only the last read of a cutover needs it. */
@@ -190,7 +187,7 @@ export const readGroups = Effect.fnUntraced(function* (
 ): Effect.fn.Return<SourceGroups, ClientError> {
   const topics = byName(selected)
   const listed = mirror.skipsOtherGroups ? NO_GROUPS : yield* listCompletely(mirror.source)
-  for (const doubt of listed.doubts) mirror.warn(doubt)
+  for (const doubt of listed.doubts) mirror.warn(mirrorText(doubt))
   const wanted = listed.groups.filter(({ groupId }) => mirror.wantsGroup(groupId))
   const all = yield* withNamed(mirror, yield* withOffsets(mirror.source, wanted, true), selected, true)
   const pairs = all.length * selected.reduce((sum, { partitions }) => sum + partitions, 0)
@@ -239,7 +236,7 @@ export const moveGroups = Effect.fnUntraced(function* (
   topics: ReadonlyArray<MirroredTopic>,
   { groups: read, configured, problems }: SourceGroups,
   copiedEnd: CopiedEnd
-): Effect.fn.Return<{ groups: number; problems: ReadonlyArray<string> }, ClientError> {
+): Effect.fn.Return<{ groups: number; problems: ReadonlyArray<MirrorReason> }, ClientError> {
   if (problems.length > 0) return { groups: 0, problems }
   const groups = read.map((group) => skipFinished(group, copiedEnd))
   const configs = yield* copyGroupConfigs(mirror, configured, false)
@@ -251,7 +248,7 @@ export const moveGroups = Effect.fnUntraced(function* (
       return { groups: 0, problems: [...configs.problems, ...problems] }
     if (count > 1 && changed.length === 0) break
     if (count === MOVE_ROUNDS)
-      return { groups: 0, problems: changed.map((id) => cannotCopy(id, "A client keeps changing them here")) }
+      return { groups: 0, problems: changed.map((group) => ({ _tag: "group-offsets-contested", group })) }
   }
   for (const group of groups) warnOfInexact(mirror, group, copiedEnd)
   return { groups: groups.filter(({ offsets }) => offsets.length > 0).length, problems: [] }

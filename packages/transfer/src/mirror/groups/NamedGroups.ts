@@ -4,9 +4,9 @@ import { groupOffsetsAt, lookUpGroup } from "@chronik-effect/client/admin/GroupA
 import type { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
 import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 import { ifOffered } from "@chronik-effect/client/connection/Refusal.ts"
-import { quoted } from "@chronik-effect/core/text/Quoted.ts"
 import * as Effect from "effect/Effect"
 import type { Mirror, MirroredTopic } from "../state/Mirror.ts"
+import type { MirrorReason } from "../state/MirrorReason.ts"
 import { movedId } from "../state/State.ts"
 import { atGroup, type Group, isShare, PIPELINED, withOffsets } from "./GroupList.ts"
 import { cannotCopy, placeOf } from "./GroupOffsets.ts"
@@ -47,22 +47,22 @@ export const withNamed = Effect.fnUntraced(function* (
 export const strandedGroups = Effect.fnUntraced(function* (
   { source, target, state, namedGroups = [] }: Mirror,
   topics: Topics
-): Effect.fn.Return<ReadonlyArray<string>, ClientError> {
-  const check = Effect.fnUntraced(function* (id: string): Effect.fn.Return<string | undefined, ClientError> {
+): Effect.fn.Return<ReadonlyArray<MirrorReason>, ClientError> {
+  const check = Effect.fnUntraced(function* (id: string): Effect.fn.Return<MirrorReason | undefined, ClientError> {
     const { offsets, error } = yield* readGroup(source, id, topics, false)
     if (error !== undefined) return cannotCopy(id, error)
     const here = new Set((yield* readGroup(target, id, [], false)).offsets.map(placeOf))
     const names = [...new Set(offsets.map(({ topic }) => topic))]
     const copies = names.length === 0 ? [] : (yield* target.atAny(() => target.metadata(names))).topics
     if (here.size === 0 && copies.every(({ partitions }) => partitions.length === 0))
-      return (
-        `Group ${id} has no offsets of a mirrored topic in the source, and --group takes an exact name. ` +
-        `If it is misspelled, pass --skip-group ${quoted(id)}, and --group with the right name.`
-      )
+      return { _tag: "group-without-offsets", group: id }
     const late = offsets.filter((one) => movedId(state, one.topic) !== undefined && !here.has(placeOf(one)))
     if (late.length === 0) return undefined
-    const places = late.map((one) => `${placeOf(one)} to ${one.offset}`).join(", ")
-    return cannotCopy(id, `Their topics are already cut over, so "group reset" must set ${places} in the target`)
+    return {
+      _tag: "group-stranded",
+      group: id,
+      offsets: late.map(({ topic, partition, offset }) => ({ topic, partition, offset }))
+    }
   })
   return (yield* Effect.forEach(namedGroups, check, PIPELINED)).filter((problem) => problem !== undefined)
 })

@@ -12,8 +12,8 @@ import { plural } from "@chronik-effect/core/text/Plural.ts"
 import * as Clock from "effect/Clock"
 import * as Effect from "effect/Effect"
 import * as Schema from "effect/Schema"
-import { naming } from "../state/Entries.ts"
 import type { Mirror, MirroredTopic } from "../state/Mirror.ts"
+import { type MirrorReason, named } from "../state/MirrorReason.ts"
 import { readGroups } from "./Groups.ts"
 
 /** The state's key for the classic groups whose members were removed lately. */
@@ -109,7 +109,7 @@ export const awaitRemovedMembers = Effect.fnUntraced(function* (
   mirror: Mirror,
   selected: ReadonlyArray<Pick<MirroredTopic, "name">>,
   inform: (line: string) => void
-): Effect.fn.Return<ReadonlyArray<string>> {
+): Effect.fn.Return<ReadonlyArray<MirrorReason>> {
   const nowMs = yield* Clock.currentTimeMillis
   const removals = recentRemovals(mirror, nowMs).filter(
     ({ groupId, topics }) =>
@@ -120,9 +120,8 @@ export const awaitRemovedMembers = Effect.fnUntraced(function* (
     inform(`Waiting ${Math.ceil(ms / 1_000)} s, because a removed member joins again if it still runs.`)
     yield* Effect.sleep(ms)
   }
-  return naming(
-    "It is unknown whether the removed members of these groups have stopped, or are too busy to join again",
-    removals.map(({ groupId }) => groupId),
-    "Make sure that they have stopped."
+  return named(
+    "removed-members-unknown",
+    removals.map(({ groupId }) => groupId)
   )
 })

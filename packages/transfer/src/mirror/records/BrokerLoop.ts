@@ -5,6 +5,7 @@ import type { MetadataResponse } from "@chronik-effect/core/protocol/messages/03
 import * as Effect from "effect/Effect"
 import { type Bounds, type ByPartition, boundsOf } from "../source/Bounds.ts"
 import type { Mirror } from "../state/Mirror.ts"
+import type { MirrorReason } from "../state/MirrorReason.ts"
 import type { Copies, Share } from "./Copies.ts"
 import type { PartitionCopy } from "./Copy.ts"
 import { Troubles } from "./Troubles.ts"
@@ -58,7 +59,7 @@ export class BrokerLoop {
     this.assignment = assignment
   }
 
-  get problems(): ReadonlyArray<string> {
+  get problems(): ReadonlyArray<MirrorReason> {
     return [this.#copying, this.#verifying].flatMap(({ problems }) => problems ?? [])
   }
 
@@ -102,7 +103,7 @@ export class BrokerLoop {
     })
   }
 
-  readonly #copy: Effect.Effect<ReadonlyArray<string>, ClientError> = Effect.gen({ self: this }, function* () {
+  readonly #copy: Effect.Effect<ReadonlyArray<MirrorReason>, ClientError> = Effect.gen({ self: this }, function* () {
     const [{ assignment }, troubles, beganAt] = [this, this.#copying, this.#timing.ticks()]
     const target = yield* this.#ask("target", assignment)
     yield* this.#copies.take(assignment.copies, target, yield* this.#askSource(assignment), troubles.note)
@@ -128,7 +129,7 @@ export class BrokerLoop {
     return []
   })
 
-  readonly #verify: Effect.Effect<ReadonlyArray<string>, ClientError> = Effect.gen({ self: this }, function* () {
+  readonly #verify: Effect.Effect<ReadonlyArray<MirrorReason>, ClientError> = Effect.gen({ self: this }, function* () {
     if (this.hasBacklog) return []
     const [{ copies, brokers }, troubles] = [this.assignment, this.#verifying]
     const goals = copies.map((copy) => ({ copy, end: copy.end, copiedAt: this.statusOf(copy).copiedAt }))

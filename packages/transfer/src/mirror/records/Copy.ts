@@ -19,8 +19,9 @@ import type { Bounds } from "../source/Bounds.ts"
 import { requireCurrentLeaders } from "../source/StaleBrokers.ts"
 import { oddTimestampsNote } from "../source/Timestamps.ts"
 import type { Mirror, MirroredTopic } from "../state/Mirror.ts"
+import { type MirrorReason, mirrorText } from "../state/MirrorReason.ts"
 import { agrees, compare, type Verdict } from "./Compare.ts"
-import { type Doubt, doubtNote, doubtsOf, setDoubt } from "./Doubts.ts"
+import { type Doubt, doubtReason, doubtsOf, setDoubt } from "./Doubts.ts"
 import { type Log, type Read, readLog, release, Throttle } from "./LogReader.ts"
 
 /** The offsets at the end of a copy that show whether the source still continues it. */
@@ -29,7 +30,6 @@ const TAIL_OFFSETS = 8
 const GAP_PATIENCE = 1 / 3
 const FETCH_BY_ID_VERSION = 13
 const UNTHROTTLED = new Throttle()
-const TRUNCATED = "The source was truncated or replaced, for example by an unclean leader election"
 
 export class PartitionCopy {
   topic: MirroredTopic
@@ -45,7 +45,7 @@ export class PartitionCopy {
   /** It stays set after a change of `cleanup.policy`, because the gaps stay too. */
   wasCompacted = false
   /** Why the copy has stopped for good. */
-  fault: string | undefined
+  fault: MirrorReason | undefined
   readonly source: Log
   readonly target: Log & ImportTarget
   readonly name: string
@@ -92,9 +92,7 @@ export class PartitionCopy {
     this.verified = Math.max(target.start, Math.min(this.verified, target.end))
     if (source.end < target.end) return this.#endsEarly(source.end)
     if (target.start > Math.max(source.start, this.deleted))
-      return this.#stop(
-        `starts at offset ${source.start} in the source, but a client has deleted its copy's records below ${target.start}`
-      )
+      return this.#stop({ _tag: "copy-trimmed", ...this.#place, sourceStart: source.start, targetStart: target.start })
     this.bounds = source
     return Effect.void
   }
@@ -108,7 +106,7 @@ export class PartitionCopy {
       const range = { ...this.source, from: this.end, end: this.end + 1 }
       const read = (yield* client.atLeader(topic, partition, (at) => readAt(at, [range], { maxBytes: 1 })))[0]!
       if ("code" in read && read.code === ErrorCode.OFFSET_OUT_OF_RANGE)
-        return yield* this.#stop(`${reason}. ${TRUNCATED}`)
+        return yield* this.#stop({ _tag: "source-truncated", ...this.#place, sourceEnd, targetEnd: range.from })
       const advice = "Wait for its leader to catch up. If this lasts, the source has lost records."
       return yield* clientError("timeout", `Partition ${this.name} ${reason}. ${advice}`)
     })
@@ -169,7 +167,9 @@ export class PartitionCopy {
 
   #assume(doubt: Doubt): Effect.Effect<void, ClientError> {
     const { state, warn } = this.#mirror
-    return Effect.map(setDoubt(state, this.target, doubt, true), () => warn(doubtNote(this.name, doubt)))
+    return Effect.map(setDoubt(state, this.target, doubt, true), () =>
+      warn(mirrorText(doubtReason(this.topic.name, this.source.partition, doubt)))
+    )
   }
 
   /** A gap is proved once the source returns what follows it. Records in it stop the copy. */
@@ -185,7 +185,7 @@ export class PartitionCopy {
       Effect.flatMap((verdict) =>
         verdict === undefined || agrees(verdict)
           ? Effect.succeed(verdict !== undefined)
-          : this.#stop(`has records among the offsets ${from} to ${end - 1}, which the source withheld from the copy`)
+          : this.#stop({ _tag: "records-withheld", ...this.#place, from, end })
       )
     )
   }
@@ -275,25 +275,24 @@ export class PartitionCopy {
       this.largestBatch = Math.max(this.largestBatch, verdict.largestBatch)
       if (verdict.differsAt !== undefined) return yield* this.#differs(verdict.differsAt)
       if (verdict.unmatchedAt === undefined) return verdict
-      return yield* this.#stop(
-        `has the record at offset ${verdict.unmatchedAt} on only one side. The source was truncated, or it removed a ` +
-          "tombstone before that was copied (delete.retention.ms)"
-      )
+      return yield* this.#stop({ _tag: "record-unmatched", ...this.#place, offset: verdict.unmatchedAt })
     })
   }
 
   #differs(offset: number): Effect.Effect<never, ClientError> {
-    return this.#stop(`differs from its copy at offset ${offset}. ${TRUNCATED}`)
+    return this.#stop({ _tag: "copy-differs", ...this.#place, offset })
   }
 
-  #stop(reason: string): Effect.Effect<never, ClientError> {
+  get #place(): { readonly topic: string; readonly partition: number } {
+    return { topic: this.topic.name, partition: this.source.partition }
+  }
+
+  #stop(reason: MirrorReason): Effect.Effect<never, ClientError> {
     // The request fails if the topic was cut over meanwhile, which would explain the difference.
     return Effect.flatMap(importedEnd(this.target.client, this.target), () => {
       this.bounds = undefined
-      this.fault =
-        `Partition ${this.name} ${reason}. It is no longer mirrored. Save what you need of the copy, and delete topic ` +
-        `${this.topic.name} in the target. The mirror then copies it again.`
-      return clientError("protocol", this.fault)
+      this.fault = reason
+      return clientError("protocol", mirrorText(reason))
     })
   }
 }

@@ -3,6 +3,7 @@ import type { ClientError } from "@chronik-effect/client/connection/ClientError.
 import type * as Effect from "effect/Effect"
 import * as Schema from "effect/Schema"
 import type { Topics } from "../state/Mirror.ts"
+import type { MirrorReason } from "../state/MirrorReason.ts"
 import type { MirrorState } from "../state/State.ts"
 
 const Doubt = Schema.Struct({
@@ -43,18 +44,17 @@ export function setDoubt(
   return state.set({ [Symbol.iterator]: entries })
 }
 
-export const doubtNote = (name: string, { kind, from, end }: Doubt): string =>
-  kind === "gap"
-    ? `The source returned no records for the offsets ${from} to ${end - 1} of the compacted partition ${name}, so the ` +
-      "copy has a gap there. It is unknown whether compaction has removed them. Keep the source's topic until a " +
-      "consumer confirms that."
-    : `The source has deleted ${name} beyond the end of its copy. It has no topic ids, so it is unknown whether the ` +
-      `topic was created again. The copy keeps all its records until you delete those below offset ${from} in the ` +
-      "target, with the admin call deleteRecords or kafka-delete-records.sh."
+export const doubtReason = (topic: string, partition: number, { kind, from, end }: Doubt): MirrorReason => ({
+  _tag: `${kind}-assumed`,
+  topic,
+  partition,
+  from,
+  end
+})
 
-export const doubtNotes = (state: MirrorState, topics: Topics["moved"]): ReadonlyArray<string> =>
+export const doubtReasons = (state: MirrorState, topics: Topics["moved"]): ReadonlyArray<MirrorReason> =>
   topics.flatMap(({ name, targetId: topicId, partitions }) =>
     [...Array(partitions).keys()].flatMap((partition) =>
-      doubtsOf(state, { topicId, partition }).map((doubt) => doubtNote(`${name}-${partition}`, doubt))
+      doubtsOf(state, { topicId, partition }).map((doubt) => doubtReason(name, partition, doubt))
     )
   )

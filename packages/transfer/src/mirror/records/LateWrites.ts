@@ -6,6 +6,7 @@ import * as Effect from "effect/Effect"
 import * as Schema from "effect/Schema"
 import type { pollBounds } from "../source/Bounds.ts"
 import type { Mirror, Topics } from "../state/Mirror.ts"
+import type { MirrorReason } from "../state/MirrorReason.ts"
 import { cutoverEnds, originKey } from "../state/State.ts"
 
 /** Returns one problem for each such topic. */
@@ -13,9 +14,9 @@ export const lateWrites = (
   { source, state }: Mirror,
   moved: Topics["moved"],
   read: typeof pollBounds
-): Effect.Effect<ReadonlyArray<string>, ClientError> =>
+): Effect.Effect<ReadonlyArray<MirrorReason>, ClientError> =>
   Effect.map(read(source, moved), (boundsOf) =>
-    moved.flatMap(({ name, sourceId, targetId, partitions }) => {
+    moved.flatMap(({ name, sourceId, targetId, partitions }): MirrorReason | [] => {
       const saved = cutoverEnds(state, targetId) ?? []
       const hasShrunk = saved.some((end, partition) => {
         const bounds = partition < partitions ? boundsOf(name, partition) : undefined
@@ -27,12 +28,9 @@ export const lateWrites = (
       const ends = isRecreated ? [] : saved
       const late = Array.from({ length: partitions }, (_, partition) => {
         const [bounds, end = 0] = [boundsOf(name, partition), ends[partition]]
-        return bounds instanceof ClientError || bounds.end <= end ? [] : `partition ${partition} from offset ${end}`
+        return bounds instanceof ClientError || bounds.end <= end ? [] : { partition, offset: end }
       }).flat()
       if (late.length === 0) return []
-      return (
-        `A producer wrote to topic ${name} in the source after its cutover. Move that producer, and produce these ` +
-        `records again, because they are not copied: ${late.join(", ")}.`
-      )
+      return { _tag: "late-writes", topic: name, ranges: late }
     })
   )

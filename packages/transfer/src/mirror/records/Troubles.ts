@@ -2,6 +2,7 @@
 import type { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import * as Effect from "effect/Effect"
+import { failureOf, type MirrorReason } from "../state/MirrorReason.ts"
 import type { OnFailure } from "./Copies.ts"
 import type { PartitionCopy } from "./Copy.ts"
 
@@ -13,11 +14,14 @@ interface Trouble {
   readonly since: number
   readonly at: number
   readonly error: ClientError
+  readonly reason: MirrorReason
 }
+
+const failed = (error: ClientError): MirrorReason => ({ _tag: "request-failed", ...failureOf(error) })
 
 export class Troubles {
   /** What the last round has found. Undefined until the first one has ended. */
-  problems: ReadonlyArray<string> | undefined
+  problems: ReadonlyArray<MirrorReason> | undefined
   #earlier = new Map<unknown, Trouble>()
   #current = new Map(this.#earlier)
   readonly #ticks: () => number
@@ -26,9 +30,9 @@ export class Troubles {
     this.#ticks = ticks
   }
 
-  add(key: unknown, error: ClientError): void {
+  add(key: unknown, error: ClientError, reason: MirrorReason = failed(error)): void {
     const at = this.#ticks()
-    this.#current.set(key, { since: this.#earlier.get(key)?.since ?? at, at, error })
+    this.#current.set(key, { since: this.#earlier.get(key)?.since ?? at, at, error, reason })
   }
 
   readonly note: OnFailure = (copy, error) => Effect.sync(() => this.add(copy, error))
@@ -45,20 +49,23 @@ export class Troubles {
     !isPassing(error) || this.#ticks() >= since + PATIENCE_TICKS
 
   /** Runs one round, which returns its own problems. */
-  round(step: Effect.Effect<ReadonlyArray<string>, ClientError>): Effect.Effect<void> {
+  round(step: Effect.Effect<ReadonlyArray<MirrorReason>, ClientError>): Effect.Effect<void> {
     return Effect.gen({ self: this }, function* () {
-      const problems = yield* Effect.catch(step, (error) => Effect.succeed([error.message]))
+      const problems = yield* Effect.catch(step, (error) => Effect.succeed([failed(error)]))
       this.problems = [...problems, ...this.#settle()]
     })
   }
 
   /** Ends a round, and returns one lasting error of each kind. */
-  #settle(): ReadonlyArray<string> {
+  #settle(): ReadonlyArray<MirrorReason> {
     this.#earlier = this.#current
     this.#current = new Map()
     const lasting = [...this.#earlier.values()].filter(this.#isLasting)
     const kinds = Map.groupBy(lasting, ({ error }) => error.code || error.kind)
-    return Array.from(kinds.values(), (troubles) => troubles.map(({ error }) => error.message).sort()[0]!)
+    return Array.from(
+      kinds.values(),
+      (troubles) => troubles.reduce((a, b) => (b.error.message < a.error.message ? b : a)).reason
+    )
   }
 }
 

@@ -25,6 +25,7 @@ import { fatesOf, isForTopics } from "../fence/Revocations.ts"
 import { listAt, withOffsets } from "../groups/GroupList.ts"
 import { changeEntries, type Entry, isCopy, naming, type Review, readEntries, reviewing } from "../state/Entries.ts"
 import type { Follower, Mirror, Topics } from "../state/Mirror.ts"
+import { type MirrorReason, named } from "../state/MirrorReason.ts"
 import { movedId, STATE_TOPIC } from "../state/State.ts"
 import { lostPermissions } from "./Lockout.ts"
 
@@ -88,19 +89,10 @@ function stillRevoked(
   return revoked.filter(({ acl }) => !held.has(acl))
 }
 
-const roleDenials = (selected: Acls): ReadonlyArray<string> =>
-  naming(
-    "It is unknown which users these ACLs apply to, so the target may allow what the source denies",
-    selected.filter((acl) => isDeny(acl) && !acl.principal.startsWith("User:")).map(storedAcl),
-    'Run "acl add --deny" for each of those users.'
-  )
+const roleDenials = (selected: Acls): ReadonlyArray<MirrorReason> =>
+  named("acl-users-unknown", selected.filter((acl) => isDeny(acl) && !acl.principal.startsWith("User:")).map(storedAcl))
 
-const notNarrowed = (acls: Acls): ReadonlyArray<string> =>
-  naming(
-    "The source has removed these ACLs, but the target has no room to replace them with one for each moved topic or group",
-    acls.map(storedAcl),
-    'Run "acl add" in the target for what the moved clients need, and then "acl remove" for these ACLs.'
-  )
+const notNarrowed = (acls: Acls): ReadonlyArray<MirrorReason> => named("acls-not-narrowed", acls.map(storedAcl))
 
 /** Returns the mirrored topics, or those that the plan expects, those that are cut over, and all topics of the target. */
 const topicNames = Effect.fnUntraced(function* (mirror: Mirror, topics: Topics | undefined) {
@@ -134,8 +126,7 @@ const lockout = Effect.fnUntraced(function* (
 ): Effect.fn.Return<Review, ClientError> {
   if (added.length === 0) return {}
   const options = yield* orRefusal(authorizerOptions(mirror.target))
-  if ("code" in options)
-    return { problems: [`Copying ACLs needs describe-configs on the target cluster. ${options.message}`] }
+  if ("code" in options) return { problems: [{ _tag: "authorizer-unreadable", detail: options.message }] }
   const advice = "Add the user to the target's super.users, or pass --skip acls."
   if (user === undefined) {
     const isRisky = options.allowUnlisted || added.some((acl) => isDeny(acl) && acl.principal === WILDCARD_PRINCIPAL)
@@ -143,7 +134,7 @@ const lockout = Effect.fnUntraced(function* (
   }
   const lost = lostPermissions(user, options, present, added, [STATE_TOPIC, ...topics])
   return {
-    problems: naming(`The source's ACLs would take these permissions from the mirror's User:${user}`, lost, advice)
+    problems: lost.length === 0 ? [] : [{ _tag: "mirror-locked-out", user, names: lost }]
   }
 })
 
@@ -222,14 +213,7 @@ const review = Effect.fnUntraced(function* (
       ]),
       ...naming("Copying or removing these ACLs also affects topics that are not mirrored", wide.map(storedAcl))
     ],
-    unknowns: [
-      ...roleDenials(selected),
-      ...naming(
-        "The source has removed these ACLs, but the target keeps them for the clients that have moved",
-        [...kept, ...remainders].map(storedAcl),
-        'Whether those clients need them is unknown. To remove one, run "acl remove".'
-      )
-    ],
+    unknowns: [...roleDenials(selected), ...named("acls-kept", [...kept, ...remainders].map(storedAcl))],
     // Access is narrowed before it is widened.
     apply: Effect.gen(function* () {
       yield* mirror.state.set([

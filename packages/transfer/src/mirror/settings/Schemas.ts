@@ -11,6 +11,7 @@ import * as Effect from "effect/Effect"
 import * as Schema from "effect/Schema"
 import { importRegistry, withRetries } from "../../schemas/Import.ts"
 import { planImport } from "../../schemas/ImportPlan.ts"
+import type { ImportReason } from "../../schemas/ImportReason.ts"
 import {
   CONCURRENTLY,
   configOf,
@@ -22,6 +23,7 @@ import {
 } from "../../schemas/Inventory.ts"
 import { type Review, reviewing } from "../state/Entries.ts"
 import type { Follower, Mirror } from "../state/Mirror.ts"
+import type { MirrorReason } from "../state/MirrorReason.ts"
 
 /** No route lists configs, so the subjects take turns. A cutover reads all. */
 const CONFIGS_PER_POLL = 20
@@ -42,8 +44,8 @@ const digestOf = (value: unknown): string =>
 const placeOf = ({ subject, version, id, deleted }: Inventory["versions"][number]): string =>
   `${id} ${version} ${deleted} ${subject}`
 
-const problemsOf = (lines: ReadonlyArray<string>): ReadonlyArray<string> =>
-  lines.slice(0, LINES_MAX).map((line) => `Cannot copy the schemas. ${line} Resolve this, or pass --skip schemas.`)
+const problemsOf = (causes: ReadonlyArray<ImportReason>): ReadonlyArray<MirrorReason> =>
+  causes.slice(0, LINES_MAX).map((cause) => ({ _tag: "schemas-not-copied", cause }))
 
 const plan = Effect.fnUntraced(function* (from: Call, to: Call): Reviewed {
   const source = yield* readSource(from, [])
@@ -82,7 +84,8 @@ function makePoll({ state }: Mirror, from: Call, to: Call, isCutover: boolean) {
     clean = undefined
     // An interrupted import leaves its subjects in import mode, so they must count as changed until it has finished.
     yield* state.set([...changed.keys()].map((subject) => [`subject:${subject}`, undefined]))
-    const { problems, warnings } = yield* importRegistry(from, to, () => {}, source && [...changed.keys()])
+    const { findings, warnings } = yield* importRegistry(from, to, () => {}, source && [...changed.keys()])
+    const problems = findings.filter(({ level }) => level === "problem").map(({ reason }) => reason)
     if (problems.length > 0) return { problems: problemsOf(problems) }
     yield* state.set([...changed].map(([subject, digests]) => [`subject:${subject}`, digests]))
     clean = { digest, review: { differences: warnings.slice(0, LINES_MAX) } }
@@ -93,7 +96,9 @@ function makePoll({ state }: Mirror, from: Call, to: Call, isCutover: boolean) {
 export function schemaFollower(mirror: Mirror, from: Call, to: Call, isCutover: boolean): Follower {
   const poll = makePoll(mirror, withRetries(from), withRetries(to), isCutover)
   const reported = (review: typeof poll): Effect.Effect<Review, ClientError> =>
-    Effect.catchTag(review, "RegistryError", ({ message }) => Effect.succeed({ problems: problemsOf([message]) }))
+    Effect.catchTag(review, "RegistryError", ({ message }) =>
+      Effect.succeed({ problems: problemsOf([{ _tag: "registry-failed", detail: message }]) })
+    )
   let [last, dueMs]: [Review, number] = [{}, 0]
   const paced = Effect.gen(function* () {
     const startMs = yield* Clock.currentTimeMillis

@@ -11,6 +11,7 @@ import { chunksOf } from "effect/Array"
 import * as Effect from "effect/Effect"
 import * as Schema from "effect/Schema"
 import type { Follower, Mirror, PlanPart, Topics } from "./Mirror.ts"
+import { failureOf, listing, type MirrorReason, mirrorText } from "./MirrorReason.ts"
 
 export interface Entry {
   /** The key in the state. */
@@ -19,43 +20,34 @@ export interface Entry {
 }
 
 export interface Review extends Partial<PlanPart> {
-  /** Differences that a cutover also reports as unknown. */
-  readonly unknowns?: ReadonlyArray<string>
   readonly apply?: Effect.Effect<void, ClientError>
 }
 
-const NAMED_MAX = 20
 const REQUEST_ENTRIES_MAX = 500
 const Values = Schema.Array(Schema.Number)
 
 /** Returns one line about all `items`, or none if there are none. */
-export const naming = (what: string, items: ReadonlyArray<string>, advice = ""): ReadonlyArray<string> => {
-  const rest = items.length > NAMED_MAX ? `, and ${items.length - NAMED_MAX} more` : ""
-  return items.length === 0
-    ? []
-    : [`${what}: ${items.toSorted().slice(0, NAMED_MAX).join(", ")}${rest}. ${advice}`.trim()]
-}
+export const naming = (what: string, items: ReadonlyArray<string>, advice = ""): ReadonlyArray<string> =>
+  items.length === 0 ? [] : [listing(what, advice)({ names: items })]
 
 /** Makes a follower that states each difference once: in the plan, or else as a warning. */
 export function reviewing(mirror: Mirror, review: (topics?: Topics) => Effect.Effect<Review, ClientError>): Follower {
   let stated: ReadonlyArray<string> = []
-  let unknown: ReadonlyArray<string> = []
+  let unknown: ReadonlyArray<MirrorReason> = []
   return {
     plan: Effect.map(review(), ({ counts = {}, differences = [], unknowns = [], problems = [] }) => {
-      stated = [...differences, ...unknowns]
-      return { counts, differences: stated, problems }
+      stated = [...differences, ...unknowns.map(mirrorText)]
+      return { counts, differences: stated, unknowns, problems }
     }),
     unknowns: () => unknown,
     sync: Effect.fnUntraced(function* (topics) {
       const { differences = [], unknowns = [], problems = [], apply = Effect.void } = yield* review(topics)
-      const lines = [...differences, ...unknowns]
+      const lines = [...differences, ...unknowns.map(mirrorText)]
       for (const line of lines) if (!stated.includes(line)) mirror.warn(line)
       stated = lines
       unknown = unknowns
       const refusal = yield* orRefusal(apply)
-      return refusal
-        ? [...problems, `The target rejects a change. Correct the cause, or use --skip. ${refusal.message}`]
-        : problems
+      return refusal ? [...problems, { _tag: "change-rejected", detail: refusal.message }] : problems
     })
   }
 }
@@ -72,23 +64,20 @@ export const readEntries = Effect.fnUntraced(function* <A extends Entry>(
   // In this order, `mirror` does not undo what a concurrent cutover has just copied or removed.
   const target = yield* orRefusal(list(mirror.target))
   const source = yield* orRefusal(list(mirror.source))
-  const skip = `or pass --skip ${kind.toLowerCase()}`
-  const grant = `Allow ${kind === "ACLs" ? "describe" : "describe-configs"} on that cluster, ${skip}.`
+
   if (!("code" in target) && target.length > 0) yield* mirror.state.refresh
   if ("code" in source) {
     const isOpen = source.code === ErrorCode.SECURITY_DISABLED
     if (isOpen && "code" in target && target.code === source.code) return {}
     // Kafka's own message differs for each request.
-    const reason = source.kind === "broker" ? errorName(source.code) : source.kind
-    const byHand = `If it has any, set them in the target with "${kind === "ACLs" ? "acl add" : "quota set"}". Then pass --skip ${kind.toLowerCase()}.`
-    const advice = isLacked(source) && source.code !== ErrorCode.CLUSTER_AUTHORIZATION_FAILED ? byHand : grant
-    const line = isOpen
-      ? `Only the target has an authorizer. Give the clients permissions with "acl add", and pass --skip acls.`
-      : `The source's ${kind} cannot be read (${reason}), so they are not copied. ${advice}`
+    const error = source.kind === "broker" ? errorName(source.code) : source.kind
+    const isOffered = !isLacked(source) || source.code === ErrorCode.CLUSTER_AUTHORIZATION_FAILED
+    const reason: MirrorReason = isOpen
+      ? { _tag: "only-target-has-authorizer" }
+      : { _tag: "source-settings-unreadable", kind, error, isOffered }
     // Earlier copies may have been revoked since.
-    return "code" in target || !target.some((one) => isCopy(mirror, one))
-      ? { [isOpen ? "differences" : "unknowns"]: [line] }
-      : { problems: [line] }
+    if (!("code" in target) && target.some((one) => isCopy(mirror, one))) return { problems: [reason] }
+    return isOpen ? { differences: [mirrorText(reason)] } : { unknowns: [reason] }
   }
   const byId = (all: ReadonlyArray<A>) => new Map(all.map((one) => [one.id, one]))
   if (!("code" in target)) return { source: byId(source), target: byId(target) }
@@ -98,7 +87,7 @@ export const readEntries = Effect.fnUntraced(function* <A extends Entry>(
           "The target has no authorizer, so no ACL is copied, and every client may do everything. Set authorizer.class.name=standard and super.users there."
         ]
       }
-    : { problems: [`The target's ${kind} cannot be read. ${grant} ${target.message}`] }
+    : { problems: [{ _tag: "target-settings-unreadable", kind, ...failureOf(target) }] }
 })
 
 /** Sets or removes entries with `write`. `present` has the target's entries. */

@@ -3,6 +3,8 @@ import type { ClientError } from "@chronik-effect/client/connection/ClientError.
 import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 import type { MirrorPhase } from "@chronik-effect/core/config/MirrorSource.ts"
 import type * as Effect from "effect/Effect"
+import type { TransferFinding } from "../../errors/Findings.ts"
+import type { MirrorReason } from "./MirrorReason.ts"
 import type { MirrorState } from "./State.ts"
 
 export interface Mirror {
@@ -41,14 +43,14 @@ export interface Topics {
   /** Topics that are cut over, and that the source still has. */
   readonly moved: ReadonlyArray<Pick<MirroredTopic, "name" | "sourceId" | "targetId" | "partitions">>
   /** Why each of the others cannot be mirrored, and what to do. */
-  readonly problems: ReadonlyArray<string>
+  readonly problems: ReadonlyArray<MirrorReason>
 }
 
 export interface Findings {
   /** What forbids a cutover. */
-  readonly problems: ReadonlyArray<string>
+  readonly problems: ReadonlyArray<MirrorReason>
   /** What a cutover cannot rule out. */
-  readonly unknowns: ReadonlyArray<string>
+  readonly unknowns: ReadonlyArray<MirrorReason>
 }
 
 /** One part of the plan. Making it writes nothing. */
@@ -57,8 +59,10 @@ export interface PlanPart {
   readonly counts: Readonly<Record<string, number>>
   /** What will behave differently here, or is left out. */
   readonly differences: ReadonlyArray<string>
+  /** The differences that are unknowns. */
+  readonly unknowns?: ReadonlyArray<MirrorReason>
   /** What keeps the mirror from starting. */
-  readonly problems: ReadonlyArray<string>
+  readonly problems: ReadonlyArray<MirrorReason>
 }
 
 /** Something besides topics and groups that follows the source: ACLs, quotas or schemas. */
@@ -67,9 +71,9 @@ export interface Follower {
   readonly protectsRecords?: boolean
   readonly plan: Effect.Effect<PlanPart, ClientError>
   /** What the last `sync` could not find out. */
-  readonly unknowns?: () => ReadonlyArray<string>
+  readonly unknowns?: () => ReadonlyArray<MirrorReason>
   /** Copies the changes once, and returns the problems that forbid a cutover. */
-  readonly sync: (topics: Topics) => Effect.Effect<ReadonlyArray<string>, ClientError>
+  readonly sync: (topics: Topics) => Effect.Effect<ReadonlyArray<MirrorReason>, ClientError>
 }
 
 export interface Progress {
@@ -92,6 +96,7 @@ export interface Progress {
   readonly unverified: number
   /** Everything that currently needs the operator. */
   readonly problems: ReadonlyArray<string>
+  readonly findings: ReadonlyArray<TransferFinding>
 }
 
 export interface CutoverReport {
@@ -104,4 +109,5 @@ export interface CutoverReport {
   readonly copiedBytes: number
   /** What may have been left behind. */
   readonly unknowns: ReadonlyArray<string>
+  readonly findings: ReadonlyArray<TransferFinding>
 }

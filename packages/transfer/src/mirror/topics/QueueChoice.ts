@@ -1,8 +1,8 @@
 /** Selects the topics of the job queue together with their job topics, and finds a queue that would be split. It is pure. */
 import { type Subscription, withUnknownDeadLetters } from "@chronik-effect/queue/topics/Companions.ts"
 import { WAIT_PREFIX } from "@chronik-effect/queue/topics/JobTopics.ts"
-import { naming } from "../state/Entries.ts"
 import type { Findings, Mirror } from "../state/Mirror.ts"
+import { type MirrorReason, named } from "../state/MirrorReason.ts"
 
 /** What the flags say about a name. */
 export interface TopicFlags extends Pick<Mirror, "wantsTopic" | "wantsGroup"> {
@@ -49,7 +49,7 @@ export function splitQueues(
   subscriptions: ReadonlyArray<Subscription>
 ): Findings {
   const isSelected = (name: string): boolean => selects(flags, queues, name, queues.hasCopy(name))
-  const problems: Array<string> = []
+  const problems: Array<MirrorReason> = []
   const [left, early, withoutMovers]: [Array<string>, Array<string>, Array<string>] = [[], [], []]
   for (const name of topics) {
     const owners = queues.owners.get(name) ?? []
@@ -61,10 +61,7 @@ export function splitQueues(
     const staying = owners.filter((owner) => !queues.isMoved(owner) && !isSelected(owner))
     const postponed = staying.filter(flags.postponesTopic)
     if (postponed.length > 0 && !flags.namesTopic(name))
-      problems.push(
-        `The job topics ${owners.join(", ")} share topic ${name}, which only one cluster can write. Cut them over ` +
-          `together. To split them anyway, name ${name} with --topic or --skip-topic.`
-      )
+      problems.push({ _tag: "queue-topic-shared", topic: name, owners })
     else if (staying.length > 0) early.push(name)
     if (name.startsWith(WAIT_PREFIX) && !flags.wantsGroup(name)) withoutMovers.push(name)
   }
@@ -73,14 +70,10 @@ export function splitQueues(
     ? withUnknownDeadLetters(topics, subscriptions).filter(({ topic }) => isSelected(topic))
     : []
   const unknowns = [
-    ...naming(
-      "It is unknown whether dead letters stay behind, because the configs of these share groups name no topic for them",
-      [...new Set(unnamed.map(({ group }) => group))],
-      'If their workers name one in the deadLetter option, select it for both "mirror" and "mirror cutover".'
-    ),
-    ...naming("These topics of the job queue stay behind, and may hold jobs of the selected topics", left),
-    ...naming("These topics of the job queue may get more jobs in the source, where their job topics stay", early),
-    ...naming("Delayed jobs and retries may run again, because --skip-group omits these groups", withoutMovers)
+    ...named("dead-letter-topic-unknown", [...new Set(unnamed.map(({ group }) => group))]),
+    ...named("queue-topics-left", left),
+    ...named("queue-topics-early", early),
+    ...named("queue-groups-skipped", withoutMovers)
   ]
   return { problems, unknowns }
 }

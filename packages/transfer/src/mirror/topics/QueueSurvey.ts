@@ -12,8 +12,9 @@ import * as Effect from "effect/Effect"
 import { DEAD_LETTER_TOPIC, ownConfigs } from "../../backup/ShareGroupConfigs.ts"
 import { readConfigs } from "../../import/TopicRequests.ts"
 import { type Group, isShare, listAt, PIPELINED, withOffsets } from "../groups/GroupList.ts"
-import { naming, reviewing } from "../state/Entries.ts"
+import { reviewing } from "../state/Entries.ts"
 import type { Findings, Follower, Mirror } from "../state/Mirror.ts"
+import { mirrorText, named } from "../state/MirrorReason.ts"
 import { movedId } from "../state/State.ts"
 import { type Queues, selects, splitQueues, type TopicFlags } from "./QueueChoice.ts"
 
@@ -91,13 +92,12 @@ export class QueueSurvey {
       name !== null && errorCode === ErrorCode.TOPIC_AUTHORIZATION_FAILED ? [name] : []
     )
     const exists = (name: string): boolean => name.startsWith(WAIT_PREFIX) && this.#groups.has(name)
-    const advice = "Allow the source's user read and describe-configs on them, or leave them out with --skip-topic."
+
     return {
-      problems: naming("These topics hold waiting jobs, but the source hides them", denied.filter(exists), advice),
-      unknowns: naming(
-        "It is unknown whether the job queue has these topics, because the source denies them",
-        denied.filter((name) => !exists(name)),
-        advice
+      problems: named("queue-topics-hidden", denied.filter(exists)),
+      unknowns: named(
+        "queue-topics-denied",
+        denied.filter((name) => !exists(name))
       )
     }
   })
@@ -110,7 +110,7 @@ export class QueueSurvey {
         const split = splitQueues(this.#flags, this.#queues, this.#topics, [...this.#subscriptions.values()].flat())
         const all = topics === undefined || isCutover ? [split, yield* this.#hidden] : [split]
         const [problems, unknowns] = [all.flatMap((one) => one.problems), all.flatMap((one) => one.unknowns)]
-        return isCutover ? { problems, unknowns } : { differences: problems, unknowns }
+        return isCutover ? { problems, unknowns } : { differences: problems.map(mirrorText), unknowns }
       })
     )
   }

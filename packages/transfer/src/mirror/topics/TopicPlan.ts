@@ -9,12 +9,13 @@ import { SCHEMAS_TOPIC } from "@chronik-effect/core/metadata/RegistryNodes.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { DescribeLogDirsApi } from "@chronik-effect/core/protocol/messages/35_DescribeLogDirs.ts"
 import { Operation } from "@chronik-effect/core/security/Acl.ts"
-import { sizeText } from "@chronik-effect/core/text/Units.ts"
 import * as Effect from "effect/Effect"
 import { type Configs, createCopies, describeAt } from "../../import/TopicRequests.ts"
 import { pollBounds } from "../source/Bounds.ts"
 import { planTimestamps } from "../source/Timestamps.ts"
 import type { Mirror, PlanPart } from "../state/Mirror.ts"
+import { aboutTopics, failureOf, type MirrorReason } from "../state/MirrorReason.ts"
+import type { Side } from "../state/Sides.ts"
 import { STATE_TOPIC } from "../state/State.ts"
 import { PINNED } from "./TopicConfigs.ts"
 import { type Survey, surveyTopics, type Wanted } from "./TopicSurvey.ts"
@@ -37,7 +38,6 @@ interface Disks {
   readonly isEphemeral: boolean
 }
 
-const NAMED_MAX = 10
 const TESTED_REPLICAS_PER_NODE = 10_000
 const BROKER_DEFAULTS = [
   "auto.create.topics.enable",
@@ -77,11 +77,11 @@ function overPartitions(partitions: number, of: (partition: number) => number | 
 function grouped(notes: ReadonlyArray<readonly [topic: string, note: string]>): ReadonlyArray<string> {
   return Array.from(
     Map.groupBy(notes, ([, note]) => note),
-    ([note, all]) => {
-      const names = all.slice(0, NAMED_MAX).map(([name]) => name)
-      const more = all.length > NAMED_MAX ? ` and ${all.length - NAMED_MAX} more` : ""
-      return `${all.length === 1 ? "Topic" : "Topics"} ${names.join(", ")}${more}: ${note}`
-    }
+    ([note, all]) =>
+      aboutTopics(
+        all.map(([name]) => name),
+        note
+      )
   )
 }
 
@@ -112,20 +112,20 @@ export const planTopics = Effect.fnUntraced(function* (
   })
   const names = wanted.map(({ name }) => name)
   const fresh = wanted.filter(({ state }) => state === "new")
-  const problems = [
+  const problems: Array<MirrorReason> = [
     ...survey.problems,
     ...(yield* lackedPermissions(source, "source", names, ["Read"])),
     ...(yield* lackedPermissions(target, "target", names, ON_COPY)),
     ...(yield* lackedPermissions(target, "target", [STATE_TOPIC], ["Read", "Write"])),
-    ...(yield* createCopies(target, fresh, true)).map(([, message]) => message)
+    ...(yield* createCopies(target, fresh, true)).map(
+      ([topic, error]): MirrorReason => ({ _tag: "topic-change-rejected", topic, ...failureOf(error) })
+    )
   ]
   const needed = sum(wanted, (one) =>
     one.isTiered ? 0 : Math.max(0, (there.bytes(one) ?? 0) - (here.bytes(one) ?? 0)) * one.replicationFactor
   )
   if (here.free !== null && needed > here.free)
-    problems.push(
-      `The copies need ${sizeText(needed)}, but the target's disks have ${sizeText(here.free)} free. Add space, or leave out topics with --skip-topic.`
-    )
+    problems.push({ _tag: "target-too-small", neededBytes: needed, freeBytes: here.free })
   const differences = [
     ...surveyDifferences(survey),
     ...(yield* planTimestamps(source, wanted)),
@@ -191,20 +191,24 @@ const readDisks = Effect.fnUntraced(function* (client: KafkaClient): Effect.fn.R
 
 const lackedPermissions = Effect.fnUntraced(function* (
   client: KafkaClient,
-  side: string,
+  side: Side,
   names: ReadonlyArray<string>,
   needed: ReadonlyArray<string>
-): Effect.fn.Return<ReadonlyArray<string>, ClientError> {
+): Effect.fn.Return<ReadonlyArray<MirrorReason>, ClientError> {
   const topics = yield* client.atAny((connection) => describeAt(connection, names))
-  return grouped(
-    topics.flatMap(({ name, errorCode, topicAuthorizedOperations: bits }) => {
-      // A topic that the user can see allows at least Describe, so no bits mean that the broker does not report them.
-      const lacked = needed.filter(
-        (key) => errorCode === ErrorCode.TOPIC_AUTHORIZATION_FAILED || (bits > 0 && !(bits & bitOf(key)))
-      )
-      return lacked.length === 0 ? [] : [[name!, `The ${side}'s user needs ${lacked.join(", ")}.`] as const]
-    })
-  )
+  const lacking = topics.flatMap(({ name, errorCode, topicAuthorizedOperations: bits }) => {
+    // A topic that the user can see allows at least Describe, so no bits mean that the broker does not report them.
+    const lacked = needed.filter(
+      (key) => errorCode === ErrorCode.TOPIC_AUTHORIZATION_FAILED || (bits > 0 && !(bits & bitOf(key)))
+    )
+    return lacked.length === 0 ? [] : [{ name: name!, lacked }]
+  })
+  return Array.from(Map.groupBy(lacking, ({ lacked }) => lacked.join()).values(), (all) => ({
+    _tag: "permissions-missing",
+    side,
+    topics: all.map(({ name }) => name),
+    operations: all[0]!.lacked
+  }))
 })
 
 /** Returns the broker configs that applications rely on, each under its most precise name. */

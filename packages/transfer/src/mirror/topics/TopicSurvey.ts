@@ -18,9 +18,10 @@ import {
   TOPICS_PER_REQUEST,
   type TopicConfigs
 } from "../../import/TopicRequests.ts"
-import { LOCKED_OUT } from "../fence/Fence.ts"
+
 import { type Bounds, pollBounds } from "../source/Bounds.ts"
 import type { Mirror, MirroredTopic, Topics } from "../state/Mirror.ts"
+import { failureOf, type MirrorReason } from "../state/MirrorReason.ts"
 import { movedId, STATE_TOPIC } from "../state/State.ts"
 import { BATCH_BYTES, configChanges, translateConfigs } from "./TopicConfigs.ts"
 import { describeTarget, hasRegistry, type Target, wrongSource } from "./TopicTarget.ts"
@@ -51,7 +52,7 @@ export interface Survey {
   readonly wanted: Array<Wanted>
   readonly moved: Array<Topics["moved"][number]>
   readonly leftOut: Array<string>
-  readonly problems: Array<string>
+  readonly problems: Array<MirrorReason>
 }
 
 /** The topics that needed no change. While a signature stays the same, the other configs are not read again. */
@@ -65,18 +66,11 @@ const URGENT = ["cleanup.policy", "min.compaction.lag.ms", BATCH_BYTES]
 const VENDOR_TOPIC =
   /^(_confluent[-_](?!ksql)|__amazon_msk_(?!connect)|__remote_log_metadata$|__?redpanda[._]|__strimzi[-_]|__(Kafka)?CruiseControl|strimzi\.cruisecontrol\.|__auto_balancer_)/
 
-const problemOf = (name: string, reason: string): string =>
-  `Topic ${name} cannot be mirrored. ${reason} To leave it out, pass --skip-topic ${name}.`
-
-const unreadable = (side: string, error: string): string =>
-  `Its configs in the ${side} cannot be read (${error}). The ${side}'s user needs DescribeConfigs on it.`
-
 /** Returns why a topic of the target cannot become a copy. */
-function useOf(partitions: ReadonlyArray<Bounds | ClientError>): string | undefined {
-  if (partitions.some((one) => "end" in one && one.end > 0))
-    return "The target has a topic of this name that has held records. If it was cut over, or --from and -b are swapped, keep it. Otherwise, delete it there if you do not need it."
+function useOf(topic: string, partitions: ReadonlyArray<Bounds | ClientError>): MirrorReason | undefined {
+  if (partitions.some((one) => "end" in one && one.end > 0)) return { _tag: "target-topic-used", topic }
   const error = partitions.find((one) => one instanceof ClientError)
-  return error && `The target has a topic of this name that may have records (${error.message}).`
+  return error && { _tag: "target-topic-unread", topic, ...failureOf(error) }
 }
 
 const byName = (topics: ReadonlyArray<TopicMetadata>): ReadonlyMap<string, TopicMetadata> =>
@@ -101,7 +95,7 @@ export const surveyTopics = Effect.fnUntraced(function* (
   // A cutover saves its end offsets before it removes a mark.
   yield* state.refresh
   const candidates: Array<Sides> = []
-  const mismatches = new Map<string, string>()
+  const mismatches = new Map<string, MirrorReason>()
   for (const name of [...new Set([...originals.keys(), ...copies.keys()])].sort()) {
     const [original, copy, configs] = [originals.get(name), copies.get(name), marks(name)]
     const mark = typeof configs === "string" ? "" : (configs.own[IMPORT_SOURCE] ?? "")
@@ -111,9 +105,9 @@ export const surveyTopics = Effect.fnUntraced(function* (
     const targetId = mark === "" && (copy || !isPlan) ? movedId(state, name, copy?.topicId) : undefined
     const isMoved = targetId !== undefined
     if ((original === undefined && !isCopy) || !mirror.wantsTopic(name, isCopy || isMoved)) continue
-    const reject = (reason: string): void => void survey.problems.push(problemOf(name, reason))
+    const reject = (reason: MirrorReason): void => void survey.problems.push(reason)
     const error = original?.errorCode || copy?.errorCode
-    if (original === undefined) mismatches.set(name, "The source has deleted it.")
+    if (original === undefined) mismatches.set(name, { _tag: "topic-deleted", topic: name })
     else if (original.isInternal || isInternalTopic(name) || name === STATE_TOPIC || VENDOR_TOPIC.test(name))
       survey.leftOut.push(name)
     else if (
@@ -123,8 +117,9 @@ export const surveyTopics = Effect.fnUntraced(function* (
       (survey.target.canValidate || (yield* hasRegistry(target, here)))
     )
       survey.leftOut.push(name)
-    else if (error) reject(`${brokerError(error, "Metadata").message}.`)
-    else if (copy !== undefined && typeof configs === "string") reject(unreadable("target", configs))
+    else if (error) reject({ _tag: "topic-metadata-failed", topic: name, ...failureOf(brokerError(error, "Metadata")) })
+    else if (copy !== undefined && typeof configs === "string")
+      reject({ _tag: "topic-configs-unreadable", topic: name, side: "target", detail: configs })
     else if (isMoved) {
       if (!copy)
         mirror.warn(
@@ -132,16 +127,16 @@ export const surveyTopics = Effect.fnUntraced(function* (
         )
       survey.moved.push({ name, sourceId: original.topicId, targetId, partitions: original.partitions.length })
     } else if (!isCopy && mark !== "")
-      reject(
-        `In the target, it is ${phase ? "a copy from another cluster" : "being restored"} (${mark}). Delete it there if you do not need it.`
-      )
+      reject({ _tag: "target-topic-importing", topic: name, importSource: mark, isMirrored: phase !== undefined })
     else if (isCopy && mark !== preparing(clusterId) && mark !== mirrorSource(phase, clusterId, original.topicId))
-      mismatches.set(name, "The source has deleted it and created it again.")
+      mismatches.set(name, { _tag: "topic-recreated", topic: name })
     else if (copy !== undefined && copy.partitions.length > original.partitions.length)
-      mismatches.set(
-        name,
-        `It has ${copy.partitions.length} partitions in the target, but ${original.partitions.length} in the source.`
-      )
+      mismatches.set(name, {
+        _tag: "copy-has-more-partitions",
+        topic: name,
+        sourcePartitions: original.partitions.length,
+        targetPartitions: copy.partitions.length
+      })
     else candidates.push({ name, original, copy, mark })
   }
   if (mismatches.size > 0) survey.problems.push(...(yield* confirmed(mirror, mismatches, originals)))
@@ -152,19 +147,19 @@ export const surveyTopics = Effect.fnUntraced(function* (
 /** Advises a deletion only if all brokers of the source agree, because one of them can have stale metadata. */
 const confirmed = Effect.fnUntraced(function* (
   { source }: Mirror,
-  mismatches: ReadonlyMap<string, string>,
+  mismatches: ReadonlyMap<string, MirrorReason>,
   originals: ReadonlyMap<string, TopicMetadata>
-): Effect.fn.Return<ReadonlyArray<string>, ClientError> {
+): Effect.fn.Return<ReadonlyArray<MirrorReason>, ClientError> {
   const { results, failures } = yield* source.atResponding((at) => describeAt(at, [...mismatches.keys()]))
   const views = results.map(byName)
   const shape = (topic?: TopicMetadata): string =>
     topic?.partitions.length ? `${topic.topicId} ${topic.partitions.length}` : ""
-  return Array.from(mismatches, ([name, reason]) => {
+  return Array.from(mismatches, ([name, reason]): MirrorReason => {
     if (views.some((view) => view.get(name)?.errorCode === ErrorCode.TOPIC_AUTHORIZATION_FAILED))
-      return problemOf(name, `The source's user needs Describe on it. ${LOCKED_OUT}`)
+      return { _tag: "topic-hidden", topic: name }
     if (failures.length > 0 || views.some((view) => shape(view.get(name)) !== shape(originals.get(name))))
-      return `Topic ${name} cannot be mirrored until the source's brokers agree on its metadata.`
-    return problemOf(name, `${reason} Delete the target's topic if you do not need its records.`)
+      return { _tag: "topic-metadata-disputed", topic: name }
+    return reason
   })
 })
 
@@ -198,10 +193,16 @@ const addWanted = Effect.fnUntraced(function* (
     for (const sides of some) {
       const { name, copy, mark } = sides
       settled.delete(name)
-      const use = mark === "" && copy ? useOf(copy.partitions.map((_, at) => bounds!(name, at))) : undefined
+      const use =
+        mark === "" && copy
+          ? useOf(
+              name,
+              copy.partitions.map((_, at) => bounds!(name, at))
+            )
+          : undefined
       const found = wantedOf(mirror, sides, ofOriginal(name), copy && ofCopy(name), target)
-      if (typeof found === "string") problems.push(problemOf(name, found))
-      else if (use !== undefined) problems.push(problemOf(name, use))
+      if ("_tag" in found) problems.push(found)
+      else if (use !== undefined) problems.push(use)
       else wanted.push(found)
     }
   })
@@ -230,17 +231,18 @@ function wantedOf(
   source: TopicConfigs | string,
   current: TopicConfigs | string | undefined,
   target: Target
-): Wanted | string {
+): Wanted | MirrorReason {
   const { name, original, copy, mark } = sides
-  if (typeof source === "string") return `${unreadable("source", source)} ${LOCKED_OUT}`
-  if (typeof current === "string") return unreadable("target", current)
-  if (source.own[IMPORT_SOURCE])
-    return "In the source, it is itself being restored or mirrored. Finish that first, unless --from and -b are swapped."
+  if (typeof source === "string")
+    return { _tag: "topic-configs-unreadable", topic: name, side: "source", detail: source }
+  if (typeof current === "string")
+    return { _tag: "topic-configs-unreadable", topic: name, side: "target", detail: current }
+  if (source.own[IMPORT_SOURCE]) return { _tag: "source-topic-importing", topic: name }
   const factor = factorOf(original)
   const replicationFactor = copy === undefined ? target.factorFor(factor) : factorOf(copy)
   const own = current?.own ?? {}
   const translation = translateConfigs(withStandIns(source, own), own, replicationFactor, target)
-  if (typeof translation === "string") return translation
+  if (typeof translation === "string") return { _tag: "topic-configs-unsupported", topic: name, detail: translation }
   const { configs, notes } = translation
   const reason = factor === 2 && replicationFactor > 2 ? ", because two replicas tolerate no failure here" : ""
   if (replicationFactor !== factor)

@@ -9,6 +9,7 @@ import { importedEnd } from "../../import/Importer.ts"
 import { swapImportSources } from "../../import/ImportState.ts"
 import { alterCopies, createCopies, type Failures } from "../../import/TopicRequests.ts"
 import type { Mirror, MirroredTopic, Topics } from "../state/Mirror.ts"
+import { failureOf, type MirrorReason } from "../state/MirrorReason.ts"
 import { cutoverEnds, saveMoved } from "../state/State.ts"
 import { differencesOf } from "./TopicPlan.ts"
 import { preparing, type Settled, type Survey, surveyTopics, type Wanted } from "./TopicSurvey.ts"
@@ -44,7 +45,7 @@ export function makeTopicSync(mirror: Mirror): Effect.Effect<Topics, ClientError
 /** Looks again after each step, so an error counts only if its change is still needed. Another command may have made it. */
 const sync = Effect.fnUntraced(function* (mirror: Mirror, memory: Memory): Effect.fn.Return<Topics, ClientError> {
   const { settled, target: earlier } = memory
-  const failures = new Map<string, string>()
+  const failures = new Map<string, MirrorReason>()
   const attemptOf = ({ name, mark, targetId }: Wanted): string => `${name} ${targetId} ${mark}`
   for (let step = 0; ; step++) {
     const { wanted, moved, problems, target }: Survey = yield* surveyTopics(mirror, settled, memory.target)
@@ -58,8 +59,7 @@ const sync = Effect.fnUntraced(function* (mirror: Mirror, memory: Memory): Effec
         settled.set(name, topic)
         mirrored.push({ name, sourceId, targetId, partitions, phase: state, isCompacted, isTiered, batchBytesMax })
       } else if (step < STEPS_MAX && !failures.has(attemptOf(topic))) due.set(name, topic)
-      else
-        problems.push(failures.get(attemptOf(topic)) ?? `The target has not yet applied the changes to topic ${name}.`)
+      else problems.push(failures.get(attemptOf(topic)) ?? { _tag: "topic-change-pending", topic: name })
     }
     if (due.size === 0) return { mirrored, moved, problems }
     if (target === earlier) {
@@ -67,8 +67,8 @@ const sync = Effect.fnUntraced(function* (mirror: Mirror, memory: Memory): Effec
       return yield* sync(mirror, memory)
     }
     if (step === 0) for (const line of differencesOf([...due.values()], target.nodes)) mirror.warn(line)
-    for (const [name, message] of yield* advance(mirror, [...due.values()]))
-      failures.set(attemptOf(due.get(name)!), message)
+    for (const [name, error] of yield* advance(mirror, [...due.values()]))
+      failures.set(attemptOf(due.get(name)!), { _tag: "topic-change-rejected", topic: name, ...failureOf(error) })
   }
 })
 
@@ -86,7 +86,7 @@ const advance = Effect.fnUntraced(function* (
       (topic) =>
         Effect.match(call(topic), {
           onSuccess: (): Failures => [],
-          onFailure: ({ message }): Failures => [[topic.name, message]]
+          onFailure: (error): Failures => [[topic.name, error]]
         }),
       CONCURRENT
     ).pipe(Effect.map((all) => all.flat()))

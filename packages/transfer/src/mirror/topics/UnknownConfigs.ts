@@ -5,14 +5,11 @@ import { IMPORT_SOURCE } from "@chronik-effect/core/config/TopicConfig.ts"
 import * as Effect from "effect/Effect"
 import { hasPolicy } from "../../backup/Manifest.ts"
 import { type Configs, readConfigs, type TopicConfigs } from "../../import/TopicRequests.ts"
-import { naming } from "../state/Entries.ts"
 import type { Mirror, Topics } from "../state/Mirror.ts"
+import { type MirrorReason, named } from "../state/MirrorReason.ts"
 
 const POLICY = "cleanup.policy"
 const RETENTION = "retention.ms"
-const NO_IDS =
-  "The source has no topic ids, so it is unknown whether a topic was deleted and created again, unless its records " +
-  "contradict the copy. Do not recreate a topic during the move."
 
 const isComplete = ({ all }: TopicConfigs): boolean => POLICY in all && RETENTION in all
 
@@ -37,7 +34,7 @@ export function withStandIns(source: TopicConfigs, current: Configs): TopicConfi
 export const topicUnknowns = Effect.fnUntraced(function* (
   { source, wantsTopic }: Mirror,
   known: Topics | undefined
-): Effect.fn.Return<ReadonlyArray<string>, ClientError> {
+): Effect.fn.Return<ReadonlyArray<MirrorReason>, ClientError> {
   const topics =
     known?.mirrored ??
     (yield* source.atAny(() => source.metadata(null))).topics.flatMap(({ name, topicId, isInternal, errorCode }) =>
@@ -50,11 +47,7 @@ export const topicUnknowns = Effect.fnUntraced(function* (
     return typeof configs !== "string" && !isComplete(configs)
   })
   return [
-    ...naming(
-      "The retention of these topics is unknown, because the source does not report all their configs",
-      incomplete,
-      `Their records do not expire in the target unless you set ${POLICY} and ${RETENTION} there, with "topic alter".`
-    ),
-    ...(topics.some(({ sourceId }) => sourceId === ZERO_UUID) ? [NO_IDS] : [])
+    ...named("retention-unknown", incomplete),
+    ...(topics.some(({ sourceId }) => sourceId === ZERO_UUID) ? [{ _tag: "no-topic-ids" } as const] : [])
   ]
 })

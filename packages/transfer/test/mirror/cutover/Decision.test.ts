@@ -4,6 +4,8 @@ import { expect, it } from "vitest"
 import { decide, type Observations, pausingProducers, type Reading } from "../../../src/mirror/cutover/Decision.ts"
 import { historyOf, WAIT_MS_MAX, type Write } from "../../../src/mirror/cutover/Rhythm.ts"
 import { type Activity, withTotal } from "../../../src/mirror/records/Activity.ts"
+import { mirrorText } from "../../../src/mirror/state/MirrorReason.ts"
+import { rejected } from "../Reasons.ts"
 
 const [SECOND, MINUTE, HOUR, DAY] = [1_000, 60_000, 3_600_000, 86_400_000]
 const START_MS = 1_800_000_000_000
@@ -68,7 +70,7 @@ function simulate(seed: number) {
     groups: [
       { groupId: "g", offsets: [{ topic: "t", partition: 0, offset: +(seen === REASONS.commit), metadata: "" }] }
     ],
-    problems: seen === REASONS.member ? [seen] : [],
+    problems: seen === REASONS.member ? [rejected(seen)] : [],
     unknowns: []
   })
   const first = read(START_MS, undefined)
@@ -99,7 +101,7 @@ it("never leaves a producer behind in silence, and always lets a stopped source 
     expect(decision._tag, label).toBe(hazard !== undefined || hasGrown ? "Refuse" : "Proceed")
     if (decision._tag === "Refuse") {
       const reason = hasGrown ? "still gets records" : hazard!
-      expect(decision.reasons.join(), label).toContain(reason)
+      expect(decision.reasons.map(mirrorText).join(), label).toContain(reason)
       outcomes.add(reason)
       continue
     }
@@ -108,9 +110,9 @@ it("never leaves a producer behind in silence, and always lets a stopped source 
     for (const { periodMs, skewMs, pace, writes } of producers.filter(({ stoppedMs }) => stoppedMs === undefined)) {
       const noticedMs = isPartial || observed.idleMs !== undefined || pace < 1 ? 0 : skewMs < 0 ? 40 * SECOND : MINUTE
       expect(periodMs, label).toBeGreaterThan(noticedMs)
-      expect(decision.unknowns.join(), label).toContain("only pausing: t.")
+      expect(decision.unknowns.map(mirrorText).join(), label).toContain("only pausing: t.")
       expect(decide({ ...observed, fences: fence(true) }), label).toMatchObject({
-        unknowns: [expect.stringContaining("super users")]
+        unknowns: [{ _tag: "super-users-may-pause", names: ["t"] }]
       })
       // From its next write on, a repeated cutover reports that write. An unread rhythm has only the 15 minutes.
       const nextMs = writes.find(({ atMs }) => atMs > START_MS)!.atMs
@@ -157,13 +159,12 @@ it("stops reporting a pause once the silence has outlasted it", () =>
 
 it.each([START_MS - MINUTE, START_MS - 400 * DAY, -1, START_MS * 1e6])(
   "cannot judge a single write with the timestamp %d",
-  (timestamp) =>
-    expect(afterTwoSeconds([timestamp], [])).toMatchObject({ unknowns: [expect.stringContaining("only pausing")] })
+  (timestamp) => expect(afterTwoSeconds([timestamp], [])).toMatchObject({ unknowns: [{ _tag: "producers-may-pause" }] })
 )
 
 it("cannot rule out a slow producer between the recent writes of a busy one without an id", () => {
   const times = Array.from({ length: 1_000 }, (_, at) => START_MS - MINUTE - at * 200)
-  expect(afterTwoSeconds(times, [])).toMatchObject({ unknowns: [expect.stringContaining("only pausing")] })
+  expect(afterTwoSeconds(times, [])).toMatchObject({ unknowns: [{ _tag: "producers-may-pause" }] })
 })
 
 it("asserts that the copy is verified", () =>

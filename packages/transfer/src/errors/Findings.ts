@@ -1,0 +1,34 @@
+/** What a transfer reports beside its result, as tagged reasons (`core/model/Reason`). */
+import { type Finding, plainReason, type Reason } from "@chronik-effect/core/model/Reason.ts"
+
+/** The closed union of the reasons that a table has sentences for. Each sentence's parameter declares its fields. */
+export type ReasonsOf<Table> = {
+  [Tag in keyof Table]: { readonly _tag: Tag } & (Table[Tag] extends (fields: infer Fields) => string
+    ? Readonly<Fields>
+    : never)
+}[keyof Table]
+
+export interface TransferFinding<R extends Reason = Reason> extends Omit<Finding<R>, "level"> {
+  /** A `problem` keeps the operation from succeeding. */
+  readonly level: Finding["level"] | "problem"
+}
+
+/** Receives a warning. */
+export type Warn = (message: string, reason: Reason) => void
+
+/** Returns one finding for each distinct sentence. */
+export function findingsOf<R extends Reason>(
+  level: TransferFinding["level"],
+  reasons: Iterable<R>,
+  textOf: (reason: R) => string
+): ReadonlyArray<TransferFinding<R>> {
+  const findings = new Map<string, TransferFinding<R>>()
+  for (const reason of reasons) {
+    const message = textOf(reason)
+    if (!findings.has(message)) findings.set(message, { level, reason: plainReason(reason), message })
+  }
+  return [...findings.values()]
+}
+
+export const textsOf = (findings: ReadonlyArray<TransferFinding>): ReadonlyArray<string> =>
+  findings.map(({ message }) => message)
