@@ -267,6 +267,15 @@ groups:
           summary: Cluster {{ $labels.cluster }} has the condition certificate-rejected
           description: A port's certificate, key or trust store has changed but cannot be used. The port keeps the previous one, which a restart would lose. Replace the files with a valid certificate and its key. The node loads them without a restart.
       - alert: ChronikCondition
+        expr: max by (cluster) (chronik_conditions{code="clock-jumped"} * on (job, instance) group_left (cluster) chronik_node_info) > 0
+        for: 15m
+        labels:
+          severity: warning
+          code: clock-jumped
+        annotations:
+          summary: Cluster {{ $labels.cluster }} has the condition clock-jumped
+          description: The node's clock has jumped ahead by a day or more, or the node was stopped for that long. Retention does not count that time, so it keeps records that would have expired. If the clock is wrong, correct it. If it is right, stop the node, run "chronik-effect directory accept-clock --data-dir DIR --execute", and start it again. The warning ends with the next retention check.
+      - alert: ChronikCondition
         expr: max by (cluster) (chronik_conditions{code="collector-failing"} * on (job, instance) group_left (cluster) chronik_node_info) > 0
         for: 15m
         labels:
@@ -275,6 +284,15 @@ groups:
         annotations:
           summary: Cluster {{ $labels.cluster }} has the condition collector-failing
           description: The OpenTelemetry collector has not accepted the node's last export, so spans or metrics are dropped. Check the collector, and the node's OTEL_EXPORTER_OTLP_ENDPOINT and OTEL_EXPORTER_OTLP_HEADERS. The next successful export clears the condition.
+      - alert: ChronikCondition
+        expr: max by (cluster) (chronik_conditions{code="compaction-failed"} * on (job, instance) group_left (cluster) chronik_node_info) > 0
+        for: 15m
+        labels:
+          severity: warning
+          code: compaction-failed
+        annotations:
+          summary: Cluster {{ $labels.cluster }} has the condition compaction-failed
+          description: The node cannot compact a partition, so old values of its keys stay on disk. No record is lost. Correct the error that the message quotes. Compaction is retried after a lack of space, memory or file descriptors. After any other error, restart the node.
       - alert: ChronikCondition
         expr: max by (cluster) (chronik_conditions{code="coordinator-topic-rejected"} * on (job, instance) group_left (cluster) chronik_node_info) > 0
         for: 15m
@@ -311,6 +329,24 @@ groups:
         annotations:
           summary: Cluster {{ $labels.cluster }} has the condition few-replicas
           description: Topics of a cluster have one or two replicas, so they reject writes while one of their nodes is down. With at least three nodes, run "chronik-effect cluster rebalance --replication-factor 3".
+      - alert: ChronikCondition
+        expr: max by (cluster) (chronik_conditions{code="files-not-deleted"} * on (job, instance) group_left (cluster) chronik_node_info) > 0
+        for: 15m
+        labels:
+          severity: warning
+          code: files-not-deleted
+        annotations:
+          summary: Cluster {{ $labels.cluster }} has the condition files-not-deleted
+          description: The node has failed to delete files, so deleted records stay on its disk and take up space. Correct the error that the message quotes, such as a missing permission, and restart the node.
+      - alert: ChronikCondition
+        expr: max by (cluster) (chronik_conditions{code="flush-paused"} * on (job, instance) group_left (cluster) chronik_node_info) > 0
+        for: 15m
+        labels:
+          severity: warning
+          code: flush-paused
+        annotations:
+          summary: Cluster {{ $labels.cluster }} has the condition flush-paused
+          description: "The node cannot move records from its write-ahead log to the partitions' files. It rejects writes once that log is full. Correct the error that the message quotes: for example, free some disk space, or raise the limit of open files. The flush is retried every second."
       - alert: ChronikCondition
         expr: max by (cluster) (chronik_conditions{code="former-directory-needed"} * on (job, instance) group_left (cluster) chronik_node_info) > 0
         for: 15m
@@ -402,6 +438,15 @@ groups:
           summary: Cluster {{ $labels.cluster }} has the condition reassignment-throttle
           description: A replication throttle is set. It also slows down the rebuild of a failed replica. When the reassignment has ended, remove the throttle with "chronik-effect config alter broker --unset NAME".
       - alert: ChronikCondition
+        expr: max by (cluster) (chronik_conditions{code="records-held"} * on (job, instance) group_left (cluster) chronik_node_info) > 0
+        for: 15m
+        labels:
+          severity: warning
+          code: records-held
+        annotations:
+          summary: Cluster {{ $labels.cluster }} has the condition records-held
+          description: A topic keeps records beyond the default retention time, because a share group has not finished them. The disk can fill up. Start the group's workers, or delete the group if it is unused. To let unfinished records expire, set retention.ms on the topic. The warning ends with the next retention check.
+      - alert: ChronikCondition
         expr: max by (cluster) (chronik_conditions{code="schema-topic-unsafe"} * on (job, instance) group_left (cluster) chronik_node_info) > 0
         for: 15m
         labels:
@@ -437,6 +482,15 @@ groups:
         annotations:
           summary: Cluster {{ $labels.cluster }} has the condition short-session
           description: One late heartbeat can end the node's session, so a healthy node may reject writes. Restart the node with a broker.session.timeout.ms of at least twice its broker.heartbeat.interval.ms.
+      - alert: ChronikCondition
+        expr: max by (cluster) (chronik_conditions{code="stray-files"} * on (job, instance) group_left (cluster) chronik_node_info) > 0
+        for: 15m
+        labels:
+          severity: warning
+          code: stray-files
+        annotations:
+          summary: Cluster {{ $labels.cluster }} has the condition stray-files
+          description: The node has set aside files that are damaged, or that it has no record of. They may hold the only copy of some records. If you need their records, read them with "chronik-effect salvage". Then list the files with "chronik-effect directory list", and delete each one with "chronik-effect directory delete FILE --execute".
       - alert: ChronikCondition
         expr: max by (cluster) (chronik_conditions{code="sync-unsupported"} * on (job, instance) group_left (cluster) chronik_node_info) > 0
         for: 15m

@@ -62,11 +62,11 @@ export const groupSummaries = Effect.fnUntraced(function* (search: string) {
   )
 })
 
-/** Names the pairs in which a count is above 0. */
+/** Chooses among the pairs in which a count is above 0. */
 function* nonzero<A extends Pair>(pairs: ReadonlyArray<A>, countOf: (pair: A) => number) {
   const counted = yield* filtering(pairs, (pair) => countOf(pair) > 0)
   const ranked = yield* ranking(counted, (a, b) => countOf(b) - countOf(a))
-  return ranked.slice(0, PAIRS_MAX).map((pair) => [{ group: pair.group, topic: pair.topic }, countOf(pair)] as const)
+  return ranked.slice(0, PAIRS_MAX)
 }
 
 /** Adds the metrics to the page. Returns all pairs, including `sharePairs`. */
@@ -104,17 +104,19 @@ export function* groupMetrics(
     "Group and topic pairs omitted from chronik_group_lag_records.",
     Math.max(0, lags.length - PAIRS_MAX)
   )
+  const partial = yield* nonzero(pairs, ({ unknown = 0 }) => unknown)
   page.labelled(
     "chronik_group_lag_unknown_partitions",
     "gauge",
     `Partitions that chronik_group_lag_records leaves out because their offsets are unknown, by group and topic. Absent if 0. Limited to ${PAIRS_MAX} pairs: groups in use first, then the largest values.`,
-    yield* nonzero(pairs, ({ unknown = 0 }) => unknown)
+    partial.map(({ group, topic, unknown = 0 }) => [{ group, topic }, unknown] as const)
   )
+  const losing = yield* nonzero(consumerPairs, ({ deleted }) => deleted)
   page.labelled(
     "chronik_group_deleted_records",
     "gauge",
     `Offsets between a consumer group's commit and the start of the log, which were deleted unread, by group and topic. Absent if 0. Limited to ${PAIRS_MAX} pairs: groups in use first, then the largest values.`,
-    yield* nonzero(consumerPairs, ({ deleted }) => deleted)
+    losing.map(({ group, topic, deleted }) => [{ group, topic }, deleted] as const)
   )
   return pairs
 }
