@@ -8,8 +8,9 @@ import {
 } from "@chronik-effect/client/connection/BearerToken.ts"
 import { type ClientError, errorFor } from "@chronik-effect/client/connection/ClientError.ts"
 import { lenientText } from "@chronik-effect/core/config/TextFile.ts"
-import { httpCall } from "@chronik-effect/platform/http/HttpPool.ts"
+import { type HttpCallFailed, httpCall } from "@chronik-effect/platform/http/HttpPool.ts"
 import { readText } from "@chronik-effect/platform/input/InputFiles.ts"
+import { isUntrusted } from "@chronik-effect/platform/net/NetClient.ts"
 import { reasonOf } from "@chronik-effect/platform/runtime/Thrown.ts"
 import { CliFailure, EXIT_FAILED, usage } from "@chronik-effect/platform/terminal/CliFailure.ts"
 import * as Effect from "effect/Effect"
@@ -81,8 +82,8 @@ function fieldIn(json: string, name: string): string | undefined {
   return typeof value === "string" ? value : undefined
 }
 
-function unreachable({ reason }: Failure): Failure {
-  const advice = reason.includes("trusted CA") ? " Set the variable NODE_EXTRA_CA_CERTS to the PEM file of its CA." : ""
+function unreachable({ reason, code = "" }: HttpCallFailed): Failure {
+  const advice = isUntrusted(code) ? " Set the variable NODE_EXTRA_CA_CERTS to the PEM file of its CA." : ""
   return { reason: `cannot be reached: ${reason}${advice}`, isOutage: true }
 }
 

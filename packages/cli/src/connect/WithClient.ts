@@ -104,7 +104,9 @@ export async function runUntilSignal<A>(
 
 /** Turns a `TransferError` into the command's failure, and returns any other error unchanged. */
 export const fromTransfer = (error: unknown): unknown =>
-  error instanceof TransferError ? new CliFailure(error.lines, EXIT_FAILED, { cause: error.cause }) : error
+  error instanceof TransferError
+    ? new CliFailure(error.lines, EXIT_FAILED, { cause: error.cause, reason: error.reason })
+    : error
 
 const isClientError = (error: unknown): error is ClientError =>
   error instanceof Error && "_tag" in error && error._tag === "ClientError"

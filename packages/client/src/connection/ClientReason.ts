@@ -1,6 +1,7 @@
 /** Why a call of the client failed. Admin calls and `--json` pass these reasons on, so their tags and fields are public. */
 import { VALUE_BYTES_MAX } from "@chronik-effect/core/config/ConfigDefinition.ts"
 import type { Sentences } from "@chronik-effect/core/model/Reason.ts"
+import { endSentence } from "@chronik-effect/core/text/Sentence.ts"
 import { connectionProblem } from "@chronik-effect/platform/net/NetClient.ts"
 
 /** The address of a broker, as HOST:PORT. */
@@ -67,7 +68,7 @@ export const SENTENCES: Sentences<SpecificReason> = {
   "connect-failed": cannotConnect,
   "tls-failed": cannotConnect,
   "advertised-unreachable": (reason) =>
-    `The cluster advertises ${reason.address}, but this host cannot connect to it (${cannotConnect(reason).slice(0, -1)}). ` +
+    `The cluster advertises ${reason.address}, but this host cannot connect to it (${endSentence(cannotConnect(reason), "")}). ` +
     "Either that broker is down, or it must advertise an address that its clients can reach.",
   "connection-closed": ({ address, detail }) => `The connection to ${address} is closed: ${detail}.`,
   "broker-timeout": ({ address }) => `The broker ${address} did not respond in time.`,

@@ -9,7 +9,7 @@ export const EXIT_USAGE = 2
 
 export interface FailureOptions extends ErrorOptions {
   /** Default: the reason of the nearest cause that has one, or else a general one. */
-  readonly reason?: Reason
+  readonly reason?: Reason | undefined
 }
 
 const CAUSES_MAX = 8
