@@ -252,7 +252,7 @@ describe("resetting a group", () => {
       ["an ordinary reset", { committed: 2, offset: 5 }],
       ["a new group", { offset: 5 }, "group-created", "does not exist, so the reset creates it"],
       ["an offset beyond the end", { committed: 2, offset: 99 }, "offset-outside-log", "outside the log"],
-      ["deleted records", { committed: 2, start: 7, offset: 10 }, "unread-records-deleted", "removed 5 records"]
+      ["deleted records", { committed: 2, start: 7, offset: 10 }, "unread-records-deleted", "removed up to 5 records"]
     ],
     {
       command: async (name, input) => warningsIn(await reset(name, input, "--execute")),

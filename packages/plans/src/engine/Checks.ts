@@ -31,6 +31,7 @@ type ClusterCheck =
   | "node-replicas"
   | "replicas"
   | "upgrade"
+  | "data-format"
   | "features"
 
 /** Gives each tag a member of its own, so that a sentence gets the fields of its tag. */
@@ -83,6 +84,7 @@ const SUBJECTS: Sentences<Check> = {
   "node-replicas": () => "the node's replicas",
   replicas: () => "the present replicas",
   upgrade: () => "whether an upgrade is in progress",
+  "data-format": () => "the upgrade",
   features: () => "the feature flags",
   "schema-versions": ({ subject }) => `the versions of ${subject}`,
   schema: ({ subject }) => `the schema of ${subject}`,

@@ -52,7 +52,7 @@ export interface Prepared<Result = unknown, E = ClientError, C = Plan["change"],
 }
 
 /** Observes and decides. Its findings are the warnings, followed by the unknowns. */
-export const decideNow = Effect.fn("Plan.observe")(function* <C, Seen, Result, Target, E>(
+export const observeAndDecide = Effect.fnUntraced(function* <C, Seen, Result, Target, E>(
   kind: Kind<C, Seen, Result, Target, E>,
   target: Target,
   change: C,
@@ -76,6 +76,8 @@ export const decideNow = Effect.fn("Plan.observe")(function* <C, Seen, Result, T
   unknowns.sort((a, b) => (a.message < b.message ? -1 : 1))
   return { ...decision, seen, findings: distinct([...warnings, ...unknowns]) }
 })
+
+const decideNow: typeof observeAndDecide = (...all) => Effect.withSpan(observeAndDecide(...all), "Plan.observe")
 
 /** Fails unless the plan's basis still holds. The error of a stale plan has the kind `stale`. */
 export const checkPlan = Effect.fn("Plan.check")(function* <C, Seen, Result, Target, E>(

@@ -109,6 +109,25 @@ function targetReasons(
   ]
 }
 
+function lossReasons(
+  group: string,
+  moves: ReadonlyArray<Move>,
+  logOf: ReadonlyMap<string, Span>
+): ReadonlyArray<GroupReason> {
+  const deletedOf = (move: Move): number => (logOf.get(keyOf(move))?.start ?? 0) - (move.from ?? 0)
+  const losing = moves.filter((move) => deletedOf(move) > 0)
+  return Array.from(
+    Map.groupBy(losing, ({ topic }) => topic),
+    ([topic, own]) => ({
+      _tag: "unread-records-deleted",
+      group,
+      topic,
+      partitions: own.map(({ partition }) => partition),
+      offsets: sumOf(own, deletedOf)
+    })
+  )
+}
+
 interface Seen extends Moves {
   readonly state: GroupState
   readonly nowMs: number
@@ -132,7 +151,6 @@ export const resetGroup: Kind<Change, Seen, ReadonlyArray<Move>> = {
     const { call, group } = change
     const offsets = moves.map(({ topic, partition, to }) => ({ topic, partition, offset: to }))
     const logOf = new Map(logs?.map((log) => [keyOf(log), log]))
-    const deleted = sumOf(moves, (move) => Math.max(0, (logOf.get(keyOf(move))?.start ?? 0) - (move.from ?? 0)))
     return {
       change: { call, group, to: { offsets }, share: ref.isShare },
       effects: moves.map((move) => effectOf(group, move, logOf.get(keyOf(move)))),
@@ -141,7 +159,7 @@ export const resetGroup: Kind<Change, Seen, ReadonlyArray<Move>> = {
         membersReason(group, state),
         moverReason(group),
         ...targetReasons(change, moves, nowMs),
-        deleted > 0 && { _tag: "unread-records-deleted", group, records: deleted },
+        ...lossReasons(group, moves, logOf),
         !!state.waiting && { _tag: "jobs-outlive-reset", group, jobs: state.waiting }
       ]),
       basis: {

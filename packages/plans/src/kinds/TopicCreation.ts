@@ -12,7 +12,7 @@ import { type EffectiveConfigs, isTierConfig, tierFindings } from "@chronik-effe
 import type { Finding } from "@chronik-effect/core/model/Reason.ts"
 import { isChronik } from "@chronik-effect/queue/topics/TopicSetup.ts"
 import * as Effect from "effect/Effect"
-import { decideNow } from "../engine/Engine.ts"
+import { observeAndDecide } from "../engine/Engine.ts"
 import { type ChangeOf, counted, type Kind, type Look, present } from "../engine/Plan.ts"
 
 type Change = ChangeOf<"createTopic">
@@ -96,7 +96,7 @@ export const createTopic: Kind<Change, SeenCreation, Created> = {
     }
   },
   perform: (client, change) =>
-    Effect.map(decideNow(creating, client, change), ({ seen: { topic }, findings }) => ({
+    Effect.map(observeAndDecide(creating, client, change), ({ seen: { topic }, findings }) => ({
       partitions: topic.partitions,
       replicationFactor: topic.replicationFactor,
       findings

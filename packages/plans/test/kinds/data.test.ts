@@ -43,7 +43,6 @@ it("has a plan for every changing call, or a reason for none", () => {
   const reasons = {
     "they change nothing themselves": ["plan", "applyPlan", "checkSchema"],
     "they only add something": [
-      "createTopic",
       "addNode",
       "createDelegationToken",
       "produce",

@@ -45,7 +45,7 @@ it("asks again for a group that has moved, and reports a group that it cannot re
   expect((await plan()).unknowns).toEqual([expect.stringContaining("GROUP_AUTHORIZATION_FAILED")])
 })
 
-it("reads the ends for the lags of many groups in one request", async () => {
+it("reads the starts and the ends for the lags of many groups in one request each", async () => {
   const names = ["a", "b", "c"]
   await using broker = await startBroker({ topics: names })
   for (const name of names) await commit(broker.bootstrap, name, [name])
@@ -54,5 +54,5 @@ it("reads the ends for the lags of many groups in one request", async () => {
     groupLags(client, names, undefined)
   ).pipe(Effect.scoped, Effect.runPromise)
   expect(Object.fromEntries(lags)).toEqual({ a: { lag: 0 }, b: { lag: 1 }, c: { lag: 0 } })
-  expect(broker.requests({ api: "ListOffsets" })).toHaveLength(1)
+  expect(broker.requests({ api: "ListOffsets" })).toHaveLength(2)
 })

@@ -39,7 +39,7 @@ function intentOf(random: Prng, topic: string, { start, end, committed }: Model)
   const retention = random.pick(RETENTIONS)
   const reset = (to: "earliest" | "latest" | { shift: number }, offset: number): Intent => ({
     change: { call: "resetGroup", group: topic, to },
-    count: Math.abs(offset - committed),
+    count: Math.abs(offset - Math.max(start, committed)),
     dependsOn: "committed",
     outcome: (now) => ({ committed: Math.max(offset, now.start) })
   })

@@ -16,7 +16,7 @@ type Finished = Awaited<ReturnType<AdminApi["finishUpgrade"]>>
 const kind: Kind<ChangeOf<"finishUpgrade">, Versions.SeenUpgrade, Finished, AdminApi, never> = {
   observe: (admin, _, look) =>
     look(
-      { _tag: "upgrade" },
+      { _tag: "data-format" },
       Effect.tryPromise({
         try: async () => (await admin.cluster()).upgrade,
         catch: (error) => ({ message: error instanceof Error ? error.message : String(error) })

@@ -24,7 +24,7 @@ export const produce: Command = {
       doc: "Split each line into key and value at this separator; \\t means a tab"
     },
     { name: "header", alias: "H", value: "NAME=VALUE", doc: "Add this header to every record", repeated: true },
-    { name: "json", doc: 'Read each line as a JSON record, such as {"key":"a","value":"b"}' },
+    { name: "json", describesInput: true, doc: 'Read each line as a JSON record, such as {"key":"a","value":"b"}' },
     { name: "tombstones", doc: "Send empty values as tombstones (null values)" },
     {
       name: "partition",
