@@ -1,8 +1,13 @@
 /** The record browser on several partitions: order, pause, paging, links, reconnection and tabs. */
+import { Kafka, logLevel } from "kafkajs"
 import type { Browser, Page } from "playwright-core"
-import { afterAll, beforeAll, describe, expect, it } from "vitest"
+import { afterAll, beforeAll, describe, expect, it, onTestFinished } from "vitest"
+import { Peer } from "../../../test/badinput/Peer.ts"
+import { createTopic } from "../../../test/badinput/Requests.ts"
+import { TransactionClient } from "../../../test/badinput/TransactionClient.ts"
 import { ANY_PORT, startNode } from "../../server/test/admin/Node.ts"
-import { openBrowser, openPage, Session, urlOf } from "./Browser.ts"
+import { expectAccessible, openBrowser, openPage, Session, urlOf } from "./Browser.ts"
+import { applyPlan } from "./ChangeCases.ts"
 
 const START_MS = Date.UTC(2024, 4, 6)
 const EDGES = ".records li:is(:first-child, :last-child) .value"
@@ -117,6 +122,49 @@ async function opensTabs(): Promise<void> {
   await context.close()
 }
 
+async function namesOpenTransaction(): Promise<void> {
+  const { node, page } = session
+  const peer = await Peer.connect(Number(node.bootstrap.split(":").at(-1)))
+  onTestFinished(() => void peer.end())
+  const topic = await createTopic(peer, "ledger")
+  const producer = new TransactionClient(peer, "teller", 2)
+  await producer.initialize(900_000)
+  await producer.send(topic, "open")
+  await session.call("Produce", { topic: "ledger", records: [{ value: "paid" }] })
+  await page.goto(`${urlOf(node)}#/topics/ledger?search=paid`)
+  const notice = page.getByText("An open transaction hides 2 offsets of ledger-0")
+  await notice.waitFor()
+  await page.getByText("The part that can be read has no matches").waitFor()
+  await expectAccessible(page)
+  await producer.end(false)
+  await session.expectTexts(".records .value", ["paid"])
+  await notice.waitFor({ state: "detached" })
+}
+
+async function qualifiesLag(): Promise<void> {
+  const { node, page } = session
+  for (const topic of ["fresh", "legacy"]) {
+    await session.call("CreateTopic", { topic })
+    await session.call("Produce", { topic, records: [..."abcd"].map((value) => ({ value })) })
+  }
+  await session.call("ResetGroup", { group: "shipping", topics: [{ topic: "legacy" }], to: "earliest" })
+  await session.call("DeleteRecords", { topic: "legacy", partition: 0, offset: 3 })
+  const kafka = new Kafka({ brokers: [node.bootstrap], logLevel: logLevel.NOTHING })
+  const consumer = kafka.consumer({ groupId: "shipping", maxWaitTimeInMs: 50 })
+  onTestFinished(() => consumer.disconnect())
+  await consumer.subscribe({ topic: "fresh", fromBeginning: true })
+  await consumer.run({ autoCommit: false, eachMessage: async () => {} })
+  await session.open("groups")
+  await page.getByRole("row", { name: "shipping Stable classic 3 deleted 5" }).waitFor()
+  await session.open("groups", "shipping")
+  await page.getByRole("heading", { name: "Lag: 5 records" }).waitFor()
+  await page.getByText("has not committed an offset in fresh-0").waitFor()
+  await page.getByText("removed up to 3 records").waitFor()
+  await press("Remove a topic")
+  await applyPlan(session)
+  await page.getByRole("heading", { name: "Lag: 4 records" }).waitFor()
+}
+
 describe("the record browser", { tags: ["chromium"], timeout: 120_000 }, () => {
   beforeAll(async () => {
     const node = await startNode({ admin: ANY_PORT })
@@ -132,5 +180,7 @@ describe("the record browser", { tags: ["chromium"], timeout: 120_000 }, () => {
   it("links to a search, a record and a time", links)
   it("shows integer keys and characters that reverse text", showsOddData)
   it("filters by every value of a repeated header", filtersRepeatedHeaders)
+  it("says that an open transaction hides records, until it ends", namesOpenTransaction)
+  it("has a group page that qualifies the lag, and removes a topic", qualifiesLag)
   it("works in more visible tabs than the browser has connections", opensTabs)
 })

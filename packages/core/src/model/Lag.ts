@@ -60,7 +60,8 @@ export type LagReason =
   | InPartitions<"lag-time-unknown">
   | InPartitions<"lag-from-log-start">
   | InPartitions<"offset-beyond-log-end">
-  | (InPartitions<"unread-records-deleted"> & { readonly offsets: number })
+  /** `records` counts offsets, some of which may have had no record. */
+  | (InPartitions<"unread-records-deleted"> & { readonly records: number })
   | (InPartitions<"unfinished-records-deleted"> & { readonly records: number })
 
 const NAMED_MAX = 5
@@ -89,10 +90,11 @@ const SENTENCES: Sentences<LagReason> = {
     `The committed offset in ${where(reason)} is beyond the end of the log, so the group may skip records. Reset ` +
     "its offsets.",
   "unread-records-deleted": (reason) =>
-    `Retention or DeleteRecords removed up to ${plural(reason.offsets, "record")} that the group had not read in ` +
+    `Retention or DeleteRecords removed up to ${plural(reason.records, "record")} that the group had not read in ` +
     `${where(reason)}. The lag counts only what remains.`,
   "unfinished-records-deleted": ({ topic, records }) =>
-    `Retention or DeleteRecords removed ${plural(records, "record")} of ${topic} that the group had not finished.`
+    `Retention or DeleteRecords removed ${plural(records, "record")} of ${topic} that the group had not finished. ` +
+    "Keep the topic's retention longer than the group's longest backlog."
 }
 
 const sumOf = (positions: ReadonlyArray<LagPosition>, field: "lag" | "deleted"): number =>
@@ -123,10 +125,9 @@ function gapsOf({ positions, unassigned, hasHiddenTopics }: GroupProgress): Read
 
 function warningsOf({ isShare, positions }: GroupProgress): ReadonlyArray<LagReason> {
   const losing = positions.filter(({ deleted = 0 }) => deleted > 0)
-  const losses = byTopic("unread-records-deleted", losing).map((reason): LagReason => {
+  const losses = byTopic(isShare ? "unfinished-records-deleted" : "unread-records-deleted", losing).map((reason) => {
     const own = losing.filter(({ topic }) => topic === reason.topic)
-    const count = sumOf(own, "deleted")
-    return isShare ? { ...reason, _tag: "unfinished-records-deleted", records: count } : { ...reason, offsets: count }
+    return { ...reason, records: sumOf(own, "deleted") }
   })
   const uncommitted = positions.filter(({ committed, lag = 0 }) => committed === undefined && lag > 0)
   const ahead = positions.filter(({ committed = 0, end = committed }) => committed > end)

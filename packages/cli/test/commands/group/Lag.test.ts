@@ -1,10 +1,12 @@
 /** The lag in offsets, which `group describe`, the admin API, the metrics and `top` must agree on. */
 
 import type { AdminApi } from "@chronik-effect/admin/api/AdminApi.ts"
+import { connectAdmin } from "@chronik-effect/admin/promises.ts"
 import { setGroupOffsets } from "@chronik-effect/client/admin/GroupAdmin.ts"
 import { type KafkaClient, makeKafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 import { GroupMember } from "@chronik-effect/client/consume/GroupMember.ts"
 import { loadBetween } from "@chronik-effect/core/admin/Load.ts"
+import { startEmbedded } from "@chronik-effect/embedded/index.ts"
 import { startBroker, startCluster } from "@chronik-effect/testkit/index.ts"
 import * as Effect from "effect/Effect"
 import { Kafka, logLevel } from "kafkajs"
@@ -80,7 +82,7 @@ it("tells deleted records from waiting ones, until the group has passed them", a
   await fill("late")
   await admin.resetGroup({ group: "late", topics: [{ topic: "late" }], to: { offset: 2 } })
   await admin.deleteRecords({ topic: "late", partition: 0, offset: 7 })
-  const reason = { _tag: "unread-records-deleted", topic: "late", partitions: [0], offsets: 5 }
+  const reason = { _tag: "unread-records-deleted", topic: "late", partitions: [0], records: 5 }
   expect(await totals("late")).toMatchObject(thrice({ lag: 3, deleted: 5, findings: [{ reason }] }))
   expect((await admin.group({ group: "late" })).positions).toMatchObject([{ committed: 2, lag: 3, deleted: 5 }])
   expect((await cli("group describe late")).stdout).toContain("removed up to 5 records")
@@ -105,6 +107,29 @@ it("does not show a group as caught up if it has no offset in a partition with r
   await admin.resetGroup({ group: "half", topics: [{ topic: "half", partitions: [0] }], to: "latest" })
   const findings = [{ reason: { _tag: "lag-omits-partitions", partitions: [1] } }]
   expect(await totals("half")).toMatchObject(thrice({ lag: 0, isLagPartial: true, findings }))
+})
+
+it("tells a user that the lag leaves out a forbidden topic, without naming it", async () => {
+  const config = { "authorizer.class.name": "standard" }
+  await using guarded = await startEmbedded({ adminPort: 0, users: { root: "secret" }, config })
+  const root = connectAdmin({ address: guarded.admin })
+  await Promise.all([fill("open", 1, root), fill("forbidden", 1, root)])
+  const topics = [{ topic: "open" }, { topic: "forbidden" }]
+  for (const share of [false, true]) await root.resetGroup({ group: `g-${share}`, topics, to: "earliest", share })
+  await root.setPassword({ user: "alice", password: "hers" })
+  const read = { principal: "User:alice", operation: "read" } as const
+  await root.createAcls({
+    acls: [
+      { ...read, resourceType: "topic", resourceName: "open" },
+      { ...read, resourceType: "group", resourceName: "*" }
+    ]
+  })
+  const alice = connectAdmin({ address: guarded.admin, user: "alice", password: "hers" })
+  const { groups } = await alice.groups({ lag: true })
+  const seen = [...groups, ...(await Promise.all(groups.map(({ group }) => alice.group({ group }))))]
+  const findings = [{ level: "unknown", reason: { _tag: "lag-topics-hidden" } }]
+  expect(seen).toMatchObject(Array(4).fill({ lag: 10, isLagPartial: true, findings }))
+  expect(JSON.stringify(seen)).not.toContain("forbidden")
 })
 
 it("counts the partitions of other nodes, and says what a dead node hides", { timeout: 120_000 }, async () => {
