@@ -1,10 +1,52 @@
 /** The cases of `core/conditions/SettingConditions.ts`. */
+import { join } from "node:path"
 import type { SettingReason } from "@chronik-effect/core/conditions/SettingConditions.ts"
-import type { Cases } from "./Cases.ts"
+import { ALLOW_PLAINTEXT } from "@chronik-effect/core/config/PeerTls.ts"
+import { ConfigOp, ConfigResource } from "@chronik-effect/core/metadata/Command.ts"
+import { NAMED_RESOURCES_MAX } from "@chronik-effect/core/metadata/ConfigTarget.ts"
+import { IncrementalAlterConfigsApi } from "@chronik-effect/core/protocol/messages/44_IncrementalAlterConfigs.ts"
+import { Effect } from "effect"
+import { expect } from "vitest"
+import { commandLine } from "../../packages/cli/test/commands/CommandLine.ts"
+import type { Case, Cases } from "./Cases.ts"
 
 const THROTTLE = "leader.replication.throttled.rate"
 
-export const SETTING_CASES: Partial<Cases<SettingReason>> = {
+const GROUPS_PER_REQUEST = 1_000
+
+const limitNearlyFull: Case = async (site) => {
+  const node = await site.start({ durability: "ephemeral" })
+  const used = 0.8 * NAMED_RESOURCES_MAX
+  const configs = [{ name: "share.auto.offset.reset", configOperation: ConfigOp.SET, value: "earliest" }]
+  for (let first = 0; first < used; first += GROUPS_PER_REQUEST) {
+    const resources = Array.from({ length: GROUPS_PER_REQUEST }, (_, i) => ({
+      resourceType: ConfigResource.GROUP,
+      resourceName: `group-${first + i}`,
+      configs
+    }))
+    await node.withClient((client) =>
+      Effect.orDie(client.atAny((connection) => connection.request(IncrementalAlterConfigsApi, { resources })))
+    )
+  }
+  return {
+    reason: { limit: "group_configs", used, max: NAMED_RESOURCES_MAX },
+    remedy: () => site.run("config", "alter", "group", "group-0", "--unset", configs[0]!.name)
+  }
+}
+
+const plaintextPeers: Case = async (site) => {
+  const folder = join(site.folder, "certificates")
+  expect(await commandLine("cert", "dev", "--dir", folder, "--days", "365")).toMatchObject({ code: 0 })
+  const tls = {
+    "ssl.keystore.location": join(folder, "broker.pem"),
+    "ssl.truststore.location": join(folder, "ca.pem"),
+    "security.inter.broker.protocol": "SSL"
+  }
+  await site.startCluster(1, () => ({ config: { ...tls, [ALLOW_PLAINTEXT]: true } }))
+  return { remedy: () => site.restart({ config: tls }) }
+}
+
+export const SETTING_CASES: Cases<SettingReason> = {
   "low-disk-space": async (site) => {
     const space = { totalBytes: 100 * 2 ** 30, usableBytes: 9 * 2 ** 30 }
     await site.start({ disk: (real) => ({ ...real, space: () => space }) })
@@ -13,8 +55,23 @@ export const SETTING_CASES: Partial<Cases<SettingReason>> = {
       remedy: () => Object.assign(space, { totalBytes: 110 * 2 ** 30, usableBytes: 19 * 2 ** 30 })
     }
   },
+  "limit-nearly-full": limitNearlyFull,
+  "plaintext-peers": plaintextPeers,
+  "only-own-peer": async (site) => {
+    await site.startCluster(1)
+    await site.node().admin.addNode({ node: 2 })
+    await site.join({ nodeId: 2 })
+    return { remedy: () => site.restart() }
+  },
+  "short-session": async (site) => {
+    const withTimeout = (ms: number) => ({
+      config: { "broker.heartbeat.interval.ms": 2_000, "broker.session.timeout.ms": ms }
+    })
+    await site.startCluster(1, () => withTimeout(3_999))
+    return { reason: { timeoutMs: 3_999, heartbeatMs: 2_000 }, remedy: () => site.restart(withTimeout(4_000)) }
+  },
   "reassignment-throttle": async (site) => {
-    await site.startCluster()
+    await site.startCluster(1)
     await site.run("config", "alter", "broker", "--set", `${THROTTLE}=3MB`)
     return {
       reason: { config: THROTTLE, bytesPerSecond: 3 * 2 ** 20 },

@@ -67,6 +67,8 @@ export class Site implements AsyncDisposable {
   readonly folder: string = mkdtempSync(join(tmpdir(), "chronik-conditions-"))
   /** Added to every command, for example to log in. */
   flags: ReadonlyArray<string> = []
+  /** Runs its callbacks before the nodes stop. It removes the faults that would keep them from stopping. */
+  readonly beforeStop: DisposableStack = new DisposableStack()
   /** Runs its callbacks after the nodes have stopped. */
   readonly cleanup: AsyncDisposableStack = new AsyncDisposableStack()
   readonly #running = new Map<number, SiteNode>()
@@ -125,6 +127,12 @@ export class Site implements AsyncDisposable {
     await expect.poll(() => this.node().admin.cluster()).toMatchObject({ healthy: true, nodes: { length: count } })
   }
 
+  /** Starts a node that is new to the cluster. Nodes that start later have it among their peers. */
+  async join(options: NodeOptions & { readonly nodeId: number }): Promise<SiteNode> {
+    this.#peers = [...(this.#peers ?? []), { node: options.nodeId, host: "127.0.0.1", port: await freePort() }]
+    return this.start({ joinsOnly: true, ...options })
+  }
+
   /** Stops a node without moving its leaderships first. */
   async stop(id = 1): Promise<void> {
     const node = this.node(id)
@@ -145,6 +153,7 @@ export class Site implements AsyncDisposable {
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
+    this.beforeStop.dispose()
     await Promise.all(this.nodes.map((node) => node.close()))
     await this.cleanup.disposeAsync()
     rmSync(this.folder, { recursive: true })

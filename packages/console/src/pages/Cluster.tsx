@@ -6,6 +6,7 @@ import { useCall, useItems } from "../api/Hooks.ts"
 import { bytes, count, formatTime, plural } from "../model/Format.ts"
 import { hrefOf } from "../model/Route.ts"
 import { Archive } from "../parts/Archive.tsx"
+import { Conditions } from "../parts/Conditions.tsx"
 import { InternalSwitch, isInternal, useInternalChoice } from "../parts/Internal.tsx"
 import { NodeActions } from "../parts/NodeActions.tsx"
 import { Empty, Problem, Unloaded, Waiting } from "../parts/Notes.tsx"
@@ -34,6 +35,8 @@ function stateOf(view: ClusterView): readonly [well: boolean, text: string] {
   if (behind > 0) return [false, `${plural(behind, "partition is", "partitions are")} under-replicated`]
   if (healthy === false) return [false, "The cluster is electing leaders"]
   if (view.archive?.problems.length) return [false, "The archive has a problem"]
+  const failure = view.conditions?.find(({ severity }) => severity === "problem")
+  if (failure !== undefined) return [false, `The cluster has a problem: ${failure.code}`]
   if (view.unchecked !== undefined) return [true, "No problems in the topics that you may see"]
   return [true, partitions === 0 ? "Ready for the first topic" : "All partitions are online and in sync"]
 }
@@ -52,19 +55,11 @@ export function ClusterPage() {
         </p>
       </header>
       <Problem error={error} />
-      {value.unchecked !== undefined && (
-        <p class="soft">To see the problems of nodes, you need the permission "describe-configs" on the cluster.</p>
-      )}
-      {value.warnings?.map((warning) => (
-        <p key={warning} class="warn">
-          {warning}
-        </p>
-      ))}
+      <Conditions conditions={value.conditions ?? []} />
       <Throughput />
       <Nodes view={value} />
-      <NodeProblems view={value} />
       {value.trouble.length > 0 && <UnhealthyPartitions view={value} />}
-      {value.archive && <Archive {...value.archive} />}
+      {value.archive?.status && <Archive status={value.archive.status} />}
       <RecentEvents />
     </>
   )
@@ -122,26 +117,6 @@ const DiskCells = ({ disk }: Pick<ClusterView["nodes"][number], "disk">) => (
 )
 
 const PROBLEMS_SHOWN_MAX = 50
-
-function NodeProblems({ view: { problems = [] } }: { readonly view: ClusterView }) {
-  if (problems.length === 0) return null
-  return (
-    <section>
-      <h2>Node problems</h2>
-      <ul>
-        {problems.slice(0, PROBLEMS_SHOWN_MAX).map(({ node, kind, message, topic, partition }) => (
-          <li key={`${node} ${kind} ${topic} ${partition}`}>
-            <span class="bad">{`Node ${node}, ${kind}${topic === undefined ? "" : ` on ${topic}-${partition}`}: `}</span>
-            {message}
-          </li>
-        ))}
-      </ul>
-      {problems.length > PROBLEMS_SHOWN_MAX && (
-        <p class="soft">{plural(problems.length - PROBLEMS_SHOWN_MAX, "other")} not shown.</p>
-      )}
-    </section>
-  )
-}
 
 function UnhealthyPartitions({ view: { trouble, troubleLeftOut } }: { readonly view: ClusterView }) {
   const choice = useInternalChoice()

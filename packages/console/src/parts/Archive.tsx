@@ -1,34 +1,20 @@
-/** The lag and the problems of the cluster's archive. */
+/** The state of the cluster's archive. */
 import type { Success } from "../api/Calls.ts"
 import { bytes, formatDuration, formatTime } from "../model/Format.ts"
 import { Table } from "./Table.tsx"
 
-export const Archive = ({ status, problems }: NonNullable<Success<"Cluster">["archive"]>) => (
+export const Archive = ({ status }: { readonly status: Success<"SyncArchive"> }) => (
   <section>
     <h2>Archive</h2>
-    {status !== null && (
-      <Table columns={["Location", "Behind by", "Newest point", "Size"]}>
-        <tr>
-          <td class="code">{status.location}</td>
-          <td class={status.lagMs === null ? "warn" : status.lagMs > status.lagMaxMs ? "bad" : "good"}>
-            {status.lagMs === null ? "not complete yet" : formatDuration(status.lagMs)}
-          </td>
-          <td>{status.pointTimeMs === null ? "none" : formatTime(status.pointTimeMs)}</td>
-          <td>{status.bytes > 0 ? bytes(status.bytes) : "–"}</td>
-        </tr>
-      </Table>
-    )}
-    {problems.map((problem) => (
-      <p key={problem} class="bad">
-        {problem}
-      </p>
-    ))}
-    {status?.warnings
-      ?.filter(({ kind }) => kind !== "tier")
-      .map(({ message }) => (
-        <p key={message} class="warn">
-          {message}
-        </p>
-      ))}
+    <Table columns={["Location", "Behind by", "Newest point", "Size"]}>
+      <tr>
+        <td class="code">{status.location}</td>
+        <td class={status.lagMs === null ? "warn" : status.lagMs > status.lagMaxMs ? "bad" : "good"}>
+          {status.lagMs === null ? "not complete yet" : formatDuration(status.lagMs)}
+        </td>
+        <td>{status.pointTimeMs === null ? "none" : formatTime(status.pointTimeMs)}</td>
+        <td>{status.bytes > 0 ? bytes(status.bytes) : "–"}</td>
+      </tr>
+    </Table>
   </section>
 )

@@ -11,7 +11,7 @@ interface Listed {
 }
 
 /** The limit is per code, so that a flood of one code cannot hide another. */
-export const LISTED_PER_CODE_MAX = 20
+const LISTED_PER_CODE_MAX = 20
 
 export const countOf = (conditions: ReadonlyArray<Listed>): number =>
   conditions.reduce((sum, { omitted = 0 }) => sum + 1 + omitted, 0)
@@ -35,9 +35,15 @@ export interface Merged<C> {
 
 /** Merges the conditions that several nodes have alike. If a reason has a `node`, its message already names that node. */
 export const mergedByNodes = <C extends Listed>(conditions: ReadonlyArray<C>): ReadonlyArray<Merged<C>> =>
-  Array.from(Map.groupBy(conditions, ({ code, message }) => `${code}/${message}`).values(), (alike) => {
-    const condition = alike[0]!
-    const nodes = [...new Set(alike.flatMap(({ node }) => node ?? []))]
-    const needsNodes = nodes.length > 0 && condition.reason.node === undefined
-    return { condition, nodes, text: needsNodes ? `On ${nodeList(nodes)}: ${condition.message}` : condition.message }
-  })
+  Array.from(
+    Map.groupBy(
+      conditions,
+      ({ code, reason, message }) => `${code}/${reason.topic}/${reason.partition}/${message}`
+    ).values(),
+    (alike) => {
+      const condition = alike[0]!
+      const nodes = [...new Set(alike.flatMap(({ node }) => node ?? []))]
+      const needsNodes = nodes.length > 0 && condition.reason.node === undefined
+      return { condition, nodes, text: needsNodes ? `On ${nodeList(nodes)}: ${condition.message}` : condition.message }
+    }
+  )

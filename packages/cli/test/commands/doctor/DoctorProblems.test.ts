@@ -1,17 +1,25 @@
+import { problemCondition } from "@chronik-effect/client/compatibility/HealthItems.ts"
+import { conditionOf } from "@chronik-effect/core/conditions/Conditions.ts"
 import { expect, it } from "vitest"
-import { problemFindings } from "../../../src/commands/doctor/Doctor.ts"
+import { conditionFindings } from "../../../src/commands/doctor/Findings.ts"
 
 it("doctor counts a node's many failed replicas, and still shows every other kind of problem", () => {
-  const failed = { node: 3, kind: "replica-failed", topic: "t", message: "A file is missing." } as const
-  const findings = problemFindings([
-    ...Array.from({ length: 1_000 }, (_, partition) => ({ ...failed, partition })),
-    { node: 3, kind: "disk-full", message: "The disk is full." },
-    { node: 2, kind: "down", message: "No heartbeats." }
+  const failed = { item: "problem", kind: "replica-failed", topic: "t", message: "A file is missing." } as const
+  const findings = conditionFindings([
+    ...Array.from({ length: 1_000 }, (_, partition) => problemCondition({ ...failed, partition }, 3)),
+    problemCondition({ item: "problem", kind: "disk-full", message: "The disk is full." }, 3),
+    { ...conditionOf({ _tag: "down" }, 2), message: "No heartbeats." }
   ])
-  expect(findings.slice(4)).toEqual([
+  expect(findings.slice(4)).toMatchObject([
     { level: "problem", text: "Node 3, replica-failed on t-4: A file is missing." },
     { level: "problem", text: 'Node 3, replica-failed: 995 more. "cluster status --json" lists all of them.' },
     { level: "problem", text: "Node 3, disk-full: The disk is full." },
     { level: "warning", text: "Node 2, down: No heartbeats." }
+  ])
+})
+
+it("doctor shows a check that could not be made as a warning, once for all nodes", () => {
+  expect(conditionFindings([1, 2].map((node) => conditionOf({ _tag: "unchecked" }, node)))).toMatchObject([
+    { level: "warning", severity: "unknown", reason: { _tag: "unchecked" }, nodes: [1, 2] }
   ])
 })

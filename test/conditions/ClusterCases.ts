@@ -1,0 +1,153 @@
+/** The cases of `core/conditions/ClusterConditions.ts`. */
+import { writeFileSync } from "node:fs"
+import { join } from "node:path"
+import { connectAdmin } from "@chronik-effect/admin/promises.ts"
+import { createTopic } from "@chronik-effect/client/admin/TopicAdmin.ts"
+import type { ClusterReason } from "@chronik-effect/core/conditions/ClusterConditions.ts"
+import { jaasText } from "@chronik-effect/core/config/Jaas.ts"
+import { mirrorSource } from "@chronik-effect/core/config/MirrorSource.ts"
+import { TimeoutExtension } from "@chronik-effect/core/controller/TimeoutExtension.ts"
+import { DescribeConfigsApi } from "@chronik-effect/core/protocol/messages/32_DescribeConfigs.ts"
+import { RequestHandler } from "@chronik-effect/server/network/RequestHandler.ts"
+import { Effect, Layer } from "effect"
+import { vi } from "vitest"
+import { freePort } from "../support/Ports.ts"
+import type { Case, Cases, Provoked } from "./Cases.ts"
+import { Site } from "./Site.ts"
+
+const TOPIC = "orders"
+
+export async function loseMajority(site: Site): Promise<Provoked> {
+  await site.startCluster(2)
+  await site.stop(2)
+  return { remedy: () => site.start({ nodeId: 2 }) }
+}
+
+/** Creates a partition on the given nodes, and stops node 3. */
+const withoutNode3 =
+  (replicas: ReadonlyArray<number>, configs: Readonly<Record<string, string>> = {}): Case =>
+  async (site) => {
+    await site.startCluster()
+    const topic = { name: TOPIC, assignments: [replicas], configs: new Map(Object.entries(configs)) }
+    await site.node().withClient((client) => Effect.orDie(createTopic(client, topic)))
+    await site.stop(3)
+    return { reason: { topic: TOPIC, partitions: 1 }, remedy: () => site.start({ nodeId: 3 }) }
+  }
+
+const unreachable: Case = async (site) => {
+  let isBroken = false
+  const interceptor = Layer.effect(
+    RequestHandler,
+    Effect.map(RequestHandler, (real) =>
+      RequestHandler.of({
+        ...real,
+        handle: (request) =>
+          isBroken && request.apiKey === DescribeConfigsApi.key ? request.close("broken") : real.handle(request)
+      })
+    )
+  )
+  await site.startCluster(2, (id) => (id === 2 ? { platform: { interceptor } } : {}))
+  isBroken = true
+  return {
+    reason: { address: site.node(2).bootstrap },
+    remedy: () => {
+      isBroken = false
+    }
+  }
+}
+
+const unchecked: Case = async (site) => {
+  const login = { user: "viewer", password: "a password" }
+  const { admin, report } = await site.start({
+    listeners: [{ name: "CLIENTS", host: "127.0.0.1", port: await freePort(), protocol: "SASL_PLAINTEXT" }],
+    config: {
+      "sasl.jaas.config": jaasText([[`user_${login.user}`, login.password]]),
+      "authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer"
+    }
+  })
+  const allow = (operation: "describe" | "describe-configs") =>
+    admin.createAcls({
+      acls: [{ principal: "User:viewer", resourceType: "cluster", resourceName: "kafka-cluster", operation }]
+    })
+  await allow("describe")
+  const passwordFile = join(site.folder, "password")
+  writeFileSync(passwordFile, login.password)
+  site.flags = ["--user", login.user, "--password-file", passwordFile]
+  return {
+    admin: connectAdmin({ address: `127.0.0.1:${report.admin!.port}`, ...login }),
+    remedy: () => allow("describe-configs")
+  }
+}
+
+const unfinishedCutover: Case = async (site) => {
+  const source = await site.cleanup.use(new Site()).start()
+  await source.admin.createTopic({ topic: TOPIC })
+  const mark = await source.withClient((_, image) =>
+    Effect.succeed(mirrorSource("cutover", image.clusterId, image.topic(TOPIC)!.topicId))
+  )
+  await (await site.start()).admin.createTopic({ topic: TOPIC, configs: { "import.source": mark } })
+  return {
+    reason: { topics: [TOPIC] },
+    remedy: () => site.run("mirror", "cutover", "--from", source.bootstrap, "--idle", "1")
+  }
+}
+
+/** The controller sees one late heartbeat. For the remedy, each later heartbeat comes after an hour of calm. */
+const sessionExtended: Case = async (site) => {
+  await site.startCluster(1)
+  const { onHeartbeat } = TimeoutExtension.prototype
+  const spy = vi.spyOn(TimeoutExtension.prototype, "onHeartbeat")
+  site.beforeStop.defer(() => spy.mockRestore())
+  spy.mockImplementationOnce(function (this: TimeoutExtension, nowMs) {
+    onHeartbeat.call(this, nowMs, 2_000)
+  })
+  let skippedMs = 0
+  return {
+    reason: { extensionMs: 3_000 },
+    remedy: () =>
+      spy.mockImplementation(function (this: TimeoutExtension, nowMs) {
+        skippedMs += 3_600_000
+        onHeartbeat.call(this, nowMs + skippedMs, 0)
+      })
+  }
+}
+
+export const CLUSTER_CASES: Cases<ClusterReason> = {
+  down: async (site) => ({ remedy: (await withoutNode3([1, 2, 3])(site)).remedy }),
+  unreachable,
+  unchecked,
+  "no-quorum": loseMajority,
+  "shared-address": async (site) => {
+    await site.startCluster(2)
+    const { host, port, bootstrap } = site.node(1)
+    await site.restart({ nodeId: 2, advertised: { host, port } })
+    return { reason: { address: bootstrap, nodes: [1, 2] }, remedy: () => site.restart({ nodeId: 2 }) }
+  },
+  leaderless: withoutNode3([3]),
+  "rejecting-writes": withoutNode3([1, 2, 3], { "min.insync.replicas": "3" }),
+  "under-replicated": withoutNode3([1, 2, 3]),
+  "few-replicas": async (site) => {
+    await site.startCluster()
+    await site.node().admin.createTopic({ topic: TOPIC, replicationFactor: 1 })
+    return {
+      reason: { topics: [TOPIC], replicas: 1, nodes: 3 },
+      remedy: () => site.run("cluster", "rebalance", "--replication-factor", "3")
+    }
+  },
+  "unfinished-restore": async (site) => {
+    const { admin } = await site.start()
+    await admin.createTopic({ topic: TOPIC, configs: { "import.source": "a backup" } })
+    return { reason: { topic: TOPIC }, remedy: () => admin.deleteTopic({ topic: TOPIC }) }
+  },
+  "unfinished-cutover": unfinishedCutover,
+  "session-timeouts-differ": async (site) => {
+    const withTimeout = (nodeId: number, ms: number) => ({ nodeId, config: { "broker.session.timeout.ms": ms } })
+    await site.startCluster(2, (id) => withTimeout(id, id * 5_000))
+    const values = [
+      { timeoutMs: 5_000, nodes: [1] },
+      { timeoutMs: 10_000, nodes: [2] }
+    ]
+    return { reason: { values }, remedy: () => site.restart(withTimeout(2, 5_000)) }
+  },
+  "session-extended": sessionExtended
+}

@@ -1,0 +1,165 @@
+/** The cases of `core/conditions/ProblemConditions.ts`. */
+import { globSync, mkdirSync, readFileSync, writeFileSync } from "node:fs"
+import { dirname, join } from "node:path"
+import type { ProblemReason } from "@chronik-effect/core/conditions/ProblemConditions.ts"
+import { Controller } from "@chronik-effect/core/controller/Controller.ts"
+import type { Disk } from "@chronik-effect/server/io/disk/Disk.ts"
+import { Wal } from "@chronik-effect/server/storage/wal/Wal.ts"
+import { guardDisk } from "@chronik-effect/testkit/harness/GuardedDisk.ts"
+import { Context } from "effect"
+import { expect, vi } from "vitest"
+import { commandLine } from "../../packages/cli/test/commands/CommandLine.ts"
+import type { Case, Cases } from "./Cases.ts"
+import { loseMajority } from "./ClusterCases.ts"
+import type { Site } from "./Site.ts"
+
+const TOPIC = "orders"
+const THROTTLE = "leader.replication.throttled.rate"
+
+const write = (site: Site, value: string) => site.node().admin.produce({ topic: TOPIC, records: [{ value }] })
+
+/** Lets files fail to grow with this error code, and writes until the write-ahead log has used up its space. */
+const shortage =
+  (code: string): Case =>
+  async (site) => {
+    let error: string | undefined
+    const node = await site.start({
+      disk: (real) => guardDisk(real, (grows) => (grows ? error : undefined)),
+      platform: { wal: { chunkBytes: 2 ** 20, segmentChunks: 2 }, directBytesMin: Number.POSITIVE_INFINITY }
+    })
+    await node.admin.createTopic({ topic: TOPIC })
+    error = code
+    const wal = Context.getUnsafe(node.services, Wal)
+    let isRemedied = false
+    const writing = (async () => {
+      while (!isRemedied) await write(site, "x".repeat(200_000))
+    })()
+    await expect.poll(() => wal.full()).toBe(true)
+    return {
+      remedy: () => {
+        isRemedied = true
+        error = undefined
+        return writing
+      }
+    }
+  }
+
+/** A disk whose fsyncs can be kept from completing. */
+class StallingDisk {
+  #held: Array<() => void> | undefined = undefined
+
+  readonly wrap = (real: Disk["Service"]): Disk["Service"] => ({
+    ...real,
+    open: (path, mode) => {
+      const file = real.open(path, mode)
+      const datasync = file.datasync.bind(file)
+      return Object.assign(file, {
+        datasync: (done: Parameters<typeof datasync>[0]) =>
+          this.#held === undefined ? datasync(done) : void this.#held.push(() => datasync(done))
+      })
+    }
+  })
+
+  stall(): void {
+    this.#held = []
+  }
+
+  readonly resume = (): void => {
+    const held = this.#held ?? []
+    this.#held = undefined
+    for (const sync of held) sync()
+  }
+}
+
+/** Inverts one byte of a file, and returns the intact content. */
+const damage = (path: string, position: number): Uint8Array => {
+  const intact = readFileSync(path)
+  writeFileSync(path, intact.with(position, ~intact.at(position)!))
+  return intact
+}
+
+export const PROBLEM_CASES: Cases<ProblemReason> = {
+  "disk-full": shortage("ENOSPC"),
+  "out-of-descriptors": shortage("EMFILE"),
+  "disk-stalled": async (site) => {
+    const disk = new StallingDisk()
+    const node = await site.start({ disk: disk.wrap, config: { "disk.stall.timeout.ms": 1_000 } })
+    await node.admin.createTopic({ topic: TOPIC })
+    await write(site, "first")
+    disk.stall()
+    site.beforeStop.defer(disk.resume)
+    const writing = write(site, "second")
+    return {
+      reason: { stallMs: 1_000 },
+      remedy: () => {
+        disk.resume()
+        return writing
+      }
+    }
+  },
+  "replica-failed": async (site) => {
+    const options = { platform: { directBytesMin: 1 } }
+    await (await site.start(options)).admin.createTopic({ topic: TOPIC })
+    for (const order of ["book", "lamp", "chair"]) await write(site, order.padEnd(300_000))
+    await site.stop()
+    const [file] = globSync(join(site.dataDir(), "topics", `${TOPIC}-*`, "*.log"))
+    const intact = damage(file!, 450_000)
+    await site.start(options)
+    expect(await commandLine("consume", TOPIC, "--timeout", "1", "-b", site.bootstrap)).toMatchObject({ code: 1 })
+    return {
+      reason: { topic: TOPIC, partition: 0, state: "only-copy" },
+      remedy: async () => {
+        await site.stop()
+        writeFileSync(file!, intact)
+        await site.start(options)
+        await site.run("consume", TOPIC)
+      }
+    }
+  },
+  "directory-damaged": async (site) => {
+    await site.startCluster()
+    await site.run("topic", "create", TOPIC)
+    for (let i = 0; i < 10; i++) await write(site, "x".repeat(500_000))
+    // The throttle keeps the rebuild from ending before the checks.
+    await site.run("config", "alter", "broker", "--set", `${THROTTLE}=1`)
+    await site.stop(3)
+    damage(join(site.dataDir(3), "partitions.checkpoint"), 12)
+    await site.start({ nodeId: 3 })
+    return { remedy: () => site.run("config", "alter", "broker", "--unset", THROTTLE) }
+  },
+  // The simulator's scenes lose committed records. Here, the node finds the file that it saved in an earlier run.
+  "records-conflict": async (site) => {
+    await site.startCluster(1)
+    await site.stop()
+    const file = join(site.dataDir(), "conflicts", TOPIC, "0.1-1.1700000000000.log")
+    mkdirSync(dirname(file), { recursive: true })
+    writeFileSync(file, "")
+    await site.start()
+    return {
+      reason: { topic: TOPIC, partition: 0, state: "saved", firstFile: file },
+      remedy: async () => expect(await commandLine("directory", "delete", file)).toMatchObject({ code: 0 })
+    }
+  },
+  "no-controller": async (site) => ({ ...(await loseMajority(site)), reason: { state: "no-contact" } }),
+  "controller-failed": async (site) => {
+    await site.startCluster(1)
+    const defect = vi.spyOn(Controller.prototype, "heartbeat").mockImplementation(() => {
+      throw new Error("planted")
+    })
+    site.beforeStop.defer(() => defect.mockRestore())
+    return { remedy: () => defect.mockRestore() }
+  },
+  "voters-changing": async (site) => {
+    const disk = new StallingDisk()
+    await site.startCluster(1)
+    const { admin } = site.node()
+    await admin.addNode({ node: 2, observer: true })
+    await site.join({ nodeId: 2, disk: disk.wrap, config: { "disk.stall.timeout.ms": 600_000 } })
+    await expect.poll(() => admin.quorum()).toMatchObject({ observers: [2] })
+    // The observer cannot catch up, so it cannot be promoted.
+    disk.stall()
+    site.beforeStop.defer(disk.resume)
+    await admin.addNode({ node: 2 })
+    return { remedy: disk.resume }
+  }
+}

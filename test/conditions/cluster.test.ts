@@ -1,0 +1,4 @@
+import { testCases } from "./Cases.ts"
+import { CLUSTER_CASES } from "./ClusterCases.ts"
+
+testCases(CLUSTER_CASES)

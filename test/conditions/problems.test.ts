@@ -1,0 +1,4 @@
+import { testCases } from "./Cases.ts"
+import { PROBLEM_CASES } from "./ProblemCases.ts"
+
+testCases(PROBLEM_CASES)

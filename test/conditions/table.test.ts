@@ -1,0 +1,34 @@
+/** The table of conditions is complete and consistent with its cases and alerts. */
+import { readdirSync } from "node:fs"
+import { CONDITION_CODES, CONDITIONS } from "@chronik-effect/core/conditions/Conditions.ts"
+import { PROBLEM_CONDITIONS } from "@chronik-effect/core/conditions/ProblemConditions.ts"
+import { PROBLEM_KINDS } from "@chronik-effect/core/model/Problem.ts"
+import { expect, it } from "vitest"
+import { parse } from "yaml"
+import { read } from "../tidy/Documents.ts"
+
+const FILES = readdirSync(import.meta.dirname)
+
+it("every code has exactly one case, which a test file runs", async () => {
+  const tests = FILES.filter((name) => name.endsWith(".test.ts")).map((name) => read(`test/conditions/${name}`))
+  const codes: Array<string> = []
+  for (const file of FILES.filter((name) => /.Cases\.ts$/.test(name))) {
+    for (const [name, cases] of Object.entries<object>(await import(`./${file}`))) {
+      if (tests.some((source) => source.includes(`testCases(${name})`))) codes.push(...Object.keys(cases))
+    }
+  }
+  expect(codes.sort()).toEqual(CONDITION_CODES.toSorted())
+})
+
+it("every code is in kebab case, and every problem kind is a code", () => {
+  expect(CONDITION_CODES.filter((code) => !/^[a-z]+(-[a-z]+)*$/.test(code))).toEqual([])
+  expect(Object.keys(PROBLEM_CONDITIONS)).toEqual(PROBLEM_KINDS)
+})
+
+it("every alert that a row names exists", () => {
+  const { groups }: { groups: Array<{ rules: Array<{ alert: string }> }> } = parse(read("monitoring/alerts.yml"))
+  const alerts = new Set(groups.flatMap(({ rules }) => rules.map(({ alert }) => alert)))
+  const named = CONDITION_CODES.flatMap((code) => CONDITIONS[code].alerts ?? [])
+  expect(named).toContain("ChronikNodeProblem")
+  expect(named.filter((alert) => !alerts.has(alert))).toEqual([])
+})
