@@ -136,6 +136,24 @@ groups:
         annotations:
           summary: "The lag of {{ $labels.group }} on {{ $labels.topic }} is {{ $value }} records and growing"
           description: Its consumers are slower than the producers. Add consumers. Only a share group can use more consumers than partitions.
+      # The first unread record has aged with the clock, and the lag has not fallen. Delayed jobs wait on purpose.
+      - alert: ChronikGroupStuck
+        expr: >-
+          chronik_group_lag_seconds{topic!~"queue[.]wait[.].*"} > 900
+          and delta(chronik_group_lag_seconds[15m]) > 840
+          and chronik_group_lag_records >= chronik_group_lag_records offset 15m
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.group }} has not read a record of {{ $labels.topic }} that is {{ $value | humanizeDuration }} old"
+          description: Its consumers hang, have stopped or do not commit. "chronik-effect group describe" shows the partition. If the group no longer reads the topic, run "chronik-effect group delete-offsets".
+      - alert: ChronikUnreadRecordsDeleted
+        expr: chronik_group_deleted_records > 0
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "Up to {{ $value }} records of {{ $labels.topic }} were deleted before {{ $labels.group }} read them"
+          description: Raise the topic's retention or add consumers. The alert ends when the group commits or is reset. One offset per partition may be only a transaction marker.
       - alert: ChronikDeadLettersPending
         expr: chronik_share_group_dead_letters_pending > 0
         for: 5m

@@ -1,9 +1,11 @@
 /** The cases of `core/conditions/ProblemConditions.ts`. */
+
 import { globSync, mkdirSync, readFileSync, writeFileSync } from "node:fs"
 import { dirname, join } from "node:path"
 import type { ProblemReason } from "@chronik-effect/core/conditions/ProblemConditions.ts"
 import { Controller } from "@chronik-effect/core/controller/Controller.ts"
-import type { Disk } from "@chronik-effect/server/io/disk/Disk.ts"
+import { ControllerStandby } from "@chronik-effect/core/node/ControllerStandby.ts"
+import { type Disk, DiskError } from "@chronik-effect/server/io/disk/Disk.ts"
 import { Wal } from "@chronik-effect/server/storage/wal/Wal.ts"
 import { guardDisk } from "@chronik-effect/testkit/harness/GuardedDisk.ts"
 import { Context } from "effect"
@@ -18,27 +20,25 @@ const THROTTLE = "leader.replication.throttled.rate"
 
 const write = (site: Site, value: string) => site.node().admin.produce({ topic: TOPIC, records: [{ value }] })
 
-/** Lets files fail to grow with this error code, and writes until the write-ahead log has used up its space. */
+/** Makes the disk fail with a shortage, and writes until the write-ahead log has used up its space. */
 const shortage =
-  (code: string): Case =>
+  (wrap: (real: Disk["Service"], isShort: () => boolean) => Disk["Service"]): Case =>
   async (site) => {
-    let error: string | undefined
+    let isShort = false
     const node = await site.start({
-      disk: (real) => guardDisk(real, (grows) => (grows ? error : undefined)),
+      disk: (real) => wrap(real, () => isShort),
       platform: { wal: { chunkBytes: 2 ** 20, segmentChunks: 2 }, directBytesMin: Number.POSITIVE_INFINITY }
     })
     await node.admin.createTopic({ topic: TOPIC })
-    error = code
+    isShort = true
     const wal = Context.getUnsafe(node.services, Wal)
-    let isRemedied = false
     const writing = (async () => {
-      while (!isRemedied) await write(site, "x".repeat(200_000))
+      while (isShort) await write(site, "x".repeat(200_000))
     })()
     await expect.poll(() => wal.full()).toBe(true)
     return {
       remedy: () => {
-        isRemedied = true
-        error = undefined
+        isShort = false
         return writing
       }
     }
@@ -79,8 +79,14 @@ const damage = (path: string, position: number): Uint8Array => {
 }
 
 export const PROBLEM_CASES: Cases<ProblemReason> = {
-  "disk-full": shortage("ENOSPC"),
-  "out-of-descriptors": shortage("EMFILE"),
+  "disk-full": shortage((real, isShort) => guardDisk(real, (grows) => (grows && isShort() ? "ENOSPC" : undefined))),
+  "out-of-descriptors": shortage((real, isShort) => ({
+    ...real,
+    open: (path, mode) => {
+      if (isShort()) throw new DiskError({ operation: "open", path, code: "EMFILE" })
+      return real.open(path, mode)
+    }
+  })),
   "disk-stalled": async (site) => {
     const disk = new StallingDisk()
     const node = await site.start({ disk: disk.wrap, config: { "disk.stall.timeout.ms": 1_000 } })
@@ -147,7 +153,19 @@ export const PROBLEM_CASES: Cases<ProblemReason> = {
       throw new Error("planted")
     })
     site.beforeStop.defer(() => defect.mockRestore())
-    return { remedy: () => defect.mockRestore() }
+    const { running } = ControllerStandby.prototype
+    const remedy = () => {
+      defect.mockRestore()
+      // Skips the time for which the controller must run without a defect.
+      let skippedMs = 0
+      const clock = vi.spyOn(ControllerStandby.prototype, "running")
+      site.beforeStop.defer(() => clock.mockRestore())
+      clock.mockImplementation(function (this: ControllerStandby, nowMs) {
+        skippedMs += 60_000
+        running.call(this, nowMs + skippedMs)
+      })
+    }
+    return { remedy }
   },
   "voters-changing": async (site) => {
     const disk = new StallingDisk()
@@ -156,9 +174,11 @@ export const PROBLEM_CASES: Cases<ProblemReason> = {
     await admin.addNode({ node: 2, observer: true })
     await site.join({ nodeId: 2, disk: disk.wrap, config: { "disk.stall.timeout.ms": 600_000 } })
     await expect.poll(() => admin.quorum()).toMatchObject({ observers: [2] })
-    // The observer cannot catch up, so it cannot be promoted.
+    // The observer falls too far behind the metadata log to be promoted.
     disk.stall()
     site.beforeStop.defer(disk.resume)
+    const configs = { "leader.replication.throttled.replicas": Array(7_000).fill("0:1").join() }
+    for (let i = 0; i < 40; i++) await admin.createTopic({ topic: `t${i}`, replicationFactor: 1, configs })
     await admin.addNode({ node: 2 })
     return { remedy: disk.resume }
   }

@@ -148,7 +148,7 @@ export class Site implements AsyncDisposable {
   /** Runs a command against the running nodes, expects it to succeed, and returns its output. */
   async run(...argv: ReadonlyArray<string>): Promise<string> {
     const printed = await commandLine(...argv, "-b", this.bootstrap, ...this.flags)
-    expect(printed, argv.join(" ")).toMatchObject({ code: 0 })
+    expect(printed, `${argv.join(" ")}: ${printed.stderr}`).toMatchObject({ code: 0 })
     return printed.stdout
   }
 

@@ -144,3 +144,47 @@ tests:
         exp_samples:
           - { labels: '{alertname="ChronikLimitNear",limit="groups"}', value: 1 }
       - { expr: 'ALERTS{job!=""}', eval_time: 18m, exp_samples: [] }
+
+  - name: a consumer is stuck on its first record, beside groups that are catching up, busy, waiting or too late
+    interval: 1m
+    input_series:
+      - { series: 'chronik_group_lag_records{group="stuck",topic="t"}', values: 4000+0x30 }
+      - { series: 'chronik_group_lag_seconds{group="stuck",topic="t"}', values: 0+60x30 }
+      - { series: 'chronik_group_lag_records{group="bulk",topic="t"}', values: 4000-100x30 }
+      - { series: 'chronik_group_lag_seconds{group="bulk",topic="t"}', values: 0+60x30 }
+      - { series: 'chronik_group_lag_records{group="busy",topic="t"}', values: 4000+0x30 }
+      - { series: 'chronik_group_lag_seconds{group="busy",topic="t"}', values: 1000+0x30 }
+      - { series: 'chronik_group_lag_records{group="mover",topic="queue.wait.t"}', values: 1+0x30 }
+      - { series: 'chronik_group_lag_seconds{group="mover",topic="queue.wait.t"}', values: 0+60x30 }
+      - { series: 'chronik_group_deleted_records{group="late",topic="t"}', values: 4890+0x30 }
+    promql_expr_test:
+      - expr: count by (alertname, group) (ALERTS{alertstate="firing",group!=""})
+        eval_time: 20m
+        exp_samples:
+          - { labels: '{alertname="ChronikGroupStuck",group="stuck"}', value: 1 }
+          - { labels: '{alertname="ChronikUnreadRecordsDeleted",group="late"}', value: 1 }
+
+  - name: each condition has one alert, however many nodes count it or rules cover it
+    interval: 1m
+    input_series:
+      - { series: 'chronik_node_info{job="log",instance="a1",node="1",cluster="a"}', values: 1+0x60 }
+      - { series: 'chronik_node_info{job="log",instance="a2",node="2",cluster="a"}', values: 1+0x60 }
+      - { series: 'chronik_conditions{job="log",instance="a1",code="few-replicas",severity="warning"}', values: 1+0x45 0+0x15 }
+      - { series: 'chronik_conditions{job="log",instance="a2",code="few-replicas",severity="warning"}', values: 1+0x45 0+0x15 }
+      - { series: 'chronik_conditions{job="log",instance="a1",code="shared-address",severity="problem"}', values: 1+0x45 0+0x15 }
+      - { series: 'chronik_conditions{job="log",instance="a1",code="disk-stalled",severity="problem"}', values: 1+0x45 0+0x15 }
+      - { series: 'chronik_node_problems{job="log",instance="a1",node="1",kind="disk-stalled"}', values: 1+0x45 0+0x15 }
+      - { series: 'chronik_conditions{job="log",instance="a1",code="low-disk-space",severity="warning"}', values: 1+0x45 0+0x15 }
+      - { series: 'chronik_conditions{job="log",instance="a2",code="low-disk-space",severity="warning"}', values: 1+0x45 0+0x15 }
+      - { series: 'chronik_disk_free_bytes{job="log",instance="a2"}', values: 90-1x45 1000+0x15 }
+      - { series: 'chronik_disk_total_bytes{job="log",instance="a2"}', values: 1000+0x60 }
+    promql_expr_test:
+      - expr: count by (alertname, instance, code, severity) (ALERTS{alertstate="firing"})
+        eval_time: 40m
+        exp_samples:
+          - { labels: '{alertname="ChronikCondition",code="few-replicas",severity="warning"}', value: 1 }
+          - { labels: '{alertname="ChronikCondition",code="shared-address",severity="critical"}', value: 1 }
+          - { labels: '{alertname="ChronikNodeProblem",instance="a1",severity="critical"}', value: 1 }
+          - { labels: '{alertname="ChronikDiskLow",instance="a1",code="low-disk-space",severity="warning"}', value: 1 }
+          - { labels: '{alertname="ChronikDiskSoonFull",instance="a2",severity="warning"}', value: 1 }
+      - { expr: ALERTS, eval_time: 50m, exp_samples: [] }

@@ -112,7 +112,9 @@ function Nodes({ view: { nodes } }: { readonly view: ClusterView }) {
 const DiskCells = ({ disk }: Pick<ClusterView["nodes"][number], "disk">) => (
   <>
     <td class="number">{disk === undefined ? "–" : bytes(disk.usedBytes)}</td>
-    <td class="number">{disk?.totalBytes ? `${bytes(disk.freeBytes ?? 0)} of ${bytes(disk.totalBytes)}` : "–"}</td>
+    <td class="number">
+      {disk?.totalBytes && disk.freeBytes !== null ? `${bytes(disk.freeBytes)} of ${bytes(disk.totalBytes)}` : "–"}
+    </td>
   </>
 )
 

@@ -114,7 +114,8 @@ export const PROBLEM_CONDITIONS: Rows<ProblemReason> = {
   "controller-failed": {
     severity: "problem",
     summary: "The controller has met a bug, and elects no leaders until a retry succeeds.",
-    remedy: "Keep all nodes running while the controller is retried. Report the error in the node's log.",
+    remedy:
+      "Keep all nodes running while the controller is retried. Report the error in the node's log. The problem clears once the controller has run for a while without failing.",
     sentence: () =>
       "The controller has failed because of a bug, and is being retried. Partitions keep their leaders, but a leader that stops may not be replaced, so keep all nodes running. Report the error in this node's log.",
     alerts

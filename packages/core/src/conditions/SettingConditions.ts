@@ -1,5 +1,7 @@
 /** The lasting conditions of a node's settings and capacity. */
-import { ALLOW_PLAINTEXT } from "../config/PeerTls.ts"
+
+import { ALLOW_PLAINTEXT, PLAINTEXT_WARNING } from "../config/PeerTls.ts"
+import { shortSessionWarning } from "../config/SessionTimeout.ts"
 import type { Rows } from "./Row.ts"
 
 export interface DiskSpace {
@@ -58,8 +60,7 @@ export const SETTING_CONDITIONS: Rows<SettingReason> = {
     severity: "warning",
     summary: "The peer port still accepts connections without TLS, which is meant only for the change to TLS.",
     remedy: `When all nodes use TLS, restart each without ${ALLOW_PLAINTEXT}.`,
-    sentence: () =>
-      `The peer port still accepts connections without TLS or a certificate. When all nodes use TLS, restart each without ${ALLOW_PLAINTEXT}.`
+    sentence: () => PLAINTEXT_WARNING
   },
   "only-own-peer": {
     severity: "warning",
@@ -73,9 +74,7 @@ export const SETTING_CONDITIONS: Rows<SettingReason> = {
     severity: "warning",
     summary: "One late heartbeat can end the node's session, so a healthy node may reject writes.",
     remedy: "Restart the node with a broker.session.timeout.ms of at least twice its broker.heartbeat.interval.ms.",
-    sentence: ({ timeoutMs, heartbeatMs }) =>
-      `broker.session.timeout.ms (${timeoutMs} ms) is less than twice broker.heartbeat.interval.ms (${heartbeatMs} ms), ` +
-      "so a healthy node may reject writes between its heartbeats. Raise the timeout, or shorten the interval."
+    sentence: ({ timeoutMs, heartbeatMs }) => shortSessionWarning(timeoutMs, heartbeatMs)
   },
   "reassignment-throttle": {
     severity: "warning",

@@ -10,7 +10,6 @@ import { Clock, Effect } from "effect"
 import { Archive } from "../../archive/service/Archive.ts"
 import { makeDiskReport, makeHealthReport, makeWarningReport } from "../../cluster/HealthReport.ts"
 import { NodeConfig } from "../../config/NodeConfig.ts"
-import { GroupCoordinator } from "../../coordinator/GroupCoordinator.ts"
 import { makeArchiveReport } from "../../handlers/configs/ArchiveReport.ts"
 import { limitUsages } from "../../handlers/configs/LimitUsage.ts"
 import { MetadataLog } from "../../metadata/MetadataLog.ts"
@@ -32,7 +31,7 @@ import { archiveMetrics } from "./ArchiveMetrics.ts"
 import { certificateMetrics } from "./CertificateMetrics.ts"
 import { clusterMetrics, healthMetrics, replicaMetrics } from "./ClusterMetrics.ts"
 import { clusterStateOf, conditionMetrics } from "./ConditionMetrics.ts"
-import { endOffsets, groupMetrics } from "./GroupMetrics.ts"
+import { groupMetrics, groupSummaries } from "./GroupMetrics.ts"
 import { lagTimeMetrics } from "./LagTimeMetrics.ts"
 import { fiberMetrics, loopMetrics, processMetrics } from "./NodeMetrics.ts"
 import { networkMetrics, requestMetrics } from "./RequestMetrics.ts"
@@ -83,7 +82,7 @@ export const metricsMatching = Effect.fnUntraced(function* (search: string) {
     yield* Archive
   )
   replicaMetrics(page, partitions.replication)
-  const groups = yield* (yield* GroupCoordinator).summarize(endOffsets(partitions))
+  const groups = yield* groupSummaries(search)
   const sharePairs = yield* shareMetrics(page, yield* ShareGroups, groups)
   const pairs = yield* inSlices(groupMetrics(page, groups, sharePairs, yield* Clock.currentTimeMillis))
   yield* lagTimeMetrics(page, pairs, search)

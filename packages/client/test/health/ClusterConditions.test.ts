@@ -1,0 +1,67 @@
+import { CONDITIONS, conditionOf } from "@chronik-effect/core/conditions/Conditions.ts"
+import { countOf, shortened } from "@chronik-effect/core/conditions/Lists.ts"
+import type { HealthItem } from "@chronik-effect/core/node/HealthReport.ts"
+import { expect, it } from "vitest"
+import { type ClusterState, clusterConditions } from "../../src/health/ClusterConditions.ts"
+import { clusterWarnings } from "../../src/health/ClusterWarnings.ts"
+
+const STATE: ClusterState = {
+  controller: 1,
+  nodes: [{ node: 1, host: "a", port: 9092, alive: true }],
+  partitions: [],
+  moves: null
+}
+
+/** Takes the items as JSON, because other releases send what this one's types do not allow. */
+const reportsOf = (...items: ReadonlyArray<object>) => new Map([[1, items as ReadonlyArray<HealthItem>]])
+const conditionsOf = (...items: ReadonlyArray<object>) => clusterConditions(STATE, reportsOf(...items), [])
+
+it("finds no condition in the empty report of Apache Kafka, or in a disk of unknown size", () => {
+  expect(conditionsOf()).toEqual([])
+  expect(conditionsOf({ item: "disk", usedBytes: 1, freeBytes: null, totalBytes: null })).toEqual([])
+})
+
+it("gives an older node's problem its code and remedy, and keeps its warning without guessing a code", () => {
+  const place = { topic: "t", partition: 2 }
+  const throttle = conditionOf({ _tag: "reassignment-throttle", config: "rate", bytesPerSecond: 1 }).message
+  expect(
+    conditionsOf(
+      { item: "problem", kind: "replica-failed", ...place, message: "Damaged." },
+      { item: "warning", message: throttle }
+    )
+  ).toMatchObject([
+    { severity: "problem", reason: { _tag: "replica-failed", ...place }, remedy: CONDITIONS["replica-failed"].remedy },
+    { code: "unclassified", severity: "warning", message: throttle, node: 1 }
+  ])
+})
+
+it("passes on a newer node's codes with their own texts, and ignores its other items", () => {
+  const newer = {
+    code: "hot",
+    severity: "unknown",
+    reason: { _tag: "hot", degrees: 90 },
+    message: "Hot.",
+    remedy: "Cool it."
+  }
+  const items = [
+    { item: "problem", kind: "melted", message: "Melted." },
+    { item: "warning", ...newer },
+    { item: "fan" }
+  ]
+  expect(conditionsOf(...items)).toMatchObject([
+    { code: "melted", severity: "problem" },
+    { ...newer, node: 1 }
+  ])
+  expect(clusterWarnings(reportsOf(...items), 1)).toEqual(["On node 1: Hot."])
+})
+
+it("a shortened list keeps every code, and counts what it leaves out", () => {
+  const many = Array.from({ length: 100 }, (_, i) => conditionOf({ _tag: "unfinished-restore", topic: `t${i}` }))
+  const list = shortened([...many, conditionOf({ _tag: "no-quorum" })])
+  expect(list.slice(19)).toMatchObject([
+    { omitted: 80, message: expect.stringContaining("leaves out 80 more") },
+    { code: "no-quorum" }
+  ])
+  expect(countOf(list)).toBe(101)
+  expect(shortened(list)).toEqual(list)
+})
