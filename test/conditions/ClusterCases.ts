@@ -1,16 +1,21 @@
 /** The cases of `core/conditions/ClusterConditions.ts`. */
+
 import { writeFileSync } from "node:fs"
 import { join } from "node:path"
 import { connectAdmin } from "@chronik-effect/admin/promises.ts"
 import { createTopic } from "@chronik-effect/client/admin/TopicAdmin.ts"
+import { makeKafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 import type { ClusterReason } from "@chronik-effect/core/conditions/ClusterConditions.ts"
 import { jaasText } from "@chronik-effect/core/config/Jaas.ts"
-import { mirrorSource } from "@chronik-effect/core/config/MirrorSource.ts"
+import { type MirrorPhase, mirrorSource } from "@chronik-effect/core/config/MirrorSource.ts"
 import { TimeoutExtension } from "@chronik-effect/core/controller/TimeoutExtension.ts"
 import { DescribeConfigsApi } from "@chronik-effect/core/protocol/messages/32_DescribeConfigs.ts"
 import { RequestHandler } from "@chronik-effect/server/network/RequestHandler.ts"
+import { swapImportSources } from "@chronik-effect/transfer/import/ImportState.ts"
+import { openState } from "@chronik-effect/transfer/mirror/state/State.ts"
 import { Effect, Layer } from "effect"
-import { vi } from "vitest"
+import { expect, vi } from "vitest"
+import { startMirror } from "../../packages/transfer/test/mirror/Commands.ts"
 import { freePort } from "../support/Ports.ts"
 import type { Case, Cases, Provoked } from "./Cases.ts"
 import { Site } from "./Site.ts"
@@ -79,16 +84,35 @@ const unchecked: Case = async (site) => {
   }
 }
 
+/** Mirrors a topic, and takes only the first step of its cutover. */
 const unfinishedCutover: Case = async (site) => {
-  const source = await site.cleanup.use(new Site()).start()
-  await source.admin.createTopic({ topic: TOPIC })
-  const mark = await source.withClient((_, image) =>
-    Effect.succeed(mirrorSource("cutover", image.clusterId, image.topic(TOPIC)!.topicId))
-  )
-  await (await site.start()).admin.createTopic({ topic: TOPIC, configs: { "import.source": mark } })
+  const from = await site.cleanup.use(new Site()).start()
+  await from.admin.createTopic({ topic: TOPIC })
+  const { topicId } = await from.withClient((_, image) => Effect.succeed(image.topic(TOPIC)!))
+  const { clusterId } = from.report
+  const { bootstrap } = await site.start()
+  const begin = Effect.gen(function* () {
+    const source = yield* makeKafkaClient({ bootstrap: from.bootstrap })
+    const target = yield* makeKafkaClient({ bootstrap })
+    const warn = (message: string) => expect.fail(message)
+    const state = yield* openState(target, clusterId, warn)
+    const mirror = startMirror({
+      source,
+      target,
+      clusterId,
+      state,
+      warn,
+      wantsTopic: () => true,
+      wantsGroup: () => true
+    })
+    yield* Effect.promise(() => mirror.caughtUp().finally(mirror.stop))
+    const markOf = (phase: MirrorPhase) => mirrorSource(phase, clusterId, topicId)
+    yield* swapImportSources(target, [[TOPIC, markOf("mirror"), markOf("cutover")]])
+  })
+  await Effect.runPromise(Effect.scoped(begin))
   return {
     reason: { topics: [TOPIC] },
-    remedy: () => site.run("mirror", "cutover", "--from", source.bootstrap, "--idle", "1")
+    remedy: () => site.run("mirror", "cutover", "--from", from.bootstrap, "--idle", "0")
   }
 }
 

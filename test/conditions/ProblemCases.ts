@@ -33,15 +33,15 @@ const shortage =
     isShort = true
     const wal = Context.getUnsafe(node.services, Wal)
     const writing = (async () => {
-      while (isShort) await write(site, "x".repeat(200_000))
+      while (isShort) await Promise.allSettled([write(site, "x".repeat(200_000))])
     })()
-    await expect.poll(() => wal.full()).toBe(true)
-    return {
-      remedy: () => {
-        isShort = false
-        return writing
-      }
+    const remedy = () => {
+      isShort = false
+      return writing
     }
+    site.beforeStop.defer(() => void remedy())
+    await expect.poll(() => wal.full()).toBe(true)
+    return { remedy }
   }
 
 /** A disk whose fsyncs can be kept from completing. */
@@ -71,11 +71,10 @@ class StallingDisk {
   }
 }
 
-/** Inverts one byte of a file, and returns the intact content. */
-const damage = (path: string, position: number): Uint8Array => {
+/** Inverts one byte of a file. */
+const damage = (path: string, position: number): void => {
   const intact = readFileSync(path)
   writeFileSync(path, intact.with(position, ~intact.at(position)!))
-  return intact
 }
 
 export const PROBLEM_CASES: Cases<ProblemReason> = {
@@ -94,7 +93,8 @@ export const PROBLEM_CASES: Cases<ProblemReason> = {
     await write(site, "first")
     disk.stall()
     site.beforeStop.defer(disk.resume)
-    const writing = write(site, "second")
+    // Whether this write times out depends on how long the checks take.
+    const writing = Promise.allSettled([write(site, "second")])
     return {
       reason: { stallMs: 1_000 },
       remedy: () => {
@@ -109,17 +109,12 @@ export const PROBLEM_CASES: Cases<ProblemReason> = {
     for (const order of ["book", "lamp", "chair"]) await write(site, order.padEnd(300_000))
     await site.stop()
     const [file] = globSync(join(site.dataDir(), "topics", `${TOPIC}-*`, "*.log"))
-    const intact = damage(file!, 450_000)
+    damage(file!, 450_000)
     await site.start(options)
     expect(await commandLine("consume", TOPIC, "--timeout", "1", "-b", site.bootstrap)).toMatchObject({ code: 1 })
     return {
       reason: { topic: TOPIC, partition: 0, state: "only-copy" },
-      remedy: async () => {
-        await site.stop()
-        writeFileSync(file!, intact)
-        await site.start(options)
-        await site.run("consume", TOPIC)
-      }
+      remedy: () => site.run("cluster", "reset-partition", TOPIC, "--partition", "0", "--execute", "--yes")
     }
   },
   "directory-damaged": async (site) => {
@@ -143,7 +138,10 @@ export const PROBLEM_CASES: Cases<ProblemReason> = {
     await site.start()
     return {
       reason: { topic: TOPIC, partition: 0, state: "saved", firstFile: file },
-      remedy: async () => expect(await commandLine("directory", "delete", file)).toMatchObject({ code: 0 })
+      remedy: async () =>
+        expect(
+          await commandLine("directory", "delete", file, "--data-dir", site.dataDir(), "--execute", "--yes")
+        ).toMatchObject({ code: 0 })
     }
   },
   "no-controller": async (site) => ({ ...(await loseMajority(site)), reason: { state: "no-contact" } }),
@@ -178,7 +176,7 @@ export const PROBLEM_CASES: Cases<ProblemReason> = {
     disk.stall()
     site.beforeStop.defer(disk.resume)
     const configs = { "leader.replication.throttled.replicas": Array(7_000).fill("0:1").join() }
-    for (let i = 0; i < 40; i++) await admin.createTopic({ topic: `t${i}`, replicationFactor: 1, configs })
+    await Promise.all([1, 2, 3, 4].map((i) => admin.createTopic({ topic: `t${i}`, replicationFactor: 1, configs })))
     await admin.addNode({ node: 2 })
     return { remedy: disk.resume }
   }

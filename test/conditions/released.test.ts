@@ -16,7 +16,7 @@ it("a warning leaves the node healthy, and reaches older clients as a message", 
   expect(await site.run("doctor")).toEqual(message)
   expect(await site.run("cluster", "status")).toEqual(message)
   expect(await node.admin.cluster()).toMatchObject({ healthy: true, problems: [], warnings: [message] })
-  expect(await (await get("/readyz")).json()).toEqual({ status: "ready" })
+  expect(await (await get("/ready")).json()).toEqual({ status: "ready" })
   const metrics = await (await get("/metrics")).text()
   expect(new Set(metrics.match(/(?<=^chronik_node_problems\S+ ).*/gm))).toEqual(new Set(["0"]))
 

@@ -77,7 +77,7 @@ export const PROBLEM_CONDITIONS: Rows<ProblemReason> = {
     severity: "problem",
     summary: "One replica on the node is damaged, or has violated an invariant.",
     remedy:
-      'If the partition has other replicas, keep their nodes running until this one is rebuilt. Otherwise, restore the damaged file and restart the node, or give up the unreadable records with "chronik-effect cluster reset-partition".',
+      'If the partition has other replicas, keep their nodes running until this one is rebuilt. Otherwise, give up the unreadable records with "chronik-effect cluster reset-partition", or restore the damaged file while the node is stopped. After a restore, the next background scan clears the problem.',
     sentence: (reason) =>
       reason.state === "rebuilding"
         ? `The replica failed and is being rebuilt from the leader. Its old files stay in ${reason.oldFiles} until the rebuild is complete.`
@@ -97,7 +97,7 @@ export const PROBLEM_CONDITIONS: Rows<ProblemReason> = {
     summary:
       "Committed records on the node differed from the leader's log. The node saves them before it truncates them.",
     remedy:
-      'Print the saved records with "chronik-effect cluster conflict FILE", and produce those that you need again. Then run "chronik-effect directory delete FILE".',
+      'Print the saved records with "chronik-effect cluster conflict FILE", and produce those that you need again. Then run "chronik-effect directory delete FILE --data-dir DIR --execute".',
     sentence: conflictSentence,
     alerts
   },
