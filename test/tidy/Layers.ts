@@ -22,7 +22,7 @@ const PACKAGE_LAYERS: Readonly<Record<string, ReadonlyArray<string>>> = {
   client: ["connection", "compatibility", "admin produce registry", "consume health", "share"],
   queue: ["topics", "api", "mover letters", "sender worker", "index.ts effect.ts"],
   transfer: ["compatibility errors io", "objects", "archive", "import schemas", "backup", "mirror"],
-  plans: ["engine", "kinds", "apply"],
+  plans: ["compatibility engine", "kinds", "apply"],
   server: [
     "io actor observe",
     "config storage network peer",

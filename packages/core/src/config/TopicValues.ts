@@ -3,6 +3,7 @@
 import type { BrokerConfig } from "./BrokerConfig.ts"
 import { type ConfigDefinition, displayText, invalidReason } from "./ConfigDefinition.ts"
 import { DECOMPRESSED_BYTES, TOPIC_CONFIGS } from "./TopicConfig.ts"
+import { isBrokerConfig, topicConfigAdvice } from "./TopicConfigAdvice.ts"
 
 /** Returns the effective value of a topic key: the override, else the broker's synonyms, else the default. */
 export const topicConfigValue = (
@@ -43,7 +44,8 @@ export const topicConfigsProblem = (
 ): string | undefined => {
   for (const [name, text] of overrides) {
     const definition = TOPIC_CONFIGS.get(name)
-    if (definition === undefined) return `Unknown topic config name: ${displayText(name)}`
+    if (definition === undefined)
+      return `Unknown topic config name: ${displayText(name)}${isBrokerConfig(name) ? `.${topicConfigAdvice(name)}` : ""}`
     const reason = invalidReason(definition, text)
     if (reason !== undefined) return reason
   }

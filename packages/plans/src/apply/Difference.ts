@@ -8,8 +8,9 @@ import { isIP } from "node:net"
 import { DEFAULT_ITERATIONS, nameProblem } from "@chronik-effect/client/admin/UserAdmin.ts"
 import { assert } from "@chronik-effect/core/base/Assert.ts"
 import { listElements } from "@chronik-effect/core/config/ConfigDefinition.ts"
-import { sizeWarnings, withinSizeLimit } from "@chronik-effect/core/config/SizeLimits.ts"
+import { sizeFindings, withinSizeLimit } from "@chronik-effect/core/config/SizeLimits.ts"
 import { IMPORT_SOURCE, TOPIC_CONFIGS } from "@chronik-effect/core/config/TopicConfig.ts"
+import type { QuotaEntityType } from "@chronik-effect/core/metadata/ClientQuotas.ts"
 import {
   type Acl,
   aclKey,
@@ -19,31 +20,26 @@ import {
   PatternType,
   Permission,
   ResourceType,
-  WILDCARD,
-  WILDCARD_PRINCIPAL
+  WILDCARD
 } from "@chronik-effect/core/security/Acl.ts"
 import { SCRAM_MECHANISMS } from "@chronik-effect/platform/crypto/ScramKeys.ts"
-import { deniesWrites } from "@chronik-effect/transfer/mirror/fence/Fence.ts"
-import { isSystemTopic, lostPermission, protectedPrincipals, SYSTEM_CONFIG, topicProtection } from "./Protected.ts"
+import { type Extra, extrasOf, isPruned, type States } from "./Extras.ts"
+import { isSystemTopic, lostPermission } from "./Protected.ts"
 import { canonicalName } from "./QuotaLimits.ts"
+import { type ApplyReason, invalidEntry, type Remark, remarkOf } from "./Reasons.ts"
 import {
   type Caller,
   type ConfigStep,
-  type Declared,
   type DeclaredTopic,
   limitKey,
-  type Present,
   type PresentTopic,
+  type Prunable,
   prunes,
-  type Remark,
   type Step
 } from "./State.ts"
 
-export interface Comparison {
-  readonly declared: Declared
-  readonly present: Present
-  readonly prune: boolean
-  readonly caller: Caller | undefined
+export interface Comparison extends States {
+  readonly prune: ReadonlySet<Prunable>
 }
 
 export interface Difference {
@@ -64,67 +60,58 @@ function canonicalValue(key: string, text: string): string {
   return text.trim().replace(/^(true|false)$/i, (word) => word.toLowerCase())
 }
 
-function compareTopic(name: string, topic: DeclaredTopic, found: PresentTopic, prune: boolean, out: Difference): void {
+interface TopicStates {
+  readonly topic: DeclaredTopic
+  readonly found: PresentTopic
+  /** The configs to prune. */
+  readonly resets: ReadonlyArray<ConfigStep>
+}
+
+function compareTopic(name: string, { topic, found, resets }: TopicStates, out: Difference): void {
   const { line, partitions, replicationFactor: replicas } = topic
-  const conflict = (line: number, text: string): undefined =>
-    void out.conflicts.push({ line, text: `Topic ${name} ${text}` })
+  const conflict = (line: number, reason: ApplyReason): undefined => void out.conflicts.push(remarkOf(line, reason))
   if (typeof found.configs === "string") {
-    conflict(line, `cannot be compared. ${found.configs}.`)
+    conflict(line, { _tag: "topic-not-comparable", topic: name, detail: found.configs })
     return
   }
   const steps: Array<Step> = []
+  const { replicationFactor } = found
   if (partitions && partitions.value < found.partitions)
-    conflict(partitions.line, `has ${found.partitions} partitions, and partitions cannot be removed. Change the file.`)
+    conflict(partitions.line, { _tag: "fewer-partitions", topic: name, partitions: found.partitions })
   if (partitions && partitions.value > found.partitions)
     steps.push({ kind: "addPartitions", line: partitions.line, name, from: found.partitions, to: partitions.value })
-  if (replicas && found.replicationFactor === undefined)
-    out.warnings.push({
-      line: replicas.line,
-      text: `The partitions of ${name} have different numbers of replicas, which stay as they are.`
-    })
-  else if (replicas && replicas.value !== found.replicationFactor)
-    conflict(
-      replicas.line,
-      `has a replication factor of ${found.replicationFactor}. Change the file, or run "chronik-effect cluster reassign" first.`
-    )
+  if (replicas && replicationFactor === undefined)
+    out.warnings.push(remarkOf(replicas.line, { _tag: "uneven-replicas", topic: name }))
+  if (replicas && replicationFactor !== undefined && replicas.value !== replicationFactor)
+    conflict(replicas.line, { _tag: "replication-factor-differs", topic: name, replicationFactor })
   const configs: Array<ConfigStep> = []
   for (const [key, { line, value }] of topic.configs) {
     const from = found.configs.get(key) ?? null
     if (from !== null && canonicalValue(key, from) === canonicalValue(key, value)) continue
     if (from !== withinSizeLimit(key, value)) configs.push({ key, from, to: value })
-    else out.warnings.push(...sizeWarnings([{ name: key, value }]).map((text) => ({ line, text })))
+    else out.warnings.push(...sizeFindings([{ name: key, value }]).map((finding) => ({ ...finding, line })))
   }
-  for (const [key, from] of prune && topicProtection(name, found) === undefined ? found.configs : []) {
-    if (!topic.configs.has(key) && !SYSTEM_CONFIG.test(key)) configs.push({ key, from, to: null })
-  }
+  configs.push(...resets)
   if (configs.length > 0) steps.push({ kind: "alterConfigs", line, name, configs })
-  if (steps.length > 0 && found.configs.get(IMPORT_SOURCE))
-    conflict(line, "differs from the file, but a mirror or a restore is writing it. Change it after that has finished.")
+  if (steps.length > 0 && found.configs.get(IMPORT_SOURCE)) conflict(line, { _tag: "topic-importing", topic: name })
   else if (steps[0]?.kind === "addPartitions" && isSystemTopic(name))
-    conflict(line, `is internal, and must keep its ${found.partitions} partitions. Change the file.`)
+    conflict(line, { _tag: "internal-topic-partitions", topic: name, partitions: found.partitions })
   else out.steps.push(...steps)
 }
 
-const keep = (out: Difference, what: string, why: string): void =>
-  void out.warnings.push({ line: 0, text: `${what} is not in the file, but is kept, because ${why}.` })
-
-function compareTopics({ declared, present, prune }: Comparison, out: Difference): void {
+function compareTopics({ declared, present }: States, removed: ReadonlyArray<Extra>, out: Difference): void {
   if (declared.topics === undefined || present.topics === undefined) return
+  const pruned = Map.groupBy(
+    removed.filter((extra) => extra.section === "configs"),
+    ({ name }) => name
+  )
   for (const [name, topic] of declared.topics) {
-    const [found, { line }] = [present.topics.get(name), topic]
-    if (found !== undefined) compareTopic(name, topic, found, prune, out)
-    else if (isSystemTopic(name))
-      out.conflicts.push({
-        line,
-        text: `Topic ${name} is internal, so only its owner creates it. Remove it from the file.`
-      })
+    const { line } = topic
+    const found = present.topics.get(name)
+    const resets = (pruned.get(name) ?? []).map(({ key, value }) => ({ key, from: value, to: null }))
+    if (found !== undefined) compareTopic(name, { topic, found, resets }, out)
+    else if (isSystemTopic(name)) out.conflicts.push(remarkOf(line, { _tag: "internal-topic-missing", topic: name }))
     else out.steps.push({ kind: "createTopic", line, name, topic })
-  }
-  for (const [name, found] of prune ? present.topics : []) {
-    if (declared.topics.has(name) || isSystemTopic(name)) continue
-    const protection = topicProtection(name, found)
-    if (protection === undefined) out.steps.push({ kind: "deleteTopic", line: 0, name })
-    else keep(out, `Topic ${name}`, protection)
   }
 }
 
@@ -133,9 +120,7 @@ const typingProblem = (name: string): string | undefined =>
     ? `The name "${name}" is empty, or has outer spaces, invisible characters, typographic quotes or a variable. Write it as plain text.`
     : undefined
 
-const IS_NEEDED = "this command or a broker may depend on it"
-
-function compareUsers({ declared, present, prune, caller }: Comparison, out: Difference): void {
+function compareUsers({ declared, present, caller }: States, out: Difference): void {
   if (declared.users === undefined || present.users === undefined) return
   // A change of the caller's own credential ends its session.
   const mechanisms = [...SCRAM_MECHANISMS.keys()].sort(
@@ -145,13 +130,9 @@ function compareUsers({ declared, present, prune, caller }: Comparison, out: Dif
     const found = present.users.get(name)
     if (found === undefined) {
       const text = nameProblem(name) ?? typingProblem(name)
-      if (text !== undefined) out.mistakes.push({ line, text })
-      if (name.startsWith("User:")) out.mistakes.push({ line, text: `Write the name ${name} without "User:".` })
-      if (password === undefined)
-        out.conflicts.push({
-          line,
-          text: `User ${name} does not exist. To create it, add passwordFile or passwordEnv.`
-        })
+      if (text !== undefined) out.mistakes.push(invalidEntry(line, text))
+      if (name.startsWith("User:")) out.mistakes.push(invalidEntry(line, `Write the name ${name} without "User:".`))
+      if (password === undefined) out.conflicts.push(remarkOf(line, { _tag: "user-without-password", user: name }))
     }
     const open = mechanisms.filter((mechanism) => found?.get(mechanism)?.matches !== true)
     if (password === undefined || open.length === 0) continue
@@ -167,18 +148,6 @@ function compareUsers({ declared, present, prune, caller }: Comparison, out: Dif
       credentials
     })
   }
-  const needed = protectedPrincipals(present, caller)
-  for (const name of prune ? present.users.keys() : []) {
-    if (declared.users.has(name)) continue
-    if (needed.has(`User:${name}`) || present.authorizer?.superUsers.has(`User:${name}`))
-      keep(out, `User ${name}`, IS_NEEDED)
-    else out.steps.push({ kind: "deleteUser", line: 0, name })
-  }
-  if (present.authorizer?.hidden.includes("super.users") && out.steps.some(({ kind }) => kind === "deleteUser"))
-    out.warnings.push({
-      line: 0,
-      text: "The broker hides super.users, so pruning also deletes super users, and brokers may log in as one. To keep them, list them in the file."
-    })
 }
 
 /** A broker accepts most of these ACLs, but they would never match. */
@@ -194,7 +163,7 @@ function aclProblem({ resourceType, resourceName, patternType, principal, host, 
   return typingProblem(principal) ?? typingProblem(principal.replace(/^.*?:/, "")) ?? typingProblem(resourceName)
 }
 
-function compareAcls({ declared, present, prune, caller }: Comparison, out: Difference): void {
+function compareAcls({ declared, present, caller }: States, removed: ReadonlyArray<Extra>, out: Difference): void {
   if (declared.acls === undefined || present.acls === undefined) return
   const wanted = new Map(declared.acls.map((one) => [aclKey(one.value), one]))
   const existing = new Set(present.acls.map(aclKey))
@@ -202,49 +171,56 @@ function compareAcls({ declared, present, prune, caller }: Comparison, out: Diff
   for (const { line, value: acl } of added) {
     const text = aclProblem(acl)
     if (text === undefined) out.steps.push({ kind: "createAcl", line, acl })
-    else out.mistakes.push({ line, text })
+    else out.mistakes.push(invalidEntry(line, text))
   }
-  const all = [...present.acls, ...added.map(({ value }) => value)]
-  const needed = new Set(protectedPrincipals({ acls: all }, caller))
-  const isExtra = (acl: Acl): boolean => prune && !wanted.has(aclKey(acl))
-  const stays = (acl: Acl): boolean =>
-    !isExtra(acl) || deniesWrites(acl) || (acl.permission === Permission.ALLOW && needed.has(acl.principal))
-  const lost = () => lostPermission(declared, present, all.filter(stays), caller)
-  if (lost() !== undefined) needed.add(WILDCARD_PRINCIPAL)
-  const permission = lost()
-  if (permission !== undefined)
-    out.mistakes.push({
-      line: added[0]?.line ?? 0,
-      text: `With these ACLs, your own user ${caller?.user} would lose ${permission}. Allow it in the file, or run as a super user.`
-    })
-  for (const acl of present.acls.filter(isExtra)) {
-    if (deniesWrites(acl))
-      keep(
-        out,
-        `The denial of all writes to ${acl.resourceName}`,
-        'it may be the fence of a mirror. "acl remove" deletes it'
-      )
-    else if (stays(acl)) keep(out, `Some access of ${acl.principal}`, IS_NEEDED)
-    else out.steps.push({ kind: "deleteAcl", line: 0, acl })
-  }
+  const deleted = new Set(removed.flatMap((extra) => (extra.section === "acls" ? extra.acl : [])))
+  const after = [...present.acls.filter((acl) => !deleted.has(acl)), ...added.map(({ value }) => value)]
+  const permission = lostPermission(declared, present, after, caller)
+  if (caller !== undefined && permission !== undefined)
+    out.mistakes.push(remarkOf(added[0]?.line ?? 0, { _tag: "caller-loses-permission", user: caller.user, permission }))
 }
 
-function compareQuotas({ declared, present, prune }: Comparison, out: Difference): void {
+function entityProblem(type: QuotaEntityType, name: string): string | undefined {
+  const write = (meant: string): string => `No client matches "${name}". Write ${meant}.`
+  if (/^(\*|<default>)$/.test(name)) return write('a default, such as "defaultUser: true"')
+  const canonical = canonicalName(type, name)
+  return canonical === name ? typingProblem(name) : write(canonical)
+}
+
+function compareQuotas({ declared, present }: States, out: Difference): void {
   if (declared.quotas === undefined || present.quotas === undefined) return
-  const rest = new Map(present.quotas.map((limit) => [limitKey(limit), limit]))
+  const existing = new Map(present.quotas.map((limit) => [limitKey(limit), limit]))
   for (const { line, value: limit } of declared.quotas) {
-    const from = rest.get(limitKey(limit))?.value
-    rest.delete(limitKey(limit))
+    const from = existing.get(limitKey(limit))?.value
     if (from !== limit.value) out.steps.push({ kind: "setQuota", line, limit, from })
     for (const [type, name] of from === undefined ? limit.entity : []) {
       if (name === null) continue
-      const meant = /^(\*|<default>)$/.test(name) ? 'a default, such as "defaultUser: true"' : canonicalName(type, name)
-      const text = meant === name ? typingProblem(name) : `No client matches "${name}". Write ${meant}.`
-      if (text !== undefined) out.mistakes.push({ line, text })
+      const text = entityProblem(type, name)
+      if (text !== undefined) out.mistakes.push(invalidEntry(line, text))
     }
   }
-  for (const limit of prune ? rest.values() : [])
-    out.steps.push({ kind: "deleteQuota", line: 0, limit, from: limit.value })
+}
+
+/** Deletes an extra, or says why it stays. The configs of a topic change in one step, which `compareTopic` adds. */
+function pruneExtra(extra: Extra, { steps, warnings }: Difference): unknown {
+  const because = extra.kept
+  const keep = (reason: ApplyReason): unknown => warnings.push(remarkOf(0, reason))
+  switch (extra.section) {
+    case "configs":
+      return
+    case "topics":
+      if (because) return keep({ _tag: "topic-kept", topic: extra.name, because })
+      return steps.push({ kind: "deleteTopic", line: 0, name: extra.name })
+    case "users":
+      if (because) return keep({ _tag: "user-kept", user: extra.name, because })
+      return steps.push({ kind: "deleteUser", line: 0, name: extra.name })
+    case "acls":
+      if (because?._tag === "write-fence") return keep({ _tag: "denial-kept", topic: extra.acl.resourceName, because })
+      if (because) return keep({ _tag: "access-kept", principal: extra.acl.principal, because })
+      return steps.push({ kind: "deleteAcl", line: 0, acl: extra.acl })
+    case "quotas":
+      return steps.push({ kind: "deleteQuota", line: 0, limit: extra.limit, from: extra.limit.value })
+  }
 }
 
 /** Rules exist before the topics and users that they restrict, and outlast them. */
@@ -280,8 +256,17 @@ export function rankOf(step: Step, caller: Caller | undefined): number {
 
 export function differenceOf(comparison: Comparison): Difference {
   const out: Difference = { steps: [], mistakes: [], conflicts: [], warnings: [] }
-  for (const compare of [compareTopics, compareUsers, compareAcls, compareQuotas]) compare(comparison, out)
-  out.steps.sort((a, b) => rankOf(a, comparison.caller) - rankOf(b, comparison.caller))
-  assert(comparison.prune || !out.steps.some(prunes), "only pruning removes anything")
+  const { declared, present, prune, caller } = comparison
+  const extras = extrasOf(comparison).filter(({ section }) => isPruned(section, declared, prune))
+  const removed = extras.filter(({ kept }) => kept === undefined)
+  compareTopics(comparison, removed, out)
+  compareUsers(comparison, out)
+  compareAcls(comparison, removed, out)
+  compareQuotas(comparison, out)
+  for (const extra of extras) pruneExtra(extra, out)
+  if (present.authorizer?.hidden.includes("super.users") && out.steps.some(({ kind }) => kind === "deleteUser"))
+    out.warnings.push(remarkOf(0, { _tag: "super-users-hidden" }))
+  out.steps.sort((a, b) => rankOf(a, caller) - rankOf(b, caller))
+  assert(prune.size > 0 || !out.steps.some(prunes), "only pruning removes anything")
   return out
 }

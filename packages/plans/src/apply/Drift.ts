@@ -5,9 +5,10 @@ import { SCRAM_MECHANISMS, scramCredential } from "@chronik-effect/platform/cryp
 import { sameHash } from "@chronik-effect/platform/crypto/Secret.ts"
 import * as Effect from "effect/Effect"
 import * as HashMap from "effect/HashMap"
+import { type Remark, remarkOf } from "./Reasons.ts"
 import { stepText } from "./Report.ts"
 import { saltOf } from "./Requests.ts"
-import type { Declared, Remark, Step } from "./State.ts"
+import type { Declared, Step } from "./State.ts"
 
 export interface Drift {
   readonly skipped: Set<Step>
@@ -44,17 +45,12 @@ export const driftOf = Effect.fnUntraced(function* (
   const [topic] = image.topics()
   if (topic === undefined && HashMap.isEmpty(image.acls) && HashMap.isEmpty(image.scramUsers)) return drift
   for (const step of steps) {
-    const warn = (text: string): void => void drift.warnings.push({ line: step.line, text })
     const origin = "credentials" in step && (yield* originOfOther(image, step.name, users!.get(step.name)!.value!))
     if (origin === "operator") {
       drift.skipped.add(step)
-      warn(
-        `This change is skipped, because another password was set without a file: ${stepText(step)}. Update the file's password, or confirm it with "chronik-effect apply".`
-      )
+      drift.warnings.push(remarkOf(step.line, { _tag: "password-skipped", change: stepText(step) }))
     } else if (origin === "file" || UNDOING.includes(step.kind))
-      warn(
-        `The cluster differs from the file, so this start will ${stepText(step)}. If that undoes an intended change, update the file and make that change again.`
-      )
+      drift.warnings.push(remarkOf(step.line, { _tag: "drift-undone", change: stepText(step) }))
   }
   return drift
 })

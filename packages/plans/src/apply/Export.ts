@@ -10,9 +10,10 @@ import {
   WILDCARD
 } from "@chronik-effect/core/security/Acl.ts"
 import { Document, visit } from "yaml"
+import { EXPORT_END, EXPORT_START } from "../compatibility/ExportMarkers.ts"
 import { isSystemTopic, SYSTEM_CONFIG } from "./Protected.ts"
 import { type Limit, limitKey, type Present, type PresentTopic } from "./State.ts"
-import { ENTITY_KEYS, EXPORT_END, EXPORT_START, RESOURCE_KEYS } from "./StateFile.ts"
+import { ENTITY_KEYS, RESOURCE_KEYS } from "./StateFile.ts"
 
 const sorted = <A>(items: Iterable<A>, keyOf: (item: A) => string): Array<A> =>
   [...items].sort((a, b) => (keyOf(a) < keyOf(b) ? -1 : 1))

@@ -6,13 +6,13 @@ import { listUsers } from "@chronik-effect/client/admin/UserAdmin.ts"
 import type { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
 import type { KafkaClientOptions } from "@chronik-effect/client/connection/ClientOptions.ts"
 import { type KafkaClient, makeKafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
-import { ifOffered } from "@chronik-effect/client/connection/Refusal.ts"
+import { ifOffered, isRefusal } from "@chronik-effect/client/connection/Refusal.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { ListPartitionReassignmentsApi } from "@chronik-effect/core/protocol/messages/46_ListPartitionReassignments.ts"
 import { EVERY_ACL } from "@chronik-effect/core/security/Acl.ts"
 import { readConfigs } from "@chronik-effect/transfer/import/TopicRequests.ts"
 import * as Effect from "effect/Effect"
-import type { Caller, Credential, Declared, Limit, Present, PresentTopic, Section } from "./State.ts"
+import type { Caller, Credential, Declared, Limit, Present, PresentTopic, Prunable, Section } from "./State.ts"
 
 export interface Target {
   readonly client: KafkaClient
@@ -41,7 +41,7 @@ const readMoves = Effect.fnUntraced(function* (
   return counts
 })
 
-const readTopics = Effect.fnUntraced(function* (
+export const readTopics = Effect.fnUntraced(function* (
   client: KafkaClient,
   wants: (name: string) => boolean
 ): Effect.fn.Return<Present["topics"], ClientError> {
@@ -88,13 +88,12 @@ function logsIn(
     Effect.scoped,
     Effect.match({
       onSuccess: () => true,
-      onFailure: ({ kind, message }) =>
-        kind === "login" && !/it offers|does not use SASL/.test(message) ? false : undefined
+      onFailure: ({ reason }) => (reason._tag === "password-rejected" ? false : undefined)
     })
   )
 }
 
-const readUsers = Effect.fnUntraced(function* (
+export const readUsers = Effect.fnUntraced(function* (
   target: Target,
   declared: Declared
 ): Effect.fn.Return<Present["users"], ClientError> {
@@ -115,36 +114,34 @@ const readUsers = Effect.fnUntraced(function* (
   return new Map(users)
 })
 
-const readLimits = (client: KafkaClient): Effect.Effect<ReadonlyArray<Limit>, ClientError> =>
+export const readLimits = (client: KafkaClient): Effect.Effect<ReadonlyArray<Limit>, ClientError> =>
   Effect.map(clientQuotas(client), (quotas) =>
     quotas.flatMap(({ entity, values }) => Array.from(values, ([key, value]) => ({ entity, key, value })))
   )
 
-const isRejection = ({ kind, retriable }: ClientError): boolean =>
-  !retriable && (kind === "broker" || kind === "unsupported")
-
 export const lacksAuthorizer = ({ code }: ClientError): boolean => code === ErrorCode.SECURITY_DISABLED
 
-/** Reads the declared sections. Only with `isWhole` does it read the topics that are not declared. */
+/** Reads the declared sections. It reads the topics that are not declared only to prune them. */
 export const observe = Effect.fnUntraced(function* (
   target: Target,
   declared: Declared,
-  isWhole: boolean
+  prune: ReadonlySet<Prunable>
 ): Effect.fn.Return<Observation, ClientError> {
   const { client } = target
   const unreadable = new Map<Section, ClientError>()
   const read = <A>(section: Section, call: Effect.Effect<A, ClientError>) =>
-    Effect.catchIf(call, isRejection, (error) => Effect.sync(() => void unreadable.set(section, error)))
+    Effect.catchIf(call, isRefusal, (error) => Effect.sync(() => void unreadable.set(section, error)))
   const topics =
     declared.topics &&
     (yield* read(
       "topics",
-      readTopics(client, (name) => isWhole || declared.topics?.has(name) === true)
+      readTopics(client, (name) => prune.has("topics") || declared.topics?.has(name) === true)
     ))
   const users = declared.users && (yield* read("users", readUsers(target, declared)))
   const quotas = declared.quotas && (yield* read("quotas", readLimits(client)))
   // The ACLs also show which users must not be pruned.
-  const acls = declared.acls || (isWhole && users) ? yield* read("acls", listAcls(client, EVERY_ACL)) : undefined
-  const authorizer = acls && (yield* Effect.catchIf(authorizerOptions(client), isRejection, () => Effect.undefined))
+  const acls =
+    declared.acls || (prune.has("users") && users) ? yield* read("acls", listAcls(client, EVERY_ACL)) : undefined
+  const authorizer = acls && (yield* Effect.catchIf(authorizerOptions(client), isRefusal, () => Effect.undefined))
   return { present: { topics, users, acls, quotas, authorizer }, unreadable }
 })

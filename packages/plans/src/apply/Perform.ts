@@ -1,14 +1,21 @@
 /** Runs reviewed steps in their order, and succeeds only when the cluster shows their result. */
 import { type ClientError, clientError } from "@chronik-effect/client/connection/ClientError.ts"
-import { CliFailure } from "@chronik-effect/platform/terminal/CliFailure.ts"
+import { CliFailure, EXIT_FAILED } from "@chronik-effect/platform/terminal/CliFailure.ts"
 import * as Effect from "effect/Effect"
 import { differenceOf, isOwnPassword, rankOf } from "./Difference.ts"
 import { AT_ONCE, lacksAuthorizer, observe, type Target } from "./Observe.ts"
 import type { Planned } from "./Plans.ts"
-import { remarkLines, stepText } from "./Report.ts"
+import { type Remark, rejectionRemark } from "./Reasons.ts"
+import { remarkLines, remarksJson, stepText } from "./Report.ts"
 import { send } from "./Requests.ts"
-import { ofKind, prunes, type Step } from "./State.ts"
+import { ofKind, type Prunable, type Step } from "./State.ts"
 import type { StateFile } from "./StateFile.ts"
+
+/** Reviewed steps, and the pruning for which they were decided. */
+export interface Work {
+  readonly steps: ReadonlyArray<Step>
+  readonly prune: ReadonlySet<Prunable>
+}
 
 export const isChange = ({ kind }: Step): boolean => kind !== "rewritePassword"
 
@@ -20,9 +27,9 @@ const subjectOf = (step: Step): string =>
 function untilVisible(
   target: Target,
   { declared }: StateFile,
-  steps: ReadonlyArray<Step>
+  { steps, prune }: Work
 ): Effect.Effect<void, ClientError> {
-  const [subjects, prune] = [new Set(steps.map(subjectOf)), steps.some(prunes)]
+  const subjects = new Set(steps.map(subjectOf))
   const created = new Set(
     ofKind(steps, "createTopic").flatMap(({ line, topic }) => [
       line,
@@ -37,7 +44,7 @@ function untilVisible(
       const step = rest.steps.find((one) => isChange(one) && subjects.has(subjectOf(one)))
       const problem =
         [...unreadable.values()].find((error) => !lacksAuthorizer(error))?.message ??
-        rest.conflicts.find(({ line }) => created.has(line))?.text ??
+        rest.conflicts.find(({ line }) => created.has(line))?.message ??
         (step &&
           `It still needs this change: ${stepText(step)}. Check whether a client or a broker setting overrides it.`)
       if (problem !== undefined)
@@ -49,16 +56,21 @@ function untilVisible(
 export function perform(
   target: Target,
   file: StateFile,
-  steps: ReadonlyArray<Step>,
+  { steps, prune }: Work,
   plans: ReadonlyArray<Planned>
 ): Effect.Effect<void, CliFailure> {
   const { client, caller } = target
-  const unfinished = (lines: ReadonlyArray<string>) =>
-    new CliFailure([`${file.path} may be only partly applied. Another run continues from here.`, ...lines])
+  const unfinished = (remarks: ReadonlyArray<Remark>): CliFailure => {
+    const { path } = file
+    const heading = `${path} may be only partly applied. Another run continues from here.`
+    return new CliFailure([heading, ...remarkLines(path, remarks)], EXIT_FAILED, {
+      reason: { _tag: "partly-applied", path, failures: remarksJson(path, remarks) }
+    })
+  }
   const run = Effect.fnUntraced(function* (some: ReadonlyArray<Step>) {
-    const rejections = yield* send(client, file.declared, some, false)
-    const remarks = rejections.map(({ step, error }) => ({ line: step.line, text: error.message }))
-    if (remarks.length > 0) return yield* Effect.fail(unfinished(remarkLines(file.path, remarks)))
+    const { rejections } = yield* send(client, file.declared, some, false)
+    const remarks = rejections.map(({ step, error }) => rejectionRemark(step.line, error))
+    if (remarks.length > 0) return yield* Effect.fail(unfinished(remarks))
     const deletions = new Set<Step>(ofKind(some, "deleteTopic", "deleteUser"))
     yield* Effect.forEach(
       plans.filter((one) => one.steps.some((step) => deletions.has(step))),
@@ -69,7 +81,7 @@ export function perform(
   return Effect.gen(function* () {
     const others = steps.filter((step) => !isOwnPassword(step, caller))
     for (const some of Map.groupBy(others, (step) => rankOf(step, caller)).values()) yield* run(some)
-    if (others.some(isChange)) yield* untilVisible(target, file, others)
+    if (others.some(isChange)) yield* untilVisible(target, file, { steps: others, prune })
     yield* run(steps.filter((step) => isOwnPassword(step, caller)))
-  }).pipe(Effect.mapError((error) => (error instanceof CliFailure ? error : unfinished([error.message]))))
+  }).pipe(Effect.mapError((error) => (error instanceof CliFailure ? error : unfinished([rejectionRemark(0, error)]))))
 }

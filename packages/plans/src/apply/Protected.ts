@@ -12,6 +12,7 @@ import {
 } from "@chronik-effect/core/security/Acl.ts"
 import { Authorizer } from "@chronik-effect/core/security/Authorizer.ts"
 import { userPrincipal } from "@chronik-effect/core/security/Principal.ts"
+import type { KeptReason, LostPermission } from "./Reasons.ts"
 import type { Caller, Declared, Present, PresentTopic } from "./State.ts"
 
 /** The configs that a mirror, a restore or a reassignment sets while it runs. */
@@ -30,11 +31,11 @@ const TOOL_TOPICS = [
 ]
 
 /** Returns the reason why neither the topic nor its configs are pruned. */
-export function topicProtection(name: string, { configs }: PresentTopic): string | undefined {
-  if (isSystemTopic(name) || TOOL_TOPICS.some((pattern) => pattern.test(name))) return "its name marks it as internal"
-  if (typeof configs === "string") return "its configs cannot be read"
-  if (configs.get(IMPORT_SOURCE)) return "a mirror or a restore is writing it"
-  return name.startsWith("dlq.") || isDeadLetterTopic({ configs }) ? "it is a dead-letter topic" : undefined
+export function topicProtection(name: string, { configs }: PresentTopic): KeptReason | undefined {
+  if (isSystemTopic(name) || TOOL_TOPICS.some((pattern) => pattern.test(name))) return { _tag: "internal-name" }
+  if (typeof configs === "string") return { _tag: "configs-unreadable" }
+  if (configs.get(IMPORT_SOURCE)) return { _tag: "importing" }
+  return name.startsWith("dlq.") || isDeadLetterTopic({ configs }) ? { _tag: "dead-letter-topic" } : undefined
 }
 
 const { ALL, ALTER, CLUSTER_ACTION, DESCRIBE, DESCRIBE_CONFIGS } = Operation
@@ -60,7 +61,7 @@ export function lostPermission(
   present: Present,
   after: ReadonlyArray<Acl>,
   caller: Caller | undefined
-): string | undefined {
+): LostPermission | undefined {
   if (caller === undefined) return undefined
   // The caller does not know the address that the broker sees.
   const authorizerOf = (acls: ReadonlyArray<Acl>) =>
@@ -73,7 +74,11 @@ export function lostPermission(
   const lost = (type: ResourceType, name: string, needed: ReadonlyArray<Operation>) =>
     needed
       .filter((one) => old.authorize(requester, one, type, name) && !next.authorize(requester, one, type, name))
-      .map((one) => `${cliNameOf(Operation, one)} on ${cliNameOf(ResourceType, type)} ${name}`)
+      .map((one) => ({
+        operation: cliNameOf(Operation, one),
+        resourceType: cliNameOf(ResourceType, type),
+        resourceName: name
+      }))
   return [
     ...lost(ResourceType.CLUSTER, CLUSTER_NAME, [ALTER, DESCRIBE, ...(declared.quotas ? [DESCRIBE_CONFIGS] : [])]),
     ...[...(declared.topics?.keys() ?? [])].flatMap((name) =>

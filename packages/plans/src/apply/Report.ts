@@ -1,10 +1,19 @@
 /** Words the steps and the mistakes of a run. */
 
-import { aclWithNames, PatternType, WILDCARD } from "@chronik-effect/core/security/Acl.ts"
+import type { Finding } from "@chronik-effect/core/model/Reason.ts"
+import { type Acl, aclWithNames, PatternType, WILDCARD } from "@chronik-effect/core/security/Acl.ts"
 import { plural } from "@chronik-effect/core/text/Plural.ts"
-import { type CliFailure, usage } from "@chronik-effect/platform/terminal/CliFailure.ts"
+import { CliFailure, EXIT_USAGE } from "@chronik-effect/platform/terminal/CliFailure.ts"
+import { counted } from "../engine/Plan.ts"
 import { entityText } from "../kinds/QuotaWarnings.ts"
-import type { Remark, Step } from "./State.ts"
+import type { Remark } from "./Reasons.ts"
+import type { Step } from "./State.ts"
+
+export function aclText(acl: Acl): string {
+  const { permission, principal, operation, resourceType, resourceName, host } = aclWithNames(acl)
+  const resource = `${resourceType} ${resourceName}${acl.patternType === PatternType.PREFIXED ? WILDCARD : ""}`
+  return `${permission} ${principal} ${operation} on ${resource}${host === WILDCARD ? "" : ` from ${host}`}`
+}
 
 export function stepText(step: Step): string {
   switch (step.kind) {
@@ -31,11 +40,9 @@ export function stepText(step: Step): string {
     case "deleteUser":
       return `delete user ${step.name}`
     case "createAcl":
-    case "deleteAcl": {
-      const { permission, principal, operation, resourceType, resourceName, host } = aclWithNames(step.acl)
-      const resource = `${resourceType} ${resourceName}${step.acl.patternType === PatternType.PREFIXED ? WILDCARD : ""}`
-      return `${step.kind === "createAcl" ? "create" : "delete"} ACL (${permission} ${principal} ${operation} on ${resource}${host === WILDCARD ? "" : ` from ${host}`})`
-    }
+      return `create ACL (${aclText(step.acl)})`
+    case "deleteAcl":
+      return `delete ACL (${aclText(step.acl)})`
     case "setQuota":
       return `set quota ${step.limit.key} of ${entityText(step.limit.entity)} ${step.from === undefined ? "" : `from ${step.from} `}to ${step.limit.value}`
     case "deleteQuota":
@@ -43,14 +50,54 @@ export function stepText(step: Step): string {
   }
 }
 
-/** Returns `FILE:LINE: TEXT`, which editors turn into links. */
-export const remarkLines = (path: string, remarks: ReadonlyArray<Remark>): ReadonlyArray<string> => [
-  ...new Set(
-    remarks.toSorted((a, b) => a.line - b.line).map(({ line, text }) => `${path}${line > 0 ? `:${line}` : ""}: ${text}`)
-  )
-]
+/** A finding about the file. Its message has the form `FILE:LINE: TEXT`, which editors turn into links. */
+export type FileFinding = Finding & { readonly line: number | null }
 
-export function mistakesFailure(path: string, mistakes: ReadonlyArray<Remark>, ...notes: Array<string>): CliFailure {
-  const lines = remarkLines(path, mistakes)
-  return usage([`Nothing was changed, because the file has ${plural(lines.length, "mistake")}:`, ...lines, ...notes])
+/** Returns the distinct remarks, in the order of their lines. */
+export function fileFindings(path: string, remarks: ReadonlyArray<Remark>): ReadonlyArray<FileFinding> {
+  const distinct = new Map(remarks.map((remark) => [JSON.stringify([remark.line, remark.reason]), remark]))
+  return [...distinct.values()]
+    .sort((a, b) => a.line - b.line)
+    .map(({ line, reason, message }) => ({
+      level: "warning",
+      reason,
+      message: atLine(path, line, message),
+      line: line || null
+    }))
+}
+
+export const atLine = (path: string, line: number, text: string): string =>
+  `${path}${line > 0 ? `:${line}` : ""}: ${text}`
+
+export const remarkLines = (path: string, remarks: ReadonlyArray<Remark>): ReadonlyArray<string> =>
+  fileFindings(path, remarks).map(({ message }) => message)
+
+/** Drops the findings of plans that the file's own warnings already state, with a line. */
+export function notAmong(remarks: ReadonlyArray<Remark>, findings: ReadonlyArray<Finding>): ReadonlyArray<Finding> {
+  const stated = new Set(remarks.map(({ reason }) => JSON.stringify(reason)))
+  return findings.filter(({ reason }) => !stated.has(JSON.stringify(reason)))
+}
+
+/** The length to which a list is cut in the text. */
+export const SHOWN_MAX = 10
+
+/** Returns the first messages of each tag, because 1,000 topics can have the same warning. */
+export const firstMessages = (findings: ReadonlyArray<Finding>): ReadonlyArray<string> =>
+  [...Map.groupBy(findings, ({ reason }) => reason._tag).values()].flatMap((same) => [
+    ...same.slice(0, SHOWN_MAX).map(({ message }) => message),
+    ...(same.length > SHOWN_MAX
+      ? [`The previous warning applies in ${counted(same.length - SHOWN_MAX, "more case")}.`]
+      : [])
+  ])
+
+/** Returns remarks as the data in the reason of a failure. */
+export const remarksJson = (path: string, remarks: ReadonlyArray<Remark>): ReadonlyArray<Omit<FileFinding, "level">> =>
+  fileFindings(path, remarks).map(({ line, reason, message }) => ({ line, reason, message }))
+
+export function mistakesFailure(path: string, remarks: ReadonlyArray<Remark>, ...notes: Array<string>): CliFailure {
+  const mistakes = remarksJson(path, remarks)
+  const heading = `Nothing was changed, because the file has ${plural(mistakes.length, "mistake")}:`
+  return new CliFailure([heading, ...mistakes.map(({ message }) => message), ...notes], EXIT_USAGE, {
+    reason: { _tag: "file-mistakes", path, mistakes }
+  })
 }

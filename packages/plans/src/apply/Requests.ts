@@ -1,6 +1,7 @@
 /** Sends steps to the cluster, many per request, or only lets the broker validate them. */
 import { deleteAcls } from "@chronik-effect/client/admin/AclAdmin.ts"
 import { RESOURCE_TYPES } from "@chronik-effect/client/admin/ConfigAdmin.ts"
+import type { CreatedTopic } from "@chronik-effect/client/admin/TopicAdmin.ts"
 import { brokerError, type ClientError } from "@chronik-effect/client/connection/ClientError.ts"
 import type { Connection } from "@chronik-effect/client/connection/Connection.ts"
 import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
@@ -15,6 +16,7 @@ import { AlterClientQuotasApi } from "@chronik-effect/core/protocol/messages/49_
 import { AlterUserScramCredentialsApi } from "@chronik-effect/core/protocol/messages/51_AlterUserScramCredentials.ts"
 import { digestOf, SCRAM_MECHANISMS } from "@chronik-effect/platform/crypto/ScramKeys.ts"
 import { deriveKey, hashOf } from "@chronik-effect/platform/crypto/Secret.ts"
+import { describeAt } from "@chronik-effect/transfer/import/TopicRequests.ts"
 import { chunksOf } from "effect/Array"
 import * as Effect from "effect/Effect"
 import { stepText } from "./Report.ts"
@@ -23,6 +25,17 @@ import { type Declared, ofKind, type Step, type StepOf } from "./State.ts"
 export interface Rejection {
   readonly step: Step
   readonly error: ClientError
+}
+
+/** A topic as the broker would create it, with the defaults that apply. */
+export interface Validated {
+  readonly step: StepOf<"createTopic">
+  readonly topic: CreatedTopic
+}
+
+export interface Sent {
+  readonly rejections: ReadonlyArray<Rejection>
+  readonly validated: ReadonlyArray<Validated>
 }
 
 interface Outcome {
@@ -49,24 +62,37 @@ const ASSUMED_PARTITIONS = 50
 const BROKER_DEFAULT = -1
 const SALT_BYTES = 24
 
-const createTopics: Send<StepOf<"createTopic">> = (at, steps, options) => {
-  const topics = steps.map(({ name, topic }) => ({
-    name,
-    numPartitions: topic.partitions?.value ?? BROKER_DEFAULT,
-    replicationFactor: topic.replicationFactor?.value ?? BROKER_DEFAULT,
-    configs: Array.from(topic.configs, ([name, { value }]) => ({ name, value }))
-  }))
-  return Effect.map(at.request(CreateTopicsApi, { topics, ...options }, options.timeoutMs), (response) =>
-    steps.map((step) => response.topics.find(({ name }) => name === step.name))
-  )
-}
+const createTopics = (validated: Array<Validated>): Send<StepOf<"createTopic">> =>
+  Effect.fnUntraced(function* (at, steps, options) {
+    const topics = steps.map(({ name, topic }) => ({
+      name,
+      numPartitions: topic.partitions?.value ?? BROKER_DEFAULT,
+      replicationFactor: topic.replicationFactor?.value ?? BROKER_DEFAULT,
+      configs: Array.from(topic.configs, ([name, { value }]) => ({ name, value }))
+    }))
+    const response = yield* at.request(CreateTopicsApi, { topics, ...options }, options.timeoutMs)
+    return steps.map((step) => {
+      const result = response.topics.find(({ name }) => name === step.name)
+      if (options.validateOnly && result?.errorCode === ErrorCode.NONE) {
+        const { numPartitions: partitions, replicationFactor, configs } = result
+        validated.push({ step, topic: { partitions, replicationFactor, configs: configs ?? [] } })
+      }
+      return result
+    })
+  })
 
-const addPartitions: Send<StepOf<"addPartitions">> = (at, steps, options) => {
+/** Kafka returns INVALID_PARTITIONS also if the topic has grown meanwhile, so its metadata decides. */
+const addPartitions: Send<StepOf<"addPartitions">> = Effect.fnUntraced(function* (at, steps, options) {
   const topics = steps.map(({ name, to }) => ({ name, count: to, assignments: null }))
-  return Effect.map(at.request(CreatePartitionsApi, { topics, ...options }, options.timeoutMs), ({ results }) =>
-    steps.map((step) => results.find(({ name }) => name === step.name))
+  const { results } = yield* at.request(CreatePartitionsApi, { topics, ...options }, options.timeoutMs)
+  const invalid = results.flatMap(({ name, errorCode }) => (errorCode === ErrorCode.INVALID_PARTITIONS ? name : []))
+  const current = invalid.length === 0 ? [] : yield* describeAt(at, invalid)
+  return steps.map((step) =>
+    current.some(({ name, partitions }) => name === step.name && partitions.length >= step.to)
+      ? { errorCode: ErrorCode.NONE, errorMessage: null }
+      : results.find(({ name }) => name === step.name)
   )
-}
+})
 
 const alterConfigs: Send<StepOf<"alterConfigs">> = (at, steps, { validateOnly }) => {
   const resources = steps.map(({ name, configs }) => ({
@@ -127,10 +153,8 @@ const setPasswords = (client: KafkaClient, { users }: Declared): Send<Extract<St
   })
 
 /** An earlier attempt or another node may have made the change. The final comparison checks the result. */
-const isDone = ({ errorCode, errorMessage }: Outcome): boolean =>
-  errorCode === ErrorCode.NONE ||
-  errorCode === ErrorCode.TOPIC_ALREADY_EXISTS ||
-  (errorCode === ErrorCode.INVALID_PARTITIONS && /(already|currently) has/.test(errorMessage ?? ""))
+const isDone = ({ errorCode }: Outcome): boolean =>
+  errorCode === ErrorCode.NONE || errorCode === ErrorCode.TOPIC_ALREADY_EXISTS
 
 const newPartitions = (step: Step): number =>
   step.kind === "createTopic"
@@ -145,8 +169,9 @@ export const send = Effect.fnUntraced(function* (
   declared: Declared,
   steps: ReadonlyArray<Step>,
   validateOnly: boolean
-): Effect.fn.Return<ReadonlyArray<Rejection>, ClientError> {
+): Effect.fn.Return<Sent, ClientError> {
   const rejections: Array<Rejection> = []
+  const validated: Array<Validated> = []
   const inBatches = Effect.fnUntraced(function* <S extends Step>(
     all: ReadonlyArray<S>,
     request: Send<S>,
@@ -174,11 +199,11 @@ export const send = Effect.fnUntraced(function* (
       )
     }
   })
-  yield* inBatches(ofKind(steps, "createTopic"), createTopics)
+  yield* inBatches(ofKind(steps, "createTopic"), createTopics(validated))
   yield* inBatches(ofKind(steps, "addPartitions"), addPartitions)
   yield* inBatches(ofKind(steps, "alterConfigs"), alterConfigs)
   yield* inBatches(ofKind(steps, "setQuota", "deleteQuota"), alterQuotas)
-  if (validateOnly) return rejections
+  if (validateOnly) return { rejections, validated }
   yield* inBatches(ofKind(steps, "createAcl"), createAcls)
   for (const batch of chunksOf(ofKind(steps, "deleteAcl"), STEPS_PER_REQUEST))
     yield* deleteAcls(
@@ -186,5 +211,5 @@ export const send = Effect.fnUntraced(function* (
       batch.map(({ acl }) => acl)
     )
   yield* inBatches(ofKind(steps, "createUser", "changePassword", "rewritePassword"), setPasswords(client, declared), 1)
-  return rejections
+  return { rejections, validated }
 })

@@ -8,20 +8,25 @@ import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.
 import type { MetadataImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
 import type { CliFailure } from "@chronik-effect/platform/terminal/CliFailure.ts"
 import * as Effect from "effect/Effect"
+import { creationFindings } from "./Creations.ts"
 import { differenceOf } from "./Difference.ts"
 import { driftOf } from "./Drift.ts"
 import { isChange, perform } from "./Perform.ts"
 import { lossesOf, plansOf } from "./Plans.ts"
-import { mistakesFailure, remarkLines, stepText } from "./Report.ts"
+import { type Remark, remarkOf } from "./Reasons.ts"
+import { atLine, firstMessages, mistakesFailure, notAmong, remarkLines, stepText } from "./Report.ts"
 import { configMistakes, review } from "./Review.ts"
-import type { DeclaredTopic, Remark } from "./State.ts"
+import { type Declared, type DeclaredTopic, NO_PRUNING } from "./State.ts"
 import { type FileSource, readStateFile, type StateFile } from "./StateFile.ts"
+import { type Survey, survey } from "./Survey.ts"
 
 export interface StartingBroker {
   /** The number of nodes, if it cannot grow. */
   readonly nodesMax: number | undefined
   readonly skipsAcls: boolean
   readonly warn: (message: string) => void
+  /** Gets what the cluster has beyond the file, after the file is applied. */
+  readonly onSurvey?: (found: Survey, declared: Declared) => void
 }
 
 const MIN_INSYNC = "min.insync.replicas"
@@ -47,7 +52,7 @@ export function loadForStart(
     const present = { users: new Map(), acls: [], quotas: [] }
     throw mistakesFailure(path, [
       ...mistakes,
-      ...differenceOf({ declared, present, prune: false, caller: undefined }).mistakes
+      ...differenceOf({ declared, present, prune: NO_PRUNING, caller: undefined }).mistakes
     ])
   }
   const warn = (remarks: ReadonlyArray<Remark>): void =>
@@ -56,23 +61,15 @@ export function loadForStart(
     declared.topics && new Map(Array.from(declared.topics, ([name, topic]) => [name, withinNodes(topic, nodesMax)]))
   const lowered = [...(topics ?? [])].find(([name, topic]) => topic !== declared.topics?.get(name))?.[1]
   warn(read.warnings)
-  if (lowered)
-    warn([
-      {
-        line: lowered.line,
-        text: `Replication factors and ${MIN_INSYNC} are lowered to ${nodesMax}, the number of nodes.`
-      }
-    ])
-  if (skipsAcls && declared.acls?.[0])
-    warn([
-      {
-        line: declared.acls[0].line,
-        text: "The ACLs are skipped, because the test broker has no authorizer. To test them, set authorizer.class.name."
-      }
-    ])
+  if (lowered) warn([remarkOf(lowered.line, { _tag: "replicas-lowered", nodes: nodesMax })])
+  if (skipsAcls && declared.acls?.[0]) warn([remarkOf(declared.acls[0].line, { _tag: "acls-skipped" })])
   const file: StateFile = { ...read, declared: { ...declared, topics, acls: skipsAcls ? undefined : declared.acls } }
   return Effect.fnUntraced(function* (client, image) {
-    const { steps, mistakes, conflicts, warnings } = yield* review({ client }, file.declared, false)
+    const { steps, mistakes, conflicts, warnings, present, validated } = yield* review(
+      { client },
+      file.declared,
+      NO_PRUNING
+    )
     if (mistakes.length > 0) return yield* Effect.fail(mistakesFailure(path, mistakes))
     const plans = yield* plansOf(client, file.declared, steps)
     const losses = lossesOf(steps, plans)
@@ -84,14 +81,16 @@ export function loadForStart(
       ...conflicts,
       ...warnings,
       ...plans.flatMap(({ steps: [step], plan }) =>
-        step === undefined || losses.has(step) ? [] : plan.warnings.map((text) => ({ line: step.line, text }))
+        step === undefined || losses.has(step)
+          ? []
+          : plan.findings.flatMap((finding) => (finding.level === "warning" ? { ...finding, line: step.line } : []))
       ),
-      ...Array.from(losses, (step) => ({
-        line: step.line,
-        text: `This change is skipped, because it may delete records: ${stepText(step)}. Confirm it with "chronik-effect apply".`
-      }))
+      ...Array.from(losses, (step) => remarkOf(step.line, { _tag: "loss-skipped", change: stepText(step) }))
     ])
-    yield* perform({ client }, file, safe, plans)
+    for (const message of firstMessages(notAmong(read.warnings, yield* creationFindings(client, validated))))
+      broker.warn(atLine(path, 0, message))
+    yield* perform({ client }, file, { steps: safe, prune: NO_PRUNING }, plans)
+    if (broker.onSurvey) broker.onSurvey(yield* survey({ client }, file.declared, present, NO_PRUNING), file.declared)
     return safe.filter(isChange).map(stepText)
   })
 }

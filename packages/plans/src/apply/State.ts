@@ -4,12 +4,6 @@ import type { SeenOptions } from "@chronik-effect/client/admin/AclAdmin.ts"
 import type { QuotaEntity } from "@chronik-effect/core/metadata/ClientQuotas.ts"
 import type { Acl } from "@chronik-effect/core/security/Acl.ts"
 
-/** A mistake or a warning. Line 0 stands for the whole file. */
-export interface Remark {
-  readonly line: number
-  readonly text: string
-}
-
 export interface Written<A> {
   readonly line: number
   readonly value: A
@@ -37,6 +31,14 @@ export const limitKey = ({ entity, key }: Limit): string => JSON.stringify([enti
 
 export const SECTIONS = ["topics", "users", "acls", "quotas"] as const
 export type Section = (typeof SECTIONS)[number]
+
+/** What can be pruned separately. `topics` are whole topics, and `configs` belong to the topics that the file lists. */
+export const PRUNABLES = ["topics", "configs", "users", "acls", "quotas"] as const
+export type Prunable = (typeof PRUNABLES)[number]
+
+export const NO_PRUNING: ReadonlySet<Prunable> = new Set()
+
+export const sectionOf = (part: Prunable): Section => (part === "configs" ? "topics" : part)
 
 export interface Declared {
   readonly topics?: ReadonlyMap<string, DeclaredTopic> | undefined

@@ -2,7 +2,7 @@
 import { dirname, resolve } from "node:path"
 import { didYouMean } from "@chronik-effect/core/base/Suggest.ts"
 import { toConfigUnit } from "@chronik-effect/core/config/Quantity.ts"
-import { unitWarning } from "@chronik-effect/core/config/RetentionChange.ts"
+import { unitFindings } from "@chronik-effect/core/config/RetentionChange.ts"
 import { IMPORT_SOURCE } from "@chronik-effect/core/config/TopicConfig.ts"
 import type { QuotaEntity } from "@chronik-effect/core/metadata/ClientQuotas.ts"
 import { topicNameProblem } from "@chronik-effect/core/metadata/Decide.ts"
@@ -23,15 +23,17 @@ import { fileText } from "@chronik-effect/platform/input/FileText.ts"
 import { readBytes, readPasswordFile } from "@chronik-effect/platform/input/InputFiles.ts"
 import { type Env, readInt } from "@chronik-effect/platform/input/Values.ts"
 import { CliFailure, usage } from "@chronik-effect/platform/terminal/CliFailure.ts"
+import { EXPORT_END, EXPORT_START } from "../compatibility/ExportMarkers.ts"
 import { limitsOf } from "./QuotaLimits.ts"
+import type { Remark } from "./Reasons.ts"
 import {
   type Declared,
   type DeclaredConfig,
   type DeclaredTopic,
   type Limit,
   limitKey,
-  type Remark,
   SECTIONS,
+  type Section,
   type Written
 } from "./State.ts"
 import { type Field, isEmpty, YamlReader } from "./YamlReader.ts"
@@ -53,8 +55,6 @@ export interface FileSource {
   readonly locate?: (path: string) => string
 }
 
-export const EXPORT_START = '# Exported by "chronik-effect apply --export".'
-export const EXPORT_END = "# End of the export."
 const FILE_MIB_MAX = 16
 
 export const RESOURCE_KEYS = [
@@ -105,8 +105,7 @@ function readTopics(yaml: YamlReader, section: Field, warnings: Array<Remark>): 
     for (const config of yaml.entries(fields.configs)) {
       const items = yaml.items(config).map((item) => yaml.text(item)?.trim())
       const text = withoutExponent(items.join())
-      const warning = unitWarning(config.name, text)
-      if (warning !== undefined) warnings.push({ line: config.line, text: warning })
+      warnings.push(...unitFindings(config.name, text).map((finding) => ({ ...finding, line: config.line })))
       if (config.name === IMPORT_SOURCE)
         yaml.reject(config, `Only a mirror or a restore sets ${IMPORT_SOURCE}. Remove it.`)
       else if (!items.includes(undefined))
@@ -216,17 +215,19 @@ function readQuotas(yaml: YamlReader, section: Field): Declared["quotas"] {
   return [...limits.values()]
 }
 
+export const emptySection = (name: Section): string => `${name}: ${name === "topics" || name === "users" ? "{}" : "[]"}`
+
 export function parseStateFile(text: string, source: FileSource): StateFile {
   const yaml = new YamlReader(text)
   const sections = yaml.root === undefined ? {} : yaml.fields(yaml.root, SECTIONS)
   if (yaml.mistakes.length === 0 && Object.keys(sections).length === 0)
     yaml.reject({ line: 0 }, `The file is empty. It needs at least one of the sections ${SECTIONS.join(", ")}.`)
   const [topics, users, acls, quotas] = SECTIONS.map((name) => {
-    const [field, none] = [sections[name], name === "topics" || name === "users" ? "{}" : "[]"]
+    const field = sections[name]
     if (field === undefined || !isEmpty(field.node)) return field
     return yaml.reject(
       field,
-      `${name} has no entries. Remove the line, or write "${name}: ${none}" if there should be none.`
+      `${name} has no entries. Remove the line, or write "${emptySection(name)}" if there should be none.`
     )
   })
   const warnings: Array<Remark> = []

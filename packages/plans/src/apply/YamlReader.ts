@@ -5,7 +5,7 @@
  */
 import { didYouMean } from "@chronik-effect/core/base/Suggest.ts"
 import { type Alias, isAlias, isMap, isNode, isScalar, isSeq, LineCounter, parseAllDocuments, visit } from "yaml"
-import type { Remark } from "./State.ts"
+import { invalidEntry, type Remark } from "./Reasons.ts"
 
 export interface Field {
   readonly name: string
@@ -69,7 +69,7 @@ export class YamlReader {
   }
 
   reject({ line }: { readonly line: number }, text: string): undefined {
-    if (this.#values <= VALUES_MAX) this.mistakes.push({ line, text })
+    if (this.#values <= VALUES_MAX) this.mistakes.push(invalidEntry(line, text))
   }
 
   #field(name: string, node: unknown, place: unknown = node): Field {

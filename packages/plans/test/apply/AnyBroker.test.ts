@@ -96,7 +96,8 @@ for (const isKafka of [false, true]) {
       const planned = await changes(file, "--dry-run")
       expect(planned).toHaveLength(6)
       expect(await changes(file)).toEqual(planned)
-      expect(await apply(file)).toEqual({ code: 0, stdout: "No changes.\n", stderr: "" })
+      const extras = /^No changes\.\n.* 1 user .*\n {2}admin .*\n.* 2 ACLs /
+      expect(await apply(file)).toEqual({ code: 0, stdout: expect.stringMatching(extras), stderr: "" })
       expect((await as("alice", "one", "topic", "list")).stdout).toContain("orders")
     })
 
@@ -184,7 +185,7 @@ quotas: [{ user: "*", limits: { producer_byte_rate: 1MB } }]`)
       expect(await changes(file)).toEqual(["create topic last", "set the password of user admin"])
       await expect
         .poll(async () => (await as("admin", "other", "apply", file)).stdout, { timeout: 60_000 })
-        .toBe("No changes.\n")
+        .toMatch(/^No changes\.\n/)
     })
   })
 }

@@ -150,6 +150,7 @@ test("serve admits clients after the file is applied, starts despite drift, and 
   writeFileSync(file, manyTopics(1, "partitions: 1"))
   await node.start()
   await eventually("the warning", () => node.output.includes("partitions cannot be removed"))
+  await eventually("the extras", () => /has 299 topics that the file does not list.*and 289 more/.test(node.output))
   expect(await exportOf(node)).toContain("topic-299")
   await node.end()
   writeFileSync(file, "acls: [{ principal: a, topic: a, operations: read }]")

@@ -14,7 +14,16 @@ import { userPrincipal } from "@chronik-effect/core/security/Principal.ts"
 import { expect, test } from "vitest"
 import { differenceOf, rankOf } from "../../src/apply/Difference.ts"
 import { exportLines } from "../../src/apply/Export.ts"
-import { type Declared, type Limit, limitKey, type Present, SECTIONS, type Step } from "../../src/apply/State.ts"
+import { extrasOf } from "../../src/apply/Extras.ts"
+import {
+  type Declared,
+  type Limit,
+  limitKey,
+  PRUNABLES,
+  type Present,
+  SECTIONS,
+  type Step
+} from "../../src/apply/State.ts"
 import { parseStateFile } from "../../src/apply/StateFile.ts"
 
 const SEEDS = 400
@@ -193,7 +202,7 @@ test("runs that are killed after any step converge, and pass through no unintend
       const { steps, mistakes, conflicts } = differenceOf({
         declared,
         present: presentOf(model, declared),
-        prune,
+        prune: new Set(prune ? PRUNABLES : []),
         caller: known
       })
       expect([...mistakes, ...conflicts], `seed ${seed}`).toEqual([])
@@ -214,18 +223,38 @@ test("runs that are killed after any step converge, and pass through no unintend
   }
 })
 
+test("pruning one part removes exactly the extras that are listed for it, and leaves the other parts", () => {
+  for (let seed = 0; seed < SEEDS; seed++) {
+    const random = new Prng(seed)
+    const model = withProtected(randomModel(random, 1))
+    const declared = { ...exported(randomModel(random, 2)), users: new Map() }
+    const part = random.pick(PRUNABLES)
+    const states = () => ({ declared, present: presentOf(model), caller })
+    const before = structuredClone(extrasOf(states()))
+    for (const step of differenceOf({ ...states(), prune: new Set([part]) }).steps) take(model, step, declared)
+    expect(extrasOf(states()), `seed ${seed}`).toEqual(before.filter(({ section, kept }) => kept || section !== part))
+  }
+})
+
 test("applying an export changes nothing, even with pruning", () => {
   for (let seed = 0; seed < SEEDS; seed++) {
     const model = withProtected(randomModel(new Prng(seed), 1))
-    const difference = differenceOf({ declared: exported(model), present: presentOf(model), prune: true, caller })
+    const difference = differenceOf({
+      declared: exported(model),
+      present: presentOf(model),
+      prune: new Set(PRUNABLES),
+      caller
+    })
     expect(difference, `seed ${seed}`).toEqual({ steps: [], mistakes: [], conflicts: [], warnings: [] })
   }
 })
 
 test("pruning keeps a topic whose configs cannot be read, because a mirror may be writing it", () => {
   const topics = new Map([["orders", { partitions: 1, replicationFactor: 1, configs: "Access is denied" }]])
-  expect(differenceOf({ declared: { topics: new Map() }, present: { topics }, prune: true, caller })).toMatchObject({
+  expect(
+    differenceOf({ declared: { topics: new Map() }, present: { topics }, prune: new Set(PRUNABLES), caller })
+  ).toMatchObject({
     steps: [],
-    warnings: [{ text: expect.stringContaining("its configs cannot be read") }]
+    warnings: [{ reason: { _tag: "topic-kept", because: { _tag: "configs-unreadable" } } }]
   })
 })

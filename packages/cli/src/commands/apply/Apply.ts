@@ -3,43 +3,65 @@ import type { ClientError } from "@chronik-effect/client/connection/ClientError.
 import type { KafkaClientOptions } from "@chronik-effect/client/connection/ClientOptions.ts"
 import { type KafkaClient, makeKafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 import { RetryMsMax } from "@chronik-effect/client/connection/Retry.ts"
+import { type Finding, messagesOf } from "@chronik-effect/core/model/Reason.ts"
 import { plural } from "@chronik-effect/core/text/Plural.ts"
+import { creationFindings } from "@chronik-effect/plans/apply/Creations.ts"
 import { exportLines } from "@chronik-effect/plans/apply/Export.ts"
 import { AT_ONCE, lacksAuthorizer, observe, type Target } from "@chronik-effect/plans/apply/Observe.ts"
 import { isChange, perform } from "@chronik-effect/plans/apply/Perform.ts"
-import { lossesOf, plansOf } from "@chronik-effect/plans/apply/Plans.ts"
+import { lossesOf, type Planned, plansOf } from "@chronik-effect/plans/apply/Plans.ts"
 import { isSystemTopic } from "@chronik-effect/plans/apply/Protected.ts"
-import { mistakesFailure, remarkLines, stepText } from "@chronik-effect/plans/apply/Report.ts"
+import { applyFinding } from "@chronik-effect/plans/apply/Reasons.ts"
+import {
+  atLine,
+  fileFindings,
+  firstMessages,
+  mistakesFailure,
+  notAmong,
+  stepText
+} from "@chronik-effect/plans/apply/Report.ts"
 import { configMistakes, review } from "@chronik-effect/plans/apply/Review.ts"
-import { type Caller, ofKind } from "@chronik-effect/plans/apply/State.ts"
-import { EXPORT_END, readStateFile, type StateFile } from "@chronik-effect/plans/apply/StateFile.ts"
-import { isLockout } from "@chronik-effect/plans/kinds/AclEffects.ts"
-import { CliFailure, usage } from "@chronik-effect/platform/terminal/CliFailure.ts"
+import {
+  type Caller,
+  NO_PRUNING,
+  ofKind,
+  PRUNABLES,
+  type Prunable,
+  type Step,
+  sectionOf
+} from "@chronik-effect/plans/apply/State.ts"
+import { emptySection, readStateFile, type StateFile } from "@chronik-effect/plans/apply/StateFile.ts"
+import { survey } from "@chronik-effect/plans/apply/Survey.ts"
+import { EXPORT_END } from "@chronik-effect/plans/compatibility/ExportMarkers.ts"
+import { present } from "@chronik-effect/plans/engine/Plan.ts"
+import { readChoice } from "@chronik-effect/platform/input/Values.ts"
+import { CliFailure, EXIT_FAILED, EXIT_USAGE, usage } from "@chronik-effect/platform/terminal/CliFailure.ts"
 import { print, stderr, warn } from "@chronik-effect/platform/terminal/Output.ts"
 import * as Effect from "effect/Effect"
 import type { Scope } from "effect/Scope"
 import type { Parsed } from "../../args/Command.ts"
-import { isSet } from "../../args/Flags.ts"
-import { confirm, warnAbout } from "../../connect/Confirm.ts"
+import { isGiven, isSet } from "../../args/Flags.ts"
+import { confirm, type ShownPlan, warnAbout } from "../../connect/Confirm.ts"
 import { bootstrapOf, clientOptionsOf, withClient } from "../../connect/WithClient.ts"
+import { extrasJson, extrasParagraphs } from "./ExtrasReport.ts"
 
 type Run = Effect.fn.Return<void, ClientError | CliFailure>
 
 const exportState = Effect.fnUntraced(function* (client: KafkaClient): Run {
-  const { present, unreadable } = yield* observe(
+  const { present: state, unreadable } = yield* observe(
     { client },
     { topics: new Map(), users: new Map(), acls: [], quotas: [] },
-    true
+    new Set(PRUNABLES)
   )
   for (const [section, error] of unreadable)
     if (!lacksAuthorizer(error)) warn(`The export has no ${section}. ${error.message}`)
-  for (const [name, { configs }] of present.topics ?? []) {
+  for (const [name, { configs }] of state.topics ?? []) {
     if (typeof configs === "string" && !isSystemTopic(name))
       return yield* Effect.fail(
         new CliFailure(`Cannot export topic ${name}. ${configs}. Run as a user who may describe its configs.`)
       )
   }
-  print(exportLines(present))
+  print(exportLines(state))
 })
 
 const callerOf = Effect.fnUntraced(function* (
@@ -71,7 +93,7 @@ const rejectFile = (
   connect: Effect.Effect<Target, ClientError>,
   { path, declared, mistakes }: StateFile
 ): Effect.Effect<never, CliFailure> =>
-  Effect.flatMap(connect, (target) => review(target, declared, false)).pipe(
+  Effect.flatMap(connect, (target) => review(target, declared, NO_PRUNING)).pipe(
     Effect.provideService(RetryMsMax, 0),
     Effect.match({
       onSuccess: (found) => mistakesFailure(path, [...mistakes, ...found.mistakes, ...found.conflicts]),
@@ -85,68 +107,141 @@ const rejectFile = (
     Effect.flip
   )
 
-const applyFile = Effect.fnUntraced(function* (parsed: Parsed, target: Target, file: StateFile): Run {
-  const [dryRun, isJson] = [isSet(parsed, "dry-run"), isSet(parsed, "json")]
-  const { steps, mistakes, conflicts, ...found } = yield* review(target, file.declared, isSet(parsed, "prune"))
-  if (mistakes.length + conflicts.length > 0)
-    return yield* Effect.fail(mistakesFailure(file.path, [...mistakes, ...conflicts]))
-  const plans = yield* plansOf(target.client, file.declared, steps)
-  // The review rejects a certain lockout. One that depends on a hidden config needs confirmation.
-  const lockouts = plans.flatMap((one) => (one.plan.warnings.some(isLockout) ? one.steps : []))
-  const [changes, losses] = [steps.filter(isChange), new Set([...lossesOf(steps, plans), ...lockouts])]
-  const notes = remarkLines(file.path, found.warnings)
-  const uncompared = ofKind(steps, "rewritePassword").map(({ name }) => name)
-  const rewrite = `Only a listener with both SCRAM mechanisms can compare passwords, so each run writes those of ${uncompared.join(", ")}. That has no effect if a password is the same.`
-  const effects = plans.flatMap(({ plan }) => plan.effects)
-  const ofPlans = plans
-    .flatMap(({ plan }) => plan.warnings)
-    .filter((one) => !file.warnings.some(({ text }) => text === one))
-  const warnings = changes.length === 0 ? [] : [...remarkLines(file.path, file.warnings), ...ofPlans]
-  const unknowns = [...plans.flatMap(({ plan }) => plan.unknowns), ...(uncompared.length > 0 ? [rewrite] : [])]
-  // The address lets a person notice that the file is meant for another cluster.
-  const where = `On the cluster at ${bootstrapOf(parsed)}`
+/** The parts that the flags select. If both are given, the narrower flag applies. */
+function pruningOf(parsed: Parsed, { path, declared, mistakes }: StateFile): ReadonlySet<Prunable> {
+  const named = parsed.flags.get("prune-only")?.flatMap((value) => value.split(","))
+  if (named === undefined) return new Set(isSet(parsed, "prune") ? PRUNABLES : [])
+  const parts = named.map((word) => readChoice(word, "--prune-only", PRUNABLES))
+  const absent = parts.map(sectionOf).find((section) => declared[section] === undefined)
+  if (absent !== undefined && mistakes.length === 0)
+    throw new CliFailure(
+      `${path} has no section ${absent}, so it cannot be pruned. If there should be none, add "${emptySection(absent)}".`,
+      EXIT_USAGE,
+      { reason: { _tag: "section-absent", section: absent } }
+    )
+  return new Set(parts)
+}
+
+interface Decided {
+  readonly steps: ReadonlyArray<Step>
+  readonly plans: ReadonlyArray<Planned>
+  readonly losses: ReadonlySet<Step>
+}
+
+/** Returns the findings that come with the changes. A person at a terminal must confirm their warnings. */
+function findingsOf(cluster: string, file: StateFile, { steps, plans, losses }: Decided): ReadonlyArray<Finding> {
   const replaced = ofKind(steps, "changePassword").map(({ name }) => name)
-  if (replaced.length > 0)
-    warnings.push(`${where}, the passwords of these users will be replaced: ${replaced.join(", ")}.`)
-  if (losses.size > 0)
-    warnings.push(`${where}, ${plural(losses.size, "change")} can delete records, access or settings.`)
+  const uncompared = ofKind(steps, "rewritePassword").map(({ name }) => name)
+  return present([
+    ...(steps.some(isChange) ? fileFindings(file.path, file.warnings) : []),
+    ...notAmong(
+      file.warnings,
+      plans.flatMap(({ plan }) => plan.findings)
+    ),
+    uncompared.length > 0 && applyFinding("unknown", { _tag: "passwords-not-compared", users: uncompared }),
+    replaced.length > 0 && applyFinding("warning", { _tag: "passwords-replaced", cluster, users: replaced }),
+    losses.size > 0 && applyFinding("warning", { _tag: "changes-delete", cluster, count: losses.size })
+  ])
+}
+
+const changeJson = (step: Step, losses: ReadonlySet<Step>): object => ({
+  kind: step.kind,
+  line: step.line || null,
+  text: stepText(step),
+  deletes: losses.has(step)
+})
+
+const withTexts = (findings: ReadonlyArray<Finding>) => ({
+  warnings: messagesOf(findings, "warning"),
+  unknowns: messagesOf(findings, "unknown"),
+  findings
+})
+
+/** Asks a person if there is one. Otherwise, a loss needs `--yes`. */
+const confirmed = Effect.fnUntraced(function* (
+  parsed: Parsed,
+  path: string,
+  { plans, losses }: Decided,
+  shown: ShownPlan
+): Run {
+  if ((yield* confirm(parsed, [shown])) === "apply") yield* Effect.forEach(plans, ({ check }) => check, AT_ONCE)
+  else if (losses.size > 0 && !isSet(parsed, "yes")) {
+    const heading = "Nothing was changed, because these changes delete something. To confirm them, add --yes."
+    const lines = [...losses].sort((a, b) => a.line - b.line).map((step) => atLine(path, step.line, stepText(step)))
+    return yield* Effect.fail(
+      new CliFailure([heading, ...lines], EXIT_FAILED, {
+        reason: { _tag: "confirmation-needed", changes: [...losses].map((step) => changeJson(step, losses)) }
+      })
+    )
+  }
+})
+
+function summaryOf(steps: ReadonlyArray<Step>, dryRun: boolean): string {
+  const changes = steps.filter(isChange).length
+  if (changes === 0) return steps.length > 0 ? "No changes, apart from any new passwords." : "No changes."
+  return dryRun ? `Dry run: ${plural(changes, "change")} would be made.` : `Made ${plural(changes, "change")}.`
+}
+
+const applyFile = Effect.fnUntraced(function* (
+  parsed: Parsed,
+  target: Target,
+  file: StateFile,
+  prune: ReadonlySet<Prunable>
+): Run {
+  const { path, declared } = file
+  const dryRun = isSet(parsed, "dry-run")
+  const { steps, mistakes, conflicts, ...found } = yield* review(target, declared, prune)
+  if (mistakes.length + conflicts.length > 0)
+    return yield* Effect.fail(mistakesFailure(path, [...mistakes, ...conflicts]))
+  const { extras, unknowns } = yield* survey(target, declared, found.present, prune)
+  const ofCreations = notAmong(file.warnings, yield* creationFindings(target.client, found.validated))
+  const plans = yield* plansOf(target.client, declared, steps)
+  // The review rejects a certain lockout. One that depends on a hidden config needs confirmation.
+  const lockouts = plans.filter(({ plan }) => plan.findings.some(({ reason }) => reason._tag === "lockout"))
+  const losses = new Set([...lossesOf(steps, plans), ...lockouts.flatMap((one) => one.steps)])
+  const decided = { steps, plans, losses }
+  const notes = [...fileFindings(path, found.warnings), ...unknowns]
+  const shown = { effects: [], ...withTexts(findingsOf(bootstrapOf(parsed), file, decided)) }
+  const changes = steps.filter(isChange)
+  const effects = plans.flatMap(({ plan }) => plan.effects)
   // The steps already say what happens to values and to access.
   const lines = [
     ...changes.map(stepText),
     ...effects.filter(({ kind }) => kind !== "value" && kind !== "access").map(({ text }) => text)
   ]
-  const shown = { effects: [], warnings, unknowns }
   if (lines.length > 0 && !dryRun) stderr.print(lines)
-  notes.forEach(warn)
+  // These never cause a question.
+  for (const message of [...notes.map((note) => note.message), ...firstMessages(ofCreations)]) warn(message)
   if (dryRun) warnAbout([shown])
   else {
-    const wasAsked = (yield* confirm(parsed, [shown])) === "apply"
-    if (wasAsked) yield* Effect.forEach(plans, ({ check }) => check, AT_ONCE)
-    else if (losses.size > 0 && !isSet(parsed, "yes")) {
-      const reason = "Nothing was changed, because these changes delete something. To confirm them, add --yes."
-      const remarks = [...losses].map((step) => ({ line: step.line, text: stepText(step) }))
-      return yield* Effect.fail(new CliFailure([reason, ...remarkLines(file.path, remarks)]))
-    }
-    yield* perform(target, file, steps, plans)
+    yield* confirmed(parsed, path, decided, shown)
+    yield* perform(target, file, { steps, prune }, plans)
   }
-  const count = plural(changes.length, "change")
-  if (isJson) {
-    const listed = changes.map((step) => ({
-      kind: step.kind,
-      line: step.line || null,
-      text: stepText(step),
-      deletes: losses.has(step)
-    }))
-    print(JSON.stringify({ dryRun, changes: listed, effects, warnings: [...notes, ...warnings], unknowns }))
-  } else if (changes.length === 0)
-    print(uncompared.length > 0 ? "No changes, apart from any new passwords." : "No changes.")
-  else print(dryRun ? [...lines, `Dry run: ${count} would be made.`] : `Made ${count}.`)
+  if (isSet(parsed, "json")) {
+    const listed = changes.map((step) => changeJson(step, losses))
+    const truncation = file.isTruncated ? [truncationOf(file)] : []
+    const findings = withTexts([...truncation, ...notes, ...ofCreations, ...shown.findings])
+    return print(
+      JSON.stringify({ dryRun, changes: listed, extras: extrasJson(extras, declared), effects, ...findings })
+    )
+  }
+  print([
+    ...(dryRun ? lines : []),
+    summaryOf(steps, dryRun),
+    ...extrasParagraphs(extras, declared).flatMap(({ heading, items }) => [
+      heading,
+      ...items.map((item) => `  ${item}`)
+    ])
+  ])
 })
+
+const truncationOf = ({ path }: StateFile): Finding =>
+  applyFinding("warning", { _tag: "export-truncated", path, missingLine: EXPORT_END })
 
 export async function apply(parsed: Parsed): Promise<number> {
   const [path] = parsed.arguments
   if (isSet(parsed, "export")) {
-    const other = ["dry-run", "prune", "yes", "json"].find((flag) => isSet(parsed, flag))
+    const other = ["dry-run", "prune", "prune-only", "yes", "json"].find((flag) => isGiven(parsed, flag))
     if (other !== undefined) throw usage(`--export cannot be combined with --${other}. Remove one.`)
     if (path !== undefined)
       throw usage(`--export prints the file. To save it, run: chronik-effect apply --export > ${path}`)
@@ -155,16 +250,19 @@ export async function apply(parsed: Parsed): Promise<number> {
   }
   if (path === undefined) throw usage("Name the file to apply, or print the cluster's state with --export.")
   const file = readStateFile({ path, env: process.env })
-  const cut = `${path} starts as an export, but lacks the line "${EXPORT_END}", so it may be truncated.`
-  if (file.isTruncated && isSet(parsed, "prune"))
-    throw usage(`${cut} Nothing was changed. If it is complete, remove its first line.`)
+  const prune = pruningOf(parsed, file)
+  const { message: cut, reason } = truncationOf(file)
+  if (file.isTruncated && prune.size > 0)
+    throw new CliFailure(`${cut} Nothing was changed. If it is complete, remove its first line.`, EXIT_USAGE, {
+      reason
+    })
   if (file.isTruncated) warn(cut)
   const logins = await clientOptionsOf(parsed, bootstrapOf(parsed))
   await withClient(parsed, (client) => {
     const connect = Effect.map(Effect.scoped(callerOf(client, logins)), (caller) => ({ client, logins, caller }))
     return file.mistakes.length > 0
       ? rejectFile(connect, file)
-      : Effect.flatMap(connect, (target) => applyFile(parsed, target, file))
+      : Effect.flatMap(connect, (target) => applyFile(parsed, target, file, prune))
   })
   return 0
 }

@@ -7,12 +7,19 @@ export const apply: Command = {
   doc: "Bring topics, configs, users, ACLs and quotas to the state in a YAML file",
   notes: [
     "Reports all mistakes with their lines before it changes anything. A second run changes nothing, and an interrupted run can be repeated. docs/apply.md describes the file.",
+    "Also lists what the cluster has beyond the file. Only --prune and --prune-only delete that.",
     "A run that deletes something, including records through a shorter retention, asks first. Without a terminal, it needs --yes."
   ],
   arguments: [{ name: "file", doc: "The YAML file", optional: true }],
   flags: [
     { name: "dry-run", doc: "Show the changes without making them" },
     { name: "prune", doc: "Delete what the file does not list, in the sections that it has" },
+    {
+      name: "prune-only",
+      value: "SECTION",
+      repeated: true,
+      doc: "Prune only these: topics, configs, users, acls or quotas. Separate several with commas"
+    },
     { name: "yes", doc: "Confirm the changes that delete something" },
     { name: "export", doc: "Print the cluster's present state as such a file" },
     JSON_OUTPUT,
@@ -21,7 +28,8 @@ export const apply: Command = {
   examples: [
     ["Print what the cluster has, to start a file", "chronik-effect apply --export"],
     ["See what would change", "chronik-effect apply kafka.yaml --dry-run"],
-    ["Make the changes", "chronik-effect apply kafka.yaml"]
+    ["Make the changes", "chronik-effect apply kafka.yaml"],
+    ["See which ACLs pruning would delete", "chronik-effect apply kafka.yaml --prune-only acls --dry-run"]
   ],
   run: async (parsed) => (await import("./Apply.ts")).apply(parsed)
 }

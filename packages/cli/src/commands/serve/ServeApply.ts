@@ -5,6 +5,7 @@ import { CliFailure } from "@chronik-effect/platform/terminal/CliFailure.ts"
 import type { StartGate } from "@chronik-effect/server/config/NodeSettings.ts"
 import type { RunningNode } from "@chronik-effect/server/config/StartReport.ts"
 import * as Effect from "effect/Effect"
+import { extrasParagraphs } from "../apply/ExtrasReport.ts"
 import type { Mode } from "./Mode.ts"
 
 /** After this time, a cluster node serves the partitions that it has, although it is not ready. */
@@ -21,7 +22,16 @@ export function withFile({ values, startNode }: Mode, path: string, log: ApplyLo
   const isStandalone = values.peers === undefined
   const apply = loadForStart(
     { path, env: process.env },
-    { nodesMax: isStandalone ? 1 : undefined, skipsAcls: false, warn: log.warn }
+    {
+      nodesMax: isStandalone ? 1 : undefined,
+      skipsAcls: false,
+      warn: log.warn,
+      onSurvey: ({ extras, unknowns }, declared) => {
+        for (const { message } of unknowns) log.warn(`${path}: ${message}`)
+        for (const { heading, items } of extrasParagraphs(extras, declared))
+          log.warn(`${path}: ${heading} ${items.join("; ")}.`)
+      }
+    }
   )
   const gate: StartGate = { isClosed: true, isReady: false }
   const untilApplied = async (node: RunningNode): Promise<ReadonlyArray<string>> => {
