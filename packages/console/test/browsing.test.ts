@@ -160,7 +160,7 @@ async function qualifiesLag(): Promise<void> {
   await page.getByRole("heading", { name: "Lag: 5 records" }).waitFor()
   await page.getByText("has not committed an offset in fresh-0").waitFor()
   await page.getByText("removed up to 3 records").waitFor()
-  await press("Remove a topic")
+  await press("Remove offsets")
   await applyPlan(session)
   await page.getByRole("heading", { name: "Lag: 4 records" }).waitFor()
 }

@@ -63,7 +63,7 @@ export function GroupPage({ group }: { readonly group: string }) {
           )}
           {may("DeleteGroup") && committedTopics.length > 0 && (
             <button type="button" onClick={() => setOpen("deleteOffsets")}>
-              Remove a topic
+              Remove offsets
             </button>
           )}
           {may("ResetGroup") && (
@@ -193,7 +193,7 @@ function DeleteOffsets({ group, topics, onClose }: DeleteOffsetsProps) {
   const [topic, setTopic] = useState(topics[0]!)
   return (
     <PlanDialog
-      title={`Remove a topic from ${group}`}
+      title={`Remove offsets of ${group}`}
       action="Delete offsets"
       change={{ call: "deleteOffsets", group, topic }}
       onClose={onClose}
