@@ -36,10 +36,8 @@ export function GroupPage({ group }: { readonly group: string }) {
     setOpen(undefined)
     refresh()
   }
-  const points = useHistory(`lag ${group}`, value?.isLagPartial ? undefined : value?.lag, useFirstSeenMs(value))
   if (value === undefined) return <Unloaded title={group} error={error} />
   const committedTopics = [...new Set(value.positions.flatMap((one) => (one.committed === null ? [] : one.topic)))]
-  const oldestMs = value.positions.reduce((oldest, { lagMs }) => Math.max(oldest, lagMs ?? 0), 0)
   const isShare = value.type === "share"
   return (
     <>
@@ -77,12 +75,7 @@ export function GroupPage({ group }: { readonly group: string }) {
       {value.deliveries !== undefined && (
         <DeliveryTotals deliveries={value.deliveries} isPartial={value.positions.some(({ end }) => end < 0)} />
       )}
-      <section>
-        <h2>{lagTitle(value)}</h2>
-        <Findings findings={value.findings} />
-        {oldestMs > 0 && <p class="soft">The oldest unread record is at least {lagTime(oldestMs)} old.</p>}
-        <Chart points={points} label="Lag over time" text={count} />
-      </section>
+      <Lag view={value} />
       {isShare && <Jobs key={group} may={may} group={group} />}
       {isShare ? (
         <SharePartitions view={value} />
@@ -104,10 +97,22 @@ export function GroupPage({ group }: { readonly group: string }) {
   )
 }
 
+function Lag({ view }: { readonly view: GroupView }) {
+  const points = useHistory(`lag ${view.group}`, view.isLagPartial ? undefined : view.lag, useFirstSeenMs(view))
+  const oldestMs = view.positions.reduce((oldest, { lagMs }) => Math.max(oldest, lagMs ?? 0), 0)
+  return (
+    <section>
+      <h2>{lagTitle(view)}</h2>
+      <Findings findings={view.findings} />
+      {oldestMs > 0 && <p class="soft">The oldest unread record is at least {lagTime(oldestMs)} old.</p>}
+      <Chart points={points} label="Lag over time" text={count} />
+    </section>
+  )
+}
+
 /** Returns the time at which this result was first seen. */
-function useFirstSeenMs(value: unknown): number {
+function useFirstSeenMs(value: object): number {
   const [firstSeen] = useState(() => new WeakMap<object, number>())
-  if (typeof value !== "object" || value === null) return 0
   const known = firstSeen.get(value)
   if (known !== undefined) return known
   const now = Date.now()

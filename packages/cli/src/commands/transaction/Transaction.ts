@@ -59,7 +59,14 @@ export async function findHanging(parsed: Parsed): Promise<number> {
     1_000_000,
     "a number of minutes"
   )
-  const hanging = await withClient(parsed, (client) => TransactionAdmin.findHanging(client, minutes * MINUTE_MS))
+  const [hanging, findings] = await withClient(parsed, (client) =>
+    Effect.all([
+      TransactionAdmin.findHanging(client, minutes * MINUTE_MS),
+      visibleCoordinatorFindings(client, "transactions")
+    ])
+  )
+  if (hanging.length > 0 && findings.length > 0)
+    warn("A transaction coordinator is unavailable, so its transactions only seem to hang. Check the cluster's status.")
   if (isSet(parsed, "json")) print(JSON.stringify(hanging))
   else if (hanging.length === 0) print(`No transaction has been hanging for ${plural(minutes, "minute")} or longer.`)
   else {
