@@ -15,6 +15,7 @@ import { swapImportSources } from "@chronik-effect/transfer/import/ImportState.t
 import { openState } from "@chronik-effect/transfer/mirror/state/State.ts"
 import { Effect, Layer } from "effect"
 import { expect, vi } from "vitest"
+import { SELECTION_KEY } from "../../packages/cli/src/commands/mirror/MirrorSelection.ts"
 import { startMirror } from "../../packages/transfer/test/mirror/Commands.ts"
 import { freePort } from "../support/Ports.ts"
 import type { Case, Cases, Provoked } from "./Cases.ts"
@@ -96,6 +97,7 @@ const unfinishedCutover: Case = async (site) => {
     const target = yield* makeKafkaClient({ bootstrap })
     const warn = (message: string) => expect.fail(message)
     const state = yield* openState(target, clusterId, warn)
+    yield* state.set([[SELECTION_KEY, { topic: [], "skip-topic": [], "skip-group": [] }]])
     const mirror = startMirror({
       source,
       target,

@@ -1,11 +1,13 @@
 /** The cases of `core/conditions/SettingConditions.ts`. */
+import { statSync, writeFileSync } from "node:fs"
 import { join } from "node:path"
 import type { SettingReason } from "@chronik-effect/core/conditions/SettingConditions.ts"
 import { ALLOW_PLAINTEXT } from "@chronik-effect/core/config/PeerTls.ts"
 import { ConfigOp, ConfigResource } from "@chronik-effect/core/metadata/Command.ts"
 import { NAMED_RESOURCES_MAX } from "@chronik-effect/core/metadata/ConfigTarget.ts"
 import { IncrementalAlterConfigsApi } from "@chronik-effect/core/protocol/messages/44_IncrementalAlterConfigs.ts"
-import { Effect } from "effect"
+import { NodeHealth } from "@chronik-effect/server/observe/NodeHealth.ts"
+import { Context, Effect } from "effect"
 import { expect } from "vitest"
 import { commandLine } from "../../packages/cli/test/commands/CommandLine.ts"
 import type { Case, Cases } from "./Cases.ts"
@@ -54,6 +56,12 @@ export const SETTING_CASES: Cases<SettingReason> = {
       reason: { node: 1, freeBytes: space.usableBytes },
       remedy: () => Object.assign(space, { totalBytes: 110 * 2 ** 30, usableBytes: 19 * 2 ** 30 })
     }
+  },
+  "check-failed": async (site) => {
+    const { services } = await site.start()
+    const file = join(site.folder, "file")
+    Context.getUnsafe(services, NodeHealth).derive(() => (statSync(file).size > 0 ? [{ _tag: "only-own-peer" }] : []))
+    return { reason: { cause: expect.stringContaining(file) }, remedy: () => writeFileSync(file, "") }
   },
   "limit-nearly-full": limitNearlyFull,
   "plaintext-peers": plaintextPeers,

@@ -1,4 +1,5 @@
 /** The nodes of one test. They run in this process, with real ports and directories that outlast a restart. */
+
 import { mkdtempSync, rmSync } from "node:fs"
 import { tmpdir } from "node:os"
 import { join } from "node:path"
@@ -7,6 +8,7 @@ import { embeddedBrokerOf } from "@chronik-effect/embedded/broker/Started.ts"
 import type { MetricServices } from "@chronik-effect/server/admin/metrics/Metrics.ts"
 import { layerClusterNode, makeLifecycle } from "@chronik-effect/server/Cluster.ts"
 import { layerLogging } from "@chronik-effect/server/config/Logging.ts"
+import type { LogLevels } from "@chronik-effect/server/config/LogLevels.ts"
 import { defaultNodeConfig, NodeConfig, type NodeConfigShape } from "@chronik-effect/server/config/NodeConfig.ts"
 import type { NodeConfigValues, PeerSetting } from "@chronik-effect/server/config/NodeSettings.ts"
 import type { RunningNode } from "@chronik-effect/server/config/StartReport.ts"
@@ -45,7 +47,9 @@ const platformWith = (config: NodeConfigShape, { disk = (real) => real, platform
 
 async function startNode(values: NodeConfigValues, options: NodeOptions): Promise<SiteNode> {
   let services: Context.Context<MetricServices> | undefined
-  const layerOf = (config: NodeConfigShape): Layer.Layer<Started | MetricServices, unknown> =>
+  const layerOf = (
+    config: NodeConfigShape
+  ): Layer.Layer<Started | Exclude<MetricServices, NodeConfig>, unknown, LogLevels> =>
     config.peers === undefined
       ? layerStandaloneNode(config, platformWith(config, options))
       : layerClusterNode(config, makeLifecycle(), platformWith(config, options))

@@ -1,10 +1,11 @@
-/** The lasting conditions of a node's settings and capacity. */
+/** The lasting conditions of a node's settings and capacity, and of its own checks. */
 
 import { ALLOW_PLAINTEXT, PLAINTEXT_WARNING } from "../config/PeerTls.ts"
 import { shortSessionWarning } from "../config/SessionTimeout.ts"
+import { endSentence } from "../text/Sentence.ts"
 import type { Rows } from "./Row.ts"
 
-export interface DiskSpace {
+export type DiskSpace = {
   readonly node: number
   readonly freeBytes: number
   readonly totalBytes: number
@@ -22,6 +23,7 @@ export type SettingReason =
       /** How to make room, according to the limit's owner. */
       readonly advice: string
     }
+  | { readonly _tag: "check-failed"; readonly cause: string }
   | { readonly _tag: "plaintext-peers" }
   | { readonly _tag: "only-own-peer" }
   | { readonly _tag: "short-session"; readonly timeoutMs: number; readonly heartbeatMs: number }
@@ -55,6 +57,12 @@ export const SETTING_CONDITIONS: Rows<SettingReason> = {
       `The limit "${limit}" is ${Math.floor((100 * used) / max)}% full (${used} of ${max}). ` +
       `At 100%, the node ${limit === "memory" ? "can run out of memory" : "rejects requests that need more"}. ${advice}`,
     alerts: ["ChronikLimitNear"]
+  },
+  "check-failed": {
+    severity: "unknown",
+    summary: "One of the node's checks for conditions has failed, so the list of its conditions may be incomplete.",
+    remedy: "If the message names a file, check that the node can read it. Otherwise, report the message as a bug.",
+    sentence: ({ cause }) => `A check for conditions has failed, so some may be missing. ${endSentence(cause)}`
   },
   "plaintext-peers": {
     severity: "warning",

@@ -4,6 +4,7 @@
  *
  * The list is in memory. A component whose condition outlasts a restart raises it again at startup.
  */
+import { rethrowAssertion } from "@chronik-effect/core/base/Assert.ts"
 import { type ConditionCode, type ConditionReason, conditionOf } from "@chronik-effect/core/conditions/Conditions.ts"
 import type { ProblemReason } from "@chronik-effect/core/conditions/ProblemConditions.ts"
 import { isProblemKind, type Problem, type ProblemKind, WRITE_PROBLEMS } from "@chronik-effect/core/model/Problem.ts"
@@ -15,7 +16,7 @@ export type ProblemListener = (problem: Problem, change: "reported" | "cleared")
 /** The reason of a condition that leaves the node healthy. */
 export type WarningReason = Exclude<ConditionReason, ProblemReason>
 
-/** Returns the conditions that hold now. It runs for each health report and scrape, so it must be quick and do no I/O. */
+/** Returns the conditions that hold now. It runs for each health report and scrape, so it may inspect a few local files, but never waits. */
 export type ConditionSource = () => ReadonlyArray<WarningReason>
 
 /** A node has at most one raised condition per code, topic and partition, which bounds the list. */
@@ -41,6 +42,16 @@ export const problemOf = (reason: ProblemReason): Problem => ({
   reason
 })
 
+/** A failing source must not fail the health report, which would hide the other conditions and make the node unhealthy. */
+const reasonsOf = (source: ConditionSource): ReadonlyArray<WarningReason> => {
+  try {
+    return source()
+  } catch (error) {
+    rethrowAssertion(error)
+    return [{ _tag: "check-failed", cause: error instanceof Error ? error.message : String(error) }]
+  }
+}
+
 export class ProblemList {
   readonly #problems = new Map<string, Problem>()
   readonly #warnings = new Map<string, WarningReason>()
@@ -51,7 +62,7 @@ export class ProblemList {
 
   /** Adds a condition until `clear` is called. It replaces the one with the same code, `topic` and `partition`. */
   raise(reason: ConditionReason): void {
-    if (isProblem(reason)) this.report(problemOf(reason))
+    if (isProblem(reason)) this.#report(reason)
     else this.#warnings.set(keyOf({ kind: reason._tag, ...placeOf(reason) }), reason)
   }
 
@@ -61,10 +72,11 @@ export class ProblemList {
     return () => void this.#sources.delete(source)
   }
 
-  /** Replaces the problem with the same key. Repeating an unchanged problem has no effect. */
-  report(problem: Problem): void {
+  /** Repeating an unchanged problem has no effect. */
+  #report(reason: ProblemReason): void {
+    const problem = problemOf(reason)
     const key = keyOf(problem)
-    if (this.#problems.get(key)?.message === problem.message) return
+    if (JSON.stringify(this.#problems.get(key)?.reason) === JSON.stringify(reason)) return
     this.#problems.set(key, problem)
     for (const listener of this.#listeners) listener(problem, "reported")
   }
@@ -90,7 +102,7 @@ export class ProblemList {
 
   /** The conditions that are not problems. */
   get warnings(): ReadonlyArray<WarningReason> {
-    return [...this.#warnings.values(), ...[...this.#sources].flatMap((source) => source())]
+    return [...this.#warnings.values(), ...[...this.#sources].flatMap(reasonsOf)]
   }
 
   /** The problems, oldest first. */

@@ -31,6 +31,6 @@ it("passes neither probe before the node has caught up, and only /caught-up with
   expect(statuses()).toEqual([503, 503])
   health.isCatchingUp = false
   expect(statuses()).toEqual([200, 200])
-  health.report({ kind: "disk-full", message: "The disk is full." })
+  health.raise({ _tag: "disk-full", directory: "wal", lacksSpace: true, cause: "" })
   expect(statuses()).toEqual([503, 200])
 })
