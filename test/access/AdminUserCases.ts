@@ -45,7 +45,10 @@ const CASES: Readonly<Record<string, (node: SecuredNode) => Promise<void>>> = {
       headers: { authorization: `Basic ${btoa("root:x")}` }
     })
     expect([response.status, response.headers.get("www-authenticate")]).toEqual([401, "Bearer"])
-    expect(await response.json()).toEqual(failure("Unauthorized", "password is wrong"))
+    expect(await response.json()).toEqual({
+      ...failure("Unauthorized", "password is wrong"),
+      reason: { _tag: "password-rejected" }
+    })
     await expect(clientOf(node, "guest", "").status()).rejects.toMatchObject(failure("InvalidInput", "set both"))
   },
 
