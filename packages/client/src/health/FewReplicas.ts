@@ -2,7 +2,7 @@
 
 import { CLUSTER_CONDITIONS } from "@chronik-effect/core/conditions/ClusterConditions.ts"
 import { SAFE_REPLICAS } from "@chronik-effect/core/metadata/Replicas.ts"
-import { type Finding, findingOf, type Sentences } from "@chronik-effect/core/model/Reason.ts"
+import type { Finding } from "@chronik-effect/core/model/Reason.ts"
 
 /** Returns whether a partition has too few replicas. A single node is no cluster, and cannot have more. */
 export const hasFewReplicas = (replicas: number, nodes: number): boolean =>
@@ -12,23 +12,10 @@ export const hasFewReplicas = (replicas: number, nodes: number): boolean =>
 export const fewReplicasWarning = (topics: ReadonlyArray<string>, replicas: number, nodes: number): string =>
   CLUSTER_CONDITIONS["few-replicas"].sentence({ _tag: "few-replicas", topics, replicas, nodes })
 
-export type FewReplicasReason = {
-  readonly _tag: "few-replicas"
-  readonly topic: string
-  readonly replicas: number
-  readonly nodes: number
-}
-
-const SENTENCES: Sentences<FewReplicasReason> = {
-  "few-replicas": ({ topic, replicas, nodes }) => fewReplicasWarning([topic], replicas, nodes)
-}
-
-/** Returns the warning about a new topic, if it has too few replicas. */
-export const fewReplicasFindings = (
-  topic: string,
-  replicas: number,
-  nodes: number
-): ReadonlyArray<Finding<FewReplicasReason>> =>
-  hasFewReplicas(replicas, nodes)
-    ? [findingOf("warning", SENTENCES, { _tag: "few-replicas", topic, replicas, nodes })]
+/** Returns the warning about a new topic, if it has too few replicas. Its reason is that of the lasting condition. */
+export const fewReplicasFindings = (topic: string, replicas: number, nodes: number): ReadonlyArray<Finding> => {
+  const reason = { _tag: "few-replicas", topics: [topic], replicas, nodes }
+  return hasFewReplicas(replicas, nodes)
+    ? [{ level: "warning", reason, message: fewReplicasWarning([topic], replicas, nodes) }]
     : []
+}

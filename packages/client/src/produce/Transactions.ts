@@ -19,7 +19,7 @@ import * as Clock from "effect/Clock"
 import * as Data from "effect/Data"
 import * as Effect from "effect/Effect"
 import { listFeatures } from "../admin/FeatureAdmin.ts"
-import { brokerError, ClientError } from "../connection/ClientError.ts"
+import { brokerError, type ClientError } from "../connection/ClientError.ts"
 import type { Connection } from "../connection/Connection.ts"
 import type { KafkaClient } from "../connection/KafkaClient.ts"
 import { RetryMsMax } from "../connection/Retry.ts"
@@ -85,8 +85,8 @@ const failureOf = (error: ClientError, refused?: TransactionFailure["refused"]):
   new TransactionFailure({ error, isFenced: FENCED.has(error.code), refused })
 
 function errorOf(code: number, what: string, detail?: string | null): ClientError {
-  const { kind, message, retriable } = brokerError(code, what, detail)
-  return new ClientError({ kind, code, message, retriable: retriable || code === ErrorCode.CONCURRENT_TRANSACTIONS })
+  const error = brokerError(code, what, detail)
+  return code === ErrorCode.CONCURRENT_TRANSACTIONS ? error.with({ retriable: true }) : error
 }
 
 const check = (code: number, what: string): Effect.Effect<void, ClientError> =>

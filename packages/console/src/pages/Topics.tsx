@@ -10,9 +10,8 @@ import { bytes, count, plural } from "../model/Format.ts"
 import { goTo, hrefOf } from "../model/Route.ts"
 import { Dialog } from "../parts/Dialog.tsx"
 import { Bar, Field, Search } from "../parts/Fields.tsx"
-import { Findings } from "../parts/Findings.tsx"
 import { InternalSwitch, isInternal, useInternalChoice } from "../parts/Internal.tsx"
-import { Empty, Problem, Waiting } from "../parts/Notes.tsx"
+import { Empty, Findings, Problem, Waiting } from "../parts/Notes.tsx"
 import { ALL_ROWS, measuredRows, type Order, useOrder } from "../parts/Order.ts"
 import { usePlan } from "../parts/PlanDialog.tsx"
 import { More, PAGE_SIZE, Table } from "../parts/Table.tsx"
@@ -200,7 +199,9 @@ function NewTopic({ onClose }: { readonly onClose: () => void }) {
         <Field label="Replicas" type="number" value={replicas} onValue={setReplicas} hint="broker default" />
       </div>
       <Field label="Configs, one per line" rows={3} value={configs} onValue={setConfigs} hint="retention.ms=86400000" />
-      <Findings findings={shown} isPending={topic !== "" && !plan && !planError} />
+      <div aria-live="polite" aria-busy={topic !== "" && !plan && !planError}>
+        <Findings findings={shown} />
+      </div>
     </Dialog>
   )
 }

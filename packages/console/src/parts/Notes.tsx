@@ -1,6 +1,8 @@
 /** Components for the loading, empty and error states of a page, and labeled values. */
+
 import type { ComponentChildren } from "preact"
 import type { CallError } from "../api/Calls.ts"
+import { withVisibleControls } from "../text/Bytes.ts"
 
 export function Problem({ error }: { readonly error: CallError | undefined }) {
   if (error === undefined) return null
@@ -20,7 +22,7 @@ export const Findings = ({ findings = [] }: FindingsProps) => (
   <>
     {findings.map(({ message }) => (
       <p key={message} class="warn">
-        {message}
+        {withVisibleControls(message)}
       </p>
     ))}
   </>

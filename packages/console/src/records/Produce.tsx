@@ -6,7 +6,7 @@ import { call, type Success } from "../api/Calls.ts"
 import { useAction, useCall } from "../api/Hooks.ts"
 import { Dialog } from "../parts/Dialog.tsx"
 import { Check, Field } from "../parts/Fields.tsx"
-import { Findings } from "../parts/Findings.tsx"
+import { Findings } from "../parts/Notes.tsx"
 import { type Expected, type Part, useExpected } from "./TopicSubjects.ts"
 
 interface Props {
@@ -90,7 +90,9 @@ export function Produce({ topic, partitions, onClose }: Props) {
       <p class="good" role="status">
         {done && `Committed at offset ${done.offset} of partition ${done.partition}.`}
       </p>
-      <Findings findings={done?.findings?.filter(isNews) ?? []} />
+      <div aria-live="polite">
+        <Findings findings={done?.findings?.filter(isNews)} />
+      </div>
     </Dialog>
   )
 }

@@ -79,10 +79,8 @@ export function unitFindings(config: string, value: string = ""): ReadonlyArray<
     : [findingOf("warning", UNIT_SENTENCES, { _tag: "retention-unit", config, value, unit })]
 }
 
-export const unitWarning = (name: string, text?: string): string | undefined => unitFindings(name, text)[0]?.message
-
 export const unitWarnings = (configs: Iterable<readonly [name: string, text: string]>): ReadonlyArray<string> =>
-  [...configs].flatMap(([name, text]) => unitWarning(name, text) ?? [])
+  [...configs].flatMap(([name, text]) => unitFindings(name, text).map(({ message }) => message))
 
 const NAMED_MAX = 10
 

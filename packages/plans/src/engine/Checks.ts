@@ -97,11 +97,11 @@ export interface Failure {
   readonly reason?: Reason | undefined
 }
 
-type Unchecked = { readonly _tag: "unchecked"; readonly check: Check; readonly error: Failure }
+type CheckFailed = { readonly _tag: "check-failed"; readonly check: Check; readonly error: Failure }
 
-const SENTENCES: Sentences<Unchecked> = {
-  unchecked: ({ check, error }) => `Could not check ${sentenceOf(SUBJECTS, check)}. ${endSentence(error.message)}`
+const SENTENCES: Sentences<CheckFailed> = {
+  "check-failed": ({ check, error }) => `Could not check ${sentenceOf(SUBJECTS, check)}. ${endSentence(error.message)}`
 }
 
 export const unchecked = (check: Check, { message, reason }: Failure): Finding =>
-  findingOf("unknown", SENTENCES, { _tag: "unchecked", check, error: { message, reason } })
+  findingOf("unknown", SENTENCES, { _tag: "check-failed", check, error: { message, reason } })

@@ -35,7 +35,7 @@ export interface Decision<C> {
 
 /**
  * Makes an observation that the change itself does not need. If it fails or is slow, the result is undefined, and the
- * plan has an unknown with the tag `unchecked`.
+ * plan has an unknown with the tag `check-failed`.
  */
 export type Look = <A>(check: Check, observation: Effect.Effect<A, Failure>) => Effect.Effect<A | undefined>
 

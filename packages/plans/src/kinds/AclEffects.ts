@@ -115,8 +115,6 @@ const SENTENCES: Sentences<AclReason> = {
     "An ACL for the topic * also covers all subjects of the schema registry, and the topic _schemas. To avoid that, name topics or a prefix."
 }
 
-export const isLockout = (warning: string): boolean => warning.includes('will lose "alter" on the cluster')
-
 /** Warns if the caller could no longer change ACLs. A caller that does not know its address tries each that ACLs name. */
 function lockout({ acls, settings, caller }: SeenAccess, after: ReadonlyArray<Acl>): ReadonlyArray<AclReason> {
   if (caller === undefined) return []

@@ -48,7 +48,7 @@ export const CONFIG_SENTENCES: Sentences<ConfigReason> = {
   "too-few-in-sync": ({ topics }) =>
     `min.insync.replicas will exceed the in-sync replicas of ${listed(topics)}, so writes with acks=all can fail.`,
   "record-loss-unknown": () =>
-    "It is unknown whether records will be deleted, because a counted, listed value or a default cannot be read.",
+    "It is unknown whether records will be deleted, because a present value or a default cannot be read.",
   "default-deletes-records": ({ deletes }) => `Every topic that inherits this config will delete ${deletes}.`,
   "records-deleted": ({ topics, records, isEstimate }) =>
     records === null

@@ -17,7 +17,7 @@ export type GroupReason = { readonly group: string } & (
       readonly _tag: "unread-records-deleted"
       readonly topic: string
       readonly partitions: ReadonlyArray<number>
-      readonly offsets: number
+      readonly records: number
     }
   | { readonly _tag: "all-topics-reset"; readonly topics: ReadonlyArray<string> }
   | { readonly _tag: "offset-outside-log"; readonly partitions: ReadonlyArray<TopicPartition> }
@@ -39,8 +39,8 @@ export const GROUP_SENTENCES: Sentences<GroupReason> = {
   "jobs-outlive-reset": ({ jobs }) =>
     `The group has ${jobsText(jobs)}, which a reset does not cancel. See "group jobs".`,
   "group-created": ({ group }) => `Group ${group} does not exist, so the reset creates it.`,
-  "unread-records-deleted": ({ group, topic, offsets }) =>
-    `Retention or DeleteRecords removed up to ${counted(offsets, "record")} of ${topic} that group ${group} had not read. No reset can bring a deleted record back.`,
+  "unread-records-deleted": ({ group, topic, records }) =>
+    `Retention or DeleteRecords removed up to ${counted(records, "record")} of ${topic} that group ${group} had not read. No reset can bring a deleted record back.`,
   "all-topics-reset": ({ topics }) => `No topic was named, so the reset moves all of these: ${listed(topics)}.`,
   "offset-outside-log": ({ partitions }) =>
     `The offset is outside the log of ${listed(partitions.map(keyOf))}, so the nearest one is used.`,

@@ -123,7 +123,7 @@ function lossReasons(
       group,
       topic,
       partitions: own.map(({ partition }) => partition),
-      offsets: sumOf(own, deletedOf)
+      records: sumOf(own, deletedOf)
     })
   )
 }
