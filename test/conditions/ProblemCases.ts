@@ -111,7 +111,10 @@ export const PROBLEM_CASES: Cases<ProblemReason> = {
     const [file] = globSync(join(site.dataDir(), "topics", `${TOPIC}-*`, "*.log"))
     damage(file!, 450_000)
     await site.start(options)
-    expect(await commandLine("consume", TOPIC, "--timeout", "1", "-b", site.bootstrap)).toMatchObject({ code: 1 })
+    expect(await commandLine("consume", TOPIC, "--timeout", "1", "-b", site.bootstrap)).toMatchObject({
+      code: 1,
+      stderr: expect.stringContaining("CORRUPT_MESSAGE")
+    })
     return {
       reason: { topic: TOPIC, partition: 0, state: "only-copy" },
       remedy: () => site.run("cluster", "reset-partition", TOPIC, "--partition", "0", "--execute", "--yes")

@@ -49,7 +49,7 @@ async function startNode(values: NodeConfigValues, options: NodeOptions): Promis
   let services: Context.Context<MetricServices> | undefined
   const layerOf = (
     config: NodeConfigShape
-  ): Layer.Layer<Started | Exclude<MetricServices, NodeConfig>, unknown, LogLevels> =>
+  ): Layer.Layer<Started | Exclude<MetricServices, NodeConfig>, unknown, LogLevels | NodeConfig> =>
     config.peers === undefined
       ? layerStandaloneNode(config, platformWith(config, options))
       : layerClusterNode(config, makeLifecycle(), platformWith(config, options))

@@ -32,7 +32,7 @@ const PACKAGE_LAYERS: Readonly<Record<string, ReadonlyArray<string>>> = {
     "handlers compatibility admin registry salvage archive restore",
     "Started.ts Layers.ts SchemaRegistry.ts ClusterRestore.ts Telemetry.ts Standalone.ts Cluster.ts"
   ],
-  admin: ["api", "client", "transport", "index.ts promises.ts NodeClient.ts"],
+  admin: ["compatibility", "api", "client", "transport", "index.ts promises.ts NodeClient.ts"],
   embedded: ["broker telemetry", "index.ts effect.ts"],
   testkit: ["rules", "compatibility", "harness", "operations", "cluster", "api", "index.ts", "runners"],
   cli: [
