@@ -12,34 +12,64 @@ import { Operation, operationBits } from "@chronik-effect/core/security/Acl.ts"
 import * as Effect from "effect/Effect"
 import { type Difference, differenceOf } from "./Difference.ts"
 import { lacksAuthorizer, observe, type Target } from "./Observe.ts"
-import { type Remark, rejectionRemark, remarkOf } from "./Reasons.ts"
+import { type ApplyReason, type Remark, rejectionRemark, remarkOf } from "./Reasons.ts"
 import { type Rejection, send, type Validated } from "./Requests.ts"
 import { type Declared, type DeclaredTopic, ofKind, type Present, type Prunable, type Step } from "./State.ts"
 
-/** Checks configs by this release's definitions. Another broker may accept more. */
+/** Checks a config by this release's definitions. Another broker may accept more. */
+function configProblem(config: string, value: string): ApplyReason | undefined {
+  const definition = TOPIC_CONFIGS.get(config)
+  if (definition === undefined)
+    return { _tag: "unknown-topic-config", config, suggestion: suggestedTopicConfig(config)?.name }
+  const detail = invalidReason(definition, withinSizeLimit(config, value))
+  return detail === undefined ? undefined : { _tag: "invalid-config-value", config, value, detail }
+}
+
 export const configMistakes = ({ configs }: DeclaredTopic): ReadonlyArray<Remark> =>
   [...configs].flatMap(([key, { line, value }]) => {
-    const definition = TOPIC_CONFIGS.get(key)
-    if (definition === undefined)
-      return remarkOf(line, { _tag: "unknown-topic-config", config: key, suggestion: suggestedTopicConfig(key)?.name })
-    const detail = invalidReason(definition, withinSizeLimit(key, value))
-    return detail === undefined ? [] : remarkOf(line, { _tag: "invalid-config-value", config: key, value, detail })
+    const reason = configProblem(key, value)
+    return reason === undefined ? [] : remarkOf(line, reason)
   })
 
-/**
- * A broker reports only the first mistake of a topic, so the definitions supply the others. The protocol has no field
- * for the config that a broker rejects, so a rejection is shown at the line of a config whose name it quotes.
- */
-function mistakesOf({ step, error }: Rejection, declared: Declared): ReadonlyArray<Remark> {
-  const topic = "name" in step ? declared.topics?.get(step.name) : undefined
-  if (topic === undefined) return [rejectionRemark(step.line, error)]
-  const words = (error.reason._tag === "broker-error" && error.reason.detail?.match(/\w+(\.\w+)*/g)) || []
-  const quoted = [...topic.configs].flatMap(([key, config]) => (words.some((word) => word === key) ? config : []))
-  const known = configMistakes(topic)
-  if (quoted.some(({ line }) => known.some((one) => one.line === line))) return known
-  const { line } = (error.code === ErrorCode.INVALID_REPLICATION_FACTOR ? topic.replicationFactor : quoted[0]) ?? step
-  return [...known, rejectionRemark(line, error)]
+function withConfigs(step: Step, keeps: (key: string, value: string) => boolean): Step {
+  if (step.kind === "alterConfigs")
+    return { ...step, configs: step.configs.filter(({ key, to }) => to === null || keeps(key, to)) }
+  if (step.kind !== "createTopic") return step
+  const configs = new Map([...step.topic.configs].filter(([key, { value }]) => keeps(key, value)))
+  return { ...step, topic: { ...step.topic, configs } }
 }
+
+/**
+ * A broker reports only the first mistake of a topic, and has no field for the config that it concerns. So the
+ * definitions name the invalid configs, and the broker validates the topic again without them.
+ */
+const mistakesOf = Effect.fnUntraced(function* (
+  client: KafkaClient,
+  declared: Declared,
+  rejections: ReadonlyArray<Rejection>
+): Effect.fn.Return<ReadonlyArray<Remark>, ClientError> {
+  const topicOf = (step: Step): DeclaredTopic | undefined =>
+    "name" in step ? declared.topics?.get(step.name) : undefined
+  const rejected = (steps: ReadonlyArray<Step>) =>
+    Effect.map(send(client, declared, steps, true), (sent) => sent.rejections)
+  const knownOf = ({ step }: Rejection): ReadonlyArray<Remark> => {
+    const topic = topicOf(step)
+    return topic === undefined ? [] : configMistakes(topic)
+  }
+  const corrected = rejections
+    .filter((one) => knownOf(one).length > 0)
+    .map(({ step }) => withConfigs(step, (key, value) => configProblem(key, value) === undefined))
+  const others = [...rejections.filter((one) => knownOf(one).length === 0), ...(yield* rejected(corrected))]
+  const misconfigured = others.flatMap(({ step, error }) => (error.code === ErrorCode.INVALID_CONFIG ? step : []))
+  const hidden = yield* rejected(ofKind(misconfigured, "createTopic").map((step) => withConfigs(step, () => false)))
+  return [
+    ...rejections.flatMap(knownOf),
+    ...[...others, ...hidden].map(({ step, error }) => {
+      const isFactor = error.code === ErrorCode.INVALID_REPLICATION_FACTOR
+      return rejectionRemark((isFactor && topicOf(step)?.replicationFactor?.line) || step.line, error)
+    })
+  ]
+})
 
 /** The requests for ACLs and users cannot be validated, so this checks the permission that they need. */
 const accessMistakes = Effect.fnUntraced(function* (
@@ -79,14 +109,7 @@ export const review = Effect.fnUntraced(function* (
     else if (first !== undefined) mistakes.push(remarkOf(first.line, { _tag: "no-authorizer" }))
   }
   const { rejections, validated } = yield* send(client, declared, steps, true)
-  // An invalid config hides the other reasons to reject a topic.
-  const misconfigured = rejections.flatMap(({ step, error }) => (error.code === ErrorCode.INVALID_CONFIG ? step : []))
-  const bare = ofKind(misconfigured, "createTopic").map((step) => ({
-    ...step,
-    topic: { ...step.topic, configs: new Map() }
-  }))
-  for (const rejection of [...rejections, ...(yield* send(client, declared, bare, true)).rejections])
-    mistakes.push(...mistakesOf(rejection, declared))
+  mistakes.push(...(yield* mistakesOf(client, declared, rejections)))
   mistakes.push(...(yield* accessMistakes(client, steps)))
   return { ...difference, present, validated }
 })

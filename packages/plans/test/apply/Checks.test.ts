@@ -46,6 +46,20 @@ test("with --json, the mistakes of a file have their lines and reasons", async (
   })
 })
 
+test("a mistake that only the broker knows is reported beside an invalid config of the same topic", async () => {
+  await using broker = await startBroker({ topics: ["old"] })
+  const file = fileWith(`topics:
+  new: &both
+    configs: { segment.ms: soon, min.compaction.lag.ms: 2d, max.compaction.lag.ms: 1d }
+  old: *both`)
+  const { stderr } = await commandLine("apply", file, "-b", broker.bootstrap)
+  expect(stderr.trim().split("\n").slice(1)).toEqual(
+    [/:2: .*INVALID_CONFIG.*lag/, /:3: .*Not a number/, /:4: .*INVALID_CONFIG.*lag/].map((line) =>
+      expect.stringMatching(line)
+    )
+  )
+})
+
 test("a local retention without a tier is applied with a warning, for a new topic and an old one", async () => {
   await using broker = await startBroker({ topics: ["old"] })
   const file = fileWith("topics: { new: &t { configs: { local.retention.ms: 1d } }, old: *t }")

@@ -43,7 +43,7 @@ import type { Parsed } from "../../args/Command.ts"
 import { isGiven, isSet } from "../../args/Flags.ts"
 import { confirm, type ShownPlan, warnAbout } from "../../connect/Confirm.ts"
 import { bootstrapOf, clientOptionsOf, withClient } from "../../connect/WithClient.ts"
-import { extrasJson, extrasParagraphs } from "./ExtrasReport.ts"
+import { extrasJson, extrasParagraphs } from "../../render/extras.ts"
 
 type Run = Effect.fn.Return<void, ClientError | CliFailure>
 

@@ -5,7 +5,7 @@ import { CliFailure } from "@chronik-effect/platform/terminal/CliFailure.ts"
 import type { StartGate } from "@chronik-effect/server/config/NodeSettings.ts"
 import type { RunningNode } from "@chronik-effect/server/config/StartReport.ts"
 import * as Effect from "effect/Effect"
-import { extrasParagraphs } from "../apply/ExtrasReport.ts"
+import { extrasParagraphs } from "../../render/extras.ts"
 import type { Mode } from "./Mode.ts"
 
 /** After this time, a cluster node serves the partitions that it has, although it is not ready. */
