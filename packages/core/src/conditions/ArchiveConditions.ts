@@ -250,7 +250,8 @@ export const ARCHIVE_CONDITIONS: Rows<ArchiveReason> = {
     remedy:
       'Put the objects back, and run "chronik-effect archive sync". The warning also ends when the records are deleted.',
     sentence: (damage) => lossSentence(damage, "skip the unreadable batches"),
-    alerts: ["ChronikTieredRecordsLost"]
+    // An operator has accepted the loss.
+    alerts: []
   },
   "tiered-reads-failing": {
     severity: "problem",

@@ -108,7 +108,7 @@ interface FlusherParts {
   readonly requests: Array<FlushRequest>
   /** The callers that are waiting for all sealed segments to be flushed. */
   readonly waiters: Array<Deferred.Deferred<void>>
-  /** Why the last round has failed, until a segment is flushed or nothing is due. */
+  /** Why the last round has failed, until a segment is flushed or none is waiting. */
   readonly pause: { reason: ReasonOf<StorageReason, "flush-paused"> | undefined }
 }
 
@@ -210,7 +210,7 @@ const flushAll = Effect.fnUntraced(function* (flusher: FlusherParts) {
     policy.markFlushed(segment.sequence)
     flusher.pause.reason = undefined
   }
-  flusher.pause.reason = undefined
+  if (policy.oldestDue(true) === undefined) flusher.pause.reason = undefined
   for (const waiter of waiters.splice(0)) Deferred.doneUnsafe(waiter, Exit.void)
 })
 
