@@ -69,7 +69,7 @@ export const STORAGE_CONDITIONS: Rows<StorageReason> = {
     summary:
       "The node's clock has jumped ahead by a day or more, or the node was stopped for that long. Retention does not count that time, so it keeps records that would have expired.",
     remedy:
-      'If the clock is wrong, correct it. If it is right, stop the node, run "chronik-effect directory accept-clock --data-dir DIR --execute", and start it again. The warning ends with the next retention check.',
+      'If the clock is wrong, correct it, and restart the node if it is in a cluster. If the clock is right, stop the node, run "chronik-effect directory accept-clock --data-dir DIR --execute", and start it again. The warning ends with the next retention check.',
     sentence: clockSentence
   },
   "records-held": {
