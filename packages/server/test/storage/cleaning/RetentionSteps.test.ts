@@ -1,5 +1,6 @@
 /** Retention deletes in steps. Each of them must spare the same records as a single step would. */
 import { monotonicMsOf, PeerClocks } from "@chronik-effect/server/actor/WallClock.ts"
+import { NodeHealth, ProblemList } from "@chronik-effect/server/observe/NodeHealth.ts"
 import { SEGMENTS_PER_STEP } from "@chronik-effect/server/storage/cleaning/Retention.ts"
 import { expect, it } from "@effect/vitest"
 import { Clock, Effect, Logger } from "effect"
@@ -63,5 +64,23 @@ it.effect("no step counts the time by which the clock is ahead of the other node
     const { store } = yield* logOf(world, 1, [38, 36])
     yield* Effect.provide(world.retention.round, Logger.layer([]))
     expect(store.logStartOffset).toBe(1)
+  })
+)
+
+it.effect("the size of held records covers all segments, and the hold is logged once", () =>
+  Effect.gen(function* () {
+    const health = new ProblemList()
+    const world = yield* Effect.provideService(startNode, NodeHealth, health)
+    const { store, settings } = yield* logOf(world, 1, [...Array(SEGMENTS_PER_STEP + 3).fill(8), 6])
+    world.retention.respect(Effect.succeed(() => ({ offset: 1, group: "workers", areOffsetsKnown: true })))
+    const logged: Array<string> = []
+    const logger = Logger.layer([Logger.make(({ message }) => void logged.push(String(message)))])
+    yield* Effect.provide(Effect.repeat(world.retention.round, { times: 2 }), logger)
+    expect(store.logStartOffset).toBe(1)
+    const bytes = (SEGMENTS_PER_STEP + 2) * settings.segmentBytes
+    expect(health.warnings).toEqual([
+      { _tag: "records-held", topic: "t", group: "workers", areOffsetsKnown: true, bytes }
+    ])
+    expect(logged).toEqual([expect.stringContaining("share group workers has not finished them")])
   })
 )
