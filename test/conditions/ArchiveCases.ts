@@ -56,12 +56,10 @@ const reject = (store: MemoryStore, matches: (request: StoreRequest) => boolean)
 const isPut = ({ operation }: StoreRequest): boolean => operation === "put"
 
 /** Makes the store's uploads hang, until the returned function is called. */
-const stallUploads = (site: Site, store: MemoryStore): (() => void) => {
+const stallUploads = (store: MemoryStore): (() => void) => {
   const resumed = Latch.makeUnsafe(false)
   store.fault = (request, perform) => (isPut(request) ? Effect.andThen(resumed.await, perform) : perform)
-  const resume = (): void => void resumed.openUnsafe()
-  site.beforeStop.defer(resume)
-  return resume
+  return () => void resumed.openUnsafe()
 }
 
 /** Deletes the only copy of a tiered record. The remedy puts it back. */
@@ -98,13 +96,13 @@ export const ARCHIVE_CASES: Cases<ArchiveReason> = {
   },
   "archive-behind": async (site) => {
     const { store } = await startArchiving(site, {}, { "archive.lag.max.ms": 2_000 })
-    const remedy = stallUploads(site, store)
+    const remedy = stallUploads(store)
     await write(site)
     return { reason: { lagMaxMs: 2_000 }, remedy }
   },
   "archive-incomplete": async (site) => {
     const store = new MemoryStore()
-    const remedy = stallUploads(site, store)
+    const remedy = stallUploads(store)
     await site.start(archivingTo(store))
     return { reason: { location: store.location }, remedy }
   },
