@@ -1,19 +1,13 @@
 /** An archiver's lasting warnings. The next archiver's audit finds them again, except for the lost points. */
 import type { ArchiveWarning } from "@chronik-effect/core/archive/Status.ts"
 import type { ArchiveReason } from "@chronik-effect/core/conditions/ArchiveConditions.ts"
-import { conditionOf } from "@chronik-effect/core/conditions/Conditions.ts"
 import type { ReasonOf } from "@chronik-effect/core/model/Reason.ts"
 import { Effect, Equal } from "effect"
+import { warningOf } from "../service/Warning.ts"
 
 type Upkeep = ReasonOf<ArchiveReason, "archive-upkeep-failing">["task"]
 
-/** The label of `chronik_archive_warnings`. Several kinds may share a code. */
 type Kind = Upkeep | "tier" | "damage" | "skipped" | "points" | "rehearsal" | "timelines" | "expiring"
-
-export const warningOf = (kind: Kind | "unreadable" | "read-only", found: ArchiveReason): ArchiveWarning => {
-  const { message, reason } = conditionOf(found)
-  return { kind, message, reason }
-}
 
 export class Warnings {
   readonly #byKind = new Map<Kind, ArchiveWarning>()

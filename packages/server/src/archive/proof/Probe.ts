@@ -13,7 +13,7 @@ import { supervise, withBackoff } from "../../actor/Supervisor.ts"
 import { asIdle } from "../../observe/Fibers.ts"
 import type { ArchiverParts } from "../journal/ArchiverParts.ts"
 import type { JournalError, JournalWriter } from "../journal/JournalWriter.ts"
-import { warningOf } from "../journal/Warnings.ts"
+import { warningOf } from "../service/Warning.ts"
 import { pendingAdoption } from "../timeline/AdoptedTimeline.ts"
 import { adoptReports, settle } from "./Suspects.ts"
 

@@ -2,8 +2,8 @@
 import type { ArchiveStatus } from "@chronik-effect/core/archive/Status.ts"
 import { type ObjectStore, StoreError } from "@chronik-effect/transfer/objects/ObjectStore.ts"
 import { Effect } from "effect"
-import { warningOf } from "../journal/Warnings.ts"
 import { type ArchiveService, SyncFailed } from "./Archive.ts"
+import { warningOf } from "./Warning.ts"
 
 const WARNING = warningOf("read-only", { _tag: "archive-read-only" })
 export const READ_ONLY: string = WARNING.message

@@ -6,7 +6,7 @@ import { isShortage } from "../directory/Shortage.ts"
 
 export { isShortage }
 
-export type StorageReason =
+export type StorageErrorReason =
   /** `code` is the operating system's error code. */
   | { readonly _tag: "disk-error"; readonly operation: DiskOperation; readonly path: string; readonly code: string }
   /** Stored bytes are missing or wrong. `detail` says which. */
@@ -24,7 +24,7 @@ export type StorageReason =
   | { readonly _tag: "cannot-relocate" }
   | { readonly _tag: "folder-full" }
 
-const SENTENCES: Sentences<StorageReason> = {
+const SENTENCES: Sentences<StorageErrorReason> = {
   "disk-error": ({ operation, path, code }) => new DiskError({ operation, path, code }).message,
   damaged: ({ detail }) => `${detail}.`,
   "invalid-records": ({ offset, detail }) => `the records of the batch at offset ${offset} cannot be read: ${detail}.`,
@@ -45,7 +45,7 @@ const SENTENCES: Sentences<StorageReason> = {
 /** One partition's data cannot be read or written. Other partitions are not affected. */
 export class StorageError extends Data.TaggedError("StorageError")<{
   readonly path: string
-  readonly reason: StorageReason | string
+  readonly reason: StorageErrorReason | string
 }> {
   /** The operating system's error code. A codec thread fails for lack of memory, whatever the log holds. */
   get code(): string | undefined {

@@ -1,0 +1,10 @@
+/** The form in which the archive's status lists a condition. */
+import type { ArchiveWarning } from "@chronik-effect/core/archive/Status.ts"
+import type { ArchiveReason } from "@chronik-effect/core/conditions/ArchiveConditions.ts"
+import { conditionOf } from "@chronik-effect/core/conditions/Conditions.ts"
+
+/** `kind` is the label of `chronik_archive_warnings`, and what older clients go by. Several kinds may share a code. */
+export const warningOf = (kind: string, found: ArchiveReason): ArchiveWarning => {
+  const { message, reason } = conditionOf(found)
+  return { kind, message, reason }
+}
