@@ -285,6 +285,15 @@ groups:
           summary: Cluster {{ $labels.cluster }} has the condition certificate-rejected
           description: A port's certificate, key or trust store has changed but cannot be used. The port keeps the previous one, which a restart would lose. Replace the files with a valid certificate and its key. The node loads them without a restart.
       - alert: ChronikCondition
+        expr: max by (cluster) (chronik_conditions{code="check-failed"} * on (job, instance) group_left (cluster) chronik_node_info) > 0
+        for: 15m
+        labels:
+          severity: warning
+          code: check-failed
+        annotations:
+          summary: Cluster {{ $labels.cluster }} has the condition check-failed
+          description: One of the node's checks for conditions has failed, so the list of its conditions may be incomplete. If the message names a file, check that the node can read it. Otherwise, report the message as a bug.
+      - alert: ChronikCondition
         expr: max by (cluster) (chronik_conditions{code="clock-jumped"} * on (job, instance) group_left (cluster) chronik_node_info) > 0
         for: 15m
         labels:
@@ -292,7 +301,7 @@ groups:
           code: clock-jumped
         annotations:
           summary: Cluster {{ $labels.cluster }} has the condition clock-jumped
-          description: The node's clock has jumped ahead by a day or more, or the node was stopped for that long. Retention does not count that time, so it keeps records that would have expired. If the clock is wrong, correct it. If it is right, stop the node, run "chronik-effect directory accept-clock --data-dir DIR --execute", and start it again. The warning ends with the next retention check.
+          description: The node's clock has jumped ahead by a day or more, or the node was stopped for that long. Retention does not count that time, so it keeps records that would have expired. If the clock is wrong, correct it, and restart the node if it is in a cluster. If the clock is right, stop the node, run "chronik-effect directory accept-clock --data-dir DIR --execute", and start it again. The warning ends with the next retention check.
       - alert: ChronikCondition
         expr: max by (cluster) (chronik_conditions{code="collector-failing"} * on (job, instance) group_left (cluster) chronik_node_info) > 0
         for: 15m
