@@ -120,7 +120,7 @@ export const NODE_CONDITIONS: Rows<NodeReason> = {
     summary:
       "A client needs a group or transaction coordinator, but the cluster rejects the creation of the coordinator's topic.",
     remedy:
-      "Change the limit or the broker config that the message names. The client's next attempt creates the topic.",
+      "Correct what the message names, such as a broker config or a topic with a colliding name. The client's next attempt creates the topic.",
     sentence: ({ topic, cause }) =>
       `The topic ${topic} cannot be created, so clients find no coordinator: ${endSentence(cause)}`
   },
@@ -190,7 +190,7 @@ export const NODE_CONDITIONS: Rows<NodeReason> = {
     severity: "warning",
     summary: "The node cannot apply the file of --apply, so it is not ready.",
     remedy:
-      "Start the nodes that the file needs; the node keeps trying. If the file is wrong, correct it and restart the node.",
+      "Correct what the message names, such as a node that is down. The node keeps trying. If the file is wrong, correct it and restart the node.",
     sentence: ({ path, cause }) => `The node is not ready until it has applied ${path}, and tries again. ${cause}`
   },
   "directory-exposed": {

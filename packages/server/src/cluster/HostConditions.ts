@@ -3,7 +3,8 @@ import { conditionOf } from "@chronik-effect/core/conditions/Conditions.ts"
 import type { NodeReason } from "@chronik-effect/core/conditions/NodeConditions.ts"
 import { clientAuthOf } from "@chronik-effect/core/config/ListenerConfig.ts"
 import { directoryWithoutSync } from "@chronik-effect/platform/files/DirectorySync.ts"
-import { MEMORY, MEMORY_BYTES_MIN } from "@chronik-effect/platform/memory/MemoryBudgets.ts"
+import { MEMORY_BYTES_MIN } from "@chronik-effect/platform/memory/MemoryBudgets.ts"
+import { memoryBytes } from "@chronik-effect/platform/runtime/Host.ts"
 import { shellWord } from "@chronik-effect/platform/terminal/ShellWord.ts"
 import { Clock, Effect } from "effect"
 import { usesSasl } from "../config/Listeners.ts"
@@ -26,13 +27,17 @@ const restrictsClients = ({ broker, listeners }: NodeConfigShape): boolean =>
   Boolean(broker.text("authorizer.class.name")) ||
   listeners.some((listener) => usesSasl(listener.protocol) || clientAuthOf(broker, listener) !== "none")
 
-function* hostConditions(config: NodeConfigShape): Iterable<NodeReason> {
-  const { dataDir, durability, gate } = config
+/** Finds the conditions that only a restart ends. */
+function* hostConditions({ durability }: NodeConfigShape): Iterable<NodeReason> {
   const unsynced = directoryWithoutSync()
   if (unsynced !== undefined) yield { _tag: "sync-unsupported", by: "file-system", directory: unsynced }
   if (durability === "durable" && hasWeakSync()) yield { _tag: "sync-unsupported", by: "runtime" }
-  if (MEMORY.totalBytes < MEMORY_SHARE_MIN * MEMORY_BYTES_MIN)
-    yield { _tag: "memory-low", bytes: MEMORY.totalBytes, bytesMin: MEMORY_BYTES_MIN }
+  const bytes = memoryBytes()
+  if (bytes < MEMORY_SHARE_MIN * MEMORY_BYTES_MIN) yield { _tag: "memory-low", bytes, bytesMin: MEMORY_BYTES_MIN }
+}
+
+function* settingConditions(config: NodeConfigShape): Iterable<NodeReason> {
+  const { dataDir, durability, gate } = config
   // An older release may have created the directory with these permissions, and no release changes them.
   if (durability !== "ephemeral" && restrictsClients(config) && isOpenToAll(dataDir, "wal"))
     yield { _tag: "directory-exposed", directory: dataDir, command: `chmod o-rwx ${shellWord(dataDir)}` }
@@ -42,7 +47,8 @@ function* hostConditions(config: NodeConfigShape): Iterable<NodeReason> {
 /** Run it after the startup has bound its ports and created files. Only an attempt shows that a directory cannot be synced. */
 export const deriveHostConditions = Effect.gen(function* () {
   const config = yield* NodeConfig
-  yield* deriveAndLog(() => [...hostConditions(config)])
+  const ofHost = [...hostConditions(config)]
+  yield* deriveAndLog(() => [...ofHost, ...settingConditions(config)])
   if (config.liveStores.inUse.size === 0) return
   const { certificateConditions } = yield* Effect.promise(() => import("../network/CertificateConditions.ts"))
   const clock = yield* Clock.Clock
