@@ -1,17 +1,17 @@
 /** The cases of `core/conditions/NodeConditions.ts`. */
 import { once } from "node:events"
-import fs, { chmodSync, globSync, mkdirSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs"
+import fs, { chmodSync, cpSync, globSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs"
 import { createServer, type RequestListener } from "node:http"
 import { syncBuiltinESMExports } from "node:module"
 import type { AddressInfo } from "node:net"
 import { join } from "node:path"
 import type { NodeReason } from "@chronik-effect/core/conditions/NodeConditions.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
+import { OffsetCommitApi } from "@chronik-effect/core/protocol/messages/08_OffsetCommit.ts"
 import { FindCoordinatorApi } from "@chronik-effect/core/protocol/messages/10_FindCoordinator.ts"
 import { AcknowledgeType } from "@chronik-effect/core/share/Acknowledgements.ts"
 import { Addresses, type ClientSocket, type Connect, ConnectFailed } from "@chronik-effect/platform/net/NetClient.ts"
 import { defaultNodeConfig } from "@chronik-effect/server/config/NodeConfig.ts"
-import { type Disk, DiskError } from "@chronik-effect/server/io/disk/Disk.ts"
 import { Effect, Layer } from "effect"
 import { exportJWK, generateKeyPair, SignJWT } from "jose"
 import { expect, vi } from "vitest"
@@ -161,22 +161,24 @@ export const NODE_CASES: Cases<NodeReason> = {
     const peer = await connect((await site.start(options)).port)
     const topic = await createTopic(peer, "jobs")
     await subscribe(peer, topic)
-    // These records fill a segment of the WAL, so that the coordinator's records move to a file of their own.
+    // The coordinator's records move to a file of their own once they are large enough, and a segment of the WAL is full.
+    const partitions = [{ partitionIndex: 0, committedOffset: 0, committedMetadata: "x".repeat(4_000) }]
+    const commit = { groupId: "billing", generationIdOrMemberEpoch: -1, topics: [{ name: "jobs", partitions }] }
+    for (let i = 0; i < 20; i++) await peer.call(OffsetCommitApi, 8, commit)
     for (let i = 0; i < 500; i++) await produce(peer, topic, batchOf(["x".repeat(16_000)]))
-    await expect.poll(() => globSync(join(site.dataDir(), "topics", `${OFFSETS}-*`, "*.log"))).toHaveLength(1)
-    let isReadable = false
-    const disk = (real: Disk["Service"]): Disk["Service"] => ({
-      ...real,
-      open: (path, mode) => {
-        if (isReadable || !path.includes(OFFSETS) || !path.endsWith(".log")) return real.open(path, mode)
-        throw new DiskError({ operation: "open", path, code: "EMFILE" })
-      }
-    })
-    await site.restart({ ...options, disk })
+    const files = () => globSync(join(site.dataDir(), "topics", `${OFFSETS}-*`, "*.log"))
+    await expect.poll(files).toHaveLength(1)
+    await site.stop()
+    const intact = readFileSync(files()[0]!)
+    writeFileSync(files()[0]!, Buffer.from(intact).fill(0xff, 40_000, 40_010))
+    await site.start(options)
     return {
-      reason: { reader: "coordinator", topic: OFFSETS, partition: 0, cause: expect.stringContaining("EMFILE") },
-      remedy: () => {
-        isReadable = true
+      reason: { reader: "coordinator", topic: OFFSETS, partition: 0 },
+      remedy: async () => {
+        await site.stop()
+        writeFileSync(files()[0]!, intact)
+        await site.start(options)
+        expect(await site.run("group", "list")).toContain("billing")
       }
     }
   },
@@ -297,8 +299,8 @@ export const NODE_CASES: Cases<NodeReason> = {
       reason: { by: "file-system", directory },
       remedy: async () => {
         await site.stop()
-        mkdirSync(site.dataDir())
-        for (const name of readdirSync(directory)) renameSync(join(directory, name), join(site.dataDir(), name))
+        cpSync(directory, site.dataDir(), { recursive: true })
+        rmSync(directory, { recursive: true })
         await site.start()
       }
     }

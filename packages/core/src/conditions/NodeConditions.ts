@@ -129,7 +129,7 @@ export const NODE_CONDITIONS: Rows<NodeReason> = {
     summary:
       "A coordinator or the schema registry cannot read its partition, so its groups, transactions or schemas are unavailable.",
     remedy:
-      'Correct the error that the message names. If "chronik-effect cluster status" shows a failed replica of the partition, repair it. The node keeps trying.',
+      'Correct the error that the message names. The node keeps trying. If the partition also has the condition replica-failed, follow its remedy.',
     sentence: ({ reader, topic, partition, cause }) =>
       `The ${reader === "registry" ? "schema registry" : "coordinator"} of ${topic}-${partition} is unavailable until it can read its log. ${endSentence(cause)}`
   },

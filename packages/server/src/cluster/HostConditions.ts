@@ -9,6 +9,7 @@ import { shellWord } from "@chronik-effect/platform/terminal/ShellWord.ts"
 import { Clock, Effect } from "effect"
 import { usesSasl } from "../config/Listeners.ts"
 import { NodeConfig, type NodeConfigShape } from "../config/NodeConfig.ts"
+import { Disk } from "../io/disk/Disk.ts"
 import { isOpenToAll } from "../io/disk/FileAccess.ts"
 import { hasWeakSync } from "../io/disk/FileSyncs.ts"
 import { deriveConditions } from "../observe/NodeHealth.ts"
@@ -28,9 +29,11 @@ const restrictsClients = ({ broker, listeners }: NodeConfigShape): boolean =>
   listeners.some((listener) => usesSasl(listener.protocol) || clientAuthOf(broker, listener) !== "none")
 
 /** Finds the conditions that only a restart ends. */
-function* hostConditions({ durability }: NodeConfigShape): Iterable<NodeReason> {
+function* hostConditions({ durability }: NodeConfigShape, disk: Disk["Service"]): Iterable<NodeReason> {
+  // The process remembers this directory, and may have run an earlier node on it.
   const unsynced = directoryWithoutSync()
-  if (unsynced !== undefined) yield { _tag: "sync-unsupported", by: "file-system", directory: unsynced }
+  if (unsynced !== undefined && disk.exists(unsynced))
+    yield { _tag: "sync-unsupported", by: "file-system", directory: unsynced }
   if (durability === "durable" && hasWeakSync()) yield { _tag: "sync-unsupported", by: "runtime" }
   const bytes = memoryBytes()
   if (bytes < MEMORY_SHARE_MIN * MEMORY_BYTES_MIN) yield { _tag: "memory-low", bytes, bytesMin: MEMORY_BYTES_MIN }
@@ -47,7 +50,7 @@ function* settingConditions(config: NodeConfigShape): Iterable<NodeReason> {
 /** Run it after the startup has bound its ports and created files. Only an attempt shows that a directory cannot be synced. */
 export const deriveHostConditions = Effect.gen(function* () {
   const config = yield* NodeConfig
-  const ofHost = [...hostConditions(config)]
+  const ofHost = [...hostConditions(config, yield* Disk)]
   yield* deriveAndLog(() => [...ofHost, ...settingConditions(config)])
   if (config.liveStores.inUse.size === 0) return
   const { certificateConditions } = yield* Effect.promise(() => import("../network/CertificateConditions.ts"))

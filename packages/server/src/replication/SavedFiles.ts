@@ -78,10 +78,8 @@ const copy = Effect.fnUntraced(function* (store: PartitionStore, file: DiskFile,
   let position = 0
   for (let offset = fromOffset; offset < endOffset; ) {
     const { bytes, nextOffset } = yield* readChunk(store, offset, endOffset)
-    if (bytes.length === 0)
-      return yield* new StorageError({ path: file.path, reason: "the log changed while it was being saved" })
-    if (!mayWrite(bytes.length))
-      return yield* new StorageError({ path: file.path, reason: "the folder has reached its size limit" })
+    if (bytes.length === 0) return yield* new StorageError({ path: file.path, reason: { _tag: "log-changed" } })
+    if (!mayWrite(bytes.length)) return yield* new StorageError({ path: file.path, reason: { _tag: "folder-full" } })
     yield* diskCallback((done) => file.writeLater(bytes, 0, bytes.length, position, done))
     position += bytes.length
     offset = nextOffset
