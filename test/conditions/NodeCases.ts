@@ -1,6 +1,16 @@
 /** The cases of `core/conditions/NodeConditions.ts`. */
 import { once } from "node:events"
-import fs, { chmodSync, cpSync, globSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs"
+import fs, {
+  chmodSync,
+  cpSync,
+  existsSync,
+  globSync,
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  writeFileSync
+} from "node:fs"
 import { createServer, type RequestListener } from "node:http"
 import { syncBuiltinESMExports } from "node:module"
 import type { AddressInfo } from "node:net"
@@ -165,18 +175,19 @@ export const NODE_CASES: Cases<NodeReason> = {
     const partitions = [{ partitionIndex: 0, committedOffset: 0, committedMetadata: "x".repeat(4_000) }]
     const commit = { groupId: "billing", generationIdOrMemberEpoch: -1, topics: [{ name: "jobs", partitions }] }
     for (let i = 0; i < 20; i++) await peer.call(OffsetCommitApi, 8, commit)
+    const [firstSegment] = globSync(join(site.dataDir(), "wal", "*.wal")).sort()
     for (let i = 0; i < 500; i++) await produce(peer, topic, batchOf(["x".repeat(16_000)]))
-    const files = () => globSync(join(site.dataDir(), "topics", `${OFFSETS}-*`, "*.log"))
-    await expect.poll(files).toHaveLength(1)
+    await expect.poll(() => existsSync(firstSegment!)).toBe(false)
     await site.stop()
-    const intact = readFileSync(files()[0]!)
-    writeFileSync(files()[0]!, Buffer.from(intact).fill(0xff, 40_000, 40_010))
+    const [file] = globSync(join(site.dataDir(), "topics", `${OFFSETS}-*`, "*.log"))
+    const intact = readFileSync(file!)
+    writeFileSync(file!, Buffer.from(intact).fill(0xff, 40_000, 40_010))
     await site.start(options)
     return {
       reason: { reader: "coordinator", topic: OFFSETS, partition: 0 },
       remedy: async () => {
         await site.stop()
-        writeFileSync(files()[0]!, intact)
+        writeFileSync(file!, intact)
         await site.start(options)
         expect(await site.run("group", "list")).toContain("billing")
       }
