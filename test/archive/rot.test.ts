@@ -188,7 +188,11 @@ test("the search for a missing pack is bounded, and says so", async () => {
   site.store.requests.length = 0
   expect(await run(quickCheck(site.store, point))).toEqual({
     problems: [expect.stringContaining("orders-0 (offsets 3 to 3)")],
-    warnings: [expect.stringContaining("Only a part")]
+    warnings: [expect.stringContaining("Only a part")],
+    findings: [
+      expect.objectContaining({ level: "problem", reason: expect.objectContaining({ _tag: "records-damaged" }) }),
+      expect.objectContaining({ level: "unknown", reason: { _tag: "search-partial" } })
+    ]
   })
   expect(site.store.requests.filter(({ key }) => key.endsWith("packs/"))).toHaveLength(40)
 })

@@ -96,11 +96,3 @@ export type MemoryBudgets = ReturnType<typeof divideMemory>
 
 /** The budgets of this process. */
 export const MEMORY: MemoryBudgets = divideMemory(memoryBytes())
-
-/** Returns the warning for a process with too little memory. */
-export const memoryWarning = (totalBytes: number): string | undefined =>
-  // A container runtime may round the limit down to whole pages, or count in megabytes.
-  totalBytes >= 0.95 * MEMORY_BYTES_MIN
-    ? undefined
-    : `This node has ${Math.floor(totalBytes / MIB)} MiB of memory, but needs at least ${MEMORY_BYTES_MIN / MIB} MiB. ` +
-      "Under load, the kernel may kill it. Raise the container's memory limit."

@@ -51,7 +51,6 @@ export const connectionProblem = (code: string): string => {
     case "ENOTFOUND":
     case "EAI_AGAIN":
       return "the hostname cannot be resolved."
-
     case "CERT_HAS_EXPIRED":
       return "its certificate has expired."
     case "ERR_TLS_CERT_ALTNAME_INVALID":

@@ -1,5 +1,5 @@
 import { expect, it } from "vitest"
-import { divideMemory, memoryWarning } from "../../src/memory/MemoryBudgets.ts"
+import { divideMemory } from "../../src/memory/MemoryBudgets.ts"
 
 const MIB = 2 ** 20
 
@@ -26,9 +26,4 @@ it.each([64, 256])("leaves room for the largest batch with %d MiB", (mib) => {
 
 it("limits the partitions in fetch sessions by memory", () => {
   expect([256, 1024, 4096].map((mib) => divideMemory(mib * MIB).fetchTargets)).toEqual([65_536, 262_144, 262_144])
-})
-
-it("warns only below the minimum", () => {
-  expect(memoryWarning(128 * MIB)).toContain("has 128 MiB of memory, but needs at least 256 MiB")
-  expect([memoryWarning(256 * MIB), memoryWarning(256e6)]).toEqual([undefined, undefined])
 })

@@ -9,6 +9,9 @@ export const SKIP_FLAG = "--skip-damaged (for serve, --restore-skip-damaged)"
 export const TIMELINE_FLAG = "--timeline (for serve, --restore-timeline)"
 export const PARTIAL_RISK = "may contain part of a transaction, because some partitions could not be archived"
 
+type Topic = { topic: string }
+type Partition = Topic & { partition: number }
+
 /** `endOffset` is exclusive. */
 export type Offsets = { topic: string; partition: number; baseOffset: number; endOffset: number }
 
@@ -28,13 +31,13 @@ const SENTENCES = {
     `The archive ${reason.location} has damaged or missing objects: ${listText(reason.ranges.map(({ key }) => key))}. This affects ` +
     `${listText(reason.ranges.map((one) => rangeText(one.topic, one.partition, one.baseOffset, one.endOffset)))}. ` +
     `Put them back, run "archive sync" if the cluster still runs, or restore the rest with ${SKIP_FLAG}.`,
-  "archive-unreadable": ({ detail }: { detail: string }) => detail,
+  "point-unreadable": ({ detail }: { detail: string }) => detail,
   "entries-skipped": ({ entries }: { entries: ReadonlyArray<{ first: number; last: number }> }) =>
     `Skipped the unreadable journal ${entries.map(entriesText).join(", ")}. A partition that got no later records may end early, so a transaction ` +
     "may be incomplete. The last change to the topics, configs, users or ACLs may be missing, so check them.",
   "point-partial": ({ time }: { time: string }) => `The point of ${time} ${PARTIAL_RISK}.`,
   /** `since` is null if nothing of the partition is known to be archived. */
-  "partition-behind": ({ topic, partition, since }: { topic: string; partition: number; since: string | null }) =>
+  "partition-behind": ({ topic, partition, since }: Partition & { since: string | null }) =>
     `Partition ${partition} of ${topic} could not be archived, so this point may lack ${since === null ? "some or all of its records" : `the records after ${since}`}.`,
   "later-timeline-empty": ({ timeline, advice }: { timeline: string; advice: string | undefined }) =>
     `The later timeline ${timeline} had no point yet, so nothing that its cluster wrote is included.${advice ? ` ${advice}` : ""}`,
@@ -54,19 +57,13 @@ const SENTENCES = {
     parent: string | undefined
     detail: string
   }) => `Timeline ${timeline} is used instead of ${parent}, which it continues. ${detail}`,
-  "topic-unnamed": ({ topic }: { topic: string }) =>
-    `A topic has lost its name and its configs, and is now called ${topic}.`,
+  "topic-unnamed": ({ topic }: Topic) => `A topic has lost its name and its configs, and is now called ${topic}.`,
   "transaction-outcome-lost": ({
     topic,
     partition,
     firstOffset,
     lastOffset
-  }: {
-    topic: string
-    partition: number
-    firstOffset: number
-    lastOffset: number
-  }) =>
+  }: Partition & { firstOffset: number; lastOffset: number }) =>
     `The outcome of a transaction is lost, so its records among the offsets ${firstOffset} to ${lastOffset} of ${topic}-${partition} are left out.`,
   "search-partial": () =>
     'Only a part of this large archive was searched for missing packs. "archive verify" checks all of it.',

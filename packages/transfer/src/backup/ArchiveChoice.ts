@@ -65,7 +65,7 @@ export const chooseTopics = Effect.fnUntraced(function* (
       return yield* Effect.fail(new TransferError(`${lacks(saved)} ${advice}`))
     }
     if (last !== undefined) {
-      const doubt: CopyReason = { _tag: "topic-recreated", topic: saved, earlierTime: timeOf({ name: last }) }
+      const doubt: CopyReason = { _tag: "archived-topic-recreated", topic: saved, earlierTime: timeOf({ name: last }) }
       if (request.atMs === undefined)
         return yield* Effect.fail(new TransferError(`${copyText(doubt)} For the new topic, use --at ${timeOf(point)}.`))
       warnOf(progress, doubt)

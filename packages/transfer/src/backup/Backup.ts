@@ -281,6 +281,6 @@ const skipDeleted = Effect.fnUntraced(function* (
   const next = Math.min(endOffset, yield* Admin.listOffset(client, topic, partition, Admin.EARLIEST))
   if (next <= offset) return yield* error
   if (waitingFrom !== undefined) return next <= waitingFrom ? next : yield* jobsMissed(topic)
-  warnOf(progress, { _tag: "records-deleted", topic, partition, firstOffset: offset, lastOffset: next - 1 })
+  warnOf(progress, { _tag: "deleted-before-backup", topic, partition, firstOffset: offset, lastOffset: next - 1 })
   return next
 })

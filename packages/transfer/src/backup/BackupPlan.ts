@@ -1,5 +1,6 @@
 /** Plans the contents of a new backup: topics, their configs and offset ranges, and group offsets. */
 
+import { visibleCoordinatorFindings } from "@chronik-effect/client/admin/Coordinators.ts"
 import { listGroups } from "@chronik-effect/client/admin/GroupAdmin.ts"
 import { resolveGroup, storedOffsets } from "@chronik-effect/client/admin/GroupPositions.ts"
 import * as Admin from "@chronik-effect/client/admin/TopicAdmin.ts"
@@ -131,6 +132,7 @@ const planGroups = Effect.fnUntraced(function* (
   progress: Progress
 ): Effect.fn.Return<Pick<Manifest, "offsets" | "shareGroups">, ClientError> {
   const groups = new Map((yield* listGroups(client)).map(({ groupId, groupType }) => [groupId, groupType === "share"]))
+  for (const { message, reason } of yield* visibleCoordinatorFindings(client, "groups")) progress.warn(message, reason)
   for (const [group, isShare] of groups) {
     if (!isShare || (yield* resolveGroup(client, group, false)).isShare) continue
     warnOf(progress, { _tag: "share-group-missing", group })
@@ -202,7 +204,7 @@ const planPartition = Effect.fnUntraced(function* (
   })
   if (endOffset < highWatermark) {
     if (isOfQueue) yield* requireOneWriter(client, topic, partition, endOffset, highWatermark)
-    warnOf(progress, { _tag: "open-transaction", topic, partition, endOffset, highWatermark })
+    warnOf(progress, { _tag: "backup-before-transaction", topic, partition, endOffset, highWatermark })
   }
   return { startOffset, endOffset }
 })

@@ -24,7 +24,6 @@ export const keepWaitingJobs = Effect.fnUntraced(function* (
   for (const topic of names) {
     const name = keepTopicOf(topic)
     if (names.has(name) || own.includes(name) || !own.some((one) => mayHoldJobsOf(one, topic))) continue
-
     yield* Effect.match(createTopic(client, { name, partitions: 1 }), {
       onSuccess: () => warnOf({ warn }, { _tag: "keep-topic-created", topic, keepTopic: name }),
       onFailure: ({ code, message }) => {

@@ -127,7 +127,7 @@ export const planConfigs = Effect.fnUntraced(function* <Topic extends TopicShape
     })
   }
   if (existing === undefined && options.replicationFactor === undefined && hasFewReplicas(replicationFactor, brokers))
-    warnOf(progress, { _tag: "few-replicas", topic: name, replicationFactor, nodes: brokers })
+    warnOf(progress, { _tag: "few-replicas", topics: [name], replicas: replicationFactor, nodes: brokers })
   const kept = (all: Configs) => Object.fromEntries(Object.entries(all).filter(([key]) => !options.unset.includes(key)))
   // An older release saves the mark of a mirrored topic.
   const { [IMPORT_SOURCE]: _, ...configs } = kept(saved.configs)
@@ -165,7 +165,7 @@ export const planConfigs = Effect.fnUntraced(function* <Topic extends TopicShape
       detail: obstacle === undefined ? space : `${space} ${obstacle}`
     })
   const final = Object.entries(plan.configs).map(([name, value]) => ({ name, value }))
-  yield* checkSizes(client, final, (detail) => warnOf(progress, { _tag: "size-lowered", topic: name, detail }))
+  yield* checkSizes(client, final, (detail) => warnOf(progress, { _tag: "restored-size-lowered", topic: name, detail }))
   return plan
 })
 

@@ -4,8 +4,9 @@ import { sentenceOf } from "@chronik-effect/core/model/Reason.ts"
 import type { ReasonsOf, Warn } from "../errors/Findings.ts"
 
 type Topic = { topic: string }
+type Partition = Topic & { partition: number }
 
-export type LostOffsets = Readonly<Topic & { partition: number; firstOffset: number; lastOffset: number }>
+export type LostOffsets = Readonly<Partition & { firstOffset: number; lastOffset: number }>
 
 export const lostText = ({ topic, partition, firstOffset, lastOffset }: LostOffsets): string =>
   `offsets ${firstOffset} to ${lastOffset} of ${topic}-${partition}`
@@ -16,12 +17,12 @@ export const partialTopicText = ({ topic, time }: Topic & { time: string }): str
 const SENTENCES = {
   "restore-unfinished": ({ topic }: Topic) => `Topic ${topic} cannot be backed up, because its restore is unfinished.`,
   "topic-partial": (reason: Topic & { time: string }) => `${partialTopicText(reason)} It is left out.`,
-  "topic-recreated": ({ topic, earlierTime }: Topic & { earlierTime: string }) =>
+  "archived-topic-recreated": ({ topic, earlierTime }: Topic & { earlierTime: string }) =>
     `Topic ${topic} was deleted and created again. For the topic that was deleted, use --at ${earlierTime}.`,
-  "few-replicas": ({ topic, replicationFactor, nodes }: Topic & { replicationFactor: number; nodes: number }) =>
-    fewReplicasWarning([topic], replicationFactor, nodes),
+  "few-replicas": ({ topics, replicas, nodes }: { topics: ReadonlyArray<string>; replicas: number; nodes: number }) =>
+    fewReplicasWarning(topics, replicas, nodes),
   "needs-disk-space": ({ detail }: Topic & { bytes: number; detail: string }) => detail,
-  "size-lowered": ({ topic, detail }: Topic & { detail: string }) => `Topic ${topic}: ${detail}`,
+  "restored-size-lowered": ({ topic, detail }: Topic & { detail: string }) => `Topic ${topic}: ${detail}`,
   "records-skipped": ({ lost, detail }: { lost: ReadonlyArray<LostOffsets>; detail: string }) =>
     `${detail} Skipped ${lost.map(lostText).join(", ")}.`,
   "transactions-incomplete": ({ topic, isCompacted }: Topic & { isCompacted: boolean }) =>
@@ -29,34 +30,25 @@ const SENTENCES = {
     (isCompacted ? " The topic is compacted, so a key may have an older value, even if it was deleted." : ""),
   "backup-resumed": ({ startedAt }: { startedAt: string }) =>
     `Resuming the backup that started at ${startedAt}. It does not include newer records.`,
-  "records-deleted": ({
+  "deleted-before-backup": ({
     topic,
     partition,
     firstOffset,
     lastOffset
-  }: {
-    topic: string
-    partition: number
-    firstOffset: number
-    lastOffset: number
-  }) => `The cluster deleted offsets ${firstOffset} to ${lastOffset} of ${topic}-${partition} before they were copied.`,
-  "topic-mirrored": ({ topic }: { topic: string }) =>
+  }: Partition & { firstOffset: number; lastOffset: number }) =>
+    `The cluster deleted offsets ${firstOffset} to ${lastOffset} of ${topic}-${partition} before they were copied.`,
+  "topic-mirrored": ({ topic }: Topic) =>
     `Topic ${topic} is mirrored. The backup has only the records that were copied so far.`,
   "queue-topics-not-backed-up": ({ topics }: { topics: ReadonlyArray<string> }) =>
     `The backup lacks the job queue's delayed jobs and retries, or its dead letters. To include them, add --topic ${topics.join(" --topic ")}.`,
   "share-group-missing": ({ group }: { group: string }) =>
     `The backup lacks share group ${group}: it was just deleted, or share groups are disabled.`,
-  "open-transaction": ({
+  "backup-before-transaction": ({
     topic,
     partition,
     endOffset,
     highWatermark
-  }: {
-    topic: string
-    partition: number
-    endOffset: number
-    highWatermark: number
-  }) =>
+  }: Partition & { endOffset: number; highWatermark: number }) =>
     `${topic}-${partition} has an open transaction. The backup ends before it, at offset ${endOffset} of ${highWatermark}.`,
   "group-configs-denied": ({ group }: { group: string }) =>
     `The backup lacks the configs of share group ${group}. Allow this user DescribeConfigs on it.`,
@@ -73,41 +65,38 @@ const SENTENCES = {
   }) => `Group ${group} keeps ${config}=${value}. The backup has ${saved}.`,
   "group-offsets-kept": ({ group }: { group: string }) =>
     `Group ${group} has committed other offsets since the restore, and keeps them.`,
-  "redrive-marks-lost": ({ topic }: { topic: string }) =>
+  "redrive-marks-lost": ({ topic }: Topic) =>
     `The offsets of ${topic} had gaps, so its redriven and discarded jobs may be listed as dead again.`,
   "replication-factor-changed": ({
     topic,
     replicationFactor,
     saved
-  }: {
-    topic: string
-    replicationFactor: number
-    saved: number
-  }) => `Topic ${topic} gets replication factor ${replicationFactor} instead of ${saved}.`,
-  "min-insync-replicas-lowered": ({ topic, replicationFactor }: { topic: string; replicationFactor: number }) =>
+  }: Topic & { replicationFactor: number; saved: number }) =>
+    `Topic ${topic} gets replication factor ${replicationFactor} instead of ${saved}.`,
+  "min-insync-replicas-lowered": ({ topic, replicationFactor }: Topic & { replicationFactor: number }) =>
     `Topic ${topic} gets min.insync.replicas=${replicationFactor} to match its replication factor.`,
-  "source-default-set": ({ topic, config, value }: { topic: string; config: string; value: string }) =>
+  "source-default-set": ({ topic, config, value }: Topic & { config: string; value: string }) =>
     `Topic ${topic} gets ${config}=${value}, which was the default in the source cluster.`,
-  "local-retention-fitted": ({ topic, config, value }: { topic: string; config: string; value: string }) =>
+  "local-retention-fitted": ({ topic, config, value }: Topic & { config: string; value: string }) =>
     `Topic ${topic} gets ${config}=${value}, to match its total retention.`,
-  "keep-topic-created": ({ topic, keepTopic }: { topic: string; keepTopic: string }) =>
+  "keep-topic-created": ({ topic, keepTopic }: Topic & { keepTopic: string }) =>
     `Created the empty topic ${keepTopic}, which keeps the delayed jobs and retries of ${topic}. Delete it after they have run.`,
-  "keep-topic-missing": ({ topic, keepTopic, detail }: { topic: string; keepTopic: string; detail: string }) =>
+  "keep-topic-missing": ({ topic, keepTopic, detail }: Topic & { keepTopic: string; detail: string }) =>
     `The job queue may DROP the delayed jobs and retries of ${topic}. To keep them, create the topic ${keepTopic} now. ${detail}`,
   "restore-resumed": ({ topic, time }: { topic: string | undefined; time: string }) =>
     `Resuming the restore of ${topic} as of ${time}. To start over, delete the topic.`,
-  "topic-was-mirrored": ({ topic, time }: { topic: string; time: string }) =>
+  "topic-was-mirrored": ({ topic, time }: Topic & { time: string }) =>
     `Topic ${topic} was mirrored as of ${time}, and may lack records of its source. It is restored as a writable topic.`,
-  "topic-empty": ({ topic, time }: { topic: string; time: string }) =>
+  "topic-empty": ({ topic, time }: Topic & { time: string }) =>
     `Topic ${topic} has no records as of ${time}. For deleted records, use an earlier --at.`,
-  "config-removed": ({ topic, config }: { topic: string; config: string }) =>
+  "config-removed": ({ topic, config }: Topic & { config: string }) =>
     `Topic ${topic} loses its ${config}, which the archived topic lacks.`,
   "queue-topics-not-restored": ({ topics }: { topics: ReadonlyArray<string> }) =>
     `The job queue's delayed jobs and retries, or its dead letters, are left out. To restore them, use --topic ${topics.join(" --topic ")}.`,
-  "restore-unpaced": ({ topic }: { topic: string }) =>
+  "restore-unpaced": ({ topic }: Topic) =>
     `Topic ${topic} may fill the disks. To wait for the archive, the restore needs Alter on the cluster.`,
   "restore-waiting": ({ detail }: { detail: string | null }) => `The restore has to wait: ${detail}`,
-  "records-recovered": ({ topic, partition, detail }: { topic: string; partition: number; detail: string }) =>
+  "records-recovered": ({ topic, partition, detail }: Partition & { detail: string }) =>
     `${detail} Its records of ${topic}-${partition} were recovered.`,
   "group-commits-lost": () =>
     "A group whose last commit is lost resumes at an earlier commit, or else where auto.offset.reset says. Check the groups before you start their consumers.",

@@ -63,7 +63,7 @@ const describePoint = ({ timeline, name, catalog, warnings }: ChosenPoint) => {
 }
 
 const unreadable = ({ message }: { readonly message: string }) => {
-  const finding: ArchiveFinding = { level: "problem", reason: { _tag: "archive-unreadable", detail: message }, message }
+  const finding: ArchiveFinding = { level: "problem", reason: { _tag: "point-unreadable", detail: message }, message }
   return { problems: [message], warnings: [], findings: [finding] }
 }
 

@@ -1,13 +1,17 @@
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { AlterConfigsApi } from "@chronik-effect/core/protocol/messages/33_AlterConfigs.ts"
 import { describe, expect, it } from "@effect/vitest"
-import { Effect, Fiber } from "effect"
+import { Effect, Fiber, Logger } from "effect"
 import { TestClock } from "effect/testing"
 import { make } from "../../../src/handlers/configs/33_AlterConfigs.ts"
 import { creation, registration } from "../../metadata/MetadataHarness.ts"
 import { ask, onCluster, versionsOf } from "../ClusterHarness.ts"
 
 const BASE = [registration(1), { ...creation("t", 1), configs: [["retention.ms", "7"]] as const }, creation("u", 2)]
+const TIER = [
+  ["remote.storage.enable", "true"],
+  ["retention.ms", "-1"]
+] as const
 type Value = readonly [name: string, value: string | null]
 const of = (resourceType: number, resourceName: string, ...values: ReadonlyArray<Value>) => ({
   resourceType,
@@ -32,6 +36,22 @@ describe("AlterConfigs", () => {
         }
         yield* ask(handler, 2, { resources: [of(2, "t")] })
         expect(store.image().topic("t")!.configs.size).toBe(0)
+      })
+    )
+  )
+
+  it.effect.each<[string, ReadonlyArray<Value>, number]>([
+    ["turns off a tier", [["retention.ms", "-1"]], 1],
+    ["omits a tier's retention", [["remote.storage.enable", "true"]], 1],
+    ["has an invalid value", [...TIER, ["segment.ms", "x"]], 0]
+  ])("logs a rejected request only if it would delete records: %s", ([_, values, count]) =>
+    onCluster({ commands: [registration(1), { ...creation("t", 1), configs: TIER }] }, () =>
+      Effect.gen(function* () {
+        const lines: Array<string> = []
+        const logger = Logger.layer([Logger.make(({ message }) => void lines.push(String(message)))])
+        const { responses } = yield* Effect.provide(ask(yield* make, 2, { resources: [of(2, "t", ...values)] }), logger)
+        expect(responses).toMatchObject([{ errorCode: ErrorCode.INVALID_CONFIG }])
+        expect(lines).toEqual(Array(count).fill(expect.stringContaining("would delete records of topic t")))
       })
     )
   )

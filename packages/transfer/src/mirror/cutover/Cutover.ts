@@ -251,7 +251,6 @@ const checkEarlier = Effect.fnUntraced(function* (
       [...Array(partitions).keys()].some((at) => bounds(name, at) instanceof ClientError)
     )
     .map(({ name }) => name)
-
   // Whether the operator has produced late records again is unknown too.
   return { problems: [], unknowns: [...late, ...named("late-writes-unknown", unread), ...unknowns] }
 })

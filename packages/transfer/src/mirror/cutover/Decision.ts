@@ -58,10 +58,11 @@ function topicProblems(topic: ObservedTopic, { first, last, copies }: Observatio
   if (partitions.some(({ index, end }) => end !== first.bounds(name, index).end))
     return [{ _tag: "topic-written", topic: name }]
   const open = partitions.find(({ stable, end }) => stable < end)
-  if (open !== undefined) return [{ _tag: "open-transaction", topic: name, partition: open.index, offset: open.stable }]
+  if (open !== undefined)
+    return [{ _tag: "source-transaction-open", topic: name, partition: open.index, offset: open.stable }]
   return partitions
     .filter(({ index, end }) => copies !== undefined && copies(name, index).end !== end)
-    .map(({ index }) => ({ _tag: "records-deleted", topic: name, partition: index }))
+    .map(({ index }) => ({ _tag: "source-records-deleted", topic: name, partition: index }))
 }
 
 /** Finds consumers that commit without being members. */
@@ -93,7 +94,6 @@ export function pausingProducers(
   fences?: Fences
 ): ReadonlyArray<MirrorReason> {
   const names = pauses.filter(({ untilMs }) => atMs < untilMs).map(({ name }) => name)
-
   const open = names.filter((name) => !fences?.topics.has(name))
   const fenced = names.filter((name) => fences?.topics.has(name) && fences.mayHaveSuperUsers)
   return [...named("producers-may-pause", open), ...named("super-users-may-pause", fenced)]

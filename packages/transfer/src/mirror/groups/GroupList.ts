@@ -132,7 +132,7 @@ export const listChecked = Effect.fnUntraced(function* (source: KafkaClient): Ef
   const doubts: Array<MirrorReason> = []
   if (isHidden && (isDenied || !exists)) doubts.push({ _tag: "coordinators-unchecked" })
   if (hidesMembers) doubts.push({ _tag: "groups-not-described" })
-  if (results.some(([, groups]) => groups === undefined)) doubts.push({ _tag: "groups-not-listed" })
+  if (results.some(([, groups]) => groups === undefined)) doubts.push({ _tag: "source-lists-no-groups" })
   else doubts.push(...(yield* source.atAny(hiddenGroups)))
   if (Number((yield* source.any).versionOf(OffsetFetchApi)) < STABLE_FROM)
     doubts.push({ _tag: "pending-offsets-unknown" })

@@ -55,7 +55,7 @@ export const strandedGroups = Effect.fnUntraced(function* (
     const names = [...new Set(offsets.map(({ topic }) => topic))]
     const copies = names.length === 0 ? [] : (yield* target.atAny(() => target.metadata(names))).topics
     if (here.size === 0 && copies.every(({ partitions }) => partitions.length === 0))
-      return { _tag: "group-without-offsets", group: id }
+      return { _tag: "named-group-without-offsets", group: id }
     const late = offsets.filter((one) => movedId(state, one.topic) !== undefined && !here.has(placeOf(one)))
     if (late.length === 0) return undefined
     return {

@@ -17,7 +17,7 @@ interface Trouble {
   readonly reason: MirrorReason
 }
 
-const failed = (error: ClientError): MirrorReason => ({ _tag: "request-failed", ...failureOf(error) })
+const failed = (error: ClientError): MirrorReason => ({ _tag: "mirror-request-failed", ...failureOf(error) })
 
 export class Troubles {
   /** What the last round has found. Undefined until the first one has ended. */

@@ -64,7 +64,6 @@ export const readEntries = Effect.fnUntraced(function* <A extends Entry>(
   // In this order, `mirror` does not undo what a concurrent cutover has just copied or removed.
   const target = yield* orRefusal(list(mirror.target))
   const source = yield* orRefusal(list(mirror.source))
-
   if (!("code" in target) && target.length > 0) yield* mirror.state.refresh
   if ("code" in source) {
     const isOpen = source.code === ErrorCode.SECURITY_DISABLED

@@ -62,7 +62,7 @@ const byHand = ({ kind }: Settings): string =>
   `If it has any, set them in the target with "${kind === "ACLs" ? "acl add" : "quota set"}". Then pass --skip ${kind.toLowerCase()}.`
 
 const SENTENCES = {
-  "request-failed": ({ detail }: Failure) => detail,
+  "mirror-request-failed": ({ detail }: Failure) => detail,
   "broker-silent": ({ node, detail }: Failure & { node: number }) =>
     `${endSentence(detail)} The partitions and groups of the source's broker ${node} wait for it, while the ` +
     "others follow. Restore the connection, or stop that broker so that its replicas take over. If it is only slow, raise --timeout.",
@@ -71,8 +71,8 @@ const SENTENCES = {
   "permissions-missing": (reason: { side: Side; topics: ReadonlyArray<string>; operations: ReadonlyArray<string> }) =>
     aboutTopics(reason.topics, `The ${reason.side}'s user needs ${reason.operations.join(", ")}.`),
   "topic-change-rejected": ({ detail }: Topic & Failure) => detail,
-  "topic-deleted": (reason: Topic) => notMirrored(reason, `The source has deleted it. ${DELETE_COPY}`),
-  "topic-recreated": (reason: Topic) =>
+  "source-topic-deleted": (reason: Topic) => notMirrored(reason, `The source has deleted it. ${DELETE_COPY}`),
+  "source-topic-recreated": (reason: Topic) =>
     notMirrored(reason, `The source has deleted it and created it again. ${DELETE_COPY}`),
   "copy-has-more-partitions": (reason: Topic & { sourcePartitions: number; targetPartitions: number }) =>
     notMirrored(
@@ -166,10 +166,9 @@ const SENTENCES = {
   ),
   /** The mirror's state keeps only the sentences of an earlier cutover's unknowns. */
   "earlier-unknown": ({ detail }: { detail: string }) => detail,
-  "topic-metadata-disputed": ({ topic }: { topic: string }) =>
+  "topic-metadata-disputed": ({ topic }: Topic) =>
     `Topic ${topic} cannot be mirrored until the source's brokers agree on its metadata.`,
-  "topic-change-pending": ({ topic }: { topic: string }) =>
-    `The target has not yet applied the changes to topic ${topic}.`,
+  "topic-change-pending": ({ topic }: Topic) => `The target has not yet applied the changes to topic ${topic}.`,
   "no-topic-ids": () =>
     "The source has no topic ids, so it is unknown whether a topic was deleted and created again, unless its records " +
     "contradict the copy. Do not recreate a topic during the move.",
@@ -177,7 +176,7 @@ const SENTENCES = {
     "The retention of these topics is unknown, because the source does not report all their configs",
     `Their records do not expire in the target unless you set cleanup.policy and retention.ms there, with "topic alter".`
   ),
-  "queue-topic-shared": ({ topic, owners }: { topic: string; owners: ReadonlyArray<string> }) =>
+  "queue-topic-shared": ({ topic, owners }: Topic & { owners: ReadonlyArray<string> }) =>
     `The job topics ${owners.join(", ")} share topic ${topic}, which only one cluster can write. Cut them over ` +
     `together. To split them anyway, name ${topic} with --topic or --skip-topic.`,
   "dead-letter-topic-unknown": listing(
@@ -206,7 +205,7 @@ const SENTENCES = {
   "groups-maybe-hidden": () =>
     "It is unknown whether the source lists all its groups, because it does not report its user's permissions. Check " +
     "that this user has Describe on the cluster, or name each group with --group.",
-  "groups-not-listed": () =>
+  "source-lists-no-groups": () =>
     "The source does not list its groups, so they are unknown. Name each group that must move with --group.",
   "groups-not-described": () =>
     "The source does not describe its groups, so their members are unknown. Check that all consumers have stopped before the cutover.",
@@ -215,7 +214,7 @@ const SENTENCES = {
     "applications gracefully before the cutover.",
   "group-members-unknown": ({ group }: { group: string }) =>
     `It is unknown whether group ${group} still has members, because the source does not describe it.`,
-  "group-offset-pending": ({ group, topic, partition }: { group: string; topic: string; partition: number }) =>
+  "group-offset-pending": ({ group, topic, partition }: Partition & { group: string }) =>
     `Group ${group} has an offset of ${topic}-${partition} in an open transaction on the source. Stop the ` +
     "application, and wait until the transaction ends or times out.",
   "group-consuming": ({
@@ -233,13 +232,13 @@ const SENTENCES = {
     `${members.length > 0 ? ` (${memberList(members)})` : ""}. Stop its consumers. Static members and Kafka Streams ` +
     "instances stay in the group until their session times out." +
     (mayLinger ? " Once they have shut down, --remove-stopped-members shortens that wait." : ""),
-  "group-ahead": ({ group, topic, hasOnlyCopies }: { group: string; topic: string; hasOnlyCopies: boolean }) =>
+  "group-ahead": ({ group, topic, hasOnlyCopies }: Topic & { group: string; hasOnlyCopies: boolean }) =>
     `Group ${group} has been used here, and is ahead of the source in topic ${topic}. If its consumers have moved, ` +
     `keep the offsets here with --skip-group ${quoted(group)}. After a trial run, take the source's: ` +
     (hasOnlyCopies
       ? "delete the group here."
       : "delete only that topic's offsets here, with kafka-consumer-groups.sh --delete-offsets."),
-  "group-without-offsets": ({ group }: { group: string }) =>
+  "named-group-without-offsets": ({ group }: { group: string }) =>
     `Group ${group} has no offsets of a mirrored topic in the source, and --group takes an exact name. ` +
     `If it is misspelled, pass --skip-group ${quoted(group)}, and --group with the right name.`,
   "removed-members-unknown": listing(
@@ -268,18 +267,16 @@ const SENTENCES = {
     "It is unknown whether these partitions have more records than their leaders report",
     "Repeat the cutover in a minute, which reports any such records."
   ),
-  "topic-written": ({ topic }: { topic: string }) =>
-    `Topic ${topic} still gets records in the source. Stop its producers.`,
-  "open-transaction": ({ topic, partition, offset }: { topic: string; partition: number; offset: number }) =>
+  "topic-written": ({ topic }: Topic) => `Topic ${topic} still gets records in the source. Stop its producers.`,
+  "source-transaction-open": ({ topic, partition, offset }: Partition & { offset: number }) =>
     `Partition ${topic}-${partition} has an open transaction in the source, at offset ${offset}, or is being ` +
     "written. Stop its producer. The transaction of a killed producer ends after its transaction.timeout.ms.",
-  "records-deleted": ({ topic, partition }: { topic: string; partition: number }) =>
+  "source-records-deleted": ({ topic, partition }: Partition) =>
     `The source deleted records of ${topic}-${partition} during the cutover. Run it again.`,
   "group-offsets-changed": ({ group }: { group: string }) =>
     `The offsets of group ${group} changed on the source during the cutover. Stop its consumers.`,
-  "topic-released": ({ topic }: { topic: string }) => `Another cutover has released topic ${topic}. Run one at a time.`,
-  "topic-changed": ({ topic }: { topic: string }) =>
-    `Topic ${topic} was created or enlarged during the cutover. Run it again.`,
+  "topic-released": ({ topic }: Topic) => `Another cutover has released topic ${topic}. Run one at a time.`,
+  "topic-changed": ({ topic }: Topic) => `Topic ${topic} was created or enlarged during the cutover. Run it again.`,
   "nothing-mirrored": () => "None of the selected topics is mirrored."
 }
 

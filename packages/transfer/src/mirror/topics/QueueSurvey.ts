@@ -92,7 +92,6 @@ export class QueueSurvey {
       name !== null && errorCode === ErrorCode.TOPIC_AUTHORIZATION_FAILED ? [name] : []
     )
     const exists = (name: string): boolean => name.startsWith(WAIT_PREFIX) && this.#groups.has(name)
-
     return {
       problems: named("queue-topics-hidden", denied.filter(exists)),
       unknowns: named(

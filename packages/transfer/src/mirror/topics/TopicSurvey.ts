@@ -107,7 +107,7 @@ export const surveyTopics = Effect.fnUntraced(function* (
     if ((original === undefined && !isCopy) || !mirror.wantsTopic(name, isCopy || isMoved)) continue
     const reject = (reason: MirrorReason): void => void survey.problems.push(reason)
     const error = original?.errorCode || copy?.errorCode
-    if (original === undefined) mismatches.set(name, { _tag: "topic-deleted", topic: name })
+    if (original === undefined) mismatches.set(name, { _tag: "source-topic-deleted", topic: name })
     else if (original.isInternal || isInternalTopic(name) || name === STATE_TOPIC || VENDOR_TOPIC.test(name))
       survey.leftOut.push(name)
     else if (
@@ -129,7 +129,7 @@ export const surveyTopics = Effect.fnUntraced(function* (
     } else if (!isCopy && mark !== "")
       reject({ _tag: "target-topic-importing", topic: name, importSource: mark, isMirrored: phase !== undefined })
     else if (isCopy && mark !== preparing(clusterId) && mark !== mirrorSource(phase, clusterId, original.topicId))
-      mismatches.set(name, { _tag: "topic-recreated", topic: name })
+      mismatches.set(name, { _tag: "source-topic-recreated", topic: name })
     else if (copy !== undefined && copy.partitions.length > original.partitions.length)
       mismatches.set(name, {
         _tag: "copy-has-more-partitions",
