@@ -9,6 +9,7 @@ import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.
 import { Defect, InvalidInput, NotFound, Unavailable } from "@chronik-effect/core/admin/AdminErrors.ts"
 import { filtering, sorting } from "@chronik-effect/core/base/Work.ts"
 import { ErrorCode, errorName } from "@chronik-effect/core/model/ErrorCode.ts"
+import { plainReason } from "@chronik-effect/core/model/Reason.ts"
 import type { Requester } from "@chronik-effect/core/security/Authorizer.ts"
 import { inSlices } from "@chronik-effect/platform/runtime/Slices.ts"
 import { Effect, type Scope } from "effect"
@@ -76,8 +77,11 @@ export const makeInternalClient = Effect.fnUntraced(function* (user?: Requester,
 /** An error with such a code reaches the user as `Forbidden`. */
 export const isDenial = (code: string | undefined): code is string => code?.endsWith("_AUTHORIZATION_FAILED") === true
 
-const fieldsOf = ({ code, message, reason }: ClientError) =>
-  code === ErrorCode.NONE ? { message, reason } : { message, reason, code: errorName(code) }
+const fieldsOf = ({ code, message, reason }: ClientError) => ({
+  message,
+  reason: plainReason(reason),
+  ...(code !== ErrorCode.NONE && { code: errorName(code) })
+})
 
 export const adminErrorOf = (error: ClientError): InvalidInput | NotFound | Unavailable => {
   if (error.kind === "stale") return new InvalidInput({ ...fieldsOf(error), code: "STALE_PLAN" })
