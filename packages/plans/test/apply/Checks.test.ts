@@ -86,7 +86,7 @@ test("topics with too few replicas are created without a confirmation, and each 
   const { changes, findings, warnings } = JSON.parse(stdout)
   expect([code, changes.length, warnings.length]).toEqual([0, 13, 12])
   expect(findings).toMatchObject(
-    Array.from({ length: 12 }, (_, i) => ({ reason: { _tag: "few-replicas", topic: `topic-${i}`, replicas: 2 } }))
+    Array.from({ length: 12 }, (_, i) => ({ reason: { _tag: "few-replicas", topics: [`topic-${i}`], replicas: 2 } }))
   )
   expect(stderr.match(/has only 2 replicas/g)).toHaveLength(10)
   expect(stderr).toContain("applies in 2 more cases")
