@@ -274,7 +274,7 @@ groups:
           code: apply-failing
         annotations:
           summary: Cluster {{ $labels.cluster }} has the condition apply-failing
-          description: The node cannot apply the file of --apply, so it is not ready. Start the nodes that the file needs; the node keeps trying. If the file is wrong, correct it and restart the node.
+          description: The node cannot apply the file of --apply, so it is not ready. Correct what the message names, such as a node that is down. The node keeps trying. If the file is wrong, correct it and restart the node.
       - alert: ChronikCondition
         expr: max by (cluster) (chronik_conditions{code="certificate-rejected"} * on (job, instance) group_left (cluster) chronik_node_info) > 0
         for: 15m
@@ -328,7 +328,7 @@ groups:
           code: coordinator-topic-rejected
         annotations:
           summary: Cluster {{ $labels.cluster }} has the condition coordinator-topic-rejected
-          description: A client needs a group or transaction coordinator, but the cluster rejects the creation of the coordinator's topic. Change the limit or the broker config that the message names. The client's next attempt creates the topic.
+          description: A client needs a group or transaction coordinator, but the cluster rejects the creation of the coordinator's topic. Correct what the message names, such as a broker config or a topic with a colliding name. The client's next attempt creates the topic.
       - alert: ChronikCondition
         expr: max by (cluster) (chronik_conditions{code="data-loss-accepted"} * on (job, instance) group_left (cluster) chronik_node_info) > 0
         for: 15m
@@ -391,7 +391,7 @@ groups:
           code: internal-log-unreadable
         annotations:
           summary: Cluster {{ $labels.cluster }} has the condition internal-log-unreadable
-          description: A coordinator or the schema registry cannot read its partition, so its groups, transactions or schemas are unavailable. Correct the error that the message names. If "chronik-effect cluster status" shows a failed replica of the partition, repair it. The node keeps trying.
+          description: A coordinator or the schema registry cannot read its partition, so its groups, transactions or schemas are unavailable. Correct the error that the message names. The node keeps trying. If the partition also has the condition replica-failed, follow its remedy.
       - alert: ChronikCondition
         expr: max by (cluster) (chronik_conditions{code="key-set-unavailable"} * on (job, instance) group_left (cluster) chronik_node_info) > 0
         for: 15m
