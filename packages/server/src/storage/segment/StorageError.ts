@@ -4,8 +4,6 @@ import { Data, Effect } from "effect"
 import { DiskError, type DiskOperation } from "../../io/disk/Disk.ts"
 import { isShortage } from "../directory/Shortage.ts"
 
-export { isShortage }
-
 export type StorageErrorReason =
   /** `code` is the operating system's error code. */
   | { readonly _tag: "disk-error"; readonly operation: DiskOperation; readonly path: string; readonly code: string }
@@ -45,12 +43,11 @@ const SENTENCES: Sentences<StorageErrorReason> = {
 /** One partition's data cannot be read or written. Other partitions are not affected. */
 export class StorageError extends Data.TaggedError("StorageError")<{
   readonly path: string
-  readonly reason: StorageErrorReason | string
+  readonly reason: StorageErrorReason
 }> {
   /** The operating system's error code. A codec thread fails for lack of memory, whatever the log holds. */
   get code(): string | undefined {
     const { reason } = this
-    if (typeof reason === "string") return undefined
     if (reason._tag === "disk-error") return reason.code
     return reason._tag === "codec-thread-failed" ? "ENOMEM" : undefined
   }
@@ -58,14 +55,12 @@ export class StorageError extends Data.TaggedError("StorageError")<{
   /** Whether stored bytes are missing, unreadable or wrong. False for temporary errors, such as a shortage. */
   get isDamage(): boolean {
     const { reason } = this
-    if (typeof reason === "string") return false
     if (reason._tag !== "disk-error") return reason._tag === "damaged"
     return READS.includes(reason.operation) && !isShortage(this)
   }
 
   override get message() {
-    const { path, reason } = this
-    return `The log at ${path} cannot be used: ${typeof reason === "string" ? reason : sentenceOf(SENTENCES, reason)}`
+    return `The log at ${this.path} cannot be used: ${sentenceOf(SENTENCES, this.reason)}`
   }
 }
 
