@@ -25,7 +25,6 @@ export const FOREIGN_TEXT: Exceptions = new Map([
   ["cli/process/RealTime.ts#builtIn", "reads how V8 prints a built-in function"],
   ["cli/settings/Sources.ts#parseFile", "shortens the TOML parser's message"],
   ["client/connection/ClientLogin.ts#authenticate", "removes the user's token from any broker's message"],
-  ["plans/apply/Review.ts#mistakesOf", "finds the user's config name in any broker's message, to show its line"],
   ["plans/apply/YamlReader.ts#YamlReader", "reads the YAML parser's message"],
   ["plans/engine/Plan.ts#isReadable", "reads the released encoding of a value in a plan's basis"],
   ["platform/files/SocketOwner.ts#isBoundByOthers", "parses /proc"],

@@ -157,13 +157,8 @@ export const planConfigs = Effect.fnUntraced(function* <Topic extends TopicShape
   if (hasTier(plan.configs)) yield* check(plan.configs)
   const bytes = saved.partitions.reduce((sum, { bytes = 0 }) => sum + bytes, 0)
   const space = spaceWarning(name, saved.configs, plan.configs, bytes)
-  if (space !== undefined)
-    warnOf(progress, {
-      _tag: "needs-disk-space",
-      topic: name,
-      bytes,
-      detail: obstacle === undefined ? space : `${space} ${obstacle}`
-    })
+  const detail = [space, obstacle].filter(Boolean).join(" ")
+  if (space !== undefined) warnOf(progress, { _tag: "needs-disk-space", topic: name, bytes, detail })
   const final = Object.entries(plan.configs).map(([name, value]) => ({ name, value }))
   yield* checkSizes(client, final, (detail) => warnOf(progress, { _tag: "restored-size-lowered", topic: name, detail }))
   return plan
