@@ -7,7 +7,7 @@ import { useAction, useCall } from "../api/Hooks.ts"
 import { count, formatTime, plural } from "../model/Format.ts"
 import { hrefOf } from "../model/Route.ts"
 import { Confirm } from "../parts/Dialog.tsx"
-import { Problem } from "../parts/Notes.tsx"
+import { Findings, Problem } from "../parts/Notes.tsx"
 import { PlanDialog } from "../parts/PlanDialog.tsx"
 import { SCROLLABLE } from "../parts/Scrollable.ts"
 import { RowButton, Table } from "../parts/Table.tsx"
@@ -38,7 +38,7 @@ function Text({ text, stack }: { readonly text: string; readonly stack?: string 
   )
 }
 
-const Cells = ({ atMs, job }: { readonly atMs: number; readonly job: JobList[keyof JobList]["jobs"][number] }) => (
+const Cells = ({ atMs, job }: { readonly atMs: number; readonly job: JobList["waiting" | "dead"]["jobs"][number] }) => (
   <>
     <td>{formatTime(atMs)}</td>
     <td class="code">{job.jobId ?? "–"}</td>
@@ -149,7 +149,7 @@ function DeadJobs(props: DeadJobsProps) {
 export function Jobs({ group, may }: Pick<DeadJobsProps, "group" | "may">) {
   const [step, setStep] = useState(0)
   const { value, error, refresh } = useCall("Jobs", { group, limit: LIMITS[step] }, POLL_MS)
-  const more = (list: JobList[keyof JobList]) =>
+  const more = (list: JobList["waiting" | "dead"]) =>
     list.count > list.jobs.length && (
       <p class="more">
         {count(list.count - list.jobs.length)} more.{" "}
@@ -161,6 +161,7 @@ export function Jobs({ group, may }: Pick<DeadJobsProps, "group" | "may">) {
   return (
     <>
       <Problem error={error} />
+      <Findings findings={value?.findings} />
       {value?.dead.topic && (
         <section aria-label="Dead jobs">
           <DeadJobs group={group} dead={value.dead} may={may} refresh={refresh} />

@@ -2,6 +2,7 @@
 import { Rpc } from "effect/rpc"
 import * as Schema from "effect/Schema"
 import { ResourceError } from "./AdminErrors.ts"
+import { Finding } from "./Reasons.ts"
 
 const job = {
   /** The id that the handler gets. Null if it is unknown. Older nodes omit it. */
@@ -49,7 +50,9 @@ export const Jobs = Rpc.make("Jobs", {
           stack: Schema.optional(Schema.NullOr(Schema.String))
         })
       )
-    })
+    }),
+    /** What the lists leave out, apart from the limit on their length. Absent if there is nothing. */
+    findings: Schema.optional(Schema.Array(Finding))
   }),
   error: ResourceError
 })

@@ -2,7 +2,9 @@
 
 import type { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
 import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
+import { openTransactionsIn } from "@chronik-effect/client/consume/OpenTransactions.ts"
 import { sizeOf } from "@chronik-effect/client/produce/BatchingProducer.ts"
+import { type Finding, findingOf, type Sentences } from "@chronik-effect/core/model/Reason.ts"
 import type { ReadRecord } from "@chronik-effect/core/record/Records.ts"
 import * as Effect from "effect/Effect"
 import { findDeadLetterTopic, findJobGroup, type JobGroup, waitingIn } from "../topics/GroupTopics.ts"
@@ -47,6 +49,13 @@ export interface JobList {
       ListedJob & { readonly id: string; readonly failedAtMs: number; readonly stack: string | null }
     >
   }
+  /** What the lists leave out, apart from the limit on their length. Absent if there is nothing. */
+  readonly findings?: ReadonlyArray<Finding>
+}
+
+const SENTENCES: Sentences<{ readonly _tag: "waiting-jobs-unread"; readonly topic: string }> = {
+  "waiting-jobs-unread": ({ topic }) =>
+    `Only a part of ${topic} was read, so jobs that are not listed may be due earlier. A higher limit reads more of it.`
 }
 
 const decoder = new TextDecoder()
@@ -78,6 +87,7 @@ const scanBytesOf = (limit: number): number => Math.max(limit, LIMIT) * SCAN_BYT
 
 const listWaiting = Effect.fnUntraced(function* (client: KafkaClient, { name, topics }: JobGroup, limit: number) {
   const jobs: Array<JobList["waiting"]["jobs"][number]> = []
+  const findings: Array<Finding> = []
   let count = 0
   for (const topic of topics) {
     for (const destination of [topic, retryTopicOf(name, topic)]) {
@@ -88,7 +98,7 @@ const listWaiting = Effect.fnUntraced(function* (client: KafkaClient, { name, to
       const countByOwner = new Map<string | undefined, number>()
       const earliest: Array<{ readonly job: (typeof jobs)[number]; readonly owner: string | undefined }> = []
       yield* scan(client, waiting.clock, (record) => times.add(record), scanBytesOf(limit))
-      yield* scan(
+      const isComplete = yield* scan(
         client,
         waiting.jobs,
         (record, range) => {
@@ -103,6 +113,8 @@ const listWaiting = Effect.fnUntraced(function* (client: KafkaClient, { name, to
         },
         scanBytesOf(limit)
       )
+      if (!isComplete)
+        findings.push(findingOf("unknown", SENTENCES, { _tag: "waiting-jobs-unread", topic: waitTopicOf(destination) }))
       const owners = [...countByOwner.keys()]
       const holder = destination === topic ? waitTopicOf(topic) : destination
       const haveEnded = yield* new Owners(client, topic, holder).haveEnded(owners)
@@ -112,7 +124,7 @@ const listWaiting = Effect.fnUntraced(function* (client: KafkaClient, { name, to
         if (!ended.has(owner)) keepEarliest(jobs, job, limit, ({ dueAtMs }) => dueAtMs)
     }
   }
-  return { count, jobs }
+  return { count, jobs, findings }
 })
 
 const listDead = Effect.fnUntraced(function* (client: KafkaClient, group: JobGroup, topic: string, limit: number) {
@@ -155,11 +167,16 @@ export const listJobs = Effect.fnUntraced(function* (
 ): Effect.fn.Return<JobList, ClientError> {
   const group = yield* findJobGroup(client, name)
   const topic = yield* findDeadLetterTopic(client, name, deadLetter)
+  const { findings: unread, ...waiting } = yield* listWaiting(client, group, limit)
+  const hidden = topic === undefined ? [] : yield* openTransactionsIn(client, topic)
+  const dead =
+    topic === undefined
+      ? { topic: null, count: 0, isComplete: true, jobs: [] }
+      : yield* listDead(client, group, topic, limit)
+  const findings = [...unread, ...hidden]
   return {
-    waiting: yield* listWaiting(client, group, limit),
-    dead:
-      topic === undefined
-        ? { topic: null, count: 0, isComplete: true, jobs: [] }
-        : yield* listDead(client, group, topic, limit)
+    waiting,
+    dead: { ...dead, isComplete: dead.isComplete && hidden.length === 0 },
+    ...(findings.length > 0 && { findings })
   }
 })

@@ -176,3 +176,14 @@ it("lists waiting jobs, names them in the other group commands, and rejects wron
   expect(reset.stderr).toContain("a reset does not cancel")
   expect((await cli("delete", t.topic)).stderr).toContain("has 2 delayed or retrying jobs")
 })
+
+it("says that it has read only a part of the waiting jobs", async () => {
+  const t = await start()
+  await (await t.work()).stop()
+  for (const _ of range(16)) await t.queue.send(t.topic, "x".repeat(500_000), { delayMs: HOUR_MS })
+  expect(await t.list()).toMatchObject({
+    waiting: { count: 16 },
+    findings: [{ reason: { _tag: "waiting-jobs-unread" } }]
+  })
+  expect(await t.list(t.topic, 1_000)).not.toHaveProperty("findings")
+})

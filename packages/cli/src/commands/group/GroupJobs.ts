@@ -4,7 +4,7 @@ import { plural } from "@chronik-effect/core/text/Plural.ts"
 import { discard as discardJobs } from "@chronik-effect/plans/kinds/GroupKinds.ts"
 import { readInt } from "@chronik-effect/platform/input/Values.ts"
 import { CliFailure, usage } from "@chronik-effect/platform/terminal/CliFailure.ts"
-import { print } from "@chronik-effect/platform/terminal/Output.ts"
+import { print, warn } from "@chronik-effect/platform/terminal/Output.ts"
 import { LIMIT_MAX, type ListedJob, listJobs } from "@chronik-effect/queue/letters/JobList.ts"
 import { redrive as redriveJobs, selectsOneOrAll } from "@chronik-effect/queue/letters/Redrive.ts"
 import type { Parsed } from "../../args/Command.ts"
@@ -40,16 +40,21 @@ function printJobs<A extends ListedJob>(
 export async function jobs(parsed: Parsed): Promise<number> {
   const limit = readInt(parsed.flags.get("limit")?.[0] ?? "100", "--limit", 0, LIMIT_MAX, "a number of jobs")
   const options = { limit, deadLetter: parsed.flags.get("dead-letter")?.[0] }
-  const { waiting, dead } = await withClient(parsed, (client) => listJobs(client, parsed.arguments[0]!, options))
+  const { waiting, dead, findings } = await withClient(parsed, (client) =>
+    listJobs(client, parsed.arguments[0]!, options)
+  )
   if (isSet(parsed, "json")) {
-    print(JSON.stringify({ waiting, dead }))
+    print(JSON.stringify({ waiting, dead, findings }))
     return 0
   }
   print(plural(waiting.count, "waiting job"))
   printJobs(waiting, ["DUE"], ({ dueAtMs }) => [timeOf(dueAtMs)])
-  const where = dead.isComplete ? dead.topic : `the oldest part of ${dead.topic}. A higher --limit reads more of it.`
+  const isHidden = findings?.some(({ reason }) => reason._tag === "open-transaction")
+  const advice = isHidden ? "" : " A higher --limit reads more of it."
+  const where = dead.isComplete ? dead.topic : `the oldest part of ${dead.topic}.${advice}`
   print(["", where === null ? "The group has no dead-letter topic." : `${plural(dead.count, "dead job")} in ${where}`])
   printJobs(dead, ["ID", "JOB ID", "FAILED"], ({ id, jobId, failedAtMs }) => [id, jobId ?? "-", timeOf(failedAtMs)])
+  for (const { message } of findings ?? []) warn(message)
   return 0
 }
 

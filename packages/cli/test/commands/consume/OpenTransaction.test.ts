@@ -56,6 +56,15 @@ it.each([
   expect([stdout, stderr.includes(HIDDEN)]).toEqual([printed, warns])
 })
 
+it("group jobs does not count a part of the dead jobs as all", async () => {
+  await admin.resetGroup({ group: "mailer", topics: [{ topic: "ledger" }], to: "latest", share: true })
+  const findings = [{ reason: { _tag: "open-transaction", topic: "ledger" } }]
+  const jobs = await admin.jobs({ group: "mailer", deadLetter: "ledger" })
+  expect(jobs).toMatchObject({ dead: { isComplete: false }, findings })
+  const { stderr } = await commandLine("group", "jobs", "mailer", "--dead-letter", "ledger", "-b", broker.bootstrap)
+  expect(stderr).toContain(HIDDEN)
+})
+
 it("consume --follow says what it waits for", async () => {
   const producer = await withOpenTransaction("followed")
   const following = commandLine(..."consume followed -f -n 3 --timeout 2s -b".split(" "), broker.bootstrap)

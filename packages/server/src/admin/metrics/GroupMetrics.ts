@@ -28,14 +28,6 @@ const NAMES = [
   "chronik_group_deleted_records"
 ]
 
-/** Returns a lookup of the logs that this node has. */
-export const endOffsets =
-  (partitions: Partitions["Service"]): SpanOf =>
-  (topic, partition) => {
-    const log = partitions.find(topic, partition)
-    return log && { start: log.logStartOffset, end: log.highWatermark }
-  }
-
 /** Summarizes this node's groups. It asks other nodes only if `search` matches a metric that needs their offsets. */
 export const groupSummaries = Effect.fnUntraced(function* (search: string) {
   const { nodeId } = yield* NodeConfig
