@@ -179,7 +179,9 @@ it("lists waiting jobs, names them in the other group commands, and rejects wron
 
 it("says that it has read only a part of the waiting jobs", async () => {
   const t = await start()
-  await (await t.work()).stop()
+  await t.work()
+  await t.send("a")
+  await t.untilStarted(1)
   for (const _ of range(16)) await t.queue.send(t.topic, "x".repeat(500_000), { delayMs: HOUR_MS })
   expect(await t.list()).toMatchObject({
     waiting: { count: 16 },
