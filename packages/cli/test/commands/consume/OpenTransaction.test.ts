@@ -78,7 +78,11 @@ it("the admin client has a finding, and warns at the end of a search, until the 
   const producer = await withOpenTransaction("books")
   const warn = vi.spyOn(process, "emitWarning").mockImplementation(() => {})
   onTestFinished(() => warn.mockRestore())
-  const search = () => Array.fromAsync(admin.records({ topic: "books", search: "paid" }))
+  const search = async () => {
+    const found: Array<unknown> = []
+    for await (const record of admin.records({ topic: "books", search: "paid" })) found.push(record)
+    return found
+  }
   expect((await admin.recordRanges({ topic: "books" })).findings).toMatchObject([
     {
       level: "unknown",
