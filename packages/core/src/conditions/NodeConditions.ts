@@ -16,7 +16,8 @@ export type NodeReason =
       readonly _tag: "certificate-expiring"
       readonly ports: ReadonlyArray<string>
       readonly subject: string
-      readonly expiresAtMs: number
+      /** In ISO 8601 format. */
+      readonly expiresAt: string
       readonly hasExpired: boolean
     }
   | { readonly _tag: "key-set-unavailable"; readonly url: string; readonly hasKeys: boolean; readonly cause: string }
@@ -95,8 +96,8 @@ export const NODE_CONDITIONS: Rows<NodeReason> = {
     summary:
       "A certificate that the node presents has expired, or expires within 14 days and is in the last fifth of its lifetime.",
     remedy: "Renew the certificate, and replace its files. The node loads them without a restart.",
-    sentence: ({ ports, subject, expiresAtMs, hasExpired }) =>
-      `The certificate ${printable(subject)} on ${ports.join(", ")} ${hasExpired ? "has expired" : "expires"} at ${new Date(expiresAtMs).toISOString()}. Renew it, and replace its files; the node needs no restart.`,
+    sentence: ({ ports, subject, expiresAt, hasExpired }) =>
+      `The certificate ${printable(subject)} on ${ports.join(", ")} ${hasExpired ? "has expired" : "expires"} at ${expiresAt}. Renew it, and replace its files; the node needs no restart.`,
     alerts: ["ChronikCertificateExpiresSoon", "ChronikCertificateExpires"]
   },
   "key-set-unavailable": {
@@ -129,7 +130,7 @@ export const NODE_CONDITIONS: Rows<NodeReason> = {
     summary:
       "A coordinator or the schema registry cannot read its partition, so its groups, transactions or schemas are unavailable.",
     remedy:
-      'Correct the error that the message names. The node keeps trying. If the partition also has the condition replica-failed, follow its remedy.',
+      "Correct the error that the message names. The node keeps trying. If the partition also has the condition replica-failed, follow its remedy.",
     sentence: ({ reader, topic, partition, cause }) =>
       `The ${reader === "registry" ? "schema registry" : "coordinator"} of ${topic}-${partition} is unavailable until it can read its log. ${endSentence(cause)}`
   },

@@ -1,6 +1,7 @@
 /** The conditions of the certificates that a node's ports present. */
 import { atOnce } from "@chronik-effect/core/base/Work.ts"
 import type { NodeReason } from "@chronik-effect/core/conditions/NodeConditions.ts"
+import { DateTime } from "effect"
 import type { LiveStores } from "../config/LiveStores.ts"
 import { type Expiry, expiriesOf } from "../io/tls/Pem.ts"
 
@@ -27,7 +28,7 @@ export const certificateConditions = ({ inUse }: LiveStores, nowMs: number): Rea
           _tag: "certificate-expiring",
           ports: portsOf(alike),
           subject,
-          expiresAtMs,
+          expiresAt: DateTime.formatIso(DateTime.makeUnsafe(expiresAtMs)),
           hasExpired: expiresAtMs < nowMs
         })
       )

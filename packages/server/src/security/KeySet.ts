@@ -3,6 +3,7 @@
  * in use.
  */
 
+import { rethrowAssertion } from "@chronik-effect/core/base/Assert.ts"
 import type { NodeReason } from "@chronik-effect/core/conditions/NodeConditions.ts"
 import type { ReasonOf } from "@chronik-effect/core/model/Reason.ts"
 import { codeOf, reasonOf } from "@chronik-effect/platform/runtime/Thrown.ts"
@@ -61,6 +62,7 @@ const openFile = async (options: KeySetOptions): Promise<JWTVerifyGetKey> => {
       if (last?.text !== text) last = { text, keys: createLocalJWKSet(JSON.parse(text)) }
       return ended()
     } catch (error) {
+      rethrowAssertion(error)
       ended({ error, hasKeys: last !== undefined })
       return error
     }

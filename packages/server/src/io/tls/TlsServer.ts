@@ -8,7 +8,7 @@
  * Node's TLS module does the work, and is loaded only if a listener needs it.
  */
 import type * as net from "node:net"
-import type { SecureContextOptions, TLSSocket } from "node:tls"
+import type { SecureContextOptions, Server, TLSSocket } from "node:tls"
 import { endSentence } from "@chronik-effect/core/text/Sentence.ts"
 import { runtime } from "@chronik-effect/platform/runtime/Runtime.ts"
 import { codeOf, reasonOf } from "@chronik-effect/platform/runtime/Thrown.ts"
@@ -111,26 +111,10 @@ export const makeTlsServer = ({
       rejection = reason
     }
   }
-  /** Pending handshakes, keyed by remote address, because Node does not say which plain socket a TLS socket wraps. */
-  const pending = new Map<string, Outcome>()
-  const addressOf = (socket: net.Socket) => `${socket.remoteAddress} ${socket.remotePort}`
-  const completeHandshake = (socket: TLSSocket, failure: string | undefined) => {
-    const outcome = pending.get(addressOf(socket))
-    pending.delete(addressOf(socket))
-    if (outcome === undefined) socket.destroy()
-    else outcome(failure === undefined ? socket : undefined, failure ?? "")
-  }
-  server.on("secureConnection", (socket) =>
-    completeHandshake(socket, hasUntrustedCertificate(socket, clients) ? rejectionReason(socket) : undefined)
-  )
-  server.on("tlsClientError", (error, socket) => completeHandshake(socket, messageOf(error)))
-  server.on("tlsClientError", logRejections(warn))
+  const startHandshake = makeHandshakes(server, clients, warn)
   const handshake = (socket: net.Socket, outcome: Outcome) => {
     reloadIfChanged()
-    const address = addressOf(socket)
-    pending.set(address, outcome)
-    socket.on("close", () => pending.delete(address))
-    server.emit("connection", socket)
+    startHandshake(socket, outcome)
   }
   return {
     clients,
@@ -149,6 +133,30 @@ export const makeTlsServer = ({
       handshake(socket, (done) => {
         if (done !== undefined) secured(done)
       })
+  }
+}
+
+/** Returns a function that passes a socket to the server, and reports the end of its handshake. */
+const makeHandshakes = (server: Server, clients: ClientCertificates, warn: TlsSettings["warn"]) => {
+  /** Pending handshakes, keyed by remote address, because Node does not say which plain socket a TLS socket wraps. */
+  const pending = new Map<string, Outcome>()
+  const addressOf = (socket: net.Socket) => `${socket.remoteAddress} ${socket.remotePort}`
+  const completeHandshake = (socket: TLSSocket, failure: string | undefined) => {
+    const outcome = pending.get(addressOf(socket))
+    pending.delete(addressOf(socket))
+    if (outcome === undefined) socket.destroy()
+    else outcome(failure === undefined ? socket : undefined, failure ?? "")
+  }
+  server.on("secureConnection", (socket) =>
+    completeHandshake(socket, hasUntrustedCertificate(socket, clients) ? rejectionReason(socket) : undefined)
+  )
+  server.on("tlsClientError", (error, socket) => completeHandshake(socket, messageOf(error)))
+  server.on("tlsClientError", logRejections(warn))
+  return (socket: net.Socket, outcome: Outcome): void => {
+    const address = addressOf(socket)
+    pending.set(address, outcome)
+    socket.on("close", () => pending.delete(address))
+    server.emit("connection", socket)
   }
 }
 
