@@ -53,6 +53,10 @@ export function authorizationIn(properties: ReadonlyMap<string, string>): string
   return userInfo ? basicAuthorization(userInfo) : token ? bearerAuthorization(token) : undefined
 }
 
+/** Whether the registry's user has no password yet, so that `registrySettingsOf` would ask for it. */
+export const lacksRegistryPassword = (parsed: Parsed): boolean =>
+  setting(parsed, "user")?.includes(":") === false && setting(parsed, "password-file") === undefined
+
 export async function registrySettingsOf(parsed: Parsed): Promise<RegistrySettings> {
   const { properties } = clientConfigOf(parsed)
   const inFile = properties.get("schema.registry.url") || undefined

@@ -118,6 +118,12 @@ describe.runIf(process.platform === "linux")("on a terminal", () => {
     await run("topic create unused")
     expect(await onTerminal("topic delete unused").ended).toMatchObject({ code: 0 })
   })
+
+  it("a write without a schema does not ask for the registry's password", async () => {
+    await run("topic create plain")
+    const { ended } = onTerminal(`produce plain --file ${fileWith("a\n")} --schema-registry-user bob`)
+    expect(await ended).toEqual({ code: 0, output: expect.not.stringContaining("password") })
+  })
 })
 
 it("a script gets the plan and the warning on stderr, and continues", async () => {

@@ -12,7 +12,7 @@ import { WRITE_SENTENCES, type WriteTarget } from "@chronik-effect/plans/kinds/W
 import * as Effect from "effect/Effect"
 import type { Parsed } from "../../args/Command.ts"
 import { warnAboutFindings } from "../../connect/Confirm.ts"
-import { registrySettingsOf } from "../../connect/RegistrySettings.ts"
+import { lacksRegistryPassword, registrySettingsOf } from "../../connect/RegistrySettings.ts"
 import { timeoutOf } from "../../connect/WithClient.ts"
 import { discoverRegistry, givenRegistry } from "../../connect/WithRegistry.ts"
 
@@ -50,8 +50,10 @@ export const openTopic = Effect.fnUntraced(function* (
   return all.length
 })
 
+/** The registry serves only an optional check, so this never asks for its password. */
 export const registryOf = (parsed: Parsed, client: KafkaClient): WriteTarget["registry"] =>
   Effect.gen(function* () {
+    if (lacksRegistryPassword(parsed)) return undefined
     const timeoutMs = timeoutOf(parsed)
     const settings = yield* Effect.tryPromise(() => registrySettingsOf(parsed))
     if (settings.urls !== undefined)
