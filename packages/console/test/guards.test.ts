@@ -277,6 +277,15 @@ describe("resetting a group", () => {
     (entrance, { committed }) => entrance !== "console" || committed !== undefined
   )
 
+  test.for([
+    { input: { offset: 5 }, warnings: [] },
+    { input: { committed: 2, start: 7, offset: 10 }, warnings: [] },
+    { input: { committed: 2, offset: 99 }, warnings: [expect.stringContaining("outside the log")] }
+  ])("a plan's warnings stop a program only at a likely mistake: $input", async ({ input, warnings }) => {
+    const plan = await admin.plan({ call: "resetGroup", ...(await prepare(nextName(), input)) })
+    expect(plan).toMatchObject({ warnings, unknowns: [], findings: [{ level: "warning" }] })
+  })
+
   test("a plan does not count deleted records as skipped", async () => {
     const change = await prepare("skipping", { committed: 2, start: 7, offset: 10 })
     const { effects } = await admin.plan({ call: "resetGroup", ...change })

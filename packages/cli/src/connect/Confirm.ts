@@ -5,7 +5,6 @@
 
 import type { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
 import { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
-import { needsConfirmation } from "@chronik-effect/core/admin/Notices.ts"
 import type { Finding } from "@chronik-effect/core/model/Reason.ts"
 import { type Prepared, prepare } from "@chronik-effect/plans/engine/Engine.ts"
 import type { Kind, Plan } from "@chronik-effect/plans/engine/Plan.ts"
@@ -75,7 +74,7 @@ export const confirm = Effect.fnUntraced(function* (
   warnAbout(plans)
   if (isDryRun) return void print(`Dry run: nothing ${effects.length > 0 ? "has changed" : "would change"}.`)
   const mayAsk = !isSet(parsed, "yes") && !process.env.CI && stderr.isTerminal && hasTerminalInput()
-  if (!mayAsk || !plans.some(needsConfirmation)) return "perform"
+  if (!mayAsk || plans.every(({ warnings }) => warnings.length === 0)) return "perform"
   if (/^y(es)?$/i.test((yield* answer).trim())) return "apply"
   return yield* Effect.fail(new CliFailure("Cancelled. This change was not made."))
 })

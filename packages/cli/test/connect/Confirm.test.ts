@@ -124,6 +124,11 @@ describe.runIf(process.platform === "linux")("on a terminal", () => {
     const { ended } = onTerminal(`produce plain --file ${fileWith("a\n")} --schema-registry-user bob`)
     expect(await ended).toEqual({ code: 0, output: expect.not.stringContaining("password") })
   })
+
+  it("there is no question if a reset creates its group", async () => {
+    const { ended } = onTerminal(`group reset fresh --topic ${await busyTopic()} --to-earliest --execute`)
+    expect(await ended).toEqual({ code: 0, output: expect.stringContaining("so the reset creates it") })
+  })
 })
 
 it("a script gets the plan and the warning on stderr, and continues", async () => {

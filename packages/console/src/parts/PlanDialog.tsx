@@ -1,5 +1,4 @@
 /** The dialog of every destructive action. It shows the node's plan for a change, and applies exactly that plan. */
-import { needsConfirmation } from "@chronik-effect/core/admin/Notices.ts"
 import type { ComponentChildren } from "preact"
 import { useEffect, useState } from "preact/hooks"
 import { CallError, call, type Payload, type Success } from "../api/Calls.ts"
@@ -56,18 +55,13 @@ function withSecrets({ change }: Plan, asked: Change | undefined): Change {
   return Object.values(change.set ?? {}).includes("[hidden]") ? { ...change, set: asked.set } : change
 }
 
-function PlanView({ effects, warnings, unknowns }: Plan) {
+function PlanView({ effects, unknowns, findings = [] }: Plan) {
   const topics = [...new Set(effects.flatMap(({ topic }) => topic ?? []))]
   return (
     <section class="plan" aria-label="Plan">
-      {warnings.map((text) => (
-        <p key={text} class="bad">
-          {withVisibleControls(text)}
-        </p>
-      ))}
-      {unknowns.map((text) => (
-        <p key={text} class="warn">
-          {withVisibleControls(text)}
+      {findings.map(({ level, message }) => (
+        <p key={message} class={level === "warning" ? "bad" : "warn"}>
+          {withVisibleControls(message)}
         </p>
       ))}
       {topics.length > 1 && (
@@ -111,7 +105,7 @@ export function PlanDialog({ change, ready = true, fits, isDangerous = true, onD
   const { plan, error: planError } = usePlan(change, round)
   const [accepted, setAccepted] = useState<Plan>()
   const { busy, error, run } = useAction()
-  const hasWarnings = plan !== undefined && needsConfirmation(plan)
+  const hasWarnings = plan !== undefined && plan.warnings.length > 0
   const apply = async (shown: Plan) => {
     try {
       await call("ApplyPlan", { id: shown.id, basis: shown.basis, change: withSecrets(shown, change) })

@@ -9,9 +9,3 @@ interface Leveled {
 
 export const isLikelyMistake = ({ level, reason }: Leveled): boolean =>
   level === "warning" && !NOTICES.includes(reason._tag)
-
-/** A plan without findings has only the text of its warnings, so each of them counts. */
-export const needsConfirmation = (plan: {
-  readonly warnings: ReadonlyArray<string>
-  readonly findings?: ReadonlyArray<Leveled> | undefined
-}): boolean => plan.findings?.some(isLikelyMistake) ?? plan.warnings.length > 0

@@ -6,6 +6,7 @@
 
 import { ClientError, clientError } from "@chronik-effect/client/connection/ClientError.ts"
 import { RetryMsMax } from "@chronik-effect/client/connection/Retry.ts"
+import { isLikelyMistake } from "@chronik-effect/core/admin/Notices.ts"
 import { makeUuid } from "@chronik-effect/core/base/Uuid.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { type Finding, messagesOf } from "@chronik-effect/core/model/Reason.ts"
@@ -119,7 +120,8 @@ export const prepare = Effect.fn("Plan.prepare")(function* <C, Seen, Result, Tar
       id: makeUuid(runtime.randomBytes(16)),
       change: shown,
       effects,
-      warnings: messagesOf(findings, "warning"),
+      // Programs apply a plan only if it has no warnings, so a notice is only in the findings.
+      warnings: findings.filter(isLikelyMistake).map(({ message }) => message),
       unknowns: messagesOf(findings, "unknown"),
       findings,
       basis
