@@ -316,10 +316,7 @@ const listAll = Effect.fnUntraced(function* (
   return { errorCode, value: groups } as ReadResult<ReadonlyArray<GroupListing>>
 })
 
-const summarize = (
-  shards: ReadonlyArray<Shard>,
-  spanOf: SpanOf
-): Effect.Effect<ReadonlyArray<GroupSummary>> =>
+const summarize = (shards: ReadonlyArray<Shard>, spanOf: SpanOf): Effect.Effect<ReadonlyArray<GroupSummary>> =>
   Effect.map(
     Effect.forEach(shards, (shard) => shard.scan((machine) => summarizeGroups(machine, spanOf)), {
       concurrency: "unbounded"

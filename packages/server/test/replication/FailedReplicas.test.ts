@@ -62,7 +62,9 @@ const setUp = Effect.fnUntraced(function* (replicas: ReadonlyArray<number> = [2,
     const isSalvaged = node.disk.service.list("/data/topics").some((name) => name.endsWith(".salvaged"))
     expect(isSalvaged ? "salvaged" : node.disk.service.exists(directory) ? "kept" : "deleted").toBe(files)
     const key = { kind: "replica-failed", topic: "t", partition }
-    expect(health.all).toMatchObject(problem === undefined ? [] : [{ ...key, message: expect.stringContaining(problem) }])
+    expect(health.all).toMatchObject(
+      problem === undefined ? [] : [{ ...key, message: expect.stringContaining(problem) }]
+    )
   })
   return { ...node, health, firstImage: image, commit, change, elect, fail, drop, expectState }
 })
