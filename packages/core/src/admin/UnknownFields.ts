@@ -55,12 +55,15 @@ const structsIn = (ast: SchemaAST.AST): ReadonlyArray<SchemaAST.Objects> => {
   return ast._tag === "Objects" ? [ast, ...ast.propertySignatures.flatMap(({ type }) => structsIn(type))] : []
 }
 
-/** The fields of every object in every result. The parts of a plan are no rows: they resemble requests, and would excuse mistakes. */
+/**
+ * The fields of every object in every result. The parts of a plan are no rows: they resemble requests, and would excuse
+ * mistakes. `findings` does not count either, because many kinds of rows have it.
+ */
 export const ROWS = [...AdminRpcs.requests.values()]
   .filter(({ _tag }) => _tag !== "Plan")
   .map(({ successSchema }) => successSchema)
   .flatMap((result) => structsIn((RpcSchema.isStreamSchema(result) ? result.success : result).ast))
-  .map(({ propertySignatures }) => propertySignatures)
+  .map(({ propertySignatures }) => propertySignatures.filter(({ name }) => name !== "findings"))
 /** Beside the field that they resemble, such as `node`, these names are no misspellings. */
 const WORDS = new Set([...ROWS.flat().map(({ name }) => name), "code", "mode", "note"])
 
