@@ -79,12 +79,14 @@ export const extrasParagraphs = (extras: ReadonlyArray<Extra>, declared: Declare
   PRUNABLES.flatMap((part) => {
     const { noun, command } = PARTS[part]
     const section = sectionOf(part)
-    const edit = declared[section] ? "" : `add "${emptySection(section)}" to the file, and `
+    // An empty section would delete every topic.
+    const addition = part === "topics" ? "the topics that you want to keep" : `"${emptySection(section)}"`
+    const edit = declared[section] ? "" : `add ${addition} to the file, and `
     const paragraph = (isKept: boolean): ReadonlyArray<Paragraph> => {
       const some = extras.filter((extra) => extra.section === part && (extra.kept !== undefined) === isKept)
       if (some.length === 0) return []
       const them = some.length === 1 ? "it" : "them"
-      const goal = part === "topics" ? `delete ${them} with all records` : `remove ${them}`
+      const goal = part === "topics" ? `delete ${declared.topics ? them : "topics"} with all records` : `remove ${them}`
       const remedy = isKept
         ? `Pruning keeps ${them}, but "${command}" can remove ${them}`
         : `To ${goal}, ${edit}run apply with --prune-only ${part}`

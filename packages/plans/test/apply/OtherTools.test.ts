@@ -35,3 +35,9 @@ test("a reassignment in progress does not count as a higher replication factor",
   expect((await apply("--export")).stdout).toContain("replicationFactor: 1")
   expect(await replicas()).toHaveLength(2)
 })
+
+test("does not advise emptying the topics of a file that leaves them to other tools", async () => {
+  await using broker = await startBroker({ apply: fileWith("topics: { orders: {} }") })
+  const { stdout } = await commandLine("apply", fileWith("quotas: []"), "-b", broker.bootstrap)
+  expect(stdout).toContain("To delete topics with all records, add the topics that you want to keep to the file")
+})
