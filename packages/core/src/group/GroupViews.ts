@@ -116,8 +116,9 @@ export interface TopicLag {
   /** The sums of `lagIn` over the partitions whose logs are known. The lag is undefined if none is known. */
   readonly lag: number | undefined
   readonly deleted: number
-  /** The number of partitions that have a committed offset or a member, and of those whose logs are unknown. */
+  /** The number of partitions that have a committed offset or a member. */
   readonly partitions: number
+  /** The number of partitions that `lag` leaves out: unknown logs, and logs with records but no commit or member. */
   readonly unknown: number
   /** The partitions that have a member, but no committed offset. */
   readonly uncommitted: ReadonlyArray<number>
@@ -134,7 +135,31 @@ export interface GroupSummary extends Omit<GroupListing, "protocolType"> {
 /** Returns the offsets of a partition's log, or undefined if they are unknown. */
 export type SpanOf = (topic: string, partition: number) => LogSpan | undefined
 
-function topicLags(machine: GroupMachine, { group, offsets }: GroupEntry, spanOf: SpanOf): ReadonlyArray<TopicLag> {
+/** Returns how many partitions of a topic, other than `own`, may have records. */
+type CountOthers = (topic: string, own: ReadonlyArray<number>) => number
+
+/** Looks up a topic's logs only once, because many groups may each read a few of its partitions. */
+function othersCounter(machine: GroupMachine, spanOf: SpanOf): CountOthers {
+  const byTopic = new Map<string, ReadonlySet<number>>()
+  return (topic, own) => {
+    const length = machine.environment.topics().topic(topic)?.partitions ?? 0
+    if (own.length === 0 || own.length >= length) return 0
+    const mayHaveRecords = (partition: number): boolean => {
+      const log = spanOf(topic, partition)
+      return log === undefined || log.start < log.end
+    }
+    const filled = byTopic.get(topic) ?? new Set(Array.from({ length }, (_, index) => index).filter(mayHaveRecords))
+    byTopic.set(topic, filled)
+    return filled.size - own.filter((partition) => filled.has(partition)).length
+  }
+}
+
+function topicLags(
+  machine: GroupMachine,
+  { group, offsets }: GroupEntry,
+  spanOf: SpanOf,
+  countOthers: CountOthers
+): ReadonlyArray<TopicLag> {
   const assigned = assignedPartitions(group, machine.environment.topics())
   return Array.from(new Set([...offsets.topics(), ...assigned.keys()]), (topic) => {
     // Some clients commit -1 to say that they have no offset.
@@ -159,18 +184,21 @@ function topicLags(machine: GroupMachine, { group, offsets }: GroupEntry, spanOf
       ...sums,
       lag: sums.unknown < all.length ? sums.lag : undefined,
       partitions: all.length,
+      unknown: sums.unknown + countOthers(topic, all),
       uncommitted
     }
   })
 }
 
 /** Returns a short summary of each group. */
-export const summarizeGroups = (machine: GroupMachine, spanOf: SpanOf): Work<ReadonlyArray<GroupSummary>> =>
-  viewGroups(machine, ({ groupId, state: groupState, type: groupType, members }) => {
+export function summarizeGroups(machine: GroupMachine, spanOf: SpanOf): Work<ReadonlyArray<GroupSummary>> {
+  const countOthers = othersCounter(machine, spanOf)
+  return viewGroups(machine, ({ groupId, state: groupState, type: groupType, members }) => {
     const entry = machine.groups.get(groupId)
-    const topics = entry === undefined ? [] : topicLags(machine, entry, spanOf)
+    const topics = entry === undefined ? [] : topicLags(machine, entry, spanOf, countOthers)
     return { groupId, groupState, groupType, members: members.size, topics }
   })
+}
 
 export interface OffsetsOfTopic {
   readonly name: string

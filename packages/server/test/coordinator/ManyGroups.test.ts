@@ -15,7 +15,7 @@ const STEPS = 10
 it.effect("loads, summarizes and sweeps a few groups per slice, in all shards together", () =>
   Effect.gen(function* () {
     const node = new MemoryNode({ "offsets.topic.num.partitions": "10" })
-    node.createTopic("t", TOPIC_ID)
+    node.createTopic("t", TOPIC_ID, 1)
     yield* withGroups(node, (_, groups) =>
       Effect.gen(function* () {
         yield* groups.find("any")
@@ -38,6 +38,25 @@ it.effect("loads, summarizes and sweeps a few groups per slice, in all shards to
     const perSlice = totals.map((total, index) => (totals[index + 1] ?? done()) - total)
     // The tombstones of several slices can be replayed in one.
     expect(Math.max(...perSlice)).toBeLessThan(GROUPS / 10)
+  })
+)
+
+it.effect("a summary counts the partitions that a lag leaves out, and looks them up once for all groups", () =>
+  Effect.gen(function* () {
+    const node = new MemoryNode({ "offsets.topic.num.partitions": "1" })
+    node.createTopic("t", TOPIC_ID)
+    // The groups have finished partition 0. Partition 1 has records, 2 is empty, and 3 has no leader.
+    const logs = [0, 0, 5].map((start) => ({ start, end: 5 }))
+    const spanOf = vi.fn((_: string, partition: number) => logs[partition])
+    const summaries = yield* withGroups(node, (_, groups) =>
+      Effect.gen(function* () {
+        yield* groups.find("any")
+        for (const groupId of "abc") yield* groups.ask(commit(5, { groupId }))
+        return yield* groups.summarize(spanOf)
+      })
+    )
+    expect(summaries).toMatchObject(Array(3).fill({ topics: [{ lag: 0, unknown: 2 }] }))
+    expect(spanOf.mock.calls.filter(([, partition]) => partition === 1)).toHaveLength(1)
   })
 )
 

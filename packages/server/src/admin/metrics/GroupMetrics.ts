@@ -100,7 +100,7 @@ export function* groupMetrics(
   page.labelled(
     "chronik_group_lag_unknown_partitions",
     "gauge",
-    `Partitions that chronik_group_lag_records leaves out because their offsets are unknown, by group and topic. Absent if 0. Limited to ${PAIRS_MAX} pairs: groups in use first, then the largest values.`,
+    `Partitions that chronik_group_lag_records leaves out, by group and topic: their offsets are unknown, or they have records but neither a commit nor a member. Absent if 0. Limited to ${PAIRS_MAX} pairs: groups in use first, then the largest values.`,
     partial.map(({ group, topic, unknown = 0 }) => [{ group, topic }, unknown] as const)
   )
   const losing = yield* nonzero(consumerPairs, ({ deleted }) => deleted)
