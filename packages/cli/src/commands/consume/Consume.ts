@@ -17,7 +17,7 @@ import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import type { ReadRecord } from "@chronik-effect/core/record/Records.ts"
 import { plural } from "@chronik-effect/core/text/Plural.ts"
 import { readChoice, readInt } from "@chronik-effect/platform/input/Values.ts"
-import { CliFailure, usage } from "@chronik-effect/platform/terminal/CliFailure.ts"
+import { CliFailure, EXIT_FAILED, usage } from "@chronik-effect/platform/terminal/CliFailure.ts"
 import { stderr, warn } from "@chronik-effect/platform/terminal/Output.ts"
 import { hasFramedPart } from "@chronik-effect/schemas/records/FramedParts.ts"
 import * as Effect from "effect/Effect"
@@ -125,8 +125,10 @@ const fetchPartition = (
     const from = positions.get(partition)!
     const range = { topic, partition, from, end: ends?.get(partition) ?? Number.POSITIVE_INFINITY }
     const read = yield* readSome(state, range, maxWaitMs)
-    if (read.state === "deleted")
-      return yield* brokerError(ErrorCode.OFFSET_OUT_OF_RANGE, `Fetching ${topic}-${partition} at ${from}`)
+    if (read.state === "deleted") {
+      const detail = `Offsets ${from} to ${read.nextOffset - 1} were deleted before they were read, by retention or on request`
+      return yield* brokerError(ErrorCode.OFFSET_OUT_OF_RANGE, `Fetching ${topic}-${partition} at ${from}`, detail)
+    }
     const records = recordsIn(read.batches, range)
     if (records instanceof ClientError) return yield* records
     const wanted = records.slice(0, state.remaining)
@@ -170,6 +172,16 @@ const consumeAlone = (state: ConsumeState, partitions: ReadonlyArray<number>, st
       yield* fetchAll(state)
     }
   })
+
+const isOutOfRange = (error: ClientError | CliFailure): boolean =>
+  error instanceof ClientError && error.code === ErrorCode.OFFSET_OUT_OF_RANGE
+
+/** A shift by 0 moves only the offsets that are outside their logs. */
+function outOfRangeFailure(cause: Error, groupId: string, topic: string): Effect.Effect<never, CliFailure> {
+  const reset = `chronik-effect group reset ${groupId} --topic ${topic} --shift-by 0 --execute`
+  const advice = `To continue at the nearest offset that exists, run "${reset}".`
+  return Effect.fail(new CliFailure([cause.message, advice], EXIT_FAILED, { cause }))
+}
 
 const consumeInGroup = (state: ConsumeState, groupId: string, start: StartAt, follow: boolean) =>
   Effect.gen(function* () {
@@ -225,10 +237,13 @@ const consumeInGroup = (state: ConsumeState, groupId: string, start: StartAt, fo
     )
     // After Ctrl-C, also commit the printed records and leave, so that other members need not wait for the session
     // timeout.
-    yield* Effect.onInterrupt(body, () =>
-      Effect.catch(finish, (error) =>
-        Effect.sync(() => stderr.print(`Cannot commit the group's offsets: ${error.message}`))
-      )
+    const tryToFinish = Effect.catch(finish, (error) =>
+      Effect.sync(() => stderr.print(`Cannot commit the group's offsets: ${error.message}`))
+    )
+    yield* body.pipe(
+      Effect.onInterrupt(() => tryToFinish),
+      // The member must leave, because the reset that the error recommends needs an empty group.
+      Effect.catchIf(isOutOfRange, (error) => Effect.andThen(tryToFinish, outOfRangeFailure(error, groupId, topic)))
     )
     yield* finish
   })
