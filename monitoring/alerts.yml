@@ -418,7 +418,7 @@ groups:
           code: old-files-kept
         annotations:
           summary: Cluster {{ $labels.cluster }} has the condition old-files-kept
-          description: The node was rebuilt, and has kept old files that may hold records that the cluster does not have. If you need the records, copy them with "chronik-effect salvage". Then run "chronik-effect directory delete PATH" for each path.
+          description: The node was rebuilt, and has kept old files that may hold records that the cluster does not have. If you need the records, copy them with "chronik-effect salvage". Then run "chronik-effect directory delete PATH --data-dir DIR --execute" for each path.
       - alert: ChronikCondition
         expr: max by (cluster) (chronik_conditions{code="only-own-peer"} * on (job, instance) group_left (cluster) chronik_node_info) > 0
         for: 15m
@@ -517,7 +517,7 @@ groups:
           code: stray-files
         annotations:
           summary: Cluster {{ $labels.cluster }} has the condition stray-files
-          description: The node has set aside files that are damaged, or that it has no record of. They may hold the only copy of some records. If you need their records, read them with "chronik-effect salvage". Then list the files with "chronik-effect directory list", and delete each one with "chronik-effect directory delete FILE --execute".
+          description: The node has set aside files that are damaged, or that it has no record of. They may hold the only copy of some records. If you need their records, read them with "chronik-effect salvage". Then list the files with "chronik-effect directory list --data-dir DIR", and delete each one with "chronik-effect directory delete FILE --data-dir DIR --execute".
       - alert: ChronikCondition
         expr: max by (cluster) (chronik_conditions{code="sync-unsupported"} * on (job, instance) group_left (cluster) chronik_node_info) > 0
         for: 15m

@@ -25,6 +25,14 @@ it("every code is in kebab case, and every problem kind is a code", () => {
   expect(Object.keys(PROBLEM_CONDITIONS)).toEqual(PROBLEM_KINDS)
 })
 
+it("a remedy's directory command has the flags without which it fails or only previews", () => {
+  const commands = CONDITION_CODES.flatMap(
+    (code) => CONDITIONS[code].remedy.match(/chronik-effect directory [^"]+/g) ?? []
+  )
+  expect(commands).not.toEqual([])
+  expect(commands.filter((command) => !/list --data-dir DIR$| --data-dir DIR --execute$/.test(command))).toEqual([])
+})
+
 it("every alert that a row names exists", () => {
   const { groups }: { groups: Array<{ rules: Array<{ alert: string }> }> } = parse(read("monitoring/alerts.yml"))
   const alerts = new Set(groups.flatMap(({ rules }) => rules.map(({ alert }) => alert)))

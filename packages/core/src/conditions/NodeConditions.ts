@@ -167,7 +167,7 @@ export const NODE_CONDITIONS: Rows<NodeReason> = {
     severity: "warning",
     summary: "The node was rebuilt, and has kept old files that may hold records that the cluster does not have.",
     remedy:
-      'If you need the records, copy them with "chronik-effect salvage". Then run "chronik-effect directory delete PATH" for each path.',
+      'If you need the records, copy them with "chronik-effect salvage". Then run "chronik-effect directory delete PATH --data-dir DIR --execute" for each path.',
     sentence: ({ paths }) =>
       `${paths.join(", ")} may hold records that the cluster does not have. These files stay until you delete them with "chronik-effect directory delete".`
   },

@@ -104,7 +104,7 @@ export const STORAGE_CONDITIONS: Rows<StorageReason> = {
     summary:
       "The node has set aside files that are damaged, or that it has no record of. They may hold the only copy of some records.",
     remedy:
-      'If you need their records, read them with "chronik-effect salvage". Then list the files with "chronik-effect directory list", and delete each one with "chronik-effect directory delete FILE --execute".',
+      'If you need their records, read them with "chronik-effect salvage". Then list the files with "chronik-effect directory list --data-dir DIR", and delete each one with "chronik-effect directory delete FILE --data-dir DIR --execute".',
     sentence: (files) =>
       `Files that may hold the only copy of some records were set aside: ${filesText(files)}. If you need their records, run "chronik-effect salvage". Then "chronik-effect directory delete FILE" deletes each of them.`
   },
