@@ -181,6 +181,25 @@ describe("views", () => {
     expect((await admin.group({ group: "workers" })).positions).toEqual([])
   })
 
+  test("a deletion does not count the accepted records after the start offset as unread", async () => {
+    const { admin, member } = await withJobs()
+    const worker = await member()
+    await worker.acquire()
+    await worker.acknowledge({ 2: ACCEPT, 3: ACCEPT })
+    const changes = [
+      { call: "deleteGroup", group: "workers" },
+      { call: "deleteOffsets", group: "workers", topic: "jobs" }
+    ] as const
+    for (const change of changes) {
+      const { findings } = await admin.plan(change)
+      expect(findings?.map(({ reason }) => reason)).toContainEqual({
+        _tag: "unread-records",
+        group: "workers",
+        records: 4
+      })
+    }
+  })
+
   test("a fork keeps the acknowledgements, but no members or locks", async () => {
     const { broker, member } = await withJobs()
     const worker = await member()

@@ -20,9 +20,15 @@ import { GROUP_SENTENCES, membersReason, moverReason } from "./GroupWarnings.ts"
 
 const SCAN_BYTES_MAX = 16 * 1024 * 1024
 
+interface Offset extends GroupAdmin.TopicPartition {
+  readonly from: number
+  /** The broker reports it for a share group, which may have finished records after `from`. */
+  readonly lag: number | undefined
+}
+
 interface Seen {
   readonly state: GroupState
-  readonly offsets: ReadonlyArray<GroupAdmin.TopicPartition & { readonly from: number }> | undefined
+  readonly offsets: ReadonlyArray<Offset> | undefined
   readonly logs: ReadonlyArray<Span> | undefined
 }
 
@@ -47,15 +53,18 @@ const lookAtOffsets = Effect.fnUntraced(function* (
   )
   const offsets = stored
     ?.filter(isChosen)
-    .map(({ topic, partition, offset }) => ({ topic, partition, from: offset }))
+    .map(({ topic, partition, offset, lag }) => ({ topic, partition, from: offset, lag }))
     .sort(byTopicPartition)
   return { state, offsets, logs: offsets && (yield* look({ _tag: "lag", group: groupId }, logsOf(client, offsets))) }
 })
 
+const unreadIn = (log: Span, { from, lag = Number.POSITIVE_INFINITY }: Offset): number =>
+  Math.min(lag, countOf([{ ...log, start: Math.max(log.start, from) }]))
+
 function lossOfOffsets({ offsets, logs = [] }: Seen, group: string): Omit<Decision<never>, "change"> {
-  const unread = countOf(logs.map((log, at) => ({ ...log, start: Math.max(log.start, offsets![at]!.from) })))
+  const unread = logs.reduce((sum, log, at) => sum + unreadIn(log, offsets![at]!), 0)
   return {
-    effects: offsets?.map((one) => ({
+    effects: offsets?.map(({ lag: _, ...one }) => ({
       kind: "offsets",
       group,
       ...one,
@@ -102,7 +111,7 @@ const scopeOf = Effect.fnUntraced(function* (
   yield* requirePartitions(metadata, chosen)
   const { isShare } = yield* resolveGroup(client, group, false)
   if (!isShare || partitions === undefined) return { topicId: metadata.topicId, chosen, isShare }
-  const message = `The offsets of share group "${group}" can be deleted only for a whole topic. Leave out "partitions".`
+  const message = `The offsets of share group "${group}" can be deleted only for a whole topic. Leave out the partitions.`
   return yield* clientError("unsupported", message)
 })
 
