@@ -2,7 +2,7 @@
 
 import { once } from "node:events"
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs"
-import { createServer } from "node:http"
+import { createServer, type Server } from "node:http"
 import { get } from "node:https"
 import type { AddressInfo } from "node:net"
 import { tmpdir } from "node:os"
@@ -86,12 +86,8 @@ it("accepts a password or a token, with a certificate if the listener requires o
   expect(await call("Status", proxied)).toContain("password is wrong")
 })
 
-it("changes an external registry only for a user who may alter the cluster", async () => {
-  const methods: Array<string | undefined> = []
-  await using registry = createServer(({ method }, response) => {
-    methods.push(method)
-    response.end("[]")
-  })
+/** Starts a node with the user alice and an external registry. Returns the clients of alice and of the admin key. */
+const startBeside = async (registry: Server, logLevel: "none" | "info" = "none") => {
   await once(registry.listen(0, "127.0.0.1"), "listening")
   const config = {
     listeners: "SASL_PLAINTEXT://127.0.0.1:0",
@@ -101,15 +97,27 @@ it("changes an external registry only for a user who may alter the cluster", asy
   }
   const node = await startNode({
     admin: { ...ANY_PORT, key: Buffer.from("key") },
-    broker: new Map(Object.entries(config))
+    broker: new Map(Object.entries(config)),
+    logLevel,
+    logFormat: "json"
   })
   onTestFinished(() => node.close())
   const address = `127.0.0.1:${node.report.admin!.port}`
-  const alice = connectAdmin({ address, user: "alice", password: "secret" })
+  const admin = connectAdmin({ address, key: "key" })
   const grant = (operation: "describe" | "alter") =>
-    connectAdmin({ address, key: "key" }).createAcls({
+    admin.createAcls({
       acls: [{ principal: "User:alice", operation, resourceType: "cluster", resourceName: "kafka-cluster" }]
     })
+  return { admin, grant, alice: connectAdmin({ address, user: "alice", password: "secret" }) }
+}
+
+it("changes an external registry only for a user who may alter the cluster", async () => {
+  const methods: Array<string | undefined> = []
+  await using registry = createServer(({ method }, response) => {
+    methods.push(method)
+    response.end("[]")
+  })
+  const { alice, grant } = await startBeside(registry)
   await grant("describe")
   await alice.subjects()
   await expect(alice.deleteSubject({ subject: "s" })).rejects.toThrow('"alter" on the cluster')
@@ -117,6 +125,25 @@ it("changes an external registry only for a user who may alter the cluster", asy
   await grant("alter")
   await alice.deleteSubject({ subject: "s" })
   expect(methods).toContain("DELETE")
+})
+
+it("neither logs nor returns a denial if a write cannot look for its subject in an external registry", async () => {
+  await using registry = createServer((_, response) => response.writeHead(403).end("{}"))
+  using written = vi.spyOn(console, "error").mockReturnValue()
+  const denials = () => written.mock.calls.filter(([line]) => String(line).includes("was denied"))
+  const { admin, alice, grant } = await startBeside(registry, "info")
+  await admin.createTopic({ topic: "t", configs: { "max.message.bytes": "1000" } })
+  await admin.createAcls({
+    acls: [{ principal: "User:alice", operation: "write", resourceType: "topic", resourceName: "t" }]
+  })
+  const tooLarge = () => alice.produce({ topic: "t", records: [{ value: "x".repeat(2_000) }] })
+  const rejection = { _tag: "InvalidInput", code: "MESSAGE_TOO_LARGE" }
+  await expect(tooLarge()).rejects.toMatchObject(rejection)
+  expect(denials()).toEqual([])
+  await expect(alice.subjects()).rejects.toMatchObject({ _tag: "Forbidden" })
+  expect(denials()).toHaveLength(1)
+  await grant("describe")
+  await expect(tooLarge()).rejects.toMatchObject(rejection)
 })
 
 it("checks the admin client's password at a port without a key, but not a proxy's", async () => {

@@ -101,11 +101,15 @@ const prepare = Effect.fnUntraced(function* <Result>(tag: AdminRpc["_tag"], inpu
   let registryStatus = 0
   const transport: RegistryTransport = (request) =>
     Effect.tap(send!(request, user), ({ status }) => Effect.sync(() => (registryStatus = status)))
-  const handlers = yield* handlersFor(user, known && { ...known, transport }, streams)
+  // `Produce` needs the registry only for an optional check, which must cause no denial.
+  const isOptional = tag === "Produce"
+  const isSkipped = isOptional && builtIn === undefined && !allowsOf(access.authorizer, user)(INSPECT)
+  const handlers = yield* handlersFor(user, isSkipped ? undefined : known && { ...known, transport }, streams)
   const explain = (error: AdminError): Effect.Effect<never, AdminError | Denied> => {
     const { _tag, code, message, reason } = error
     if (!isDenial(code)) {
-      return Effect.fail(_tag === "InvalidInput" && registryStatus === 403 ? new Forbidden({ message }) : error)
+      const isRegistryDenial = _tag === "InvalidInput" && registryStatus === 403 && !isOptional
+      return Effect.fail(isRegistryDenial ? new Forbidden({ message }) : error)
     }
     const needs = furtherNeedsOf(tag, input)
     const further = needs ? ` The call needs ${needs}.` : ""
