@@ -65,3 +65,17 @@ it("a shortened list keeps every code, and counts what it leaves out", () => {
   expect(countOf(list)).toBe(101)
   expect(shortened(list)).toEqual(list)
 })
+
+it("a shortened list keeps the conditions of every node", () => {
+  const on = (node: number) => conditionOf({ _tag: "unchecked" }, node)
+  const list = shortened([...Array.from({ length: 30 }, () => on(1)), on(2)])
+  expect(list.slice(19)).toMatchObject([{ node: 1, omitted: 10 }, { node: 2 }])
+})
+
+it("a fenced node is down only if it reports no problem of its own", () => {
+  const fenced = { ...STATE, nodes: STATE.nodes.map((node) => ({ ...node, alive: false })) }
+  const codesOf = (...items: ReadonlyArray<object>) =>
+    clusterConditions(fenced, reportsOf(...items), []).map(({ code }) => code)
+  expect(codesOf()).toEqual(["down"])
+  expect(codesOf({ item: "problem", kind: "disk-full", message: "Full." })).toEqual(["disk-full"])
+})

@@ -116,6 +116,16 @@ test("the flags that select what is pruned", async () => {
   }
 })
 
+test("pruning keeps the configs of a protected topic that the file lists", async () => {
+  const config = { "retention.ms": "-1" }
+  await using broker = await startBroker({ topics: ["orders", "dlq.mail"].map((name) => ({ name, config })) })
+  const file = fileWith("topics: { orders: {}, dlq.mail: {} }")
+  expect(await jsonOf(file, "--prune", "--yes", "-b", broker.bootstrap)).toMatchObject({
+    changes: [{ text: "configure topic orders (retention.ms from -1 to the default)" }],
+    extras: [{ reason: { _tag: "unlisted-config", topic: "dlq.mail" }, kept: { _tag: "dead-letter-topic" } }]
+  })
+})
+
 test("a long list is bounded in the text, shows a grant of everything first, and is complete in JSON", async () => {
   const narrow = Array.from({ length: 30 }, (_, i) => `  - { principal: a, topic: topic-${i}, operations: read }\n`)
   const broad = '  - { principal: z, group: "*", operations: all }'

@@ -36,8 +36,10 @@ it("keeps its keys during an outage, and drops a withdrawn key at the next refre
   expect([await isAcceptedLater(), await isAcceptedLater()]).toEqual([true, true])
   expect(failure).toMatchObject({ _tag: "key-set-unavailable", url, hasKeys: true })
   expect(retries).toHaveLength(1)
-  keys = []
   retries[0]!()
+  await expect.poll(() => retries, { message: "a failed retry schedules another", timeout: 10_000 }).toHaveLength(2)
+  keys = []
+  retries[1]!()
   await expect.poll(() => failure, { timeout: 10_000 }).toBeUndefined()
   expect(await isAcceptedLater()).toBe(false)
 })

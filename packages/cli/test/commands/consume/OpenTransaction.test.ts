@@ -96,3 +96,13 @@ it("the admin client has a finding, and warns at the end of a search, until the 
   expect(await search()).toMatchObject([{ value: "paid" }])
   expect(warn).toHaveBeenCalledOnce()
 })
+
+it("a transaction that hides only its own record has a finding", async () => {
+  const topic = await createTopic(peer, "single")
+  const producer = new TransactionClient(peer, "single", 2)
+  await producer.initialize(900_000)
+  await producer.send(topic, "open")
+  expect((await admin.recordRanges({ topic: "single" })).findings).toMatchObject([
+    { reason: { _tag: "open-transaction", offset: 0, hiddenOffsets: 1 } }
+  ])
+})

@@ -84,3 +84,15 @@ it.effect("the size of held records covers all segments, and the hold is logged 
     expect(logged).toEqual([expect.stringContaining("share group workers has not finished them")])
   })
 )
+
+it.effect("the size of held records covers all partitions of a topic", () =>
+  Effect.gen(function* () {
+    const health = new ProblemList()
+    const world = yield* Effect.provideService(startNode, NodeHealth, health)
+    const { settings } = yield* logOf(world, 1, [8, 6])
+    yield* logOf(world, 2, [8, 8, 6])
+    world.retention.respect(Effect.succeed(() => ({ offset: 0, group: "workers", areOffsetsKnown: true })))
+    yield* Effect.provide(world.retention.round, Logger.layer([]))
+    expect(health.warnings).toMatchObject([{ _tag: "records-held", topic: "t", bytes: 3 * settings.segmentBytes }])
+  })
+)
