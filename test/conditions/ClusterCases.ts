@@ -166,6 +166,11 @@ export const CLUSTER_CASES: Cases<ClusterReason> = {
     return { reason: { topic: TOPIC }, remedy: () => admin.deleteTopic({ topic: TOPIC }) }
   },
   "unfinished-cutover": unfinishedCutover,
+  "unfinished-upgrade": async (site) => {
+    const { admin } = await site.start({ holdsUpgrade: true })
+    expect((await site.run("cluster", "status")).match(/The upgrade from/g)).toHaveLength(1)
+    return { reason: { heldBy: [1], older: [], lackingSpace: [] }, remedy: () => admin.finishUpgrade() }
+  },
   "session-timeouts-differ": async (site) => {
     const withTimeout = (nodeId: number, ms: number) => ({ nodeId, config: { "broker.session.timeout.ms": ms } })
     await site.startCluster(2, (id) => withTimeout(id, id * 5_000))

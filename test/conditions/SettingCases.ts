@@ -57,13 +57,22 @@ export const SETTING_CASES: Cases<SettingReason> = {
       remedy: () => Object.assign(space, { totalBytes: 110 * 2 ** 30, usableBytes: 19 * 2 ** 30 })
     }
   },
-  "check-failed": async (site) => {
+  "conditions-incomplete": async (site) => {
     const { services } = await site.start()
     const file = join(site.folder, "file")
     Context.getUnsafe(services, NodeHealth).derive(() => (statSync(file).size > 0 ? [{ _tag: "only-own-peer" }] : []))
     return { reason: { cause: expect.stringContaining(file) }, remedy: () => writeFileSync(file, "") }
   },
   "limit-nearly-full": limitNearlyFull,
+  "acls-not-enforced": async (site) => {
+    const enforcing = { config: { "authorizer.class.name": "standard", "super.users": "User:ANONYMOUS" } }
+    const { admin } = await site.start(enforcing)
+    await admin.createAcls({
+      acls: [{ principal: "User:billing", resourceType: "topic", resourceName: "orders", operation: "read" }]
+    })
+    await site.restart()
+    return { reason: { acls: 1 }, remedy: () => site.restart(enforcing) }
+  },
   "plaintext-peers": plaintextPeers,
   "only-own-peer": async (site) => {
     await site.startCluster(1)

@@ -164,6 +164,20 @@ tests:
           - { labels: '{alertname="ChronikGroupStuck",group="stuck"}', value: 1 }
           - { labels: '{alertname="ChronikUnreadRecordsDeleted",group="late"}', value: 1 }
 
+  - name: a restore and a throttle raise no alert while they are normal, and a warning after a day
+    interval: 5m
+    input_series:
+      - { series: 'chronik_node_info{job="log",instance="a1",node="1",cluster="a"}', values: 1+0x300 }
+      - { series: 'chronik_conditions{job="log",instance="a1",code="unfinished-restore",severity="problem"}', values: 1+0x300 }
+      - { series: 'chronik_conditions{job="log",instance="a1",code="reassignment-throttle",severity="warning"}', values: 1+0x300 }
+    promql_expr_test:
+      - { expr: 'ALERTS{alertstate="firing"}', eval_time: 23h, exp_samples: [] }
+      - expr: count by (alertname, code, severity) (ALERTS{alertstate="firing"})
+        eval_time: 24h10m
+        exp_samples:
+          - { labels: '{alertname="ChronikCondition",code="unfinished-restore",severity="warning"}', value: 1 }
+          - { labels: '{alertname="ChronikCondition",code="reassignment-throttle",severity="warning"}', value: 1 }
+
   - name: each condition has one alert, however many nodes count it or rules cover it
     interval: 1m
     input_series:

@@ -12,7 +12,7 @@ const hasGeneratedRule = (name: ConditionCode): boolean =>
   CONDITIONS[name].alerts === undefined && !CONDITIONS[name].isFoundByClient
 
 function section(name: ConditionCode): string {
-  const { severity, summary, remedy, alerts = [], isFoundByClient } = CONDITIONS[name]
+  const { severity, summary, remedy, alerts = [], isFoundByClient, isPartOfOperation } = CONDITIONS[name]
   const names = hasGeneratedRule(name) ? [ALERT] : alerts
   return [
     `## ${name}`,
@@ -21,7 +21,8 @@ function section(name: ConditionCode): string {
     [
       `The severity is ${code(severity)}.`,
       ...(isFoundByClient ? ["Only a client can find this condition, so the metric does not count it."] : []),
-      ...(names.length === 0 ? [] : [`The ${names.length === 1 ? "alert is" : "alerts are"} ${codes(names)}.`])
+      ...(names.length === 0 ? [] : [`The ${names.length === 1 ? "alert is" : "alerts are"} ${codes(names)}.`]),
+      ...(isPartOfOperation ? ["It only warns, after a day, because the condition is part of a normal operation."] : [])
     ].join(" ")
   ].join("\n\n")
 }
@@ -47,12 +48,12 @@ export const troubleshootingPage = (): string =>
 const GENERATED = '  # "npm run docs" generates the rest of this file from the table of conditions. Do not edit it.\n'
 
 const ruleOf = (name: ConditionCode) => {
-  const { severity, summary, remedy } = CONDITIONS[name]
+  const { severity, summary, remedy, isPartOfOperation } = CONDITIONS[name]
   return {
     alert: ALERT,
     expr: `max by (cluster) (chronik_conditions{code="${name}"} * on (job, instance) group_left (cluster) chronik_node_info) > 0`,
-    for: "15m",
-    labels: { severity: severity === "problem" ? "critical" : "warning", code: name },
+    for: isPartOfOperation ? "1d" : "15m",
+    labels: { severity: severity === "problem" && !isPartOfOperation ? "critical" : "warning", code: name },
     annotations: {
       summary: `Cluster {{ $labels.cluster }} has the condition ${name}`,
       description: `${summary} ${remedy}`

@@ -10,6 +10,7 @@ import { problemCondition, reportedCondition } from "../compatibility/HealthItem
 import { archiveConditions } from "./ArchiveHealth.ts"
 import { type Reports, warningConditions } from "./ClusterWarnings.ts"
 import { hasFewReplicas } from "./FewReplicas.ts"
+import { upgradeConditions } from "./UpgradeHealth.ts"
 
 export interface ClusterState extends Pick<ClusterStatus, "controller" | "partitions" | "moves"> {
   readonly nodes: ReadonlyArray<Pick<NodeStatus, "node" | "host" | "port" | "alive">>
@@ -113,5 +114,6 @@ export const clusterConditions = (
   ...warningConditions(reports, state.controller),
   ...replicaConditions(state),
   ...archiveConditions(reports, state.controller),
+  ...upgradeConditions(state.nodes, reports),
   ...otherConditions(reports)
 ]

@@ -6,12 +6,7 @@
  */
 
 import { type Condition, conditionOf } from "@chronik-effect/core/conditions/Conditions.ts"
-import {
-  type NodeRelease,
-  type Survey,
-  type UpgradeStatus,
-  upgradeStatus
-} from "@chronik-effect/core/metadata/Upgrade.ts"
+import type { NodeRelease, UpgradeStatus } from "@chronik-effect/core/metadata/Upgrade.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { type DiskUse, HEALTH_KEY, type HealthItem } from "@chronik-effect/core/node/HealthReport.ts"
 import { DescribeConfigsApi } from "@chronik-effect/core/protocol/messages/32_DescribeConfigs.ts"
@@ -25,6 +20,7 @@ import type { KafkaClient } from "../connection/KafkaClient.ts"
 import { type ArchiveHealth, archiveHealth } from "./ArchiveHealth.ts"
 import { clusterConditions, type PartitionTrouble, problemConditions, troubleOf } from "./ClusterConditions.ts"
 import { clusterWarnings } from "./ClusterWarnings.ts"
+import { releaseOf, upgradeOf } from "./UpgradeHealth.ts"
 
 export interface NodeProblem {
   readonly node: number
@@ -98,25 +94,18 @@ const requestReport = (client: KafkaClient, node: NodeStatus) => {
   return Effect.result(Effect.timeoutOrElse(readReport(client, node), { duration, orElse }))
 }
 
-/** Adds the nodes' releases, and derives the state of an upgrade from them in the same way as the controller. */
+/** Adds the nodes' releases and the state of an upgrade. */
 const withReleases = (
   nodes: ClusterHealth["nodes"],
   reports: ReadonlyMap<number, ReadonlyArray<HealthItem>>
 ): Pick<ClusterHealth, "nodes" | "upgrade"> => {
-  const items = [...reports.values()].flat().filter((one) => one.item === "release")
-  if (items.length === 0) return { nodes }
-  const releaseItemOf = (node: number) => reports.get(node)?.find((one) => one.item === "release")
-  const described = nodes.map((node) =>
-    reports.has(node.node) ? { ...node, release: releaseItemOf(node.node)?.release ?? null } : node
-  )
-  const survey: Survey = new Map([
-    ...items.flatMap(({ members }) => members.map((node) => [node, undefined] as const)),
-    ...described.map(({ node, alive, release }) => [node, alive ? release : undefined] as const)
-  ])
-  const status = upgradeStatus(Math.max(...items.map((one) => one.clusterFormat)), survey)
-  const full = [...reports.keys()].filter((node) => releaseItemOf(node)?.lacksSpace)
-  const unknown = [...new Set([...status.unknown, ...full])].sort((a, b) => a - b)
-  return { nodes: described, upgrade: { ...status, unknown } }
+  const upgrade = upgradeOf(nodes, reports)
+  if (upgrade === undefined) return { nodes }
+  const described = nodes.map((node) => {
+    const release = releaseOf(reports, node.node)
+    return release === undefined ? node : { ...node, release }
+  })
+  return { nodes: described, upgrade }
 }
 
 /** Takes a condition that belongs to a node. */

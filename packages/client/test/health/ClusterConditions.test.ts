@@ -79,3 +79,17 @@ it("a fenced node is down only if it reports no problem of its own", () => {
   expect(codesOf()).toEqual(["down"])
   expect(codesOf({ item: "problem", kind: "disk-full", message: "Full." })).toEqual(["disk-full"])
 })
+
+it("names the nodes that keep an upgrade from ending", () => {
+  const release = { version: "1.0.0", format: 18, directoryFormat: 17, holdsUpgrade: false }
+  const item: HealthItem = { item: "release", release, lacksSpace: true, clusterFormat: 17, members: [1, 2] }
+  const nodes = [...STATE.nodes, { node: 2, host: "b", port: 9092, alive: true }]
+  const reports = new Map([...reportsOf(item), [2, []]])
+  expect(clusterConditions({ ...STATE, nodes }, reports, [])).toMatchObject([
+    {
+      reason: { _tag: "unfinished-upgrade", format: 17, targetFormat: 18, heldBy: [], older: [2], lackingSpace: [1] },
+      message: expect.stringContaining("Upgrade node 2. Free disk space on node 1.")
+    }
+  ])
+  expect(conditionsOf({ ...item, lacksSpace: false, clusterFormat: 18 })).toEqual([])
+})

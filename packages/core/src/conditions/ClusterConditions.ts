@@ -25,6 +25,16 @@ export type ClusterReason =
   | { readonly _tag: "unfinished-restore"; readonly topic: string }
   | { readonly _tag: "unfinished-cutover"; readonly topics: ReadonlyArray<string> }
   | {
+      readonly _tag: "unfinished-upgrade"
+      readonly format: number
+      readonly targetFormat: number
+      readonly heldBy: ReadonlyArray<number>
+      /** The nodes whose release does not support `targetFormat`. */
+      readonly older: ReadonlyArray<number>
+      /** The nodes whose disk is too full for the upgrade to end. */
+      readonly lackingSpace: ReadonlyArray<number>
+    }
+  | {
       readonly _tag: "session-timeouts-differ"
       readonly values: ReadonlyArray<{ readonly timeoutMs: number; readonly nodes: ReadonlyArray<number> }>
     }
@@ -55,6 +65,19 @@ const fewReplicasSentence = ({ topics, replicas, nodes }: ReasonOf<ClusterReason
       ? "Such a partition is offline while its node is down, and its records are lost with that node's disk."
       : "Such a partition rejects writes while either node is down, even during a rolling restart."
   return `${subject} only ${plural(replicas, "replica")}. ${risk} ${fewReplicasRemedy(nodes, only)}`
+}
+
+const upgradeSentence = (reason: ReasonOf<ClusterReason, "unfinished-upgrade">): string => {
+  const { format, targetFormat, heldBy, older, lackingSpace } = reason
+  const isHeld = heldBy.length > 0
+  return [
+    `The upgrade from data format ${format} to ${targetFormat} ${isHeld ? `is held by ${nodeList(heldBy)}` : "has not ended"}.`,
+    ...(older.length > 0 ? [`Upgrade ${nodeList(older)}.`] : []),
+    ...(lackingSpace.length > 0 ? [`Free disk space on ${nodeList(lackingSpace)}.`] : []),
+    isHeld
+      ? 'To end it, run "chronik-effect cluster finish-upgrade".'
+      : 'If it does not end once all nodes run the new release, run "chronik-effect cluster finish-upgrade".'
+  ].join(" ")
 }
 
 export const CLUSTER_CONDITIONS: Rows<ClusterReason> = {
@@ -133,7 +156,8 @@ export const CLUSTER_CONDITIONS: Rows<ClusterReason> = {
     summary: "The restore of a topic has begun and has not finished, so clients cannot use the topic.",
     remedy: 'If "chronik-effect restore" is not running, run it again, or delete the topic.',
     sentence: ({ topic }) =>
-      `The restore of topic ${topic} is unfinished, so clients cannot use it. If "restore" is not running, run it again, or delete the topic.`
+      `The restore of topic ${topic} is unfinished, so clients cannot use it. If "restore" is not running, run it again, or delete the topic.`,
+    isPartOfOperation: true
   },
   "unfinished-cutover": {
     severity: "problem",
@@ -141,7 +165,17 @@ export const CLUSTER_CONDITIONS: Rows<ClusterReason> = {
       "The cutover of mirrored topics has begun and has not finished, so they neither follow their source nor accept writes.",
     remedy: 'If "chronik-effect mirror cutover" is not running, run it again.',
     sentence: ({ topics }) =>
-      `${subjectOf(topics)} has an unfinished cutover. If "mirror cutover" is not running, run it again.`
+      `${subjectOf(topics)} has an unfinished cutover. If "mirror cutover" is not running, run it again.`,
+    isPartOfOperation: true
+  },
+  "unfinished-upgrade": {
+    severity: "warning",
+    summary:
+      "A node supports a newer data format than the cluster uses. Features that need the new format are rejected until the upgrade ends.",
+    remedy:
+      'Run the new release on every node, and free space on any full disk. If the upgrade is held, or does not end by itself, run "chronik-effect cluster finish-upgrade".',
+    sentence: upgradeSentence,
+    isPartOfOperation: true
   },
   "session-timeouts-differ": {
     severity: "warning",

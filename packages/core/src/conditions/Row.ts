@@ -19,6 +19,8 @@ export interface Row<R extends Reason> {
   readonly sentence: (reason: R) => string
   /** The alerts in `monitoring/alerts.yml` that cover this fault with other metrics. If absent, a rule is generated. */
   readonly alerts?: ReadonlyArray<string>
+  /** Set if the condition also holds during a normal operation, such as a restore. Its generated rule only warns, after a day. */
+  readonly isPartOfOperation?: true
   /** Set if only a client can find the condition, by comparing nodes or by its own attempts. No metric counts it. */
   readonly isFoundByClient?: true
 }

@@ -2,6 +2,7 @@
 
 import { ALLOW_PLAINTEXT, PLAINTEXT_WARNING } from "../config/PeerTls.ts"
 import { shortSessionWarning } from "../config/SessionTimeout.ts"
+import { plural } from "../text/Plural.ts"
 import { endSentence } from "../text/Sentence.ts"
 import type { Rows } from "./Row.ts"
 
@@ -23,7 +24,8 @@ export type SettingReason =
       /** How to make room, according to the limit's owner. */
       readonly advice: string
     }
-  | { readonly _tag: "check-failed"; readonly cause: string }
+  | { readonly _tag: "conditions-incomplete"; readonly cause: string }
+  | { readonly _tag: "acls-not-enforced"; readonly acls: number }
   | { readonly _tag: "plaintext-peers" }
   | { readonly _tag: "only-own-peer" }
   | { readonly _tag: "short-session"; readonly timeoutMs: number; readonly heartbeatMs: number }
@@ -58,11 +60,20 @@ export const SETTING_CONDITIONS: Rows<SettingReason> = {
       `At 100%, the node ${limit === "memory" ? "can run out of memory" : "rejects requests that need more"}. ${advice}`,
     alerts: ["ChronikLimitNear"]
   },
-  "check-failed": {
+  "conditions-incomplete": {
     severity: "unknown",
     summary: "One of the node's checks for conditions has failed, so the list of its conditions may be incomplete.",
     remedy: "If the message names a file, check that the node can read it. Otherwise, report the message as a bug.",
     sentence: ({ cause }) => `A check for conditions has failed, so some may be missing. ${endSentence(cause)}`
+  },
+  "acls-not-enforced": {
+    severity: "warning",
+    summary: "The cluster has ACLs, but the node has no authorizer, so its clients may do everything.",
+    remedy:
+      "Restart the node with authorizer.class.name=standard, and list the administrators in super.users. If you do not need the ACLs, delete them then, and remove the authorizer again.",
+    sentence: ({ acls }) =>
+      `The cluster has ${plural(acls, "ACL")}, but this node has no authorizer, so its clients may do everything. ` +
+      "Restart it with authorizer.class.name=standard, and list the administrators in super.users."
   },
   "plaintext-peers": {
     severity: "warning",
@@ -91,6 +102,7 @@ export const SETTING_CONDITIONS: Rows<SettingReason> = {
       'When the reassignment has ended, remove the throttle with "chronik-effect config alter broker --unset NAME".',
     sentence: ({ config, bytesPerSecond }) =>
       `${config} limits reassignments and rebuilds to ${bytesPerSecond} bytes per second. To remove the limit, run ` +
-      `"config alter broker --unset ${config}", with the node's ID after "broker" if it was set for one node.`
+      `"config alter broker --unset ${config}", with the node's ID after "broker" if it was set for one node.`,
+    isPartOfOperation: true
   }
 }

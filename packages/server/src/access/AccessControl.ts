@@ -11,6 +11,7 @@ import { booleanOf } from "@chronik-effect/core/config/ConfigDefinition.ts"
 import { Authorizer } from "@chronik-effect/core/security/Authorizer.ts"
 import { Context, Effect, HashMap, Layer } from "effect"
 import { MetadataStore } from "../metadata/MetadataStore.ts"
+import { deriveConditions, type NodeHealth } from "../observe/NodeHealth.ts"
 import { type Audit, makeAudit } from "./Audit.ts"
 
 export interface NodeAccess {
@@ -24,14 +25,20 @@ export class AccessControl extends Context.Service<AccessControl, NodeAccess>()(
 
 const hasAuthorizer = (broker: BrokerConfig): boolean => (broker.text("authorizer.class.name") ?? "") !== ""
 
-export const layer: Layer.Layer<AccessControl, never, MetadataStore> = Layer.effect(
+export const layer: Layer.Layer<AccessControl, never, MetadataStore | NodeHealth> = Layer.effect(
   AccessControl,
   Effect.gen(function* () {
     const store = yield* MetadataStore
     const broker = store.brokerConfig()
     const isAudited = broker.text("audit.log.enable") ?? String(hasAuthorizer(broker))
     const audit = booleanOf(isAudited) ? yield* makeAudit : undefined
-    if (!hasAuthorizer(broker)) return { authorizer: undefined, audit }
+    if (!hasAuthorizer(broker)) {
+      yield* deriveConditions(() => {
+        const acls = HashMap.size(store.image().acls)
+        return acls === 0 ? [] : [{ _tag: "acls-not-enforced", acls }]
+      })
+      return { authorizer: undefined, audit }
+    }
     const authorizer = new Authorizer(
       {
         superUsers: new Set(superUsersOf(broker.text("super.users") ?? "")),

@@ -48,7 +48,7 @@ const reasonsOf = (source: ConditionSource): ReadonlyArray<WarningReason> => {
     return source()
   } catch (error) {
     rethrowAssertion(error)
-    return [{ _tag: "check-failed", cause: error instanceof Error ? error.message : String(error) }]
+    return [{ _tag: "conditions-incomplete", cause: error instanceof Error ? error.message : String(error) }]
   }
 }
 

@@ -100,6 +100,7 @@ const DETAILED: ReadonlySet<string> = new Set<ConditionCode>([
   "rejecting-writes",
   "under-replicated",
   "few-replicas",
+  "unfinished-upgrade",
   "unchecked"
 ])
 

@@ -8,7 +8,7 @@
 import { inSlices, pace } from "@chronik-effect/platform/runtime/Slices.ts"
 import { Clock, Effect } from "effect"
 import { Archive } from "../../archive/service/Archive.ts"
-import { makeDiskReport, makeHealthReport, makeWarningReport } from "../../cluster/HealthReport.ts"
+import { makeDiskReport, makeHealthReport, makeReleaseReport, makeWarningReport } from "../../cluster/HealthReport.ts"
 import { NodeConfig } from "../../config/NodeConfig.ts"
 import { makeArchiveReport } from "../../handlers/configs/ArchiveReport.ts"
 import { limitUsages } from "../../handlers/configs/LimitUsage.ts"
@@ -70,7 +70,13 @@ export const metricsMatching = Effect.fnUntraced(function* (search: string) {
     partitions.replicasCreated()
   )
   yield* pace
-  const reports = yield* Effect.all([makeHealthReport, makeDiskReport, makeArchiveReport, makeWarningReport])
+  const reports = yield* Effect.all([
+    makeHealthReport,
+    makeDiskReport,
+    makeArchiveReport,
+    makeReleaseReport,
+    makeWarningReport
+  ])
   const report = reports.flatMap((make) => make())
   healthMetrics(page, nodeId, report)
   yield* pace
