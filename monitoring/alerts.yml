@@ -267,6 +267,15 @@ groups:
   - name: chronik-effect-conditions
     rules:
       - alert: ChronikCondition
+        expr: max by (cluster) (chronik_conditions{code="acls-not-enforced"} * on (job, instance) group_left (cluster) chronik_node_info) > 0
+        for: 15m
+        labels:
+          severity: warning
+          code: acls-not-enforced
+        annotations:
+          summary: Cluster {{ $labels.cluster }} has the condition acls-not-enforced
+          description: The cluster has ACLs, but the node has no authorizer, so its clients may do everything. Restart the node with authorizer.class.name=standard, and list the administrators in super.users. If you do not need the ACLs, delete them then, and remove the authorizer again.
+      - alert: ChronikCondition
         expr: max by (cluster) (chronik_conditions{code="apply-failing"} * on (job, instance) group_left (cluster) chronik_node_info) > 0
         for: 15m
         labels:
@@ -284,15 +293,6 @@ groups:
         annotations:
           summary: Cluster {{ $labels.cluster }} has the condition certificate-rejected
           description: A port's certificate, key or trust store has changed but cannot be used. The port keeps the previous one, which a restart would lose. Replace the files with a valid certificate and its key. The node loads them without a restart.
-      - alert: ChronikCondition
-        expr: max by (cluster) (chronik_conditions{code="check-failed"} * on (job, instance) group_left (cluster) chronik_node_info) > 0
-        for: 15m
-        labels:
-          severity: warning
-          code: check-failed
-        annotations:
-          summary: Cluster {{ $labels.cluster }} has the condition check-failed
-          description: One of the node's checks for conditions has failed, so the list of its conditions may be incomplete. If the message names a file, check that the node can read it. Otherwise, report the message as a bug.
       - alert: ChronikCondition
         expr: max by (cluster) (chronik_conditions{code="clock-jumped"} * on (job, instance) group_left (cluster) chronik_node_info) > 0
         for: 15m
@@ -320,6 +320,15 @@ groups:
         annotations:
           summary: Cluster {{ $labels.cluster }} has the condition compaction-failed
           description: The node cannot compact a partition, so old values of its keys stay on disk. No record is lost. Correct the error that the message quotes. Compaction is retried after a lack of space, memory or file descriptors. After any other error, restart the node.
+      - alert: ChronikCondition
+        expr: max by (cluster) (chronik_conditions{code="conditions-incomplete"} * on (job, instance) group_left (cluster) chronik_node_info) > 0
+        for: 15m
+        labels:
+          severity: warning
+          code: conditions-incomplete
+        annotations:
+          summary: Cluster {{ $labels.cluster }} has the condition conditions-incomplete
+          description: One of the node's checks for conditions has failed, so the list of its conditions may be incomplete. If the message names a file, check that the node can read it. Otherwise, report the message as a bug.
       - alert: ChronikCondition
         expr: max by (cluster) (chronik_conditions{code="coordinator-topic-rejected"} * on (job, instance) group_left (cluster) chronik_node_info) > 0
         for: 15m
@@ -457,7 +466,7 @@ groups:
           description: The peer port still accepts connections without TLS, which is meant only for the change to TLS. When all nodes use TLS, restart each without security.inter.broker.allow.plaintext.
       - alert: ChronikCondition
         expr: max by (cluster) (chronik_conditions{code="reassignment-throttle"} * on (job, instance) group_left (cluster) chronik_node_info) > 0
-        for: 15m
+        for: 1d
         labels:
           severity: warning
           code: reassignment-throttle
@@ -528,23 +537,41 @@ groups:
           summary: Cluster {{ $labels.cluster }} has the condition sync-unsupported
           description: The file system or the runtime cannot make writes durable, so a power loss may lose acknowledged records. Move the directory to a local disk or a named volume. On macOS, run the broker with Node instead of Bun.
       - alert: ChronikCondition
-        expr: max by (cluster) (chronik_conditions{code="unfinished-cutover"} * on (job, instance) group_left (cluster) chronik_node_info) > 0
+        expr: max by (cluster) (chronik_conditions{code="tls-threads-unavailable"} * on (job, instance) group_left (cluster) chronik_node_info) > 0
         for: 15m
         labels:
-          severity: critical
+          severity: warning
+          code: tls-threads-unavailable
+        annotations:
+          summary: Cluster {{ $labels.cluster }} has the condition tls-threads-unavailable
+          description: The threads of num.tls.threads have failed or are not supported, so TLS runs on the event loop and may slow down all clients. Restart the node. If its version of Node does not support the threads, upgrade Node or remove the setting first.
+      - alert: ChronikCondition
+        expr: max by (cluster) (chronik_conditions{code="unfinished-cutover"} * on (job, instance) group_left (cluster) chronik_node_info) > 0
+        for: 1d
+        labels:
+          severity: warning
           code: unfinished-cutover
         annotations:
           summary: Cluster {{ $labels.cluster }} has the condition unfinished-cutover
           description: The cutover of mirrored topics has begun and has not finished, so they neither follow their source nor accept writes. If "chronik-effect mirror cutover" is not running, run it again.
       - alert: ChronikCondition
         expr: max by (cluster) (chronik_conditions{code="unfinished-restore"} * on (job, instance) group_left (cluster) chronik_node_info) > 0
-        for: 15m
+        for: 1d
         labels:
-          severity: critical
+          severity: warning
           code: unfinished-restore
         annotations:
           summary: Cluster {{ $labels.cluster }} has the condition unfinished-restore
           description: The restore of a topic has begun and has not finished, so clients cannot use the topic. If "chronik-effect restore" is not running, run it again, or delete the topic.
+      - alert: ChronikCondition
+        expr: max by (cluster) (chronik_conditions{code="unfinished-upgrade"} * on (job, instance) group_left (cluster) chronik_node_info) > 0
+        for: 1d
+        labels:
+          severity: warning
+          code: unfinished-upgrade
+        annotations:
+          summary: Cluster {{ $labels.cluster }} has the condition unfinished-upgrade
+          description: A node supports a newer data format than the cluster uses. Features that need the new format are rejected until the upgrade ends. Run the new release on every node, and free space on any full disk. If the upgrade is held, or does not end by itself, run "chronik-effect cluster finish-upgrade".
       - alert: ChronikCondition
         expr: max by (cluster) (chronik_conditions{code="user-import-failing"} * on (job, instance) group_left (cluster) chronik_node_info) > 0
         for: 15m

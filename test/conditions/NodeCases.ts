@@ -15,14 +15,18 @@ import { createServer, type RequestListener } from "node:http"
 import { syncBuiltinESMExports } from "node:module"
 import type { AddressInfo } from "node:net"
 import { join } from "node:path"
+import type { Worker } from "node:worker_threads"
 import type { NodeReason } from "@chronik-effect/core/conditions/NodeConditions.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { OffsetCommitApi } from "@chronik-effect/core/protocol/messages/08_OffsetCommit.ts"
 import { FindCoordinatorApi } from "@chronik-effect/core/protocol/messages/10_FindCoordinator.ts"
 import { AcknowledgeType } from "@chronik-effect/core/share/Acknowledgements.ts"
 import { Addresses, type ClientSocket, type Connect, ConnectFailed } from "@chronik-effect/platform/net/NetClient.ts"
+import { supervise } from "@chronik-effect/server/actor/Supervisor.ts"
 import { defaultNodeConfig } from "@chronik-effect/server/config/NodeConfig.ts"
-import { Effect, Layer } from "effect"
+import { monotonicMicros } from "@chronik-effect/server/io/process/EventLoopTick.ts"
+import { Fibers } from "@chronik-effect/server/observe/Fibers.ts"
+import { Context, Effect, Exit, Layer, Schedule, Scope } from "effect"
 import { exportJWK, generateKeyPair, SignJWT } from "jose"
 import { expect, vi } from "vitest"
 import { signedCertificates } from "../../packages/cli/src/commands/cert/Cert.ts"
@@ -56,15 +60,16 @@ async function serveHttp(site: Site, listener: RequestListener): Promise<string>
 }
 
 /** Starts a node with a certificate that is valid for so many more days. */
-async function startWithCertificate(site: Site, days: number) {
+async function startWithCertificate(site: Site, days: number, config: NodeOptions["config"] = {}) {
   const file = join(site.folder, "node.pem")
   const issue = async (validDays: number): Promise<void> => {
     const made = await signedCertificates([{ file: "node", subject: "CN=node", names: [HOST] }], validDays)
     writeFileSync(file, made.get("node")!)
   }
   await issue(days)
-  await site.start({ ...withListener("SSL", { "ssl.keystore.location": file }), admin: "off" })
-  return { file, issue }
+  const options: NodeOptions = { ...withListener("SSL", { "ssl.keystore.location": file, ...config }), admin: "off" }
+  await site.start(options)
+  return { file, issue, options }
 }
 
 /** Connects nodes through a firewall. `block` closes the connections from a node to a port, and drops new ones. */
@@ -315,6 +320,31 @@ export const NODE_CASES: Cases<NodeReason> = {
         await site.start()
       }
     }
+  },
+  "fiber-restarting": async (site) => {
+    const { services } = await site.start()
+    const scope = Scope.makeUnsafe()
+    site.cleanup.defer(() => Effect.runPromise(Scope.close(scope, Exit.void)))
+    const failing = (name: string, times: number) => {
+      let failures = 0
+      const run = Effect.suspend(() => (failures++ < times ? Effect.fail("broken") : Effect.never))
+      return Scope.provide(supervise({ name, restart: Schedule.forever }, run), scope)
+    }
+    await Effect.runPromiseWith(services)(Effect.all([failing("seldom", 5), failing("often", 6)]))
+    const fibers = Context.get(services, Fibers)
+    const reason = { fiber: "often", restarts: 6 }
+    await expect.poll(() => fibers.conditions()).toMatchObject([reason])
+    expect(fibers.conditions(monotonicMicros() + 15 * 60e6)).toEqual([])
+    return { reason, remedy: () => site.restart() }
+  },
+  "tls-threads-unavailable": async (site) => {
+    const threads: Array<Worker> = []
+    const onWorker = (worker: Worker) => void threads.push(worker)
+    process.on("worker", onWorker)
+    site.cleanup.defer(() => void process.off("worker", onWorker))
+    const { options } = await startWithCertificate(site, 30, { "num.tls.threads": 1 })
+    await threads.find(({ threadName }) => threadName === "tls")!.terminate()
+    return { reason: { state: "failed", cause: "it exited with code 1" }, remedy: () => site.restart(options) }
   },
   "memory-low": async (site) => {
     const limit = vi.spyOn(process, "constrainedMemory").mockReturnValue(128 * MIB)

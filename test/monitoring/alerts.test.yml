@@ -34,14 +34,24 @@ tests:
         eval_time: 8m
         exp_samples: [{ labels: '{alertname="ChronikClusterDown",cluster="a"}', value: 1 }]
 
-  - name: under any job name, a node is down for over a day, and a labeled one has never responded
+  # Evaluating a day is slow, so these checks share one case.
+  - name: under any job name, a node is down for over a day, and a labeled one has never responded; a restore and a throttle warn only after a day
     interval: 1m
     input_series:
       - { series: 'up{job="log",instance="a1"}', values: 1 0+0x1500 }
       - { series: 'chronik_node_info{job="log",instance="a1",node="1",cluster="a"}', values: 1 stale }
       - { series: 'up{job="log",instance="a2",app="chronik-effect"}', values: 0+0x1500 }
       - { series: 'up{job="log",instance="web"}', values: 0+0x1500 }
+      - { series: 'chronik_node_info{job="log",instance="b1",node="1",cluster="b"}', values: 1+0x1500 }
+      - { series: 'chronik_conditions{job="log",instance="b1",code="unfinished-restore",severity="problem"}', values: 1+0x1500 }
+      - { series: 'chronik_conditions{job="log",instance="b1",code="reassignment-throttle",severity="warning"}', values: 1+0x1500 }
     promql_expr_test:
+      - { expr: 'ALERTS{alertname="ChronikCondition",alertstate="firing"}', eval_time: 23h, exp_samples: [] }
+      - expr: count by (code, severity) (ALERTS{alertname="ChronikCondition",alertstate="firing"})
+        eval_time: 25h
+        exp_samples:
+          - { labels: '{code="unfinished-restore",severity="warning"}', value: 1 }
+          - { labels: '{code="reassignment-throttle",severity="warning"}', value: 1 }
       - expr: count by (instance) (ALERTS{alertname="ChronikNodeDown",alertstate="firing"})
         eval_time: 25h
         exp_samples: [{ labels: '{instance="a1"}', value: 1 }, { labels: '{instance="a2"}', value: 1 }]
@@ -163,20 +173,6 @@ tests:
         exp_samples:
           - { labels: '{alertname="ChronikGroupStuck",group="stuck"}', value: 1 }
           - { labels: '{alertname="ChronikUnreadRecordsDeleted",group="late"}', value: 1 }
-
-  - name: a restore and a throttle raise no alert while they are normal, and a warning after a day
-    interval: 5m
-    input_series:
-      - { series: 'chronik_node_info{job="log",instance="a1",node="1",cluster="a"}', values: 1+0x300 }
-      - { series: 'chronik_conditions{job="log",instance="a1",code="unfinished-restore",severity="problem"}', values: 1+0x300 }
-      - { series: 'chronik_conditions{job="log",instance="a1",code="reassignment-throttle",severity="warning"}', values: 1+0x300 }
-    promql_expr_test:
-      - { expr: 'ALERTS{alertstate="firing"}', eval_time: 23h, exp_samples: [] }
-      - expr: count by (alertname, code, severity) (ALERTS{alertstate="firing"})
-        eval_time: 24h10m
-        exp_samples:
-          - { labels: '{alertname="ChronikCondition",code="unfinished-restore",severity="warning"}', value: 1 }
-          - { labels: '{alertname="ChronikCondition",code="reassignment-throttle",severity="warning"}', value: 1 }
 
   - name: each condition has one alert, however many nodes count it or rules cover it
     interval: 1m

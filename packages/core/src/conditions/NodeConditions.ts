@@ -53,6 +53,15 @@ export type NodeReason =
       | { readonly by: "runtime" }
     ))
   | { readonly _tag: "memory-low"; readonly bytes: number; readonly bytesMin: number }
+  | { readonly _tag: "fiber-restarting"; readonly fiber: string; readonly part: string; readonly restarts: number }
+  | ({ readonly _tag: "tls-threads-unavailable" } & (
+      | { readonly state: "failed"; readonly cause: string }
+      | { readonly state: "unsupported"; readonly configured: number }
+    ))
+
+/** A fiber keeps failing if it has more restarts than this, and has failed recently. `ChronikFibersRestart` has the same numbers. */
+export const FIBER_RESTARTS_MAX = 5
+export const FIBER_FAILURE_RECENT_MINUTES = 15
 
 const MIB = 1024 ** 2
 
@@ -210,6 +219,25 @@ export const NODE_CONDITIONS: Rows<NodeReason> = {
       reason.by === "runtime"
         ? "Bun on macOS may not flush the drive's cache, so a power loss may lose acknowledged records. Killing the process is safe. Run the broker with Node to avoid this."
         : `The file system of ${reason.directory} cannot sync directories, so a power loss may lose newly created files. Killing the process is safe. Use a local disk or a named volume to avoid this.`
+  },
+  "fiber-restarting": {
+    severity: "warning",
+    summary: `A background task of the node has been restarted more than ${FIBER_RESTARTS_MAX} times, and has failed within the last ${FIBER_FAILURE_RECENT_MINUTES} minutes, so its work may not get done.`,
+    remedy: `Run "chronik-effect fibers", or read the node's log, to find the cause. Correct it, or report it as a bug. The condition clears after ${FIBER_FAILURE_RECENT_MINUTES} minutes without a failure, or when the node restarts.`,
+    sentence: ({ fiber, restarts }) =>
+      `The fiber "${printable(fiber)}" has failed and been restarted ${restarts} times. "chronik-effect fibers" and the node's log show the cause.`,
+    alerts: ["ChronikFibersRestart"]
+  },
+  "tls-threads-unavailable": {
+    severity: "warning",
+    summary:
+      "The threads of num.tls.threads have failed or are not supported, so TLS runs on the event loop and may slow down all clients.",
+    remedy:
+      "Restart the node. If its version of Node does not support the threads, upgrade Node or remove the setting first.",
+    sentence: (reason) =>
+      reason.state === "failed"
+        ? `A TLS thread failed: ${endSentence(reason.cause)} Its clients must reconnect. New connections do their TLS work on the event loop until the node restarts.`
+        : `num.tls.threads is ${reason.configured}, but this version of Node cannot pass sockets to threads, so TLS runs on the event loop. Use Node 26.10 or later, or remove the setting.`
   },
   "memory-low": {
     severity: "warning",

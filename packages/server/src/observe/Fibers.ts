@@ -15,6 +15,11 @@
  * first, and counts the rest.
  */
 import { atOnce, sorting, visiting, type Work } from "@chronik-effect/core/base/Work.ts"
+import {
+  FIBER_FAILURE_RECENT_MINUTES,
+  FIBER_RESTARTS_MAX,
+  type NodeReason
+} from "@chronik-effect/core/conditions/NodeConditions.ts"
 import { Cause, Context, Deferred, Effect, Fiber, Latch, Queue, Semaphore, type Supervisor } from "effect"
 import { monotonicMicros } from "../io/process/EventLoopTick.ts"
 
@@ -225,6 +230,11 @@ export class FiberEntry implements Supervisor.Supervisor {
     return this.#status
   }
 
+  keepsFailing(nowMicros: number): boolean {
+    if (this.restarts <= FIBER_RESTARTS_MAX) return false
+    return nowMicros - this.#failure!.atMicros < FIBER_FAILURE_RECENT_MINUTES * 60_000_000
+  }
+
   get mailbox(): number {
     return this.options.actor?.depth ?? this.options.mailbox?.() ?? 0
   }
@@ -345,6 +355,13 @@ export class FiberRegistry {
   /** The number of permanently failed fibers that are still retained. */
   get givenUp(): number {
     return this.#givenUp.length
+  }
+
+  /** Returns a condition for each fiber that keeps failing. */
+  conditions(nowMicros: number = monotonicMicros()): ReadonlyArray<NodeReason> {
+    return [...this.#live]
+      .filter((entry) => entry.keepsFailing(nowMicros))
+      .map(({ options, part, restarts }) => ({ _tag: "fiber-restarting", fiber: options.name, part, restarts }))
   }
 
   parts(): ReadonlyArray<ComponentView> {

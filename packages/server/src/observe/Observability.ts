@@ -8,10 +8,14 @@ import { FlightRecorder, Recorder } from "./Recorder.ts"
 
 export type Observability = Events | Fibers | FlightRecorder | Measures | NodeHealth
 
-export const makeObservability = (): Context.Context<Observability> =>
-  Context.make(Events, new EventLog()).pipe(
-    Context.add(Fibers, new FiberRegistry()),
+export const makeObservability = (): Context.Context<Observability> => {
+  const fibers = new FiberRegistry()
+  const health = new ProblemList()
+  health.derive(() => fibers.conditions())
+  return Context.make(Events, new EventLog()).pipe(
+    Context.add(Fibers, fibers),
     Context.add(FlightRecorder, new Recorder()),
     Context.add(Measures, new MeasureSet()),
-    Context.add(NodeHealth, new ProblemList())
+    Context.add(NodeHealth, health)
   )
+}

@@ -7,7 +7,6 @@
  */
 import * as net from "node:net"
 import { Worker } from "node:worker_threads"
-import { endSentence } from "@chronik-effect/core/text/Sentence.ts"
 import { runtime } from "@chronik-effect/platform/runtime/Runtime.ts"
 import { codeOf, reasonOf } from "@chronik-effect/platform/runtime/Thrown.ts"
 import type { NetSocket } from "../net/Net.ts"
@@ -41,6 +40,8 @@ export const startTlsThread = (rings: ThreadRings): Worker =>
 export interface TlsThreadOptions {
   readonly count: number
   readonly warn: (message: string) => void
+  /** Called at most once, when the first thread fails. */
+  readonly onFailure: (cause: string) => void
   readonly start?: typeof startTlsThread
 }
 
@@ -144,9 +145,6 @@ export class TlsThreads {
   readonly #onLost = (reason: string): void => {
     if (!this.#isUsable) return
     this.#isUsable = false
-    this.#options.warn(
-      `A TLS thread failed: ${endSentence(reason)} Its clients must reconnect. New connections do their ` +
-        "TLS work on the event loop until the node restarts."
-    )
+    this.#options.onFailure(reason)
   }
 }

@@ -38,6 +38,7 @@ async function listener(threadCount: number, clients: ClientCertificates = "none
   const threads = new TlsThreads({
     count: threadCount,
     warn,
+    onFailure: (cause) => warn(`failure: ${cause}`),
     start: (rings) => workers[workers.push(start(rings)) - 1]!
   })
   onTestFinished(() => Effect.runPromise(Scope.close(scope, Exit.void)).then(() => threads.close()))
@@ -247,7 +248,7 @@ describe("TLS threads", () => {
     await Promise.all([closed, new Promise((resolve) => client.resume().on("close", resolve)), workers[0]!.terminate()])
     await connected()
     expect(workers).toHaveLength(1)
-    expect(warnings).toEqual([expect.stringContaining("A TLS thread failed: it exited with code 1.")])
+    expect(warnings).toEqual(["failure: it exited with code 1"])
   })
 
   it("close a connection whose socket cannot be transferred", async () => {
@@ -267,6 +268,6 @@ describe("TLS threads", () => {
       throw new Error("Threads are forbidden")
     })
     await connected()
-    expect(warnings).toEqual([expect.stringContaining("A TLS thread failed: Threads are forbidden.")])
+    expect(warnings).toEqual(["failure: Threads are forbidden"])
   })
 })
