@@ -26,7 +26,7 @@ import { supervise } from "@chronik-effect/server/actor/Supervisor.ts"
 import { defaultNodeConfig } from "@chronik-effect/server/config/NodeConfig.ts"
 import { monotonicMicros } from "@chronik-effect/server/io/process/EventLoopTick.ts"
 import { Fibers } from "@chronik-effect/server/observe/Fibers.ts"
-import { Context, Effect, Exit, Layer, Schedule, Scope } from "effect"
+import { Context, Effect, Exit, Layer, References, Schedule, Scope } from "effect"
 import { exportJWK, generateKeyPair, SignJWT } from "jose"
 import { expect, vi } from "vitest"
 import { signedCertificates } from "../../packages/cli/src/commands/cert/Cert.ts"
@@ -330,7 +330,8 @@ export const NODE_CASES: Cases<NodeReason> = {
       const run = Effect.suspend(() => (failures++ < times ? Effect.fail("broken") : Effect.never))
       return Scope.provide(supervise({ name, restart: Schedule.forever }, run), scope)
     }
-    await Effect.runPromiseWith(services)(Effect.all([failing("seldom", 5), failing("often", 6)]))
+    const both = Effect.all([failing("seldom", 5), failing("often", 6)])
+    await Effect.runPromiseWith(services)(Effect.provideService(both, References.MinimumLogLevel, "None"))
     const fibers = Context.get(services, Fibers)
     const reason = { fiber: "often", restarts: 6 }
     await expect.poll(() => fibers.conditions()).toMatchObject([reason])
