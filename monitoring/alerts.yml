@@ -147,6 +147,13 @@ groups:
         annotations:
           summary: "{{ $labels.group }} has not read a record of {{ $labels.topic }} that is {{ $value | humanizeDuration }} old"
           description: Its consumers hang, have stopped or do not commit. "chronik-effect group describe" shows the partition. If the group no longer reads the topic, run "chronik-effect group delete-offsets".
+      - alert: ChronikGroupLagUnknown
+        expr: chronik_group_lag_unknown_partitions > 0
+        for: 1h
+        labels: { severity: warning }
+        annotations:
+          summary: "The lag of {{ $labels.group }} leaves out {{ $value }} partitions of {{ $labels.topic }}"
+          description: The group may have unread records that no other alert counts. "chronik-effect group describe" says why the lag is unknown.
       - alert: ChronikUnreadRecordsDeleted
         expr: chronik_group_deleted_records > 0
         for: 5m

@@ -174,6 +174,17 @@ tests:
           - { labels: '{alertname="ChronikGroupStuck",group="stuck"}', value: 1 }
           - { labels: '{alertname="ChronikUnreadRecordsDeleted",group="late"}', value: 1 }
 
+  - name: a lag that stays unknown has an alert, and one that is unknown during a failover has none
+    interval: 1m
+    input_series:
+      - { series: 'chronik_group_lag_unknown_partitions{group="blind",topic="t"}', values: 1+0x70 }
+      - { series: 'chronik_group_lag_unknown_partitions{group="brief",topic="t"}', values: _x60 1+0x10 }
+    promql_expr_test:
+      - expr: count by (alertname, group) (ALERTS{alertstate="firing",group!=""})
+        eval_time: 65m
+        exp_samples:
+          - { labels: '{alertname="ChronikGroupLagUnknown",group="blind"}', value: 1 }
+
   - name: each condition has one alert, however many nodes count it or rules cover it
     interval: 1m
     input_series:

@@ -25,6 +25,3 @@ export function typedPairs(parsed: Parsed, name: string): ReadonlyMap<string, st
 
 export const inConfigUnits = (typed: ReadonlyMap<string, string>): ReadonlyMap<string, string> =>
   new Map(Array.from(typed, ([config, text]) => [config, toConfigUnit(config, text)]))
-
-export const pairs = (parsed: Parsed, name: string): ReadonlyMap<string, string> =>
-  inConfigUnits(typedPairs(parsed, name))

@@ -11,7 +11,7 @@ import type { KafkaClient, TopicMetadata } from "@chronik-effect/client/connecti
 import { hasFewReplicas } from "@chronik-effect/client/health/FewReplicas.ts"
 import { mirrorPhase } from "@chronik-effect/core/config/MirrorSource.ts"
 import { fittedLocalRetention, hasTier, spaceWarning, withoutTier } from "@chronik-effect/core/config/RestoredTier.ts"
-import { TIERED } from "@chronik-effect/core/config/TierConfigs.ts"
+import { isTierConfig, TIERED, tierFindings } from "@chronik-effect/core/config/TierConfigs.ts"
 import { DECOMPRESSED_BYTES, IMPORT_SOURCE, RECORD_BYTES_UNLIMITED } from "@chronik-effect/core/config/TopicConfig.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { REDRIVE_PREFIX } from "@chronik-effect/queue/topics/JobTopics.ts"
@@ -159,9 +159,24 @@ export const planConfigs = Effect.fnUntraced(function* <Topic extends TopicShape
   const space = spaceWarning(name, saved.configs, plan.configs, bytes)
   const detail = [space, obstacle].filter(Boolean).join(" ")
   if (space !== undefined) warnOf(progress, { _tag: "needs-disk-space", topic: name, bytes, detail })
-  const final = Object.entries(plan.configs).map(([name, value]) => ({ name, value }))
-  yield* checkSizes(client, final, (detail) => warnOf(progress, { _tag: "restored-size-lowered", topic: name, detail }))
+  yield* checkConfigs(client, plan, defaults, options, progress)
   return plan
+})
+
+/** The saved topic's tier was checked when it was set, so only a new tier config is a reason to check it. */
+const checkConfigs = Effect.fnUntraced(function* (
+  client: KafkaClient,
+  { name, configs }: TopicShape,
+  defaults: ReadonlyMap<string, string | null>,
+  options: RestoreOptions,
+  progress: Progress
+): Effect.fn.Return<void, ClientError> {
+  const all = Object.entries(configs).map(([name, value]) => ({ name, value }))
+  yield* checkSizes(client, all, (detail) => warnOf(progress, { _tag: "restored-size-lowered", topic: name, detail }))
+  if (!Object.keys(options.configs).some(isTierConfig)) return
+  const text = (key: string): string => configs[key] ?? defaults.get(key) ?? ""
+  for (const { message, reason } of tierFindings(name, { text, isOwn: (key) => key in configs }))
+    progress.warn(message, reason)
 })
 
 /** Returns why the cluster rejects every tiered topic, if it does. */

@@ -481,3 +481,12 @@ describe("in a bucket", () => {
     expect((await download("whole", "--verify-only")).stderr).toMatch(/The backup is damaged: s3:.* is missing/)
   })
 })
+
+it("restore checks the configs that it is given, as topic create does", async () => {
+  await backedUp("checked")
+  const configs = ["--config", "retention.ms=86400", "--config", "local.retention.ms=1000"]
+  const { code, stdout } = await restore("checked", ...configs, "--allow-expired", "--json")
+  expect(code).toBe(0)
+  const tags = JSON.parse(stdout).findings.map(({ reason }: { reason: { _tag: string } }) => reason._tag)
+  expect(tags).toEqual(expect.arrayContaining(["retention-unit", "local-retention-without-tier"]))
+})

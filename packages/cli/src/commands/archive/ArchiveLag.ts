@@ -2,6 +2,7 @@
 
 import { isAdminError } from "@chronik-effect/admin/NodeClient.ts"
 import { warningsOf } from "@chronik-effect/client/health/ArchiveHealth.ts"
+import { ARCHIVE_CONDITIONS } from "@chronik-effect/core/conditions/ArchiveConditions.ts"
 import { readInt } from "@chronik-effect/platform/input/Values.ts"
 import { CliFailure, EXIT_FAILED, usage } from "@chronik-effect/platform/terminal/CliFailure.ts"
 import { print, warn } from "@chronik-effect/platform/terminal/Output.ts"
@@ -15,7 +16,7 @@ export async function status(parsed: Parsed): Promise<number> {
   if (misplaced !== undefined) throw usage(`--${misplaced} needs the archive's location: "archive status LOCATION".`)
   let current = false
   await withAdmin(parsed, async ({ admin }) => {
-    const { archive, unchecked } = await admin.cluster()
+    const { archive, conditions: all = [], unchecked } = await admin.cluster()
     if (archive === undefined) {
       throw new CliFailure(
         unchecked === undefined
@@ -25,7 +26,8 @@ export async function status(parsed: Parsed): Promise<number> {
     }
     const { status, problems } = archive
     current = problems.length === 0 && typeof status?.lagMs === "number"
-    if (isSet(parsed, "json")) print(JSON.stringify({ current, ...status, problems }))
+    const conditions = all.filter(({ code }) => Object.hasOwn(ARCHIVE_CONDITIONS, code))
+    if (isSet(parsed, "json")) print(JSON.stringify({ current, ...status, problems, conditions }))
     else print(status === null ? problems : [lagText(status), ...problems, ...warningsOf(status)])
   })
   return current ? 0 : EXIT_FAILED

@@ -1,5 +1,6 @@
 /** `backup` and `restore`: flags, the summary, and advice after a failure. The implementation is in `transfer/backup`. */
 
+import { unitFindings } from "@chronik-effect/core/config/RetentionChange.ts"
 import { plural } from "@chronik-effect/core/text/Plural.ts"
 import { backupSizeText } from "@chronik-effect/core/text/Units.ts"
 import { runWithFiles, withFiles } from "@chronik-effect/platform/input/FileAccess.ts"
@@ -16,7 +17,7 @@ import type { Parsed } from "../../args/Command.ts"
 import { isSet } from "../../args/Flags.ts"
 import { fromTransfer, withClient } from "../../connect/WithClient.ts"
 import { type Summary, TerminalProgress } from "../../render/TerminalProgress.ts"
-import { optionalInt, pairs } from "../../settings/ConfigFlags.ts"
+import { inConfigUnits, optionalInt, typedPairs } from "../../settings/ConfigFlags.ts"
 import { backupPath } from "./BackupPath.ts"
 import { isArchive, restoreArchive } from "./RestoreArchive.ts"
 
@@ -55,7 +56,7 @@ export function backup(parsed: Parsed): Promise<number> {
   })
 }
 
-function restoreOptionsOf(parsed: Parsed): RestoreOptions {
+function restoreOptionsOf(parsed: Parsed, typed: ReadonlyMap<string, string>): RestoreOptions {
   const topics = new Map<string, string>()
   for (const text of parsed.flags.get("topic") ?? []) {
     const [, name, newName = name] = /^([^=]+)(?:=([^=]+))?$/.exec(text) ?? []
@@ -69,7 +70,7 @@ function restoreOptionsOf(parsed: Parsed): RestoreOptions {
     topics,
     withGroups: !isSet(parsed, "skip-groups"),
     replicationFactor: optionalInt(parsed, "replication-factor", 1_000, "a replication factor"),
-    configs: Object.fromEntries(pairs(parsed, "config")),
+    configs: Object.fromEntries(inConfigUnits(typed)),
     unset: parsed.flags.get("unset") ?? [],
     allowExpired: isSet(parsed, "allow-expired")
   }
@@ -77,8 +78,11 @@ function restoreOptionsOf(parsed: Parsed): RestoreOptions {
 
 export function restore(parsed: Parsed): Promise<number> {
   const directory = directoryOf(parsed)
-  const options = restoreOptionsOf(parsed)
+  const typed = typedPairs(parsed, "config")
+  const options = restoreOptionsOf(parsed, typed)
   return runWithProgress(parsed, async (progress) => {
+    for (const [name, text] of typed)
+      for (const { message, reason } of unitFindings(name, text)) progress.warn(message, reason)
     if ((await runWithFiles(readManifest(directory))) === undefined && (await isArchive(directory))) {
       if (isSet(parsed, "check-replace")) throw usage(`--check-replace needs a backup, but ${directory} is an archive.`)
       return restoreArchive(parsed, directory, options, progress)

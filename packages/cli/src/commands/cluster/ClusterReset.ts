@@ -2,15 +2,16 @@
 
 import type { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
 import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
+import type { Finding } from "@chronik-effect/core/model/Reason.ts"
 import type { ChangeOf } from "@chronik-effect/plans/engine/Plan.ts"
 import { ResetRejected, resetPartition } from "@chronik-effect/plans/kinds/ResetPartition.ts"
 import { readInt } from "@chronik-effect/platform/input/Values.ts"
 import { type CliFailure, EXIT_FAILED, usage } from "@chronik-effect/platform/terminal/CliFailure.ts"
-import { print, type Text, warn } from "@chronik-effect/platform/terminal/Output.ts"
+import { print, type Text } from "@chronik-effect/platform/terminal/Output.ts"
 import * as Effect from "effect/Effect"
 import type { Parsed } from "../../args/Command.ts"
 import { isSet } from "../../args/Flags.ts"
-import { confirm, planOf, warnAbout } from "../../connect/Confirm.ts"
+import { confirm, planOf, warnAbout, warnAboutFindings } from "../../connect/Confirm.ts"
 import { withClient } from "../../connect/WithClient.ts"
 
 const PARTITION_MAX = 1_000_000
@@ -21,6 +22,7 @@ interface Outcome {
   readonly possible: boolean
   readonly done: boolean
   readonly message: string
+  readonly findings: ReadonlyArray<Finding>
   readonly text: Text
 }
 
@@ -39,13 +41,14 @@ const run = Effect.fnUntraced(function* (
       ? "Restore the damaged files if you have a copy, or add --execute to give up these records."
       : "Add --execute to reset the partition."
     const text = [...plan.effects.map((effect) => effect.text), `Nothing has changed. ${next}`]
-    return { possible: true, done: false, message: loss, text }
+    return { possible: true, done: false, message: loss, findings: plan.findings, text }
   }
-  const { message, warnings } = yield* prepared[step]
-  for (const warning of warnings) warn(warning)
+  const { message, findings } = yield* prepared[step]
+  warnAboutFindings(findings)
   const name = `${change.topic}-${change.partition}`
   const result = isRepair ? "repaired. The node keeps the damaged files with the suffix .stray" : "reset"
-  return { possible: true, done: true, message, text: [`${name}: ${message}`, `${name} has been ${result}.`] }
+  const text = [`${name}: ${message}`, `${name} has been ${result}.`]
+  return { possible: true, done: true, message, findings: [...plan.findings, ...findings], text }
 })
 
 export async function reset(parsed: Parsed): Promise<number> {
@@ -56,7 +59,7 @@ export async function reset(parsed: Parsed): Promise<number> {
   const { text: lines, ...outcome } = await withClient(parsed, (client) =>
     Effect.catch(run(parsed, client, { call: "resetPartition", topic, partition }), (error) =>
       error instanceof ResetRejected
-        ? Effect.succeed({ possible: false, done: false, message: error.detail, text: error.message })
+        ? Effect.succeed({ possible: false, done: false, message: error.detail, findings: [], text: error.message })
         : Effect.fail(error)
     )
   )

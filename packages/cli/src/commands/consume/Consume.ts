@@ -90,7 +90,7 @@ const registryFlagsOf = async (parsed: Parsed): Promise<RegistrySettings | undef
 
 /** A partition that returns none of its records gets a warning. Unless it is followed, it must then advance or fail. */
 const readSome = Effect.fnUntraced(function* (
-  { client, topicId, isolationLevel, stalls, ends }: ConsumeState,
+  { client, topicId, isolationLevel, stalls, ends, form }: ConsumeState,
   range: Omit<Range, "topicId">,
   maxWaitMs: number
 ): Effect.fn.Return<Read, ClientError> {
@@ -107,7 +107,7 @@ const readSome = Effect.fnUntraced(function* (
   const hidden = read.state === "current" ? openTransactionAt(range, read.stableOffset, read.highWatermark) : []
   if (read.nextOffset > from || (ends === undefined && read.state !== "empty" && hidden.length === 0)) return read
   const isDue = performance.now() >= dueMs
-  if (isDue && hidden.length > 0) warnOfHidden(hidden, READ_UNCOMMITTED_ADVICE)
+  if (isDue && hidden.length > 0) warnOfHidden(hidden, form.json, READ_UNCOMMITTED_ADVICE)
   else if (isDue && read.state !== "throttled") warn(`Still waiting: ${noRecordsError(topic, partition, from).message}`)
   if (isDue && topicId !== undefined) return yield* readNext(client, { ...range, topicId }, options)
   stalls.set(partition, isDue ? Number.POSITIVE_INFINITY : dueMs)
@@ -296,7 +296,11 @@ async function consumeInShareGroup(parsed: Parsed, topic: string, form: OutputFo
   const program = Effect.fnUntraced(function* (client: KafkaClient) {
     yield* Admin.findTopic(client, topic)
     const output = { topic, form, decoding: yield* Effect.cached(decodingOf(parsed, client, registry)) }
-    yield* consumeShared(client, { ...run, print: (partition, records) => printRecords(output, partition, records) })
+    yield* consumeShared(client, {
+      ...run,
+      isJson: form.json,
+      print: (partition, records) => printRecords(output, partition, records)
+    })
   })
   await withClient(parsed, program, [topic]).catch(rethrowWithAdvice)
   return 0
@@ -361,7 +365,7 @@ export async function consume(parsed: Parsed): Promise<number> {
         }
         yield* groupId === undefined ? consumeAlone(state, read, start) : consumeInGroup(state, groupId, start, follow)
         const reached = hidden.filter(({ reason }) => state.positions.has(reason.partition))
-        if (state.remaining > 0) warnOfHidden(reached, READ_UNCOMMITTED_ADVICE)
+        if (state.remaining > 0) warnOfHidden(reached, state.form.json, READ_UNCOMMITTED_ADVICE)
       }),
     [topic]
   ).catch(rethrowWithAdvice)

@@ -26,6 +26,7 @@ export interface ShareRun {
   readonly topic: string
   readonly count: number
   readonly follow: boolean
+  readonly isJson: boolean
   readonly timeoutMs: number
   readonly print: (partition: number, records: ReadonlyArray<ReadRecord>) => Effect.Effect<void, CliFailure>
 }
@@ -50,12 +51,12 @@ const printAndAccept = Effect.fnUntraced(function* ({ print, follow }: ShareRun,
 
 /** A user who may not read the group's isolation level gets the warning too. The records are printed, so it cannot fail. */
 const warnOfHiddenShares = Effect.fnUntraced(
-  function* (client: KafkaClient, { group, topic }: ShareRun) {
+  function* (client: KafkaClient, { group, topic, isJson }: ShareRun) {
     const findings = yield* openTransactionsIn(client, topic)
     if (findings.length === 0) return
     const configs = yield* ifAllowed(describeConfigs(client, { kind: "group", name: group }), [])
     if (configs.find(({ name }) => name === "share.isolation.level")?.value === "read_uncommitted") return
-    warnOfHidden(findings, "consume without --share, and with --isolation-level read_uncommitted")
+    warnOfHidden(findings, isJson, "consume without --share, and with --isolation-level read_uncommitted")
   },
   Effect.catch(({ message }) => Effect.sync(() => warn(`Cannot check for open transactions. ${message}`)))
 )

@@ -26,6 +26,7 @@ import type { Parsed } from "../../args/Command.ts"
 import { isSet } from "../../args/Flags.ts"
 import { confirm, planOf, runChange, warnAbout } from "../../connect/Confirm.ts"
 import { withClient } from "../../connect/WithClient.ts"
+import { warnBesideResult } from "../../render/findings.ts"
 import { renderTable } from "../../render/table.ts"
 import { resetTargetOf } from "./ResetTarget.ts"
 
@@ -42,7 +43,7 @@ export async function list(parsed: Parsed): Promise<number> {
     print(JSON.stringify(groups.map(({ groupId, groupType, groupState }) => ({ groupId, groupType, groupState }))))
   } else if (groups.length > 0) printGroups(groups)
   else if (isComplete && findings.length === 0) print("There are no groups.")
-  for (const { message } of findings) warn(message)
+  warnBesideResult(findings, isSet(parsed, "json"))
   if (!isComplete) throw new CliFailure(GroupAdmin.GROUPS_MISSING)
   return 0
 }

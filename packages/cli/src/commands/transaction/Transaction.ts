@@ -11,12 +11,13 @@ import * as TransactionAdmin from "@chronik-effect/client/admin/TransactionAdmin
 import { plural } from "@chronik-effect/core/text/Plural.ts"
 import { abortTransaction } from "@chronik-effect/plans/kinds/AbortTransaction.ts"
 import { readInt } from "@chronik-effect/platform/input/Values.ts"
-import { print, warn } from "@chronik-effect/platform/terminal/Output.ts"
+import { print } from "@chronik-effect/platform/terminal/Output.ts"
 import * as Effect from "effect/Effect"
 import type { Parsed } from "../../args/Command.ts"
 import { isSet } from "../../args/Flags.ts"
 import { runChange } from "../../connect/Confirm.ts"
 import { withClient } from "../../connect/WithClient.ts"
+import { warnBesideResult } from "../../render/findings.ts"
 import { renderTable } from "../../render/table.ts"
 
 const MINUTE_MS = 60_000
@@ -26,7 +27,7 @@ export async function list(parsed: Parsed): Promise<number> {
   const [found, findings] = await withClient(parsed, (client) =>
     Effect.all([TransactionAdmin.listTransactions(client), visibleCoordinatorFindings(client, "transactions")])
   )
-  for (const { message } of findings) warn(message)
+  warnBesideResult(findings, isSet(parsed, "json"))
   if (isSet(parsed, "json")) print(JSON.stringify(found))
   else if (found.length === 0 && findings.length === 0) print("There are no transactional IDs.")
   else if (found.length > 0) {
@@ -65,8 +66,12 @@ export async function findHanging(parsed: Parsed): Promise<number> {
       visibleCoordinatorFindings(client, "transactions")
     ])
   )
-  if (hanging.length > 0 && findings.length > 0)
-    warn("A transaction coordinator is unavailable, so its transactions only seem to hang. Check the cluster's status.")
+  if (hanging.length > 0)
+    warnBesideResult(
+      findings,
+      isSet(parsed, "json"),
+      "The transactions of an unavailable coordinator only seem to hang."
+    )
   if (isSet(parsed, "json")) print(JSON.stringify(hanging))
   else if (hanging.length === 0) print(`No transaction has been hanging for ${plural(minutes, "minute")} or longer.`)
   else {

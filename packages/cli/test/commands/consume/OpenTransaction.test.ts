@@ -38,6 +38,14 @@ it.each(["", "--partition 1", "--from -5", "--count 2", "--group readers"])("con
   expect(stderr).toContain("--isolation-level read_uncommitted")
 })
 
+it("consume --json prints the reason on stderr, and only records on stdout", async () => {
+  const { stdout, stderr } = await consume("--json")
+  expect(JSON.parse(stdout).value).toBe("first")
+  expect(JSON.parse(stderr.trim().split("\n").at(-1)!).findings).toMatchObject([
+    { level: "unknown", reason: { _tag: "open-transaction", topic: "ledger", partition: 1, hiddenOffsets: 2 } }
+  ])
+})
+
 it.each([
   ["--isolation-level read_uncommitted", "first\nopen\npaid\n"],
   ["--partition 0", ""],
