@@ -146,7 +146,18 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "{{ $labels.group }} has not read a record of {{ $labels.topic }} that is {{ $value | humanizeDuration }} old"
-          description: Its consumers hang, have stopped or do not commit. "chronik-effect group describe" shows the partition. If the group no longer reads the topic, run "chronik-effect group delete-offsets".
+          description: Its consumers hang, have stopped or do not commit. "chronik-effect group describe" shows the partition. If the group no longer reads the topic, run "chronik-effect group delete-offsets". A consumer that starts at the end of a quiet topic also causes this alert until its first commit.
+      # A consumer that hangs before its first commit soon leaves its group, which then has no lag at all.
+      - alert: ChronikGroupGone
+        expr: >-
+          max by (job, group, topic) (last_over_time(chronik_group_lag_records[1h])) > 0
+          unless on (job, group, topic) chronik_group_lag_records
+          unless on (job) chronik_group_lag_records_unnamed > 0
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.group }} no longer has a position in {{ $labels.topic }}, where it had {{ $value }} unread records"
+          description: Its consumers may have hung before their first commit, and left the group. Ignore this if you have deleted the group or the topic. The alert ends after an hour.
       - alert: ChronikGroupLagUnknown
         expr: chronik_group_lag_unknown_partitions > 0
         for: 1h

@@ -174,6 +174,19 @@ tests:
           - { labels: '{alertname="ChronikGroupStuck",group="stuck"}', value: 1 }
           - { labels: '{alertname="ChronikUnreadRecordsDeleted",group="late"}', value: 1 }
 
+  - name: a group that loses its position with unread records has an alert, unless it only moved to another node
+    interval: 1m
+    input_series:
+      - { series: 'chronik_group_lag_records{job="log",instance="a1",group="hung",topic="t"}', values: 4000 4000 stale }
+      - { series: 'chronik_group_lag_records{job="log",instance="a1",group="done",topic="t"}', values: 4000 0 stale }
+      - { series: 'chronik_group_lag_records{job="log",instance="a1",group="moved",topic="t"}', values: 5 5 stale }
+      - { series: 'chronik_group_lag_records{job="log",instance="a2",group="moved",topic="t"}', values: _x3 0+0x30 }
+    promql_expr_test:
+      - expr: count by (alertname, group) (ALERTS{alertstate="firing",group!=""})
+        eval_time: 20m
+        exp_samples:
+          - { labels: '{alertname="ChronikGroupGone",group="hung"}', value: 1 }
+
   - name: a lag that stays unknown has an alert, and one that is unknown during a failover has none
     interval: 1m
     input_series:

@@ -136,7 +136,7 @@ const SENTENCES: Sentences<ApplyReason> = {
   "section-not-listed": ({ section, detail }) =>
     `It is unknown whether the cluster has ${section === "acls" ? "ACLs" : section} that the file does not list. ${detail}`,
   "topics-hidden": () =>
-    "It is unknown whether the cluster has more topics than the file lists, because you may not describe every topic."
+    "It is unknown whether the cluster has more topics than the file lists, because ACLs can hide topics from you."
 }
 
 /** A mistake or a warning about a line of the file. Line 0 stands for the whole file. */

@@ -69,7 +69,8 @@ export const survey = Effect.fnUntraced(
     const aclFailure = failures.get("acls")
     const isOpen = aclFailure !== undefined && lacksAuthorizer(aclFailure)
     if (isOpen) failures.delete("acls")
-    const isPartial = !isOpen && (yield* read("topics", hidesTopics(client, present)))
+    // Without the ACLs, there is no way to tell which names they hide.
+    const isPartial = !isOpen && (aclFailure !== undefined || (yield* read("topics", hidesTopics(client, present))))
     return {
       extras: extrasOf({ declared, present, caller }).filter(
         ({ section, kept }) => kept !== undefined || !isPruned(section, declared, prune)
