@@ -21,6 +21,7 @@ const REFERENCES: Readonly<Record<string, string>> = {
   Preselected: "per fiber: marks one trace",
   Release: "setting: this release, unless an upgrade test acts as another",
   RequestStages: "per fiber: the stages of the current request",
+  ReportFindings: "per fiber: the response of the current admin call",
   RetryMsMax: "per fiber: the limit of one call's retries",
   SharedSurvey: "per fiber: the survey that the plans of one call share",
   SkippedTime: "setting: no time is skipped, except by the test kit's clock",

@@ -30,6 +30,15 @@ export interface Abortable {
   readonly signal?: Signal | undefined
 }
 
+/** The field that both clients accept in a request of `records`. */
+export interface WithFindings {
+  /**
+   * Called after the last record if open transactions hide later ones, instead of a process warning. If it throws, so
+   * does the stream. Older nodes report no findings.
+   */
+  readonly onFindings?: ((findings: NonNullable<AdminResults["recordRanges"]["findings"]>) => void) | undefined
+}
+
 /** The request of each call. */
 export type AdminRequests = { readonly [Name in keyof Calls]: Calls[Name]["request"] }
 
@@ -63,9 +72,11 @@ export type AdminMethod<Name extends keyof Calls, Extra, Returned> = Name extend
   | "inFlight"
   | "events"
   ? <const Text extends string = string>(request?: WithText<AdminRequests[Name], Text> & Extra) => Returned
-  : Record<never, never> extends AdminRequests[Name]
-    ? (request?: AdminRequests[Name] & Extra) => Returned
-    : (request: AdminRequests[Name] & Extra) => Returned
+  : Name extends "records"
+    ? (request: AdminRequests[Name] & WithFindings & Extra) => Returned
+    : Record<never, never> extends AdminRequests[Name]
+      ? (request?: AdminRequests[Name] & Extra) => Returned
+      : (request: AdminRequests[Name] & Extra) => Returned
 
 /**
  * A client for one node. Promises reject with an `AdminError`. Streams apply backpressure, and close when the caller

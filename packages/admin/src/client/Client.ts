@@ -9,6 +9,7 @@
 import { InvalidInput, withDenials } from "@chronik-effect/core/admin/AdminErrors.ts"
 import { type AdminRpc, AdminRpcs } from "@chronik-effect/core/admin/AdminRpcs.ts"
 import { inputProblem } from "@chronik-effect/core/admin/Inputs.ts"
+import { Finding } from "@chronik-effect/core/admin/Reasons.ts"
 import type { RecordView } from "@chronik-effect/core/admin/RecordRpcs.ts"
 import { withRowScope } from "@chronik-effect/core/admin/RowScope.ts"
 import { withTruncatedAt } from "@chronik-effect/core/admin/TruncatedValues.ts"
@@ -23,7 +24,7 @@ import * as Schema from "effect/Schema"
 import * as SchemaAST from "effect/SchemaAST"
 import type * as Scope from "effect/Scope"
 import * as Stream from "effect/Stream"
-import type { AdminError, AdminMethod, AdminResults } from "../api/AdminApi.ts"
+import type { AdminError, AdminMethod, AdminResults, WithFindings } from "../api/AdminApi.ts"
 import type { Calls } from "../api/Contract.ts"
 import { type CommonError, completed, type ErrorOf, errorOf } from "../api/Errors.ts"
 import { queuedCall, queuedStream } from "./CallQueue.ts"
@@ -90,21 +91,38 @@ const payloadOf = (rpc: Rpc.AnyWithProps, request: unknown = {}): Effect.Effect<
   )
 }
 
-/** A node adds the likely mistakes of a call to the message that ends it, so that results keep their shape. */
-const emittingWarnings = (protocol: RpcClient.Protocol["Service"]): RpcClient.Protocol["Service"] => ({
+type OnFindings = NonNullable<WithFindings["onFindings"]>
+type Findings = Parameters<OnFindings>[0]
+
+const onFindingsOf = (request: unknown): OnFindings | undefined =>
+  Predicate.hasProperty(request, "onFindings") && Predicate.isFunction(request.onFindings)
+    ? (request.onFindings as OnFindings)
+    : undefined
+
+const hasFindings = Schema.is(Schema.Struct({ findings: Schema.Array(Finding) }))
+
+/** A node adds a call's warning and findings to the message that ends it, so that results keep their shape. */
+const emittingWarnings = (
+  protocol: RpcClient.Protocol["Service"],
+  found?: OnFindings
+): RpcClient.Protocol["Service"] => ({
   ...protocol,
   run: (id, receive) =>
     protocol.run(id, (response) => {
-      if (Predicate.hasProperty(response, "warning"))
+      if (found !== undefined && hasFindings(response)) found(response.findings)
+      else if (Predicate.hasProperty(response, "warning"))
         globalThis.process?.emitWarning?.(`chronik-effect: ${response.warning}`)
       return receive(response)
     })
 })
 
 /** Returns the call on a new `RpcClient`. `Call` is the Effect or the Stream that the call's schema declares. */
-const open = <Call>({ protocol }: Target, rpc: Rpc.AnyWithProps, payload: unknown) =>
+const open = <Call>({ protocol }: Target, rpc: Rpc.AnyWithProps, payload: unknown, found?: OnFindings) =>
   RpcClient.make(RpcGroup.make(rpc as AdminRpc), { flatten: true, spanPrefix: "AdminClient" }).pipe(
-    Effect.provideServiceEffect(RpcClient.Protocol, Effect.map(protocol, emittingWarnings)),
+    Effect.provideServiceEffect(
+      RpcClient.Protocol,
+      Effect.map(protocol, (plain) => emittingWarnings(plain, found))
+    ),
     // The tag is known only at run time, so the client's signature for each tag is of no use here.
     Effect.map((client) => (client as (tag: string, payload: unknown) => Call)(rpc._tag, payload))
   )
@@ -128,10 +146,18 @@ const stream = (
   Effect.gen(function* () {
     const payload = withWholeValues(rpc, yield* payloadOf(rpc, request))
     const target = yield* transport
-    return Stream.unwrap(open<Stream.Stream<unknown, unknown>>(target, rpc, payload)).pipe(
+    const onFindings = onFindingsOf(request)
+    let findings: Findings | undefined
+    const found =
+      onFindings &&
+      ((all: Findings): void => {
+        findings = all
+      })
+    return Stream.unwrap(open<Stream.Stream<unknown, unknown>>(target, rpc, payload, found)).pipe(
       Stream.catchCause((cause: Cause.Cause<unknown>) => Stream.fail(errorOf(cause, target.name, rpc))),
       Stream.map((item) => (rpc._tag === "Records" ? withTruncatedAt(item as typeof RecordView.Type) : item)),
-      (sent) => (target.isInProcess ? sent : queuedStream(target.name, ms, sent))
+      (sent) => (target.isInProcess ? sent : queuedStream(target.name, ms, sent)),
+      Stream.onEnd(Effect.sync(() => findings && onFindings?.(findings)))
     )
   }).pipe(Stream.unwrap, Stream.mapError(completed))
 

@@ -76,8 +76,8 @@ export const ReadFrom = Schema.Union([
 
 /**
  * Streams the committed records of a topic up to its current end or, with `follow`, indefinitely. An open transaction
- * hides the later records of its partition. If the stream ends there, the admin clients emit a process warning, and
- * `recordRanges` has the same facts as `findings`.
+ * hides the later records of its partition. The admin clients then pass the findings to the request's `onFindings`, or
+ * emit a process warning. Over plain HTTP, the findings are in the response header `x-chronik-findings`.
  */
 export const Records = Rpc.make("Records", {
   payload: {

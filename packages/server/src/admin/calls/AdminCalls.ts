@@ -6,13 +6,14 @@
  */
 
 import { AdminRpcs } from "@chronik-effect/core/admin/AdminRpcs.ts"
+import type { Finding } from "@chronik-effect/core/model/Reason.ts"
 import { Context, Effect, type Layer, Option, Queue, type Scope } from "effect"
 import { type Rpc, type RpcGroup, type RpcMessage, RpcSerialization, RpcServer } from "effect/rpc"
 import type { RegistryPort } from "../../network/RegistryPort.ts"
 import { type HandlerServices, handlersFor } from "../handlers/AdminHandlers.ts"
 import { nodeRegistry } from "../handlers/NodeRegistry.ts"
 import { WarnCaller } from "../handlers/PlanHandlers.ts"
-import type { OpenStreams } from "../handlers/RecordHandlers.ts"
+import { type OpenStreams, ReportFindings } from "../handlers/RecordHandlers.ts"
 import { rejectionOf, withEffectiveInput } from "./InvalidCalls.ts"
 import type { Fault } from "./Responses.ts"
 
@@ -20,10 +21,18 @@ export interface Caller {
   readonly respond: (message: RpcMessage.FromServerEncoded) => Effect.Effect<void>
   /** Called for an unknown call or an invalid payload, before the response is sent. */
   readonly invalid?: (message: string) => void
+  /** Called before the first item of a `Records` stream, even if it has no findings. */
+  readonly found?: (findings: ReadonlyArray<Finding>) => void
   /** Called when all calls have completed. */
   readonly done: () => void
   /** Further services for the handlers. */
   readonly context?: Context.Context<never>
+}
+
+/** Fields that a node adds to the message that ends a call. Released clients ignore those that they do not know. */
+interface Remarks {
+  readonly warning?: string
+  readonly findings?: ReadonlyArray<Finding>
 }
 
 export interface AdminCalls {
@@ -76,17 +85,24 @@ export const serveCalls = Effect.fnUntraced(function* <Rpcs extends Rpc.Any & Rp
   return {
     submit: (caller, messages) => {
       const id = next++
-      const warnings = new Map<RpcMessage.RequestEncoded["id"], { readonly warning: string }>()
+      const remarks = new Map<RpcMessage.RequestEncoded["id"], Remarks>()
       const respond: Caller["respond"] = (message) =>
-        caller.respond(message._tag === "Exit" ? { ...message, ...warnings.get(message.requestId) } : message)
+        caller.respond(message._tag === "Exit" ? { ...message, ...remarks.get(message.requestId) } : message)
       callers.set(id, { ...caller, respond })
       const handle = (message: RpcMessage.FromClientEncoded) => {
-        const warn = (warning: string): void => {
-          if (message._tag === "Request") warnings.set(message.id, { warning })
+        const add = (more: Remarks): void => {
+          if (message._tag === "Request") remarks.set(message.id, { ...remarks.get(message.id), ...more })
+        }
+        const report = (findings: ReadonlyArray<Finding>): void => {
+          caller.found?.(findings)
+          if (findings.length > 0) add({ findings })
         }
         const rejection = rejectionOf(group.requests, message)
         return rejection === undefined
-          ? Effect.provideService(receive(id, withEffectiveInput(group.requests, message)), WarnCaller, warn)
+          ? receive(id, withEffectiveInput(group.requests, message)).pipe(
+              Effect.provideService(WarnCaller, (warning) => add({ warning })),
+              Effect.provideService(ReportFindings, report)
+            )
           : caller.respond(rejection)
       }
       run(

@@ -24,7 +24,7 @@ import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import type { Finding } from "@chronik-effect/core/model/Reason.ts"
 import { MEMORY } from "@chronik-effect/platform/memory/MemoryBudgets.ts"
 import { hasFramedPart } from "@chronik-effect/schemas/records/FramedParts.ts"
-import { Effect, Option, Stream } from "effect"
+import { Context, Effect, Option, Stream } from "effect"
 import { adminErrorOf, type InternalClient, partitionsOf } from "../caller/InternalClient.ts"
 import type { NodeRegistry } from "./NodeRegistry.ts"
 import { WarnCaller } from "./PlanHandlers.ts"
@@ -146,7 +146,13 @@ export const readErrorOf = (error: ClientError): ReturnType<typeof adminErrorOf>
     ? new Unavailable({ message: error.message, code: "OFFSET_NOT_AVAILABLE" })
     : adminErrorOf(error)
 
-/** Released clients accept only records in the stream, so the findings go into the message that ends it. */
+/** Gives the caller of the present call its findings, outside the stream, where released clients accept only records. */
+export const ReportFindings = Context.Reference<((findings: ReadonlyArray<Finding>) => void) | undefined>(
+  "chronik/admin/ReportFindings",
+  { defaultValue: () => undefined }
+)
+
+/** Warns a caller that has read up to an open transaction. */
 const warningAbout = (findings: ReadonlyArray<Finding>): Stream.Stream<never> =>
   Stream.fromEffectDrain(
     WarnCaller.useSync((warn) => {
@@ -178,6 +184,7 @@ const readTopic = (kafka: InternalClient, request: Input<"Records">, decoder: Re
       ? undefined
       : yield* everyBound(client, topic, restoredBoundsAt(client, topic, partitions, Admin.LATEST))
     const hidden = yield* hiddenBeyond(Array.from(ends ?? [], ([partition, { offset }]) => [partition, offset]))
+    yield* ReportFindings.useSync((report) => report?.(hidden))
     const starts = yield* each((one) => firstOffset(client, topic, one, start, READ_COMMITTED, ends?.get(one)?.offset))
     const reader = new TopicReader(client, topic, new Map(starts), { topicId, ends })
     const search = new RecordSearch(request.search ?? "", decoder !== undefined)

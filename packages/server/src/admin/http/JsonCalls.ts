@@ -3,15 +3,16 @@
  *
  * The body is the call's result, or NDJSON for a stream. An error is `{ "_tag", "message", "code"?, "reason"? }` with a
  * matching HTTP status. A stream that fails after its response has started ends with the line `{ "failed": … }`. Blank
- * lines are keep-alives.
+ * lines are keep-alives. Callers read every other line as an item, so the findings of a stream are in its headers.
  */
 
 import type { AdminError, Forbidden, Unauthorized } from "@chronik-effect/core/admin/AdminErrors.ts"
 import type { Failed, TimedOut } from "@chronik-effect/core/admin/TestingRpcs.ts"
 import { didYouMean } from "@chronik-effect/core/base/Suggest.ts"
-import { Cause, Effect, Queue, type Scope, Stream } from "effect"
+import type { Finding } from "@chronik-effect/core/model/Reason.ts"
+import { Cause, Deferred, Effect, Queue, type Scope, Stream } from "effect"
 import type { HttpServerRequest } from "effect/http/HttpServerRequest"
-import type { HttpServerResponse } from "effect/http/HttpServerResponse"
+import { type HttpServerResponse, setHeaders } from "effect/http/HttpServerResponse"
 import { type Rpc, type RpcMessage, RpcSchema } from "effect/rpc"
 import type { AdminCalls, Caller, CallGroup } from "../calls/AdminCalls.ts"
 import { errorBodyOf, type Fault, fault, json, lines, reply } from "../calls/Responses.ts"
@@ -21,6 +22,10 @@ import { payloadOf } from "./JsonPayload.ts"
 const SEND_HEADERS_AFTER_MS = 200
 /** An idle stream sends a blank line this often, so that neither the client nor a proxy considers it dead. */
 const HEARTBEAT_MS = 15_000
+/** With the longest topic name, this many findings still fit into the 4 KiB that nginx accepts as response headers. */
+const HEADER_FINDINGS_MAX = 4
+
+type Findings = ReadonlyArray<Finding>
 
 const STATUS: Readonly<Record<(AdminError | Unauthorized | Forbidden | Failed | TimedOut)["_tag"], number>> = {
   InvalidInput: 400,
@@ -46,6 +51,14 @@ const unknownCall = (tag: string, groups: ReadonlyArray<CallGroup>): Fault => {
   return fault(404, "UnknownCall", `Unknown call "${tag}".${didYouMean(tag, known)} GET /api lists all calls.`)
 }
 
+const headersOf = (findings: Findings): Record<string, string> =>
+  findings.length === 0
+    ? {}
+    : {
+        "x-chronik-findings": JSON.stringify(findings.slice(0, HEADER_FINDINGS_MAX)),
+        "x-chronik-findings-count": String(findings.length)
+      }
+
 export const callOverJson = Effect.fnUntraced(function* (
   request: HttpServerRequest,
   tag: string,
@@ -55,30 +68,37 @@ export const callOverJson = Effect.fnUntraced(function* (
   if (group === undefined) return yield* Effect.fail(unknownCall(tag, groups))
   const rpc = group.rpcs.get(tag)!
   const payload = yield* payloadOf(request, rpc, group.views.has(tag))
-  const results = yield* call(rpc, payload, yield* group.calls)
+  const found = yield* Deferred.make<Findings>()
+  const results = yield* call(rpc, payload, yield* group.calls, found)
   if (!isStream(rpc)) {
     const [value] = yield* Effect.catchIf(Queue.take(results), Cause.isDone, () => Effect.succeed([]))
     return reply(value ?? null)
   }
   // A stream that fails at once gets the status of its error.
-  yield* Queue.peek(results).pipe(
-    Effect.catchIf(Cause.isDone, () => Effect.void),
-    Effect.timeoutOption(SEND_HEADERS_AFTER_MS)
-  )
+  const started = Effect.catchIf(Queue.peek(results), Cause.isDone, () => Effect.void)
+  yield* Effect.timeoutOption(started, SEND_HEADERS_AFTER_MS)
+  // The headers wait for a slow lookup, because without findings they would say that no records are hidden.
+  const findings =
+    tag === "Records" ? yield* Effect.raceFirst(Deferred.await(found), Effect.andThen(started, Effect.never)) : []
   const next = Queue.take(results).pipe(
     Effect.map((values) => values.map(json).join("")),
     Effect.timeoutOrElse({ duration: HEARTBEAT_MS, orElse: () => Effect.succeed("\n") })
   )
   return lines(
     Stream.catch(Stream.fromEffectRepeat(next), (failure) => Stream.succeed(json({ failed: errorBodyOf(failure) })))
-  )
+  ).pipe(setHeaders(headersOf(findings)))
 })
 
 /**
  * Starts a call, and returns the chunks of its stream, or one chunk with its result. Closing the scope interrupts the
  * call.
  */
-const call = Effect.fnUntraced(function* (rpc: Rpc.AnyWithProps, payload: unknown, calls: AdminCalls) {
+const call = Effect.fnUntraced(function* (
+  rpc: Rpc.AnyWithProps,
+  payload: unknown,
+  calls: AdminCalls,
+  found: Deferred.Deferred<Findings>
+) {
   const results = yield* Effect.acquireRelease(
     Queue.bounded<ReadonlyArray<unknown>, Fault | Cause.Done>(1),
     Queue.shutdown
@@ -95,6 +115,7 @@ const call = Effect.fnUntraced(function* (rpc: Rpc.AnyWithProps, payload: unknow
       else if (!isStream(rpc)) Queue.offerUnsafe(results, [outcome.value])
       return Effect.void
     },
+    found: (findings) => Deferred.doneUnsafe(found, Effect.succeed(findings)),
     done: () => Queue.endUnsafe(results)
   }
   yield* Effect.acquireRelease(
