@@ -94,6 +94,7 @@ const listWaiting = Effect.fnUntraced(function* (client: KafkaClient, { name, to
       const waiting = yield* waitingIn(client, waitTopicOf(destination))
       if (waiting.count === 0) continue
       count += waiting.count
+      if (waiting.undecided > 0) findings.push(...(yield* openTransactionsIn(client, waitTopicOf(destination))))
       const times = new WaitTimes()
       const countByOwner = new Map<string | undefined, number>()
       const earliest: Array<{ readonly job: (typeof jobs)[number]; readonly owner: string | undefined }> = []

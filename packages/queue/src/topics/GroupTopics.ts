@@ -79,6 +79,8 @@ export interface Waiting {
   readonly jobs: ReadonlyArray<Range>
   /** A job that is being moved can count twice. */
   readonly count: number
+  /** The offsets behind open transactions. They are in `count`, but not in `jobs`. */
+  readonly undecided: number
 }
 
 /**
@@ -130,12 +132,12 @@ export const waitingIn = Effect.fnUntraced(function* (
   client: KafkaClient,
   topic: string
 ): Effect.fn.Return<Waiting, ClientError> {
-  if (!(yield* topicExists(client, topic))) return { clock: [], jobs: [], count: 0 }
+  if (!(yield* topicExists(client, topic))) return { clock: [], jobs: [], count: 0, undecided: 0 }
   let look = yield* lookAtWaiting(client, topic)
   for (let looks = 1; look.isMoving && looks < LOOKS_MAX; looks++)
     look = yield* Effect.delay(lookAtWaiting(client, topic), LOOK_PAUSE_MS)
   const { clock, jobs, undecided } = look
-  return { clock, jobs, count: undecided + (yield* countJobs(client, jobs)) }
+  return { clock, jobs, count: undecided + (yield* countJobs(client, jobs)), undecided }
 })
 
 /** Counts the jobs that wait for these job topics or retry topics. */

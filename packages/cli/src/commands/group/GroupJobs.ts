@@ -49,7 +49,7 @@ export async function jobs(parsed: Parsed): Promise<number> {
   }
   print(plural(waiting.count, "waiting job"))
   printJobs(waiting, ["DUE"], ({ dueAtMs }) => [timeOf(dueAtMs)])
-  const isHidden = findings?.some(({ reason }) => reason._tag === "open-transaction")
+  const isHidden = findings?.some(({ reason }) => reason._tag === "open-transaction" && reason.topic === dead.topic)
   const advice = isHidden ? "" : " A higher --limit reads more of it."
   const where = dead.isComplete ? dead.topic : `the oldest part of ${dead.topic}.${advice}`
   print(["", where === null ? "The group has no dead-letter topic." : `${plural(dead.count, "dead job")} in ${where}`])

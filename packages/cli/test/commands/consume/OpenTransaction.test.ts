@@ -2,6 +2,7 @@
 
 import { connectAdmin } from "@chronik-effect/admin/promises.ts"
 import { startEmbedded } from "@chronik-effect/embedded/index.ts"
+import { waitTopicOf } from "@chronik-effect/queue/topics/JobTopics.ts"
 import { afterAll, expect, it, onTestFinished, vi } from "vitest"
 import { Peer } from "../../../../../test/badinput/Peer.ts"
 import { createTopic } from "../../../../../test/badinput/Requests.ts"
@@ -71,6 +72,18 @@ it("group jobs does not count a part of the dead jobs as all", async () => {
   expect(jobs).toMatchObject({ dead: { isComplete: false }, findings })
   const { stderr } = await commandLine("group", "jobs", "mailer", "--dead-letter", "ledger", "-b", broker.bootstrap)
   expect(stderr).toContain(HIDDEN)
+})
+
+it("group jobs says that an open transaction hides waiting jobs", async () => {
+  await admin.createTopic({ topic: "mails" })
+  await admin.resetGroup({ group: "sender", topics: [{ topic: "mails" }], to: "latest", share: true })
+  const topic = waitTopicOf("mails")
+  const producer = await withOpenTransaction(topic)
+  expect((await admin.jobs({ group: "sender" })).findings).toMatchObject([
+    { reason: { _tag: "open-transaction", topic, hiddenOffsets: 2 } }
+  ])
+  await producer.end(false)
+  await expect.poll(() => admin.jobs({ group: "sender" })).not.toHaveProperty("findings")
 })
 
 it("consume --follow says what it waits for", async () => {
