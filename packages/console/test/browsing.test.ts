@@ -141,6 +141,26 @@ async function namesOpenTransaction(): Promise<void> {
   await notice.waitFor({ state: "detached" })
 }
 
+async function qualifiesExport(): Promise<void> {
+  const { node, page } = session
+  const peer = await Peer.connect(Number(node.bootstrap.split(":").at(-1)))
+  onTestFinished(() => void peer.end())
+  const topic = await createTopic(peer, "books")
+  await session.call("Produce", { topic: "books", records: new Array(501).fill({ value: "v" }) })
+  await session.open("topics", "books")
+  await page.getByLabel("Start position").selectOption("beginning")
+  await session.expectTexts(".records li:last-child .offset", ["0:499"])
+  await page.locator(".bar button", { hasText: "Export" }).click()
+  const producer = new TransactionClient(peer, "clerk", 2)
+  await producer.initialize(900_000)
+  await producer.send(topic, "open")
+  const dialog = page.locator("dialog")
+  await session.download(dialog.locator("button[type=submit]"))
+  await dialog.getByText("Exported 501 records.").waitFor()
+  await dialog.getByText("An open transaction hides 1 offset of books-0").waitFor()
+  await page.keyboard.press("Escape")
+}
+
 async function qualifiesLag(): Promise<void> {
   const { node, page } = session
   for (const topic of ["fresh", "legacy"]) {
@@ -181,6 +201,7 @@ describe("the record browser", { tags: ["chromium"], timeout: 120_000 }, () => {
   it("shows integer keys and characters that reverse text", showsOddData)
   it("filters by every value of a repeated header", filtersRepeatedHeaders)
   it("says that an open transaction hides records, until it ends", namesOpenTransaction)
+  it("has an export that names a transaction which began after the list was read", qualifiesExport)
   it("has a group page that qualifies the lag, and removes a topic", qualifiesLag)
   it("works in more visible tabs than the browser has connections", opensTabs)
 })

@@ -54,7 +54,11 @@ export interface Loaded {
 
 export const isSearch = ({ search, matches }: Query): boolean => search !== "" || matches !== undefined
 
-async function logsOf({ topic, partition }: Query, signal: AbortSignal, time?: { timeMs: number }): Promise<Logs> {
+export async function logsOf(
+  { topic, partition }: Query,
+  signal: AbortSignal,
+  time?: { timeMs: number }
+): Promise<Logs> {
   const { topicId, ranges, missing, findings = [] } = await call("RecordRanges", { topic, ...time }, signal)
   const isChosen = (one: { readonly partition: number }) => one.partition === (partition ?? one.partition)
   const logs = {

@@ -6,7 +6,7 @@ import { bytes, count, plural } from "../model/Format.ts"
 import { Dialog } from "../parts/Dialog.tsx"
 import { ChoiceField } from "../parts/Fields.tsx"
 import { download } from "../parts/LongText.tsx"
-import type { Query } from "./Browsing.ts"
+import { logsOf, type Query } from "./Browsing.ts"
 import type { Decoders, RecordItem } from "./Decoders.ts"
 import { Hidden } from "./Hidden.tsx"
 import { type ExportFormat, FORMATS } from "./RecordLines.ts"
@@ -24,8 +24,15 @@ interface Props {
   readonly onClose: () => void
 }
 
+interface Done extends Pick<Props, "findings"> {
+  readonly records: number
+  readonly isCut: boolean
+}
+
 /** Reads whole records, and returns their lines. `isCut` means that more records match than the limits allow. */
-async function readLines({ query, listed, decoders }: Props, format: ExportFormat, closed: AbortSignal) {
+async function readLines(props: Props, format: ExportFormat, closed: AbortSignal) {
+  const { query, listed, decoders } = props
+  const { findings } = listed === undefined ? await logsOf(query, closed) : props
   const { topic, start, partition, search, matches } = query
   const payload = { topic, from: start, search, ...(partition !== undefined && { partitions: [partition] }) }
   const full = new AbortController()
@@ -45,7 +52,7 @@ async function readLines({ query, listed, decoders }: Props, format: ExportForma
     await follow("Records", { ...payload, ...limit, valueBytesMax: UNLIMITED_BYTES }, add, signal)
   }
   for (const record of listed ?? []) if (!signal.aborted) add([await wholeRecord(record, signal)])
-  return { lines, isCut: full.signal.aborted }
+  return { lines, isCut: full.signal.aborted, findings }
 }
 
 const NAMES = Object.keys(FORMATS) as Array<keyof typeof FORMATS>
@@ -53,7 +60,7 @@ const OPTIONS = NAMES.map((name) => [name, FORMATS[name].title] as const)
 
 export function Export(props: Props) {
   const [name, setName] = useState<keyof typeof FORMATS>("decoded")
-  const [done, setDone] = useState<{ records: number; isCut: boolean } | undefined>(undefined)
+  const [done, setDone] = useState<Done | undefined>(undefined)
   const [closed] = useState(() => new AbortController())
   useEffect(() => () => closed.abort(), [closed])
   const { busy, error, run } = useAction()
@@ -62,10 +69,10 @@ export function Export(props: Props) {
   const save = () =>
     run(async () => {
       setDone(undefined)
-      const { lines, isCut } = await readLines(props, format, closed.signal)
+      const { lines, ...outcome } = await readLines(props, format, closed.signal)
       if (closed.signal.aborted) return
       download(`${topic}.${format.extension}`, [format.start, ...lines])
-      setDone({ records: lines.length, isCut })
+      setDone({ records: lines.length, ...outcome })
     })
   return (
     <Dialog
@@ -83,7 +90,7 @@ export function Export(props: Props) {
           : `Exports the ${plural(props.listed.length, "record")} in the list. To export more, choose a start position.`}{" "}
         An export stops at {count(RECORDS_MAX)} records or {bytes(BYTES_MAX)}. Values are never truncated.
       </p>
-      <Hidden findings={props.findings} />
+      <Hidden findings={(done ?? props).findings} />
       <ChoiceField label="Format" value={name} options={OPTIONS} onValue={setName} />
       <p class="soft">{format.description}</p>
       <p class={done?.isCut ? "warn" : "good"} role="status">
