@@ -375,6 +375,15 @@ groups:
           summary: Cluster {{ $labels.cluster }} has the condition directory-exposed
           description: The node restricts its clients, but every user of its host can read its data directory. Run "chmod o-rwx" on the data directory.
       - alert: ChronikCondition
+        expr: max by (cluster) (chronik_conditions{code="directory-volatile"} * on (job, instance) group_left (cluster) chronik_node_info) > 0
+        for: 15m
+        labels:
+          severity: warning
+          code: directory-volatile
+        annotations:
+          summary: Cluster {{ $labels.cluster }} has the condition directory-volatile
+          description: The data directory is in memory or in a container's writable layer, so a reboot or a new container erases it. Stop the node, move the directory to a persistent disk or volume, and set --data-dir.
+      - alert: ChronikCondition
         expr: max by (cluster) (chronik_conditions{code="few-replicas"} * on (job, instance) group_left (cluster) chronik_node_info) > 0
         for: 15m
         labels:

@@ -30,6 +30,7 @@ import { Context, Effect, Exit, Layer, References, Schedule, Scope } from "effec
 import { exportJWK, generateKeyPair, SignJWT } from "jose"
 import { expect, vi } from "vitest"
 import { signedCertificates } from "../../packages/cli/src/commands/cert/Cert.ts"
+import { volatileStorageOf } from "../../packages/cli/src/commands/serve/DirectoryWarnings.ts"
 import { withFile } from "../../packages/cli/src/commands/serve/ServeApply.ts"
 import { commandLine } from "../../packages/cli/test/commands/CommandLine.ts"
 import { batchOf, createTopic, produce } from "../badinput/Requests.ts"
@@ -295,6 +296,20 @@ export const NODE_CASES: Cases<NodeReason> = {
     const directory = site.dataDir()
     for (const path of [directory, join(directory, "wal")]) chmodSync(path, 0o755)
     return { reason: { directory }, remedy: () => chmodSync(directory, 0o750) }
+  },
+  "directory-volatile": async (site) => {
+    const directory = fs.mkdtempSync("/dev/shm/chronik-")
+    site.cleanup.defer(() => rmSync(directory, { recursive: true }))
+    await site.start({ dataDir: directory, volatileStorage: volatileStorageOf(directory) })
+    return {
+      reason: { directory, storage: "memory" },
+      remedy: async () => {
+        await site.stop()
+        cpSync(directory, site.dataDir(), { recursive: true })
+        // The host's temporary folder may be volatile too, so this start does not check it.
+        await site.start()
+      }
+    }
   },
   "sync-unsupported": async (site) => {
     const directory = join(site.folder, "share")

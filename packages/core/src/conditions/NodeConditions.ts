@@ -7,6 +7,14 @@ import type { Rows } from "./Row.ts"
 
 type Peer = { readonly peer: number; readonly address: string; readonly cause: string }
 
+/** The file systems that lose their files by design, and when they do. */
+export const VOLATILE_STORAGE = {
+  memory: "on a file system in memory, so a reboot erases it",
+  container: "in the container's writable layer, so replacing the container erases it"
+} as const
+
+export type VolatileStorage = keyof typeof VOLATILE_STORAGE
+
 /** A `cause` quotes the error behind the condition. Each of the `ports` is a listener's name, `peer`, `admin` or `registry`. */
 export type NodeReason =
   | ({ readonly _tag: "peer-unreachable" } & Peer)
@@ -48,6 +56,7 @@ export type NodeReason =
   | { readonly _tag: "data-loss-accepted" }
   | { readonly _tag: "apply-failing"; readonly path: string; readonly cause: string }
   | { readonly _tag: "directory-exposed"; readonly directory: string; readonly command: string }
+  | { readonly _tag: "directory-volatile"; readonly directory: string; readonly storage: VolatileStorage }
   | ({ readonly _tag: "sync-unsupported" } & (
       | { readonly by: "file-system"; readonly directory: string }
       | { readonly by: "runtime" }
@@ -209,6 +218,15 @@ export const NODE_CONDITIONS: Rows<NodeReason> = {
     remedy: 'Run "chmod o-rwx" on the data directory.',
     sentence: ({ directory, command }) =>
       `Every user of this host can read the records and credentials in ${directory}. Run: ${command}`
+  },
+  "directory-volatile": {
+    severity: "warning",
+    summary:
+      "The data directory is in memory or in a container's writable layer, so a reboot or a new container erases it.",
+    remedy: "Stop the node, move the directory to a persistent disk or volume, and set --data-dir.",
+    sentence: ({ directory, storage }) =>
+      `The data directory ${directory} is ${VOLATILE_STORAGE[storage]}. To keep the records, stop the node, move ` +
+      "the directory to a persistent disk or volume, and set --data-dir."
   },
   "sync-unsupported": {
     severity: "warning",

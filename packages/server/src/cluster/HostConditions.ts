@@ -40,7 +40,8 @@ function* hostConditions({ durability }: NodeConfigShape, disk: Disk["Service"])
 }
 
 function* settingConditions(config: NodeConfigShape): Iterable<NodeReason> {
-  const { dataDir, durability, gate } = config
+  const { dataDir, durability, gate, volatileStorage: storage } = config
+  if (storage !== undefined) yield { _tag: "directory-volatile", directory: dataDir, storage }
   // An older release may have created the directory with these permissions, and no release changes them.
   if (durability !== "ephemeral" && restrictsClients(config) && isOpenToAll(dataDir, "wal"))
     yield { _tag: "directory-exposed", directory: dataDir, command: `chmod o-rwx ${shellWord(dataDir)}` }

@@ -1,5 +1,7 @@
 /** The types of a node's settings. `NodeConfig.ts` validates them. */
+
 import type { DevAction, DevState } from "@chronik-effect/core/admin/DevRpcs.ts"
+import type { VolatileStorage } from "@chronik-effect/core/conditions/NodeConditions.ts"
 import type { Observer } from "../observe/Observer.ts"
 import type { Advertised, ListenerSetting } from "./Listeners.ts"
 import type { OtlpSettings } from "./OtlpSettings.ts"
@@ -147,6 +149,8 @@ export interface NodeSettings {
   readonly observer?: Observer | undefined
   /** Whether the node shares its process with a program, so that a consumer's crash can take the node with it. */
   readonly isEmbedded?: boolean | undefined
+  /** Set by `serve` if the data directory will not last. The program that embeds a node answers for its directory. */
+  readonly volatileStorage?: VolatileStorage | undefined
   readonly durability: Durability
   readonly logFormat: LogFormat
   readonly logLevel: LogLevel

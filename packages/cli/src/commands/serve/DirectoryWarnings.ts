@@ -2,6 +2,7 @@
 
 import { existsSync, realpathSync, statfsSync, statSync } from "node:fs"
 import { dirname } from "node:path"
+import { VOLATILE_STORAGE, type VolatileStorage } from "@chronik-effect/core/conditions/NodeConditions.ts"
 import { shellWord } from "@chronik-effect/platform/terminal/ShellWord.ts"
 
 export interface DirectoryFacts {
@@ -17,6 +18,12 @@ export interface DirectoryFacts {
 const TMPFS = 0x01021994
 const RAMFS = 0x858458f6
 const OVERLAY = 0x794c7630
+const STORAGE_BY_FILE_SYSTEM: ReadonlyMap<number | undefined, VolatileStorage> = new Map([
+  [TMPFS, "memory"],
+  [RAMFS, "memory"],
+  [OVERLAY, "container"]
+])
+const IN_TEMPORARY = "in a temporary folder, which the operating system may clean up"
 /** On macOS, these folders are links into /private. */
 const TEMPORARY = /^(\/private)?(\/var)?\/tmp(\/|$)/
 
@@ -27,19 +34,26 @@ export const directoryFacts = (directory: string): DirectoryFacts => ({
   user: process.geteuid?.()
 })
 
-function volatility({ path, fileSystem }: DirectoryFacts): string | undefined {
-  if (fileSystem === TMPFS || fileSystem === RAMFS) return "on a file system in memory, so a reboot erases it"
-  if (fileSystem === OVERLAY) return "in the container's writable layer, so replacing the container erases it"
-  return TEMPORARY.test(path) ? "in a temporary folder, which the operating system may clean up" : undefined
+/** Returns the directory, or its nearest parent if it does not exist yet. */
+function nearestExisting(directory: string): string | undefined {
+  if (existsSync(directory)) return directory
+  return directory === dirname(directory) ? undefined : nearestExisting(dirname(directory))
 }
 
-export function directoryWarnings(facts: DirectoryFacts): ReadonlyArray<string> {
-  const { path, owner, user } = facts
-  const risk = volatility(facts)
+export const storageOf = ({ fileSystem }: DirectoryFacts): VolatileStorage | undefined =>
+  STORAGE_BY_FILE_SYSTEM.get(fileSystem)
+
+export function volatileStorageOf(directory: string): VolatileStorage | undefined {
+  const existing = nearestExisting(directory)
+  return existing === undefined ? undefined : storageOf(directoryFacts(existing))
+}
+
+/** The node itself reports volatile storage, as a lasting condition. */
+export function directoryWarnings({ path, fileSystem, owner, user }: DirectoryFacts): ReadonlyArray<string> {
   const warnings: Array<string> = []
-  if (risk !== undefined) {
+  if (TEMPORARY.test(path) && !STORAGE_BY_FILE_SYSTEM.has(fileSystem)) {
     warnings.push(
-      `The data directory ${path} is ${risk}. To keep the records, stop the node, move the directory to a ` +
+      `The data directory ${path} is ${IN_TEMPORARY}. To keep the records, stop the node, move the directory to a ` +
         "persistent disk or volume, and set --data-dir."
     )
   }
@@ -52,13 +66,16 @@ export function directoryWarnings(facts: DirectoryFacts): ReadonlyArray<string> 
   return warnings
 }
 
+function volatility(facts: DirectoryFacts): string | undefined {
+  const storage = storageOf(facts)
+  if (storage !== undefined) return VOLATILE_STORAGE[storage]
+  return TEMPORARY.test(facts.path) ? IN_TEMPORARY : undefined
+}
+
 /** A directory whose disk is not mounted is still writable, so only its file system shows the mistake. */
 export function archiveWarnings(archive: string, dataDir: string | undefined): ReadonlyArray<string> {
-  let existing = archive
-  while (!existsSync(existing)) {
-    if (existing === dirname(existing)) return []
-    existing = dirname(existing)
-  }
+  const existing = nearestExisting(archive)
+  if (existing === undefined) return []
   const risk =
     dataDir !== undefined && statSync(existing).dev === statSync(dataDir).dev
       ? "on the file system of the data directory, so one disk failure loses both"

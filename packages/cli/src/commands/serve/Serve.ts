@@ -28,7 +28,7 @@ import { LOOPBACK } from "../../settings/PeerChecks.ts"
 import { restrictsClients } from "../../settings/Protection.ts"
 import { type ResolvedSettings, resolveSettings } from "../../settings/Sources.ts"
 import { START_FLAGS } from "../../settings/StartFlags.ts"
-import { archiveWarnings, directoryFacts, directoryWarnings } from "./DirectoryWarnings.ts"
+import { archiveWarnings, directoryFacts, directoryWarnings, volatileStorageOf } from "./DirectoryWarnings.ts"
 import { generateKeys } from "./GeneratedKeys.ts"
 import type { Mode } from "./Mode.ts"
 import { removeReadyFile, writeReadyFile } from "./ReadyFile.ts"
@@ -61,6 +61,7 @@ export async function serve(parsed: Parsed): Promise<number> {
     ...values,
     admin: needsKeys ? { ...admin, generated } : admin,
     dataDir,
+    volatileStorage: values.durability === "ephemeral" ? undefined : volatileStorageOf(dataDir),
     dev: devLink()
   }
   for (const message of warnings) warn(message)

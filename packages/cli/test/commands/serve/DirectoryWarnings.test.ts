@@ -3,7 +3,8 @@ import { expect, it } from "vitest"
 import {
   archiveWarnings,
   type DirectoryFacts,
-  directoryWarnings
+  directoryWarnings,
+  storageOf
 } from "../../../src/commands/serve/DirectoryWarnings.ts"
 
 const EXT4 = 0xef53
@@ -13,8 +14,6 @@ it.each<readonly [Partial<DirectoryFacts>, string]>([
   [{ path: "/tmp/kafka-logs" }, "is in a temporary folder"],
   [{ path: "/var/tmp/data" }, "is in a temporary folder"],
   [{ path: "/private/tmp/data", fileSystem: undefined }, "is in a temporary folder"],
-  [{ fileSystem: 0x01021994 }, "a reboot erases it"],
-  [{ fileSystem: 0x794c7630 }, "replacing the container erases it"],
   [{ user: 0 }, "run: chown -R 999 /var/lib/chronik"]
 ])("serve warns about a data directory with %j", (facts, warning) => {
   expect(directoryWarnings({ ...SOUND, ...facts })).toEqual([expect.stringContaining(warning)])
@@ -28,6 +27,14 @@ it.each<Partial<DirectoryFacts>>([
   { owner: 0 }
 ])("serve does not warn about a data directory with %j", (facts) => {
   expect(directoryWarnings({ ...SOUND, ...facts })).toEqual([])
+})
+
+it.each([
+  [0x01021994, "memory"],
+  [0x794c7630, "container"],
+  [EXT4, undefined]
+])("the volatile storage of file system %i is %s", (fileSystem, storage) => {
+  expect(storageOf({ ...SOUND, fileSystem })).toBe(storage)
 })
 
 it("warns about an archive on the data directory's file system, even before it exists", () => {

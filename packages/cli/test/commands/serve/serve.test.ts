@@ -66,6 +66,21 @@ async function serve(...args: ReadonlyArray<string>): Promise<Serving> {
 }
 
 describe("chronik-effect", () => {
+  it.runIf(process.platform === "linux")("logs a data directory in memory, and doctor names it", async () => {
+    using cleanup = new DisposableStack()
+    const parent = cleanup.adopt(mkdtempSync("/dev/shm/chronik-"), (path) => rmSync(path, { recursive: true }))
+    const directory = join(parent, "data")
+    await using broker = await serve("--data-dir", directory)
+    const { code, stdout } = await run(["doctor", "--json", "-b", broker.bootstrap])
+    expect(code).toBe(0)
+    expect(JSON.parse(stdout)).toContainEqual(
+      expect.objectContaining({ reason: { _tag: "directory-volatile", directory, storage: "memory" } })
+    )
+    broker.child.kill("SIGTERM")
+    const end = await broker.end
+    expect(`${end.stdout}${end.stderr}`).toContain("a reboot erases it")
+  })
+
   it("serves, and topics are created, listed, described and deleted", async () => {
     await using broker = await serve("--ephemeral")
     const at = ["-b", broker.bootstrap]
