@@ -53,8 +53,9 @@ const DIST = join(ROOT, "dist")
  */
 const CLI_MODULES = [
   /^\0/,
-  /\/cli\/src\/(args|settings|render\/help|process\/(ParentWatch|Version)|dev\/DevLink|Cli|Commands)/,
+  /\/cli\/src\/(args|settings|render\/(help|duration)|process\/(ParentWatch|Version)|dev\/DevLink|Cli|Commands)/,
   /\/admin\/src\/transport\/Local(Key|Cluster)/,
+  /\/core\/src\/text\/Plural/,
   /\/server\/src\/config\/(Listeners|NodeDefaults)/,
   /\/platform\/src\/(terminal|files\/BusyFiles)/,
   /\/effect\/dist\/(Result|Equivalence|Function|Pipeable|Reducer|Equal|Hash|Formatter|Redactable|Predicate|Inspectable|Utils|internal\/(record|doNotation|option|equal|predicate|stackTraceLimit|core|result))\.js/

@@ -8,7 +8,7 @@
 import { type ChildProcess, spawn } from "node:child_process"
 import { appendFileSync, realpathSync } from "node:fs"
 import type { DevState } from "@chronik-effect/core/admin/DevRpcs.ts"
-import { duration } from "../render/banner.ts"
+import { duration } from "../render/duration.ts"
 import { DEV_NODE_VARIABLE, type DevSupervisor, notifyCut, serveNode } from "./DevLink.ts"
 
 export type { DevState }

@@ -8,12 +8,10 @@
 import { type Paint, plain } from "@chronik-effect/platform/terminal/Paint.ts"
 import { DEFAULT_LISTENER } from "@chronik-effect/server/config/Listeners.ts"
 import type { StartReport } from "@chronik-effect/server/config/StartReport.ts"
+import { duration } from "./duration.ts"
 
 const count = (n: number, one: string, many = `${one}s`): string =>
   `${n.toLocaleString("en-US")} ${n === 1 ? one : many}`
-
-export const duration = (ms: number): string =>
-  ms < 10 ? `${ms.toFixed(1)} ms` : ms < 1_000 ? `${Math.round(ms)} ms` : `${(ms / 1_000).toFixed(2)} s`
 
 const micros = (us: number): string => (us < 1_000 ? `${Math.round(us)} µs` : duration(us / 1_000))
 
