@@ -39,8 +39,8 @@ export const RESTORE_MUTATIONS: ReadonlyArray<Mutation> = [
   mutation(
     "committed records are truncated although they could not be saved",
     "server/src/replication/SavedRecords.ts",
-    "this.#saves.delete(store)\n        this.#unsaved",
-    'this.#finish(save, "saved")\n        this.#unsaved',
+    "this.#saves.delete(store)\n        // Each attempt",
+    'this.#finish(save, "saved")\n        // Each attempt',
     "committed records are not truncated while they cannot be saved"
   ),
   mutation(
