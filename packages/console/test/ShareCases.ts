@@ -28,7 +28,7 @@ export function shareCases(sessionOf: () => Session): void {
     const age = expect.stringMatching(/^[1-9]/)
     await session.expectTexts("tr:has(a) td", ["share-jobs-0", "3", "6", "3", "3", "1", "0", "2", "0", "1", age])
     await page.getByText("has yet to take 2 records").waitFor()
-    await page.getByText("removed 1 record that").waitFor()
+    await page.getByText("removed 1 record of share-jobs that").waitFor()
     await page.getByText("dlq.missing").waitFor()
   })
 

@@ -68,7 +68,11 @@ export function GroupList({ topic }: { readonly topic?: string }) {
               <td class={toneOf(state)}>{state}</td>
               <td>{type}</td>
               <td class="number">
-                {deleted !== undefined && <span class="tag bad">{count(deleted)} deleted</span>}{" "}
+                {deleted !== undefined && (
+                  <>
+                    <span class="tag bad">{count(deleted)} deleted</span>{" "}
+                  </>
+                )}
                 {lag === undefined ? "–" : lagText({ lag, isLagPartial }, count)}
               </td>
             </tr>
