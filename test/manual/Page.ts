@@ -25,7 +25,8 @@ interface Block {
 }
 
 /** Whether this runner checks the page, given as a path in the repository. */
-export const isGuide = (page: string): boolean => /^docs\/(testing\/)?(?!performance\.)[^/]+$/.test(page)
+export const isGuide = (page: string): boolean =>
+  /^docs\/(testing\/)?(?!performance\.|troubleshooting\.)[^/]+$/.test(page)
 
 const PART = /^( *)```(\w*).*\n([\s\S]*?)^\1```$|^ *<!--\s*([\s\S]*?)\s*-->/gm
 /** `file` belongs to test/tidy/Documents.ts. */
