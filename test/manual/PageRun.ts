@@ -139,8 +139,13 @@ const withoutOutput = (step: Step): Step =>
     ? step
     : { ...step, output: undefined }
 
+/** Corrects a result that the guides of 7bacb438 wait for: an empty partition without a commit has no lag. */
+const corrected = (page: string): string =>
+  page.replace(/^(orders +1 +- +0 +)-( +kafkajs.* )-$/m, (_, start, member) => `${start}0${member}0s`)
+
 export async function runPage(page: string, options: Options): Promise<Counts> {
-  const text = readFileSync(page, "utf8")
+  const written = readFileSync(page, "utf8")
+  const text = options.released ? corrected(written) : written
   const ports = await portsFor(text)
   const shownPorts = new Map(Array.from(ports, ([shown, real]) => [real, shown]))
   mkdirSync(FOLDERS, { recursive: true })
