@@ -101,7 +101,7 @@ describe("creating a topic", () => {
       command: async (topic, input) => warningsIn(await create(topic, input)),
       "command with --json": async (topic, input) => findingsIn(await create(topic, input, "--json")),
       "admin client": async (topic, input) => (await admin.createTopic({ topic, ...input })).findings,
-      plan: async (topic, input) => (await admin.plan({ call: "createTopic", topic, ...input })).findings,
+      checkTopic: async (topic, input) => (await admin.checkTopic({ topic, ...input })).findings,
       apply: async (topic, input) => warningsIn(await apply(topic, input)),
       "apply with --json": async (topic, input) => findingsIn(await apply(topic, input, "--json")),
       console: async (topic, input) => {
@@ -123,7 +123,7 @@ describe("creating a topic", () => {
     tags: ["chromium"]
   }, async () => {
     const page = await open("topics")
-    await page.route(/\/Plan$/i, () => {}, { times: 1 })
+    await page.route(/\/CheckTopic$/i, () => {}, { times: 1 })
     await click(page, "New topic")
     await page.getByLabel("Name", { exact: true }).fill("hurried")
     await click(page, "Create")

@@ -71,6 +71,7 @@ const CALL_ROWS: ReadonlyArray<AdminRow> = [
   }),
   rows("Topic", ["DESCRIBE topic"], TOPIC, topic()),
   rows("CreateTopic", [["CREATE topic", "CREATE cluster"]], [], topic(), changes),
+  rows("CheckTopic", [["CREATE topic", "CREATE cluster"]], [], topic()),
   rows("DeleteTopic", ["DELETE topic"], TOPIC, topic(), changes),
   rows("AddPartitions", ["ALTER topic"], TOPIC, topic({ partitions: 2 }), changes),
   rows(["Records", "RecordRanges"], ["READ topic"], RECORD, topic()),

@@ -152,11 +152,8 @@ function NewTopic({ onClose }: { readonly onClose: () => void }) {
     ...(replicas === "" ? {} : { replicationFactor: Number(replicas) }),
     configs: configsOf(configs)
   }
-  // The creation does not wait for the plan, and reports an invalid input itself.
-  const { plan, error: planError } = usePlan(
-    topic === "" || missed ? undefined : { call: "createTopic", ...payload },
-    0
-  )
+  // The creation does not wait for the check, and reports an invalid input itself.
+  const { plan, error: planError } = usePlan("CheckTopic", topic === "" || missed ? undefined : payload, 0)
   const shown = plan?.findings ?? Object.entries(configsOf(configs)).flatMap(([name, text]) => unitFindings(name, text))
   const open = () => goTo("topics", topic)
   const create = () =>

@@ -20,22 +20,26 @@ const SHORT_LIST = 5
 
 const NO_RESPONSE = "The node did not respond, so the change may or may not have been made. It is safe to try again."
 
-interface Planned {
-  readonly plan?: Plan
+interface Planned<A> {
+  readonly plan?: A
   readonly error?: CallError
 }
 
 /** Never returns the plan of an earlier input, and never replaces a plan unless `round` changes. */
-export function usePlan(change: Change | undefined, round: number): Planned {
-  const [last, setLast] = useState<Planned & { readonly input: string }>()
+export function usePlan<T extends "Plan" | "CheckTopic">(
+  tag: T,
+  change: Payload<T> | undefined,
+  round: number
+): Planned<Success<T>> {
+  const [last, setLast] = useState<Planned<Success<T>> & { readonly input: string }>()
   const input = JSON.stringify([change, round])
   useEffect(() => {
     setLast(undefined)
     if (change === undefined) return
     const controller = new AbortController()
-    const keep = (planned: Planned) => controller.signal.aborted || setLast({ ...planned, input })
+    const keep = (planned: Planned<Success<T>>) => controller.signal.aborted || setLast({ ...planned, input })
     const ask = () =>
-      call("Plan", change, controller.signal).then(
+      call(tag, change, controller.signal).then(
         (plan) => keep({ plan }),
         (error: unknown) => keep({ error: errorOf(error) })
       )
@@ -102,7 +106,7 @@ interface Props {
 
 export function PlanDialog({ change, ready = true, fits, isDangerous = true, onDone, children, ...props }: Props) {
   const [round, setRound] = useState(0)
-  const { plan, error: planError } = usePlan(change, round)
+  const { plan, error: planError } = usePlan("Plan", change, round)
   const [accepted, setAccepted] = useState<Plan>()
   const { busy, error, run } = useAction()
   const hasWarnings = plan !== undefined && plan.warnings.length > 0

@@ -50,7 +50,7 @@ import {
 import { AllowedCalls, Status } from "./StatusRpcs.ts"
 import { Throughput } from "./ThroughputRpcs.ts"
 import { CreateDelegationToken, DelegationTokens, ExpireDelegationToken, RenewDelegationToken } from "./TokenRpcs.ts"
-import { AddPartitions, CreateTopic, DeleteTopic, Topic, Topics } from "./TopicRpcs.ts"
+import { AddPartitions, CheckTopic, CreateTopic, DeleteTopic, Topic, Topics } from "./TopicRpcs.ts"
 import { ClusterTraces, FollowClusterTraces, FollowTraces, InFlight, ReplicaWrites, Traces } from "./TraceRpcs.ts"
 import { AbortTransaction, HangingTransactions, Producers, Transaction, Transactions } from "./TransactionRpcs.ts"
 
@@ -102,6 +102,7 @@ export class AdminRpcs extends AdminViews.add(
   Plan,
   ApplyPlan,
   CreateTopic,
+  CheckTopic,
   DeleteTopic,
   AddPartitions,
   AlterConfigs,

@@ -13,7 +13,7 @@ import { AlterQuotas } from "./QuotaRpcs.ts"
 import { Finding } from "./Reasons.ts"
 import { DeleteSchemaVersion, DeleteSubject, SetCompatibility } from "./SchemaRpcs.ts"
 import { ExpireDelegationToken } from "./TokenRpcs.ts"
-import { AddPartitions, CreateTopic, DeleteTopic } from "./TopicRpcs.ts"
+import { AddPartitions, DeleteTopic } from "./TopicRpcs.ts"
 import { AbortTransaction } from "./TransactionRpcs.ts"
 
 const change = <const Call extends string, const Fields extends Schema.Struct.Fields>(call: Call, fields: Fields) =>
@@ -25,12 +25,11 @@ const moves = Schema.optional(
 const Move = Schema.Struct({ topic: Schema.String, partition: Schema.Int, offset: Schema.Int })
 
 /**
- * The name of a destructive call or of `createTopic`, with its request. Some changes have further fields, with which a plan
+ * The name of a destructive call, with the request of that call. Some changes have further fields, with which a plan
  * fixes their scope. `deleteRecords` takes either one `partition` or a list of `offsets`. For `setCompatibility`, a
  * null `subject` means the registry's default level.
  */
 export const Change = Schema.Union([
-  change("createTopic", CreateTopic.payloadSchema.fields),
   change("deleteTopic", { ...DeleteTopic.payloadSchema.fields, topicId: Schema.optional(Schema.String) }),
   change("deleteRecords", {
     topic: Schema.String,

@@ -100,6 +100,13 @@ export const CreateTopic = Rpc.make("CreateTopic", {
   error: RequestError
 })
 
+/** Returns the findings that `createTopic` would have, or fails as it would, but creates nothing. */
+export const CheckTopic = Rpc.make("CheckTopic", {
+  payload: CreateTopic.payloadSchema.fields,
+  success: Schema.Struct({ findings: Schema.Array(Finding) }),
+  error: RequestError
+})
+
 /** Deletes a topic and all of its records. */
 export const DeleteTopic = Rpc.make("DeleteTopic", {
   payload: TopicName,

@@ -9,12 +9,11 @@ import type { Finding } from "@chronik-effect/core/model/Reason.ts"
 import { isChronik } from "@chronik-effect/queue/topics/TopicSetup.ts"
 import * as Effect from "effect/Effect"
 import { observeAndDecide } from "../engine/Engine.ts"
-import type { ChangeOf, Kind } from "../engine/Plan.ts"
-import { createTopic, lookAtDefaults } from "../kinds/TopicCreation.ts"
+import type { Kind } from "../engine/Plan.ts"
+import { type Creation, createTopic, lookAtDefaults } from "../kinds/TopicCreation.ts"
 import type { Validated } from "./Requests.ts"
 
-const changeOf = ({ step: { name, topic } }: Validated): ChangeOf<"createTopic"> => ({
-  call: "createTopic",
+const changeOf = ({ step: { name, topic } }: Validated): Creation => ({
   topic: name,
   partitions: topic.partitions?.value,
   replicationFactor: topic.replicationFactor?.value,

@@ -11,12 +11,10 @@ import { alterQuotas } from "./Quotas.ts"
 import { reassign, setReplicationFactor, spreadReplicas } from "./Replicas.ts"
 import { resetGroup } from "./ResetKind.ts"
 import { resetPartition } from "./ResetPartition.ts"
-import { createTopic } from "./TopicCreation.ts"
 import { addPartitions, deleteRecords, deleteTopic } from "./TopicKinds.ts"
 import { updateFeature } from "./Versions.ts"
 
 export const KINDS = {
-  createTopic,
   deleteTopic,
   deleteRecords,
   addPartitions,

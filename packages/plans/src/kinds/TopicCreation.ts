@@ -1,9 +1,10 @@
-/** The plan for creating a topic. The creation returns the same findings, so a caller needs no plan to get them. */
+/** Checks and creates a topic. The creation returns the same findings, so a caller need not check first. */
 import { nodeCount } from "@chronik-effect/client/admin/ClusterAdmin.ts"
 import * as Admin from "@chronik-effect/client/admin/TopicAdmin.ts"
 import type { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
 import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 import { fewReplicasFindings } from "@chronik-effect/client/health/FewReplicas.ts"
+import type { Input } from "@chronik-effect/core/admin/AdminRpcs.ts"
 import { ConfigSource } from "@chronik-effect/core/config/BrokerConfig.ts"
 import { toConfigUnit } from "@chronik-effect/core/config/Quantity.ts"
 import { unitFindings } from "@chronik-effect/core/config/RetentionChange.ts"
@@ -13,9 +14,9 @@ import type { Finding } from "@chronik-effect/core/model/Reason.ts"
 import { isChronik } from "@chronik-effect/queue/topics/TopicSetup.ts"
 import * as Effect from "effect/Effect"
 import { observeAndDecide } from "../engine/Engine.ts"
-import { type ChangeOf, counted, type Kind, type Look, present } from "../engine/Plan.ts"
+import { counted, type Kind, type Look, present } from "../engine/Plan.ts"
 
-type Change = ChangeOf<"createTopic">
+export type Creation = Input<"CreateTopic">
 
 export interface SeenCreation {
   /** The number of nodes in the cluster. */
@@ -35,7 +36,7 @@ export interface Created {
 
 const UNREPORTED = { message: 'The broker did not report them. That needs "describe-configs" on the topic.' }
 
-const configsOf = ({ configs = {} }: Change): ReadonlyArray<{ readonly name: string; readonly value: string }> =>
+const configsOf = ({ configs = {} }: Creation): ReadonlyArray<{ readonly name: string; readonly value: string }> =>
   Object.entries(configs).map(([name, value]) => ({ name, value: toConfigUnit(name, String(value)) }))
 
 const effectiveOf = ({ configs }: Admin.CreatedTopic): EffectiveConfigs => ({
@@ -46,7 +47,7 @@ const effectiveOf = ({ configs }: Admin.CreatedTopic): EffectiveConfigs => ({
 const sizeOf = (reported: number, asked = -1): number | undefined => [reported, asked].find((size) => size > 0)
 
 /** Reports an unknown if a check needs a default that the broker has not reported. */
-export function lookAtDefaults({ nodes, topic }: SeenCreation, change: Change, look: Look): Effect.Effect<void> {
+export function lookAtDefaults({ nodes, topic }: SeenCreation, change: Creation, look: Look): Effect.Effect<void> {
   const lacksReplicas = sizeOf(topic.replicationFactor, change.replicationFactor) === undefined && nodes !== 1
   const lacksConfigs = topic.configs.length === 0 && Object.keys(change.configs ?? {}).some(isTierConfig)
   return lacksReplicas || lacksConfigs
@@ -56,7 +57,7 @@ export function lookAtDefaults({ nodes, topic }: SeenCreation, change: Change, l
 
 const observeWith = Effect.fnUntraced(function* (
   client: KafkaClient,
-  change: Change,
+  change: Creation,
   look: Look,
   validateOnly: boolean
 ): Effect.fn.Return<SeenCreation, ClientError> {
@@ -71,7 +72,7 @@ const observeWith = Effect.fnUntraced(function* (
   return yield* Effect.as(lookAtDefaults(seen, change, look), seen)
 })
 
-export const createTopic: Kind<Change, SeenCreation, Created> = {
+export const createTopic: Kind<Creation, SeenCreation, Created> = {
   observe: (client, change, look) => observeWith(client, change, look, true),
   decide: ({ nodes, lowersSizes, topic: made }, change) => {
     const { topic, configs = {} } = change
@@ -104,7 +105,7 @@ export const createTopic: Kind<Change, SeenCreation, Created> = {
 }
 
 /** Observes the creation itself, because a validation would count against the quota of mutations too. */
-const creating: Kind<Change, SeenCreation, Created> = {
+const creating: Kind<Creation, SeenCreation, Created> = {
   ...createTopic,
   observe: (client, change, look) => observeWith(client, change, look, false)
 }

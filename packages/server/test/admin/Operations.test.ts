@@ -25,7 +25,11 @@ const done = async (tag: string, payload: unknown): Promise<unknown> => {
 describe("topics and configs", () => {
   it("are created, changed, found and deleted", async () => {
     const made = await done("CreateTopic", { topic: "orders", partitions: 3, configs: { "retention.ms": "1000" } })
-    expect(made).toEqual({ partitions: 3, replicationFactor: 1 })
+    expect(made).toEqual({
+      partitions: 3,
+      replicationFactor: 1,
+      findings: [expect.objectContaining({ reason: expect.objectContaining({ _tag: "retention-unit" }) })]
+    })
     await done("AddPartitions", { topic: "orders", partitions: 4 })
     await done("AlterConfigs", {
       kind: "topic",

@@ -44,11 +44,10 @@ async function forEachTopic(
 
 export function create(parsed: Parsed): Promise<number> {
   const settings = {
-    call: "createTopic",
     partitions: optionalInt(parsed, "partitions", 100_000, "a partition count"),
     replicationFactor: optionalInt(parsed, "replication-factor", 1_000, "a replication factor"),
     configs: Object.fromEntries(typedPairs(parsed, "config"))
-  } as const
+  }
   const json = isSet(parsed, "json")
   return forEachTopic(parsed, (client, topic) =>
     Effect.gen(function* () {

@@ -58,6 +58,10 @@ const filtered = anyUser
 const registry = anyUser
 
 /** A change has the fields of its call's request that the rule of that call reads. */
+const ofCreation: Rule<Input<"CreateTopic">> = ({ topic }) => [
+  { ...onTopic("CREATE", topic), alternative: onCluster("CREATE") }
+]
+
 const ofChange: Rule<Input<"Plan">> = (change, principal) => NEEDS[capitalize(change.call)](change as never, principal)
 
 const NEEDS: { readonly [Tag in AdminRpc["_tag"]]: Rule<Input<Tag>> } = {
@@ -72,7 +76,8 @@ const NEEDS: { readonly [Tag in AdminRpc["_tag"]]: Rule<Input<Tag>> } = {
 
   Topics: filtered,
   Topic: topic("DESCRIBE"),
-  CreateTopic: (input) => [{ ...onTopic("CREATE", input.topic), alternative: onCluster("CREATE") }],
+  CreateTopic: ofCreation,
+  CheckTopic: ofCreation,
   DeleteTopic: topic("DELETE"),
   AddPartitions: topic("ALTER"),
   Records: topic("READ"),

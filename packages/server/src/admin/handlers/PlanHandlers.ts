@@ -112,10 +112,8 @@ export const planHandlers = Effect.fnUntraced(function* (
 
 type Handler = (request: { readonly dryRun?: boolean } | undefined) => Effect.Effect<unknown, unknown>
 
-/** The results of `createTopic` and `resetPartition` have their own findings. */
-const WARNED = Object.keys({ ...KINDS, ...SCHEMA_KINDS }).filter(
-  (call) => call !== "createTopic" && call !== "resetPartition"
-)
+/** The result of `resetPartition` has its own findings. */
+const WARNED = Object.keys({ ...KINDS, ...SCHEMA_KINDS }).filter((call) => call !== "resetPartition")
 
 /** Adds a warning to the response of the present call. */
 export const WarnCaller = Context.Reference<((warning: string) => void) | undefined>("chronik/admin/WarnCaller", {

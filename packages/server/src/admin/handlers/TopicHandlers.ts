@@ -10,6 +10,7 @@ import type { Input } from "@chronik-effect/core/admin/AdminRpcs.ts"
 import type { MetadataImage, PartitionImage, TopicImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
 import { SCHEMAS_TOPIC } from "@chronik-effect/core/metadata/RegistryNodes.ts"
 import { isTiered } from "@chronik-effect/core/metadata/Tiers.ts"
+import { observeAndDecide } from "@chronik-effect/plans/engine/Engine.ts"
 import { createTopic } from "@chronik-effect/plans/kinds/TopicCreation.ts"
 import { Effect } from "effect"
 import { MetadataStore } from "../../metadata/MetadataStore.ts"
@@ -102,8 +103,13 @@ export const topicHandlers = Effect.fnUntraced(function* (kafka: InternalClient,
       }),
     CreateTopic: (request: Input<"CreateTopic">) =>
       Effect.map(
-        kafka.request((client) => createTopic.perform(client, { ...request, call: "createTopic" })),
+        kafka.request((client) => createTopic.perform(client, request)),
         ({ findings, ...sizes }) => ({ ...sizes, ...(findings.length > 0 && { findings }) })
+      ),
+    CheckTopic: (request: Input<"CheckTopic">) =>
+      Effect.map(
+        kafka.request((client) => observeAndDecide(createTopic, client, request)),
+        ({ findings }) => ({ findings })
       ),
     DeleteTopic: ({ topic }: Input<"DeleteTopic">) => kafka((client) => Admin.deleteTopic(client, topic)),
     AddPartitions: ({ topic, partitions: count }: { readonly topic: string; readonly partitions: number }) =>
