@@ -134,10 +134,12 @@ async function runStep(run: Run, step: Step): Promise<void> {
   }
 }
 
-const withoutOutput = (step: Step): Step =>
-  step.kind !== "command" || step.markers.has("background") || step.markers.has("eventually")
-    ? step
-    : { ...step, output: undefined }
+/** A later release may add lines after the output that a page waits for. */
+function asReleased(step: Step): Step {
+  if (step.kind !== "command" || step.output === undefined || step.markers.has("background")) return step
+  const output = step.markers.has("eventually") ? { ...step.output, text: `${step.output.text}\n...` } : undefined
+  return { ...step, output }
+}
 
 /** Corrects a result that the guides of 7bacb438 wait for: an empty partition without a commit has no lag. */
 const corrected = (page: string): string =>
@@ -166,7 +168,7 @@ export async function runPage(page: string, options: Options): Promise<Counts> {
     for (const step of stepsOf(text)) {
       options.signal.throwIfAborted()
       const own = "text" in step ? { ...step, text: replacePorts(step.text, ports) } : step
-      await runStep(run, options.released ? withoutOutput(own) : own)
+      await runStep(run, options.released ? asReleased(own) : own)
     }
     takeBackground(run, 0)
     await checkTypes(run)
