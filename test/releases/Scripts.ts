@@ -16,7 +16,8 @@ const EXIT_USAGE = 2
 const SET_UP = ["topic create orders --partitions 2 --config retention.ms=3600000", "topic create orders"]
 const AFTER_WRITING = [
   "topic create orders --if-not-exists",
-  "topic create other --json",
+  "topic create other",
+  "topic create third --json",
   "topic list --json",
   "topic describe orders --json",
   "topic describe missing --json",
