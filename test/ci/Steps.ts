@@ -35,8 +35,12 @@ const EXAMPLE_PROGRAMS = ["librdkafka", "compiler", "python"] as const
 const LIBRDKAFKA_PROGRAMS = ["compiler", "librdkafka-headers", "python", "java", "openssl"] as const
 const SANDBOX_PROGRAMS = ["root", "iproute2", "openssl"] as const
 
-const release = (commit: string): Step =>
-  step(`release-${commit}`, `${LIBRDKAFKA} node test/releases/releases.ts ${commit}`, ...EXAMPLE_PROGRAMS)
+const release = (commit: string, ...flags: ReadonlyArray<string>): Step =>
+  step(
+    `release-${commit}`,
+    [LIBRDKAFKA, "node test/releases/releases.ts", commit, ...flags].join(" "),
+    ...EXAMPLE_PROGRAMS
+  )
 
 /** The steps for every commit. The lanes run side by side, so that steps that wait overlap with steps that compute. */
 export const COMMIT_LANES: ReadonlyArray<ReadonlyArray<Step>> = [
@@ -51,7 +55,7 @@ export const COMMIT_LANES: ReadonlyArray<ReadonlyArray<Step>> = [
     ),
     // The examples keep their runner's default timeouts, so they run when the host is least busy.
     step("examples", `${LIBRDKAFKA} npm run examples`, ...EXAMPLE_PROGRAMS),
-    release(RELEASES.at(-1)!)
+    release(RELEASES.at(-1)!, "--except guides")
   ],
   [
     step("types", "npm run typecheck"),
@@ -65,6 +69,8 @@ export const COMMIT_LANES: ReadonlyArray<ReadonlyArray<Step>> = [
     ),
     step("fallbacks", "npm run test:platforms -- fallbacks"),
     step("manual", "npm run manual", "openssl"),
+    // Guides get ports of their own, so the newest release's can run in this lane, which is the shorter one.
+    step("release-guides", "node test/releases/releases.ts --only guides", "openssl"),
     step("drill", `${CACHED} npm run drill -- --rounds 1`, "seaweedfs"),
     step("simulate", `${CACHED} npm run simulate -- --runs 200 --from 1000 --processes 1`),
     step("simulate-server", `${CACHED} npm run simulate:server -- --runs 12 --from 1000 --processes 1`)
@@ -79,7 +85,7 @@ export const FULL_STEPS: ReadonlyArray<Step> = [
     ...(["root", "chromium", "go", "otelcol", "minio", "garage", "seaweedfs"] as const)
   ),
   step("old-cluster", `${VITEST} --tagsFilter full test/endurance/oldCluster.test.ts`, "chromium"),
-  ...RELEASES.slice(0, -1).map(release),
+  ...RELEASES.slice(0, -1).map((commit) => release(commit)),
   step("mutations", `${CACHED} npm run simulate:mutations`),
   ...inParts(3, step("server-mutations", `${CACHED} npm run simulate:mutations -- --server`)),
   step("mutants-core", each(...["log", "share"].map((target) => `npm run mutants -- ${target}`))),

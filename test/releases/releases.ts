@@ -2,6 +2,7 @@
  * Tests this checkout against an earlier release, which it builds from git history.
  *
  *   node test/releases/releases.ts [COMMIT] [--only PART]…   Default: the newest release, and all parts
+ *   node test/releases/releases.ts [COMMIT] --except PART    All other parts
  *   node test/releases/releases.ts --record                  Generates names.txt from all releases
  */
 import { spawn } from "node:child_process"
@@ -47,10 +48,11 @@ const withClusters =
 const PARTS: Readonly<Record<string, Part>> = {
   names: checkNames,
   types: async (checkout, project) => checkTypes(checkout, await project()),
-  manual: async (checkout, project) => {
-    await checkManual(checkout, await project())
-    if (hasRunnableGuides(checkout)) await runScript("../manual/manual.ts", "--release", checkout)
-  },
+  manual: async (checkout, project) => checkManual(checkout, await project()),
+  guides: async (checkout) =>
+    hasRunnableGuides(checkout)
+      ? runScript("../manual/manual.ts", "--release", checkout)
+      : console.log("This release has no runnable guides."),
   examples: async (checkout) =>
     existsSync(join(checkout, "examples"))
       ? runScript("../install/examples.ts", "--from", join(checkout, "examples"))
@@ -93,14 +95,17 @@ async function record(): Promise<void> {
 
 const { values, positionals } = parseArgs({
   allowPositionals: true,
-  options: { only: { type: "string", multiple: true }, record: { type: "boolean" } }
+  options: { only: { type: "string", multiple: true }, except: { type: "string" }, record: { type: "boolean" } }
 })
 const [commit = RELEASES.at(-1)!, ...surplus] = positionals
-const parts = values.only ?? Object.keys(PARTS)
-const isKnown = RELEASES.includes(commit) && surplus.length === 0 && parts.every((part) => Object.hasOwn(PARTS, part))
+const parts = values.only ?? Object.keys(PARTS).filter((part) => part !== values.except)
+const isKnown =
+  RELEASES.includes(commit) &&
+  surplus.length === 0 &&
+  [...parts, values.except ?? []].flat().every((part) => Object.hasOwn(PARTS, part))
 if (!isKnown || (values.record && process.argv.length > 3)) {
   console.error(
-    `Usage: releases.ts [${RELEASES.join("|")}] [--only ${Object.keys(PARTS).join("|")}], or releases.ts --record`
+    `Usage: releases.ts [${RELEASES.join("|")}] [--only|--except ${Object.keys(PARTS).join("|")}], or releases.ts --record`
   )
   process.exitCode = 2
 } else await (values.record ? record() : check(commit, parts))
