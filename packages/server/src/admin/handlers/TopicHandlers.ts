@@ -44,6 +44,22 @@ const measure = Effect.fnUntraced(function* (
   return (topic: TopicImage) => ({ ...(counts && { records: counts.get(topic.name) ?? null }), ...sizeOf?.(topic) })
 })
 
+const positionOf = (client: KafkaClient, topic: TopicImage, { partition, leader, ...image }: PartitionImage) =>
+  Effect.gen(function* () {
+    const at = (timestamp: number) =>
+      leader < 0 ? Effect.succeed(null) : Admin.listOffset(client, topic.name, partition, timestamp)
+    return {
+      partition,
+      leader,
+      leaderEpoch: image.leaderEpoch,
+      replicas: image.replicas,
+      inSync: image.isr,
+      startOffset: yield* at(Admin.EARLIEST),
+      ...(isTiered(topic) && { localStartOffset: yield* at(Admin.EARLIEST_LOCAL) }),
+      endOffset: yield* at(Admin.LATEST)
+    }
+  })
+
 export const topicHandlers = Effect.fnUntraced(function* (kafka: InternalClient, allows: Allows) {
   const { image } = yield* MetadataStore
   const partitions = yield* Partitions
@@ -61,22 +77,6 @@ export const topicHandlers = Effect.fnUntraced(function* (kafka: InternalClient,
       ? all.reduce((sum, { partition }) => sum + (partitions.find(name, partition)?.store.sizeBytes ?? 0), 0)
       : -1
   })
-
-  const positionOf = (client: KafkaClient, topic: TopicImage, { partition, leader, ...image }: PartitionImage) =>
-    Effect.gen(function* () {
-      const at = (timestamp: number) =>
-        leader < 0 ? Effect.succeed(null) : Admin.listOffset(client, topic.name, partition, timestamp)
-      return {
-        partition,
-        leader,
-        leaderEpoch: image.leaderEpoch,
-        replicas: image.replicas,
-        inSync: image.isr,
-        startOffset: yield* at(Admin.EARLIEST),
-        ...(isTiered(topic) && { localStartOffset: yield* at(Admin.EARLIEST_LOCAL) }),
-        endOffset: yield* at(Admin.LATEST)
-      }
-    })
 
   return {
     Topics: (request: Input<"Topics">) =>
