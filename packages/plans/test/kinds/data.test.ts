@@ -41,10 +41,11 @@ async function fill(name = topic, configs: Record<string, string> = { "retention
 
 it("has a plan for every changing call, or a reason for none", () => {
   const reasons = {
-    "they change nothing themselves": ["plan", "applyPlan", "checkSchema"],
+    "they change nothing themselves": ["plan", "applyPlan", "checkSchema", "checkTopic"],
     "they only add something": [
       "addNode",
       "createDelegationToken",
+      "createTopic",
       "produce",
       "produceWithSchema",
       "registerSchema",
