@@ -99,6 +99,7 @@ class Module {
   constructor(file: File, modules: ReadonlyMap<string, Module>) {
     this.file = file
     this.#modules = modules
+    // The checks read all kinds of syntax node through one loose type, instead of the parser's union.
     this.program = parseAst(file.text, { lang: file.path.endsWith("x") ? "tsx" : "ts" }) as unknown as Node
     const parents = new Map<Node, Node | undefined>()
     for (const [node, parent] of walk(this.program, undefined)) {
