@@ -49,3 +49,9 @@ it("lets only the named lines vary", () => {
   expect(difference(shown, "Produce\nEvent loop stall\nappend")).toBeUndefined()
   expect(difference(shown, "Produce\nWaiting for fsync\nread")).toMatch(/place: append$/)
 })
+
+it("accepts both causes of a frozen follower", () => {
+  const text = "Waiting for node 3, mostly for its process or the network: 1373.6 ms"
+  expect(difference({ text }, "Event loop stall on node 3: 1688.4 ms")).toBeUndefined()
+  expect(difference({ text }, "Waiting for fsync on node 3: 1688.4 ms")).toMatch(/place: Waiting for node 3/)
+})

@@ -33,11 +33,15 @@ const BAR = /\|[ █▓░]+\||[▁-▓]+/g
 const VITEST_PARTS = /(?<=Duration +\S+) \(.*/
 /** On a busy host, a trace can show stalls, and a backup or a restore can show its progress. */
 const STALL = /^! (event-loop|garbage-collection|disk)\b|^[A-Z][\w -]*: \d+%$/
+/** A frozen follower has this cause if the freeze began during its write, which a page cannot arrange or prevent. */
+const FROZEN_IN_WRITE = /^Event loop stall on node (\d+):/
+const FROZEN = "Waiting for node $1, mostly for its process or the network:"
 
 const linesOf = (text: string): ReadonlyArray<string> =>
   text
     .split("\n")
     .map((line) => line.replace(VITEST_PARTS, "").replace(BAR, " ").replace(/\s+/g, " ").trim())
+    .map((line) => line.replace(FROZEN_IN_WRITE, FROZEN))
     .filter((line) => line !== "" && !STALL.test(line))
 
 function patternOf(line: string): RegExp {
