@@ -12,7 +12,8 @@ import ClosingLine from "./test/support/closingLine.ts"
 /** Tests that open no socket, start no process and change no global state. */
 const UNIT = [
   "packages/{core,schemas}/test/**/*.test.ts",
-  "packages/queue/test/{letters,mover,sender,topics,worker}/*.test.ts",
+  "packages/client/test/{jobs,letters}/*.test.ts",
+  "packages/queue/test/{mover,sender,worker}/*.test.ts",
   "packages/testkit/test/rules/*.test.ts",
   "packages/platform/test/terminal/*.test.ts",
   "packages/server/test/{actor,cluster,coordinator,handlers,metadata,quota,registry,replication,storage}/**/*.test.ts",

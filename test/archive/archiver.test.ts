@@ -1,19 +1,17 @@
 /** The archiver on one node. The names cite the reports of other brokers' faults that a test guards against. */
 
+import { redriveLogOf } from "@chronik-effect/client/letters/RedriveLog.ts"
 import { CutStep } from "@chronik-effect/core/archive/Calls.ts"
 import { bytesOf } from "@chronik-effect/core/archive/Catalog.ts"
 import { oldestNeeded } from "@chronik-effect/core/archive/Expiry.ts"
+import { TRANSACTIONS_TOPIC } from "@chronik-effect/core/model/TopicRoles.ts"
 import { AlterConfigsApi } from "@chronik-effect/core/protocol/messages/33_AlterConfigs.ts"
 import { buildBatch } from "@chronik-effect/core/record/BatchBuilder.ts"
-import { redriveLogOf } from "@chronik-effect/queue/letters/RedriveLog.ts"
 import { Deadlines } from "@chronik-effect/server/actor/Deadlines.ts"
 import { inFlightHandlers } from "@chronik-effect/server/admin/traces/InFlight.ts"
 import { Tuning } from "@chronik-effect/server/archive/service/Tuning.ts"
 import { Participant } from "@chronik-effect/server/archive/upload/Participant.ts"
-import {
-  TRANSACTIONS_TOPIC,
-  TransactionCoordinator
-} from "@chronik-effect/server/coordinator/TransactionCoordinator.ts"
+import { TransactionCoordinator } from "@chronik-effect/server/coordinator/TransactionCoordinator.ts"
 import { copyImage } from "@chronik-effect/server/io/disk/DiskMemory.ts"
 import { Partitions } from "@chronik-effect/server/replication/Partitions.ts"
 import { LogCleaner } from "@chronik-effect/server/storage/cleaning/LogCleaner.ts"

@@ -19,8 +19,7 @@ const PACKAGE_LAYERS: Readonly<Record<string, ReadonlyArray<string>>> = {
   ],
   schemas: ["compatibility model", "avro json protobuf", "records rules", "registry"],
   platform: ["runtime", "memory crypto compression terminal", "files net", "http input"],
-  client: ["connection", "compatibility", "admin produce registry", "consume health", "share"],
-  queue: ["topics", "api", "mover letters", "sender worker", "index.ts effect.ts"],
+  client: ["connection", "compatibility", "admin produce registry", "consume health", "share", "jobs", "letters"],
   transfer: ["compatibility errors io", "objects", "archive", "import schemas", "backup", "mirror"],
   plans: ["compatibility engine", "kinds", "apply"],
   server: [
@@ -32,6 +31,8 @@ const PACKAGE_LAYERS: Readonly<Record<string, ReadonlyArray<string>>> = {
     "handlers compatibility admin registry salvage archive restore",
     "Started.ts Layers.ts SchemaRegistry.ts ClusterRestore.ts Telemetry.ts Standalone.ts Cluster.ts"
   ],
+  // The libraries come after the broker, so that it cannot import them.
+  queue: ["topics", "api", "mover", "sender worker", "index.ts effect.ts"],
   admin: ["compatibility", "api", "client", "transport", "index.ts promises.ts NodeClient.ts"],
   embedded: ["broker telemetry", "index.ts effect.ts"],
   testkit: ["rules", "compatibility", "harness", "operations", "cluster", "api", "index.ts", "runners"],
@@ -207,7 +208,7 @@ export const SLEEPERS: ReadonlyMap<string, string> = new Map([
   ["packages/platform/src/net/NetClient.ts", "the connect timeout"],
   ["packages/platform/src/runtime/Runtime.ts", "provides the data path's timer"],
   ["packages/queue/src/index.ts", "the timeout of a stop"],
-  ["packages/queue/src/letters/RedriveShell.ts", "waits for the turn of another process"],
+  ["packages/client/src/letters/RedriveShell.ts", "waits for the turn of another process"],
   ["packages/queue/src/mover/Arrivals.ts", "pauses after a failed fetch, and between long polls"],
   ["packages/queue/src/mover/Delays.ts", "no event says that a wait topic has lost its mover"],
   ["packages/queue/src/mover/Turns.ts", "detects a blocked event loop"],

@@ -11,6 +11,7 @@
 import type { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
 import type { KafkaClientOptions } from "@chronik-effect/client/connection/ClientOptions.ts"
 import { type KafkaClient, makeKafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
+import { discard, redrive, selectsOneOrAll } from "@chronik-effect/client/letters/Redrive.ts"
 import { BatchingProducer } from "@chronik-effect/client/produce/BatchingProducer.ts"
 import { checkArgument, text } from "@chronik-effect/core/base/Arguments.ts"
 import { lenientText } from "@chronik-effect/core/config/TextFile.ts"
@@ -45,7 +46,6 @@ import type {
   Worker,
   WorkOptions
 } from "./api/Types.ts"
-import { discard, redrive, selectsOneOrAll } from "./letters/Redrive.ts"
 import { Delays } from "./mover/Delays.ts"
 import { Sender } from "./sender/Sender.ts"
 import { type Send, topicOf } from "./sender/Topic.ts"

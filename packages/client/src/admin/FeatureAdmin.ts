@@ -42,3 +42,7 @@ export const updateFeature = Effect.fn("FeatureAdmin.updateFeature")(
       })
     )
 )
+
+/** Tells chronik-effect from Apache Kafka, which always has this feature. */
+export const isChronik = (client: KafkaClient): Effect.Effect<boolean, ClientError> =>
+  Effect.map(listFeatures(client), (all) => all.every(({ feature }) => feature !== "kraft.version"))

@@ -1,4 +1,5 @@
-/** Asks what the client may do. Unlike a request that is denied, this leaves no entry in the broker's audit log. */
+/** Finds out what the client may do. */
+import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { MetadataApi } from "@chronik-effect/core/protocol/messages/03_Metadata.ts"
 import { DescribeClusterApi } from "@chronik-effect/core/protocol/messages/60_DescribeCluster.ts"
 import { Operation, operationBits } from "@chronik-effect/core/security/Acl.ts"
@@ -6,7 +7,10 @@ import * as Effect from "effect/Effect"
 import type { ClientError } from "../connection/ClientError.ts"
 import type { KafkaClient } from "../connection/KafkaClient.ts"
 
-/** Without a topic, it asks about the brokers' configs. It returns true if the broker does not report permissions. */
+/**
+ * Without a topic, it asks about the brokers' configs. It returns true if the broker does not report permissions. Unlike
+ * a request that is denied, it leaves no entry in the broker's audit log.
+ */
 export const mayDescribeConfigs = (client: KafkaClient, topic?: string): Effect.Effect<boolean, ClientError> =>
   client
     .atAny((connection) =>
@@ -25,3 +29,12 @@ export const mayDescribeConfigs = (client: KafkaClient, topic?: string): Effect.
           )
     )
     .pipe(Effect.map((bits) => bits < 0 || (bits & operationBits([Operation.DESCRIBE_CONFIGS])) !== 0))
+
+export const isForbidden = ({ code }: ClientError): boolean =>
+  code === ErrorCode.TOPIC_AUTHORIZATION_FAILED ||
+  code === ErrorCode.GROUP_AUTHORIZATION_FAILED ||
+  code === ErrorCode.CLUSTER_AUTHORIZATION_FAILED
+
+/** Returns `fallback` if the client lacks the permission for the call. */
+export const ifAllowed = <A, B>(call: Effect.Effect<A, ClientError>, fallback: B): Effect.Effect<A | B, ClientError> =>
+  Effect.catchIf(call, isForbidden, () => Effect.succeed(fallback))

@@ -7,7 +7,7 @@
 
 import type { BrokerConfig } from "../config/BrokerConfig.ts"
 import { MAX_MESSAGE_BYTES_LIMIT } from "../config/TopicConfig.ts"
-import { SCHEMAS_TOPIC } from "./RegistryNodes.ts"
+import { SCHEMAS_TOPIC } from "../model/TopicRoles.ts"
 import type { TopicRequest } from "./TopicRequest.ts"
 
 type Settings = Pick<TopicRequest, "numPartitions" | "replicationFactor" | "configs">

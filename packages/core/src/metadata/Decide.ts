@@ -12,6 +12,7 @@ import { type BrokerConfig, DEFAULT_FACTOR } from "../config/BrokerConfig.ts"
 import { withinSizeLimit } from "../config/SizeLimits.ts"
 import { topicConfigsProblem, topicConfigValue } from "../config/TopicValues.ts"
 import { ErrorCode } from "../model/ErrorCode.ts"
+import { hasRole } from "../model/TopicRoles.ts"
 import type { CreatePartitions, CreateTopic, NewPartition, PartitionOp, PartitionOps } from "./Command.ts"
 import { configFormatProblem, isTooNew } from "./ConfigFormats.ts"
 import { withCoordinatorSettings } from "./CoordinatorTopics.ts"
@@ -52,15 +53,10 @@ export const NEW_PARTITIONS_MAX = 10_000
 
 const TOPIC_NAME_LENGTH_MAX = 249
 const MIN_IN_SYNC = "min.insync.replicas"
-const INTERNAL_TOPICS: ReadonlySet<string> = new Set([
-  "__consumer_offsets",
-  "__transaction_state",
-  "__share_group_state"
-])
 /** The names of logs that are not topics. A topic with such a name would mislead tools. */
 const RESERVED_NAMES: ReadonlySet<string> = new Set(["__cluster_metadata", "__chronik_metadata"])
 
-export const isInternalTopic = (name: string): boolean => INTERNAL_TOPICS.has(name)
+export const isInternalTopic = (name: string): boolean => hasRole(name, "offsets", "transactions", "share-state")
 
 /** Returns Kafka's error message for an invalid topic name, or undefined if the name is valid. */
 export const topicNameProblem = (name: string): string | undefined => {

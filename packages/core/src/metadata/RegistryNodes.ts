@@ -3,8 +3,6 @@ import { booleanOf } from "../config/ConfigDefinition.ts"
 import { VALIDATION_CONFIGS } from "../config/TopicConfig.ts"
 import type { MetadataImage } from "./MetadataImage.ts"
 
-export const SCHEMAS_TOPIC = "_schemas"
-
 /**
  * Returns a message if the topic configs add schema validation, but a node could not perform it. Even the value false is
  * rejected, because an older release would reject every later change to a topic that has an unknown config.

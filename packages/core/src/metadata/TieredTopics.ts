@@ -6,9 +6,9 @@ import { newlyDeleted } from "../config/RetentionChange.ts"
 import { compactsTier, DELETE_ON_DISABLE, type EffectiveConfigs, TIERED, tierConflicts } from "../config/TierConfigs.ts"
 import { settingsAfterImport } from "../config/TopicSettings.ts"
 import { topicConfigValue } from "../config/TopicValues.ts"
+import { SCHEMAS_TOPIC } from "../model/TopicRoles.ts"
 import { nodesWithoutSupport } from "./KnownCommands.ts"
 import type { MetadataImage, TopicImage } from "./MetadataImage.ts"
-import { SCHEMAS_TOPIC } from "./RegistryNodes.ts"
 import { isTiered } from "./Tiers.ts"
 
 type Configured = Pick<TopicImage, "configs">

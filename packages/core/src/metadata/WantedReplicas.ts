@@ -12,9 +12,9 @@
  */
 import { type BrokerConfig, DEFAULT_FACTOR, REPLICAS_CONFIG } from "../config/BrokerConfig.ts"
 import { booleanOf } from "../config/ConfigDefinition.ts"
+import { SCHEMAS_TOPIC } from "../model/TopicRoles.ts"
 import { type AlterConfigs, ConfigOp, ConfigResource } from "./Command.ts"
 import type { MetadataImage, TopicImage } from "./MetadataImage.ts"
-import { SCHEMAS_TOPIC } from "./RegistryNodes.ts"
 import { SAFE_REPLICAS } from "./Replicas.ts"
 
 export { REPLICAS_CONFIG }

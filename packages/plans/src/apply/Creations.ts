@@ -3,10 +3,10 @@
  * this needs no request per topic.
  */
 import { nodeCount } from "@chronik-effect/client/admin/ClusterAdmin.ts"
+import { isChronik } from "@chronik-effect/client/admin/FeatureAdmin.ts"
 import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 import { sizeFindings } from "@chronik-effect/core/config/SizeLimits.ts"
 import type { Finding } from "@chronik-effect/core/model/Reason.ts"
-import { isChronik } from "@chronik-effect/queue/topics/TopicSetup.ts"
 import * as Effect from "effect/Effect"
 import { observeAndDecide } from "../engine/Engine.ts"
 import type { Kind } from "../engine/Plan.ts"

@@ -1,6 +1,8 @@
 /** What pruning never removes: the topics that programs create for themselves, and the caller's own access. It is pure. */
+
 import { IMPORT_SOURCE } from "@chronik-effect/core/config/TopicConfig.ts"
 import { isDeadLetterTopic } from "@chronik-effect/core/metadata/WantedReplicas.ts"
+import { DEAD_LETTER_PREFIX, roleOf } from "@chronik-effect/core/model/TopicRoles.ts"
 import {
   type Acl,
   CLUSTER_NAME,
@@ -19,8 +21,7 @@ import type { Caller, Declared, Present, PresentTopic } from "./State.ts"
 export const SYSTEM_CONFIG = /^import\.source$|\.throttled\.replicas$/
 
 /** Whether the broker, the schema registry, the mirror or the job queue owns the topic. */
-export const isSystemTopic = (name: string): boolean =>
-  /^(__|_schemas$|_mirror(-check)?$|queue\.(retry|wait|redriven|keep)\.)/.test(name)
+export const isSystemTopic = (name: string): boolean => name.startsWith("__") || roleOf(name) !== undefined
 
 /** The usual names of the state of Kafka Streams, Kafka Connect, MirrorMaker, Debezium and similar tools. */
 const TOOL_TOPICS = [
@@ -35,7 +36,9 @@ export function topicProtection(name: string, { configs }: PresentTopic): KeptRe
   if (isSystemTopic(name) || TOOL_TOPICS.some((pattern) => pattern.test(name))) return { _tag: "internal-name" }
   if (typeof configs === "string") return { _tag: "configs-unreadable" }
   if (configs.get(IMPORT_SOURCE)) return { _tag: "importing" }
-  return name.startsWith("dlq.") || isDeadLetterTopic({ configs }) ? { _tag: "dead-letter-topic" } : undefined
+  return name.startsWith(DEAD_LETTER_PREFIX) || isDeadLetterTopic({ configs })
+    ? { _tag: "dead-letter-topic" }
+    : undefined
 }
 
 const { ALL, ALTER, CLUSTER_ACTION, DESCRIBE, DESCRIBE_CONFIGS } = Operation

@@ -1,6 +1,7 @@
 /** The plan for changing the configs of a topic, a group or brokers. */
 
 import * as ConfigAdmin from "@chronik-effect/client/admin/ConfigAdmin.ts"
+import { isChronik } from "@chronik-effect/client/admin/FeatureAdmin.ts"
 import { listTopics } from "@chronik-effect/client/admin/TopicAdmin.ts"
 import { type ClientError, clientError } from "@chronik-effect/client/connection/ClientError.ts"
 import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
@@ -14,7 +15,6 @@ import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import type { Finding } from "@chronik-effect/core/model/Reason.ts"
 import { DescribeConfigsApi } from "@chronik-effect/core/protocol/messages/32_DescribeConfigs.ts"
 import { pace } from "@chronik-effect/platform/runtime/Slices.ts"
-import { isChronik } from "@chronik-effect/queue/topics/TopicSetup.ts"
 import { chunksOf } from "effect/Array"
 import * as Effect from "effect/Effect"
 import { resourceLabel } from "../engine/Checks.ts"

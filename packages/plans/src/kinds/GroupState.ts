@@ -1,8 +1,8 @@
 /** What the plans for a group have in common: its members, its waiting jobs and the facts about its offsets. */
 import { lookUpGroup, type TopicPartition } from "@chronik-effect/client/admin/GroupAdmin.ts"
 import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
-import { countWaiting, jobGroupOf } from "@chronik-effect/queue/topics/GroupTopics.ts"
-import { retryTopicOf } from "@chronik-effect/queue/topics/JobTopics.ts"
+import { countWaiting, jobGroupOf } from "@chronik-effect/client/jobs/GroupTopics.ts"
+import { retryTopicOf } from "@chronik-effect/client/jobs/JobTopics.ts"
 import * as Effect from "effect/Effect"
 import { type Basis, fingerprint, type Look } from "../engine/Plan.ts"
 

@@ -1,7 +1,7 @@
 /** The reasons to warn about a change to a group. It is pure. */
 import type { TopicPartition } from "@chronik-effect/client/admin/GroupAdmin.ts"
 import type { Sentences } from "@chronik-effect/core/model/Reason.ts"
-import { WAIT_PREFIX } from "@chronik-effect/queue/topics/JobTopics.ts"
+import { WAIT_PREFIX } from "@chronik-effect/core/model/TopicRoles.ts"
 import { keyOf } from "../engine/Logs.ts"
 import { counted, listed } from "../engine/Plan.ts"
 import type { GroupState } from "./GroupState.ts"

@@ -11,7 +11,7 @@ import {
 import { findTopic, timestampOf } from "@chronik-effect/client/admin/TopicAdmin.ts"
 import { type ClientError, clientError } from "@chronik-effect/client/connection/ClientError.ts"
 import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
-import { withoutRetryTopics } from "@chronik-effect/queue/topics/GroupTopics.ts"
+import { withoutRetryTopics } from "@chronik-effect/client/jobs/GroupTopics.ts"
 import * as Clock from "effect/Clock"
 import * as Effect from "effect/Effect"
 import { keyOf, logsOf, requirePartitions, type Span } from "../engine/Logs.ts"

@@ -1,15 +1,17 @@
 /** The plans for deleting a topic, deleting records and adding partitions. */
 
+import { ifAllowed } from "@chronik-effect/client/admin/Permitted.ts"
 import * as Admin from "@chronik-effect/client/admin/TopicAdmin.ts"
 import { brokerError, type ClientError, clientError } from "@chronik-effect/client/connection/ClientError.ts"
 import type { KafkaClient, TopicMetadata } from "@chronik-effect/client/connection/KafkaClient.ts"
+import { countWaiting, waitingIn } from "@chronik-effect/client/jobs/GroupTopics.ts"
+import { retryTopicOf } from "@chronik-effect/client/jobs/JobTopics.ts"
+import { configsOf } from "@chronik-effect/client/jobs/TopicSetup.ts"
 import { durationInWords } from "@chronik-effect/core/config/RetentionChange.ts"
 import { IMPORT_SOURCE } from "@chronik-effect/core/config/TopicConfig.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import type { Sentences } from "@chronik-effect/core/model/Reason.ts"
-import { countWaiting, waitingIn } from "@chronik-effect/queue/topics/GroupTopics.ts"
-import { retryTopicOf, WAIT_PREFIX } from "@chronik-effect/queue/topics/JobTopics.ts"
-import { configsOf, ifAllowed } from "@chronik-effect/queue/topics/TopicSetup.ts"
+import { WAIT_PREFIX } from "@chronik-effect/core/model/TopicRoles.ts"
 import * as Clock from "effect/Clock"
 import * as Effect from "effect/Effect"
 import {
@@ -34,7 +36,7 @@ import {
   warningsFrom
 } from "../engine/Plan.ts"
 import { lookAtReaders, type Reader, unreadWarnings } from "../engine/Readers.ts"
-import { roleOf, roleWarnings } from "./TopicRoles.ts"
+import { roleWarnings, stateIn } from "./TopicRoles.ts"
 
 const RECENT_MS = 600_000
 
@@ -249,7 +251,7 @@ export const addPartitions: Kind<ChangeOf<"addPartitions">, TopicSeen> = {
       change,
       effects: [{ kind: "partitions", topic, from, to, text }],
       warnings: warningsFrom(SENTENCES, [
-        roleOf(topic)
+        stateIn(topic)
           ? { _tag: "internal-topic-grows", topic }
           : countOf(logs ?? []) > 0 && { _tag: "keys-move", topic }
       ]),

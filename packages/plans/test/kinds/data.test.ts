@@ -1,10 +1,10 @@
 /** What the plans about records, configs, offsets and schemas show, through the admin API of a real broker. */
 import { makeKafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
+import { waitTopicOf } from "@chronik-effect/client/jobs/JobTopics.ts"
 import { AdminRpcs, AdminViews } from "@chronik-effect/core/admin/AdminRpcs.ts"
 import type { Change, ChangePlan as Plan } from "@chronik-effect/core/admin/PlanRpcs.ts"
 import { Change as ChangeSchema } from "@chronik-effect/core/admin/PlanRpcs.ts"
 import { connectQueue, RejectJob } from "@chronik-effect/queue/index.ts"
-import { waitTopicOf } from "@chronik-effect/queue/topics/JobTopics.ts"
 import { startBroker } from "@chronik-effect/testkit/index.ts"
 import { Effect } from "effect"
 import { uncapitalize } from "effect/String"

@@ -1,9 +1,9 @@
 /** Converts between jobs and Kafka records, and carries the trace context from a job to the jobs that it sends. */
 import { AsyncLocalStorage } from "node:async_hooks"
+import { type Content, headerText, splitHistory } from "@chronik-effect/client/jobs/JobHeaders.ts"
+import { ID_HEADER, jobIdOf, type Place } from "@chronik-effect/client/jobs/JobId.ts"
 import { mismatch } from "@chronik-effect/core/base/Arguments.ts"
 import { DEAD_LETTER_HEADER_PREFIX } from "@chronik-effect/core/share/DeadLetterBatch.ts"
-import { type Content, headerText, splitHistory } from "../topics/JobHeaders.ts"
-import { ID_HEADER, jobIdOf, type Place } from "../topics/JobId.ts"
 import type { Job, SendOptions, WorkOptions } from "./Types.ts"
 
 /** The headers of the job whose handler is running. */

@@ -1,7 +1,5 @@
 /** The copies that a mover makes of waiting jobs, and how it recognizes those that an earlier mover has made. */
-import { EMPTY_BYTES } from "@chronik-effect/core/base/Bytes.ts"
-import { crc32c } from "@chronik-effect/core/base/Crc32c.ts"
-import type { ReadRecord } from "@chronik-effect/core/record/Records.ts"
+
 import {
   type Content,
   headerText,
@@ -10,9 +8,13 @@ import {
   splitWait,
   type Wait,
   withWait
-} from "../topics/JobHeaders.ts"
-import { ID_HEADER, identified, jobIdOf } from "../topics/JobId.ts"
-import { partitionFor, RETRY_PREFIX, waitTopicOf } from "../topics/JobTopics.ts"
+} from "@chronik-effect/client/jobs/JobHeaders.ts"
+import { ID_HEADER, identified, jobIdOf } from "@chronik-effect/client/jobs/JobId.ts"
+import { partitionFor, waitTopicOf } from "@chronik-effect/client/jobs/JobTopics.ts"
+import { EMPTY_BYTES } from "@chronik-effect/core/base/Bytes.ts"
+import { crc32c } from "@chronik-effect/core/base/Crc32c.ts"
+import { RETRY_PREFIX } from "@chronik-effect/core/model/TopicRoles.ts"
+import type { ReadRecord } from "@chronik-effect/core/record/Records.ts"
 
 /** How long a job waits again if its destination does not take it. */
 export const REFUSED_WAIT_MS = 16_000

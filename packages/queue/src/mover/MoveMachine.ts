@@ -12,11 +12,12 @@
  * makes its copies, and commits its offsets. A machine that inherits an intent skips the jobs whose copies it finds.
  * If it cannot search everywhere, the copies that it may have missed count as attempts.
  */
+
+import { splitWait, type Wait, withRepeats } from "@chronik-effect/client/jobs/JobHeaders.ts"
+import { CLOCK_PARTITION, PRECISION_MS, partitionFor, STAY_MS } from "@chronik-effect/client/jobs/JobTopics.ts"
+import { WaitTimes } from "@chronik-effect/client/jobs/WaitTimes.ts"
 import { assert } from "@chronik-effect/core/base/Assert.ts"
 import type { ReadRecord } from "@chronik-effect/core/record/Records.ts"
-import { splitWait, type Wait, withRepeats } from "../topics/JobHeaders.ts"
-import { CLOCK_PARTITION, PRECISION_MS, partitionFor, STAY_MS } from "../topics/JobTopics.ts"
-import { WaitTimes } from "../topics/WaitTimes.ts"
 import { type Copy, dueContentOf, FoundCopies, hopOf, REFUSED_WAIT_MS, substituteOf } from "./Copies.ts"
 import { Lane, type Position, type Progress, type WaitPage } from "./Lane.ts"
 

@@ -2,6 +2,7 @@
 
 import { type ClientError, clientError } from "@chronik-effect/client/connection/ClientError.ts"
 import { ConnectionPurpose, type KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
+import { waitTopicOf } from "@chronik-effect/client/jobs/JobTopics.ts"
 import { type BatchingProducer, sizeOf } from "@chronik-effect/client/produce/BatchingProducer.ts"
 import {
   openTransactions,
@@ -14,7 +15,6 @@ import { assert } from "@chronik-effect/core/base/Assert.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { partitionOfKey } from "@chronik-effect/core/record/Partitioner.ts"
 import * as Effect from "effect/Effect"
-import { waitTopicOf } from "../topics/JobTopics.ts"
 import { isDeleted } from "../topics/Setup.ts"
 import type { Copy } from "./Copies.ts"
 import type { FailedCopy } from "./MoveMachine.ts"

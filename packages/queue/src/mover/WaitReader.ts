@@ -1,18 +1,19 @@
 /** The requests with which a mover reads a wait topic and deletes its moved jobs. */
 
 import { groupOffsetsAt, PENDING_OFFSET } from "@chronik-effect/client/admin/GroupAdmin.ts"
+import { ifAllowed } from "@chronik-effect/client/admin/Permitted.ts"
 import { EARLIEST, listOffset } from "@chronik-effect/client/admin/TopicAdmin.ts"
 import { brokerError, ClientError, clientError, notRetriable } from "@chronik-effect/client/connection/ClientError.ts"
 import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 import { recordsIn } from "@chronik-effect/client/consume/Fetch.ts"
 import { type Range, readRound } from "@chronik-effect/client/consume/RangeReader.ts"
+import { STAY_MS } from "@chronik-effect/client/jobs/JobTopics.ts"
+import { rangesOf, scan } from "@chronik-effect/client/jobs/Pages.ts"
+import { topicExists } from "@chronik-effect/client/jobs/TopicSetup.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { DeleteRecordsApi } from "@chronik-effect/core/protocol/messages/21_DeleteRecords.ts"
 import type { ReadRecord } from "@chronik-effect/core/record/Records.ts"
 import * as Effect from "effect/Effect"
-import { STAY_MS } from "../topics/JobTopics.ts"
-import { rangesOf, scan } from "../topics/Pages.ts"
-import { ifAllowed, topicExists } from "../topics/TopicSetup.ts"
 import type { Position, Progress, WaitPage } from "./Lane.ts"
 
 const PARTITION_BYTES_MAX = 512 * 1024

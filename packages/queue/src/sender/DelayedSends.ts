@@ -1,6 +1,9 @@
 /** Stores the delayed jobs of one topic in its wait topic. The jobs that arrive during one round form the next. */
 
 import type { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
+import { waitTopicOf } from "@chronik-effect/client/jobs/JobTopics.ts"
+import { Owners } from "@chronik-effect/client/jobs/Owners.ts"
+import { ensureWaitTopic, growLike, requireAccess, sameSize } from "@chronik-effect/client/jobs/TopicSetup.ts"
 import { ensureTopic } from "@chronik-effect/client/produce/BatchingProducer.ts"
 import * as Effect from "effect/Effect"
 import * as Exit from "effect/Exit"
@@ -9,10 +12,7 @@ import * as Option from "effect/Option"
 import * as Queue from "effect/Queue"
 import type * as Scope from "effect/Scope"
 import type { Delays } from "../mover/Delays.ts"
-import { waitTopicOf } from "../topics/JobTopics.ts"
-import { Owners } from "../topics/Owners.ts"
 import { isCurable, Setup } from "../topics/Setup.ts"
-import { ensureWaitTopic, growLike, requireAccess, sameSize } from "../topics/TopicSetup.ts"
 import type { OnResult, PendingJob } from "./PendingJob.ts"
 
 export interface SenderContext {

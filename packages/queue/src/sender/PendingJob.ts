@@ -1,15 +1,15 @@
 /** A job that is not stored yet. There can be millions, so it gets its id and its headers only when it is sent. */
 
 import type { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
+import { type Content, withWait } from "@chronik-effect/client/jobs/JobHeaders.ts"
+import { jobIdOf, newJobId, withJobId } from "@chronik-effect/client/jobs/JobId.ts"
+import { partitionFor } from "@chronik-effect/client/jobs/JobTopics.ts"
 import { type Pending, type Stored, sizeOf } from "@chronik-effect/client/produce/BatchingProducer.ts"
 import type { RecordInput } from "@chronik-effect/core/record/BatchBuilder.ts"
 import type * as Exit from "effect/Exit"
 import { randomUUID } from "../api/Host.ts"
 import { warnOnce } from "../api/Records.ts"
 import type { SentJob } from "../api/Types.ts"
-import { type Content, withWait } from "../topics/JobHeaders.ts"
-import { jobIdOf, newJobId, withJobId } from "../topics/JobId.ts"
-import { partitionFor } from "../topics/JobTopics.ts"
 
 export type OnResult = (job: PendingJob, result: Exit.Exit<Stored, ClientError>) => void
 

@@ -1,23 +1,23 @@
 /** Prepares a group's dead-letter topic. The worker writes most letters, and the broker those of jobs that crash workers. */
 
 import { alterConfigs, describeConfigs } from "@chronik-effect/client/admin/ConfigAdmin.ts"
+import { isChronik } from "@chronik-effect/client/admin/FeatureAdmin.ts"
+import { ifAllowed, isForbidden } from "@chronik-effect/client/admin/Permitted.ts"
 import { type ClientError, clientError } from "@chronik-effect/client/connection/ClientError.ts"
 import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
-import { shareVersionOf } from "@chronik-effect/client/share/ShareMember.ts"
-import * as Effect from "effect/Effect"
-import { QueueError } from "../api/QueueError.ts"
-import { configError } from "../api/Reports.ts"
-import { DEAD_LETTER_PREFIX, deadLetterTopicOf, VALID_NAME } from "../topics/JobTopics.ts"
+import { deadLetterTopicOf, VALID_NAME } from "@chronik-effect/client/jobs/JobTopics.ts"
 import {
   createLike,
-  ifAllowed,
-  isChronik,
-  isForbidden,
   keepsLess,
   requireAccess,
   topicExists,
   unmetNeeds
-} from "../topics/TopicSetup.ts"
+} from "@chronik-effect/client/jobs/TopicSetup.ts"
+import { shareVersionOf } from "@chronik-effect/client/share/ShareMember.ts"
+import { DEAD_LETTER_PREFIX } from "@chronik-effect/core/model/TopicRoles.ts"
+import * as Effect from "effect/Effect"
+import { QueueError } from "../api/QueueError.ts"
+import { configError } from "../api/Reports.ts"
 import { isFalse, ownOf, setMissing } from "./GroupSetup.ts"
 
 const TOPIC_NAME = "errors.deadletterqueue.topic.name"

@@ -1,5 +1,7 @@
 /** Carries out the steps of a failed job's `Fate`. The worker keeps the job's lock meanwhile. */
 import type { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
+import { type Content, type History, header, withHistory, withStack } from "@chronik-effect/client/jobs/JobHeaders.ts"
+import { growLike, roomForHeaders } from "@chronik-effect/client/jobs/TopicSetup.ts"
 import type { Delivery } from "@chronik-effect/client/share/ShareConsumer.ts"
 import { backoffMs } from "@chronik-effect/client/share/ShareSession.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
@@ -12,9 +14,7 @@ import { RetryJob } from "../api/Errors.ts"
 import { QueueError } from "../api/QueueError.ts"
 import { stackOf } from "../api/Reports.ts"
 import type { Delays } from "../mover/Delays.ts"
-import { type Content, type History, header, withHistory, withStack } from "../topics/JobHeaders.ts"
 import { Setup } from "../topics/Setup.ts"
-import { growLike, roomForHeaders } from "../topics/TopicSetup.ts"
 import { createDeadLetterTopic } from "./DeadLetterSetup.ts"
 import {
   type Acknowledge,

@@ -4,9 +4,10 @@
  * A share acknowledgement cannot join a transaction. So the job is accepted only after its copy is stored, and a fault
  * between the two leaves both. Each of them has counted the failed attempt, which bounds the repeats.
  */
+
+import { PRECISION_MS } from "@chronik-effect/client/jobs/JobTopics.ts"
 import { assert, unreachable } from "@chronik-effect/core/base/Assert.ts"
 import type { Outcome } from "../api/Types.ts"
-import { PRECISION_MS } from "../topics/JobTopics.ts"
 import type { DeadLetters } from "./DeadLetterSetup.ts"
 import type { GroupRules } from "./GroupSetup.ts"
 import { type RetryPolicy, withJitter } from "./Retry.ts"

@@ -2,8 +2,21 @@
  * A worker's retry topic and wait topics. They are created when the first job needs them, so that a queue without
  * failures and delays has none. Every worker therefore looks for those that others have created.
  */
+
+import { isForbidden } from "@chronik-effect/client/admin/Permitted.ts"
 import { validateTopic } from "@chronik-effect/client/admin/TopicAdmin.ts"
 import type { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
+import { type Content, type History, withHistory } from "@chronik-effect/client/jobs/JobHeaders.ts"
+import { retryTopicOf, waitTopicOf } from "@chronik-effect/client/jobs/JobTopics.ts"
+import { endedMessage, Owners } from "@chronik-effect/client/jobs/Owners.ts"
+import {
+  ensureRetryTopic,
+  ensureWaitTopic,
+  growLike,
+  requireAccess,
+  sameSize,
+  topicExists
+} from "@chronik-effect/client/jobs/TopicSetup.ts"
 import { recover } from "@chronik-effect/client/share/ShareSession.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import * as Effect from "effect/Effect"
@@ -13,19 +26,7 @@ import { configError } from "../api/Reports.ts"
 import type { Delays } from "../mover/Delays.ts"
 import { Election } from "../mover/Election.ts"
 import { sendToWait } from "../mover/Mover.ts"
-import { type Content, type History, withHistory } from "../topics/JobHeaders.ts"
-import { retryTopicOf, waitTopicOf } from "../topics/JobTopics.ts"
-import { endedMessage, Owners } from "../topics/Owners.ts"
 import { Setup } from "../topics/Setup.ts"
-import {
-  ensureRetryTopic,
-  ensureWaitTopic,
-  growLike,
-  isForbidden,
-  requireAccess,
-  sameSize,
-  topicExists
-} from "../topics/TopicSetup.ts"
 import type { TopicWatch } from "./TopicWatch.ts"
 
 /** Brokers log each denied request. */

@@ -1,5 +1,13 @@
 /** The shell of the `Scheduler`. It runs the handler for each job that starts, and reports the job's outcome. */
 import type { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
+import {
+  type Content,
+  type History,
+  isProbe,
+  splitHistory,
+  splitRepeats,
+  withStack
+} from "@chronik-effect/client/jobs/JobHeaders.ts"
 import type { Delivery, ShareConsumer } from "@chronik-effect/client/share/ShareConsumer.ts"
 import { recover } from "@chronik-effect/client/share/ShareSession.ts"
 import * as Deferred from "effect/Deferred"
@@ -12,7 +20,6 @@ import { jobOf, payloadOf, runningHeaders } from "../api/Records.ts"
 import { callHook, jobError, storedReasonOf } from "../api/Reports.ts"
 import type { Handler, Job, WorkOptions } from "../api/Types.ts"
 import { waitForMovers } from "../mover/Turns.ts"
-import { type Content, type History, isProbe, splitHistory, splitRepeats, withStack } from "../topics/JobHeaders.ts"
 import { FailedJobs, type FailedJobsOptions } from "./FailedJobs.ts"
 import { type Acknowledge, attemptOf } from "./Fate.ts"
 import { HELD_BYTES_MAX, HELD_JOBS_MAX, Scheduler } from "./Scheduler.ts"

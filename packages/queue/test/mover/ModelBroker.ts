@@ -1,8 +1,9 @@
 /** A broker with one wait topic, its destination, the movers' group and their transactional id. */
+
+import { STAY_MS } from "@chronik-effect/client/jobs/JobTopics.ts"
 import type { ReadRecord } from "@chronik-effect/core/record/Records.ts"
 import type { Copy } from "../../src/mover/Copies.ts"
 import type { Position, Progress, WaitPage } from "../../src/mover/Lane.ts"
-import { STAY_MS } from "../../src/topics/JobTopics.ts"
 
 export class Rejected extends Error {}
 

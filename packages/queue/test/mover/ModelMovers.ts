@@ -1,9 +1,10 @@
 /** Shells for the model broker. Each yields between two requests, where the simulation can stop it or fail a request. */
+
+import { splitWait } from "@chronik-effect/client/jobs/JobHeaders.ts"
+import { CLOCK_PARTITION, STAY_MS } from "@chronik-effect/client/jobs/JobTopics.ts"
 import type { Prng } from "@chronik-effect/core/base/Prng.ts"
 import { type Copy, hopOf } from "../../src/mover/Copies.ts"
 import { type FailedCopy, MoveMachine, type Step } from "../../src/mover/MoveMachine.ts"
-import { splitWait } from "../../src/topics/JobHeaders.ts"
-import { CLOCK_PARTITION, STAY_MS } from "../../src/topics/JobTopics.ts"
 import { type ModelBroker, Rejected } from "./ModelBroker.ts"
 
 /** `blind` has no transactions, and may not read the destination. `released` is the mover of 4fcd69e. */

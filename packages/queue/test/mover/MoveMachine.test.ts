@@ -1,10 +1,10 @@
+import { type Content, withHistory, withRepeats } from "@chronik-effect/client/jobs/JobHeaders.ts"
+import { identified } from "@chronik-effect/client/jobs/JobId.ts"
+import { retryTopicOf } from "@chronik-effect/client/jobs/JobTopics.ts"
 import { utf8Bytes } from "@chronik-effect/core/base/Bytes.ts"
 import { assert, expect, it } from "vitest"
 import { FoundCopies } from "../../src/mover/Copies.ts"
 import { MoveMachine } from "../../src/mover/MoveMachine.ts"
-import { type Content, withHistory, withRepeats } from "../../src/topics/JobHeaders.ts"
-import { identified } from "../../src/topics/JobId.ts"
-import { retryTopicOf } from "../../src/topics/JobTopics.ts"
 
 const JOB: Content = { key: null, value: utf8Bytes("a"), headers: [] }
 const PLACE = { topic: "jobs", partition: 0, offset: 0, timestamp: 1 }

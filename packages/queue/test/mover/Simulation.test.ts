@@ -1,11 +1,12 @@
 /** Runs the mover's machine in several processes, with a chance of a fault between any two requests. */
+
+import { splitRepeats, withHistory } from "@chronik-effect/client/jobs/JobHeaders.ts"
+import { identified } from "@chronik-effect/client/jobs/JobId.ts"
+import { PRECISION_MS, retryTopicOf } from "@chronik-effect/client/jobs/JobTopics.ts"
 import { utf8Bytes } from "@chronik-effect/core/base/Bytes.ts"
 import { Prng } from "@chronik-effect/core/base/Prng.ts"
 import { expect, it } from "vitest"
 import { hopOf } from "../../src/mover/Copies.ts"
-import { splitRepeats, withHistory } from "../../src/topics/JobHeaders.ts"
-import { identified } from "../../src/topics/JobId.ts"
-import { PRECISION_MS, retryTopicOf } from "../../src/topics/JobTopics.ts"
 import { ModelBroker, Rejected } from "./ModelBroker.ts"
 import { type Kind, type Member, moverOf, type Steps } from "./ModelMovers.ts"
 

@@ -1,14 +1,14 @@
 /** Listing and redriving jobs on any broker. `npm run test:queue:kafka` runs this file against Apache Kafka. */
 import { deleteRecords } from "@chronik-effect/client/admin/TopicAdmin.ts"
+import { retryTopicOf } from "@chronik-effect/client/jobs/JobTopics.ts"
+import { rangesOf, scan } from "@chronik-effect/client/jobs/Pages.ts"
+import { listJobs } from "@chronik-effect/client/letters/JobList.ts"
 import { makeProducer } from "@chronik-effect/client/produce/Produce.ts"
 import * as Effect from "effect/Effect"
 import { describe, expect, it } from "vitest"
 import { commandLine, rowsOf } from "../../../cli/test/commands/CommandLine.ts"
 import { JobQueue } from "../../src/effect.ts"
 import { RejectJob } from "../../src/index.ts"
-import { listJobs } from "../../src/letters/JobList.ts"
-import { retryTopicOf } from "../../src/topics/JobTopics.ts"
-import { rangesOf, scan } from "../../src/topics/Pages.ts"
 import { anyBroker, range, setUp } from "./Fixture.ts"
 
 const broker = await anyBroker()

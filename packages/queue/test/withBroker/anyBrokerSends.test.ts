@@ -1,10 +1,10 @@
 /** What a job keeps from `send` on: its id and its value. */
 import { randomBytes, randomUUID } from "node:crypto"
+import { withWait } from "@chronik-effect/client/jobs/JobHeaders.ts"
 import { buildBatch } from "@chronik-effect/core/record/BatchBuilder.ts"
 import { Effect, Schema } from "effect"
 import { expect, it, vi } from "vitest"
 import { JobQueue } from "../../src/effect.ts"
-import { withWait } from "../../src/topics/JobHeaders.ts"
 import { anyBroker, setUp } from "./Fixture.ts"
 
 const broker = await anyBroker()

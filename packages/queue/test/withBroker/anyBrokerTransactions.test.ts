@@ -1,11 +1,11 @@
 /** The client's transactions on any broker. `npm run test:queue:kafka` runs this file against Apache Kafka. */
 import { groupOffsets } from "@chronik-effect/client/admin/GroupAdmin.ts"
 import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
+import { rangesOf, scan } from "@chronik-effect/client/jobs/Pages.ts"
 import { openTransactions, type Transaction } from "@chronik-effect/client/produce/Transactions.ts"
 import { utf8Bytes, utf8Text } from "@chronik-effect/core/base/Bytes.ts"
 import * as Effect from "effect/Effect"
 import { expect, it } from "vitest"
-import { rangesOf, scan } from "../../src/topics/Pages.ts"
 import { anyBroker, range, setUp } from "./Fixture.ts"
 
 const broker = await anyBroker()

@@ -1,8 +1,8 @@
 /** The topics of one queue do not wait for each other. */
 
+import { waitTopicOf } from "@chronik-effect/client/jobs/JobTopics.ts"
 import { startBroker } from "@chronik-effect/testkit/index.ts"
 import { afterAll, expect, it } from "vitest"
-import { waitTopicOf } from "../../src/topics/JobTopics.ts"
 import { setUp } from "./Fixture.ts"
 
 const broker = await startBroker({ waitTimeout: 60_000 })

@@ -1,10 +1,10 @@
 /** A due job moves once, with and without transactions, whichever request of its move fails. */
 import { describeTransaction } from "@chronik-effect/client/admin/TransactionAdmin.ts"
+import { waitTopicOf } from "@chronik-effect/client/jobs/JobTopics.ts"
 import { openTransactions } from "@chronik-effect/client/produce/Transactions.ts"
 import { startBroker } from "@chronik-effect/testkit/index.ts"
 import { afterAll, afterEach, describe, expect, it } from "vitest"
 import { waitForMovers } from "../../src/mover/Turns.ts"
-import { waitTopicOf } from "../../src/topics/JobTopics.ts"
 import { setUp } from "./Fixture.ts"
 
 const broker = await startBroker({ config: { "authorizer.class.name": "standard" }, waitTimeout: 60_000 })

@@ -1,5 +1,8 @@
 /** Redrives and discards under faults, with the largest jobs, and in a copy of their cluster. */
 
+import { retryTopicOf } from "@chronik-effect/client/jobs/JobTopics.ts"
+import { rangesOf, scan } from "@chronik-effect/client/jobs/Pages.ts"
+import { loadMarks, redriveLogOf } from "@chronik-effect/client/letters/RedriveLog.ts"
 import { makeProducer } from "@chronik-effect/client/produce/Produce.ts"
 import { Prng } from "@chronik-effect/core/base/Prng.ts"
 import { MAX_MESSAGE_BYTES_LIMIT } from "@chronik-effect/core/config/TopicConfig.ts"
@@ -10,9 +13,6 @@ import { afterAll, beforeEach, expect, it, onTestFinished } from "vitest"
 import { mirrorOnce } from "../../../transfer/test/mirror/Commands.ts"
 import { startPair } from "../../../transfer/test/mirror/Pair.ts"
 import { connectQueue, RejectJob } from "../../src/index.ts"
-import { loadMarks, redriveLogOf } from "../../src/letters/RedriveLog.ts"
-import { retryTopicOf } from "../../src/topics/JobTopics.ts"
-import { rangesOf, scan } from "../../src/topics/Pages.ts"
 import { range, setUp } from "./Fixture.ts"
 
 const pair = await startPair()

@@ -1,11 +1,12 @@
 /** The default retention time, and jobs that have not run. */
+
+import { retryTopicOf } from "@chronik-effect/client/jobs/JobTopics.ts"
 import { Prng } from "@chronik-effect/core/base/Prng.ts"
 import { planRetention } from "@chronik-effect/core/log/Retention.ts"
 import { holdsOf } from "@chronik-effect/server/share/UnfinishedJobs.ts"
 import { type Broker, type Cluster, startBroker, startCluster } from "@chronik-effect/testkit/index.ts"
 import { expect, it, onTestFinished } from "vitest"
 import { RejectJob } from "../../src/index.ts"
-import { retryTopicOf } from "../../src/topics/JobTopics.ts"
 import { range, setUp } from "./Fixture.ts"
 
 const DAYS = 86_400_000

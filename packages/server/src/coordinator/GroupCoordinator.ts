@@ -38,6 +38,7 @@ import { memberUuid } from "@chronik-effect/core/group/model/MemberId.ts"
 import { decodeGroupRecord, encodeGroupRecord, originOf } from "@chronik-effect/core/group/RecordCodec.ts"
 import { describeShareGroup, type ShareGroupDescription } from "@chronik-effect/core/group/share/ShareViews.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
+import { OFFSETS_TOPIC } from "@chronik-effect/core/model/TopicRoles.ts"
 import type { Authorizer } from "@chronik-effect/core/security/Authorizer.ts"
 import { Context, Effect, Layer, Random } from "effect"
 import { AccessControl } from "../access/AccessControl.ts"
@@ -59,8 +60,6 @@ import { watchRebalances } from "./RebalanceSpans.ts"
 import { makeRegularExpressions, type RegularExpressions } from "./RegularExpressions.ts"
 
 type EndOfTransaction = Omit<EndTransactionCommand, "_tag" | "producer"> & ProducerIdentity
-
-export const OFFSETS_TOPIC = "__consumer_offsets"
 
 /** The address of the coordinator for a key. */
 export interface CoordinatorLocation {

@@ -12,12 +12,12 @@ import {
   coordinatorPartitionOfFormat2
 } from "@chronik-effect/core/coordinator/CoordinatorPartition.ts"
 import { type RelocatedRecord, Relocation } from "@chronik-effect/core/group/Relocation.ts"
+import { OFFSETS_TOPIC } from "@chronik-effect/core/model/TopicRoles.ts"
 import { BatchBuilder } from "@chronik-effect/core/record/BatchBuilder.ts"
 import { Effect } from "effect"
 import { MetadataStore } from "../metadata/MetadataStore.ts"
 import { Partitions } from "../replication/Partitions.ts"
 import { BATCH_OVERHEAD_BYTES, bytesOf, type CoordinatorLog, partitionLog } from "./CoordinatorLog.ts"
-import { OFFSETS_TOPIC } from "./GroupCoordinator.ts"
 
 type Changes = ReadonlyMap<number, ReadonlyArray<RelocatedRecord>>
 

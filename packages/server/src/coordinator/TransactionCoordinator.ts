@@ -8,6 +8,7 @@
  */
 
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
+import { TRANSACTIONS_TOPIC } from "@chronik-effect/core/model/TopicRoles.ts"
 import {
   rejectedResult,
   type TransactionCommand,
@@ -48,8 +49,6 @@ import { ProducerIds } from "./ProducerIds.ts"
 import { byTopic, completeTransaction, type EndingParts, EndingProgress } from "./TransactionEndings.ts"
 import { TransactionMarkers } from "./TransactionMarkers.ts"
 import { TransactionPeers } from "./TransactionPeers.ts"
-
-export const TRANSACTIONS_TOPIC = "__transaction_state"
 
 type ReadResult<A> = { readonly errorCode: ErrorCode; readonly value?: A }
 

@@ -3,6 +3,7 @@
  * the group state machine, which writes the marker itself.
  */
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
+import { OFFSETS_TOPIC } from "@chronik-effect/core/model/TopicRoles.ts"
 import type { TransactionRequest } from "@chronik-effect/core/peer/PeerMessage.ts"
 import { buildMarkerBatch } from "@chronik-effect/core/record/ControlRecord.ts"
 import { Context, Effect, Layer } from "effect"
@@ -11,7 +12,7 @@ import { RequestStages } from "../observe/RequestStages.ts"
 import type { Append } from "../replication/Append.ts"
 import type { Partition } from "../replication/Partition.ts"
 import { Partitions } from "../replication/Partitions.ts"
-import { GroupCoordinator, OFFSETS_TOPIC } from "./GroupCoordinator.ts"
+import { GroupCoordinator } from "./GroupCoordinator.ts"
 
 export interface TopicPartition {
   readonly topic: string

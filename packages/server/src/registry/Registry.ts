@@ -7,7 +7,7 @@
  */
 
 import type { RegistryRequest, RegistryResponse } from "@chronik-effect/client/registry/RegistryTransport.ts"
-import { SCHEMAS_TOPIC } from "@chronik-effect/core/metadata/RegistryNodes.ts"
+import { SCHEMAS_TOPIC } from "@chronik-effect/core/model/TopicRoles.ts"
 import type { Requester } from "@chronik-effect/core/security/Authorizer.ts"
 import { UNRESTRICTED } from "@chronik-effect/schemas/registry/Call.ts"
 import { Code, RegistryError } from "@chronik-effect/schemas/registry/RegistryError.ts"

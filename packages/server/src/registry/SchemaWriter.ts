@@ -13,8 +13,8 @@
  */
 
 import { assert } from "@chronik-effect/core/base/Assert.ts"
-import { SCHEMAS_TOPIC } from "@chronik-effect/core/metadata/RegistryNodes.ts"
 import { ErrorCode, errorName } from "@chronik-effect/core/model/ErrorCode.ts"
+import { SCHEMAS_TOPIC } from "@chronik-effect/core/model/TopicRoles.ts"
 import type { WriteFailed } from "@chronik-effect/core/peer/RequestRpcs.ts"
 import { buildBatch } from "@chronik-effect/core/record/BatchBuilder.ts"
 import { md5 } from "@chronik-effect/platform/crypto/Secret.ts"

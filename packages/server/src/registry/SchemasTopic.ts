@@ -4,7 +4,7 @@ import type { NodeReason } from "@chronik-effect/core/conditions/NodeConditions.
 import type { BrokerConfig } from "@chronik-effect/core/config/BrokerConfig.ts"
 import { topicSettings } from "@chronik-effect/core/config/TopicSettings.ts"
 import type { TopicImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
-import { SCHEMAS_TOPIC } from "@chronik-effect/core/metadata/RegistryNodes.ts"
+import { SCHEMAS_TOPIC } from "@chronik-effect/core/model/TopicRoles.ts"
 import { Data, Effect, Result } from "effect"
 import type { MetadataStore } from "../metadata/MetadataStore.ts"
 import { createTopic } from "../metadata/TopicCreation.ts"

@@ -2,7 +2,7 @@
 
 import type { RegistryRequest, RegistryResponse } from "@chronik-effect/client/registry/RegistryTransport.ts"
 import { conditionOf } from "@chronik-effect/core/conditions/Conditions.ts"
-import { SCHEMAS_TOPIC } from "@chronik-effect/core/metadata/RegistryNodes.ts"
+import { SCHEMAS_TOPIC } from "@chronik-effect/core/model/TopicRoles.ts"
 import type { WriteFailed } from "@chronik-effect/core/peer/RequestRpcs.ts"
 import { Code, RegistryError } from "@chronik-effect/schemas/registry/RegistryError.ts"
 import type { Step } from "@chronik-effect/schemas/registry/Route.ts"

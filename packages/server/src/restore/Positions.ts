@@ -12,15 +12,14 @@ import { coordinatorPartition } from "@chronik-effect/core/coordinator/Coordinat
 import type { GroupRecord } from "@chronik-effect/core/group/model/GroupRecord.ts"
 import { type EncodedRecord, encodeGroupRecord } from "@chronik-effect/core/group/RecordCodec.ts"
 import type { MetadataImage, TopicImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
+import { OFFSETS_TOPIC, REDRIVE_PREFIX } from "@chronik-effect/core/model/TopicRoles.ts"
 import { encodeDeliveryState } from "@chronik-effect/core/share/DeliveryState.ts"
-import { REDRIVE_PREFIX } from "@chronik-effect/queue/topics/JobTopics.ts"
 import { forEachKeyedRecord, type GroupPosition, readGroups } from "@chronik-effect/transfer/import/ArchivedGroups.ts"
 import type { Losses } from "@chronik-effect/transfer/import/Losses.ts"
 import type { Point } from "@chronik-effect/transfer/import/Point.ts"
 import type { ObjectStore } from "@chronik-effect/transfer/objects/ObjectStore.ts"
 import { Array as Arrays, Clock, Effect } from "effect"
 import { BATCH_OVERHEAD_BYTES, bytesOf } from "../coordinator/CoordinatorLog.ts"
-import { OFFSETS_TOPIC } from "../coordinator/GroupCoordinator.ts"
 import { MetadataStore } from "../metadata/MetadataStore.ts"
 
 const recordOf = (position: GroupPosition, image: MetadataImage, nowMs: number): GroupRecord => {

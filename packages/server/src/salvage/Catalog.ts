@@ -3,21 +3,20 @@
  * under the name of its folders or else a generated one. A second copy of a partition becomes a topic of its own,
  * because the two may hold different records at the same offsets.
  */
+
 import { defaultBrokerConfig } from "@chronik-effect/core/config/BrokerConfig.ts"
 import { MAX_MESSAGE_BYTES_LIMIT } from "@chronik-effect/core/config/TopicConfig.ts"
 import { type Command, ConfigResource } from "@chronik-effect/core/metadata/Command.ts"
 import { isInternalTopic, topicNameProblem } from "@chronik-effect/core/metadata/Decide.ts"
 import type { MetadataImage, TopicImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
-import { SCHEMAS_TOPIC } from "@chronik-effect/core/metadata/RegistryNodes.ts"
 import { replay } from "@chronik-effect/core/metadata/Replay.ts"
+import { OFFSETS_TOPIC, SCHEMAS_TOPIC, TRANSACTIONS_TOPIC } from "@chronik-effect/core/model/TopicRoles.ts"
 import type { PlacedLog } from "./LogCopy.ts"
 import { batchesOf, type LogPlan, planLog } from "./LogPlan.ts"
-import { OFFSETS_TOPIC, recognize } from "./Recognition.ts"
+import { recognize } from "./Recognition.ts"
 import type { Findings } from "./Report.ts"
 import type { Source } from "./Source.ts"
 import type { FoundLog, Generation } from "./Survey.ts"
-
-export const TRANSACTIONS_TOPIC = "__transaction_state"
 
 /** The default retention could delete salvaged records as soon as the node starts. */
 const KEEP_ALL = new Map([

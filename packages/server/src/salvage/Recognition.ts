@@ -3,7 +3,7 @@
 import { utf8Text } from "@chronik-effect/core/base/Bytes.ts"
 import { coordinatorPartition } from "@chronik-effect/core/coordinator/CoordinatorPartition.ts"
 import { decodeGroupRecord, encodeGroupRecord } from "@chronik-effect/core/group/RecordCodec.ts"
-import { SCHEMAS_TOPIC } from "@chronik-effect/core/metadata/RegistryNodes.ts"
+import { OFFSETS_TOPIC, SCHEMAS_TOPIC } from "@chronik-effect/core/model/TopicRoles.ts"
 import { ProtocolError } from "@chronik-effect/core/protocol/codec/ProtocolError.ts"
 import { CompressionFault } from "@chronik-effect/core/record/Compression.ts"
 import * as RecordBatch from "@chronik-effect/core/record/RecordBatch.ts"
@@ -11,7 +11,6 @@ import { openRecords } from "@chronik-effect/core/record/Records.ts"
 import { decompress } from "@chronik-effect/platform/compression/Compression.ts"
 import type { PlannedBatch } from "./LogPlan.ts"
 
-export const OFFSETS_TOPIC = "__consumer_offsets"
 const DECOMPRESSED_BYTES_MAX = 64 << 20
 
 interface Recognized {

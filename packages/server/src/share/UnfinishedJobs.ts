@@ -3,13 +3,14 @@
  *
  * A queue's group starts at the earliest offset. That config is in the metadata, so a cluster without queues asks no coordinator.
  */
+
+import { retryTopicOf } from "@chronik-effect/client/jobs/JobTopics.ts"
 import type { MetadataImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
 import { shareVersion } from "@chronik-effect/core/metadata/ShareVersion.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import type { ShareReply } from "@chronik-effect/core/peer/PeerMessage.ts"
 import { decodeDeliveryState, startOffsetOf } from "@chronik-effect/core/share/DeliveryState.ts"
 import { keyOf } from "@chronik-effect/core/share/ShareRequest.ts"
-import { retryTopicOf } from "@chronik-effect/queue/topics/JobTopics.ts"
 import { Effect } from "effect"
 import type { Hold, Holds } from "../storage/cleaning/Holds.ts"
 import type { ShareServices } from "./ShareServices.ts"

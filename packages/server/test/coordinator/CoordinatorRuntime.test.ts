@@ -1,8 +1,8 @@
 /** The lifecycle of shards. A partition never has two, whatever the callbacks do when one closes. */
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
+import { OFFSETS_TOPIC } from "@chronik-effect/core/model/TopicRoles.ts"
 import { expect, it } from "@effect/vitest"
 import { Effect, Fiber } from "effect"
-import { OFFSETS_TOPIC } from "../../src/coordinator/GroupCoordinator.ts"
 import { Fibers } from "../../src/observe/Fibers.ts"
 import { turns } from "../replication/PartitionHarness.ts"
 import { MemoryNode, TOPIC_ID, withGroups } from "./GroupHarness.ts"

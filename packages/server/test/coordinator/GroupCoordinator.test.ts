@@ -1,8 +1,8 @@
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
+import { OFFSETS_TOPIC } from "@chronik-effect/core/model/TopicRoles.ts"
 import { describe, expect, it } from "@effect/vitest"
 import { Effect, Fiber } from "effect"
 import { TestClock } from "effect/testing"
-import { OFFSETS_TOPIC } from "../../src/coordinator/GroupCoordinator.ts"
 import { type Call, type Decoded, MemoryNode, TOPIC_ID, withGroups, ZERO_UUID } from "./GroupHarness.ts"
 import { passTime } from "./PassTime.ts"
 

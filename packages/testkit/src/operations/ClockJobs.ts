@@ -4,17 +4,12 @@ import { groupOffsets, lookUpGroup } from "@chronik-effect/client/admin/GroupAdm
 import { listTransactions } from "@chronik-effect/client/admin/TransactionAdmin.ts"
 import type { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
 import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
+import { waitingIn } from "@chronik-effect/client/jobs/GroupTopics.ts"
+import { skipRecord } from "@chronik-effect/client/jobs/JobHeaders.ts"
+import { CLOCK_PARTITION, retryTopicOf, STAY_MS, waitTopicOf } from "@chronik-effect/client/jobs/JobTopics.ts"
 import { makeProducer } from "@chronik-effect/client/produce/Produce.ts"
+import { WAIT_PREFIX } from "@chronik-effect/core/model/TopicRoles.ts"
 import { LeaveGroupApi } from "@chronik-effect/core/protocol/messages/13_LeaveGroup.ts"
-import { waitingIn } from "@chronik-effect/queue/topics/GroupTopics.ts"
-import { skipRecord } from "@chronik-effect/queue/topics/JobHeaders.ts"
-import {
-  CLOCK_PARTITION,
-  retryTopicOf,
-  STAY_MS,
-  WAIT_PREFIX,
-  waitTopicOf
-} from "@chronik-effect/queue/topics/JobTopics.ts"
 import { MetadataStore } from "@chronik-effect/server/metadata/MetadataStore.ts"
 import { Effect } from "effect"
 import type { Harness } from "../harness/Harness.ts"

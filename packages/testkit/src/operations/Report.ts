@@ -5,9 +5,9 @@
 
 import { listGroups } from "@chronik-effect/client/admin/GroupAdmin.ts"
 import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
+import { countWaiting } from "@chronik-effect/client/jobs/GroupTopics.ts"
 import { printable } from "@chronik-effect/core/base/Printable.ts"
-import { countWaiting } from "@chronik-effect/queue/topics/GroupTopics.ts"
-import { WAIT_PREFIX } from "@chronik-effect/queue/topics/JobTopics.ts"
+import { WAIT_PREFIX } from "@chronik-effect/core/model/TopicRoles.ts"
 import { Cause, Effect } from "effect"
 import type { InstalledFault } from "../harness/FaultTable.ts"
 import type { Harness } from "../harness/Harness.ts"

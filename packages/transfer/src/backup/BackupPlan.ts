@@ -7,19 +7,20 @@ import * as Admin from "@chronik-effect/client/admin/TopicAdmin.ts"
 import { type ClientError, clientError } from "@chronik-effect/client/connection/ClientError.ts"
 import type { KafkaClient, TopicMetadata } from "@chronik-effect/client/connection/KafkaClient.ts"
 import { readNext } from "@chronik-effect/client/consume/RangeReader.ts"
+import { companionsOf } from "@chronik-effect/client/jobs/Companions.ts"
+import { waitTopicOf } from "@chronik-effect/client/jobs/JobTopics.ts"
+import { rangesOf } from "@chronik-effect/client/jobs/Pages.ts"
 import { isRestoreSource } from "@chronik-effect/core/config/MirrorSource.ts"
 import { isUnsetDefault, LOCAL_RETENTION } from "@chronik-effect/core/config/RestoredTier.ts"
 import { IMPORT_SOURCE } from "@chronik-effect/core/config/TopicConfig.ts"
-import * as RecordBatch from "@chronik-effect/core/record/RecordBatch.ts"
-import { companionsOf } from "@chronik-effect/queue/topics/Companions.ts"
 import {
   DEAD_LETTER_PREFIX,
+  OFFSETS_TOPIC,
   REDRIVE_PREFIX,
   RETRY_PREFIX,
-  WAIT_PREFIX,
-  waitTopicOf
-} from "@chronik-effect/queue/topics/JobTopics.ts"
-import { rangesOf } from "@chronik-effect/queue/topics/Pages.ts"
+  WAIT_PREFIX
+} from "@chronik-effect/core/model/TopicRoles.ts"
+import * as RecordBatch from "@chronik-effect/core/record/RecordBatch.ts"
 import * as Effect from "effect/Effect"
 import * as Schedule from "effect/Schedule"
 import { TransferError } from "../errors/TransferError.ts"
@@ -33,7 +34,6 @@ import { DEAD_LETTER_TOPIC, saveShareGroup } from "./ShareGroupConfigs.ts"
 /** Kafka's `ConfigSource` of a config that is set on the topic. */
 export const SET_ON_TOPIC = 1
 const INHERITED = ["cleanup.policy", "retention.ms", "retention.bytes", "message.timestamp.type", ...LOCAL_RETENTION]
-const OFFSETS_TOPIC = "__consumer_offsets"
 const REQUESTS_AT_A_TIME = 16
 const TRANSACTION_POLL_MS = 100
 

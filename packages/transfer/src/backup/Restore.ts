@@ -4,6 +4,7 @@
  * restore.
  */
 
+import { isChronik } from "@chronik-effect/client/admin/FeatureAdmin.ts"
 import { describeGroup } from "@chronik-effect/client/admin/GroupAdmin.ts"
 import {
   type GroupRef,
@@ -16,7 +17,6 @@ import type { ClientError } from "@chronik-effect/client/connection/ClientError.
 import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 import { hasTier } from "@chronik-effect/core/config/RestoredTier.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
-import { isChronik } from "@chronik-effect/queue/topics/TopicSetup.ts"
 import * as Effect from "effect/Effect"
 import { TransferError } from "../errors/TransferError.ts"
 import { warnOf } from "../import/CopyReason.ts"

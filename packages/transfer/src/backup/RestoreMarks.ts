@@ -2,10 +2,10 @@
 
 import type { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
 import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
+import { Marks } from "@chronik-effect/client/letters/Marks.ts"
+import { readRedriveLog } from "@chronik-effect/client/letters/RedriveLog.ts"
 import { BatchingProducer } from "@chronik-effect/client/produce/BatchingProducer.ts"
-import { Marks } from "@chronik-effect/queue/letters/Marks.ts"
-import { readRedriveLog } from "@chronik-effect/queue/letters/RedriveLog.ts"
-import { REDRIVE_PREFIX } from "@chronik-effect/queue/topics/JobTopics.ts"
+import { REDRIVE_PREFIX } from "@chronik-effect/core/model/TopicRoles.ts"
 import * as Effect from "effect/Effect"
 import type * as Scope from "effect/Scope"
 import { warnOf } from "../import/CopyReason.ts"

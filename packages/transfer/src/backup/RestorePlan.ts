@@ -14,7 +14,7 @@ import { fittedLocalRetention, hasTier, spaceWarning, withoutTier } from "@chron
 import { isTierConfig, TIERED, tierFindings } from "@chronik-effect/core/config/TierConfigs.ts"
 import { DECOMPRESSED_BYTES, IMPORT_SOURCE, RECORD_BYTES_UNLIMITED } from "@chronik-effect/core/config/TopicConfig.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
-import { REDRIVE_PREFIX } from "@chronik-effect/queue/topics/JobTopics.ts"
+import { REDRIVE_PREFIX } from "@chronik-effect/core/model/TopicRoles.ts"
 import * as Clock from "effect/Clock"
 import * as Effect from "effect/Effect"
 import { TransferError } from "../errors/TransferError.ts"

@@ -1,8 +1,9 @@
 /** Tells the user that the broker lowers a size config, because Kafka's responses have no place for a warning. */
+
+import { isChronik } from "@chronik-effect/client/admin/FeatureAdmin.ts"
 import type { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
 import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 import { sizeWarnings, withinSizeLimit } from "@chronik-effect/core/config/SizeLimits.ts"
-import { isChronik } from "@chronik-effect/queue/topics/TopicSetup.ts"
 import * as Effect from "effect/Effect"
 
 /** Returns the configs with the values that the cluster will store. */

@@ -7,6 +7,7 @@ import { ZERO_UUID } from "@chronik-effect/core/base/Uuid.ts"
 import { coordinatorPartition } from "@chronik-effect/core/coordinator/CoordinatorPartition.ts"
 import type { GroupRecord } from "@chronik-effect/core/group/model/GroupRecord.ts"
 import { decodeGroupRecord } from "@chronik-effect/core/group/RecordCodec.ts"
+import { OFFSETS_TOPIC } from "@chronik-effect/core/model/TopicRoles.ts"
 import { CompressionFault } from "@chronik-effect/core/record/Compression.ts"
 import { openRecords } from "@chronik-effect/core/record/Records.ts"
 import {
@@ -22,7 +23,6 @@ import type { ObjectStore, StoreError } from "../objects/ObjectStore.ts"
 import { committedBatches } from "./ArchivedBatches.ts"
 import type { Losses } from "./Losses.ts"
 
-const OFFSETS_TOPIC = "__consumer_offsets"
 const DECOMPRESSED_BYTES_MAX = 256 * 1024 * 1024
 
 /** A position is never beyond the end of the archived log, and has no leader epoch of the archived cluster. */

@@ -1,4 +1,4 @@
-import { loadMarks, redriveLogOf } from "@chronik-effect/queue/letters/RedriveLog.ts"
+import { loadMarks, redriveLogOf } from "@chronik-effect/client/letters/RedriveLog.ts"
 import { expect, it } from "vitest"
 import { cutOver, mirrorOnce, write } from "./Commands.ts"
 import { run, startPair } from "./Pair.ts"

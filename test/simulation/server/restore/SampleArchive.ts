@@ -1,5 +1,6 @@
 /** A small archive with two points, written by hand so that it has every case that a restore must handle. */
 
+import { redriveLogOf } from "@chronik-effect/client/letters/RedriveLog.ts"
 import { type ClusterState, clusterStateOf } from "@chronik-effect/core/archive/ClusterState.ts"
 import { ARCHIVE_FORMAT, type Extent, type LogChange } from "@chronik-effect/core/archive/Format.ts"
 import { formatEntryName, keyOf, packName, TIMELINES } from "@chronik-effect/core/archive/Names.ts"
@@ -10,7 +11,6 @@ import { encodeGroupRecord } from "@chronik-effect/core/group/RecordCodec.ts"
 import { emptyImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
 import { buildBatch, type RecordInput } from "@chronik-effect/core/record/BatchBuilder.ts"
 import { encodeDeliveryState, stateStartingAt } from "@chronik-effect/core/share/DeliveryState.ts"
-import { redriveLogOf } from "@chronik-effect/queue/letters/RedriveLog.ts"
 import { putDocument } from "@chronik-effect/transfer/archive/Documents.ts"
 import { Effect } from "effect"
 import { MemoryStore } from "../../../../packages/transfer/test/objects/MemoryStore.ts"

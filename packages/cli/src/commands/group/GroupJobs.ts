@@ -1,12 +1,12 @@
 /** `group jobs | redrive | discard`, for share groups of any Kafka-compatible cluster. */
 
+import { LIMIT_MAX, type ListedJob, listJobs } from "@chronik-effect/client/letters/JobList.ts"
+import { redrive as redriveJobs, selectsOneOrAll } from "@chronik-effect/client/letters/Redrive.ts"
 import { plural } from "@chronik-effect/core/text/Plural.ts"
 import { discard as discardJobs } from "@chronik-effect/plans/kinds/GroupKinds.ts"
 import { readInt } from "@chronik-effect/platform/input/Values.ts"
 import { CliFailure, usage } from "@chronik-effect/platform/terminal/CliFailure.ts"
 import { print, warn } from "@chronik-effect/platform/terminal/Output.ts"
-import { LIMIT_MAX, type ListedJob, listJobs } from "@chronik-effect/queue/letters/JobList.ts"
-import { redrive as redriveJobs, selectsOneOrAll } from "@chronik-effect/queue/letters/Redrive.ts"
 import type { Parsed } from "../../args/Command.ts"
 import { isSet } from "../../args/Flags.ts"
 import { runChange } from "../../connect/Confirm.ts"

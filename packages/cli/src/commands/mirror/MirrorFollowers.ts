@@ -2,7 +2,7 @@
 import type { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
 import { httpTransport, parseRegistryUrls } from "@chronik-effect/client/registry/HttpTransport.ts"
 import { callsOver } from "@chronik-effect/client/registry/RegistryCalls.ts"
-import { SCHEMAS_TOPIC } from "@chronik-effect/core/metadata/RegistryNodes.ts"
+import { SCHEMAS_TOPIC } from "@chronik-effect/core/model/TopicRoles.ts"
 import { anonymous } from "@chronik-effect/core/security/Principal.ts"
 import { readChoice } from "@chronik-effect/platform/input/Values.ts"
 import { CliFailure, usage } from "@chronik-effect/platform/terminal/CliFailure.ts"

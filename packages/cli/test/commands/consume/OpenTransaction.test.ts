@@ -1,8 +1,8 @@
 /** Every reader that stops at an open transaction says so. */
 
 import { connectAdmin } from "@chronik-effect/admin/promises.ts"
+import { waitTopicOf } from "@chronik-effect/client/jobs/JobTopics.ts"
 import { startEmbedded } from "@chronik-effect/embedded/index.ts"
-import { waitTopicOf } from "@chronik-effect/queue/topics/JobTopics.ts"
 import { afterAll, expect, it, onTestFinished, vi } from "vitest"
 import { Peer } from "../../../../../test/badinput/Peer.ts"
 import { createTopic } from "../../../../../test/badinput/Requests.ts"

@@ -3,13 +3,13 @@
  * is still checked when it is made. The permission matrix compares its answers with those checks.
  */
 
+import { redriveLogOf } from "@chronik-effect/client/letters/RedriveLog.ts"
 import type { AdminRpc, Input } from "@chronik-effect/core/admin/AdminRpcs.ts"
 import { type Acl, PatternType, ResourceType } from "@chronik-effect/core/security/Acl.ts"
 import type { Requester } from "@chronik-effect/core/security/Authorizer.ts"
 import { principalText } from "@chronik-effect/core/security/Principal.ts"
 import { SUBJECT_PREFIX } from "@chronik-effect/core/security/SubjectAcls.ts"
 import { pace } from "@chronik-effect/platform/runtime/Slices.ts"
-import { redriveLogOf } from "@chronik-effect/queue/letters/RedriveLog.ts"
 import { Effect, HashMap } from "effect"
 import { MetadataStore } from "../../metadata/MetadataStore.ts"
 import { type Allows, CONTROL, INSPECT, type Need, needsOf, onTopic } from "../caller/Permissions.ts"

@@ -1,10 +1,10 @@
 /** Admin handlers for the waiting jobs and the dead jobs of a share group. */
 
+import { LIMIT_MAX, listJobs } from "@chronik-effect/client/letters/JobList.ts"
+import { redrive } from "@chronik-effect/client/letters/Redrive.ts"
 import { InvalidInput } from "@chronik-effect/core/admin/AdminErrors.ts"
 import type { Input } from "@chronik-effect/core/admin/AdminRpcs.ts"
 import { discard } from "@chronik-effect/plans/kinds/GroupKinds.ts"
-import { LIMIT_MAX, listJobs } from "@chronik-effect/queue/letters/JobList.ts"
-import { redrive } from "@chronik-effect/queue/letters/Redrive.ts"
 import { Effect } from "effect"
 import type { InternalClient } from "../caller/InternalClient.ts"
 import { inTurn } from "./Turns.ts"

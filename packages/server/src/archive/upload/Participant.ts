@@ -2,13 +2,15 @@
 
 import type { CutStep, LogCut, RoundReport } from "@chronik-effect/core/archive/Calls.ts"
 import { logKey } from "@chronik-effect/core/archive/Catalog.ts"
-import { SCHEMAS_TOPIC } from "@chronik-effect/core/metadata/RegistryNodes.ts"
-import { REDRIVE_PREFIX } from "@chronik-effect/queue/topics/JobTopics.ts"
+import {
+  OFFSETS_TOPIC,
+  REDRIVE_PREFIX,
+  SCHEMAS_TOPIC,
+  TRANSACTIONS_TOPIC
+} from "@chronik-effect/core/model/TopicRoles.ts"
 import { Alarm } from "../../actor/Alarm.ts"
 import type { Deadlines } from "../../actor/Deadlines.ts"
-import { OFFSETS_TOPIC } from "../../coordinator/GroupCoordinator.ts"
 import type { CommittingTransaction, MarkerHold } from "../../coordinator/MarkerHold.ts"
-import { TRANSACTIONS_TOPIC } from "../../coordinator/TransactionCoordinator.ts"
 import type { Partition } from "../../replication/Partition.ts"
 import type { Partitions } from "../../replication/Partitions.ts"
 import { offloadOffsetOf } from "../../storage/cleaning/Retention.ts"

@@ -11,8 +11,8 @@
 import { ZERO_UUID } from "@chronik-effect/core/base/Uuid.ts"
 import { topicSettings } from "@chronik-effect/core/config/TopicSettings.ts"
 import type { MetadataImage, TopicImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
-import { SCHEMAS_TOPIC } from "@chronik-effect/core/metadata/RegistryNodes.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
+import { SCHEMAS_TOPIC } from "@chronik-effect/core/model/TopicRoles.ts"
 import {
   DeleteTopicsApi,
   type DeleteTopicsRequest,

@@ -7,6 +7,7 @@
  */
 import { coordinatorPartition } from "@chronik-effect/core/coordinator/CoordinatorPartition.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
+import { OFFSETS_TOPIC } from "@chronik-effect/core/model/TopicRoles.ts"
 import {
   AddOffsetsToTxnApi,
   type AddOffsetsToTxnRequest,
@@ -14,7 +15,7 @@ import {
 } from "@chronik-effect/core/protocol/messages/25_AddOffsetsToTxn.ts"
 import { partitionSet } from "@chronik-effect/core/transaction/PartitionSet.ts"
 import { Effect } from "effect"
-import { GroupCoordinator, OFFSETS_TOPIC } from "../../coordinator/GroupCoordinator.ts"
+import { GroupCoordinator } from "../../coordinator/GroupCoordinator.ts"
 import { TransactionCoordinator } from "../../coordinator/TransactionCoordinator.ts"
 import { MetadataStore } from "../../metadata/MetadataStore.ts"
 import type { Handler } from "../request/Handler.ts"

@@ -10,6 +10,7 @@
  */
 import { coordinatorPartition } from "@chronik-effect/core/coordinator/CoordinatorPartition.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
+import { OFFSETS_TOPIC } from "@chronik-effect/core/model/TopicRoles.ts"
 import {
   TxnOffsetCommitApi,
   type TxnOffsetCommitRequest,
@@ -18,7 +19,7 @@ import {
 import { TRANSACTIONS_V2 } from "@chronik-effect/core/transaction/Transaction.ts"
 import { Effect } from "effect"
 import { NodeConfig } from "../../config/NodeConfig.ts"
-import { GroupCoordinator, OFFSETS_TOPIC } from "../../coordinator/GroupCoordinator.ts"
+import { GroupCoordinator } from "../../coordinator/GroupCoordinator.ts"
 import { TransactionVerification } from "../../coordinator/TransactionVerification.ts"
 import { MetadataStore } from "../../metadata/MetadataStore.ts"
 import { offsetResponses, planOffsets } from "../groups/OffsetsToCommit.ts"

@@ -1,9 +1,9 @@
 /** The job queue marks redriven jobs under the id of their dead-letter topic, and the copy of that topic has another id. */
 
+import { Marks } from "@chronik-effect/client/letters/Marks.ts"
+import { readRedriveLog } from "@chronik-effect/client/letters/RedriveLog.ts"
 import { BatchingProducer } from "@chronik-effect/client/produce/BatchingProducer.ts"
-import { Marks } from "@chronik-effect/queue/letters/Marks.ts"
-import { readRedriveLog } from "@chronik-effect/queue/letters/RedriveLog.ts"
-import { REDRIVE_PREFIX } from "@chronik-effect/queue/topics/JobTopics.ts"
+import { REDRIVE_PREFIX } from "@chronik-effect/core/model/TopicRoles.ts"
 import * as Effect from "effect/Effect"
 import * as Schema from "effect/Schema"
 import { TransferError } from "../../errors/TransferError.ts"

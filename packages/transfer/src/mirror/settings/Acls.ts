@@ -4,7 +4,7 @@ import { authorizerOptions, createAcls, deleteAcls, listAcls } from "@chronik-ef
 import type { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
 import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 import { orRefusal } from "@chronik-effect/client/connection/Refusal.ts"
-import { SCHEMAS_TOPIC } from "@chronik-effect/core/metadata/RegistryNodes.ts"
+import { SCHEMAS_TOPIC } from "@chronik-effect/core/model/TopicRoles.ts"
 import {
   type Acl,
   aclKey,

@@ -7,6 +7,7 @@ import { recordsOf } from "@chronik-effect/client/consume/Fetch.ts"
 import { makeProducer } from "@chronik-effect/client/produce/Produce.ts"
 import { utf8Bytes, utf8Text } from "@chronik-effect/core/base/Bytes.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
+import { MIRROR_TOPIC } from "@chronik-effect/core/model/TopicRoles.ts"
 import * as Clock from "effect/Clock"
 import * as Effect from "effect/Effect"
 import * as Option from "effect/Option"
@@ -14,7 +15,7 @@ import * as Schema from "effect/Schema"
 import * as Semaphore from "effect/Semaphore"
 import { fetchBatches } from "../../backup/FetchBatches.ts"
 
-export const STATE_TOPIC = "_mirror"
+export const STATE_TOPIC = MIRROR_TOPIC
 
 const FORMAT = 1
 const BATCH_BYTES = 256 * 1024

@@ -1,6 +1,6 @@
 /** Selects the topics of the job queue together with their job topics, and finds a queue that would be split. It is pure. */
-import { type Subscription, withUnknownDeadLetters } from "@chronik-effect/queue/topics/Companions.ts"
-import { WAIT_PREFIX } from "@chronik-effect/queue/topics/JobTopics.ts"
+import { type Subscription, withUnknownDeadLetters } from "@chronik-effect/client/jobs/Companions.ts"
+import { WAIT_PREFIX } from "@chronik-effect/core/model/TopicRoles.ts"
 import type { Findings, Mirror } from "../state/Mirror.ts"
 import { type MirrorReason, named } from "../state/MirrorReason.ts"
 

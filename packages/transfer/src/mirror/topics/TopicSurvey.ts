@@ -6,8 +6,8 @@ import { type MirrorPhase, mirrorPhase, mirrorSource } from "@chronik-effect/cor
 import { hasTier } from "@chronik-effect/core/config/RestoredTier.ts"
 import { IMPORT_SOURCE, MAX_MESSAGE_BYTES_LIMIT } from "@chronik-effect/core/config/TopicConfig.ts"
 import { isInternalTopic } from "@chronik-effect/core/metadata/Decide.ts"
-import { SCHEMAS_TOPIC } from "@chronik-effect/core/metadata/RegistryNodes.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
+import { SCHEMAS_TOPIC } from "@chronik-effect/core/model/TopicRoles.ts"
 import { chunksOf } from "effect/Array"
 import * as Effect from "effect/Effect"
 import {

@@ -12,6 +12,7 @@ import { mirrorSource } from "@chronik-effect/core/config/MirrorSource.ts"
 import { IMPORT_SOURCE, VALIDATION_CONFIGS } from "@chronik-effect/core/config/TopicConfig.ts"
 import { SAFE_REPLICAS } from "@chronik-effect/core/metadata/Replicas.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
+import { MIRROR_CHECK_TOPIC } from "@chronik-effect/core/model/TopicRoles.ts"
 import type { MetadataResponse } from "@chronik-effect/core/protocol/messages/03_Metadata.ts"
 import * as Effect from "effect/Effect"
 import { destinationOf, tierObstacle } from "../../backup/RestorePlan.ts"
@@ -27,7 +28,7 @@ export interface Target extends TargetRules {
 }
 
 /** A topic that is never created. */
-export const CHECK_TOPIC = `${STATE_TOPIC}-check`
+export const CHECK_TOPIC = MIRROR_CHECK_TOPIC
 const UNSUPPORTED =
   "The target cannot have mirrored topics. Every node must run this release of chronik-effect or a later one."
 const DENIED = `The target's user needs Alter on the cluster, and all operations on the copies and on the topic prefix ${STATE_TOPIC}.`

@@ -1,5 +1,5 @@
 import { expect, it } from "vitest"
-import { identified, jobIdOf, newJobId, withJobId } from "../../src/topics/JobId.ts"
+import { identified, jobIdOf, newJobId, withJobId } from "../../src/jobs/JobId.ts"
 
 const content = { key: null, value: Uint8Array.of(1), headers: [] }
 const place = { topic: "jobs", partition: 1, offset: 2, timestamp: 3 }

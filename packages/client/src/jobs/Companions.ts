@@ -1,13 +1,6 @@
 /** Names the topics that must move, or be saved, together with a job topic. It is pure. */
-import {
-  deadLetterTopicOf,
-  REDRIVE_PREFIX,
-  RETRY_PREFIX,
-  retryTopicOf,
-  topicNameOf,
-  WAIT_PREFIX,
-  waitTopicOf
-} from "./JobTopics.ts"
+import { hasRole, REDRIVE_PREFIX, RETRY_PREFIX } from "@chronik-effect/core/model/TopicRoles.ts"
+import { deadLetterTopicOf, retryTopicOf, topicNameOf, waitTopicOf } from "./JobTopics.ts"
 
 /** A share group and a topic that it reads. */
 export interface Subscription {
@@ -46,9 +39,7 @@ export function companionsOf(
   topics: ReadonlyArray<string>,
   subscriptions: ReadonlyArray<Subscription>
 ): ReadonlyMap<string, ReadonlyArray<string>> {
-  const jobTopics = new Set(
-    topics.filter((name) => ![RETRY_PREFIX, WAIT_PREFIX, REDRIVE_PREFIX].some((prefix) => name.startsWith(prefix)))
-  )
+  const jobTopics = new Set(topics.filter((name) => !hasRole(name, "retry", "wait", "redrive")))
   const owners = new Map(Array.from(jobTopics, (topic) => [waitTopicOf(topic), new Set([topic])]))
   for (const { group, topic, deadLetterTopic } of [...subscriptions, ...topics.flatMap(subscriptionsIn)]) {
     if (!jobTopics.has(topic)) continue

@@ -15,7 +15,7 @@ import { EMPTY_BYTES, utf8Bytes, utf8Text } from "@chronik-effect/core/base/Byte
 import { crc32c } from "@chronik-effect/core/base/Crc32c.ts"
 import type { RecordInput } from "@chronik-effect/core/record/BatchBuilder.ts"
 import type { ReadRecord } from "@chronik-effect/core/record/Records.ts"
-import type { Range } from "../topics/Pages.ts"
+import type { Range } from "../jobs/Pages.ts"
 
 type Offsets = Omit<Range, "topic">
 

@@ -1,15 +1,17 @@
 /** Asks the brokers what `Ownership` needs to know about a job topic, and about a topic that holds copies of its jobs. */
-import type { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
-import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
+
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { MetadataApi, type MetadataResponse } from "@chronik-effect/core/protocol/messages/03_Metadata.ts"
 import * as Clock from "effect/Clock"
 import * as Effect from "effect/Effect"
 import * as Semaphore from "effect/Semaphore"
+import { ifAllowed } from "../admin/Permitted.ts"
+import type { ClientError } from "../connection/ClientError.ts"
+import type { KafkaClient } from "../connection/KafkaClient.ts"
 import { keepTopicOf } from "./JobTopics.ts"
 import { hasEnded, isReplaced, type Observed, ownerText, parseOwner, shortId, type TopicIds } from "./Ownership.ts"
 import { type Range, rangesOf, readPage } from "./Pages.ts"
-import { configsOf, ifAllowed, topicExists } from "./TopicSetup.ts"
+import { configsOf, topicExists } from "./TopicSetup.ts"
 
 /** One broker's metadata can be stale, so this many must agree on a new owner. All must agree before a job ends. */
 const WITNESSES = 3

@@ -1,15 +1,5 @@
 /** Creates the topics that hold copies of jobs, so that a copy is as safe as its original. */
 
-import { alterConfigs, describeConfigs, describeConfigsAt } from "@chronik-effect/client/admin/ConfigAdmin.ts"
-import { listFeatures } from "@chronik-effect/client/admin/FeatureAdmin.ts"
-import { shareOffsets } from "@chronik-effect/client/admin/ShareGroupAdmin.ts"
-import { createTopic, type NewTopic, topicConfigs, validateTopic } from "@chronik-effect/client/admin/TopicAdmin.ts"
-import { brokerError, type ClientError, clientError } from "@chronik-effect/client/connection/ClientError.ts"
-import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
-import { retrying } from "@chronik-effect/client/connection/Retry.ts"
-import { makeProducer } from "@chronik-effect/client/produce/Produce.ts"
-import { makeShareConsumer } from "@chronik-effect/client/share/ShareConsumer.ts"
-import { recover } from "@chronik-effect/client/share/ShareSession.ts"
 import {
   DECOMPRESSED_BYTES,
   MAX_MESSAGE_BYTES_LIMIT,
@@ -20,6 +10,17 @@ import { MetadataApi } from "@chronik-effect/core/protocol/messages/03_Metadata.
 import * as Clock from "effect/Clock"
 import * as Effect from "effect/Effect"
 import type * as Scope from "effect/Scope"
+import { alterConfigs, describeConfigs, describeConfigsAt } from "../admin/ConfigAdmin.ts"
+import { isChronik } from "../admin/FeatureAdmin.ts"
+import { ifAllowed, isForbidden } from "../admin/Permitted.ts"
+import { shareOffsets } from "../admin/ShareGroupAdmin.ts"
+import { createTopic, type NewTopic, topicConfigs, validateTopic } from "../admin/TopicAdmin.ts"
+import { brokerError, type ClientError, clientError } from "../connection/ClientError.ts"
+import type { KafkaClient } from "../connection/KafkaClient.ts"
+import { retrying } from "../connection/Retry.ts"
+import { makeProducer } from "../produce/Produce.ts"
+import { makeShareConsumer } from "../share/ShareConsumer.ts"
+import { recover } from "../share/ShareSession.ts"
 import { isProbe } from "./JobHeaders.ts"
 import { retryTopicOf, STAY_MS, waitTopicOf } from "./JobTopics.ts"
 
@@ -33,22 +34,9 @@ const DEFAULT_SIZE = 1_048_588
 /** Kafka's codes of ACL operations. */
 const OPERATIONS = { Read: 3, Write: 4 } as const
 
-export const isForbidden = ({ code }: ClientError): boolean =>
-  code === ErrorCode.TOPIC_AUTHORIZATION_FAILED ||
-  code === ErrorCode.GROUP_AUTHORIZATION_FAILED ||
-  code === ErrorCode.CLUSTER_AUTHORIZATION_FAILED
-
-/** Returns `fallback` if the client lacks the permission for the call. */
-export const ifAllowed = <A, B>(call: Effect.Effect<A, ClientError>, fallback: B): Effect.Effect<A | B, ClientError> =>
-  Effect.catchIf(call, isForbidden, () => Effect.succeed(fallback))
-
 /** Returns a topic's configs, or none if the client may not read them. */
 export const configsOf = (client: KafkaClient, topic: string): Effect.Effect<Configs, ClientError> =>
   Effect.map(ifAllowed(topicConfigs(client, topic), []), (all) => new Map(all.map(({ name, value }) => [name, value])))
-
-/** Tells chronik-effect from Apache Kafka, which always has this feature. */
-export const isChronik = (client: KafkaClient): Effect.Effect<boolean, ClientError> =>
-  Effect.map(listFeatures(client), (all) => all.every(({ feature }) => feature !== "kraft.version"))
 
 export const topicExists = (client: KafkaClient, topic: string): Effect.Effect<boolean, ClientError> =>
   client.atAny(() =>

@@ -1,23 +1,20 @@
 /** Runs the steps of a `RedriveMachine` against a cluster. */
 
-import { type ClientError, clientError } from "@chronik-effect/client/connection/ClientError.ts"
-import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
-import { BatchingProducer, type Stored, sizeOf } from "@chronik-effect/client/produce/BatchingProducer.ts"
-import {
-  openTransactions,
-  refusesRecord,
-  type TransactionBatch,
-  type Transactions
-} from "@chronik-effect/client/produce/Transactions.ts"
+import { makeUuid } from "@chronik-effect/core/base/Uuid.ts"
 import type { RecordInput } from "@chronik-effect/core/record/BatchBuilder.ts"
+import { runtime } from "@chronik-effect/platform/runtime/Runtime.ts"
 import * as Effect from "effect/Effect"
 import * as Fiber from "effect/Fiber"
 import * as Random from "effect/Random"
 import type * as Scope from "effect/Scope"
-import { randomUUID } from "../api/Host.ts"
-import type { JobGroup } from "../topics/GroupTopics.ts"
-import { type Range, rangesOf } from "../topics/Pages.ts"
-import { createLike, isForbidden, requireAccess } from "../topics/TopicSetup.ts"
+import { isForbidden } from "../admin/Permitted.ts"
+import { type ClientError, clientError } from "../connection/ClientError.ts"
+import type { KafkaClient } from "../connection/KafkaClient.ts"
+import type { JobGroup } from "../jobs/GroupTopics.ts"
+import { type Range, rangesOf } from "../jobs/Pages.ts"
+import { createLike, requireAccess } from "../jobs/TopicSetup.ts"
+import { BatchingProducer, type Stored, sizeOf } from "../produce/BatchingProducer.ts"
+import { openTransactions, refusesRecord, type TransactionBatch, type Transactions } from "../produce/Transactions.ts"
 import { claimOf } from "./Marks.ts"
 import { loadMarks, redriveLogOf } from "./RedriveLog.ts"
 import { RedriveMachine, type Redriven, type Step } from "./RedriveMachine.ts"
@@ -70,7 +67,7 @@ export class RedriveShell {
     this.#client = client
     this.#task = task
     this.#log = redriveLogOf(task.group.name)
-    this.#machine = new RedriveMachine(task.ranges, randomUUID(), task.action === "discard")
+    this.#machine = new RedriveMachine(task.ranges, makeUuid(runtime.randomBytes(16)), task.action === "discard")
     this.#reader = new RoundReader(client, task.group, task.action)
     this.#producer = new BatchingProducer(client, scope)
   }

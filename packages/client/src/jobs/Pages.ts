@@ -1,15 +1,15 @@
 /** Reads ranges of offsets one fetch at a time, so that memory does not depend on their size. */
 
-import { EARLIEST, LATEST, listOffset } from "@chronik-effect/client/admin/TopicAdmin.ts"
-import type { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
-import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
-import { recordsIn } from "@chronik-effect/client/consume/Fetch.ts"
-import { readNext } from "@chronik-effect/client/consume/RangeReader.ts"
-import { sizeOf } from "@chronik-effect/client/produce/BatchingProducer.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { ListOffsetsApi } from "@chronik-effect/core/protocol/messages/02_ListOffsets.ts"
 import type { ReadRecord } from "@chronik-effect/core/record/Records.ts"
 import * as Effect from "effect/Effect"
+import { EARLIEST, LATEST, listOffset } from "../admin/TopicAdmin.ts"
+import type { ClientError } from "../connection/ClientError.ts"
+import type { KafkaClient } from "../connection/KafkaClient.ts"
+import { recordsIn } from "../consume/Fetch.ts"
+import { readNext } from "../consume/RangeReader.ts"
+import { sizeOf } from "../produce/BatchingProducer.ts"
 
 const FETCH = { maxBytes: 256 * 1024, skipsGap: true }
 /** A page ends after the batch that reaches this size, however well the batches were compressed. */

@@ -3,12 +3,13 @@
  * each group has a compacted topic for this.
  */
 
-import type { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
-import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
+import { REDRIVE_PREFIX } from "@chronik-effect/core/model/TopicRoles.ts"
 import * as Effect from "effect/Effect"
-import { REDRIVE_PREFIX, topicNameOf } from "../topics/JobTopics.ts"
-import { rangesOf, readPage, scan } from "../topics/Pages.ts"
-import { topicExists } from "../topics/TopicSetup.ts"
+import type { ClientError } from "../connection/ClientError.ts"
+import type { KafkaClient } from "../connection/KafkaClient.ts"
+import { topicNameOf } from "../jobs/JobTopics.ts"
+import { rangesOf, readPage, scan } from "../jobs/Pages.ts"
+import { topicExists } from "../jobs/TopicSetup.ts"
 import { fingerprintOf, Marks, replayMark } from "./Marks.ts"
 
 /** This is also the transactional id of the group's redrives. */

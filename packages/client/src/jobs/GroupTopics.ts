@@ -1,22 +1,23 @@
 /** Finds the topics that hold a share group's jobs, and the offsets of the jobs that wait. */
 
-import { describeConfigs } from "@chronik-effect/client/admin/ConfigAdmin.ts"
+import { didYouMean } from "@chronik-effect/core/base/Suggest.ts"
+import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
+import * as Effect from "effect/Effect"
+import { describeConfigs } from "../admin/ConfigAdmin.ts"
 import {
   type DescribedGroup,
   groupOffsets,
   groupOffsetsAt,
   listReadableGroups,
   lookUpGroup
-} from "@chronik-effect/client/admin/GroupAdmin.ts"
-import { shareOffsets } from "@chronik-effect/client/admin/ShareGroupAdmin.ts"
-import { ClientError, clientError } from "@chronik-effect/client/connection/ClientError.ts"
-import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
-import { didYouMean } from "@chronik-effect/core/base/Suggest.ts"
-import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
-import * as Effect from "effect/Effect"
+} from "../admin/GroupAdmin.ts"
+import { ifAllowed } from "../admin/Permitted.ts"
+import { shareOffsets } from "../admin/ShareGroupAdmin.ts"
+import { ClientError, clientError } from "../connection/ClientError.ts"
+import type { KafkaClient } from "../connection/KafkaClient.ts"
 import { CLOCK_PARTITION, deadLetterTopicOf, retryTopicOf, waitTopicOf } from "./JobTopics.ts"
 import { type Range, rangesOf, readPage } from "./Pages.ts"
-import { ifAllowed, topicExists } from "./TopicSetup.ts"
+import { topicExists } from "./TopicSetup.ts"
 
 const COUNTED_BYTES_MAX = 16 * 1024 * 1024
 const LOOKS_MAX = 5

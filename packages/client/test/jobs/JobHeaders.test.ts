@@ -1,6 +1,6 @@
-import { sizeOf } from "@chronik-effect/client/produce/BatchingProducer.ts"
 import { expect, it } from "vitest"
-import { splitWait, withWait } from "../../src/topics/JobHeaders.ts"
+import { splitWait, withWait } from "../../src/jobs/JobHeaders.ts"
+import { sizeOf } from "../../src/produce/BatchingProducer.ts"
 
 const content = { key: null, value: Uint8Array.of(1), headers: [] }
 

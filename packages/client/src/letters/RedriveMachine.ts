@@ -13,7 +13,7 @@
 
 import { assert } from "@chronik-effect/core/base/Assert.ts"
 import type { RecordInput } from "@chronik-effect/core/record/BatchBuilder.ts"
-import type { Range } from "../topics/Pages.ts"
+import type { Range } from "../jobs/Pages.ts"
 import type { Claim, Marks, Sample } from "./Marks.ts"
 
 const FAILURES_MAX = 100

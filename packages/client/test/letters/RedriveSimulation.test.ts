@@ -2,9 +2,9 @@
 import { Prng } from "@chronik-effect/core/base/Prng.ts"
 import type { RecordInput } from "@chronik-effect/core/record/BatchBuilder.ts"
 import { expect, it } from "vitest"
+import type { Range } from "../../src/jobs/Pages.ts"
 import { claimOf, Marks, replayMark } from "../../src/letters/Marks.ts"
 import { type Entry, RedriveMachine, type Step } from "../../src/letters/RedriveMachine.ts"
-import type { Range } from "../../src/topics/Pages.ts"
 
 const SEEDS = 400
 const LETTERS = 12

@@ -1,5 +1,5 @@
 import { expect, it } from "vitest"
-import { hasEnded, type Owner, ownerText, parseOwner } from "../../src/topics/Ownership.ts"
+import { hasEnded, type Owner, ownerText, parseOwner } from "../../src/jobs/Ownership.ts"
 
 const EVENTS = ["send", "copy", "expire", "recreate", "restore topic", "restore all", "replace holder"] as const
 type Event = (typeof EVENTS)[number]

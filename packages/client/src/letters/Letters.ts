@@ -1,17 +1,19 @@
 /** Turns dead letters back into jobs. A worker's letter has the whole job, but a broker's may lack parts of it. */
 
-import type { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
-import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 import { EMPTY_BYTES, equalBytes } from "@chronik-effect/core/base/Bytes.ts"
 import type { ReadRecord } from "@chronik-effect/core/record/Records.ts"
 import { DEAD_LETTER_HEADER_PREFIX as PREFIX } from "@chronik-effect/core/share/DeadLetterBatch.ts"
 import * as Effect from "effect/Effect"
-import type { JobGroup } from "../topics/GroupTopics.ts"
-import { type Content, type History, headerText, STACK, splitHistory, splitRepeats } from "../topics/JobHeaders.ts"
-import { jobIdOf, storedIdOf } from "../topics/JobId.ts"
-import { retryTopicOf } from "../topics/JobTopics.ts"
-import { type Range, rangesOf, readPage } from "../topics/Pages.ts"
-import { ifAllowed, isChronik, isForbidden, topicExists } from "../topics/TopicSetup.ts"
+import { isChronik } from "../admin/FeatureAdmin.ts"
+import { ifAllowed, isForbidden } from "../admin/Permitted.ts"
+import type { ClientError } from "../connection/ClientError.ts"
+import type { KafkaClient } from "../connection/KafkaClient.ts"
+import type { JobGroup } from "../jobs/GroupTopics.ts"
+import { type Content, type History, headerText, STACK, splitHistory, splitRepeats } from "../jobs/JobHeaders.ts"
+import { jobIdOf, storedIdOf } from "../jobs/JobId.ts"
+import { retryTopicOf } from "../jobs/JobTopics.ts"
+import { type Range, rangesOf, readPage } from "../jobs/Pages.ts"
+import { topicExists } from "../jobs/TopicSetup.ts"
 
 /** How far a sender's clock may be ahead of the broker's. */
 const CLOCK_SKEW_MS = 1_000

@@ -1,16 +1,17 @@
 /** Deletes a group with the retries that it has finished, which a new group of the same name would run again. */
 
-import { describeConfigs } from "@chronik-effect/client/admin/ConfigAdmin.ts"
-import { deleteGroup } from "@chronik-effect/client/admin/GroupAdmin.ts"
-import { shareOffsets } from "@chronik-effect/client/admin/ShareGroupAdmin.ts"
-import { deleteRecords } from "@chronik-effect/client/admin/TopicAdmin.ts"
-import { type ClientError, clientError } from "@chronik-effect/client/connection/ClientError.ts"
-import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
+import { RETRY_PREFIX } from "@chronik-effect/core/model/TopicRoles.ts"
 import type { ReadRecord } from "@chronik-effect/core/record/Records.ts"
 import * as Effect from "effect/Effect"
-import { findDeadLetterTopic } from "../topics/GroupTopics.ts"
-import { RETRY_PREFIX, retryTopicOf } from "../topics/JobTopics.ts"
-import { rangesOf, scan } from "../topics/Pages.ts"
+import { describeConfigs } from "../admin/ConfigAdmin.ts"
+import { deleteGroup } from "../admin/GroupAdmin.ts"
+import { shareOffsets } from "../admin/ShareGroupAdmin.ts"
+import { deleteRecords } from "../admin/TopicAdmin.ts"
+import { type ClientError, clientError } from "../connection/ClientError.ts"
+import type { KafkaClient } from "../connection/KafkaClient.ts"
+import { findDeadLetterTopic } from "../jobs/GroupTopics.ts"
+import { retryTopicOf } from "../jobs/JobTopics.ts"
+import { rangesOf, scan } from "../jobs/Pages.ts"
 import { letterOf } from "./Letters.ts"
 
 const SCAN_BYTES_MAX = 64 * 1024 * 1024

@@ -3,15 +3,14 @@
  * in their topic. Letters that arrive meanwhile are left for the next call.
  */
 
-import type { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
-import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 import { assert } from "@chronik-effect/core/base/Assert.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import * as Effect from "effect/Effect"
 import * as Semaphore from "effect/Semaphore"
-import type { RedriveOptions } from "../api/Types.ts"
-import { findDeadLetterTopic, findJobGroup, type JobGroup, notFound } from "../topics/GroupTopics.ts"
-import { type Range, rangesOf, readPage } from "../topics/Pages.ts"
+import type { ClientError } from "../connection/ClientError.ts"
+import type { KafkaClient } from "../connection/KafkaClient.ts"
+import { findDeadLetterTopic, findJobGroup, type JobGroup, notFound } from "../jobs/GroupTopics.ts"
+import { type Range, rangesOf, readPage } from "../jobs/Pages.ts"
 import { letterOf, Originals } from "./Letters.ts"
 import type { Redriven } from "./RedriveMachine.ts"
 import { RedriveShell } from "./RedriveShell.ts"
@@ -49,7 +48,14 @@ const findLetters = Effect.fnUntraced(function* (
   return yield* notFound(ErrorCode.RESOURCE_NOT_FOUND, `Group ${group.name} has no dead job "${id}". ${advice}`)
 })
 
-type Selection = RedriveOptions & {
+interface Choice {
+  /** A job's id, or the partition and the offset of its dead letter. Default: all dead jobs. */
+  readonly id?: string | undefined
+  /** Default: the group's dead-letter topic. */
+  readonly deadLetter?: string | undefined
+}
+
+interface Selection extends Choice {
   readonly all?: boolean | undefined
   /** Spares the letters from these offsets on, by partition. */
   readonly endOffsets?: ReadonlyArray<number> | undefined
@@ -101,7 +107,7 @@ function inTurn<A>(client: KafkaClient, work: Effect.Effect<A, ClientError>): Ef
 export const redrive = (
   client: KafkaClient,
   group: string,
-  options: RedriveOptions = {}
+  options: Choice = {}
 ): Effect.Effect<Redriven, ClientError> => inTurn(client, run(client, "redrive", group, options))
 
 /** A missing id must never discard all jobs. */

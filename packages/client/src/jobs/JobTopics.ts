@@ -1,11 +1,8 @@
 /** The names and the layout of the topics in which jobs wait. Workers of all releases must agree on them. */
 import { utf8Bytes } from "@chronik-effect/core/base/Bytes.ts"
+import { DEAD_LETTER_PREFIX, KEEP_PREFIX, RETRY_PREFIX, WAIT_PREFIX } from "@chronik-effect/core/model/TopicRoles.ts"
 import { murmur2 } from "@chronik-effect/core/record/Partitioner.ts"
 
-export const RETRY_PREFIX = "queue.retry."
-export const WAIT_PREFIX = "queue.wait."
-export const REDRIVE_PREFIX = "queue.redriven."
-export const DEAD_LETTER_PREFIX = "dlq."
 export const VALID_NAME = /^(?!__)[\w.-]{1,249}$/
 const READABLE_LENGTH_MAX = 200
 
@@ -33,7 +30,7 @@ export function waitTopicOf(destination: string): string {
 }
 
 /** While this empty topic exists, the delayed jobs and retries of `topic` do not end with it. */
-export const keepTopicOf = (topic: string): string => deadLetterTopicOf(topic, "queue.keep.")
+export const keepTopicOf = (topic: string): string => deadLetterTopicOf(topic, KEEP_PREFIX)
 
 /** Returns whether `name` is the wait topic of `topic`, or looks like its retry topic for some group. */
 export function mayHoldJobsOf(name: string, topic: string): boolean {
