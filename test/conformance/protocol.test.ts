@@ -86,7 +86,11 @@ const ourDefault = ({ defaultValue, type }: Field<unknown>): string =>
   defaultValue === undefined ? implicitDefault(typeText(type)) : String(defaultValue)
 
 /** The fields that chronik-effect adds to Kafka's messages. Kafka and its clients skip their tags. */
-const OWN_FIELDS = ["topics.partitions.acknowledgementBatches.standsFor", "groups.topics.partitions.deleted"]
+const OWN_FIELDS = [
+  "topics.partitions.acknowledgementBatches.standsFor",
+  "groups.topics.partitions.deleted",
+  "createsJobTopics"
+]
 
 const ourRows = (message: Message<unknown>, fields: Fields, version: number, path: string): Array<string> =>
   Object.entries(fields).flatMap(([key, field]) => {

@@ -64,7 +64,8 @@ export class KafkaClient {
   readonly reach: (broker: BrokerAddress) => BrokerAddress
   private readonly onWaiting: ((error: ClientError) => void) | undefined
   private readonly transport: Pick<ConnectionOptions, "login" | "tls" | "connect" | "passesPrivateCalls">
-  private readonly scope: Scope.Scope
+  /** Closes with the client. */
+  readonly scope: Scope.Scope
   private readonly connections = new Map<string, SharedConnection>()
   private hasConnected = false
   private brokers = new Map<number, BrokerAddress>()
@@ -207,10 +208,12 @@ export class KafkaClient {
    */
   metadata(
     names: ReadonlyArray<string> | null,
-    allowAutoTopicCreation = false
+    allowAutoTopicCreation = false,
+    createsJobTopics = false
   ): Effect.Effect<MetadataResponse, ClientError> {
     return Effect.gen({ self: this }, function* () {
-      const request = { topics: names === null ? null : names.map((name) => ({ name })), allowAutoTopicCreation }
+      const topics = names === null ? null : names.map((name) => ({ name }))
+      const request = { topics, allowAutoTopicCreation, createsJobTopics }
       const { connection, response } = yield* this.onceAtAny((connection) =>
         Effect.map(connection.request(MetadataApi, request), (response) => ({ connection, response }))
       )
@@ -219,7 +222,7 @@ export class KafkaClient {
       if (response.controllerId >= 0) this.partitioned.delete(connection.address)
       if (response.controllerId >= 0 || this.partitioned.has(connection.address)) return response
       this.partitioned.add(connection.address)
-      return yield* this.metadata(names, allowAutoTopicCreation)
+      return yield* this.metadata(names, allowAutoTopicCreation, createsJobTopics)
     })
   }
 

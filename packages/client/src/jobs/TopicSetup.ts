@@ -3,7 +3,8 @@
 import {
   DECOMPRESSED_BYTES,
   MAX_MESSAGE_BYTES_LIMIT,
-  RECORD_BYTES_UNLIMITED
+  RECORD_BYTES_UNLIMITED,
+  UNFINISHED
 } from "@chronik-effect/core/config/TopicConfig.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { MetadataApi } from "@chronik-effect/core/protocol/messages/03_Metadata.ts"
@@ -23,6 +24,7 @@ import { makeShareConsumer } from "../share/ShareConsumer.ts"
 import { recover } from "../share/ShareSession.ts"
 import { isProbe } from "./JobHeaders.ts"
 import { retryTopicOf, STAY_MS, waitTopicOf } from "./JobTopics.ts"
+import { keepUnfinished, letsJobsExpire, RETENTION_MS } from "./KeptJobs.ts"
 
 export type Configs = ReadonlyMap<string, string | null>
 
@@ -175,6 +177,34 @@ export const createLike = Effect.fnUntraced(function* (
   )
 })
 
+/** Without a known retention to copy, the broker's default is enough, because it deletes only finished jobs. */
+const keepsUnfinishedCopies: Needs = (jobs, copies, sizeMax) =>
+  keepsCopies(jobs, copies, sizeMax).filter(([name]) => name !== RETENTION_MS || jobs.size > 0)
+
+/**
+ * Creates a missing retry or dead-letter topic that keeps its unfinished jobs. Returns whether it did. If the broker
+ * lacks the config for that, dead letters get an unlimited retention, because they are few and wait for a person.
+ */
+export const createForCopies = Effect.fnUntraced(function* (
+  client: KafkaClient,
+  jobTopic: string,
+  topic: NewTopic,
+  holds: "retries" | "letters"
+): Effect.fn.Return<boolean, ClientError> {
+  if (yield* ifAllowed(topicExists(client, topic.name), false)) return false
+  const createWith = (name: string, value: string, needs?: Needs) =>
+    createLike(client, jobTopic, { ...topic, configs: new Map([...(topic.configs ?? []), [name, value]]) }, needs)
+  const plain = createLike(client, jobTopic, topic)
+  const isRefused = ({ code }: ClientError) => code === ErrorCode.INVALID_CONFIG || code === ErrorCode.POLICY_VIOLATION
+  const unlimited = Effect.catchIf(createWith(RETENTION_MS, "-1"), isRefused, () => plain)
+  const hasStandIn = holds === "letters"
+  const withoutConfig = Effect.tap(hasStandIn ? unlimited : plain, (isNew) =>
+    isNew ? keepUnfinished(client, { name: topic.name, hasStandIn }) : Effect.void
+  )
+  if (yield* letsJobsExpire(client, jobTopic)) return yield* createWith(UNFINISHED, "expire")
+  return yield* Effect.catchIf(createWith(UNFINISHED, "keep", keepsUnfinishedCopies), isRefused, () => withoutConfig)
+})
+
 /** Retention never deletes a waiting job, and the topic rejects a job that is too large for its destination. */
 export const ensureWaitTopic = Effect.fnUntraced(function* (
   client: KafkaClient,
@@ -207,7 +237,7 @@ export const ensureRetryTopic = Effect.fnUntraced(function* (
   topic: string
 ): Effect.fn.Return<string, ClientError, Scope.Scope> {
   const name = retryTopicOf(group, topic)
-  yield* createLike(client, topic, { name, partitions: 1 })
+  yield* createForCopies(client, topic, { name, partitions: 1 }, "retries")
   yield* requireAccess(client, name, "Write")
   const configs = yield* ifAllowed(describeConfigs(client, { kind: "group", name: group }), [])
   if (configs.some((one) => one.name === "share.auto.offset.reset" && one.value === "earliest")) return name

@@ -66,7 +66,7 @@ export const sizeOf = ({ key, value, headers = [] }: RecordInput): number =>
     RECORD_OVERHEAD_BYTES + (key?.length ?? 0) + (value?.length ?? 0)
   )
 
-/** Returns a topic's current metadata. The broker creates a missing topic if it is configured to. */
+/** Returns a topic's current metadata. If it is configured to, the broker creates a missing one as a job topic. */
 export const ensureTopic = Effect.fnUntraced(function* (
   client: KafkaClient,
   name: string,
@@ -74,7 +74,7 @@ export const ensureTopic = Effect.fnUntraced(function* (
 ): Effect.fn.Return<TopicMetadata, ClientError> {
   let tries = 0
   return yield* client.atAny(() =>
-    Effect.flatMap(client.metadata([name], create), ({ topics: [topic] }) => {
+    Effect.flatMap(client.metadata([name], create, create), ({ topics: [topic] }) => {
       if (topic?.errorCode === ErrorCode.NONE) return Effect.succeed(topic)
       const code = topic?.errorCode ?? ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
       if (code === ErrorCode.INVALID_TOPIC_EXCEPTION) {

@@ -1,8 +1,8 @@
 /** The lasting conditions of a node's storage. */
-import { printable, shortened } from "../base/Printable.ts"
 import { durationInWords } from "../config/RetentionChange.ts"
 import type { ReasonOf } from "../model/Reason.ts"
 import { sizeText } from "../text/Units.ts"
+import { HELD_CONDITIONS, type HeldReason } from "./HeldConditions.ts"
 import type { Rows } from "./Row.ts"
 
 /** The first few files. */
@@ -17,14 +17,7 @@ export type StorageReason =
       readonly jumpedMs: number
       readonly bytes: number
     }
-  /** A share group whose offsets are unknown may need any record. */
-  | {
-      readonly _tag: "records-held"
-      readonly topic: string
-      readonly group: string
-      readonly areOffsetsKnown: boolean
-      readonly bytes: number
-    }
+  | HeldReason
   | { readonly _tag: "flush-paused"; readonly cause: string }
   | {
       readonly _tag: "compaction-failed"
@@ -53,14 +46,6 @@ const clockSentence = ({ state, jumpedMs, bytes }: ReasonOf<StorageReason, "cloc
   return `${fact}, and keeps records that would have expired (${sizeText(bytes)}). ${CLOCK_ADVICE[state]}`
 }
 
-const heldSentence = ({ topic, group, areOffsetsKnown, bytes }: ReasonOf<StorageReason, "records-held">): string => {
-  const name = `share group ${printable(shortened(group))}`
-  const why = areOffsetsKnown
-    ? `${name} has not finished them. Start its workers, or delete the group if it is unused.`
-    : `the offsets of ${name} are unavailable. Check "cluster status".`
-  return `Topic ${topic} keeps records beyond the default retention time, because ${why} They take up ${sizeText(bytes)}. To let such records expire, set retention.ms on the topic.`
-}
-
 const filesText = ({ paths, hasMore }: Files): string => paths.join(", ") + (hasMore ? " and more" : "")
 
 export const STORAGE_CONDITIONS: Rows<StorageReason> = {
@@ -72,14 +57,7 @@ export const STORAGE_CONDITIONS: Rows<StorageReason> = {
       'If the clock is wrong, correct it, and restart the node if it is in a cluster. If the clock is right, stop the node, run "chronik-effect directory accept-clock --data-dir DIR --execute", and start it again. The warning ends with the next retention check.',
     sentence: clockSentence
   },
-  "records-held": {
-    severity: "warning",
-    summary:
-      "A topic keeps records beyond the default retention time, because a share group has not finished them. The disk can fill up.",
-    remedy:
-      "Start the group's workers, or delete the group if it is unused. To let unfinished records expire, set retention.ms on the topic. The warning ends with the next retention check.",
-    sentence: heldSentence
-  },
+  ...HELD_CONDITIONS,
   "flush-paused": {
     severity: "warning",
     summary:

@@ -39,6 +39,8 @@ export const messageBytesProblem = (text: string): string | undefined =>
 export const RECORD_BYTES_UNLIMITED = 2_147_483_639
 export const DECOMPRESSED_BYTES = "max.decompressed.message.bytes"
 export const SKIP_DAMAGED = "remote.log.skip.damaged"
+/** Its default is a value of its own, because neither `keep` nor `expire` is what a topic without it does. */
+export const UNFINISHED = "retention.unfinished"
 
 /** Validates a list of `partition:broker` pairs, or `*`. */
 const throttledReplicasProblem = (text: string): string | undefined =>
@@ -80,6 +82,17 @@ const RETENTION: ReadonlyArray<ConfigDefinition> = [
     -1,
     ["log.retention.bytes"],
     "The size that a partition can reach before its oldest segments are deleted. -1 means no size limit."
+  ),
+  topic(
+    UNFINISHED,
+    "string",
+    "auto",
+    [],
+    'Whether unfinished work outlasts retention.ms. With "keep", a record stays until at least one share group reads ' +
+      "the topic and all such groups have finished it, and a dead letter stays until it is redriven or discarded. " +
+      'With "expire", nothing stays. With "auto", only groups with share.auto.offset.reset=earliest keep records, and ' +
+      "only if no retention time is set on the topic or the broker. Apache Kafka does not have this config.",
+    { values: ["keep", "expire", "auto"] }
   ),
   topic(
     "delete.retention.ms",

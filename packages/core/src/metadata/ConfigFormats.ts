@@ -2,14 +2,15 @@
  * The configs that a cluster may store only from a certain data format on. A node of an earlier release would not obey
  * them, and would reject every later change to a topic that has one.
  */
-import { DECOMPRESSED_BYTES, SKIP_DAMAGED } from "../config/TopicConfig.ts"
+import { DECOMPRESSED_BYTES, SKIP_DAMAGED, UNFINISHED } from "../config/TopicConfig.ts"
 import type { MetadataImage } from "./MetadataImage.ts"
 
 const FIRST_FORMATS: ReadonlyMap<string, number> = new Map([
   [DECOMPRESSED_BYTES, 15],
   ["remote.copy.lag.bytes", 15],
   ["remote.copy.lag.ms", 15],
-  [SKIP_DAMAGED, 16]
+  [SKIP_DAMAGED, 16],
+  [UNFINISHED, 19]
 ])
 
 /**

@@ -55,7 +55,9 @@ export const FORMATS: Formats = [
   // A node stores the jumps of its clock.
   { format: 17, archive: 3, commands: {} },
   // A registration has a field for each of the node's details, also in version 7 of the snapshot.
-  { format: 18, archive: 3, commands: { RegisterNode: 2 } }
+  { format: 18, archive: 3, commands: { RegisterNode: 2 } },
+  // The topic config `retention.unfinished`.
+  { format: 19, archive: 3, commands: {} }
 ]
 
 export const newestOf = (formats: Formats): Format => formats.at(-1)!

@@ -143,6 +143,8 @@ export type TransactionRequest =
 /** State commands go to a group's coordinator, and the other calls to a partition's leader. */
 export type ShareCall =
   | ShareStateCommand
+  /** Takes partitions of `__consumer_offsets`. Only nodes of data format 19 or later know this call. */
+  | { readonly _tag: "ListShareGroups"; readonly partitions: ReadonlyArray<number> }
   | { readonly _tag: "InspectShares"; readonly groupId: string; readonly partitions: ReadonlyArray<SharePartitionId> }
   | (SharePartitionId & { readonly _tag: "AppendDeadLetters"; readonly batch: Uint8Array })
 
@@ -157,6 +159,8 @@ export interface ShareInspection extends SharePartitionId {
 export interface ShareReply extends ShareStateResult {
   /** The partitions of an `InspectShares` call that the node leads. */
   readonly inspected?: ReadonlyArray<ShareInspection>
+  /** All groups in the partitions of a `ListShareGroups` call. Absent if one of them could not be read. */
+  readonly groupIds?: ReadonlyArray<string>
 }
 
 /** The `Transaction` and `Share` calls and their responses, as a node of revision 0 sends and expects them. */

@@ -207,6 +207,7 @@ export const ShareCallSchema = Union([
     partitions: partitionsWith({ owner: Text, sequence: Int, state: Bytes })
   }),
   Struct({ _tag: Schema.tag("ReadShareState"), groupId: Text }),
+  Struct({ _tag: Schema.tag("ListShareGroups"), partitions: List(Int) }),
   Struct({ _tag: Schema.tag("InspectShares"), groupId: Text, partitions: partitionsWith({}) }),
   Struct({ _tag: Schema.tag("AppendDeadLetters"), ...partitionFields, batch: Bytes })
 ])
@@ -215,7 +216,8 @@ export const ShareReplySchema = Struct({
   partitions: partitionsWith({ errorCode: KafkaError, leaderEpoch: Int, state: Bytes }),
   inspected: Schema.optionalKey(
     partitionsWith({ logStartOffset: Int, endOffset: Int, inFlight: Int, redelivered: Int })
-  )
+  ),
+  groupIds: Schema.optionalKey(List(Text))
 })
 
 export const Address = Struct({ node: Int, host: Text, port: Int })

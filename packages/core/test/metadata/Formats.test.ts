@@ -22,7 +22,8 @@ it("never changes what a format allows, so anything new needs a row of its own",
     "15: archive 2, snapshot 6, commands 2745614147",
     "16: archive 3, snapshot 6, commands 2745614147",
     "17: archive 3, snapshot 6, commands 2745614147",
-    "18: archive 3, snapshot 7, commands 1625569493"
+    "18: archive 3, snapshot 7, commands 1625569493",
+    "19: archive 3, snapshot 7, commands 2745614147"
   ])
   expect(FORMATS.map(({ format }) => format)).toEqual(FORMATS.map((_, i) => FORMAT_BASE + i))
 })

@@ -6,8 +6,9 @@ import { ifAllowed, isForbidden } from "@chronik-effect/client/admin/Permitted.t
 import { type ClientError, clientError } from "@chronik-effect/client/connection/ClientError.ts"
 import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 import { deadLetterTopicOf, VALID_NAME } from "@chronik-effect/client/jobs/JobTopics.ts"
+import { keepUnfinished } from "@chronik-effect/client/jobs/KeptJobs.ts"
 import {
-  createLike,
+  createForCopies,
   keepsLess,
   requireAccess,
   topicExists,
@@ -81,7 +82,7 @@ export const createDeadLetterTopic = Effect.fnUntraced(function* (
   name: string
 ): Effect.fn.Return<boolean, ClientError> {
   const configs = new Map((yield* shareVersionOf(client)) < 2 ? [] : [[ACCEPTS, "true"]])
-  return yield* createLike(client, jobTopic, { name, configs })
+  return yield* createForCopies(client, jobTopic, { name, configs }, "letters")
 })
 
 /** Creates the topic, or gives it the configs that it lacks and warns about those that lose dead letters. */
@@ -98,6 +99,7 @@ const prepareTopic = Effect.fnUntraced(function* (request: DeadLetterRequest, na
   const own = yield* isOperators ? ifAllowed(described, undefined) : described
   if (own === undefined) return
   if (isFalse(own[ACCEPTS])) return yield* refuse(`Topic ${name} has ${ACCEPTS}=false`)
+  yield* keepUnfinished(client, { name, jobTopic: topic, atRisk: "Dead letters" })
   const needed = yield* unmetNeeds(client, topic, name)
   const isRefused =
     needed.length > 0 && (yield* obstacleOf(setMissing(client, resource, own, Object.fromEntries(needed))))

@@ -8,6 +8,7 @@ import { validateTopic } from "@chronik-effect/client/admin/TopicAdmin.ts"
 import type { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
 import { type Content, type History, withHistory } from "@chronik-effect/client/jobs/JobHeaders.ts"
 import { retryTopicOf, waitTopicOf } from "@chronik-effect/client/jobs/JobTopics.ts"
+import { keepUnfinished } from "@chronik-effect/client/jobs/KeptJobs.ts"
 import { endedMessage, Owners } from "@chronik-effect/client/jobs/Owners.ts"
 import {
   ensureRetryTopic,
@@ -84,6 +85,7 @@ export class RetryTopics {
     yield* requireAccess(delays.client, this.name, "Read")
     this.#isRead = true
     read(this.name)
+    yield* keepUnfinished(delays.client, { name: this.name, jobTopic: topic })
     yield* growLike(delays.client, topic, this.name).pipe(recover(onError))
   })
 
@@ -146,6 +148,7 @@ export class RetryTopics {
     const { delays, watch, group, topic, sendsRetries, scope, onError } = this.#options
     const { client } = delays
     const waitTopic = waitTopicOf(this.name)
+    yield* keepUnfinished(client, { name: topic })
     const creatable = (name: string) =>
       Effect.flatMap(topicExists(client, name), (exists) =>
         exists ? Effect.void : validateTopic(client, { name, partitions: 1, replicationFactor: 1 })

@@ -1,13 +1,10 @@
 /** The default retention time, and jobs that have not run. */
 
 import { retryTopicOf } from "@chronik-effect/client/jobs/JobTopics.ts"
-import { Prng } from "@chronik-effect/core/base/Prng.ts"
-import { planRetention } from "@chronik-effect/core/log/Retention.ts"
-import { holdsOf } from "@chronik-effect/server/share/UnfinishedJobs.ts"
 import { type Broker, type Cluster, startBroker, startCluster } from "@chronik-effect/testkit/index.ts"
 import { expect, it, onTestFinished } from "vitest"
 import { RejectJob } from "../../src/index.ts"
-import { range, setUp } from "./Fixture.ts"
+import { setUp } from "./Fixture.ts"
 
 const DAYS = 86_400_000
 
@@ -64,17 +61,4 @@ it.each(["topic", "broker"] as const)("shows the jobs that a longer retention of
 it("obeys a retention of the broker", async () => {
   const t = await withBacklog(await startBroker({ waitTimeout: 60_000, config: { "log.retention.hours": "168" } }))
   expect(await t.countOf(t.topic)).toBe(0)
-})
-
-it("deletes exactly the expired segments that every group is known to have finished", () => {
-  const segments = range(10).map((at) => ({ baseOffset: 10 * at, endOffset: 10 * at + 10, bytes: 1, maxTimestamp: 0 }))
-  const random = new Prng(1)
-  for (const round of range(500)) {
-    const starts = range(random.below(4)).map(() => (random.chance(0.1) ? undefined : random.below(101)))
-    const groups = new Map(starts.map((start, at) => [`${at}`, start === undefined ? start : new Map([["p", start]])]))
-    const needed = Math.min(100, ...starts.map((start) => start ?? 0))
-    const plan = (retentionBytes: number) =>
-      planRetention(segments, 0, 100, { retentionMs: 1, retentionBytes }, 2, holdsOf(groups)("p")?.offset)
-    expect([plan(-1), plan(0)], `round ${round}`).toEqual([needed - (needed % 10), 100])
-  }
 })

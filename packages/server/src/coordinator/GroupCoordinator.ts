@@ -132,6 +132,8 @@ export class GroupCoordinator extends Context.Service<
     readonly waiting: () => number
     /** Returns this node's shards, for work that concerns all groups. */
     readonly shards: () => ReadonlyArray<Shard>
+    /** Returns the shard of a `__consumer_offsets` partition, or the reason why this node does not serve it. */
+    readonly shardAt: (partition: number) => Shard | ErrorCode
   }
 >()("chronik/GroupCoordinator") {
   static readonly layer: Layer.Layer<
@@ -276,7 +278,8 @@ const make = Effect.gen(function* () {
     uuid: () => memberUuid(bytes()),
     kafkaUuid: () => uuidFromBytes(bytes(), 0),
     waiting: () => runtime.shards().reduce((sum, shard) => sum + shard.waiting, 0),
-    shards: runtime.shards
+    shards: runtime.shards,
+    shardAt: runtime.shardAt
   })
 })
 

@@ -27,7 +27,7 @@ import { ShareActor } from "./ShareActor.ts"
 import { ShareMemory } from "./ShareMemory.ts"
 import { progressOf, type ShareProgress } from "./ShareProgress.ts"
 import type { ShareServices } from "./ShareServices.ts"
-import { unfinishedJobs } from "./UnfinishedJobs.ts"
+import { listShareGroups, unfinishedJobs } from "./UnfinishedJobs.ts"
 
 const UNAVAILABLE: ShareReply = { errorCode: ErrorCode.COORDINATOR_NOT_AVAILABLE, partitions: [] }
 const COLD_READS_MAX = 4
@@ -156,6 +156,7 @@ const makeServices = Effect.fnUntraced(function* (actors: ReadonlyMap<string, Sh
       const appended = appendDeadLetters(partitions.servingById(call.topicId, call.partition), call.batch)
       return Effect.map(appended, (errorCode) => ({ errorCode, partitions: [] }))
     }
+    if (call._tag === "ListShareGroups") return listShareGroups(services, coordinator, call.partitions)
     if (call._tag !== "InspectShares") return coordinator.ask(call)
     const inspected = call.partitions.flatMap((id) => inspect(partitions, actors.get(call.groupId), id) ?? [])
     return Effect.succeed({ errorCode: ErrorCode.NONE, partitions: [], inspected })

@@ -1,25 +1,33 @@
 /**
- * Keeps the default retention time from deleting jobs that have not run. A retention that an operator has set still applies.
- *
- * A queue's group starts at the earliest offset. That config is in the metadata, so a cluster without queues asks no coordinator.
+ * Asks the coordinators how far the share groups are, so that retention can keep their unfinished work
+ * (`core/group/share/UnfinishedWork`). The metadata says whether any topic or group wants that, so a cluster without queues
+ * asks no coordinator.
  */
 
 import { retryTopicOf } from "@chronik-effect/client/jobs/JobTopics.ts"
+import { listGroups } from "@chronik-effect/core/group/GroupViews.ts"
+import { holdsOf, type Starts, unfinishedModeOf } from "@chronik-effect/core/group/share/UnfinishedWork.ts"
 import type { MetadataImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
 import { shareVersion } from "@chronik-effect/core/metadata/ShareVersion.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
+import { OFFSETS_TOPIC } from "@chronik-effect/core/model/TopicRoles.ts"
 import type { ShareReply } from "@chronik-effect/core/peer/PeerMessage.ts"
 import { decodeDeliveryState, startOffsetOf } from "@chronik-effect/core/share/DeliveryState.ts"
 import { keyOf } from "@chronik-effect/core/share/ShareRequest.ts"
 import { Effect } from "effect"
-import type { Hold, Holds } from "../storage/cleaning/Holds.ts"
+import type { GroupCoordinator } from "../coordinator/GroupCoordinator.ts"
+import type { Holds } from "../storage/cleaning/Holds.ts"
 import type { ShareServices } from "./ShareServices.ts"
 
 const BROKER_TIMES = ["log.retention.ms", "log.retention.minutes", "log.retention.hours"]
 const TIMEOUT_MS = 10_000
 
-/** A group's first unfinished offsets, by partition. Undefined if they are unknown. */
-type Starts = ReadonlyMap<string, number> | undefined
+/** A dead letter that the broker has yet to write needs its original. */
+function firstNeededIn(stored: Uint8Array): number {
+  const state = decodeDeliveryState(stored)
+  const first = state.deadLetters.reduce((least, one) => Math.min(least, one.firstOffset), startOffsetOf(state))
+  return Math.max(0, first)
+}
 
 /** A group without members has no state for a new partition or a new retry topic, and will read them from the start. */
 function startsOf(image: MetadataImage, groupId: string, { errorCode, partitions }: ShareReply): Starts {
@@ -29,41 +37,73 @@ function startsOf(image: MetadataImage, groupId: string, { errorCode, partitions
   const starts = new Map<string, number>()
   for (const { topicId, partitions: all } of [...read, ...retries])
     for (const { partition } of all) starts.set(keyOf({ topicId, partition }), 0)
-  for (const one of partitions) starts.set(keyOf(one), startOffsetOf(decodeDeliveryState(one.state)))
+  for (const one of partitions) starts.set(keyOf(one), firstNeededIn(one.state))
   return starts
 }
 
-/** Pure. A group with unknown offsets may need any record. */
-export function holdsOf(groups: ReadonlyMap<string, Starts>): (partition: string) => Hold | undefined {
-  const lowest = new Map<string, Hold>()
-  for (const [group, starts] of groups) {
-    if (starts === undefined) return () => ({ offset: 0, group, areOffsetsKnown: false })
-    for (const [key, offset] of starts)
-      if (offset < (lowest.get(key)?.offset ?? Number.POSITIVE_INFINITY))
-        lowest.set(key, { offset, group, areOffsetsKnown: true })
+/** Serves `ListShareGroups`. A partition that has never had a record has no shard, and gets none for this. */
+export const listShareGroups = Effect.fnUntraced(function* (
+  { metadata, partitions }: ShareServices,
+  coordinator: GroupCoordinator["Service"],
+  numbers: ReadonlyArray<number>
+): Effect.fn.Return<ShareReply> {
+  const groupIds: Array<string> = []
+  for (const number of numbers) {
+    const log = partitions.servingById(metadata.image().topic(OFFSETS_TOPIC)?.topicId ?? "", number)
+    if (typeof log !== "number" && log.isEpochCommitted && log.logEndOffset === 0) continue
+    const shard = coordinator.shardAt(number)
+    const listed = typeof shard === "number" ? shard : yield* shard.scan((all) => listGroups(all, [], ["share"]))
+    if (typeof listed === "number") return { errorCode: listed, partitions: [] }
+    for (const { groupId } of listed) groupIds.push(groupId)
   }
-  return (partition) => lowest.get(partition)
+  return { errorCode: ErrorCode.NONE, partitions: [], groupIds }
+})
+
+/** Returns undefined unless every coordinator has responded. */
+function allGroupIds({ metadata, call }: ShareServices): Effect.Effect<ReadonlyArray<string> | undefined> {
+  const byLeader = Map.groupBy(metadata.image().topic(OFFSETS_TOPIC)?.partitions ?? [], ({ leader }) => leader)
+  const replies = Effect.forEach(
+    byLeader,
+    ([leader, led]) => call(leader, { _tag: "ListShareGroups", partitions: led.map(({ partition }) => partition) }),
+    { concurrency: "unbounded" }
+  )
+  return Effect.map(replies, (all) =>
+    all.every(({ groupIds }) => groupIds !== undefined) ? all.flatMap(({ groupIds }) => groupIds!) : undefined
+  )
 }
 
-/** Runs before each round of retention. While a coordinator is unavailable, its groups keep their last known offsets. */
-export function unfinishedJobs({ metadata, callCoordinator }: ShareServices): Effect.Effect<Holds> {
-  let groups = new Map<string, Starts>()
-  const read = (groupId: string): Effect.Effect<unknown> =>
-    Effect.map(callCoordinator({ _tag: "ReadShareState", groupId }), (reply) =>
-      groups.set(groupId, startsOf(metadata.image(), groupId, reply) ?? groups.get(groupId))
-    )
+function defaultGroupIds({ metadata }: ShareServices): ReadonlyArray<string> {
+  const image = metadata.image()
+  if (shareVersion(image) === 0 || image.topic(OFFSETS_TOPIC) === undefined) return []
+  if (BROKER_TIMES.some((name) => metadata.brokerConfig().isSet(name))) return []
+  return [...image.groupConfigs]
+    .filter(([, configs]) => configs.get("share.auto.offset.reset")?.trim().toLowerCase() === "earliest")
+    .map(([groupId]) => groupId)
+}
+
+/**
+ * Runs before each round of retention. With `auto`, an unknown group would stop retention in ordinary topics too, so
+ * there it keeps its last known offsets while its coordinator is unavailable.
+ */
+export function unfinishedJobs(services: ShareServices): Effect.Effect<Holds> {
+  const { metadata, callCoordinator } = services
+  let byDefault = new Map<string, Starts>()
   return Effect.gen(function* () {
-    const [image, broker] = [metadata.image(), metadata.brokerConfig()]
-    const mayHaveQueues = shareVersion(image) > 0 && image.topic("__consumer_offsets") !== undefined
-    const ids = (mayHaveQueues && !BROKER_TIMES.some((name) => broker.isSet(name)) ? [...image.groupConfigs] : [])
-      .filter(([, configs]) => configs.get("share.auto.offset.reset")?.trim().toLowerCase() === "earliest")
-      .map(([groupId]) => groupId)
-    groups = new Map(ids.map((groupId) => [groupId, groups.get(groupId)]))
-    if (ids.length > 0) yield* Effect.timeoutOption(Effect.forEach(ids, read, { concurrency: 16 }), TIMEOUT_MS)
-    const holdOf = holdsOf(groups)
-    return ({ identity }) =>
-      ids.length === 0 || metadata.image().topicById(identity.topicId)?.configs.has("retention.ms")
-        ? undefined
-        : holdOf(keyOf(identity))
+    const defaultIds = defaultGroupIds(services)
+    const isKept = [...metadata.image().topics()].some((topic) => unfinishedModeOf(topic) === "keep")
+    const allIds = isKept ? yield* allGroupIds(services) : undefined
+    const ids = new Set([...defaultIds, ...(allIds ?? [])])
+    const current = new Map<string, Starts>()
+    const read = (groupId: string): Effect.Effect<unknown> =>
+      Effect.map(callCoordinator({ _tag: "ReadShareState", groupId }), (reply) =>
+        current.set(groupId, startsOf(metadata.image(), groupId, reply))
+      )
+    if (ids.size > 0) yield* Effect.timeoutOption(Effect.forEach(ids, read, { concurrency: 16 }), TIMEOUT_MS)
+    byDefault = new Map(defaultIds.map((id) => [id, current.get(id) ?? byDefault.get(id)]))
+    const holdOf = holdsOf({ all: allIds && new Map(allIds.map((id) => [id, current.get(id)])), byDefault })
+    return ({ identity }) => {
+      const topic = metadata.image().topicById(identity.topicId)
+      return topic && holdOf(topic, identity.partition)
+    }
   })
 }

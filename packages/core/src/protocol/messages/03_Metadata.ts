@@ -26,7 +26,9 @@ export const MetadataRequest = message(
     ),
     allowAutoTopicCreation: bool("4+", { default: true }),
     includeClusterAuthorizedOperations: bool("8-10"),
-    includeTopicAuthorizedOperations: bool("8+")
+    includeTopicAuthorizedOperations: bool("8+"),
+    /** chronik-effect only: a topic that this request creates gets `retention.unfinished=keep`. */
+    createsJobTopics: bool("9+", { tag: 30_000, ignorable: true })
   }
 )
 export type MetadataRequest = TypeOf<typeof MetadataRequest>

@@ -1,11 +1,7 @@
 /** Lets a higher layer keep records from expiring. */
+import type { Hold } from "@chronik-effect/core/group/share/UnfinishedWork.ts"
 import type { PartitionStore } from "../log/PartitionStore.ts"
 
-/** Says that a log's records from `offset` on do not expire by age, because a share group may need them. */
-export interface Hold {
-  readonly offset: number
-  readonly group: string
-  readonly areOffsetsKnown: boolean
-}
+export type { Hold }
 
 export type Holds = (store: PartitionStore) => Hold | undefined

@@ -1,0 +1,64 @@
+/**
+ * Tells the broker which dead letters may expire, because it reads neither letters nor marks. The start offset of the
+ * topic's letters group moves to the first letter that its own group has neither redriven nor discarded.
+ *
+ * The offset follows the marks. If it lags after a crash or a failure, letters only stay longer, until the next call.
+ */
+import { UNFINISHED } from "@chronik-effect/core/config/TopicConfig.ts"
+import { lettersGroupOf } from "@chronik-effect/core/model/LettersGroup.ts"
+import { DEAD_LETTER_HEADER_PREFIX } from "@chronik-effect/core/share/DeadLetterBatch.ts"
+import * as Effect from "effect/Effect"
+import { isChronik } from "../admin/FeatureAdmin.ts"
+import { ifAllowed } from "../admin/Permitted.ts"
+import { type StartOffset, setShareOffsets, shareOffsets } from "../admin/ShareGroupAdmin.ts"
+import type { ClientError } from "../connection/ClientError.ts"
+import type { KafkaClient } from "../connection/KafkaClient.ts"
+import { headerText } from "../jobs/JobHeaders.ts"
+import { ownConfigsOf, warnOfRetention } from "../jobs/KeptJobs.ts"
+import { type Range, rangesOf, readPage } from "../jobs/Pages.ts"
+import { Marks } from "./Marks.ts"
+import { loadMarks } from "./RedriveLog.ts"
+
+/** Several groups can share the topic, and a group's marks also cover the letters of the others. */
+const firstUnfinishedIn = Effect.fnUntraced(function* (
+  client: KafkaClient,
+  range: Range,
+  marksByGroup: Map<string, Marks>
+): Effect.fn.Return<number, ClientError> {
+  for (let { from } = range; from < range.end; ) {
+    const page = yield* readPage(client, { ...range, from })
+    for (const { headers, offset } of page.records) {
+      const group = headerText(headers, `${DEAD_LETTER_HEADER_PREFIX}group`)
+      if (group === undefined) continue
+      if (!marksByGroup.has(group))
+        marksByGroup.set(group, yield* ifAllowed(loadMarks(client, group, range.topic), new Marks("")))
+      if (marksByGroup.get(group)!.remaining({ ...range, from: offset, end: offset + 1 }).length > 0) return offset
+    }
+    from = page.end
+  }
+  return range.end
+})
+
+const advance = Effect.fnUntraced(function* (client: KafkaClient, topic: string): Effect.fn.Return<void, ClientError> {
+  const own = yield* ownConfigsOf(client, topic)
+  if (own === undefined ? !(yield* isChronik(client)) : own.get(UNFINISHED) !== "keep") return
+  const group = lettersGroupOf(topic)
+  const stored = (yield* shareOffsets(client, group)).filter((one) => one.topic === topic)
+  const marksByGroup = new Map<string, Marks>()
+  const moved: Array<StartOffset> = []
+  for (const range of yield* rangesOf(client, topic)) {
+    const { partition } = range
+    const before = stored.find((one) => one.partition === partition)?.offset ?? 0
+    const offset = yield* firstUnfinishedIn(client, { ...range, from: Math.max(range.from, before) }, marksByGroup)
+    if (offset > before) moved.push({ topic, partition, offset })
+  }
+  if (moved.length > 0) yield* setShareOffsets(client, group, moved)
+})
+
+/** Never fails, because the redrive or the discard before it has succeeded. */
+export const releaseFinishedLetters = (client: KafkaClient, topic: string): Effect.Effect<void> =>
+  Effect.catch(advance(client, topic), ({ message }) =>
+    Effect.sync(() =>
+      warnOfRetention(`The finished letters in ${topic} may stay on disk until a later redrive or discard. ${message}`)
+    )
+  )

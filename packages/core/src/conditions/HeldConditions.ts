@@ -1,0 +1,47 @@
+/** The condition of a topic that keeps unfinished work beyond its retention time. */
+import { printable, shortened } from "../base/Printable.ts"
+import { sizeText } from "../text/Units.ts"
+import type { Rows } from "./Row.ts"
+
+export type HeldReason = {
+  readonly _tag: "records-held"
+  readonly topic: string
+  /** Empty if the records wait for no known group. */
+  readonly group: string
+  /** A share group whose offsets are unknown may need any record. */
+  readonly areOffsetsKnown: boolean
+  /** Present if the topic has `retention.unfinished=keep`. Without it, a group keeps the records by default. */
+  readonly waitsFor?: "group" | "first-group" | "redrive"
+  /** The size of the segments that would have expired. */
+  readonly bytes: number
+}
+
+function explanationOf({ group, areOffsetsKnown, waitsFor }: HeldReason): string {
+  const name = group === "" ? "some share groups" : `share group ${printable(shortened(group))}`
+  if (!areOffsetsKnown) return `the offsets of ${name} are unavailable. Check "cluster status".`
+  if (waitsFor === "first-group") return "no share group reads the topic. Start a worker, and check its topic's name."
+  if (waitsFor === "redrive")
+    return 'it has dead letters that are neither redriven nor discarded. Run "group redrive GROUP" or "group discard GROUP --all".'
+  // With `keep`, the deletion of a topic's only group frees nothing.
+  return waitsFor === "group"
+    ? `${name} has not finished them. Start its workers. If only other groups need the topic, delete this one.`
+    : `${name} has not finished them. Start its workers, or delete the group if it is unused.`
+}
+
+function heldSentence(reason: HeldReason): string {
+  const { topic, waitsFor, bytes } = reason
+  const [time, config] =
+    waitsFor === undefined ? ["the default", "retention.ms"] : ["its", "retention.unfinished=expire"]
+  return `Topic ${topic} keeps records beyond ${time} retention time, because ${explanationOf(reason)} They take up ${sizeText(bytes)}. To let such records expire, set ${config} on the topic.`
+}
+
+export const HELD_CONDITIONS: Rows<HeldReason> = {
+  "records-held": {
+    severity: "warning",
+    summary:
+      "A topic keeps records beyond its retention time, because they are unfinished: a share group is behind, no worker has started yet, or dead letters are waiting. The disk can fill up.",
+    remedy:
+      "Start the workers, or redrive or discard the dead letters. Delete a group that is unused. To let unfinished records expire, set the config that the message names on the topic, which also works on a full disk. The warning ends with the next retention check.",
+    sentence: heldSentence
+  }
+}
