@@ -6,6 +6,7 @@
  */
 
 import type { DiskProblem } from "../model/Registration.ts"
+import { quorumOf } from "../replication/CommitQuorum.ts"
 import type { RegisterNode } from "./Command.ts"
 import type { BrokerImage, PartitionImage } from "./MetadataImage.ts"
 import { countedReplicas, isLive, majorityOf } from "./Replicas.ts"
@@ -38,4 +39,14 @@ export const isWritableWithout = (
   const counted = countedReplicas(partition)
   const healthy = counted.filter((one) => !isOut(one.node) && isLive(brokers, one) && !isUnhealthy(brokers, one.node))
   return healthy.length >= majorityOf(counted.length)
+}
+
+/** Returns whether the partition's healthy replicas are too few for a commit, but suffice together with the full ones. */
+export const needsFullReplicas = (brokers: Brokers, partition: PartitionImage, minInSync: number): boolean => {
+  const counted = countedReplicas(partition)
+  const problems = counted.filter((one) => isLive(brokers, one)).map(({ node }) => brokers.get(node)!.diskProblem)
+  const healthy = problems.filter((problem) => problem === undefined).length
+  const full = problems.filter((problem) => problem === "full").length
+  const quorum = quorumOf(counted.length, minInSync)
+  return healthy < quorum && healthy + full >= quorum
 }

@@ -28,6 +28,8 @@ export interface CoordinatorKind<Machine, Command, Record, Response> {
   readonly originOf?: (record: Record) => BatchOrigin | undefined
   /** Whether a record of a divisible decision has its own size limit, so that the log's limit does not apply. */
   readonly hasOwnLimit?: (record: Record) => boolean
+  /** Whether a decision's records may use the reserve of a full disk. */
+  readonly isEssential?: (command: Command | undefined, records: ReadonlyArray<Record>) => boolean
   /** Decodes a record, or returns undefined if the state machine does not use it. */
   readonly decode: (key: Uint8Array, value: Uint8Array | null, origin?: BatchOrigin) => Record | undefined
   /** Called for each committed record, in order. Not called during loading. */

@@ -37,8 +37,12 @@ export interface CoordinatorLog {
   readonly partition: number
   /** Returns the maximum batch size that the log accepts. */
   readonly batchBytesMax: () => number
-  /** Completes when the batch is committed. The bytes must not change until then. */
-  readonly append: (batch: Uint8Array, transactionVersion?: number) => Effect.Effect<unknown, AppendFailed>
+  /** Completes when the batch is committed. The bytes must not change until then. See `Append.isEssential`. */
+  readonly append: (
+    batch: Uint8Array,
+    transactionVersion?: number,
+    isEssential?: boolean
+  ) => Effect.Effect<unknown, AppendFailed>
   /** Describes what the append in progress is waiting for. Returns undefined if there is none. */
   readonly waitsFor: () => string | undefined
   /** Visits every committed record in order. Views of a record are valid only until `visit` returns. */
@@ -68,16 +72,21 @@ const DECOMPRESSED_BYTES_MAX = 256 * 1024 * 1024
 export const partitionLog = (partition: Partition): CoordinatorLog => {
   const name = `${partition.topic}-${partition.partition}`
   let pending: Append | undefined
-  const setPending = (append?: Append) => {
-    pending = append
-  }
   return {
     name,
     topic: partition.topic,
     partition: partition.partition,
     batchBytesMax: () => partition.settings.maxMessageBytes,
-    append: (batch, transactionVersion) =>
-      Effect.ensuring(partition.appendBatch(batch, transactionVersion, setPending), Effect.sync(setPending)),
+    append: (batch, transactionVersion, isEssential = false) =>
+      Effect.ensuring(
+        partition.appendBatch(batch, transactionVersion, (append) => {
+          append.isEssential = isEssential
+          pending = append
+        }),
+        Effect.sync(() => {
+          pending = undefined
+        })
+      ),
     waitsFor: () => pending && `the write to ${name} is not committed: ${partition.waitOf(pending).waitsFor}`,
     needsRepair: () => partition.isOnlyReplica && partition.store.failure !== undefined,
     leaderEpoch: () => partition.leaderEpoch,

@@ -26,6 +26,7 @@ interface Decided<Command, Record, Response> {
   readonly encoded: ReadonlyArray<EncodedRecord>
   readonly origin: BatchOrigin | undefined
   readonly bytes: number
+  readonly isEssential: boolean
 }
 
 export class DecisionWriter<Machine, Command, Record, Response> {
@@ -38,6 +39,8 @@ export class DecisionWriter<Machine, Command, Record, Response> {
   #decided: Array<Decided<Command, Record, Response>> = []
   #isDiscarded = false
   #isPaced = false
+  /** Whether the latest ordinary append has failed. Essential decisions then get their own batches, which may succeed. */
+  #isRejected = false
 
   constructor(
     machine: Machine & CoordinatorMachine<Command, Record, Response>,
@@ -60,7 +63,8 @@ export class DecisionWriter<Machine, Command, Record, Response> {
     for (const record of encoded) bytes += bytesOf(record)
     const [first] = decision.records
     const origin = first === undefined ? undefined : this.#kind.originOf?.(first)
-    this.#decided.push({ ticket, command, decision, encoded, origin, bytes })
+    const isEssential = first !== undefined && this.#kind.isEssential?.(command, decision.records) === true
+    this.#decided.push({ ticket, command, decision, encoded, origin, bytes, isEssential })
   }
 
   /** Stops writing and responding. Sending a response can call this, so the loops below check after each step. */
@@ -84,8 +88,12 @@ export class DecisionWriter<Machine, Command, Record, Response> {
         }
         let bytes = decided[from]!.bytes
         let end = from + 1
-        const joins = ({ origin, bytes: more }: Decided<Command, Record, Response>) =>
-          origin === undefined && decided[from]!.origin === undefined && bytes + more <= capacity
+        const first = decided[from]!
+        const joins = ({ origin, bytes: more, isEssential }: Decided<Command, Record, Response>) =>
+          origin === undefined &&
+          first.origin === undefined &&
+          bytes + more <= capacity &&
+          (!this.#isRejected || isEssential === first.isEssential)
         while (end < decided.length && joins(decided[end]!) && isStillValid(end)) bytes += decided[end++]!.bytes
         const part = decided.slice(from, end)
         from = end
@@ -146,10 +154,15 @@ export class DecisionWriter<Machine, Command, Record, Response> {
     if (builder.count === 0) return Effect.succeed(ErrorCode.NONE)
     const origin = part[0]!.origin
     const batch = builder.finish(origin === undefined ? {} : { ...origin, transactional: true })
-    const append = this.#log.append(batch, origin?.transactionVersion)
+    const isEssential = part.every((one) => one.isEssential || one.encoded.length === 0)
+    const append = this.#log.append(batch, origin?.transactionVersion, isEssential)
+    const ended = (errorCode: ErrorCode): ErrorCode => {
+      if (!isEssential) this.#isRejected = errorCode !== ErrorCode.NONE
+      return errorCode
+    }
     return Effect.match(this.#isPaced ? Effect.andThen(append, pace) : append, {
-      onSuccess: () => ErrorCode.NONE,
-      onFailure: (error) => error.errorCode
+      onSuccess: () => ended(ErrorCode.NONE),
+      onFailure: (error) => ended(error.errorCode)
     })
   }
 

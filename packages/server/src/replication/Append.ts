@@ -84,6 +84,8 @@ export class Append {
    * rejection, its writer reloads its state from the log, and would miss anything appended later.
    */
   isInternal = false
+  /** Whether the batch can lead to free space, so that it may use the reserve of a full disk. */
+  isEssential = false
   /** For a coordinator's own transactional batch, the transaction version. -1 for a producer's batch. */
   coordinatorVersion = -1
   /** If not -1, the batch is rejected unless it would get this base offset. */

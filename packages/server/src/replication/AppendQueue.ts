@@ -10,8 +10,8 @@
  * resends them. Requests with records are also dropped while the disk is full or stalled. Requests without records are
  * still accepted then, because they tell the follower which data it may delete.
  *
- * A tiered log frees space only through a leader that has committed its epoch. If that needs a full follower, the follower
- * accepts the uncommitted records of earlier epochs, and takes their space from its reserve.
+ * Some commits lead to free space. If one needs a full follower, the follower accepts the uncommitted records, and takes
+ * their space from its reserve.
  */
 import { ownedAppendRequest } from "@chronik-effect/core/peer/ReplicaCodec.ts"
 import type { AppendRequest } from "@chronik-effect/core/replication/AppendRequest.ts"
@@ -36,17 +36,17 @@ export class AppendQueue {
   readonly #writes: ReplicaWrites
   readonly #stalls: Queue.Queue<void>
   readonly #accept: (request: PeerAppend) => void
-  readonly #isNeededByTier: (request: PeerAppend) => boolean
+  readonly #freesSpace: (request: PeerAppend) => boolean
 
-  /** `accept` receives each request when it may proceed. */
+  /** `accept` receives each request when it may proceed. `freesSpace` selects the commits that may use the reserve. */
   constructor(
     wal: Wal["Service"],
     writes: ReplicaWrites,
     stalls: Queue.Queue<void>,
     accept: (request: PeerAppend) => void,
-    isNeededByTier: (request: PeerAppend) => boolean = () => false
+    freesSpace: (request: PeerAppend) => boolean = () => false
   ) {
-    this.#isNeededByTier = isNeededByTier
+    this.#freesSpace = freesSpace
     this.#accept = accept
     this.#wal = wal
     this.#writes = writes
@@ -77,9 +77,9 @@ export class AppendQueue {
   }
 
   #isDropped(request: PeerAppend): boolean {
-    const { previous, end, epoch, highWatermark } = request
-    const delaysEpoch = previous.epoch < epoch && previous.offset >= highWatermark
-    if (delaysEpoch && this.#wal.problem() === "full" && this.#isNeededByTier(request)) return false
+    const { previous, end, highWatermark } = request
+    const isUncommitted = previous.offset >= highWatermark
+    if (isUncommitted && this.#wal.problem() === "full" && this.#freesSpace(request)) return false
     return this.#wal.problem() !== undefined && end.offset > previous.offset
   }
 
@@ -129,7 +129,7 @@ export class AppendQueue {
 
 const keyOf = ({ topicId, partition }: PeerAppend): string => `${topicId}/${partition}`
 
-const bytesOf = ({ batches }: PeerAppend): number => {
+export const bytesOf = ({ batches }: PeerAppend): number => {
   let bytes = REQUEST_OVERHEAD_BYTES
   for (const { data } of batches) bytes += data.length
   return bytes

@@ -57,8 +57,12 @@ export class Appender {
     if (append.expectedOffset >= 0 && append.expectedOffset !== baseOffset)
       return void append.complete(ErrorCode.OFFSET_OUT_OF_RANGE)
     const endOffset = baseOffset + lastOffsetDelta(bytes, start) + 1
-    const address = store.append(bytes, start, end, baseOffset, commit.appendEpoch, commit.writeSequence(endOffset))
-    if (address < 0) return state.wal.full() ? void append.complete(ErrorCode.KAFKA_STORAGE_ERROR) : "wal-space"
+    const sequence = commit.writeSequence(endOffset)
+    const address = store.append(bytes, start, end, baseOffset, commit.appendEpoch, sequence, append.isEssential)
+    if (address < 0) {
+      const mayWait = !state.wal.full() || (append.isEssential && state.wal.admitsEssential(end - start))
+      return mayWait ? "wal-space" : void append.complete(ErrorCode.KAFKA_STORAGE_ERROR)
+    }
     if (producer !== NO_PRODUCER_ID) store.producers.appended(bytes, start, baseOffset, state.nowMillis())
     append.baseOffset = baseOffset
     append.endOffset = endOffset

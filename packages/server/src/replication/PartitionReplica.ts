@@ -35,6 +35,8 @@ export interface ReplicaParts extends WriterParts, ReadParts {
   readonly pauseMsMax: number
   readonly msAt: ClusterTiming["msAt"]
   readonly saved?: SavedRecords
+  /** Returns whether the partition can commit only if replicas with a full disk take part. */
+  readonly needsFullReplicas: (topicId: string, partition: number) => boolean
   /** Called when this node has committed its epoch as the leader, with the duration of the takeover. */
   readonly tookOver: (partition: Partition, takeoverMicros: number) => void
   readonly deposed: (partition: Partition) => void
@@ -129,9 +131,12 @@ export class PartitionReplica implements CommitPath, ReplicaShell<Uint8Array>, R
 
   // --- CommitPath: the actor's inputs
 
-  admit({ bytes, start, acks, isInternal }: Append): ErrorCode | QueueReason {
+  admit(append: Append): ErrorCode | QueueReason {
+    const { bytes, start, isInternal } = append
+    const usesReserves = this.#usesReserves(append)
+    const acks = usesReserves ? 0 : append.acks
     const reason = this.#hosted.replica.rejection(acks === -1, acks !== 0)
-    const isHealthy = this.#state.wal.problem() === undefined
+    const isHealthy = usesReserves || this.#state.wal.problem() === undefined
     const isIsolated = reason === undefined && this.isIsolated
     // The append waits if it may be accepted shortly. See `Pause`.
     if (reason !== "parked" && !(isIsolated && isHealthy)) this.#pause.end()
@@ -145,6 +150,15 @@ export class PartitionReplica implements CommitPath, ReplicaShell<Uint8Array>, R
     // The missing majority may have elected another leader, and only this error makes clients look for it.
     if (reason === undefined || (reason === "no-majority" && this.isIsolated)) return ErrorCode.NOT_LEADER_OR_FOLLOWER
     return REJECTIONS[reason]
+  }
+
+  /**
+   * Returns whether the replicas with a full disk will store this batch. The in-sync set omits them, so it cannot tell
+   * whether the batch can commit. The commit still needs its usual quorum.
+   */
+  #usesReserves({ isEssential }: Append): boolean {
+    if (!isEssential || this.#state.wal.problem() === "stalled" || this.#parts.writes.isWaiting) return false
+    return this.#parts.needsFullReplicas(this.partition.topicId, this.partition.partition)
   }
 
   awaitRetry(reason: QueueReason): Effect.Effect<void> {
@@ -161,14 +175,15 @@ export class PartitionReplica implements CommitPath, ReplicaShell<Uint8Array>, R
 
   appended(append: Append): void {
     const { replica } = this.#hosted
-    const { baseOffset, endOffset, acks } = append
+    const { baseOffset, endOffset, acks, isEssential } = append
     const sequence = replica.nextSequence
+    // `admit` has checked the replicas for an essential batch.
     const result = replica.append(
       this.#parts.msAt(append.appendedMicros),
       endOffset - baseOffset,
       this.#reads.readerOf(append),
-      acks === -1,
-      acks !== 0
+      acks === -1 && !isEssential,
+      acks !== 0 && !isEssential
     )
     assert(
       result._tag === "Appended" && result.baseOffset === baseOffset && result.sequence === sequence,

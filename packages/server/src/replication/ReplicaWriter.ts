@@ -7,6 +7,7 @@
 import { unreachable } from "@chronik-effect/core/base/Assert.ts"
 import { FILLER_OFFSETS_MAX, fillerBatch } from "@chronik-effect/core/log/CleanBatch.ts"
 import { AFTER_MERGED_MIN } from "@chronik-effect/core/log/LeaderEpochs.ts"
+import { OFFSETS_TOPIC } from "@chronik-effect/core/model/TopicRoles.ts"
 import { ownedBatches } from "@chronik-effect/core/peer/ReplicaCodec.ts"
 import { NO_PRODUCER_ID, partitionLeaderEpoch, producerId } from "@chronik-effect/core/record/RecordBatch.ts"
 import type { Batch } from "@chronik-effect/core/replication/AppendRequest.ts"
@@ -37,6 +38,7 @@ export class ReplicaWriter {
   readonly #store: PartitionStore
   readonly #parts: WriterParts
   readonly #retry: (queued: QueuedWrite) => void
+  readonly #holdsGroups: boolean
   #isBroken = false
   /** The latest truncation or reset. Once it is done, the stored log is a prefix of the state machine's log. */
   #truncation: QueuedWrite | undefined
@@ -47,6 +49,7 @@ export class ReplicaWriter {
     this.#state = state
     this.#store = state.store
     this.#parts = parts
+    this.#holdsGroups = state.store.identity.topic === OFFSETS_TOPIC
     this.#retry = retry
   }
 
@@ -207,7 +210,10 @@ export class ReplicaWriter {
   /** Appends a batch exactly as it is in the leader's log. Its bytes already contain the offsets and the epoch. */
   #appendOne({ baseOffset, endOffset, data }: Batch<Uint8Array>, writeSequence: number): boolean {
     const { recorder } = this.#parts
-    const address = this.#store.append(data, 0, data.length, baseOffset, partitionLeaderEpoch(data, 0), writeSequence)
+    // While the disk is full, `AppendQueue` admits batches of this topic only for the sake of an essential one.
+    const isEssential = this.#holdsGroups && this.#state.wal.problem() === "full"
+    const epoch = partitionLeaderEpoch(data, 0)
+    const address = this.#store.append(data, 0, data.length, baseOffset, epoch, writeSequence, isEssential)
     if (address < 0) return false
     recorder.replicated(this.#store.logId, endOffset, data.length, address, monotonicMicros())
     if (producerId(data, 0) !== NO_PRODUCER_ID) {

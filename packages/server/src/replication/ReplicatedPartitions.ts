@@ -8,7 +8,9 @@ import { topicSettings } from "@chronik-effect/core/config/TopicSettings.ts"
 import { intakeShare } from "@chronik-effect/core/metadata/IntakeShare.ts"
 import type { MetadataImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
 import { isTiered } from "@chronik-effect/core/metadata/Tiers.ts"
-import { isWritableWithout } from "@chronik-effect/core/metadata/UnhealthyNodes.ts"
+import { isWritableWithout, needsFullReplicas } from "@chronik-effect/core/metadata/UnhealthyNodes.ts"
+import { OFFSETS_TOPIC } from "@chronik-effect/core/model/TopicRoles.ts"
+import type { AppendRequest } from "@chronik-effect/core/replication/AppendRequest.ts"
 import { defaultReplicaOptions } from "@chronik-effect/core/replication/Assignment.ts"
 import { Effect, Layer, Queue } from "effect"
 import { ClusterTiming } from "../actor/ClusterTiming.ts"
@@ -20,7 +22,7 @@ import type { PeerRpc } from "../peer/PeerRpc.ts"
 import { Peers } from "../peer/Peers.ts"
 import { hasLingered, proposedSender } from "../storage/wal/CommitPacing.ts"
 import { Wal } from "../storage/wal/Wal.ts"
-import { AppendQueue } from "./AppendQueue.ts"
+import { AppendQueue, bytesOf } from "./AppendQueue.ts"
 import { CatchUpThrottle } from "./CatchUpThrottle.ts"
 import type { FollowerReads } from "./FollowerReads.ts"
 import type { Partition } from "./Partition.ts"
@@ -97,6 +99,30 @@ const isTieredWithoutMajority = (image: MetadataImage, topicId: string, index: n
   return partition !== undefined && !isWritableWithout(image.brokers, partition, () => false)
 }
 
+const fullReplicasCheck =
+  (metadata: MetadataStore["Service"]): ReplicaParts["needsFullReplicas"] =>
+  (topicId, index) => {
+    const image = metadata.image()
+    const topic = image.topicById(topicId)
+    const partition = topic?.partitions[index]
+    if (topic === undefined || partition === undefined) return false
+    return needsFullReplicas(image.brokers, partition, topicSettings(topic, metadata.brokerConfig()).minInsyncReplicas)
+  }
+
+/**
+ * Selects the commits for which a full follower uses its reserve. A tiered log frees space only through a leader that has
+ * committed its epoch. A group's leader admits only essential batches once it needs full followers, but a batch that it
+ * admitted earlier must commit first.
+ */
+const freesSpace =
+  ({ metadata, wal }: PartitionRegistry["parts"]) =>
+  (request: AppendRequest<Uint8Array>): boolean => {
+    const { topicId, partition, previous, epoch } = request
+    if (metadata.image().topic(OFFSETS_TOPIC)?.topicId === topicId)
+      return fullReplicasCheck(metadata)(topicId, partition) && wal.admitsEssential(bytesOf(request))
+    return previous.epoch < epoch && isTieredWithoutMajority(metadata.image(), topicId, partition)
+  }
+
 /** Lets a follower pace its commits as the leader does. */
 const makeProposalCounter = Effect.gen(function* () {
   const wal = yield* Wal
@@ -127,7 +153,7 @@ const make = Effect.fnUntraced(function* (host: ReplicationHost) {
       if (request._tag === "Frame") noteCopy(request)
       replication.accept(request)
     },
-    ({ topicId, partition }) => isTieredWithoutMajority(metadata.image(), topicId, partition)
+    freesSpace(registry.parts)
   )
   const replication: Replication = new Replication({
     host,
@@ -153,6 +179,7 @@ const make = Effect.fnUntraced(function* (host: ReplicationHost) {
     recorder,
     fork,
     history,
+    needsFullReplicas: fullReplicasCheck(metadata),
     saved: yield* makeSavedRecords(stores.context, writes, frames),
     throttle: yield* makeThrottle(host),
     ...eventsOf(registry)

@@ -44,6 +44,7 @@ const replicaOn = (world: World, readable: () => void = () => {}) =>
     const writes = new ReplicaWrites(world.wal, yield* Queue.unbounded<void>(), nothing)
     yield* writes.run
     const parts: ReplicaParts = {
+      needsFullReplicas: () => false,
       node: { pauses: new Set() } as ReplicaParts["node"],
       pauseMsMax: 0,
       msAt: (micros: number) => micros / 1000,

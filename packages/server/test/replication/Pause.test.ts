@@ -84,6 +84,7 @@ const lead = (waitMsMax: number) =>
       awaitLeaders: () => Effect.void
     }
     const parts: ReplicaParts = {
+      needsFullReplicas: () => false,
       node: {
         hostedReplicas,
         controller,

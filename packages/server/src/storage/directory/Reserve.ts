@@ -7,8 +7,9 @@
  * addition, the WAL never uses the last few megabytes of the disk, which are left for checkpoints, snapshots and
  * directory entries. A directory that has never held a full WAL segment has no reserve yet.
  *
- * A running node draws on the reserve for metadata, and for WAL records that lead to space being freed. It deliberately
- * does not use the reserve for new client records, which are rejected until space is available.
+ * A running node draws on the reserve only for the changes with which an operator frees space: metadata, deletions of
+ * records, and deletions and resets of groups. Clients' records, commits and acknowledgements are rejected until space is
+ * available.
  */
 import type { Disk, DiskFile } from "../../io/disk/Disk.ts"
 

@@ -188,7 +188,8 @@ export class PartitionStore implements LogView {
     end: number,
     baseOffset: number,
     epoch: number,
-    writeSequence: number
+    writeSequence: number,
+    isEssential = false
   ): number {
     const { context, manifest } = this
     assert(!manifest.isDeleted, "a deleted log must not be appended to")
@@ -199,7 +200,7 @@ export class PartitionStore implements LogView {
     }
     if (!manifest.continuesAt(baseOffset)) this.#releaseDeletedBatches()
     if (manifest.index.size === 0 && this.identity.settings().compacts) context.pending.uncleaned.add(this.logId)
-    return context.journal.append(this.logId, batch, baseOffset, epoch, writeSequence)
+    return context.journal.append(this.logId, batch, baseOffset, epoch, writeSequence, isEssential)
   }
 
   /** A batch that straddles the log start may overlap deleted batches, which then cannot wait for the flusher. */

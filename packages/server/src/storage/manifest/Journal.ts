@@ -131,9 +131,16 @@ export class Journal {
 
   /**
    * Appends a batch with the given base offset and leader epoch. Returns its address, or -1 if there is no space.
-   * `writeSequence` is reported back once it is durable.
+   * `writeSequence` is reported back once it is durable. An essential batch may use the reserve of a full disk.
    */
-  append(logId: number, batch: Uint8Array, baseOffset: number, epoch: number, writeSequence: number): number {
+  append(
+    logId: number,
+    batch: Uint8Array,
+    baseOffset: number,
+    epoch: number,
+    writeSequence: number,
+    isEssential = false
+  ): number {
     const wal = this.#wal
     const log = this.#manifest.log(logId)
     assert(log.continuesAt(baseOffset), "a batch must continue the log before it is written")
@@ -141,7 +148,9 @@ export class Journal {
       assert(RecordBatch.sizeInBytes(batch, 0) === batch.length, "a WAL record must hold exactly one batch")
       assert(RecordBatch.verifyCrc(batch, 0), "a batch needs a valid checksum, because its block's may exclude it")
     }
-    const address = this.drain() ? wal.reserve(WalRecordKind.Batch, logId, batch.length, writeSequence) : -1
+    if (!this.drain()) return -1
+    let address = wal.reserve(WalRecordKind.Batch, logId, batch.length, writeSequence)
+    if (address < 0 && isEssential) address = wal.reserveEssential(logId, batch.length, writeSequence)
     if (address < 0) return -1
     assert(this.#backlog.length === 0, "a batch must not overtake an earlier edit")
     const ring = wal.chunkAt(address)

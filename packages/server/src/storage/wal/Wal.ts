@@ -200,6 +200,13 @@ export class Wal extends Context.Service<
      * `recordBytesMax`.
      */
     readonly reserve: (kind: number, logId: number, length: number, endOffset: number) => number
+    /**
+     * Like `reserve`, for a batch that `reserve` has rejected and that can lead to free space. On a full disk, it gets
+     * space from the disk reserve (`Reserve`). Such batches share a fixed part of it, and metadata keeps the rest.
+     */
+    readonly reserveEssential: (logId: number, length: number, endOffset: number) => number
+    /** Returns whether the WAL is out of space, but a batch of this length is worth retrying with `reserveEssential`. */
+    readonly admitsEssential: (length: number) => boolean
     readonly chunkAt: (address: number) => Uint8Array
     readonly positionAt: (address: number) => number
     /**

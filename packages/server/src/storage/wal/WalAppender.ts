@@ -9,8 +9,8 @@
  *
  * **Tiers** The end of the preallocated space is kept for whatever frees space. From the end backward: the clean
  * shutdown mark, a quarter of `metadataReserveBytes` for Edit records, and the rest of it for all records but batches.
- * The first two tiers are always kept, because a full disk may be detected only after the space has been used, and an
- * unfinished spare segment is removed then.
+ * Essential batches may use the first half of those bytes. The first two tiers are always kept, because a full disk may
+ * be detected only after the space has been used, and an unfinished spare segment is removed then.
  *
  * The appender deliberately does no I/O and never waits. It returns -1 for a rejection, and `Wal.awaitSpace` later
  * signals that a retry is worthwhile. Blocks are pooled; a block belongs to the committer from `take` until `recycle`.
@@ -71,6 +71,10 @@ const STOP_MARK_BYTES = 2 * BLOCK_ALIGNMENT
 const EDIT_RESERVE_BYTES_MIN = 2 * BLOCK_ALIGNMENT
 /** The share of the pending limit above which the WAL is under pressure. */
 const PRESSURE_SHARE = 1 / 4
+/** Essential batches may take this share of a segment while the disk stays full. That is an eighth of the reserve. */
+const ESSENTIAL_SHARE = 1 / 16
+/** The kind that selects the limits of an essential batch. Its record is an ordinary batch. */
+const ESSENTIAL_BATCH = -1
 const NO_BLOCK = -1
 const LOG_ID_MAX = 0xffffffff
 
@@ -101,6 +105,8 @@ export class WalAppender {
   /** The directly written bytes that are not yet known to be durable. */
   #directBytes = 0
   #batchBytes = 0
+  /** The space that essential batches have taken since the WAL ran out of space. */
+  #essentialBytes = 0
   #rejected = false
   #full = false
   #stopped = false
@@ -188,6 +194,25 @@ export class WalAppender {
     }
     this.#end = header + RECORD_HEADER_BYTES + length
     return header + RECORD_HEADER_BYTES
+  }
+
+  /** See `Wal.admitsEssential`. */
+  admitsEssential(length: number): boolean {
+    return this.#isWithinShare(length) && !this.#maintainer.isReserveSpent
+  }
+
+  /** See `Wal.reserveEssential`. */
+  reserveEssential(logId: number, length: number, endOffset: number): number {
+    if (!this.#isWithinShare(length) || !this.#openBlock(ESSENTIAL_BATCH, length)) return -1
+    this.#essentialBytes += blockBytesOf(length)
+    // The limit is exact, so that no other batch can follow in the same space.
+    this.#producerLimit = this.#end + RECORD_HEADER_BYTES + length
+    return this.reserve(WalRecordKind.Batch, logId, length, endOffset)
+  }
+
+  #isWithinShare(length: number): boolean {
+    const bytes = this.#essentialBytes + blockBytesOf(length)
+    return this.#maintainer.isOutOfSpace && bytes <= this.#options.segmentBytes * ESSENTIAL_SHARE
   }
 
   #limitOf(kind: number): number {
@@ -299,8 +324,9 @@ export class WalAppender {
    */
   #keptBytes(kind: number, isHeadFinal: boolean): number {
     if (kind === WalRecordKind.Edit) return STOP_MARK_BYTES
-    if (!isBatchKind(kind) || !isHeadFinal || this.#segments.spare !== undefined) return this.#lastTiersBytes
-    return Math.max(this.#lastTiersBytes, STOP_MARK_BYTES + this.#options.metadataReserveBytes)
+    if (!isHeadFinal || this.#segments.spare !== undefined) return this.#lastTiersBytes
+    const share = isBatchKind(kind) ? 1 : kind === ESSENTIAL_BATCH ? 1 / 2 : 0
+    return Math.max(this.#lastTiersBytes, STOP_MARK_BYTES + share * this.#options.metadataReserveBytes)
   }
 
   #reject(): false {
@@ -412,6 +438,7 @@ export class WalAppender {
   progressed(): void {
     this.#rejected = false
     if (!this.#maintainer.cannotGrow) this.#full = false
+    if (!this.#maintainer.isOutOfSpace) this.#essentialBytes = 0
   }
 
   stop(): void {
@@ -448,6 +475,8 @@ const makeBlock = (segment: WalSegmentFile): Block => ({
   also: [],
   directBytes: 0
 })
+
+const blockBytesOf = (length: number): number => alignUp(BLOCK_HEADER_BYTES + RECORD_HEADER_BYTES + length)
 
 const isBatchKind = (kind: number): boolean => kind === WalRecordKind.Batch || kind === WalRecordKind.Relocated
 

@@ -182,6 +182,8 @@ function serviceOf(parts: Parts): Wal["Service"] {
   const { segmentBytes, ring, segments, maintainer, appender, committer, watch } = parts
   return Wal.of({
     reserve: (kind, logId, length, endOffset) => appender.reserve(kind, logId, length, endOffset),
+    reserveEssential: (logId, length, endOffset) => appender.reserveEssential(logId, length, endOffset),
+    admitsEssential: (length) => appender.admitsEssential(length),
     canReserveDirect: (bytes, length) => appender.canReserveDirect(bytes, length),
     reserveDirect: (logId, length, endOffset, bytes, also) =>
       appender.reserveDirect(logId, length, endOffset, bytes, also),

@@ -14,9 +14,9 @@
  * segments are waiting, producers get space gradually, as fast as the flusher frees it (`producerEnd`). Freeing a whole
  * segment at a time would stall producers for the whole flush.
  *
- * **Essential records** are all WAL records other than batches. A node needs them to free space, and to commit the
- * metadata that the flusher waits for. They may use a segment beyond `segmentsMax`, and on a full disk they get space
- * from the reserve (`Reserve`, a file that sets disk space aside).
+ * **Essential records** are all WAL records other than batches, and the batches that delete or reset a group. A node
+ * needs them to free space, and to commit the metadata that the flusher waits for. They may use a segment beyond
+ * `segmentsMax`, and on a full disk they get space from the reserve (`Reserve`, a file that sets disk space aside).
  */
 
 import { Deferred, Effect, Exit } from "effect"
@@ -101,6 +101,7 @@ export class WalMaintainer {
   #ranOutAt: number | undefined
   /** Whether an essential record is waiting for space. */
   #isEssential = false
+  #isReserveSpent = false
   #isReportingFailure = false
   #stepSinceMicros: number | undefined
 
@@ -113,6 +114,11 @@ export class WalMaintainer {
   /** Whether the last attempt to create or fill a file hit a full disk. */
   get noSpace(): boolean {
     return this.#noSpace
+  }
+
+  /** Whether an attempt has failed although it could use the reserve, and none has succeeded since. */
+  get isReserveSpent(): boolean {
+    return this.#isReserveSpent
   }
 
   /** The error that last kept a file from being created or filled, or a segment from being flushed. */
@@ -259,6 +265,7 @@ export class WalMaintainer {
       if (!isAwaited(outcome.failure)) return yield* Effect.fail(outcome.failure)
       yield* this.#segments.dropSpare()
       this.#noSpace = true
+      this.#isReserveSpent ||= couldUseReserve
       this.#shortage = outcome.failure
       this.#isReportingFailure = true
       this.#notifyProgress()
@@ -300,6 +307,7 @@ export class WalMaintainer {
     else if (this.#erasures.length > 0) yield* this.#eraseSome(this.#erasures[0]!)
     else if (!isShortageOver && (!this.#needsReserve || !(yield* this.#growReserve))) return "idle"
     this.#noSpace = false
+    this.#isReserveSpent = false
     this.#notifyProgress()
     const isAhead = typeof task === "object" && task !== this.#segments.head && this.#erasures.length === 0
     return isAhead && this.#options.segmentBytes > PACED_BYTES_MIN ? "filledAhead" : "worked"
