@@ -197,6 +197,7 @@ export const SLEEPERS: ReadonlyMap<string, string> = new Map([
   ["packages/client/src/connection/Reauthentication.ts", "the shortest interval that Kafka allows"],
   ["packages/client/src/connection/Retry.ts", "the delay between two attempts"],
   ["packages/client/src/consume/RangeReader.ts", "a broker's throttle time, and the delay after a failed round"],
+  ["packages/client/src/jobs/KeptJobs.ts", "the delay until the cluster may support retention.unfinished"],
   ["packages/client/src/produce/BatchingProducer.ts", "the delay before a slow send checks that its topic exists"],
   ["packages/client/src/share/ShareConsumer.ts", "the delay between two lookups of the leaders"],
   ["packages/client/src/share/ShareSession.ts", "the expiry of locks"],

@@ -1,4 +1,5 @@
 /** Names the topics that must move, or be saved, together with a job topic. It is pure. */
+import { isLettersGroup } from "@chronik-effect/core/model/LettersGroup.ts"
 import { hasRole, REDRIVE_PREFIX, RETRY_PREFIX } from "@chronik-effect/core/model/TopicRoles.ts"
 import { deadLetterTopicOf, retryTopicOf, topicNameOf, waitTopicOf } from "./JobTopics.ts"
 
@@ -19,6 +20,12 @@ function subscriptionsIn(name: string): ReadonlyArray<Subscription> {
     .filter(({ group, topic }) => retryTopicOf(group, topic) === name)
 }
 
+/** The group that tracks a topic's dead letters runs no jobs. */
+const ofQueues = (topics: ReadonlyArray<string>, known: ReadonlyArray<Subscription>): ReadonlyArray<Subscription> => [
+  ...known.filter(({ group }) => !isLettersGroup(group)),
+  ...topics.flatMap(subscriptionsIn)
+]
+
 /** Returns the subscriptions whose dead-letter topic, if they have one, is named only in their workers' options. */
 export function withUnknownDeadLetters(
   topics: ReadonlyArray<string>,
@@ -26,7 +33,7 @@ export function withUnknownDeadLetters(
 ): ReadonlyArray<Subscription> {
   const names = new Set(topics)
   const configured = new Set(subscriptions.filter((one) => one.deadLetterTopic).map(({ group }) => group))
-  return [...subscriptions, ...topics.flatMap(subscriptionsIn)].filter(
+  return ofQueues(topics, subscriptions).filter(
     ({ group, topic }) => names.has(topic) && !configured.has(group) && !names.has(deadLetterTopicOf(group))
   )
 }
@@ -41,7 +48,7 @@ export function companionsOf(
 ): ReadonlyMap<string, ReadonlyArray<string>> {
   const jobTopics = new Set(topics.filter((name) => !hasRole(name, "retry", "wait", "redrive")))
   const owners = new Map(Array.from(jobTopics, (topic) => [waitTopicOf(topic), new Set([topic])]))
-  for (const { group, topic, deadLetterTopic } of [...subscriptions, ...topics.flatMap(subscriptionsIn)]) {
+  for (const { group, topic, deadLetterTopic } of ofQueues(topics, subscriptions)) {
     if (!jobTopics.has(topic)) continue
     const retryTopic = retryTopicOf(group, topic)
     const ofGroup = [deadLetterTopic, deadLetterTopicOf(group), topicNameOf(REDRIVE_PREFIX, group)]

@@ -11,6 +11,7 @@ import type { ClientError } from "../connection/ClientError.ts"
 import type { KafkaClient } from "../connection/KafkaClient.ts"
 import { findDeadLetterTopic, findJobGroup, type JobGroup, notFound } from "../jobs/GroupTopics.ts"
 import { type Range, rangesOf, readPage } from "../jobs/Pages.ts"
+import { releaseFinishedLetters } from "./FinishedLetters.ts"
 import { letterOf, Originals } from "./Letters.ts"
 import type { Redriven } from "./RedriveMachine.ts"
 import { RedriveShell } from "./RedriveShell.ts"
@@ -92,7 +93,9 @@ export const selectLetters = Effect.fnUntraced(function* (
 
 const run = Effect.fnUntraced(function* (client: KafkaClient, action: Action, name: string, selection: Selection) {
   const { group, topic, topicId, ranges } = yield* selectLetters(client, name, selection)
-  return yield* new RedriveShell(client, { action, group, topic, topicId, ranges }, yield* Effect.scope).run
+  const result = yield* new RedriveShell(client, { action, group, topic, topicId, ranges }, yield* Effect.scope).run
+  yield* releaseFinishedLetters(client, topic)
+  return result
 }, Effect.scoped)
 
 const turns = new WeakMap<KafkaClient, Semaphore.Semaphore>()

@@ -8,6 +8,7 @@ export const TRANSACTIONS_TOPIC = "__transaction_state"
 export const SHARE_STATE_TOPIC = "__share_group_state"
 export const SCHEMAS_TOPIC = "_schemas"
 export const MIRROR_TOPIC = "_mirror"
+/** The mirror checks its permissions with this name, and never creates the topic. */
 export const MIRROR_CHECK_TOPIC = "_mirror-check"
 
 /** Jobs return to one group through such a topic. */

@@ -3,6 +3,7 @@
 import type { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
 import type { KafkaClient, TopicMetadata } from "@chronik-effect/client/connection/KafkaClient.ts"
 import { toConfigUnit } from "@chronik-effect/core/config/Quantity.ts"
+import { MIRROR_TOPIC } from "@chronik-effect/core/model/TopicRoles.ts"
 import { anonymous } from "@chronik-effect/core/security/Principal.ts"
 import { plural } from "@chronik-effect/core/text/Plural.ts"
 import { quoted } from "@chronik-effect/core/text/Quoted.ts"
@@ -16,7 +17,7 @@ import type { SourceAccess } from "@chronik-effect/transfer/mirror/fence/FencePl
 import { naming } from "@chronik-effect/transfer/mirror/state/Entries.ts"
 import type { Follower, Mirror, Progress } from "@chronik-effect/transfer/mirror/state/Mirror.ts"
 import { LOCKED_OUT } from "@chronik-effect/transfer/mirror/state/MirrorReason.ts"
-import { movedId, movedKey, openState, STATE_TOPIC } from "@chronik-effect/transfer/mirror/state/State.ts"
+import { movedId, movedKey, openState } from "@chronik-effect/transfer/mirror/state/State.ts"
 import { QueueSurvey } from "@chronik-effect/transfer/mirror/topics/QueueSurvey.ts"
 import * as Effect from "effect/Effect"
 import type { Parsed } from "../../args/Command.ts"
@@ -206,7 +207,7 @@ export async function cutOver(parsed: Parsed): Promise<number> {
       ...unmatched("skip-topic", selection["skip-topic"], [...names, ...targetNames, ...companions], "topic")
     ]
     const mayBeHidden = [...targetNames].some(
-      (name) => name !== STATE_TOPIC && !names.includes(name) && mirror.wantsTopic(name, true)
+      (name) => name !== MIRROR_TOPIC && !names.includes(name) && mirror.wantsTopic(name, true)
     )
     if (mistakes.length > 0) return yield* Effect.fail(usage(mayBeHidden ? [...mistakes, LOCKED_OUT] : mistakes))
     const followers = yield* followersOf(parsed, mirror, clientConfigOf(parsed, "from-"), true)

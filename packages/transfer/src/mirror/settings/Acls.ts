@@ -4,7 +4,7 @@ import { authorizerOptions, createAcls, deleteAcls, listAcls } from "@chronik-ef
 import type { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
 import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 import { orRefusal } from "@chronik-effect/client/connection/Refusal.ts"
-import { SCHEMAS_TOPIC } from "@chronik-effect/core/model/TopicRoles.ts"
+import { MIRROR_TOPIC, SCHEMAS_TOPIC } from "@chronik-effect/core/model/TopicRoles.ts"
 import {
   type Acl,
   aclKey,
@@ -26,7 +26,7 @@ import { listAt, withOffsets } from "../groups/GroupList.ts"
 import { changeEntries, type Entry, isCopy, naming, type Review, readEntries, reviewing } from "../state/Entries.ts"
 import type { Follower, Mirror, Topics } from "../state/Mirror.ts"
 import { type MirrorReason, named } from "../state/MirrorReason.ts"
-import { movedId, STATE_TOPIC } from "../state/State.ts"
+import { movedId } from "../state/State.ts"
 import { lostPermissions } from "./Lockout.ts"
 
 type Acls = ReadonlyArray<Acl & Entry>
@@ -132,7 +132,7 @@ const lockout = Effect.fnUntraced(function* (
     const isRisky = options.allowUnlisted || added.some((acl) => isDeny(acl) && acl.principal === WILDCARD_PRINCIPAL)
     return { differences: isRisky ? [`The source's ACLs may lock the mirror's user out of the target. ${advice}`] : [] }
   }
-  const lost = lostPermissions(user, options, present, added, [STATE_TOPIC, ...topics])
+  const lost = lostPermissions(user, options, present, added, [MIRROR_TOPIC, ...topics])
   return {
     problems: lost.length === 0 ? [] : [{ _tag: "mirror-locked-out", user, names: lost }]
   }

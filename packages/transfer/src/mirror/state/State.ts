@@ -15,8 +15,6 @@ import * as Schema from "effect/Schema"
 import * as Semaphore from "effect/Semaphore"
 import { fetchBatches } from "../../backup/FetchBatches.ts"
 
-export const STATE_TOPIC = MIRROR_TOPIC
-
 const FORMAT = 1
 const BATCH_BYTES = 256 * 1024
 /** Small segments keep the topic short, because each command reads all of it. */
@@ -51,7 +49,7 @@ export class MirrorState {
     const value = Option.getOrUndefined(Option.flatMap(parseJson(text), Schema.decodeUnknownOption(schema)))
     if (value === undefined)
       this.#warn(
-        `The value of ${key} in topic ${STATE_TOPIC} is invalid, and counts as missing. Let no other client write there.`
+        `The value of ${key} in topic ${MIRROR_TOPIC} is invalid, and counts as missing. Let no other client write there.`
       )
     return value
   }
@@ -60,20 +58,20 @@ export class MirrorState {
   readonly refresh: Effect.Effect<void, ClientError> = this.#turn.withPermit(
     Effect.gen({ self: this }, function* () {
       const target = this.#target
-      const [topic] = (yield* target.atAny(() => target.metadata([STATE_TOPIC]))).topics
+      const [topic] = (yield* target.atAny(() => target.metadata([MIRROR_TOPIC]))).topics
       const topicId = topic?.errorCode === ErrorCode.UNKNOWN_TOPIC_OR_PARTITION ? undefined : topic?.topicId
       if (topicId !== this.#topicId) {
         // A broker that has just started may not know the topic yet, and an empty state would mislead.
         if (topicId === undefined) return yield* clientError("protocol", GONE)
-        this.#offset = yield* listOffset(target, STATE_TOPIC, 0, EARLIEST)
+        this.#offset = yield* listOffset(target, MIRROR_TOPIC, 0, EARLIEST)
         this.#values.clear()
         this.#topicId = topicId
       }
       if (topicId === undefined) return
-      const end = yield* listOffset(target, STATE_TOPIC, 0, LATEST)
+      const end = yield* listOffset(target, MIRROR_TOPIC, 0, LATEST)
       const read = new Map<string, string | undefined>()
       for (let offset = this.#offset; offset < end; ) {
-        const fetched = yield* fetchBatches(target, { topic: STATE_TOPIC, topicId, partition: 0 }, offset, end)
+        const fetched = yield* fetchBatches(target, { topic: MIRROR_TOPIC, topicId, partition: 0 }, offset, end)
         for (const batch of fetched.batches) {
           const reader = recordsOf(batch, 0)
           if (!("next" in reader)) return yield* reader
@@ -107,7 +105,7 @@ export class MirrorState {
           key: utf8Bytes(this.#prefix + key),
           value: text === undefined ? null : utf8Bytes(text)
         }))
-        yield* producer.send(STATE_TOPIC, 0, records)
+        yield* producer.send(MIRROR_TOPIC, 0, records)
         for (const { key, text } of batch) this.#put(key, text)
       }
     })
@@ -120,16 +118,16 @@ export class MirrorState {
   }
 }
 
-const GONE = `Topic ${STATE_TOPIC}, which holds the mirror's state, is missing. If it was deleted, start the mirror again.`
+const GONE = `Topic ${MIRROR_TOPIC}, which holds the mirror's state, is missing. If it was deleted, start the mirror again.`
 
 const textOf = (bytes: Uint8Array | null): string | undefined => (bytes === null ? undefined : utf8Text(bytes))
 
 const parseJson = Schema.decodeUnknownOption(Schema.fromJsonString(Schema.Unknown))
 
 const createStateTopic = (target: KafkaClient): Effect.Effect<string, ClientError> =>
-  createTopic(target, { name: STATE_TOPIC, partitions: 1, configs: CONFIGS }).pipe(
+  createTopic(target, { name: MIRROR_TOPIC, partitions: 1, configs: CONFIGS }).pipe(
     Effect.catch((error) => (error.code === ErrorCode.TOPIC_ALREADY_EXISTS ? Effect.void : Effect.fail(error))),
-    Effect.andThen(target.atAny(() => target.placement(STATE_TOPIC, true))),
+    Effect.andThen(target.atAny(() => target.placement(MIRROR_TOPIC, true))),
     Effect.map(({ topicId }) => topicId)
   )
 

@@ -6,7 +6,7 @@ import { ifOffered } from "@chronik-effect/client/connection/Refusal.ts"
 import { fewReplicasWarning, hasFewReplicas } from "@chronik-effect/client/health/FewReplicas.ts"
 import { TOPIC_CONFIGS } from "@chronik-effect/core/config/TopicConfig.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
-import { SCHEMAS_TOPIC } from "@chronik-effect/core/model/TopicRoles.ts"
+import { MIRROR_CHECK_TOPIC, MIRROR_TOPIC, SCHEMAS_TOPIC } from "@chronik-effect/core/model/TopicRoles.ts"
 import { DescribeLogDirsApi } from "@chronik-effect/core/protocol/messages/35_DescribeLogDirs.ts"
 import { Operation } from "@chronik-effect/core/security/Acl.ts"
 import * as Effect from "effect/Effect"
@@ -16,10 +16,9 @@ import { planTimestamps } from "../source/Timestamps.ts"
 import type { Mirror, PlanPart } from "../state/Mirror.ts"
 import { aboutTopics, failureOf, type MirrorReason } from "../state/MirrorReason.ts"
 import type { Side } from "../state/Sides.ts"
-import { STATE_TOPIC } from "../state/State.ts"
 import { PINNED } from "./TopicConfigs.ts"
 import { type Survey, surveyTopics, type Wanted } from "./TopicSurvey.ts"
-import { brokerConfigs, CHECK_TOPIC } from "./TopicTarget.ts"
+import { brokerConfigs } from "./TopicTarget.ts"
 
 export interface TopicRow {
   readonly name: string
@@ -116,7 +115,7 @@ export const planTopics = Effect.fnUntraced(function* (
     ...survey.problems,
     ...(yield* lackedPermissions(source, "source", names, ["Read"])),
     ...(yield* lackedPermissions(target, "target", names, ON_COPY)),
-    ...(yield* lackedPermissions(target, "target", [STATE_TOPIC], ["Read", "Write"])),
+    ...(yield* lackedPermissions(target, "target", [MIRROR_TOPIC], ["Read", "Write"])),
     ...(yield* createCopies(target, fresh, true)).map(
       ([topic, error]): MirrorReason => ({ _tag: "topic-change-rejected", topic, ...failureOf(error) })
     )
@@ -245,7 +244,7 @@ const clusterDifferences = Effect.fnUntraced(function* ({
         `The ${side} does not report its broker configs, so topics that you create after the cutover may get other defaults.`
       )
   }
-  const [unknown] = yield* source.atAny((connection) => describeAt(connection, [CHECK_TOPIC]))
+  const [unknown] = yield* source.atAny((connection) => describeAt(connection, [MIRROR_CHECK_TOPIC]))
   if (unknown?.errorCode === ErrorCode.TOPIC_AUTHORIZATION_FAILED)
     lines.push("The source's user may not describe every topic. Topics that are hidden from it are not copied.")
   return lines

@@ -7,7 +7,7 @@ import { hasTier } from "@chronik-effect/core/config/RestoredTier.ts"
 import { IMPORT_SOURCE, MAX_MESSAGE_BYTES_LIMIT } from "@chronik-effect/core/config/TopicConfig.ts"
 import { isInternalTopic } from "@chronik-effect/core/metadata/Decide.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
-import { SCHEMAS_TOPIC } from "@chronik-effect/core/model/TopicRoles.ts"
+import { MIRROR_TOPIC, SCHEMAS_TOPIC } from "@chronik-effect/core/model/TopicRoles.ts"
 import { chunksOf } from "effect/Array"
 import * as Effect from "effect/Effect"
 import {
@@ -22,7 +22,7 @@ import {
 import { type Bounds, pollBounds } from "../source/Bounds.ts"
 import type { Mirror, MirroredTopic, Topics } from "../state/Mirror.ts"
 import { failureOf, type MirrorReason } from "../state/MirrorReason.ts"
-import { movedId, STATE_TOPIC } from "../state/State.ts"
+import { movedId } from "../state/State.ts"
 import { BATCH_BYTES, configChanges, translateConfigs } from "./TopicConfigs.ts"
 import { describeTarget, hasRegistry, type Target, wrongSource } from "./TopicTarget.ts"
 import { mayBeCompacted, withStandIns } from "./UnknownConfigs.ts"
@@ -108,7 +108,7 @@ export const surveyTopics = Effect.fnUntraced(function* (
     const reject = (reason: MirrorReason): void => void survey.problems.push(reason)
     const error = original?.errorCode || copy?.errorCode
     if (original === undefined) mismatches.set(name, { _tag: "source-topic-deleted", topic: name })
-    else if (original.isInternal || isInternalTopic(name) || name === STATE_TOPIC || VENDOR_TOPIC.test(name))
+    else if (original.isInternal || isInternalTopic(name) || name === MIRROR_TOPIC || VENDOR_TOPIC.test(name))
       survey.leftOut.push(name)
     else if (
       name === SCHEMAS_TOPIC &&

@@ -12,13 +12,12 @@ import { mirrorSource } from "@chronik-effect/core/config/MirrorSource.ts"
 import { IMPORT_SOURCE, VALIDATION_CONFIGS } from "@chronik-effect/core/config/TopicConfig.ts"
 import { SAFE_REPLICAS } from "@chronik-effect/core/metadata/Replicas.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
-import { MIRROR_CHECK_TOPIC } from "@chronik-effect/core/model/TopicRoles.ts"
+import { MIRROR_CHECK_TOPIC, MIRROR_TOPIC } from "@chronik-effect/core/model/TopicRoles.ts"
 import type { MetadataResponse } from "@chronik-effect/core/protocol/messages/03_Metadata.ts"
 import * as Effect from "effect/Effect"
 import { destinationOf, tierObstacle } from "../../backup/RestorePlan.ts"
 import { requestImport } from "../../import/Importer.ts"
 import type { Configs } from "../../import/TopicRequests.ts"
-import { STATE_TOPIC } from "../state/State.ts"
 import type { TargetRules } from "./TopicConfigs.ts"
 
 export interface Target extends TargetRules {
@@ -27,11 +26,9 @@ export interface Target extends TargetRules {
   readonly factorFor: (sourceFactor: number) => number
 }
 
-/** A topic that is never created. */
-export const CHECK_TOPIC = MIRROR_CHECK_TOPIC
 const UNSUPPORTED =
   "The target cannot have mirrored topics. Every node must run this release of chronik-effect or a later one."
-const DENIED = `The target's user needs Alter on the cluster, and all operations on the copies and on the topic prefix ${STATE_TOPIC}.`
+const DENIED = `The target's user needs Alter on the cluster, and all operations on the copies and on the topic prefix ${MIRROR_TOPIC}.`
 
 export function wrongSource(target: MetadataResponse, source: MetadataResponse, clusterId: string): string | undefined {
   if (isSameCluster(target, source)) return "The source and the target are the same cluster."
@@ -56,7 +53,7 @@ export const describeTarget = Effect.fnUntraced(function* (
 ): Effect.fn.Return<Target, ClientError> {
   const check = (configs: Configs): Effect.Effect<TargetRules["defaults"], ClientError> =>
     validateTopic(client, {
-      name: CHECK_TOPIC,
+      name: MIRROR_CHECK_TOPIC,
       partitions: 1,
       replicationFactor: 1,
       configs: new Map(Object.entries(configs))
@@ -84,7 +81,7 @@ export const describeTarget = Effect.fnUntraced(function* (
 
 /** Sends an import request for no topic, which fails either way. */
 function mayImport(client: KafkaClient): Effect.Effect<boolean, ClientError> {
-  const target = { topic: CHECK_TOPIC, topicId: ZERO_UUID, partition: 0, source: "" }
+  const target = { topic: MIRROR_CHECK_TOPIC, topicId: ZERO_UUID, partition: 0, source: "" }
   return client.atAny((connection) =>
     Effect.catch(Effect.as(requestImport(connection, target, [], client.timeoutMs), true), (error) =>
       error.kind === "broker" ? Effect.succeed(error.code !== ErrorCode.CLUSTER_AUTHORIZATION_FAILED) : error
