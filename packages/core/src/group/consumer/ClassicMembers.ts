@@ -8,7 +8,6 @@
  */
 import type { Ticket } from "../../coordinator/Decision.ts"
 import { ErrorCode } from "../../model/ErrorCode.ts"
-import type { ClassicGroup } from "../classic/ClassicGroup.ts"
 import { CONSUMER_PROTOCOL_TYPE } from "../classic/ConsumerSubscription.ts"
 import { join as joinClassicGroup } from "../classic/Join.ts"
 import { copyProtocols } from "../classic/Member.ts"
@@ -20,22 +19,27 @@ import {
   joinError,
   type LeaveCommand,
   type LeaveResult,
-  type LeavingMember,
   NO_BYTES,
   type SyncCommand,
   type SyncResult,
   syncError
 } from "../model/Commands.ts"
 import { type MemberMetadata, MemberState } from "../model/ConsumerRecord.ts"
-import { MEMBERS_MAX } from "../model/GroupConfig.ts"
 import { partitionsOf } from "../model/PartitionSets.ts"
-import { mayDowngrade, SUBSCRIBED_TOPICS_MAX } from "../state/ConsumerEnvironment.ts"
+import { SUBSCRIBED_TOPICS_MAX } from "../state/ConsumerEnvironment.ts"
 import type { ConsumerGroup } from "../state/ConsumerGroup.ts"
 import { assignmentFor, ownedOf, readSubscription } from "./ClassicProtocol.ts"
 import { type ConsumerContext, currentAssignmentOf, renewSession, write } from "./ConsumerContext.ts"
 import { remove } from "./Departure.ts"
 import { reconcileMember } from "./MemberStep.ts"
-import { rejectNonMember, sameMember, sameSubscription, sortedNames, takeOverInstance } from "./Membership.ts"
+import {
+  hasSpaceFor,
+  rejectNonMember,
+  sameMember,
+  sameSubscription,
+  sortedNames,
+  takeOverInstance
+} from "./Membership.ts"
 import { becomeEmptyClassicGroup, downgrade, shouldDowngrade } from "./Migration.ts"
 import { refreshSubscriptions } from "./Subscriptions.ts"
 import { refreshTarget } from "./TargetAssignment.ts"
@@ -58,42 +62,27 @@ export const joinConsumerGroup = (
     builder.respond(ticket, rejected)
     return
   }
-  const replaced = command.memberId === "" ? holderOf(group, command.groupInstanceId) : undefined
-  const classic = replaced === undefined ? undefined : downgradeByReplacement(context, builder, group, replaced)
-  if (classic !== undefined) {
-    joinClassicGroup(context.classic, builder, classic, ticket, command)
-    return
-  }
   const memberId = command.memberId === "" ? command.kafkaUuid : command.memberId
   builder.respond(ticket, join(context, builder, group, command, memberId))
 }
 
-const holderOf = (group: ConsumerGroup, instanceId: string | null): string | undefined =>
-  instanceId === null ? undefined : group.staticMembers.get(instanceId)
-
+/** Returns the error for a join that must be rejected. As in Kafka, only MEMBER_ID_REQUIRED comes with a member id. */
 const rejectJoin = (context: ConsumerContext, group: ConsumerGroup, command: JoinCommand): JoinResult | undefined => {
   const { memberId, groupInstanceId } = command
-  const membersMax = Math.min(context.environment.membersMax, MEMBERS_MAX)
-  if (group.members.size >= membersMax && !group.members.has(memberId)) {
-    return joinError(ErrorCode.GROUP_MAX_SIZE_REACHED, "")
-  }
-  const subscription = command.protocols[0] === undefined ? undefined : readSubscription(command.protocols[0].metadata)
-  if (
-    context.environment.migrationPolicy === "disabled" ||
-    !supportsProtocols(group, command) ||
-    subscription === undefined ||
-    subscription.topics.length > SUBSCRIBED_TOPICS_MAX
-  ) {
-    return joinError(ErrorCode.INCONSISTENT_GROUP_PROTOCOL, memberId)
-  }
+  const inconsistent = joinError(ErrorCode.INCONSISTENT_GROUP_PROTOCOL, "")
+  if (context.environment.migrationPolicy === "disabled") return inconsistent
+  if (!hasSpaceFor(context, group, memberId, groupInstanceId)) return joinError(ErrorCode.GROUP_MAX_SIZE_REACHED, "")
+  if (!supportsProtocols(group, command)) return inconsistent
   if (memberId === "" && groupInstanceId === null && command.requireKnownMemberId) {
     return joinError(ErrorCode.MEMBER_ID_REQUIRED, command.kafkaUuid)
   }
   // Accept any id from a dynamic member, because the coordinator does not store the ids that it hands out with
   // MEMBER_ID_REQUIRED.
-  if (memberId === "" || groupInstanceId === null) return undefined
-  const rejection = rejectNonMember(group, memberId, groupInstanceId)
-  return rejection === undefined ? undefined : joinError(rejection.errorCode, memberId)
+  const rejection =
+    memberId === "" || groupInstanceId === null ? undefined : rejectNonMember(group, memberId, groupInstanceId)
+  if (rejection !== undefined) return joinError(rejection.errorCode, "")
+  const subscription = readSubscription(command.protocols[0]!.metadata)
+  return subscription === undefined || subscription.topics.length > SUBSCRIBED_TOPICS_MAX ? inconsistent : undefined
 }
 
 /**
@@ -107,24 +96,6 @@ const supportsProtocols = (group: ConsumerGroup, { protocolType, protocols }: Jo
     for (const { name } of classic?.supportedProtocols ?? []) offers.set(name, (offers.get(name) ?? 0) + 1)
   }
   return protocols.some(({ name }) => (offers.get(name) ?? 0) === group.classicMembers)
-}
-
-/**
- * Downgrades the group if a classic member is replacing the last consumer protocol member. Returns the classic group to
- * join, if any.
- */
-const downgradeByReplacement = (
-  context: ConsumerContext,
-  builder: GroupDecisionBuilder,
-  group: ConsumerGroup,
-  replaced: string
-): ClassicGroup | undefined => {
-  if (group.members.get(replaced)!.classic !== null) return undefined
-  const leaving = new Set([replaced])
-  if (group.members.size === 1 && mayDowngrade(context.environment.migrationPolicy)) {
-    return becomeEmptyClassicGroup(context, builder, group.groupId)
-  }
-  return shouldDowngrade(context, group, leaving) ? downgrade(context, builder, group, leaving) : undefined
 }
 
 const join = (
@@ -154,25 +125,34 @@ const join = (
     write(context, builder, { _tag: "ConsumerGroupMemberMetadata", groupId, memberId, value: member })
   }
   const changed = before === undefined || !sameSubscription(before, member)
+  const downgrades = before?.classic === null && command.groupInstanceId !== null && shouldDowngrade(context, group)
+  const generation = group.epoch
   refreshSubscriptions(context, builder, group, changed)
-  refreshTarget(context, builder, group)
-  reconcileMember(context, builder, group, memberId, ownedOf(subscription, context.environment.topics()), changed)
+  // After a downgrade, the group's leader computes the next assignment.
+  if (!downgrades) refreshTarget(context, builder, group)
+  if (!downgrades || group.epoch === group.targetEpoch) {
+    reconcileMember(context, builder, group, memberId, ownedOf(subscription, context.environment.topics()), changed)
+  }
+  const result = joined(memberId, currentAssignmentOf(group, memberId).memberEpoch, command.protocols[0]!.name)
+  if (downgrades) return { ...result, protocolName: downgrade(context, builder, group, generation).protocolName }
   context.timers.stop("Rebalance", groupId, memberId)
   context.timers.stop("Join", groupId, memberId)
   context.timers.start("Sync", groupId, memberId, builder.now + command.rebalanceTimeoutMs)
   renewSession(context, builder, groupId, memberId, member)
-  return {
-    _tag: "Join",
-    errorCode: ErrorCode.NONE,
-    generationId: currentAssignmentOf(group, memberId).memberEpoch,
-    protocolType: CONSUMER_PROTOCOL_TYPE,
-    protocolName: command.protocols[0]!.name,
-    leader: "",
-    skipAssignment: false,
-    memberId,
-    members: []
-  }
+  return result
 }
+
+const joined = (memberId: string, generationId: number, protocolName: string): JoinResult => ({
+  _tag: "Join",
+  errorCode: ErrorCode.NONE,
+  generationId,
+  protocolType: CONSUMER_PROTOCOL_TYPE,
+  protocolName,
+  leader: "",
+  skipAssignment: false,
+  memberId,
+  members: []
+})
 
 export const syncWithConsumerGroup = (
   context: ConsumerContext,
@@ -238,23 +218,17 @@ export const leaveConsumerGroup = (
   command: LeaveCommand
 ): LeaveResult => {
   const leaving = new Set<string>()
-  const members = command.members.map((identity) => {
-    const { memberId, errorCode } = resolveLeavingMember(group, identity)
-    if (errorCode === ErrorCode.NONE) leaving.add(memberId)
-    return { memberId, groupInstanceId: identity.groupInstanceId, errorCode }
+  const members = command.members.map(({ memberId, groupInstanceId }) => {
+    // An operator can remove a static member by its instance id alone.
+    const isByInstance = memberId === "" && groupInstanceId !== null
+    const resolvedId = isByInstance ? (group.staticMembers.get(groupInstanceId) ?? "") : memberId
+    const errorCode = rejectNonMember(group, resolvedId, groupInstanceId)?.errorCode ?? ErrorCode.NONE
+    if (errorCode === ErrorCode.NONE) leaving.add(resolvedId)
+    // The client finds each result by the identity that it sent.
+    return { memberId, groupInstanceId, errorCode }
   })
   remove(context, builder, group, leaving)
   return { _tag: "Leave", errorCode: ErrorCode.NONE, members }
-}
-
-/** Resolves a leaving member's id. An operator can remove a static member by its instance id alone. */
-const resolveLeavingMember = (group: ConsumerGroup, { memberId, groupInstanceId }: LeavingMember) => {
-  const resolvedId = memberId === "" ? (holderOf(group, groupInstanceId) ?? "") : memberId
-  const rejection = rejectNonMember(group, resolvedId, groupInstanceId)
-  return {
-    memberId: rejection === undefined ? resolvedId : memberId,
-    errorCode: rejection?.errorCode ?? ErrorCode.NONE
-  }
 }
 
 const validate = (

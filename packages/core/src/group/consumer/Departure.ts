@@ -82,7 +82,7 @@ export const remove = (
 ): void => {
   if (memberIds.size === 0) return
   if (shouldDowngrade(context, group, memberIds)) {
-    downgrade(context, builder, group, memberIds)
+    downgrade(context, builder, group, group.epoch, memberIds)
     return
   }
   for (const memberId of memberIds) removeMember(context, builder, group, memberId)

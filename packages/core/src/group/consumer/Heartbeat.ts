@@ -16,7 +16,7 @@ import {
   consumerHeartbeatError
 } from "../model/Commands.ts"
 import { type MemberMetadata, MemberState } from "../model/ConsumerRecord.ts"
-import { GROUPS_ADVICE, GROUPS_MAX, MEMBERS_MAX } from "../model/GroupConfig.ts"
+import { GROUPS_ADVICE, GROUPS_MAX } from "../model/GroupConfig.ts"
 import { isSubset, listOwned, sameOwned } from "../model/PartitionSets.ts"
 import type { ConsumerGroup } from "../state/ConsumerGroup.ts"
 import { type ConsumerContext, consumerGroup, currentAssignmentOf, renewSession, write } from "./ConsumerContext.ts"
@@ -24,7 +24,9 @@ import { leave } from "./Departure.ts"
 import { JOIN_EPOCH, LEAVE_EPOCH, rejectRegex, STATIC_LEAVE_EPOCH, validateHeartbeat } from "./HeartbeatValidation.ts"
 import { reconcileMember } from "./MemberStep.ts"
 import {
+  hasSpaceFor,
   isEmptySubscription,
+  membersMaxOf,
   rejectNonMember,
   sameMember,
   sameSubscription,
@@ -129,15 +131,15 @@ const checkHeartbeat = (
       return consumerHeartbeatError(ErrorCode.GROUP_ID_NOT_FOUND, `Group ${groupId} is not a consumer group.`)
     }
     const reason = group.state === "Empty" ? undefined : upgradeProblem(context.environment, group)
-    return reason === undefined ? undefined : consumerHeartbeatError(ErrorCode.GROUP_ID_NOT_FOUND, reason)
+    if (reason !== undefined) return consumerHeartbeatError(ErrorCode.GROUP_ID_NOT_FOUND, reason)
   }
-  const membersMax = Math.min(context.environment.membersMax, MEMBERS_MAX)
-  if (group.members.size >= membersMax && !group.members.has(memberId)) {
+  if (!hasSpaceFor(context, group, memberId, command.instanceId)) {
     return consumerHeartbeatError(
       ErrorCode.GROUP_MAX_SIZE_REACHED,
-      `The consumer group has reached its maximum capacity of ${membersMax} members.`
+      `The consumer group has reached its maximum capacity of ${membersMaxOf(context.environment)} members.`
     )
   }
+  if (group.type === "classic") return undefined
   return joins ? rejectJoin(group, command, memberId) : rejectHeartbeat(group, command, memberId)
 }
 

@@ -7,8 +7,25 @@ import { sameBytes } from "../classic/Member.ts"
 import type { GroupDecisionBuilder } from "../classic/Rebalance.ts"
 import { type ConsumerHeartbeatResult, consumerHeartbeatError } from "../model/Commands.ts"
 import type { ClassicMemberMetadata, MemberMetadata } from "../model/ConsumerRecord.ts"
+import { MEMBERS_MAX } from "../model/GroupConfig.ts"
+import type { ConsumerEnvironment } from "../state/ConsumerEnvironment.ts"
 import type { ConsumerGroup } from "../state/ConsumerGroup.ts"
+import type { Group } from "../state/GroupTable.ts"
 import { type ConsumerContext, currentAssignmentOf, write } from "./ConsumerContext.ts"
+
+/** Returns the maximum number of members of a consumer group. */
+export const membersMaxOf = ({ membersMax }: ConsumerEnvironment): number => Math.min(membersMax, MEMBERS_MAX)
+
+/** Whether the sender fits into the group. A static member that restarts takes its own place. */
+export const hasSpaceFor = (
+  context: ConsumerContext,
+  { members, staticMembers }: Group,
+  memberId: string,
+  instanceId: string | null
+): boolean =>
+  members.size < membersMaxOf(context.environment) ||
+  members.has(memberId) ||
+  (instanceId !== null && staticMembers.has(instanceId))
 
 /** Returns an error if the sender is not a member or no longer holds its instance id. */
 export const rejectNonMember = (

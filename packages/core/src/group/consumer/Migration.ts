@@ -6,8 +6,10 @@
  * to the new consumer group with their current partitions, and that group serves their JoinGroup, SyncGroup and
  * Heartbeat requests (`ClassicMembers.ts`). Members that are waiting in a rebalance are told to rejoin.
  *
- * A **downgrade** happens when the last consumer protocol member leaves. The remaining members become a classic group
- * and rebalance.
+ * A **downgrade** happens when the last consumer protocol member leaves, or restarts as a static member of the classic
+ * protocol. The members become a classic group.
+ *
+ * A static member that only changes its protocol keeps its partitions. If the group was stable, it stays stable.
  *
  * `group.consumer.migration.policy` sets which directions are allowed. Groups of other protocol types cannot migrate.
  */
@@ -36,7 +38,8 @@ import { type ConsumerEnvironment, mayDowngrade, mayUpgrade, type TopicsView } f
 import { ConsumerGroup } from "../state/ConsumerGroup.ts"
 import { assignmentFor, readSubscription } from "./ClassicProtocol.ts"
 import { type ConsumerContext, consumerGroup, renewSession, write } from "./ConsumerContext.ts"
-import { removeMember, sortedNames } from "./Membership.ts"
+import { membersMaxOf, removeMember, sortedNames } from "./Membership.ts"
+import { hashOf } from "./Subscriptions.ts"
 
 /** Returns why a non-empty classic group cannot be upgraded, or undefined if it can. */
 export const upgradeProblem = (environment: ConsumerEnvironment, group: ClassicGroup): string | undefined => {
@@ -45,7 +48,7 @@ export const upgradeProblem = (environment: ConsumerEnvironment, group: ClassicG
   if (group.protocolType !== CONSUMER_PROTOCOL_TYPE) {
     return `${cannot} the group does not use the consumer embedded protocol.`
   }
-  if (group.members.size >= Math.min(environment.membersMax, MEMBERS_MAX)) {
+  if (group.members.size > membersMaxOf(environment)) {
     return `${cannot} the group size exceeds the consumer group maximum size.`
   }
   for (const member of group.members.values()) {
@@ -75,7 +78,7 @@ export const becomeConsumerGroup = (context: ConsumerContext, builder: GroupDeci
   requestRejoin(context, builder, group)
   write(context, builder, { _tag: "GroupMetadata", groupId, value: null })
   entry.group = new ConsumerGroup(groupId)
-  if (upgraded.length > 0) writeUpgraded(context, builder, groupId, Math.max(group.generation, 1), upgraded)
+  if (upgraded.length > 0) writeUpgraded(context, builder, group, upgraded)
 }
 
 interface UpgradedMember {
@@ -139,10 +142,10 @@ const requestRejoin = (context: ConsumerContext, builder: GroupDecisionBuilder, 
 const writeUpgraded = (
   context: ConsumerContext,
   builder: GroupDecisionBuilder,
-  groupId: string,
-  epoch: number,
+  { groupId, generation, state }: ClassicGroup,
   upgraded: ReadonlyArray<UpgradedMember>
 ): void => {
+  const epoch = Math.max(generation, 1)
   for (const { member, subscription } of upgraded) {
     const value = {
       instanceId: member.groupInstanceId,
@@ -158,7 +161,9 @@ const writeUpgraded = (
     write(context, builder, { _tag: "ConsumerGroupMemberMetadata", groupId, memberId: member.memberId, value })
     renewSession(context, builder, groupId, member.memberId, value)
   }
-  write(context, builder, { _tag: "ConsumerGroupMetadata", groupId, value: { epoch, metadataHash: 0 } })
+  // A group in a rebalance needs a new assignment. Without the hash of its topics, it gets a new epoch at once.
+  const metadataHash = state === "Stable" ? hashOf(consumerGroup(context, groupId), context.environment.topics()) : 0
+  write(context, builder, { _tag: "ConsumerGroupMetadata", groupId, value: { epoch, metadataHash } })
   for (const { member, partitions } of upgraded) {
     const { memberId } = member
     write(context, builder, { _tag: "ConsumerGroupTargetAssignmentMember", groupId, memberId, value: partitions })
@@ -180,11 +185,13 @@ const writeUpgraded = (
   }
 }
 
+const NO_MEMBERS: ReadonlySet<string> = new Set()
+
 /** Whether the group should be downgraded once these members have left. */
 export const shouldDowngrade = (
   context: ConsumerContext,
   group: ConsumerGroup,
-  leaving: ReadonlySet<string>
+  leaving: ReadonlySet<string> = NO_MEMBERS
 ): boolean => {
   if (!mayDowngrade(context.environment.migrationPolicy)) return false
   const remaining = group.members.size - leaving.size
@@ -195,15 +202,24 @@ export const shouldDowngrade = (
   return first!.some(({ name }) => others.every((protocols) => protocols.some((offered) => offered.name === name)))
 }
 
-/** Converts the remaining members, which all use the classic protocol, into a classic group. */
+/**
+ * Converts the remaining members, which all use the classic protocol, into a classic group. `generation` is the group
+ * epoch before this request, which the members know.
+ *
+ * The group rebalances unless all members stay and have their target. Otherwise a member that waits for a partition
+ * would never get it, because a stable classic group has no reason to make it rejoin.
+ */
 export const downgrade = (
   context: ConsumerContext,
   builder: GroupDecisionBuilder,
   group: ConsumerGroup,
-  leaving: ReadonlySet<string>
+  generation: number,
+  leaving: ReadonlySet<string> = NO_MEMBERS
 ): ClassicGroup => {
   const { groupId } = group
+  const staysStable = leaving.size === 0 && group.state === "Stable"
   const classic = classicFrom(builder, group, leaving)
+  classic.generation = generation
   const topics = context.environment.topics()
   const assignments = new Map<string, Uint8Array>()
   for (const member of classic.members.values()) {
@@ -220,7 +236,7 @@ export const downgrade = (
     created.setProtocols(member, classic.members.get(member.memberId)!.protocols)
     renewClassicSession(context.classic, builder, created, member.memberId, member.sessionTimeoutMs)
   }
-  prepareRebalance(context.classic, builder, created)
+  if (!staysStable) prepareRebalance(context.classic, builder, created)
   return created
 }
 
@@ -237,14 +253,13 @@ const classicFrom = (
     const identity = { memberId, clientId, clientHost, rebalanceTimeoutMs, sessionTimeoutMs }
     classic.add(makeMember({ ...identity, groupInstanceId: member.instanceId, protocols: supportedProtocols }))
   }
-  classic.generation = group.epoch
   classic.protocolType = CONSUMER_PROTOCOL_TYPE
   classic.protocolName = classic.selectProtocol()
   classic.enter("Stable", builder.now)
   return classic
 }
 
-/** Deletes the consumer group and any remaining members, and creates an empty classic group with the same id. */
+/** Deletes the empty consumer group, and creates an empty classic group with the same id. */
 export const becomeEmptyClassicGroup = (
   context: ConsumerContext,
   builder: GroupDecisionBuilder,

@@ -172,7 +172,8 @@ const sameNames = (a: ReadonlyArray<string>, b: ReadonlyArray<string>): boolean 
  * Hashes the subscribed topics to 52 bits (a safe integer). It is a sum, so topic order does not matter, and it is 0 if
  * none of the topics exists.
  */
-const hashOf = (group: ConsumerGroup, topics: TopicsView): number =>
+/** Returns a hash of the subscribed topics that exist. */
+export const hashOf = (group: ConsumerGroup, topics: TopicsView): number =>
   hashOfTexts(
     [...group.subscribedTopics()].flatMap((name) => {
       const topic = topics.topic(name)
