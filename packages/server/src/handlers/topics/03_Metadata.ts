@@ -38,7 +38,7 @@ import {
 } from "../../metadata/ClusterView.ts"
 import { MetadataStore, PROPOSE_TIMEOUT_MS } from "../../metadata/MetadataStore.ts"
 import * as StartingTopics from "../../metadata/StartingTopics.ts"
-import { createTopic } from "../../metadata/TopicCreation.ts"
+import { automaticTopic, createTopic } from "../../metadata/TopicCreation.ts"
 import { Partitions } from "../../replication/Partitions.ts"
 import { isById } from "../access/TopicGuards.ts"
 import type { Handler, RequestContext } from "../request/Handler.ts"
@@ -63,7 +63,12 @@ export const make = Effect.gen(function* () {
 
   const lookUpCurrent = currentLookupOf(store)
 
-  const byName = (name: string, mayCreate: () => boolean, context: RequestContext): Effect.Effect<Found> =>
+  const byName = (
+    name: string,
+    mayCreate: () => boolean,
+    context: RequestContext,
+    isJobTopic: boolean
+  ): Effect.Effect<Found> =>
     Effect.flatMap(
       lookUpCurrent(() => store.image().topic(name)),
       (known) => {
@@ -71,7 +76,7 @@ export const make = Effect.gen(function* () {
         const problem = topicNameProblem(name)
         if (problem !== undefined) return Effect.succeed(missing(name, ZERO_UUID, ErrorCode.INVALID_TOPIC_EXCEPTION))
         if (!mayCreate()) return Effect.succeed(missing(name, ZERO_UUID, ErrorCode.UNKNOWN_TOPIC_OR_PARTITION))
-        return Effect.flatMap(create(name, context), (errorCode) => {
+        return Effect.flatMap(create(name, context, isJobTopic), (errorCode) => {
           const created = store.image().topic(name)
           return created === undefined ? Effect.succeed(missing(name, ZERO_UUID, errorCode)) : whenServing(created)
         })
@@ -110,7 +115,8 @@ export const make = Effect.gen(function* () {
     const mayCreate = () => creations-- > 0
     return Effect.forEach(
       distinct(requested, apiVersion),
-      ({ name, topicId }) => (name === null ? byId(topicId) : byName(name, mayCreate, context)),
+      ({ name, topicId }) =>
+        name === null ? byId(topicId) : byName(name, mayCreate, context, request.createsJobTopics),
       { concurrency: CREATIONS_AT_ONCE }
     )
   }
@@ -171,22 +177,22 @@ const responseTo = (
 const makeAutoCreation = Effect.fnUntraced(function* (store: MetadataStore["Service"], audit: Audit | undefined) {
   const scope = yield* Effect.scope
   const creating = new Map<string, Deferred.Deferred<ErrorCode>>()
-  const attempt = (name: string, context: RequestContext) =>
-    createTopic(store, { name, numPartitions: -1, replicationFactor: -1, assignments: [], configs: [] }).pipe(
+  const attempt = (name: string, context: RequestContext, isJobTopic: boolean) =>
+    createTopic(store, automaticTopic(store.image(), name, isJobTopic)).pipe(
       Effect.map((created) => {
         if (Result.isFailure(created)) return toMetadataError(created.failure.errorCode)
         audit?.logChange(context, MetadataApi.name, `${name} (created automatically)`, "done")
         return ErrorCode.NONE
       })
     )
-  return (name: string, context: RequestContext): Effect.Effect<ErrorCode> =>
+  return (name: string, context: RequestContext, isJobTopic: boolean): Effect.Effect<ErrorCode> =>
     Effect.suspend(() => {
       const others = creating.get(name)
       if (others !== undefined) return Deferred.await(others)
       const done = Deferred.makeUnsafe<ErrorCode>()
       creating.set(name, done)
       // Fork, because the first client may disconnect while other clients are still waiting.
-      return attempt(name, context).pipe(
+      return attempt(name, context, isJobTopic).pipe(
         Effect.onExit((exit) =>
           Effect.sync(() => {
             creating.delete(name)
