@@ -5,7 +5,7 @@
 import { type Condition, conditionOf } from "@chronik-effect/core/conditions/Conditions.ts"
 import { isLow } from "@chronik-effect/core/conditions/SettingConditions.ts"
 import { sharedAddresses } from "@chronik-effect/core/metadata/SharedAddresses.ts"
-import type { ClusterStatus, NodeStatus, PartitionStatus } from "../admin/ClusterAdmin.ts"
+import type { ClusterStatus, NodeStatus, PartitionStatus, Reassignment } from "../admin/ClusterAdmin.ts"
 import { problemCondition, reportedCondition } from "../compatibility/HealthItems.ts"
 import { archiveConditions } from "./ArchiveHealth.ts"
 import { type Reports, warningConditions } from "./ClusterWarnings.ts"
@@ -30,15 +30,24 @@ export const problemConditions = ({ nodes }: ClusterState, reports: Reports): Re
     return problems.map((problem) => problemCondition(problem, node))
   })
 
-export const troubleOf = ({ partitions }: ClusterState, reports: Reports): ReadonlyArray<PartitionTrouble> => {
+/** Returns a lookup of each partition's reassignment. */
+const movesOf = ({ moves }: ClusterState): ((one: PartitionStatus) => Reassignment | undefined) => {
+  const byPartition = new Map(moves?.map((move) => [`${move.partition}/${move.topic}`, move]))
+  return ({ topic, partition }) => byPartition.get(`${partition}/${topic}`)
+}
+
+export const troubleOf = (state: ClusterState, reports: Reports): ReadonlyArray<PartitionTrouble> => {
+  const moveOf = movesOf(state)
   const reported = new Map(
     [...reports].flatMap(([node, report]) =>
       report.filter((one) => one.item === "partition").map((one) => [`${node}/${one.partition}/${one.topic}`, one])
     )
   )
-  return partitions.flatMap((one): ReadonlyArray<PartitionTrouble> => {
+  return state.partitions.flatMap((one): ReadonlyArray<PartitionTrouble> => {
     const report = reported.get(`${one.leader}/${one.partition}/${one.topic}`)
-    const outOfSync = one.replicas.filter((node) => !one.inSync.includes(node))
+    // A removed replica is listed until its reassignment ends. If it still exists and lags, the leader reports it.
+    const removing = moveOf(one)?.removing ?? []
+    const outOfSync = one.replicas.filter((node) => !one.inSync.includes(node) && !removing.includes(node))
     const behind = [...new Set([...outOfSync, ...(report?.behind ?? [])])]
     const rejectsWrites = one.leader < 0 || report?.rejectsWrites === true
     return rejectsWrites || behind.length > 0 ? [{ ...one, rejectsWrites, behind }] : []
@@ -62,14 +71,13 @@ const topicConditions = (trouble: ReadonlyArray<PartitionTrouble>): ReadonlyArra
  * Returns the partitions that have one or two replicas in a cluster. Their `replicas` leave out an unfinished copy,
  * which would not save the records.
  */
-export const withFewReplicas = ({ nodes, partitions, moves }: ClusterState): ReadonlyArray<PartitionStatus> => {
-  const adding = new Map(moves?.map((move) => [`${move.partition}/${move.topic}`, move.adding]))
-  return partitions
-    .filter(({ replicas }) => hasFewReplicas(replicas.length, nodes.length))
-    .map((one) => {
-      const copies = adding.get(`${one.partition}/${one.topic}`) ?? []
-      return { ...one, replicas: one.replicas.filter((node) => one.inSync.includes(node) || !copies.includes(node)) }
-    })
+export const withFewReplicas = (state: ClusterState): ReadonlyArray<PartitionStatus> => {
+  const moveOf = movesOf(state)
+  return state.partitions.flatMap((one) => {
+    const adding = moveOf(one)?.adding ?? []
+    const replicas = one.replicas.filter((node) => one.inSync.includes(node) || !adding.includes(node))
+    return hasFewReplicas(replicas.length, state.nodes.length) ? { ...one, replicas } : []
+  })
 }
 
 const replicaConditions = (state: ClusterState): ReadonlyArray<Condition> =>

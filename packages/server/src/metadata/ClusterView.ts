@@ -6,6 +6,7 @@
  * appear leaderless. Fenced brokers are not live, and their replicas count as offline. A client sees only the
  * addresses of the listener that it connected through, so it does not see a broker that has no listener of that name.
  */
+import { listedReplicasOf } from "@chronik-effect/core/metadata/ListedReplicas.ts"
 import type { BrokerImage, MetadataImage, PartitionImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import type { EndpointImage } from "@chronik-effect/core/model/Registration.ts"
@@ -80,6 +81,7 @@ export const partitionView = (
   live: ReadonlySet<number>,
   hidden: ReadonlySet<number> = NO_NODES
 ): PartitionView => {
+  const { replicas } = listedReplicasOf(partition)
   const led = live.has(partition.leader)
   const missing = hidden.has(partition.leader) ? ErrorCode.LISTENER_NOT_FOUND : ErrorCode.LEADER_NOT_AVAILABLE
   return {
@@ -87,9 +89,9 @@ export const partitionView = (
     partitionIndex: partition.partition,
     leaderId: led ? partition.leader : -1,
     leaderEpoch: partition.leaderEpoch,
-    replicaNodes: partition.replicas,
+    replicaNodes: replicas,
     isrNodes: partition.isr,
-    offlineReplicas: partition.replicas.filter((node) => !live.has(node))
+    offlineReplicas: replicas.filter((node) => !live.has(node))
   }
 }
 

@@ -150,10 +150,7 @@ const rejectionOf = ({ leader, replicas, inSync }: PartitionTrouble): string =>
     ? `no leader; replicas on ${nodeList(replicas)}`
     : `rejects writes; leader ${leader}, in sync: ${inSync.join(", ")}`
 
-/**
- * Describes the replicas that a reassignment adds and removes. Both lists are empty while a failed replica has been
- * removed and is not yet added again.
- */
+/** Describes the replicas that a reassignment adds and removes. Both lists are empty during the repair of a replica. */
 const changeOf = ({ adding, removing }: Reassignment): string =>
   [
     ...(adding.length === 0 ? [] : [`adding ${nodeList(adding)}`]),

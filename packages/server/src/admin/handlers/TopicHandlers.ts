@@ -7,6 +7,7 @@ import * as Admin from "@chronik-effect/client/admin/TopicAdmin.ts"
 import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 import { NotFound } from "@chronik-effect/core/admin/AdminErrors.ts"
 import type { Input } from "@chronik-effect/core/admin/AdminRpcs.ts"
+import { listedReplicasOf } from "@chronik-effect/core/metadata/ListedReplicas.ts"
 import type { MetadataImage, PartitionImage, TopicImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
 import { isTiered } from "@chronik-effect/core/metadata/Tiers.ts"
 import { SCHEMAS_TOPIC } from "@chronik-effect/core/model/TopicRoles.ts"
@@ -26,8 +27,17 @@ const isUserTopic = ({ name, internal }: TopicImage): boolean => !internal && na
 
 const nameOf = ({ name }: TopicImage): string => name
 
-const lacksReplicas = ({ isr, replicas, adding }: PartitionImage): boolean =>
-  isr.length < replicas.length - adding.length
+/** A reassignment alone does not make a partition under-replicated. */
+const lacksReplicas = (partition: PartitionImage): boolean => {
+  const { replicas, adding, removing } = listedReplicasOf(partition)
+  return partition.isr.length < replicas.length - Math.max(adding.length, removing.length)
+}
+
+/** Like Kafka's tools, leaves out the replicas that are being added. */
+const replicationFactorOf = (partition: PartitionImage): number => {
+  const { replicas, adding } = listedReplicasOf(partition)
+  return replicas.length - adding.length
+}
 
 /** Returns a lookup of the requested figures that only other nodes know. */
 const measure = Effect.fnUntraced(function* (
@@ -44,15 +54,16 @@ const measure = Effect.fnUntraced(function* (
   return (topic: TopicImage) => ({ ...(counts && { records: counts.get(topic.name) ?? null }), ...sizeOf?.(topic) })
 })
 
-const positionOf = (client: KafkaClient, topic: TopicImage, { partition, leader, ...image }: PartitionImage) =>
+const positionOf = (client: KafkaClient, topic: TopicImage, image: PartitionImage) =>
   Effect.gen(function* () {
+    const { partition, leader } = image
     const at = (timestamp: number) =>
       leader < 0 ? Effect.succeed(null) : Admin.listOffset(client, topic.name, partition, timestamp)
     return {
       partition,
       leader,
       leaderEpoch: image.leaderEpoch,
-      replicas: image.replicas,
+      replicas: listedReplicasOf(image).replicas,
       inSync: image.isr,
       startOffset: yield* at(Admin.EARLIEST),
       ...(isTiered(topic) && { localStartOffset: yield* at(Admin.EARLIEST_LOCAL) }),
@@ -70,7 +81,7 @@ export const topicHandlers = Effect.fnUntraced(function* (kafka: InternalClient,
     id: topicId,
     internal,
     partitions: all.length,
-    replicationFactor: all[0]?.replicas.length ?? 0,
+    replicationFactor: all[0] === undefined ? 0 : replicationFactorOf(all[0]),
     underReplicated: all.filter(lacksReplicas).length,
     offline: all.filter(({ leader }) => leader < 0).length,
     bytesHere: seesSizes

@@ -2,6 +2,7 @@
 import { type ClusterState, clusterConditions } from "@chronik-effect/client/health/ClusterConditions.ts"
 import { CONDITION_CODES, CONDITIONS } from "@chronik-effect/core/conditions/Conditions.ts"
 import { countOf } from "@chronik-effect/core/conditions/Lists.ts"
+import { isMoving, listedReplicasOf } from "@chronik-effect/core/metadata/ListedReplicas.ts"
 import type { MetadataImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
 import type { HealthItem } from "@chronik-effect/core/node/HealthReport.ts"
 import { allBrokerViews, liveBrokerViews, nodeIds, partitionView } from "../../metadata/ClusterView.ts"
@@ -24,7 +25,9 @@ export const clusterStateOf = (image: MetadataImage, controller: number): Cluste
         return { topic: name, partition: one.partition, leader: leaderId, replicas: replicaNodes, inSync: isrNodes }
       })
     ),
-    moves: null
+    moves: [...image.topics()].flatMap(({ name, partitions }) =>
+      partitions.filter(isMoving).map((one) => ({ topic: name, partition: one.partition, ...listedReplicasOf(one) }))
+    )
   }
 }
 

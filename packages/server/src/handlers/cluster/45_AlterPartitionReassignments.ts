@@ -10,6 +10,7 @@
  */
 import type { BrokerConfig } from "@chronik-effect/core/config/BrokerConfig.ts"
 import { isLeaving } from "@chronik-effect/core/metadata/DesiredMembership.ts"
+import { isMoving } from "@chronik-effect/core/metadata/ListedReplicas.ts"
 import type { MetadataImage, PartitionImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
 import { originalOf } from "@chronik-effect/core/metadata/ReassignmentState.ts"
 import {
@@ -167,7 +168,7 @@ const validate = (
 
 /** Returns the error for a cancellation that would change nothing, or that the controller would undo immediately. */
 const checkCancellation = (image: MetadataImage, partition: PartitionImage, wanted: number): Verdict | undefined => {
-  if (!isReassigning(partition))
+  if (!isMoving(partition))
     return rejected(ErrorCode.NO_REASSIGNMENT_IN_PROGRESS, "The partition has no reassignment in progress.")
   const original = originalOf(partition)
   if (isAssignedTo(partition, original)) {
@@ -204,7 +205,7 @@ const checkReplicas = (image: MetadataImage, replicas: ReadonlyArray<number>): V
 
 /** Returns the target replicas during a reassignment, and the current replicas otherwise. */
 const intendedReplicas = (partition: PartitionImage): ReadonlyArray<number> =>
-  isReassigning(partition) ? partition.target : partition.replicas
+  partition.target.length > 0 ? partition.target : partition.replicas
 
 const checkFactorChange = (
   partition: PartitionImage,
@@ -224,8 +225,6 @@ const isAssignedTo = (partition: PartitionImage, replicas: ReadonlyArray<number>
   const now = intendedReplicas(partition)
   return replicas.length === now.length && replicas.every((node, i) => node === now[i])
 }
-
-const isReassigning = ({ target }: PartitionImage): boolean => target.length > 0
 
 const NOT_IN_CLUSTER = rejected(
   ErrorCode.INVALID_REQUEST,

@@ -4,6 +4,7 @@
  * Partitions that have no reassignment, or do not exist, are omitted. A standalone node has no reassignments.
  * @see KIP-455
  */
+import { isMoving, listedReplicasOf } from "@chronik-effect/core/metadata/ListedReplicas.ts"
 import type { PartitionImage, TopicImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import {
@@ -47,12 +48,8 @@ export const make = Effect.gen(function* () {
 
 const inProgress = ({ name }: TopicImage, partitions: ReadonlyArray<PartitionImage>): TopicResponse => ({
   name,
-  partitions: partitions
-    .filter(({ target, adding, removing }) => target.length + adding.length + removing.length > 0)
-    .map(({ partition, replicas, target, adding, removing }) => ({
-      partitionIndex: partition,
-      replicas: [...replicas],
-      addingReplicas: target.filter((node) => adding.includes(node) || !replicas.includes(node)),
-      removingReplicas: [...removing]
-    }))
+  partitions: partitions.filter(isMoving).map((partition) => {
+    const { replicas, adding, removing } = listedReplicasOf(partition)
+    return { partitionIndex: partition.partition, replicas, addingReplicas: adding, removingReplicas: removing }
+  })
 })

@@ -1,16 +1,18 @@
-import type { Command } from "@chronik-effect/core/metadata/Command.ts"
+import type { Command, PartitionOp } from "@chronik-effect/core/metadata/Command.ts"
 import { wantedReplicas, wantedReplicasCommand } from "@chronik-effect/core/metadata/WantedReplicas.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { describe, expect, it } from "@effect/vitest"
 import { Effect } from "effect"
 import { make } from "../../../src/handlers/cluster/45_AlterPartitionReassignments.ts"
 import { make as makeList } from "../../../src/handlers/cluster/46_ListPartitionReassignments.ts"
+import { make as makeMetadata } from "../../../src/handlers/topics/03_Metadata.ts"
+import { make as makeDescribe } from "../../../src/handlers/topics/75_DescribeTopicPartitions.ts"
 import { ControllerRequests } from "../../../src/metadata/ControllerRequests.ts"
 import { creation, registration, topicId } from "../../metadata/MetadataHarness.ts"
 import { ask, onCluster } from "../ClusterHarness.ts"
 
-/** Topic b is being reassigned from node 1 to node 2, which hosts its learner. */
-const moving: Command = {
+/** Returns a command that changes partition 1 of topic b, whose only replica is on node 1. */
+const change = (op: Partial<PartitionOp>): Command => ({
   _tag: "PartitionOps",
   ops: [
     {
@@ -20,13 +22,16 @@ const moving: Command = {
       expectedConfigVersion: 0,
       election: null,
       isr: null,
-      replicas: [1, 2],
-      adding: [2],
-      removing: [1],
-      target: [2]
+      replicas: [1],
+      adding: [],
+      removing: [],
+      target: [],
+      ...op
     }
   ]
-}
+})
+/** Topic b is being reassigned from node 1 to node 2, which hosts its learner. */
+const moving = change({ replicas: [1, 2], adding: [2], removing: [1], target: [2] })
 const BASE = [registration(1), registration(2), creation("a", 1, 2), creation("b", 2, 2)]
 const {
   INVALID_REPLICA_ASSIGNMENT,
@@ -149,7 +154,7 @@ describe("ListPartitionReassignments", () => {
       const shown = [
         {
           name: "b",
-          partitions: [{ partitionIndex: 1, replicas: [1, 2], addingReplicas: [2], removingReplicas: [1] }]
+          partitions: [{ partitionIndex: 1, replicas: [2, 1], addingReplicas: [2], removingReplicas: [1] }]
         }
       ]
       expect((yield* list([...BASE, moving], null)).topics).toEqual(shown)
@@ -157,4 +162,36 @@ describe("ListPartitionReassignments", () => {
       expect((yield* list([...BASE, moving], [{ name: "b", partitionIndexes: [0] }])).topics).toEqual([])
     })
   )
+
+  it.effect("does not list a cancellation that has nothing to undo", () =>
+    Effect.gen(function* () {
+      const cancelled = change({ expectedConfigVersion: 1, target: [1] })
+      expect((yield* list([...BASE, moving, cancelled], null)).topics).toEqual([])
+    })
+  )
+})
+
+describe("a partition that moves from [1] to [3, 2] has the replicas [3, 2, 1], as in Kafka", () => {
+  const steps = {
+    "while it waits for a slot": { replicas: [1], adding: [] },
+    "while its first new replica copies the log": { replicas: [1, 3], adding: [3] }
+  }
+
+  for (const [when, step] of Object.entries(steps)) {
+    const commands = [...BASE, registration(3), change({ ...step, removing: [1], target: [3, 2] })]
+    it.effect(when, () =>
+      onCluster({ commands }, () =>
+        Effect.gen(function* () {
+          const listed = yield* ask(yield* makeList, 0, { topics: null })
+          expect(listed.topics[0]!.partitions).toEqual([
+            { partitionIndex: 1, replicas: [3, 2, 1], addingReplicas: [2, 3], removingReplicas: [1] }
+          ])
+          const request = { topics: [{ name: "b" }] }
+          const expected = { leaderId: 1, replicaNodes: [3, 2, 1], isrNodes: [1], offlineReplicas: [] }
+          expect((yield* ask(yield* makeMetadata, 12, request)).topics[0]!.partitions[1]).toMatchObject(expected)
+          expect((yield* ask(yield* makeDescribe, 0, request)).topics[0]!.partitions[1]).toMatchObject(expected)
+        })
+      )
+    )
+  }
 })
