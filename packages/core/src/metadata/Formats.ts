@@ -56,7 +56,7 @@ export const FORMATS: Formats = [
   { format: 17, archive: 3, commands: {} },
   // A registration has a field for each of the node's details, also in version 7 of the snapshot.
   { format: 18, archive: 3, commands: { RegisterNode: 2 } },
-  // The topic config `retention.unfinished`.
+  // The topic config `retention.unfinished`, and whether a node was running during a jump of its clock.
   { format: 19, archive: 3, commands: {} }
 ]
 

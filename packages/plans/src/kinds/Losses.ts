@@ -7,7 +7,7 @@ import { type Range, scan } from "@chronik-effect/client/jobs/Pages.ts"
 import { booleanOf } from "@chronik-effect/core/config/ConfigDefinition.ts"
 import { limitOf, newlyDeleted, type RetentionRules } from "@chronik-effect/core/config/RetentionChange.ts"
 import { TIERED } from "@chronik-effect/core/config/TierConfigs.ts"
-import { IMPORT_SOURCE } from "@chronik-effect/core/config/TopicConfig.ts"
+import { IMPORT_SOURCE, UNFINISHED } from "@chronik-effect/core/config/TopicConfig.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { DescribeLogDirsApi } from "@chronik-effect/core/protocol/messages/35_DescribeLogDirs.ts"
 import type { ReadRecord } from "@chronik-effect/core/record/Records.ts"
@@ -15,7 +15,7 @@ import * as Clock from "effect/Clock"
 import * as Effect from "effect/Effect"
 import { apart, countOf, keyOf, logsOf, placesOf, type Span, spansBefore } from "../engine/Logs.ts"
 import { counted, digits, type Look, type PlanEffect, present } from "../engine/Plan.ts"
-import { lookAtReaders, unreadBy } from "../engine/Readers.ts"
+import { lookAtReaders, type Reader, unreadBy } from "../engine/Readers.ts"
 import type { Transition, Values } from "./ConfigValues.ts"
 
 const SCAN_BYTES_MAX = 8 * 1024 * 1024
@@ -25,6 +25,7 @@ export const LOSS_CONFIGS: ReadonlyArray<string> = [
   "cleanup.policy",
   "retention.ms",
   "retention.bytes",
+  UNFINISHED,
   TIERED,
   IMPORT_SOURCE
 ]
@@ -39,6 +40,8 @@ interface Threat {
   readonly text: string
   readonly ms: number | undefined
   readonly bytes: number | undefined
+  /** Whether only finished records can expire by age. */
+  readonly keepsUnfinished: boolean
   readonly compacts: boolean
   readonly isTiered: boolean
   readonly losesTier: boolean
@@ -65,17 +68,20 @@ function rulesOf(values: Values): RetentionRules {
   }
 }
 
+const modeOf = (values: Values): string => values(UNFINISHED).text?.trim() || "auto"
+
 export function threatOf({ before, after }: Transition): Threat | undefined {
-  const [old, next] = [rulesOf(before), rulesOf(after)]
+  const keepsUnfinished = modeOf(after) === "keep"
+  const endsKeeping = modeOf(before) === "keep" && !keepsUnfinished
+  const [old, next] = [{ ...rulesOf(before), ...(endsKeeping && { retentionMs: -1 }) }, rulesOf(after)]
   const lowered = (name: "retentionMs" | "retentionBytes"): number | undefined =>
     limitOf(next, name) < limitOf(old, name) ? next[name] : undefined
   const isTiered = booleanOf(after(TIERED).text ?? "")
   const losesTier = booleanOf(before(TIERED).text ?? "") && !isTiered
   const text = present([newlyDeleted(old, next), losesTier && "the records that have left its disks"]).join(", and ")
   const compacts = next.compacts && !old.compacts
-  return text
-    ? { text, ms: lowered("retentionMs"), bytes: lowered("retentionBytes"), compacts, isTiered, losesTier }
-    : undefined
+  const [ms, bytes] = [lowered("retentionMs"), lowered("retentionBytes")]
+  return text ? { text, ms, bytes, keepsUnfinished, compacts, isTiered, losesTier } : undefined
 }
 
 /** Returns the size of each partition's largest replica. */
@@ -97,14 +103,30 @@ const sizesOf = Effect.fnUntraced(function* (client: KafkaClient, logs: Readonly
   return sizes
 })
 
+/** Shortens the spans to the records that all share groups have finished. Without a group, none is finished. */
+const finishedIn = Effect.fnUntraced(function* (client: KafkaClient, spans: ReadonlyArray<Span>, look: Look) {
+  const readers = new Map<string, ReadonlyArray<Reader>>()
+  for (const { topic, start, end } of spans)
+    if (start < end && !readers.has(topic)) readers.set(topic, yield* lookAtReaders(client, topic, look))
+  return spans.map((span) => {
+    const starts = readers
+      .get(span.topic)
+      ?.flatMap((one) => (one.isShare ? (one.offsets.get(span.partition) ?? 0) : []))
+    return { ...span, end: starts?.length ? Math.min(span.end, ...starts) : span.start }
+  })
+})
+
 const expiredOf = Effect.fnUntraced(function* (
   client: KafkaClient,
   logs: ReadonlyArray<Span>,
-  { ms, bytes, isTiered, losesTier }: Threat
+  { ms, bytes, keepsUnfinished, isTiered, losesTier }: Threat,
+  look: Look
 ): Effect.fn.Return<ReadonlyArray<Span>, ClientError> {
   const cuts: Array<ReadonlyArray<Span>> = []
-  if (ms !== undefined)
-    cuts.push(yield* spansBefore(client, logs, Math.max(0, (yield* Clock.currentTimeMillis) - Math.floor(ms))))
+  if (ms !== undefined) {
+    const old = yield* spansBefore(client, logs, Math.max(0, (yield* Clock.currentTimeMillis) - Math.floor(ms)))
+    cuts.push(keepsUnfinished ? yield* finishedIn(client, old, look) : old)
+  }
   if (losesTier) cuts.push(yield* spansBefore(client, logs, EARLIEST_LOCAL))
   if (bytes !== undefined && logs.length > 0) {
     const sizes = yield* sizesOf(client, logs)
@@ -141,7 +163,7 @@ const lookAtThreat = Effect.fnUntraced(function* (
   const places = topics.flatMap(({ metadata }) => (metadata ? placesOf(metadata) : []))
   const all = places.length === 0 ? undefined : yield* look(check, logsOf(client, places))
   const logs = all?.filter(({ start, end }) => start < end)
-  const expired = logs && (yield* look(check, expiredOf(client, logs, threat)))
+  const expired = logs && (yield* look(check, expiredOf(client, logs, threat, look)))
   const rest = threat.compacts ? logs?.map((log, at) => ({ ...log, from: expired?.[at]?.end ?? log.start })) : []
   const compacted = rest && (yield* look(check, compactedOf(client, rest)))
   const [logsBy, expiredBy] = [logs, expired].map((spans) => spans && Map.groupBy(spans, ({ topic }) => topic))
@@ -166,12 +188,13 @@ export const lookAtLosses = (
 
 /** The effect has no count unless all records were considered. */
 export function lossEffect({ topic, threat, total, expired, compacted }: Loss): PlanEffect {
+  const kept = threat.keepsUnfinished && threat.ms !== undefined ? " Unfinished jobs do not expire by age." : ""
   const effect = (now: string, count?: number): PlanEffect => ({
     kind: "records",
     topic,
     count,
     total,
-    text: `From now on, topic ${topic} will delete ${threat.text}. ${now}`
+    text: `From now on, topic ${topic} will delete ${threat.text}.${kept} ${now}`
   })
   if (total === undefined) return effect("The number of such records is unknown.")
   if (total === 0) return effect("It has no records now.", 0)
@@ -187,7 +210,7 @@ export function lossEffect({ topic, threat, total, expired, compacted }: Loss): 
   return effect(`That already applies to ${amount} of its ${records}.`, count)
 }
 
-/** The default retention time spares unfinished jobs, so even a longer time that an operator sets can delete them. */
+/** With `auto`, the default retention time spares unfinished jobs, so even a longer time that is set can delete them. */
 export const lookAtSparedJobs = Effect.fnUntraced(function* (
   client: KafkaClient,
   topics: ReadonlyArray<Affected>,
@@ -196,7 +219,8 @@ export const lookAtSparedJobs = Effect.fnUntraced(function* (
   const unlimited = topics.flatMap((topic) => {
     const [from, to] = [topic.before("retention.ms"), topic.after("retention.ms")]
     const before: Values = (name) => (name === "retention.ms" ? { text: "-1", isOwn: false } : topic.before(name))
-    return !from.isOwn && (to.isOwn || to.text !== from.text) ? [{ ...topic, before }] : []
+    if (from.isOwn || modeOf(topic.before) !== "auto" || modeOf(topic.after) === "keep") return []
+    return to.isOwn || to.text !== from.text || modeOf(topic.after) === "expire" ? [{ ...topic, before }] : []
   })
   const losses = (yield* lookAtLosses(client, unlimited, look)).filter(({ expired = [] }) => countOf(expired) > 0)
   return yield* Effect.filter(losses, ({ topic, expired = [] }) =>

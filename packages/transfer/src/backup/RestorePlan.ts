@@ -12,7 +12,12 @@ import { hasFewReplicas } from "@chronik-effect/client/health/FewReplicas.ts"
 import { mirrorPhase } from "@chronik-effect/core/config/MirrorSource.ts"
 import { fittedLocalRetention, hasTier, spaceWarning, withoutTier } from "@chronik-effect/core/config/RestoredTier.ts"
 import { isTierConfig, TIERED, tierFindings } from "@chronik-effect/core/config/TierConfigs.ts"
-import { DECOMPRESSED_BYTES, IMPORT_SOURCE, RECORD_BYTES_UNLIMITED } from "@chronik-effect/core/config/TopicConfig.ts"
+import {
+  DECOMPRESSED_BYTES,
+  IMPORT_SOURCE,
+  RECORD_BYTES_UNLIMITED,
+  UNFINISHED
+} from "@chronik-effect/core/config/TopicConfig.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { REDRIVE_PREFIX } from "@chronik-effect/core/model/TopicRoles.ts"
 import * as Clock from "effect/Clock"
@@ -137,6 +142,10 @@ export const planConfigs = Effect.fnUntraced(function* <Topic extends TopicShape
   }
   const check = (all: Configs) =>
     validate(client, { ...saved, replicationFactor, configs: all }, existing !== undefined)
+  if (UNFINISHED in configs && !(UNFINISHED in options.configs) && !(yield* canKeepUnfinished(check))) {
+    if (configs[UNFINISHED] === "keep") warnOf(progress, { _tag: "unfinished-not-kept", topic: name })
+    delete configs[UNFINISHED]
+  }
   const obstacle = hasTier(configs) && !(TIERED in options.configs) ? yield* tierObstacle(check) : undefined
   const wanted = { ...(obstacle === undefined ? configs : withoutTier(configs)), ...options.configs }
   const inherited = kept(hasTier(wanted) ? saved.inherited : withoutTier(saved.inherited))
@@ -178,6 +187,14 @@ const checkConfigs = Effect.fnUntraced(function* (
   for (const { message, reason } of tierFindings(name, { text, isOwn: (key) => key in configs }))
     progress.warn(message, reason)
 })
+
+/** Apache Kafka lacks the config, and so does a cluster below data format 19. */
+const canKeepUnfinished = (
+  check: (configs: Configs) => Effect.Effect<unknown, ClientError>
+): Effect.Effect<boolean, ClientError> =>
+  Effect.catch(Effect.as(check({ [UNFINISHED]: "keep" }), true), (error) =>
+    error.code === ErrorCode.INVALID_CONFIG ? Effect.succeed(false) : error
+  )
 
 /** Returns why the cluster rejects every tiered topic, if it does. */
 export const tierObstacle = (
@@ -236,7 +253,8 @@ const rejectExpired = Effect.fnUntraced(function* (plan: TopicShape): Effect.fn.
   )
   const expires =
     hasPolicy(configs, "delete") && retentionMs >= 0 && oldest + retentionMs < (yield* Clock.currentTimeMillis)
-  if (!expires) return
+  // Such a topic deletes only the jobs that are finished.
+  if (!expires || configs[UNFINISHED] === "keep") return
   return yield* Effect.fail(
     new TransferError(
       `Topic ${plan.name} has records from ${new Date(oldest).toISOString()}, which retention.ms=${retentionMs} would delete right after the restore. ` +

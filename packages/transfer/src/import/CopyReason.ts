@@ -75,6 +75,8 @@ const SENTENCES = {
     `Topic ${topic} gets replication factor ${replicationFactor} instead of ${saved}.`,
   "min-insync-replicas-lowered": ({ topic, replicationFactor }: Topic & { replicationFactor: number }) =>
     `Topic ${topic} gets min.insync.replicas=${replicationFactor} to match its replication factor.`,
+  "unfinished-not-kept": ({ topic }: Topic) =>
+    `Topic ${topic} does not get retention.unfinished=keep, which this cluster does not support, so its unfinished jobs can expire. To keep them, set retention.ms=-1 on it.`,
   "source-default-set": ({ topic, config, value }: Topic & { config: string; value: string }) =>
     `Topic ${topic} gets ${config}=${value}, which was the default in the source cluster.`,
   "local-retention-fitted": ({ topic, config, value }: Topic & { config: string; value: string }) =>

@@ -4,7 +4,12 @@ import { expect, it } from "vitest"
 import { configChanges, translateConfigs } from "../../src/mirror/topics/TopicConfigs.ts"
 
 const DEFAULTS = Object.fromEntries([...TOPIC_CONFIGS].map(([name, definition]) => [name, definition.default!]))
-const RULES = { defaults: new Map(Object.entries(DEFAULTS)), canTier: false, canValidate: false }
+const RULES = {
+  defaults: new Map(Object.entries(DEFAULTS)),
+  canTier: false,
+  canValidate: false,
+  canKeepUnfinished: false
+}
 const TIER = { "remote.storage.enable": "true", "local.retention.ms": "5" }
 const [BEFORE, AFTER] = ["message.timestamp.before.max.ms", "message.timestamp.after.max.ms"]
 const DIFFERENCE = "message.timestamp.difference.max.ms"

@@ -14,6 +14,7 @@ import {
   MAX_MESSAGE_BYTES_LIMIT,
   RECORD_BYTES_UNLIMITED,
   TOPIC_CONFIGS,
+  UNFINISHED,
   VALIDATION_CONFIGS
 } from "@chronik-effect/core/config/TopicConfig.ts"
 import { hasPolicy } from "../../backup/Manifest.ts"
@@ -23,6 +24,7 @@ export interface TargetRules {
   readonly defaults: ReadonlyMap<string, string | null>
   readonly canTier: boolean
   readonly canValidate: boolean
+  readonly canKeepUnfinished: boolean
 }
 
 export interface Translation {
@@ -109,10 +111,12 @@ export function translateConfigs(
   return { configs: { ...tiered, ...fittedLocalRetention(tiered, (name) => rules.defaults.get(name)) }, notes }
 }
 
-function dropReason(name: string, value: string, { canValidate }: TargetRules): string | undefined {
+function dropReason(name: string, value: string, { canValidate, canKeepUnfinished }: TargetRules): string | undefined {
   const definition = TOPIC_CONFIGS.get(name)
   if (definition === undefined) return "The target does not have this config."
   if (isLocal(name)) return "It applies only to the source."
+  if (!canKeepUnfinished && name === UNFINISHED)
+    return "It needs data format 19 on the target. Without it, dead letters and jobs that no worker has seen can expire."
   if (!canValidate && VALIDATION_CONFIGS.some((one) => one === name))
     return booleanOf(value) ? "It needs --schema-registry on every node of the target." : "It is off by default."
   return invalidReason(definition, value)?.concat(".")

@@ -9,7 +9,7 @@ import { ifOffered } from "@chronik-effect/client/connection/Refusal.ts"
 import { ZERO_UUID } from "@chronik-effect/core/base/Uuid.ts"
 import { booleanOf } from "@chronik-effect/core/config/ConfigDefinition.ts"
 import { mirrorSource } from "@chronik-effect/core/config/MirrorSource.ts"
-import { IMPORT_SOURCE, VALIDATION_CONFIGS } from "@chronik-effect/core/config/TopicConfig.ts"
+import { IMPORT_SOURCE, UNFINISHED, VALIDATION_CONFIGS } from "@chronik-effect/core/config/TopicConfig.ts"
 import { SAFE_REPLICAS } from "@chronik-effect/core/metadata/Replicas.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { MIRROR_CHECK_TOPIC, MIRROR_TOPIC } from "@chronik-effect/core/model/TopicRoles.ts"
@@ -71,12 +71,13 @@ export const describeTarget = Effect.fnUntraced(function* (
   if (defaults.size === 0 || !(yield* mayImport(client))) return yield* clientError("unsupported", DENIED)
   const canTier = (yield* tierObstacle(check)) === undefined
   const canValidate = yield* accepts({ [VALIDATION_CONFIGS[0]]: "true" })
+  const canKeepUnfinished = yield* accepts({ [UNFINISHED]: "keep" })
   const nodes = yield* nodeCount(client)
   const { replicasMin } = yield* destinationOf(client, brokers)
   // Two replicas tolerate a failure in Kafka, which takes three here.
   const factorFor = (factor: number): number =>
     Math.min(nodes, Math.max(replicasMin, factor === 2 ? SAFE_REPLICAS : factor))
-  return { defaults, canTier, canValidate, nodes, factorFor }
+  return { defaults, canTier, canValidate, canKeepUnfinished, nodes, factorFor }
 })
 
 /** Sends an import request for no topic, which fails either way. */
