@@ -126,6 +126,16 @@ test("pruning keeps the configs of a protected topic that the file lists", async
   })
 })
 
+test("pruning leaves the config that keeps a queue's jobs, and a file can change it", async () => {
+  await using broker = await startBroker({ topics: [{ name: "jobs", config: { "retention.unfinished": "keep" } }] })
+  const prune = (topic: string) =>
+    jsonOf(fileWith(`topics: { jobs: ${topic} }`), "--prune", "--yes", "-b", broker.bootstrap)
+  expect(await prune("{}")).toMatchObject({ changes: [], extras: [] })
+  expect(await prune("{ configs: { retention.unfinished: expire } }")).toMatchObject({
+    changes: [{ text: "configure topic jobs (retention.unfinished from keep to expire)" }]
+  })
+})
+
 test("a long list is bounded in the text, shows a grant of everything first, and is complete in JSON", async () => {
   const narrow = Array.from({ length: 30 }, (_, i) => `  - { principal: a, topic: topic-${i}, operations: read }\n`)
   const broad = '  - { principal: z, group: "*", operations: all }'

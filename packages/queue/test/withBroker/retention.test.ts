@@ -1,64 +1,159 @@
-/** The default retention time, and jobs that have not run. */
-
+/** Retention keeps a job from its send until it has succeeded or was discarded, and no longer. */
 import { retryTopicOf } from "@chronik-effect/client/jobs/JobTopics.ts"
 import { type Broker, type Cluster, startBroker, startCluster } from "@chronik-effect/testkit/index.ts"
-import { expect, it, onTestFinished } from "vitest"
-import { RejectJob } from "../../src/index.ts"
+import { afterAll, beforeEach, expect, it, onTestFinished, vi } from "vitest"
+import { RejectJob, type WorkOptions } from "../../src/index.ts"
 import { setUp } from "./Fixture.ts"
 
 const DAYS = 86_400_000
+const MODE = "retention.unfinished"
+const reject = () => Promise.reject(new RejectJob())
 
-/** Leaves a waiting job in the topic, another in its retry topic, and a record in a topic without a group. */
-async function withBacklog(broker: Broker | Cluster) {
+const shared = await startBroker({ waitTimeout: 60_000 })
+afterAll(() => shared.close())
+beforeEach(() => shared.reset())
+
+async function own<A extends Broker | Cluster>(starting: Promise<A>): Promise<A> {
+  const broker = await starting
   onTestFinished(() => broker.close())
-  const t = await setUp(broker)
-  await t.create(1)
-  const worker = await t.work(() => Promise.reject(new RejectJob()))
-  await t.send("a")
-  await t.untilConfirmed("reject a#1")
-  await worker.stop()
-  await t.queue.redrive(t.topic)
-  await t.send("b")
-  await t.queue.send("other", "c")
-  const countOf = async (topic: string) => (await broker.topic(topic).records()).length
-  await broker.clock.advance(20 * DAYS)
-  return { ...t, countOf }
+  return broker
+}
+
+async function queueOn(broker: Broker | Cluster, options = {}) {
+  const t = await setUp(broker, options)
+  const admin = broker.adminClient
+  return {
+    ...t,
+    letters: `dlq.${t.topic}`,
+    /** Returns the values that each topic still has 20 days later. */
+    later: async (...topics: Array<string>) => {
+      await broker.clock.advance(20 * DAYS)
+      const records = await Promise.all(topics.map((topic) => broker.topic(topic).records()))
+      return records.map((all) => all.map(({ value }) => String(value).replaceAll('"', "")).join(""))
+    },
+    modeOf: async (topic: string) => (await admin.topic({ topic })).configs[MODE],
+    /** Sends a job, and stops its worker once the job is dead. */
+    kill: async (value: string, more: WorkOptions = {}) => {
+      const dead = Promise.withResolvers<unknown>()
+      const worker = await t.work(reject, { ...more, onDead: dead.resolve })
+      await t.send(value)
+      await dead.promise
+      await worker.stop()
+    }
+  }
 }
 
 it.each([
-  ["one node", startBroker],
-  ["three nodes", startCluster]
-])("keeps jobs on %s until they have run", async (_, start) => {
-  const broker = await start({ waitTimeout: 60_000 })
-  const t = await withBacklog(broker)
-  expect(await t.countOf("other")).toBe(0)
+  ["one node", async () => shared],
+  ["three nodes", () => own(startCluster({ waitTimeout: 60_000 }))],
+  ["a node with its own retention time", () => own(startBroker({ config: { "log.retention.hours": "168" } }))]
+])("keeps a job on %s in each of its stages, and deletes it afterward", async (_, start) => {
+  const broker = await start()
+  const t = await queueOn(broker)
+  const retries = retryTopicOf(t.topic, t.topic)
+  await broker.produce("other", { value: "x" })
+  await t.send("a")
+  expect(await t.later(t.topic, "other")).toEqual(["a", ""])
+
+  const failing = await t.work(reject)
+  await t.untilConfirmed("reject a#1")
+  await failing.stop()
+  expect(await t.later(t.topic, t.letters)).toEqual(["", "a"])
+
+  expect(await t.queue.redrive(t.topic)).toMatchObject({ redriven: 1 })
+  await t.send("b")
+  expect(await t.later(t.topic, t.letters, retries)).toEqual(["b", "", "a"])
+
   const worker = await t.work()
   await t.untilConfirmed("reject a#1", "accept a#1", "accept b#1")
   await worker.stop()
-  await broker.clock.advance(DAYS)
-  expect([await t.countOf(t.topic), await t.countOf(retryTopicOf(t.topic, t.topic))]).toEqual([0, 0])
+  expect(await t.later(t.topic, t.letters, retries)).toEqual(["", "", ""])
 })
 
-it.each(["topic", "broker"] as const)("shows the jobs that a longer retention of a %s deletes", async (kind) => {
-  const broker = await startBroker({ waitTimeout: 60_000 })
-  onTestFinished(() => broker.close())
-  const t = await setUp(broker)
+it("keeps a delayed job that is due before the first worker starts", async () => {
+  const t = await queueOn(shared)
   await t.create(1)
+  await t.queue.send(t.topic, "a", { delayMs: 1 })
+  await shared.topic(t.topic).waitForRecords(1)
+  expect(await t.later(t.topic)).toEqual(["a"])
+})
+
+it.each([
+  [{}, "keep", "a"],
+  [{ "retention.ms": "-1" }, "keep", "a"],
+  [{ "retention.ms": `${DAYS}`, [MODE]: "keep" }, "keep", "a"],
+  [{ "retention.ms": `${DAYS}` }, undefined, ""],
+  [{ [MODE]: "expire" }, "expire", ""],
+  [{ "retention.bytes": "0" }, "keep", ""]
+])("respects the configs %o of an existing topic", async (configs, mode, kept) => {
+  const t = await queueOn(shared)
+  await t.create(1, configs)
+  await t.send("a")
+  expect([await t.modeOf(t.topic), ...(await t.later(t.topic))]).toEqual([mode, kept])
+})
+
+it("lets the jobs and dead letters of a topic with expire go, although their group is behind", async () => {
+  const t = await queueOn(shared)
+  await t.create(1, { [MODE]: "expire" })
+  await t.kill("a")
+  await t.send("b")
+  expect(await t.later(t.topic, t.letters)).toEqual(["", ""])
+})
+
+it("keeps a letter in an existing topic that two groups share, until its own group has discarded it", async () => {
+  const t = await queueOn(shared)
+  const deadLetter = "dlq.all"
+  await shared.adminClient.createTopic({ topic: deadLetter })
+  const other = await queueOn(shared)
+  await t.kill("a", { deadLetter })
+  await other.kill("b", { deadLetter })
+  await t.deadLetters(2, deadLetter)
+  await t.queue.discard(t.topic, { all: true })
+  // The segment stays as a whole.
+  expect(await t.later(deadLetter)).toEqual(["ab"])
+  await t.queue.discard(other.topic, { all: true })
+  expect(await t.later(deadLetter)).toEqual([""])
+})
+
+it("keeps the jobs of a sender that may only create and write, and warns one that could not add the config", async () => {
+  const users = { alice: "secret" }
+  const broker = await own(startBroker({ config: { "authorizer.class.name": "standard" }, users }))
+  const t = await queueOn(broker, { sasl: { username: "alice", password: "secret" } })
+  const allow = (resourceName: string, ...operations: Array<"create" | "write" | "describe-configs">) =>
+    broker.adminClient.createAcls({
+      acls: operations.map((operation) => ({ principal: "User:alice", operation, resourceType: "topic", resourceName }))
+    })
+  const warn = vi.spyOn(process, "emitWarning").mockImplementation(() => {})
+  onTestFinished(() => warn.mockRestore())
+  await allow(t.topic, "create", "write")
+  await t.send("a")
+  expect([await t.modeOf(t.topic), warn.mock.calls]).toEqual(["keep", []])
+
+  await broker.adminClient.createTopic({ topic: "old" })
+  await allow("old", "write", "describe-configs")
+  for (const value of ["b", "c"]) await t.queue.send("old", value)
+  expect(warn.mock.calls).toEqual([[expect.stringContaining("AlterConfigs"), { code: "CHRONIK_QUEUE_RETENTION" }]])
+})
+
+it.each([
+  ["auto", "topic", { "retention.ms": "14d" }, 2],
+  ["auto", "broker", { "log.retention.ms": "14d" }, 2],
+  ["auto", "topic", { [MODE]: "expire" }, 2],
+  ["keep", "topic", { [MODE]: "expire" }, 2],
+  ["keep", "topic", { "retention.ms": "14d" }, 0],
+  ["keep", "topic", { "retention.ms": "1d" }, 1]
+] as const)("with %s, plans what a %s with %o deletes", async (mode, kind, set, count) => {
+  const t = await queueOn(shared)
+  await t.create(1, { [MODE]: mode })
   const worker = await t.work()
-  await broker.produce(t.topic, { value: "1", timestamp: Date.now() - 20 * DAYS })
+  await shared.produce(t.topic, { value: "1", timestamp: Date.now() - 20 * DAYS })
   await t.untilConfirmed("accept 1#1")
   await worker.stop()
-  await broker.produce(t.topic, { value: "2", timestamp: Date.now() - 20 * DAYS })
-  const set = { [kind === "topic" ? "retention.ms" : "log.retention.ms"]: "14d" }
-  const plan = await broker.adminClient.plan({ call: "alterConfigs", kind, name: kind === "topic" ? t.topic : "", set })
-  expect(plan.warnings.join()).toContain(`deletes 2 records of ${t.topic}`)
-  if (kind === "topic") expect(plan.warnings.join()).toContain(`have not read: ${t.topic} (1 record)`)
-  await broker.adminClient.applyPlan(plan)
-  await broker.clock.advance(DAYS)
-  expect(await broker.topic(t.topic).records()).toEqual([])
-})
-
-it("obeys a retention of the broker", async () => {
-  const t = await withBacklog(await startBroker({ waitTimeout: 60_000, config: { "log.retention.hours": "168" } }))
-  expect(await t.countOf(t.topic)).toBe(0)
+  await shared.produce(t.topic, { value: "2", timestamp: Date.now() - 20 * DAYS })
+  const plan = await shared.adminClient.plan({ call: "alterConfigs", kind, name: kind === "topic" ? t.topic : "", set })
+  const warnings = plan.warnings.join()
+  expect(Number(/deletes (\d) records? of/.exec(warnings)?.[1] ?? 0)).toBe(count)
+  expect(warnings.includes(`have not read: ${t.topic} (1 record)`)).toBe(count === 2 && kind === "topic")
+  await shared.adminClient.applyPlan(plan)
+  expect((await t.later(t.topic))[0]!.includes("2")).toBe(count < 2)
 })

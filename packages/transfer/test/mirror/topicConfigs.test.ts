@@ -32,6 +32,7 @@ it.each([
   ["must be at least 1", { own: { "flush.messages": "0" } }, {}],
   ["only to the source", { own: { "leader.replication.throttled.replicas": "0:1" } }, {}],
   ["needs --schema-registry", { own: { "confluent.value.schema.validation": "true" } }, {}],
+  ["needs data format 19", { own: { "retention.unfinished": "keep" } }, {}],
   ["needs --archive", { own: TIER }, {}],
   [
     "needs cleanup.policy",

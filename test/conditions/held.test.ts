@@ -1,0 +1,112 @@
+/** What `retention.unfinished=keep` holds is reported with its reason, and each remedy frees the disk. */
+import { join } from "node:path"
+import { connectQueue, type Queue, RejectJob } from "@chronik-effect/queue/index.ts"
+import { expect, it, onTestFinished, vi } from "vitest"
+import { commandLine } from "../../packages/cli/test/commands/CommandLine.ts"
+import { Site } from "./Site.ts"
+
+const FREQUENT = { config: { "log.retention.check.interval.ms": 50 } }
+const KEEP = { "retention.unfinished": "keep", "retention.ms": "1" }
+
+async function queueAt(site: Site): Promise<Queue> {
+  const queue = await connectQueue({ brokers: site.bootstrap.split(",") })
+  onTestFinished(() => queue.close({ timeoutMs: 0 }))
+  return queue
+}
+
+const heldAt = (site: Site, id?: number) => async () =>
+  ((await site.node(id).admin.cluster()).conditions ?? []).flatMap((one) =>
+    one.code === "records-held" ? one.reason : []
+  )
+
+const configsOf = async (site: Site, topic: string) => (await site.node().admin.topic({ topic })).configs
+
+it("names what a job waits for, until it is discarded", async () => {
+  await using site = new Site()
+  const { admin } = await site.start(FREQUENT)
+  const queue = await queueAt(site)
+  const held = (fields: object) => [
+    { _tag: "records-held", bytes: expect.any(Number), areOffsetsKnown: true, ...fields }
+  ]
+  await admin.createTopic({ topic: "jobs", configs: KEEP })
+  await queue.send("jobs", "a")
+  await expect.poll(heldAt(site)).toEqual(held({ topic: "jobs", group: "", waitsFor: "first-group" }))
+
+  await admin.resetGroup({ group: "unused", share: true, to: "earliest", topics: [{ topic: "jobs" }] })
+  const worker = await queue.work("jobs", () => Promise.reject(new RejectJob()), { onError: () => {} })
+  await expect.poll(heldAt(site)).toEqual(held({ topic: "jobs", group: "unused", waitsFor: "group" }))
+
+  await site.run("group", "delete", "unused", "--yes")
+  await admin.alterConfigs({ kind: "topic", name: "dlq.jobs", set: { "retention.ms": "1" } })
+  await expect.poll(heldAt(site)).toEqual(held({ topic: "dlq.jobs", group: "", waitsFor: "redrive" }))
+  await worker.stop()
+
+  await site.run("group", "discard", "jobs", "--all", "--yes")
+  await expect.poll(() => site.run("consume", "dlq.jobs")).toBe("")
+  await queue.send("jobs", "b")
+  await expect.poll(heldAt(site)).toEqual(held({ topic: "jobs", group: "jobs", waitsFor: "group" }))
+
+  await site.run("config", "alter", "topic", "jobs", "--set", "retention.unfinished=expire", "--yes")
+  await expect.poll(heldAt(site)).toEqual([])
+  expect(await site.run("consume", "jobs")).toBe("")
+  await queue.close()
+})
+
+it("keeps finished jobs too while a coordinator is down, because it may have a group that needs them", async () => {
+  await using site = new Site()
+  const config = { ...FREQUENT.config, "offsets.topic.replication.factor": 1 }
+  await site.startCluster(3, () => ({ config }))
+  const { admin } = site.node()
+  await admin.createTopic({ topic: "jobs", replicationFactor: 3, configs: { ...KEEP, "retention.ms": "-1" } })
+  const queue = await queueAt(site)
+  await queue.send("jobs", "a")
+  await queue.close()
+  await admin.resetGroup({ group: "jobs", share: true, to: "latest", topics: [{ topic: "jobs" }] })
+  await site.stop(3)
+  await admin.alterConfigs({ kind: "topic", name: "jobs", set: KEEP })
+  await expect.poll(heldAt(site)).toContainEqual(expect.objectContaining({ topic: "jobs", areOffsetsKnown: false }))
+  await site.start({ nodeId: 3, config })
+  await expect.poll(() => site.run("consume", "jobs")).toBe("")
+})
+
+it("says what can expire while an upgrade is held, and catches up afterward", async () => {
+  await using site = new Site()
+  await site.start({ holdsUpgrade: true })
+  const warn = vi.spyOn(process, "emitWarning").mockImplementation(() => {})
+  onTestFinished(() => warn.mockRestore())
+  const queue = await queueAt(site)
+  await queue.send("jobs", "a")
+  const ran = Promise.withResolvers<unknown>()
+  await queue.work("jobs", ran.resolve)
+  await ran.promise
+  expect(warn.mock.calls.map(([text]) => text)).toEqual([
+    expect.stringContaining("can expire from topic jobs, because the cluster does not support retention.unfinished yet")
+  ])
+  const accepts = { "errors.deadletterqueue.group.enable": "true" }
+  const both = () => Promise.all([configsOf(site, "jobs"), configsOf(site, "dlq.jobs")])
+  expect(await both()).toEqual([{}, { ...accepts, "retention.ms": "-1" }])
+
+  await site.run("cluster", "finish-upgrade", "--yes")
+  const keep = { "retention.unfinished": "keep" }
+  await expect.poll(both).toEqual([keep, { ...accepts, ...keep }])
+  await queue.close()
+})
+
+it("restores old jobs, and leaves the config out if the cluster cannot store it", async () => {
+  await using source = new Site()
+  await using older = new Site()
+  await Promise.all([source.start(), older.start({ holdsUpgrade: true })])
+  await source.node().admin.createTopic({ topic: "jobs", configs: KEEP })
+  const queue = await queueAt(source)
+  await queue.send("jobs", "a")
+  await queue.close()
+  const backup = join(source.folder, "backup")
+  await source.run("backup", backup)
+  await source.run("restore", backup, "--topic", "jobs=copy")
+  expect(await configsOf(source, "copy")).toEqual(KEEP)
+
+  const restore = (...flags: Array<string>) => commandLine("restore", backup, "-b", older.bootstrap, ...flags)
+  expect(await restore()).toMatchObject({ code: 1, stderr: expect.stringContaining("would delete right after") })
+  const stderr = expect.stringContaining("does not get retention.unfinished=keep")
+  expect(await restore("--config", "retention.ms=-1")).toMatchObject({ code: 0, stderr })
+})
