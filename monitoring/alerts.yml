@@ -508,7 +508,7 @@ groups:
           code: records-held
         annotations:
           summary: Cluster {{ $labels.cluster }} has the condition records-held
-          description: A topic keeps records beyond the default retention time, because a share group has not finished them. The disk can fill up. Start the group's workers, or delete the group if it is unused. To let unfinished records expire, set retention.ms on the topic. The warning ends with the next retention check.
+          description: "A topic keeps records beyond its retention time, because they are unfinished: a share group is behind, no worker has started yet, or dead letters are waiting. The disk can fill up. Start the workers, or redrive or discard the dead letters. Delete a group that is unused. To let unfinished records expire, set the config that the message names on the topic, which also works on a full disk. The warning ends with the next retention check."
       - alert: ChronikCondition
         expr: max by (cluster) (chronik_conditions{code="schema-topic-unsafe"} * on (job, instance) group_left (cluster) chronik_node_info) > 0
         for: 15m

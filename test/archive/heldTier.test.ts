@@ -11,8 +11,11 @@ const HOUR_MS = 3_600_000
 test("a tier keeps expired jobs until their group has finished them", async () => {
   await using node = await startTieredNode({ "retention.ms": `${HOUR_MS}`, "retention.unfinished": "keep" })
   const timestamp = Date.now() - 2 * HOUR_MS
-  for (const value of "abcd") await node.write(node.topic, value.padEnd(LARGE), { timestamp })
-  await node.sync()
+  for (const value of "abcd") {
+    await node.write(node.topic, value.padEnd(LARGE), { timestamp })
+    // A tier expires by the upload.
+    await node.sync()
+  }
   const starts = async () => {
     await Effect.runPromise(Context.get(node.services, Retention).round)
     return { log: node.log.logStartOffset, local: node.log.localStartOffset }

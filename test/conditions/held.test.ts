@@ -82,7 +82,7 @@ it("says what can expire while an upgrade is held, and catches up afterward", as
   expect(warn.mock.calls.map(([text]) => text)).toEqual([
     expect.stringContaining("can expire from topic jobs, because the cluster does not support retention.unfinished yet")
   ])
-  const accepts = { "errors.deadletterqueue.group.enable": "true" }
+  const accepts = { "errors.deadletterqueue.group.enable": "true", "max.message.bytes": expect.any(String) }
   const both = () => Promise.all([configsOf(site, "jobs"), configsOf(site, "dlq.jobs")])
   expect(await both()).toEqual([{}, { ...accepts, "retention.ms": "-1" }])
 
