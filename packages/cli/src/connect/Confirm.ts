@@ -1,6 +1,6 @@
 /**
  * Shows the plan of a destructive command, and asks before a likely mistake. Without a person to answer, the command
- * only warns, so that scripts never wait.
+ * only warns. A script can inherit a terminal that no person watches, so the question has a time limit.
  */
 
 import type { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
@@ -13,29 +13,29 @@ import { hasTerminalInput, print, stderr, stdout, warn } from "@chronik-effect/p
 import * as Effect from "effect/Effect"
 import type { Parsed } from "../args/Command.ts"
 import { isSet } from "../args/Flags.ts"
+import { ask, interrupted } from "../args/Prompt.ts"
+import { type Placement, placementOnTerminal } from "../process/Placement.ts"
 
 export type ShownPlan = Pick<Plan, "effects" | "warnings" | "unknowns"> & Partial<Pick<Plan, "findings">>
 
 /** The member of a `Prepared` to run. After a question, time has passed, so the plan must be checked again. */
 export type Step = "apply" | "perform"
 
-/** The terminal stays in its line mode, so Ctrl-C is a signal that interrupts the command. */
-const answer: Effect.Effect<string> = Effect.acquireUseRelease(
-  Effect.sync(() => process.getBuiltinModule("node:readline").createInterface({ input: process.stdin })),
-  (lines) =>
-    Effect.callback<string>((resume) => {
-      const onEnd = (): void => {
-        stderr.print("")
-        resume(Effect.succeed(""))
-      }
-      lines.once("close", onEnd).once("line", (line) => {
-        lines.off("close", onEnd)
-        resume(Effect.succeed(line))
-      })
-      stderr.print("Continue? [y/N] ", "")
-    }),
-  (lines) => Effect.sync(() => lines.close())
-)
+const ANSWER_SECONDS = 10
+
+/** Returns whether the user has said yes, or undefined if no key was pressed in time. `otherwise` says what happens then. */
+const agrees = Effect.fnUntraced(function* (
+  otherwise: string,
+  placement: Placement
+): Effect.fn.Return<boolean | undefined, CliFailure> {
+  stderr.print(`${otherwise} in ${ANSWER_SECONDS} s unless you press a key.`)
+  const answer = yield* Effect.promise((signal) => ask("Continue? [y/N] ", { waitMs: ANSWER_SECONDS * 1_000, signal }))
+  if (answer._tag === "Unanswered") return undefined
+  if (answer._tag === "Line") return /^y(es)?$/i.test(answer.text.trim())
+  // The terminal has passed Ctrl-C on as a key. The script around this command needs the signal too.
+  if (placement === "foreground") process.kill(0, "SIGINT")
+  return yield* Effect.fail(interrupted())
+})
 
 /** Returns the flag that follows a finding's advice. */
 function hintOf({ reason }: Finding): string {
@@ -62,10 +62,14 @@ export function warnAbout(plans: ReadonlyArray<ShownPlan>): void {
   for (const text of new Set(plans.flatMap(textsOf))) warn(text)
 }
 
-/** Prints plans, and asks once for all of them. Returns undefined in a dry run, and fails if the answer is no. */
+/**
+ * Prints plans, and asks once for all of them. Returns undefined in a dry run, and fails if the answer is no. With
+ * `unconfirmed`, the change needs a yes or `--yes`, and fails with that error otherwise.
+ */
 export const confirm = Effect.fnUntraced(function* (
   parsed: Parsed,
-  plans: ReadonlyArray<ShownPlan>
+  plans: ReadonlyArray<ShownPlan>,
+  unconfirmed?: CliFailure
 ): Effect.fn.Return<Step | undefined, CliFailure> {
   const isDryRun = isSet(parsed, "dry-run")
   if (isDryRun && isSet(parsed, "json")) return void print(plans.map((plan) => JSON.stringify(plan)))
@@ -73,10 +77,18 @@ export const confirm = Effect.fnUntraced(function* (
   if (effects.length > 0) (isDryRun ? stdout : stderr).print(effects)
   warnAbout(plans)
   if (isDryRun) return void print(`Dry run: nothing ${effects.length > 0 ? "has changed" : "would change"}.`)
-  const mayAsk = !isSet(parsed, "yes") && !process.env.CI && stderr.isTerminal && hasTerminalInput()
-  if (!mayAsk || plans.every(({ warnings }) => warnings.length === 0)) return "perform"
-  if (/^y(es)?$/i.test((yield* answer).trim())) return "apply"
-  return yield* Effect.fail(new CliFailure("Cancelled. This change was not made."))
+  if (isSet(parsed, "yes")) return "perform"
+  const unattended = (step: Step) => (unconfirmed === undefined ? Effect.succeed(step) : Effect.fail(unconfirmed))
+  const mayAsk = !process.env.CI && stderr.isTerminal && hasTerminalInput()
+  if (!mayAsk || plans.every(({ warnings }) => warnings.length === 0)) return yield* unattended("perform")
+  const placement = placementOnTerminal()
+  if (placement === "background") return yield* unattended("perform")
+  const isAgreed = yield* agrees(
+    unconfirmed === undefined ? "The change will be made" : "The command will fail",
+    placement
+  )
+  if (isAgreed === undefined) return yield* unattended("apply")
+  return isAgreed ? "apply" : yield* Effect.fail(new CliFailure("Cancelled. This change was not made."))
 })
 
 /** Connects first, because a plan does not wait for a broker that is still starting, and would know nothing. */

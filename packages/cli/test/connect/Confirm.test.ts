@@ -27,16 +27,20 @@ beforeAll(async () => {
 })
 afterAll(() => broker.close())
 
-function onTerminal(line: string, CI = "") {
+const PROGRAM = `"${process.execPath}" "${LAUNCHER}"`
+
+const onTerminal = (line: string, CI = "") => scriptOnTerminal(`exec ${PROGRAM} ${line}`, CI)
+
+function scriptOnTerminal(script: string, CI = "") {
   const env = { ...process.env, CI, CHRONIK_BOOTSTRAP_SERVER: broker.bootstrap }
-  const child = spawn("script", ["-qec", `exec "${process.execPath}" "${LAUNCHER}" ${line}`, "/dev/null"], { env })
+  const child = spawn("script", ["-qec", script, "/dev/null"], { env })
   onTestFinished(() => void child.kill("SIGKILL"))
   let output = ""
   child.stdout.on("data", (data) => {
     output += data
   })
   return {
-    asked: (count = 1) => expect.poll(() => output.split(QUESTION).length - 1).toBe(count),
+    asked: (count = 1, question = QUESTION) => expect.poll(() => output.split(question).length - 1).toBe(count),
     type: (keys: string) => child.stdin.write(keys),
     ended: once(child, "close").then(([code]) => ({ code, output }))
   }
@@ -55,6 +59,62 @@ describe.runIf(process.platform === "linux")("on a terminal", () => {
     terminal.type(keys)
     expect(await terminal.ended).toEqual({ code, output: expect.stringContaining(message) })
     expect(await exists(topic)).toBe(true)
+  })
+
+  it("without a key, a question ends as it would without a terminal, but a user who types has time", async () => {
+    const [typed, unattended, recreated, kept] = [
+      await busyTopic(),
+      await busyTopic(),
+      await busyTopic(),
+      await busyTopic()
+    ]
+    const typing = onTerminal(`topic delete ${typed}`)
+    await typing.asked()
+    typing.type("n")
+    // These questions begin later, so their time ends later too.
+    const script = scriptOnTerminal(`${PROGRAM} topic delete ${unattended} && echo FINISHED`)
+    const stale = onTerminal(`topic delete ${recreated}`)
+    const loss = onTerminal(`apply ${fileWith(`topics: { ${kept}: { configs: { retention.ms: 30 } } }`)}`)
+    await stale.asked()
+    await run(`topic delete ${recreated}`)
+    await busyTopic(recreated)
+    expect(await script.ended).toEqual({ code: 0, output: expect.stringMatching(/made in 10 s unless.*FINISHED/s) })
+    expect(await stale.ended).toEqual({ code: 1, output: expect.stringContaining("Make a new plan") })
+    expect(await loss.ended).toEqual({ code: 1, output: expect.stringMatching(/will fail in 10 s.*add --yes/s) })
+    expect((await broker.adminClient.topic({ topic: kept })).configs["retention.ms"]).not.toBe("30")
+    expect([await exists(typed), await exists(unattended), await exists(recreated)]).toEqual([true, false, true])
+    typing.type("\x7fy\r")
+    expect(await typing.ended).toMatchObject({ code: 0 })
+    expect(await exists(typed)).toBe(false)
+  })
+
+  it("Ctrl-C also ends the script around the command", async () => {
+    const terminal = scriptOnTerminal(`trap "echo TRAPPED" INT; ${PROGRAM} topic delete ${await busyTopic()}`)
+    await terminal.asked()
+    terminal.type("\x03")
+    expect((await terminal.ended).output).toContain("TRAPPED")
+  })
+
+  it("a Ctrl-D from before the question cancels the change", async () => {
+    const terminal = onTerminal(`topic delete ${await busyTopic()}`)
+    terminal.type("\x04")
+    expect(await terminal.ended).toEqual({ code: 1, output: expect.stringContaining("Cancelled") })
+  })
+
+  it("there is no question in a background job, which the system would stop", async () => {
+    const topic = await busyTopic()
+    const { ended } = scriptOnTerminal(`set -m; ${PROGRAM} topic delete ${topic} & wait $!`)
+    expect(await ended).toEqual({ code: 0, output: expect.not.stringContaining(QUESTION) })
+    expect(await exists(topic)).toBe(false)
+  })
+
+  it("a new password is read twice, and is not shown", async () => {
+    const terminal = onTerminal("user add carol")
+    for (const prompt of ["New password for carol: ", "Repeat the password: "]) {
+      await terminal.asked(1, prompt)
+      terminal.type("carol-secret\r")
+    }
+    expect(await terminal.ended).toEqual({ code: 0, output: expect.not.stringContaining("carol-secret") })
   })
 
   it("yes applies the plan, unless it has become stale during the question", async () => {

@@ -5,6 +5,7 @@
  * lines, pass a list. The escapes are JSON's, so a line of JSON keeps its value.
  */
 
+import type { Interface } from "node:readline"
 import { escapedLine, escapedText } from "@chronik-effect/core/base/Escapes.ts"
 import { EXIT_FAILED } from "./CliFailure.ts"
 import { type Paint, paintFor, withControls } from "./Paint.ts"
@@ -69,6 +70,19 @@ export const stderr: Output = new Output(() => process.stderr)
 
 /** Unlike `process.stdin.isTTY`, this leaves stdin unopened, for a child process to use. */
 export const hasTerminalInput = (): boolean => process.getBuiltinModule("node:tty").isatty(0)
+
+/** Prints a prompt to stderr, and reads the terminal key by key until the editor is closed. A secret is not echoed. */
+export function openLineEditor(prompt: string, isSecret: boolean): Interface {
+  const editor = process.getBuiltinModule("node:readline").createInterface({
+    input: process.stdin,
+    output: isSecret ? undefined : process.stderr,
+    prompt: escapedLine(prompt),
+    terminal: true
+  })
+  if (isSecret) stderr.print(prompt, "")
+  else editor.prompt()
+  return editor
+}
 
 export const print = (text: Text): void => stdout.print(text)
 

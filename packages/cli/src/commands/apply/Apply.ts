@@ -157,6 +157,14 @@ const withTexts = (findings: ReadonlyArray<Finding>) => ({
   findings
 })
 
+function confirmationNeeded(path: string, losses: ReadonlySet<Step>): CliFailure {
+  const heading = "Nothing was changed, because these changes delete something. To confirm them, add --yes."
+  const lines = [...losses].sort((a, b) => a.line - b.line).map((step) => atLine(path, step.line, stepText(step)))
+  return new CliFailure([heading, ...lines], EXIT_FAILED, {
+    reason: { _tag: "confirmation-needed", changes: [...losses].map((step) => changeJson(step, losses)) }
+  })
+}
+
 /** Asks a person if there is one. Otherwise, a loss needs `--yes`. */
 const confirmed = Effect.fnUntraced(function* (
   parsed: Parsed,
@@ -164,15 +172,9 @@ const confirmed = Effect.fnUntraced(function* (
   { plans, losses }: Decided,
   shown: ShownPlan
 ): Run {
-  if ((yield* confirm(parsed, [shown])) === "apply") yield* Effect.forEach(plans, ({ check }) => check, AT_ONCE)
-  else if (losses.size > 0 && !isSet(parsed, "yes")) {
-    const heading = "Nothing was changed, because these changes delete something. To confirm them, add --yes."
-    const lines = [...losses].sort((a, b) => a.line - b.line).map((step) => atLine(path, step.line, stepText(step)))
-    return yield* Effect.fail(
-      new CliFailure([heading, ...lines], EXIT_FAILED, {
-        reason: { _tag: "confirmation-needed", changes: [...losses].map((step) => changeJson(step, losses)) }
-      })
-    )
+  const unconfirmed = losses.size > 0 ? confirmationNeeded(path, losses) : undefined
+  if ((yield* confirm(parsed, [shown], unconfirmed)) === "apply") {
+    yield* Effect.forEach(plans, ({ check }) => check, AT_ONCE)
   }
 })
 

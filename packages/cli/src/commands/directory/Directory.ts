@@ -8,7 +8,8 @@ import { isSet } from "../../args/Flags.ts"
 import { confirm } from "../../connect/Confirm.ts"
 import { renderTable } from "../../render/table.ts"
 
-const UNCONFIRMED = "Nothing was deleted, because there is no terminal to confirm it. To delete these files, add --yes."
+const UNCONFIRMED =
+  "Nothing was deleted, because the deletion was not confirmed on a terminal. To delete these files, add --yes."
 
 const load = () => import("@chronik-effect/server/cluster/DirectoryEdits.ts")
 
@@ -42,12 +43,10 @@ export async function edit(name: EditName, parsed: Parsed): Promise<number> {
   const editing = (await load()).editDirectory(request, ({ effect, warning }) => {
     const warnings = warning === undefined ? [] : [warning]
     print(effect)
-    if (isSet(parsed, "execute"))
-      return Effect.flatMap(confirm(parsed, [{ effects: [], warnings, unknowns: [] }]), (step) =>
-        name === "delete" && step !== "apply" && !isSet(parsed, "yes")
-          ? Effect.fail(new CliFailure(UNCONFIRMED))
-          : Effect.succeed(true)
-      )
+    if (isSet(parsed, "execute")) {
+      const unconfirmed = name === "delete" ? new CliFailure(UNCONFIRMED) : undefined
+      return Effect.as(confirm(parsed, [{ effects: [], warnings, unknowns: [] }], unconfirmed), true)
+    }
     for (const text of warnings) warn(text)
     return Effect.succeed(false)
   })
