@@ -20,6 +20,11 @@ const STABLE: Array<[string, Fields, Parse, Fields]> = [
     { price: 2, unread: true, id: 1 }
   ],
   ["a coerced date", {}, ({ at }, next) => ({ at: new Date(at ? `${at}` : next()) }), { at: new Date(1).toJSON() }],
+  ["no constant default", { to: "a" }, (input) => ({ locale: "en", tags: [], ...input }), { to: "a" }],
+  ["only the default that varies", {}, (input, next) => ({ locale: "en", id: next(), ...input }), { id: 1 }],
+  ["no default that another field decides", { a: 1 }, (input) => ({ b: input.a, ...input }), { a: 1 }],
+  ["no constant time", {}, (input) => ({ from: "2020-01-01", to: "2999-01-01", max: 2 ** 30, ...input }), {}],
+  ["a default that often repeats", {}, (input, next) => ({ is: next() % 10 === 0, ...input }), { is: false }],
   ["no default that is transformed", {}, ({ price = 1 }) => ({ price: Number(price) * 100 }), {}],
   ["no default that changes another field", {}, (input) => ({ size: 1, ...input, isGiven: "size" in input }), {}],
   ["no BigInt", {}, (input) => ({ count: 1n, ...input }), {}]
@@ -42,6 +47,18 @@ describe.each(["synchronous", "asynchronous"])("a schema that is %s", (kind) => 
     expect(warn).not.toHaveBeenCalled()
   })
 
+  it.each<[string, () => unknown]>([
+    ["milliseconds", () => Date.now()],
+    ["an id", () => `job-${Date.now().toString(36)}`],
+    ["an expiry in seconds", () => Math.floor(Date.now() / 1_000) + 3_600],
+    ["today's date", () => new Date().toISOString().slice(0, 10)],
+    ["a nested date", () => ({ days: [new Date().toISOString().slice(0, 10)] })]
+  ])("stores a default that reads the clock for %s", async (name, read) => {
+    const values: Array<unknown> = []
+    const payload = await stored(name, {}, ({ at = values[values.push(read()) - 1] }) => ({ at }))
+    expect(payload).toEqual({ at: values[0] })
+  })
+
   it.each<[string, Parse]>([
     ["a random transform", (_, next) => ({ id: next() })],
     ["the clock", () => ({ at: new Date() })]
@@ -50,4 +67,27 @@ describe.each(["synchronous", "asynchronous"])("a schema that is %s", (kind) => 
     await stored(name, {}, parse)
     await expect.poll(() => warn.mock.calls.join()).toContain(`${name} gives the same job different values`)
   })
+})
+
+it("stores a default from the job on in which it first changes", () => {
+  let changes = 0
+  let isChanging = false
+  const validate = (input: unknown) => ({ value: { batch: isChanging ? ++changes : 0, ...Object(input) } })
+  const prepare = preparerOf("late", { "~standard": { validate } })
+  const stored = () => `${prepare(Buffer.from("{}")) ?? "{}"}`
+  expect(stored()).toBe("{}")
+  isChanging = true
+  expect(stored()).toBe('{"batch":1}')
+  isChanging = false
+  expect(stored()).toBe('{"batch":0}')
+})
+
+it("concurrent first jobs share their samples, and each stores its own default", async () => {
+  const JOBS = 100
+  let validations = 0
+  const validate = async (input: unknown) => ({ value: { locale: "en", id: ++validations, ...Object(input) } })
+  const prepare = preparerOf("concurrent", { "~standard": { validate } })
+  const payloads = await Promise.all(Array.from({ length: JOBS }, () => prepare(Buffer.from("{}"))))
+  expect(payloads.map(String)).toEqual(payloads.map((_, index) => `{"id":${index + 1}}`))
+  expect(validations).toBeLessThan(JOBS * 7)
 })
