@@ -5,7 +5,8 @@
 import { SHORT_SESSION_MS } from "../rules/ShortSession.ts"
 
 const HEARTBEAT_MS = 50
-const REBALANCE_MS = 3_000
+/** Platformatic rejects a rebalance timeout that is shorter than the session. */
+const REBALANCE_MS = SHORT_SESSION_MS
 /** Also how long KafkaJS sleeps if it has no partition to fetch from a node. */
 const FETCH_WAIT_MS = 50
 const RETRY_MS = 10
