@@ -11,12 +11,14 @@
  * ```
  * `AdminClient` is an `RpcClient` over the group `AdminRpcs`. Both run on the caller's `effect`.
  */
+import { InvalidInput } from "@chronik-effect/core/admin/AdminErrors.ts"
+import * as Config from "effect/Config"
 import * as Context from "effect/Context"
 import * as Effect from "effect/Effect"
-import type * as HttpClient from "effect/http/HttpClient"
 import * as Layer from "effect/Layer"
-import type { AdminApi, AdminOptions } from "./api/AdminApi.ts"
-import { type AdminEffects, makeClient } from "./client/Client.ts"
+import type { AdminApi } from "./api/AdminApi.ts"
+import { type AdminClientConfig, type AdminClientOptions, plainOptions } from "./api/EffectOptions.ts"
+import { type AdminEffects, makeClient, type Transport } from "./client/Client.ts"
 import { linkOf, withLink } from "./transport/BrokerClient.ts"
 import { viaContext } from "./transport/ContextBroker.ts"
 import { overHttp } from "./transport/Http.ts"
@@ -29,23 +31,29 @@ export { type ErrorOf, Forbidden, Unauthorized, Unreachable, Unsupported } from 
 export { AdminError, isAdminError } from "./api/Guards.ts"
 export { AdminSchemas } from "./api/Schemas.ts"
 export type { AdminEffects } from "./client/Client.ts"
-
-export interface AdminClientOptions extends AdminOptions {
-  /** The client that sends the requests, for example a `NodeHttpClient` with its own CAs. Default: `FetchHttpClient`. */
-  readonly httpClient?: HttpClient.HttpClient | undefined
-}
+export type { AdminClientConfig, AdminClientOptions }
 
 export interface AdminClient extends AdminEffects {}
 
-const make = (options: AdminClientOptions = {}): AdminClient =>
-  makeClient(overHttp(options, options.httpClient), options.timeoutMs)
+/** Like any other invalid option, one that cannot be read fails each call. */
+function clientOf(config: AdminClientConfig, transportOf: (options: AdminClientOptions) => Transport): AdminClient {
+  let options: AdminClientOptions
+  try {
+    options = plainOptions(config)
+  } catch (error) {
+    if (!(error instanceof TypeError)) throw error
+    const { message } = error
+    return makeClient(Effect.suspend(() => Effect.fail(new InvalidInput({ message }))))
+  }
+  return makeClient(transportOf(options), options.timeoutMs)
+}
 
-const makeInContext = (options: AdminClientOptions): Effect.Effect<AdminClient> =>
+const make = (config: AdminClientConfig = {}): AdminClient =>
+  clientOf(config, (options) => overHttp(options, options.httpClient))
+
+const makeInContext = (config: AdminClientConfig): Effect.Effect<AdminClient> =>
   Effect.map(Effect.context<never>(), (context) =>
-    makeClient(
-      viaContext(options, context, (located) => overHttp(located, options.httpClient)),
-      options.timeoutMs
-    )
+    clientOf(config, (options) => viaContext(options, context, (located) => overHttp(located, options.httpClient)))
   )
 
 export const AdminClient: Context.Service<AdminClient, AdminClient> & {
@@ -53,13 +61,17 @@ export const AdminClient: Context.Service<AdminClient, AdminClient> & {
    * Provides the client. It connects on the first call and holds no resources that need closing. Without `address`, it
    * uses the `Broker`, `TestBroker` or `TestCluster` in its context, if there is one.
    */
-  readonly layer: (options?: AdminClientOptions) => Layer.Layer<AdminClient>
+  readonly layer: (options?: AdminClientConfig) => Layer.Layer<AdminClient>
+  /** Like `layer`, but reads the options from the program's `ConfigProvider`. */
+  readonly layerConfig: (options: Config.Wrap<AdminClientConfig>) => Layer.Layer<AdminClient, Config.ConfigError>
   /** Creates a client without a layer, for programs that connect to several nodes. */
-  readonly make: (options?: AdminClientOptions) => AdminClient
+  readonly make: (options?: AdminClientConfig) => AdminClient
   /** Creates a client that can reach only the given broker from `startBroker`. It needs no admin port. */
   readonly forBroker: (broker: { readonly adminClient: AdminApi }) => AdminClient
 } = Object.assign(Context.Service<AdminClient>("chronik-effect/AdminClient"), {
-  layer: (options: AdminClientOptions = {}) => Layer.effect(AdminClient, makeInContext(options)),
+  layer: (options: AdminClientConfig = {}) => Layer.effect(AdminClient, makeInContext(options)),
+  layerConfig: (options: Config.Wrap<AdminClientConfig>) =>
+    Layer.effect(AdminClient, Effect.flatMap(Config.unwrap<AdminClientConfig>(options), makeInContext)),
   make,
   forBroker: (broker: { readonly adminClient: AdminApi }) => {
     const link = linkOf(broker.adminClient)

@@ -86,10 +86,26 @@ it.each<[string, Layer.Layer<AdminClient, unknown>]>([
   ["a merged Broker", Layer.merge(AdminClient.layer({ timeoutMs: 60_000 }), layerMemory())],
   ["a TestBroker", Layer.provide(AdminClient.layer({ address: undefined }), TestBroker.layer())],
   ["a TestCluster", Layer.provide(AdminClient.layer(), TestCluster.layer())]
-])("AdminClient.layer() uses %s, and not the default address", async (_, layer) => {
+])("AdminClient.layer() uses %s, and says that it ignores CHRONIK_ADMIN", async (_, layer) => {
   const other = await defaultBroker()
+  using warn = vi.spyOn(process, "emitWarning").mockReturnValue()
   await createOrders(layer)
   expect(await topicsOf(other.adminClient)).toEqual([])
+  expect(warn.mock.calls).toEqual([[expect.stringContaining("and not CHRONIK_ADMIN")]])
+})
+
+it("AdminClient.layer() warns once, and only if CHRONIK_ADMIN names another node", async () => {
+  using warn = vi.spyOn(process, "emitWarning").mockReturnValue()
+  onTestFinished(() => void vi.unstubAllEnvs())
+  const warnings = Effect.gen(function* () {
+    const [admin, broker] = [yield* AdminClient, yield* TestBroker]
+    return yield* Effect.forEach([undefined, broker.admin, "node.invalid:1", "node.invalid:1"], (variable) => {
+      vi.stubEnv("CHRONIK_ADMIN", variable)
+      return Effect.map(admin.status(), () => warn.mock.calls.length)
+    })
+  })
+  const layer = Layer.provideMerge(AdminClient.layer(), TestBroker.layer({ adminPort: 0 }))
+  expect(await Effect.runPromise(Effect.provide(warnings, layer))).toEqual([0, 0, 1, 1])
 })
 
 it("AdminClient.layer() obeys an address and a login, and guesses no broker", async () => {

@@ -19,11 +19,14 @@
 
 import type { AdminClient } from "@chronik-effect/admin/index.ts"
 import { boolean, type Checks, satisfying, text } from "@chronik-effect/core/base/Arguments.ts"
+import { yieldableError } from "@chronik-effect/platform/runtime/YieldableError.ts"
 import { defaultNodeConfig } from "@chronik-effect/server/config/NodeDefaults.ts"
 import { OBSERVER, type Observer } from "@chronik-effect/server/observe/Observer.ts"
+import * as Config from "effect/Config"
 import * as Context from "effect/Context"
 import * as Effect from "effect/Effect"
 import * as Layer from "effect/Layer"
+import { type EffectOptions, plainOption, withFields } from "./broker/EffectOptions.ts"
 import { EMBEDDED_CHECKS } from "./broker/OptionChecks.ts"
 import { readOptions, warnAbout } from "./broker/OptionReading.ts"
 import { type EmbeddedOptions as BrokerOptions, type EmbeddedBroker, startEmbedded } from "./index.ts"
@@ -56,18 +59,12 @@ export interface Broker {
 export const Broker: Context.Service<Broker, Broker> = Context.Service<Broker>("chronik-effect/Broker")
 
 /** The broker failed to start. The message says what is wrong and what to do. */
-export class BrokerNotStarted extends Error {
-  readonly _tag = "BrokerNotStarted" as const
-  override readonly name = "BrokerNotStarted"
-}
+export class BrokerNotStarted extends yieldableError("BrokerNotStarted") {}
 
 /** A running broker has failed and is closed. */
-export class BrokerFailed extends Error {
-  readonly _tag = "BrokerFailed" as const
-  override readonly name = "BrokerFailed"
-}
+export class BrokerFailed extends yieldableError("BrokerFailed") {}
 
-/** The options of both layers. */
+/** The options of both layers, with plain values only. */
 export interface LayerOptions extends BrokerOptions {
   /** The broker's name in its spans, log lines and metrics. Default: `broker-1`, `broker-2` and so on. */
   readonly name?: string
@@ -89,17 +86,33 @@ export interface DurableOptions extends LayerOptions {
   readonly dataDir: string
 }
 
+/** The options of `layerMemory`. */
+export interface MemoryConfig
+  extends Omit<LayerOptions, "dataDir" | "durability" | keyof EffectOptions>,
+    EffectOptions {}
+
+/** The options of `layer` and `layerConfig`. */
+export interface DurableConfig extends Omit<DurableOptions, keyof EffectOptions>, EffectOptions {}
+
 /**
  * Runs a broker that stores its data in `dataDir`. The broker accepts clients once the layer is built, and stops
  * gracefully when the scope closes.
  */
-export const layer = (options: DurableOptions): Layer.Layer<Broker, BrokerNotStarted> =>
-  make(() => durableOptions(options))
+export const layer = (options: DurableConfig): Layer.Layer<Broker, BrokerNotStarted> =>
+  make(() => durableOptions(plain(options)))
+
+/** Like `layer`, but reads the options from the program's `ConfigProvider`. */
+export const layerConfig = (
+  options: Config.Wrap<DurableConfig>
+): Layer.Layer<Broker, BrokerNotStarted | Config.ConfigError> =>
+  Layer.unwrap(Effect.map(Config.unwrap<DurableConfig>(options), layer))
 
 /** Runs an in-memory broker, on a free port unless `port` is set. Its data is discarded when the scope closes. */
-export const layerMemory = (
-  options: Omit<LayerOptions, "dataDir" | "durability"> = {}
-): Layer.Layer<Broker, BrokerNotStarted> => make(() => memoryOptions(options))
+export const layerMemory = (options: MemoryConfig = {}): Layer.Layer<Broker, BrokerNotStarted> =>
+  make(() => memoryOptions(plain(options)))
+
+/** `readOptions` checks the result. */
+const plain = (options: MemoryConfig) => withFields(options, plainOption) as LayerOptions
 
 const LAYER_CHECKS: Checks<LayerOptions> = {
   ...EMBEDDED_CHECKS,
@@ -108,7 +121,7 @@ const LAYER_CHECKS: Checks<LayerOptions> = {
   metrics: boolean
 }
 
-function durableOptions(given: DurableOptions): LayerOptions {
+function durableOptions(given: LayerOptions): LayerOptions {
   if (given?.dataDir === null) {
     const { dataDir } = defaultNodeConfig
     warnAbout("layer()", `dataDir is null, so the data is stored in ${dataDir}. Set dataDir, or use layerMemory().`)

@@ -38,7 +38,7 @@ const INVALID_ADDRESS =
 const INVALID_KEY = "The admin key contains a line break or another invalid character. It must be one line of text."
 
 /** Reads an environment variable. An empty variable counts as unset, as does every variable outside Node. */
-const variable = (name: string): string | undefined => globalThis.process?.env[name] || undefined
+export const variable = (name: string): string | undefined => globalThis.process?.env[name] || undefined
 
 const hasLogin = ({ key, user, password }: AdminOptions): boolean =>
   key === undefined && (user ?? password) !== undefined
@@ -169,7 +169,14 @@ const ndjson: typeof lines = {
   }
 }
 
-const fetchClient = Effect.provide(Effect.service(HttpClient.HttpClient), FetchHttpClient.layer)
+/**
+ * Effect would keep the `fetch` that it finds first, but test suites replace and restore it. A `Fetch` in the caller's
+ * context still wins.
+ */
+const fetchClient = Effect.service(HttpClient.HttpClient).pipe(
+  Effect.provide(FetchHttpClient.layer),
+  Effect.provideService(FetchHttpClient.Fetch, (input, init) => globalThis.fetch(input, init))
+)
 
 /** Uses `fetch` by default, which keeps connections alive between calls and needs no closing. */
 export const overHttp = (options: AdminOptions, httpClient?: HttpClient.HttpClient): Transport => {

@@ -1,18 +1,13 @@
 /** Derives an API of effects from the kit's promise API. It runs on the caller's copy of `effect`. */
+import { yieldableError } from "@chronik-effect/platform/runtime/YieldableError.ts"
 import * as Effect from "effect/Effect"
 import { ORIGINAL } from "./Original.ts"
 
 /** A wait timed out. The message has the broker's report. */
-export class WaitTimedOut extends Error {
-  readonly _tag = "WaitTimedOut" as const
-  override readonly name = "WaitTimedOut"
-}
+export class WaitTimedOut extends yieldableError("WaitTimedOut") {}
 
 /** Any other call of the kit failed. A wrong argument is a defect instead. */
-export class KitCallFailed extends Error {
-  readonly _tag = "KitCallFailed" as const
-  override readonly name = "KitCallFailed"
-}
+export class KitCallFailed extends yieldableError("KitCallFailed") {}
 
 export type KitError = WaitTimedOut | KitCallFailed
 

@@ -32,6 +32,7 @@ import type {
   WaitOptions
 } from "../index.ts"
 import { attempt, type Effectful, effectful, type KitError } from "./Effectful.ts"
+import { type KitConfig, plainKitOptions } from "./EffectOptions.ts"
 import {
   type BrokerFixtureOptions,
   brokerFixture,
@@ -79,6 +80,12 @@ export interface TestBrokerOptions extends Omit<BrokerFixtureOptions, "from"> {
   readonly from?: BrokerFixtureOptions["from"] | Effect.Success<ReturnType<TestBroker["snapshot"]>>
 }
 
+/** The options of `TestBroker.layer`. Unlike `TestBrokerOptions`, they accept `Duration` and `Redacted`. */
+export interface TestBrokerConfig extends Omit<TestBrokerOptions, keyof KitConfig>, KitConfig {}
+
+/** The options of `TestCluster.layer`. */
+export interface TestClusterConfig extends Omit<ClusterFixtureOptions, keyof KitConfig>, KitConfig {}
+
 const sharedOf = (kit: Broker | Cluster): Pick<Shared, "adminClient"> => ({
   adminClient: Effect.map(
     Effect.promise(() => import("@chronik-effect/admin/index.ts")),
@@ -121,14 +128,14 @@ const acquire = <A extends Broker | Cluster>(
   )
 
 // `originalOf` turns an effectful snapshot back into the one that `startBroker` takes.
-const brokerOptionsOf = (options: TestBrokerOptions) =>
-  ({ ...options, from: originalOf(options.from) }) as BrokerFixtureOptions
+const brokerOptionsOf = (options: TestBrokerConfig) =>
+  plainKitOptions({ ...options, from: originalOf(options.from) }) as BrokerFixtureOptions
 
 export const TestBroker: Context.Service<TestBroker, TestBroker> & {
   /** Runs a broker until the layer's scope closes. */
-  readonly layer: (options?: TestBrokerOptions) => Layer.Layer<TestBroker, KitError>
+  readonly layer: (options?: TestBrokerConfig) => Layer.Layer<TestBroker, KitError>
 } = Object.assign(Context.Service<TestBroker>("chronik-effect/TestBroker"), {
-  layer: (options: TestBrokerOptions = {}) =>
+  layer: (options: TestBrokerConfig = {}) =>
     Layer.effect(
       TestBroker,
       Effect.map(
@@ -142,13 +149,13 @@ const testClusterOf = (cluster: Cluster): TestCluster => effectful<TestCluster>(
 
 export const TestCluster: Context.Service<TestCluster, TestCluster> & {
   /** Runs a cluster until the layer's scope closes. */
-  readonly layer: (options?: ClusterFixtureOptions) => Layer.Layer<TestCluster, KitError>
+  readonly layer: (options?: TestClusterConfig) => Layer.Layer<TestCluster, KitError>
 } = Object.assign(Context.Service<TestCluster>("chronik-effect/TestCluster"), {
-  layer: (options: ClusterFixtureOptions = {}) =>
+  layer: (options: TestClusterConfig = {}) =>
     Layer.effect(
       TestCluster,
       Effect.map(
-        acquire(() => clusterFixture(options)),
+        acquire(() => clusterFixture(plainKitOptions(options) as ClusterFixtureOptions)),
         testClusterOf
       )
     )
