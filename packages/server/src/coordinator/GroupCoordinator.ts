@@ -55,6 +55,7 @@ import type { Partitions } from "../replication/Partitions.ts"
 import type { CoordinatorKind } from "./CoordinatorKind.ts"
 import { makeCoordinatorRuntime } from "./CoordinatorRuntime.ts"
 import type { CoordinatorShard } from "./CoordinatorShard.ts"
+import { isEssential } from "./EssentialWrites.ts"
 import { groupEnvironment } from "./GroupEnvironment.ts"
 import { watchRebalances } from "./RebalanceSpans.ts"
 import { makeRegularExpressions, type RegularExpressions } from "./RegularExpressions.ts"
@@ -191,6 +192,7 @@ const groupKind = (
   encode: encodeGroupRecord,
   originOf,
   hasOwnLimit: ({ _tag }) => _tag === "SharePartition",
+  isEssential,
   decode: decodeGroupRecord,
   committed: (record) => logRebalance(events, record),
   rejection,
