@@ -312,6 +312,15 @@ groups:
           summary: Cluster {{ $labels.cluster }} has the condition certificate-rejected
           description: A port's certificate, key or trust store has changed but cannot be used. The port keeps the previous one, which a restart would lose. Replace the files with a valid certificate and its key. The node loads them without a restart.
       - alert: ChronikCondition
+        expr: max by (cluster) (chronik_conditions{code="clock-file-damaged"} * on (job, instance) group_left (cluster) chronik_node_info) > 0
+        for: 15m
+        labels:
+          severity: warning
+          code: clock-file-damaged
+        annotations:
+          summary: Cluster {{ $labels.cluster }} has the condition clock-file-damaged
+          description: The node cannot read clock.json, so it does not know whether its clock has jumped. Retention counts the age of older data only from the node's start. Check the node's clock. If it is right, run "chronik-effect cluster accept-clock --admin HOST:PORT --execute" with this node's admin address. In a cluster, the warning also ends when another node confirms the time.
+      - alert: ChronikCondition
         expr: max by (cluster) (chronik_conditions{code="clock-jumped"} * on (job, instance) group_left (cluster) chronik_node_info) > 0
         for: 15m
         labels:
@@ -319,7 +328,7 @@ groups:
           code: clock-jumped
         annotations:
           summary: Cluster {{ $labels.cluster }} has the condition clock-jumped
-          description: The node's clock has jumped ahead by a day or more, or the node was stopped for that long. Retention does not count that time, so it keeps records that would have expired. If the clock is wrong, correct it, and restart the node if it is in a cluster. If the clock is right, stop the node, run "chronik-effect directory accept-clock --data-dir DIR --execute", and start it again. The warning ends with the next retention check.
+          description: The node's clock has jumped ahead by a day or more, or the node was stopped for that long, and no other node has confirmed the time. Retention does not count that time, so it keeps records and restore points that would have expired. Compare the clocks of all nodes with the real time. If a clock is wrong, correct it, and restart its node. If this node's clock is right, run "chronik-effect cluster accept-clock --admin HOST:PORT --execute" with this node's admin address. The node can keep running, and its disk may be full.
       - alert: ChronikCondition
         expr: max by (cluster) (chronik_conditions{code="collector-failing"} * on (job, instance) group_left (cluster) chronik_node_info) > 0
         for: 15m

@@ -1,4 +1,6 @@
 /** Runs single sweeps of a real node's archive, with a clock by which every point and notice is old. */
+
+import { plainTime } from "@chronik-effect/core/model/Expiry.ts"
 import type { JournalWriter } from "@chronik-effect/server/archive/journal/JournalWriter.ts"
 import { Sweeper } from "@chronik-effect/server/archive/sweep/Sweeper.ts"
 import { loadPlan, savePlan, sweep } from "@chronik-effect/server/archive/sweep/Sweeping.ts"
@@ -25,7 +27,7 @@ export const makeSweep = (
     savePlan: (plan) => savePlan(parts, plan),
     nowMs: () => years++ * YEAR_MS,
     wallMs: Date.now,
-    ageMs: () => YEAR_MS,
+    time: () => plainTime(Date.now() + YEAR_MS),
     settle: Effect.void,
     withoutAudits: (effect) => effect
   })

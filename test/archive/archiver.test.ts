@@ -4,6 +4,7 @@ import { redriveLogOf } from "@chronik-effect/client/letters/RedriveLog.ts"
 import { CutStep } from "@chronik-effect/core/archive/Calls.ts"
 import { bytesOf } from "@chronik-effect/core/archive/Catalog.ts"
 import { oldestNeeded } from "@chronik-effect/core/archive/Expiry.ts"
+import { plainTime } from "@chronik-effect/core/model/Expiry.ts"
 import { TRANSACTIONS_TOPIC } from "@chronik-effect/core/model/TopicRoles.ts"
 import { AlterConfigsApi } from "@chronik-effect/core/protocol/messages/33_AlterConfigs.ts"
 import { buildBatch } from "@chronik-effect/core/record/BatchBuilder.ts"
@@ -407,13 +408,13 @@ describe("the sweeper", () => {
   ])("keeps seven days with %s", (_, days, expected) => {
     const names = days.map((day, sequence) => ({
       sequence,
-      timeMs: day * 86_400_000,
+      timeMs: (1_000 + day) * 86_400_000,
       kind: "point" as const,
       writer: "a",
       id: "a",
       parent: "a"
     }))
-    expect(oldestNeeded(names, (timeMs) => timeMs < -7 * 86_400_000, 0)?.sequence).toBe(expected)
+    expect(oldestNeeded(names, 7 * 86_400_000, plainTime(1_000 * 86_400_000))?.sequence).toBe(expected)
   })
 
   test("deletes unfinished uploads and deleted topics, and nothing else (KAFKA-17062, Redpanda 9072)", async () => {

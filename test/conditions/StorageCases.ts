@@ -1,5 +1,5 @@
 /** The cases of `core/conditions/StorageConditions.ts`. */
-import { cpSync, existsSync, globSync } from "node:fs"
+import { cpSync, existsSync, globSync, writeFileSync } from "node:fs"
 import { join } from "node:path"
 import type { StorageReason } from "@chronik-effect/core/conditions/StorageConditions.ts"
 import { type Disk, DiskError } from "@chronik-effect/server/io/disk/Disk.ts"
@@ -26,6 +26,18 @@ const filesOf = (site: Site): ReadonlyArray<string> => globSync(join(site.dataDi
 const editDirectory = async (site: Site, ...argv: ReadonlyArray<string>): Promise<void> => {
   const printed = await commandLine("directory", ...argv, "--data-dir", site.dataDir(), "--execute")
   expect(printed).toMatchObject({ code: 0 })
+}
+
+const acceptClock = async (site: Site, ...flags: ReadonlyArray<string>): Promise<string> => {
+  const printed = await commandLine(
+    "cluster",
+    "accept-clock",
+    "--admin",
+    `127.0.0.1:${site.node().report.admin!.port}`,
+    ...flags
+  )
+  expect(printed).toMatchObject({ code: 0 })
+  return printed.stdout
 }
 
 /** Moves the wall clock ahead until the test ends. */
@@ -69,12 +81,21 @@ export const STORAGE_CASES: Cases<StorageReason> = {
     return {
       reason: { state: "stored", jumpedMs: expect.closeTo(10 * DAY_MS, -5), bytes: expect.closeTo(1_000, -3) },
       remedy: async () => {
-        await site.stop()
-        await editDirectory(site, "accept-clock")
-        await site.start(FREQUENT_RETENTION)
-        await expect.poll(() => site.run("consume", TOPIC)).toBe("")
+        expect(await acceptClock(site)).toMatch(/keeps records .*\n.*add --execute/)
+        expect(await site.run("consume", TOPIC)).not.toBe("")
+        expect(await acceptClock(site, "--execute")).toContain("Node 1 has accepted the time")
+        expect(await site.run("consume", TOPIC)).toBe("")
+        expect(await acceptClock(site, "--execute")).toContain("does not doubt its clock")
       }
     }
+  },
+  "clock-file-damaged": async (site) => {
+    await (await site.start()).admin.createTopic({ topic: TOPIC })
+    await write(site, "x".repeat(1_000), Date.now() - 10 * DAY_MS)
+    await site.stop()
+    writeFileSync(join(site.dataDir(), "clock.json"), '{"savedMs":')
+    await site.start(FREQUENT_RETENTION)
+    return { reason: { bytes: expect.closeTo(1_000, -3) }, remedy: () => acceptClock(site, "--execute") }
   },
   "records-held": async (site) => {
     const { admin } = await site.start()

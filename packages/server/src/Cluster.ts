@@ -12,7 +12,7 @@ import { Deferred, Effect, Exit, Layer, Scope } from "effect"
 import { checkStoredAcls } from "./access/OpenPeerPort.ts"
 import { ClusterTiming } from "./actor/ClusterTiming.ts"
 import { supervise } from "./actor/Supervisor.ts"
-import { PeerClocks } from "./actor/WallClock.ts"
+import { WallClock } from "./actor/WallClock.ts"
 import { serveTraces } from "./admin/traces/TraceCalls.ts"
 import { Archive } from "./archive/service/Archive.ts"
 import { BrokerLifecycle } from "./cluster/BrokerLifecycle.ts"
@@ -44,6 +44,7 @@ import type { RunningNode } from "./config/StartReport.ts"
 import { layerTransactionPeers } from "./coordinator/TransactionPeers.ts"
 import {
   directoryOf,
+  layerClock,
   layerIdentity,
   layerNode,
   layerObservability,
@@ -80,17 +81,15 @@ const layerPeers = (config: NodeConfigShape, peers: ReadonlyArray<PeerSetting>) 
   const port = config.peerPort ?? peers.find(({ node }) => node === config.nodeId)?.port ?? 0
   const sessionMs = config.broker.integer("broker.session.timeout.ms")
   const Links = Layer.unwrap(
-    Effect.map(
-      Effect.all([SelfIdentity, CurrentExtension, Effect.clockWith(Effect.succeed)]),
-      ([own, extension, clock]) =>
-        PeerLinks.layer({
-          host: config.peerHost ?? config.host,
-          port,
-          sessionMs: () => sessionMs + extension.ms,
-          secret: config.clusterSecret,
-          previousSecret: config.previousClusterSecret,
-          identity: () => ({ ...own.current, wallMs: Math.floor(clock.currentTimeMillisUnsafe()) })
-        })
+    Effect.map(Effect.all([SelfIdentity, CurrentExtension, WallClock]), ([own, extension, clock]) =>
+      PeerLinks.layer({
+        host: config.peerHost ?? config.host,
+        port,
+        sessionMs: () => sessionMs + extension.ms,
+        secret: config.clusterSecret,
+        previousSecret: config.previousClusterSecret,
+        identity: () => ({ ...own.current, wallMs: clock.vouchedMs() })
+      })
     )
   ).pipe(Layer.provide(peersUseTls(config.broker) ? layerPeerSecurity(config) : Layer.empty))
   const Connecting = Layer.effectDiscard(
@@ -350,8 +349,9 @@ export const layerClusterNode = (
     )
   const start = startFrom(undefined)
   const PeerAccess = layerPeers(config, peers).pipe(
+    Layer.provideMerge(layerClock(config, platform)),
     Layer.provideMerge(layerIdentity(config, platform)),
-    Layer.provideMerge(Layer.mergeAll(platform.disk, PeerClocks.layer, layerObservability))
+    Layer.provideMerge(Layer.merge(platform.disk, layerObservability))
   )
   return Layer.effectContext(
     Effect.catch(start, (error) =>

@@ -12,7 +12,7 @@ import { Context, Effect, Layer } from "effect"
 import * as AccessControl from "./access/AccessControl.ts"
 import { Deadlines } from "./actor/Deadlines.ts"
 import { superviseConnection } from "./actor/SupervisedConnection.ts"
-import { ClockHistory, PeerClocks } from "./actor/WallClock.ts"
+import { WallClock } from "./actor/WallClock.ts"
 import type { NodeRef, NodeServices } from "./admin/AdminServer.ts"
 import type * as ArchiveCode from "./archive/ArchiveLayer.ts"
 import { Archive } from "./archive/service/Archive.ts"
@@ -64,7 +64,7 @@ import { ShareGroups } from "./share/ShareGroups.ts"
 import * as LogCleaner from "./storage/cleaning/LogCleaner.ts"
 import * as Retention from "./storage/cleaning/Retention.ts"
 import * as Scrub from "./storage/cleaning/Scrub.ts"
-import { layerClockHistory } from "./storage/directory/ClockFile.ts"
+import { layerWallClock } from "./storage/directory/ClockFile.ts"
 import { migrate } from "./storage/directory/Migration.ts"
 import { markFormat, reachedFormat } from "./storage/directory/NodeFile.ts"
 import { NodeIdentity } from "./storage/directory/NodeIdentity.ts"
@@ -277,6 +277,10 @@ export const layerIdentity = (config: NodeConfigShape, { locks, startsMin }: Pla
     hasPeers: config.peers !== undefined
   })
 
+/** A directory that is neither locked nor known to have had a run does not outlast the process. */
+export const layerClock = (config: NodeConfigShape, { locks, lastRunMillis }: Platform) =>
+  locks || lastRunMillis !== undefined ? layerWallClock(directoryOf(config), lastRunMillis) : WallClock.layerMemory
+
 /** From this format on, a directory has a manifest, even if only its WAL holds it so far. */
 const FORMAT_WITH_MANIFEST = 8
 const needsImport = (identity: NodeIdentity["Service"]): boolean => reachedFormat(identity) < FORMAT_WITH_MANIFEST
@@ -429,13 +433,13 @@ export const layerNode = <OM, EM, RM, EP, RP, OR, ER, RR, RS>(
   const Base = Layer.mergeAll(
     platform.registryPort?.(registry.Port) ?? registry.Port,
     platform.adminPort?.(nodeRef) ?? layerAdminPort(config, nodeRef),
-    Layer.merge(platform.disk, PeerClocks.layer),
+    platform.disk,
     Deadlines.layer,
     BatchProposer.layer,
     layerPort(config)
   )
   const Storage = layerWal(config, platform).pipe(
-    Layer.provideMerge(platform.locks ? layerClockHistory(directory, platform.lastRunMillis) : ClockHistory.layerOff),
+    Layer.provideMerge(layerClock(config, platform)),
     Layer.provideMerge(layerIdentity(config, platform))
   )
   const Serving = layerHandlers.pipe(

@@ -1,7 +1,7 @@
 /** The services around a part of a node that a test starts on its own: new observability, and every feature off. */
 
 import { AccessControl } from "@chronik-effect/server/access/AccessControl.ts"
-import { ClockHistory, PeerClocks } from "@chronik-effect/server/actor/WallClock.ts"
+import { WallClock } from "@chronik-effect/server/actor/WallClock.ts"
 import { Archive } from "@chronik-effect/server/archive/service/Archive.ts"
 import { LogLevels, make as makeLogLevels } from "@chronik-effect/server/config/LogLevels.ts"
 import { TransactionPeers } from "@chronik-effect/server/coordinator/TransactionPeers.ts"
@@ -21,12 +21,11 @@ export const layerAmbient = Layer.mergeAll(
   Layer.succeed(AccessControl, { authorizer: undefined, audit: undefined }),
   Layer.sync(LogLevels, () => makeLogLevels("info")),
   Archive.layerOff,
-  ClockHistory.layerOff,
   ClusterPeers.layerStandalone,
   ControllerRequests.layerStandalone,
   CurrentAuthenticator.layerOff,
-  PeerClocks.layer,
   TransactionPeers.layerStandalone,
+  WallClock.layerMemory,
   layerNoFailovers,
   layerNoRegistry,
   layerNoTiers

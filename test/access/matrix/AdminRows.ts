@@ -131,6 +131,7 @@ const CALL_ROWS: ReadonlyArray<AdminRow> = [
   rows("ResetPartition", [...ALTER, "DESCRIBE topic"], TOPIC, topic({ partition: 0 }), { allowed: "Cannot reset" }),
   rows(["SpreadReplicas", "ElectPreferred"], ALTER),
   rows("FinishUpgrade", ALTER, [], () => ({})),
+  rows("AcceptClock", ALTER, [], () => ({})),
   rows("SyncArchive", ALTER, [], () => ({}), { allowed: "has no archive" }),
   rows("TransferLeadership", ALTER, [], () => ({ node: 9 }), { allowed: "not part of a cluster" }),
   rows("ForgetNode", ALTER, [], () => ({ node: 9 }), { allowed: "not registered" }),

@@ -12,6 +12,7 @@ import {
 } from "@chronik-effect/core/archive/Names.ts"
 import { ownedBy } from "@chronik-effect/core/archive/Pages.ts"
 import { EMPTY_PLAN } from "@chronik-effect/core/archive/SweepPlan.ts"
+import { plainTime } from "@chronik-effect/core/model/Expiry.ts"
 import { Sweeper } from "@chronik-effect/server/archive/sweep/Sweeper.ts"
 import { ifIntact } from "@chronik-effect/transfer/archive/Documents.ts"
 import { listEntries, writeEntry } from "@chronik-effect/transfer/archive/Journal.ts"
@@ -162,7 +163,7 @@ export class Cluster {
       windowObjects: world.random.pick([3, 100]),
       nowMs: () => world.nowMs,
       wallMs: this.#wallMs,
-      ageMs: (timeMs) => this.#wallMs() - timeMs,
+      time: () => plainTime(this.#wallMs()),
       settle: world.sleep(process, 2 * LATE_MS),
       withoutAudits: (effect) => effect,
       plan: this.#plan,

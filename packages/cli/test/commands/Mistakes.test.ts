@@ -80,7 +80,11 @@ it.each(["stopped", "running"])(
     }
     if (state === "running") {
       writeFileSync(join(dataDir, "clock.json"), "{}")
-      await expect(startNode({ dataDir })).rejects.toThrow("it is damaged. Check the clock")
+      await using node = await startNode({ dataDir })
+      await node.run("group describe billing")
+      expect(await node.settled("orders")).toBe("a\n")
+      expect((await node.run("group describe billing")).stdout).toMatch(/orders +0 +1 +1 +0/)
+      expect(node.warnings.join()).toMatch(/clock.json is damaged.*keeps records.*accept-clock/)
     }
     expect((await commandLine("directory", "accept-clock", "--data-dir", dataDir, "--execute")).code).toBe(0)
     await using node = await startNode({ dataDir })

@@ -30,7 +30,7 @@ import { DevNodes, DevOrder } from "./DevRpcs.ts"
 import { Events } from "./EventRpcs.ts"
 import { DeleteGroup, DeleteOffsets, Group, Groups, ResetGroup } from "./GroupRpcs.ts"
 import { Discard, Jobs, Redrive } from "./JobRpcs.ts"
-import { Fibers, Metrics } from "./NodeRpcs.ts"
+import { AcceptClock, Fibers, Metrics } from "./NodeRpcs.ts"
 import { ApplyPlan, Plan } from "./PlanRpcs.ts"
 import { Produce, ProduceWithSchema } from "./ProduceRpcs.ts"
 import { AlterQuotas, Quotas } from "./QuotaRpcs.ts"
@@ -132,6 +132,7 @@ export class AdminRpcs extends AdminViews.add(
   UpdateFeature,
   SyncArchive,
   FinishUpgrade,
+  AcceptClock,
   Produce,
   ProduceWithSchema,
   DeleteRecords,

@@ -1,4 +1,4 @@
-/** Admin calls for the internals of one node: its fibers and its metrics. */
+/** Admin calls for the internals of one node: its fibers, its metrics and its clock. */
 import { Rpc } from "effect/rpc"
 import * as Schema from "effect/Schema"
 import { InvalidInput } from "./AdminErrors.ts"
@@ -91,6 +91,30 @@ export const Metrics = Rpc.make("Metrics", {
     /** The time on the node's clock, for computing rates between two snapshots. */
     atMs: Schema.Number,
     metrics: Schema.Array(Metric)
+  }),
+  error: InvalidInput
+})
+
+/**
+ * Accepts the clock of this node as right, so that a jump or a long downtime counts toward the age of data. The node
+ * then deletes what has expired. Fails if its clock is a day or more ahead of all other nodes.
+ */
+export const AcceptClock = Rpc.make("AcceptClock", {
+  payload: {
+    /** Only returns what the node keeps because it doubts its clock. */
+    dryRun: Schema.optional(Schema.Boolean)
+  },
+  success: Schema.Struct({
+    node: Schema.Int,
+    /** The time on the node's clock. */
+    nowMs: Schema.Number,
+    wasInDoubt: Schema.Boolean,
+    /** The size of the expired records that the node has kept because of its doubt, on its disk and in tiers. */
+    bytes: Schema.Number,
+    /** Present if the last sweep has kept the restore points before `beforeMs`. They take up to about `bytesMax`. */
+    points: Schema.optional(Schema.Struct({ beforeMs: Schema.Number, bytesMax: Schema.Number })),
+    /** False in a dry run, and if the node had no doubt. */
+    changed: Schema.Boolean
   }),
   error: InvalidInput
 })

@@ -1,6 +1,7 @@
 /** Decides when restore points and whole timelines expire (docs/internals/timelines.md). */
 import { assert } from "../base/Assert.ts"
 import { JUMP_MS_MIN } from "../log/ClockJumps.ts"
+import { type ExpiryTime, mayExpire } from "../model/Expiry.ts"
 import type { Terms, Timeline } from "./Format.ts"
 import type { EntryName } from "./Names.ts"
 import type { Notice } from "./Notices.ts"
@@ -33,8 +34,7 @@ export interface Observer {
   readonly timeline: string
   readonly terms: Terms
   readonly hasPoint: boolean
-  /** By the wall clock, without its jumps. */
-  readonly ageMs: (timeMs: number) => number
+  readonly time: ExpiryTime
   /** For how long this process has known of a notice, by the monotonic clock. */
   readonly watchedMs: (timeline: string, notice: Notice) => number
 }
@@ -50,11 +50,11 @@ export const objectionMs = (terms: Terms): number => 2 * (sweepIntervalMs(terms)
 /** A clock that was once behind must not expire the points before that moment, and one that was ahead must not keep all. */
 export const oldestNeeded = (
   checkpoints: ReadonlyArray<EntryName>,
-  isExpired: (timeMs: number) => boolean,
-  nowMs: number
+  retentionMs: number,
+  time: ExpiryTime
 ): EntryName | undefined => {
-  const past = checkpoints.filter(({ timeMs }) => timeMs < nowMs + JUMP_MS_MIN)
-  const end = past.findIndex(({ timeMs }) => !isExpired(timeMs))
+  const past = checkpoints.filter(({ timeMs }) => timeMs < time.nowMs + JUMP_MS_MIN)
+  const end = past.findIndex(({ timeMs }) => !mayExpire(time, retentionMs, timeMs))
   return (end < 0 ? past : past.slice(0, end)).findLast(({ kind }) => kind === "point")
 }
 
@@ -123,6 +123,7 @@ export const nextNotice = (
   if (keptMs === undefined) return undefined
   // The notice of an earlier rehearsal must not shorten the time.
   const own = notices.filter(({ kind, by }) => kind === "replaced" && line.some(({ id }) => id === by))
-  if (own.every(({ timeMs }) => observer.ageMs(timeMs) < -JUMP_MS_MIN)) return "replaced"
-  return own.some((notice) => isUnanswered(notice) && observer.ageMs(notice.timeMs) >= keptMs) ? "expired" : undefined
+  const { time } = observer
+  if (own.every(({ timeMs }) => timeMs + time.doubtedMs(timeMs) > time.nowMs + JUMP_MS_MIN)) return "replaced"
+  return own.some((notice) => isUnanswered(notice) && mayExpire(time, keptMs, notice.timeMs)) ? "expired" : undefined
 }

@@ -1,22 +1,14 @@
 /** The lasting conditions of a node's storage. */
-import { durationInWords } from "../config/RetentionChange.ts"
-import type { ReasonOf } from "../model/Reason.ts"
-import { sizeText } from "../text/Units.ts"
+import { CLOCK_CONDITIONS, type ClockReason } from "./ClockConditions.ts"
 import { HELD_CONDITIONS, type HeldReason } from "./HeldConditions.ts"
 import type { Rows } from "./Row.ts"
 
 /** The first few files. */
 export type Files = { readonly paths: ReadonlyArray<string>; readonly hasMore: boolean }
 
-/** A `cause` quotes the error behind the condition. `bytes` is the size of the segments that would have expired. */
+/** A `cause` quotes the error behind the condition. */
 export type StorageReason =
-  /** A restart forgets a jump that is `unstored`. */
-  | {
-      readonly _tag: "clock-jumped"
-      readonly state: "ahead-of-peers" | "stored" | "unstored"
-      readonly jumpedMs: number
-      readonly bytes: number
-    }
+  | ClockReason
   | HeldReason
   | { readonly _tag: "flush-paused"; readonly cause: string }
   | {
@@ -29,34 +21,10 @@ export type StorageReason =
   | ({ readonly _tag: "stray-files" } & Files)
   | ({ readonly _tag: "files-not-deleted"; readonly cause: string } & Files)
 
-const CLOCK_ADVICE = {
-  "ahead-of-peers": "Correct the clock that is wrong, and restart its node.",
-  stored:
-    'If the clock is wrong, correct it. If it is right, "chronik-effect directory accept-clock" lets those records expire.',
-  unstored:
-    "If the clock is wrong, correct it before you restart the node. If it is right, a restart deletes those records."
-}
-
-const clockSentence = ({ state, jumpedMs, bytes }: ReasonOf<StorageReason, "clock-jumped">): string => {
-  const time = durationInWords(jumpedMs)
-  const fact =
-    state === "ahead-of-peers"
-      ? `The clock of this node is ${time} ahead of all other nodes. Retention follows their time`
-      : `The clock has jumped ahead by ${time}, or this node was not running for that long. Retention does not count that time`
-  return `${fact}, and keeps records that would have expired (${sizeText(bytes)}). ${CLOCK_ADVICE[state]}`
-}
-
 const filesText = ({ paths, hasMore }: Files): string => paths.join(", ") + (hasMore ? " and more" : "")
 
 export const STORAGE_CONDITIONS: Rows<StorageReason> = {
-  "clock-jumped": {
-    severity: "warning",
-    summary:
-      "The node's clock has jumped ahead by a day or more, or the node was stopped for that long. Retention does not count that time, so it keeps records that would have expired.",
-    remedy:
-      'If the clock is wrong, correct it, and restart the node if it is in a cluster. If the clock is right, stop the node, run "chronik-effect directory accept-clock --data-dir DIR --execute", and start it again. The warning ends with the next retention check.',
-    sentence: clockSentence
-  },
+  ...CLOCK_CONDITIONS,
   ...HELD_CONDITIONS,
   "flush-paused": {
     severity: "warning",

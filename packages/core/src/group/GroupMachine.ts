@@ -423,8 +423,7 @@ export class GroupMachine implements CoordinatorMachine<GroupCommand, GroupRecor
 
   #expireOffsets(builder: GroupDecisionBuilder, { group, offsets }: GroupEntry): void {
     if (group.type === "consumer") return this.#consumers.expire(builder, group, offsets, this.#config)
-    const { offsetsRetentionMs, skippedSinceMs } = this.#config
-    const plan = planExpiry(group, offsets, subscribedTopics(group), builder.now, offsetsRetentionMs, skippedSinceMs)
+    const plan = planExpiry(group, offsets, subscribedTopics(group), builder.now, this.#config)
     for (const record of plan.records) builder.append(record)
   }
 

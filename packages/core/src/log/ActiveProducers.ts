@@ -12,7 +12,7 @@ export function* mostActive(state: ProducerState, nowMillis: number, max: number
   const tables = [...state.tables]
   for (const table of tables) {
     for (const producer of state.entries([table])) {
-      const isActive = isOpen(producer) || nowMillis - producer.lastAppendMillis < state.expirationMs
+      const isActive = isOpen(producer) || !state.isIdleSince(producer.lastAppendMillis, nowMillis)
       if (isActive && (last === undefined || compare(producer, last) < 0)) kept.push(producer)
     }
     yield

@@ -18,6 +18,7 @@
  */
 import { assert } from "../base/Assert.ts"
 import { writeInt16, writeInt32, writeInt64 } from "../base/Bytes.ts"
+import { type DoubtedMs, mayExpireAt } from "../model/Expiry.ts"
 import { CompressionFault } from "../record/Compression.ts"
 import { readMarker } from "../record/ControlRecord.ts"
 import * as RecordBatch from "../record/RecordBatch.ts"
@@ -29,6 +30,7 @@ import type { OffsetMap } from "./OffsetMap.ts"
 
 export interface CleanRules {
   readonly nowMillis: number
+  readonly doubtedMs: DoubtedMs
   readonly deleteRetentionMs: number
   /**
    * The offset up to which every replica has the log. Later tombstones are kept, because a replica that missed them
@@ -130,7 +132,7 @@ function* cleanMarker(bytes: Uint8Array, pos: number, rules: CleanRules): Steps<
   if (RecordBatch.hasDeleteHorizon(bytes, pos)) {
     const horizon = RecordBatch.baseTimestamp(bytes, pos)
     const offset = RecordBatch.baseOffset(bytes, pos)
-    if (rules.nowMillis < horizon || offset >= rules.heldByAll) return { _tag: "Kept", deleteHorizonMillis: horizon }
+    if (!hasExpired(rules, horizon, offset)) return { _tag: "Kept", deleteHorizonMillis: horizon }
     return rules.transactions.canRemove(marker, offset) ? GONE : KEPT
   }
   if (!isLast) return KEPT
@@ -141,6 +143,11 @@ function* cleanMarker(bytes: Uint8Array, pos: number, rules: CleanRules): Steps<
   const deleteHorizonMillis = horizonOf(rules)
   const rewrittenBytes = yield* rewriteBatch(bytes, pos, allRecords, deleteHorizonMillis, rules.compressionLevel)
   return { _tag: "Rewritten", bytes: rewrittenBytes, deleteHorizonMillis }
+}
+
+const hasExpired = (rules: CleanRules, horizon: number, offset: number): boolean => {
+  const time = { nowMs: rules.nowMillis, doubtedMs: rules.doubtedMs }
+  return mayExpireAt(time, rules.deleteRetentionMs, horizon, offset >= rules.heldByAll)
 }
 
 /** The limit is over 100,000 years away. It keeps the horizon, and each record's distance from it, exact. */
@@ -177,7 +184,7 @@ function* cleanRecords(bytes: Uint8Array, pos: number, rules: CleanRules): Steps
 const isRetained = (record: RecordReader, rules: CleanRules, horizon: number): boolean => {
   if (record.keyLength < 0) return false
   if (rules.keys.get(record.bytes, record.keyStart, record.keyLength) > record.offset) return false
-  return record.valueLength >= 0 || rules.nowMillis < horizon || record.offset >= rules.heldByAll
+  return record.valueLength >= 0 || !hasExpired(rules, horizon, record.offset)
 }
 
 /** Handles a batch with no records left. It is kept only if it holds its producer's last sequence number. */

@@ -1,89 +1,159 @@
 /**
- * Keeps a jump of the wall clock from counting toward the age of data. A clock that is set a year ahead would otherwise
- * expire every record and every committed offset at once.
+ * Decides which time is in doubt, and so does not count toward the age of data (`model/Expiry`). A clock that is set a
+ * year ahead would otherwise expire everything at once.
  *
- * A node cannot tell a wrong clock from a long downtime or a suspended host, so it treats them alike: data from before
- * the jump continues to age, but not by the jump. Newer data is unaffected. A restart continues with the recent
- * jumps. In a cluster, a clock that is ahead of all other nodes also counts as having jumped.
+ * A node doubts a jump of a day or more, or a downtime of that length, until its operator accepts the time, or until
+ * another node's clock agrees and none is a day or more behind. A node whose clock is a day or more ahead of all others
+ * goes by their time.
+ *
+ * Nodes that start with the same time confirm each other, because that is how the end of a downtime looks. A jump on a
+ * running node is no such evidence, because one wrong time server can move all clocks at once. Such a node tells its
+ * peers no time until the jump is settled.
  */
+import type { DoubtedMs } from "../model/Expiry.ts"
 
 /** Smaller steps count as time that has passed. They are usual: a restart, a correction, a wrong time zone. */
 export const JUMP_MS_MIN = 86_400_000
 
-/** After this much time without the later jumps, a restart accepts a jump. Each jump delays the expiry of tombstones. */
-const REMEMBERED_MS = 30 * JUMP_MS_MIN
 const JUMPS_MAX = 64
+const MINUTE_MS = 60_000
 
 export interface Jump {
   /** The time that the clock showed after the jump. */
   readonly toMs: number
   readonly byMs: number
+  /** Absent for a gap between two runs. */
+  readonly wasRunning?: true
 }
+
+/** What a node knows of its earlier runs. */
+export interface ClockHistory {
+  readonly lastRunMs: number
+  /** Undefined if their record is damaged. */
+  readonly jumps: ReadonlyArray<Jump> | undefined
+}
+
+/** What is in doubt at one moment. */
+export interface Doubt {
+  /** How far the clock may be ahead. It returns to 0 when the clock is set back. */
+  readonly jumpedMs: number
+  readonly isAheadOfPeers: boolean
+  /** The nodes whose clocks are a day or more behind. */
+  readonly nodesBehind: ReadonlyArray<number>
+  /** Whether earlier jumps are unknown. Older data then ages only from this run's start. */
+  readonly lacksHistory: boolean
+  readonly doubtedMs: DoubtedMs
+}
+
+export const isInDoubt = ({ jumpedMs, lacksHistory }: Doubt): boolean => jumpedMs > 0 || lacksHistory
 
 const sumOf = (jumps: ReadonlyArray<Jump>): number => jumps.reduce((sum, { byMs }) => sum + byMs, 0)
 
-/** Returns the jumps that still count after a run that ended at `lastRunMs`. */
-export const recentJumps = (jumps: ReadonlyArray<Jump>, lastRunMs: number): ReadonlyArray<Jump> =>
-  jumps.filter(({ toMs }, i) => lastRunMs - toMs - sumOf(jumps.slice(i + 1)) < REMEMBERED_MS)
-
 /** A clock that is set back undoes its newest jumps first. */
 const setBack = (jumps: ReadonlyArray<Jump>, backMs: number): ReadonlyArray<Jump> => {
-  const [earlier, last] = [jumps.slice(0, -1), jumps.at(-1)]
+  const last = jumps.at(-1)
   if (last === undefined || backMs < JUMP_MS_MIN) return jumps
+  const earlier = jumps.slice(0, -1)
   const byMs = last.byMs - backMs
-  return byMs < JUMP_MS_MIN ? setBack(earlier, -byMs) : [...earlier, { toMs: last.toMs - backMs, byMs }]
+  return byMs < JUMP_MS_MIN ? setBack(earlier, -byMs) : [...earlier, { ...last, toMs: last.toMs - backMs, byMs }]
 }
 
 /** Joins the two oldest jumps if there are too many. */
-const bounded = (jumps: ReadonlyArray<Jump>): ReadonlyArray<Jump> =>
-  jumps.length <= JUMPS_MAX
-    ? jumps
-    : [{ toMs: jumps[1]!.toMs + jumps[0]!.byMs / 2, byMs: sumOf(jumps.slice(0, 2)) }, ...jumps.slice(2)]
+const bounded = (jumps: ReadonlyArray<Jump>): ReadonlyArray<Jump> => {
+  if (jumps.length <= JUMPS_MAX) return jumps
+  const [first, second, ...rest] = jumps as [Jump, Jump, ...Array<Jump>]
+  return [{ ...first, ...second, toMs: second.toMs + first.byMs / 2, byMs: first.byMs + second.byMs }, ...rest]
+}
+
+/** The boundary is halfway through a jump, because clients have their own clocks. */
+const jumpedSince = (jumps: ReadonlyArray<Jump>, sinceMs: number): number =>
+  jumps.reduce((sum, { toMs, byMs }) => (sinceMs < toMs - byMs / 2 ? sum + byMs : sum), 0)
 
 export class ClockJumps {
   #wallMs: number
   #monotonicMs: number
   #jumps: ReadonlyArray<Jump>
-  #aheadOfPeersMs = 0
+  /** The start of this run, if the earlier jumps are unknown. */
+  #unknownUntilMs: number | undefined
+  /** By node id, the last time that a peer has told, minus the monotonic clock at that moment. */
+  readonly #peers = new Map<number, number>()
 
-  /** `wallMs` is the last time that the node trusted. It may come from the node's previous run. */
-  constructor(wallMs: number, monotonicMs: number, jumps: ReadonlyArray<Jump> = []) {
-    this.#jumps = jumps
+  constructor({ lastRunMs, jumps }: ClockHistory, wallMs: number, monotonicMs: number) {
+    this.#jumps = jumps ?? []
+    this.#unknownUntilMs = jumps === undefined ? wallMs : undefined
     this.#wallMs = wallMs
     this.#monotonicMs = monotonicMs
+    this.#step({ toMs: wallMs, byMs: wallMs - lastRunMs })
   }
 
-  /** Oldest first. A change replaces the array. */
-  get all(): ReadonlyArray<Jump> {
-    return this.#jumps
+  /** The jumps in doubt, oldest first, or undefined if some are unknown. A change replaces the array. */
+  get all(): ReadonlyArray<Jump> | undefined {
+    return this.#unknownUntilMs === undefined ? this.#jumps : undefined
   }
 
-  /** How far the wall clock is ahead because of jumps. It returns to 0 when the clock is set back. */
-  get jumpedMs(): number {
-    return Math.max(sumOf(this.#jumps), this.#aheadOfPeersMs)
+  /** The time to tell the peers, if this node can vouch for it. */
+  get vouchedMs(): number | undefined {
+    return this.all?.every(({ wasRunning }) => wasRunning === undefined) ? Math.floor(this.#wallMs) : undefined
   }
 
-  get isAheadOfPeers(): boolean {
-    return this.#aheadOfPeersMs > 0
+  /** As of the last `observe`. Later events do not change the result. */
+  get doubt(): Doubt {
+    const jumps = this.#jumps
+    const unknownUntilMs = this.#unknownUntilMs
+    const leads = this.#leads()
+    const nodesBehind = leads.filter(({ leadMs }) => leadMs >= JUMP_MS_MIN).map(({ node }) => node)
+    const isAheadOfPeers = leads.length > 0 && nodesBehind.length === leads.length
+    const aheadMs = isAheadOfPeers ? Math.min(...leads.map(({ leadMs }) => leadMs)) : 0
+    return {
+      jumpedMs: Math.max(sumOf(jumps), aheadMs),
+      isAheadOfPeers,
+      nodesBehind,
+      lacksHistory: unknownUntilMs !== undefined,
+      doubtedMs: (sinceMs) => {
+        const agesFromMs = Math.max(sinceMs, unknownUntilMs ?? sinceMs)
+        return Math.max(agesFromMs - sinceMs + jumpedSince(jumps, agesFromMs), aheadMs)
+      }
+    }
   }
 
-  /** `peersMs` is the latest time that the clock of another node shows. */
-  observe(wallMs: number, monotonicMs: number, peersMs: number = wallMs): void {
-    // Whole minutes keep the value steady.
-    const aheadMs = Math.round((wallMs - peersMs) / 60_000) * 60_000
-    this.#aheadOfPeersMs = aheadMs < JUMP_MS_MIN ? 0 : aheadMs
-    const stepMs = wallMs - this.#wallMs - (monotonicMs - this.#monotonicMs)
+  observe(wallMs: number, monotonicMs: number): void {
+    const byMs = wallMs - this.#wallMs - (monotonicMs - this.#monotonicMs)
     this.#wallMs = wallMs
     this.#monotonicMs = monotonicMs
-    if (Math.abs(stepMs) < JUMP_MS_MIN) return
-    this.#jumps = stepMs > 0 ? bounded([...this.#jumps, { toMs: wallMs, byMs: stepMs }]) : setBack(this.#jumps, -stepMs)
+    if (Math.abs(byMs) >= JUMP_MS_MIN) this.#step({ toMs: wallMs, byMs, wasRunning: true })
   }
 
-  /** Returns the part of a timestamp's age that does not count. */
-  excludedMs(timestamp: number): number {
-    if (timestamp < 0) return 0
-    // The boundary is halfway through a jump, because clients have their own clocks.
-    const later = this.#jumps.filter(({ toMs, byMs }) => timestamp < toMs - byMs / 2)
-    return Math.max(sumOf(later), this.#aheadOfPeersMs)
+  /** Takes a peer's `vouchedMs`. It counts until the peer tells another, also while the peer is down. */
+  hear(node: number, vouchedMs: number | undefined): void {
+    if (vouchedMs === undefined) this.#peers.delete(node)
+    else this.#peers.set(node, vouchedMs - this.#monotonicMs)
+  }
+
+  /** Ends all doubt if the peers confirm the clock. This is final, so call it only when they have had time to connect. */
+  settle(): void {
+    const leads = this.#leads().map(({ leadMs }) => leadMs)
+    const isAgreed = leads.some((leadMs) => Math.abs(leadMs) < JUMP_MS_MIN)
+    if (isAgreed && leads.every((leadMs) => leadMs < JUMP_MS_MIN)) this.accept()
+  }
+
+  /** Counts all jumps as time that has passed. A clock that is ahead of all peers stays in doubt. */
+  accept(): void {
+    if (this.all?.length !== 0) this.#jumps = []
+    this.#unknownUntilMs = undefined
+  }
+
+  #step(jump: Jump): void {
+    if (jump.byMs >= JUMP_MS_MIN) this.#jumps = bounded([...this.#jumps, jump])
+    else this.#jumps = setBack(this.#jumps, -jump.byMs)
+    // The run cannot have started later than now. Otherwise, a corrected clock would stop all expiry.
+    if (this.#unknownUntilMs !== undefined) this.#unknownUntilMs = Math.min(this.#unknownUntilMs, jump.toMs)
+  }
+
+  /** Returns how far this clock is ahead of each peer's. Whole minutes keep the values steady. */
+  #leads(): ReadonlyArray<{ readonly node: number; readonly leadMs: number }> {
+    return Array.from(this.#peers, ([node, offsetMs]) => ({
+      node,
+      leadMs: Math.round((this.#wallMs - this.#monotonicMs - offsetMs) / MINUTE_MS) * MINUTE_MS
+    }))
   }
 }

@@ -35,6 +35,7 @@ import { assert, costlyAssertions } from "../base/Assert.ts"
 import { readInt16, readInt32, readInt64, writeInt32 } from "../base/Bytes.ts"
 import type { Work } from "../base/Work.ts"
 import { ErrorCode } from "../model/ErrorCode.ts"
+import { type DoubtedMs, mayExpire, NO_DOUBT } from "../model/Expiry.ts"
 import { readMarker } from "../record/ControlRecord.ts"
 import { CONTROL_FLAG, TRANSACTIONAL_FLAG } from "../record/RecordBatch.ts"
 import { FORGOTTEN } from "./ProducerMarks.ts"
@@ -127,6 +128,7 @@ export class ProducerState {
   readonly transactions = new TransactionTable()
   readonly #expirationMs: () => number
   readonly #budget: ProducerBudget
+  readonly #doubtedMs: DoubtedMs
   /** Incremented whenever the state is rolled back, which invalidates anything read from it earlier. */
   rewinds = 0
   /** Incremented when a producer expires or gets older. The log does not show that, so only a snapshot keeps it. */
@@ -134,8 +136,10 @@ export class ProducerState {
 
   constructor(
     expirationMs: () => number = () => PRODUCER_EXPIRATION_MS,
-    budget: ProducerBudget = new ProducerBudget(Number.POSITIVE_INFINITY)
+    budget: ProducerBudget = new ProducerBudget(Number.POSITIVE_INFINITY),
+    doubtedMs: DoubtedMs = NO_DOUBT
   ) {
+    this.#doubtedMs = doubtedMs
     this.#expirationMs = expirationMs
     this.#budget = budget
   }
@@ -368,11 +372,20 @@ export class ProducerState {
     if (this.#size === 0) this.#tables = undefined
   }
 
-  /** Returns the time since the producer's last append, or `EXPIRED`. */
+  /** Returns whether a producer without an open transaction has expired, given the time of its last append. */
+  isIdleSince(lastAppendMillis: number, nowMillis: number): boolean {
+    // Recovery gives a producer that has already expired a time before the epoch.
+    if (lastAppendMillis < 0) return nowMillis - lastAppendMillis >= this.#expirationMs()
+    return mayExpire({ nowMs: nowMillis, doubtedMs: this.#doubtedMs }, this.#expirationMs(), lastAppendMillis)
+  }
+
+  /** Returns the time since the producer's last append that is not in doubt, or `EXPIRED`. */
   ageOf(producerId: number, nowMillis: number): number {
     const table = this.#tableOf(producerId)
     const row = table?.find(producerId) ?? NO_ROW
-    return table === undefined || row === NO_ROW ? EXPIRED : Math.max(0, nowMillis - table.lastAppendMillis(row))
+    if (table === undefined || row === NO_ROW) return EXPIRED
+    const sinceMs = table.lastAppendMillis(row)
+    return Math.max(0, nowMillis - sinceMs - this.#doubtedMs(sinceMs))
   }
 
   /** Treats every time as an estimate, because a snapshot does not say which ones were. */
@@ -479,7 +492,7 @@ export class ProducerState {
   }
 
   #isExpired(table: ProducerTable, row: number, nowMillis: number): boolean {
-    if (nowMillis - table.lastAppendMillis(row) < this.#expirationMs()) return false
+    if (!this.isIdleSince(table.lastAppendMillis(row), nowMillis)) return false
     return this.transactions.firstOffsetOf(table.producerId(row)) < 0
   }
 

@@ -7,6 +7,8 @@
  * treated like any other.
  */
 import { assert } from "../base/Assert.ts"
+import { type ExpiryTime, mayExpire } from "../model/Expiry.ts"
+
 export interface RetentionSegment {
   readonly baseOffset: number
   readonly endOffset: number
@@ -24,33 +26,44 @@ export interface RetentionLimits {
   readonly retentionBytes: number
 }
 
+export interface RetainedLog {
+  /** Oldest first. */
+  readonly segments: ReadonlyArray<RetentionSegment>
+  readonly startOffset: number
+  /** Nothing at or beyond this offset is deleted. */
+  readonly endOffset: number
+}
+
+const hasExpired = (segment: RetentionSegment, retentionMs: number, time: ExpiryTime, heldOffset: number): boolean => {
+  // A group may reach back to before any jump.
+  const judged = segment.isGroup ? { nowMs: time.nowMs, doubtedMs: () => time.doubtedMs(0) } : time
+  // Kafka keeps a segment whose age equals `retention.ms`.
+  const keptMs = retentionMs < 0 ? retentionMs : retentionMs + 1
+  return mayExpire(judged, keptMs, segment.maxTimestamp, segment.endOffset > heldOffset)
+}
+
 /**
- * Returns the log start offset after retention: the end of the last deleted segment, or `logStartOffset` if nothing is
+ * Returns the log start offset after retention: the end of the last deleted segment, or `startOffset` if nothing is
  * deleted. No record from `heldOffset` on expires by age.
  */
 export const planRetention = (
-  segments: ReadonlyArray<RetentionSegment>,
-  logStartOffset: number,
-  endOffset: number,
+  { segments, startOffset, endOffset }: RetainedLog,
   limits: RetentionLimits,
-  nowMillis: number,
+  time: ExpiryTime,
   heldOffset: number = Number.POSITIVE_INFINITY
 ): number => {
   let total = 0
   for (const segment of segments) total += segment.bytes
-  let start = logStartOffset
+  let start = startOffset
   let excess = limits.retentionBytes < 0 ? -1 : total - limits.retentionBytes
   for (const segment of segments) {
     if (segment.endOffset > endOffset) break
-    const below = segment.endOffset <= logStartOffset
-    const expired =
-      limits.retentionMs >= 0 && segment.maxTimestamp >= 0 && nowMillis - segment.maxTimestamp > limits.retentionMs
+    const below = segment.endOffset <= startOffset
     const oversize = excess >= segment.bytes && segment.bytes > 0
-    if (!below && !expired && !oversize) break
-    if (!below && !oversize && segment.endOffset > heldOffset) break
+    if (!below && !oversize && !hasExpired(segment, limits.retentionMs, time, heldOffset)) break
     excess -= segment.bytes
     start = Math.max(start, segment.endOffset)
   }
-  assert(start === logStartOffset || start <= endOffset, "retention must delete only committed records")
+  assert(start === startOffset || start <= endOffset, "retention must delete only committed records")
   return start
 }

@@ -26,6 +26,7 @@ import {
   type Ticket
 } from "../coordinator/Decision.ts"
 import { ErrorCode } from "../model/ErrorCode.ts"
+import { type DoubtedMs, mayExpire, NO_DOUBT } from "../model/Expiry.ts"
 import {
   type AddPartitionsCommand,
   type EndCommand,
@@ -72,6 +73,7 @@ export interface TransactionConfig {
   readonly cleanupIntervalMs: () => number
   /** Returns how much time a test has skipped since a timestamp, for open transactions or for unused ids. */
   readonly skippedSinceMs?: (timestamp: number, kind: "transactions" | "producers") => number
+  readonly doubtedMs?: DoubtedMs
 }
 
 type TransactionDecisionBuilder = DecisionBuilder<TransactionRecord, TransactionResult>
@@ -293,8 +295,9 @@ export class TransactionMachine
     const entry = this.#entries.get(transactionalId)
     if (entry?.planned === undefined || entry.planned !== entry.committed || !isIdle(entry.planned)) return
     const { updatedAt } = entry.planned
-    const idleMs = builder.now - updatedAt + (this.#config.skippedSinceMs?.(updatedAt, "producers") ?? 0)
-    if (idleMs >= this.#config.expirationMs()) this.#plan(builder, entry, undefined)
+    const { expirationMs, skippedSinceMs, doubtedMs = NO_DOUBT } = this.#config
+    const nowMs = builder.now + (skippedSinceMs?.(updatedAt, "producers") ?? 0)
+    if (mayExpire({ nowMs, doubtedMs }, expirationMs(), updatedAt)) this.#plan(builder, entry, undefined)
   }
 
   /** Plans the new state from a transition, or returns its error code. */

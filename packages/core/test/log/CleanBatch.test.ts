@@ -16,6 +16,7 @@ import { runCodec, runToCompletion, type Steps, updateCrc, verifyCrc } from "@ch
 import { CleanTransactions } from "@chronik-effect/core/log/CleanTransactions.ts"
 import { OffsetMap } from "@chronik-effect/core/log/OffsetMap.ts"
 import { ProducerState } from "@chronik-effect/core/log/ProducerState.ts"
+import { NO_DOUBT } from "@chronik-effect/core/model/Expiry.ts"
 import {
   BatchBuilder,
   type BatchOptions,
@@ -54,6 +55,7 @@ const record = (key: string | null, value: string | null, timestamp = 1_000): Re
 
 const rules = (more: Partial<CleanRules> = {}): CleanRules => ({
   nowMillis: 50_000,
+  doubtedMs: NO_DOUBT,
   deleteRetentionMs: 10_000,
   heldByAll: Number.POSITIVE_INFINITY,
   keys: new OffsetMap(1 << 20, 0, 1_000, 1),

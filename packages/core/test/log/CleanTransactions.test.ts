@@ -7,6 +7,7 @@ import { runToCompletion } from "@chronik-effect/core/log/CleanSteps.ts"
 import { CleanTransactions } from "@chronik-effect/core/log/CleanTransactions.ts"
 import { OffsetMap } from "@chronik-effect/core/log/OffsetMap.ts"
 import { ProducerState } from "@chronik-effect/core/log/ProducerState.ts"
+import { NO_DOUBT } from "@chronik-effect/core/model/Expiry.ts"
 import { buildBatch } from "@chronik-effect/core/record/BatchBuilder.ts"
 import { buildMarkerBatch } from "@chronik-effect/core/record/ControlRecord.ts"
 import * as RecordBatch from "@chronik-effect/core/record/RecordBatch.ts"
@@ -68,6 +69,7 @@ class Log {
     const keys = new OffsetMap(BYTES_MAX, 0, this.endOffset + 1, 1)
     const rules: CleanRules = {
       nowMillis: this.now,
+      doubtedMs: NO_DOUBT,
       deleteRetentionMs: RETENTION_MS,
       heldByAll: Number.POSITIVE_INFINITY,
       keys,

@@ -1,50 +1,71 @@
 import { planRetention, type RetentionSegment } from "@chronik-effect/core/log/Retention.ts"
 import { describe, expect, it } from "vitest"
 
-/** Four segments of 100 bytes, ten offsets each, with timestamps 1000, 2000, 3000, 4000. */
-const segments: Array<RetentionSegment> = [1, 2, 3, 4].map((i) => ({
-  baseOffset: (i - 1) * 10,
-  endOffset: i * 10,
-  bytes: 100,
-  maxTimestamp: i * 1000
-}))
-const plan = (limits: { retentionMs?: number; retentionBytes?: number }, now = 0, start = 0, end = 40) =>
-  planRetention(segments, start, end, { retentionMs: -1, retentionBytes: -1, ...limits }, now)
+/** Segments of 100 bytes and ten offsets each. */
+const segmentsOf = (timestamps: ReadonlyArray<number>): ReadonlyArray<RetentionSegment> =>
+  timestamps.map((maxTimestamp, i) => ({ baseOffset: i * 10, endOffset: i * 10 + 10, bytes: 100, maxTimestamp }))
 
-describe("planRetention", () => {
-  it("removes nothing without limits", () => expect(plan({}, 1e12)).toBe(0))
+const DEFAULTS = {
+  segments: segmentsOf([1_000, 2_000, 3_000, 4_000]),
+  startOffset: 0,
+  endOffset: 40,
+  retentionMs: -1,
+  retentionBytes: -1,
+  nowMs: 4_000,
+  doubtedMs: (_sinceMs: number): number => 0,
+  heldOffset: Number.POSITIVE_INFINITY
+}
 
-  it("removes whole segments that are older than retention.ms, from the front", () => {
-    expect(plan({ retentionMs: 1000 }, 3001)).toBe(20)
-    expect(plan({ retentionMs: 1000 }, 3000)).toBe(10)
-    expect(plan({ retentionMs: 0 }, 1e9)).toBe(40)
-  })
+type Row = readonly [rule: string, given: Partial<typeof DEFAULTS>, startOffset: number]
 
-  it("keeps at least retention.bytes, as Kafka counts it", () => {
-    expect(plan({ retentionBytes: 300 })).toBe(10)
-    expect(plan({ retentionBytes: 301 })).toBe(0)
-    expect(plan({ retentionBytes: 150 })).toBe(20)
-    expect(plan({ retentionBytes: 0 })).toBe(40)
-  })
+const check = (...[, given, startOffset]: Row): void => {
+  const all = { ...DEFAULTS, ...given }
+  expect(planRetention(all, all, all, all.heldOffset)).toBe(startOffset)
+}
 
-  it("stops at the high watermark", () => {
-    expect(plan({ retentionBytes: 0 }, 0, 0, 25)).toBe(20)
-    expect(plan({ retentionMs: 0 }, 1e9, 0, 9)).toBe(0)
-  })
-
-  it("never moves the start back, and keeps an unexpired segment that precedes an expired one", () => {
-    expect(plan({}, 0, 25)).toBe(25)
-    const mixed = [segments[3]!, { ...segments[0]!, baseOffset: 40, endOffset: 50 }]
-    expect(planRetention(mixed, 30, 50, { retentionMs: 1000, retentionBytes: -1 }, 4500)).toBe(30)
-  })
-
-  it("does not judge the age of a segment without timestamps", () => {
-    const unknown = [{ ...segments[0]!, maxTimestamp: -1 }]
-    expect(planRetention(unknown, 0, 10, { retentionMs: 1, retentionBytes: -1 }, 1e12)).toBe(0)
-  })
+// The rules of `UnifiedLog.deleteOldSegments`.
+describe("as in Kafka", () => {
+  it.each<Row>([
+    ["nothing is deleted without limits", { nowMs: 1e12 }, 0],
+    ["a segment stays while its age equals retention.ms", { retentionMs: 1_000, nowMs: 3_000 }, 10],
+    ["a segment goes a millisecond later", { retentionMs: 1_000, nowMs: 3_001 }, 20],
+    ["retention.ms=0 keeps only the current millisecond", { retentionMs: 0 }, 30],
+    ["the active segment expires too", { retentionMs: 0, nowMs: 4_001 }, 40],
+    ["a segment goes if exactly retention.bytes remain", { retentionBytes: 300 }, 10],
+    ["a segment stays if fewer would remain", { retentionBytes: 301 }, 0],
+    ["only whole segments go", { retentionBytes: 150 }, 20],
+    ["retention.bytes=0 deletes the active segment too", { retentionBytes: 0 }, 40],
+    ["the time deletes more than the size", { retentionBytes: 300, retentionMs: 500 }, 30],
+    ["the size deletes more than the time", { retentionBytes: 100, retentionMs: 2_500 }, 30],
+    ["the size stops at the high watermark", { retentionBytes: 0, endOffset: 25 }, 20],
+    ["the time stops at the high watermark", { retentionMs: 0, endOffset: 9 }, 0],
+    ["a future timestamp keeps all later segments", { segments: segmentsOf([1, 9e9, 1, 1]), retentionMs: 1 }, 10],
+    [
+      "the size deletes a future timestamp, and the time continues behind it",
+      { segments: segmentsOf([9e9, 1, 1, 4_000]), retentionMs: 1, retentionBytes: 300 },
+      30
+    ],
+    ["the log start never moves back", { startOffset: 25 }, 25],
+    [
+      "a segment below the log start goes, however new its records are",
+      { segments: segmentsOf([9e9, 2_000, 3_000]), startOffset: 10, retentionMs: 1_500 },
+      20
+    ],
+    ["a segment that has the log start counts with its full size", { startOffset: 15, retentionBytes: 200 }, 20]
+  ])("%s", check)
 })
 
-it("passes a segment below the log start, however new its records are", () => {
-  const reordered = segments.with(0, { ...segments[0]!, maxTimestamp: 9_000 })
-  expect(planRetention(reordered, 10, 40, { retentionMs: 0, retentionBytes: -1 }, 2_500)).toBe(20)
+describe("beyond Kafka", () => {
+  const beforeJump = (sinceMs: number): number => (sinceMs < 1_500 ? 2_001 : 0)
+  const group = [{ ...segmentsOf([2_000])[0]!, isGroup: true }]
+  it.each<Row>([
+    ["a segment of unknown age stays", { segments: segmentsOf([-1]), retentionMs: 1 }, 0],
+    ["a hold keeps the segment of its offset", { retentionMs: 1, heldOffset: 19 }, 10],
+    ["a hold keeps no earlier segment", { retentionMs: 1, heldOffset: 20 }, 20],
+    ["a hold does not stop retention.bytes", { retentionMs: 1, retentionBytes: 200, heldOffset: 0 }, 20],
+    ["time in doubt does not count", { retentionMs: 999, doubtedMs: beforeJump }, 0],
+    ["the rest of the time counts, and later data ages normally", { retentionMs: 998, doubtedMs: beforeJump }, 30],
+    ["a doubt does not stop retention.bytes", { retentionBytes: 200, doubtedMs: () => 1e12 }, 20],
+    ["a group may have data from before a jump", { segments: group, retentionMs: 999, doubtedMs: beforeJump }, 0]
+  ])("%s", check)
 })

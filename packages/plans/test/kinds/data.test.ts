@@ -52,6 +52,7 @@ it("has a plan for every changing call, or a reason for none", () => {
       "redrive",
       "syncArchive"
     ],
+    "its dry run shows what a node's own clock decides": ["acceptClock"],
     "the token stays valid": ["renewDelegationToken"],
     "they only move a leader": ["electPreferred", "transferLeadership"],
     "it injects a fault into a development cluster": ["devOrder"]

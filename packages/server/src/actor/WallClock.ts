@@ -1,44 +1,82 @@
-/** The evidence that a node has about its wall clock: the time of its last run, and the clocks of the other nodes. */
-import { ClockJumps, type Jump } from "@chronik-effect/core/log/ClockJumps.ts"
+/** The node's one judgment of its wall clock. It feeds `core/log/ClockJumps`, and keeps the result across restarts. */
+import {
+  type ClockHistory,
+  ClockJumps,
+  type Doubt,
+  JUMP_MS_MIN,
+  type Jump
+} from "@chronik-effect/core/log/ClockJumps.ts"
+import type { DoubtedMs } from "@chronik-effect/core/model/Expiry.ts"
 import { Clock, Context, Effect, Layer } from "effect"
 
-/** What the data directory knows about the clock. Undefined if the node has no directory on disk. */
-export class ClockHistory extends Context.Service<
-  ClockHistory,
-  | {
-      /** When the node last wrote to the directory, and the jumps until then. */
-      readonly lastRunMs: number
-      readonly jumps: ReadonlyArray<Jump>
-      /** Stores any new jump. Returns whether a restart would know all jumps. */
-      readonly save: () => boolean
-    }
-  | undefined
->()("chronik/ClockHistory") {
-  static readonly layerOff: Layer.Layer<ClockHistory> = Layer.succeed(ClockHistory, undefined)
+/** Where a node keeps its jumps. */
+export interface ClockStore extends ClockHistory {
+  /** Returns whether a restart would find exactly these jumps. */
+  readonly save: (jumps: ReadonlyArray<Jump>) => boolean
 }
 
-/** By node id, a peer's wall clock minus this node's monotonic clock, as of the peer's latest connection. */
-export class PeerClocks extends Context.Service<PeerClocks, Map<number, number>>()("chronik/PeerClocks") {
-  static readonly layer: Layer.Layer<PeerClocks> = Layer.sync(PeerClocks, () => new Map())
+export class WallClock extends Context.Service<
+  WallClock,
+  {
+    /** Returns what is in doubt now. Use it only with a time that was read in the same tick. */
+    readonly doubt: () => Doubt
+    /** Returns the doubt for a clock that is read now, and then advances monotonically, as a coordinator's does. */
+    readonly doubtFromNow: () => DoubtedMs
+    /** Returns the time to tell the peers, if any. */
+    readonly vouchedMs: () => number | undefined
+    /** Takes the time that a peer has told. Undefined withdraws its earlier one. */
+    readonly hear: (node: number, vouchedMs: number | undefined) => void
+    /** Ends the doubt if the peers confirm the clock. */
+    readonly settle: () => void
+    /** Ends the doubt on the operator's word. */
+    readonly accept: () => void
+    /** Returns whether a restart would know what this run knows. */
+    readonly isStored: () => boolean
+  }
+>()("chronik/WallClock") {
+  /** For a node without a directory on disk. */
+  static readonly layerMemory: Layer.Layer<WallClock> = Layer.effect(
+    WallClock,
+    Clock.clockWith((clock) => Effect.sync(() => makeWallClock(clock)))
+  )
 }
 
 export const monotonicMsOf = (clock: Clock.Clock): number => Number(clock.monotonicTimeNanosUnsafe() / 1_000_000n)
 
-/**
- * Makes a function that returns the clock's jumps from the last run until now. `reads` says when the caller reads the
- * wall clock. If it does so only at startup, no later jump or correction affects it.
- */
-export const watchClockJumps = Effect.fnUntraced(function* (reads: "always" | "atStartup") {
-  const clock = yield* Clock.Clock
-  const peers = yield* PeerClocks
-  const [startMs, startMonotonicMs] = [clock.currentTimeMillisUnsafe(), monotonicMsOf(clock)]
-  const history = yield* ClockHistory
-  const jumps = new ClockJumps(history?.lastRunMs ?? startMs, startMonotonicMs, history?.jumps)
-  return (): ClockJumps => {
-    const monotonicMs = monotonicMsOf(clock)
-    const wallMs = reads === "always" ? clock.currentTimeMillisUnsafe() : startMs + monotonicMs - startMonotonicMs
-    jumps.observe(wallMs, monotonicMs, peers.size > 0 ? monotonicMs + Math.max(...peers.values()) : undefined)
-    history?.save()
+export const makeWallClock = (clock: Clock.Clock, store?: ClockStore): WallClock["Service"] => {
+  const startMs = clock.currentTimeMillisUnsafe()
+  const jumps = new ClockJumps(store ?? { lastRunMs: startMs, jumps: [] }, startMs, monotonicMsOf(clock))
+  // A damaged record stays, so that the next start is as careful as this one.
+  const save = (): boolean => store !== undefined && (jumps.all === undefined || store.save(jumps.all))
+  const observed = (): ClockJumps => {
+    jumps.observe(clock.currentTimeMillisUnsafe(), monotonicMsOf(clock))
+    save()
     return jumps
   }
-})
+  const offsetMs = (): number => clock.currentTimeMillisUnsafe() - monotonicMsOf(clock)
+  return {
+    doubt: () => observed().doubt,
+    doubtFromNow: () => {
+      const startOffsetMs = offsetMs()
+      return (sinceMs) => {
+        // The wall clock may have jumped since, or may have been corrected. The smaller of the two ages counts.
+        const leadMs = startOffsetMs - offsetMs()
+        return Math.max(0, observed().doubt.doubtedMs(sinceMs) + (Math.abs(leadMs) < JUMP_MS_MIN ? 0 : leadMs))
+      }
+    },
+    vouchedMs: () => observed().vouchedMs,
+    hear: (node, vouchedMs) => observed().hear(node, vouchedMs),
+    settle: () => {
+      observed().settle()
+      save()
+    },
+    accept: () => {
+      observed().accept()
+      save()
+    },
+    isStored: () => {
+      observed()
+      return save()
+    }
+  }
+}

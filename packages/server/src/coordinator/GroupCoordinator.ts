@@ -35,6 +35,7 @@ import {
 import type { GroupConfig } from "@chronik-effect/core/group/model/GroupConfig.ts"
 import type { GroupRecord, ProducerIdentity } from "@chronik-effect/core/group/model/GroupRecord.ts"
 import { memberUuid } from "@chronik-effect/core/group/model/MemberId.ts"
+import type { OffsetRetention } from "@chronik-effect/core/group/offsets/Expiry.ts"
 import { decodeGroupRecord, encodeGroupRecord, originOf } from "@chronik-effect/core/group/RecordCodec.ts"
 import { describeShareGroup, type ShareGroupDescription } from "@chronik-effect/core/group/share/ShareViews.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
@@ -44,7 +45,7 @@ import { Context, Effect, Layer, Random } from "effect"
 import { AccessControl } from "../access/AccessControl.ts"
 import { Deadlines } from "../actor/Deadlines.ts"
 import { SkippedTime } from "../actor/SkippedTime.ts"
-import { type ClockHistory, type PeerClocks, watchClockJumps } from "../actor/WallClock.ts"
+import { WallClock } from "../actor/WallClock.ts"
 import type { NodeConfig } from "../config/NodeConfig.ts"
 import { liveBrokerViews } from "../metadata/ClusterView.ts"
 import { MetadataStore } from "../metadata/MetadataStore.ts"
@@ -140,7 +141,7 @@ export class GroupCoordinator extends Context.Service<
   static readonly layer: Layer.Layer<
     GroupCoordinator,
     never,
-    MetadataStore | Partitions | Deadlines | NodeConfig | AccessControl | ClockHistory | Observability | PeerClocks
+    MetadataStore | Partitions | Deadlines | NodeConfig | AccessControl | Observability | WallClock
   > = Layer.effect(
     GroupCoordinator,
     Effect.suspend(() => make)
@@ -180,11 +181,11 @@ const groupKind = (
   authorizer: Authorizer | undefined,
   events: EventLog,
   spans: Spans,
-  skippedSinceMs: (timestamp: number) => number
+  ages: Omit<OffsetRetention, "offsetsRetentionMs">
 ): CoordinatorKind<GroupMachine, GroupCommand, GroupRecord, GroupResult> => ({
   makeMachine: () =>
     new GroupMachine(
-      { ...groupConfig(metadata.brokerConfig()), skippedSinceMs },
+      { ...groupConfig(metadata.brokerConfig()), ...ages },
       groupEnvironment(metadata, expressions, authorizer)
     ),
   prepare: (machine) => (usesRegularExpressions(machine) ? expressions.load : Effect.void),
@@ -228,9 +229,11 @@ const make = Effect.gen(function* () {
   const expressions = makeRegularExpressions()
   const { authorizer } = yield* AccessControl
   const skipped = yield* SkippedTime
-  const jumps = yield* watchClockJumps("atStartup")
-  const skippedSinceMs = (at: number): number => skipped.sinceMs(at, "offsets") - jumps().excludedMs(at)
-  const kind = groupKind(metadata, expressions, authorizer, yield* Events, yield* makeSpans, skippedSinceMs)
+  const ages = {
+    skippedSinceMs: (at: number): number => skipped.sinceMs(at, "offsets"),
+    doubtedMs: (yield* WallClock).doubtFromNow()
+  }
+  const kind = groupKind(metadata, expressions, authorizer, yield* Events, yield* makeSpans, ages)
   const runtime = yield* makeCoordinatorRuntime(OFFSETS_TOPIC, kind)
 
   yield* startHousekeeping(runtime.shards)

@@ -34,6 +34,7 @@ import { Cause, Context, Deferred, Effect, Exit, Layer, Scope } from "effect"
 import { Deadlines } from "../actor/Deadlines.ts"
 import { SkippedTime } from "../actor/SkippedTime.ts"
 import { supervise, withBackoff } from "../actor/Supervisor.ts"
+import { WallClock } from "../actor/WallClock.ts"
 import { NodeConfig } from "../config/NodeConfig.ts"
 import { monotonicMicros } from "../io/process/EventLoopTick.ts"
 import { MetadataStore } from "../metadata/MetadataStore.ts"
@@ -92,6 +93,7 @@ export class TransactionCoordinator extends Context.Service<
     | TransactionMarkers
     | Observability
     | TransactionPeers
+    | WallClock
   > = Layer.effect(
     TransactionCoordinator,
     Effect.suspend(() => make)
@@ -188,7 +190,8 @@ const makeRuntime = Effect.fnUntraced(function* (ask: Ask, ending: Map<string, C
     expirationMs: () => metadata.brokerConfig().integer("transactional.id.expiration.ms"),
     cleanupIntervalMs: () =>
       metadata.brokerConfig().integer("transaction.abort.timed.out.transaction.cleanup.interval.ms"),
-    skippedSinceMs: (yield* SkippedTime).sinceMs
+    skippedSinceMs: (yield* SkippedTime).sinceMs,
+    doubtedMs: (yield* WallClock).doubtFromNow()
   }
   const runtime: Runtime = yield* makeCoordinatorRuntime(TRANSACTIONS_TOPIC, {
     makeMachine: () => new TransactionMachine(config, producerIds.takeNow),

@@ -16,7 +16,7 @@ import type { ClientSocket } from "@chronik-effect/platform/net/NetClient.ts"
 import type { NetSocket } from "../io/net/Net.ts"
 import { monotonicMicros } from "../io/process/EventLoopTick.ts"
 import { type Credentials, HandshakeAcceptor, type Step } from "./PeerAuthentication.ts"
-import { FRAME_BYTES_MAX, FrameType, frame, IncomingFrames } from "./PeerFrames.ts"
+import { FRAME_BYTES_MAX, FrameType, frame, IncomingFrames, PING_BYTES, timeInPing } from "./PeerFrames.ts"
 import type { PeerIdentity, TunnelService } from "./Peers.ts"
 
 export interface InboundEvents {
@@ -26,6 +26,7 @@ export interface InboundEvents {
   readonly tunnel: (from: number, kind: TunnelKind) => TunnelService | undefined
   /** Delivers one message. An exception closes the connection, with the error as the reason. */
   readonly message: (peer: number, kind: LinkKind, bytes: Uint8Array, start: number, end: number) => void
+  readonly toldTime: (peer: number, vouchedMs: number | undefined) => void
   readonly drained: () => void
   readonly closed: () => void
   /** Warnings with the same key are logged once in a while. */
@@ -109,7 +110,10 @@ export class InboundPeer {
   #frame(type: number, bytes: Uint8Array, start: number, end: number): void {
     if (this.#isRejected) return
     if (this.peer === undefined) return this.#handshake(bytes.slice(start, end))
-    if (type === FrameType.Ping) return this.#pong()
+    if (type === FrameType.Ping) {
+      if (end - start >= PING_BYTES) this.#events.toldTime(this.peer.node, timeInPing(bytes, start))
+      return this.#pong()
+    }
     if (type !== FrameType.Payload) return
     const { kind } = this
     if (kind === "calls" || kind === "replicas") this.#events.message(this.peer.node, kind, bytes, start, end)

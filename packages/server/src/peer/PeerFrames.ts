@@ -33,6 +33,20 @@ export const frame = (type: FrameType, parts: ReadonlyArray<Uint8Array>): Array<
   return [head, ...parts]
 }
 
+/** A link's ping has the sender's time as a float64, or NaN if it vouches for none. Older releases send and read no payload. */
+export const PING_BYTES = 8
+
+export const pingFrame = (vouchedMs: number | undefined): Array<Uint8Array> => {
+  const payload = new Uint8Array(PING_BYTES)
+  new DataView(payload.buffer).setFloat64(0, vouchedMs ?? Number.NaN)
+  return frame(FrameType.Ping, [payload])
+}
+
+export const timeInPing = (bytes: Uint8Array, start: number): number | undefined => {
+  const vouchedMs = new DataView(bytes.buffer, bytes.byteOffset + start, PING_BYTES).getFloat64(0)
+  return Number.isFinite(vouchedMs) ? vouchedMs : undefined
+}
+
 export type OnFrame = (type: number, bytes: Uint8Array, start: number, end: number) => void
 
 /** A socket's read buffer, which splits the received bytes into frames. */

@@ -20,7 +20,7 @@ import {
 import { Deferred, Duration, Effect, Exit, Random } from "effect"
 import { type EndOfTickTask, type EventLoopTick, monotonicMicros } from "../io/process/EventLoopTick.ts"
 import { type Credentials, HandshakeInitiator, type Step } from "./PeerAuthentication.ts"
-import { FrameType, frame, IncomingFrames } from "./PeerFrames.ts"
+import { FrameType, frame, IncomingFrames, pingFrame } from "./PeerFrames.ts"
 import type { PeerAddress, PeerIdentity, PeerOutage } from "./Peers.ts"
 
 export interface LinkParts {
@@ -59,7 +59,6 @@ const RECONNECT_MS = 5
 const RETRY_MS_MIN = 50
 const RETRY_MS_MAX = 1_000
 
-const PING = frame(FrameType.Ping, [])
 const NO_HANDSHAKE: LinkEnd = {
   _tag: "no-handshake",
   sentence: "The node accepted the connection but did not respond to the handshake."
@@ -250,7 +249,7 @@ export class PeerLink implements EndOfTickTask {
       while (silentMs < (this.#isUpElsewhere ? SILENCE_MS_MIN : this.#silenceMsMax())) {
         if (this.#responded) silentMs = 0
         this.#responded = false
-        this.#socket?.write(PING)
+        this.#socket?.write(pingFrame(this.#parts.credentials.identity().wallMs))
         yield* Effect.sleep(Duration.millis(PING_MS))
         this.#isSilent = !this.#responded
         if (this.#isSilent) silentMs += PING_MS

@@ -11,7 +11,7 @@ import { MEMORY } from "@chronik-effect/platform/memory/MemoryBudgets.ts"
 import { Addresses, type Connect, ConnectFailed } from "@chronik-effect/platform/net/NetClient.ts"
 import { Context, Duration, Effect, Exit, Layer, Scope, type Tracer } from "effect"
 import { supervise, withBackoff } from "../actor/Supervisor.ts"
-import { monotonicMsOf, PeerClocks } from "../actor/WallClock.ts"
+import { WallClock } from "../actor/WallClock.ts"
 import { type ListenError, listen } from "../io/net/Net.ts"
 import { EventLoopTick, monotonicMicros } from "../io/process/EventLoopTick.ts"
 import type { WaitDescriptions } from "../observe/Fibers.ts"
@@ -86,7 +86,7 @@ class PeerLinks {
   readonly #notListening = new Set<number>()
   /** For each peer, the last incarnation that lost its connection to the process at the peer's address. */
   readonly #displaced = new Map<number, number | undefined>()
-  readonly #clocks: Map<number, number>
+  readonly #clock: WallClock["Service"]
   readonly #credentials: Credentials
   readonly #sessionMs: () => number
   /** How long each inbound connection is known to have been idle. */
@@ -99,9 +99,9 @@ class PeerLinks {
     options: PeerLinksOptions,
     scope: Scope.Scope,
     run: (effect: Effect.Effect<unknown, never, Observability>) => void,
-    clocks: Map<number, number>
+    clock: WallClock["Service"]
   ) {
-    this.#clocks = clocks
+    this.#clock = clock
     this.#credentials = options
     this.#sessionMs = options.sessionMs ?? (() => 0)
     this.#scope = scope
@@ -149,7 +149,7 @@ class PeerLinks {
   /** Forgets a node that is not a peer. If its clock was fast, it would hide the jumps of this node's clock. */
   forgetIfRemoved(node: number): void {
     if (this.outbound.has(node)) return
-    this.#clocks.delete(node)
+    this.#clock.hear(node, undefined)
     this.#displaced.delete(node)
   }
 
@@ -369,10 +369,9 @@ const make = (options: PeerLinksOptions) =>
   Effect.gen(function* () {
     const scope = yield* Effect.scope
     const run = Effect.runForkWith(yield* Effect.context<Observability>())
-    const clocks = yield* PeerClocks
-    const links = new PeerLinks(options, scope, (effect) => void run(effect), clocks)
+    const clock = yield* WallClock
+    const links = new PeerLinks(options, scope, (effect) => void run(effect), clock)
     const warn = deduplicated((message) => void run(Effect.logWarning(printable(message))))
-    const clock = yield* Effect.clockWith(Effect.succeed)
     const listening = yield* listen({ host: options.host, port: options.port })
     const take = yield* serveCalls({
       raft: (from, message) => links.handler.receive(from, "raft", message),
@@ -386,7 +385,7 @@ const make = (options: PeerLinksOptions) =>
           rejects: (peer) => links.duplicateIdError(peer),
           opened: (peer, kind) => {
             links.replace(peer.node, kind, connection)
-            if (peer.wallMs !== undefined) clocks.set(peer.node, peer.wallMs - monotonicMsOf(clock))
+            clock.hear(peer.node, peer.wallMs)
             links.handler.introduced?.(peer)
             links.retryNow(peer.node)
           },
@@ -399,6 +398,7 @@ const make = (options: PeerLinksOptions) =>
             countGarbage(end - start)
             take(from, kind, bytes, start, end)
           },
+          toldTime: clock.hear,
           drained: () => links.handler.drained(),
           closed: () => {
             links.accepted.delete(connection)
@@ -456,4 +456,4 @@ const peersOf = (links: PeerLinks, port: number): Peers["Service"] => ({
 
 export const layer = (
   options: PeerLinksOptions
-): Layer.Layer<Peers | PeerTunnels, ListenError, Observability | PeerClocks> => Layer.effectContext(make(options))
+): Layer.Layer<Peers | PeerTunnels, ListenError, Observability | WallClock> => Layer.effectContext(make(options))

@@ -44,7 +44,7 @@ export interface PeerIdentity {
   readonly tunnels?: boolean | undefined
   /** See `Peers.revisionOf`. Only the accepting end of a connection sends it. */
   readonly revision?: number | undefined
-  /** The node's wall clock when it opened the connection. Undefined for an older release. */
+  /** The node's wall clock when it opened the connection. Undefined if it does not vouch for it, and for an older release. */
   readonly wallMs?: number | undefined
 }
 

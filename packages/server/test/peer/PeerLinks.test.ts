@@ -3,7 +3,7 @@ import { connect, createServer } from "node:net"
 import { Clock, Context, Deferred, Effect, Exit, Layer, Logger, Scope } from "effect"
 import { describe, expect, it, vi } from "vitest"
 import type { PeerLane, PeerLanes } from "../../../core/src/peer/PeerMessage.ts"
-import { PeerClocks } from "../../src/actor/WallClock.ts"
+import { WallClock } from "../../src/actor/WallClock.ts"
 import { Fibers } from "../../src/observe/Fibers.ts"
 import * as PeerLinks from "../../src/peer/PeerLinks.ts"
 import { type PeerHandler, type PeerIdentity, Peers } from "../../src/peer/Peers.ts"
@@ -32,7 +32,8 @@ class TestNode {
   readonly connected: Array<PeerIdentity> = []
   readonly disconnected: Array<number> = []
   readonly ambient = makeAmbient()
-  readonly clocks = new Map<number, number>()
+  /** The last time that each peer has told. */
+  readonly clocks = new Map<number, number | undefined>()
   readonly gone: Array<number> = []
   readonly log: Array<string> = []
   readonly #watchers: Array<{ readonly until: () => boolean; readonly done: Deferred.Deferred<void> }> = []
@@ -68,12 +69,14 @@ class TestNode {
       self.log.push(String(message))
       self.#look()
     })
+    const hear = (peer: number, vouchedMs: number | undefined) => void self.clocks.set(peer, vouchedMs)
+    const wallClock = { ...Context.get(self.ambient, WallClock), hear }
     const layer = PeerLinks.layer({
       host: "127.0.0.1",
       port,
       secret: secret === undefined ? undefined : new TextEncoder().encode(secret),
       identity: () => ({ node, directoryId: `d${node}`, clusterId, holdsMetadata: false, incarnation, wallMs })
-    }).pipe(Layer.provide(Layer.succeed(PeerClocks, self.clocks)), Layer.provide(Logger.layer([logger])))
+    }).pipe(Layer.provide(Layer.succeed(WallClock, wallClock)), Layer.provide(Logger.layer([logger])))
     const built = Layer.build(layer).pipe(Scope.provide(self.#scope), Effect.provide(self.ambient))
     const context = await Effect.runPromise(
       clock === undefined ? built : Effect.provideService(built, Clock.Clock, clock)
@@ -364,8 +367,8 @@ it("keeps the clock of a peer that is down, and forgets that of a removed node",
     await one.until(() => one.came.length > 0)
     await two.stop()
     await one.until(() => one.gone.length > 0)
-    expect([...one.clocks.keys()]).toEqual([2])
+    expect([...one.clocks]).toEqual([[2, 5]])
     one.reach()
-    expect(one.clocks.size).toBe(0)
+    expect([...one.clocks]).toEqual([[2, undefined]])
   })
 })

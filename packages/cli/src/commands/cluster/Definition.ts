@@ -56,6 +56,20 @@ export const cluster: Command = {
       run: async (parsed) => (await import("./ClusterUpgrade.ts")).finishUpgrade(parsed)
     },
     {
+      name: "accept-clock",
+      doc: "Let a clock jump or a long downtime count toward the age of data",
+      notes: [
+        'The command applies to the running node that --admin names, which then deletes what has expired. It also works on a single node, and on a full disk. For a stopped node, use "directory accept-clock".'
+      ],
+      flags: [
+        { name: "execute", doc: "Accept the time. Without this flag, the command only shows what the node keeps" },
+        JSON_OUTPUT,
+        ...ADMIN
+      ],
+      examples: [["Show the node's time, and what would be deleted", "chronik-effect cluster accept-clock"]],
+      run: async (parsed) => (await import("./ClusterClock.ts")).acceptClock(parsed)
+    },
+    {
       name: "add-node",
       doc: "Add a node to the cluster",
       notes: [

@@ -61,7 +61,11 @@ export const directory: Command = {
       "Remove the lock that a node on another host has left behind",
       "Use this only if the node's error says so. A crash normally leaves no lock."
     ),
-    editing("accept-clock", "Let a clock jump or a long downtime count toward the age of data", "Stop the node first."),
+    editing(
+      "accept-clock",
+      "Let a clock jump or a long downtime count toward the age of data",
+      'Stop the node first. For a running node, use "cluster accept-clock".'
+    ),
     editing("rotate-key", "Replace the generated admin key at the next start", "Stop the node first.")
   ]
 }

@@ -108,13 +108,7 @@ export class ConsumerGroups {
   }
 
   expire(builder: GroupDecisionBuilder, group: ConsumerGroup, offsets: OffsetTable, config: GroupConfig): void {
-    const { records, isLeft } = planConsumerExpiry(
-      group,
-      offsets,
-      builder.now,
-      config.offsetsRetentionMs,
-      config.skippedSinceMs
-    )
+    const { records, isLeft } = planConsumerExpiry(group, offsets, builder.now, config)
     for (const record of records) builder.append(record)
     if (!isLeft && group.isPersisted) this.delete(builder, group)
   }

@@ -8,7 +8,7 @@
 import { ErrorCode } from "../../model/ErrorCode.ts"
 import type { CommitCommand, OffsetToCommit } from "../model/Commands.ts"
 import type { GroupRecord } from "../model/GroupRecord.ts"
-import { isExpired } from "../offsets/Expiry.ts"
+import { isExpired, type OffsetRetention } from "../offsets/Expiry.ts"
 import type { TopicsView } from "../state/ConsumerEnvironment.ts"
 import type { ConsumerGroup } from "../state/ConsumerGroup.ts"
 import type { OffsetTable } from "../state/OffsetTable.ts"
@@ -64,8 +64,7 @@ export const planConsumerExpiry = (
   group: ConsumerGroup,
   offsets: OffsetTable,
   now: number,
-  retentionMs: number,
-  skippedSinceMs?: (timestamp: number) => number
+  config: OffsetRetention
 ): { readonly records: ReadonlyArray<GroupRecord>; readonly isLeft: boolean } => {
   const { groupId } = group
   const subscribed = group.subscribedTopics()
@@ -73,8 +72,9 @@ export const planConsumerExpiry = (
   const emptySince = group.members.size === 0 ? group.targetTimestamp : 0
   let kept = 0
   for (const [topic, partition, value] of offsets.entries()) {
-    const expired = isExpired(value, Math.max(value.commitTimestamp, emptySince), now, retentionMs, skippedSinceMs)
-    if (subscribed.has(topic) || offsets.isUnstable(topic, partition) || !expired) kept++
+    const agesFrom = Math.max(value.commitTimestamp, emptySince)
+    const isHeld = subscribed.has(topic) || offsets.isUnstable(topic, partition)
+    if (!isExpired({ value, agesFrom, isHeld }, now, config)) kept++
     else records.push({ _tag: "Offset", groupId, topic, partition, value: null })
   }
   return { records, isLeft: kept > 0 || offsets.hasUnstable || group.members.size > 0 }

@@ -5,9 +5,20 @@
  * the group became empty, or at a later commit. For a simple group (no protocol type), it starts at each offset's
  * commit. An offset in an open transaction never expires. An empty group without offsets is deleted too.
  */
+
+import { mayExpire, NO_DOUBT } from "../../model/Expiry.ts"
 import type { ClassicGroup } from "../classic/ClassicGroup.ts"
+import type { GroupConfig } from "../model/GroupConfig.ts"
 import type { CommittedOffset, GroupRecord } from "../model/GroupRecord.ts"
 import type { OffsetTable } from "../state/OffsetTable.ts"
+
+export type OffsetRetention = Pick<GroupConfig, "offsetsRetentionMs" | "skippedSinceMs" | "doubtedMs">
+
+interface AgingOffset {
+  readonly value: CommittedOffset
+  readonly agesFrom: number
+  readonly isHeld: boolean
+}
 
 export interface ExpiryPlan {
   /** Tombstones for the expired offsets, followed by one for the group if nothing remains. */
@@ -19,8 +30,7 @@ export const planExpiry = (
   offsets: OffsetTable,
   subscribed: ReadonlySet<string> | undefined,
   now: number,
-  retentionMs: number,
-  skippedSinceMs?: (timestamp: number) => number
+  config: OffsetRetention
 ): ExpiryPlan => {
   const records: Array<GroupRecord> = []
   const { groupId } = group
@@ -30,8 +40,7 @@ export const planExpiry = (
     const from = agesFrom(topic, value)
     if (
       from === undefined ||
-      offsets.isUnstable(topic, partition) ||
-      !isExpired(value, from, now, retentionMs, skippedSinceMs)
+      !isExpired({ value, agesFrom: from, isHeld: offsets.isUnstable(topic, partition) }, now, config)
     )
       kept++
     else records.push({ _tag: "Offset", groupId, topic, partition, value: null })
@@ -56,13 +65,12 @@ const retentionStartOf = (
   return (topic, value) => (subscribed.has(topic) ? undefined : value.commitTimestamp)
 }
 
-export const isExpired = (
-  value: CommittedOffset,
-  agesFrom: number,
-  now: number,
-  retentionMs: number,
-  skippedSinceMs: (timestamp: number) => number = () => 0
-): boolean =>
-  value.expireTimestamp >= 0
-    ? now + skippedSinceMs(value.commitTimestamp) >= value.expireTimestamp
-    : now + skippedSinceMs(agesFrom) - agesFrom >= retentionMs
+/** An offset that was committed with its own deadline ignores the configured retention. */
+export const isExpired = ({ value, agesFrom, isHeld }: AgingOffset, now: number, config: OffsetRetention): boolean => {
+  const { offsetsRetentionMs, skippedSinceMs, doubtedMs = NO_DOUBT } = config
+  const hasDeadline = value.expireTimestamp >= 0
+  // An offset without a commit time is as old as the epoch, as in Kafka.
+  const sinceMs = Math.max(0, hasDeadline ? value.commitTimestamp : agesFrom)
+  const retentionMs = hasDeadline ? Math.max(0, value.expireTimestamp - sinceMs) : offsetsRetentionMs
+  return mayExpire({ nowMs: now + (skippedSinceMs?.(sinceMs) ?? 0), doubtedMs }, retentionMs, sinceMs, isHeld)
+}

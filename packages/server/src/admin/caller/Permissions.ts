@@ -118,6 +118,7 @@ const NEEDS: { readonly [Tag in AdminRpc["_tag"]]: Rule<Input<Tag>> } = {
   ForgetNode: cluster("ALTER"),
   UpdateFeature: cluster("ALTER"),
   FinishUpgrade: cluster("ALTER"),
+  AcceptClock: cluster("ALTER"),
   SyncArchive: cluster("ALTER"),
   AddNode: cluster("ALTER_CONFIGS"),
   RemoveNode: cluster("ALTER_CONFIGS"),

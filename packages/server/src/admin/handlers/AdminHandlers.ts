@@ -15,6 +15,7 @@ import { traceHandlers } from "../traces/TraceHandlers.ts"
 import { accessHandlers } from "./AccessHandlers.ts"
 import { allowedCallHandlers } from "./AllowedCalls.ts"
 import { archiveHandlers } from "./ArchiveHandlers.ts"
+import { clockHandlers } from "./ClockHandlers.ts"
 import { clusterHandlers } from "./ClusterHandlers.ts"
 import { configHandlers } from "./ConfigHandlers.ts"
 import { devHandlers } from "./DevHandlers.ts"
@@ -69,6 +70,7 @@ export const handlersFor = Effect.fnUntraced(function* (
     InFlight: (yield* inFlightHandlers).InFlight,
     ...(yield* eventHandlers),
     ...(yield* nodeHandlers),
+    ...(yield* clockHandlers),
     ...(yield* throughputHandlers),
     ...(yield* allowedCallHandlers(user, allows, registry)),
     ...(yield* devHandlers)

@@ -36,6 +36,21 @@ export const listWindow = Effect.fnUntraced(function* (
   return { range: { timeline, first, last }, stored: listed.filter(({ sequence }) => sequence <= last) }
 })
 
+/** Returns the size of the packs in these ranges, which must not overlap. */
+export const packBytesIn = Effect.fnUntraced(function* (
+  store: ObjectStore,
+  ranges: ReadonlyArray<ObjectRange>
+): Effect.fn.Return<number, StoreError> {
+  let total = 0
+  for (const { timeline, first, last } of ranges)
+    yield* forEachObject(store, keyOf(timeline, "packs"), first, (name, { bytes }) => {
+      if ((sequenceOfPack(name) ?? first) > last) return "stop"
+      total += bytes
+      return undefined
+    })
+  return total
+})
+
 /** Returns the parts of a stored catalog that may use an object in the range, with few extents per pack. */
 export const readRoot = Effect.fnUntraced(function* (
   store: ObjectStore,

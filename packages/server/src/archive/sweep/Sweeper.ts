@@ -7,9 +7,7 @@ import {
   hasExpired,
   lastSequence,
   nextNotice,
-  type Observer,
   oldestNeeded,
-  retentionOf,
   sweepIntervalMs,
   type TimelineFacts
 } from "@chronik-effect/core/archive/Expiry.ts"
@@ -30,10 +28,13 @@ import type { ObjectRange } from "@chronik-effect/core/archive/Pages.ts"
 import {
   afterPassWindow,
   afterWindow,
+  joinRanges,
   type SweepPlan,
   withChanges,
   within
 } from "@chronik-effect/core/archive/SweepPlan.ts"
+import type { KeptPoints } from "@chronik-effect/core/conditions/ClockConditions.ts"
+import { type ExpiryTime, plainTime } from "@chronik-effect/core/model/Expiry.ts"
 import { type ArchiveError, ifIntact } from "@chronik-effect/transfer/archive/Documents.ts"
 import { readTimelines } from "@chronik-effect/transfer/archive/Journal.ts"
 import { withUnlisted } from "@chronik-effect/transfer/archive/TimelineDocuments.ts"
@@ -42,7 +43,7 @@ import { type ObjectStore, StoreError } from "@chronik-effect/transfer/objects/O
 import { Effect } from "effect"
 import { changesBetween } from "./Changes.ts"
 import { fenceOff, removeEntries, removeJournal } from "./Entries.ts"
-import { freePacks, listWindow, markLogs, readRoot } from "./Marking.ts"
+import { freePacks, listWindow, markLogs, packBytesIn, readRoot } from "./Marking.ts"
 
 /** A sweep starts no further window after this many, or after this many reads beyond one per deleted object. */
 const WINDOWS_MAX = 64
@@ -51,12 +52,14 @@ const READS_MAX = 20_000
 type Step<A> = Effect.fn.Return<A, ArchiveError | StoreError>
 type Timelines = ReadonlyArray<TimelineFacts>
 
-export interface SweeperParts extends Pick<Observer, "ageMs"> {
+export interface SweeperParts {
   readonly store: ObjectStore
   readonly terms: Terms
   readonly windowObjects: number
   readonly nowMs: () => number
   readonly wallMs: () => number
+  /** Reads the wall clock together with its doubt. */
+  readonly time: () => ExpiryTime
   /** Waits until listings show what was written before. */
   readonly settle: Effect.Effect<void>
   /** Keeps this node's audits from running beside an effect. */
@@ -105,6 +108,8 @@ export class Sweeper {
   #oldest: { readonly name: EntryName; readonly packsFrom: number } | undefined
   #passedMs = Number.NEGATIVE_INFINITY
   #readsLeft = 0
+  /** The restore points that the last sweep has kept only because the clock is in doubt. */
+  keptPoints: KeptPoints | undefined
 
   constructor(parts: SweeperParts) {
     const { store, plan } = parts
@@ -130,7 +135,19 @@ export class Sweeper {
     const confirm = Effect.map(Effect.andThen(settle, read), (again) => coversAll(others, again.slice(1)))
     const sweep: Sweep = { own, all, isConfirmed: yield* Effect.cached(confirm), postponed: [], problem }
     yield* this.#sweepRanges(sweep, sweptRanges(all, id, oldest?.packsFrom ?? 0))
+    this.keptPoints = yield* this.#measureKept(own, oldest?.name ?? own.checkpoints[0])
     return { oldest: oldest?.name, problem: sweep.problem }
+  }
+
+  /** Only marking can tell which packs later points still use, so the size includes them. */
+  *#measureKept({ timeline: { id }, checkpoints }: Swept, oldest: EntryName | undefined): Step<KeptPoints | undefined> {
+    const { store, terms } = this.#parts
+    const time = this.#parts.time()
+    const needed = oldestNeeded(checkpoints, terms.retentionMs, time) ?? oldest
+    const undoubted = oldestNeeded(checkpoints, terms.retentionMs, plainTime(time.nowMs))
+    if (needed === undefined || undoubted === undefined || undoubted.sequence <= needed.sequence) return undefined
+    const { changed } = yield* changesBetween(store, id, needed, undoubted)
+    return { beforeMs: undoubted.timeMs, bytesMax: yield* packBytesIn(store, joinRanges(changed)) }
   }
 
   /** A timeline that is not listed keeps nothing, so a settled listing must at least have the cluster's own. */
@@ -148,13 +165,13 @@ export class Sweeper {
 
   /** Gives another timeline the notice that is due, if any. */
   *#judge({ timeline: { id }, format, hasPoint }: Swept, all: Timelines, old: TimelineFacts): Step<TimelineFacts> {
-    const { store, terms, ageMs, nowMs, wallMs, settle } = this.#parts
+    const { store, terms, time, nowMs, wallMs, settle } = this.#parts
     const watchedMs = (timeline: string, notice: Notice): number => {
       const key = noticeKeys(timeline, notice)[0]!
       if (!this.#noticedMs.has(key)) this.#noticedMs.set(key, nowMs())
       return nowMs() - this.#noticedMs.get(key)!
     }
-    const kind = nextNotice(all, { timeline: id, terms, hasPoint, ageMs, watchedMs }, old)
+    const kind = nextNotice(all, { timeline: id, terms, hasPoint, time: time(), watchedMs }, old)
     if (kind === undefined || format < PAGED_FORMAT) return old
     if (kind === "expired" && !(yield* fenceOff(store, old, settle))) return old
     const notice = { kind, sequence: lastSequence(old), timeMs: wallMs(), by: id }
@@ -170,8 +187,8 @@ export class Sweeper {
 
   /** Entries go before packs, so that no point that can still be found lacks one. */
   *#expirePoints({ timeline: { id }, checkpoints }: Swept): Step<{ name: EntryName; packsFrom: number } | undefined> {
-    const { store, terms, ageMs, wallMs, withoutAudits } = this.#parts
-    const name = oldestNeeded(checkpoints, (timeMs) => ageMs(timeMs) >= retentionOf(terms), wallMs())
+    const { store, terms, time, withoutAudits } = this.#parts
+    const name = oldestNeeded(checkpoints, terms.retentionMs, time())
     if (name === undefined) return undefined
     if (this.#oldest?.name.id !== name.id || name !== checkpoints[0]) {
       const { packsFrom, changed } = yield* changesBetween(store, id, checkpoints[0]!, name)

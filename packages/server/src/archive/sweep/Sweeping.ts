@@ -5,8 +5,9 @@ import { PAGED_FORMAT } from "@chronik-effect/core/archive/Format.ts"
 import { EMPTY_PLAN, type SweepPlan } from "@chronik-effect/core/archive/SweepPlan.ts"
 import { Effect, type Semaphore } from "effect"
 import { supervise, withBackoff } from "../../actor/Supervisor.ts"
-import { watchClockJumps } from "../../actor/WallClock.ts"
+import { WallClock } from "../../actor/WallClock.ts"
 import { asIdle } from "../../observe/Fibers.ts"
+import { Retention } from "../../storage/cleaning/Retention.ts"
 import type { ArchiverParts } from "../journal/ArchiverParts.ts"
 import { formatToWrite, type JournalError, type JournalParts, type JournalWriter } from "../journal/JournalWriter.ts"
 import { inspectJournal, METADATA_TIMEOUT_MS } from "../journal/Ownership.ts"
@@ -69,7 +70,8 @@ export const startSweeper = Effect.fnUntraced(function* (
   turn: Semaphore.Semaphore
 ) {
   const { lagMaxMs, wallMs, nowMs } = parts
-  const jumps = yield* watchClockJumps("always")
+  const wallClock = yield* WallClock
+  const retention = yield* Retention
   const sweepWhileOpen = Effect.fnUntraced(function* (journal: JournalWriter) {
     const { terms, warnings } = journal
     const intervalMs = sweepIntervalMs(terms)
@@ -78,10 +80,11 @@ export const startSweeper = Effect.fnUntraced(function* (
       terms,
       plan: loadPlan(parts),
       savePlan: (plan) => savePlan(parts, plan),
-      ageMs: (timeMs) => wallMs() - timeMs - jumps().excludedMs(timeMs),
+      time: () => ({ nowMs: wallMs(), doubtedMs: wallClock.doubt().doubtedMs }),
       settle: asIdle(Effect.sleep(Math.min(intervalMs / 4, SETTLE_MS_MAX))),
       withoutAudits: (effect) => turn.withPermit(effect)
     })
+    retention.watchPoints(() => (archiver.journal === journal ? sweeper.keptPoints : undefined))
     let reviewedMs = nowMs()
     for (let sweptMs = Number.NEGATIVE_INFINITY; archiver.journal === journal; ) {
       const isWatching = warnings.all.some(({ kind }) => !UNWATCHED.includes(kind))

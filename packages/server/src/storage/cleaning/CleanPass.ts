@@ -13,6 +13,7 @@ import { type CleanedBatch, type CleanRules, cleanBatch, gatherKeys } from "@chr
 import { type CleanPlan, groupFiles } from "@chronik-effect/core/log/CleanPlan.ts"
 import { CleanTransactions } from "@chronik-effect/core/log/CleanTransactions.ts"
 import { OffsetMap } from "@chronik-effect/core/log/OffsetMap.ts"
+import type { ExpiryTime } from "@chronik-effect/core/model/Expiry.ts"
 import type { Compressor } from "@chronik-effect/core/record/Compression.ts"
 import * as RecordBatch from "@chronik-effect/core/record/RecordBatch.ts"
 import { Effect } from "effect"
@@ -36,8 +37,6 @@ export interface CleanPassParts {
   readonly dedupeBufferBytes: number
   readonly throttle: Throttle
   readonly seed: number
-  /** How far the wall clock has jumped ahead. */
-  readonly jumpedMs: number
   /** When the first tombstone of a file may be removed. Known only for the files that this process has cleaned. */
   readonly horizons: WeakMap<SegmentFile, number>
 }
@@ -56,7 +55,7 @@ interface Pass extends CleanPassParts {
   readonly store: PartitionStore
   readonly plan: CleanPlan
   readonly generation: number
-  readonly nowMillis: number
+  readonly time: ExpiryTime
   readonly work: CleanWork
   bytesRead: number
   bytesWritten: number
@@ -74,12 +73,12 @@ export interface DuePass {
 export const runCleanPass = Effect.fnUntraced(function* (
   parts: CleanPassParts,
   due: DuePass,
-  nowMillis: number
+  time: ExpiryTime
 ): Effect.fn.Return<CleanPassResult, DiskError | StorageError> {
   const { store, plan } = due
   const { state } = store.manifest
   const work = new CleanWork(store.context, parts.compress)
-  const pass: Pass = { ...parts, ...due, nowMillis, work, bytesRead: 0, bytesWritten: 0, filesReplaced: 0 }
+  const pass: Pass = { ...parts, ...due, time, work, bytesRead: 0, bytesWritten: 0, filesReplaced: 0 }
   const cleanedBefore = state.cleanedOffset
   // Compaction removes batches that recovery would need to rebuild the producer state, so a snapshot must cover them.
   if (state.unsavedFrom < plan.filesEndOffset) yield* store.storedProducers.write()
@@ -170,7 +169,7 @@ const failOnInvalidRecords = (file: SegmentFile, bytes: Uint8Array, pos: number,
 }
 
 const rulesOf = (
-  { store, nowMillis, jumpedMs }: Pass,
+  { store, time }: Pass,
   keys: OffsetMap,
   endOffset: number,
   transactions: CleanTransactions
@@ -182,9 +181,9 @@ const rulesOf = (
     [RecordBatch.Codec.ZSTD]: settings.compressionZstdLevel
   }
   return {
-    // Either time may be the right one, so tombstones expire by the earlier one, and get their horizon by the later one.
-    nowMillis: nowMillis - jumpedMs,
-    deleteRetentionMs: settings.deleteRetentionMs + jumpedMs,
+    nowMillis: time.nowMs,
+    doubtedMs: time.doubtedMs,
+    deleteRetentionMs: settings.deleteRetentionMs,
     heldByAll: store.listener.heldByAll(),
     keys,
     endOffset,
@@ -203,12 +202,12 @@ const groupsOf = (
   files: ReadonlyArray<SegmentFile>,
   endOffset: number
 ): ReadonlyArray<ReadonlyArray<SegmentFile>> => {
-  const { plan, store, nowMillis } = pass
+  const { plan, store, time } = pass
   if (plan.reason === "deleteHorizon") {
     // Nothing is dirty, so only files with expired tombstones are worth rewriting.
     const replicatedOffset = store.listener.heldByAll()
     const isDue = (file: SegmentFile) =>
-      (pass.horizons.get(file) ?? 0) <= nowMillis && file.endOffset <= replicatedOffset
+      (pass.horizons.get(file) ?? 0) <= time.nowMs && file.endOffset <= replicatedOffset
     return files.filter(isDue).map((file) => [file])
   }
   const selectedFiles = files.filter((file) => file.baseOffset < endOffset)

@@ -17,15 +17,14 @@
 import { conditionOf } from "@chronik-effect/core/conditions/Conditions.ts"
 import type { StorageReason } from "@chronik-effect/core/conditions/StorageConditions.ts"
 import { type CleanableFile, planCleaning } from "@chronik-effect/core/log/CleanPlan.ts"
-import type { ClockJumps } from "@chronik-effect/core/log/ClockJumps.ts"
 import type { FileEntry } from "@chronik-effect/core/log/Edit.ts"
 import { isInternalTopic } from "@chronik-effect/core/metadata/Decide.ts"
+import { startOfDeadline } from "@chronik-effect/core/model/Expiry.ts"
 import type { ReasonOf } from "@chronik-effect/core/model/Reason.ts"
 import type { Compressor } from "@chronik-effect/core/record/Compression.ts"
 import { forEachInSlices } from "@chronik-effect/platform/runtime/Slices.ts"
 import { Context, Duration, Effect, Layer, Queue, Semaphore } from "effect"
 import { supervise, withBackoff } from "../../actor/Supervisor.ts"
-import { type ClockHistory, type PeerClocks, watchClockJumps } from "../../actor/WallClock.ts"
 import type { DiskError } from "../../io/disk/Disk.ts"
 import { asIdle } from "../../observe/Fibers.ts"
 import { deriveConditions } from "../../observe/NodeHealth.ts"
@@ -38,7 +37,7 @@ import { PartitionStores } from "../log/PartitionStores.ts"
 import type { StoreContext } from "../log/StoreContext.ts"
 import type { SegmentFile } from "../segment/SegmentFile.ts"
 import type { StorageError } from "../segment/StorageError.ts"
-import { ageClockMillis, onAgeClock } from "./Ages.ts"
+import { ageClockMillis, expiryTimeOf, onAgeClock } from "./Ages.ts"
 import { type DuePass, runCleanPass } from "./CleanPass.ts"
 import type { Throttle } from "./CleanReader.ts"
 
@@ -88,7 +87,6 @@ interface Cleaner {
   /** Why a partition's last pass has failed. Unless the pass is retried, the partition is skipped until the next startup. */
   readonly failures: WeakMap<PartitionStore, ReasonOf<StorageReason, "compaction-failed">>
   readonly horizons: WeakMap<SegmentFile, number>
-  readonly jumps: () => ClockJumps
   limit: (store: PartitionStore) => number
   seed: number
 }
@@ -113,7 +111,6 @@ const make = Effect.fnUntraced(function* (options: LogCleanerOptions) {
     throttle,
     failures: new WeakMap(),
     horizons: new WeakMap(),
-    jumps: yield* watchClockJumps("always"),
     limit: ({ logEndOffset }) => logEndOffset,
     seed: 0
   }
@@ -204,12 +201,14 @@ const planOf = (
   endOffset: number
 ) => {
   const { listener, rolls, manifest } = store
-  const jumps = cleaner.jumps()
+  const settings = store.identity.settings()
+  const { nowMs, doubtedMs } = expiryTimeOf(store.context)
+  const dueMs = tombstonesDueMillis(cleaner, store)
   const limit = Math.min(endOffset, cleaner.limit(store))
   const state = {
     logStartOffset: store.logStartOffset,
     cleanedOffset: manifest.state.cleanedOffset,
-    deleteHorizonMillis: tombstonesDueMillis(cleaner, store) + jumps.jumpedMs,
+    deleteHorizonMillis: dueMs + doubtedMs(startOfDeadline(dueMs, settings.deleteRetentionMs)),
     endOffset: Math.min(listener.highWatermark(), listener.lastStableOffset(), rolls.activeBaseOffset(), limit)
   }
   // Spreading each segment would take several times as long.
@@ -220,10 +219,10 @@ const planOf = (
       endOffset: segment.endOffset,
       bytes: "size" in segment ? segment.size : segment.bytes,
       firstTimestamp: onAgeClock(store, segment.baseOffset, segment.firstTimestamp),
-      maxTimestamp: newest + jumps.excludedMs(newest)
+      maxTimestamp: newest < 0 ? newest : newest + doubtedMs(newest)
     }
   })
-  return planCleaning(aged, state, store.identity.settings(), ageClockMillis(store.context))
+  return planCleaning(aged, state, settings, nowMs)
 }
 
 /**
@@ -248,7 +247,7 @@ const clean = Effect.fnUntraced(function* (cleaner: Cleaner, due: DuePass) {
   if (store.deleted) return false
   const { dedupeBufferBytes } = options.settings()
   const parts = { compress: options.compress, dedupeBufferBytes, throttle, horizons, seed: cleaner.seed++ }
-  const pass = runCleanPass({ ...parts, jumpedMs: cleaner.jumps().jumpedMs }, due, ageClockMillis(context))
+  const pass = runCleanPass(parts, due, expiryTimeOf(context))
   const described = Effect.tap(pass, ({ bytesRead, bytesWritten }) =>
     Effect.annotateCurrentSpan({ "chronik.bytes_read": bytesRead, "chronik.bytes_written": bytesWritten })
   )
@@ -315,5 +314,4 @@ const makeThrottle = (bytesPerSecondMax: () => number): Throttle => {
 
 export const layer = (
   options: LogCleanerOptions
-): Layer.Layer<LogCleaner, never, PartitionStores | Flusher | ClockHistory | Observability | PeerClocks> =>
-  Layer.effect(LogCleaner, make(options))
+): Layer.Layer<LogCleaner, never, PartitionStores | Flusher | Observability> => Layer.effect(LogCleaner, make(options))

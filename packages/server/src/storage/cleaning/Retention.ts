@@ -12,22 +12,23 @@
  */
 
 import { assert, costlyAssertions } from "@chronik-effect/core/base/Assert.ts"
+import type { KeptByClock, KeptPoints } from "@chronik-effect/core/conditions/ClockConditions.ts"
 import { UNDO_MS } from "@chronik-effect/core/config/RetentionChange.ts"
-import type { ClockJumps } from "@chronik-effect/core/log/ClockJumps.ts"
+import { isInDoubt } from "@chronik-effect/core/log/ClockJumps.ts"
 import { TABLES_PER_EXPIRY } from "@chronik-effect/core/log/ProducerState.ts"
-import { planRetention, type RetentionSegment } from "@chronik-effect/core/log/Retention.ts"
+import { planRetention, type RetainedLog, type RetentionSegment } from "@chronik-effect/core/log/Retention.ts"
 import type { LogSegment } from "@chronik-effect/core/log/SegmentRolls.ts"
+import { type ExpiryTime, plainTime } from "@chronik-effect/core/model/Expiry.ts"
 import { HEADER_BYTES } from "@chronik-effect/core/record/RecordBatch.ts"
 import { pace } from "@chronik-effect/platform/runtime/Slices.ts"
 import { Clock, Context, Duration, Effect, Layer } from "effect"
 import { supervise, withBackoff } from "../../actor/Supervisor.ts"
-import { ClockHistory, type PeerClocks, watchClockJumps } from "../../actor/WallClock.ts"
 import { asIdle } from "../../observe/Fibers.ts"
 import { deriveConditions } from "../../observe/NodeHealth.ts"
 import type { Observability } from "../../observe/Observability.ts"
 import type { PartitionStore } from "../log/PartitionStore.ts"
 import { PartitionStores } from "../log/PartitionStores.ts"
-import { ageClockMillis, onAgeClock, withoutJumps } from "./Ages.ts"
+import { ageClockMillis, expiryTimeOf, onAgeClock } from "./Ages.ts"
 import type { Hold, Holds } from "./Holds.ts"
 import { type Kept, KeptRecords } from "./KeptRecords.ts"
 
@@ -48,6 +49,14 @@ export class Retention extends Context.Service<
   {
     /** Runs one round over all partitions now. Returns the number of untiered ones whose log start offset moved. */
     readonly round: Effect.Effect<number>
+    /** Like `round`, but spares the postponed topics, as a periodic round does. */
+    readonly check: Effect.Effect<number>
+    /** Updates the conditions as a round does, but deletes no record. */
+    readonly measure: Effect.Effect<void>
+    /** Returns what the last round and the last sweep of the archive have kept, if the clock is still in doubt. */
+    readonly keptByClock: () => KeptByClock
+    /** Sets the function that returns the restore points which stay only because of the clock. */
+    readonly watchPoints: (kept: () => KeptPoints | undefined) => void
     /** Makes the next periodic round skip a topic, if that round begins within `UNDO_MS`. */
     readonly postpone: (topicId: string) => void
     /** Until this is called, tiered logs keep all their records. */
@@ -68,7 +77,7 @@ export const expireAllProducers = Effect.fnUntraced(function* ({ producers, list
   }
 })
 
-/** Starts the periodic rounds, and returns `postpone`. */
+/** Starts the periodic rounds. */
 const repeat = Effect.fnUntraced(function* (
   options: RetentionOptions,
   roundWithout: (skipped: Pick<ReadonlySet<string>, "has">) => Effect.Effect<number>
@@ -88,91 +97,103 @@ const repeat = Effect.fnUntraced(function* (
       }
     })
   )
-  return (topicId: string): void => void postponed.set(topicId, clock.monotonicTimeNanosUnsafe())
+  return {
+    check: roundWithout(postponed),
+    postpone: (topicId: string): void => void postponed.set(topicId, clock.monotonicTimeNanosUnsafe())
+  }
 })
 
 const make = Effect.fnUntraced(function* (options: RetentionOptions) {
   const stores = yield* PartitionStores
-  const observeJumps = yield* watchClockJumps("always")
-  const history = yield* ClockHistory
+  const { context } = stores
   let retainTiered: TierRetention = () => Effect.void
   let readHolds: Effect.Effect<Holds> | undefined = options.awaitsHolds ? undefined : Effect.succeed(() => undefined)
-  const keptRecords = new KeptRecords()
+  const keptRecords = new KeptRecords(context.wallClock)
   yield* deriveConditions(keptRecords.conditions)
   const roundWithout = Effect.fnUntraced(function* (skipped: Pick<ReadonlySet<string>, "has">) {
     if (readHolds === undefined) return 0
     const holdOf = yield* readHolds
+    context.wallClock.settle()
     let moved = 0
     let seen = 0
     const kept = new Map<PartitionStore, Kept>()
     const noteKept = (store: PartitionStore, older: ReadonlyArray<RetentionSegment>, startOffset: number): void => {
-      const found = keptOf(store, { older, startOffset, jumps: observeJumps(), hold: holdOf(store) })
+      const found = keptOf(store, startOffset, older, holdOf(store))
       if (found === undefined) kept.delete(store)
       else kept.set(store, found)
     }
     for (const store of [...stores.all()]) {
       if (store.producers.tables.length > TABLES_PER_EXPIRY) yield* expireAllProducers(store)
       if (hasLimits(store)) yield* store.rolls.updateFully()
-      if (skipped.has(store.identity.topicId)) continue
-      const nowMillis = stores.context.nowMillis()
-      const jumps = observeJumps()
       const hold = holdOf(store)
       let before = store.logStartOffset
-      if (applyRetention(store, nowMillis, jumps, hold)) moved++
+      if (!skipped.has(store.identity.topicId) && applyRetention(store, context.nowMillis(), hold)) moved++
       while (store.logStartOffset > before) {
         before = store.logStartOffset
         yield* pace
-        if (!skipped.has(store.identity.topicId))
-          applyRetention(store, stores.context.nowMillis(), observeJumps(), hold)
+        if (!skipped.has(store.identity.topicId)) applyRetention(store, context.nowMillis(), hold)
       }
       noteKept(store, [], store.logStartOffset)
       seen++
       yield* pace
     }
     yield* retainTiered((store, start, older) => {
-      if (skipped.has(store.identity.topicId)) return start
       noteKept(store, older, start)
-      return plannedStart(store, stores.context.nowMillis(), observeJumps(), start, older, holdOf(store))
+      if (skipped.has(store.identity.topicId)) return start
+      const log = logOf(store, start, older, SEGMENTS_PER_STEP)
+      return planRetention(log, store.identity.settings(), expiryTimeOf(context), holdOf(store)?.offset)
     })
-    const { jumpedMs, isAheadOfPeers } = observeJumps()
-    const state = isAheadOfPeers ? "ahead-of-peers" : history?.save() ? "stored" : "unstored"
-    yield* keptRecords.endRound(kept, jumpedMs > 0 ? { state, jumpedMs } : undefined)
+    yield* keptRecords.endRound(kept)
     yield* Effect.annotateCurrentSpan({ "chronik.partitions": seen, "chronik.partitions_trimmed": moved })
     return moved
   }, Effect.withSpan("log retention"))
   return Retention.of({
     round: roundWithout(new Set()),
+    measure: Effect.asVoid(roundWithout({ has: () => true })),
     delegate: (tiered) => {
       retainTiered = tiered
     },
     respect: (holds) => {
       readHolds = holds
     },
-    postpone: yield* repeat(options, roundWithout)
+    keptByClock: keptRecords.keptByClock,
+    watchPoints: (kept) => {
+      keptRecords.points = kept
+    },
+    ...(yield* repeat(options, roundWithout))
   })
 })
 
-interface Keepers {
-  readonly older: ReadonlyArray<RetentionSegment>
-  readonly startOffset: number
-  readonly jumps: ClockJumps
-  readonly hold: Hold | undefined
-}
+/** Returns a log's oldest segments for planning. `older` precedes the local ones, of which `filesMax` are examined. */
+const logOf = (
+  store: PartitionStore,
+  startOffset: number,
+  older: ReadonlyArray<RetentionSegment>,
+  filesMax: number
+): RetainedLog => ({
+  segments: older.concat(retentionSegments(store, store.rolls.oldest(startOffset, filesMax))),
+  startOffset,
+  endOffset: Math.min(store.listener.highWatermark(), store.logEndOffset)
+})
 
-/** Returns what retention would delete without the hold, and also without the clock's jumps. It examines all segments. */
-const keptOf = (store: PartitionStore, { older, startOffset, jumps, hold }: Keepers): Kept | undefined => {
-  if ((hold === undefined && jumps.jumpedMs === 0) || store.deleted || !hasLimits(store)) return undefined
-  const segments = older.concat(retentionSegments(store, store.rolls.oldest(startOffset, Number.POSITIVE_INFINITY)))
-  const endOffset = Math.min(store.listener.highWatermark(), store.logEndOffset)
-  const expiredBytes = (all: ReadonlyArray<RetentionSegment>, heldOffset?: number): number => {
-    const limits = store.identity.settings()
-    const end = planRetention(all, startOffset, endOffset, limits, ageClockMillis(store.context), heldOffset)
-    return all.reduce((sum, one) => sum + (one.endOffset <= end ? one.bytes : 0), 0)
+/** Returns what retention would delete without the hold, and also without the doubt. It examines all segments. */
+const keptOf = (
+  store: PartitionStore,
+  startOffset: number,
+  older: ReadonlyArray<RetentionSegment>,
+  hold: Hold | undefined
+): Kept | undefined => {
+  if (store.deleted || !hasLimits(store)) return undefined
+  if (hold === undefined && !isInDoubt(store.context.wallClock.doubt())) return undefined
+  const log = logOf(store, startOffset, older, Number.POSITIVE_INFINITY)
+  const expiredBytes = (time: ExpiryTime, heldOffset?: number): number => {
+    const end = planRetention(log, store.identity.settings(), time, heldOffset)
+    return log.segments.reduce((sum, one) => sum + (one.endOffset <= end ? one.bytes : 0), 0)
   }
-  const younger = segments.map((one) => withoutJumps(one, jumps))
-  const unheldBytes = expiredBytes(younger)
-  const heldBytes = unheldBytes - expiredBytes(younger, hold?.offset)
-  const sparedBytes = expiredBytes(segments) - unheldBytes
+  const time = expiryTimeOf(store.context)
+  const unheldBytes = expiredBytes(time)
+  const heldBytes = unheldBytes - expiredBytes(time, hold?.offset)
+  const sparedBytes = expiredBytes(plainTime(time.nowMs)) - unheldBytes
   return heldBytes > 0 || sparedBytes > 0 ? { hold, heldBytes, sparedBytes } : undefined
 }
 
@@ -182,38 +203,21 @@ export const hasLimits = (store: PartitionStore): boolean => {
 }
 
 /** Applies one step of retention to a partition. Returns whether its log start offset moved. */
-export const applyRetention = (store: PartitionStore, nowMillis: number, jumps?: ClockJumps, hold?: Hold): boolean => {
+export const applyRetention = (store: PartitionStore, nowMillis: number, hold?: Hold): boolean => {
   if (store.deleted) return false
   const { listener } = store
+  const time = expiryTimeOf(store.context, nowMillis)
   listener.expireProducers(nowMillis)
   if (store.manifest.awaitsSnapshot) store.storedProducers.save()
   else store.storedProducers.saveAges(nowMillis)
   if (!hasLimits(store) || store.identity.settings().isTiered) return false
-  const start = plannedStart(store, nowMillis, jumps, store.logStartOffset, [], hold)
+  const log = logOf(store, store.logStartOffset, [], SEGMENTS_PER_STEP)
+  const start = planRetention(log, store.identity.settings(), time, hold?.offset)
   if (start <= store.logStartOffset) return false
   if (costlyAssertions) assert(start <= listener.highWatermark(), "retention must delete only committed records")
   listener.startAt(start)
   return true
 }
-
-const plannedStart = (
-  store: PartitionStore,
-  nowMillis: number,
-  jumps?: ClockJumps,
-  startOffset: number = store.logStartOffset,
-  older: ReadonlyArray<RetentionSegment> = [],
-  hold?: Hold
-): number =>
-  planRetention(
-    older
-      .concat(retentionSegments(store, store.rolls.oldest(startOffset, SEGMENTS_PER_STEP)))
-      .map((one) => withoutJumps(one, jumps)),
-    startOffset,
-    Math.min(store.listener.highWatermark(), store.logEndOffset),
-    store.identity.settings(),
-    nowMillis + store.context.skipped.totalMs(),
-    hold?.offset
-  )
 
 /** Returns the offset below which a tiered log need not be on disk. A wrong clock loses nothing here. */
 export const offloadOffsetOf = (store: PartitionStore, filesMax: number = SEGMENTS_PER_STEP): number => {
@@ -230,7 +234,8 @@ export const offloadOffsetOf = (store: PartitionStore, filesMax: number = SEGMEN
       changedMillis: importSource === "" ? changedMillis : 0
     })
   )
-  const offset = planRetention(segments, store.logStartOffset, endOffset, limits, ageClockMillis(store.context))
+  const log = { segments, startOffset: store.logStartOffset, endOffset }
+  const offset = planRetention(log, limits, plainTime(ageClockMillis(store.context)))
   // A filler takes its age from the next segment, which may be one that was not examined.
   const firstKept = segments.find(
     (one) => one.endOffset > offset && (one.bytes !== HEADER_BYTES || one === segments.at(-1))
@@ -277,7 +282,5 @@ const toRetentionSegment = (
   maxTimestamp: onAgeClock(store, endOffset - 1, maxTimestamp < 0 ? changedMillis : maxTimestamp)
 })
 
-export const layer = (
-  options: RetentionOptions
-): Layer.Layer<Retention, never, PartitionStores | ClockHistory | Observability | PeerClocks> =>
+export const layer = (options: RetentionOptions): Layer.Layer<Retention, never, PartitionStores | Observability> =>
   Layer.effect(Retention, make(options))

@@ -1,18 +1,17 @@
 /**
- * `clock.json` keeps the jumps of the wall clock across restarts, as `{ savedMs, jumps: [{ toMs, byMs }] }`. It exists
- * only after a jump. Without it, a second start with a wrong clock would trust the time of the first.
+ * `clock.json` keeps the jumps of the wall clock across restarts, as `{ savedMs, jumps: [{ toMs, byMs, wasRunning }] }`.
+ * It exists only after a jump. Without it, a second start with a wrong clock would trust the time of the first.
  */
-import { rethrowAssertion } from "@chronik-effect/core/base/Assert.ts"
 import { utf8Bytes, utf8Text } from "@chronik-effect/core/base/Bytes.ts"
-import { ClockJumps, type Jump, recentJumps } from "@chronik-effect/core/log/ClockJumps.ts"
+import type { Jump } from "@chronik-effect/core/log/ClockJumps.ts"
 import { Clock, Effect, Layer } from "effect"
-import { ClockHistory, monotonicMsOf } from "../../actor/WallClock.ts"
-import { attemptDisk, Disk, DiskError, readWhole, writeWhole } from "../../io/disk/Disk.ts"
-import { NodeFileRejected } from "./NodeFile.ts"
+import { makeWallClock, monotonicMsOf, WallClock } from "../../actor/WallClock.ts"
+import { Disk, DiskError, readWhole, writeWhole } from "../../io/disk/Disk.ts"
 import { NodeIdentity } from "./NodeIdentity.ts"
 
 export const CLOCK_FILE = "clock.json"
 const CLOCK_FORMAT = 17
+const WAS_RUNNING_FORMAT = 19
 const RETRY_MS = 60_000
 
 interface ClockFile {
@@ -24,55 +23,75 @@ interface ClockFile {
 export const writeClockFile = (disk: Disk["Service"], directory: string, file: ClockFile): void =>
   writeWhole(disk, directory, CLOCK_FILE, utf8Bytes(`${JSON.stringify(file)}\n`))
 
-const DAMAGED = 'it is damaged. Check the clock of this host, and run "chronik-effect directory accept-clock".'
+const isJump = (jump: Jump | null): boolean =>
+  jump !== null && Number.isFinite(jump.toMs) && Number.isFinite(jump.byMs) && jump.byMs > 0
 
-const readClockFile = Effect.fnUntraced(function* (disk: Disk["Service"], path: string) {
-  const bytes = yield* attemptDisk(() => (disk.exists(path) ? readWhole(disk, path) : undefined))
-  if (bytes === undefined) return undefined
-  const rejection = () => new NodeFileRejected({ path, reason: DAMAGED })
-  const file = yield* Effect.try({
-    try: (): ClockFile | null => JSON.parse(utf8Text(bytes)),
-    catch: (error) => {
-      rethrowAssertion(error)
-      return rejection()
+/** Throws `DiskError`, or a `SyntaxError` if the file is damaged. */
+const readClockFile = (disk: Disk["Service"], path: string): ClockFile => {
+  if (!disk.exists(path)) return { savedMs: 0, jumps: [] }
+  const file: ClockFile | null = JSON.parse(utf8Text(readWhole(disk, path)))
+  if (file !== null && Number.isFinite(file.savedMs) && Array.isArray(file.jumps) && file.jumps.every(isJump))
+    return file
+  throw new SyntaxError("A field is missing or invalid.")
+}
+
+/** Returns undefined if the file is unusable. */
+const loadClockFile = (disk: Disk["Service"], path: string): Effect.Effect<ClockFile | undefined> =>
+  Effect.suspend(() => {
+    try {
+      return Effect.succeed(readClockFile(disk, path))
+    } catch (error) {
+      if (!(error instanceof DiskError || error instanceof SyntaxError)) throw error
+      const warning = `Cannot read ${path}, so the node doubts its clock. ${error.message}`
+      return Effect.as(Effect.logWarning(warning), undefined)
     }
   })
-  if (file === null || !Array.isArray(file.jumps)) return yield* rejection()
-  const numbers = [file.savedMs, ...file.jumps.flatMap((jump) => [jump?.toMs, jump?.byMs])]
-  return numbers.every(Number.isFinite) ? file : yield* rejection()
-})
+
+/** Throws `DiskError`. Accepting the time must work on a full disk, and a missing file also means "no jumps". */
+const storeClockFile = (disk: Disk["Service"], directory: string, file: ClockFile): void => {
+  try {
+    writeClockFile(disk, directory, file)
+  } catch (error) {
+    if (!(error instanceof DiskError) || file.jumps.length > 0) throw error
+    disk.remove(disk.join(directory, CLOCK_FILE))
+    disk.syncDirectory(directory)
+  }
+}
 
 const make = Effect.fnUntraced(function* (directory: string, lastWriteMs: number | undefined) {
-  const [disk, clock, { directoryFormat, lockLost }] = [yield* Disk, yield* Clock.Clock, yield* NodeIdentity]
+  const disk = yield* Disk
+  const clock = yield* Clock.Clock
+  const { directoryFormat, lockLost } = yield* NodeIdentity
   const run = Effect.runForkWith(yield* Effect.context<never>())
-  const file = yield* readClockFile(disk, disk.join(directory, CLOCK_FILE))
-  const lastRunMs = Math.max(lastWriteMs ?? clock.currentTimeMillisUnsafe(), file?.savedMs ?? 0)
-  const jumps = recentJumps(file?.jumps ?? [], lastRunMs)
-  const current = new ClockJumps(lastRunMs, monotonicMsOf(clock), jumps)
-  let saved = jumps
-  let retryAtMs = 0
-  const save = (): boolean => {
-    const [savedMs, nowMs] = [clock.currentTimeMillisUnsafe(), monotonicMsOf(clock)]
-    current.observe(savedMs, nowMs)
-    if (current.all === saved) return true
-    if (directoryFormat.current() < CLOCK_FORMAT || nowMs < retryAtMs || lockLost() !== undefined) return false
+  const file = yield* loadClockFile(disk, disk.join(directory, CLOCK_FILE))
+  let saved = file?.jumps
+  let failed: { readonly jumps: ReadonlyArray<Jump>; readonly retryAtMs: number } | undefined
+  const save = (jumps: ReadonlyArray<Jump>): boolean => {
+    if (jumps === saved) return true
+    const format = directoryFormat.current()
+    if (format < CLOCK_FORMAT) return jumps.length === 0 && saved?.length === 0
+    if (lockLost() !== undefined || (failed?.jumps === jumps && monotonicMsOf(clock) < failed.retryAtMs)) return false
+    const stored = format < WAS_RUNNING_FORMAT ? jumps.map(({ toMs, byMs }) => ({ toMs, byMs })) : jumps
     try {
-      writeClockFile(disk, directory, { savedMs, jumps: current.all })
-      saved = current.all
+      storeClockFile(disk, directory, { savedMs: clock.currentTimeMillisUnsafe(), jumps: stored })
+      saved = jumps
     } catch (error) {
       if (!(error instanceof DiskError)) throw error
-      retryAtMs = nowMs + RETRY_MS
-      run(Effect.logWarning(`Cannot store a jump of the clock. Check the clock before you restart. ${error.message}`))
+      failed = { jumps, retryAtMs: monotonicMsOf(clock) + RETRY_MS }
+      run(
+        Effect.logWarning(`Cannot store the jumps of the clock. Check the clock before you restart. ${error.message}`)
+      )
     }
-    return current.all === saved
+    return jumps === saved
   }
-  yield* Effect.acquireRelease(Effect.sync(save), () => Effect.sync(save))
-  return { lastRunMs, jumps, save }
+  const lastRunMs = Math.max(lastWriteMs ?? clock.currentTimeMillisUnsafe(), file?.savedMs ?? 0)
+  const wallClock = makeWallClock(clock, { lastRunMs, jumps: file?.jumps, save })
+  yield* Effect.acquireRelease(Effect.sync(wallClock.isStored), () => Effect.sync(wallClock.isStored))
+  return wallClock
 })
 
 /** Build it before the WAL opens, because the first write replaces the evidence in `lastWriteMs`. */
-export const layerClockHistory = (
+export const layerWallClock = (
   directory: string,
   lastWriteMs: number | undefined
-): Layer.Layer<ClockHistory, DiskError | NodeFileRejected, Disk | NodeIdentity> =>
-  Layer.effect(ClockHistory, make(directory, lastWriteMs))
+): Layer.Layer<WallClock, never, Disk | NodeIdentity> => Layer.effect(WallClock, make(directory, lastWriteMs))

@@ -75,7 +75,11 @@ export class PartitionStore implements LogView {
     this.context = context
     this.manifest = context.journal.log(identity.logId)
     this.segments = segments
-    this.producers = new ProducerState(() => identity.settings().producerExpirationMs, context.producerBudget)
+    this.producers = new ProducerState(
+      () => identity.settings().producerExpirationMs,
+      context.producerBudget,
+      (sinceMs) => context.wallClock.doubt().doubtedMs(sinceMs)
+    )
   }
 
   get logStartOffset(): number {

@@ -14,6 +14,7 @@ import { Context, Effect, Layer, Queue, type Scope } from "effect"
 import { logAssertion } from "../../actor/Assertions.ts"
 import { SkippedTime } from "../../actor/SkippedTime.ts"
 import { supervise, withBackoff } from "../../actor/Supervisor.ts"
+import { WallClock } from "../../actor/WallClock.ts"
 import { attemptDisk, Disk, type DiskError } from "../../io/disk/Disk.ts"
 import { deriveConditions, type NodeHealth } from "../../observe/NodeHealth.ts"
 import type { Observability } from "../../observe/Observability.ts"
@@ -248,7 +249,7 @@ const make = Effect.fnUntraced(function* (options: PartitionStoresOptions) {
 const makeContext = Effect.fnUntraced(function* (
   options: PartitionStoresOptions,
   journal: Journal
-): Effect.fn.Return<StoreContext, DiskError, Disk | Wal | NodeHealth | Scope.Scope> {
+): Effect.fn.Return<StoreContext, DiskError, Disk | Wal | NodeHealth | Scope.Scope | WallClock> {
   const disk = yield* Disk
   const wal = yield* Wal
   const clock = yield* Effect.clockWith(Effect.succeed)
@@ -293,6 +294,7 @@ const makeContext = Effect.fnUntraced(function* (
     },
     nowMillis: () => clock.currentTimeMillisUnsafe(),
     skipped: yield* SkippedTime,
+    wallClock: yield* WallClock,
     decompress: options.decompress,
     producerBudget: new ProducerBudget(Math.floor((options.producerBytesMax ?? PRODUCER_BYTES_MAX) / PRODUCER_BYTES)),
     later: (delayMs, run) => void runFork(Effect.delay(Effect.sync(run), delayMs)),
@@ -304,5 +306,5 @@ const makeContext = Effect.fnUntraced(function* (
 /** Fails if the checkpoint is damaged, the WAL does not match it, or the directory cannot be read. */
 export const layer = (
   options: PartitionStoresOptions
-): Layer.Layer<PartitionStores, RecoveryError, Wal | Disk | Observability> =>
+): Layer.Layer<PartitionStores, RecoveryError, Wal | Disk | Observability | WallClock> =>
   Layer.effect(PartitionStores, make(options))

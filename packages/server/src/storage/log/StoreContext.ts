@@ -5,6 +5,7 @@ import type { ProducerBudget, ProducerState } from "@chronik-effect/core/log/Pro
 import type { Decompressor } from "@chronik-effect/core/record/Compression.ts"
 import { Queue } from "effect"
 import type { Skipped } from "../../actor/SkippedTime.ts"
+import type { WallClock } from "../../actor/WallClock.ts"
 import type { Claims } from "../manifest/Claims.ts"
 import type { Garbage } from "../manifest/Garbage.ts"
 import type { Journal } from "../manifest/Journal.ts"
@@ -46,6 +47,7 @@ export interface StoreContext extends SegmentsContext {
   /** `log.verify.recent.reads`. */
   readonly verifiesRecent: boolean
   readonly skipped: Skipped
+  readonly wallClock: WallClock["Service"]
   readonly decompress: Decompressor
   /** Shared by the producer states of all partitions. */
   readonly producerBudget: ProducerBudget

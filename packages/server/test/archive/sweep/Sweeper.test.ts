@@ -3,6 +3,7 @@ import type { ArchivedLog } from "@chronik-effect/core/archive/Catalog.ts"
 import { type Extent, PAGED_FORMAT } from "@chronik-effect/core/archive/Format.ts"
 import { formatEntryName, keyOf, packName } from "@chronik-effect/core/archive/Names.ts"
 import { EMPTY_PLAN } from "@chronik-effect/core/archive/SweepPlan.ts"
+import { plainTime } from "@chronik-effect/core/model/Expiry.ts"
 import { writeEntry } from "@chronik-effect/transfer/archive/Journal.ts"
 import { writePage } from "@chronik-effect/transfer/archive/PageStore.ts"
 import { Array as Arrays, Effect } from "effect"
@@ -47,7 +48,7 @@ const sweepAfter = async (
   }
   const sweeper = new Sweeper({
     ...{ store, terms: { retentionMs: 1, lagMaxMs: 1 }, windowObjects: 8 },
-    ...{ nowMs: () => 0, wallMs: () => 1, ageMs: () => 1, settle: Effect.void },
+    ...{ nowMs: () => 0, wallMs: () => 1, time: () => plainTime(1), settle: Effect.void },
     withoutAudits: (effect) => effect,
     plan: EMPTY_PLAN,
     savePlan: () => Effect.void

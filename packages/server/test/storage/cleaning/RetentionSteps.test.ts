@@ -1,5 +1,5 @@
 /** Retention deletes in steps. Each of them must spare the same records as a single step would. */
-import { monotonicMsOf, PeerClocks } from "@chronik-effect/server/actor/WallClock.ts"
+import { makeWallClock, WallClock } from "@chronik-effect/server/actor/WallClock.ts"
 import { NodeHealth, ProblemList } from "@chronik-effect/server/observe/NodeHealth.ts"
 import { SEGMENTS_PER_STEP } from "@chronik-effect/server/storage/cleaning/Retention.ts"
 import { expect, it } from "@effect/vitest"
@@ -58,9 +58,10 @@ it.effect("a retention that is shortened between two steps can still be undone",
 
 it.effect("no step counts the time by which the clock is ahead of the other nodes", () =>
   Effect.gen(function* () {
-    const peers = new Map<number, number>()
-    const world = yield* Effect.provideService(startNode, PeerClocks, peers)
-    peers.set(2, NOW_MS - 30 * DAY_MS - monotonicMsOf(yield* Clock.Clock))
+    yield* TestClock.setTime(NOW_MS)
+    const clock = makeWallClock(yield* Clock.Clock)
+    const world = yield* Effect.provideService(startNode, WallClock, clock)
+    clock.hear(2, NOW_MS - 30 * DAY_MS)
     const { store } = yield* logOf(world, 1, [38, 36])
     yield* Effect.provide(world.retention.round, Logger.layer([]))
     expect(store.logStartOffset).toBe(1)

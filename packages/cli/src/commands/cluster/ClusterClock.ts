@@ -1,0 +1,20 @@
+/** `cluster accept-clock`: ends a running node's doubt about its clock. */
+
+import { keptText } from "@chronik-effect/core/conditions/ClockConditions.ts"
+import { print, warn } from "@chronik-effect/platform/terminal/Output.ts"
+import type { Parsed } from "../../args/Command.ts"
+import { isSet } from "../../args/Flags.ts"
+import { withAdmin } from "../../connect/WithAdmin.ts"
+
+export const acceptClock = (parsed: Parsed): Promise<number> =>
+  withAdmin(parsed, async ({ admin }) => {
+    const result = await admin.acceptClock({ dryRun: !isSet(parsed, "execute") })
+    if (isSet(parsed, "json")) return print(JSON.stringify(result))
+    const { node, nowMs, wasInDoubt, changed } = result
+    const time = new Date(nowMs).toISOString()
+    if (!wasInDoubt) return print(`Node ${node} does not doubt its clock, which shows ${time}. Nothing was changed.`)
+    if (changed) return print(`Node ${node} has accepted the time ${time}, and no longer keeps ${keptText(result)}.`)
+    print(`The clock of node ${node} shows ${time}. The node doubts it, and keeps ${keptText(result)}.`)
+    warn("Accepting the time deletes that data, and the tombstones and committed offsets that have expired.")
+    print("Nothing was changed. If the time is right, add --execute.")
+  })
