@@ -31,6 +31,7 @@ import { checkImports, checkStart, NATIVE_EXTRAS, posixId } from "./build/Checks
 import { buildEntries, buildQueue, TYPED_ENTRIES } from "./build/Entries.ts"
 import {
   builtins,
+  builtinsWithoutRequire,
   consoleFiles,
   hoistImports,
   inlinedModules,
@@ -89,6 +90,7 @@ async function bundle(): Promise<ReadonlyArray<OutputChunk>> {
     plugins: [
       builtins,
       lazyBuiltins,
+      builtinsWithoutRequire,
       realTime,
       threadPrograms,
       consoleFiles,

@@ -3,6 +3,7 @@ import { writeFileSync } from "node:fs"
 import { join, posix } from "node:path"
 import { type OutputChunk, rolldown } from "rolldown"
 import { posixId } from "./Checks.ts"
+import { builtinsWithoutRequire } from "./Plugins.ts"
 import { realTime } from "./Timers.ts"
 import type { TypedEntry } from "./Types.ts"
 
@@ -69,7 +70,11 @@ export async function buildEntries(out: string, chunks: ReadonlyArray<OutputChun
 /** Builds the queue library apart from the broker. Returns the ids of the bundled modules, for the license notices. */
 export async function buildQueue(out: string): Promise<ReadonlyArray<string>> {
   const options = { platform: "node", treeshake: { propertyReadSideEffects: false }, logLevel: "warn" } as const
-  const promises = await rolldown({ ...options, input: join(SOURCE, "queue/index.ts"), plugins: [realTime] })
+  const promises = await rolldown({
+    ...options,
+    input: join(SOURCE, "queue/index.ts"),
+    plugins: [realTime, builtinsWithoutRequire]
+  })
   // Line breaks are kept, because Node prints the source line of an uncaught error.
   const minify = {
     compress: true,

@@ -1,5 +1,5 @@
 /** The bundler plugins that make the program start faster, or inline its other parts. */
-import { createRequire } from "node:module"
+import { createRequire, isBuiltin } from "node:module"
 import { dirname, join } from "node:path"
 import { type Plugin, rolldown } from "rolldown"
 import { buildConsole } from "../../console/build.ts"
@@ -46,6 +46,18 @@ export const lazyBuiltins: Plugin = {
     )
     return [`const builtin = () => process.getBuiltinModule("${name}")`, ...exports].join("\n")
   }
+}
+
+/**
+ * Makes a CommonJS file load Node's modules without `require`, which is missing once a user's bundler has put the file
+ * into an ES module. `require` remains for older versions of Node, so that they reach the version check.
+ */
+export const builtinsWithoutRequire: Plugin = {
+  name: "builtins-without-require",
+  renderChunk: (code) =>
+    code.replace(/(?<![\w$.])require\("([\w:/]+)"\)/g, (call, name) =>
+      isBuiltin(name) ? `(process.getBuiltinModule?.("${name}") ?? ${call})` : call
+    )
 }
 
 /** The modules of the threads and the web console, for the license notices. Their plugins fill the list. */
