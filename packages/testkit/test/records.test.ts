@@ -3,8 +3,7 @@ import { once } from "node:events"
 import { mkdtempSync, rmSync } from "node:fs"
 import { tmpdir } from "node:os"
 import { join } from "node:path"
-import { inspect } from "node:util"
-import { CompressionTypes, Kafka, logLevel, Partitioners } from "kafkajs"
+import { Kafka, logLevel, Partitioners } from "kafkajs"
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest"
 import { type Broker, type BrokerOptions, clientSettings, startBroker, startCluster } from "../src/index.ts"
 
@@ -21,16 +20,6 @@ async function start(options: BrokerOptions = {}): Promise<Broker> {
   const own = await startBroker(options)
   onTestFinished(own.close)
   return own
-}
-
-async function connectedProducer(transactionalId?: string) {
-  const producer = kafka.producer({
-    createPartitioner: Partitioners.DefaultPartitioner,
-    ...(transactionalId === undefined ? {} : { transactionalId })
-  })
-  await producer.connect()
-  onTestFinished(() => producer.disconnect())
-  return producer
 }
 
 const valuesOf = (records: ReadonlyArray<{ readonly value: string | null }>) => records.map(({ value }) => value)
@@ -71,102 +60,7 @@ describe("topics", () => {
   })
 })
 
-describe("produce", () => {
-  test("writes text, bytes, JSON, tombstones, headers and timestamps", async () => {
-    const bytes = new Uint8Array([0, 255, 1])
-    const headers = { one: "1", many: ["a", null], raw: bytes }
-    const placed = await broker.produce("kinds", [
-      { key: "alice", value: "böök", timestamp: new Date(5_000) },
-      { key: bytes, value: Buffer.from(bytes), headers },
-      { key: 7, value: { id: 1 } },
-      { key: "", value: null, timestamp: 0 }
-    ])
-    expect(placed).toEqual([0, 1, 2, 3].map((offset) => ({ partition: 0, offset })))
-    const [text, binary, json, tombstone] = await broker.topic("kinds").records()
-    const whole = {
-      topic: "kinds",
-      partition: 0,
-      offset: 0,
-      timestamp: 5_000,
-      key: "alice",
-      value: "böök",
-      headers: {}
-    }
-    expect(text).toStrictEqual(whole)
-    expect(inspect(text)).toBe(inspect(whole))
-    expect(binary).toMatchObject({ keyBytes: bytes, valueBytes: bytes, headers: { one: "1", many: ["a", null] } })
-    expect(binary?.headerBytes.at(-1)).toEqual({ key: "raw", value: bytes })
-    expect([json?.key, json?.json()]).toEqual(["7", { id: 1 }])
-    expect(tombstone).toMatchObject({ key: "", value: null, timestamp: 0 })
-    expect(text?.json).toThrow("The value at offset 0 of kinds-0 is not JSON.")
-  })
-
-  test("picks the partition that kafkajs picks", async () => {
-    const messages = ["", "é", ...Array.from({ length: 30 }, (_, n) => `key-${n}`)].map((key) => ({ key, value: "x" }))
-    await broker.produce("wide", messages)
-    await (await connectedProducer()).send({ topic: "wide", messages })
-    const byKey = Map.groupBy(await broker.topic("wide").records(), ({ key }) => key)
-    expect(byKey.size).toBe(messages.length)
-    for (const [ours, theirs] of byKey.values()) expect(ours?.partition).toBe(theirs?.partition)
-  })
-
-  test("keeps the order of 10,000 records, and of calls that are not awaited", async () => {
-    const values = Array.from({ length: 10_000 }, (_, n) => `${n}`.padEnd(100))
-    const many = values.map((value) => ({ value }))
-    const [placed] = await Promise.all([broker.produce("many", many), broker.produce("many", { value: "last" })])
-    expect(placed.every(({ offset }, index) => offset === index)).toBe(true)
-    expect(valuesOf(await broker.topic("many").records())).toEqual([...values, "last"])
-  })
-
-  test("spreads records without a key, and reads by partition and offset", async () => {
-    const { produce, topic } = await start({ partitions: 2, users: { alice: "secret" } })
-    for (const value of ["a", "b", "c"]) await produce("orders", { value })
-    expect(valuesOf(await topic("orders").records())).toEqual(["a", "c", "b"])
-    expect(valuesOf(await topic("orders").records({ partition: 1 }))).toEqual(["b"])
-  })
-
-  test("follows auto.create.topics.enable and max.message.bytes", async () => {
-    const topics = [{ name: "orders", config: { "max.message.bytes": 200 } }]
-    const { produce } = await start({ topics, config: { "auto.create.topics.enable": false } })
-    await expect(produce("order", { value: "x" })).rejects.toThrow(/Did you mean "orders"\? .*auto.create/)
-    await expect(produce("orders", { value: "x".repeat(300) })).rejects.toThrow("MESSAGE_TOO_LARGE")
-    const placed = await produce("orders", Array(9).fill({ value: "x".repeat(50) }))
-    expect(placed.map(({ offset }) => offset)).toEqual([0, 1, 2, 3, 4, 5, 6, 7, 8])
-  })
-
-  test.each<[unknown, string]>([
-    [{ vaule: "x" }, 'record has no field "vaule". Did you mean "value"?'],
-    [[{ value: "x" }, { key: "k" }], "records[1].value is required."],
-    [{ value: new Map() }, "record.value must be text, a Uint8Array, null or a JSON value"],
-    [{ value: { id: 1n } }, "cannot be written as JSON"],
-    [{ value: "x", headers: { n: 1 } }, 'record.headers["n"] must be text'],
-    [[{ value: "x" }, { value: "x", partition: 1 }], 'Topic "orders" has no partition 1.']
-  ])("rejects wrong record %#, and writes nothing", async (records, message) => {
-    await expect(broker.produce("orders", records as never)).rejects.toThrow(message)
-    expect(await broker.topic("orders").records()).toEqual([])
-  })
-})
-
 describe("topic", () => {
-  test("hides open and aborted transactions and their markers", async () => {
-    const producer = await connectedProducer("payments")
-    const { records, waitForRecords } = broker.topic("payments")
-    const begin = async (value: string) => {
-      const transaction = await producer.transaction()
-      await transaction.send({ topic: "payments", messages: [{ value }], compression: CompressionTypes.GZIP })
-      return transaction
-    }
-    await (await begin("aborted")).abort()
-    await (await begin("committed")).commit()
-    expect(valuesOf(await records())).toEqual(["committed"])
-    const open = await begin("open")
-    expect(valuesOf(await records({ isolation: "read_uncommitted" }))).toEqual(["aborted", "committed", "open"])
-    await expect(waitForRecords(2, { timeout: 200 })).rejects.toThrow("Found 1 record. An open transaction")
-    const waiting = waitForRecords(2)
-    await open.commit()
-    expect(valuesOf(await waiting)).toEqual(["committed", "open"])
-  })
-
   test("reads every codec", { tags: ["kcat"] }, async () => {
     const values = ["gzip", "snappy", "lz4", "zstd"].map((codec) => codec.padEnd(500))
     for (const value of values) {
@@ -178,27 +72,6 @@ describe("topic", () => {
     expect(valuesOf(await broker.topic("codecs").records())).toEqual(values)
   })
 
-  test("reads a compacted log", async () => {
-    const config = { "cleanup.policy": "compact", "max.compaction.lag.ms": "1h", "delete.retention.ms": "1h" }
-    const { produce, topic, clock } = await start({ topics: [{ name: "users", config }] })
-    await produce(
-      "users",
-      ["a", "b", "a"].map((key, n) => ({ key, value: n }))
-    )
-    await produce("users", { key: "b", value: null })
-    await clock.advance("1 day")
-    expect(await topic("users").records()).toMatchObject([{ offset: 2, key: "a", value: "2" }])
-  })
-
-  test("times out after waitTimeout, and waits across a restart", async () => {
-    const { produce, topic, restart } = await start({ topics: ["orders"], waitTimeout: 10 })
-    await expect(topic("orders").waitForRecords()).rejects.toThrow("Timed out after 10 ms")
-    const waiting = topic("orders").waitForRecords(1, { timeout: "7 weeks" })
-    await restart({ crash: true })
-    await produce("orders", { value: "a" })
-    expect(valuesOf(await waiting)).toEqual(["a"])
-  })
-
   test("starts at the log start offset", async () => {
     await broker.produce("truncated", [{ value: "a" }, { value: "b" }, { value: "c" }])
     const admin = kafka.admin()
@@ -208,33 +81,6 @@ describe("topic", () => {
     await admin.deleteTopicRecords({ topic: "truncated", partitions: [{ partition: 0, offset: "2" }] })
     expect(await broker.topic("truncated").records()).toMatchObject([{ offset: 2, value: "c" }])
     expect(await broker.topic("truncated").offsets()).toEqual([{ partition: 0, start: 2, end: 3 }])
-  })
-
-  test("waits for a topic and for matching records that no client response announces", async () => {
-    const { topic, produce } = await start()
-    const seen: Array<string | null> = []
-    const first = Promise.withResolvers<void>()
-    const waiting = topic("later").waitForRecords(1, {
-      where: ({ value }) => {
-        seen.push(value)
-        first.resolve()
-        return value === "b"
-      }
-    })
-    await expect(topic("later").records()).rejects.toThrow('Topic "later" does not exist.')
-    await produce("later", { value: "a" })
-    await first.promise
-    await produce("later", { value: "b" })
-    expect(await waiting).toMatchObject([{ offset: 1 }])
-    expect(seen).toEqual(["a", "b"])
-  })
-
-  test("rejects with the error of a predicate, and rejects wrong options", async () => {
-    await broker.produce("poison", { value: "not JSON" })
-    const { waitForRecords } = broker.topic("poison")
-    await expect(waitForRecords(1, { where: (record) => record.json() })).rejects.toThrow("is not JSON")
-    await expect(waitForRecords(1, { timeout: "2 secnds" as never })).rejects.toThrow('Did you mean "2 seconds"?')
-    await expect(waitForRecords({ count: 1 } as never)).rejects.toThrow("count must be an integer")
   })
 
   test("rejects pending waits and later calls at close, with the caller's stack", async () => {

@@ -7,7 +7,8 @@ import { makeMethods, type Transport } from "./Client.ts"
 
 export type TestingApi = {
   readonly [Call in TestingRpc as Uncapitalize<Call["_tag"]>]: (
-    request: Rpc.Payload<Call>
+    request: Rpc.Payload<Call>,
+    options?: Effect.RunOptions
   ) => Promise<Rpc.Success<Call>>
 }
 
@@ -26,11 +27,11 @@ export function makeTestingClient(transport: Transport): TestingApi {
   const methods = Object.entries(makeMethods(transport, TIMEOUT_MS, [...TestingRpcs.requests.values()]))
   const promised = methods.map(([name, method]) => [
     name,
-    (request: unknown) =>
+    (request: unknown, options?: Effect.RunOptions) =>
       // No testing call is a stream.
       (method(request) as Extract<ReturnType<typeof method>, Effect.Effect<unknown, unknown>>).pipe(
         Effect.catchTag("Unsupported", () => notForTesting(transport)),
-        Effect.runPromise
+        (call) => Effect.runPromise(call, options)
       )
   ])
   // Both the methods and their type are derived from the group.

@@ -111,7 +111,7 @@ export const Produce = Rpc.make("Produce", {
   error: ResourceError
 })
 
-const SchemaChoice = Schema.Struct({
+export const SchemaChoice = Schema.Struct({
   subject: Schema.String,
   /** Default: the latest. */
   version: Schema.optional(VersionNumber),

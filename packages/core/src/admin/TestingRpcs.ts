@@ -8,6 +8,7 @@ import { InvalidInput } from "./AdminErrors.ts"
 import { byCount } from "./Deliveries.ts"
 import { Deliveries } from "./GroupRpcs.ts"
 import { ApiName, ErrorName } from "./KafkaNames.ts"
+import { SchemaChoice } from "./ProduceRpcs.ts"
 import { DecodedView } from "./RecordRpcs.ts"
 
 /** The input is valid, but the broker's state does not allow the call. For example, the topic or fault does not exist. */
@@ -129,6 +130,8 @@ export const TestingStatus = Rpc.make("TestingStatus", {
   success: Schema.Struct({
     bootstrap: Schema.String,
     elapsedMs: Schema.Finite,
+    /** The default timeout of a wait. Older releases leave it out. */
+    waitTimeoutMs: Schema.optional(Schema.Finite),
     /** The probable mistakes that `VerifyFaults` and `WaitUntilCaughtUp` have found since `Reset`, if any. */
     warnings: Schema.optional(Schema.Array(Schema.String))
   }),
@@ -264,6 +267,33 @@ export const WaitForRequest = Rpc.make("WaitForRequest", {
   error: WaitError
 })
 
+const NotNegative = Schema.Int.check(Schema.isGreaterThanOrEqualTo(0))
+const Bytes = Schema.NullOr(Schema.Uint8Array)
+
+/**
+ * Writes records as the test kit's `produce()` does. Unlike the admin call `Produce`, it creates a missing topic, and
+ * spreads records without a key over the partitions in turn.
+ */
+export const ProduceRecords = Rpc.make("ProduceRecords", {
+  payload: {
+    topic: Schema.String,
+    /** In JSON, the bytes of keys and values are base64-encoded. */
+    records: Schema.Array(
+      Schema.Struct({
+        key: Bytes,
+        value: Bytes,
+        headers: Schema.Array(Schema.Struct({ key: Schema.String, value: Bytes })),
+        partition: Schema.optional(NotNegative),
+        timestamp: Schema.optionalKey(NotNegative)
+      })
+    ),
+    keySchema: Schema.optional(SchemaChoice),
+    valueSchema: Schema.optional(SchemaChoice)
+  },
+  success: Schema.Array(Schema.Struct({ partition: Schema.Int, offset: Schema.Int })),
+  error: TestingError
+})
+
 /** Returns the records of a topic, ordered by partition and then by offset. */
 export const TopicRecords = Rpc.make("TopicRecords", {
   payload: reading,
@@ -347,6 +377,7 @@ export class TestingRpcs extends TestingViews.add(
   Restart,
   AdvanceClock,
   Save,
+  ProduceRecords,
   WaitForRequest,
   WaitForRecords,
   WaitUntilReady,

@@ -73,8 +73,6 @@ export interface ClientSocketHandlers {
 }
 
 export interface ClientSocket {
-  /** Absent unless the connection is a TCP connection. */
-  readonly localPort?: number | undefined
   /**
    * Sends the parts as one write. They must not change until `sent` reports that the kernel has them. `sent` is called
    * once, even if the connection breaks first.
@@ -240,7 +238,6 @@ const attach = (socket: net.Socket, handlers: ClientSocketHandlers, isPlain: boo
       for (let i = 0; i < parts.length; i++) socket.write(parts[i]!, i === parts.length - 1 ? sent : undefined)
       socket.uncork()
     },
-    localPort: socket.localPort,
     bufferedBytes: () => socket.writableLength,
     close: () => {
       reason = "it was closed locally"

@@ -1,4 +1,5 @@
 /** `produce()`: turns a test's values into records. */
+import type { SchemaChoices } from "@chronik-effect/client/registry/RecordEncoder.ts"
 import {
   type Check,
   type Checks,
@@ -77,14 +78,20 @@ export function outgoingRecords(...[topic, records]: Parameters<Produce>): Array
   return [records].flat().map(encoded)
 }
 
-export function makeProduce(harness: Harness): Produce {
-  return kitCall(harness, (topic, records, options) => {
-    const outgoing = outgoingRecords(topic, records)
-    const choices = choicesOf(options)
-    return inCallOrder(harness, async () => {
-      if (choices === undefined) return produce(harness, topic, outgoing)
-      const { encode } = await loadSchemas()
-      return produce(harness, topic, await encode(harness, choices, outgoing))
-    })
+/** Writes checked records, after those of earlier calls. */
+export const produceInOrder = (
+  harness: Harness,
+  topic: string,
+  records: ReadonlyArray<OutgoingRecord>,
+  choices: SchemaChoices | undefined
+): ReturnType<Produce> =>
+  inCallOrder(harness, async () => {
+    if (choices === undefined) return produce(harness, topic, records)
+    const { encode } = await loadSchemas()
+    return produce(harness, topic, await encode(harness, choices, records))
   })
-}
+
+export const makeProduce = (harness: Harness): Produce =>
+  kitCall(harness, (topic, records, options) =>
+    produceInOrder(harness, topic, outgoingRecords(topic, records), choicesOf(options))
+  )

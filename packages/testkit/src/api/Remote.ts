@@ -57,11 +57,8 @@ export interface RemoteFaults {
 
 export interface RemoteTopic {
   readonly name: string
-  readonly records: (options?: Omit<RecordsOptions, "where">) => Promise<Array<TopicRecord>>
-  readonly waitForRecords: (
-    count?: number,
-    options?: Omit<RecordsOptions, "where"> & WaitOptions
-  ) => Promise<Array<TopicRecord>>
+  readonly records: (options?: RecordsOptions) => Promise<Array<TopicRecord>>
+  readonly waitForRecords: (count?: number, options?: RecordsOptions & WaitOptions) => Promise<Array<TopicRecord>>
 }
 
 /** An entry of the request log. Its messages are plain JSON, with bytes as base64. */

@@ -24,8 +24,9 @@ import { fillDisk } from "../harness/FullDisk.ts"
 import type { Harness } from "../harness/Harness.ts"
 import { saveSnapshot, takeSnapshot } from "../harness/Snapshot.ts"
 import type { TestNode } from "../harness/TestNode.ts"
+import { WaitTimeoutError } from "../harness/WaitLimit.ts"
 import { waitForHits } from "../operations/FaultCalls.ts"
-import { WaitTimeoutError, withWaitSignal } from "../operations/Wait.ts"
+import { withWaitSignal } from "../operations/Wait.ts"
 import { durationMs } from "../rules/Duration.ts"
 import type { FaultRule } from "../rules/FaultRule.ts"
 import type { LoggedRequest } from "../rules/LoggedRequest.ts"
@@ -33,6 +34,7 @@ import { checkRule, errorName } from "../rules/RuleChecks.ts"
 import { verify } from "./FaultBuilder.ts"
 import { caughtUp } from "./Group.ts"
 import { makeKit } from "./KitParts.ts"
+import { produceInOrder } from "./Produce.ts"
 import type { RecordsOptions, TopicRecord } from "./Records.ts"
 import type { RequestQuery } from "./Requests.ts"
 
@@ -80,9 +82,9 @@ const stateOf = ({ id, definition, hits, waiting, isArmed }: InstalledFault): Fa
 })
 
 function faultById({ faults }: Harness, id: number): InstalledFault {
-  const fault = faults.all.find((one) => one.id === id)
+  const fault = faults.find(id)
   if (fault !== undefined) return fault
-  throw new Error(`There is no fault ${id}. Resetting the broker or clearing its faults forgets them.`)
+  throw new Error(`There is no fault ${id}. Use an id that adding a fault has returned.`)
 }
 
 function ruleOf({ after, error, delay, disconnect, hold, evict, ...match }: TestingInput<"AddFault">): FaultRule {
@@ -124,6 +126,12 @@ const faultHandlers = (harness: Harness) => {
         return stateOf(fault)
       })
   }
+}
+
+function produceRecords(harness: Harness, { topic, records, ...schemas }: TestingInput<"ProduceRecords">) {
+  const { keySchema: key, valueSchema: value } = schemas
+  const outgoing = records.map((record) => ({ ...record, partition: record.partition }))
+  return produceInOrder(harness, topic, outgoing, (key ?? value) && { key, value })
 }
 
 const storedRecordOf = (record: TopicRecord): StoredRecord => {
@@ -170,6 +178,7 @@ const handlersOf = (node: TestNode) => {
           return {
             bootstrap: node.running.bootstrap,
             elapsedMs: kit.clock.elapsed,
+            waitTimeoutMs: harness.waitTimeoutMs,
             ...(warnings.length > 0 && { warnings })
           }
         })
@@ -195,6 +204,7 @@ const handlersOf = (node: TestNode) => {
     Requests: (filter) => attempt(() => kit.requests(queryOf(filter)).map(clientRequestOf)),
     WaitForRequest: ({ timeout, ...filter }) =>
       waiting(timeout, (options) => kit.waitForRequest(queryOf(filter), options).then(clientRequestOf)),
+    ProduceRecords: (input) => attempt(() => produceRecords(harness, input)),
     TopicRecords: ({ topic, ...which }) =>
       attempt(async () => (await kit.topic(topic).records(which as RecordsOptions)).map(storedRecordOf)),
     WaitForRecords: ({ topic, count, timeout, ...which }) =>

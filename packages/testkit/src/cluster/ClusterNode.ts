@@ -18,6 +18,7 @@ import { Clock, Context, Deferred, Effect, Layer } from "effect"
 import type { Harness } from "../harness/Harness.ts"
 import { NodeSockets } from "../harness/NodeSockets.ts"
 import { type NodeLayer, TestNode } from "../harness/TestNode.ts"
+import { limited } from "../harness/WaitLimit.ts"
 import type { ClusterTime } from "./ClusterTime.ts"
 import type { PeerInterface } from "./PeerNetwork.ts"
 import { Suspension } from "./Suspension.ts"
@@ -112,7 +113,9 @@ export class ClusterNode extends TestNode {
 
   /** Moves the node's leaderships to other nodes, as a graceful shutdown does first. */
   leave(): Promise<void> {
-    return Effect.runPromise(this.#lifecycle.leave(LEADERSHIP_TRANSFER_MS))
+    return limited(Effect.runPromise(this.#lifecycle.leave(LEADERSHIP_TRANSFER_MS)), {
+      what: `node ${this.id} to hand over its partitions`
+    })
   }
 
   /** Stops the node gracefully, unless it is paused and therefore cannot. */

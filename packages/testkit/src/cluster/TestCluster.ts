@@ -9,6 +9,7 @@ import type { CallAdmin } from "@chronik-effect/server/config/StartReport.ts"
 import { afterCallback } from "@chronik-effect/server/io/process/EventLoopTick.ts"
 import type { Harness } from "../harness/Harness.ts"
 import { noResponses } from "../harness/TestNode.ts"
+import { LIMIT_MS } from "../harness/WaitLimit.ts"
 import { catchUpWithClock } from "../operations/ClockAdvance.ts"
 import { type Wait, waitFor } from "../operations/Wait.ts"
 import { ClusterClient } from "./ClusterClient.ts"
@@ -19,8 +20,6 @@ import { peerAddressOf } from "./PeerNetwork.ts"
 import { Topology } from "./Topology.ts"
 
 const REPLICAS_MAX = 3
-/** The first start has no timeout of its own, and compiles much code. This limit only catches a hang. */
-const START_MS_MAX = 60_000
 
 const majorityOf = (count: number): number => Math.floor(count / 2) + 1
 
@@ -81,7 +80,7 @@ export class TestCluster {
       await this.settled(timeoutMs)
       this.#hasMissedTime = unhealthy(topology) !== undefined
     }
-    harness.onSeed(() => this.settled(START_MS_MAX))
+    harness.onSeed(() => this.settled(LIMIT_MS))
   }
 
   kill(id: number): Promise<void> {

@@ -81,6 +81,8 @@ export class FaultTable {
   readonly #changed: () => void
   readonly #isStrict: () => boolean
   #faults: ReadonlyArray<InstalledFault> = []
+  /** The newest faults that `clear` has taken. A remote test still holds their ids. */
+  #cleared: ReadonlyArray<InstalledFault> = []
   #nextId = 1
 
   constructor(changed: () => void, isStrict: () => boolean) {
@@ -91,6 +93,11 @@ export class FaultTable {
   /** All faults since the last `clear`. Removed and used-up faults are dropped when the table is full. */
   get all(): ReadonlyArray<InstalledFault> {
     return this.#faults
+  }
+
+  /** Returns a fault, even one that was cleared. */
+  find(id: number): InstalledFault | undefined {
+    return [...this.#faults, ...this.#cleared].find((fault) => fault.id === id)
   }
 
   /** Adds a fault that strikes requests. Throws an error that explains what is wrong with an invalid rule. */
@@ -121,10 +128,11 @@ export class FaultTable {
     return this.#faults.filter((fault) => isUnused(fault, this.#isStrict()))
   }
 
-  /** Removes and forgets all faults. */
+  /** Removes all faults, and takes them out of `all`. */
   clear(): void {
     const faults = this.#faults
     this.#faults = []
+    this.#cleared = [...this.#cleared, ...faults].slice(-FAULTS_MAX)
     for (const fault of faults) fault.remove()
   }
 }

@@ -16,15 +16,18 @@ import type { Caller } from "./KitClient.ts"
 import { RequestLog } from "./RequestLog.ts"
 import type { TestNode } from "./TestNode.ts"
 import { Turns } from "./Turns.ts"
+import { limited, WaitTimeoutError } from "./WaitLimit.ts"
 
 type Hook = () => void | Promise<void>
+
+/** The default timeout of a wait. It leaves time for the report within a test runner's limit of 5 s. */
+export const WAIT_TIMEOUT_MS = 4_000
 
 export class Harness {
   readonly clock = new Clock()
   /** All nodes, including those that are down. */
   readonly nodes: Array<TestNode> = []
-  /** The default timeout of a wait. It leaves time for the report within a test runner's limit of 5 s. */
-  waitTimeoutMs = 4_000
+  waitTimeoutMs: number = WAIT_TIMEOUT_MS
   /** The longest wait of a Fetch. Undefined leaves the wait to the client. */
   fetchWaitMsMax: number | undefined = 100
   /** Whether the nodes reject and wait as a default Kafka does, and a probable mistake fails the test. */
@@ -116,7 +119,9 @@ export class Harness {
     try {
       await this.inTurn(() => this.#seeded(() => Promise.all(this.nodes.map((node) => node.start()))))
     } catch (error) {
-      await this.close()
+      // The reason for the failed start says more than a failure of the cleanup. A node that hangs may never close.
+      const closed = Promise.allSettled([this.close()])
+      if (!(error instanceof WaitTimeoutError)) await closed
       throw error
     }
   }
@@ -161,7 +166,8 @@ export class Harness {
         this.clock.reset()
         for (const hook of this.#resetHooks) await hook()
         await Promise.all(this.nodes.map((node) => node.start()))
-        await this.nodes[0]?.run(skipProducerIds(Math.max(...issued.map(({ nextProducerId }) => nextProducerId))))
+        const skip = skipProducerIds(Math.max(...issued.map(({ nextProducerId }) => nextProducerId)))
+        await limited(this.nodes[0]!.run(skip), { what: "the controller to store the next producer id" })
       })
     })
   }

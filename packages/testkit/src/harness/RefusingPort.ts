@@ -6,7 +6,8 @@
  * port with an open connection as a free port, yet lets the node listen on it again.
  */
 
-import { Addresses } from "@chronik-effect/platform/net/NetClient.ts"
+import { Addresses, type ConnectFailed } from "@chronik-effect/platform/net/NetClient.ts"
+import { reasonOf } from "@chronik-effect/platform/runtime/Thrown.ts"
 import { bindsEverywhere } from "@chronik-effect/server/config/NodeConfig.ts"
 import {
   type ListenError,
@@ -15,10 +16,28 @@ import {
   type NetSocket,
   Ports
 } from "@chronik-effect/server/io/net/Net.ts"
-import { Effect, Queue, Scope } from "effect"
+import { Deferred, Effect, Scope } from "effect"
+import { LIMIT_MS, limited } from "./WaitLimit.ts"
 
-const CONNECT_MS_MAX = 60_000
+/** Short enough for a start to end within a test runner's limit of 5 s. */
+const RESERVE_MS_MAX = 1_200
+const GREETING = Buffer.from("chronik-effect reserves this port")
 const IGNORED = { data: () => {}, closed: () => {} }
+
+/** Calls back if the socket's first bytes are the greeting. */
+function onGreeting(socket: NetSocket, callback: () => void): void {
+  const bytes = new Uint8Array(GREETING.length)
+  const onRead = (): boolean => {
+    if (GREETING.equals(bytes)) callback()
+    else socket.destroy()
+    return true
+  }
+  socket.start({ target: () => bytes, onRead, onEnd: () => socket.destroy(), onClose: () => {} })
+}
+
+function destroyAll(sockets: Iterable<NetSocket>): void {
+  for (const socket of sockets) socket.destroy()
+}
 
 export interface Acceptor {
   readonly onSocket: (socket: NetSocket) => void
@@ -31,7 +50,7 @@ export class RefusingPort {
   #listening: Listening | undefined = undefined
   #isReserved = false
   /** Takes the new connections while `reserve` looks for its own. */
-  #arrivals: Queue.Queue<NetSocket> | undefined = undefined
+  #onArrival: Acceptor["onSocket"] | undefined = undefined
   readonly #acceptor: Acceptor
 
   constructor(acceptor: Acceptor) {
@@ -47,29 +66,50 @@ export class RefusingPort {
     }).pipe(Effect.uninterruptible)
   }
 
-  /** Opens the connection that keeps the port. It must run before the first `refuse`. */
+  /**
+   * Opens the connection that keeps the port. It must run before the first `refuse`, and while the node serves no
+   * clients: their connections are closed meanwhile. A port that cannot be reserved still works, so that only warns.
+   */
   readonly reserve: Effect.Effect<void> = Effect.gen({ self: this }, function* () {
     if (this.#bound === undefined || this.#isReserved) return
     this.#isReserved = true
-    const { host, port } = this.#bound.options
-    const arrivals = yield* Queue.unbounded<NetSocket>()
-    this.#arrivals = arrivals
-    const self = { host: bindsEverywhere(host) ? "127.0.0.1" : host, port, timeoutMs: CONNECT_MS_MAX }
-    const client = yield* Effect.orDie(Addresses.defaultValue()(self, IGNORED))
-    let server = yield* Queue.take(arrivals)
-    // Clients may connect at the same time.
-    while (server.remotePort !== client.localPort) {
-      this.#acceptor.onSocket(server)
-      server = yield* Queue.take(arrivals)
+    const { options, scope } = this.#bound
+    const cancel = new AbortController()
+    const connected = Effect.runPromise(Scope.provide(this.#connectToItself(options), scope), { signal: cancel.signal })
+    const limit = {
+      what: `a connection to port ${options.port}`,
+      limitMs: RESERVE_MS_MAX,
+      onTimeout: () => cancel.abort()
     }
-    this.#arrivals = undefined
-    for (const socket of yield* Queue.clear(arrivals)) this.#acceptor.onSocket(socket)
-    const disconnect = Effect.sync(() => {
-      client.close()
-      server.destroy()
-    })
-    yield* Scope.addFinalizer(this.#bound.scope, disconnect)
+    yield* Effect.promise(() =>
+      limited(connected, limit).catch((error: unknown) =>
+        process.emitWarning(
+          `chronik-effect: Another program may take port ${options.port} while its node is down. ${reasonOf(error)}`
+        )
+      )
+    )
+    this.#onArrival = undefined
   }).pipe(Effect.uninterruptible)
+
+  /** The connection identifies itself with a greeting, because a socket under an HTTP mock hides its local port. */
+  #connectToItself({ host, port }: ListenOptions): Effect.Effect<void, ConnectFailed, Scope.Scope> {
+    return Effect.gen({ self: this }, function* () {
+      const arrivals = new Set<NetSocket>()
+      const greeted = Deferred.makeUnsafe<NetSocket>()
+      this.#onArrival = (socket) => {
+        arrivals.add(socket)
+        onGreeting(socket, () => Deferred.doneUnsafe(greeted, Effect.succeed(socket)))
+      }
+      yield* Effect.addFinalizer(() => Effect.sync(() => destroyAll(arrivals)))
+      const self = { host: bindsEverywhere(host) ? "127.0.0.1" : host, port, timeoutMs: LIMIT_MS }
+      const client = yield* Addresses.defaultValue()(self, IGNORED)
+      yield* Effect.addFinalizer(() => Effect.sync(client.close))
+      client.write([GREETING])
+      const own = yield* Deferred.await(greeted)
+      this.#onArrival = undefined
+      destroyAll([...arrivals].filter((socket) => socket !== own))
+    })
+  }
 
   refuse(): void {
     this.#listening?.stopAccepting()
@@ -85,10 +125,7 @@ export class RefusingPort {
   #listen(options: ListenOptions): Effect.Effect<Listening, ListenError, Scope.Scope> {
     return Effect.map(Ports.defaultValue()(options), (listening) => {
       this.#listening = listening
-      listening.accept((socket) => {
-        if (this.#arrivals === undefined) this.#acceptor.onSocket(socket)
-        else Queue.offerUnsafe(this.#arrivals, socket)
-      }, this.#acceptor.onFailure)
+      listening.accept((socket) => (this.#onArrival ?? this.#acceptor.onSocket)(socket), this.#acceptor.onFailure)
       return listening
     })
   }

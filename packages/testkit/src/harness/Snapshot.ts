@@ -17,6 +17,7 @@ import type { ClockState } from "./Clock.ts"
 import type { Harness } from "./Harness.ts"
 import { endLeftovers } from "./Leftovers.ts"
 import type { TestNode } from "./TestNode.ts"
+import { limited } from "./WaitLimit.ts"
 
 export interface SnapshotData {
   readonly nodeId: number
@@ -62,7 +63,9 @@ export function startFrom(node: TestNode, { nodeId, image, clock }: SnapshotData
   restore()
   node.harness.clock.startFrom(clock)
   node.harness.onReset(restore)
-  node.harness.onSeed(() => node.run(endLeftovers))
+  node.harness.onSeed(() =>
+    limited(node.run(endLeftovers), { what: "the snapshot's open groups and transactions to end" })
+  )
 }
 
 /** Reads the data directory of a stopped standalone broker, without changing it. */

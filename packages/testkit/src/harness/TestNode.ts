@@ -38,6 +38,10 @@ import { LastingRegistryPort } from "./LastingRegistryPort.ts"
 import { NodeSockets } from "./NodeSockets.ts"
 import { testPlatformOf, withTestConfigs } from "./TestDefaults.ts"
 import { Turns } from "./Turns.ts"
+import { LIMIT_MS, limited } from "./WaitLimit.ts"
+
+/** Recovering or flushing a data directory takes time in proportion to its size. */
+const DATA_DIR_LIMIT_MS = 10 * LIMIT_MS
 
 /** Returns the layers of a standalone node or of a cluster node. It is called for each run. */
 export type NodeLayer = (
@@ -117,31 +121,31 @@ export class TestNode {
 
   /** Starts the node, unless it is running. */
   start(): Promise<RunningNode> {
-    return this.#starting(async () => {})
+    return this.#starting("start", async () => {})
   }
 
   /** Stops the node gracefully, unless it is down. It keeps its ports, but accepts no connections. */
   stop(): Promise<void> {
-    return this.#turns.take(() => this.#goDown(false))
+    return this.#inTurn("stop", () => this.#goDown(false))
   }
 
   /** Like `stop`, but as after `kill -9`: the connections are destroyed, and the node writes nothing more. */
   crash(): Promise<void> {
     this.#crashes++
     this.#cutPower()
-    return this.#turns.take(() => this.#goDown(true))
+    return this.#inTurn("stop", () => this.#goDown(true))
   }
 
   /** Stops the node if it is running, and starts it. New connections wait meanwhile. */
   restart({ crash = false }: { crash?: boolean } = {}): Promise<RunningNode> {
-    return this.#starting(() => this.#end(crash))
+    return this.#starting("restart", () => this.#end(crash))
   }
 
   /** Crashes the node and gives it an empty disk. New connections wait for the next start. */
   erase(): Promise<void> {
     this.#crashes++
     this.#cutPower()
-    return this.#turns.take(async () => {
+    return this.#inTurn("stop", async () => {
       await this.#end(true)
       this.sockets.setDown(false)
       this.memory &&= DiskMemory.emptyImage()
@@ -152,7 +156,7 @@ export class TestNode {
   close({ crash = false }: { crash?: boolean } = {}): Promise<void> {
     this.#isClosed = true
     if (crash || !this.isServing) this.#cutPower()
-    return this.#turns.take(async () => {
+    return this.#inTurn("stop and free its ports", async () => {
       try {
         await this.#goDown(crash)
       } finally {
@@ -176,7 +180,21 @@ export class TestNode {
     return this.#running?.callAdmin(request) ?? noResponses()
   }
 
-  #starting(before: () => Promise<void>): Promise<RunningNode> {
+  /** Runs a step after the earlier ones. The node crashes if the step hangs, so that it cannot come up unnoticed. */
+  #inTurn<A>(action: string, step: () => Promise<A>): Promise<A> {
+    return limited(this.#turns.take(step), {
+      what: `node ${this.values.nodeId} to ${action}`,
+      limitMs: this.memory === undefined ? DATA_DIR_LIMIT_MS : LIMIT_MS,
+      // A cluster node starts only once the test has given it a majority.
+      isExplained: () => this.isStarting && !this.willServe && !this.#power.signal.aborted,
+      onTimeout: () => {
+        this.#crashes++
+        this.#cutPower()
+      }
+    })
+  }
+
+  #starting(action: string, before: () => Promise<void>): Promise<RunningNode> {
     const crashes = this.#crashes
     const step = async (): Promise<RunningNode> => {
       await before()
@@ -184,7 +202,7 @@ export class TestNode {
       return this.#start()
     }
     this.#starts++
-    return this.#turns.take(step).finally(() => {
+    return this.#inTurn(action, step).finally(() => {
       this.#starts--
       this.harness.changed()
     })

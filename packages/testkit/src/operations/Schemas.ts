@@ -12,6 +12,7 @@ import { inferType } from "@chronik-effect/schemas/records/InferType.ts"
 import { nodeRegistry } from "@chronik-effect/server/admin/handlers/NodeRegistry.ts"
 import { Effect } from "effect"
 import type { Harness } from "../harness/Harness.ts"
+import { limited } from "../harness/WaitLimit.ts"
 import type { DecodedViews, OutgoingRecord } from "./RecordTypes.ts"
 
 const NO_NODE = new RegistryUnreachable({ message: "No node is running. Restart one, or start a new broker." })
@@ -38,7 +39,10 @@ const transportOf =
 
 async function callRegistry<A>(harness: Harness, call: (client: RegistryClient) => Effect.Effect<A, RegistryError>) {
   await harness.afterRestarts()
-  return Effect.runPromise(call(new RegistryClient(transportOf(harness))))
+  return limited(Effect.runPromise(call(new RegistryClient(transportOf(harness)))), {
+    what: "the schema registry to respond",
+    advice: "Call report() to see which nodes are serving."
+  })
 }
 
 export type Decode = (record: ReadRecord) => Effect.Effect<DecodedViews>

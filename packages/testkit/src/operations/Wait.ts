@@ -1,10 +1,11 @@
-/** The loop behind every wait of the test kit. It checks a condition again only after a change. */
+/** The loop behind every wait of the test kit that has a timeout. It checks a condition again only after a change. */
 
 import { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
 import { printable } from "@chronik-effect/core/base/Printable.ts"
 import { runtime } from "@chronik-effect/platform/runtime/Runtime.ts"
 import { Deferred, Effect } from "effect"
 import type { Harness } from "../harness/Harness.ts"
+import { WaitTimeoutError } from "../harness/WaitLimit.ts"
 import { watchLogs } from "./Changes.ts"
 import { report } from "./Report.ts"
 import { noteReport } from "./Reported.ts"
@@ -24,17 +25,6 @@ export interface Wait<A> {
   readonly timeoutMs?: number | undefined
   /** If the check throws or fails, the wait rejects with that error, unless it is a retriable `ClientError`. */
   readonly check: () => Outcome<A> | Effect.Effect<Outcome<A>, Error>
-}
-
-export class WaitTimeoutError extends Error {
-  constructor(message: string) {
-    super(message)
-    noteReport(message)
-  }
-
-  override get name(): string {
-    return "WaitTimeoutError"
-  }
 }
 
 /** The first check may take this long even if the timeout is shorter, so that a timeout of 0 checks once. */
@@ -126,7 +116,7 @@ export async function waitFor<A>(harness: Harness, wait: Wait<A>): Promise<A> {
   if (found !== undefined) return found.value
   const withinMs = timeoutMs > FIRST_CHECK_MS ? LATE_REPORT_MS : undefined
   const details = await report(harness, { group: wait.group, withinMs })
-  throw new WaitTimeoutError(
-    `Timed out after ${timeoutMs} ms waiting for ${printable(what)}. ${printable(saw)}\n\n${details}`
-  )
+  const headline = `Timed out after ${timeoutMs} ms waiting for ${printable(what)}. ${printable(saw)}`
+  noteReport(headline)
+  throw new WaitTimeoutError(`${headline}\n\n${details}`)
 }

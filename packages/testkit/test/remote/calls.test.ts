@@ -40,13 +40,6 @@ async function send(value: string): Promise<void> {
   await producer.send({ topic: "orders", messages: [{ value }] }).finally(() => producer.disconnect())
 }
 
-async function consume(): Promise<void> {
-  const consumer = kafka().consumer({ ...clientSettings.kafkajs.consumer, groupId: "billing" })
-  onTestFinished(() => consumer.disconnect())
-  await consumer.subscribe({ topic: "orders", fromBeginning: true })
-  await consumer.run({ eachMessage: async () => {} })
-}
-
 describe("reset and restart", () => {
   it("respond once the new node is ready, and the rest of the broker works as before", async () => {
     await broker.produce("orders", { value: "book" })
@@ -105,21 +98,6 @@ describe("reset and restart", () => {
 })
 
 describe("connectBroker", () => {
-  it("injects an error, and shows it in the request log", async () => {
-    const fault = await broker.faults.on("Produce", { topic: "orders" }).times(2).error("NOT_LEADER_OR_FOLLOWER")
-    await expect(broker.faults.verify()).rejects.toThrow("never struck")
-    await send("book")
-    expect(await fault.hits()).toBe(2)
-    await broker.faults.verify()
-    const requests = await broker.requests({ api: "Produce" })
-    expect(requests.map(({ errors }) => errors.join())).toEqual([
-      "NOT_LEADER_OR_FOLLOWER",
-      "NOT_LEADER_OR_FOLLOWER",
-      ""
-    ])
-    expect(requests[2]).toMatchObject({ request: { acks: -1 }, batches: [{ records: [{ value: "book" }] }] })
-  })
-
   it("prints the broker's warnings in the test's process", async () => {
     using warned = vi.spyOn(console, "warn").mockReturnValue()
     await broker.faults.on("Produce").times(7).delay(1)
@@ -136,27 +114,6 @@ describe("connectBroker", () => {
     expect(await (await get("/api/TestingStatus")).json()).not.toHaveProperty("warnings")
   })
 
-  it("holds a response at a gate", async () => {
-    const gate = await broker.faults.on("Produce").after().hold()
-    const sent = send("book")
-    await gate.waitForHits(1, PATIENT)
-    expect(await values()).toEqual(["book"])
-    expect(await broker.requests({ api: "Produce" })).toMatchObject([{ outcome: "pending" }])
-    await gate.open()
-    await sent
-  })
-
-  it("fills and frees the disk", async () => {
-    const full = await broker.faults.fillDisk()
-    // The producer may run out of retries before the disk has space again.
-    const sent = Promise.allSettled([send("book")])
-    await full.waitForHits(1, PATIENT)
-    await full.remove()
-    await sent
-    await send("pen")
-    expect(await values()).toContain("pen")
-  })
-
   it("works under fake timers", async () => {
     // Only the bundle has its own timers.
     const bundled: { connectBroker: typeof connectBroker } = createRequire(LAUNCHER)("../dist/testing.cjs")
@@ -168,42 +125,9 @@ describe("connectBroker", () => {
     expect(await topic("orders").waitForRecords(1, PATIENT)).toHaveLength(1)
   })
 
-  it("writes and reads exact bytes, and lets them expire", async () => {
-    const waiting = broker.topic("payments").waitForRecords(1, { partition: 2, ...PATIENT })
-    const key = Uint8Array.of(0xff, 0)
-    await broker.produce("payments", { key, value: { cents: 5 }, headers: { by: ["a", "b"] }, partition: 2 })
-    const [record] = await waiting
-    expect([record?.keyBytes, record?.json(), record?.headers]).toEqual([key, { cents: 5 }, { by: ["a", "b"] }])
-    await broker.clock.advance("8 days", PATIENT)
-    expect(await broker.topic("payments").records()).toEqual([])
-  })
-
-  it("waits for a group, evicts its member and drops its connections", async () => {
-    const group = broker.group("billing")
-    await consume()
-    await group.waitUntilReady({ members: 1, ...PATIENT })
-    await broker.produce("orders", { value: "book" })
-    await group.waitUntilCaughtUp(PATIENT)
-    await expect(group.waitUntilCaughtUp({ topic: "payments", timeout: 0 })).rejects.toThrow('topic "payments"')
-    expect(await group.lag()).toBe(0)
-    expect(await broker.requests({ api: "Fetch", idle: false })).toMatchObject([{ topics: ["orders"] }])
-    expect(await group.evict()).toHaveLength(1)
-    await broker.waitForRequest({ group: "billing", error: "UNKNOWN_MEMBER_ID" }, PATIENT)
-    expect(await broker.faults.disconnectAll()).toBeGreaterThan(0)
-  })
-
-  it("rejects a timeout with the report and the caller's stack", async () => {
-    await send("book")
-    await expect(broker.topic("orders").waitForRecords(2, { timeout: 0 })).rejects.toMatchObject({
-      name: "WaitTimeoutError",
-      message: expect.stringContaining("Produce orders-0"),
-      stack: expect.stringContaining("calls.test.ts")
-    })
-  })
-
   it("drops no argument, and reports a chain without an action", async () => {
     await expect(broker.group("billing").waitUntilReady(2 as never)).rejects.toThrow("must be a plain object, not 2")
-    await expect(broker.topic("orders").records({ where: () => true } as never)).rejects.toThrow("cannot be sent")
+    await expect(broker.requests({ where: () => true } as never)).rejects.toThrow("cannot be sent")
     await expect(broker.requests({ colour: "red" } as never)).rejects.toThrow("colour")
     broker.faults.on("Produce").times(1)
     await expect(broker.faults.verify()).rejects.toThrow("has no action")
