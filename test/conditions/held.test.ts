@@ -86,7 +86,7 @@ it("says what can expire while an upgrade is held, and catches up afterward", as
   const both = () => Promise.all([configsOf(site, "jobs"), configsOf(site, "dlq.jobs")])
   expect(await both()).toEqual([{}, { ...accepts, "retention.ms": "-1" }])
 
-  await site.run("cluster", "finish-upgrade", "--yes")
+  await site.node().admin.finishUpgrade()
   const keep = { "retention.unfinished": "keep" }
   await expect.poll(both).toEqual([keep, { ...accepts, ...keep }])
   await queue.close()
