@@ -61,7 +61,9 @@ describe("topic configs", () => {
   it("has Kafka's keys with Kafka's defaults, in the order of their names", () => {
     const shown = [...TOPIC_CONFIGS.keys()]
       .filter(
-        (name) => !name.startsWith("confluent.") && name !== "import.source" && name !== "remote.log.skip.damaged"
+        (name) =>
+          !name.startsWith("confluent.") &&
+          !["import.source", "remote.log.skip.damaged", "retention.unfinished"].includes(name)
       )
       .map((name) => [name, topicConfigValue(new Map(), broker, name)])
     expect(shown).toEqual(Object.entries(KAFKA_TOPIC_DEFAULTS).sort(([a], [b]) => (a < b ? -1 : 1)))
