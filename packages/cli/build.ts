@@ -33,6 +33,7 @@ import {
   builtins,
   builtinsWithoutRequire,
   consoleFiles,
+  histogramWithoutEval,
   hoistImports,
   inlinedModules,
   keepPrivateMethods,
@@ -94,6 +95,7 @@ async function bundle(): Promise<ReadonlyArray<OutputChunk>> {
       realTime,
       threadPrograms,
       consoleFiles,
+      histogramWithoutEval,
       separateClient,
       hoistImports,
       keepPrivateMethods
@@ -102,8 +104,6 @@ async function bundle(): Promise<ReadonlyArray<OutputChunk>> {
     preserveEntrySignatures: "allow-extension",
     // Otherwise an unused layer of platform-node is kept for reading `http.createServer`, and brings in WebSockets.
     treeshake: { propertyReadSideEffects: false },
-    // Do not warn about eval: hdr-histogram-js uses it to load zlib, for encodings that the benchmark does not use.
-    checks: { eval: false },
     logLevel: "warn"
   })
   const { output } = await build.write({

@@ -60,6 +60,15 @@ export const builtinsWithoutRequire: Plugin = {
     )
 }
 
+/** hdr-histogram-js loads zlib through `eval`, about which every user's bundler would warn. */
+export const histogramWithoutEval: Plugin = {
+  name: "histogram-without-eval",
+  transform: {
+    filter: { id: /[\\/]hdr-histogram-js[\\/]/ },
+    handler: (code) => code.replace(/eval\('(require\("zlib"\)\.\w+)'\)/g, "$1")
+  }
+}
+
 /** The modules of the threads and the web console, for the license notices. Their plugins fill the list. */
 export const inlinedModules: Array<string> = []
 

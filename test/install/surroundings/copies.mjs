@@ -59,11 +59,16 @@ async function outcomeOf(one, { brokers }, topic, error) {
   return outcome.promise.finally(() => queue.close())
 }
 
-async function jobs(one, other, broker) {
-  assert.equal(await outcomeOf(one, broker, "rejected", new other.queue.RejectJob("The card has expired")), "reject")
-  const queue = await one.queue.connectQueue({ brokers: broker.brokers })
+/** `newer` must recognize errors by their tags, which older releases do not. */
+async function jobs(older, newer) {
+  const broker = await newer.startBroker(OPTIONS)
+  const rejection = new older.queue.RejectJob("The card has expired")
+  assert.equal(await outcomeOf(newer, broker, "rejected", rejection), "reject")
+  assert.ok(new older.queue.RetryJob("The bank is busy") instanceof newer.queue.RetryJob)
+  const queue = await older.queue.connectQueue({ brokers: broker.brokers })
   await queue.close()
-  await assert.rejects(queue.send("orders", 1), (error) => error instanceof other.queue.QueueError)
+  await assert.rejects(queue.send("orders", 1), (error) => error instanceof newer.queue.QueueError)
+  await broker.close()
 }
 
 function services(one, other, { brokers }) {
@@ -83,7 +88,7 @@ function services(one, other, { brokers }) {
 async function together(one, other) {
   await brokers(one, other)
   const broker = await one.startBroker(OPTIONS)
-  for (const check of [errors, jobs, services]) await check(one, other, broker)
+  for (const check of [errors, services]) await check(one, other, broker)
   await broker.close()
 }
 
@@ -98,4 +103,5 @@ await together(imported, required)
 await together(imported, second)
 await together(second, imported)
 await snapshot(second, imported)
+await jobs(second, imported)
 console.log("done")
