@@ -4,6 +4,7 @@ import { CreateDelegationTokenApi } from "@chronik-effect/core/protocol/messages
 import { RenewDelegationTokenApi } from "@chronik-effect/core/protocol/messages/39_RenewDelegationToken.ts"
 import { ExpireDelegationTokenApi } from "@chronik-effect/core/protocol/messages/40_ExpireDelegationToken.ts"
 import { DescribeDelegationTokenApi } from "@chronik-effect/core/protocol/messages/41_DescribeDelegationToken.ts"
+import { tokenTime } from "@chronik-effect/core/security/Credentials.ts"
 import type { Principal } from "@chronik-effect/core/security/Principal.ts"
 import * as Effect from "effect/Effect"
 import { brokerError, type ClientError } from "../connection/ClientError.ts"
@@ -28,10 +29,20 @@ const checked = <A extends { readonly errorCode: number }>(what: string, request
     ({ errorCode }) => brokerError(errorCode, what, DETAILS[errorCode])
   )
 
+const withExpiry = <A extends { readonly expiryTimestampMs: number }>(response: A): A => ({
+  ...response,
+  expiryTimestampMs: tokenTime(response.expiryTimestampMs)
+})
+
 export const listTokens = (connection: Connection) =>
   Effect.map(
     checked("Listing delegation tokens", connection.request(DescribeDelegationTokenApi, { owners: null })),
-    ({ tokens }) => tokens
+    ({ tokens }) =>
+      tokens.map((token) => ({
+        ...token,
+        expiryTimestamp: tokenTime(token.expiryTimestamp),
+        maxTimestamp: tokenTime(token.maxTimestamp)
+      }))
   )
 
 export const createToken = (
@@ -48,7 +59,7 @@ export const createToken = (
       renewers: renewers.map(({ type, name }) => ({ principalType: type, principalName: name })),
       maxLifetimeMs
     })
-  )
+  ).pipe(Effect.map((token) => ({ ...withExpiry(token), maxTimestampMs: tokenTime(token.maxTimestampMs) })))
 
 /** Returns a token with its secret, which identifies the token in Kafka's protocol. */
 export const findToken = Effect.fnUntraced(function* (connection: Connection, tokenId: string) {
@@ -63,9 +74,9 @@ export const findToken = Effect.fnUntraced(function* (connection: Connection, to
 export const renewToken = (connection: Connection, tokenId: string, renewPeriodMs = NO_PERIOD) =>
   Effect.flatMap(findToken(connection, tokenId), ({ hmac }) =>
     checked(`Renewing token ${tokenId}`, connection.request(RenewDelegationTokenApi, { hmac, renewPeriodMs }))
-  )
+  ).pipe(Effect.map(withExpiry))
 
 export const expireToken = (connection: Connection, tokenId: string, expiryTimePeriodMs = NO_PERIOD) =>
   Effect.flatMap(findToken(connection, tokenId), ({ hmac }) =>
     checked(`Expiring token ${tokenId}`, connection.request(ExpireDelegationTokenApi, { hmac, expiryTimePeriodMs }))
-  )
+  ).pipe(Effect.map(withExpiry))

@@ -1,7 +1,7 @@
 /** Broker configs for authorization, audit logging and delegation tokens. */
 import { Result } from "effect"
 import { parsePrincipal } from "../security/Principal.ts"
-import { type ConfigDefinition, define, noEffect } from "./ConfigDefinition.ts"
+import { type ConfigDefinition, define } from "./ConfigDefinition.ts"
 
 /**
  * The valid authorizer names. "standard" is short for Kafka's class name, and the empty string disables authorization.
@@ -77,7 +77,7 @@ export const SECURITY_CONFIGS: ReadonlyArray<ConfigDefinition> = [
     "delegation.token.expiry.check.interval.ms",
     "long",
     DAY_MS / 24,
-    noEffect("Expired tokens are removed when the next token is created."),
+    "The longest time for which an expired delegation token is still listed.",
     { min: 1 }
   )
 ]

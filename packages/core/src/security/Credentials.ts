@@ -39,5 +39,11 @@ export const PENDING_USERS = "new-users"
 /** The maximum number of unexpired delegation tokens. */
 export const TOKENS_MAX = 10_000
 
+/** The time of a token that has no end. Kafka's protocol uses the largest int64 for it. */
+export const NEVER_MS = Number.MAX_SAFE_INTEGER
+
+/** Limits a time to `NEVER_MS`. An int64 from a message is a bigint if it is larger. */
+export const tokenTime = (ms: number): number => Math.min(Number(ms), NEVER_MS)
+
 export const hasExpired = (token: DelegationToken, nowMs: number): boolean =>
   Math.min(token.maxMs, token.expiresMs) < nowMs

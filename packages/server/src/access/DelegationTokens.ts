@@ -2,16 +2,17 @@
  * Delegation tokens (KIP-48): secrets that expire. A user authenticates in another way, creates a token, and gives it
  * to their workers.
  *
- * A token's secret is derived from its id and is never stored. Expired tokens are removed when the next token is
- * created.
+ * A token's secret is derived from its id and is never stored. An expired token is listed for
+ * `delegation.token.expiry.check.interval.ms`, or until the next token is created, which removes it from the metadata.
  */
 
 import type { BrokerConfig } from "@chronik-effect/core/config/BrokerConfig.ts"
 import type { SecurityCommand } from "@chronik-effect/core/metadata/Command.ts"
 import type { MetadataImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
+import { INT64_MAX } from "@chronik-effect/core/protocol/codec/Descriptor.ts"
 import type { DelegationToken } from "@chronik-effect/core/security/Credentials.ts"
-import { hasExpired, TOKENS_MAX } from "@chronik-effect/core/security/Credentials.ts"
+import { hasExpired, NEVER_MS, TOKENS_MAX, tokenTime } from "@chronik-effect/core/security/Credentials.ts"
 import {
   anonymous,
   NODE,
@@ -51,6 +52,9 @@ export const rejectedTime = (errorCode: ErrorCode): number =>
   errorCode === ErrorCode.DELEGATION_TOKEN_AUTHORIZATION_FAILED
     ? -1
     : 0
+
+/** Returns a token's time for a response. The cast is safe, because the codec takes a bigint for a large int64. */
+export const responseTime = (ms: number): number => (ms >= NEVER_MS ? (INT64_MAX as unknown as number) : ms)
 
 export interface NewToken {
   readonly owner: string
@@ -93,21 +97,33 @@ export class DelegationTokens {
     return secret
   }
 
+  #listed(): ReadonlyArray<DelegationToken> {
+    const sinceMs = this.#now() - this.#broker.integer("delegation.token.expiry.check.interval.ms")
+    return [...HashMap.values(this.#image.delegationTokens)].filter((token) => !hasExpired(token, sinceMs))
+  }
+
+  /** Returns the end of a period that a client has asked for, within the limit of this config. 0 or less means the limit. */
+  #endOf(nowMs: number, periodMs: number, config: string): number {
+    const longest = this.#broker.integer(config)
+    return tokenTime(nowMs + (periodMs > 0 ? Math.min(longest, tokenTime(periodMs)) : longest))
+  }
+
   /** Returns the tokens that match the predicate. */
   list(matches: (token: DelegationToken) => boolean): ReadonlyArray<TokenWithSecret> {
-    return [...HashMap.values(this.#image.delegationTokens)]
+    return this.#listed()
       .filter(matches)
       .map((token) => ({ ...token, secret: this.#secretOf(token.tokenId) }))
   }
 
   create(request: NewToken): Effect.Effect<Outcome<TokenWithSecret>> {
     const nowMs = this.#now()
-    const expired = this.list((token) => hasExpired(token, nowMs)).map(({ tokenId }) => tokenId)
+    const expired = [...HashMap.values(this.#image.delegationTokens)]
+      .filter((token) => hasExpired(token, nowMs))
+      .map(({ tokenId }) => tokenId)
     if (HashMap.size(this.#image.delegationTokens) - expired.length >= TOKENS_MAX) {
       return Effect.succeed(ErrorCode.POLICY_VIOLATION)
     }
-    const longest = this.#broker.integer("delegation.token.max.lifetime.ms")
-    const maxMs = nowMs + (request.maxLifetimeMs > 0 ? Math.min(longest, request.maxLifetimeMs) : longest)
+    const maxMs = this.#endOf(nowMs, request.maxLifetimeMs, "delegation.token.max.lifetime.ms")
     const token: DelegationToken = {
       tokenId: newTokenId(),
       owner: request.owner,
@@ -136,8 +152,7 @@ export class DelegationTokens {
     if (token === undefined) return Effect.succeed(ErrorCode.DELEGATION_TOKEN_NOT_FOUND)
     if (hasExpired(token, nowMs)) return Effect.succeed(ErrorCode.DELEGATION_TOKEN_EXPIRED)
     if (!isRenewer(token, who)) return Effect.succeed(ErrorCode.DELEGATION_TOKEN_OWNER_MISMATCH)
-    const longest = this.#broker.integer("delegation.token.expiry.time.ms")
-    return this.#setExpiry(token, nowMs + (periodMs > 0 ? Math.min(longest, periodMs) : longest))
+    return this.#setExpiry(token, this.#endOf(nowMs, periodMs, "delegation.token.expiry.time.ms"))
   }
 
   /** Sets a token's expiry time. A negative period expires it immediately. */
@@ -153,7 +168,7 @@ export class DelegationTokens {
       )
     }
     if (hasExpired(token, nowMs)) return Effect.succeed(ErrorCode.DELEGATION_TOKEN_EXPIRED)
-    return this.#setExpiry(token, nowMs + periodMs)
+    return this.#setExpiry(token, tokenTime(nowMs + tokenTime(periodMs)))
   }
 
   #setExpiry(token: DelegationToken, untilMs: number): Effect.Effect<Outcome<{ readonly expiresMs: number }>> {
@@ -165,10 +180,7 @@ export class DelegationTokens {
 
   #bySecret(secret: Uint8Array): DelegationToken | undefined {
     const wanted = Buffer.from(secret)
-    for (const token of HashMap.values(this.#image.delegationTokens)) {
-      if (wanted.equals(this.#secretOf(token.tokenId))) return token
-    }
-    return undefined
+    return this.#listed().find(({ tokenId }) => wanted.equals(this.#secretOf(tokenId)))
   }
 
   #propose(command: SecurityCommand): Effect.Effect<ProposalResult> {

@@ -1,7 +1,7 @@
 /**
  * The SASL session of one connection. SaslHandshake selects a mechanism, and SaslAuthenticate carries its tokens.
  *
- * Until the client has authenticated, the only other request allowed is ApiVersions, which clients send first. A
+ * Until the client has authenticated, the only other request allowed is ApiVersions, before the handshake. A
  * failure is reported after a short delay and then the connection is closed, which slows down password guessing. If a
  * session has a limited lifetime, the client must re-authenticate on the same connection, as the same user and with the
  * same mechanism (KIP-368). Otherwise its first request after the expiry closes the connection.
@@ -57,6 +57,12 @@ export class SaslSession {
     if (apiKey === SaslHandshakeApi.key || apiKey === SaslAuthenticateApi.key) return this.#attempt(request)
     if (this.identity === undefined) {
       if (apiKey === ApiVersionsApi.key && this.#exchange === undefined) return this.#next(request)
+      if (apiKey === ApiVersionsApi.key && ApiVersionsApi.serves(request.apiVersion)) {
+        const response = { errorCode: ErrorCode.ILLEGAL_SASL_STATE }
+        return this.#reject("the client sent ApiVersions after SaslHandshake", () =>
+          request.respond(encodeResponseFrame(ApiVersionsApi, request.apiVersion, request.correlationId, response))
+        )
+      }
       return request.close(
         `the client sent a request (API key ${apiKey}) before authenticating: set the client's ` +
           "security.protocol and sasl.mechanism"

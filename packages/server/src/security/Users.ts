@@ -10,6 +10,7 @@
 import type { MetadataImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
 import {
   type DelegationToken,
+  NEVER_MS,
   SCRAM_ITERATIONS_DEFAULT,
   SCRAM_ITERATIONS_MIN,
   type ScramCredential,
@@ -190,7 +191,8 @@ export class Users {
       return Effect.map(this.#derive(mechanism, password, newSalt(), SCRAM_ITERATIONS_MIN), (credential) => ({
         credential,
         principal,
-        expiresMs: expiryOf(token),
+        // Java's client cannot convert such a long session lifetime to nanoseconds.
+        expiresMs: expiryOf(token) >= NEVER_MS ? undefined : expiryOf(token),
         isValid
       }))
     })

@@ -4,17 +4,22 @@ import { writeFileSync } from "node:fs"
 import { connect as connectSocket, type Socket } from "node:net"
 import { tmpdir } from "node:os"
 import { join } from "node:path"
+import { listTokens, renewToken } from "@chronik-effect/client/admin/TokenAdmin.ts"
 import { authenticate } from "@chronik-effect/client/connection/ClientLogin.ts"
 import { type Connection, connect } from "@chronik-effect/client/connection/Connection.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
+import { INT64_MAX } from "@chronik-effect/core/protocol/codec/Descriptor.ts"
 import { MetadataApi } from "@chronik-effect/core/protocol/messages/03_Metadata.ts"
 import { SaslHandshakeApi } from "@chronik-effect/core/protocol/messages/17_SaslHandshake.ts"
+import { ApiVersionsApi } from "@chronik-effect/core/protocol/messages/18_ApiVersions.ts"
 import { SaslAuthenticateApi } from "@chronik-effect/core/protocol/messages/36_SaslAuthenticate.ts"
 import { CreateDelegationTokenApi } from "@chronik-effect/core/protocol/messages/38_CreateDelegationToken.ts"
+import { NEVER_MS } from "@chronik-effect/core/security/Credentials.ts"
 import { startEmbedded } from "@chronik-effect/embedded/index.ts"
 import { Effect, Exit, type Scope } from "effect"
 import { exportJWK, generateKeyPair, SignJWT } from "jose"
 import { expect, it } from "vitest"
+import { Peer } from "../../../../test/badinput/Peer.ts"
 import { closeReasons } from "../../../../test/support/CloseReasons.ts"
 import { failureOf } from "../../../../test/support/Reasons.ts"
 import { KafkaListener } from "../../src/network/KafkaListener.ts"
@@ -73,6 +78,14 @@ it("reports the session lifetime, and closes the connection after it", async () 
   )
   expect(lifetimes).toMatchObject({ value: { end: expect.stringContaining("the SASL session has expired") } })
   expect(Exit.isSuccess(lifetimes) && lifetimes.value.sessionLifetimeMs).toBeGreaterThan(200)
+})
+
+it("rejects ApiVersions after the handshake with ILLEGAL_SASL_STATE, and closes the connection", async () => {
+  await using broker = await startEmbedded({ users: USERS })
+  using peer = await Peer.connect(broker.port)
+  await peer.call(SaslHandshakeApi, 1, { mechanism: "PLAIN" })
+  expect(await peer.call(ApiVersionsApi, 0, {})).toMatchObject({ errorCode: ErrorCode.ILLEGAL_SASL_STATE, apiKeys: [] })
+  await peer.closed
 })
 
 it("supports the oldest handshake, after which tokens come without a header", async () => {
@@ -153,6 +166,24 @@ it("authenticates a delegation token as its owner, but not for token requests", 
       "wrong credentials"
     )
   }
+})
+
+it("gives a session without an end to a delegation token that never expires", async () => {
+  const limits = ["expiry.time.ms", "max.lifetime.ms"].map((key) => [`delegation.token.${key}`, `${INT64_MAX}`])
+  const config = { "delegation.token.secret.key": "key", ...Object.fromEntries(limits) }
+  await using broker = await startEmbedded({ users: USERS, config })
+  const made = await connected(broker.port, (connection) =>
+    Effect.gen(function* () {
+      yield* authenticate(connection, ALICE)
+      const { tokenId, hmac } = yield* connection.request(CreateDelegationTokenApi, { renewers: [] })
+      // Our client reports plain numbers, which the admin API passes on as JSON.
+      expect(yield* listTokens(connection)).toMatchObject([{ expiryTimestamp: NEVER_MS, maxTimestamp: NEVER_MS }])
+      expect(yield* renewToken(connection, tokenId)).toMatchObject({ expiryTimestampMs: NEVER_MS })
+      return { user: tokenId, password: Buffer.from(hmac).toString("base64"), token: true }
+    })
+  )
+  const token = await Effect.runPromise(made)
+  expect(await connected(broker.port, (connection) => authenticate(connection, token))).toEqual(Exit.succeed(undefined))
 })
 
 it("authenticates clients while a thousand other connections are idle or send partial requests", async () => {

@@ -21,6 +21,7 @@ import {
   makeDelegationTokens,
   mayRequestTokens,
   rejectedTime,
+  responseTime,
   type TokenWithSecret
 } from "../../access/DelegationTokens.ts"
 import type { Handler, RequestContext } from "../request/Handler.ts"
@@ -61,8 +62,8 @@ export const make = Effect.gen(function* () {
           ? { tokenRequesterPrincipalType: principal.type, tokenRequesterPrincipalName: principal.name }
           : {}),
         issueTimestampMs: token?.issuedMs ?? rejectedTime(errorCode),
-        expiryTimestampMs: token?.expiresMs ?? rejectedTime(errorCode),
-        maxTimestampMs: token?.maxMs ?? rejectedTime(errorCode),
+        expiryTimestampMs: responseTime(token?.expiresMs ?? rejectedTime(errorCode)),
+        maxTimestampMs: responseTime(token?.maxMs ?? rejectedTime(errorCode)),
         tokenId: token?.tokenId ?? "",
         hmac: token?.secret ?? new Uint8Array(0)
       })

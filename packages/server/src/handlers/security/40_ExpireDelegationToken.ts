@@ -12,7 +12,7 @@ import {
   type ExpireDelegationTokenResponse
 } from "@chronik-effect/core/protocol/messages/40_ExpireDelegationToken.ts"
 import { Effect } from "effect"
-import { makeDelegationTokens, mayRequestTokens, rejectedTime } from "../../access/DelegationTokens.ts"
+import { makeDelegationTokens, mayRequestTokens, rejectedTime, responseTime } from "../../access/DelegationTokens.ts"
 import type { Handler } from "../request/Handler.ts"
 
 export const make = Effect.gen(function* () {
@@ -24,7 +24,9 @@ export const make = Effect.gen(function* () {
       if (!mayRequestTokens(principal)) return Effect.succeed(rejected(ErrorCode.DELEGATION_TOKEN_REQUEST_NOT_ALLOWED))
       if (!tokens.enabled) return Effect.succeed(rejected(ErrorCode.DELEGATION_TOKEN_AUTH_DISABLED))
       return Effect.map(tokens.expire(hmac, principal, expiryTimePeriodMs), (done) =>
-        typeof done === "number" ? rejected(done) : { errorCode: ErrorCode.NONE, expiryTimestampMs: done.expiresMs }
+        typeof done === "number"
+          ? rejected(done)
+          : { errorCode: ErrorCode.NONE, expiryTimestampMs: responseTime(done.expiresMs) }
       )
     }
   }

@@ -1,6 +1,6 @@
 /**
  * DescribeDelegationToken (key 41): lists the tokens of the given owners, or all tokens. A client sees a token if it is
- * the owner or a renewer, has DESCRIBE on the token, or has DESCRIBE_TOKENS on the owner.
+ * the owner, the requester or a renewer, has DESCRIBE on the token, or has DESCRIBE_TOKENS on the owner.
  *
  * Versions: v2 flexible; v3 the token's requester.
  * @see KIP-48, KIP-373
@@ -16,18 +16,25 @@ import type { DelegationToken } from "@chronik-effect/core/security/Credentials.
 import { principalText } from "@chronik-effect/core/security/Principal.ts"
 import { Effect } from "effect"
 import { AccessControl } from "../../access/AccessControl.ts"
-import { makeDelegationTokens, mayRequestTokens, type TokenWithSecret } from "../../access/DelegationTokens.ts"
+import {
+  makeDelegationTokens,
+  mayRequestTokens,
+  responseTime,
+  type TokenWithSecret
+} from "../../access/DelegationTokens.ts"
 import type { Handler, RequestContext } from "../request/Handler.ts"
 
 const REQUESTER_FROM = 3
+
+const isPartyTo = ({ owner, requester, renewers }: DelegationToken, principal: string): boolean =>
+  owner === principal || requester === principal || renewers.includes(principal)
 
 export const make = Effect.gen(function* () {
   const tokens = yield* makeDelegationTokens
   const { authorizer } = yield* AccessControl
 
   const maySee = (token: DelegationToken, requester: RequestContext): boolean => {
-    const who = principalText(requester.principal)
-    if (token.owner === who || token.renewers.includes(who) || authorizer === undefined) return true
+    if (isPartyTo(token, principalText(requester.principal)) || authorizer === undefined) return true
     return (
       authorizer.authorize(requester, Operation.DESCRIBE, ResourceType.DELEGATION_TOKEN, token.tokenId) ||
       authorizer.authorize(requester, Operation.DESCRIBE_TOKENS, ResourceType.USER, token.owner)
@@ -41,8 +48,7 @@ export const make = Effect.gen(function* () {
       if (!mayRequestTokens(context.principal)) return rejected(ErrorCode.DELEGATION_TOKEN_REQUEST_NOT_ALLOWED)
       if (!tokens.enabled) return rejected(ErrorCode.DELEGATION_TOKEN_AUTH_DISABLED)
       const requested = owners?.map(({ principalType, principalName }) => `${principalType}:${principalName}`)
-      const isRequested = ({ owner, renewers }: DelegationToken) =>
-        requested === undefined || requested.some((name) => name === owner || renewers.includes(name))
+      const isRequested = (token: DelegationToken) => requested?.some((name) => isPartyTo(token, name)) ?? true
       const found = tokens.list((token) => isRequested(token) && maySee(token, context))
       return Effect.succeed({
         errorCode: ErrorCode.NONE,
@@ -69,8 +75,8 @@ const describeToken = (token: TokenWithSecret, version: number) => {
         }
       : {}),
     issueTimestamp: token.issuedMs,
-    expiryTimestamp: token.expiresMs,
-    maxTimestamp: token.maxMs,
+    expiryTimestamp: responseTime(token.expiresMs),
+    maxTimestamp: responseTime(token.maxMs),
     tokenId: token.tokenId,
     hmac: token.secret,
     renewers: token.renewers.map(named)

@@ -1,5 +1,6 @@
 import { makeBrokerConfig } from "@chronik-effect/core/config/BrokerConfig.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
+import { INT64_MAX } from "@chronik-effect/core/protocol/codec/Descriptor.ts"
 import { anonymous, type Principal, userPrincipal } from "@chronik-effect/core/security/Principal.ts"
 import { tokenSecret } from "@chronik-effect/platform/crypto/StoredSecrets.ts"
 import { describe, expect, it } from "@effect/vitest"
@@ -74,6 +75,57 @@ describe("delegation tokens", () => {
         expect(yield* expire(next.hmac, bob, 100)).toMatchObject({ errorCode: 0, expiryTimestampMs: 2700 })
         expect(yield* expire(next.hmac, bob)).toMatchObject({ errorCode: ErrorCode.NONE })
         expect(yield* ids(bob)).toEqual([])
+      })
+    )
+  )
+
+  it.effect("are no longer found once they have been expired for the check interval", () =>
+    onCluster({ config: { broker: broker.staticValues } }, ({ store }) =>
+      Effect.gen(function* () {
+        const { create, expire, ids } = yield* apis
+        const { tokenId, hmac } = yield* create(alice)
+        yield* TestClock.adjust(1000 + 3_600_000)
+        expect(yield* ids(alice)).toEqual([tokenId])
+        expect((yield* expire(hmac, alice, 1)).errorCode).toBe(ErrorCode.DELEGATION_TOKEN_EXPIRED)
+        yield* TestClock.adjust(1)
+        expect(yield* ids(alice)).toEqual([])
+        expect((yield* expire(hmac, alice)).errorCode).toBe(ErrorCode.DELEGATION_TOKEN_NOT_FOUND)
+        yield* create(alice)
+        expect(store.image().delegationToken(tokenId)).toBeUndefined()
+      })
+    )
+  )
+
+  it.effect("can last forever, which a response reports as the largest int64", () => {
+    const limits = ["expiry.time.ms", "max.lifetime.ms"].map(
+      (key) => [`delegation.token.${key}`, `${INT64_MAX}`] as const
+    )
+    const forever = INT64_MAX as unknown as number
+    return onCluster({ config: { broker: new Map([...broker.staticValues, ...limits]) } }, () =>
+      Effect.gen(function* () {
+        yield* TestClock.adjust(900)
+        const { hmac, ...token } = yield* ask(yield* makeCreate, 3, { maxLifetimeMs: forever }, alice)
+        const unlimited = { errorCode: ErrorCode.NONE, expiryTimestampMs: forever }
+        expect(token).toMatchObject({ ...unlimited, maxTimestampMs: forever })
+        expect(yield* ask(yield* makeRenew, 2, { hmac, renewPeriodMs: forever }, alice)).toMatchObject(unlimited)
+        expect(yield* ask(yield* makeExpire, 2, { hmac, expiryTimePeriodMs: forever }, alice)).toMatchObject(unlimited)
+        const { tokens } = yield* ask(yield* makeDescribe, 3, { owners: null }, alice)
+        expect(tokens).toMatchObject([{ expiryTimestamp: forever, maxTimestamp: forever }])
+      })
+    )
+  })
+
+  it.effect("are found by their owner, their requester and their renewers", () =>
+    onCluster({ config: { broker: broker.staticValues } }, () =>
+      Effect.gen(function* () {
+        const user = (principalName: string) => ({ principalType: "User", principalName })
+        const request = { ownerPrincipalType: "User", ownerPrincipalName: "bob", renewers: [user("carol")] }
+        yield* ask(yield* makeCreate, 3, request, alice)
+        const show = yield* makeDescribe
+        const found = yield* Effect.forEach(["alice", "bob", "carol", "dave"], (name) =>
+          ask(show, 3, { owners: [user(name)] }, alice)
+        )
+        expect(found.map(({ tokens }) => tokens.length)).toEqual([1, 1, 1, 0])
       })
     )
   )
