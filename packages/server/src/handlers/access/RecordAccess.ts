@@ -46,15 +46,15 @@ const mayDo = (
 
 /**
  * Returns a topic check that caches its last result. The check lets an unknown topic id pass, because the partition
- * lookup rejects that id later.
+ * lookup rejects that id later. `byId` says whether that lookup uses the id or the name.
  */
-const mayUse = (access: RecordAccess, connection: Connection, apiKey: number, operation: Operation) => {
+const mayUse = (access: RecordAccess, connection: Connection, apiKey: number, operation: Operation, byId: boolean) => {
   let last: NamedTopic | undefined
   let allowed = false
   return (topic: NamedTopic): boolean => {
     if (last !== undefined && last.topic === topic.topic && last.topicId === topic.topicId) return allowed
     last = topic
-    const name = topic.topicId === ZERO_UUID ? topic.topic : access.image().topicById(topic.topicId)?.name
+    const name = byId ? access.image().topicById(topic.topicId)?.name : topic.topic
     allowed = name === undefined || mayDo(access, connection, apiKey, operation, ResourceType.TOPIC, name)
     return allowed
   }
@@ -64,7 +64,8 @@ const mayUse = (access: RecordAccess, connection: Connection, apiKey: number, op
 export const writeAccessCheck = (
   access: RecordAccess,
   connection: Connection,
-  { transactionalId, topicData }: ProduceRequest
+  { transactionalId, topicData }: ProduceRequest,
+  byId: boolean
 ): TopicAccessCheck | undefined => {
   const isTransactional = topicData.some(({ partitionData }) =>
     partitionData.some(({ records }) => records !== null && seemsTransactional(records))
@@ -74,7 +75,7 @@ export const writeAccessCheck = (
     (transactionalId !== null &&
       mayDo(access, connection, ProduceApi.key, Operation.WRITE, ResourceType.TRANSACTIONAL_ID, transactionalId))
   if (!mayTransact) return () => ErrorCode.TRANSACTIONAL_ID_AUTHORIZATION_FAILED
-  const mayWrite = mayUse(access, connection, ProduceApi.key, Operation.WRITE)
+  const mayWrite = mayUse(access, connection, ProduceApi.key, Operation.WRITE, byId)
   return topicData.every(({ name, topicId }) => mayWrite({ topic: name, topicId }))
     ? undefined
     : (topic) => (mayWrite(topic) ? ErrorCode.NONE : ErrorCode.TOPIC_AUTHORIZATION_FAILED)
@@ -83,7 +84,7 @@ export const writeAccessCheck = (
 export const importAccessError = (access: RecordAccess, connection: Connection, topic: NamedTopic): ErrorCode => {
   if (!mayDo(access, connection, ProduceApi.key, Operation.ALTER, ResourceType.CLUSTER, CLUSTER_NAME))
     return ErrorCode.CLUSTER_AUTHORIZATION_FAILED
-  const mayWrite = mayUse(access, connection, ProduceApi.key, Operation.WRITE)
+  const mayWrite = mayUse(access, connection, ProduceApi.key, Operation.WRITE, topic.topicId !== ZERO_UUID)
   return mayWrite(topic) ? ErrorCode.NONE : ErrorCode.TOPIC_AUTHORIZATION_FAILED
 }
 
@@ -91,10 +92,15 @@ export const importAccessError = (access: RecordAccess, connection: Connection, 
  * Returns the check for a fetch. A new check is created for each read, so a delayed fetch gets no records if the
  * client's permission was revoked during the wait.
  */
-export const readAccessCheck = (access: RecordAccess, connection: Connection, isReplica: boolean): TopicAccessCheck => {
+export const readAccessCheck = (
+  access: RecordAccess,
+  connection: Connection,
+  isReplica: boolean,
+  byId: boolean
+): TopicAccessCheck => {
   const isNode =
     isReplica && mayDo(access, connection, FetchApi.key, Operation.CLUSTER_ACTION, ResourceType.CLUSTER, CLUSTER_NAME)
-  const mayRead = mayUse(access, connection, FetchApi.key, Operation.READ)
+  const mayRead = mayUse(access, connection, FetchApi.key, Operation.READ, byId)
   return (topic) => (isNode || (!isReplica && mayRead(topic)) ? ErrorCode.NONE : ErrorCode.TOPIC_AUTHORIZATION_FAILED)
 }
 
@@ -106,7 +112,7 @@ export const shareAccessCheck =
   (access: RecordAccess, connection: Connection, apiKey: number, groupId: string) =>
   (topicId?: string): boolean =>
     mayDo(access, connection, apiKey, Operation.READ, ResourceType.GROUP, groupId) &&
-    (topicId === undefined || mayUse(access, connection, apiKey, Operation.READ)({ topic: "", topicId }))
+    (topicId === undefined || mayUse(access, connection, apiKey, Operation.READ, true)({ topic: "", topicId }))
 
 /** Undefined without an authorizer. */
 export const makeRecordAccess: Effect.Effect<RecordAccess | undefined, never, MetadataStore | AccessControl> =

@@ -12,6 +12,8 @@
  * A special timestamp that the request's version does not support gives UNSUPPORTED_VERSION for that partition, even if
  * the partition does not exist. The start and end offsets are returned without a timestamp.
  *
+ * With the debugging replica id, -2, a follower responds too, and the latest offset is the replica's log end offset.
+ *
  * Edge cases: a partition that is listed twice gets one response, with INVALID_REQUEST. An invalid isolation level
  * gives UNKNOWN_SERVER_ERROR for every partition, as in Kafka. The start of an empty log belongs to the current leader
  * epoch. A start in the tier has the epoch -1, which clients do not validate, because only the archive knows it.
@@ -57,6 +59,7 @@ const SINCE: ReadonlyMap<number, number> = new Map([
   [EARLIEST_PENDING_UPLOAD, 11]
 ])
 const READ_COMMITTED = 1
+const DEBUGGING_REPLICA = -2
 /** Most clients give up on a request after 30 s, even if its `timeoutMs` is larger. */
 const TIER_WAIT_MS_MAX = 20_000
 const TIER_SEARCHES_MAX = 8
@@ -84,12 +87,11 @@ export const make = Effect.gen(function* () {
       const respond = (name: string, one: PartitionRequest): Effect.Effect<PartitionResponse> => {
         const reject = (errorCode: ErrorCode) => Effect.succeed(rejected(one.partitionIndex, errorCode))
         if (repeated.has(`${name}/${one.partitionIndex}`)) return reject(ErrorCode.INVALID_REQUEST)
-        const committedOnly = request.isolationLevel === READ_COMMITTED
-        if (request.isolationLevel !== 0 && !committedOnly) return reject(ErrorCode.UNKNOWN_SERVER_ERROR)
+        if (![0, READ_COMMITTED].includes(request.isolationLevel)) return reject(ErrorCode.UNKNOWN_SERVER_ERROR)
         if (!isKnown(one.timestamp, apiVersion)) return reject(ErrorCode.UNSUPPORTED_VERSION)
         const partition = partitions.readable(name, one.partitionIndex)
         if (typeof partition === "number") return reject(partition)
-        const listed = listOne(partition, one, committedOnly, tiers, leftMs)
+        const listed = listOne(partition, one, request, tiers, leftMs)
         return apiVersion < NOT_AVAILABLE_SINCE ? Effect.map(listed, toLegacyError) : listed
       }
       const topics = request.topics.map(({ name }) => ({ name, partitions: [] as Array<PartitionResponse> }))
@@ -182,23 +184,26 @@ const earliestLocal = (partition: Partition): number => {
 const listOne = (
   partition: Partition,
   requested: PartitionRequest,
-  committedOnly: boolean,
+  { replicaId, isolationLevel }: ListOffsetsRequest,
   tiers: TieredLogs,
   leftMs: () => number
 ): Effect.Effect<PartitionResponse> => {
   const stale = leaderEpochError(requested.currentLeaderEpoch, partition.epoch)
   if (stale !== ErrorCode.NONE) return Effect.succeed(rejected(requested.partitionIndex, stale))
-  if (!partition.leads) return Effect.succeed(rejected(requested.partitionIndex, ErrorCode.NOT_LEADER_OR_FOLLOWER))
+  const isDebugging = replicaId === DEBUGGING_REPLICA
+  if (!partition.leads && !isDebugging)
+    return Effect.succeed(rejected(requested.partitionIndex, ErrorCode.NOT_LEADER_OR_FOLLOWER))
   const { timestamp } = requested
-  const end = committedOnly ? partition.lastStableOffset : partition.highWatermark
+  const end = isolationLevel === READ_COMMITTED ? partition.lastStableOffset : partition.highWatermark
   const nothing = found(partition, -1, -1, -1)
   // A new leader does not yet know how far the previous leaders had committed (KIP-207).
   const notAvailable = rejected(requested.partitionIndex, ErrorCode.OFFSET_NOT_AVAILABLE)
+  const isEndKnown = partition.isEpochCommitted || isDebugging
   const tier = hasRecords(partition.tier) ? partition.tier : undefined
   switch (timestamp) {
     case LATEST:
-      if (!partition.isEpochCommitted) return Effect.succeed(notAvailable)
-      return Effect.succeed(found(partition, end, -1, partition.leaderEpoch))
+      if (!isEndKnown) return Effect.succeed(notAvailable)
+      return Effect.succeed(found(partition, isDebugging ? partition.logEndOffset : end, -1, partition.leaderEpoch))
     case EARLIEST:
       return Effect.succeed(foundAt(partition, tier?.startOffset ?? earliestLocal(partition)))
     case EARLIEST_LOCAL:
@@ -209,8 +214,7 @@ const listOne = (
       if (!partition.settings.isTiered) return Effect.succeed(nothing)
       return Effect.succeed(foundAt(partition, tier?.endOffset ?? earliestLocal(partition)))
   }
-  if (timestamp === MAX_TIMESTAMP && !partition.isEpochCommitted) return Effect.succeed(notAvailable)
-  const isEndKnown = partition.isEpochCommitted
+  if (timestamp === MAX_TIMESTAMP && !isEndKnown) return Effect.succeed(notAvailable)
   const wanted = timestamp === MAX_TIMESTAMP ? "largest" : timestamp
   return searchLog(tiers, partition, { timestamp: wanted, endOffset: end, leftMs }).pipe(
     Effect.map((hit) => {

@@ -30,12 +30,13 @@ export const make = Effect.gen(function* () {
       leaderEpoch: -1,
       endOffset: -1
     })
-    const partition = partitions.serving(topic, requested.partition)
+    const partition = partitions.readable(topic, requested.partition)
     if (typeof partition === "number") return rejected(partition)
     // A half-restored log would look truncated.
-    if (partition.settings.isRestoring) return rejected(ErrorCode.OFFSET_NOT_AVAILABLE)
-    const stale = leaderEpochError(requested.currentLeaderEpoch, partition.leaderEpoch)
+    if (partition.leads && partition.settings.isRestoring) return rejected(ErrorCode.OFFSET_NOT_AVAILABLE)
+    const stale = leaderEpochError(requested.currentLeaderEpoch, partition.epoch)
     if (stale !== ErrorCode.NONE) return rejected(stale)
+    if (!partition.leads) return rejected(ErrorCode.NOT_LEADER_OR_FOLLOWER)
     const found = endOfEpoch(partition, requested.leaderEpoch)
     return {
       partition: requested.partition,

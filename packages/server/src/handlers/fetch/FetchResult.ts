@@ -87,14 +87,12 @@ export const buildFetchResult = (
   return { responses: topics.list, leases, spans, bytes, errorCode }
 }
 
-/** Groups the partitions of a response by topic. */
+/** Groups adjacent partitions of a response by topic. As in Kafka, a topic can appear several times. */
 class TopicResponses {
   readonly list: Array<TopicResponse> = []
   readonly #named: ReadonlyArray<FetchTarget>
   #next = 0
   #last: TopicResponse | undefined
-  /** Created for the second topic. */
-  #byKey: Map<string, TopicResponse> | undefined
 
   constructor(named: ReadonlyArray<FetchTarget>) {
     this.#named = named
@@ -103,9 +101,8 @@ class TopicResponses {
   add({ topic, topicId }: FetchTarget, response: PartitionResponse): void {
     let last = this.#last
     if (last?.topic !== topic || last.topicId !== topicId) {
-      if (last !== undefined) this.#byKey = (this.#byKey ?? new Map()).set(last.topic || last.topicId, last)
-      last = this.#byKey?.get(topic || topicId) ?? { topic, topicId, partitions: [] }
-      if (last.partitions.length === 0) this.list.push(last)
+      last = { topic, topicId, partitions: [] }
+      this.list.push(last)
       this.#last = last
     }
     last.partitions.push(response)

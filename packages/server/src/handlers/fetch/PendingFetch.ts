@@ -41,6 +41,7 @@ import type { ResponseBudget } from "./ResponseBudget.ts"
 export const READ_COMMITTED = 1
 /** The first version that can fetch from the closest replica (KIP-392). */
 const CLOSEST_FROM = 11
+const IDS_FROM = 13
 /** The first version whose errors include the current leader (KIP-951). */
 const LEADERS_FROM = 16
 /** The last version that the Erlang client sends. */
@@ -74,8 +75,8 @@ export interface Services {
   readonly access: RecordAccess | undefined
 }
 
-const rejectionsOf = ({ access }: Services, { connection }: Request, isReplica: boolean) =>
-  access === undefined ? undefined : () => readAccessCheck(access, connection, isReplica)
+const rejectionsOf = ({ access }: Services, { connection, apiVersion }: Request, isReplica: boolean) =>
+  access === undefined ? undefined : () => readAccessCheck(access, connection, isReplica, apiVersion >= IDS_FROM)
 
 const LONG_POLL: Wait = { stage: "wait", by: "delayed fetches", text: "the client asked to wait for new records" }
 const COLD_READ: Wait = { stage: "read", by: "log", text: "the records are being read from disk" }
@@ -126,7 +127,7 @@ export class PendingFetch implements EndOfTickTask, Handling {
       hasArchive: services.hasArchive,
       hasProducers: body.minBytes <= STEP_BYTES ? services.hasProducers : undefined,
       runFork: services.runFork,
-      byId: request.apiVersion >= 13,
+      byId: request.apiVersion >= IDS_FROM,
       closest: request.apiVersion >= CLOSEST_FROM ? services.closestIn(body.rackId) : undefined,
       committedOnly: body.isolationLevel === READ_COMMITTED,
       accessCheck: rejectionsOf(services, request, this.#isReplica)

@@ -58,6 +58,7 @@ const ABORTABLE_FROM = 11
 const IMPLICIT_ADD_FROM = 12
 /** The first version whose errors include the current leader (KIP-951). */
 const LEADERS_FROM = 10
+const IDS_FROM = 13
 
 /** A batch that waits for an earlier batch to be processed. */
 interface QueuedBatch {
@@ -138,12 +139,15 @@ export class PendingProduce implements AppendWaiter, DecompressionBudget {
 
   #find(name: string, topicId: string, index: number): Partition | ErrorCode {
     const { partitions } = this.#services
-    return this.#request.apiVersion >= 13 ? partitions.servingById(topicId, index) : partitions.serving(name, index)
+    return this.#request.apiVersion >= IDS_FROM
+      ? partitions.servingById(topicId, index)
+      : partitions.serving(name, index)
   }
 
   start(body: ProduceRequest): void {
     const { quotas, access } = this.#services
-    if (access !== undefined) this.#rejection = writeAccessCheck(access, this.#request.connection, body)
+    if (access !== undefined)
+      this.#rejection = writeAccessCheck(access, this.#request.connection, body, this.#request.apiVersion >= IDS_FROM)
     if (quotas.active.produce)
       this.#throttleMs = quotas.produced(this.#request, this.#request.end - this.#request.start)
     this.#nowMillis = this.#services.nowMillis()
@@ -246,7 +250,7 @@ export class PendingProduce implements AppendWaiter, DecompressionBudget {
     const partition = this.#find(name, topicId, index)
     if (typeof partition === "number") {
       const { early, image } = this.#services
-      const topic = this.#request.apiVersion >= 13 ? topicId : (image().topic(name)?.topicId ?? name)
+      const topic = this.#request.apiVersion >= IDS_FROM ? topicId : (image().topic(name)?.topicId ?? name)
       if (records !== null) early.recordRejection(topic, index, records, monotonicMicros() / 1000)
       return this.#reject(response, partition)
     }

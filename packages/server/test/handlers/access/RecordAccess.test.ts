@@ -28,22 +28,27 @@ const topicOf = (name: string, ...batches: ReadonlyArray<Uint8Array | null>) => 
   partitionData: batches.map((records, index) => ({ index, records }))
 })
 const produce = (transactionalId: string | null, ...topicData: ReadonlyArray<ReturnType<typeof topicOf>>) =>
-  writeAccessCheck(accessWith(may(Operation.WRITE, "t", ResourceType.TRANSACTIONAL_ID)), connection, {
-    transactionalId,
-    topicData,
-    acks: 1,
-    timeoutMs: 0
-  })
+  writeAccessCheck(
+    accessWith(may(Operation.WRITE, "t", ResourceType.TRANSACTIONAL_ID)),
+    connection,
+    {
+      transactionalId,
+      topicData,
+      acks: 1,
+      timeoutMs: 0
+    },
+    false
+  )
 
 it("a fetch is authorized for each topic, and leaves an unknown id to the partition lookup", () => {
-  const check = readAccessCheck(accessWith(), connection, false)
-  expect([..."aabba"].map(byName).map(check)).toEqual([NONE, NONE, DENIED, DENIED, NONE])
-  expect([..."abzb"].map(byId).map(check)).toEqual([NONE, DENIED, NONE, DENIED])
+  const check = (usesIds: boolean) => readAccessCheck(accessWith(), connection, false, usesIds)
+  expect([..."aabba", ""].map(byName).map(check(false))).toEqual([NONE, NONE, DENIED, DENIED, NONE, DENIED])
+  expect([..."abzbA"].map(byId).map(check(true))).toEqual([NONE, DENIED, NONE, DENIED, NONE])
 })
 
 it("a follower needs no permission on the topic", () => {
   const access = accessWith(may(Operation.CLUSTER_ACTION, CLUSTER_NAME, ResourceType.CLUSTER))
-  expect(readAccessCheck(access, connection, true)(byName("b"))).toBe(NONE)
+  expect(readAccessCheck(access, connection, true, false)(byName("b"))).toBe(NONE)
 })
 
 it("only the denied topics of a fetch are audited", () => {
@@ -57,6 +62,7 @@ it("only the denied topics of a fetch are audited", () => {
       )
     },
     connection,
+    false,
     false
   )
   for (const name of "ab") check(byName(name))

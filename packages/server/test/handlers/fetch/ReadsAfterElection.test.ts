@@ -139,3 +139,31 @@ it("its follower does not report the local start as the start of a tiered log", 
   }
   expect([startWith(), startWith({ startOffset: 1, endOffset: 1 })]).toEqual([-1, 1])
 })
+
+it.effect("its follower checks the epoch before the leadership, and lists offsets only for a debugging client", () => {
+  const follower = { ...partition, leads: false }
+  return Effect.gen(function* () {
+    const { NONE, NOT_LEADER_OR_FOLLOWER, FENCED_LEADER_EPOCH, UNKNOWN_LEADER_EPOCH } = ErrorCode
+    const epochs = [5, 7, 6, -1].map((currentLeaderEpoch) => ({ partition: 0, currentLeaderEpoch, leaderEpoch: 5 }))
+    const request = { replicaId: -1, topics: [{ topic: "t", partitions: epochs }] }
+    const ends = yield* (yield* OffsetForLeaderEpoch.make).handle(request, callerOf(4))
+    expect(ends.topics![0]!.partitions!.map(({ errorCode }) => errorCode)).toEqual([
+      FENCED_LEADER_EPOCH,
+      UNKNOWN_LEADER_EPOCH,
+      NOT_LEADER_OR_FOLLOWER,
+      NOT_LEADER_OR_FOLLOWER
+    ])
+
+    const { handle } = yield* ListOffsets.make
+    const list = (replicaId: number, timestamp: number) => {
+      const topics = [{ name: "t", partitions: [{ partitionIndex: 0, currentLeaderEpoch: -1, timestamp }] }]
+      const response = handle({ replicaId, isolationLevel: 0, topics, timeoutMs: 0 }, callerOf(7))
+      return Effect.map(response, (listed) => listed.topics![0]!.partitions![0]!)
+    }
+    for (const replicaId of [-1, 0])
+      expect(yield* list(replicaId, -1)).toMatchObject({ errorCode: NOT_LEADER_OR_FOLLOWER })
+    expect(yield* list(-2, -1)).toMatchObject({ errorCode: NONE, offset: 110 })
+    expect(yield* list(-2, -2)).toMatchObject({ errorCode: NONE, offset: 0 })
+    expect(yield* list(-2, 50)).toMatchObject({ errorCode: NONE, offset: 50 })
+  }).pipe(Effect.provideService(Partitions, { ...partitions, readable: () => follower as unknown as Partition }))
+})
