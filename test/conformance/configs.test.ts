@@ -4,7 +4,6 @@
  * with its reason, and every entry must be a real difference.
  */
 
-import { readFileSync } from "node:fs"
 import { BROKER_CONFIGS, CLUSTER_DEFAULTS } from "@chronik-effect/core/config/BrokerConfigDefinitions.ts"
 import { REGISTRY_CONFIGS } from "@chronik-effect/core/config/BrokerRegistryConfigs.ts"
 import { CLIENT_METRICS_CONFIGS } from "@chronik-effect/core/config/ClientMetricsConfig.ts"
@@ -12,13 +11,9 @@ import { CONFIG_TYPE_ID, type ConfigDefinition } from "@chronik-effect/core/conf
 import { GROUP_CONFIGS } from "@chronik-effect/core/config/GroupConfig.ts"
 import { TOPIC_CONFIGS, VALIDATION_CONFIGS } from "@chronik-effect/core/config/TopicConfig.ts"
 import { describe, expect, it } from "vitest"
+import { type Kind, kafkaConfigs, type Row } from "./SetConfigs.ts"
 
-type Row = readonly [type: number, default_: string | null, readOnly: boolean]
-type Kind = "topic" | "broker" | "clientMetrics" | "group"
-
-const KAFKA: Readonly<Record<Kind, Readonly<Record<string, Row>>>> = JSON.parse(
-  readFileSync(new URL("kafkaConfigs.json", import.meta.url), "utf8")
-)
+const KAFKA = kafkaConfigs()
 const OURS: Readonly<Record<Kind, ReadonlyMap<string, ConfigDefinition>>> = {
   topic: TOPIC_CONFIGS,
   broker: BROKER_CONFIGS,
@@ -93,6 +88,7 @@ const ADDED: Readonly<Record<string, string>> = {
   "security.inter.broker.allow.plaintext": "Kafka switches to TLS through a second listener",
   "metadata.acks": "when a cluster acknowledges a config change",
   "remote.log.skip.damaged": "Kafka cannot pass over damaged batches",
+  "retention.unfinished": "Kafka cannot keep the unfinished records of a share group",
   "import.source": "Kafka cannot write records at chosen offsets",
   ...Object.fromEntries(REGISTRY_CONFIGS.map(({ name }) => [name, "Kafka has no schema registry"])),
   ...Object.fromEntries(VALIDATION_CONFIGS.map((name) => [name, "Kafka has no schema registry"]))

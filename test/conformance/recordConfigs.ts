@@ -1,32 +1,22 @@
 /**
- * Generates kafkaConfigs.json: the config keys of a real Kafka, each with its type, its default and whether it is
- * read-only. Nothing else from the responses is kept.
+ * Records the configs of a real Kafka. kafkaConfigs.json gets each listed key with its type, its default and whether it is
+ * read-only. kafkaSetConfigs.json gets what Kafka describes after each setting of `SetConfigs.ts` that it accepts.
  *
  * ```sh
  * node test/conformance/recordConfigs.ts 19092   # a new single-node Kafka on this host
- * biome check --write test/conformance/kafkaConfigs.json
+ * biome check --write test/conformance/*.json
  * ```
  * A key's default is its value from the source DEFAULT_CONFIG, or its current value if it has no source. This script is
  * run only by hand.
  */
 import { writeFileSync } from "node:fs"
+import { setTimeout as sleep } from "node:timers/promises"
 import { ConfigSource } from "@chronik-effect/core/config/BrokerConfig.ts"
-import { CreateTopicsApi } from "@chronik-effect/core/protocol/messages/19_CreateTopics.ts"
-import {
-  DescribeConfigsApi,
-  type DescribeConfigsResponse
-} from "@chronik-effect/core/protocol/messages/32_DescribeConfigs.ts"
 import { Peer } from "../badinput/Peer.ts"
+import { type Config, createTopic, describeAll, effectOf, settings, titleOf } from "./SetConfigs.ts"
 
-const NAME = "recorded-configs"
-const RESOURCES: ReadonlyArray<readonly [kind: string, resourceType: number, resourceName: string]> = [
-  ["topic", 2, NAME],
-  ["broker", 4, "1"],
-  ["clientMetrics", 16, NAME],
-  ["group", 32, NAME]
-]
-
-type Config = DescribeConfigsResponse["results"][number]["configs"][number]
+/** Kafka's controller confirms a change before its broker applies it. */
+const settle = () => sleep(100)
 
 const defaultOf = (config: Config): string | null => {
   const fallback = config.synonyms.find(({ source }) => source === ConfigSource.DEFAULT)
@@ -37,28 +27,17 @@ const defaultOf = (config: Config): string | null => {
 const rowOf = (config: Config) => [config.configType, defaultOf(config), config.readOnly] as const
 
 using peer = await Peer.connect(Number(process.argv[2] ?? 19092))
-await peer.call(CreateTopicsApi, 7, {
-  topics: [{ name: NAME, numPartitions: 1, replicationFactor: 1, assignments: [], configs: [] }],
-  timeoutMs: 10_000
-})
-const { results } = await peer.call(DescribeConfigsApi, 4, {
-  resources: RESOURCES.map(([, resourceType, resourceName]) => ({
-    resourceType,
-    resourceName,
-    configurationKeys: null
-  })),
-  includeSynonyms: true
-})
-const recorded = Object.fromEntries(
-  RESOURCES.map(([kind], i) => [
-    kind,
-    Object.fromEntries(
-      [...results[i]!.configs].sort((a, b) => (a.name < b.name ? -1 : 1)).map((config) => [config.name, rowOf(config)])
-    )
-  ])
-)
-const lines = Object.entries(recorded).map(([kind, configs]) => {
-  const rows = Object.entries(configs).map(([name, row]) => `    ${JSON.stringify(name)}: ${JSON.stringify(row)}`)
+await createTopic(peer)
+await settle()
+const described = (await describeAll(peer)).toSorted(([, a], [, b]) => (a.name < b.name ? -1 : 1))
+const lines = ["topic", "broker", "clientMetrics", "group"].map((kind) => {
+  const rows = described
+    .filter(([scope]) => scope === kind)
+    .map(([, config]) => `    ${JSON.stringify(config.name)}: ${JSON.stringify(rowOf(config))}`)
   return `  ${JSON.stringify(kind)}: {\n${rows.join(",\n")}\n  }`
 })
 writeFileSync(new URL("kafkaConfigs.json", import.meta.url), `{\n${lines.join(",\n")}\n}\n`)
+
+const effects: Record<string, ReadonlyArray<string> | undefined> = {}
+for (const setting of settings()) effects[titleOf(setting)] = await effectOf(peer, setting, settle)
+writeFileSync(new URL("kafkaSetConfigs.json", import.meta.url), JSON.stringify(effects, undefined, 2))

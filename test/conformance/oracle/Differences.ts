@@ -11,6 +11,7 @@ import { nodeRules } from "./rules/Nodes.ts"
 import { recordRules } from "./rules/Records.ts"
 import { shareGroupRules } from "./rules/ShareGroups.ts"
 import { transactionRules } from "./rules/Transactions.ts"
+import { configCases, loginCases, readCases } from "./Untested.ts"
 
 export type { Rule, UntestedCase } from "./Rule.ts"
 
@@ -43,10 +44,8 @@ export const untestedCases: ReadonlyArray<UntestedCase> = [
       "it, so the configs would differ from then on."
   },
   {
-    what: "`cleanup.policy` has a repeated element or an empty element.",
-    reason:
-      "Kafka drops a repeated element and rejects an empty one. chronik-effect stores and shows the value as " +
-      "it was set. Compaction and deletion work the same in both."
+    what: "`cleanup.policy` has an empty element.",
+    reason: "Kafka rejects the value. chronik-effect ignores the element, as its earlier releases do."
   },
   {
     what: "A request sets configs of streams groups.",
@@ -205,10 +204,9 @@ export const untestedCases: ReadonlyArray<UntestedCase> = [
       "Only Kafka rejects a `log.local.retention.*` above the total retention. Only chronik-effect rejects a " +
       "`log.cleanup.policy` that would compact a tiered topic."
   },
-  {
-    what: "A request sets a broker config `remote.*` or `log.remote.*`, such as a throttle.",
-    reason: "chronik-effect stores it, and logs that it has no effect."
-  }
+  ...configCases,
+  ...loginCases,
+  ...readCases
 ]
 
 export const ruleFor = (api: string, version: number, difference: Difference, request: Value): Rule | undefined =>

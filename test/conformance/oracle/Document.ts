@@ -19,7 +19,7 @@ response is not deterministic.`
 
 const ONLY_IN_KAFKA = `These configs are for Kerberos, a broker's own SASL login, Java's TLS implementation, the share coordinator, streams groups, KRaft,
 the remote log manager, telemetry and Java plugins. Each entry is a name prefix. chronik-effect may have some configs with the prefix, but
-not all of Kafka's.`
+not all of Kafka's. DescribeConfigs lists such a config only after a request has set it.`
 
 const row = (cells: ReadonlyArray<string>): string =>
   `| ${cells.map((cell) => cell.replaceAll("|", "\\|")).join(" | ")} |`

@@ -67,7 +67,7 @@ export const clientMetricsProblem = (values: ReadonlyMap<string, string>): Clien
 }
 
 const isInterval = (text: string): boolean =>
-  /^\d{1,9}$/.test(text) && Number(text) >= INTERVAL_MS_MIN && Number(text) <= INTERVAL_MS_MAX
+  /^\+?\d{1,9}$/.test(text) && Number(text) >= INTERVAL_MS_MIN && Number(text) <= INTERVAL_MS_MAX
 
 /** Whether the element has the form `selector=pattern`. The pattern is never used, so it is not compiled. */
 const isSelector = (element: string): boolean => {

@@ -188,6 +188,9 @@ export const verdictOf = (name: string, value: string): Verdict => {
  */
 export const isStoreKey = (key: string): boolean => /^ssl\.(keystore\.|truststore\.|key\.password$)/.test(key)
 
+/** Whether a listener obeys a change to the key at run time. */
+export const isLiveListenerKey = (key: string): boolean => isStoreKey(key) || LISTENER_LIMITS.includes(key)
+
 /**
  * Returns why a dynamic change to the key would not take effect, or undefined if the key can be set at run time.
  *
@@ -199,7 +202,7 @@ export const runTimeProblem = (name: string, value: string, protocols: string | 
   if (verdict.kind === "rejected") return verdict.message
   if (verdict.kind !== "obeyed" || !isAboutSecurity(name)) return undefined
   const { listener, key } = parseListenerKey(name) ?? { listener: undefined, key: name }
-  if (!isStoreKey(key) && !LISTENER_LIMITS.includes(key)) {
+  if (!isLiveListenerKey(key)) {
     return `${displayText(name)} cannot be changed at run time. Change it in the node's configuration and restart the node.`
   }
   if (protocols === undefined) return `${displayText(name)} is a per-broker config. Specify the broker id.`

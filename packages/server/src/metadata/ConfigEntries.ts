@@ -7,6 +7,9 @@
  * main broker synonym for this: `retention.ms` uses `log.retention.ms`. So if only `log.retention.hours` is set,
  * `retention.ms` is shown as a default without synonyms.
  *
+ * A value has Kafka's spelling, such as `true` for `TRUE`. As in Kafka, a broker's synonyms, its unlisted keys and the
+ * cluster-wide defaults keep the text that was set.
+ *
  * The values of secrets and of unknown keys are never shown.
  */
 import { type BrokerConfig, ConfigSource, type SourcedValue } from "@chronik-effect/core/config/BrokerConfig.ts"
@@ -14,15 +17,19 @@ import { BROKER_CONFIGS } from "@chronik-effect/core/config/BrokerConfigDefiniti
 import { CLIENT_METRICS_CONFIGS } from "@chronik-effect/core/config/ClientMetricsConfig.ts"
 import { CONFIG_TYPE_ID, type ConfigDefinition } from "@chronik-effect/core/config/ConfigDefinition.ts"
 import { GROUP_CONFIGS } from "@chronik-effect/core/config/GroupConfig.ts"
-import { definitionOf } from "@chronik-effect/core/config/ListenerConfig.ts"
+import { KAFKA_LISTED_CONFIGS, KAFKA_UNLISTED_CONFIGS } from "@chronik-effect/core/config/KafkaOnlyConfigs.ts"
+import { parseListenerKey } from "@chronik-effect/core/config/ListenerConfig.ts"
+import { printedValue } from "@chronik-effect/core/config/PrintedValue.ts"
 import { THROTTLED_RATES } from "@chronik-effect/core/config/ReassignmentThrottle.ts"
+import { isLiveListenerKey } from "@chronik-effect/core/config/SettingRule.ts"
 import {
   IMPORT_SOURCE,
   SKIP_DAMAGED,
   TOPIC_CONFIGS,
+  UNFINISHED,
   VALIDATION_CONFIGS
 } from "@chronik-effect/core/config/TopicConfig.ts"
-import { brokerValueOf, topicConfigValue } from "@chronik-effect/core/config/TopicValues.ts"
+import { brokerValueOf } from "@chronik-effect/core/config/TopicValues.ts"
 import { visibleConfigs } from "@chronik-effect/core/metadata/WantedReplicas.ts"
 
 export interface ConfigEntry {
@@ -36,14 +43,13 @@ export interface ConfigEntry {
   readonly documentation: string | null
 }
 
-/** Groups of broker keys that express the same setting in different units, highest precedence first. */
+/** Groups of broker keys that express the same setting, highest precedence first. */
 const BROKER_FAMILIES: ReadonlyArray<ReadonlyArray<string>> = [
   ["log.retention.ms", "log.retention.minutes", "log.retention.hours"],
+  ["log.flush.interval.ms", "log.flush.scheduler.interval.ms"],
   ["log.roll.ms", "log.roll.hours"],
   ["log.roll.jitter.ms", "log.roll.jitter.hours"]
 ]
-
-const NONE: ReadonlyMap<string, string> = new Map()
 
 /**
  * Returns all entries of a topic with these overrides, sorted by name. The configs that Kafka lacks are listed only
@@ -57,13 +63,20 @@ export const topicEntries = (
     .filter(({ name }) => overrides.has(name) || !LISTED_ONLY_IF_SET.has(name))
     .map((inherited) => {
       const { name } = inherited
-      const value = overrides.get(name)
-      if (value === undefined) return inherited
+      const text = overrides.get(name)
+      if (text === undefined) return inherited
+      // An import compares its source with the stored text.
+      const value = name === IMPORT_SOURCE ? text : printedValue(TOPIC_CONFIGS.get(name)!.type, text)
       const synonyms = [{ name, value, source: ConfigSource.TOPIC }, ...inherited.synonyms]
       return { ...inherited, value, configSource: ConfigSource.TOPIC, synonyms }
     })
 
-const LISTED_ONLY_IF_SET: ReadonlySet<string> = new Set([IMPORT_SOURCE, SKIP_DAMAGED, ...VALIDATION_CONFIGS])
+const LISTED_ONLY_IF_SET: ReadonlySet<string> = new Set([
+  IMPORT_SOURCE,
+  SKIP_DAMAGED,
+  UNFINISHED,
+  ...VALIDATION_CONFIGS
+])
 
 /**
  * A cache of the entries that all topics inherit from a broker configuration. Tools often describe all topics at once.
@@ -76,18 +89,18 @@ const inheritedTopicEntries = (broker: BrokerConfig): ReadonlyArray<ConfigEntry>
   const entries = [...TOPIC_CONFIGS.values()].map((definition) => {
     const brokerKey = definition.synonyms[0]?.name
     const synonyms = brokerKey === undefined ? [] : sourcesOf(brokerKey, broker)
-    return entry(definition, topicConfigValue(NONE, broker, definition.name) ?? null, synonyms, false)
+    return entry(definition, printed(definition, brokerValueOf(definition, broker)), synonyms, false)
   })
   inheritedOf.set(broker, entries)
   return entries
 }
 
-/** Returns all entries of this broker: the known keys, then any unknown keys that are set, each part sorted by name. */
+/** Returns all entries of this broker: the known keys, then any other keys that are set, each part sorted by name. */
 export const brokerEntries = (broker: BrokerConfig): ReadonlyArray<ConfigEntry> => [
   ...[...BROKER_CONFIGS.values()].map((definition) =>
     entry(
       definition,
-      broker.text(definition.name) ?? null,
+      printed(definition, broker.text(definition.name)),
       sourcesOf(definition.name, broker),
       definition.mutability === "read-only"
     )
@@ -101,18 +114,18 @@ export const brokerEntries = (broker: BrokerConfig): ReadonlyArray<ConfigEntry> 
   ]
     .filter((name) => !BROKER_CONFIGS.has(name))
     .sort()
-    .map((name) => unlistedEntry(name, broker.sources(name)))
+    .map((name) => {
+      const definition = KAFKA_LISTED_CONFIGS.get(name)
+      const found = storedEntry(name, sourcesOf(name, broker))
+      return definition === undefined ? found : { ...found, value: printed(definition, found.value) }
+    })
 ]
 
 /** Returns the entries of the dynamic cluster-wide default. */
 export const clusterDefaultEntries = (broker: BrokerConfig): ReadonlyArray<ConfigEntry> =>
   [...visibleConfigs(broker.dynamicDefault)]
     .sort(([a], [b]) => (a < b ? -1 : 1))
-    .map(([name, value]) => {
-      const definition = BROKER_CONFIGS.get(name)
-      const sources = [{ name, value, source: ConfigSource.DYNAMIC_DEFAULT_BROKER }]
-      return definition === undefined ? unlistedEntry(name, sources) : entry(definition, value, sources, false)
-    })
+    .map(([name, value]) => storedEntry(name, [{ name, value, source: ConfigSource.DYNAMIC_DEFAULT_BROKER }]))
 
 /** Returns all entries of a group with these overrides, sorted by name. */
 export const groupEntries = (
@@ -121,10 +134,11 @@ export const groupEntries = (
 ): ReadonlyArray<ConfigEntry> =>
   [...GROUP_CONFIGS.values()].map((definition) => {
     const { name } = definition
-    const own = overrides?.get(name)
-    const inherited = definition.synonyms.flatMap((synonym) => sourcesOf(synonym.name, broker))
-    return own === undefined
-      ? entry(definition, brokerValueOf(definition, broker), inherited, false)
+    const own = printed(definition, overrides?.get(name))
+    const [synonym] = definition.synonyms
+    const inherited = synonym === undefined ? defaultsOf(definition) : sourcesOf(synonym.name, broker)
+    return own === null
+      ? entry(definition, printed(definition, brokerValueOf(definition, broker)), inherited, false)
       : entry(definition, own, [{ name, value: own, source: ConfigSource.GROUP }, ...inherited], false)
   })
 
@@ -132,8 +146,8 @@ export const groupEntries = (
 export const clientMetricsEntries = (values: ReadonlyMap<string, string> | undefined): ReadonlyArray<ConfigEntry> =>
   [...CLIENT_METRICS_CONFIGS.values()].map((definition) => {
     const { name } = definition
-    const own = values?.get(name)
-    return own === undefined
+    const own = printed(definition, values?.get(name))
+    return own === null
       ? entry(definition, definition.default, [], false)
       : entry(definition, own, [{ name, value: own, source: ConfigSource.CLIENT_METRICS }], false)
   })
@@ -145,9 +159,22 @@ const SOURCES: ReadonlyArray<ConfigSource> = [
   ConfigSource.DEFAULT
 ]
 
+const printed = ({ type }: ConfigDefinition, text: string | null | undefined): string | null =>
+  typeof text === "string" ? printedValue(type, text) : null
+
+const defaultsOf = (definition: ConfigDefinition | undefined): ReadonlyArray<SourcedValue> =>
+  definition === undefined || definition.default === null
+    ? []
+    : [{ name: definition.name, value: definition.default, source: ConfigSource.DEFAULT }]
+
+const kafkaOnlyOf = (name: string): ConfigDefinition | undefined =>
+  KAFKA_LISTED_CONFIGS.get(name) ?? KAFKA_UNLISTED_CONFIGS.get(name)
+
+/** A key with a listener prefix falls back to the key without it. */
 const sourcesOf = (name: string, broker: BrokerConfig): ReadonlyArray<SourcedValue> => {
-  const family = BROKER_FAMILIES.find((names) => names.includes(name)) ?? [name]
-  const all = family.flatMap((member) => broker.sources(member)).filter(({ value }) => value !== null)
+  const base = parseListenerKey(name)?.key
+  const family = BROKER_FAMILIES.find((names) => names.includes(name)) ?? (base === undefined ? [name] : [name, base])
+  const all = family.flatMap((member) => [...broker.sources(member), ...defaultsOf(kafkaOnlyOf(member))])
   const ordered = SOURCES.flatMap((source) => all.filter((value) => value.source === source))
   const own = ordered.findIndex((value) => value.name === name)
   return own < 0 ? [] : ordered.slice(own)
@@ -172,11 +199,13 @@ const entry = (
   }
 }
 
-const unlistedEntry = (name: string, sources: ReadonlyArray<SourcedValue>): ConfigEntry => {
-  const definition = THROTTLED_RATES.get(name) ?? definitionOf(name)
+/** Returns the entry of a broker key that is set. Kafka calls every listener's key read-only, even one that can change. */
+const storedEntry = (name: string, sources: ReadonlyArray<SourcedValue>): ConfigEntry => {
+  const key = parseListenerKey(name)?.key ?? name
+  const definition = BROKER_CONFIGS.get(key) ?? THROTTLED_RATES.get(key) ?? kafkaOnlyOf(key)
   return definition === undefined
     ? unknownEntry(name, sources)
-    : entry(definition, sources[0]?.value ?? null, sources, false)
+    : entry({ ...definition, name }, sources[0]?.value ?? null, sources, key !== name && !isLiveListenerKey(key))
 }
 
 /** Returns the entry of an unknown key. As in Kafka its value is hidden, because it could be a plugin's secret. */

@@ -138,13 +138,6 @@ export const configRules: ReadonlyArray<Rule> = [
     reason: "The archive is also the backup, so a topic cannot delay its uploads."
   },
   {
-    api: "DescribeConfigs",
-    path: "results.configs.synonyms[]",
-    what: "Kafka lists the defaults of the group configs `errors.deadletterqueue.*` as synonyms. chronik-effect does not.",
-    when: (difference) => isOf(GROUP, difference) && nameOf(difference).startsWith("errors.deadletterqueue."),
-    reason: "These configs inherit from no broker config. Their values and sources are the same."
-  },
-  {
     api: "IncrementalAlterConfigs",
     path: /^responses\.(errorCode|errorMessage)$/,
     what:

@@ -6,7 +6,7 @@ import { CONTROL_FLAG } from "@chronik-effect/core/record/RecordBatch.ts"
 import { type BatchView, batchesOf } from "../Batches.ts"
 import { OTHER_ID } from "../ClusterModel.ts"
 import type { Difference, Value } from "../Compare.ts"
-import { anyStruct, codeList, type Rule } from "../Rule.ts"
+import { anyStruct, type Rule } from "../Rule.ts"
 
 interface Acquired {
   readonly firstOffset: number
@@ -14,7 +14,6 @@ interface Acquired {
   readonly deliveryCount: number
 }
 
-const GROUP_ONLY = ["share.auto.offset.reset", "share.isolation.level", "share.renew.acknowledge.enable"]
 const STATE_TOPIC = "__share_group_state"
 const ACQUIRED = "responses.partitions.acquiredRecords"
 
@@ -159,15 +158,6 @@ const coordinatorRules: ReadonlyArray<Rule> = [
     what: "chronik-effect has no topic `__share_group_state`.",
     when: lacksOnlyStateTopic,
     reason: "The group coordinator stores the delivery state in `__consumer_offsets`."
-  },
-  {
-    api: "DescribeConfigs",
-    path: "results.configs.synonyms[]",
-    what: `Kafka lists the default value as a synonym of these group configs: ${codeList(GROUP_ONLY)}.`,
-    when: ({ kafka, ours, kafkaAround }) =>
-      GROUP_ONLY.includes(String(kafkaAround.at(-1)!.name)) &&
-      isDeepStrictEqual((kafka as ReadonlyArray<Value>).slice(0, -1), ours),
-    reason: "They have no broker config to fall back to. The value and its source are the same."
   },
   {
     api: "ShareGroupHeartbeat",

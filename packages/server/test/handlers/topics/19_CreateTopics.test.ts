@@ -12,7 +12,11 @@ import { ask, onCluster, versionsOf } from "../ClusterHarness.ts"
 
 /** The broker lists its own topic configs only if they are set. */
 const KAFKA_KEYS = [...TOPIC_CONFIGS.keys()]
-  .filter((name) => !name.startsWith("confluent.") && name !== "import.source" && name !== "remote.log.skip.damaged")
+  .filter(
+    (name) =>
+      !name.startsWith("confluent.") &&
+      !["import.source", "remote.log.skip.damaged", "retention.unfinished"].includes(name)
+  )
   .sort()
 
 type Topic = Partially<CreateTopicsRequest["topics"][number]>
