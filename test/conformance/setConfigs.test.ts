@@ -32,7 +32,7 @@ let node: OpenNode
 let peer: Peer
 
 beforeAll(async () => {
-  node = await openNode()
+  node = await openNode({}, "info")
   peer = await Peer.connect(node.port)
   await createTopic(peer)
 })
@@ -51,6 +51,14 @@ it("describes each setting that Kafka accepts with Kafka's value, source, type, 
     return [title, REJECTED.some((pattern) => pattern.test(title)) ? undefined : edited.filter((line) => line !== "")]
   })
   expect(ours).toEqual(Object.fromEntries(expected))
+})
+
+it("warns about a config that only Kafka has, although it describes it", async () => {
+  const name = "metrics.num.samples"
+  expect(await alter(peer, "brokers", name, "3")).toBe("NONE")
+  await expect
+    .poll(() => node.errors)
+    .toContainEqual(expect.stringContaining(`The broker config ${name} has no effect`))
 })
 
 it("shows the value of every broker config that it accepts, unless Kafka treats the value as a secret", async () => {

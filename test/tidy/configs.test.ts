@@ -17,6 +17,8 @@ const packages = resolve(import.meta.dirname, "../../packages")
 const DEFINITIONS =
   /config[\\/](?:Broker\w*Configs|BrokerConfigDefinitions|BrokerRules|TopicConfig|ConfigDefinition)\.ts$/
 const SETTINGS = /config[\\/]TopicSettings\.ts$/
+/** These files name configs only to describe them. */
+const DESCRIPTIONS = /(?:ConfigEntries|KafkaOnlyConfigs)\.ts$/
 const SAYS_SO = "Accepted for compatibility with Kafka's tools"
 
 const withoutComments = (text: string): string => text.replace(/^\s*(?:\/\*\*?|\*|\/\/).*$/gm, "")
@@ -28,7 +30,7 @@ const sources = ["core", "transfer", "plans", "server", "admin", "embedded", "te
     .map((path) => ({ path, text: withoutComments(readFileSync(join(directory, path), "utf8")) }))
 })
 const settings = sources.find(({ path }) => SETTINGS.test(path))!.text
-const readers = sources.filter(({ path }) => !DEFINITIONS.test(path) && !SETTINGS.test(path))
+const readers = sources.filter(({ path }) => ![DEFINITIONS, SETTINGS, DESCRIPTIONS].some((files) => files.test(path)))
 const text = readers.map((source) => source.text).join("\n")
 
 const words = new Set(text.match(/\w+/g))

@@ -79,7 +79,7 @@ export const KAFKA_LISTED_CONFIGS = tableOf({
 })
 
 /** The configs that Kafka lists only once they are set. */
-export const KAFKA_UNLISTED_CONFIGS = tableOf({
+const KAFKA_UNLISTED_CONFIGS = tableOf({
   boolean: `group.consumer.assignor.offload.enable=true group.share.assignor.offload.enable=true
     group.streams.assignor.offload.enable=true unstable.api.versions.enable unstable.feature.versions.enable`,
   double: "remote.log.manager.task.retry.jitter",
@@ -95,3 +95,6 @@ export const KAFKA_UNLISTED_CONFIGS = tableOf({
     server.max.startup.time.ms unclean.leader.election.interval.ms`,
   string: `group.share.dlq.manager.class.name group.share.persister.class.name`
 })
+
+export const kafkaOnlyOf = (name: string): ConfigDefinition | undefined =>
+  KAFKA_LISTED_CONFIGS.get(name) ?? KAFKA_UNLISTED_CONFIGS.get(name)

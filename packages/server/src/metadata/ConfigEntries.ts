@@ -17,7 +17,7 @@ import { BROKER_CONFIGS } from "@chronik-effect/core/config/BrokerConfigDefiniti
 import { CLIENT_METRICS_CONFIGS } from "@chronik-effect/core/config/ClientMetricsConfig.ts"
 import { CONFIG_TYPE_ID, type ConfigDefinition } from "@chronik-effect/core/config/ConfigDefinition.ts"
 import { GROUP_CONFIGS } from "@chronik-effect/core/config/GroupConfig.ts"
-import { KAFKA_LISTED_CONFIGS, KAFKA_UNLISTED_CONFIGS } from "@chronik-effect/core/config/KafkaOnlyConfigs.ts"
+import { KAFKA_LISTED_CONFIGS, kafkaOnlyOf } from "@chronik-effect/core/config/KafkaOnlyConfigs.ts"
 import { parseListenerKey } from "@chronik-effect/core/config/ListenerConfig.ts"
 import { printedValue } from "@chronik-effect/core/config/PrintedValue.ts"
 import { THROTTLED_RATES } from "@chronik-effect/core/config/ReassignmentThrottle.ts"
@@ -166,9 +166,6 @@ const defaultsOf = (definition: ConfigDefinition | undefined): ReadonlyArray<Sou
   definition === undefined || definition.default === null
     ? []
     : [{ name: definition.name, value: definition.default, source: ConfigSource.DEFAULT }]
-
-const kafkaOnlyOf = (name: string): ConfigDefinition | undefined =>
-  KAFKA_LISTED_CONFIGS.get(name) ?? KAFKA_UNLISTED_CONFIGS.get(name)
 
 /** A key with a listener prefix falls back to the key without it. */
 const sourcesOf = (name: string, broker: BrokerConfig): ReadonlyArray<SourcedValue> => {

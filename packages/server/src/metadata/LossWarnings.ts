@@ -8,6 +8,7 @@
 
 import type { BrokerConfig } from "@chronik-effect/core/config/BrokerConfig.ts"
 import { displayText } from "@chronik-effect/core/config/ConfigDefinition.ts"
+import { kafkaOnlyOf } from "@chronik-effect/core/config/KafkaOnlyConfigs.ts"
 import { isRestoreSource, LEFT_MIRROR, mirrorPhase } from "@chronik-effect/core/config/MirrorSource.ts"
 import {
   deletionWarning,
@@ -25,10 +26,10 @@ import { Effect, Layer } from "effect"
 import { Retention } from "../storage/cleaning/Retention.ts"
 import { MetadataStore } from "./MetadataStore.ts"
 
-/** Kafka throttles and tunes its tiered storage with the dynamic broker configs `remote.*` and `log.remote.*`. */
-const remoteConfigWarnings = (before: BrokerConfig, after: BrokerConfig): ReadonlyArray<string> =>
+/** A config that only Kafka has, such as a throttle for its tiered storage, is stored and described but not obeyed. */
+const kafkaOnlyWarnings = (before: BrokerConfig, after: BrokerConfig): ReadonlyArray<string> =>
   [...new Map([...after.dynamicDefault, ...after.dynamicOwn])]
-    .filter(([name, value]) => /^(log\.)?remote\./.test(name) && value !== before.text(name))
+    .filter(([name, value]) => kafkaOnlyOf(name) !== undefined && value !== before.text(name))
     .map(([name]) => `The broker config ${displayText(name)} has no effect in chronik-effect. Remove it.`)
 
 export const layerLossWarnings: Layer.Layer<never, never, MetadataStore | Retention> = Layer.effectDiscard(
@@ -65,7 +66,7 @@ export const layerLossWarnings: Layer.Layer<never, never, MetadataStore | Retent
         run(Effect.logWarning(`Topic ${name} ${LEFT_MIRROR}`))
       }
       if (delta.brokerConfigsChanged)
-        for (const warning of remoteConfigWarnings(before.broker, broker)) run(Effect.logWarning(warning))
+        for (const warning of kafkaOnlyWarnings(before.broker, broker)) run(Effect.logWarning(warning))
       before = { image, broker }
       for (const { topic } of affected) retention.postpone(topic.topicId)
       for (const [deleted, some] of Map.groupBy(affected, (one) => one.deleted)) {
