@@ -4,6 +4,7 @@
  *
  *   --concurrency 1,10,100   jobs at once          --only NAMES      of chronik-effect, bullmq and pg-boss
  *   --rounds 3               after the warm-up     --seconds 1.5     how long a backlog lasts
+ *   --before CHECKOUT        also measures the library and the broker of another checkout, which must be built
  *   --delayed 100000         measures delayed jobs on three nodes instead, for about two minutes
  *
  * Exit codes: 0 on success, 1 if a delayed job was early or missing, 2 if the benchmark cannot run.
@@ -12,11 +13,12 @@ import { fork } from "node:child_process"
 import { once } from "node:events"
 import { chmodSync, mkdtempSync, rmSync } from "node:fs"
 import { tmpdir } from "node:os"
-import { join } from "node:path"
+import { join, resolve } from "node:path"
 import { setTimeout as pause } from "node:timers/promises"
+import { pathToFileURL } from "node:url"
 import { parseArgs } from "node:util"
 import { exitOnSignals } from "../kafka/Children.ts"
-import { OURS, startOurs } from "./Candidates.ts"
+import { BEFORE, OURS, startOurs } from "./Candidates.ts"
 import { inOrderOf } from "./Comparison.ts"
 import { buildBundle, describeHost } from "./Host.ts"
 import { listOf, positive } from "./PeerOptions.ts"
@@ -25,11 +27,20 @@ import { installPeers, startPostgres, startRedis } from "./queue/Peers.ts"
 import { type Line, type Result, type Rounds, renderMarkdown, renderText } from "./Report.ts"
 import type { Figures } from "./Rows.ts"
 
-const SERVERS: Readonly<Record<string, (folder: string) => Promise<number>>> = {
-  [OURS]: async (folder) => (await startOurs(folder, 1, { settings: {} })).port,
-  bullmq: startRedis,
-  "pg-boss": startPostgres
+interface Contender {
+  readonly name: string
+  /** Starts the server, and returns its port. */
+  readonly serve: (folder: string) => Promise<number>
+  /** The file of our library, if it is not this checkout's. */
+  readonly library?: string
 }
+
+const CONTENDERS: ReadonlyArray<Contender> = [
+  { name: OURS, serve: async (folder) => (await startOurs(folder, 1, { settings: {} })).port },
+  { name: "bullmq", serve: startRedis },
+  { name: "pg-boss", serve: startPostgres }
+]
+const NAMES = CONTENDERS.map(({ name }) => name)
 const LINES: ReadonlyArray<Line> = [
   { name: "rate", label: "jobs/s", ratio: true },
   { name: "cpu", label: "worker's CPU, µs per job" },
@@ -41,8 +52,16 @@ const BACKLOG_MAX = 50_000
 const DELAY_MS = { min: 40_000, max: 100_000 }
 const SETTLE_MS = 3_000
 
-function startClient(name: string, port: number): (command: Command) => Promise<Figures> {
-  const child = fork(join(import.meta.dirname, "queue/client.ts"), [name, String(port)], { execArgv: ["--expose-gc"] })
+function contenderIn(checkout: string): Contender {
+  const dist = resolve(checkout, "packages/cli/dist")
+  const build = { name: BEFORE, bundle: join(dist, "main.cjs") }
+  const serve = async (folder: string) => (await startOurs(folder, 1, { settings: {} }, build)).port
+  return { name: BEFORE, serve, library: join(dist, "queue/index.js") }
+}
+
+function startClient(name: string, port: number, library?: string): (command: Command) => Promise<Figures> {
+  const args = library === undefined ? [name, String(port)] : [OURS, String(port), pathToFileURL(library).href]
+  const child = fork(join(import.meta.dirname, "queue/client.ts"), args, { execArgv: ["--expose-gc"] })
   // The client has printed its error.
   child.on("exit", () => process.exit(2))
   process.prependListener("exit", () => child.kill("SIGKILL"))
@@ -54,15 +73,16 @@ function startClient(name: string, port: number): (command: Command) => Promise<
 
 async function compare(
   root: string,
-  names: ReadonlyArray<string>,
+  contenders: ReadonlyArray<Contender>,
   levels: ReadonlyArray<number>,
   count: number,
   seconds: number
 ): Promise<number> {
-  if (names.some((name) => name !== OURS)) installPeers()
+  const names = contenders.map(({ name }) => name)
+  if (names.some((name) => name !== OURS && name !== BEFORE)) installPeers()
   const clients = []
-  for (const name of names)
-    clients.push({ name, jobs: 0, call: startClient(name, await SERVERS[name]!(join(root, name))) })
+  for (const { name, serve, library } of contenders)
+    clients.push({ name, jobs: 0, call: startClient(name, await serve(join(root, name)), library) })
   const results: Array<Result> = []
   for (const concurrency of levels) {
     const rounds: Rounds = Object.fromEntries(names.map((name) => [name, []]))
@@ -113,13 +133,16 @@ function main(): Promise<number> {
   const { values } = parseArgs({
     options: {
       concurrency: { type: "string", default: "1,10,100" },
-      only: { type: "string", default: Object.keys(SERVERS).join() },
+      only: { type: "string", default: NAMES.join() },
+      before: { type: "string" },
       rounds: { type: "string", default: "3" },
       seconds: { type: "string", default: "1.5" },
       delayed: { type: "string" }
     }
   })
-  const names = listOf("only", values.only, Object.keys(SERVERS))
+  const names = listOf("only", values.only, NAMES)
+  const contenders = CONTENDERS.filter(({ name }) => names.includes(name))
+  if (values.before !== undefined) contenders.push(contenderIn(values.before))
   const levels = values.concurrency.split(",").map((level) => positive("concurrency", level))
   buildBundle()
   const root = mkdtempSync(join(tmpdir(), "chronik-queue-"))
@@ -128,7 +151,7 @@ function main(): Promise<number> {
   process.on("exit", () => rmSync(root, { recursive: true, force: true, maxRetries: 3 }))
   console.log(JSON.stringify(describeHost()))
   return values.delayed === undefined
-    ? compare(root, names, levels, positive("rounds", values.rounds), positive("seconds", values.seconds))
+    ? compare(root, contenders, levels, positive("rounds", values.rounds), positive("seconds", values.seconds))
     : measureDelays(root, positive("delayed", values.delayed))
 }
 

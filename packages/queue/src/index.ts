@@ -39,6 +39,7 @@ import type {
   DiscardOptions,
   DiscardResult,
   Handler,
+  KnownMechanism,
   OAuthOptions,
   Queue,
   SaslOptions,
@@ -205,7 +206,9 @@ function queueOf(client: KafkaClient, scope: Scope.Closeable): Queue {
 }
 
 /** Connects to a cluster. Rejects if no broker accepts the connection. An open queue keeps the process alive. */
-export async function connectQueue(options: ConnectOptions): Promise<Queue> {
+export async function connectQueue<Mechanism extends string = never>(
+  options: ConnectOptions & KnownMechanism<Mechanism>
+): Promise<Queue> {
   checkNode()
   checkArgument("connectQueue()", "options", options, QUEUE_OPTIONS)
   const scope = Scope.makeUnsafe()

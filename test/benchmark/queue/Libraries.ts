@@ -9,8 +9,8 @@ export interface NamedQueue {
   readonly close: () => Promise<unknown>
 }
 
-/** A variable, because the type check must not depend on a build. */
-const LIBRARY: string = "chronik-effect/queue"
+/** The third argument of `client.ts` names the library of another checkout. */
+const LIBRARY: string = process.argv[4] ?? "chronik-effect/queue"
 
 export const fail = (error: unknown): never => {
   console.error(error)

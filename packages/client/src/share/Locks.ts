@@ -19,7 +19,7 @@ const ACKNOWLEDGE_TYPES = {
 } as const
 export type Outcome = "accept" | "release" | "reject"
 
-/** What an accept stands for if the member has stored the record elsewhere. chronik-effect counts it as that. */
+/** What an acknowledgement stands for, such as the accept of a record that is stored elsewhere. Apache Kafka ignores it. */
 export type StandsFor = keyof typeof STANDS_FOR
 
 export interface Delivery {

@@ -55,7 +55,7 @@ export interface ShareConsumer {
   readonly subscribe: (topic: string) => void
   /** Waits for the next records. Returns an empty array once whenever all partitions have run out of them. */
   readonly take: Effect.Effect<ReadonlyArray<Delivery>>
-  /** Stops fetching for good, and waits for the fetches in flight. */
+  /** Stops fetching for good, and ends the fetches in flight. They may still bring records. */
   readonly stopFetching: Effect.Effect<unknown>
 }
 
@@ -114,6 +114,7 @@ class Consumer implements ShareConsumer, SessionOwner {
 
   readonly stopFetching: ShareConsumer["stopFetching"] = Effect.gen({ self: this }, function* () {
     this.#unassign()
+    yield* Effect.forEach([...this.#sessions.values()], ({ endFetch }) => endFetch, { concurrency: "unbounded" })
     while ([...this.#sessions.values()].some(({ isFetching }) => isFetching)) yield* this.changed
   }).pipe(Effect.timeoutOption(CLOSE_MS_MAX))
 

@@ -1,9 +1,9 @@
 /**
  * A member's share session at one leader, on a connection of its own.
  *
- * A session has one request in flight, because its requests share an epoch. Accepts ride on a fetch only during a
- * backlog, and such a fetch does not wait, which would delay their confirmation. The leader releases a session's records
- * when its connection closes, so any failure of the session loses all of its locks.
+ * A session has one request in flight, because its requests share an epoch. Only `endFetch` adds a second. Accepts ride
+ * on a fetch only during a backlog, and such a fetch does not wait, which would delay their confirmation. The leader
+ * releases a session's records when its connection closes, so any failure of the session loses all of its locks.
  */
 
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
@@ -83,7 +83,6 @@ const byTopic = <A extends SharePartitionId, B>(
 export class ShareSession implements Fetcher {
   emptyFetches = 0
   fetchedAtMs = 0
-  isFetching = false
   hasSideTopic = false
   readonly #owner: SessionOwner
   readonly #locks: Locks
@@ -95,6 +94,8 @@ export class ShareSession implements Fetcher {
   #lastPartition = -1
   #activeAtMs = 0
   #watch: AppendWatch | undefined
+  /** The connection of the fetch in flight. */
+  #fetching: Connection | undefined
   #epoch = 0
   #fullFetches = 0
   #failures = 0
@@ -104,6 +105,10 @@ export class ShareSession implements Fetcher {
     this.#owner = owner
     this.#address = address
     this.#locks = new Locks(owner.renews, owner.wake)
+  }
+
+  get isFetching(): boolean {
+    return this.#fetching !== undefined
   }
 
   get holdsRecords(): boolean {
@@ -143,6 +148,17 @@ export class ShareSession implements Fetcher {
     this.#address = address
     this.#owner.wake()
   }
+
+  /**
+   * Ends the wait of an idle session's fetch with an empty acknowledgement. chronik-effect responds to a fetch as soon as
+   * its session's next request arrives, but Apache Kafka reads that request only afterward. Closing the connection would
+   * cost an attempt of any record that the fetch acquires.
+   */
+  readonly endFetch: Effect.Effect<unknown> = Effect.suspend(() => {
+    if (this.#fetching === undefined || this.holdsRecords) return Effect.void
+    // If the session has failed, its own requests report that.
+    return Effect.result(this.#fetching.request(ShareAcknowledgeApi, this.#nextHeader()))
+  })
 
   /** Keeps a session open whenever it is needed, until the consumer closes. */
   readonly run: Effect.Effect<void> = Effect.gen({ self: this }, function* () {
@@ -351,9 +367,9 @@ export class ShareSession implements Fetcher {
       forgottenTopicsData: byTopic(forgotten, (index) => index)
     }
     let acquired: Acquired = { main: 0, side: 0 }
-    this.isFetching = true
+    this.#fetching = connection
     const end = () => {
-      this.isFetching = false
+      this.#fetching = undefined
       this.#owner.demand.settle(this, reservation, acquired, this.#owner.nowMs())
     }
     return connection.request(ShareFetchApi, request, maxWaitMs).pipe(

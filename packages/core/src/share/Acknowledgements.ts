@@ -4,9 +4,10 @@ export const AcknowledgeType = { GAP: 0, ACCEPT: 1, RELEASE: 2, REJECT: 3, RENEW
 
 /**
  * What an accept means if the member has copied a failed record elsewhere: to retry it later, or as a dead letter. It
- * changes only the counters. Any other value is an ordinary accept.
+ * changes only the counters. A release that stands for `declined` is no attempt, because the member has not processed
+ * the record. Any other value has no effect.
  */
-export const STANDS_FOR = { retried: 1, rejected: 2, exhausted: 3 } as const
+export const STANDS_FOR = { retried: 1, rejected: 2, exhausted: 3, declined: 4 } as const
 
 /** A range as a request has it: with one type for all offsets, or with one type per offset. */
 export interface AcknowledgementBatch {

@@ -272,6 +272,7 @@ export class SharePartition {
         this.#statistics.renewed += sizeOf(run)
         return this.#startLock(run, now)
       case AcknowledgeType.RELEASE:
+        if (standsFor === STANDS_FOR.declined) run.deliveryCount--
         return this.#release(run, "released")
       case AcknowledgeType.REJECT:
         this.#statistics.rejected += sizeOf(run)

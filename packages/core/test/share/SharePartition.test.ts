@@ -194,6 +194,17 @@ test.each([
   }
 )
 
+test("a release that stands for a declined record is no attempt", () => {
+  const { a, log } = setUp([2])
+  a.take(2)
+  const batches = [
+    { firstOffset: 0, lastOffset: 0, acknowledgeTypes: [RELEASE], standsFor: STANDS_FOR.declined },
+    { firstOffset: 1, lastOffset: 1, acknowledgeTypes: [RELEASE] }
+  ]
+  a.fetch({ partitions: [{ topicId: "t", partition: 0, batches }] })
+  expect(log.stored).toMatchObject({ unfinished: [range(0, 0, 0), range(1, 1, 1)] })
+})
+
 test("deleted records are counted once, unless they are finished or their holder accepts them", () => {
   const { driver, a, log } = setUp([-2, 10])
   a.take(4)

@@ -1,9 +1,19 @@
 /** The private option through which the Effect API controls a worker. The two APIs are bundled apart. */
 export const CONTROL: unique symbol = Symbol.for("chronik-effect/queue/control")
 
+/** The result of a handler whose time is over on a `TestClock`. */
+export const TIMED_OUT: unique symbol = Symbol.for("chronik-effect/queue/timed-out")
+
+/** How long hooks can delay a stop. */
+export const HOOK_MS_MAX = 30_000
+
 export interface Control {
   /** Stops the worker, also while it starts, or a redrive. */
   readonly signal?: AbortSignal
   /** If set, the worker acquires one job per call of `pull`, instead of filling its slots. */
   readonly onPull?: ((pull: () => void) => void) | undefined
+  /** Replaces the option `parse`, and gets the job's signal too. */
+  readonly parse?: (payload: unknown, signal: AbortSignal) => Promise<unknown>
+  /** Whether a handler ends when its job is aborted. The job then keeps its lock and its slot until it has ended. */
+  readonly isInterruptible?: boolean
 }

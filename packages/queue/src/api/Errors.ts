@@ -1,12 +1,14 @@
 /** The errors with which a handler rejects a job or asks for a retry. */
 import { checkArgument, text } from "@chronik-effect/core/base/Arguments.ts"
 import { RETRY_JOB_OPTIONS } from "./OptionChecks.ts"
+import { recognizeByTag } from "./Tags.ts"
 
 /** Thrown by a handler to end a job without another attempt. The job becomes a dead letter. */
 export class RejectJob extends Error {
   readonly _tag = "RejectJob"
   override readonly name = "RejectJob"
 }
+recognizeByTag(RejectJob, "RejectJob")
 
 /** Thrown by a handler to fail an attempt, and to choose how long the job waits for the next one. */
 export class RetryJob extends Error {
@@ -24,3 +26,4 @@ export class RetryJob extends Error {
     this.delayMs = options.delayMs && Math.max(0, options.delayMs)
   }
 }
+recognizeByTag(RetryJob, "RetryJob")

@@ -25,7 +25,7 @@ import type {
   WorkOptions
 } from "./Types.ts"
 
-const TIMER_MS_MAX = 0x7fff_ffff
+export const TIMER_MS_MAX = 0x7fff_ffff
 const DELAY_MS_MAX = 366 * 86_400_000
 const CONCURRENCY_MAX = 10_000
 
@@ -77,15 +77,17 @@ const sasl: Check = (value, name) => {
   return (mechanism === "OAUTHBEARER" || token !== undefined ? OAUTH_OPTIONS : PASSWORD_OPTIONS)(value, name)
 }
 
-export const QUEUE_OPTIONS: Check = fields({
+export const QUEUE_CHECKS: Checks<QueueOptions> = {
   brokers: required(listOf(text)),
   clientId: text,
   requestTimeoutMs: integer(1, TIMER_MS_MAX),
   tls: booleanOr(tls),
   sasl
-} satisfies Checks<QueueOptions>)
+}
 
-const delay: Check = satisfying(
+export const QUEUE_OPTIONS: Check = fields(QUEUE_CHECKS)
+
+export const delay: Check = satisfying(
   `a number of milliseconds from 0 to ${DELAY_MS_MAX} (366 days)`,
   (value) => typeof value === "number" && value >= 0 && value <= DELAY_MS_MAX
 )
@@ -100,11 +102,9 @@ export const STANDARD_SCHEMA: Check = satisfying(
   (value) => typeof Object(value)["~standard"]?.validate === "function"
 )
 
-export const SEND_OPTIONS: Check = fields({
-  delayMs: dueIn,
-  key: string,
-  headers: recordOf(string)
-} satisfies Checks<SendOptions>)
+export const SEND_CHECKS: Checks<SendOptions> = { delayMs: dueIn, key: string, headers: recordOf(string) }
+
+export const SEND_OPTIONS: Check = fields(SEND_CHECKS)
 
 export const REDRIVE_OPTIONS: Check = fields({ id: text, deadLetter: text } satisfies Checks<RedriveOptions>)
 
@@ -112,12 +112,14 @@ export const DISCARD_OPTIONS: Check = fields({ id: text, all: boolean, deadLette
 
 export const STOP_OPTIONS: Check = fields({ timeoutMs: integer(0, TIMER_MS_MAX) } satisfies Checks<StopOptions>)
 
+export const RETRY_CHECKS: Checks<RetryOptions> = { attempts: integer(1), delaysMs: listOf(delay) }
+
 /** The options of a worker that the promise API and the Effect API share. */
 export const WORKER_CHECKS: Checks<Omit<WorkOptions, "parse" | "format">> = {
   group: text,
   concurrency: integer(1, CONCURRENCY_MAX),
   timeoutMs: integer(1, TIMER_MS_MAX),
-  retry: fields({ attempts: integer(1), delaysMs: listOf(delay) } satisfies Checks<RetryOptions>),
+  retry: fields(RETRY_CHECKS),
   deadLetter: booleanOr(text),
   configureGroup: boolean,
   onAcknowledged: callback,

@@ -1,4 +1,5 @@
 /** The error with which the queue's calls fail. */
+import { recognizeByTag } from "./Tags.ts"
 
 export type QueueErrorCode =
   | "BROKER"
@@ -24,3 +25,4 @@ export class QueueError extends Error {
     if (_tag === "ClientError") this.reason = reason
   }
 }
+recognizeByTag(QueueError, "QueueError")

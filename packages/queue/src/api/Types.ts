@@ -1,6 +1,12 @@
 /** The public types of `chronik-effect/queue`. */
 import type { QueueError } from "./QueueError.ts"
 
+/** No value has this type. It mentions `void`, so TypeScript adds no `undefined` to an optional member that includes it. */
+type Nothing = void & { readonly is: 1 } & { readonly is: 2 }
+
+/** Members that an object may leave out, but that are read without `undefined`. A fake then needs only those it uses. */
+export type Assumed<Members> = { readonly [Key in keyof Partial<Members>]: Members[Key] | Nothing }
+
 export interface ConnectOptions {
   /** One or more brokers, as `host:port`. */
   readonly brokers: ReadonlyArray<string>
@@ -9,11 +15,24 @@ export interface ConnectOptions {
   readonly requestTimeoutMs?: number | undefined
   /** `true` trusts Node's built-in certificate authorities. */
   readonly tls?: boolean | TlsSettings | undefined
-  readonly sasl?: SaslOptions | OAuthOptions | Inferred<SaslOptions> | Inferred<OAuthOptions> | undefined
+  readonly sasl?: Login | WithMechanism<string> | undefined
 }
 
-/** After `satisfies QueueOptions`, TypeScript knows only that the mechanism is a string. */
-type Inferred<Login> = Omit<Login, "mechanism"> & { readonly mechanism: string }
+type Login = SaslOptions | (TokenLogin & { readonly username?: undefined; readonly password?: undefined })
+
+type WithMechanism<Mechanism, Each = Login> = Each extends unknown
+  ? Omit<Each, "mechanism"> & { readonly mechanism: Mechanism }
+  : never
+
+/** Rejects a misspelled mechanism. One that TypeScript knows only as a `string` is checked at run time. */
+export interface KnownMechanism<Mechanism> {
+  readonly sasl?:
+    | {
+        readonly mechanism?: Login["mechanism"] | (string extends Mechanism ? Mechanism : never)
+        readonly username?: string | undefined
+      }
+    | undefined
+}
 
 /** The certificates and the key are PEM, as text or bytes. */
 export interface TlsSettings {
@@ -25,20 +44,19 @@ export interface TlsSettings {
   readonly servername?: string | undefined
 }
 
-/** Some programs read these fields as text or as a password, and others store bytes or a token callback in them. */
-// biome-ignore lint/suspicious/noExplicitAny: no other type lets both kinds of program compile
-type Unchecked = any
-
-/** `ConnectOptions` with credentials that are checked only at run time. Prefer `ConnectOptions`. */
+/** `ConnectOptions` whose mechanism must be a known one. */
 export interface QueueOptions extends ConnectOptions {
   readonly tls?: boolean | TlsOptions | undefined
-  readonly sasl?: Unchecked
+  readonly sasl?: SaslOptions | OAuthOptions | undefined
 }
 
+/** Programs that store only text in `TlsOptions` call its methods without a check. */
+type Pem<Other> = string | (Other & Assumed<Omit<string, keyof Other | "valueOf">>) | undefined
+
 export interface TlsOptions extends TlsSettings {
-  readonly ca?: Unchecked
-  readonly cert?: Unchecked
-  readonly key?: Unchecked
+  readonly ca?: Pem<Uint8Array> | Pem<ReadonlyArray<string | Uint8Array>>
+  readonly cert?: Pem<Uint8Array>
+  readonly key?: Pem<Uint8Array>
 }
 
 export interface SaslOptions {
@@ -50,13 +68,13 @@ export interface SaslOptions {
 
 type Token = string | { readonly token: string; readonly extensions?: Readonly<Record<string, string>> | undefined }
 
-export interface OAuthOptions {
+interface TokenLogin {
   readonly mechanism: "OAUTHBEARER"
   /** Called for each new connection, and again before its session expires. */
   readonly token: () => Token | PromiseLike<Token>
-  readonly username?: undefined
-  readonly password?: undefined
 }
+
+export interface OAuthOptions extends TokenLogin, Assumed<{ username: never; password: never }> {}
 
 export interface SendOptions {
   /** How long the job waits before any worker gets it. At most 366 days. A negative delay means now. */
@@ -67,13 +85,13 @@ export interface SendOptions {
   readonly headers?: Readonly<Record<string, string>> | undefined
 }
 
+interface Identified {
+  /** A UUID that the job keeps in every attempt and in its dead letter. Use it as an idempotency key. */
+  readonly id: string
+}
+
 /** `send` returns the partition and offset -1 for a delayed job, which enters its topic later. */
-export interface SentJob {
-  /**
-   * A UUID that the job keeps in every attempt and in its dead letter. Use it as an idempotency key. The library always
-   * sets this string. The type is loose only so that a hand-written job without an id compiles.
-   */
-  readonly id?: Unchecked
+export interface SentJob extends Assumed<Identified> {
   readonly topic: string
   readonly partition: number
   readonly offset: number
@@ -167,7 +185,14 @@ export interface JobTopic<T, Input = T> {
 }
 
 type Format = WorkOptions["format"]
-type Unparsed<T, F> = WorkOptions<T> & { readonly format: F; readonly parse?: undefined }
+type Unparsed<T, F> = WorkOptions<T> & { readonly format: F; readonly parse?: undefined } & Fits<T, F>
+/** Infers `F` from the options, and accepts any format. */
+type Inferring<F> = { readonly format?: F } | { readonly format?: Format }
+type Payload<F> = [F] extends ["text"] ? string : [F] extends ["bytes"] ? Uint8Array : unknown
+type Verdict<T, Value> = T extends Value ? "fits" : Value extends T ? "fits" : "differs"
+
+/** Requires `parse` if a handler's type is not that of the format. The lookup also lets a generic `T` pass. */
+type Fits<T, F> = { fits: unknown; differs: { readonly parse: unknown } }[Verdict<T & {}, Payload<F>>]
 
 /**
  * The format chooses the default of `T`. The overloads' type parameters must differ in nothing but their defaults, or
@@ -184,10 +209,10 @@ interface Work {
     handler: Handler<T>,
     options: Unparsed<T, "bytes">
   ): Promise<Worker>
-  <T = unknown, _F extends Format = Format>(
+  <T = unknown, F extends Format = Format>(
     topic: string,
     handler: Handler<T>,
-    options?: WorkOptions<T>
+    options?: WorkOptions<T> & Inferring<F> & Fits<T, F>
   ): Promise<Worker>
 }
 
@@ -212,7 +237,12 @@ export interface RedriveResult {
   readonly failures: ReadonlyArray<{ readonly id: string; readonly reason: string }>
 }
 
-export interface Queue extends AsyncDisposable {
+interface Discarding {
+  /** Removes one or all dead jobs of a group from listings and redrives. */
+  readonly discard: (group: string, options: DiscardOptions) => Promise<DiscardResult>
+}
+
+export interface Queue extends AsyncDisposable, Assumed<Discarding> {
   /** Sends a value as JSON, or a `Uint8Array` as it is. Resolves when the job is committed. */
   readonly send: (topic: string, value: unknown, options?: SendOptions) => Promise<SentJob>
   /** Starts a worker. Resolves when it has joined its group. */
@@ -221,11 +251,6 @@ export interface Queue extends AsyncDisposable {
   readonly topic: <T = unknown, Input = T>(name: string, schema?: StandardSchema<Input, T>) => JobTopic<T, Input>
   /** Gives a group's dead jobs fresh attempts. No other group repeats them. */
   readonly redrive: (group: string, options?: RedriveOptions) => Promise<RedriveResult>
-  /**
-   * `discard(group, { id })` or `discard(group, { all: true })` removes dead jobs from listings and redrives, and resolves
-   * with a `DiscardResult`. The type is loose only so that a hand-written queue without this method compiles.
-   */
-  readonly discard?: Unchecked
   /** Stops all workers, waits for pending sends and disconnects. */
   readonly close: (options?: StopOptions) => Promise<void>
 }

@@ -14,6 +14,7 @@ import * as Deferred from "effect/Deferred"
 import * as Effect from "effect/Effect"
 import * as Fiber from "effect/Fiber"
 import { awaitHook, type InContext } from "../api/Contexts.ts"
+import { CONTROL, type Control, HOOK_MS_MAX, TIMED_OUT } from "../api/Control.ts"
 import { RejectJob, RetryJob } from "../api/Errors.ts"
 import { QueueError } from "../api/QueueError.ts"
 import { jobOf, payloadOf, runningHeaders } from "../api/Records.ts"
@@ -27,13 +28,13 @@ import { HELD_BYTES_MAX, HELD_JOBS_MAX, Scheduler } from "./Scheduler.ts"
 const DEFAULT_TIMEOUT_MS = 300_000
 /** How long a job in its last delivery keeps the worker from fetching. */
 const ISOLATION_MS_MAX = 10_000
-/** How long a call of `onDead` can delay a stop. */
-const HOOK_MS_MAX = 30_000
 const WARNING_INTERVAL_MS = 60_000
 const ACCEPT: Acknowledge = { _tag: "Acknowledge", type: "accept", outcome: "accept", isDead: false }
 
 /** A job whose value is set once its payload has been parsed. */
 type StartedJob<T> = Job<T | undefined> & { value: T | undefined }
+
+export type RunnerOptions<T> = WorkOptions<T> & { readonly [CONTROL]?: Control }
 
 export interface RunnerContext<T> extends FailedJobsOptions {
   readonly consumer: ShareConsumer
@@ -71,17 +72,19 @@ function unpack(topic: string, delivery: Delivery): { content: Content; origin: 
 
 export class Runner<T> {
   readonly #handler: Handler<T>
-  readonly #options: WorkOptions<T>
+  readonly #options: RunnerOptions<T>
   readonly #context: RunnerContext<T>
   readonly #scheduler: Scheduler<Delivery>
   readonly #failed: FailedJobs
   /** Ends the wait for each running handler. */
   #onAbandon = new Set<() => void>()
+  /** The attempts of interruptible handlers whose time is over. They are running their finalizers. */
+  readonly #ending = new Map<Job, Promise<unknown>>()
   #warnAtMs = 0
   #warnOfDiscardsAtMs = 0
   #discards = 0
 
-  constructor(handler: Handler<T>, options: WorkOptions<T>, context: RunnerContext<T>) {
+  constructor(handler: Handler<T>, options: RunnerOptions<T>, context: RunnerContext<T>) {
     this.#handler = handler
     this.#options = options
     this.#context = context
@@ -116,12 +119,15 @@ export class Runner<T> {
     for (const end of this.#onAbandon) end()
   }
 
+  /** Waits for the handlers that were interrupted because their time was over. */
+  readonly finalized: Effect.Effect<unknown> = Effect.promise(() => Promise.all(this.#ending.values()))
+
   readonly advance = (): void => {
     const { consumer, fork, onError } = this.#context
     const { request, isPaused, start, decline } = this.#scheduler.advance()
     consumer.setPaused(isPaused)
     if (request > 0) consumer.request(request)
-    for (const delivery of decline) fork(delivery.acknowledge("release").pipe(recover(onError)))
+    for (const delivery of decline) fork(delivery.acknowledge("release", "declined").pipe(recover(onError)))
     for (const delivery of start) this.#start(delivery)
   }
 
@@ -182,22 +188,29 @@ export class Runner<T> {
       onError(error, job)
     }
     // A handler that has lost its lock keeps its slot, so that no more than `concurrency` handlers run.
-    delivery.onLost((cause) => abort(jobError(job, "LOCK_LOST", "lost its lock and may run again", cause)))
+    let isLost = false
+    delivery.onLost((cause) => {
+      isLost = true
+      abort(jobError(job, "LOCK_LOST", "lost its lock and may run again", cause))
+    })
     if (origin.owner && (yield* retryTopics.drops(origin.owner))) return yield* delivery.acknowledge("accept")
     const moved = waitForMovers(job.id)
     if (moved !== undefined) yield* Effect.raceFirst(moved, Deferred.await(this.#context.abandoned))
-    if (job.signal.aborted) return
+    if (isLost) return
     const error = isRescued
       ? jobError(job, "LOCK_LOST", "ended without an outcome. It may be crashing its workers")
       : yield* this.#limitedAttempt(job, delivery)
     // A handler may have blocked the event loop until its lock expired. The job then returns, and a copy would double it.
     if (error !== undefined && rules.areKnown && deliveryCount < rules.deliveryLimit) consumer.expireLocks()
-    if (job.signal.aborted) return
+    if (error?.code === "TIMED_OUT" || error?.code === "CLOSED") {
+      if (!isLost) abort(error)
+      const ending = this.#ending.get(job)
+      if (ending !== undefined) yield* Effect.promise(() => ending.finally(() => this.#ending.delete(job)))
+    } else if (error !== undefined && !isLost) onError(error, job)
+    if (isLost) return
     let last = ACCEPT
     if (error === undefined) this.#failed.succeeded()
     else {
-      if (error.code === "TIMED_OUT" || error.code === "CLOSED") abort(error)
-      else onError(error, job)
       const history = { ...origin, attempts: attempt, error: storedReasonOf(error), owner: undefined }
       const onHold = (): void => this.#hold(delivery)
       const settled = yield* Effect.result(this.#failed.settle({ delivery, content, history, error, onHold }))
@@ -242,8 +255,8 @@ export class Runner<T> {
 
   /** Waits for an attempt, its timeout or `abandon`. A race of fibers would take most of a short job's CPU time. */
   #limitedAttempt(job: StartedJob<T>, delivery: Delivery): Effect.Effect<QueueError | undefined> {
-    const { timeoutMs = DEFAULT_TIMEOUT_MS } = this.#options
     return Effect.callback((resume) => {
+      let attempt: Promise<QueueError | undefined> | undefined
       const cancel = () => {
         clearTimeout(timer)
         this.#onAbandon.delete(abandon)
@@ -254,24 +267,37 @@ export class Runner<T> {
         cancel()
         resume(Effect.succeed(error))
       }
-      const abandon = () => end(jobError(job, "CLOSED", "was still running when its worker stopped"))
-      const timer = setTimeout(
-        () => end(jobError(job, "TIMED_OUT", `exceeded the timeoutMs of ${timeoutMs}`)),
-        timeoutMs
-      )
+      const cut = (error: QueueError) => {
+        if (attempt !== undefined && this.#options[CONTROL]?.isInterruptible) this.#ending.set(job, attempt)
+        end(error)
+      }
+      const abandon = () => cut(jobError(job, "CLOSED", "was still running when its worker stopped"))
+      const timer = setTimeout(() => cut(this.#timedOut(job)), this.#timeoutMs)
       this.#onAbandon.add(abandon)
       if (Deferred.isDoneUnsafe(this.#context.abandoned)) abandon()
-      else this.#context.inContext(() => runningHeaders.run(job.headers, () => this.#attempt(job, delivery))).then(end)
+      else {
+        attempt = this.#context.inContext(() => runningHeaders.run(job.headers, () => this.#attempt(job, delivery)))
+        attempt.then(end)
+      }
       return Effect.sync(cancel)
     })
   }
 
+  get #timeoutMs(): number {
+    return this.#options.timeoutMs ?? DEFAULT_TIMEOUT_MS
+  }
+
+  #timedOut(job: Job): QueueError {
+    return jobError(job, "TIMED_OUT", `exceeded the timeoutMs of ${this.#timeoutMs}`)
+  }
+
   /** Parses the payload and calls the handler. Resolves with the failure, if any. */
   async #attempt(job: StartedJob<T>, delivery: Delivery): Promise<QueueError | undefined> {
-    const { format, parse } = this.#options
+    const { format, parse, [CONTROL]: control } = this.#options
     try {
       const payload = payloadOf(delivery.record.value, format)
-      job.value = parse === undefined ? (payload as T) : await parse(payload)
+      if (control?.parse !== undefined) job.value = (await control.parse(payload, job.signal)) as T
+      else job.value = parse === undefined ? (payload as T) : await parse(payload)
     } catch (cause) {
       if (cause instanceof RetryJob) return jobError(job, "HANDLER_FAILED", "could not be validated", cause)
       return jobError(job, "INVALID_PAYLOAD", "was rejected, because its payload is invalid", cause)
@@ -282,7 +308,7 @@ export class Runner<T> {
       const result = await this.#handler.call(undefined, job as Job<T>)
       // A `return` in place of `throw` must not finish the job.
       if (result instanceof RetryJob) throw result
-      return undefined
+      return result === TIMED_OUT ? this.#timedOut(job) : undefined
     } catch (cause) {
       return cause instanceof RejectJob
         ? jobError(job, "REJECTED", "was rejected", cause)

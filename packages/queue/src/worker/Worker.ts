@@ -10,7 +10,7 @@ import * as Effect from "effect/Effect"
 import * as FiberSet from "effect/FiberSet"
 import type * as Scope from "effect/Scope"
 import { currentContext, type InContext, releaseRunningHook } from "../api/Contexts.ts"
-import { CONTROL, type Control } from "../api/Control.ts"
+import { CONTROL } from "../api/Control.ts"
 import { QueueError } from "../api/QueueError.ts"
 import { callHook, print, queueErrorOf } from "../api/Reports.ts"
 import type { Handler, Job, WorkOptions } from "../api/Types.ts"
@@ -19,7 +19,7 @@ import { prepareDeadLetters } from "./DeadLetterSetup.ts"
 import { DEFAULT_RULES, prepareGroup } from "./GroupSetup.ts"
 import { retryPolicyOf } from "./Retry.ts"
 import { RetryTopics } from "./RetryTopics.ts"
-import { Runner, type RunnerContext } from "./Runner.ts"
+import { Runner, type RunnerContext, type RunnerOptions } from "./Runner.ts"
 import type { TopicWatch } from "./TopicWatch.ts"
 
 const UNSEEN_DEATHS =
@@ -29,7 +29,7 @@ const UNSEEN_DEATHS =
 export class JobWorker<T> {
   readonly #topic: string
   readonly #handler: Handler<T>
-  readonly #options: WorkOptions<T> & { readonly [CONTROL]?: Control }
+  readonly #options: RunnerOptions<T>
   readonly #watch: TopicWatch
   readonly #stopping = Deferred.makeUnsafe<void>()
   readonly #abandoned = Deferred.makeUnsafe<void>()
@@ -81,7 +81,12 @@ export class JobWorker<T> {
       yield* Effect.yieldNow
       yield* FiberSet.awaitEmpty(running)
     })
-    const overdue = Effect.andThen(Deferred.await(this.#abandoned), Effect.sleep(CLOSE_MS_MAX))
+    // The broker's time begins after the finalizers of the handlers that `abandon` interrupts.
+    const overdue = Deferred.await(this.#abandoned).pipe(
+      Effect.andThen(Effect.yieldNow),
+      Effect.andThen(() => this.#runner?.finalized ?? Effect.void),
+      Effect.andThen(Effect.sleep(CLOSE_MS_MAX))
+    )
     return Effect.scoped(Effect.raceFirst(work, overdue))
   }
 

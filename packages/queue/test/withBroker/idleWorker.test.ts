@@ -28,3 +28,23 @@ it("a worker with one slot watches three leaders, and stops without their respon
   await t.queue.close()
   expect(t.codes()).toEqual([])
 })
+
+it("an idle worker's stop ends its fetch, so a job that is sent next has its first attempt elsewhere", async () => {
+  await using broker = await startBroker({ waitTimeout: 60_000 })
+  const t = await setUp(broker)
+  const worker = await t.work()
+  const fetches = () => broker.requests({ api: "ShareFetch" })
+  const isWaiting = () => fetches().at(-1)?.outcome === "pending" && fetches().at(-1)!.request.maxWaitMs > 1_000
+  await expect.poll(isWaiting).toBe(true)
+  using gate = broker.faults.on("ShareAcknowledge").after().hold()
+  const stopped = worker.stop()
+  // The first acknowledgement is not the one that closes the session, which could only follow the fetch.
+  expect((await gate.waitUntilHeld()).request).toMatchObject({ topics: [], shareSessionEpoch: fetches().length })
+  await t.send("a")
+  gate.open()
+  await stopped
+  expect(fetches().at(-1)!.response?.responses).toEqual([])
+  await t.work()
+  await t.untilConfirmed("accept a#1")
+  expect(t.errors).toEqual([])
+})

@@ -100,10 +100,11 @@ describe("a worker", () => {
     expect(t.codes()).toEqual(["LOCK_LOST"])
   })
 
-  it("releases a new job that arrives while it stops, but runs a redelivered one", async () => {
+  it("declines a new job that arrives while it stops, which is no attempt, but runs a redelivered one", async () => {
     const { broker, t } = await withBroker()
     await t.send("a")
-    for (const confirmed of [[], ["accept a#2"]]) {
+    for (const confirmed of [[], [], ["accept a#2"]]) {
+      if (confirmed.length > 0) await t.crash()
       const gate = broker.faults
         .on("ShareFetch", {
           where: ({ response }) => response?.responses[0]?.partitions[0]?.acquiredRecords.length === 1

@@ -4,13 +4,17 @@ import {
   connectQueue,
   type Handler,
   type Job,
+  type OAuthOptions,
   type Queue,
   type QueueOptions,
   type SaslOptions,
+  type SentJob,
   type TlsOptions,
   type Worker,
   type WorkOptions
 } from "chronik-effect/queue"
+import * as Scoped from "chronik-effect/queue/effect"
+import { Effect, Layer, Stream } from "effect"
 import { expectTypeOf } from "vitest"
 
 declare const queue: Queue
@@ -31,8 +35,7 @@ void ([
 void (<T>(run: Handler<T>, options: WorkOptions<T>) => queue.work("t", run, { ...options, format: "text" }))
 void queue.work<unknown>("t", () => {}, { format: "bytes" })
 void (({ sasl }: QueueOptions): string => (sasl ? sasl.username : "anonymous"))
-void (({ sasl }: QueueOptions): SaslOptions | undefined => sasl)
-void (({ ca, cert, key }: TlsOptions): Array<string | undefined> => [ca?.trim(), cert, key])
+void (({ ca, cert }: TlsOptions): Array<string | undefined> => [ca?.trim(), cert?.split("\n")[0]])
 const checked = { brokers, sasl: { mechanism: "PLAIN", username: "a", password: "b" } } satisfies QueueOptions
 void connectQueue(checked)
 
@@ -47,7 +50,49 @@ const tls: TlsOptions = { ca: [pem, "text"], cert: pem, key: pem, servername: "b
 const wide: QueueOptions = { brokers, tls, sasl: { mechanism: "OAUTHBEARER", token: async () => "token" } }
 void connectQueue(wide)
 
-// @ts-expect-error: the password is missing
-void ({ brokers, sasl: { username: "a" } } satisfies ConnectOptions)
-// @ts-expect-error: a number is no PEM data
-void connectQueue({ brokers, tls: { ca: 1 } })
+void ((sasl: SaslOptions | OAuthOptions): QueueOptions => ({ brokers, sasl }))
+void (({ sasl }: QueueOptions) => (sasl?.mechanism === "OAUTHBEARER" ? sasl.token() : sasl?.password))
+void (({ ca }: TlsOptions) => (typeof ca === "string" ? ca : ca?.length))
+void (<T extends string>(run: Handler<T>) => queue.work("t", run, { format: "text" }))
+
+// Fakes for 4fcd69e have no `id` and no `discard`.
+const sent: SentJob = { topic: "t", partition: 0, offset: 0 }
+const { signal } = new AbortController()
+const job: Job<number> = { ...sent, value: 1, key: undefined, headers: {}, timestamp: 0, attempt: 1, signal }
+declare const others: Omit<Queue, "send" | "work" | "discard">
+declare const worker: Worker
+void ({
+  ...others,
+  send: async (topic) => ({ topic, partition: 0, offset: 0 }),
+  work: async () => worker
+} satisfies Queue)
+void class implements SentJob {
+  readonly topic = "t"
+  readonly partition = 0
+  readonly offset = 0
+}
+const stopped = Effect.succeed({ stop: () => Effect.void })
+const fakeTopic = <A>(): Scoped.JobTopic<A> => ({
+  send: (): Effect.Effect<Scoped.SentJob, Scoped.QueueError> => Effect.fail(new Scoped.QueueError("BROKER", "down")),
+  work: <E, R>(_handler: (job: Job<A>) => Effect.Effect<unknown, E, R>, _options?: Scoped.WorkerOptions<A>) => stopped,
+  stream: (_options?: Scoped.WorkerOptions<A>) => Stream.empty
+})
+void Layer.succeed(Scoped.JobQueue, { topic: fakeTopic, redrive: () => Effect.never })
+void (<A>(topic: Scoped.JobTopic<A>): Scoped.JobTopic<A> => ({
+  ...topic,
+  work: (handler, options) => topic.work(handler, { ...options, concurrency: 2 })
+}))
+
+// In 7bacb438, programs read `id` and call `discard` through the same names, and a mechanism can be any `string`.
+void (({ id }: Job<number>): string => id.toUpperCase())
+void (({ id }: Omit<Job, "signal">): string => id)
+void ((overrides: Partial<Job<number>>): Job<number> => ({ ...job, id: "a", ...overrides }))
+void (async (): Promise<number> => (await queue.discard("mailer", { all: true })).discarded)
+void ((service: Scoped.JobQueue) => service.discard?.("mailer", { all: true }))
+void (<T>(run: Handler<T>) => queue.work("t", run, { format: "text" }))
+const widened = { mechanism: "PLAIN", username: "a", password: "b" }
+void [connectQueue({ brokers, sasl: widened }), Scoped.JobQueue.layer({ brokers, sasl: widened })]
+void ((options: ConnectOptions) => [connectQueue(options), Scoped.JobQueue.layer(options)])
+void ((options: QueueOptions) => Scoped.JobQueue.layer(options))
+void connectQueue({ brokers, sasl: { username: "a", password: "b" } })
+void ((options: Scoped.WorkerOptions<number>) => options.onError?.(new Scoped.QueueError("CONFIG", "a"), job))

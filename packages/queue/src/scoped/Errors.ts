@@ -1,0 +1,84 @@
+/** The queue's errors as errors of the caller's `effect`, which a generator can yield. */
+import { millisOption } from "@chronik-effect/platform/input/EffectOptions.ts"
+import * as Cause from "effect/Cause"
+import * as Data from "effect/Data"
+import type * as Duration from "effect/Duration"
+import * as Effect from "effect/Effect"
+import { RetryJob as PlainRetryJob } from "../api/Errors.ts"
+import { QueueError as PlainQueueError, type QueueErrorCode } from "../api/QueueError.ts"
+import { recognizeByTag } from "../api/Tags.ts"
+
+interface Fields {
+  readonly message: string
+  readonly cause?: unknown
+}
+
+const fieldsOf = ({ message, cause }: Error): Fields => (cause === undefined ? { message } : { message, cause })
+
+/** The error with which the queue's calls fail. */
+export class QueueError extends Data.TaggedError("QueueError")<Fields> {
+  override readonly name = "QueueError"
+  readonly code: QueueErrorCode
+  /** Why a request to the broker has failed, such as `{ _tag: "password-rejected" }`. Other errors have none. */
+  declare readonly reason?: { readonly _tag: string; readonly [field: string]: unknown }
+
+  constructor(code: QueueErrorCode, message: string, cause?: unknown) {
+    const plain = new PlainQueueError(code, message, cause)
+    super(fieldsOf(plain))
+    this.code = code
+    if (plain.reason !== undefined) this.reason = plain.reason
+  }
+}
+recognizeByTag(QueueError, "QueueError")
+
+/** Ends a job without another attempt. The job becomes a dead letter. */
+export class RejectJob extends Data.TaggedError("RejectJob")<Fields> {
+  override readonly name = "RejectJob"
+
+  constructor(message?: string, options?: { readonly cause?: unknown }) {
+    super(fieldsOf(new Error(message, options)))
+  }
+}
+recognizeByTag(RejectJob, "RejectJob")
+
+interface RetryJobOptions {
+  /** At most 366 days. A negative delay means now. Default: that of the worker's `retry` option. */
+  readonly delay?: Duration.Input | undefined
+  readonly delayMs?: number | undefined
+  readonly cause?: unknown
+}
+
+/** Fails an attempt, and chooses how long the job waits for the next one. */
+export class RetryJob extends Data.TaggedError("RetryJob")<Fields> {
+  override readonly name = "RetryJob"
+  readonly delayMs: number | undefined
+
+  constructor(message?: string, options: RetryJobOptions = {}) {
+    const { delay, ...others } = Object(options) as RetryJobOptions
+    const given = delay === undefined ? options : { ...others, delayMs: millisOption(options, "delay") }
+    const plain = new PlainRetryJob(message, given)
+    super(fieldsOf(plain))
+    this.delayMs = plain.delayMs
+  }
+}
+recognizeByTag(RetryJob, "RetryJob")
+
+/** Converts an error of the engine. */
+export const yieldable = ({ code, message, cause }: PlainQueueError): QueueError => new QueueError(code, message, cause)
+
+/** Calls the engine. An invalid argument is a defect. */
+export const attempt = <A>(call: (signal: AbortSignal) => Promise<A>): Effect.Effect<A, QueueError> =>
+  Effect.catch(Effect.tryPromise(call), ({ cause }) =>
+    cause instanceof PlainQueueError ? Effect.fail(yieldable(cause)) : Effect.die(cause)
+  )
+
+export const isChoice = (error: unknown): error is RejectJob | RetryJob =>
+  error instanceof RejectJob || error instanceof RetryJob
+
+/** `Effect.tryPromise` wraps whatever its function throws, which would hide the handler's choice. */
+export const unwrapped = (error: unknown): unknown =>
+  Cause.isUnknownError(error) && isChoice(error.cause) ? error.cause : error
+
+/** The default of `onError`. */
+export const logError = (error: QueueError): Effect.Effect<void> =>
+  Effect.logWarning(error.message, ...(error.code === "HANDLER_FAILED" ? [error.cause] : []))

@@ -1,0 +1,78 @@
+/** A worker whose handler emits its job, and waits for the consumer of the stream to choose the outcome. */
+import * as Effect from "effect/Effect"
+import * as Latch from "effect/Latch"
+import * as Stream from "effect/Stream"
+import type { Job } from "../api/Types.ts"
+import { attempt, logError, type QueueError, RejectJob, unwrapped } from "./Errors.ts"
+import { parentOf } from "./Spans.ts"
+import type { StreamedJob, WorkerOptions } from "./Types.ts"
+import { type Source, startWorker } from "./Worker.ts"
+
+/** The keys are the jobs' `release` effects, which a copy of a job shares. */
+const failures = new WeakMap<object, (error: unknown) => Effect.Effect<void, QueueError>>()
+
+/** Gives a streamed job the outcome of a handler that fails with `error`, such as a `RetryJob`. */
+export const failJob = (job: StreamedJob<unknown>, error: unknown): Effect.Effect<void, QueueError> =>
+  failures.get(job.release)?.(error) ?? (error instanceof RejectJob ? job.reject : job.release)
+
+export const streamOf = Effect.fnUntraced(function* <A, R>(source: Source<A>, options: WorkerOptions<A, R>) {
+  const { onAcknowledged, onError = logError } = options
+  const waiting = new Map<Job, StreamedJob<A>>()
+  const arrived = yield* Latch.make()
+  const confirmations = new WeakMap<Job, () => void>()
+  const handler = (job: Job<A>) =>
+    new Promise<void>((accept, fail) => {
+      const ended = new Promise<void>((resolve) => {
+        confirmations.set(job, resolve)
+        job.signal.addEventListener("abort", () => {
+          waiting.delete(job)
+          fail(job.signal.reason)
+          resolve()
+        })
+      })
+      const outcome = (choose: () => void) =>
+        attempt(async () => {
+          choose()
+          await ended
+          job.signal.throwIfAborted()
+        })
+      const release = outcome(() => fail(new Error("The stream released it.")))
+      failures.set(release, (error) => outcome(() => fail(unwrapped(error))))
+      waiting.set(job, {
+        ...job,
+        accept: outcome(accept),
+        release,
+        reject: outcome(() => fail(new RejectJob("The stream rejected it."))),
+        parentSpan: parentOf(job)
+      })
+      arrived.openUnsafe()
+    })
+  const hooks: WorkerOptions<A, R> = {
+    onAcknowledged: (job, outcome) => {
+      confirmations.get(job)?.()
+      return onAcknowledged?.(job, outcome) ?? Effect.void
+    },
+    // The consumer of the stream has chosen these outcomes.
+    onError: (error, job) =>
+      error.code === "CLOSED" || (job && confirmations.has(job) && ["HANDLER_FAILED", "REJECTED"].includes(error.code))
+        ? Effect.void
+        : onError(error, job)
+  }
+  // A job that was acquired ahead would lose an attempt if the stream ended before it.
+  let pull: () => void
+  const onPull = (given: () => void): void => {
+    pull = given
+  }
+  yield* startWorker<A, R>(source, { handlerOf: () => handler, onPull }, { ...options, ...hooks })
+  const next: Effect.Effect<StreamedJob<A>> = Effect.suspend(() => {
+    const [first] = waiting
+    if (first === undefined) {
+      arrived.closeUnsafe()
+      pull()
+      return Effect.andThen(arrived.await, next)
+    }
+    waiting.delete(first[0])
+    return Effect.succeed(first[1])
+  })
+  return Stream.fromEffectRepeat(next)
+}, Stream.unwrap)

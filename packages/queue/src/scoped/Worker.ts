@@ -1,0 +1,119 @@
+/** Starts a worker of the engine that calls the application only through fibers of its own. */
+import { millisOf } from "@chronik-effect/platform/input/EffectOptions.ts"
+import * as Cause from "effect/Cause"
+import * as Effect from "effect/Effect"
+import * as Exit from "effect/Exit"
+import * as Scope from "effect/Scope"
+import { CONTROL, type Control, TIMED_OUT } from "../api/Control.ts"
+import type { Handler, Job, Queue, WorkOptions } from "../api/Types.ts"
+import { attempt, isChoice, logError, type QueueError, RetryJob, unwrapped, yieldable } from "./Errors.ts"
+import { stopTimeoutOf, workOptionsOf } from "./Options.ts"
+import { inProcessSpan, inTraceOf } from "./Spans.ts"
+import type { Worker, WorkerOptions } from "./Types.ts"
+import { makeWorkerFibers, type WorkerFibers } from "./WorkerFibers.ts"
+
+/** Where a worker gets its jobs. */
+export interface Source<A> {
+  readonly queue: Effect.Effect<Queue, QueueError>
+  readonly queueScope: Scope.Scope
+  readonly topic: string
+  readonly decode: (payload: unknown) => Effect.Effect<A, unknown>
+}
+
+interface Consumer<A, R> {
+  readonly handlerOf: (fibers: WorkerFibers<R>, options: WorkOptions) => Handler<A>
+  readonly onPull?: Control["onPull"]
+}
+
+/** Runs an effect until the signal interrupts it. The promise settles after the effect's finalizers. */
+const run = <A, R>(fibers: WorkerFibers<R>, effect: Effect.Effect<A, unknown, R>, signal: AbortSignal): Promise<A> =>
+  new Promise((resolve, reject) => {
+    fibers
+      .fork(effect, { signal })
+      .addObserver((exit) => (Exit.isSuccess(exit) ? resolve(exit.value) : reject(Cause.squash(exit.cause))))
+  })
+
+const logFailure = (what: string, cause: Cause.Cause<unknown>): Effect.Effect<void> =>
+  Cause.hasInterruptsOnly(cause) ? Effect.void : Effect.logError(`chronik-effect/queue: ${what}`, cause)
+
+/** A schema with a defect has not said that the payload is invalid. */
+const retried = (cause: unknown): Effect.Effect<never, unknown> =>
+  Effect.fail(isChoice(cause) ? cause : new RetryJob("The schema failed", { cause }))
+
+function hooksOf<A, R>(
+  fibers: WorkerFibers<R>,
+  { onAcknowledged, onDead, onError = logError }: WorkerOptions<A, R>,
+  log: (effect: Effect.Effect<void>) => unknown
+): WorkOptions<A> {
+  const call = (name: string, job: Job | undefined, hook: () => Effect.Effect<unknown, never, R>): void => {
+    const traced = inTraceOf(job, Effect.scoped(Effect.suspend(hook)))
+    fibers.fork(Effect.onError(traced, (cause) => logFailure(`${name} failed:`, cause)))
+  }
+  return {
+    onAcknowledged:
+      onAcknowledged && ((job, outcome) => call("onAcknowledged", job, () => onAcknowledged(job, outcome))),
+    onDead: onDead && ((job, error) => call("onDead", job, () => onDead(job, yieldable(error)))),
+    onError: (error, job) => {
+      // The queue keeps moving a worker's delayed jobs after that worker has ended.
+      if (fibers.hasEnded) log(logError(yieldable(error)))
+      else call("onError", job, () => onError(yieldable(error), job))
+    }
+  }
+}
+
+export const startWorker = Effect.fnUntraced(function* <A, R>(
+  source: Source<A>,
+  { handlerOf, onPull }: Consumer<A, R>,
+  options: WorkerOptions<A, R>
+): Effect.fn.Return<Worker, QueueError, R | Scope.Scope> {
+  const { topic, queueScope, decode } = source
+  const plain = workOptionsOf(options)
+  const queue = yield* source.queue
+  const stopTimeoutMs = millisOf(options.stopTimeout)
+  const fibers = yield* makeWorkerFibers<R>({ queueScope, stopTimeoutMs, isPulled: onPull !== undefined })
+  const hooks = hooksOf(fibers, options, Effect.runForkWith(yield* Effect.context<never>()))
+  const parse: Control["parse"] = (payload, signal) => run(fibers, Effect.catchDefect(decode(payload), retried), signal)
+  const work = (signal: AbortSignal) => {
+    const control = { [CONTROL]: { signal, onPull, parse, isInterruptible: true } satisfies Control }
+    return queue.work<unknown>(topic, handlerOf(fibers, plain) as Handler<unknown>, {
+      ...plain,
+      ...(hooks as WorkOptions),
+      ...control
+    })
+  }
+  // A child scope leaves nothing in the caller's scope if the worker does not start.
+  const scope = yield* Scope.fork(yield* Effect.scope)
+  yield* Effect.acquireRelease(
+    Effect.sync(() => fibers.start(work)),
+    () => fibers.close
+  ).pipe(
+    Effect.flatMap((started) => attempt(() => started)),
+    Scope.provide(scope),
+    Effect.onError(() => Scope.close(scope, Exit.void))
+  )
+  return { stop: (how) => Effect.suspend(() => fibers.stop(stopTimeoutOf(how))) }
+})
+
+/** Runs each job in a fiber with its own span and scope. Otherwise its resources would last as long as the worker. */
+export const inFibers = <A, R>(
+  topic: string,
+  handler: (job: Job<A>) => Effect.Effect<unknown, unknown, R>
+): Consumer<A, R> => ({
+  handlerOf:
+    (fibers, { timeoutMs }) =>
+    (job) => {
+      const handled = inProcessSpan(topic, job, Effect.scoped(Effect.suspend(() => handler(job)))).pipe(
+        // The engine ignores the result of an aborted job, but a rollback that fails must not go unnoticed.
+        Effect.onError((cause) =>
+          job.signal.aborted ? logFailure(`Job ${job.id} failed while it was interrupted:`, cause) : Effect.void
+        ),
+        Effect.mapError(unwrapped)
+      )
+      // The engine measures real time.
+      const limited =
+        fibers.hasTestClock && timeoutMs !== undefined
+          ? Effect.timeoutOrElse(handled, { duration: timeoutMs, orElse: () => Effect.succeed(TIMED_OUT) })
+          : handled
+      return run(fibers, limited, job.signal)
+    }
+})
