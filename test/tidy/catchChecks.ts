@@ -7,7 +7,7 @@ import type { Handler, Source } from "./Source.ts"
 const UNCHECKED = [
   ...IO_FOLDERS,
   ...FRONT_ENDS,
-  ...["queue/index.ts", "queue/effect.ts", "queue/sender", "queue/worker/Runner.ts"].map(inSource),
+  ...["queue/index.ts", "queue/effect.ts", "queue/scoped", "queue/sender", "queue/worker/Runner.ts"].map(inSource),
   ...["console", "testkit/harness", "testkit/operations", "testkit/cluster", "schemas/protobuf"].map(inSource)
 ]
 

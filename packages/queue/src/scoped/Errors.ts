@@ -1,44 +1,30 @@
 /** The queue's errors as errors of the caller's `effect`, which a generator can yield. */
 import { millisOption } from "@chronik-effect/platform/input/EffectOptions.ts"
+import { yieldableError } from "@chronik-effect/platform/runtime/YieldableError.ts"
 import * as Cause from "effect/Cause"
-import * as Data from "effect/Data"
 import type * as Duration from "effect/Duration"
 import * as Effect from "effect/Effect"
 import { RetryJob as PlainRetryJob } from "../api/Errors.ts"
 import { QueueError as PlainQueueError, type QueueErrorCode } from "../api/QueueError.ts"
 import { recognizeByTag } from "../api/Tags.ts"
 
-interface Fields {
-  readonly message: string
-  readonly cause?: unknown
-}
-
-const fieldsOf = ({ message, cause }: Error): Fields => (cause === undefined ? { message } : { message, cause })
-
 /** The error with which the queue's calls fail. */
-export class QueueError extends Data.TaggedError("QueueError")<Fields> {
-  override readonly name = "QueueError"
+export class QueueError extends yieldableError("QueueError") {
   readonly code: QueueErrorCode
   /** Why a request to the broker has failed, such as `{ _tag: "password-rejected" }`. Other errors have none. */
   declare readonly reason?: { readonly _tag: string; readonly [field: string]: unknown }
 
   constructor(code: QueueErrorCode, message: string, cause?: unknown) {
-    const plain = new PlainQueueError(code, message, cause)
-    super(fieldsOf(plain))
+    super(message, cause === undefined ? {} : { cause })
     this.code = code
-    if (plain.reason !== undefined) this.reason = plain.reason
+    const { reason } = new PlainQueueError(code, message, cause)
+    if (reason !== undefined) this.reason = reason
   }
 }
 recognizeByTag(QueueError, "QueueError")
 
 /** Ends a job without another attempt. The job becomes a dead letter. */
-export class RejectJob extends Data.TaggedError("RejectJob")<Fields> {
-  override readonly name = "RejectJob"
-
-  constructor(message?: string, options?: { readonly cause?: unknown }) {
-    super(fieldsOf(new Error(message, options)))
-  }
-}
+export class RejectJob extends yieldableError("RejectJob") {}
 recognizeByTag(RejectJob, "RejectJob")
 
 interface RetryJobOptions {
@@ -49,16 +35,14 @@ interface RetryJobOptions {
 }
 
 /** Fails an attempt, and chooses how long the job waits for the next one. */
-export class RetryJob extends Data.TaggedError("RetryJob")<Fields> {
-  override readonly name = "RetryJob"
+export class RetryJob extends yieldableError("RetryJob") {
   readonly delayMs: number | undefined
 
   constructor(message?: string, options: RetryJobOptions = {}) {
+    super(message, options)
     const { delay, ...others } = Object(options) as RetryJobOptions
     const given = delay === undefined ? options : { ...others, delayMs: millisOption(options, "delay") }
-    const plain = new PlainRetryJob(message, given)
-    super(fieldsOf(plain))
-    this.delayMs = plain.delayMs
+    this.delayMs = new PlainRetryJob(message, given).delayMs
   }
 }
 recognizeByTag(RetryJob, "RetryJob")

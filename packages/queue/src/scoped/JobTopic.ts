@@ -10,6 +10,21 @@ import { inSendSpan } from "./Spans.ts"
 import type { JobTopic, WorkerOptions } from "./Types.ts"
 import { inFibers, type Source, startWorker } from "./Worker.ts"
 
+/** The sender examines each validator's defaults once, so the topics of one schema share theirs. */
+const validators: WeakMap<object, Plain.StandardSchema<unknown, unknown>> = new WeakMap()
+
+/** The sender decodes a job only to store the defaults that its encoding omits. Whether it is valid is up to the worker. */
+function validatorOf(schema: object, decode: Source<unknown>["decode"]): Plain.StandardSchema<unknown, unknown> {
+  const validate = (payload: unknown) => {
+    const decoded = Effect.runFork(decode(payload))
+    const exit = decoded.pollUnsafe()
+    decoded.interruptUnsafe()
+    return { value: exit?._tag === "Success" ? exit.value : payload }
+  }
+  if (!validators.has(schema)) validators.set(schema, { "~standard": { validate } })
+  return validators.get(schema)!
+}
+
 export function topicOf<A, I>(
   { queue, queueScope }: Pick<Source<A>, "queue" | "queueScope">,
   topic: string,
@@ -20,17 +35,10 @@ export function topicOf<A, I>(
   const encode = Schema.encodeEffect(json)
   const decode = Schema.decodeUnknownEffect(json)
   const source: Source<A> = { queue, queueScope, topic, decode }
-  // The sender decodes a job only to store the defaults that its encoding omits. Whether it is valid is up to the worker.
-  const validate = (payload: unknown) => {
-    const decoded = Effect.runFork(decode(payload))
-    const exit = decoded.pollUnsafe()
-    decoded.interruptUnsafe()
-    return { value: exit?._tag === "Success" ? exit.value : payload }
-  }
   let sender: Plain.JobTopic<unknown> | undefined
   const send = Effect.fnUntraced(function* (payload: unknown, options: Plain.SendOptions) {
     const connected = yield* queue
-    sender ??= connected.topic<unknown>(topic, { "~standard": { validate } })
+    sender ??= connected.topic<unknown>(topic, validatorOf(schema, decode))
     return yield* attempt(() => sender!.send(payload, options))
   })
   const invalid = (cause: Error) =>

@@ -5,7 +5,7 @@ import { QueueError } from "../api/QueueError.ts"
 import { payloadOf, warnOnce } from "../api/Records.ts"
 import { reasonOf } from "../api/Reports.ts"
 import type { StandardSchema } from "../api/Types.ts"
-import { Defaults, INVALID, type Validations } from "./Defaults.ts"
+import { defaultsOf, INVALID, type Validations } from "./Defaults.ts"
 import type { Prepare } from "./Sender.ts"
 
 const ISSUES_MAX = 10
@@ -46,7 +46,7 @@ export function preparerOf(
   topic: string,
   schema: StandardSchema<unknown, unknown> = { "~standard": { validate: (value) => ({ value }) } }
 ): Prepare {
-  const defaults = new Defaults()
+  const defaults = defaultsOf(schema)
   let isRechecked = false
   const refuse = (cause: unknown): never => {
     const message = `Cannot send to ${topic}, because the job's JSON is invalid: ${reasonOf(cause)}`
