@@ -140,7 +140,15 @@ export const FULL_STEPS: ReadonlyArray<Step> = [
   step(
     "oracle",
     each(
-      ...["--seeds 2", "--nodes 3", "--access", "--access --scram", "--listeners"].map((f) => `npm run oracle -- ${f}`)
+      ...[
+        "--seeds 2",
+        "--nodes 3",
+        "--access",
+        "--access --scram",
+        "--listeners",
+        "--states",
+        "--states --nodes 3"
+      ].map((f) => `npm run oracle -- ${f}`)
     ),
     "java"
   ),
@@ -150,6 +158,7 @@ export const FULL_STEPS: ReadonlyArray<Step> = [
     step(`mirror-${source}`, `npm run test:mirror:kafka -- --kafka ${source} --seed ${i + 1}`, "java")
   ),
   step("platforms", "npm run test:platforms -- node bun deno arm64 windows", "qemu", "wine"),
+  step("surroundings", "node test/install/surroundings.ts"),
   step("image", "npm run test:image", ...SANDBOX_PROGRAMS, "mmdebstrap", "buildah"),
   step("systemd", "npm run test:systemd", ...SANDBOX_PROGRAMS, "mmdebstrap", "systemd"),
   step("chart", "npm run test:chart", ...SANDBOX_PROGRAMS, "helm", "kubectl", "etcd", "kubernetes")
