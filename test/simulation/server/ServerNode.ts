@@ -6,6 +6,7 @@
  */
 import type { Prng } from "@chronik-effect/core/base/Prng.ts"
 import { ClusterTiming } from "@chronik-effect/server/actor/ClusterTiming.ts"
+import type { WallClock } from "@chronik-effect/server/actor/WallClock.ts"
 import * as archiveCode from "@chronik-effect/server/archive/ArchiveLayer.ts"
 import type { Archive } from "@chronik-effect/server/archive/service/Archive.ts"
 import { Tuning } from "@chronik-effect/server/archive/service/Tuning.ts"
@@ -28,6 +29,7 @@ import { layerStandaloneNode } from "@chronik-effect/server/Standalone.ts"
 import { Started } from "@chronik-effect/server/Started.ts"
 import type { ShareGroups } from "@chronik-effect/server/share/ShareGroups.ts"
 import type { LogCleaner } from "@chronik-effect/server/storage/cleaning/LogCleaner.ts"
+import type { Retention } from "@chronik-effect/server/storage/cleaning/Retention.ts"
 import type { Flusher } from "@chronik-effect/server/storage/flush/Flusher.ts"
 import type { Wal } from "@chronik-effect/server/storage/wal/Wal.ts"
 import { Cause, Context, Deferred, Effect, Exit, type Fiber, Layer, Logger, Scope } from "effect"
@@ -76,6 +78,9 @@ export type Services =
   | Wal
   | Flusher
   | LogCleaner
+  | NodeConfig
+  | Retention
+  | WallClock
   | KafkaListener
   | ShareGroups
   | Upgrade
@@ -101,8 +106,11 @@ export class ServerNode {
   readonly suspicions: Array<string> = []
   /** Settings for the next start, which override the usual ones. */
   settings: Partial<NodeConfigValues> = {}
-  /** The storage sizes and the object store for the next start. */
-  sizes: Pick<Platform, "wal" | "directBytesMin" | "objectStore"> = { wal: WAL, directBytesMin: PLACED_BYTES_MIN }
+  /** The storage sizes and the object store for the next start. With `lastRunMillis`, the node stores its clock's jumps. */
+  sizes: Pick<Platform, "wal" | "directBytesMin" | "objectStore" | "lastRunMillis"> = {
+    wal: WAL,
+    directBytesMin: PLACED_BYTES_MIN
+  }
   /** What the file system says about the data directory. */
   fileIdentity: FileIdentity | undefined
   /** The release of the next start. */
@@ -200,7 +208,9 @@ export class ServerNode {
       )
     })
     const timing = { ...ClusterTiming.defaultValue(), replicas: { loadBatchesMin: kernel.options.loadBatchesMin } }
-    const layerOf = (config: NodeConfigShape): Layer.Layer<Services, unknown, NodeConfig | LogLevels> =>
+    const layerOf = (
+      config: NodeConfigShape
+    ): Layer.Layer<Exclude<Services, NodeConfig>, unknown, NodeConfig | LogLevels> =>
       peers === undefined ? layerStandaloneNode(config, ground) : layerClusterNode(config, life, ground)
     return Layer.unwrap(Effect.map(NodeConfig, layerOf)).pipe(
       Layer.provideMerge(NodeConfig.layer(values)),

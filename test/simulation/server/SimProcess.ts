@@ -102,6 +102,8 @@ export class SimProcess {
   readonly events = { all: 0, timers: 0, rounds: 0 }
   /** The amount by which the wall clock has been changed. */
   wallOffsetMs = 0
+  /** Time that has passed without running the timers. Only Effect's monotonic clock shows it. */
+  leapedMs = 0
   readonly slices = countedSlices(STEPS_PER_SLICE, (callback) => this.nextRound(callback))
   readonly #kernel: Kernel
   readonly #clock: NodeClock
@@ -240,13 +242,14 @@ export class SimProcess {
     const wallMs = () => this.wallMs()
     const nanos = () => BigInt(Math.round(this.#clock.nowMs() * 1_000)) * 1_000n
     const wallNanos = () => BigInt(EPOCH_MS + this.wallOffsetMs) * 1_000_000n + nanos()
+    const monotonicNanos = () => nanos() + BigInt(this.leapedMs) * 1_000_000n
     return {
       currentTimeMillisUnsafe: wallMs,
       currentTimeMillis: Effect.sync(wallMs),
       currentTimeNanosUnsafe: wallNanos,
       currentTimeNanos: Effect.sync(wallNanos),
-      monotonicTimeNanosUnsafe: nanos,
-      monotonicTimeNanos: Effect.sync(nanos),
+      monotonicTimeNanosUnsafe: monotonicNanos,
+      monotonicTimeNanos: Effect.sync(monotonicNanos),
       sleep: (duration) => {
         const delayMs = Duration.toMillis(duration)
         if (delayMs <= 0) return Effect.yieldNow

@@ -14,6 +14,7 @@ import { DAMAGED_DIRECTORY_MUTATIONS } from "./damagedDirectories.ts"
 import { DEFAULT_MUTATIONS } from "./defaults.ts"
 import { defineMutation } from "./define.ts"
 import { DISK_MUTATIONS } from "./disks.ts"
+import { EXPIRY_MUTATIONS } from "./expiry.ts"
 import { FORK_MUTATIONS } from "./forks.ts"
 import { OPERATOR_MUTATIONS } from "./operators.ts"
 import { PAGE_MUTATIONS } from "./pages.ts"
@@ -334,6 +335,7 @@ export const SERVER_MUTATIONS: ReadonlyArray<Mutation> = [
   ...UPGRADE_MUTATIONS,
   ...DEFAULT_MUTATIONS,
   ...AGE_MUTATIONS,
+  ...EXPIRY_MUTATIONS,
   ...SERVER_AGE_MUTATIONS,
   ...STORAGE_MUTATIONS,
   ...RESTORE_MUTATIONS,

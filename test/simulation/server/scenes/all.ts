@@ -4,6 +4,7 @@
  */
 
 import type { RunResult, RunSimulation } from "../../kernel/RunResult.ts"
+import { EXPIRY_SCENES } from "../expiry/ExpiryRun.ts"
 import { ADOPTION_SCENES } from "./adoptions.ts"
 import { AGE_SCENES } from "./ages.ts"
 import { ARCHIVE_SCENES } from "./archives.ts"
@@ -100,7 +101,8 @@ export const SCENES: ReadonlyArray<Play> = [
   ...FORK_SCENES,
   ...PAGE_SCENES,
   ...ROT_SCENES,
-  ...TIER_SCENES
+  ...TIER_SCENES,
+  ...EXPIRY_SCENES
 ]
 
 export const runSimulation: RunSimulation = (seed, _options, { trace }) => {

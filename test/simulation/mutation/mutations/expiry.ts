@@ -1,0 +1,57 @@
+/** Mutations that let data expire early, or that keep it too long or without a warning (docs/retention.md). */
+import type { Mutation } from "../Mutation.ts"
+import { mutationsByScene } from "./define.ts"
+
+const inScene = mutationsByScene("expiry")
+const alone = inScene("data expires by its true age on one node with seed 1")
+const inCluster = inScene("data expires by its true age on 3 nodes with seed 1")
+const whenSuspended = inScene("one accepted clock settles a cluster that was suspended")
+const JUMPS = "core/src/log/ClockJumps.ts"
+const RETENTION = "server/src/storage/cleaning/Retention.ts"
+const FILE = "server/src/storage/directory/ClockFile.ts"
+const TIER_PLAN = "expiryTimeOf(context), holdOf(store)?.offset)"
+
+const EARLY: ReadonlyArray<Mutation> = [
+  alone("a hold keeps nothing", "core/src/model/Expiry.ts", "isHeld || ", ""),
+  alone("a tier ignores its hold", RETENTION, TIER_PLAN, "expiryTimeOf(context))"),
+  alone("a tier counts a clock jump", RETENTION, TIER_PLAN, "plainTime(context.nowMillis()), holdOf(store)?.offset)"),
+  alone(
+    "a clock jump expires restore points",
+    "server/src/archive/sweep/Sweeping.ts",
+    "wallClock.doubt().doubtedMs",
+    "() => 0"
+  ),
+  alone("a clock jump expires tombstones", "server/src/storage/cleaning/CleanPass.ts", "time.doubtedMs", "() => 0"),
+  alone(
+    "a clock jump expires offsets",
+    "server/src/coordinator/GroupCoordinator.ts",
+    "(yield* WallClock).doubtFromNow()",
+    "() => 0"
+  ),
+  alone(
+    "a clock jump expires producers",
+    "server/src/storage/log/PartitionStore.ts",
+    "context.wallClock.doubt().doubtedMs(sinceMs)",
+    "0"
+  ),
+  alone("a restart forgets a clock jump", FILE, "jumps: file?.jumps, save", "jumps: file && [], save"),
+  alone("a damaged clock.json counts as empty", FILE, "jumps: file?.jumps, save", "jumps: file?.jumps ?? [], save"),
+  inCluster("a majority of clocks outvotes a node", JUMPS, " && leads.every((leadMs) => leadMs < JUMP_MS_MIN)", ""),
+  whenSuspended("clocks that jump together confirm each other", JUMPS, "wasRunning === undefined", "true")
+]
+
+const LATE: ReadonlyArray<Mutation> = [
+  inCluster("peers never settle a downtime", RETENTION, "context.wallClock.settle()", ""),
+  whenSuspended("a node ignores the time in a ping", "server/src/peer/PeerLinks.ts", "clock.hear,", "() => {},"),
+  alone("a downtime also delays later data", JUMPS, "sinceMs < toMs - byMs / 2", "true"),
+  alone("accepting the time changes nothing", "server/src/admin/handlers/ClockHandlers.ts", "wallClock.accept()", ""),
+  alone(
+    "a hold keeps finished records",
+    "core/src/log/Retention.ts",
+    "segment.endOffset > heldOffset",
+    "heldOffset < 1e9"
+  ),
+  alone("no condition has the kept restore points", RETENTION, "keptRecords.points = kept", "")
+]
+
+export const EXPIRY_MUTATIONS: ReadonlyArray<Mutation> = [...EARLY, ...LATE]
