@@ -3,6 +3,7 @@ import { ProtocolError } from "../protocol/codec/ProtocolError.ts"
 import { ConsumerProtocolAssignment } from "../protocol/records/ConsumerProtocol.ts"
 import { decodeVersionedLenient } from "../protocol/records/CoordinatorRecord.ts"
 import { currentAssignmentOf } from "./consumer/ConsumerContext.ts"
+import { heldPartitions } from "./model/PartitionSets.ts"
 import type { TopicsView, TopicView } from "./state/ConsumerEnvironment.ts"
 import type { Group } from "./state/GroupTable.ts"
 
@@ -29,7 +30,7 @@ export function assignedPartitions(group: Group, topics: TopicsView): ReadonlyMa
   }
   if (group.type === "consumer") {
     for (const memberId of group.members.keys())
-      for (const [topicId, epochs] of currentAssignmentOf(group, memberId).assigned)
+      for (const [topicId, epochs] of heldPartitions(currentAssignmentOf(group, memberId)))
         add(topics.topicById(topicId), epochs.keys())
   } else if (group.protocolType === "consumer") {
     for (const { assignment } of group.members.values())

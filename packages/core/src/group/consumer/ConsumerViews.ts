@@ -2,7 +2,7 @@
  * The read-only view of a consumer group that ConsumerGroupDescribe returns.
  */
 import { ErrorCode } from "../../model/ErrorCode.ts"
-import { listOwned, listPartitions, type TopicPartitions } from "../model/PartitionSets.ts"
+import { heldPartitions, listOwned, listPartitions, type TopicPartitions } from "../model/PartitionSets.ts"
 import type { TopicsView } from "../state/ConsumerEnvironment.ts"
 import type { ConsumerGroup } from "../state/ConsumerGroup.ts"
 import { currentAssignmentOf } from "./ConsumerContext.ts"
@@ -52,17 +52,17 @@ export const describeConsumer = (
   assignmentEpoch: group.targetEpoch,
   assignorName,
   members: Array.from(group.members, ([memberId, member]) => {
-    const { memberEpoch, assigned } = currentAssignmentOf(group, memberId)
+    const current = currentAssignmentOf(group, memberId)
     return {
       memberId,
       instanceId: member.instanceId,
       rackId: member.rackId,
-      memberEpoch,
+      memberEpoch: current.memberEpoch,
       clientId: member.clientId,
       clientHost: member.clientHost,
       subscribedTopicNames: member.subscribedTopicNames,
       subscribedTopicRegex: member.subscribedTopicRegex,
-      assignment: withTopicNames(listOwned(assigned), topics),
+      assignment: withTopicNames(listOwned(heldPartitions(current)), topics),
       targetAssignment: withTopicNames(listPartitions(group.targetOf(memberId)), topics),
       memberType: member.classic === null ? 1 : 0
     }

@@ -1,5 +1,5 @@
 /** Functions that compare and convert sets of partitions grouped by topic. None of them modifies its arguments. */
-import type { EpochPartitions, Partitions } from "./ConsumerRecord.ts"
+import type { CurrentAssignment, EpochPartitions, Partitions } from "./ConsumerRecord.ts"
 
 /** A topic's partitions, in the form used by requests and responses. */
 export interface TopicPartitions {
@@ -64,3 +64,12 @@ export const withAssignmentEpoch = (partitions: Partitions, epoch: number): Epoc
 
 export const partitionsOf = (assigned: EpochPartitions): Partitions =>
   new Map(Array.from(assigned, ([topicId, epochs]) => [topicId, [...epochs.keys()].sort((a, b) => a - b)]))
+
+/** Returns a member's partitions. It still consumes those that it has yet to revoke, so they count too. */
+export const heldPartitions = ({ assigned, pendingRevocation }: CurrentAssignment): EpochPartitions => {
+  if (pendingRevocation.size === 0) return assigned
+  const held = new Map(assigned)
+  for (const [topicId, epochs] of pendingRevocation)
+    held.set(topicId, new Map([...(held.get(topicId) ?? []), ...epochs]))
+  return held
+}
