@@ -4,7 +4,9 @@
 
 import { writeFileSync } from "node:fs"
 import { join } from "node:path"
+import { connectAdmin } from "@chronik-effect/admin/promises.ts"
 import { makeKafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
+import { defaultControllerOptions } from "@chronik-effect/core/controller/ControllerOptions.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import type { Api } from "@chronik-effect/core/protocol/codec/Api.ts"
 import type { Partially } from "@chronik-effect/core/protocol/codec/Descriptor.ts"
@@ -14,16 +16,19 @@ import { MetadataApi } from "@chronik-effect/core/protocol/messages/03_Metadata.
 import { CreateTopicsApi } from "@chronik-effect/core/protocol/messages/19_CreateTopics.ts"
 import { DeleteTopicsApi } from "@chronik-effect/core/protocol/messages/20_DeleteTopics.ts"
 import { DescribeConfigsApi } from "@chronik-effect/core/protocol/messages/32_DescribeConfigs.ts"
+import { DescribeLogDirsApi } from "@chronik-effect/core/protocol/messages/35_DescribeLogDirs.ts"
 import { CreatePartitionsApi } from "@chronik-effect/core/protocol/messages/37_CreatePartitions.ts"
 import { ElectLeadersApi } from "@chronik-effect/core/protocol/messages/43_ElectLeaders.ts"
 import { IncrementalAlterConfigsApi } from "@chronik-effect/core/protocol/messages/44_IncrementalAlterConfigs.ts"
 import { AlterPartitionReassignmentsApi } from "@chronik-effect/core/protocol/messages/45_AlterPartitionReassignments.ts"
 import { ListPartitionReassignmentsApi } from "@chronik-effect/core/protocol/messages/46_ListPartitionReassignments.ts"
 import { DescribeQuorumApi } from "@chronik-effect/core/protocol/messages/55_DescribeQuorum.ts"
+import { DescribeProducersApi } from "@chronik-effect/core/protocol/messages/61_DescribeProducers.ts"
 import { UnregisterBrokerApi } from "@chronik-effect/core/protocol/messages/64_UnregisterBroker.ts"
+import { buildBatch } from "@chronik-effect/core/record/BatchBuilder.ts"
 import { Effect, Exit, Scope } from "effect"
 import { afterAll, beforeAll, describe, expect, it, vi } from "vitest"
-import { DevCluster, PATIENCE_MS } from "../support/DevCluster.ts"
+import { ADMIN_DISTANCE, DevCluster, PATIENCE_MS } from "../support/DevCluster.ts"
 
 const TOPIC = "orders"
 const ROUNDS = 30
@@ -184,6 +189,44 @@ describe("a cluster of three, as Kafka clients see it", { timeout: PATIENCE_MS }
     expect([ErrorCode.NONE, ErrorCode.ELECTION_NOT_NEEDED]).toContain(errorCode)
     await partitionWhere(({ leaderId: now }) => now === wanted)
     expect((await cluster.run("consume", TOPIC)).stdout.trim()).toBe(records)
+  })
+
+  it("shows a reassignment in the same way while it is throttled and while it waits for its turn", async () => {
+    const name = "ledger"
+    const indexes = Array.from({ length: defaultControllerOptions.reassignmentsMax + 2 }, (_, index) => index)
+    const assignments = indexes.map((partitionIndex) => ({ partitionIndex, brokerIds: [1] }))
+    const [first, third] = await Promise.all([connectionTo(1), connectionTo(3)])
+    await first(CreateTopicsApi, { topics: [{ name, numPartitions: -1, replicationFactor: -1, assignments }] })
+    const { topicId } = await partition0(name)
+    const records = buildBatch([{ key: null, value: Buffer.alloc(50_000), timestamp: Date.now() }])
+    const topicData = [{ name, topicId, partitionData: indexes.map((index) => ({ index, records })) }]
+    for (let batch = 0; batch < 10; batch++) await first(ProduceApi, { acks: 1, timeoutMs: PATIENCE_MS, topicData })
+    const throttle = (configOperation: number) => {
+      const configs = [{ name: "leader.replication.throttled.rate", configOperation, value: "1" }]
+      return first(IncrementalAlterConfigsApi, { resources: [{ resourceType: 4, resourceName: "1", configs }] })
+    }
+    await throttle(0)
+    const partitions = indexes.map((partitionIndex) => ({ partitionIndex, replicas: [3, 2] }))
+    await first(AlterPartitionReassignmentsApi, { timeoutMs: PATIENCE_MS, topics: [{ name, partitions }] })
+    const move = { replicas: [3, 2, 1], addingReplicas: [2, 3], removingReplicas: [1] }
+    expect((await third(ListPartitionReassignmentsApi, { topics: null })).topics).toEqual([
+      { name, partitions: indexes.map((partitionIndex) => ({ partitionIndex, ...move })) }
+    ])
+    // Node 2 is the second new replica, so it has no log yet.
+    const { results } = await ask(2, DescribeLogDirsApi, { topics: [{ topic: name, partitions: indexes }] })
+    expect(results[0]!.topics[0]!.partitions).toMatchObject(indexes.map(() => ({ partitionSize: 0 })))
+    const producers = await ask(2, DescribeProducersApi, { topics: [{ name, partitionIndexes: indexes }] })
+    expect(producers.topics[0]!.partitions).toMatchObject(indexes.map(() => ({ errorCode: ErrorCode.NONE })))
+    const topicPartitions = [{ topic: name, partitions: [0] }]
+    const elected = await third(ElectLeadersApi, { electionType: 0, topicPartitions, timeoutMs: PATIENCE_MS })
+    expect(elected.replicaElectionResults[0]!.partitionResult[0]!.errorCode).toBe(
+      ErrorCode.PREFERRED_LEADER_NOT_AVAILABLE
+    )
+    const admin = connectAdmin({ address: `127.0.0.1:${cluster.port + ADMIN_DISTANCE}` })
+    expect((await admin.topic({ topic: name })).partitions).toMatchObject(indexes.map(() => ({ replicas: [3, 2, 1] })))
+    expect((await admin.topics({ search: name })).topics).toMatchObject([{ replicationFactor: 1, underReplicated: 0 }])
+    await first(DeleteTopicsApi, { topicNames: [name], topics: [{ name }], timeoutMs: PATIENCE_MS })
+    await throttle(1)
   })
 
   it("describes the metadata quorum", async () => {

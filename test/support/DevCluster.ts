@@ -14,7 +14,7 @@ import { pendingReport, watchNode } from "./stalls/Stalls.ts"
 
 /** Below the ephemeral port range, so that no outgoing connection takes the port of a node that restarts. */
 const PORTS = { first: 20_000, last: 28_000 }
-const ADMIN_DISTANCE = 2_000
+export const ADMIN_DISTANCE = 2_000
 /** Offsets from a node's Kafka port to its Kafka, peer and admin ports. */
 const DISTANCES = [0, 1_000, ADMIN_DISTANCE]
 const ENV = { ...process.env, NO_COLOR: "1" }

@@ -199,12 +199,24 @@ describe("a topic with one partition being reassigned", () => {
   })
 
   it("does not count an unfinished copy as a replica", async () => {
-    await using cluster = await startCluster((asked, usual) => {
-      if (asked.apiKey !== MetadataApi.key) return moving(asked)
-      return { ...usual, topics: [{ name: "t", partitions: [{ ...LED, replicaNodes: [1, 2] }] }] }
+    const partitions = [{ partitionIndex: 0, replicas: [3, 2, 1], addingReplicas: [2, 3], removingReplicas: [1] }]
+    await using cluster = await startCluster(({ apiKey }, usual) => {
+      if (apiKey === ListPartitionReassignmentsApi.key) return { topics: [{ name: "t", partitions }] }
+      if (apiKey !== MetadataApi.key) return undefined
+      return { ...usual, topics: [{ name: "t", partitions: [{ ...LED, replicaNodes: [3, 2, 1] }] }] }
     })
     expect((await cluster.run("cluster", "status")).stdout).toContain("t-0  only on node 1\n")
     expect((await cluster.run("doctor")).stdout).toContain("Topic t has only 1 replica.")
+  })
+
+  it("is not under-replicated because of a replica that it has removed already", async () => {
+    const partitions = [{ partitionIndex: 0, replicas: [1, 2], addingReplicas: [], removingReplicas: [2] }]
+    await using cluster = await startCluster(({ apiKey }, usual) => {
+      if (apiKey === ListPartitionReassignmentsApi.key) return { topics: [{ name: "t", partitions }] }
+      if (apiKey !== MetadataApi.key) return undefined
+      return { ...usual, topics: [{ name: "t", partitions: [{ ...LED, replicaNodes: [1, 2] }] }] }
+    })
+    expect((await cluster.run("cluster", "status")).stdout).toContain(" 0 under-replicated")
   })
 
   it("names the partition that is reassigned", async () => {

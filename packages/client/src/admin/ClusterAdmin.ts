@@ -96,7 +96,10 @@ const controllerOf = Effect.fnUntraced(function* (connection: Connection) {
   return response.topics[0]?.partitions[0]?.leaderId
 })
 
-const listReassignments = Effect.fnUntraced(function* (connection: Connection) {
+/** Returns the reassignments in progress, or null if the cluster does not report them to this user. */
+export const listReassignments = Effect.fnUntraced(function* (
+  connection: Connection
+): Effect.fn.Return<ReadonlyArray<Reassignment> | null, ClientError> {
   const version = connection.versionOf(ListPartitionReassignmentsApi)
   if (typeof version !== "number") return null
   const response = yield* connection.requestIn(ListPartitionReassignmentsApi, version, { topics: null })
@@ -155,6 +158,18 @@ export const clusterStatus = (client: KafkaClient): Effect.Effect<ClusterStatus,
       }
     })
   )
+
+/** Returns the partitions with the replicas that they have once their reassignments end. */
+export const settledPartitions = ({
+  partitions,
+  moves
+}: Pick<ClusterStatus, "partitions" | "moves">): ReadonlyArray<PartitionStatus> => {
+  const leaving = new Map(moves?.map(({ topic, partition, removing }) => [`${partition}/${topic}`, removing]))
+  return partitions.map((one) => {
+    const removing = leaving.get(`${one.partition}/${one.topic}`) ?? []
+    return { ...one, replicas: one.replicas.filter((node) => !removing.includes(node)) }
+  })
+}
 
 /** The timeout per node. A node that does not respond is reported by other checks. */
 const LISTENERS_MS_MAX = 2_000

@@ -11,7 +11,7 @@ import { DescribeQuorumApi } from "@chronik-effect/core/protocol/messages/55_Des
 import * as Effect from "effect/Effect"
 import { brokerError, type ClientError } from "../connection/ClientError.ts"
 import type { KafkaClient } from "../connection/KafkaClient.ts"
-import { type ClusterStatus, type Rejected, reassign } from "./ClusterAdmin.ts"
+import { type ClusterStatus, type Rejected, reassign, settledPartitions } from "./ClusterAdmin.ts"
 import * as PrivateCalls from "./PrivateCalls.ts"
 
 const METADATA_TOPIC = "__cluster_metadata"
@@ -72,11 +72,9 @@ export const leavingProblem = (status: ClusterStatus, node: number): string | un
  * Returns an error message if removing the node would leave topics with fewer replicas. `overrideOption` names the option that
  * allows that.
  */
-export const removalProblem = (
-  { nodes, partitions }: ClusterStatus,
-  node: number,
-  overrideOption: string
-): string | undefined => {
+export const removalProblem = (status: ClusterStatus, node: number, overrideOption: string): string | undefined => {
+  const { nodes } = status
+  const partitions = settledPartitions(status)
   const remainingNodes = nodes.filter((one) => one.node !== node && one.alive).length
   const losingReplica = partitions.filter(({ replicas }) => replicas.includes(node) && replicas.length > remainingNodes)
   if (losingReplica.length === 0) return undefined

@@ -32,6 +32,7 @@
  */
 import { assert } from "../base/Assert.ts"
 import type { Prng } from "../base/Prng.ts"
+import { preferredReplicaOf } from "../metadata/ListedReplicas.ts"
 import type { MetadataDelta } from "../metadata/MetadataDelta.ts"
 import type { CommandResult, MetadataImage, TopicImage } from "../metadata/MetadataImage.ts"
 import { ErrorCode } from "../model/ErrorCode.ts"
@@ -333,7 +334,7 @@ export class Controller {
   electPreferred(nowMs: number, topicId: string, partition: number): OperatorResponse {
     const tracked = this.#findPartition(nowMs, topicId, partition)
     if ("_tag" in tracked) return tracked
-    if (tracked.image.leader === tracked.image.replicas[0]) {
+    if (tracked.image.leader === preferredReplicaOf(tracked.image)) {
       return rejected(ErrorCode.ELECTION_NOT_NEEDED, "The preferred replica is already the leader.")
     }
     if (this.#electorate.leaderIsLost(tracked) || !this.#balance.requestPreferred(tracked)) {

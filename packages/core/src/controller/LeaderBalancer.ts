@@ -8,6 +8,7 @@
  * Preferred replicas get their leadership back periodically; the timer runs only while some partition has another
  * leader. That skips a flapping node, and backs off after failed attempts, because each of them pauses appends.
  */
+import { preferredReplicaOf } from "../metadata/ListedReplicas.ts"
 import { countedReplicas } from "../metadata/Replicas.ts"
 import { isUnhealthy } from "../metadata/UnhealthyNodes.ts"
 import type { ControllerContext } from "./ControllerContext.ts"
@@ -107,7 +108,7 @@ export class LeaderBalancer {
 
   /** Returns the preferred replica if it could take over, or undefined if it cannot or is already the leader. */
   #preferredTarget(tracked: TrackedPartition): number | undefined {
-    const preferred = tracked.image.replicas[0]!
+    const preferred = preferredReplicaOf(tracked.image)
     return this.#candidates(tracked).includes(preferred) ? preferred : undefined
   }
 

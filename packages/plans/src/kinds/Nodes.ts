@@ -1,6 +1,11 @@
 /** The plans for removing a node, and for forgetting one. */
 
-import { type ClusterStatus, clusterStatus, unregisterNode } from "@chronik-effect/client/admin/ClusterAdmin.ts"
+import {
+  type ClusterStatus,
+  clusterStatus,
+  settledPartitions,
+  unregisterNode
+} from "@chronik-effect/client/admin/ClusterAdmin.ts"
 import { leavingFindings, removalProblem, setDesiredMembership } from "@chronik-effect/client/admin/MemberAdmin.ts"
 import { clientError } from "@chronik-effect/client/connection/ClientError.ts"
 import type { Finding, Sentences } from "@chronik-effect/core/model/Reason.ts"
@@ -27,9 +32,9 @@ const basisOf = (status: ClusterStatus | undefined): Basis => ({
     status && fingerprint(status.nodes.flatMap(({ node, alive }) => (alive ? [node] : [])))
 })
 
-function replicaEffects({ nodes, partitions }: ClusterStatus, node: number): ReadonlyArray<PlanEffect> {
-  const remaining = nodes.filter((one) => one.node !== node && one.alive).length
-  const held = partitions.filter(({ replicas }) => replicas.includes(node))
+function replicaEffects(status: ClusterStatus, node: number): ReadonlyArray<PlanEffect> {
+  const remaining = status.nodes.filter((one) => one.node !== node && one.alive).length
+  const held = settledPartitions(status).filter(({ replicas }) => replicas.includes(node))
   return Array.from(
     Map.groupBy(held, ({ topic }) => topic),
     ([topic, own]) => {

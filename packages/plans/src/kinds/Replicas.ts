@@ -32,13 +32,7 @@ const nodesText = (nodes: Nodes): string => `${nodes.length === 1 ? "node" : "no
 
 /** Returns the replicas that each partition has once its present reassignment ends, so that progress changes nothing. */
 function settledReplicas(status: Seen["status"]): ReadonlyMap<string, Nodes> {
-  const leaving = new Map(status?.moves?.map((move) => [nameOf(move), move.removing]))
-  return new Map(
-    status?.partitions.map((one) => [
-      nameOf(one),
-      one.replicas.filter((node) => !leaving.get(nameOf(one))?.includes(node))
-    ])
-  )
+  return new Map(status && ClusterAdmin.settledPartitions(status).map((one) => [nameOf(one), one.replicas]))
 }
 
 function moveEffect(move: PlacedPartition, from: Nodes | undefined): PlanEffect {

@@ -27,17 +27,13 @@ const isUserTopic = ({ name, internal }: TopicImage): boolean => !internal && na
 
 const nameOf = ({ name }: TopicImage): string => name
 
-/** A reassignment alone does not make a partition under-replicated. */
-const lacksReplicas = (partition: PartitionImage): boolean => {
-  const { replicas, adding, removing } = listedReplicasOf(partition)
-  return partition.isr.length < replicas.length - Math.max(adding.length, removing.length)
-}
-
 /** Like Kafka's tools, leaves out the replicas that are being added. */
 const replicationFactorOf = (partition: PartitionImage): number => {
   const { replicas, adding } = listedReplicasOf(partition)
   return replicas.length - adding.length
 }
+
+const lacksReplicas = (partition: PartitionImage): boolean => partition.isr.length < replicationFactorOf(partition)
 
 /** Returns a lookup of the requested figures that only other nodes know. */
 const measure = Effect.fnUntraced(function* (

@@ -12,6 +12,7 @@
  * ELECTION_NOT_NEEDED.
  * @see KIP-183, KIP-460
  */
+import { preferredReplicaOf } from "@chronik-effect/core/metadata/ListedReplicas.ts"
 import type { MetadataImage, PartitionImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import {
@@ -95,7 +96,7 @@ interface Election {
 
 const PREFERRED_ELECTION: Election = {
   order: "ElectPreferred",
-  isDone: ({ leader, replicas }) => leader === replicas[0],
+  isDone: (partition) => partition.leader === preferredReplicaOf(partition),
   rejected: "The preferred replica cannot become the leader now: it is down or lagging.",
   late: "The preferred replica has not become the leader yet."
 }
@@ -174,13 +175,13 @@ const precheck = (image: MetadataImage, topic: string, partitionId: number, elec
   return electionType === PREFERRED ? preferred(partition) : unclean(partition)
 }
 
-const preferred = ({ partition, leader, replicas }: PartitionImage): PartitionResult =>
-  leader === replicas[0]
-    ? result(partition, ErrorCode.ELECTION_NOT_NEEDED, "The preferred replica is already the leader.")
+const preferred = (image: PartitionImage): PartitionResult =>
+  image.leader === preferredReplicaOf(image)
+    ? result(image.partition, ErrorCode.ELECTION_NOT_NEEDED, "The preferred replica is already the leader.")
     : result(
-        partition,
+        image.partition,
         ErrorCode.PREFERRED_LEADER_NOT_AVAILABLE,
-        `This node cannot make the preferred replica ${replicas[0]} the leader.`
+        `This node cannot make the preferred replica ${preferredReplicaOf(image)} the leader.`
       )
 
 const unclean = ({ partition, leader }: PartitionImage): PartitionResult =>

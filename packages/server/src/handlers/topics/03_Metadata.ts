@@ -62,6 +62,7 @@ export const make = Effect.gen(function* () {
   const create = yield* makeAutoCreation(store, (yield* AccessControl).audit)
 
   const lookUpCurrent = currentLookupOf(store)
+  const whenServing = servingWaitOf(store, starting)
 
   const byName = (
     name: string,
@@ -92,15 +93,6 @@ export const make = Effect.gen(function* () {
         (known) =>
           known === undefined ? Effect.succeed(missing(null, topicId, ErrorCode.UNKNOWN_TOPIC_ID)) : whenServing(known)
       )
-    })
-
-  const whenServing = (topic: TopicImage): Effect.Effect<Found> =>
-    Effect.map(starting.awaitServing(topic.topicId, PROPOSE_TIMEOUT_MS), (serves): Found => {
-      // Partitions may have been added, or the topic deleted, during the wait.
-      const now = store.image().topicById(topic.topicId)
-      return now === undefined
-        ? missing(topic.name, ZERO_UUID, ErrorCode.UNKNOWN_TOPIC_OR_PARTITION)
-        : { topic: now, serves }
     })
 
   const find = (request: MetadataRequest, context: RequestContext): Effect.Effect<ReadonlyArray<Found>> => {
@@ -142,6 +134,18 @@ const currentLookupOf =
       const found = known()
       if (found !== undefined || store.shared === undefined) return Effect.succeed(found)
       return Effect.map(store.shared.awaitCurrent(PROPOSE_TIMEOUT_MS), known)
+    })
+
+/** Returns a function that waits for a new topic's partitions to serve. */
+const servingWaitOf =
+  (store: MetadataStore["Service"], starting: ReturnType<typeof StartingTopics.make>) =>
+  (topic: TopicImage): Effect.Effect<Found> =>
+    Effect.map(starting.awaitServing(topic.topicId, PROPOSE_TIMEOUT_MS), (serves): Found => {
+      // Partitions may have been added, or the topic deleted, during the wait.
+      const now = store.image().topicById(topic.topicId)
+      return now === undefined
+        ? missing(topic.name, ZERO_UUID, ErrorCode.UNKNOWN_TOPIC_OR_PARTITION)
+        : { topic: now, serves }
     })
 
 const responseTo = (

@@ -19,6 +19,8 @@ import {
 } from "@chronik-effect/core/protocol/messages/61_DescribeProducers.ts"
 import { inSlices } from "@chronik-effect/platform/runtime/Slices.ts"
 import { Effect } from "effect"
+import { NodeConfig } from "../../config/NodeConfig.ts"
+import { MetadataStore } from "../../metadata/MetadataStore.ts"
 import { Partitions } from "../../replication/Partitions.ts"
 import { PartitionStores } from "../../storage/log/PartitionStores.ts"
 import type { Handler } from "../request/Handler.ts"
@@ -34,20 +36,25 @@ const PRODUCERS_MAX = 50_000
 export const make = Effect.gen(function* () {
   const partitions = yield* Partitions
   const { context } = yield* PartitionStores
+  const store = yield* MetadataStore
+  const { nodeId } = yield* NodeConfig
 
   function* describe(topic: string, partitionIndex: number): Work<Response> {
-    const rejected = (errorCode: ErrorCode, errorMessage: string | null): Response => ({
+    const empty = (errorCode: ErrorCode, errorMessage: string | null): Response => ({
       partitionIndex,
       errorCode,
       errorMessage,
       activeProducers: []
     })
     const problem = topicNameProblem(topic)
-    if (problem !== undefined) return rejected(ErrorCode.INVALID_TOPIC_EXCEPTION, problem)
+    if (problem !== undefined) return empty(ErrorCode.INVALID_TOPIC_EXCEPTION, problem)
     const partition = partitions.readable(topic, partitionIndex)
     if (typeof partition === "number") {
+      // A new replica that waits for its copy has an empty log.
+      const isNew = store.image().topic(topic)?.partitions[partitionIndex]?.target.includes(nodeId)
+      if (isNew && partitions.find(topic, partitionIndex) === undefined) return empty(ErrorCode.NONE, null)
       const message = partitions.knows(topic) ? null : "This server does not host this topic-partition."
-      return rejected(partition, message)
+      return empty(partition, message)
     }
     const { transactions } = partition.store.producers
     const active = yield* mostActive(partition.store.producers, context.nowMillis(), PRODUCERS_MAX)
