@@ -6,9 +6,9 @@ import { mkdtempSync, rmSync } from "node:fs"
 import { tmpdir } from "node:os"
 import { join } from "node:path"
 import { ORACLE_VERSION } from "../../kafka/Jars.ts"
-import { freeNodePorts, launchKafka, type NodePorts, type Settings } from "../../kafka/Launcher.ts"
+import { freeNodePorts, LIGHT_JVM, launchKafka, type NodePorts, type Settings } from "../../kafka/Launcher.ts"
 import { BrokerProcess, freePort, temporaryDirectory } from "../../support/BrokerProcess.ts"
-import { DevCluster } from "../../support/DevCluster.ts"
+import { ADMIN_DISTANCE, DevCluster } from "../../support/DevCluster.ts"
 import { kafkaLoginSettings, loginSettings } from "./ScramUsers.ts"
 import { Side } from "./Wire.ts"
 
@@ -16,6 +16,8 @@ export interface Running {
   readonly side: Side
   /** The port of the SASL listener. */
   readonly loginPort?: number
+  /** The admin API of the first node of chronik-effect, if this command has started it. */
+  readonly adminAddress?: string
   /** Kills a node with SIGKILL. */
   readonly kill: (node: number) => Promise<unknown>
   readonly end: () => Promise<void>
@@ -85,6 +87,7 @@ export const startKafka = async (
     directory,
     nodes: ports,
     version: ORACLE_VERSION,
+    jvm: LIGHT_JVM,
     settings: { ...replicated(nodes), ...more, ...listening }
   })
   const side = sideAt("kafka", ports.map(({ client }) => `127.0.0.1:${client}`).join())
@@ -93,23 +96,31 @@ export const startKafka = async (
 
 export const startOurs = async (nodes: number, more: Settings = {}, logins = false): Promise<Running> => {
   if (nodes > 1) {
-    const cluster = await DevCluster.start({ nodes, config: replicated(nodes) })
+    const cluster = await DevCluster.start({ nodes, config: { ...replicated(nodes), ...more } })
     const side = sideAt("ours", cluster.bootstrap)
     const kill = (node: number) => cluster.order("kill", node)
-    return { side, kill, end: () => side.close().then(() => cluster.dispose()) }
+    const adminAddress = `127.0.0.1:${cluster.port + ADMIN_DISTANCE}`
+    return { side, adminAddress, kill, end: () => side.close().then(() => cluster.dispose()) }
   }
-  const [port, loginPort] = [await freePort(), await freePort()]
+  const [port, loginPort, adminPort] = [await freePort(), await freePort(), await freePort()]
   const listening = logins ? loginSettings(port, loginPort) : {}
   const settings = Object.entries({ ...replicated(1), ...more, ...listening }).flatMap(([name, value]) => [
     "--set",
     `${name}=${value}`
   ])
-  const broker = new BrokerProcess(port, temporaryDirectory(), settings, undefined, !logins)
+  const broker = new BrokerProcess(
+    port,
+    temporaryDirectory(),
+    [...settings, "--admin-port", String(adminPort)],
+    undefined,
+    !logins
+  )
   await broker.start()
   const side = sideAt("ours", broker.bootstrap)
   return {
     side,
     loginPort,
+    adminAddress: `127.0.0.1:${adminPort}`,
     kill: () => broker.end("SIGKILL"),
     end: async () => {
       await side.close()

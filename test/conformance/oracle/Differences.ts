@@ -122,6 +122,38 @@ export const untestedCases: ReadonlyArray<UntestedCase> = [
     reason: "chronik-effect rejects the first, and starts at the end of the log for the second."
   },
   {
+    what: "The last member of the consumer protocol returns as a static classic member, while partitions are changing hands.",
+    reason:
+      "Kafka makes the classic group stable, so a member that waits for a partition does not get it. chronik-effect " +
+      "rebalances the group."
+  },
+  {
+    what: "A static member restarts with the consumer protocol while its classic group is rebalancing.",
+    reason: "Kafka keeps the previous assignment, which omits new members. chronik-effect computes a new one."
+  },
+  {
+    what: "A static member restarts with a `group.remote.assignor` that changes the group's assignor.",
+    reason: "Kafka 4.4.0 computes a new assignment at once. chronik-effect, like Kafka 4.3, waits for the next change."
+  },
+  {
+    what: "A reassignment replaces several replicas.",
+    reason:
+      "Kafka keeps all old replicas in sync until the end. chronik-effect removes one for each new replica that has " +
+      "caught up. A removed replica stays in the list of replicas until the end, but is no longer in sync."
+  },
+  {
+    what: "A reassignment is cancelled or gets another target.",
+    reason:
+      "Kafka cancels at once, and adds the previous target to the replicas to remove. chronik-effect drops unfinished " +
+      "copies at once, and lists the reassignment until it has undone the finished ones."
+  },
+  {
+    what: "A replica is copied again, because it was lost or damaged.",
+    reason:
+      "Both show the replica as out of sync. chronik-effect also lists a reassignment that adds and removes no " +
+      "replica, so that an operator can wait for the repair."
+  },
+  {
     what: "An offset is committed for a classic group after its last member has left.",
     reason:
       "Kafka counts the offset's retention from when the group became empty. chronik-effect counts it from the commit."

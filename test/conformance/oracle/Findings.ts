@@ -7,6 +7,7 @@ import { type Rule, ruleFor, rules } from "./Differences.ts"
 import { RoundTrips } from "./RoundTrips.ts"
 
 export interface Unexplained {
+  readonly state?: string | undefined
   readonly seed: number
   readonly step: number
   readonly api: string
@@ -45,6 +46,8 @@ const grouped = (value: unknown): string => {
 }
 
 export class Findings {
+  /** The state in which the brokers are held. Each state reports its own differences. */
+  state: string | undefined
   requests = 0
   malformed = 0
   compares = 0
@@ -114,10 +117,10 @@ export class Findings {
 
   #keep(found: Unexplained): void {
     const { path, kafka, ours } = found.difference
-    const key = `${found.api} ${path.replace(/\.$/, "")} ${grouped(kafka)} ${grouped(ours)}`
+    const key = `${this.state} ${found.api} ${path.replace(/\.$/, "")} ${grouped(kafka)} ${grouped(ours)}`
     const known = this.unexplained.get(key)
     if (known === undefined) {
-      this.unexplained.set(key, found)
+      this.unexplained.set(key, { ...found, state: this.state })
       return
     }
     known.count++

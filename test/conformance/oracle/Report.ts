@@ -8,7 +8,7 @@ const BROKEN_MAX = 5
 const renderUnexplained = (found: Unexplained): string =>
   [
     `${found.api} ${[...found.versions].sort((a, b) => a - b).join(",")}  ${found.difference.place}  (${found.count} times)`,
-    `    seed ${found.seed} step ${found.step} version ${found.version}`,
+    `    ${found.state ?? `seed ${found.seed}`} step ${found.step} version ${found.version}`,
     `    Kafka           ${shown(found.difference.kafka)}`,
     `    chronik-effect  ${shown(found.difference.ours)}`,
     `    request         ${shown(found.request, 1500)}`

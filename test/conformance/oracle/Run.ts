@@ -33,6 +33,11 @@ export interface AskOptions {
   readonly clientId?: string | null
 }
 
+export interface CompareOptions<Res> extends AskOptions {
+  /** Reduces each response to the part that is compared. */
+  readonly narrow?: (response: Res) => Res
+}
+
 export interface Asked<Res> {
   /** Kafka's response, or undefined if it closed the connection. */
   readonly response: Res | undefined
@@ -116,7 +121,11 @@ export class Run {
     return this.random.between(first, Math.max(first, Math.min(offered.max, options.to ?? offered.max)))
   }
 
-  async ask<Req, Res>(api: Api<Req, Res>, value: Partially<Req>, options: AskOptions = {}): Promise<Asked<Res>> {
+  async ask<Req, Res>(
+    api: Api<Req, Res>,
+    value: Partially<Req>,
+    options: CompareOptions<Res> = {}
+  ): Promise<Asked<Res>> {
     return (await this.begin(api, value, options)).finish()
   }
 
@@ -124,7 +133,7 @@ export class Run {
   async begin<Req, Res>(
     api: Api<Req, Res>,
     value: Partially<Req>,
-    options: AskOptions = {}
+    options: CompareOptions<Res> = {}
   ): Promise<{ readonly finish: () => Promise<Asked<Res>> }> {
     const version = this.versionOf(api, options)
     const request = pruned(api.request, version, value as Value)
@@ -137,7 +146,7 @@ export class Run {
     const responses = Promise.all(wires.map((wire, at) => wire.ask(frames[at]!)))
     const finish = async (): Promise<Asked<Res>> => {
       const [kafka, ours] = await responses
-      const judged = this.judge(api, version, step, correlationId, request, kafka!, ours!)
+      const judged = this.judge(api, version, step, correlationId, request, kafka!, ours!, options.narrow)
       return { ...judged, version }
     }
     return { finish }
@@ -225,7 +234,8 @@ export class Run {
     correlationId: number,
     request: Value,
     kafka: Response,
-    ours: Response
+    ours: Response,
+    narrow: (response: Res) => Res = (response) => response
   ): Omit<Asked<Res>, "version"> {
     const read = (response: Response) =>
       typeof response === "string" ? undefined : decodeResponse(api, version, response, 0, response.length)
@@ -242,7 +252,7 @@ export class Run {
             `${mine.correlationId}`
         )
       }
-      differences = compare(this.sides, api.name, api.response, version, theirs.value, mine.value)
+      differences = compare(this.sides, api.name, api.response, version, narrow(theirs.value), narrow(mine.value))
     }
     const same = this.findings.compared(this.seed, step, api, version, request, differences)
     return { response: theirs?.value, same: same && differences.length === 0, differences }

@@ -7,6 +7,8 @@
  *   --kafka HOST:PORT  uses a running Kafka, which must have the settings of Brokers.ts
  *   --ours HOST:PORT   uses a running chronik-effect          --trace FILE   logs every request and difference
  *   --nodes 3          compares two clusters (see Nodes.ts); with --only transactions, just their transactions
+ *   --states           holds both brokers in the middle of a change (see states/States.ts), also with --nodes 3;
+ *                      with --only NAME,NAME, just in these states
  *   --access           enables authorization, and calls every API with no, some and all permissions (see Access.ts)
  *   --access --scram   the same with SCRAM users (see ScramUsers.ts); cannot be used with --kafka or --ours
  *   --listeners        compares which clients are served on listeners with different security (see Listeners.ts)
@@ -26,6 +28,7 @@ import { runListenerScenario } from "./Listeners.ts"
 import { runClusterScenario } from "./Nodes.ts"
 import { renderReport } from "./Report.ts"
 import { runSeed } from "./Script.ts"
+import { HOLDING, HOLDING_IN_KAFKA, runStates, statesFor } from "./states/States.ts"
 
 const say = (text: string): void => void process.stdout.write(`${text}\n`)
 
@@ -39,6 +42,7 @@ const parse = () =>
       kafka: { type: "string" },
       ours: { type: "string" },
       nodes: { type: "string", default: "1" },
+      states: { type: "boolean", default: false },
       access: { type: "boolean", default: false },
       scram: { type: "boolean", default: false },
       listeners: { type: "boolean", default: false },
@@ -53,12 +57,16 @@ const number = (name: string, text: string): number => {
   return value
 }
 
-const sceneOf = ({ access, nodes }: ReturnType<typeof parse>) => {
+const sceneOf = ({ access, states, nodes }: ReturnType<typeof parse>) => {
+  if (states) return "states"
   if (access) return "access"
   return nodes === "1" ? undefined : "nodes"
 }
 
-const settingsOf = ({ access }: ReturnType<typeof parse>) => (access ? AUTHORIZED : {})
+const settingsOf = ({ access, states }: ReturnType<typeof parse>, side: "kafka" | "ours") => {
+  if (states) return side === "kafka" ? HOLDING_IN_KAFKA : HOLDING
+  return access ? AUTHORIZED : {}
+}
 
 const loginsOf = ({ scram }: ReturnType<typeof parse>, kafka: Running, ours: Running) => {
   if (!scram) return undefined
@@ -85,9 +93,11 @@ const main = async (): Promise<boolean> => {
     number("seeds", given.seeds),
     number("requests", given.requests)
   ]
+  const nodes = number("nodes", given.nodes)
+  const states = given.states ? statesFor(nodes, given.only) : undefined
   const kafka =
     given.kafka === undefined
-      ? await startKafka(number("nodes", given.nodes), settingsOf(given), given.scram)
+      ? await startKafka(nodes, settingsOf(given, "kafka"), given.scram)
       : runningAt("kafka", given.kafka)
   const trace = given.trace === undefined ? undefined : openSync(given.trace, "w")
   const findings = new Findings(trace === undefined ? undefined : (line) => void writeSync(trace, `${line}\n`))
@@ -95,10 +105,11 @@ const main = async (): Promise<boolean> => {
   const tag = given.kafka === undefined ? "" : Date.now().toString(36).slice(-5)
   const ours =
     given.ours === undefined
-      ? await startOurs(number("nodes", given.nodes), settingsOf(given), given.scram)
+      ? await startOurs(nodes, settingsOf(given, "ours"), given.scram)
       : runningAt("ours", given.ours)
   try {
-    if (given.access)
+    if (states !== undefined) await runStates(states, { tag, kafka, ours, findings, say })
+    else if (given.access)
       await runAccessScenario({
         tag,
         kafka: kafka.side,

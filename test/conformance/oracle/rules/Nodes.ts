@@ -23,11 +23,30 @@ export const nodeRules: ReadonlyArray<Rule> = [
     reason: "On a busy host, nodes sometimes miss heartbeats, which causes extra elections."
   },
   {
+    api: "*",
+    path: "topics.partitions.leaderEpoch",
+    what: "If a reassignment removes a follower or is cancelled, Kafka raises the `leaderEpoch`. chronik-effect does not.",
+    when: ({ kafka, ours, kafkaAround }) =>
+      kafka === Number(ours) + 1 && String(kafkaAround.at(-2)?.name).endsWith("throttled-reassignment"),
+    reason: "The leader is the same, so clients have nothing to check. A replica set has its own version."
+  },
+  {
     api: "DescribeQuorum",
     path: /^topics\.partitions\.(leaderId|leaderEpoch|highWatermark|(currentVoters|observers)\.logEndOffset)$/,
     what: "The leader, its epoch, the high watermark and the log end offsets differ.",
     when: ({ kafka, ours }) => isNode(kafka) && isNode(ours),
     reason: "Each cluster holds its own elections and writes its own metadata records."
+  },
+  {
+    api: "DescribeQuorum",
+    path: /^topics\.partitions\.currentVoters\.(logEndOffset|lastFetchTimestamp|lastCaughtUpTimestamp)$/,
+    what:
+      "For a voter that is behind, chronik-effect reports no timestamps. Kafka reports them, unless its leader was " +
+      "elected after the voter stopped. Such a leader also does not know the voter's log end offset, in either broker.",
+    when: ({ kafka, ours, kafkaAround }) =>
+      (kafka === -1 || ours === -1) &&
+      Number(kafkaAround.at(-1)!.logEndOffset) < Number(kafkaAround.at(-2)!.highWatermark),
+    reason: "Voters do not fetch. The leader sends them the log, and keeps only their offsets."
   },
   {
     api: "DescribeQuorum",
