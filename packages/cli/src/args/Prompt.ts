@@ -24,7 +24,30 @@ const PASSWORD_SECONDS = 60
 
 export const interrupted = (): CliFailure => new CliFailure("Interrupted.", 130, { reason: { _tag: "interrupted" } })
 
-export function ask(prompt: string, { waitMs, isSecret = false, signal }: Question): Promise<Answer> {
+/**
+ * Returns the first line that was entered before the question, if there is one. The terminal is still in its line mode,
+ * so it keeps further lines for later questions.
+ */
+async function lineTypedAhead(): Promise<string | undefined> {
+  const lines = process.getBuiltinModule("node:readline").createInterface({ input: process.stdin })
+  const line = await new Promise<string | undefined>((resolve) => {
+    lines.once("line", resolve).once("close", () => resolve(""))
+    // The event loop polls the terminal between these two.
+    setImmediate(() => setImmediate(() => resolve(undefined)))
+  })
+  lines.close()
+  return line
+}
+
+export async function ask(prompt: string, question: Question): Promise<Answer> {
+  const text = await lineTypedAhead()
+  if (question.signal?.aborted) return { _tag: "Interrupted" }
+  if (text === undefined) return edited(prompt, question)
+  stderr.print(prompt)
+  return { _tag: "Line", text }
+}
+
+function edited(prompt: string, { waitMs, isSecret = false, signal }: Question): Promise<Answer> {
   const editor = openLineEditor(prompt, isSecret)
   return new Promise((resolve) => {
     let answer: Answer | undefined
@@ -34,11 +57,7 @@ export function ask(prompt: string, { waitMs, isSecret = false, signal }: Questi
     }
     const timer = setTimeout(() => end({ _tag: "Unanswered" }), waitMs)
     const onAbort = (): void => end({ _tag: "Interrupted" })
-    const onKeys = (keys: Uint8Array): void => {
-      clearTimeout(timer)
-      // Linux reports a Ctrl-D from before the question as a zero byte.
-      if (keys.includes(0)) editor.close()
-    }
+    const onKeys = (): void => clearTimeout(timer)
     process.stdin.on("data", onKeys)
     signal?.addEventListener("abort", onAbort)
     editor.on("line", (text) => end({ _tag: "Line", text })).on("SIGINT", onAbort)

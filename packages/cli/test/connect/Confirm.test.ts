@@ -101,6 +101,14 @@ describe.runIf(process.platform === "linux")("on a terminal", () => {
     expect(await terminal.ended).toEqual({ code: 1, output: expect.stringContaining("Cancelled") })
   })
 
+  it("each question takes one of the answers that were typed ahead", async () => {
+    const [first, second] = [await busyTopic(), await busyTopic()]
+    const terminal = scriptOnTerminal(`${PROGRAM} topic delete ${first}; ${PROGRAM} topic delete ${second}`)
+    terminal.type("y\nn\n")
+    expect(await terminal.ended).toEqual({ code: 1, output: expect.stringContaining("Cancelled") })
+    expect([await exists(first), await exists(second)]).toEqual([false, true])
+  })
+
   it("there is no question in a background job, which the system would stop", async () => {
     const topic = await busyTopic()
     const { ended } = scriptOnTerminal(`set -m; ${PROGRAM} topic delete ${topic} & wait $!`)
