@@ -8,11 +8,12 @@ import * as Data from "effect/Data"
  */
 export function yieldableError<const Tag extends string>(
   tag: Tag
-): new (
-  message?: string,
-  options?: { readonly cause?: unknown }
-) => Cause.YieldableError & { readonly _tag: Tag; readonly name: Tag } {
-  return class extends Data.Error<{ readonly message: string; readonly cause?: unknown }> {
+): Omit<ErrorConstructor, "prototype"> &
+  (new (
+    message?: string,
+    options?: { readonly cause?: unknown }
+  ) => Cause.YieldableError & { readonly _tag: Tag; readonly name: Tag }) {
+  class Tagged extends Data.Error<{ readonly message: string; readonly cause?: unknown }> {
     readonly _tag = tag
     override readonly name = tag
 
@@ -20,4 +21,6 @@ export function yieldableError<const Tag extends string>(
       super({ message, ...(options?.cause !== undefined && { cause: options.cause }) })
     }
   }
+  // `Data.Error` inherits the static members of `Error`, but does not declare them.
+  return Tagged as typeof Tagged & ErrorConstructor
 }

@@ -1,0 +1,100 @@
+/** The built declarations of every entry point, as a user's compiler sees them. */
+import { cpSync, mkdirSync, mkdtempSync, readFileSync, realpathSync, rmSync, symlinkSync, writeFileSync } from "node:fs"
+import { tmpdir } from "node:os"
+import { dirname, join } from "node:path"
+import { API, type Diagnostic, type Project } from "typescript/sync"
+import { afterAll, beforeAll, expect, it } from "vitest"
+import { makeModuleFolder } from "../releases/Project.ts"
+import { LAUNCHER } from "../support/Launcher.ts"
+import { REPOSITORY } from "../tidy/Source.ts"
+import { declaredAnys, returnedAnys } from "./AnyWalk.ts"
+import { IMPORTS, INVALID, VALID } from "./Programs.ts"
+
+/** Released names whose values users construct. A stricter type would break some program for an earlier release. */
+const LOOSE: Readonly<Record<string, string>> = {
+  "ExpectedRecord.timestamp": "Some tests read it as a number, and others store a Date in it."
+}
+
+const PLANTED = `
+import type { Missing } from "./missing.js"
+type Parsed = ReturnType<typeof JSON.parse>
+export interface Row { readonly direct: any; readonly strict: unknown }
+export interface Options { readonly aliased: Parsed; readonly onRow: (row: Omit<Row, "strict">) => void }
+export declare const load: (options: Options) => Promise<Row>
+export declare const list: () => AsyncIterable<{ readonly lost: Missing; readonly rows: Array<any> }>
+`
+
+let folder: string
+let api: API
+let project: Project
+let entries: ReadonlyArray<string>
+
+const inFolder = (name: string): string => join(folder, "app", name)
+const fileOf = (program: string): string => inFolder(`${program.replace(/\W+/g, "-")}.ts`)
+const isPublished = (path: string): boolean => path.includes("/node_modules/chronik-effect/")
+const textOf = ({ text, messageChain = [] }: Diagnostic): string => [text, ...messageChain.map(textOf)].join("\n")
+const errorsIn = (file: string): ReadonlyArray<string> =>
+  [...project.program.getSyntacticDiagnostics(file), ...project.program.getSemanticDiagnostics(file)].map(textOf)
+
+/** Installs the bundle, and returns the declaration files of its entry points. */
+function install(modules: string): ReadonlyArray<string> {
+  const installed = join(modules, "chronik-effect")
+  const manifest = readFileSync(join(REPOSITORY, "package.json"), "utf8")
+  mkdirSync(installed, { recursive: true })
+  writeFileSync(join(installed, "package.json"), manifest)
+  cpSync(join(dirname(LAUNCHER), "../dist"), join(installed, "packages/cli/dist"), { recursive: true })
+  for (const name of ["effect", "vitest", "@types"]) {
+    symlinkSync(join(REPOSITORY, "node_modules", name), join(modules, name), "junction")
+  }
+  const types = JSON.stringify(JSON.parse(manifest).exports).match(/[^"]+\.d\.c?ts/g)!
+  return types.map((path) => join(installed, path))
+}
+
+beforeAll(() => {
+  folder = realpathSync(mkdtempSync(join(tmpdir(), "chronik-public-types-")))
+  entries = install(join(folder, "node_modules"))
+  const cwd = makeModuleFolder(inFolder(""))
+  const programs = [...Object.entries(VALID), ...Object.entries(INVALID).map(([name, [text]]) => [name, text] as const)]
+  for (const [name, text] of programs) writeFileSync(fileOf(name), IMPORTS + text)
+  writeFileSync(inFolder("planted.d.ts"), PLANTED)
+  api = new API({ cwd })
+  const { options, fileNames } = api.parseConfigFile(inFolder("tsconfig.json"))
+  project = api.createProgram([...entries, ...fileNames], options).getProject()
+})
+
+afterAll(() => {
+  api.close()
+  rmSync(folder, { recursive: true })
+})
+
+it("only the listed loose names have the type any", () => {
+  expect(declaredAnys(project, isPublished)).toEqual(Object.keys(LOOSE).sort())
+})
+
+it("nothing that an entry point returns has the type any", () => {
+  expect(returnedAnys(project, entries, isPublished)).toEqual([])
+})
+
+it("both walks find a planted any", () => {
+  const isPlanted = (path: string): boolean => path.endsWith("/planted.d.ts")
+  expect(declaredAnys(project, isPlanted)).toEqual([
+    "Options.aliased",
+    "Parsed",
+    "Row.direct",
+    "list.lost",
+    "list.rows"
+  ])
+  expect(returnedAnys(project, [inFolder("planted.d.ts")], isPlanted)).toEqual([
+    "list().lost",
+    "load().direct",
+    "load(options).onRow(row).direct"
+  ])
+})
+
+it.each(Object.keys(VALID))("the compiler accepts %s", (name) => {
+  expect(errorsIn(fileOf(name))).toEqual([])
+})
+
+it.each(Object.entries(INVALID))("the compiler rejects %s", (name, [, message]) => {
+  expect(errorsIn(fileOf(name))).toEqual([expect.stringContaining(message)])
+})
