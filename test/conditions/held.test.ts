@@ -38,7 +38,7 @@ it("names what a job waits for, until it is discarded", async () => {
 
   await site.run("group", "delete", "unused", "--yes")
   await admin.alterConfigs({ kind: "topic", name: "dlq.jobs", set: { "retention.ms": "1" } })
-  await expect.poll(heldAt(site)).toEqual(held({ topic: "dlq.jobs", group: "", waitsFor: "redrive" }))
+  await expect.poll(heldAt(site)).toEqual(held({ topic: "dlq.jobs", group: "jobs", waitsFor: "redrive" }))
   await worker.stop()
 
   await site.run("group", "discard", "jobs", "--all", "--yes")

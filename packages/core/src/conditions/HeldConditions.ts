@@ -20,8 +20,10 @@ function explanationOf({ group, areOffsetsKnown, waitsFor }: HeldReason): string
   const name = group === "" ? "some share groups" : `share group ${printable(shortened(group))}`
   if (!areOffsetsKnown) return `the offsets of ${name} are unavailable. Check "cluster status".`
   if (waitsFor === "first-group") return "no share group reads the topic. Start a worker, and check its topic's name."
-  if (waitsFor === "redrive")
-    return 'it has dead letters that are neither redriven nor discarded. Run "group redrive GROUP" or "group discard GROUP --all".'
+  if (waitsFor === "redrive") {
+    const owner = printable(shortened(group)) || "GROUP"
+    return `it has dead letters that are neither redriven nor discarded. Run "group redrive ${owner}" or "group discard ${owner} --all".`
+  }
   // With `keep`, the deletion of a topic's only group frees nothing.
   return waitsFor === "group"
     ? `${name} has not finished them. Start its workers. If only other groups need the topic, delete this one.`

@@ -5,6 +5,7 @@
  */
 
 import { retryTopicOf } from "@chronik-effect/client/jobs/JobTopics.ts"
+import { DEAD_LETTER_TOPIC } from "@chronik-effect/core/config/GroupConfig.ts"
 import { listGroups } from "@chronik-effect/core/group/GroupViews.ts"
 import { holdsOf, type Starts, unfinishedModeOf } from "@chronik-effect/core/group/share/UnfinishedWork.ts"
 import type { MetadataImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
@@ -100,7 +101,13 @@ export function unfinishedJobs(services: ShareServices): Effect.Effect<Holds> {
       )
     if (ids.size > 0) yield* Effect.timeoutOption(Effect.forEach(ids, read, { concurrency: 16 }), TIMEOUT_MS)
     byDefault = new Map(defaultIds.map((id) => [id, current.get(id) ?? byDefault.get(id)]))
-    const holdOf = holdsOf({ all: allIds && new Map(allIds.map((id) => [id, current.get(id)])), byDefault })
+    const all = allIds && new Map(allIds.map((id) => [id, current.get(id)]))
+    const image = metadata.image()
+    const letterOwners = Map.groupBy(
+      Array.from(isKept ? image.groupConfigs : [], ([groupId]) => groupId),
+      (groupId) => image.groupConfig(groupId)?.get(DEAD_LETTER_TOPIC)?.trim() ?? ""
+    )
+    const holdOf = holdsOf({ all, byDefault, letterOwners })
     return ({ identity }) => {
       const topic = metadata.image().topicById(identity.topicId)
       return topic && holdOf(topic, identity.partition)

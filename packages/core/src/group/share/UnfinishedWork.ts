@@ -32,6 +32,8 @@ export interface Readers {
   readonly all: Groups | undefined
   /** The groups that keep records with `auto`. */
   readonly byDefault: Groups
+  /** The groups whose configs name a dead-letter topic, by that topic. They only appear in the remedy. */
+  readonly letterOwners: ReadonlyMap<string, ReadonlyArray<string>>
 }
 
 type Topic = Pick<TopicImage, "name" | "topicId" | "configs">
@@ -51,7 +53,11 @@ function slowestOf(groups: Groups): (key: string) => Hold | undefined {
   return (key) => lowest.get(key)
 }
 
-export function holdsOf({ all, byDefault }: Readers): (topic: Topic, partition: number) => Hold | undefined {
+export function holdsOf({
+  all,
+  byDefault,
+  letterOwners
+}: Readers): (topic: Topic, partition: number) => Hold | undefined {
   const slowest = slowestOf(all ?? new Map([["", undefined]]))
   const slowestByDefault = slowestOf(byDefault)
   return (topic, partition) => {
@@ -62,7 +68,9 @@ export function holdsOf({ all, byDefault }: Readers): (topic: Topic, partition: 
     const reader = slowest(key)
     if (isDeadLetterTopic(topic) && reader?.areOffsetsKnown !== false) {
       const offset = all?.get(lettersGroupOf(topic.name))?.get(key) ?? 0
-      if (offset <= (reader?.offset ?? offset)) return { offset, group: "", areOffsetsKnown: true, waitsFor: "redrive" }
+      const owners = letterOwners.get(topic.name)
+      const group = owners?.length === 1 ? owners[0]! : ""
+      if (offset <= (reader?.offset ?? offset)) return { offset, group, areOffsetsKnown: true, waitsFor: "redrive" }
     }
     return reader === undefined
       ? { offset: 0, group: "", areOffsetsKnown: true, waitsFor: "first-group" }

@@ -17,10 +17,11 @@ const groupsOf = (offsets: Offsets): Groups =>
   )
 
 const holdOf = (configs: Record<string, string>, all: Offsets | undefined, byDefault: Offsets = {}) =>
-  holdsOf({ all: all && groupsOf(all), byDefault: groupsOf(byDefault) })(
-    { name: "t", topicId: "id", configs: new Map(Object.entries(configs)) },
-    0
-  )
+  holdsOf({
+    all: all && groupsOf(all),
+    byDefault: groupsOf(byDefault),
+    letterOwners: new Map([["t", ["one", "two"]]])
+  })({ name: "t", topicId: "id", configs: new Map(Object.entries(configs)) }, 0)
 
 it.each<[string, Record<string, string>, Offsets, number, string, string]>([
   ["everything before the first group", KEEP, { a: "elsewhere" }, 0, "", "first-group"],
