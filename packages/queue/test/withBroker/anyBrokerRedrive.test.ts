@@ -1,7 +1,9 @@
 /** Listing and redriving jobs on any broker. `npm run test:queue:kafka` runs this file against Apache Kafka. */
+import { isChronik } from "@chronik-effect/client/admin/FeatureAdmin.ts"
 import { deleteRecords } from "@chronik-effect/client/admin/TopicAdmin.ts"
 import { retryTopicOf } from "@chronik-effect/client/jobs/JobTopics.ts"
 import { rangesOf, scan } from "@chronik-effect/client/jobs/Pages.ts"
+import { configsOf } from "@chronik-effect/client/jobs/TopicSetup.ts"
 import { listJobs } from "@chronik-effect/client/letters/JobList.ts"
 import { makeProducer } from "@chronik-effect/client/produce/Produce.ts"
 import * as Effect from "effect/Effect"
@@ -36,6 +38,14 @@ async function start() {
       expect.poll(async () => (await list(group)).dead.count, { interval: 100 }).toBe(count)
   }
 }
+
+it("a new dead-letter topic keeps its letters with the configs that the broker has", async () => {
+  const t = await start()
+  await t.work()
+  const configs = await t.withClient((client) => configsOf(client, t.dlq))
+  const expected = (await t.withClient(isChronik)) ? ["keep", "604800000"] : [undefined, "-1"]
+  expect([configs.get("retention.unfinished"), configs.get("retention.ms"), t.errors]).toEqual([...expected, []])
+})
 
 describe("a redrive", () => {
   it("runs one or all jobs once, with fresh attempts, and leaves other groups and a shared topic alone", async () => {
