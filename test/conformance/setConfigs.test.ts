@@ -32,7 +32,7 @@ let node: OpenNode
 let peer: Peer
 
 beforeAll(async () => {
-  node = await openNode({}, "info")
+  node = await openNode()
   peer = await Peer.connect(node.port)
   await createTopic(peer)
 })
@@ -55,6 +55,7 @@ it("describes each setting that Kafka accepts with Kafka's value, source, type, 
 
 it("warns about a config that only Kafka has, although it describes it", async () => {
   const name = "metrics.num.samples"
+  await alter(peer, "logger", "root", "WARN")
   expect(await alter(peer, "brokers", name, "3")).toBe("NONE")
   await expect
     .poll(() => node.errors)

@@ -168,8 +168,9 @@ const verdictOfPrefixed = (name: string, { listener, mechanism, key }: ListenerK
       : rejectionVerdict(name, `cannot be set per mechanism. Use ${displayText(listenerKey(listener, key))}`)
   }
   // For every other key, Kafka ignores the form with a listener prefix. Reject that form if it looks like a security
-  // setting or a connection limit, and accept it otherwise.
-  return isAboutSecurity(key) || key.startsWith("max.connections")
+  // setting or a connection limit, and accept it otherwise. Earlier releases accept the prefix on the check interval.
+  const restricts = isAboutSecurity(key) && key !== "delegation.token.expiry.check.interval.ms"
+  return restricts || key.startsWith("max.connections")
     ? rejectionVerdict(name, `cannot be set per listener. Set ${key} for the whole node`)
     : { kind: "harmless" }
 }
