@@ -91,9 +91,24 @@ export const selectLetters = Effect.fnUntraced(function* (
   return { group, topic, topicId, ranges, endOffsets: all.map(({ end }) => end) }
 })
 
+/** The errors with which a full disk rejects records and transactions. */
+const DISK_ERRORS: ReadonlySet<number> = new Set([
+  ErrorCode.KAFKA_STORAGE_ERROR,
+  ErrorCode.NOT_ENOUGH_REPLICAS,
+  ErrorCode.NOT_COORDINATOR,
+  ErrorCode.COORDINATOR_NOT_AVAILABLE
+])
+
+function withDiskAdvice(action: Action, error: ClientError): ClientError {
+  if (!DISK_ERRORS.has(error.code)) return error
+  const advice = `A ${action} writes records. If a disk is full, first delete a topic or lower its retention.bytes.`
+  return error.with({ message: `${error.message.replace(/\.$/, "")}. ${advice}` })
+}
+
 const run = Effect.fnUntraced(function* (client: KafkaClient, action: Action, name: string, selection: Selection) {
   const { group, topic, topicId, ranges } = yield* selectLetters(client, name, selection)
-  const result = yield* new RedriveShell(client, { action, group, topic, topicId, ranges }, yield* Effect.scope).run
+  const shell = new RedriveShell(client, { action, group, topic, topicId, ranges }, yield* Effect.scope)
+  const result = yield* Effect.mapError(shell.run, (error) => withDiskAdvice(action, error))
   yield* releaseFinishedLetters(client, topic)
   return result
 }, Effect.scoped)

@@ -44,16 +44,19 @@ const conflictSentence = (reason: ReasonOf<ProblemReason, "records-conflict">): 
   return `${LOST} They are saved in ${reason.firstFile}${more}. "chronik-effect cluster conflict FILE" prints them for "produce --json". Afterward, "chronik-effect directory delete FILE" clears this problem.`
 }
 
+const HELD_RECORDS =
+  "If a topic keeps unfinished records, delete an unused share group, or set retention.unfinished=expire on the topic. Workers, redrives and discards need free space."
+
 const alerts = ["ChronikNodeProblem"]
 
 export const PROBLEM_CONDITIONS: Rows<ProblemReason> = {
   "disk-full": {
     severity: "problem",
     summary: "The node's disk or write-ahead log is full, so the node stores no records.",
-    remedy: "Free space, delete a topic or lower its retention. Writes resume automatically.",
+    remedy: `Free space, delete a topic or lower its retention. Writes resume automatically. ${HELD_RECORDS}`,
     sentence: ({ directory, lacksSpace, cause }) =>
       lacksSpace
-        ? `The disk of ${directory} is full, so no records are stored. ${cause} Free space, delete a topic or lower its retention; writes resume automatically.`
+        ? `The disk of ${directory} is full, so no records are stored. ${cause} Free space, delete a topic or lower its retention; writes resume automatically. ${HELD_RECORDS}`
         : `The write-ahead log in ${directory} is full, so no records are stored. ${cause} Writes resume automatically when that error is resolved.`,
     alerts
   },

@@ -57,6 +57,16 @@ it("repeats no job of a redrive that could not store its marks, or whose commit 
   await t.untilCopies(3)
 })
 
+it("names a remedy that needs no space if a discard finds the disk full", async () => {
+  const t = await withDeadJobs(range(1))
+  const impatient = await connectQueue({ brokers: broker.brokers, requestTimeoutMs: 1_000 })
+  onTestFinished(() => impatient.close({ timeoutMs: 0 }))
+  const fault = broker.faults.fillDisk()
+  await expect(impatient.discard!(t.topic, { all: true })).rejects.toThrow("If a disk is full, first delete a topic")
+  fault.remove()
+  expect((await deadOf(t.topic)).count).toBe(1)
+})
+
 it("takes over from a redrive that pauses before its commit", async () => {
   const t = await withDeadJobs(range(3))
   await using paused = await connectQueue({ brokers: broker.brokers, clientId: "paused" })

@@ -129,7 +129,7 @@ export class AppendQueue {
 
 const keyOf = ({ topicId, partition }: PeerAppend): string => `${topicId}/${partition}`
 
-export const bytesOf = ({ batches }: PeerAppend): number => {
+const bytesOf = ({ batches }: PeerAppend): number => {
   let bytes = REQUEST_OVERHEAD_BYTES
   for (const { data } of batches) bytes += data.length
   return bytes

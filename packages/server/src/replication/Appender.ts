@@ -60,7 +60,7 @@ export class Appender {
     const sequence = commit.writeSequence(endOffset)
     const address = store.append(bytes, start, end, baseOffset, commit.appendEpoch, sequence, append.isEssential)
     if (address < 0) {
-      const mayWait = !state.wal.full() || (append.isEssential && state.wal.admitsEssential(end - start))
+      const mayWait = !state.wal.full() || (append.isEssential && state.wal.admitsEssential())
       return mayWait ? "wal-space" : void append.complete(ErrorCode.KAFKA_STORAGE_ERROR)
     }
     if (producer !== NO_PRODUCER_ID) store.producers.appended(bytes, start, baseOffset, state.nowMillis())

@@ -22,7 +22,7 @@ import type { PeerRpc } from "../peer/PeerRpc.ts"
 import { Peers } from "../peer/Peers.ts"
 import { hasLingered, proposedSender } from "../storage/wal/CommitPacing.ts"
 import { Wal } from "../storage/wal/Wal.ts"
-import { AppendQueue, bytesOf } from "./AppendQueue.ts"
+import { AppendQueue } from "./AppendQueue.ts"
 import { CatchUpThrottle } from "./CatchUpThrottle.ts"
 import type { FollowerReads } from "./FollowerReads.ts"
 import type { Partition } from "./Partition.ts"
@@ -119,7 +119,7 @@ const freesSpace =
   (request: AppendRequest<Uint8Array>): boolean => {
     const { topicId, partition, previous, epoch } = request
     if (metadata.image().topic(OFFSETS_TOPIC)?.topicId === topicId)
-      return fullReplicasCheck(metadata)(topicId, partition) && wal.admitsEssential(bytesOf(request))
+      return fullReplicasCheck(metadata)(topicId, partition) && wal.admitsEssential()
     return previous.epoch < epoch && isTieredWithoutMajority(metadata.image(), topicId, partition)
   }
 

@@ -202,11 +202,11 @@ export class Wal extends Context.Service<
     readonly reserve: (kind: number, logId: number, length: number, endOffset: number) => number
     /**
      * Like `reserve`, for a batch that `reserve` has rejected and that can lead to free space. On a full disk, it gets
-     * space from the disk reserve (`Reserve`). Such batches share a fixed part of it, and metadata keeps the rest.
+     * space from the disk reserve (`Reserve`). Such batches can draw a quarter of it, and metadata keeps the rest.
      */
     readonly reserveEssential: (logId: number, length: number, endOffset: number) => number
-    /** Returns whether the WAL is out of space, but a batch of this length is worth retrying with `reserveEssential`. */
-    readonly admitsEssential: (length: number) => boolean
+    /** Returns whether the WAL is out of space, but a batch is worth retrying with `reserveEssential`. */
+    readonly admitsEssential: () => boolean
     readonly chunkAt: (address: number) => Uint8Array
     readonly positionAt: (address: number) => number
     /**

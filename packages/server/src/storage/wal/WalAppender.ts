@@ -71,8 +71,6 @@ const STOP_MARK_BYTES = 2 * BLOCK_ALIGNMENT
 const EDIT_RESERVE_BYTES_MIN = 2 * BLOCK_ALIGNMENT
 /** The share of the pending limit above which the WAL is under pressure. */
 const PRESSURE_SHARE = 1 / 4
-/** Essential batches may take this share of a segment while the disk stays full. That is an eighth of the reserve. */
-const ESSENTIAL_SHARE = 1 / 16
 /** The kind that selects the limits of an essential batch. Its record is an ordinary batch. */
 const ESSENTIAL_BATCH = -1
 const NO_BLOCK = -1
@@ -105,8 +103,6 @@ export class WalAppender {
   /** The directly written bytes that are not yet known to be durable. */
   #directBytes = 0
   #batchBytes = 0
-  /** The space that essential batches have taken since the WAL ran out of space. */
-  #essentialBytes = 0
   #rejected = false
   #full = false
   #stopped = false
@@ -196,23 +192,12 @@ export class WalAppender {
     return header + RECORD_HEADER_BYTES
   }
 
-  /** See `Wal.admitsEssential`. */
-  admitsEssential(length: number): boolean {
-    return this.#isWithinShare(length) && !this.#maintainer.isReserveSpent
-  }
-
   /** See `Wal.reserveEssential`. */
   reserveEssential(logId: number, length: number, endOffset: number): number {
-    if (!this.#isWithinShare(length) || !this.#openBlock(ESSENTIAL_BATCH, length)) return -1
-    this.#essentialBytes += blockBytesOf(length)
+    if (!this.#maintainer.hasShareForBatches || !this.#openBlock(ESSENTIAL_BATCH, length)) return -1
     // The limit is exact, so that no other batch can follow in the same space.
     this.#producerLimit = this.#end + RECORD_HEADER_BYTES + length
     return this.reserve(WalRecordKind.Batch, logId, length, endOffset)
-  }
-
-  #isWithinShare(length: number): boolean {
-    const bytes = this.#essentialBytes + blockBytesOf(length)
-    return this.#maintainer.isOutOfSpace && bytes <= this.#options.segmentBytes * ESSENTIAL_SHARE
   }
 
   #limitOf(kind: number): number {
@@ -335,7 +320,8 @@ export class WalAppender {
   }
 
   #rejectForSegment(kind: number): false {
-    this.#maintainer.demand(!isBatchKind(kind))
+    if (kind === ESSENTIAL_BATCH) this.#maintainer.demandForBatch()
+    else this.#maintainer.demand(!isBatchKind(kind))
     if (this.#maintainer.cannotGrow) {
       this.#full = true
       this.#maintainer.ranOutAt(this.#end)
@@ -438,7 +424,6 @@ export class WalAppender {
   progressed(): void {
     this.#rejected = false
     if (!this.#maintainer.cannotGrow) this.#full = false
-    if (!this.#maintainer.isOutOfSpace) this.#essentialBytes = 0
   }
 
   stop(): void {
@@ -475,8 +460,6 @@ const makeBlock = (segment: WalSegmentFile): Block => ({
   also: [],
   directBytes: 0
 })
-
-const blockBytesOf = (length: number): number => alignUp(BLOCK_HEADER_BYTES + RECORD_HEADER_BYTES + length)
 
 const isBatchKind = (kind: number): boolean => kind === WalRecordKind.Batch || kind === WalRecordKind.Relocated
 

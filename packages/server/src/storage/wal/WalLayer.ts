@@ -183,7 +183,7 @@ function serviceOf(parts: Parts): Wal["Service"] {
   return Wal.of({
     reserve: (kind, logId, length, endOffset) => appender.reserve(kind, logId, length, endOffset),
     reserveEssential: (logId, length, endOffset) => appender.reserveEssential(logId, length, endOffset),
-    admitsEssential: (length) => appender.admitsEssential(length),
+    admitsEssential: () => maintainer.admitsEssential,
     canReserveDirect: (bytes, length) => appender.canReserveDirect(bytes, length),
     reserveDirect: (logId, length, endOffset, bytes, also) =>
       appender.reserveDirect(logId, length, endOffset, bytes, also),

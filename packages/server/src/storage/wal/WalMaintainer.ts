@@ -72,6 +72,8 @@ const SURPLUS_KEPT_FOR = "1 minute"
 const AMPLE_SPACE_FACTOR = 16
 /** The share of a segment that must be allocated ahead before a WAL that ran out of space counts as recovered. */
 const RECOVERED_SHARE = 1 / 4
+/** The share of a segment that the reserve gives to essential batches while the disk stays full: a quarter of its size. */
+const BATCHES_SHARE = 1 / 8
 const RETRY_AFTER_NO_SPACE = "1 second"
 
 /** Returns whether the WAL waits for the error to end. It stops if a write or an fsync fails for lack of memory. */
@@ -101,6 +103,11 @@ export class WalMaintainer {
   #ranOutAt: number | undefined
   /** Whether an essential record is waiting for space. */
   #isEssential = false
+  /** Whether one of those records is a batch. */
+  #isForBatch = false
+  /** The bytes that essential batches have drawn from the reserve since the WAL ran out of space. */
+  #drawnForBatches = 0
+  /** Whether an attempt has failed although it could use the reserve, and none has succeeded since. */
   #isReserveSpent = false
   #isReportingFailure = false
   #stepSinceMicros: number | undefined
@@ -116,9 +123,14 @@ export class WalMaintainer {
     return this.#noSpace
   }
 
-  /** Whether an attempt has failed although it could use the reserve, and none has succeeded since. */
-  get isReserveSpent(): boolean {
-    return this.#isReserveSpent
+  /** Whether the WAL is out of space, and essential batches have not drawn their whole share of the reserve. */
+  get hasShareForBatches(): boolean {
+    return this.isOutOfSpace && this.#drawnForBatches < this.#options.segmentBytes * BATCHES_SHARE
+  }
+
+  /** See `Wal.admitsEssential`. */
+  get admitsEssential(): boolean {
+    return this.hasShareForBatches && !this.#isReserveSpent
   }
 
   /** The error that last kept a file from being created or filled, or a segment from being flushed. */
@@ -146,6 +158,7 @@ export class WalMaintainer {
   }
 
   ranOutAt(endAddress: number): void {
+    if (!this.isOutOfSpace) this.#drawnForBatches = 0
     this.#ranOutAt = endAddress
     this.#options.onBusy()
   }
@@ -245,6 +258,12 @@ export class WalMaintainer {
     if (!this.#isReportingFailure) this.#signal.notifyLater()
   }
 
+  /** Like `demand`, for an essential batch. */
+  demandForBatch(): void {
+    this.#isForBatch = true
+    this.demand(true)
+  }
+
   /** The maintainer's fiber. It fails only on errors that waiting cannot resolve. */
   readonly run: Effect.Effect<never, DiskError> = Effect.gen({ self: this }, function* (this: WalMaintainer) {
     while (!this.#isStarted) yield* this.#signal.wait
@@ -254,7 +273,10 @@ export class WalMaintainer {
       const couldUseReserve = this.#mayUseReserve
       this.#stepSinceMicros = this.#options.disk.nowMicros()
       this.#options.onBusy()
+      const isForBatch = this.#isForBatch
+      const { drawnBytes } = this.#segments
       const outcome = yield* Effect.result(this.#step())
+      if (isForBatch) this.#drawnForBatches += this.#segments.drawnBytes - drawnBytes
       this.#stepSinceMicros = undefined
       if (outcome._tag === "Success") {
         if (outcome.success === "idle") pace = undefined
@@ -354,6 +376,7 @@ export class WalMaintainer {
   #notifyProgress(): void {
     this.#isDemanded = false
     this.#isEssential = false
+    this.#isForBatch = false
     this.#options.onProgress()
   }
 

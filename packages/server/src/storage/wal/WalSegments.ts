@@ -41,6 +41,7 @@ export class WalSegments {
   /** The lowest live segment that is not sealed. */
   #unsealed: Segment
   #releasedCount = 0
+  #drawnBytes = 0
   #onUsed: (address: number) => void = () => {}
   /** Set while the directory's last change is not synced. A failed sync is repeated before any other name changes. */
   #unsynced: { readonly spare: Segment | undefined } | undefined
@@ -144,12 +145,18 @@ export class WalSegments {
     this.#unsynced?.spare?.file.close()
   }
 
+  /** The bytes that files have taken from the reserve since startup. */
+  get drawnBytes(): number {
+    return this.#drawnBytes
+  }
+
   /**
    * Fills one slice in the thread pool, because a growing file has to wait while the file system writes its journal.
    */
   readonly fill = Effect.fnUntraced(function* (this: WalSegments, segment: Segment, mayUseReserve: boolean) {
     const { disk, directory, segmentBytes } = this.#folder
     const drawn = mayUseReserve ? yield* attemptDisk(() => drawOnReserve(disk, directory, segmentBytes)) : 0
+    this.#drawnBytes += drawn
     const length = Math.min(drawn > 0 ? drawn : SLICE_BYTES, segmentBytes - segment.filled)
     if (drawn === 0 && !leavesSpace(disk, directory, length)) {
       return yield* new DiskError({ operation: "allocate", path: segment.path, code: "ENOSPC" })
