@@ -197,7 +197,8 @@ const SITUATIONS = [
 
 for (const [name, { apply, isKept }] of Object.entries(REMEDIES)) {
   for (const [nodes, event] of SITUATIONS) {
-    const isQuick = nodes === 1 ? event !== "" : name === "deleting the share group" && event !== " after a restart"
+    const isQuick =
+      nodes === 1 ? event !== "" : name === "deleting the share group" && event === " after the leader's restart"
     test(`${name} frees ${nodes === 1 ? "one node" : "three nodes"}${event}`, { tags: isQuick ? [] : ["full"] }, () =>
       whenFull({ nodes, isKept }, (scene, leave) => {
         EVENTS[event]!(scene)

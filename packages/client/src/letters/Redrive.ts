@@ -102,7 +102,7 @@ const DISK_ERRORS: ReadonlySet<number> = new Set([
 function withDiskAdvice(action: Action, error: ClientError): ClientError {
   if (!DISK_ERRORS.has(error.code)) return error
   const advice = `A ${action} writes records. If a disk is full, first delete a topic or lower its retention.bytes.`
-  return error.with({ message: `${error.message.replace(/\.$/, "")}. ${advice}` })
+  return error.with({ message: `${error.message} (${advice})` })
 }
 
 const run = Effect.fnUntraced(function* (client: KafkaClient, action: Action, name: string, selection: Selection) {

@@ -136,7 +136,7 @@ describe("a replica's log", () => {
           const { store, write } = yield* replicaOn(world)
           const [appends, marks] = [vi.spyOn(store, "append"), vi.spyOn(store, "mark")]
           write({ _tag: "Batches", batches: [batchAt(0, 2), batchAt(5, 1), batchAt(10, 3)], endOffset })
-          const sequences = [...appends.mock.calls, ...marks.mock.calls].map((call) => call.at(-1))
+          const sequences = [...appends.mock.calls.map((call) => call[5]), ...marks.mock.calls.map(([one]) => one)]
           expect([store.logEndOffset, sequences.pop(), new Set(sequences)]).toEqual([endOffset, 1, new Set([0])])
           yield* world.close
         })
