@@ -21,3 +21,12 @@ it("a transactional id does not expire during a transaction, or while its record
   expect(expiredAt(EXPIRATION_MS - 1)).toEqual([])
   expect(expiredAt(EXPIRATION_MS)).toEqual([{ transactionalId: "idle", value: null }])
 })
+
+it("time that is in doubt does not count toward the age of a transactional id", () => {
+  const config = { timeoutMsMax: () => 60_000, expirationMs: () => EXPIRATION_MS, cleanupIntervalMs: () => 1 }
+  const machine = new TransactionMachine({ ...config, doubtedMs: () => 70 }, () => 7)
+  const command = { _tag: "Initialize", transactionalId: "idle", timeoutMs: 60_000, expected: undefined } as const
+  for (const record of machine.decide(1, command, 0).records) machine.replay(record, 0)
+  const expiredAt = (now: number) => machine.decide(2, { _tag: "Forget" }, now).records.length
+  expect([EXPIRATION_MS + 69, EXPIRATION_MS + 70].map(expiredAt)).toEqual([0, 1])
+})
