@@ -49,7 +49,7 @@ it("deletes nothing in a dry run, not even what has expired without a doubt", as
 it("does not accept a clock that is ahead of all other nodes", async () => {
   await using site = new Site()
   const { admin, services } = await site.start()
-  Context.getUnsafe(services, WallClock).hear(2, Date.now() - 3 * DAY_MS)
+  Context.getUnsafe(services, WallClock).hear(2, { wallMs: Date.now() - 3 * DAY_MS, isVouched: true })
   const message = expect.stringContaining("its clock is 3 days ahead of all other nodes")
   await expect(admin.acceptClock()).rejects.toMatchObject({ _tag: "InvalidInput", message })
 })

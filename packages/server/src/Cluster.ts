@@ -88,7 +88,10 @@ const layerPeers = (config: NodeConfigShape, peers: ReadonlyArray<PeerSetting>) 
         sessionMs: () => sessionMs + extension.ms,
         secret: config.clusterSecret,
         previousSecret: config.previousClusterSecret,
-        identity: () => ({ ...own.current, wallMs: clock.vouchedMs() })
+        identity: () => {
+          const { wallMs, isVouched } = clock.told()
+          return { ...own.current, wallMs: isVouched ? wallMs : undefined }
+        }
       })
     )
   ).pipe(Layer.provide(peersUseTls(config.broker) ? layerPeerSecurity(config) : Layer.empty))

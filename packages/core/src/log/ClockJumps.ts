@@ -7,8 +7,8 @@
  * goes by their time.
  *
  * Nodes that start with the same time confirm each other, because that is how the end of a downtime looks. A jump on a
- * running node is no such evidence, because one wrong time server can move all clocks at once. Such a node tells its
- * peers no time until the jump is settled.
+ * running node is no such evidence, because one wrong time server can move all clocks at once. Until that jump is
+ * settled, the node's clock can contradict another, but cannot confirm it.
  */
 import type { DoubtedMs } from "../model/Expiry.ts"
 
@@ -31,6 +31,12 @@ export interface ClockHistory {
   readonly lastRunMs: number
   /** Undefined if their record is damaged. */
   readonly jumps: ReadonlyArray<Jump> | undefined
+}
+
+/** What a node tells its peers. Only a time that is vouched for confirms another clock. */
+export interface ToldTime {
+  readonly wallMs: number
+  readonly isVouched: boolean
 }
 
 /** What is in doubt at one moment. */
@@ -75,8 +81,8 @@ export class ClockJumps {
   #jumps: ReadonlyArray<Jump>
   /** The start of this run, if the earlier jumps are unknown. */
   #unknownUntilMs: number | undefined
-  /** By node id, the last time that a peer has told, minus the monotonic clock at that moment. */
-  readonly #peers = new Map<number, number>()
+  /** By node id, the last time that a peer has told. The offset is that time minus the monotonic clock. */
+  readonly #peers = new Map<number, { readonly offsetMs: number; readonly isVouched: boolean }>()
 
   constructor({ lastRunMs, jumps }: ClockHistory, wallMs: number, monotonicMs: number) {
     this.#jumps = jumps ?? []
@@ -91,9 +97,9 @@ export class ClockJumps {
     return this.#unknownUntilMs === undefined ? this.#jumps : undefined
   }
 
-  /** The time to tell the peers, if this node can vouch for it. */
-  get vouchedMs(): number | undefined {
-    return this.all?.every(({ wasRunning }) => wasRunning === undefined) ? Math.floor(this.#wallMs) : undefined
+  get told(): ToldTime {
+    const isVouched = this.all?.every(({ wasRunning }) => wasRunning === undefined) ?? false
+    return { wallMs: Math.floor(this.#wallMs), isVouched }
   }
 
   /** As of the last `observe`. Later events do not change the result. */
@@ -123,17 +129,17 @@ export class ClockJumps {
     if (Math.abs(byMs) >= JUMP_MS_MIN) this.#step({ toMs: wallMs, byMs, wasRunning: true })
   }
 
-  /** Takes a peer's `vouchedMs`. It counts until the peer tells another, also while the peer is down. */
-  hear(node: number, vouchedMs: number | undefined): void {
-    if (vouchedMs === undefined) this.#peers.delete(node)
-    else this.#peers.set(node, vouchedMs - this.#monotonicMs)
+  /** Takes a peer's time, which keeps counting while the peer is down. Undefined forgets the peer. */
+  hear(node: number, told: ToldTime | undefined): void {
+    if (told === undefined) this.#peers.delete(node)
+    else this.#peers.set(node, { offsetMs: told.wallMs - this.#monotonicMs, isVouched: told.isVouched })
   }
 
   /** Ends all doubt if the peers confirm the clock. This is final, so call it only when they have had time to connect. */
   settle(): void {
-    const leads = this.#leads().map(({ leadMs }) => leadMs)
-    const isAgreed = leads.some((leadMs) => Math.abs(leadMs) < JUMP_MS_MIN)
-    if (isAgreed && leads.every((leadMs) => leadMs < JUMP_MS_MIN)) this.accept()
+    const leads = this.#leads()
+    const isAgreed = leads.some(({ leadMs, isVouched }) => isVouched && Math.abs(leadMs) < JUMP_MS_MIN)
+    if (isAgreed && leads.every(({ leadMs }) => leadMs < JUMP_MS_MIN)) this.accept()
   }
 
   /** Counts all jumps as time that has passed. A clock that is ahead of all peers stays in doubt. */
@@ -150,9 +156,10 @@ export class ClockJumps {
   }
 
   /** Returns how far this clock is ahead of each peer's. Whole minutes keep the values steady. */
-  #leads(): ReadonlyArray<{ readonly node: number; readonly leadMs: number }> {
-    return Array.from(this.#peers, ([node, offsetMs]) => ({
+  #leads(): ReadonlyArray<{ readonly node: number; readonly leadMs: number; readonly isVouched: boolean }> {
+    return Array.from(this.#peers, ([node, { offsetMs, isVouched }]) => ({
       node,
+      isVouched,
       leadMs: Math.round((this.#wallMs - this.#monotonicMs - offsetMs) / MINUTE_MS) * MINUTE_MS
     }))
   }

@@ -38,12 +38,14 @@ it("counts a step of exactly a day as a jump, and splits the data halfway", () =
 })
 
 describe("with peers", () => {
-  // The peers' clocks are in days ahead of this node's. Undefined is a peer that tells no time.
+  // The peers' clocks are in days ahead of this node's. A string is a time that its peer does not vouch for.
   it.each([
     ["no peer is heard", 3, [], 3],
-    ["the peers tell no time", 3, [undefined, undefined], 3],
+    ["the peers agree but are in doubt", 3, ["0", "0"], 3],
+    ["a peer in doubt is behind", 3, [0, "-3"], 3],
+    ["a new node is ahead of peers in doubt", 0, ["-2", "-2"], 2],
     ["the peers agree", 3, [0, 0], 0],
-    ["one peer agrees, and the other tells no time", 3, [0.9, undefined], 0],
+    ["one peer agrees, and the other is in doubt", 3, [0.9, "0"], 0],
     ["one peer agrees, and the other is ahead", 3, [-0.9, 400], 0],
     ["all peers are ahead", 3, [400, 400], 3],
     ["a majority has jumped", 3, [0, -3], 3],
@@ -54,7 +56,8 @@ describe("with peers", () => {
   ])("if %s, a gap of %i days leaves the expected doubt", (_, gapDays, peers, doubtedDays) => {
     const nowMs = START + gapDays * DAY
     const jumps = startedAt(nowMs)
-    for (const [node, days] of peers.entries()) jumps.hear(node, days === undefined ? days : nowMs + days * DAY)
+    for (const [node, days] of peers.entries())
+      jumps.hear(node, { wallMs: nowMs + Number(days) * DAY, isVouched: typeof days === "number" })
     jumps.settle()
     expect([jumps.doubt.jumpedMs, jumps.doubt.doubtedMs(START)]).toEqual([doubtedDays * DAY, doubtedDays * DAY])
   })
@@ -62,7 +65,7 @@ describe("with peers", () => {
   it("settles a jump that an earlier run has stored, and a damaged record", () => {
     for (const stored of [[{ toMs: START, byMs: 3 * DAY }], undefined]) {
       const jumps = new ClockJumps({ lastRunMs: START, jumps: stored }, START, 0)
-      jumps.hear(2, START)
+      jumps.hear(2, { wallMs: START, isVouched: true })
       expect(isInDoubt(jumps.doubt)).toBe(true)
       jumps.settle()
       expect([isInDoubt(jumps.doubt), jumps.all]).toEqual([false, []])
@@ -71,17 +74,17 @@ describe("with peers", () => {
 
   it("vouches for the time after a downtime, but not after a jump while running, even in the next run", () => {
     const jumps = startedAt(START + 3 * DAY)
-    expect(jumps.vouchedMs).toBe(START + 3 * DAY)
+    expect(jumps.told).toEqual({ wallMs: START + 3 * DAY, isVouched: true })
     jumps.observe(START + 9 * DAY, 0)
     const next = new ClockJumps({ lastRunMs: START + 9 * DAY, jumps: jumps.all }, START + 9 * DAY, 0)
-    expect([jumps.vouchedMs, next.vouchedMs]).toEqual([undefined, undefined])
+    expect([jumps.told.isVouched, next.told.isVouched]).toEqual([false, false])
     next.accept()
-    expect(next.vouchedMs).toBe(START + 9 * DAY)
+    expect(next.told.isVouched).toBe(true)
   })
 
   it("keeps the time of a silent peer running, and cannot accept a clock that is ahead of it", () => {
     const jumps = startedAt(START)
-    jumps.hear(2, START)
+    jumps.hear(2, { wallMs: START, isVouched: true })
     jumps.observe(START + 15 * DAY, 10 * DAY)
     jumps.accept()
     expect(jumps.doubt).toMatchObject({ jumpedMs: 5 * DAY, isAheadOfPeers: true, nodesBehind: [2] })
@@ -91,7 +94,7 @@ describe("with peers", () => {
 it("counts the age of older data from the start if the record is damaged, also after a correction", () => {
   const jumps = new ClockJumps({ lastRunMs: START, jumps: undefined }, START + 400 * DAY, 0)
   expect([START, START + 401 * DAY].map(jumps.doubt.doubtedMs)).toEqual([400 * DAY, 0])
-  expect([jumps.vouchedMs, jumps.all]).toEqual([undefined, undefined])
+  expect([jumps.told.isVouched, jumps.all]).toEqual([false, undefined])
   jumps.observe(START + DAY, 0)
   expect([START, START + 2 * DAY].map(jumps.doubt.doubtedMs)).toEqual([DAY, 0])
 })

@@ -4,7 +4,8 @@ import {
   ClockJumps,
   type Doubt,
   JUMP_MS_MIN,
-  type Jump
+  type Jump,
+  type ToldTime
 } from "@chronik-effect/core/log/ClockJumps.ts"
 import type { DoubtedMs } from "@chronik-effect/core/model/Expiry.ts"
 import { Clock, Context, Effect, Layer } from "effect"
@@ -22,10 +23,10 @@ export class WallClock extends Context.Service<
     readonly doubt: () => Doubt
     /** Returns the doubt for a clock that is read now, and then advances monotonically, as a coordinator's does. */
     readonly doubtFromNow: () => DoubtedMs
-    /** Returns the time to tell the peers, if any. */
-    readonly vouchedMs: () => number | undefined
-    /** Takes the time that a peer has told. Undefined withdraws its earlier one. */
-    readonly hear: (node: number, vouchedMs: number | undefined) => void
+    /** Returns the time to tell the peers. */
+    readonly told: () => ToldTime
+    /** Takes the time that a peer has told. Undefined forgets the peer. */
+    readonly hear: (node: number, told: ToldTime | undefined) => void
     /** Ends the doubt if the peers confirm the clock. */
     readonly settle: () => void
     /** Ends the doubt on the operator's word. */
@@ -64,8 +65,8 @@ export const makeWallClock = (clock: Clock.Clock, store?: ClockStore): WallClock
         return Math.max(0, observed().doubt.doubtedMs(sinceMs) + (Math.abs(leadMs) < JUMP_MS_MIN ? 0 : leadMs))
       }
     },
-    vouchedMs: () => observed().vouchedMs,
-    hear: (node, vouchedMs) => observed().hear(node, vouchedMs),
+    told: () => observed().told,
+    hear: (node, told) => observed().hear(node, told),
     settle: () => {
       observed().settle()
       save()

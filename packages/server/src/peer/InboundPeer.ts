@@ -6,6 +6,7 @@
  */
 
 import { AssertionError } from "@chronik-effect/core/base/Assert.ts"
+import type { ToldTime } from "@chronik-effect/core/log/ClockJumps.ts"
 import {
   type ConnectionKind,
   encodeHandshake,
@@ -26,7 +27,7 @@ export interface InboundEvents {
   readonly tunnel: (from: number, kind: TunnelKind) => TunnelService | undefined
   /** Delivers one message. An exception closes the connection, with the error as the reason. */
   readonly message: (peer: number, kind: LinkKind, bytes: Uint8Array, start: number, end: number) => void
-  readonly toldTime: (peer: number, vouchedMs: number | undefined) => void
+  readonly toldTime: (peer: number, told: ToldTime) => void
   readonly drained: () => void
   readonly closed: () => void
   /** Warnings with the same key are logged once in a while. */

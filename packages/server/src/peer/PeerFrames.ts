@@ -8,6 +8,7 @@
  * load.
  */
 import { readInt32, writeInt32 } from "@chronik-effect/core/base/Bytes.ts"
+import type { ToldTime } from "@chronik-effect/core/log/ClockJumps.ts"
 import { type Lease, leaseRegion } from "../io/net/Slabs.ts"
 
 export const FrameType = { Handshake: 0, Payload: 1, Ping: 2, Pong: 3 } as const
@@ -33,19 +34,20 @@ export const frame = (type: FrameType, parts: ReadonlyArray<Uint8Array>): Array<
   return [head, ...parts]
 }
 
-/** A link's ping has the sender's time as a float64, or NaN if it vouches for none. Older releases send and read no payload. */
-export const PING_BYTES = 8
+/** A link's ping has the sender's time (a float64), and whether it vouches for it. Older releases send and read no payload. */
+export const PING_BYTES = 9
 
-export const pingFrame = (vouchedMs: number | undefined): Array<Uint8Array> => {
+export const pingFrame = ({ wallMs, isVouched }: ToldTime): Array<Uint8Array> => {
   const payload = new Uint8Array(PING_BYTES)
-  new DataView(payload.buffer).setFloat64(0, vouchedMs ?? Number.NaN)
+  new DataView(payload.buffer).setFloat64(0, wallMs)
+  payload[8] = Number(isVouched)
   return frame(FrameType.Ping, [payload])
 }
 
-export const timeInPing = (bytes: Uint8Array, start: number): number | undefined => {
-  const vouchedMs = new DataView(bytes.buffer, bytes.byteOffset + start, PING_BYTES).getFloat64(0)
-  return Number.isFinite(vouchedMs) ? vouchedMs : undefined
-}
+export const timeInPing = (bytes: Uint8Array, start: number): ToldTime => ({
+  wallMs: new DataView(bytes.buffer, bytes.byteOffset + start, PING_BYTES).getFloat64(0),
+  isVouched: bytes[start + 8] === 1
+})
 
 export type OnFrame = (type: number, bytes: Uint8Array, start: number, end: number) => void
 

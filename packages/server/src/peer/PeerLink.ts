@@ -9,6 +9,7 @@
 
 import { AssertionError } from "@chronik-effect/core/base/Assert.ts"
 import { printable } from "@chronik-effect/core/base/Printable.ts"
+import type { ToldTime } from "@chronik-effect/core/log/ClockJumps.ts"
 import { encodeHandshake, type LinkKind } from "@chronik-effect/core/peer/Handshake.ts"
 import { NameCache } from "@chronik-effect/platform/net/NameCache.ts"
 import {
@@ -31,6 +32,8 @@ export interface LinkParts {
   readonly unsentBytesMax: number
   /** Returns the current session timeout. */
   readonly sessionMs: () => number
+  /** Returns the time that a ping carries. */
+  readonly time: () => ToldTime
   readonly opened: (peer: PeerIdentity) => void
   readonly broken: () => void
   /** Called when the connection is refused because nothing listens at the peer's address. */
@@ -249,7 +252,7 @@ export class PeerLink implements EndOfTickTask {
       while (silentMs < (this.#isUpElsewhere ? SILENCE_MS_MIN : this.#silenceMsMax())) {
         if (this.#responded) silentMs = 0
         this.#responded = false
-        this.#socket?.write(pingFrame(this.#parts.credentials.identity().wallMs))
+        this.#socket?.write(pingFrame(this.#parts.time()))
         yield* Effect.sleep(Duration.millis(PING_MS))
         this.#isSilent = !this.#responded
         if (this.#isSilent) silentMs += PING_MS

@@ -192,6 +192,7 @@ class PeerLinks {
         turn: this.#turn,
         unsentBytesMax,
         sessionMs: this.#sessionMs,
+        time: this.#clock.told,
         opened: (identity) => {
           this.#notListening.delete(address.node)
           identities.set(kind, identity)
@@ -385,7 +386,7 @@ const make = (options: PeerLinksOptions) =>
           rejects: (peer) => links.duplicateIdError(peer),
           opened: (peer, kind) => {
             links.replace(peer.node, kind, connection)
-            clock.hear(peer.node, peer.wallMs)
+            if (peer.wallMs !== undefined) clock.hear(peer.node, { wallMs: peer.wallMs, isVouched: true })
             links.handler.introduced?.(peer)
             links.retryNow(peer.node)
           },

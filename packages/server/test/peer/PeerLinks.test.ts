@@ -1,5 +1,6 @@
 import { once } from "node:events"
 import { connect, createServer } from "node:net"
+import type { ToldTime } from "@chronik-effect/core/log/ClockJumps.ts"
 import { Clock, Context, Deferred, Effect, Exit, Layer, Logger, Scope } from "effect"
 import { describe, expect, it, vi } from "vitest"
 import type { PeerLane, PeerLanes } from "../../../core/src/peer/PeerMessage.ts"
@@ -69,8 +70,12 @@ class TestNode {
       self.log.push(String(message))
       self.#look()
     })
-    const hear = (peer: number, vouchedMs: number | undefined) => void self.clocks.set(peer, vouchedMs)
-    const wallClock = { ...Context.get(self.ambient, WallClock), hear }
+    const hear = (peer: number, told: ToldTime | undefined) => void self.clocks.set(peer, told?.wallMs)
+    const wallClock = {
+      ...Context.get(self.ambient, WallClock),
+      hear,
+      told: () => ({ wallMs: wallMs ?? 0, isVouched: true })
+    }
     const layer = PeerLinks.layer({
       host: "127.0.0.1",
       port,

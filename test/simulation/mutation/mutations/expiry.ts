@@ -36,7 +36,7 @@ const EARLY: ReadonlyArray<Mutation> = [
   ),
   alone("a restart forgets a clock jump", FILE, "jumps: file?.jumps, save", "jumps: file && [], save"),
   alone("a damaged clock.json counts as empty", FILE, "jumps: file?.jumps, save", "jumps: file?.jumps ?? [], save"),
-  inCluster("a majority of clocks outvotes a node", JUMPS, " && leads.every((leadMs) => leadMs < JUMP_MS_MIN)", ""),
+  inCluster("a majority of clocks outvotes a node", JUMPS, " && leads.every(({ leadMs }) => leadMs < JUMP_MS_MIN)", ""),
   whenSuspended("clocks that jump together confirm each other", JUMPS, "wasRunning === undefined", "true")
 ]
 

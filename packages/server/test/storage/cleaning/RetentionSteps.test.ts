@@ -61,7 +61,7 @@ it.effect("no step counts the time by which the clock is ahead of the other node
     yield* TestClock.setTime(NOW_MS)
     const clock = makeWallClock(yield* Clock.Clock)
     const world = yield* Effect.provideService(startNode, WallClock, clock)
-    clock.hear(2, NOW_MS - 30 * DAY_MS)
+    clock.hear(2, { wallMs: NOW_MS - 30 * DAY_MS, isVouched: true })
     const { store } = yield* logOf(world, 1, [38, 36])
     yield* Effect.provide(world.retention.round, Logger.layer([]))
     expect(store.logStartOffset).toBe(1)
