@@ -32,8 +32,7 @@ const ADVICE = {
 export const keptText = ({ bytes, points }: KeptByClock): string => {
   const records = `records that would have expired (${sizeText(bytes)})`
   if (points === undefined) return records
-  const before = new Date(points.beforeMs).toISOString()
-  const archived = `the restore points before ${before} (up to about ${sizeText(points.bytesMax)} of records in the archive)`
+  const archived = `restore points that would have expired (up to about ${sizeText(points.bytesMax)} of records in the archive)`
   return bytes === 0 ? archived : `${records} and ${archived}`
 }
 
