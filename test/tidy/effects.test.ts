@@ -17,6 +17,7 @@ const REFERENCES: Readonly<Record<string, string>> = {
   ConnectionWatch: "setting: a plain fiber for every client outside a node",
   FetchWaitMs: "setting: the wait that the client asked for, unless the test kit shortens it",
   GroupsMax: "per fiber: the limit of one survey of readers",
+  Owner: "per fiber: the queue worker to which the fiber belongs",
   Ports: "setting: the host's ports, unless a simulation, the test kit or TLS between nodes replaces them",
   Preselected: "per fiber: marks one trace",
   Release: "setting: this release, unless an upgrade test acts as another",

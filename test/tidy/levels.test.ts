@@ -16,7 +16,7 @@ const read = (path: string): string => readFileSync(resolve(root, path), "utf8")
 /** The scripts that are tools, or shortcuts for checks that steps run. Benchmarks measure, and need an idle host. */
 const TOOLS = ["prepack", "check", "format", "build", "docs", "bench"]
 /** The programs that record test data, the benchmarks, and the files that only the type check reads. */
-const NOT_CHECKS = /\/record[A-Z]\w*\.ts$|^test\/benchmark\/|(\.d|\/releasedTypes)\.ts$/
+const NOT_CHECKS = /\/record[A-Z]\w*\.ts$|^test\/benchmark\/|(\.d|\/(released|strict)Types)\.ts$/
 
 const scripts: Record<string, string> = JSON.parse(read("package.json")).scripts
 const commands = STEPS.map(({ command }) => command).join("\n")
