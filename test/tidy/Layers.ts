@@ -32,7 +32,7 @@ const PACKAGE_LAYERS: Readonly<Record<string, ReadonlyArray<string>>> = {
     "Started.ts Layers.ts SchemaRegistry.ts ClusterRestore.ts Telemetry.ts Standalone.ts Cluster.ts"
   ],
   // The libraries come after the broker, so that it cannot import them.
-  queue: ["topics", "api", "mover", "sender worker", "index.ts effect.ts"],
+  queue: ["topics", "api", "mover", "sender worker", "scoped", "index.ts effect.ts"],
   admin: ["compatibility", "api", "client", "transport", "index.ts promises.ts NodeClient.ts"],
   embedded: ["broker telemetry", "index.ts effect.ts"],
   testkit: ["rules", "compatibility", "harness", "operations", "cluster", "api", "index.ts", "runners"],
@@ -213,6 +213,7 @@ export const SLEEPERS: ReadonlyMap<string, string> = new Map([
   ["packages/queue/src/mover/Arrivals.ts", "pauses after a failed fetch, and between long polls"],
   ["packages/queue/src/mover/Delays.ts", "no event says that a wait topic has lost its mover"],
   ["packages/queue/src/mover/Turns.ts", "detects a blocked event loop"],
+  ["packages/queue/src/scoped/WorkerFibers.ts", "the timeout of a stop"],
   ["packages/queue/src/sender/Sender.ts", "measures how long pending sends make no progress"],
   ["packages/queue/src/sender/Validation.ts", "checks later whether a default comes from the clock"],
   ["packages/queue/src/worker/RetryTopics.ts", "collects dropped retries into one report"],

@@ -97,8 +97,8 @@ export const STORAGE_MUTATIONS: ReadonlyArray<Mutation> = [
     "a batch overtakes the journal's backlog",
     "storage",
     `${STORAGE}/manifest/Journal.ts`,
-    "this.drain() ? wal.reserve(WalRecordKind.Batch",
-    "true ? wal.reserve(WalRecordKind.Batch",
+    "if (!this.drain()) return -1",
+    "",
     { scene: "a batch is written after the edits that wait for WAL space" }
   )
 ]
