@@ -38,6 +38,9 @@ const INVARIANT = /^(Broker|AdminRpcs|AdminViews|withBroker|withCluster|fixtures
 /** These take a value that only the library creates, and whose errors have gained members. */
 const TAKES_OWN_VALUES = /^failJob$/
 
+/** A test broker's `from` takes such a value too, a snapshot. `test/types` has programs that pass each form of it. */
+const withoutFrom = (options: string): string => `Omit<NonNullable<${options}>, "from">`
+
 const assignment = (from: string, to: string): string => `void ((value: ${from}): ${to} => value)`
 
 function assignmentsOf({ entry, name, kind, arity, members }: Export, release: string): ReadonlyArray<string> {
@@ -48,6 +51,9 @@ function assignmentsOf({ entry, name, kind, arity, members }: Export, release: s
       assignment(`Parameters<typeof ${old}${path}>`, `Parameters<typeof ${now}${path}>`)
     ]
     if (FACTORIES.test(name)) return parametersOf("")
+    if (name === "TestBroker") {
+      return [assignment(withoutFrom(`Parameters<typeof ${old}.layer>[0]`), `Parameters<typeof ${now}.layer>[0]`)]
+    }
     if (members.includes("layer")) return parametersOf(".layer")
     return INVARIANT.test(name) || TAKES_OWN_VALUES.test(name) ? [] : [assignment(`typeof ${now}`, `typeof ${old}`)]
   }
@@ -58,6 +64,7 @@ function assignmentsOf({ entry, name, kind, arity, members }: Export, release: s
   }
   const omitted = UNRELATABLE.find(([type]) => type.test(name))?.[1]
   const read = assignment(now, omitted === undefined ? old : `Omit<${old}, ${omitted}>`)
+  if (name === "TestBrokerOptions") return [read, assignment(withoutFrom(old), now)]
   return name.endsWith("Options") ? [read, assignment(old, now)] : [read]
 }
 

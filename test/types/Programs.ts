@@ -30,6 +30,11 @@ export const VALID: Readonly<Record<string, string>> = {
     const topics = [{ name: "orders", config: { "retention.ms": Duration.hours(1) } }]
     TestBroker.layer({ users: { alice: secret }, waitTimeout: Duration.seconds(1), fetchWait: "10ms", topics })
     TestCluster.layer({ nodes: 3, waitTimeout: "100 millis", fetchWait: "client" })`,
+  "a test broker from a directory, or from a snapshot of either API": `
+    const start = (from: NonNullable<TestBrokerOptions["from"]>) => TestBroker.layer({ from })
+    start("saved")
+    start(await (await startBroker()).snapshot())
+    TestBroker.use((broker) => Effect.map(broker.snapshot(), start))`,
   "options of the released types, which are read as plain values and passed on": `
     export const admin = (options: AdminClientOptions) => [options.key?.trim(), AdminClient.layer(options)]
     export const durable = (options: Chronik.DurableOptions) => [options.users?.alice?.trim(), Chronik.layer(options)]
