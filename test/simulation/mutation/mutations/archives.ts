@@ -111,7 +111,7 @@ export const ARCHIVE_MUTATIONS: ReadonlyArray<Mutation> = [
     "if (own !== undefined) packsFrom",
     "if (false) packsFrom"
   ),
-  bySeeds("the sweeper ignores the retention", server("sweep/Sweeper"), "ageMs(timeMs) >= retentionOf(terms)", "true"),
+  bySeeds("the sweeper ignores the retention", server("sweep/Sweeper"), "terms.retentionMs, time())", "0, time())"),
   bySeeds(
     "the sweeper reads only the start of a listing",
     server("sweep/Marking"),

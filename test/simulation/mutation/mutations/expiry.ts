@@ -51,7 +51,7 @@ const LATE: ReadonlyArray<Mutation> = [
     "segment.endOffset > heldOffset",
     "heldOffset < 1e9"
   ),
-  alone("no condition has the kept restore points", RETENTION, "keptRecords.points = kept", "")
+  alone("no condition has the kept restore points", RETENTION, "keptRecords.watchPoints", "() => {}")
 ]
 
 export const EXPIRY_MUTATIONS: ReadonlyArray<Mutation> = [...EARLY, ...LATE]

@@ -31,7 +31,7 @@ export class KeptRecords {
   #logs: ReadonlyMap<PartitionStore, Kept> = new Map()
   #logged: ReadonlySet<string> = new Set()
   /** Returns the restore points that stay only because of the clock. */
-  points: () => KeptPoints | undefined = () => undefined
+  #points: () => KeptPoints | undefined = () => undefined
 
   constructor(clock: WallClock["Service"]) {
     this.#clock = clock
@@ -39,11 +39,15 @@ export class KeptRecords {
 
   readonly conditions = (): ReadonlyArray<Held | ClockReason> => [...this.#held(), ...this.#doubted()]
 
+  readonly watchPoints = (kept: () => KeptPoints | undefined): void => {
+    this.#points = kept
+  }
+
   readonly keptByClock = (): KeptByClock => {
     if (!isInDoubt(this.#clock.doubt())) return { bytes: 0 }
     let bytes = 0
     for (const [{ deleted }, { sparedBytes }] of this.#logs) if (!deleted) bytes += sparedBytes
-    const points = this.points()
+    const points = this.#points()
     return points === undefined ? { bytes } : { bytes, points }
   }
 

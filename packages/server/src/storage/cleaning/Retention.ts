@@ -157,9 +157,7 @@ const make = Effect.fnUntraced(function* (options: RetentionOptions) {
       readHolds = holds
     },
     keptByClock: keptRecords.keptByClock,
-    watchPoints: (kept) => {
-      keptRecords.points = kept
-    },
+    watchPoints: keptRecords.watchPoints,
     ...(yield* repeat(options, roundWithout))
   })
 })
