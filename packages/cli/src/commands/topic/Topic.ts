@@ -2,6 +2,7 @@
  * `topic create | list | describe | alter | delete`, for any Kafka-compatible cluster.
  */
 
+import { listReassignments } from "@chronik-effect/client/admin/ClusterAdmin.ts"
 import * as Admin from "@chronik-effect/client/admin/TopicAdmin.ts"
 import type { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
 import type { KafkaClient, TopicMetadata } from "@chronik-effect/client/connection/KafkaClient.ts"
@@ -76,7 +77,12 @@ const sizeOf = (made: Created): string =>
     : ` with ${plural(made.partitions, "partition")} and replication factor ${made.replicationFactor}`
 
 export async function list(parsed: Parsed): Promise<number> {
-  const all = await withClient(parsed, Admin.listTopics)
+  const [all, moves] = await withClient(parsed, (client) =>
+    Effect.all([
+      Admin.listTopics(client),
+      isSet(parsed, "json") ? Effect.succeed(null) : client.atAny(listReassignments)
+    ])
+  )
   const topics = all.filter((topic) => isSet(parsed, "internal") || !topic.isInternal)
   if (isSet(parsed, "json")) {
     print(JSON.stringify(topics.map((topic) => ({ name: topic.name, partitions: topic.partitions.length }))))
@@ -91,10 +97,14 @@ export async function list(parsed: Parsed): Promise<number> {
     { title: "PARTITIONS", align: "right" },
     { title: "REPLICAS", align: "right" }
   ]
+  // During a reassignment, Metadata lists the old and the new replicas together.
+  const added = new Map(
+    moves?.filter(({ partition }) => partition === 0).map(({ topic, adding }) => [topic, adding.length])
+  )
   const rows = topics.map((topic) => [
     topic.name ?? "",
     String(topic.partitions.length),
-    String(topic.partitions[0]?.replicaNodes.length ?? 0)
+    String((topic.partitions[0]?.replicaNodes.length ?? 0) - (added.get(topic.name ?? "") ?? 0))
   ])
   print(renderTable(columns, rows))
   return 0
