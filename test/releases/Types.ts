@@ -4,7 +4,7 @@
  */
 import { spawnSync } from "node:child_process"
 import { cpSync, readFileSync, writeFileSync } from "node:fs"
-import { basename, join, relative } from "node:path"
+import { join, relative } from "node:path"
 import { packageOf } from "./Checkout.ts"
 import { type Export, exportsOf } from "./Exports.ts"
 import { makeModuleFolder, TSC } from "./Project.ts"
@@ -21,15 +21,6 @@ const UNRELATABLE: ReadonlyArray<readonly [type: RegExp, members: string]> = [
   // These hooks get a `QueueError`, which has gained members. `releasedTypes.ts` has programs that use them.
   [/^WorkerOptions$/, '"onDead" | "onError"']
 ]
-/**
- * Members that only `any` could relate to every release, because one release's programs read them as text or a password,
- * and another's write bytes or a token. `releasedTypes.ts` has the programs that still compile.
- */
-const CONFLICTING: Readonly<Record<string, Readonly<Record<string, string>>>> = {
-  "686dd80": { QueueOptions: '"tls" | "sasl"', TlsOptions: '"ca" | "cert" | "key"' },
-  "4fcd69e": { QueueOptions: '"sasl"', OAuthOptions: '"username" | "password"' },
-  "7bacb438": { OAuthOptions: '"username" | "password"' }
-}
 /** These return a kit or a layer, whose service is compared under its own name. Only their parameters are compared. */
 const FACTORIES = /^(startBroker|startCluster|connectBroker|layer|layerMemory)$/
 /** The types of service keys, RPC groups and fixtures are invariant, so even a new member would count as a break. */
@@ -43,7 +34,7 @@ const withoutFrom = (options: string): string => `Omit<NonNullable<${options}>, 
 
 const assignment = (from: string, to: string): string => `void ((value: ${from}): ${to} => value)`
 
-function assignmentsOf({ entry, name, kind, arity, members }: Export, release: string): ReadonlyArray<string> {
+function assignmentsOf({ entry, name, kind, arity, members }: Export): ReadonlyArray<string> {
   const args = arity === 0 ? "" : `<${Array(arity).fill("never").join(", ")}>`
   const [old, now] = [`import("released${entry}").${name}${args}`, `import("chronik-effect${entry}").${name}${args}`]
   if (kind === "value") {
@@ -56,11 +47,6 @@ function assignmentsOf({ entry, name, kind, arity, members }: Export, release: s
     }
     if (members.includes("layer")) return parametersOf(".layer")
     return INVARIANT.test(name) || TAKES_OWN_VALUES.test(name) ? [] : [assignment(`typeof ${now}`, `typeof ${old}`)]
-  }
-  const conflicting = CONFLICTING[release]?.[name]
-  if (conflicting !== undefined) {
-    const [oldRest, rest] = [`Omit<${old}, ${conflicting}>`, `Omit<${now}, ${conflicting}>`]
-    return [assignment(rest, oldRest), assignment(oldRest, rest)]
   }
   const omitted = UNRELATABLE.find(([type]) => type.test(name))?.[1]
   const read = assignment(now, omitted === undefined ? old : `Omit<${old}, ${omitted}>`)
@@ -80,7 +66,7 @@ function installAsReleased(checkout: string, project: string): void {
 export function checkTypes(checkout: string, project: string): void {
   installAsReleased(checkout, project)
   const cwd = makeModuleFolder(join(project, "types"))
-  const lines = exportsOf(checkout).flatMap((one) => assignmentsOf(one, basename(checkout)))
+  const lines = exportsOf(checkout).flatMap(assignmentsOf)
   writeFileSync(join(cwd, "compare.ts"), lines.join("\n"))
   const { status, stdout, stderr } = spawnSync(process.execPath, [TSC], { cwd, encoding: "utf8", maxBuffer: 1 << 26 })
   if (status !== 0) {

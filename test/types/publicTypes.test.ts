@@ -12,7 +12,12 @@ import { IMPORTS, INVALID, VALID } from "./Programs.ts"
 
 /** Released names whose values users construct. A stricter type would break some program for an earlier release. */
 const LOOSE: Readonly<Record<string, string>> = {
-  "ExpectedRecord.timestamp": "Some tests read it as a number, and others store a Date in it."
+  "ExpectedRecord.timestamp": "Some tests read it as a number, and others store a Date in it.",
+  "QueueOptions.sasl": "Some programs read it as a password login, and others store a token login in it.",
+  "TlsOptions.ca": "Some programs read it as text, and others store bytes in it.",
+  "TlsOptions.cert": "Like `ca`.",
+  "TlsOptions.key": "Like `ca`.",
+  Unchecked: "The type of these members."
 }
 
 const PLANTED = `

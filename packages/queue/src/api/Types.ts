@@ -18,7 +18,7 @@ export interface ConnectOptions {
   readonly sasl?: Login | WithMechanism<string> | undefined
 }
 
-type Login = SaslOptions | (TokenLogin & { readonly username?: undefined; readonly password?: undefined })
+type Login = SaslOptions | OAuthOptions
 
 type WithMechanism<Mechanism, Each = Login> = Each extends unknown
   ? Omit<Each, "mechanism"> & { readonly mechanism: Mechanism }
@@ -44,19 +44,20 @@ export interface TlsSettings {
   readonly servername?: string | undefined
 }
 
-/** `ConnectOptions` whose mechanism must be a known one. */
+/** Some programs read these fields as text or as a password, and others store bytes or a token callback in them. */
+// biome-ignore lint/suspicious/noExplicitAny: no other type lets both kinds of program compile
+type Unchecked = any
+
+/** `ConnectOptions` with credentials that are checked only at run time. Prefer `ConnectOptions`. */
 export interface QueueOptions extends ConnectOptions {
   readonly tls?: boolean | TlsOptions | undefined
-  readonly sasl?: SaslOptions | OAuthOptions | undefined
+  readonly sasl?: Unchecked
 }
 
-/** Programs that store only text in `TlsOptions` call its methods without a check. */
-type Pem<Other> = string | (Other & Assumed<Omit<string, keyof Other | "valueOf">>) | undefined
-
 export interface TlsOptions extends TlsSettings {
-  readonly ca?: Pem<Uint8Array> | Pem<ReadonlyArray<string | Uint8Array>>
-  readonly cert?: Pem<Uint8Array>
-  readonly key?: Pem<Uint8Array>
+  readonly ca?: Unchecked
+  readonly cert?: Unchecked
+  readonly key?: Unchecked
 }
 
 export interface SaslOptions {
@@ -68,13 +69,13 @@ export interface SaslOptions {
 
 type Token = string | { readonly token: string; readonly extensions?: Readonly<Record<string, string>> | undefined }
 
-interface TokenLogin {
+export interface OAuthOptions {
   readonly mechanism: "OAUTHBEARER"
   /** Called for each new connection, and again before its session expires. */
   readonly token: () => Token | PromiseLike<Token>
+  readonly username?: undefined
+  readonly password?: undefined
 }
-
-export interface OAuthOptions extends TokenLogin, Assumed<{ username: never; password: never }> {}
 
 export interface SendOptions {
   /** How long the job waits before any worker gets it. At most 366 days. A negative delay means now. */

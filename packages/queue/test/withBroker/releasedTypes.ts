@@ -35,7 +35,9 @@ void ([
 void (<T>(run: Handler<T>, options: WorkOptions<T>) => queue.work("t", run, { ...options, format: "text" }))
 void queue.work<unknown>("t", () => {}, { format: "bytes" })
 void (({ sasl }: QueueOptions): string => (sasl ? sasl.username : "anonymous"))
-void (({ ca, cert }: TlsOptions): Array<string | undefined> => [ca?.trim(), cert?.split("\n")[0]])
+void (({ sasl }: QueueOptions): SaslOptions | undefined => sasl)
+void (({ ca, cert, key }: TlsOptions): Array<string | undefined> => [ca?.trim(), cert, key])
+void ((mechanism: string): QueueOptions => ({ brokers, sasl: { mechanism, username: "a", password: "b" } }))
 const checked = { brokers, sasl: { mechanism: "PLAIN", username: "a", password: "b" } } satisfies QueueOptions
 void connectQueue(checked)
 

@@ -1,13 +1,5 @@
 /** What the queue's types say, and which mistakes they reject. Nothing here runs: `npm run typecheck` is the test. */
-import {
-  type ConnectOptions,
-  connectQueue,
-  type DiscardResult,
-  type Job,
-  type Queue,
-  type QueueOptions,
-  type TlsOptions
-} from "chronik-effect/queue"
+import { type ConnectOptions, connectQueue, type DiscardResult, type Job, type Queue } from "chronik-effect/queue"
 import { JobQueue, type JobTopic, type QueueError, RejectJob, RetryJob, type Worker } from "chronik-effect/queue/effect"
 import { Config, Context, Duration, Effect, Redacted, Schema, type Scope, type Stream } from "effect"
 import { expectTypeOf } from "vitest"
@@ -62,7 +54,7 @@ void connectQueue({ brokers, sasl: { mechanism: "scram-sha-256", username: "a", 
 // @ts-expect-error: mechanisms are uppercase
 void JobQueue.layer({ brokers, sasl: { mechanism: "plain", username: "a", password: "b" } })
 // @ts-expect-error: the field is `username`
-void ({ brokers, sasl: { user: "a", password: "b" } } satisfies QueueOptions)
+void ({ brokers, sasl: { user: "a", password: "b" } } satisfies ConnectOptions)
 // @ts-expect-error: the field is `mechanism`
 void connectQueue({ brokers, sasl: { mechanisms: "PLAIN", username: "a", password: "b" } })
 // @ts-expect-error: the password is missing
@@ -70,7 +62,7 @@ void ({ brokers, sasl: { username: "a" } } satisfies ConnectOptions)
 // @ts-expect-error: a number is no PEM data
 void connectQueue({ brokers, tls: { ca: 1 } })
 // @ts-expect-error: a number is no PEM data
-void ({ key: 1 } satisfies TlsOptions)
+void ({ brokers, tls: { key: 1 } } satisfies ConnectOptions)
 // @ts-expect-error: only the Effect API can read a Redacted value
 void connectQueue({ brokers, sasl: { username: "a", password: Redacted.make("b") } })
 // @ts-expect-error: text is no object

@@ -172,7 +172,6 @@ const sameNames = (a: ReadonlyArray<string>, b: ReadonlyArray<string>): boolean 
  * Hashes the subscribed topics to 52 bits (a safe integer). It is a sum, so topic order does not matter, and it is 0 if
  * none of the topics exists.
  */
-/** Returns a hash of the subscribed topics that exist. */
 export const hashOf = (group: ConsumerGroup, topics: TopicsView): number =>
   hashOfTexts(
     [...group.subscribedTopics()].flatMap((name) => {
