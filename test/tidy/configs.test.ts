@@ -48,6 +48,7 @@ const properties = new Map([
   ["cleanup.policy", "compacts"],
   ["remote.storage.enable", "isTiered"],
   ["remote.log.copy.disable", "localRetentionMs"],
+  ["retention.unfinished", "unfinishedModeOf"],
   // Only a change of the configs reads this one.
   ["remote.log.delete.on.disable", "disablingProblem"],
   ...Array.from(settings.matchAll(/(\w+): \w+\(\w*\(?"([a-z.]+)"/g), (match) => [match[2]!, match[1]!] as const)
