@@ -1,5 +1,6 @@
 /** Tombstones in a replicated log are removed only after every replica has them. */
 import { buildBatch } from "@chronik-effect/core/record/BatchBuilder.ts"
+import { makeWallClock, WallClock } from "@chronik-effect/server/actor/WallClock.ts"
 import type { PartitionStore } from "@chronik-effect/server/storage/log/PartitionStore.ts"
 import { Clock, Effect } from "effect"
 import { expect, it } from "vitest"
@@ -94,11 +95,15 @@ it("a jump of the clock ends neither a tombstone's time nor the minimum compacti
       expect(yield* clean).toEqual([true, 0])
       nowMs += 2 * hourMs
       expect(yield* clean).toEqual([false, 3])
-      // A restart accepts the new time, so a new tombstone needs its horizon by that time.
+      // The operator may accept the new time, so a new tombstone needs its horizon by that time.
       yield* put(world, deleting, "later", null)
       yield* clean
       expect(deleting.manifest.state.deleteHorizonMillis).toBe(nowMs + hourMs)
       yield* world.close
-    }).pipe(Effect.scoped, Effect.provideService(Clock.Clock, clock))
+    }).pipe(
+      Effect.scoped,
+      Effect.provideService(Clock.Clock, clock),
+      Effect.provideService(WallClock, makeWallClock(clock))
+    )
   )
 })
