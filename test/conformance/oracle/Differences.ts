@@ -231,6 +231,10 @@ export const untestedCases: ReadonlyArray<UntestedCase> = [
     reason: "Kafka resets it. chronik-effect rejects the request, because it would delete the old records."
   },
   {
+    what: "AlterConfigs omits a topic's `retention.unfinished=keep`.",
+    reason: "The config stays, because its removal would delete waiting jobs. Set another value to end it."
+  },
+  {
     what: "A broker default conflicts with tiered storage.",
     reason:
       "Only Kafka rejects a `log.local.retention.*` above the total retention. Only chronik-effect rejects a " +

@@ -42,6 +42,9 @@ export const SKIP_DAMAGED = "remote.log.skip.damaged"
 /** Its default is a value of its own, because neither `keep` nor `expire` is what a topic without it does. */
 export const UNFINISHED = "retention.unfinished"
 
+/** The queue library sets this, and its removal would delete jobs. So a list of all configs that omits it leaves it. */
+export const keepsUnfinished = (name: string, value: string): boolean => name === UNFINISHED && value.trim() === "keep"
+
 /** Validates a list of `partition:broker` pairs, or `*`. */
 const throttledReplicasProblem = (text: string): string | undefined =>
   text === "" || text === "*" || listElements(text).every((pair) => /^\d+:\d+$/.test(pair))

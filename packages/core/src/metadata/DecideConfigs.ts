@@ -8,7 +8,7 @@ import { Result } from "effect"
 import type { BrokerConfig } from "../config/BrokerConfig.ts"
 import { displayText } from "../config/ConfigDefinition.ts"
 import { withinSizeLimit } from "../config/SizeLimits.ts"
-import { IMPORT_SOURCE } from "../config/TopicConfig.ts"
+import { IMPORT_SOURCE, keepsUnfinished } from "../config/TopicConfig.ts"
 import { ErrorCode } from "../model/ErrorCode.ts"
 import { type AlterConfigs, type ConfigChange, ConfigOp, ConfigResource } from "./Command.ts"
 import { configFormatProblem, isTooNew } from "./ConfigFormats.ts"
@@ -88,7 +88,9 @@ export const decideReplaceConfigs = (
   return Result.flatMap(targetOf(request, image, broker), (target) => {
     const listed = new Set(request.values.map(({ name }) => name))
     // A tool that replaces all configs must not make a half-restored topic look complete.
-    const removed = [...target.overrides.keys()].filter((name) => !listed.has(name) && name !== IMPORT_SOURCE)
+    const removed = [...target.overrides]
+      .filter(([name, value]) => !listed.has(name) && name !== IMPORT_SOURCE && !keepsUnfinished(name, value))
+      .map(([name]) => name)
     const changes: Array<ConfigChange> = removed.map((name) => ({ name, op: ConfigOp.DELETE, value: null }))
     for (const { name, value } of request.values) {
       if (value === null) return Result.fail(nullValue(name))

@@ -4,7 +4,7 @@
  *
  * The topics and configs that only the system creates are no extras, because no file can create them.
  */
-import { UNFINISHED } from "@chronik-effect/core/config/TopicConfig.ts"
+import { keepsUnfinished } from "@chronik-effect/core/config/TopicConfig.ts"
 import { type Acl, aclKey, Permission, WILDCARD_PRINCIPAL } from "@chronik-effect/core/security/Acl.ts"
 import { deniesWrites } from "@chronik-effect/transfer/mirror/fence/Fence.ts"
 import { isSystemTopic, lostPermission, protectedPrincipals, SYSTEM_CONFIG, topicProtection } from "./Protected.ts"
@@ -27,9 +27,6 @@ export interface States {
 
 const NEEDED: KeptReason = { _tag: "needed" }
 
-/** The queue library sets this config, and its removal would delete jobs. A file ends it with another value. */
-const isOfQueue = (key: string, value: string): boolean => key === UNFINISHED && value.trim() === "keep"
-
 const extraTopics = ({ declared, present }: States): ReadonlyArray<Extra> =>
   [...(present.topics ?? [])].flatMap(([name, found]): ReadonlyArray<Extra> => {
     if (isSystemTopic(name)) return []
@@ -37,7 +34,7 @@ const extraTopics = ({ declared, present }: States): ReadonlyArray<Extra> =>
     const kept = topicProtection(name, found)
     if (listed === undefined) return [{ section: "topics", name, kept }]
     return [...(typeof found.configs === "string" ? [] : found.configs)]
-      .filter(([key, value]) => !listed.configs.has(key) && !SYSTEM_CONFIG.test(key) && !isOfQueue(key, value))
+      .filter(([key, value]) => !listed.configs.has(key) && !SYSTEM_CONFIG.test(key) && !keepsUnfinished(key, value))
       .map(([key, value]) => ({ section: "configs", name, key, value, kept }))
   })
 

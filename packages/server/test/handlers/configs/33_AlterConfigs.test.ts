@@ -40,6 +40,21 @@ describe("AlterConfigs", () => {
     )
   )
 
+  it.effect.each([
+    ["keep", "keep"],
+    ["expire", undefined]
+  ])("a request that omits retention.unfinished=%s leaves %s", ([value, left]) =>
+    onCluster(
+      { commands: [registration(1), { ...creation("t", 1), configs: [["retention.unfinished", value!]] }] },
+      ({ store }) =>
+        Effect.gen(function* () {
+          const response = yield* ask(yield* make, 2, { resources: [of(2, "t", ["segment.ms", "5"])] })
+          expect(response.responses[0]!.errorCode).toBe(0)
+          expect(store.image().topic("t")!.configs.get("retention.unfinished")).toBe(left)
+        })
+    )
+  )
+
   it.effect.each<[string, ReadonlyArray<Value>, number]>([
     ["turns off a tier", [["retention.ms", "-1"]], 1],
     ["omits a tier's retention", [["remote.storage.enable", "true"]], 1],
