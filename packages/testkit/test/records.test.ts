@@ -36,7 +36,8 @@ describe("topics", () => {
   })
 
   test("may exist already, unless they conflict", async () => {
-    const wide = { name: "wide", partitions: 5, config: { "retention.ms": 86_400_000, "cleanup.policy": "delete" } }
+    const config = { "retention.ms": 86_400_000, "cleanup.policy": "delete", preallocate: "False" }
+    const wide = { name: "wide", partitions: 5, config }
     const from = await broker.snapshot()
     expect(await (await start({ from, topics: ["orders", wide] })).topic("wide").offsets()).toHaveLength(5)
     await expect(startBroker({ from, topics: [{ ...wide, partitions: 2 }] })).rejects.toThrow(

@@ -4,6 +4,8 @@ import { createTopic, listTopics, type NewTopic, topicConfigs } from "@chronik-e
 import { brokerError, type ClientError } from "@chronik-effect/client/connection/ClientError.ts"
 import type { KafkaClient, TopicMetadata } from "@chronik-effect/client/connection/KafkaClient.ts"
 import { didYouMean } from "@chronik-effect/core/base/Suggest.ts"
+import { printedValue } from "@chronik-effect/core/config/PrintedValue.ts"
+import { TOPIC_CONFIGS } from "@chronik-effect/core/config/TopicConfig.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { Effect } from "effect"
 import type { Harness } from "../harness/Harness.ts"
@@ -29,7 +31,7 @@ const checkExisting = Effect.fnUntraced(function* (client: KafkaClient, topic: N
     { name: "replicationFactor", wanted: topic.replicationFactor, actual: partitions[0]?.replicaNodes.length },
     ...[...(topic.configs ?? [])].map(([name, wanted]) => ({ name, wanted, actual: configs.get(name) }))
   ]
-  const conflict = settings.find(({ wanted, actual }) => wanted !== undefined && !isSame(wanted, actual))
+  const conflict = settings.find(({ name, wanted, actual }) => wanted !== undefined && !isSame(name, wanted, actual))
   if (conflict === undefined) return
   const message =
     `Topic "${topic.name}" already exists with ${conflict.name} = ${conflict.actual ?? "no value"}, but the topics ` +
@@ -37,9 +39,10 @@ const checkExisting = Effect.fnUntraced(function* (client: KafkaClient, topic: N
   return yield* Effect.fail(new Error(message))
 })
 
-/** The broker reports lists without spaces, and fractions in Java's notation. */
-const isSame = (wanted: string | number, actual: string | number | null | undefined): boolean =>
-  String(wanted).replaceAll(" ", "") === String(actual) || Number(wanted) === Number(actual ?? Number.NaN)
+/** The broker reports a config in Kafka's spelling. */
+const isSame = (name: string, wanted: string | number, actual: string | number | null | undefined): boolean =>
+  printedValue(TOPIC_CONFIGS.get(name)?.type ?? "string", String(wanted)) === String(actual) ||
+  Number(wanted) === Number(actual ?? Number.NaN)
 
 /** Returns a topic's current metadata, or undefined if it does not exist. `create` asks for automatic creation. */
 export const lookUpTopic = (

@@ -71,3 +71,13 @@ it("does not guess what may be deleted", () => {
 it("keeps the target's replication throttles", () => {
   expect(configChanges({ "leader.replication.throttled.replicas": "*" }, {})).toEqual([])
 })
+
+it.each([
+  ["cleanup.policy", "compact,delete", "compact, delete", "compact"],
+  ["min.cleanable.dirty.ratio", "1.0", "1", "0.10"],
+  ["preallocate", "true", "TRUE", "FALSE"],
+  ["retention.ms", "5", "+5", "50"]
+])("changes %s=%s only if more than the spelling differs", (name, current, same, other) => {
+  expect(configChanges({ [name]: current }, { [name]: same })).toEqual([])
+  expect(configChanges({ [name]: current }, { [name]: other })).toEqual([[name, other]])
+})

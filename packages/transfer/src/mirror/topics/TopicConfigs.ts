@@ -1,5 +1,6 @@
 /** Chooses the configs of a copy, so that it keeps and accepts the same records as its source. */
 import { booleanOf, invalidReason, LONG_MAX } from "@chronik-effect/core/config/ConfigDefinition.ts"
+import { printedValue } from "@chronik-effect/core/config/PrintedValue.ts"
 import {
   fittedLocalRetention,
   hasTier,
@@ -142,7 +143,11 @@ function withTier(
   return withoutTier(configs)
 }
 
+/** A cluster may describe a value as it was set, or in Kafka's spelling. */
+const printed = (configs: Configs, name: string): string | undefined =>
+  configs[name] && printedValue(TOPIC_CONFIGS.get(name)?.type ?? "string", configs[name])
+
 export const configChanges = (current: Configs, wanted: Configs): ConfigChanges =>
   Object.keys({ ...current, ...wanted })
-    .filter((name) => !isLocal(name) && current[name] !== wanted[name])
+    .filter((name) => !isLocal(name) && printed(current, name) !== printed(wanted, name))
     .map((name) => [name, wanted[name] ?? null])
