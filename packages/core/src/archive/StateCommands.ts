@@ -3,9 +3,11 @@ import { Array as Arrays, HashMap } from "effect"
 import * as Schema from "effect/Schema"
 import { type BrokerConfig, DEFAULT_FACTOR } from "../config/BrokerConfig.ts"
 import { fittedLocalRetention, hasTier, withoutTier } from "../config/RestoredTier.ts"
+import { UNFINISHED } from "../config/TopicConfig.ts"
 import { topicSettings } from "../config/TopicSettings.ts"
 import { topicConfigValue } from "../config/TopicValues.ts"
 import { type Command, ConfigOp, ConfigResource } from "../metadata/Command.ts"
+import { isTooNew } from "../metadata/ConfigFormats.ts"
 import type { MetadataImage } from "../metadata/MetadataImage.ts"
 import { configuredReplicas } from "../metadata/WantedReplicas.ts"
 import type { Catalog } from "./Catalog.ts"
@@ -98,6 +100,28 @@ export const changedDefaults = ({ topicDefaults }: ClusterState, broker: BrokerC
     Object.entries(topicDefaults).filter(([name, value]) => topicConfigValue(new Map(), broker, name) !== value)
   )
 
+/**
+ * Leaves out `retention.unfinished` if the cluster's format cannot store it. The queue library sets that config by
+ * itself, so it must not stop a restore. A topic that kept its unfinished records then keeps all of them.
+ */
+export const storableTopic = (
+  topic: ArchivedTopic,
+  image: MetadataImage
+): { readonly topic: ArchivedTopic; readonly warning?: string } => {
+  const { [UNFINISHED]: mode, ...configs } = topic.configs
+  if (mode === undefined || !isTooNew(UNFINISHED, image)) return { topic }
+  const isKept = mode.trim() === "keep"
+  const time = configs["retention.ms"]
+  const undo = time === undefined ? "--unset retention.ms" : `--set retention.ms=${time}`
+  return {
+    topic: { ...topic, configs: isKept ? { ...configs, "retention.ms": "-1" } : configs },
+    warning:
+      `Topic ${topic.name} cannot have ${UNFINISHED}=${mode} in data format ${image.format}` +
+      `${isKept ? ", so it gets retention.ms=-1" : ""}. When the upgrade has ended, run ` +
+      `"chronik-effect config alter topic ${topic.name} --set ${UNFINISHED}=${mode}${isKept ? ` ${undo}` : ""}".`
+  }
+}
+
 export interface PointAge {
   readonly nowMs: number
   readonly ageMs: number
@@ -129,7 +153,8 @@ export const restoredConfigs = (
       if (maxTimestamp >= 0) oldestMs = Math.min(oldestMs, maxTimestamp)
   if (!deletes || retentionMs < 0 || nowMs - oldestMs <= retentionMs) return { configs }
   const problem = `Topic ${name} has records that are older than its retention.ms=${retentionMs}`
-  if (!isChosen && ageMs < retentionMs / 10) return { configs, warning: `${problem}. Retention will delete them.` }
+  const which = configs[UNFINISHED]?.trim() === "keep" ? "those that are finished" : "them"
+  if (!isChosen && ageMs < retentionMs / 10) return { configs, warning: `${problem}. Retention will delete ${which}.` }
   const extended = Math.ceil(retentionMs + ageMs + Math.min(retentionMs, DAY_MS))
   return {
     configs: fitted({ ...configs, "retention.ms": String(extended) }),

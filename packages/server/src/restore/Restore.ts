@@ -10,7 +10,8 @@ import {
   finalCommands,
   type PointAge,
   restoredConfigs,
-  restoredFactor
+  restoredFactor,
+  storableTopic
 } from "@chronik-effect/core/archive/StateCommands.ts"
 import { IS_MIRRORED, mirrorPhase } from "@chronik-effect/core/config/MirrorSource.ts"
 import { hasTier, spaceWarning, withoutTier } from "@chronik-effect/core/config/RestoredTier.ts"
@@ -116,9 +117,11 @@ const commitDecision = (metadata: Metadata, topic: string, decision: Decision<Co
 const prepareTopic = Effect.fnUntraced(function* (
   metadata: Metadata,
   point: Point,
-  topic: ArchivedTopic,
+  archived: ArchivedTopic,
   age: PointAge
 ) {
+  const { topic, warning: formatWarning } = storableTopic(archived, metadata.image())
+  if (formatWarning !== undefined) yield* Effect.logWarning(formatWarning)
   const { name, internal, partitions } = topic
   const broker = metadata.brokerConfig()
   const losesTier = hasTier(topic.configs) && (yield* NodeConfig).archive === undefined
