@@ -130,16 +130,16 @@ groups:
           summary: "Fibers of {{ $labels.part }} on {{ $labels.instance }} keep failing and restarting"
           description: This is a bug. The node's log has the causes; please report them.
       - alert: ChronikGroupFallsBehind
-        expr: chronik_group_lag_records > 10000 and deriv(chronik_group_lag_records[30m]) > 0
+        expr: chronik_group_lag_records{group!~"queue[.]letters[.].*"} > 10000 and deriv(chronik_group_lag_records[30m]) > 0
         for: 30m
         labels: { severity: warning }
         annotations:
           summary: "The lag of {{ $labels.group }} on {{ $labels.topic }} is {{ $value }} records and growing"
           description: Its consumers are slower than the producers. Add consumers. Only a share group can use more consumers than partitions.
-      # The first unread record has aged with the clock, and the lag has not fallen. Delayed jobs wait on purpose.
+      # The first unread record has aged with the clock, and the lag has not fallen. Delayed jobs and dead letters wait on purpose.
       - alert: ChronikGroupStuck
         expr: >-
-          chronik_group_lag_seconds{topic!~"queue[.]wait[.].*"} > 900
+          chronik_group_lag_seconds{topic!~"queue[.]wait[.].*",group!~"queue[.]letters[.].*"} > 900
           and delta(chronik_group_lag_seconds[15m]) > 840
           and chronik_group_lag_records >= chronik_group_lag_records offset 15m
         for: 1m

@@ -166,6 +166,8 @@ tests:
       - { series: 'chronik_group_lag_seconds{group="busy",topic="t"}', values: 1000+0x30 }
       - { series: 'chronik_group_lag_records{group="mover",topic="queue.wait.t"}', values: 1+0x30 }
       - { series: 'chronik_group_lag_seconds{group="mover",topic="queue.wait.t"}', values: 0+60x30 }
+      - { series: 'chronik_group_lag_records{group="queue.letters.dlq.g",topic="dlq.g"}', values: 1+0x30 }
+      - { series: 'chronik_group_lag_seconds{group="queue.letters.dlq.g",topic="dlq.g"}', values: 0+60x30 }
       - { series: 'chronik_group_deleted_records{group="late",topic="t"}', values: 4890+0x30 }
     promql_expr_test:
       - expr: count by (alertname, group) (ALERTS{alertstate="firing",group!=""})
