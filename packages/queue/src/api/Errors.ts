@@ -1,6 +1,6 @@
 /** The errors with which a handler rejects a job or asks for a retry. */
 import { checkArgument, text } from "@chronik-effect/core/base/Arguments.ts"
-import { RETRY_JOB_OPTIONS } from "./OptionChecks.ts"
+import { delay, RETRY_JOB_OPTIONS } from "./OptionChecks.ts"
 import { recognizeByTag } from "./Tags.ts"
 
 /** Thrown by a handler to end a job without another attempt. The job becomes a dead letter. */
@@ -26,4 +26,8 @@ export class RetryJob extends Error {
     this.delayMs = options.delayMs && Math.max(0, options.delayMs)
   }
 }
-recognizeByTag(RetryJob, "RetryJob")
+
+/** A program's own error can have the tag too, and no constructor has checked its delay. */
+export const hasValidDelay = ({ delayMs }: { readonly delayMs?: unknown }): boolean =>
+  delayMs === undefined || delay(delayMs, "delayMs") === undefined
+recognizeByTag(RetryJob, "RetryJob", hasValidDelay)

@@ -24,11 +24,14 @@ type WithMechanism<Mechanism, Each = Login> = Each extends unknown
   ? Omit<Each, "mechanism"> & { readonly mechanism: Mechanism }
   : never
 
-/** Rejects a misspelled mechanism. One that TypeScript knows only as a `string` is checked at run time. */
+/** Keeps a type such as `string` or `Uppercase<string>`, but no literal. */
+type Inexact<Text> = Record<never, never> extends Record<Text & string, true> ? Text : never
+
+/** Rejects a misspelled mechanism. One whose value TypeScript does not know is checked at run time. */
 export interface KnownMechanism<Mechanism> {
   readonly sasl?:
     | {
-        readonly mechanism?: Login["mechanism"] | (string extends Mechanism ? Mechanism : never)
+        readonly mechanism?: Login["mechanism"] | Inexact<Mechanism>
         readonly username?: string | undefined
       }
     | undefined
@@ -186,14 +189,17 @@ export interface JobTopic<T, Input = T> {
 }
 
 type Format = WorkOptions["format"]
-type Unparsed<T, F> = WorkOptions<T> & { readonly format: F; readonly parse?: undefined } & Fits<T, F>
+type Unparsed<T, F extends Format> = WorkOptions<T> & { readonly format: F; readonly parse?: undefined } & Fits<T, F>
 /** Infers `F` from the options, and accepts any format. */
 type Inferring<F> = { readonly format?: F } | { readonly format?: Format }
-type Payload<F> = [F] extends ["text"] ? string : [F] extends ["bytes"] ? Uint8Array : unknown
 type Verdict<T, Value> = T extends Value ? "fits" : Value extends T ? "fits" : "differs"
 
-/** Requires `parse` if a handler's type is not that of the format. The lookup also lets a generic `T` pass. */
-type Fits<T, F> = { fits: unknown; differs: { readonly parse: unknown } }[Verdict<T & {}, Payload<F>>]
+type Takes<T, Value> = { fits: unknown; differs: { readonly parse: unknown } }[Verdict<T & {}, Value>]
+
+/** Requires `parse` if a handler's type is not that of the format. The lookups also let a generic `T` or `F` pass. */
+type Fits<T, F extends Format> = { json: unknown; text: Takes<T, string>; bytes: Takes<T, Uint8Array> }[F extends string
+  ? F
+  : "json"]
 
 /**
  * The format chooses the default of `T`. The overloads' type parameters must differ in nothing but their defaults, or

@@ -4,7 +4,7 @@ import { yieldableError } from "@chronik-effect/platform/runtime/YieldableError.
 import * as Cause from "effect/Cause"
 import type * as Duration from "effect/Duration"
 import * as Effect from "effect/Effect"
-import { RetryJob as PlainRetryJob } from "../api/Errors.ts"
+import { hasValidDelay, RetryJob as PlainRetryJob } from "../api/Errors.ts"
 import { QueueError as PlainQueueError, type QueueErrorCode } from "../api/QueueError.ts"
 import { recognizeByTag } from "../api/Tags.ts"
 
@@ -45,7 +45,7 @@ export class RetryJob extends yieldableError("RetryJob") {
     this.delayMs = new PlainRetryJob(message, given).delayMs
   }
 }
-recognizeByTag(RetryJob, "RetryJob")
+recognizeByTag(RetryJob, "RetryJob", hasValidDelay)
 
 /** Converts an error of the engine. */
 export const yieldable = ({ code, message, cause }: PlainQueueError): QueueError => new QueueError(code, message, cause)

@@ -2,6 +2,7 @@
 import { type Check, checkArgument, fields, integer, listOf, mismatch } from "@chronik-effect/core/base/Arguments.ts"
 import { millisOf, millisOption, revealed } from "@chronik-effect/platform/input/EffectOptions.ts"
 import * as Predicate from "effect/Predicate"
+import * as Redacted from "effect/Redacted"
 import { delay, QUEUE_CHECKS, RETRY_CHECKS, SEND_CHECKS, TIMER_MS_MAX, WORKER_CHECKS } from "../api/OptionChecks.ts"
 import type * as Plain from "../api/Types.ts"
 import type { JobQueueOptions, RetryOptions, SendOptions, StopOptions, WorkerOptions } from "./Types.ts"
@@ -58,19 +59,21 @@ export function workOptionsOf<A>(options: WorkerOptions<A, unknown>): Plain.Work
   return { group, concurrency, deadLetter, configureGroup, timeoutMs, retry: retry && retryOf(retry) }
 }
 
-/** Reveals those of the named fields that an object has. The engine checks the result. */
+/** Reveals the named fields. An object without a secret stays as it is, because a copy would lose its getters. */
 function withSecrets(given: unknown, path: string, names: ReadonlyArray<string>): unknown {
   const value = revealed(given, path)
   if (!Predicate.isObject(value)) return value
-  const secrets = names.flatMap((name) => (name in value ? [[name, revealed(value[name], `${path}.${name}`)]] : []))
-  return secrets.length === 0 ? value : { ...value, ...Object.fromEntries(secrets) }
+  const secrets = names.filter((name) => Redacted.isRedacted(value[name]))
+  if (secrets.length === 0) return value
+  return { ...value, ...Object.fromEntries(secrets.map((name) => [name, revealed(value[name], `${path}.${name}`)])) }
 }
 
 function loginOf(sasl: JobQueueOptions<string>["sasl"]): unknown {
   if (!Predicate.hasProperty(sasl, "token") || typeof sasl.token !== "function")
     return withSecrets(sasl, "sasl", ["password"])
   const login = sasl as { readonly token: () => unknown }
-  return { ...sasl, token: async () => withSecrets(await login.token(), "sasl.token()", ["token"]) }
+  const token = async () => withSecrets(await login.token(), "sasl.token()", ["token"])
+  return { ...sasl, mechanism: sasl.mechanism, token }
 }
 
 export function connectOptionsOf(options: JobQueueOptions<string>): Partial<Plain.ConnectOptions> {

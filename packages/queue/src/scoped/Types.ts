@@ -85,7 +85,7 @@ export interface WorkerOptions<A, R1 = never, R2 = R1, R3 = R1>
 }
 
 export interface Worker {
-  /** Takes no more jobs, and completes when the handlers, the hooks and their finalizers have ended. */
+  /** Takes no more jobs, and waits for the handlers, the hooks and their finalizers. In a hook, it waits for no hooks. */
   readonly stop: (options?: StopOptions) => Effect.Effect<void>
 }
 

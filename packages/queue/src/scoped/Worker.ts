@@ -47,7 +47,7 @@ function hooksOf<A, R>(
 ): WorkOptions<A> {
   const call = (name: string, job: Job | undefined, hook: () => Effect.Effect<unknown, never, R>): void => {
     const traced = inTraceOf(job, Effect.scoped(Effect.suspend(hook)))
-    fibers.fork(Effect.onError(traced, (cause) => logFailure(`${name} failed:`, cause)))
+    fibers.forkHook(Effect.onError(traced, (cause) => logFailure(`${name} failed:`, cause)))
   }
   return {
     onAcknowledged:

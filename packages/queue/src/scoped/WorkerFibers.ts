@@ -20,7 +20,7 @@ import type { Worker } from "../api/Types.ts"
 /** Nothing advances a `TestClock` while a test's scope closes, so a handler that sleeps would never end. */
 const TEST_STOP_MS = 2_000
 
-/** The worker to which a fiber belongs. The fibers that it forks inherit this. */
+/** The worker whose hook a fiber runs. The fibers that it forks inherit this. */
 const Owner = Context.Reference<object | undefined>("chronik-effect/queue/Owner", { defaultValue: () => undefined })
 
 /** The workers that have not ended. */
@@ -88,8 +88,13 @@ export class WorkerFibers<R> {
     return started
   }
 
+  forkHook(hook: Effect.Effect<unknown, never, R>): void {
+    this.fork(Effect.provideService(hook, Owner, this))
+  }
+
+  /** No hook waits for another one here, because the hooks of two workers may stop each other's worker. */
   stop(timeoutMs: number | undefined = this.#parts.stopTimeoutMs): Effect.Effect<void> {
-    return Effect.suspend(() => this.#await(this.#beginStop(timeoutMs)))
+    return Effect.suspend(() => this.#await(this.#beginStop(timeoutMs), (owner) => owner !== undefined))
   }
 
   /** The finalizer. Finalizers run in turn, so the first one begins the stop of every worker whose scope is closing. */
@@ -97,7 +102,7 @@ export class WorkerFibers<R> {
     const stopped = this.#beginClose()
     for (const worker of workers)
       if (isClosed(worker.#parts.scope) || isClosed(worker.#parts.queueScope)) worker.#beginClose()
-    return this.#await(stopped)
+    return this.#await(stopped, (owner) => owner === this)
   })
 
   #beginClose(): Fiber.Fiber<void> {
@@ -137,10 +142,10 @@ export class WorkerFibers<R> {
     return Effect.promise(async () => (await this.#engine)?.stop({ timeoutMs }))
   }
 
-  /** A hook that stops its worker waits only for the engine, because the rest of the stop waits for that hook. */
-  #await(stopped: Fiber.Fiber<void>): Effect.Effect<void> {
+  /** A hook for which the rest of the stop may be waiting waits only for the engine. */
+  #await(stopped: Fiber.Fiber<void>, mayBeAwaited: (owner: object | undefined) => boolean): Effect.Effect<void> {
     return Effect.flatMap(Effect.service(Owner), (owner) =>
-      owner === this.#parts.fibers ? this.#stopEngine(undefined) : Fiber.join(stopped)
+      mayBeAwaited(owner) ? this.#stopEngine(undefined) : Fiber.join(stopped)
     )
   }
 }
@@ -151,6 +156,6 @@ export const makeWorkerFibers = Effect.fnUntraced(function* <R>(
   // Not a child of the caller's scope, which could close it beside the finalizer that lets the fibers finish.
   const ownScope = yield* Scope.make()
   const fibers = yield* Scope.provide(FiberSet.make(), ownScope)
-  const fork = yield* Effect.provideService(FiberSet.runtime(fibers)<R>(), Owner, fibers)
+  const fork = yield* Effect.provideService(FiberSet.runtime(fibers)<R>(), Owner, undefined)
   return new WorkerFibers({ ...options, scope: yield* Effect.scope, ownScope, fibers, fork, clock: yield* Clock.Clock })
 })

@@ -92,6 +92,13 @@ void ((overrides: Partial<Job<number>>): Job<number> => ({ ...job, id: "a", ...o
 void (async (): Promise<number> => (await queue.discard("mailer", { all: true })).discarded)
 void ((service: Scoped.JobQueue) => service.discard?.("mailer", { all: true }))
 void (<T>(run: Handler<T>) => queue.work("t", run, { format: "text" }))
+void queue.work<null>("t", () => {}, { concurrency: 2 })
+void queue.work("t", (_job: Job<undefined>) => {}, { format: undefined })
+void (<T>(run: Handler<Partial<T>>) => queue.work("t", run, { concurrency: 2 }))
+void (<T, F extends "json" | "text">(run: Handler<T>, format: F) => queue.work("t", run, { format }))
+void ((bits: number) =>
+  connectQueue({ brokers, sasl: { mechanism: `SCRAM-SHA-${bits}`, username: "a", password: "b" } }))
+void ((mechanism: Uppercase<string>) => connectQueue({ brokers, sasl: { mechanism, username: "a", password: "b" } }))
 const widened = { mechanism: "PLAIN", username: "a", password: "b" }
 void [connectQueue({ brokers, sasl: widened }), Scoped.JobQueue.layer({ brokers, sasl: widened })]
 void ((options: ConnectOptions) => [connectQueue(options), Scoped.JobQueue.layer(options)])
