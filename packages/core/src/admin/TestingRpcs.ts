@@ -4,7 +4,7 @@
  */
 import { Rpc, RpcGroup } from "effect/rpc"
 import * as Schema from "effect/Schema"
-import { InvalidInput } from "./AdminErrors.ts"
+import { InvalidInput, NotFound, Unavailable } from "./AdminErrors.ts"
 import { byCount } from "./Deliveries.ts"
 import { Deliveries } from "./GroupRpcs.ts"
 import { ApiName, ErrorName } from "./KafkaNames.ts"
@@ -291,7 +291,7 @@ export const ProduceRecords = Rpc.make("ProduceRecords", {
     valueSchema: Schema.optional(SchemaChoice)
   },
   success: Schema.Array(Schema.Struct({ partition: Schema.Int, offset: Schema.Int })),
-  error: TestingError
+  error: Schema.Union([InvalidInput, NotFound, Unavailable, Failed])
 })
 
 /** Returns the records of a topic, ordered by partition and then by offset. */

@@ -3,7 +3,9 @@
 import { mkdtemp } from "node:fs/promises"
 import { tmpdir } from "node:os"
 import { join } from "node:path"
-import { InvalidInput } from "@chronik-effect/core/admin/AdminErrors.ts"
+import { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
+import { RegistryError } from "@chronik-effect/client/registry/RegistryCalls.ts"
+import { InvalidInput, NotFound, type Unavailable } from "@chronik-effect/core/admin/AdminErrors.ts"
 import {
   type ClientRequest,
   Failed,
@@ -16,7 +18,9 @@ import {
   WAIT_MS_MAX
 } from "@chronik-effect/core/admin/TestingRpcs.ts"
 import { checkArgument, integer, rejectedArgumentOf } from "@chronik-effect/core/base/Arguments.ts"
+import { adminErrorOf } from "@chronik-effect/server/admin/caller/InternalClient.ts"
 import { type CallGroup, serveCalls } from "@chronik-effect/server/admin/calls/AdminCalls.ts"
+import { fromRegistry } from "@chronik-effect/server/admin/handlers/SchemaHandlers.ts"
 import { Effect, type Scope } from "effect"
 import { evictMembers } from "../harness/Eviction.ts"
 import type { InstalledFault } from "../harness/FaultTable.ts"
@@ -26,6 +30,7 @@ import { saveSnapshot, takeSnapshot } from "../harness/Snapshot.ts"
 import type { TestNode } from "../harness/TestNode.ts"
 import { WaitTimeoutError } from "../harness/WaitLimit.ts"
 import { waitForHits } from "../operations/FaultCalls.ts"
+import { NoDestination } from "../operations/Producing.ts"
 import { withWaitSignal } from "../operations/Wait.ts"
 import { durationMs } from "../rules/Duration.ts"
 import type { FaultRule } from "../rules/FaultRule.ts"
@@ -134,6 +139,14 @@ function produceRecords(harness: Harness, { topic, records, ...schemas }: Testin
   return produceInOrder(harness, topic, outgoing, (key ?? value) && { key, value })
 }
 
+/** A write fails with the same errors as the admin call `Produce`. */
+function writeErrorOf(error: unknown): InvalidInput | NotFound | Unavailable | Failed {
+  if (error instanceof ClientError) return adminErrorOf(error)
+  if (error instanceof RegistryError) return fromRegistry(error)
+  if (!(error instanceof NoDestination)) return rejectionOf(error)
+  return new NotFound({ message: error.message, code: "UNKNOWN_TOPIC_OR_PARTITION" })
+}
+
 const storedRecordOf = (record: TopicRecord): StoredRecord => {
   const { keyBytes, valueBytes, headerBytes, decodedKey, decodedValue } = record
   return {
@@ -204,7 +217,7 @@ const handlersOf = (node: TestNode) => {
     Requests: (filter) => attempt(() => kit.requests(queryOf(filter)).map(clientRequestOf)),
     WaitForRequest: ({ timeout, ...filter }) =>
       waiting(timeout, (options) => kit.waitForRequest(queryOf(filter), options).then(clientRequestOf)),
-    ProduceRecords: (input) => attempt(() => produceRecords(harness, input)),
+    ProduceRecords: (input) => Effect.tryPromise({ try: () => produceRecords(harness, input), catch: writeErrorOf }),
     TopicRecords: ({ topic, ...which }) =>
       attempt(async () => (await kit.topic(topic).records(which as RecordsOptions)).map(storedRecordOf)),
     WaitForRecords: ({ topic, count, timeout, ...which }) =>

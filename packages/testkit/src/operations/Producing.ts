@@ -1,6 +1,6 @@
 /** Writes a test's records through the kit's own client. */
 
-import { brokerError, type ClientError } from "@chronik-effect/client/connection/ClientError.ts"
+import { brokerError, ClientError } from "@chronik-effect/client/connection/ClientError.ts"
 import { makeProducer, type Producer } from "@chronik-effect/client/produce/Produce.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import type { RecordInput } from "@chronik-effect/core/record/BatchBuilder.ts"
@@ -20,6 +20,9 @@ interface Entry {
   readonly record: RecordInput
   readonly placed: Placed
 }
+
+/** The topic or the partition does not exist. */
+export class NoDestination extends Error {}
 
 const BATCH_BYTES_MAX = 256 * 1024
 const RECORD_OVERHEAD_BYTES = 16
@@ -52,10 +55,12 @@ export const produce = (
   callClient(
     harness,
     Effect.fnUntraced(function* (client) {
-      const topic = yield* requireTopic(client, name, true)
+      const topic = yield* Effect.mapError(requireTopic(client, name, true), (error) =>
+        error instanceof ClientError ? error : new NoDestination(error.message)
+      )
       const count = topic.partitions.length
       const beyond = records.find(({ partition = 0 }) => partition >= count)?.partition
-      if (beyond !== undefined) return yield* Effect.fail(new Error(noSuchPartition(topic, beyond)))
+      if (beyond !== undefined) return yield* Effect.fail(new NoDestination(noSuchPartition(topic, beyond)))
       const timestamp = yield* Clock.currentTimeMillis
       const entries = records.map((record) => {
         const partition =
