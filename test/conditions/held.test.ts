@@ -52,6 +52,25 @@ it("names what a job waits for, until it is discarded", async () => {
   await queue.close()
 })
 
+it("keeps a job that a group has skipped, until a worker has run it", async () => {
+  await using site = new Site()
+  const { admin } = await site.start(FREQUENT)
+  const queue = await queueAt(site)
+  await admin.createTopic({ topic: "jobs", configs: { ...KEEP, "retention.ms": "-1" } })
+  await queue.send("jobs", "a")
+  expect(await site.run("consume", "jobs", "--share", "--group", "peek")).toBe("")
+  await queue.send("jobs", "b")
+  expect(await site.run("consume", "jobs", "--share", "--group", "peek", "--count", "1")).toContain("b")
+  await admin.alterConfigs({ kind: "topic", name: "jobs", set: KEEP })
+  await expect.poll(heldAt(site)).toMatchObject([{ topic: "jobs", group: "peek", waitsFor: "first-group" }])
+
+  const ran: Array<unknown> = []
+  await queue.work("jobs", ({ value }) => ran.push(value))
+  await expect.poll(() => site.run("consume", "jobs")).toBe("")
+  expect(ran.toSorted()).toEqual(["a", "b"])
+  await queue.close()
+})
+
 it("keeps finished jobs too while a coordinator is down, because it may have a group that needs them", async () => {
   await using site = new Site()
   const config = { ...FREQUENT.config, "offsets.topic.replication.factor": 1 }

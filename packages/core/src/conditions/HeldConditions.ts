@@ -6,7 +6,7 @@ import type { Rows } from "./Row.ts"
 export type HeldReason = {
   readonly _tag: "records-held"
   readonly topic: string
-  /** Empty if the records wait for no known group. */
+  /** Empty if the records wait for no known group. With `first-group`, a group that has skipped them. */
   readonly group: string
   /** A share group whose offsets are unknown may need any record. */
   readonly areOffsetsKnown: boolean
@@ -19,7 +19,10 @@ export type HeldReason = {
 function explanationOf({ group, areOffsetsKnown, waitsFor }: HeldReason): string {
   const name = group === "" ? "some share groups" : `share group ${printable(shortened(group))}`
   if (!areOffsetsKnown) return `the offsets of ${name} are unavailable. Check "cluster status".`
-  if (waitsFor === "first-group") return "no share group reads the topic. Start a worker, and check its topic's name."
+  if (waitsFor === "first-group")
+    return group === ""
+      ? "no share group reads the topic. Start a worker, and check its topic's name."
+      : `${name} has skipped the oldest ones, and no other group has finished them. Start a worker in a new group, or run "group reset" with --to-earliest on this one.`
   if (waitsFor === "redrive") {
     const owner = printable(shortened(group)) || "GROUP"
     return `it has dead letters that are neither redriven nor discarded. Run "group redrive ${owner}" or "group discard ${owner} --all".`

@@ -8,7 +8,8 @@
  * varlong  leaderEpoch, nextOffset, redelivered, deadLettered, discarded
  * varlong  the number of unfinished ranges, then for each: distance from the previous range, length, deliveryCount
  * varlong  the number of dead-letter ranges, then for each: the same three, and the cause
- * varlong  deleted, unless it is 0. Older releases ignore it
+ * varlong  deleted, unless it is 0 and nothing follows. Older releases ignore it
+ * varlong  skippedTo, unless it is absent. Older releases ignore it
  * ```
  */
 
@@ -49,6 +50,8 @@ export interface DeliveryState extends DeliveryTotals {
   readonly unfinished: ReadonlyArray<DeliveredRange>
   /** The records that are finished, but not yet in the dead-letter topic. */
   readonly deadLetters: ReadonlyArray<DeadRange>
+  /** Where `share.auto.offset.reset` has started the group, if that was past some records. A reset removes it. */
+  readonly skippedTo?: number | undefined
 }
 
 export const NO_OFFSET = -1
@@ -100,7 +103,8 @@ export const encodeDeliveryState = (state: DeliveryState): Uint8Array => {
   }
   addRanges(state.unfinished, false)
   addRanges(state.deadLetters, true)
-  if (state.deleted > 0) values.push(state.deleted)
+  if (state.skippedTo !== undefined) values.push(state.deleted, state.skippedTo)
+  else if (state.deleted > 0) values.push(state.deleted)
   const bytes = new Uint8Array(values.reduce((sum, value) => sum + varlongSize(value), 0))
   let pos = 0
   for (const value of values) pos = writeVarlong(bytes, pos, value)
@@ -133,7 +137,8 @@ export const decodeDeliveryState = (bytes: Uint8Array): DeliveryState => {
     discarded: read(),
     unfinished: readRanges((range) => range),
     deadLetters: readRanges((range) => ({ ...range, cause: CAUSES[read()]! })),
-    deleted: cursor.pos < cursor.end ? read() : 0
+    deleted: cursor.pos < cursor.end ? read() : 0,
+    skippedTo: cursor.pos < cursor.end ? read() : undefined
   }
 }
 
@@ -144,7 +149,8 @@ export const truncatedTo = (state: DeliveryState, endOffset: number): DeliverySt
       .filter(({ firstOffset }) => firstOffset < endOffset)
       .map((range) => ({ ...range, lastOffset: Math.min(range.lastOffset, endOffset - 1) }))
   const nextOffset = Math.min(state.nextOffset, endOffset)
-  return { ...state, nextOffset, unfinished: kept(state.unfinished), deadLetters: kept(state.deadLetters) }
+  const skippedTo = state.skippedTo && Math.min(state.skippedTo, endOffset)
+  return { ...state, nextOffset, skippedTo, unfinished: kept(state.unfinished), deadLetters: kept(state.deadLetters) }
 }
 
 /** Returns how many offsets of a log are unfinished, or -1 if the group has not chosen where to start. */

@@ -51,6 +51,7 @@ export class SharePartition {
   isChanged = false
   readonly #settings: () => ShareGroupSettings
   readonly #statistics: ShareStatistics
+  readonly #skippedTo: number | undefined
   /** Invariant: ascending, disjoint, and below `#nextOffset`. */
   #runs: Array<Run>
   #nextOffset: number
@@ -75,6 +76,7 @@ export class SharePartition {
     this.#unfinished = recordsIn(state.unfinished)
     this.#redelivered = state.redelivered
     this.#deleted = state.deleted
+    this.#skippedTo = state.skippedTo
     this.deadLetters = new DeadLetterQueue(state, statistics)
     if (costlyAssertions) this.#assertInvariants()
   }
@@ -117,6 +119,7 @@ export class SharePartition {
       unfinished,
       redelivered: this.#redelivered,
       deleted: this.#deleted,
+      skippedTo: this.#skippedTo,
       ...this.deadLetters.snapshot()
     }
   }

@@ -101,5 +101,7 @@ test("the stored form of a state is fixed, and holds large and unordered offsets
   expect(Buffer.from(bytes).toString("hex")).toBe("01808080808040020406020a04020412020a020f040200")
   expect(decodeDeliveryState(bytes)).toEqual(state)
   expect(encodeDeliveryState({ ...state, deleted: 4 })).toEqual(Uint8Array.of(...bytes, 8))
+  expect(encodeDeliveryState({ ...state, skippedTo: 3 })).toEqual(Uint8Array.of(...bytes, 0, 6))
+  expect(decodeDeliveryState(Uint8Array.of(...bytes, 0, 6))).toEqual({ ...state, skippedTo: 3 })
   expect(() => decodeDeliveryState(bytes.subarray(0, -1))).toThrow("truncated")
 })

@@ -73,8 +73,9 @@ export const claimStates: (
     const nextOffset =
       stored.nextOffset === NO_OFFSET ? yield* startOf(services, groupId, log, latest[at]!) : stored.nextOffset
     if (nextOffset === NO_OFFSET) return ErrorCode.OFFSET_NOT_AVAILABLE
+    const skips = stored.nextOffset === NO_OFFSET && nextOffset > log.startOffset
     const state: DeliveryState = truncatedTo(
-      { ...stored, nextOffset, leaderEpoch: log.leaderEpoch },
+      { ...stored, nextOffset, skippedTo: skips ? nextOffset : stored.skippedTo, leaderEpoch: log.leaderEpoch },
       log.endOfEpoch(stored.leaderEpoch)
     )
     assert(state.nextOffset <= log.endOffset(false), "a claimed state must not reach beyond the high watermark")

@@ -7,7 +7,12 @@
 import { retryTopicOf } from "@chronik-effect/client/jobs/JobTopics.ts"
 import { DEAD_LETTER_TOPIC } from "@chronik-effect/core/config/GroupConfig.ts"
 import { listGroups } from "@chronik-effect/core/group/GroupViews.ts"
-import { holdsOf, type Starts, unfinishedModeOf } from "@chronik-effect/core/group/share/UnfinishedWork.ts"
+import {
+  holdsOf,
+  type Progress,
+  type Starts,
+  unfinishedModeOf
+} from "@chronik-effect/core/group/share/UnfinishedWork.ts"
 import type { MetadataImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
 import { shareVersion } from "@chronik-effect/core/metadata/ShareVersion.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
@@ -24,10 +29,10 @@ const BROKER_TIMES = ["log.retention.ms", "log.retention.minutes", "log.retentio
 const TIMEOUT_MS = 10_000
 
 /** A dead letter that the broker has yet to write needs its original. */
-function firstNeededIn(stored: Uint8Array): number {
+function progressIn(stored: Uint8Array): Progress {
   const state = decodeDeliveryState(stored)
   const first = state.deadLetters.reduce((least, one) => Math.min(least, one.firstOffset), startOffsetOf(state))
-  return Math.max(0, first)
+  return { offset: Math.max(0, first), skippedTo: state.skippedTo ?? 0 }
 }
 
 /** A group without members has no state for a new partition or a new retry topic, and will read them from the start. */
@@ -35,10 +40,10 @@ function startsOf(image: MetadataImage, groupId: string, { errorCode, partitions
   if (errorCode !== ErrorCode.NONE && errorCode !== ErrorCode.GROUP_ID_NOT_FOUND) return undefined
   const read = new Set(partitions.flatMap(({ topicId }) => image.topicById(topicId) ?? []))
   const retries = [...read].flatMap(({ name }) => image.topic(retryTopicOf(groupId, name)) ?? [])
-  const starts = new Map<string, number>()
+  const starts = new Map<string, Progress>()
   for (const { topicId, partitions: all } of [...read, ...retries])
-    for (const { partition } of all) starts.set(keyOf({ topicId, partition }), 0)
-  for (const one of partitions) starts.set(keyOf(one), firstNeededIn(one.state))
+    for (const { partition } of all) starts.set(keyOf({ topicId, partition }), { offset: 0, skippedTo: 0 })
+  for (const one of partitions) starts.set(keyOf(one), progressIn(one.state))
   return starts
 }
 
@@ -108,9 +113,9 @@ export function unfinishedJobs(services: ShareServices): Effect.Effect<Holds> {
       (groupId) => image.groupConfig(groupId)?.get(DEAD_LETTER_TOPIC)?.trim() ?? ""
     )
     const holdOf = holdsOf({ all, byDefault, letterOwners })
-    return ({ identity }) => {
+    return ({ identity }, startOffset) => {
       const topic = metadata.image().topicById(identity.topicId)
-      return topic && holdOf(topic, identity.partition)
+      return topic && holdOf(topic, identity.partition, startOffset)
     }
   })
 }

@@ -9,12 +9,17 @@ const whenSuspended = inScene("one accepted clock settles a cluster that was sus
 const JUMPS = "core/src/log/ClockJumps.ts"
 const RETENTION = "server/src/storage/cleaning/Retention.ts"
 const FILE = "server/src/storage/directory/ClockFile.ts"
-const TIER_PLAN = "expiryTimeOf(context), holdOf(store)?.offset)"
+const TIER_PLAN = "expiryTimeOf(context), holdOf(store, start)?.offset)"
 
 const EARLY: ReadonlyArray<Mutation> = [
   alone("a hold keeps nothing", "core/src/model/Expiry.ts", "isHeld || ", ""),
   alone("a tier ignores its hold", RETENTION, TIER_PLAN, "expiryTimeOf(context))"),
-  alone("a tier counts a clock jump", RETENTION, TIER_PLAN, "plainTime(context.nowMillis()), holdOf(store)?.offset)"),
+  alone(
+    "a tier counts a clock jump",
+    RETENTION,
+    TIER_PLAN,
+    "plainTime(context.nowMillis()), holdOf(store, start)?.offset)"
+  ),
   alone(
     "a clock jump expires restore points",
     "server/src/archive/sweep/Sweeping.ts",

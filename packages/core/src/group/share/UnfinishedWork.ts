@@ -1,7 +1,8 @@
 /**
  * Decides which records are unfinished work, and so do not expire by age. The topic config `retention.unfinished` chooses:
  *
- * - `keep`: a record is unfinished until at least one share group reads its topic, and all such groups have finished it.
+ * - `keep`: a record is unfinished until a share group has finished it, and no other group of its topic still needs it.
+ *   A group that `share.auto.offset.reset` has started past a record neither needs it nor has finished it.
  *   In a dead-letter topic, one of them must be the group of `lettersGroupOf`, which follows redrives and discards.
  * - `expire`: no record is.
  * - `auto`: unless a retention time is set, the groups that start at the earliest offset keep what they have not finished.
@@ -12,6 +13,7 @@ import { UNFINISHED } from "../../config/TopicConfig.ts"
 import type { TopicImage } from "../../metadata/MetadataImage.ts"
 import { isDeadLetterTopic } from "../../metadata/WantedReplicas.ts"
 import { lettersGroupOf } from "../../model/LettersGroup.ts"
+import { hasRole } from "../../model/TopicRoles.ts"
 import { keyOf } from "../../share/ShareRequest.ts"
 
 /** Says that a log's records from `offset` on do not expire by age. The other fields are those of `records-held`. */
@@ -22,8 +24,14 @@ export interface Hold {
   readonly waitsFor?: "group" | "first-group" | "redrive"
 }
 
-/** A group's first unfinished offsets, by the `keyOf` each partition. Undefined if they are unknown. */
-export type Starts = ReadonlyMap<string, number> | undefined
+/** A group has finished a partition's records from `skippedTo` up to `offset`. */
+export interface Progress {
+  readonly skippedTo: number
+  readonly offset: number
+}
+
+/** A group's progress, by the `keyOf` each partition. Undefined if it is unknown. */
+export type Starts = ReadonlyMap<string, Progress> | undefined
 
 export type Groups = ReadonlyMap<string, Starts>
 
@@ -41,12 +49,12 @@ type Topic = Pick<TopicImage, "name" | "topicId" | "configs">
 export const unfinishedModeOf = ({ configs }: Pick<Topic, "configs">): string =>
   configs.get(UNFINISHED)?.trim() ?? "auto"
 
-/** Returns a lookup of the group that is furthest behind in a partition. */
-function slowestOf(groups: Groups): (key: string) => Hold | undefined {
+/** Returns a lookup of the group with the lowest `field` in a partition. */
+function lowestOf(groups: Groups, field: keyof Progress): (key: string) => Hold | undefined {
   const lowest = new Map<string, Hold>()
   for (const [group, starts] of groups) {
     if (starts === undefined) return () => ({ offset: 0, group, areOffsetsKnown: false })
-    for (const [key, offset] of starts)
+    for (const [key, { [field]: offset }] of starts)
       if (offset < (lowest.get(key)?.offset ?? Number.POSITIVE_INFINITY))
         lowest.set(key, { offset, group, areOffsetsKnown: true })
   }
@@ -57,23 +65,28 @@ export function holdsOf({
   all,
   byDefault,
   letterOwners
-}: Readers): (topic: Topic, partition: number) => Hold | undefined {
-  const slowest = slowestOf(all ?? new Map([["", undefined]]))
-  const slowestByDefault = slowestOf(byDefault)
-  return (topic, partition) => {
+}: Readers): (topic: Topic, partition: number, startOffset: number) => Hold | undefined {
+  const groups = all ?? new Map([["", undefined]])
+  const slowest = lowestOf(groups, "offset")
+  const earliest = lowestOf(groups, "skippedTo")
+  const slowestByDefault = lowestOf(byDefault, "offset")
+  return (topic, partition, startOffset) => {
     const key = keyOf({ topicId: topic.topicId, partition })
     const mode = unfinishedModeOf(topic)
     if (mode === "expire") return undefined
     if (mode === "auto") return topic.configs.has("retention.ms") ? undefined : slowestByDefault(key)
     const reader = slowest(key)
     if (isDeadLetterTopic(topic) && reader?.areOffsetsKnown !== false) {
-      const offset = all?.get(lettersGroupOf(topic.name))?.get(key) ?? 0
+      const offset = all?.get(lettersGroupOf(topic.name))?.get(key)?.offset ?? 0
       const owners = letterOwners.get(topic.name)
       const group = owners?.length === 1 ? owners[0]! : ""
       if (offset <= (reader?.offset ?? offset)) return { offset, group, areOffsetsKnown: true, waitsFor: "redrive" }
     }
-    return reader === undefined
-      ? { offset: 0, group: "", areOffsetsKnown: true, waitsFor: "first-group" }
+    const first = earliest(key)
+    // A group can skip only the probes of its retry topic, because it gets no retry until it has started there.
+    const isSkipped = first !== undefined && first.offset > startOffset && !hasRole(topic.name, "retry")
+    return reader === undefined || isSkipped
+      ? { offset: 0, group: first?.group ?? "", areOffsetsKnown: true, waitsFor: "first-group" }
       : { ...reader, waitsFor: "group" }
   }
 }

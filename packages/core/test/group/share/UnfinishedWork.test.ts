@@ -8,11 +8,12 @@ const KEEP = { "retention.unfinished": "keep" }
 const LETTERS = { ...KEEP, "errors.deadletterqueue.group.enable": "true" }
 const MARKS = "queue.letters.t"
 
-const groupsOf = (offsets: Offsets): Groups =>
+const groupsOf = (offsets: Offsets, skips: Record<string, number> = {}): Groups =>
   new Map(
     Object.entries(offsets).map(([group, at]) => {
       const key = keyOf({ topicId: at === "elsewhere" ? "other" : "id", partition: 0 })
-      return [group, at === "unknown" ? undefined : new Map([[key, at === "elsewhere" ? 0 : at]])]
+      if (at === "unknown") return [group, undefined]
+      return [group, new Map([[key, { offset: at === "elsewhere" ? 0 : at, skippedTo: skips[group] ?? 0 }]])]
     })
   )
 
@@ -21,7 +22,7 @@ const holdOf = (configs: Record<string, string>, all: Offsets | undefined, byDef
     all: all && groupsOf(all),
     byDefault: groupsOf(byDefault),
     letterOwners: new Map([["t", ["one", "two"]]])
-  })({ name: "t", topicId: "id", configs: new Map(Object.entries(configs)) }, 0)
+  })({ name: "t", topicId: "id", configs: new Map(Object.entries(configs)) }, 0, 0)
 
 it.each<[string, Record<string, string>, Offsets, number, string, string]>([
   ["everything before the first group", KEEP, { a: "elsewhere" }, 0, "", "first-group"],
@@ -33,6 +34,17 @@ it.each<[string, Record<string, string>, Offsets, number, string, string]>([
   ["marked letters that a group has not read", LETTERS, { alerts: 2, [MARKS]: 4 }, 2, "alerts", "group"]
 ])("with keep, holds %s", (_, configs, groups, offset, group, waitsFor) => {
   expect(holdOf(configs, groups)).toEqual({ offset, group, areOffsetsKnown: true, waitsFor })
+})
+
+it.each<[string, string, Record<string, number>, number, object]>([
+  ["what every group has skipped", "t", { a: 5, b: 4 }, 3, { offset: 0, group: "b", waitsFor: "first-group" }],
+  ["nothing that one has skipped and another has finished", "t", { a: 5 }, 0, { offset: 7, waitsFor: "group" }],
+  ["nothing for skipped records that are gone", "t", { a: 5, b: 4 }, 4, { offset: 7, waitsFor: "group" }],
+  ["no probe of a retry topic", "queue.retry.a.t-0", { a: 1, b: 1 }, 0, { offset: 7, waitsFor: "group" }]
+])("with keep, holds %s", (_, name, skips, startOffset, hold) => {
+  const readers = { all: groupsOf({ a: 7, b: 8 }, skips), byDefault: new Map(), letterOwners: new Map() }
+  const topic = { name, topicId: "id", configs: new Map(Object.entries(KEEP)) }
+  expect(holdsOf(readers)(topic, 0, startOffset)).toMatchObject(hold)
 })
 
 it.each([KEEP, LETTERS])("with %o, holds everything while a group or its offsets are unknown", (configs) => {

@@ -4,4 +4,5 @@ import type { PartitionStore } from "../log/PartitionStore.ts"
 
 export type { Hold }
 
-export type Holds = (store: PartitionStore) => Hold | undefined
+/** For a tiered log, `startOffset` is the start of its tier. */
+export type Holds = (store: PartitionStore, startOffset: number) => Hold | undefined

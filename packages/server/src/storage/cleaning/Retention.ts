@@ -118,14 +118,14 @@ const make = Effect.fnUntraced(function* (options: RetentionOptions) {
     let seen = 0
     const kept = new Map<PartitionStore, Kept>()
     const noteKept = (store: PartitionStore, older: ReadonlyArray<RetentionSegment>, startOffset: number): void => {
-      const found = keptOf(store, startOffset, older, holdOf(store))
+      const found = keptOf(store, startOffset, older, holdOf(store, startOffset))
       if (found === undefined) kept.delete(store)
       else kept.set(store, found)
     }
     for (const store of [...stores.all()]) {
       if (store.producers.tables.length > TABLES_PER_EXPIRY) yield* expireAllProducers(store)
       if (hasLimits(store)) yield* store.rolls.updateFully()
-      const hold = holdOf(store)
+      const hold = holdOf(store, store.logStartOffset)
       let before = store.logStartOffset
       if (!skipped.has(store.identity.topicId) && applyRetention(store, context.nowMillis(), hold)) moved++
       while (store.logStartOffset > before) {
@@ -141,7 +141,7 @@ const make = Effect.fnUntraced(function* (options: RetentionOptions) {
       noteKept(store, older, start)
       if (skipped.has(store.identity.topicId)) return start
       const log = logOf(store, start, older, SEGMENTS_PER_STEP)
-      return planRetention(log, store.identity.settings(), expiryTimeOf(context), holdOf(store)?.offset)
+      return planRetention(log, store.identity.settings(), expiryTimeOf(context), holdOf(store, start)?.offset)
     })
     yield* keptRecords.endRound(kept)
     yield* Effect.annotateCurrentSpan({ "chronik.partitions": seen, "chronik.partitions_trimmed": moved })
