@@ -89,7 +89,8 @@ const ourDefault = ({ defaultValue, type }: Field<unknown>): string =>
 const OWN_FIELDS = [
   "topics.partitions.acknowledgementBatches.standsFor",
   "groups.topics.partitions.deleted",
-  "createsJobTopics"
+  "createsJobTopics",
+  "topics.hasJobRetention"
 ]
 
 const ourRows = (message: Message<unknown>, fields: Fields, version: number, path: string): Array<string> =>

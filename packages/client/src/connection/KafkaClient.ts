@@ -236,6 +236,11 @@ export class KafkaClient {
     }
   }
 
+  /** Returns a topic's id in the cache, which is the one that requests use. */
+  cachedIdOf(name: string): string | undefined {
+    return this.topics.get(name)?.topicId
+  }
+
   /** Returns one topic's metadata, from the cache unless `fresh`. Its partitions may have no leader. */
   placement(name: string, fresh = false): Effect.Effect<TopicMetadata, ClientError> {
     return Effect.gen({ self: this }, function* () {

@@ -3,6 +3,8 @@
  *
  * A queue works without that config, so nothing here fails. A topic stays as it is if an operator has chosen its
  * `retention.unfinished` or a retention time. If the cluster cannot store the config yet, the client keeps trying.
+ *
+ * The client warns unless it knows that the topic has a `retention.unfinished`, or no retention time.
  */
 import { IMPORT_SOURCE, UNFINISHED } from "@chronik-effect/core/config/TopicConfig.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
@@ -10,7 +12,7 @@ import * as Effect from "effect/Effect"
 import * as Fiber from "effect/Fiber"
 import { alterConfigs, type ConfigChange } from "../admin/ConfigAdmin.ts"
 import { isChronik } from "../admin/FeatureAdmin.ts"
-import { isForbidden, mayDescribeConfigs } from "../admin/Permitted.ts"
+import { ifAllowed, isForbidden, mayDescribeConfigs } from "../admin/Permitted.ts"
 import { topicConfigs } from "../admin/TopicAdmin.ts"
 import type { ClientError } from "../connection/ClientError.ts"
 import type { KafkaClient } from "../connection/KafkaClient.ts"
@@ -49,27 +51,54 @@ export const ownConfigsOf = Effect.fnUntraced(function* (
 export const letsJobsExpire = (client: KafkaClient, topic: string): Effect.Effect<boolean, ClientError> =>
   Effect.map(ownConfigsOf(client, topic), (own) => own?.get(UNFINISHED) === "expire")
 
-/** Returns the changes that a topic lacks, and whether its records expire without them. */
-const lookAt = Effect.fnUntraced(function* (client: KafkaClient, { name, jobTopic, hasStandIn }: KeptTopic) {
-  const own = yield* ownConfigsOf(client, name)
-  if (own === undefined || own.has(IMPORT_SOURCE)) return undefined
+const UNSEEN =
+  `unless it has ${UNFINISHED}=keep, which this client cannot confirm. ` +
+  "Set that config, or allow this client DescribeConfigs and AlterConfigs on the topic."
+const OWN_TIME = `because it has its own ${RETENTION_MS}. Set ${UNFINISHED} on the topic: keep prevents that, and expire accepts it.`
+const UNCHECKED = `unless it has ${UNFINISHED}=keep. The broker is slow to confirm that, so check the topic's configs.`
+
+/** The changes that a topic lacks and whether its records expire without them, or why the client cannot keep them. */
+type Lack = { readonly changes: ReadonlyArray<ConfigChange>; readonly expires: boolean } | { readonly obstacle: string }
+
+const lookAt = Effect.fnUntraced(function* (
+  client: KafkaClient,
+  { name, atRisk, jobTopic, hasStandIn }: KeptTopic
+): Effect.fn.Return<Lack | undefined, ClientError> {
+  const own = yield* ifAllowed(ownConfigsOf(client, name), undefined)
+  if (own === undefined) {
+    if (atRisk === undefined) return undefined
+    const { topics } = yield* client.atAny(() => client.metadata([name], false, true))
+    return topics[0]?.hasJobRetention || !(yield* isChronik(client)) ? undefined : { obstacle: UNSEEN }
+  }
+  if (own.has(IMPORT_SOURCE)) return undefined
   const time = own.get(RETENTION_MS)
   const standIn: Array<ConfigChange> = hasStandIn && time === "-1" ? [{ _tag: "Unset", name: RETENTION_MS }] : []
   if (own.has(UNFINISHED))
     return own.get(UNFINISHED) === "keep" && standIn.length > 0 ? { changes: standIn, expires: false } : undefined
-  if ((time !== undefined && time !== "-1") || !(yield* isChronik(client))) return undefined
+  if (!(yield* isChronik(client))) return undefined
   if (jobTopic !== undefined && (yield* letsJobsExpire(client, jobTopic))) return undefined
+  if (time !== undefined && time !== "-1") return { obstacle: OWN_TIME }
   const changes: Array<ConfigChange> = [{ _tag: "Set", name: UNFINISHED, value: "keep" }, ...standIn]
   return { changes, expires: time === undefined }
 })
+
+function warnOfExpiry({ name, atRisk }: KeptTopic, explanation: string): void {
+  if (atRisk !== undefined) warnOfRetention(`${atRisk} can expire from topic ${name}, ${explanation}`)
+}
+
+interface FirstAttempt {
+  readonly topicId: string | undefined
+  /** The callbacks that wait for the attempt. The list is empty after it. */
+  readonly waiting: Array<() => void>
+}
 
 class Keeper {
   readonly #client: KafkaClient
   /** The topics to try again. They share one series of attempts, because the cluster accepts all or none. */
   readonly #later = new Map<string, KeptTopic>()
   readonly #warned = new Set<string>()
-  /** The callbacks that wait for the first attempt of a sender's topic. The list is empty after that attempt. */
-  readonly #senders = new Map<string, Array<() => void>>()
+  /** By the name of each topic that the client has written to. */
+  readonly #firstAttempts = new Map<string, FirstAttempt>()
 
   constructor(client: KafkaClient) {
     this.#client = client
@@ -82,21 +111,28 @@ class Keeper {
       return this.#later.size === 1 ? Effect.forkIn(this.#catchUp(), this.#client.scope) : Effect.void
     })
     return Effect.flatMap(Effect.forkIn(first, this.#client.scope), (fiber) =>
-      Effect.timeoutOption(Fiber.await(fiber), Math.min(WAIT_MS_MAX, this.#client.timeoutMs / 4))
+      Effect.timeoutOrElse(Fiber.await(fiber), {
+        duration: Math.min(WAIT_MS_MAX, this.#client.timeoutMs / 4),
+        // The process may end before the attempt does.
+        orElse: () => Effect.sync(() => warnOfExpiry(topic, UNCHECKED))
+      })
     )
   }
 
-  afterFirstAttempt(name: string, callback: () => void): void {
-    const waiting = this.#senders.get(name)
-    if (waiting !== undefined) {
-      if (waiting.length === 0) callback()
-      else waiting.push(callback)
+  afterFirstAttempt(topic: KeptTopic, callback: () => void): void {
+    const { name } = topic
+    const known = this.#firstAttempts.get(name)
+    const topicId = this.#client.cachedIdOf(name) ?? known?.topicId
+    if (known !== undefined && known.topicId === topicId) {
+      if (known.waiting.length === 0) callback()
+      else known.waiting.push(callback)
       return
     }
-    const callbacks = [callback]
-    this.#senders.set(name, callbacks)
-    Effect.runFork(this.keep({ name, atRisk: "Jobs that no worker has seen" })).addObserver(() => {
-      for (const one of callbacks.splice(0)) one()
+    if (known !== undefined) this.#warned.delete(name)
+    const waiting = [callback]
+    this.#firstAttempts.set(name, { topicId, waiting })
+    Effect.runFork(this.keep(topic)).addObserver(() => {
+      for (const one of waiting.splice(0)) one()
     })
   }
 
@@ -107,23 +143,30 @@ class Keeper {
     return Effect.gen({ self: this }, function* () {
       const lacking = yield* lookAt(this.#client, topic)
       if (lacking === undefined) return true
+      if ("obstacle" in lacking) {
+        this.#warnOnce(topic, lacking.obstacle)
+        return true
+      }
       if (!lacking.expires) atRisk = undefined
       yield* alterConfigs(this.#client, { kind: "topic", name }, lacking.changes)
       return true
     }).pipe(Effect.catch((error) => Effect.sync(() => this.#failed({ name, atRisk }, error))))
   }
 
-  #failed({ name, atRisk }: KeptTopic, error: ClientError): boolean {
+  #warnOnce(topic: KeptTopic, explanation: string): void {
+    if (topic.atRisk === undefined || this.#warned.has(topic.name)) return
+    this.#warned.add(topic.name)
+    warnOfExpiry(topic, explanation)
+  }
+
+  #failed(topic: KeptTopic, error: ClientError): boolean {
     if (error.code === ErrorCode.UNKNOWN_TOPIC_OR_PARTITION) return true
     const isTooOld = error.code === ErrorCode.INVALID_CONFIG
     const advice = isTooOld
       ? `Upgrade the cluster, or set ${RETENTION_MS}=-1 on the topic.`
       : `Set ${UNFINISHED}=keep on the topic${isForbidden(error) ? ", or allow this client AlterConfigs on it" : ""}.`
-    if (atRisk !== undefined && !this.#warned.has(name)) {
-      this.#warned.add(name)
-      const cause = isTooOld ? `the cluster does not support ${UNFINISHED} yet.` : `a request failed: ${error.message}`
-      warnOfRetention(`${atRisk} can expire from topic ${name}, because ${cause} ${advice}`)
-    }
+    const cause = isTooOld ? `the cluster does not support ${UNFINISHED} yet.` : `a request failed: ${error.message}`
+    this.#warnOnce(topic, `because ${cause} ${advice}`)
     return !isTooOld && !error.retriable
   }
 
@@ -150,6 +193,6 @@ function keeperOf(client: KafkaClient): Keeper {
 export const keepUnfinished = (client: KafkaClient, topic: KeptTopic): Effect.Effect<unknown> =>
   Effect.suspend(() => keeperOf(client).keep(topic))
 
-/** Calls back once the client has tried to keep the jobs of this topic. After the topic's first send, that is at once. */
-export const whenKept = (client: KafkaClient, topic: string, callback: () => void): void =>
+/** Follows a write, and calls back once the client has tried to keep the topic. A topic that is created again is new. */
+export const whenKept = (client: KafkaClient, topic: KeptTopic, callback: () => void): void =>
   keeperOf(client).afterFirstAttempt(topic, callback)

@@ -101,7 +101,7 @@ export class Sender {
   readonly #onResult: OnResult = (job, result) => {
     if (result._tag === "Success") {
       const confirm = (): void => this.#end(job, true)?.resolve(job.sentAs(result.value))
-      return whenKept(this.#context.delays.client, job.topic, confirm)
+      return whenKept(this.#context.delays.client, { name: job.topic, atRisk: "Jobs that no worker has seen" }, confirm)
     }
     const error = Cause.squash(result.cause)
     if (!(error instanceof ClientError)) return this.#end(job, false)?.reject(error)

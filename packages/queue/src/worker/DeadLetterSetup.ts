@@ -6,7 +6,7 @@ import { ifAllowed, isForbidden } from "@chronik-effect/client/admin/Permitted.t
 import { type ClientError, clientError } from "@chronik-effect/client/connection/ClientError.ts"
 import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 import { deadLetterTopicOf, VALID_NAME } from "@chronik-effect/client/jobs/JobTopics.ts"
-import { keepUnfinished } from "@chronik-effect/client/jobs/KeptJobs.ts"
+import { type KeptTopic, keepUnfinished } from "@chronik-effect/client/jobs/KeptJobs.ts"
 import {
   createForCopies,
   keepsLess,
@@ -76,6 +76,8 @@ const prefixOf = (client: KafkaClient): Effect.Effect<string | undefined, Client
     )
   )
 
+export const keptLettersOf = (jobTopic: string, name: string): KeptTopic => ({ name, jobTopic, atRisk: "Dead letters" })
+
 export const createDeadLetterTopic = Effect.fnUntraced(function* (
   client: KafkaClient,
   jobTopic: string,
@@ -97,9 +99,9 @@ const prepareTopic = Effect.fnUntraced(function* (request: DeadLetterRequest, na
   const described = Effect.map(describeConfigs(client, resource), ownOf)
   // A worker needs no permission on a topic that an operator has chosen.
   const own = yield* isOperators ? ifAllowed(described, undefined) : described
+  if (isFalse(own?.[ACCEPTS])) return yield* refuse(`Topic ${name} has ${ACCEPTS}=false`)
+  yield* keepUnfinished(client, keptLettersOf(topic, name))
   if (own === undefined) return
-  if (isFalse(own[ACCEPTS])) return yield* refuse(`Topic ${name} has ${ACCEPTS}=false`)
-  yield* keepUnfinished(client, { name, jobTopic: topic, atRisk: "Dead letters" })
   const needed = yield* unmetNeeds(client, topic, name)
   const isRefused =
     needed.length > 0 && (yield* obstacleOf(setMissing(client, resource, own, Object.fromEntries(needed))))

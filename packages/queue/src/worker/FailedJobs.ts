@@ -1,6 +1,7 @@
 /** Carries out the steps of a failed job's `Fate`. The worker keeps the job's lock meanwhile. */
 import type { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
 import { type Content, type History, header, withHistory, withStack } from "@chronik-effect/client/jobs/JobHeaders.ts"
+import { whenKept } from "@chronik-effect/client/jobs/KeptJobs.ts"
 import { growLike, roomForHeaders } from "@chronik-effect/client/jobs/TopicSetup.ts"
 import type { Delivery } from "@chronik-effect/client/share/ShareConsumer.ts"
 import { backoffMs } from "@chronik-effect/client/share/ShareSession.ts"
@@ -15,7 +16,7 @@ import { QueueError } from "../api/QueueError.ts"
 import { stackOf } from "../api/Reports.ts"
 import type { Delays } from "../mover/Delays.ts"
 import { Setup } from "../topics/Setup.ts"
-import { createDeadLetterTopic } from "./DeadLetterSetup.ts"
+import { createDeadLetterTopic, keptLettersOf } from "./DeadLetterSetup.ts"
 import {
   type Acknowledge,
   type DeathCause,
@@ -109,7 +110,7 @@ export class FailedJobs {
     const store =
       step._tag === "StoreRetry"
         ? retryTopics.send(content, history, step.delayMs)
-        : Effect.as(this.#storeLetter(job, step.cause), true)
+        : Effect.as(Effect.andThen(this.#storeLetter(job, step.cause), this.#keepLetters), true)
     return Effect.match(step.failures > 0 ? Effect.delay(store, backoffMs(step.failures - 1)) : store, {
       onSuccess: (isStored) => (isStored ? "done" : "refused"),
       onFailure: (cause) => {
@@ -119,6 +120,12 @@ export class FailedJobs {
       }
     })
   }
+
+  /** Someone may have created the topic again since the worker's start. */
+  readonly #keepLetters: Effect.Effect<void> = Effect.callback((resume) => {
+    const { delays, topic, deadLetters } = this.#options
+    whenKept(delays.client, keptLettersOf(topic, deadLetters.topic!), () => resume(Effect.void))
+  })
 
   #storeLetter({ content, history, error }: FailedJob, cause: DeathCause): Effect.Effect<unknown, ClientError> {
     const { delays, group, deadLetters } = this.#options

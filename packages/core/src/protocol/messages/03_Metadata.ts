@@ -60,7 +60,9 @@ export const MetadataResponse = message(
         isrNodes: array("0+", "int32"),
         offlineReplicas: array("5+", "int32", { ignorable: true })
       }),
-      topicAuthorizedOperations: int32("8+", { default: -2147483648 })
+      topicAuthorizedOperations: int32("8+", { default: -2147483648 }),
+      /** chronik-effect only, with `createsJobTopics`: the topic has its own `retention.unfinished`, or `retention.ms=-1`. */
+      hasJobRetention: bool("9+", { tag: 30_000, ignorable: true })
     }),
     clusterAuthorizedOperations: int32("8-10", { default: -2147483648 }),
     errorCode: int16("13+", { ignorable: true })

@@ -16,6 +16,7 @@
  * request may. Topics beyond that limit get UNKNOWN_TOPIC_OR_PARTITION, and the client retries.
  */
 import { ZERO_UUID } from "@chronik-effect/core/base/Uuid.ts"
+import { UNFINISHED } from "@chronik-effect/core/config/TopicConfig.ts"
 import { isInternalTopic, NEW_PARTITIONS_MAX, topicNameProblem } from "@chronik-effect/core/metadata/Decide.ts"
 import type { MetadataImage, TopicImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
@@ -166,7 +167,7 @@ const responseTo = (
     brokers: brokers.map(({ nodeId, endpoint, rack }) => ({ nodeId, host: endpoint.host, port: endpoint.port, rack })),
     clusterId: image.clusterId,
     controllerId: view.controllerId,
-    topics: found.map((one) => responseOf(one, live, hidden, operations)),
+    topics: found.map((one) => responseOf(one, live, hidden, operations, request.createsJobTopics)),
     clusterAuthorizedOperations: request.includeClusterAuthorizedOperations
       ? CLUSTER_OPERATIONS
       : OPERATIONS_NOT_REQUESTED,
@@ -249,7 +250,8 @@ const responseOf = (
   found: Found,
   live: ReadonlySet<number>,
   hidden: ReadonlySet<number> | undefined,
-  operations: number
+  operations: number,
+  isJobTopic: boolean
 ): TopicResponse => {
   if (found.topic === undefined) {
     return {
@@ -258,7 +260,8 @@ const responseOf = (
       topicId: found.topicId,
       isInternal: found.name !== null && isInternalTopic(found.name),
       partitions: [],
-      topicAuthorizedOperations: OPERATIONS_NOT_REQUESTED
+      topicAuthorizedOperations: OPERATIONS_NOT_REQUESTED,
+      hasJobRetention: false
     }
   }
   const { topic, serves } = found
@@ -268,6 +271,7 @@ const responseOf = (
     topicId: topic.topicId,
     isInternal: topic.internal,
     partitions: topic.partitions.map((partition) => partitionView(partition, live, hidden)),
-    topicAuthorizedOperations: operations
+    topicAuthorizedOperations: operations,
+    hasJobRetention: isJobTopic && (topic.configs.has(UNFINISHED) || topic.configs.get("retention.ms")?.trim() === "-1")
   }
 }
