@@ -8,7 +8,8 @@
  *
  * Nodes that start with the same time confirm each other, because that is how the end of a downtime looks. A jump on a
  * running node is no such evidence, because one wrong time server can move all clocks at once. Until that jump is
- * settled, the node's clock can contradict another, but cannot confirm it.
+ * settled, the node's clock can contradict another, but cannot confirm it. Only a clock without any doubt settles it,
+ * because a node that was down during the jump takes it for a downtime.
  */
 import type { DoubtedMs } from "../model/Expiry.ts"
 
@@ -37,6 +38,8 @@ export interface ClockHistory {
 export interface ToldTime {
   readonly wallMs: number
   readonly isVouched: boolean
+  /** Whether the time may follow a downtime in doubt. It then confirms no jump on a running node. */
+  readonly mayFollowGap?: boolean
 }
 
 /** What is in doubt at one moment. */
@@ -82,7 +85,7 @@ export class ClockJumps {
   /** The start of this run, if the earlier jumps are unknown. */
   #unknownUntilMs: number | undefined
   /** By node id, the last time that a peer has told. The offset is that time minus the monotonic clock. */
-  readonly #peers = new Map<number, { readonly offsetMs: number; readonly isVouched: boolean }>()
+  readonly #peers = new Map<number, { readonly offsetMs: number; readonly told: ToldTime }>()
 
   constructor({ lastRunMs, jumps }: ClockHistory, wallMs: number, monotonicMs: number) {
     this.#jumps = jumps ?? []
@@ -99,7 +102,11 @@ export class ClockJumps {
 
   get told(): ToldTime {
     const isVouched = this.all?.every(({ wasRunning }) => wasRunning === undefined) ?? false
-    return { wallMs: Math.floor(this.#wallMs), isVouched }
+    return {
+      wallMs: Math.floor(this.#wallMs),
+      isVouched,
+      mayFollowGap: this.#jumps.some(({ wasRunning }) => !wasRunning)
+    }
   }
 
   /** As of the last `observe`. Later events do not change the result. */
@@ -132,13 +139,15 @@ export class ClockJumps {
   /** Takes a peer's time, which keeps counting while the peer is down. Undefined forgets the peer. */
   hear(node: number, told: ToldTime | undefined): void {
     if (told === undefined) this.#peers.delete(node)
-    else this.#peers.set(node, { offsetMs: told.wallMs - this.#monotonicMs, isVouched: told.isVouched })
+    else this.#peers.set(node, { offsetMs: told.wallMs - this.#monotonicMs, told })
   }
 
   /** Ends all doubt if the peers confirm the clock. This is final, so call it only when they have had time to connect. */
   settle(): void {
     const leads = this.#leads()
-    const isAgreed = leads.some(({ leadMs, isVouched }) => isVouched && Math.abs(leadMs) < JUMP_MS_MIN)
+    const confirms = ({ isVouched, mayFollowGap }: ToldTime): boolean =>
+      isVouched && !(mayFollowGap && this.#jumps.some(({ wasRunning }) => wasRunning))
+    const isAgreed = leads.some(({ leadMs, told }) => confirms(told) && Math.abs(leadMs) < JUMP_MS_MIN)
     if (isAgreed && leads.every(({ leadMs }) => leadMs < JUMP_MS_MIN)) this.accept()
   }
 
@@ -156,10 +165,10 @@ export class ClockJumps {
   }
 
   /** Returns how far this clock is ahead of each peer's. Whole minutes keep the values steady. */
-  #leads(): ReadonlyArray<{ readonly node: number; readonly leadMs: number; readonly isVouched: boolean }> {
-    return Array.from(this.#peers, ([node, { offsetMs, isVouched }]) => ({
+  #leads(): ReadonlyArray<{ readonly node: number; readonly leadMs: number; readonly told: ToldTime }> {
+    return Array.from(this.#peers, ([node, { offsetMs, told }]) => ({
       node,
-      isVouched,
+      told,
       leadMs: Math.round((this.#wallMs - this.#monotonicMs - offsetMs) / MINUTE_MS) * MINUTE_MS
     }))
   }

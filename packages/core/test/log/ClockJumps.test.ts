@@ -74,12 +74,27 @@ describe("with peers", () => {
 
   it("vouches for the time after a downtime, but not after a jump while running, even in the next run", () => {
     const jumps = startedAt(START + 3 * DAY)
-    expect(jumps.told).toEqual({ wallMs: START + 3 * DAY, isVouched: true })
+    expect(jumps.told).toEqual({ wallMs: START + 3 * DAY, isVouched: true, mayFollowGap: true })
     jumps.observe(START + 9 * DAY, 0)
     const next = new ClockJumps({ lastRunMs: START + 9 * DAY, jumps: jumps.all }, START + 9 * DAY, 0)
     expect([jumps.told.isVouched, next.told.isVouched]).toEqual([false, false])
     next.accept()
     expect(next.told.isVouched).toBe(true)
+  })
+
+  it("does not let a node that was down during a shared jump confirm it, until its time is accepted", () => {
+    const running = startedAt(START)
+    running.observe(START + 400 * DAY, 0)
+    const restarted = startedAt(START + 400 * DAY)
+    const exchange = (): ReadonlyArray<boolean> => {
+      running.hear(2, restarted.told)
+      restarted.hear(1, running.told)
+      for (const one of [running, restarted]) one.settle()
+      return [isInDoubt(running.doubt), isInDoubt(restarted.doubt)]
+    }
+    expect(exchange()).toEqual([true, true])
+    restarted.accept()
+    expect(exchange()).toEqual([false, false])
   })
 
   it("keeps the time of a silent peer running, and cannot accept a clock that is ahead of it", () => {

@@ -34,19 +34,22 @@ export const frame = (type: FrameType, parts: ReadonlyArray<Uint8Array>): Array<
   return [head, ...parts]
 }
 
-/** A link's ping has the sender's time (a float64), and whether it vouches for it. Older releases send and read no payload. */
+/** A link's ping has the sender's time (a float64), and the two flags of `ToldTime`. Older releases send and read no payload. */
 export const PING_BYTES = 9
+const VOUCHED = 1
+const AFTER_GAP = 2
 
-export const pingFrame = ({ wallMs, isVouched }: ToldTime): Array<Uint8Array> => {
+export const pingFrame = ({ wallMs, isVouched, mayFollowGap }: ToldTime): Array<Uint8Array> => {
   const payload = new Uint8Array(PING_BYTES)
   new DataView(payload.buffer).setFloat64(0, wallMs)
-  payload[8] = Number(isVouched)
+  payload[8] = (isVouched ? VOUCHED : 0) | (mayFollowGap ? AFTER_GAP : 0)
   return frame(FrameType.Ping, [payload])
 }
 
 export const timeInPing = (bytes: Uint8Array, start: number): ToldTime => ({
   wallMs: new DataView(bytes.buffer, bytes.byteOffset + start, PING_BYTES).getFloat64(0),
-  isVouched: bytes[start + 8] === 1
+  isVouched: (bytes[start + 8]! & VOUCHED) !== 0,
+  mayFollowGap: (bytes[start + 8]! & AFTER_GAP) !== 0
 })
 
 export type OnFrame = (type: number, bytes: Uint8Array, start: number, end: number) => void

@@ -386,7 +386,8 @@ const make = (options: PeerLinksOptions) =>
           rejects: (peer) => links.duplicateIdError(peer),
           opened: (peer, kind) => {
             links.replace(peer.node, kind, connection)
-            if (peer.wallMs !== undefined) clock.hear(peer.node, { wallMs: peer.wallMs, isVouched: true })
+            const { wallMs } = peer
+            if (wallMs !== undefined) clock.hear(peer.node, { wallMs, isVouched: true, mayFollowGap: true })
             links.handler.introduced?.(peer)
             links.retryNow(peer.node)
           },
