@@ -96,7 +96,7 @@ const OWN_FIELDS = [
 const ourRows = (message: Message<unknown>, fields: Fields, version: number, path: string): Array<string> =>
   Object.entries(fields).flatMap(([key, field]) => {
     const name = `${path}${key}`
-    if (OWN_FIELDS.includes(name) && includes(field.tagged, version)) return []
+    if (OWN_FIELDS.includes(name) && includes(field.tagged, version) === includes(field.versions, version)) return []
     const nested = structOf(field.type)
     const row = line({
       path: name,

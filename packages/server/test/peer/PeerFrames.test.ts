@@ -1,6 +1,13 @@
 import { concatBytes } from "@chronik-effect/core/base/Bytes.ts"
 import { Prng } from "@chronik-effect/core/base/Prng.ts"
-import { FRAME_BYTES_MAX, FrameType, frame, IncomingFrames } from "@chronik-effect/server/peer/PeerFrames.ts"
+import {
+  FRAME_BYTES_MAX,
+  FrameType,
+  frame,
+  IncomingFrames,
+  pingFrame,
+  timeInPing
+} from "@chronik-effect/server/peer/PeerFrames.ts"
 import { describe, expect, it } from "vitest"
 import { leaseRegion } from "../../src/io/net/Slabs.ts"
 
@@ -61,4 +68,12 @@ describe("frames of a peer", () => {
   it("do not keep the memory of a very large one", () => {
     expect(carry([3_000_000], 200_000).at(-1)!.byteLength).toBeLessThan(300_000)
   })
+})
+
+it("carries the time and each of its flags in a ping", () => {
+  for (const isVouched of [false, true])
+    for (const mayFollowGap of [false, true]) {
+      const told = { wallMs: 1_800_000_000_123, isVouched, mayFollowGap }
+      expect(timeInPing(pingFrame(told)[1]!, 0)).toEqual(told)
+    }
 })
