@@ -87,3 +87,13 @@ it("shows the value of every broker config that it accepts, unless Kafka treats 
     else expect(synonyms[0], name).toEqual({ name, value: values.get(name), source: 2 })
   }
 })
+
+it("shows a config that only Kafka has behind a mechanism's prefix only if Kafka does", async () => {
+  const hidden = "listener.name.plaintext.oauthbearer.sasl.oauthbearer.token.endpoint.url"
+  const shown = "listener.name.plaintext.gssapi.sasl.login.class"
+  for (const name of [hidden, shown]) expect(await alter(peer, "broker", name, "text")).toBe("NONE")
+  const entries = new Map((await describeAll(peer)).map(([, entry]) => [entry.name, entry]))
+  expect(entries.get(hidden)).toMatchObject({ value: null, isSensitive: true })
+  expect(new Set(entries.get(hidden)?.synonyms.map(({ value }) => value))).toEqual(new Set([null]))
+  expect(entries.get(shown)).toMatchObject({ value: "text", isSensitive: false })
+})

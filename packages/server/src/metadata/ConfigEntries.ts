@@ -196,10 +196,14 @@ const entry = (
   }
 }
 
+const KAFKA_MECHANISM_CLASS = /^sasl\.(login|(login|server)\.callback\.handler)\.class$/
+
 /** Returns the entry of a broker key that is set. Kafka calls every listener's key read-only, even one that can change. */
 const storedEntry = (name: string, sources: ReadonlyArray<SourcedValue>): ConfigEntry => {
-  const key = parseListenerKey(name)?.key ?? name
-  const definition = BROKER_CONFIGS.get(key) ?? THROTTLED_RATES.get(key) ?? kafkaOnlyOf(key)
+  const { key = name, mechanism } = parseListenerKey(name) ?? {}
+  // Behind a mechanism's prefix, Kafka knows only its class names. It hides the other keys, such as a URL with a login.
+  const kafkaOnly = mechanism === undefined || KAFKA_MECHANISM_CLASS.test(key) ? kafkaOnlyOf(key) : undefined
+  const definition = BROKER_CONFIGS.get(key) ?? THROTTLED_RATES.get(key) ?? kafkaOnly
   return definition === undefined
     ? unknownEntry(name, sources)
     : entry({ ...definition, name }, sources[0]?.value ?? null, sources, key !== name && !isLiveListenerKey(key))
