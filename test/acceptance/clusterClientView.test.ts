@@ -223,8 +223,12 @@ describe("a cluster of three, as Kafka clients see it", { timeout: PATIENCE_MS }
       ErrorCode.PREFERRED_LEADER_NOT_AVAILABLE
     )
     const admin = connectAdmin({ address: `127.0.0.1:${cluster.port + ADMIN_DISTANCE}` })
-    expect((await admin.topic({ topic: name })).partitions).toMatchObject(indexes.map(() => ({ replicas: [3, 2, 1] })))
-    expect((await admin.topics({ search: name })).topics).toMatchObject([{ replicationFactor: 1, underReplicated: 0 }])
+    const shown = indexes.map(() => ({ replicas: [3, 2, 1], adding: [2, 3], removing: [1] }))
+    expect((await admin.topic({ topic: name })).partitions).toMatchObject(shown)
+    expect(JSON.parse((await cluster.run("topic", "describe", name, "--json")).stdout).partitions).toMatchObject(shown)
+    const underReplicated = indexes.length
+    expect((await admin.topics({ search: name })).topics).toMatchObject([{ replicationFactor: 1, underReplicated }])
+    expect((await admin.cluster()).trouble.filter(({ topic }) => topic === name)).toHaveLength(underReplicated)
     await first(DeleteTopicsApi, { topicNames: [name], topics: [{ name }], timeoutMs: PATIENCE_MS })
     await throttle(1)
   })

@@ -1,11 +1,20 @@
-/** Describes a cluster's conditions, for `cluster status` and `doctor`. */
+/** Describes a cluster's conditions and reassignments, for `cluster status`, `doctor` and `topic describe`. */
+import type { Reassignment } from "@chronik-effect/client/admin/ClusterAdmin.ts"
 import type { NodeProblem } from "@chronik-effect/client/health/ClusterHealth.ts"
+import { nodeList } from "@chronik-effect/core/text/Plural.ts"
 
 export const nameOf = ({ topic, partition }: Pick<NodeProblem, "topic" | "partition">): string =>
   `${topic}-${partition}`
 
 export const describeProblem = (problem: NodeProblem): string =>
   `Node ${problem.node}, ${problem.kind}${problem.topic === undefined ? "" : ` on ${nameOf(problem)}`}: ${problem.message}`
+
+/** Describes the replicas that a reassignment adds and removes. Both lists are empty during the repair of a replica. */
+export const changeOf = ({ adding, removing }: Reassignment): string =>
+  [
+    ...(adding.length === 0 ? [] : [`adding ${nodeList(adding)}`]),
+    ...(removing.length === 0 ? [] : [`removing ${nodeList(removing)}`])
+  ].join(", ") || "being reassigned"
 
 /** Returns the closing line that names the codes of the conditions, if there are any. */
 export const renderCodes = (codes: ReadonlyArray<string>): ReadonlyArray<string> =>

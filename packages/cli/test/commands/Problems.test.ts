@@ -209,6 +209,46 @@ describe("a topic with one partition being reassigned", () => {
     expect((await cluster.run("doctor")).stdout).toContain("Topic t has only 1 replica.")
   })
 
+  const startMove = (
+    replicas: Array<number>,
+    isrNodes: Array<number>,
+    adding: Array<number>,
+    removing: Array<number>
+  ) =>
+    startCluster(({ apiKey }, usual) => {
+      const partitions = [{ partitionIndex: 0, replicas, addingReplicas: adding, removingReplicas: removing }]
+      if (apiKey === ListPartitionReassignmentsApi.key) return { topics: [{ name: "t", partitions }] }
+      if (apiKey !== MetadataApi.key) return undefined
+      return { ...usual, topics: [{ name: "t", partitions: [{ ...LED, replicaNodes: replicas, isrNodes }] }] }
+    })
+
+  it("does not count a replica that it has removed already", async () => {
+    await using cluster = await startMove([3, 4, 1, 2], [1, 3], [3, 4], [1, 2])
+    expect((await cluster.run("cluster", "status")).stdout).toContain("t-0  only on nodes 3, 1\n")
+    expect((await cluster.run("doctor")).stdout).toContain("Topic t has only 2 replicas.")
+  })
+
+  it("does not ask for more replicas while it replaces one of three that is down", async () => {
+    await using cluster = await startMove([1, 3, 4, 2], [1, 3], [4], [2])
+    const status = JSON.parse((await cluster.run("cluster", "status", "--json")).stdout)
+    expect(status).toMatchObject({ healthy: false, behind: [{ behind: [4] }], fewReplicas: [] })
+  })
+
+  it("is shown by topic describe as by the status", async () => {
+    await using cluster = await startMove([3, 2, 1], [1], [2, 3], [1])
+    const line = "  t-0  adding nodes 2, 3, removing node 1"
+    expect((await cluster.run("topic", "describe", "t")).stdout).toContain(line)
+    expect((await cluster.run("cluster", "status")).stdout).toContain(line)
+  })
+
+  it.each([
+    ["all", [3, 2, 1]],
+    ["none", [1]]
+  ])("leaves the replica count of topic list as it is, if Metadata has %s of the new replicas", async (_, listed) => {
+    await using cluster = await startMove(listed, [1], [2, 3], [1])
+    expect((await cluster.run("topic", "list")).stdout).toMatch(/^t +1 +1$/m)
+  })
+
   it("is not under-replicated because of a replica that it has removed already", async () => {
     const partitions = [{ partitionIndex: 0, replicas: [1, 2], addingReplicas: [], removingReplicas: [2] }]
     await using cluster = await startCluster(({ apiKey }, usual) => {

@@ -68,15 +68,20 @@ const topicConditions = (trouble: ReadonlyArray<PartitionTrouble>): ReadonlyArra
   )
 
 /**
- * Returns the partitions that have one or two replicas in a cluster. Their `replicas` leave out an unfinished copy,
- * which would not save the records.
+ * Returns the partitions that have one or two replicas in a cluster. Their `replicas` leave out an unfinished copy and
+ * one that may be deleted already, because neither would save the records. A reassignment that starts and ends with
+ * enough replicas does not count.
  */
 export const withFewReplicas = (state: ClusterState): ReadonlyArray<PartitionStatus> => {
   const moveOf = movesOf(state)
   return state.partitions.flatMap((one) => {
-    const adding = moveOf(one)?.adding ?? []
-    const replicas = one.replicas.filter((node) => one.inSync.includes(node) || !adding.includes(node))
-    return hasFewReplicas(replicas.length, state.nodes.length) ? { ...one, replicas } : []
+    const { adding = [], removing = [] } = moveOf(one) ?? {}
+    const before = one.replicas.filter((node) => !adding.includes(node))
+    const after = new Set([...one.replicas, ...adding].filter((node) => !removing.includes(node)))
+    const isChanging = (node: number): boolean => adding.includes(node) || removing.includes(node)
+    const replicas = one.replicas.filter((node) => one.inSync.includes(node) || !isChanging(node))
+    const count = Math.max(replicas.length, Math.min(before.length, after.size))
+    return hasFewReplicas(count, state.nodes.length) ? { ...one, replicas: one.leader < 0 ? before : replicas } : []
   })
 }
 

@@ -105,16 +105,16 @@ function Partitions({ view: { partitions } }: { readonly view: TopicView }) {
     <Table columns={["Partition", "Leader", "Replicas", ...numbers, "Log"]} numbers={numbers} order={order}>
       {order
         .sorted(partitions)
-        .map(({ partition, leader, replicas, inSync, startOffset, localStartOffset = null, endOffset }) => (
+        .map(({ partition, leader, replicas, startOffset, localStartOffset = null, endOffset, ...state }) => (
           <tr key={partition}>
             <th scope="row">{partition}</th>
             <td class={leader === -1 ? "bad" : ""}>{leader === -1 ? "none" : `node ${leader}`}</td>
             <td>
               {replicas.map((node, i) => (
-                <span key={node} class={inSync.includes(node) ? "" : "warn"}>
+                <span key={node} class={state.inSync.includes(node) ? "" : "warn"}>
                   {i > 0 && ", "}
                   {node}
-                  {inSync.includes(node) ? "" : " (out of sync)"}
+                  {replicaNote(node, state)}
                 </span>
               ))}
             </td>
@@ -147,4 +147,13 @@ function DeleteTopic({ topic, onClose }: { readonly topic: string; readonly onCl
       <Field label="Name" value={typed} onValue={setTyped} isFirst />
     </PlanDialog>
   )
+}
+
+function replicaNote(
+  node: number,
+  { inSync, adding, removing }: Pick<TopicView["partitions"][number], "inSync" | "adding" | "removing">
+): string {
+  if (removing?.includes(node)) return " (removing)"
+  if (adding?.includes(node)) return inSync.includes(node) ? " (adding)" : " (adding, out of sync)"
+  return inSync.includes(node) ? "" : " (out of sync)"
 }

@@ -13,7 +13,7 @@ export const TopicSummary = Schema.Struct({
   internal: Schema.Boolean,
   partitions: Schema.Int,
   replicationFactor: Schema.Int,
-  /** The number of partitions with an out-of-sync replica. */
+  /** The number of partitions with an out-of-sync replica, which may be a reassignment's unfinished copy. */
   underReplicated: Schema.Int,
   /** The number of partitions without a leader. */
   offline: Schema.Int,
@@ -55,7 +55,12 @@ export const TopicPartitionStatus = Schema.Struct({
   /** The leader's node id, or -1 if there is no leader. */
   leader: Schema.Int,
   leaderEpoch: Schema.Int,
+  /** During a reassignment, its whole target, followed by the replicas to remove. */
   replicas: Schema.Array(Schema.Int),
+  /** Only during a reassignment: the replicas that it adds. */
+  adding: Schema.optionalKey(Schema.Array(Schema.Int)),
+  /** Only during a reassignment: the replicas that it removes. They are listed until it ends. */
+  removing: Schema.optionalKey(Schema.Array(Schema.Int)),
   inSync: Schema.Array(Schema.Int),
   /** The log start offset, or null while the partition has no leader. */
   startOffset: Schema.NullOr(Schema.Number),

@@ -27,6 +27,7 @@ interface GroupJson {
 }
 
 interface StatusJson {
+  readonly behind: ReadonlyArray<{ readonly topic: string }>
   readonly moves: ReadonlyArray<{ readonly topic: string; readonly partition: number; readonly adding: Nodes }> | null
 }
 
@@ -48,7 +49,7 @@ const groupOf = (group: GroupJson) => ({
   members: sortedTexts(group.members.map(({ instanceId, assignment }) => [instanceId, sortedTexts(assignment)]))
 })
 
-const movesOf = ({ moves }: StatusJson) => moves && sortedTexts(moves)
+const movesOf = ({ moves }: Pick<StatusJson, "moves">) => moves && sortedTexts(moves)
 
 const check = ({ run }: Stage, view: string, kafka: unknown, ours: unknown): void => {
   const place = `(${view})`
@@ -71,17 +72,17 @@ const compareCommand = async <A>(stage: Stage, words: string, view: (json: A) =>
 export const compareTopicViews = async (stage: Stage): Promise<void> => {
   const { name, brokers } = stage
   const topic = await compareCommand(stage, `topic describe ${name}`, topicOf)
-  const status = await compareCommand(stage, "cluster status", movesOf)
+  const status = await compareCommand<StatusJson>(stage, "cluster status", movesOf)
   if (brokers.ours.adminAddress === undefined) return
   const admin = connectAdmin({ address: brokers.ours.adminAddress })
   const partitions = (await admin.topic({ topic: name })).partitions.map((one) => ({ ...one, isr: one.inSync }))
   check(stage, "the console's topic", topicOf(topic), topicOf({ partitions }))
   check(stage, "the console's cluster", movesOf(status), movesOf(await admin.cluster()))
-  // This is how kafka-topics derives both figures.
+  // This is how kafka-topics derives the replication factor.
   const factorOf = (partition: number): number =>
     topic.partitions[partition]!.replicas.length -
     (status.moves?.find((move) => move.topic === name && move.partition === partition)?.adding.length ?? 0)
-  const underReplicated = topic.partitions.filter(({ isr }, partition) => isr.length < factorOf(partition)).length
+  const underReplicated = status.behind.filter((one) => one.topic === name).length
   const listed = (await admin.topics({})).topics.find((one) => one.topic === name)
   const figures = [listed?.replicationFactor, listed?.underReplicated]
   check(stage, "the console's topics", [factorOf(0), underReplicated], figures)

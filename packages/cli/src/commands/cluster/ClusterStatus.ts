@@ -22,7 +22,7 @@ import * as Effect from "effect/Effect"
 import type { Parsed } from "../../args/Command.ts"
 import { isSet } from "../../args/Flags.ts"
 import { withClient } from "../../connect/WithClient.ts"
-import { describeProblem, nameOf, renderCodes } from "../../render/problems.ts"
+import { changeOf, describeProblem, nameOf, renderCodes } from "../../render/problems.ts"
 import { renderTable } from "../../render/table.ts"
 import { releaseText, renderUpgrade } from "../../render/upgrade.ts"
 
@@ -149,13 +149,6 @@ const rejectionOf = ({ leader, replicas, inSync }: PartitionTrouble): string =>
   leader < 0
     ? `no leader; replicas on ${nodeList(replicas)}`
     : `rejects writes; leader ${leader}, in sync: ${inSync.join(", ")}`
-
-/** Describes the replicas that a reassignment adds and removes. Both lists are empty during the repair of a replica. */
-const changeOf = ({ adding, removing }: Reassignment): string =>
-  [
-    ...(adding.length === 0 ? [] : [`adding ${nodeList(adding)}`]),
-    ...(removing.length === 0 ? [] : [`removing ${nodeList(removing)}`])
-  ].join(", ") || "being reassigned"
 
 /** Returns whether the problem keeps its node from taking part in the reassignment. */
 const blocks = (problem: NodeProblem, move: Reassignment): boolean =>

@@ -2,7 +2,7 @@
  * `topic create | list | describe | alter | delete`, for any Kafka-compatible cluster.
  */
 
-import { listReassignments } from "@chronik-effect/client/admin/ClusterAdmin.ts"
+import { listReassignments, type Reassignment } from "@chronik-effect/client/admin/ClusterAdmin.ts"
 import * as Admin from "@chronik-effect/client/admin/TopicAdmin.ts"
 import type { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
 import type { KafkaClient, TopicMetadata } from "@chronik-effect/client/connection/KafkaClient.ts"
@@ -24,6 +24,7 @@ import { isSet } from "../../args/Flags.ts"
 import { confirm, planOf, warnAboutFindings } from "../../connect/Confirm.ts"
 import { explainUnknownTopic } from "../../connect/UnknownTopic.ts"
 import { withClient } from "../../connect/WithClient.ts"
+import { changeOf, nameOf } from "../../render/problems.ts"
 import { type Column, renderTable } from "../../render/table.ts"
 import { optionalInt, typedPairs } from "../../settings/ConfigFlags.ts"
 
@@ -97,15 +98,13 @@ export async function list(parsed: Parsed): Promise<number> {
     { title: "PARTITIONS", align: "right" },
     { title: "REPLICAS", align: "right" }
   ]
-  // During a reassignment, Metadata lists the old and the new replicas together.
-  const added = new Map(
-    moves?.filter(({ partition }) => partition === 0).map(({ topic, adding }) => [topic, adding.length])
-  )
-  const rows = topics.map((topic) => [
-    topic.name ?? "",
-    String(topic.partitions.length),
-    String((topic.partitions[0]?.replicaNodes.length ?? 0) - (added.get(topic.name ?? "") ?? 0))
-  ])
+  // During a reassignment, Metadata lists the new replicas too. An older release lists only some of them.
+  const added = new Map(moves?.map((move) => [nameOf(move), move.adding]))
+  const rows = topics.map(({ name, partitions }) => {
+    const adding = added.get(nameOf({ topic: name ?? "", partition: partitions[0]?.partitionIndex ?? 0 }))
+    const replicas = partitions[0]?.replicaNodes.filter((node) => !adding?.includes(node)) ?? []
+    return [name ?? "", String(partitions.length), String(replicas.length)]
+  })
   print(renderTable(columns, rows))
   return 0
 }
@@ -118,12 +117,15 @@ interface Described {
   >
   readonly isTiered: boolean
   readonly configs: ReadonlyArray<Admin.ConfigEntry>
+  /** Empty for a user who may not list reassignments. */
+  readonly moves: ReadonlyArray<Reassignment>
 }
 
 const describeTopic = (client: KafkaClient, name: string): Effect.Effect<Described, ClientError> =>
   Effect.gen(function* () {
     const topic = yield* Admin.findTopic(client, name)
     const partitions = [...topic.partitions].sort((a, b) => a.partitionIndex - b.partitionIndex)
+    const moves = (yield* client.atAny(listReassignments))?.filter((move) => move.topic === name) ?? []
     const configs = yield* Admin.topicConfigs(client, name)
     const isTiered = configs.some((config) => config.name === TIERED && booleanOf(config.value ?? ""))
     const offsets = yield* Effect.forEach(
@@ -138,7 +140,7 @@ const describeTopic = (client: KafkaClient, name: string): Effect.Effect<Describ
             }),
       { concurrency: 16 }
     )
-    return { topic: { ...topic, partitions }, offsets, isTiered, configs }
+    return { topic: { ...topic, partitions }, offsets, isTiered, configs, moves }
   })
 
 const TOPIC_SOURCE = 1
@@ -148,15 +150,17 @@ export const describe = (parsed: Parsed): Promise<number> =>
     Effect.map(describeTopic(client, name), (described) => renderTopic(name, described, isSet(parsed, "json")))
   )
 
-function renderTopic(name: string, { topic, offsets, isTiered, configs }: Described, json: boolean): Text {
+function renderTopic(name: string, { topic, offsets, isTiered, configs, moves }: Described, json: boolean): Text {
   const own = configs.filter((config) => config.source === TOPIC_SOURCE)
   if (json) {
+    const changes = new Map(moves.map(({ partition, adding, removing }) => [partition, { adding, removing }]))
     const partitions = topic.partitions.map((partition, i) => ({
       partition: partition.partitionIndex,
       leader: partition.leaderId,
       leaderEpoch: partition.leaderEpoch,
       replicas: partition.replicaNodes,
       isr: partition.isrNodes,
+      ...changes.get(partition.partitionIndex),
       startOffset: offsets[i]?.start ?? null,
       ...(isTiered && { localStartOffset: offsets[i]?.local ?? null }),
       endOffset: offsets[i]?.end ?? null
@@ -191,7 +195,8 @@ function renderTopic(name: string, { topic, offsets, isTiered, configs }: Descri
     `Topic ${name}  id ${topic.topicId}${topic.isInternal ? "  internal" : ""}`,
     ...own.map((config) => `  ${config.name} = ${config.value ?? ""}`),
     ...own.flatMap(({ name, value }) => (name === IMPORT_SOURCE && value ? importingMessage(value) : [])),
-    ...renderTable(columns, rows)
+    ...renderTable(columns, rows),
+    ...moves.map((move) => `  ${nameOf(move)}  ${changeOf(move)}`)
   ]
 }
 

@@ -7,7 +7,7 @@ import * as Admin from "@chronik-effect/client/admin/TopicAdmin.ts"
 import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 import { NotFound } from "@chronik-effect/core/admin/AdminErrors.ts"
 import type { Input } from "@chronik-effect/core/admin/AdminRpcs.ts"
-import { listedReplicasOf } from "@chronik-effect/core/metadata/ListedReplicas.ts"
+import { isMoving, listedReplicasOf } from "@chronik-effect/core/metadata/ListedReplicas.ts"
 import type { MetadataImage, PartitionImage, TopicImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
 import { isTiered } from "@chronik-effect/core/metadata/Tiers.ts"
 import { SCHEMAS_TOPIC } from "@chronik-effect/core/model/TopicRoles.ts"
@@ -33,7 +33,9 @@ const replicationFactorOf = (partition: PartitionImage): number => {
   return replicas.length - adding.length
 }
 
-const lacksReplicas = (partition: PartitionImage): boolean => partition.isr.length < replicationFactorOf(partition)
+/** As in `cluster status`, an unfinished copy is out of sync, and a replica that was removed already is not. */
+const lacksReplicas = ({ replicas, target, isr }: PartitionImage): boolean =>
+  [...replicas, ...target].some((node) => !isr.includes(node))
 
 /** Returns a lookup of the requested figures that only other nodes know. */
 const measure = Effect.fnUntraced(function* (
@@ -53,13 +55,14 @@ const measure = Effect.fnUntraced(function* (
 const positionOf = (client: KafkaClient, topic: TopicImage, image: PartitionImage) =>
   Effect.gen(function* () {
     const { partition, leader } = image
+    const listed = listedReplicasOf(image)
     const at = (timestamp: number) =>
       leader < 0 ? Effect.succeed(null) : Admin.listOffset(client, topic.name, partition, timestamp)
     return {
       partition,
       leader,
       leaderEpoch: image.leaderEpoch,
-      replicas: listedReplicasOf(image).replicas,
+      ...(isMoving(image) ? listed : { replicas: listed.replicas }),
       inSync: image.isr,
       startOffset: yield* at(Admin.EARLIEST),
       ...(isTiered(topic) && { localStartOffset: yield* at(Admin.EARLIEST_LOCAL) }),
