@@ -48,7 +48,7 @@ it("names what a job waits for, until it is discarded", async () => {
 
   await site.run("config", "alter", "topic", "jobs", "--set", "retention.unfinished=expire", "--yes")
   await expect.poll(heldAt(site)).toEqual([])
-  expect(await site.run("consume", "jobs")).toBe("")
+  await expect.poll(() => site.run("consume", "jobs")).toBe("")
   await queue.close()
 })
 

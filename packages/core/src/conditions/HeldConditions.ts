@@ -25,7 +25,7 @@ function explanationOf({ group, areOffsetsKnown, waitsFor }: HeldReason): string
       : `${name} has skipped the oldest ones, and no other group has finished them. Start a worker in a new group, or run "group reset" with --to-earliest on this one.`
   if (waitsFor === "redrive") {
     const owner = printable(shortened(group)) || "GROUP"
-    return `it has dead letters that are neither redriven nor discarded. Run "group redrive ${owner}" or "group discard ${owner} --all".`
+    return `it has dead letters that are neither redriven nor discarded. Run "group redrive ${owner}" or "group discard ${owner} --all". If the group was deleted, start one of its workers first.`
   }
   // With `keep`, the deletion of a topic's only group frees nothing.
   return waitsFor === "group"
