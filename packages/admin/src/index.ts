@@ -12,7 +12,8 @@
  * `AdminClient` is an `RpcClient` over the group `AdminRpcs`. Both run on the caller's `effect`.
  */
 import { InvalidInput } from "@chronik-effect/core/admin/AdminErrors.ts"
-import * as Config from "effect/Config"
+import { configOf } from "@chronik-effect/platform/input/EffectOptions.ts"
+import type * as Config from "effect/Config"
 import * as Context from "effect/Context"
 import * as Effect from "effect/Effect"
 import * as Layer from "effect/Layer"
@@ -71,7 +72,7 @@ export const AdminClient: Context.Service<AdminClient, AdminClient> & {
 } = Object.assign(Context.Service<AdminClient>("chronik-effect/AdminClient"), {
   layer: (options: AdminClientConfig = {}) => Layer.effect(AdminClient, makeInContext(options)),
   layerConfig: (options: Config.Wrap<AdminClientConfig>) =>
-    Layer.effect(AdminClient, Effect.flatMap(Config.unwrap<AdminClientConfig>(options), makeInContext)),
+    Layer.effect(AdminClient, Effect.flatMap(configOf<AdminClientConfig>(options), makeInContext)),
   make,
   forBroker: (broker: { readonly adminClient: AdminApi }) => {
     const link = linkOf(broker.adminClient)

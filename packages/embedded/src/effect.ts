@@ -19,10 +19,11 @@
 
 import type { AdminClient } from "@chronik-effect/admin/index.ts"
 import { boolean, type Checks, satisfying, text } from "@chronik-effect/core/base/Arguments.ts"
+import { configOf } from "@chronik-effect/platform/input/EffectOptions.ts"
 import { yieldableError } from "@chronik-effect/platform/runtime/YieldableError.ts"
 import { defaultNodeConfig } from "@chronik-effect/server/config/NodeDefaults.ts"
 import { OBSERVER, type Observer } from "@chronik-effect/server/observe/Observer.ts"
-import * as Config from "effect/Config"
+import type * as Config from "effect/Config"
 import * as Context from "effect/Context"
 import * as Effect from "effect/Effect"
 import * as Layer from "effect/Layer"
@@ -105,7 +106,7 @@ export const layer = (options: DurableConfig): Layer.Layer<Broker, BrokerNotStar
 export const layerConfig = (
   options: Config.Wrap<DurableConfig>
 ): Layer.Layer<Broker, BrokerNotStarted | Config.ConfigError> =>
-  Layer.unwrap(Effect.map(Config.unwrap<DurableConfig>(options), layer))
+  Layer.unwrap(Effect.map(configOf<DurableConfig>(options), layer))
 
 /** Runs an in-memory broker, on a free port unless `port` is set. Its data is discarded when the scope closes. */
 export const layerMemory = (options: MemoryConfig = {}): Layer.Layer<Broker, BrokerNotStarted> =>

@@ -44,6 +44,25 @@ describe("the broker and the admin client", () => {
     expect(await Effect.runPromise(Effect.provide(retentionMs, layer))).toBe("172800000")
   })
 
+  it("keep the plain values that an unchecked program passes beside a Config", async () => {
+    const password = Config.Redacted("PASSWORD")
+    const config = { "log.retention.ms": Duration.days(2) }
+    const broker = Chronik.layerConfig({
+      dataDir: newFolder(),
+      adminPort: 0,
+      users: { alice: password },
+      config
+    } as never)
+    const admin = AdminClient.layerConfig({
+      user: "alice",
+      password: SECRET,
+      timeout: Config.Duration("WAIT")
+    } as never)
+    const values = { PASSWORD: "alice-secret", WAIT: "2 minutes" }
+    const layer = admin.pipe(Layer.provide(broker), Layer.provide(from(values)))
+    expect(await Effect.runPromise(Effect.provide(retentionMs, layer))).toBe("172800000")
+  })
+
   it("fail with a ConfigError that names a missing value", async () => {
     const layers: ReadonlyArray<Layer.Layer<never, Error | Config.ConfigError>> = [
       Chronik.layerConfig({ dataDir: Config.String("MISSING") }),

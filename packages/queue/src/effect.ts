@@ -6,7 +6,8 @@
  */
 
 import { checkArgument } from "@chronik-effect/core/base/Arguments.ts"
-import * as Config from "effect/Config"
+import { configOf } from "@chronik-effect/platform/input/EffectOptions.ts"
+import type * as Config from "effect/Config"
 import * as Context from "effect/Context"
 import * as Effect from "effect/Effect"
 import * as Layer from "effect/Layer"
@@ -152,7 +153,7 @@ export const JobQueue: Context.Service<JobQueue, JobQueue> & {
 } = Object.assign(Context.Service<JobQueue>("chronik-effect/JobQueue"), {
   layer: (options: JobQueueOptions<string> = {}) => Layer.effect(JobQueue, make(options)),
   layerConfig: (options: JobQueueConfig) =>
-    Layer.effect(JobQueue, Effect.flatMap(Config.unwrap(options as Config.Config<JobQueueOptions<string>>), make)),
+    Layer.effect(JobQueue, Effect.flatMap(configOf<JobQueueOptions<string>>(options), make)),
   discard: (group: string, options: DiscardOptions) =>
     JobQueue.use(
       (queue) =>

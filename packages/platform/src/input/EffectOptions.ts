@@ -4,6 +4,7 @@
  * Only an entry point that imports the caller's `effect` may use this module, because a `Redacted` value can be read only
  * by the copy of `effect` that created it. A value of any other form is returned unchanged, for the option's own check.
  */
+import * as Config from "effect/Config"
 import * as Duration from "effect/Duration"
 import * as Option from "effect/Option"
 import * as Predicate from "effect/Predicate"
@@ -58,4 +59,18 @@ export function revealed<A>(value: A | Redacted.Redacted<A>, name: string): A {
       { cause }
     )
   }
+}
+
+const isPlainObject = (value: unknown): value is Readonly<Record<string, unknown>> =>
+  Predicate.isObject(value) && [Object.prototype, null].includes(Object.getPrototypeOf(value))
+
+/**
+ * Like `Config.unwrap`, but keeps a value that is not a `Config`. Without a type check, such a value can get here, and
+ * `Config.unwrap` overflows the stack on a string, and turns a number into `{}`.
+ */
+export function configOf<Options>(options: unknown): Config.Config<Options> {
+  if (Config.isConfig(options)) return options as Config.Config<Options>
+  if (!isPlainObject(options)) return Config.succeed(options as Options)
+  const fields = Object.entries(options).map(([name, value]) => [name, configOf<unknown>(value)] as const)
+  return Config.all(Object.fromEntries(fields)) as Config.Config<unknown> as Config.Config<Options>
 }
