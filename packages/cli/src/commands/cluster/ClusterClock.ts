@@ -6,6 +6,9 @@ import type { Parsed } from "../../args/Command.ts"
 import { isSet } from "../../args/Flags.ts"
 import { withAdmin } from "../../connect/WithAdmin.ts"
 
+/** The size that a node reports includes the records that a hold would keep anyway. */
+const HELD = "Records that a topic holds as unfinished work still stay."
+
 export const acceptClock = (parsed: Parsed): Promise<number> =>
   withAdmin(parsed, async ({ admin }) => {
     const result = await admin.acceptClock({ dryRun: !isSet(parsed, "execute") })
@@ -13,8 +16,9 @@ export const acceptClock = (parsed: Parsed): Promise<number> =>
     const { node, nowMs, wasInDoubt, changed } = result
     const time = new Date(nowMs).toISOString()
     if (!wasInDoubt) return print(`Node ${node} does not doubt its clock, which shows ${time}. Nothing was changed.`)
-    if (changed) return print(`Node ${node} has accepted the time ${time}, and no longer keeps ${keptText(result)}.`)
-    print(`The clock of node ${node} shows ${time}. The node doubts it, and keeps ${keptText(result)}.`)
-    warn("Accepting the time deletes that data, and the tombstones and committed offsets that have expired.")
+    const kept = keptText(result)
+    if (changed) return print(`Node ${node} has accepted the time ${time}, and no longer keeps ${kept}. ${HELD}`)
+    print(`The clock of node ${node} shows ${time}. The node doubts it, and keeps ${kept}.`)
+    warn(`Accepting the time deletes that data, and the tombstones and committed offsets that have expired. ${HELD}`)
     print("Nothing was changed. If the time is right, add --execute.")
   })

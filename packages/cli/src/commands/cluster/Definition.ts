@@ -63,7 +63,6 @@ export const cluster: Command = {
       ],
       flags: [
         { name: "execute", doc: "Accept the time. Without this flag, the command only shows what the node keeps" },
-        JSON_OUTPUT,
         ...ADMIN
       ],
       examples: [["Show the node's time, and what would be deleted", "chronik-effect cluster accept-clock"]],
