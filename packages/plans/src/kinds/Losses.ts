@@ -194,7 +194,7 @@ export function lossEffect({ topic, threat, total, expired, compacted }: Loss): 
     topic,
     count,
     total,
-    text: `From now on, topic ${topic} will delete ${threat.text}.${kept} ${now}`
+    text: `From now on, topic ${topic} will delete ${threat.text}. ${now}${kept}`
   })
   if (total === undefined) return effect("The number of such records is unknown.")
   if (total === 0) return effect("It has no records now.", 0)
