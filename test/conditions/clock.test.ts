@@ -37,6 +37,26 @@ it("accepts the time on a full disk, deletes the records at once, and removes th
   isFull = false
 })
 
+it("keeps the stored jump if a full disk cannot store the next one", async () => {
+  await using site = new Site()
+  await site.start()
+  await site.stop()
+  const jumps = [{ toMs: Date.now(), byMs: 3 * DAY_MS }]
+  writeFileSync(fileOf(site), JSON.stringify({ savedMs: Date.now(), jumps }))
+  const disk = (real: Disk["Service"]): Disk["Service"] => ({
+    ...real,
+    open: (path, mode) => {
+      if (path.includes("clock.json") && mode !== "read")
+        throw new DiskError({ operation: "open", path, code: "ENOSPC" })
+      return real.open(path, mode)
+    }
+  })
+  const { services } = await site.start({ disk })
+  shiftClock(site, 10 * DAY_MS)
+  expect(Context.getUnsafe(services, WallClock).isStored()).toBe(false)
+  expect(JSON.parse(readFileSync(fileOf(site), "utf8")).jumps).toEqual(jumps)
+})
+
 it("deletes nothing in a dry run, not even what has expired without a doubt", async () => {
   await using site = new Site()
   const { admin } = await site.start()

@@ -45,6 +45,15 @@ test("a wait may take until its last tick, and leaves no timer behind", async ()
   expect([await result, pendingTicks.size]).toEqual(["done", 0])
 })
 
+test("a wait's time starts again when it is explained", async () => {
+  const work = Promise.withResolvers<string>()
+  let ticks = 0
+  const result = limited(work.promise, { what: "the work", isExplained: () => ++ticks === LIMIT_TICKS })
+  tick(2 * LIMIT_TICKS - 1)
+  work.resolve("done")
+  expect(await result).toBe("done")
+})
+
 test.each([
   ["broker", startBroker],
   ["cluster", startCluster]

@@ -116,6 +116,14 @@ describe.runIf(process.platform === "linux")("on a terminal", () => {
     expect(await exists(topic)).toBe(false)
   })
 
+  it("a background job does not make a change that needs a yes", async () => {
+    const topic = await busyTopic()
+    const file = fileWith(`topics: { ${topic}: { configs: { retention.ms: 30 } } }`)
+    const { ended } = scriptOnTerminal(`set -m; ${PROGRAM} apply ${file} & wait $!`)
+    expect(await ended).toEqual({ code: 1, output: expect.stringContaining("add --yes") })
+    expect((await broker.adminClient.topic({ topic })).configs["retention.ms"]).not.toBe("30")
+  })
+
   it("a new password is read twice, and is not shown", async () => {
     const terminal = onTerminal("user add carol")
     for (const prompt of ["New password for carol: ", "Repeat the password: "]) {

@@ -1,6 +1,7 @@
 import { expect, test } from "vitest"
 import { isMoving, listedReplicasOf } from "../../src/metadata/ListedReplicas.ts"
 import type { PartitionImage } from "../../src/metadata/MetadataImage.ts"
+import { NO_NODE } from "../../src/metadata/ReassignmentState.ts"
 import { countedReplicas } from "../../src/metadata/Replicas.ts"
 import { ModelCluster } from "../controller/ModelCluster.ts"
 
@@ -47,4 +48,23 @@ test("no step of the controller changes the listed replicas of a reassignment", 
     }
   }
   for (const [what, count] of Object.entries(seen)) expect(count, what).toBeGreaterThan(0)
+})
+
+/** Returns a partition whose replicas 1 and 2 both count. */
+const movingTo = (
+  target: ReadonlyArray<number>,
+  original: ReadonlyArray<number>,
+  confirmed: boolean
+): PartitionImage => {
+  const cluster = new ModelCluster(1, 5, 1)
+  const created = cluster.partition(0, cluster.images.at(-1)!)
+  return { ...created, replicas: [1, 2], target, move: { original, pending: NO_NODE, confirmed } }
+}
+
+test("a cancelled reassignment is in progress until its replicas are confirmed to have every record", () => {
+  expect([false, true].map((confirmed) => isMoving(movingTo([1, 2], [1, 2], confirmed)))).toEqual([true, false])
+})
+
+test("a reassignment whose original replicas are unknown adds only those that do not count yet", () => {
+  expect(listedReplicasOf(movingTo([3, 2], [], true))).toEqual({ replicas: [3, 2, 1], adding: [3], removing: [1] })
 })

@@ -59,6 +59,11 @@ describe.each(["synchronous", "asynchronous"])("a schema that is %s", (kind) => 
     expect(payload).toEqual({ at: values[0] })
   })
 
+  it("stores a default that is today as a Date", async () => {
+    const today = new Date(new Date().setUTCHours(0, 0, 0, 0)).toJSON()
+    expect(await stored("today", {}, ({ at = today }) => ({ at: new Date(`${at}`) }))).toEqual({ at: today })
+  })
+
   it.each<[string, Parse]>([
     ["a random transform", (_, next) => ({ id: next() })],
     ["the clock", () => ({ at: new Date() })]

@@ -63,6 +63,14 @@ it("the errors of the two APIs are instances of each other, but not of a subclas
   expect([new RetryJob(), { _tag: "RejectJob" }].map((error) => error instanceof RejectJob)).toEqual([false, false])
 })
 
+it("passes the options that need no conversion on to the engine", () => {
+  const send = { key: "a", headers: { tenant: "7" }, delayMs: 5 }
+  expect(sendOptionsOf(send)).toEqual(send)
+  const retry = { attempts: 2, delaysMs: [5] }
+  const work = { group: "g", concurrency: 3, deadLetter: "dlq.all", configureGroup: false, timeoutMs: 7, retry }
+  expect(workOptionsOf(work)).toEqual(work)
+})
+
 it("converts durations and secrets", async () => {
   expect(sendOptionsOf({ delay: "1 minute" }).delayMs).toBe(60_000)
   expect(new RetryJob("busy", { delay: "2 seconds" }).delayMs).toBe(2_000)

@@ -142,6 +142,34 @@ it.live("hooks use services and the job's trace, and end before their scope", ()
   }).pipe(provided)
 )
 
+it.live("a handler that interrupts itself has not finished its job", () =>
+  Effect.gen(function* () {
+    const jobs = yield* newTopic
+    const outcome = yield* Deferred.make<string>()
+    yield* jobs.work(() => Effect.interrupt, {
+      ...QUIET,
+      retry: { attempts: 2, delays: [0] },
+      onAcknowledged: (_, given) => Deferred.succeed(outcome, given)
+    })
+    yield* jobs.send(1)
+    expect(yield* Deferred.await(outcome)).toBe("release")
+  }).pipe(Effect.scoped, provided)
+)
+
+it.live("a layer that closes leaves the workers of another layer running", () =>
+  Effect.gen(function* () {
+    const jobs = yield* newTopic
+    const handled = yield* Deferred.make<number>()
+    yield* jobs.work(({ value }) => Deferred.succeed(handled, value))
+    broker.clearRequests()
+    yield* Effect.provide(Effect.void, JobQueue.layer({ brokers: broker.brokers }))
+    const leaves = broker.requests({ api: "ShareGroupHeartbeat", where: ({ request }) => request?.memberEpoch === -1 })
+    expect(leaves).toEqual([])
+    yield* jobs.send(1)
+    expect(yield* Deferred.await(handled)).toBe(1)
+  }).pipe(Effect.scoped, provided)
+)
+
 it.live("a stream's hook ends before the stream", () =>
   Effect.gen(function* () {
     const jobs = yield* newTopic

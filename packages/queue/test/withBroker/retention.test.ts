@@ -1,6 +1,10 @@
 /** Retention keeps a job from its send until it has succeeded or was discarded, and no longer. */
+import { makeKafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 import { retryTopicOf } from "@chronik-effect/client/jobs/JobTopics.ts"
+import { keepUnfinished } from "@chronik-effect/client/jobs/KeptJobs.ts"
+import { DEAD_LETTER_HEADER_PREFIX } from "@chronik-effect/core/share/DeadLetterBatch.ts"
 import { type Broker, type Cluster, startBroker, startCluster } from "@chronik-effect/testkit/index.ts"
+import { Effect } from "effect"
 import { afterAll, beforeEach, expect, it, onTestFinished, vi } from "vitest"
 import { RejectJob, type WorkOptions } from "../../src/index.ts"
 import { setUp } from "./Fixture.ts"
@@ -113,6 +117,42 @@ it("keeps a letter in an existing topic that two groups share, until its own gro
   expect(await t.later(deadLetter)).toEqual(["ab"])
   await t.queue.discard(other.topic, { all: true })
   expect(await t.later(deadLetter)).toEqual([""])
+})
+
+it.each([
+  ["after a page of finished letters", 0, 300_000],
+  ["in a partition whose letters group has no offset yet", 1, 1]
+])("keeps another group's letters %s", async (_, partition, keyBytes) => {
+  const t = await queueOn(shared)
+  await shared.adminClient.createTopic({ topic: t.letters, partitions: 2 })
+  await (await t.work()).stop()
+  const headersOf = (group: string) => ({ [`${DEAD_LETTER_HEADER_PREFIX}group`]: group })
+  await shared.produce(t.letters, { partition: 0, key: "k".repeat(keyBytes), value: "a", headers: headersOf(t.topic) })
+  await shared.produce(t.letters, { partition, value: "b", headers: headersOf("other") })
+  await shared.produce(t.letters, { partition, value: "c", headers: headersOf(t.topic) })
+  // The second call starts at the offsets that the first has stored.
+  for (const discarded of [2, 0]) expect(await t.queue.discard(t.topic, { all: true })).toMatchObject({ discarded })
+  expect(await t.later(t.letters)).toEqual([partition === 0 ? "abc" : "bc"])
+})
+
+it("keeps trying to add the config after an outage, and after a later attempt has failed too", async () => {
+  const t = await queueOn(shared)
+  await t.create(1)
+  const warned = Promise.withResolvers<unknown>()
+  using _warn = vi.spyOn(process, "emitWarning").mockImplementation(warned.resolve)
+  const outage = shared.faults.on("IncrementalAlterConfigs").error("NOT_CONTROLLER")
+  const recovery = async () => {
+    expect(await warned.promise).toContain("because a request failed")
+    outage.remove()
+    shared.faults.on("IncrementalAlterConfigs").times(1).error("INVALID_CONFIG")
+    await expect.poll(() => t.modeOf(t.topic)).toBe("keep")
+  }
+  await makeKafkaClient({ bootstrap: shared.bootstrap, timeoutMs: 500 }).pipe(
+    Effect.flatMap((client) => keepUnfinished(client, { name: t.topic, atRisk: "Jobs" })),
+    Effect.andThen(Effect.promise(recovery)),
+    Effect.scoped,
+    Effect.runPromise
+  )
 })
 
 it("keeps the jobs of a sender that may only create and write, and warns one that could not add the config", async () => {

@@ -13,12 +13,24 @@ import { TestClock } from "effect/testing"
 import { startCountingCalls } from "../../../../test/support/CallCount.ts"
 import { Deadlines } from "../../src/actor/Deadlines.ts"
 import { CoordinatorLogUnreadable } from "../../src/coordinator/CoordinatorLog.ts"
+import { isEssential } from "../../src/coordinator/EssentialWrites.ts"
 import { it } from "../Ambient.ts"
 import { restartsOf } from "../actor/restarts.ts"
 import { turns } from "../replication/PartitionHarness.ts"
 import { MemoryLog } from "./MemoryLog.ts"
 import { passTime } from "./PassTime.ts"
-import { commit, consumerBeat, heartbeat, join, offsetOf, open, sync, virtual } from "./ShardHarness.ts"
+import {
+  commit,
+  consumerBeat,
+  groupKind,
+  heartbeat,
+  join,
+  offsetOf,
+  open,
+  openShard,
+  sync,
+  virtual
+} from "./ShardHarness.ts"
 
 describe("a coordinator's shard", () => {
   virtual("responds when the records are committed, not before", () =>
@@ -77,6 +89,22 @@ describe("a coordinator's shard", () => {
       yield* Fiber.join(all)
       expect(log.records).toBe(50)
       expect(log.batches.length).toBeLessThanOrEqual(2)
+    })
+  )
+
+  virtual("a commit cannot use the reserve of a full disk by sharing a batch with a deletion", () =>
+    Effect.gen(function* () {
+      const log = new MemoryLog()
+      const shard = yield* openShard(log, { ...groupKind, isEssential })
+      const ask = (command: GroupCommand) => Effect.forkChild(shard.ask(command), { startImmediately: true })
+      log.hold()
+      yield* ask(commit(1))
+      yield* TestClock.adjust(1)
+      const round = [yield* ask({ _tag: "DeleteGroup", groupId: "g" }), yield* ask(commit(1, { groupId: "other" }))]
+      log.release()
+      yield* Effect.forEach(round, Fiber.join)
+      yield* shard.ask({ _tag: "DeleteGroup", groupId: "other" })
+      expect(log.areEssential).toEqual([false, false, true])
     })
   )
 

@@ -11,6 +11,8 @@ export class MemoryLog implements CoordinatorLog {
   readonly topic = "memory"
   readonly partition = 0
   readonly batches: Array<Uint8Array> = []
+  /** Whether each of the batches could have used the reserve of a full disk. */
+  readonly areEssential: Array<boolean> = []
   bytesMax = 1024 * 1024
   rejectWith: ErrorCode = ErrorCode.NONE
   /** The number of appends that succeed before `rejectWith` takes effect. */
@@ -26,7 +28,7 @@ export class MemoryLog implements CoordinatorLog {
   leaderEpoch = () => 0
   waitsFor = () => (this.gate === undefined ? undefined : "the write is held")
 
-  append = (batch: Uint8Array) =>
+  append = (batch: Uint8Array, _transactionVersion?: number, isEssential = false) =>
     Effect.suspend(() => {
       const gate = this.gate
       return Effect.andThen(
@@ -40,6 +42,7 @@ export class MemoryLog implements CoordinatorLog {
             return Effect.fail(new AppendFailed({ errorCode: this.rejectWith }))
           if (sizeInBytes(batch, 0) > this.bytesMax) throw new Error("the batch is larger than the log allows")
           this.batches.push(batch)
+          this.areEssential.push(isEssential)
           return Effect.succeed(this.batches.length)
         })
       )

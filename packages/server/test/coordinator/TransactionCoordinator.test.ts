@@ -1,9 +1,10 @@
-/** A decided transaction gets its markers, whatever happens to the fiber that writes them. */
+/** A decided transaction gets its markers, whatever happens to the fiber that writes them, and an unused id expires. */
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { expect } from "@effect/vitest"
 import { Effect, Layer } from "effect"
 import { TestClock } from "effect/testing"
 import { Deadlines } from "../../src/actor/Deadlines.ts"
+import { WallClock } from "../../src/actor/WallClock.ts"
 import { NodeConfig } from "../../src/config/NodeConfig.ts"
 import { GroupCoordinator } from "../../src/coordinator/GroupCoordinator.ts"
 import { ProducerIds } from "../../src/coordinator/ProducerIds.ts"
@@ -15,6 +16,21 @@ import { it } from "../Ambient.ts"
 import { MemoryNode, TOPIC_ID } from "./GroupHarness.ts"
 
 const transactionalId = "payments"
+
+const layerOf = (node: MemoryNode, markers: typeof TransactionMarkers.layer = TransactionMarkers.layer) =>
+  TransactionCoordinator.layer.pipe(
+    Layer.provideMerge(ProducerIds.layer),
+    Layer.provide(markers),
+    Layer.provide(GroupCoordinator.layer),
+    Layer.provide(
+      Layer.mergeAll(
+        Layer.sync(MetadataStore, node.metadata),
+        Layer.sync(Partitions, node.partitions),
+        Deadlines.layer,
+        NodeConfig.layer()
+      )
+    )
+  )
 
 it.effect("survives a defect while writing markers", () => {
   const node = new MemoryNode()
@@ -31,19 +47,6 @@ it.effect("survives a defect while writing markers", () => {
       })
     )
   ).pipe(Layer.provide(TransactionMarkers.layer))
-  const layer = TransactionCoordinator.layer.pipe(
-    Layer.provideMerge(ProducerIds.layer),
-    Layer.provide(markers),
-    Layer.provide(GroupCoordinator.layer),
-    Layer.provide(
-      Layer.mergeAll(
-        Layer.sync(MetadataStore, node.metadata),
-        Layer.sync(Partitions, node.partitions),
-        Deadlines.layer,
-        NodeConfig.layer()
-      )
-    )
-  )
   return Effect.gen(function* () {
     const coordinator = yield* TransactionCoordinator
     yield* coordinator.find(transactionalId)
@@ -63,5 +66,25 @@ it.effect("survives a defect while writing markers", () => {
     yield* TestClock.adjust(5_000)
     expect(node.hosted.get("t")![0]!.batches).toHaveLength(1)
     expect((yield* coordinator.describe(transactionalId)).value).toMatchObject({ stateName: "CompleteCommit" })
-  }).pipe(Effect.provide(layer))
+  }).pipe(Effect.provide(layerOf(node, markers)))
+})
+
+it.effect("does not count the time that the node's clock doubts toward the age of an id", () => {
+  const node = new MemoryNode({
+    "transactional.id.expiration.ms": "1000",
+    "transaction.remove.expired.transaction.cleanup.interval.ms": "1000"
+  })
+  return Effect.gen(function* () {
+    const coordinator = yield* TransactionCoordinator
+    yield* coordinator.find(transactionalId)
+    yield* (yield* ProducerIds).stocked
+    yield* coordinator.ask({ _tag: "Initialize", transactionalId, timeoutMs: 60_000, expected: undefined })
+    yield* TestClock.adjust(5_000)
+    expect((yield* coordinator.describe(transactionalId)).value).toMatchObject({ stateName: "Empty" })
+    yield* TestClock.adjust(5_000)
+    expect((yield* coordinator.describe(transactionalId)).value).toBeUndefined()
+  }).pipe(
+    Effect.provide(layerOf(node)),
+    Effect.updateService(WallClock, (clock) => ({ ...clock, doubtFromNow: () => () => 6_000 }))
+  )
 })

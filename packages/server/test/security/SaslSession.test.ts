@@ -186,6 +186,18 @@ it("gives a session without an end to a delegation token that never expires", as
   expect(await connected(broker.port, (connection) => authenticate(connection, token))).toEqual(Exit.succeed(undefined))
 })
 
+it("limits the session of a delegation token that expires, although it can be renewed forever", async () => {
+  const config = { "delegation.token.secret.key": "key", "delegation.token.max.lifetime.ms": `${INT64_MAX}` }
+  await using broker = await startEmbedded({ users: USERS, config })
+  const made = await connected(broker.port, (connection) =>
+    Effect.andThen(authenticate(connection, ALICE), connection.request(CreateDelegationTokenApi, { renewers: [] }))
+  )
+  const { tokenId, hmac } = await Effect.runPromise(made)
+  const token = { user: tokenId, password: Buffer.from(hmac).toString("base64"), token: true }
+  const lifetime = await connected(broker.port, (connection) => authenticate(connection, token))
+  expect(lifetime).toMatchObject({ _tag: "Success", value: { lifetimeMs: expect.any(Number) } })
+})
+
 it("authenticates clients while a thousand other connections are idle or send partial requests", async () => {
   await using broker = await startEmbedded({ users: USERS })
   const silent = Array.from({ length: 1_000 }, (_, i) => {

@@ -195,3 +195,12 @@ describe("a partition that moves from [1] to [3, 2] has the replicas [3, 2, 1], 
     )
   }
 })
+
+it.effect("a target replica whose node is down is offline, also while its partition waits for a slot", () =>
+  onCluster({ commands: [...BASE, change({ removing: [1], target: [3, 2] })] }, () =>
+    Effect.gen(function* () {
+      const { topics } = yield* ask(yield* makeMetadata, 12, { topics: [{ name: "b" }] })
+      expect(topics[0]!.partitions[1]).toMatchObject({ replicaNodes: [3, 2, 1], offlineReplicas: [3] })
+    })
+  )
+)

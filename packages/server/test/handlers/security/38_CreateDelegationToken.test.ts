@@ -79,6 +79,19 @@ describe("delegation tokens", () => {
     )
   )
 
+  it.effect("last as long as their client asks, but no longer than the broker allows", () =>
+    onCluster({ config: { broker: broker.staticValues } }, () =>
+      Effect.gen(function* () {
+        const [create, renew] = [yield* makeCreate, yield* makeRenew]
+        expect((yield* ask(create, 3, { maxLifetimeMs: 2499 }, alice)).maxTimestampMs).toBe(2499)
+        const { hmac, maxTimestampMs } = yield* ask(create, 3, { maxLifetimeMs: 2501 }, alice)
+        expect(maxTimestampMs).toBe(2500)
+        expect((yield* ask(renew, 2, { hmac, renewPeriodMs: 999 }, alice)).expiryTimestampMs).toBe(999)
+        expect((yield* ask(renew, 2, { hmac, renewPeriodMs: 1001 }, alice)).expiryTimestampMs).toBe(1000)
+      })
+    )
+  )
+
   it.effect("are no longer found once they have been expired for the check interval", () =>
     onCluster({ config: { broker: broker.staticValues } }, ({ store }) =>
       Effect.gen(function* () {
