@@ -17,19 +17,14 @@ const UNRELATABLE: ReadonlyArray<readonly [type: RegExp, members: string]> = [
   [/^((Test|Remote)?(Broker|Cluster)|Kit|Requests)$/, '"faults" | "requests" | "waitForRequest" | "fork"'],
   [/^(Remote)?Faults$/, '"on"'],
   [/^Request(Filter|Query)$/, '"where"'],
-  [/^KitFixtures$/, '"broker" | "cluster"'],
-  // These hooks get a `QueueError`, which has gained members. `releasedTypes.ts` has programs that use them.
-  [/^WorkerOptions$/, '"onDead" | "onError"']
+  [/^KitFixtures$/, '"broker" | "cluster"']
 ]
 /** These return a kit or a layer, whose service is compared under its own name. Only their parameters are compared. */
 const FACTORIES = /^(startBroker|startCluster|connectBroker|layer|layerMemory)$/
 /** The types of service keys, RPC groups and fixtures are invariant, so even a new member would count as a break. */
 const INVARIANT = /^(Broker|AdminRpcs|AdminViews|withBroker|withCluster|fixtures|test|it)$/
 
-/** These take a value that only the library creates, and whose errors have gained members. */
-const TAKES_OWN_VALUES = /^failJob$/
-
-/** A test broker's `from` takes such a value too, a snapshot. `test/types` has programs that pass each form of it. */
+/** A test broker's `from` takes a snapshot, which only the kit creates. `test/types` has programs that pass each form of it. */
 const withoutFrom = (options: string): string => `Omit<NonNullable<${options}>, "from">`
 
 const assignment = (from: string, to: string): string => `void ((value: ${from}): ${to} => value)`
@@ -46,7 +41,7 @@ function assignmentsOf({ entry, name, kind, arity, members }: Export): ReadonlyA
       return [assignment(withoutFrom(`Parameters<typeof ${old}.layer>[0]`), `Parameters<typeof ${now}.layer>[0]`)]
     }
     if (members.includes("layer")) return parametersOf(".layer")
-    return INVARIANT.test(name) || TAKES_OWN_VALUES.test(name) ? [] : [assignment(`typeof ${now}`, `typeof ${old}`)]
+    return INVARIANT.test(name) ? [] : [assignment(`typeof ${now}`, `typeof ${old}`)]
   }
   const omitted = UNRELATABLE.find(([type]) => type.test(name))?.[1]
   const read = assignment(now, omitted === undefined ? old : `Omit<${old}, ${omitted}>`)

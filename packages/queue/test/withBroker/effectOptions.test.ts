@@ -29,7 +29,7 @@ it.live("layerConfig reads the brokers and a redacted password, and its errors c
       )
     expect(yield* sendWith({ PASSWORD: "secret" })).toMatchObject({ offset: 0 })
     expect((yield* Effect.flip(sendWith({}))).message).toContain("PASSWORD")
-    const yielded = Effect.catchTag(sendWith({ PASSWORD: "wrong" }), "QueueError", (error) => error)
+    const yielded = Effect.catchTag(sendWith({ PASSWORD: "wrong" }), "QueueError", (error) => new QueueError(error.code, error.message, error.cause))
     expect(yield* Effect.flip(yielded)).toMatchObject({ code: "BROKER", reason: { _tag: "password-rejected" } })
   })
 )

@@ -6,6 +6,7 @@ import {
   type Job,
   type OAuthOptions,
   type Queue,
+  type QueueError,
   type QueueOptions,
   type SaslOptions,
   type SentJob,
@@ -105,3 +106,7 @@ void ((options: ConnectOptions) => [connectQueue(options), Scoped.JobQueue.layer
 void ((options: QueueOptions) => Scoped.JobQueue.layer(options))
 void connectQueue({ brokers, sasl: { username: "a", password: "b" } })
 void ((options: Scoped.WorkerOptions<number>) => options.onError?.(new Scoped.QueueError("CONFIG", "a"), job))
+
+// Programs pass the errors of the promise API to the Effect API.
+void ((error: QueueError): Scoped.JobTopic<number> => ({ ...fakeTopic(), send: () => Effect.fail(error) }))
+void ((error: QueueError, options: Scoped.WorkerOptions<number>) => options.onError?.(error))

@@ -1,6 +1,6 @@
 /** What the queue's types say, and which mistakes they reject. Nothing here runs: `npm run typecheck` is the test. */
 import { type ConnectOptions, connectQueue, type DiscardResult, type Job, type Queue } from "chronik-effect/queue"
-import { JobQueue, type JobTopic, type QueueError, RejectJob, RetryJob, type Worker } from "chronik-effect/queue/effect"
+import { JobQueue, type JobTopic, QueueError, RejectJob, RetryJob, type Worker } from "chronik-effect/queue/effect"
 import { Config, Context, Duration, Effect, Redacted, Schema, type Scope, type Stream } from "effect"
 import { expectTypeOf } from "vitest"
 
@@ -27,7 +27,8 @@ expectTypeOf<Stream.Services<typeof streaming>>().toEqualTypeOf<Pool | Alerts>()
 const failing = Effect.gen(function* () {
   if (brokers.length === 0) return yield* new RejectJob()
   if (brokers.length === 1) return yield* new RetryJob("busy", { delay: "1 minute" })
-  return yield* yield* Effect.flip(jobs.send(1, { delay: Duration.hours(1) }))
+  yield* jobs.send(1, { delay: Duration.hours(1) })
+  return yield* new QueueError("CONFIG", "none")
 })
 expectTypeOf<Extract<Effect.Error<typeof failing>, Error>["_tag"]>().toEqualTypeOf<
   "RejectJob" | "RetryJob" | "QueueError"
