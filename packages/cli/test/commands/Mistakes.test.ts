@@ -161,6 +161,17 @@ it("an AlterConfigs request that drops cleanup.policy=compact causes a warning",
   expect(node.warnings).toEqual([expect.stringContaining("Topic prices now deletes records older than 7 days.")])
 })
 
+it("an AlterConfigs request that drops retention.unfinished=keep causes a warning", async () => {
+  await using node = await startNode()
+  await createTopic(node.peer, "jobs")
+  for (const configs of [[{ name: "retention.unfinished", value: "keep" }], []]) {
+    expect(node.warnings).toEqual([])
+    await node.peer.call(AlterConfigsApi, 2, { resources: [{ resourceType: 2, resourceName: "jobs", configs }] })
+  }
+  const warning = "Topic jobs now deletes unfinished records older than 7 days."
+  expect(node.warnings).toEqual([expect.stringContaining(warning)])
+})
+
 it.each(["remote.log.manager.copy.max.bytes.per.second", "log.remote.copy.lag.ms"])(
   "%s causes one warning that it has no effect",
   async (name) => {

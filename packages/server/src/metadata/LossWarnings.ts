@@ -12,6 +12,8 @@ import { kafkaOnlyOf } from "@chronik-effect/core/config/KafkaOnlyConfigs.ts"
 import { isRestoreSource, LEFT_MIRROR, mirrorPhase } from "@chronik-effect/core/config/MirrorSource.ts"
 import {
   deletionWarning,
+  durationInWords,
+  limitOf,
   newlyDeleted,
   retentionWarning,
   subjectOf
@@ -19,6 +21,7 @@ import {
 import { tierWarnings } from "@chronik-effect/core/config/TierConfigs.ts"
 import { IMPORT_SOURCE } from "@chronik-effect/core/config/TopicConfig.ts"
 import { settingsAfterImport } from "@chronik-effect/core/config/TopicSettings.ts"
+import { unfinishedModeOf } from "@chronik-effect/core/group/share/UnfinishedWork.ts"
 import type { TopicImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
 import { configsOn } from "@chronik-effect/core/metadata/TieredTopics.ts"
 import { isTiered } from "@chronik-effect/core/metadata/Tiers.ts"
@@ -31,6 +34,14 @@ const kafkaOnlyWarnings = (before: BrokerConfig, after: BrokerConfig): ReadonlyA
   [...new Map([...after.dynamicDefault, ...after.dynamicOwn])]
     .filter(([name, value]) => kafkaOnlyOf(name) !== undefined && value !== before.text(name))
     .map(([name]) => `The broker config ${displayText(name)} has no effect in chronik-effect. Remove it.`)
+
+/** Returns the records that expire because a topic keeps less unfinished work, or undefined if there are none. */
+const newlyExpiring = (old: TopicImage, topic: TopicImage, broker: BrokerConfig): string | undefined => {
+  const [from, to] = [unfinishedModeOf(old), unfinishedModeOf(topic)]
+  const limitMs = limitOf(settingsAfterImport(topic, broker), "retentionMs")
+  if (from === to || from === "expire" || to === "keep" || !Number.isFinite(limitMs)) return undefined
+  return `unfinished records older than ${durationInWords(limitMs)}`
+}
 
 export const layerLossWarnings: Layer.Layer<never, never, MetadataStore | Retention> = Layer.effectDiscard(
   Effect.gen(function* () {
@@ -55,8 +66,10 @@ export const layerLossWarnings: Layer.Layer<never, never, MetadataStore | Retent
       warnAboutTiers([...new Set([...delta.topicsCreated, ...changed])], before)
       const affected = changed.flatMap((topic) => {
         const old = before.image.topicById(topic.topicId)
-        if (isRestoreSource(old?.configs.get(IMPORT_SOURCE))) return []
-        const deleted = old && newlyDeleted(settingsAfterImport(old, before.broker), settingsAfterImport(topic, broker))
+        if (old === undefined || isRestoreSource(old.configs.get(IMPORT_SOURCE))) return []
+        const deleted =
+          newlyDeleted(settingsAfterImport(old, before.broker), settingsAfterImport(topic, broker)) ??
+          newlyExpiring(old, topic, broker)
         return deleted === undefined ? [] : [{ topic, deleted }]
       })
       for (const { name, topicId, configs } of delta.topicConfigsChanged) {
