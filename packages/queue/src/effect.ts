@@ -89,6 +89,8 @@ const onlyBroker: Effect.Effect<ReadonlyArray<string>, QueueError> = Effect.filt
     )
 )
 
+const closedLayer = (): QueueError => new QueueError("CLOSED", "The layer of this JobQueue is closed.")
+
 /**
  * Returns an effect that gives the engine, which lasts until the scope closes. After `Layer.merge`, an embedded broker is
  * only in the context of the calls, so the first of them connects.
@@ -99,11 +101,13 @@ const connect = Effect.fnUntraced(function* (
   const scope = yield* Effect.scope
   let connecting: Promise<Queue> | undefined
   let connected: Queue | undefined
+  const closing = new AbortController()
+  const control = { [CONTROL]: { signal: closing.signal } satisfies Control }
   const open = async (brokers: ReadonlyArray<string>): Promise<Queue> => {
-    if (scope.state._tag === "Closed") throw new QueueError("CLOSED", "The layer of this JobQueue is closed.")
-    connecting ??= connectQueue({ ...options, brokers }).catch((error) => {
+    if (scope.state._tag === "Closed") throw closedLayer()
+    connecting ??= connectQueue({ ...options, ...control, brokers }).catch((error) => {
       connecting = undefined
-      throw error
+      throw closing.signal.aborted ? closedLayer() : error
     })
     connected = await connecting
     return connected
@@ -113,7 +117,10 @@ const connect = Effect.fnUntraced(function* (
     connected === undefined ? Effect.flatMap(brokers, (all) => attempt(() => open(all))) : Effect.succeed(connected)
   )
   // A connection that fails needs no closing, and its caller gets the error.
-  const close = Effect.promise(async () => (await connecting?.catch(() => undefined))?.close())
+  const close = Effect.promise(async () => {
+    closing.abort()
+    await (await connecting?.catch(() => undefined))?.close()
+  })
   yield* Effect.addFinalizer(() => Effect.andThen(WorkerFibers.closeAllOf(scope), close))
   if (options.brokers !== undefined || (yield* embeddedBrokers).length > 0) yield* queue
   return queue

@@ -81,8 +81,8 @@ export type {
 
 const PASS_OVER_MS = 2_000
 
-const run = <A>(effect: Effect.Effect<A, ClientError | QueueError>): Promise<A> =>
-  Effect.runPromise(Effect.mapError(effect, queueErrorOf))
+const run = <A>(effect: Effect.Effect<A, ClientError | QueueError>, signal?: AbortSignal): Promise<A> =>
+  Effect.runPromise(Effect.mapError(effect, queueErrorOf), { signal })
 
 const closed = (caller: string): QueueError =>
   new QueueError("CLOSED", `${caller}: the queue is closed. Call connectQueue() for a new one.`)
@@ -218,6 +218,7 @@ export async function connectQueue<Mechanism extends string = never>(
       Effect.map((client) => queueOf(client, scope)),
       Scope.provide(scope),
       Effect.onError(() => Scope.close(scope, Exit.void))
-    )
+    ),
+    (options as { readonly [CONTROL]?: Control })[CONTROL]?.signal
   )
 }

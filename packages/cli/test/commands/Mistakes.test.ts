@@ -161,10 +161,11 @@ it("an AlterConfigs request that drops cleanup.policy=compact causes a warning",
   expect(node.warnings).toEqual([expect.stringContaining("Topic prices now deletes records older than 7 days.")])
 })
 
-it("an AlterConfigs request that drops retention.unfinished=keep causes a warning", async () => {
+it("an AlterConfigs request that ends retention.unfinished=keep causes a warning", async () => {
   await using node = await startNode()
   await createTopic(node.peer, "jobs")
-  for (const configs of [[{ name: "retention.unfinished", value: "keep" }], []]) {
+  for (const value of ["keep", "expire"]) {
+    const configs = [{ name: "retention.unfinished", value }]
     expect(node.warnings).toEqual([])
     await node.peer.call(AlterConfigsApi, 2, { resources: [{ resourceType: 2, resourceName: "jobs", configs }] })
   }

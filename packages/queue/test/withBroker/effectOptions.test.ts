@@ -1,8 +1,10 @@
 /** The Effect API's layers, durations, secrets and errors. */
+import { once } from "node:events"
+import { type AddressInfo, createServer } from "node:net"
 import { layerMemory } from "@chronik-effect/embedded/effect.ts"
 import { startBroker } from "@chronik-effect/testkit/index.ts"
 import { expect, it } from "@effect/vitest"
-import { Config, ConfigProvider, Data, Deferred, Duration, Effect, Layer, Redacted, Schema } from "effect"
+import { Config, ConfigProvider, Data, Deferred, Duration, Effect, Fiber, Layer, Redacted, Schema } from "effect"
 import { onTestFinished } from "vitest"
 import { JobQueue, QueueError, RejectJob, RetryJob } from "../../src/effect.ts"
 import * as Promises from "../../src/index.ts"
@@ -29,10 +31,27 @@ it.live("layerConfig reads the brokers and a redacted password, and its errors c
       )
     expect(yield* sendWith({ PASSWORD: "secret" })).toMatchObject({ offset: 0 })
     expect((yield* Effect.flip(sendWith({}))).message).toContain("PASSWORD")
-    const yielded = Effect.catchTag(sendWith({ PASSWORD: "wrong" }), "QueueError", (error) => new QueueError(error.code, error.message, error.cause))
+    const yielded = Effect.catchTag(
+      sendWith({ PASSWORD: "wrong" }),
+      "QueueError",
+      (error) => new QueueError(error.code, error.message, error.cause)
+    )
     expect(yield* Effect.flip(yielded)).toMatchObject({ code: "BROKER", reason: { _tag: "password-rejected" } })
   })
 )
+
+it("a layer that is interrupted while it connects closes its socket, and does not wait for its timeout", async () => {
+  const silent = createServer((socket) => socket.resume()).listen(0, "127.0.0.1")
+  onTestFinished(() => void silent.close())
+  await once(silent, "listening")
+  const brokers = [`127.0.0.1:${(silent.address() as AddressInfo).port}`]
+  const fiber = Effect.runFork(Effect.provide(jobs, JobQueue.layer({ brokers, requestTimeout: "1 hour" })))
+  const [socket] = await once(silent, "connection")
+  const closed = new Promise((resolve) => socket.on("error", resolve).on("close", resolve))
+  await Effect.runPromise(Fiber.interrupt(fiber))
+  await closed
+  expect(socket.destroyed).toBe(true)
+})
 
 it.live("a layer that is merged with a broker's uses that broker, and obeys errors by their tag", () =>
   Effect.gen(function* () {

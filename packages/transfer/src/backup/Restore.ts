@@ -141,6 +141,20 @@ const writeTopic = Effect.fnUntraced(function* (
   yield* finishRestore(client, topic, plan.configs, temporary)
 })
 
+/** An interrupted restore leaves its topics to retention, which does not know the groups that are still missing. */
+const warnOfDeleted = Effect.fnUntraced(function* (
+  client: KafkaClient,
+  offsets: ReadonlyArray<SavedOffset>,
+  progress: Progress
+): Effect.fn.Return<void, ClientError> {
+  const warned = new Set<string>()
+  for (const { group, topic, partition, offset } of offsets) {
+    if (warned.has(topic) || offset >= (yield* Admin.listOffset(client, topic, partition, Admin.EARLIEST))) continue
+    warned.add(topic)
+    warnOf(progress, { _tag: "group-records-deleted", group, topic })
+  }
+})
+
 /**
  * Returns the offsets to commit. A group keeps its current offsets for the topics that an earlier run restored
  * completely (`finished`), because repeating a restore must not rewind consumers.
@@ -173,6 +187,11 @@ const planGroup = Effect.fnUntraced(function* (
   }
   const missing = saved.filter(({ topic, partition }) => !current.has(`${topic}/${partition}`))
   if (missing.length === 0) return missing
+  yield* warnOfDeleted(
+    client,
+    missing.filter(({ topic }) => finished.has(topic)),
+    progress
+  )
   const members = yield* ifUnknown(
     Effect.map(describeGroup(client, group), ({ members }) => members.length),
     0

@@ -65,6 +65,9 @@ const SENTENCES = {
   }) => `Group ${group} keeps ${config}=${value}. The backup has ${saved}.`,
   "group-offsets-kept": ({ group }: { group: string }) =>
     `Group ${group} has committed other offsets since the restore, and keeps them.`,
+  "group-records-deleted": ({ group, topic }: Topic & { group: string }) =>
+    `Topic ${topic} was restored earlier, and has since lost records that group ${group} has not finished. ` +
+    "To get them back, delete the topic and restore it again.",
   "redrive-marks-lost": ({ topic }: Topic) =>
     `The offsets of ${topic} had gaps, so its redriven and discarded jobs may be listed as dead again.`,
   "replication-factor-changed": ({

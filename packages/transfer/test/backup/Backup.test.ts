@@ -226,6 +226,21 @@ describe("backup and restore", () => {
     expect(await on(target, (client) => groupOffsets(client, "at-0"))).toMatchObject([{ offset: 3 }])
   })
 
+  it("warn if a topic has lost records before its groups are restored", async () => {
+    await create(source, "late")
+    for (const value of ["a", "b", "c"]) await write(source, "late", [record(value)])
+    for (const offset of [1, 2])
+      await on(source, (client) => setGroupOffsets(client, `late-${offset}`, [{ topic: "late", partition: 0, offset }]))
+    expect(await backup("late")).toMatchObject({ code: 0 })
+    expect(await restore("late", "--skip-groups")).toMatchObject({ code: 0 })
+    await on(target, (client) => Admin.deleteRecords(client, "late", 0, 2))
+    const { code, stderr } = await restore("late")
+    expect([code, stderr.match(/has since lost records that group \S+/g)]).toEqual([
+      0,
+      ["has since lost records that group late-1"]
+    ])
+  })
+
   it("resume after an interruption without duplicates", async () => {
     await create(source, "resumed")
     for (const one of large(9)) await write(source, "resumed", [one])
