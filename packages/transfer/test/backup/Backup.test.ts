@@ -227,17 +227,19 @@ describe("backup and restore", () => {
   })
 
   it("warn if a topic has lost records before its groups are restored", async () => {
-    await create(source, "late")
-    for (const value of ["a", "b", "c"]) await write(source, "late", [record(value)])
+    await create(source, "trimmed")
+    for (const value of ["a", "b", "c"]) await write(source, "trimmed", [record(value)])
     for (const offset of [1, 2])
-      await on(source, (client) => setGroupOffsets(client, `late-${offset}`, [{ topic: "late", partition: 0, offset }]))
-    expect(await backup("late")).toMatchObject({ code: 0 })
-    expect(await restore("late", "--skip-groups")).toMatchObject({ code: 0 })
-    await on(target, (client) => Admin.deleteRecords(client, "late", 0, 2))
-    const { code, stderr } = await restore("late")
+      await on(source, (client) =>
+        setGroupOffsets(client, `trimmed-${offset}`, [{ topic: "trimmed", partition: 0, offset }])
+      )
+    expect(await backup("trimmed")).toMatchObject({ code: 0 })
+    expect(await restore("trimmed", "--skip-groups")).toMatchObject({ code: 0 })
+    await on(target, (client) => Admin.deleteRecords(client, "trimmed", 0, 2))
+    const { code, stderr } = await restore("trimmed")
     expect([code, stderr.match(/has since lost records that group \S+/g)]).toEqual([
       0,
-      ["has since lost records that group late-1"]
+      ["has since lost records that group trimmed-1"]
     ])
   })
 
