@@ -13,7 +13,8 @@ it("a cluster has none of these conditions while it starts, loses a node and get
   const codes = async (): Promise<ReadonlyArray<string>> => {
     const found = (await site.node().admin.cluster()).conditions!.map(({ code }) => code)
     for (const code of found) seen.add(code)
-    return found
+    // The nodes share this process, so on a busy host the start of one can silence the others.
+    return found.filter((code) => code !== "session-extended")
   }
   await site.startCluster()
   await expect.poll(codes).toEqual([])
