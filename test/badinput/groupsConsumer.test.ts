@@ -185,7 +185,10 @@ describe("classic requests to a consumer protocol group", () => {
   test("a joining member without a consumer's subscription", async () => {
     using client = await GroupClient.open(node.port, good.groupId)
     const more = { protocols: [{ name: "range", metadata: utf8("no subscription") }] }
-    expect((await client.joinOnce(more)).errorCode).toBe(ErrorCode.INCONSISTENT_GROUP_PROTOCOL)
+    // As on Kafka, a first join gets its id before the subscription is read.
+    const { errorCode, memberId } = await client.joinOnce(more)
+    expect(errorCode).toBe(ErrorCode.MEMBER_ID_REQUIRED)
+    expect((await client.joinOnce({ ...more, memberId })).errorCode).toBe(ErrorCode.INCONSISTENT_GROUP_PROTOCOL)
     expect((await client.joinOnce({ protocolType: "connect" })).errorCode).toBe(ErrorCode.INCONSISTENT_GROUP_PROTOCOL)
     expect((await client.joinOnce({ protocols: [] })).errorCode).toBe(ErrorCode.INCONSISTENT_GROUP_PROTOCOL)
     expect((await client.joinOnce({ sessionTimeoutMs: 1 })).errorCode).toBe(ErrorCode.INVALID_SESSION_TIMEOUT)
