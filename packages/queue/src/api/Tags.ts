@@ -9,8 +9,11 @@ export function recognizeByTag(
   fits: (error: Fields) => boolean = () => true
 ): void {
   Object.defineProperty(Class, Symbol.hasInstance, {
-    value(this: unknown, value: Fields | null | undefined): boolean {
-      if (this === Class && value?._tag === tag && typeof value.message === "string" && fits(value)) return true
+    value(this: unknown, value: unknown): boolean {
+      // A handler's result is tested too. It may be a proxy that throws if a field is missing.
+      const fields: Fields = Object(value)
+      const hasTag = this === Class && "_tag" in fields && fields._tag === tag
+      if (hasTag && typeof fields.message === "string" && fits(fields)) return true
       return Function.prototype[Symbol.hasInstance].call(this, value)
     }
   })
