@@ -138,11 +138,10 @@ it.each([
 it("keeps trying to add the config after an outage, and after a later attempt has failed too", async () => {
   const t = await queueOn(shared)
   await t.create(1)
-  const warned = Promise.withResolvers<unknown>()
-  using _warn = vi.spyOn(process, "emitWarning").mockImplementation(warned.resolve)
+  using warn = vi.spyOn(process, "emitWarning").mockImplementation(() => {})
   const outage = shared.faults.on("IncrementalAlterConfigs").error("NOT_CONTROLLER")
   const recovery = async () => {
-    expect(await warned.promise).toContain("because a request failed")
+    await expect.poll(() => warn.mock.calls.join()).toContain("because a request failed")
     outage.remove()
     shared.faults.on("IncrementalAlterConfigs").times(1).error("INVALID_CONFIG")
     await expect.poll(() => t.modeOf(t.topic)).toBe("keep")
