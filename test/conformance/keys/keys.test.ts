@@ -148,7 +148,7 @@ const completed = (api: Api, version: number, request: object): Struct => {
   return codecOf(api.request, version).decode(new Reader(writer.finishBytes())) as Struct
 }
 
-/** Returns the results that nobody asked for, and the parts of the request that have no result. */
+/** Returns the results that were not requested, and the parts of the request that have no result. */
 const mismatchesOf = (api: Api, version: number, request: Struct, response: Struct): ReadonlyArray<string> => {
   const kinds = sharedKinds(api, version)
   const asked = itemsOf(api.request, version, kinds, request).map(
