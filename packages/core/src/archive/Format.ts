@@ -10,6 +10,9 @@ export const ARCHIVE_FORMAT: number = newestOf(FORMATS).archive
 /** The first format with pages, and with timelines that use each other's objects. */
 export const PAGED_FORMAT = 3
 
+/** The first format that records what a timeline continues, and which topics were deleted. */
+export const LINEAGE_FORMAT = 4
+
 /** The history of one cluster. A restored cluster starts its own, so it never changes the one that it came from. */
 export const Timeline = Struct({
   id: Text,

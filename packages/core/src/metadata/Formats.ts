@@ -57,7 +57,8 @@ export const FORMATS: Formats = [
   // A registration has a field for each of the node's details, also in version 7 of the snapshot.
   { format: 18, archive: 3, commands: { RegisterNode: 2 } },
   // The topic config `retention.unfinished`, and whether a node was running during a jump of its clock.
-  { format: 19, archive: 3, commands: {} }
+  // The archive records what a timeline continues, and which topics were deleted.
+  { format: 19, archive: 4, commands: {} }
 ]
 
 export const newestOf = (formats: Formats): Format => formats.at(-1)!
