@@ -4,7 +4,7 @@ import * as Effect from "effect/Effect"
 import * as Scope from "effect/Scope"
 import { TransferError } from "../errors/TransferError.ts"
 import type { ObjectStore, StoredObject, StoreError } from "../objects/ObjectStore.ts"
-import { openStore } from "../objects/Open.ts"
+import { openForLongJob } from "./LongJob.ts"
 
 /** The phases of a command share their connections. Idle connections do not keep the process alive. */
 const stores = new Map<string, ObjectStore>()
@@ -19,7 +19,7 @@ export const useStore = <A>(
   call: (store: ObjectStore) => Effect.Effect<A, StoreError>
 ): Effect.Effect<A, TransferError> =>
   Effect.gen(function* () {
-    const store = stores.get(location) ?? (yield* Scope.provide(openStore(location, process.env), Scope.makeUnsafe()))
+    const store = stores.get(location) ?? (yield* Scope.provide(openForLongJob(location), Scope.makeUnsafe()))
     stores.set(location, store)
     return yield* call(store)
   }).pipe(Effect.mapError(({ message }) => new TransferError(message)))

@@ -14,12 +14,12 @@ import {
   timeOf
 } from "@chronik-effect/transfer/backup/ArchiveChoice.ts"
 import { archivedBytes, restoreFromArchive } from "@chronik-effect/transfer/backup/ArchiveRestore.ts"
+import { openForLongJob } from "@chronik-effect/transfer/backup/LongJob.ts"
 import type { Progress } from "@chronik-effect/transfer/backup/Progress.ts"
 import type { RestoreOptions } from "@chronik-effect/transfer/backup/RestorePlan.ts"
 import type { TransferError } from "@chronik-effect/transfer/errors/TransferError.ts"
 import { lossSummary } from "@chronik-effect/transfer/import/Losses.ts"
 import { type ObjectStore, StoreError } from "@chronik-effect/transfer/objects/ObjectStore.ts"
-import { openStore } from "@chronik-effect/transfer/objects/Open.ts"
 import * as Effect from "effect/Effect"
 import type { Parsed } from "../../args/Command.ts"
 import { isSet } from "../../args/Flags.ts"
@@ -31,7 +31,7 @@ const withStore = <A>(
   location: string,
   use: (store: ObjectStore) => Effect.Effect<A, ArchiveError | StoreError | ClientError | CliFailure | TransferError>
 ): Effect.Effect<A, ClientError | CliFailure | TransferError> =>
-  Effect.mapError(Effect.scoped(Effect.flatMap(openStore(location, process.env), use)), (error) =>
+  Effect.mapError(Effect.scoped(Effect.flatMap(openForLongJob(location), use)), (error) =>
     error instanceof ArchiveError || error instanceof StoreError ? new CliFailure(error.message) : error
   )
 
