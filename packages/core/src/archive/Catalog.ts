@@ -1,7 +1,9 @@
 /** What an archive contains as of one journal entry: the result of applying a checkpoint and the entries after it. */
 import { assert } from "../base/Assert.ts"
 import type { ClusterState } from "./ClusterState.ts"
-import type { Entry, Extent, LogChange, PageSummary, Terms } from "./Format.ts"
+import { nextDeletions } from "./Deletions.ts"
+import type { Deletions, Entry, Extent, LogChange, PageSummary, Terms } from "./Format.ts"
+import { parseEntryName } from "./Names.ts"
 
 export interface LogName {
   readonly topicId: string
@@ -91,6 +93,8 @@ export const applyChange = (log: ArchivedLog, { replaces, ...change }: LogChange
 export class Catalog {
   packsFrom = 0
   terms: Terms | undefined
+  /** Undefined until an entry with a name is applied. */
+  deletions: Deletions | undefined
   #state: ClusterState | undefined
   readonly #logs = new Map<string, ArchivedLog>()
 
@@ -111,7 +115,11 @@ export class Catalog {
     return this.#logs.get(key) ?? { topicId, partition, startOffset: 0, extents: [] }
   }
 
-  apply({ state, logs, packsFrom, terms }: Entry): void {
+  apply({ name, state, logs, packsFrom, terms, deletions }: Entry): void {
+    const entry = parseEntryName(name)
+    const before = this.#state?.topics ?? []
+    if (entry !== undefined)
+      this.deletions = deletions ?? nextDeletions(this.deletions, entry, before, state?.topics ?? before)
     this.terms = terms
     this.packsFrom = packsFrom
     for (const change of logs) {

@@ -27,6 +27,8 @@ import { REPLICAS_CONFIG, wantedReplicas } from "../metadata/WantedReplicas.ts"
 
 /** The first data format in which a restored cluster inherits its tiers. */
 export const SHARING_DATA_FORMAT = 16
+/** The first data format that a state names. */
+const NAMED_DATA_FORMAT = 19
 
 const Configs = Schema.Record(Text, Text)
 export type Configs = typeof Configs.Type
@@ -70,6 +72,8 @@ const Quota = Struct({
 export const ClusterState = Struct({
   /** The size of the cluster, which limited the replication factors. */
   nodes: Int,
+  /** The cluster's data format, from archive format 4 on. A restored cluster starts with at least this one. */
+  dataFormat: optionalKey(Int),
   topics: List(ArchivedTopic),
   /** The values that topics inherited, for the configs that decide which records a topic accepts and keeps. */
   topicDefaults: Configs,
@@ -140,6 +144,7 @@ const fixedTiers = (image: MetadataImage, topic: TopicImage, broker: BrokerConfi
  */
 export const clusterStateOf = (image: MetadataImage, broker: BrokerConfig): ClusterState => ({
   nodes: image.brokers.size,
+  ...(image.format >= NAMED_DATA_FORMAT && { dataFormat: image.format }),
   topics: sorted(image.fields.topicsByName)
     .filter(([name]) => name !== "__transaction_state")
     .map(([, topic]) => ({ ...archivedTopic(topic), ...fixedTiers(image, topic, broker) })),

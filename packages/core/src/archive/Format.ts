@@ -108,6 +108,24 @@ export type LogChange = typeof LogChange.Type
 export const Terms = Struct({ retentionMs: Schema.Finite, lagMaxMs: Schema.Finite })
 export type Terms = typeof Terms.Type
 
+const PointName = Struct({ sequence: Int, timeMs: Int })
+
+export const DeletedTopic = Struct({ name: Text, topicId: Text, lastPoint: PointName })
+export type DeletedTopic = typeof DeletedTopic.Type
+
+/** A catalog's record of deleted topics (`Deletions.ts`). */
+export const Deletions = Struct({
+  /** `topics` has every deleted topic whose last point has at least this sequence number. */
+  since: Int,
+  /** Oldest first. */
+  topics: List(DeletedTopic),
+  /** The newest point from `since` on. */
+  point: optionalKey(PointName),
+  /** The ids of the present topics that cannot be restored from `point`. */
+  unsaved: List(Text)
+})
+export type Deletions = typeof Deletions.Type
+
 /** A journal entry has what changed since its parent. A checkpoint has the same form, and starts from nothing. */
 export const Entry = Struct({
   /** The entry's own name, so that a misplaced object is detected. */
@@ -117,6 +135,8 @@ export const Entry = Struct({
   logs: List(LogChange),
   /** No later entry adds an extent from a pack with a lower sequence number. */
   packsFrom: Int,
+  /** Only a checkpoint has them, from format 4 on. */
+  deletions: optionalKey(Deletions),
   terms: optionalKey(Terms)
 })
 export type Entry = typeof Entry.Type

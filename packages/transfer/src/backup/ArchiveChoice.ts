@@ -3,10 +3,10 @@ import { isRestoreSource, mirrorPhase } from "@chronik-effect/core/config/Mirror
 import { IMPORT_SOURCE } from "@chronik-effect/core/config/TopicConfig.ts"
 import * as Effect from "effect/Effect"
 import type { ArchiveError } from "../archive/Documents.ts"
-import { choosePoint, type PointRequest } from "../archive/Points.ts"
+import { choosePoint, type PointRequest, timeText } from "../archive/Points.ts"
 import { TransferError } from "../errors/TransferError.ts"
 import { type CopyReason, copyText, partialTopicText, warnOf } from "../import/CopyReason.ts"
-import { findDeletedTopics } from "../import/DeletedTopics.ts"
+import { type FoundTopic, findMissingTopic, findReplacedTopics } from "../import/DeletedTopics.ts"
 import type { Point } from "../import/Point.ts"
 import { pointOfSource, type Target } from "../import/RestoreLogs.ts"
 import type { ObjectStore, StoreError } from "../objects/ObjectStore.ts"
@@ -20,7 +20,35 @@ export interface Choice {
   readonly targets: ReadonlyArray<Target>
 }
 
-export const timeOf = ({ name }: Pick<Point, "name">): string => new Date(name.timeMs).toISOString()
+export const timeOf = ({ name }: Pick<Point, "name">): string => timeText(name.timeMs)
+
+/** Returns the flags that choose a topic's last point. The timeline is among them only if the time is not enough. */
+const flagsFor = (store: ObjectStore, { timeline, lastPoint }: FoundTopic, named: string | undefined) => {
+  const at = `--at ${timeText(lastPoint.timeMs)}`
+  const both = `--timeline ${timeline} ${at}`
+  return choosePoint(store, { atMs: lastPoint.timeMs, timeline: named }).pipe(
+    Effect.map((chosen) => (chosen.timeline === timeline ? at : both)),
+    Effect.catchTag("ArchiveError", () => Effect.succeed(both))
+  )
+}
+
+/** Returns what to do about a topic that the point lacks. */
+const adviceFor = Effect.fnUntraced(function* (
+  store: ObjectStore,
+  point: Point,
+  name: string,
+  { timeline }: PointRequest,
+  progress: Progress
+): Effect.fn.Return<string, ArchiveError | StoreError> {
+  const { topics, isComplete } = yield* findMissingTopic(store, point, name, progress)
+  const [found] = topics
+  if (found === undefined)
+    return isComplete
+      ? "No other point has it either. Check the name. Internal topics cannot be restored."
+      : 'The search for it is incomplete, because some points are damaged. Choose another time with --at, or run "archive verify".'
+  const which = found.lastPoint.timeMs > point.name.timeMs ? "the last point that has it" : "the topic that was deleted"
+  return `For ${which}, use ${yield* flagsFor(store, found, timeline)}.`
+})
 
 /** `sources` has the `import.source` of the unfinished topics. Without a time, their restore continues from its point. */
 export const chooseTopics = Effect.fnUntraced(function* (
@@ -55,17 +83,19 @@ export const chooseTopics = Effect.fnUntraced(function* (
       if (!complete.has(name)) warnOf(progress, { _tag: "topic-partial", topic: name, time: timeOf(point) })
     return { point, targets: Array.from(complete, ([name, topic]) => targetOf(topic, name)) }
   }
-  const deleted = yield* findDeletedTopics(store, point, [...options.topics.keys()])
+  const missing = [...options.topics.keys()].find((name) => !complete.has(name))
+  if (missing !== undefined) {
+    const advice = yield* adviceFor(store, point, missing, options, progress)
+    return yield* Effect.fail(new TransferError(`${lacks(missing)} ${advice}`))
+  }
+  const chosen = Array.from(options.topics.keys(), (name) => complete.get(name)!)
+  const replaced = yield* findReplacedTopics(store, point, chosen)
   const targets: Array<Target> = []
-  for (const [saved, name] of options.topics) {
-    const [topic, last] = [complete.get(saved), deleted.get(saved)]
-    const earlier = last && `For the topic that was deleted, use --at ${timeOf({ name: last })}.`
-    if (topic === undefined) {
-      const advice = earlier ?? "Check the name, or choose another time with --at. Internal topics cannot be restored."
-      return yield* Effect.fail(new TransferError(`${lacks(saved)} ${advice}`))
-    }
+  for (const topic of chosen) {
+    const saved = topic.name
+    const last = replaced.topics.find(({ name }) => name === saved)?.lastPoint
     if (last !== undefined) {
-      const doubt: CopyReason = { _tag: "archived-topic-recreated", topic: saved, earlierTime: timeOf({ name: last }) }
+      const doubt: CopyReason = { _tag: "archived-topic-recreated", topic: saved, earlierTime: timeText(last.timeMs) }
       if (request.atMs === undefined)
         return yield* Effect.fail(new TransferError(`${copyText(doubt)} For the new topic, use --at ${timeOf(point)}.`))
       warnOf(progress, doubt)
@@ -73,7 +103,9 @@ export const chooseTopics = Effect.fnUntraced(function* (
     const logs = point.catalog.logs.filter(({ topicId }) => topicId === topic.topicId)
     if (logs.every(({ extents }) => extents.length === 0))
       warnOf(progress, { _tag: "topic-empty", topic: saved, time: timeOf(point) })
-    targets.push(targetOf(topic, name))
+    targets.push(targetOf(topic, options.topics.get(saved)!))
   }
+  if (!replaced.isComplete && request.atMs === undefined)
+    warnOf(progress, { _tag: "topic-search-incomplete", topics: [...options.topics.keys()] })
   return { point, targets }
 })

@@ -19,6 +19,8 @@ const SENTENCES = {
   "topic-partial": (reason: Topic & { time: string }) => `${partialTopicText(reason)} It is left out.`,
   "archived-topic-recreated": ({ topic, earlierTime }: Topic & { earlierTime: string }) =>
     `Topic ${topic} was deleted and created again. For the topic that was deleted, use --at ${earlierTime}.`,
+  "topic-search-incomplete": ({ topics }: { topics: ReadonlyArray<string> }) =>
+    `Not all earlier points were searched for a deleted topic named ${topics.join(" or ")}. If there was one, name its time with --at.`,
   "few-replicas": ({ topics, replicas, nodes }: { topics: ReadonlyArray<string>; replicas: number; nodes: number }) =>
     fewReplicasWarning(topics, replicas, nodes),
   "needs-disk-space": ({ detail }: Topic & { bytes: number; detail: string }) => detail,

@@ -1,69 +1,159 @@
-/** Finds the last point before a topic was deleted, without reading the whole journal. */
+/**
+ * Finds the last points of deleted topics. From archive format 4 on, a timeline's newest catalog has them all
+ * (`core/archive/Deletions.ts`). In an older timeline, the search reads one catalog per checkpoint.
+ */
 
-import type { ArchivedTopic } from "@chronik-effect/core/archive/ClusterState.ts"
+import type { Catalog } from "@chronik-effect/core/archive/Catalog.ts"
+import { isRestorable } from "@chronik-effect/core/archive/Deletions.ts"
+import type { DeletedTopic } from "@chronik-effect/core/archive/Format.ts"
 import type { EntryName } from "@chronik-effect/core/archive/Names.ts"
-import { isRestoreSource } from "@chronik-effect/core/config/MirrorSource.ts"
-import { IMPORT_SOURCE } from "@chronik-effect/core/config/TopicConfig.ts"
 import { Effect } from "effect"
+import { type ArchiveError, ifIntact } from "../archive/Documents.ts"
+import { readStart } from "../archive/History.ts"
 import { listEntries, loadCatalog } from "../archive/Journal.ts"
+import { readHistories } from "../archive/Points.ts"
 import type { ObjectStore, StoreError } from "../objects/ObjectStore.ts"
 import type { Point } from "./Point.ts"
 
-/** Returns the last index below `end` that passes, or -1. The steps double, so a short run of indexes can be missed. */
-const searchBack = Effect.fnUntraced(function* (
-  end: number,
-  passes: (index: number) => Effect.Effect<boolean, StoreError>
-): Effect.fn.Return<number, StoreError> {
-  let [low, high] = [end - 1, end]
-  for (let step = 1; low >= 0 && !(yield* passes(low)); step *= 2) {
-    high = low
-    low = low === 0 ? -1 : Math.max(0, low - step)
+/** The catalogs that a search reads if the restore can do without its result. Each has up to 256 entries. */
+const OPTIONAL_CATALOGS_MAX = 32
+
+type Failure = ArchiveError | StoreError
+
+export interface FoundTopic extends DeletedTopic {
+  readonly timeline: string
+}
+
+export interface TopicSearch {
+  /** The last point of each topic. Within a timeline, the newest comes first. */
+  readonly topics: ReadonlyArray<FoundTopic>
+  /** False if some points were not searched, or could not be read. */
+  readonly isComplete: boolean
+}
+
+export interface SearchProgress {
+  start(phase: string, total: number): void
+  advance(units: number): void
+}
+
+interface Limits {
+  readonly catalogsMax?: number
+  /** The search ends with the first topic of this name. */
+  readonly name?: string
+  readonly progress?: SearchProgress | undefined
+}
+
+/** A point whose catalog may not be loaded yet. */
+type Start = Omit<Point, "catalog"> & { readonly catalog?: Catalog }
+
+const catalogAt = (store: ObjectStore, timeline: string, name: EntryName) =>
+  ifIntact(Effect.map(loadCatalog(store, timeline, name), ({ catalog }) => catalog))
+
+/** Returns the topics of a point, and those that its catalog records as deleted. */
+const topicsOf = ({ state, deletions }: Catalog, { sequence, timeMs }: EntryName): ReadonlyArray<DeletedTopic> => [
+  ...state.topics.filter(isRestorable).map(({ name, topicId }) => ({ name, topicId, lastPoint: { sequence, timeMs } })),
+  ...(deletions?.topics.toReversed() ?? [])
+]
+
+/** Returns the topics of one timeline, from a point back to the oldest one. */
+const searchTimeline = Effect.fnUntraced(function* (
+  store: ObjectStore,
+  start: Start,
+  { catalogsMax = Number.POSITIVE_INFINITY, name, progress }: Limits
+): Effect.fn.Return<TopicSearch, Failure> {
+  const { timeline } = start
+  const { checkpoints, base } = yield* readStart(store, timeline)
+  const oldest = base?.sequence ?? 1
+  const found = new Map<string, FoundTopic>()
+  const counts = (topic: DeletedTopic): boolean =>
+    topic.lastPoint.sequence >= oldest && topic.name === (name ?? topic.name)
+  let earlier: ReadonlyArray<EntryName> | undefined
+  let point: EntryName | undefined = start.name
+  let isComplete = true
+  progress?.start(`Searching timeline ${timeline}`, point.sequence - oldest)
+  for (let count = 1; point !== undefined; count++) {
+    const { sequence }: EntryName = point
+    const catalog: Catalog | undefined = (count === 1 && start.catalog) || (yield* catalogAt(store, timeline, point))
+    for (const topic of catalog === undefined ? [] : topicsOf(catalog, point).filter(counts))
+      if (!found.has(topic.topicId)) found.set(topic.topicId, { ...topic, timeline })
+    isComplete &&= catalog !== undefined
+    // After damage, the search continues with the checkpoint that the point was built on.
+    const since: number =
+      catalog?.deletions?.since ?? (checkpoints.findLast((one) => one.sequence < sequence)?.sequence ?? 0) + 1
+    progress?.advance(sequence - Math.max(since, oldest))
+    if (since <= oldest || (name !== undefined && found.size > 0)) break
+    if (count >= catalogsMax) return { topics: [...found.values()], isComplete: false }
+    earlier ??= [...(base ? [base] : []), ...(yield* listEntries(store, timeline, "journal", oldest, since - 1))]
+    point = earlier.findLast((one) => one.sequence < since && one.kind !== "progress")
   }
-  while (high - low > 1) {
-    const middle = Math.floor((low + high) / 2)
-    if (yield* passes(middle)) low = middle
-    else high = middle
+  return { topics: [...found.values()], isComplete }
+})
+
+/** Returns the point, followed by each timeline's newest one, from the latest to the earliest. */
+const startsOf = Effect.fnUntraced(function* (
+  store: ObjectStore,
+  point: Point
+): Effect.fn.Return<ReadonlyArray<Start>, Failure> {
+  const others = (yield* readHistories(store)).flatMap(({ id: timeline, newest: name }) =>
+    name === undefined || (timeline === point.timeline && name.id === point.name.id) ? [] : [{ timeline, name }]
+  )
+  return [point, ...others.sort((a, b) => b.name.timeMs - a.name.timeMs)]
+})
+
+/** Searches every point of the archive for a topic that `point` lacks. The points before it come first. */
+export const findMissingTopic = Effect.fnUntraced(function* (
+  store: ObjectStore,
+  point: Point,
+  name: string,
+  progress?: SearchProgress
+): Effect.fn.Return<TopicSearch, Failure> {
+  let isComplete = true
+  for (const start of yield* startsOf(store, point)) {
+    const search = yield* searchTimeline(store, start, { name, progress })
+    isComplete &&= search.isComplete
+    if (search.topics.length > 0) return { topics: search.topics, isComplete }
   }
-  return low
+  return { topics: [], isComplete }
+})
+
+/** Searches the point's timeline for the topics that had the names of its `topics` before. */
+export const findReplacedTopics = Effect.fnUntraced(function* (
+  store: ObjectStore,
+  point: Point,
+  topics: ReadonlyArray<Pick<DeletedTopic, "name" | "topicId">>
+): Effect.fn.Return<TopicSearch, Failure> {
+  const { base } = yield* readStart(store, point.timeline)
+  const needsEarlier = base !== undefined && base.sequence < (point.catalog.deletions?.since ?? 0)
+  const oldest = needsEarlier ? yield* catalogAt(store, point.timeline, base) : undefined
+  // A topic that the oldest point has cannot have a predecessor.
+  const young = topics.filter(({ topicId }) => !oldest?.state.topics.some((one) => one.topicId === topicId))
+  if (young.length === 0) return { topics: [], isComplete: true }
+  const search = yield* searchTimeline(store, point, { catalogsMax: OPTIONAL_CATALOGS_MAX })
+  const isReplaced = (old: DeletedTopic) => young.some((one) => one.name === old.name && one.topicId !== old.topicId)
+  return { ...search, topics: search.topics.filter(isReplaced) }
 })
 
 /**
- * Returns, by name, the newest earlier point that has another complete topic of that name than `point` has. It can miss
- * a topic that was gone for longer than it existed.
+ * Lists the topics that other points have, but `point` lacks. It reads one catalog per timeline. A restore gives a topic
+ * a new id, so a topic at the end of a timeline counts only if no later timeline has its name.
  */
-export const findDeletedTopics = Effect.fnUntraced(function* (
+export const listDeletedTopics = Effect.fnUntraced(function* (
   store: ObjectStore,
-  point: Point,
-  names: ReadonlyArray<string>
-): Effect.fn.Return<ReadonlyMap<string, EntryName>, StoreError> {
-  const entries = yield* listEntries(store, point.timeline, "journal", 0, point.name.sequence - 1)
-  const points = entries.filter(({ kind }) => kind !== "progress")
-  const idsIn = (topics: ReadonlyArray<ArchivedTopic>): ReadonlyMap<string, string> =>
-    new Map(
-      topics.flatMap(({ name, topicId, configs }) => (isRestoreSource(configs[IMPORT_SOURCE]) ? [] : [[name, topicId]]))
-    )
-  const known = new Map<number, ReadonlyMap<string, string>>()
-  const idAt = Effect.fnUntraced(function* (index: number, name: string) {
-    if (!known.has(index)) {
-      const topics = yield* loadCatalog(store, point.timeline, points[index]!).pipe(
-        Effect.map(({ catalog }) => catalog.state.topics.filter((topic) => names.includes(topic.name))),
-        // A damaged or expired point is not worth suggesting, and must not stop the restore of a later one.
-        Effect.catchTag("ArchiveError", () => Effect.succeed([]))
-      )
-      known.set(index, idsIn(topics))
+  point: Point
+): Effect.fn.Return<TopicSearch, Failure> {
+  const names = new Set(point.catalog.state.topics.map(({ name }) => name))
+  const ids = new Set(point.catalog.state.topics.map(({ topicId }) => topicId))
+  const topics: Array<FoundTopic> = []
+  let isComplete = true
+  for (const start of yield* startsOf(store, point)) {
+    const search = yield* searchTimeline(store, start, { catalogsMax: 1 })
+    isComplete &&= search.isComplete
+    for (const topic of search.topics) {
+      const isContinued = topic.lastPoint.sequence === start.name.sequence && names.has(topic.name)
+      if (!ids.has(topic.topicId) && !isContinued) topics.push(topic)
+      names.add(topic.name)
+      ids.add(topic.topicId)
     }
-    return known.get(index)!.get(name)
-  })
-  const found = new Map<string, EntryName>()
-  const currentIds = idsIn(point.catalog.state.topics)
-  for (const name of points.length === 0 ? [] : names) {
-    const current = currentIds.get(name)
-    if (current !== undefined && (yield* idAt(0, name)) === current) continue
-    const search = (end: number, excluded: ReadonlyArray<string | undefined>) =>
-      searchBack(end, (index) => Effect.map(idAt(index, name), (id) => !excluded.includes(id)))
-    const created = (yield* search(points.length, [current])) + 1
-    const last = points[yield* search(created, [current, undefined])]
-    if (last !== undefined) found.set(name, last)
   }
-  return found
+  return { topics, isComplete }
 })

@@ -7,7 +7,6 @@ import { decompress } from "@chronik-effect/platform/compression/Compression.ts"
 import { Effect, Stream } from "effect"
 import { expect, it } from "vitest"
 import { committedBatches } from "../../src/import/ArchivedBatches.ts"
-import { findDeletedTopics } from "../../src/import/DeletedTopics.ts"
 import { readExtents } from "../../src/import/ExtentReader.ts"
 import { withoutProducer } from "../../src/import/Importer.ts"
 import { MemoryStore } from "../objects/MemoryStore.ts"
@@ -50,20 +49,6 @@ it.each([
   store.fault = (_, perform) => Effect.andThen(Effect.yieldNow, perform)
   const { message } = await Effect.runPromise(Effect.flip(Stream.runDrain(readExtents(store, TIMELINE, logs))))
   expect([message, store.requests.length]).toEqual([expect.stringContaining("is truncated"), count])
-})
-
-it("finds the last point of each deleted topic", async () => {
-  const archive = new HandMadeArchive(new MemoryStore())
-  const topicsAt = (sequence: number) => [
-    topicOf("kept"),
-    ...(sequence <= 7 ? [topicOf("deleted")] : []),
-    ...(sequence >= 9 ? [topicOf("new")] : []),
-    ...(sequence >= 3 ? [topicOf("again", { topicId: sequence === 3 ? "first" : "second" })] : [])
-  ]
-  for (let sequence = 1; sequence < 20; sequence++) await archive.add(topicsAt(sequence))
-  const names = ["kept", "deleted", "new", "again", "never"]
-  const found = await Effect.runPromise(findDeletedTopics(archive.store, await archive.add(topicsAt(20)), names))
-  expect(Array.from(found, ([name, { sequence }]) => `${name} ${sequence}`)).toEqual(["deleted 7", "again 3"])
 })
 
 const patched = (at: number, byte: number): Uint8Array => {

@@ -228,8 +228,9 @@ export class JournalWriter {
   }
 
   #whole(): Entry {
-    const { state, logs, packsFrom, terms } = this.catalog
-    return { name: this.ownership.head!, state, packsFrom, logs, ...(terms && { terms }) }
+    const { state, logs, packsFrom, terms, deletions } = this.catalog
+    const recorded = state.dataFormat !== undefined && deletions && { deletions }
+    return { name: this.ownership.head!, state, packsFrom, logs, ...(terms && { terms }), ...recorded }
   }
 
   *#write(folder: "journal" | "checkpoints", entry: Entry): Effect.fn.Return<void, StoreError> {
