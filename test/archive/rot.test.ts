@@ -1,4 +1,4 @@
-import { SCRUB_RATE, SCRUB_VARIABLE } from "@chronik-effect/core/archive/ScrubPlan.ts"
+import { SCRUB_RATE } from "@chronik-effect/core/archive/ScrubPlan.ts"
 import { SKIP_DAMAGED } from "@chronik-effect/core/config/TopicConfig.ts"
 import { MetadataStore } from "@chronik-effect/server/metadata/MetadataStore.ts"
 import { LogCleaner } from "@chronik-effect/server/storage/cleaning/LogCleaner.ts"
@@ -142,7 +142,7 @@ describe("the scrub", () => {
     await expect.poll(site.kinds).toContain("scrub")
     expect(await site.doctor()).toContain("cannot read the archive")
     deny(3)
-    const position = () => Context.get(site.node.services, MetadataStore).image().variables.get(SCRUB_VARIABLE) ?? ""
+    const position = () => Context.get(site.node.services, MetadataStore).image().variables.get("archive-scrub") ?? ""
     await expect.poll(position).toContain(packs[2]!.slice(-16))
     await site.restart({ ...FAST_SCRUB, [SCRUB_RATE]: "10000000" }, () => void site.store.requests.splice(0))
     site.store.fault = undefined

@@ -1,8 +1,8 @@
 /** How far the scrub has come, and when it runs. */
 import { assert } from "../base/Assert.ts"
+import type { ScrubPass, ScrubStage } from "../metadata/Variables.ts"
 
 export const SCRUB_RATE = "archive.scrub.bytes.per.second"
-export const SCRUB_VARIABLE = "archive-scrub"
 
 /** A small archive would otherwise be downloaded over and over. */
 const PASSES_SHARE = 1 / 1_000
@@ -11,26 +11,17 @@ const FAST_LINK_BYTES_PER_SECOND = 8 * 1024 * 1024
 const LATENCY_MS = 100
 const DOWNLOAD_MS_MAX = 60_000
 
-/** The value of the metadata variable. */
-export interface ScrubPosition {
-  readonly timeline: string
-  /** When the pass began, and the next sequence number at that time. The next pass reads the later objects. */
-  readonly startedMs: number
-  readonly endSequence: number
-  /** `journal`, `checkpoints`, or the timeline whose packs and pages are read. Null once the pass has ended. */
-  readonly part: string | null
-  /** The name of the part's last object that was read. */
-  readonly after: string
-  /** What the pass has downloaded, with a minimum per request. */
-  readonly bytes: number
+/** Returns the stage after `ended`, or the first one. The sorted `owners` may change during a pass. */
+export const nextStage = (ended: ScrubStage | undefined, owners: ReadonlyArray<string>): ScrubStage => {
+  assert(ended?._tag !== "Ended", "a pass that has ended has no next stage")
+  if (ended?._tag === "Documents")
+    return ended.folder === "checkpoints" ? { _tag: "Documents", folder: "journal" } : { _tag: "Ended" }
+  const owner = owners.find((one) => ended === undefined || one > ended.owner)
+  return owner === undefined ? { _tag: "Documents", folder: "checkpoints" } : { _tag: "Objects", owner }
 }
 
-/** Returns the part after `part`, or the first one after "". `owners` may change during a pass. */
-export const nextPart = (part: string, owners: ReadonlyArray<string>): string | null =>
-  part === "journal" ? null : part === "checkpoints" ? "journal" : (owners.find((one) => one > part) ?? "checkpoints")
-
 /** A pass that seems to have begun in the future must not hold up the next one. */
-export const isPassDue = ({ startedMs, bytes }: ScrubPosition, bytesPerSecond: number, wallMs: number): boolean => {
+export const isPassDue = ({ startedMs, bytes }: ScrubPass, bytesPerSecond: number, wallMs: number): boolean => {
   assert(bytesPerSecond > 0, "a scrub that is off has no passes")
   return Math.abs(wallMs - startedMs) >= Math.min((1_000 * bytes) / bytesPerSecond / PASSES_SHARE, PERIOD_MS_MAX)
 }

@@ -9,6 +9,7 @@ import { assert } from "../base/Assert.ts"
 import type { Command, RaiseFormat, RegisterNode } from "./Command.ts"
 import { writtenVersion } from "./CommandCodec.ts"
 import { FORMAT_BASE, type MetadataImage } from "./MetadataImage.ts"
+import { firstFormatOf } from "./Variables.ts"
 
 export interface Format {
   /** The number in `node.json`. */
@@ -76,9 +77,10 @@ export const commandProblem = (formats: Formats, image: MetadataImage, command: 
   const version = writtenVersion(command, image.format)
   const first = formats.find(({ commands }) => (commands[command._tag] ?? 0) >= version)
   assert(first !== undefined, "a new metadata command, or a new version of one, needs a new row in FORMATS")
-  if (first.format <= image.format) return undefined
+  const needed = Math.max(first.format, command._tag === "CompareAndSet" ? firstFormatOf(command.name) : 0)
+  if (needed <= image.format) return undefined
   return (
-    `This change needs data format ${first.format}, but the cluster uses format ${image.format} until its upgrade ` +
+    `This change needs data format ${needed}, but the cluster uses format ${image.format} until its upgrade ` +
     'ends. "cluster status" shows what the upgrade is waiting for.'
   )
 }

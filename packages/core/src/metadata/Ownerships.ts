@@ -1,20 +1,11 @@
 /** The variables `archive/<timeline>`, which record the timelines that this cluster has written. */
 import type { MetadataImage } from "./MetadataImage.ts"
+import { FORK_FORMAT, type Succession, VARIABLES } from "./Variables.ts"
 
 type Variables = MetadataImage["variables"]
 
-export const OWNERSHIP_PREFIX = "archive/"
-/** The first data format in which a cluster can fork. */
-const FORK_FORMAT = 16
-
-/** The fields that decide where a tier is. The archiver has the others. */
-interface Ownership {
-  readonly head?: string
-  readonly fork?: { readonly id: string }
-}
-
-const ownershipOf = (variables: Variables, timeline: string): Ownership | undefined =>
-  JSON.parse(variables.get(OWNERSHIP_PREFIX + timeline) ?? "null") ?? undefined
+const ownershipOf = (variables: Variables, timeline: string): Succession | undefined =>
+  VARIABLES.ownership.read({ variables }, timeline)
 
 /** Every tier asks the same question after each change of the variables. */
 const successors = new WeakMap<Variables, Map<string, string>>()
@@ -35,8 +26,8 @@ export const currentTimeline = (variables: Variables, timeline: string): string 
 export const recoveredVariables = (image: MetadataImage): Variables => {
   if (image.format < FORK_FORMAT) return image.variables
   const variables = new Map(image.variables)
-  for (const [name, value] of image.variables)
-    if (name.startsWith(OWNERSHIP_PREFIX))
-      variables.set(name, JSON.stringify({ ...JSON.parse(value), wasRecovered: true }))
+  const { ownership } = VARIABLES
+  for (const id of ownership.keys(image))
+    variables.set(ownership.nameOf(id), ownership.encode({ ...ownership.read(image, id)!, wasRecovered: true }))
   return variables
 }

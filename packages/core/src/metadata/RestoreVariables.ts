@@ -1,29 +1,24 @@
 /** The variables that record the restore of a whole cluster from an archive. */
 import type { MetadataImage } from "./MetadataImage.ts"
+import { type RestoreSource, VARIABLES } from "./Variables.ts"
 
-/** Set when the restore begins. It stays afterward, so that a slow node cannot begin a second one. */
-export const RESTORE_PLAN = "restore-plan"
-/** Set when the restore is complete, to the id of the timeline that it came from. */
-export const RESTORED_FROM = "restored-from"
+export const RESTORE_PLAN: string = VARIABLES.restorePlan.nameOf()
+export const RESTORED_FROM: string = VARIABLES.restoredFrom.nameOf()
 
 /** Returns the id of the timeline that the cluster was restored from, or is being restored from. */
-export const sourceTimeline = ({ variables }: MetadataImage): string | undefined =>
-  variables.get(RESTORED_FROM) ?? JSON.parse(variables.get(RESTORE_PLAN) ?? "{}").timeline
+export const sourceTimeline = (image: MetadataImage): string | undefined =>
+  VARIABLES.restoredFrom.read(image) ?? VARIABLES.restorePlan.read(image)?.timeline
 
-export const isRestoring = ({ variables }: MetadataImage): boolean =>
-  variables.has(RESTORE_PLAN) && !variables.has(RESTORED_FROM)
+export const isRestoring = (image: MetadataImage): boolean =>
+  VARIABLES.restorePlan.isSet(image) && !VARIABLES.restoredFrom.isSet(image)
 
-/** The part of a plan that says what the restored cluster inherits. `server/restore/Plan.ts` describes the fields. */
-export interface Adoption {
-  readonly timeline: string
-  readonly entry: string
-  readonly stage: string
+/** The plan of a restore that continues on the packs of its point. */
+export interface Adoption extends RestoreSource {
   readonly heir: string
-  readonly sharedLogsEnd?: number
 }
 
 /** Returns undefined unless the cluster continues on the packs of the point that it is restored from. */
-export const adoptionOf = ({ variables }: MetadataImage): Adoption | undefined => {
-  const plan = JSON.parse(variables.get(RESTORE_PLAN) ?? "{}")
-  return plan.heir === undefined ? undefined : plan
+export const adoptionOf = (image: MetadataImage): Adoption | undefined => {
+  const plan = VARIABLES.restorePlan.read(image)
+  return plan?.heir === undefined ? undefined : { ...plan, heir: plan.heir }
 }

@@ -9,22 +9,14 @@ import { EMPTY_DELTA } from "./MetadataDelta.ts"
 import type { MetadataFields, MetadataImage, TopicImage } from "./MetadataImage.ts"
 import { APPLIED, type Outcome, rejected } from "./Outcome.ts"
 import { currentTimeline } from "./Ownerships.ts"
+import { type Tier, VARIABLES } from "./Variables.ts"
 
-/** Both offsets only grow. */
-export interface Tier {
-  /** The log start offset that clients see. */
-  readonly startOffset: number
-  /** The records below this offset never change, and may be on no disk. It is at least `startOffset`. */
-  readonly endOffset: number
-  /** The timeline that has the records, and the leader epoch of the last one. Meaningless if the tier is empty. */
-  readonly timeline: string
-  readonly epoch: number
-}
+export type { Tier } from "./Variables.ts"
 
-const PREFIX = "tier/"
 const EMPTY: Tier = { startOffset: 0, endOffset: 0, timeline: "", epoch: -1 }
 
-const nameOf = (topicId: string, partition: number): string => `${PREFIX}${topicId}/${partition}`
+const keyOf = (topicId: string, partition: number): string => `${topicId}/${partition}`
+const nameOf = (topicId: string, partition: number): string => VARIABLES.tier.nameOf(keyOf(topicId, partition))
 
 export const isTiered = ({ configs }: Pick<TopicImage, "configs">): boolean =>
   booleanOf(configs.get("remote.storage.enable") ?? "false")
@@ -37,10 +29,8 @@ export const tierOf = (
   topicId: string,
   partition: number
 ): Tier | undefined => {
-  const text = variables.get(nameOf(topicId, partition))
-  if (text === undefined) return undefined
-  const tier = JSON.parse(text) as Tier
-  return Object.assign(tier, { timeline: currentTimeline(variables, tier.timeline) })
+  const tier = VARIABLES.tier.read({ variables }, keyOf(topicId, partition))
+  return tier && Object.assign(tier, { timeline: currentTimeline(variables, tier.timeline) })
 }
 
 export interface PartitionTier extends Tier {
@@ -71,7 +61,7 @@ export const advanceTiers = (image: MetadataImage, { tiers, archiver }: AdvanceT
     const { endOffset, timeline, epoch } = change.end && change.end.endOffset > before.endOffset ? change.end : before
     const startOffset = Math.max(before.startOffset, change.startOffset)
     const tier: Tier = { startOffset, endOffset: Math.max(startOffset, endOffset), timeline, epoch }
-    variables.set(nameOf(topicId, partition), JSON.stringify(tier))
+    variables.set(nameOf(topicId, partition), VARIABLES.tier.encode(tier))
   }
   return { fields: { variables }, delta: EMPTY_DELTA, result: APPLIED }
 }
@@ -88,11 +78,12 @@ export const presetTier = (topicId: string, partition: number, tier: Tier): Comm
   _tag: "CompareAndSet",
   name: nameOf(topicId, partition),
   expected: null,
-  value: JSON.stringify(tier)
+  value: VARIABLES.tier.encode(tier)
 })
 
 /** Returns the commands that remove the preset tiers of topics that were never created. */
 export const dropUnusedTiers = (image: MetadataImage): ReadonlyArray<Command> =>
-  [...image.variables]
-    .filter(([name]) => name.startsWith(PREFIX) && !image.topicById(name.slice(PREFIX.length, name.lastIndexOf("/"))))
-    .map(([name, expected]) => ({ _tag: "CompareAndSet", name, expected, value: null }))
+  VARIABLES.tier
+    .keys(image)
+    .filter((key) => !image.topicById(key.slice(0, key.lastIndexOf("/"))))
+    .map((key) => VARIABLES.tier.change(image, undefined, key))

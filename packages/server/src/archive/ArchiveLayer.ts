@@ -1,8 +1,8 @@
 /** Starts a node's uploader, archiver and sweeper, and connects them to the other nodes. */
 
 import type { ArchiveStatus } from "@chronik-effect/core/archive/Status.ts"
-import { RESTORE_PLAN, RESTORED_FROM } from "@chronik-effect/core/metadata/RestoreVariables.ts"
 import { isTiered } from "@chronik-effect/core/metadata/Tiers.ts"
+import { VARIABLES } from "@chronik-effect/core/metadata/Variables.ts"
 import type { PayloadOf, SuccessOf } from "@chronik-effect/core/peer/RequestRpcs.ts"
 import { MEMORY } from "@chronik-effect/platform/memory/MemoryBudgets.ts"
 import type { ObjectStore, StoreError } from "@chronik-effect/transfer/objects/ObjectStore.ts"
@@ -69,11 +69,12 @@ const counted = (inner: ObjectStore): { readonly store: ObjectStore; readonly to
 
 const startActors = Effect.fnUntraced(function* (parts: ArchiverParts, participant: Participant) {
   const { nodeId, restore, broker } = yield* NodeConfig
-  const has = (variable: string) => parts.metadata.image().variables.has(variable)
   // This node's restore begins later in its startup. Tiered topics need the archiver, because they may not fit the disks.
-  const awaitsRestore = () =>
-    !has(RESTORED_FROM) &&
-    (has(RESTORE_PLAN) ? ![...parts.metadata.image().topics()].some(isTiered) : restore !== undefined)
+  const awaitsRestore = (): boolean => {
+    const image = parts.metadata.image()
+    if (VARIABLES.restoredFrom.isSet(image)) return false
+    return VARIABLES.restorePlan.isSet(image) ? ![...image.topics()].some(isTiered) : restore !== undefined
+  }
   const peers = (yield* ClusterPeers)?.rpc
   const uploader = yield* Actor.make(new Uploader(parts.store, yield* Partitions, parts.nowMs))
   const turn = Semaphore.makeUnsafe(1)

@@ -3,17 +3,22 @@
  * because some stores ignore conditional writes.
  */
 
-import type { Timeline } from "@chronik-effect/core/archive/Format.ts"
+import { Home } from "@chronik-effect/core/archive/Calls.ts"
+import { Timeline } from "@chronik-effect/core/archive/Format.ts"
 import type { Homes } from "@chronik-effect/core/archive/Homes.ts"
 import { formatEntryName, parseEntryName } from "@chronik-effect/core/archive/Names.ts"
 import { hasForeignEntries } from "@chronik-effect/core/archive/OpeningPlan.ts"
+import { assert } from "@chronik-effect/core/base/Assert.ts"
+import { isNumber, isText, listOf, oneOf, optional, recordOf, structOf } from "@chronik-effect/core/base/Shape.ts"
 import { nodesWithoutSupport } from "@chronik-effect/core/metadata/KnownCommands.ts"
 import type { MetadataImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
-import { OWNERSHIP_PREFIX } from "@chronik-effect/core/metadata/Ownerships.ts"
+import type { HasVariables } from "@chronik-effect/core/metadata/Variable.ts"
+import { VARIABLES } from "@chronik-effect/core/metadata/Variables.ts"
 import { ArchiveError } from "@chronik-effect/transfer/archive/Documents.ts"
 import { listEntryCopies } from "@chronik-effect/transfer/archive/Journal.ts"
 import type { ObjectStore, StoreError } from "@chronik-effect/transfer/objects/ObjectStore.ts"
 import { Data, Effect } from "effect"
+import { is } from "effect/Schema"
 import type { MetadataStore } from "../../metadata/MetadataStore.ts"
 import { randomId } from "../service/RandomId.ts"
 
@@ -44,16 +49,36 @@ export interface Ownership {
   readonly fork?: Timeline
 }
 
-export const ownershipsOf = ({ variables }: Pick<MetadataImage, "variables">): ReadonlyArray<Ownership> =>
-  [...variables].flatMap(([name, value]) => (name.startsWith(OWNERSHIP_PREFIX) ? [JSON.parse(value) as Ownership] : []))
+const OWNERSHIP = VARIABLES.ownership.narrow(
+  structOf<Ownership>({
+    timeline: isText,
+    location: isText,
+    writers: listOf(isText),
+    // A head that cannot be parsed would pass for a timeline without entries.
+    head: optional((head): head is string => isText(head) && parseEntryName(head) !== undefined),
+    isSharded: optional(oneOf(true)),
+    pointTimeMs: optional(isNumber),
+    completeMs: optional(isNumber),
+    homes: optional(recordOf(is(Home))),
+    document: optional(is(Timeline)),
+    wasRecovered: optional(oneOf(true)),
+    wasReadOnly: optional(oneOf(true)),
+    fork: optional(is(Timeline))
+  })
+)
+
+export const ownershipsOf = (image: HasVariables): ReadonlyArray<Ownership> =>
+  OWNERSHIP.keys(image).map((timeline) => OWNERSHIP.read(image, timeline)!)
 
 export const variableOf = (ownership: Ownership): { readonly name: string; readonly value: string } => ({
-  name: OWNERSHIP_PREFIX + ownership.timeline,
-  value: JSON.stringify(ownership)
+  name: OWNERSHIP.nameOf(ownership.timeline),
+  value: OWNERSHIP.encode(ownership)
 })
 
-export const isInImage = (ownership: Ownership, { variables }: MetadataImage): boolean =>
-  variables.get(OWNERSHIP_PREFIX + ownership.timeline) === JSON.stringify(ownership)
+export const isInImage = (ownership: Ownership, { variables }: MetadataImage): boolean => {
+  const { name, value } = variableOf(ownership)
+  return variables.get(name) === value
+}
 
 /** What this node knows about the journal may be outdated, so it opens the journal again. */
 export class Unconfirmed extends Data.TaggedError("Unconfirmed")<{ readonly message: string }> {
@@ -90,7 +115,8 @@ export const commitOwnership = Effect.fnUntraced(function* (
     const message = `Node ${older} runs a release without the archive. Archiving starts when all nodes are upgraded.`
     return yield* new ArchiveError({ reason: "rejected", message })
   }
-  const expected = before === undefined ? null : JSON.stringify(before)
+  assert(before === undefined || before.timeline === next.timeline, "an ownership must keep its timeline")
+  const expected = before === undefined ? null : variableOf(before).value
   const command = { _tag: "CompareAndSet", ...variableOf(next), expected } as const
   const result = yield* Effect.mapError(metadata.propose(command, METADATA_TIMEOUT_MS), () => new Unconfirmed())
   return result._tag === "Applied" ? next : yield* new Unconfirmed()

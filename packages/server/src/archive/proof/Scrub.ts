@@ -1,14 +1,14 @@
-/** Slowly reads all records of the newest point, and both copies of every document (docs/internals/archive-checks.md). */
-import { PAGED_FORMAT } from "@chronik-effect/core/archive/Format.ts"
+/**
+ * Slowly reads all records of the newest point, and both copies of every document (docs/internals/archive-checks.md).
+ * Otherwise only a restore would find a damaged object, when no disk is left to repair it from.
+ *
+ * The scrub deletes nothing. It heals a document from its other copy, and passes damaged records on as suspects.
+ */
 import { rangeOf } from "@chronik-effect/core/archive/KnownDamage.ts"
 import { keyOf, pageKeys, sequenceOfName, spareOf, TIMELINES } from "@chronik-effect/core/archive/Names.ts"
-import {
-  isPassDue,
-  nextPart,
-  SCRUB_VARIABLE,
-  type ScrubPosition,
-  slowLinkMs
-} from "@chronik-effect/core/archive/ScrubPlan.ts"
+import { isPassDue, nextStage, slowLinkMs } from "@chronik-effect/core/archive/ScrubPlan.ts"
+import { assert } from "@chronik-effect/core/base/Assert.ts"
+import { type ScrubPass, type ScrubStage, VARIABLES } from "@chronik-effect/core/metadata/Variables.ts"
 import { checkCopies, healCopies } from "@chronik-effect/transfer/archive/Copies.ts"
 import { findDamaged, REQUEST_COST_BYTES } from "@chronik-effect/transfer/archive/ReadBack.ts"
 import { ownersOf, readWindow } from "@chronik-effect/transfer/archive/Windows.ts"
@@ -36,73 +36,83 @@ export interface ScrubParts extends ArchiverParts {
 
 type Step<A = void> = Effect.fn.Return<A, JournalError>
 
+/** What is left of a stage after one listing. */
+type Rest = "more" | "none"
+
 /** One archiver's part of the scrub. After a failure, `run` continues with the object that it could not read. */
 class Scrub {
   readonly journal: JournalWriter
   /** The number of failures since the last progress. */
   failures = 0
   readonly #parts: ScrubParts
-  #position: ScrubPosition | undefined
+  /** The current pass, or the last one. Before the first one, it is an empty pass that has ended. */
+  #pass: ScrubPass
   #savedMs: number
   /** The time at which the downloads so far are paid for. */
   #paidMs = 0
 
   constructor(parts: ScrubParts, journal: JournalWriter) {
-    const saved = JSON.parse(journal.image.variables.get(SCRUB_VARIABLE) ?? "null") as ScrubPosition | null
+    const saved = VARIABLES.scrub.read(journal.image)
     this.#parts = parts
     this.journal = journal
-    this.#position = saved?.timeline === journal.timeline.id ? saved : undefined
+    this.#pass = saved?.timeline === journal.timeline.id ? saved : this.#emptyPass({ _tag: "Ended" })
     this.#savedMs = parts.nowMs()
   }
 
   /** Finishes the current pass, or makes the next one if that is due. */
   *run(unpaced: ObjectStore): Step {
     const { bytesPerSecond, wallMs } = this.#parts
-    const { timeline, catalog, nextSequence: endSequence } = this.journal
-    const partAfter = (part: string) => nextPart(part, ownersOf(timeline.id, catalog.logs))
-    if (this.#position?.part === null && !isPassDue(this.#position, bytesPerSecond, wallMs())) return
-    if (!this.#position?.part)
-      this.#position = {
-        timeline: timeline.id,
-        startedMs: wallMs(),
-        endSequence,
-        part: partAfter(""),
-        after: "",
-        bytes: 0
-      }
+    const { timeline, catalog, head } = this.journal
+    assert(head !== undefined, "a timeline without entries has nothing to scrub")
+    assert(this.#pass.timeline === timeline.id, "a pass must not continue in another timeline")
+    const stageAfter = (ended?: ScrubStage): ScrubStage => nextStage(ended, ownersOf(timeline.id, catalog.logs))
+    if (this.#pass.stage._tag === "Ended") {
+      if (!isPassDue(this.#pass, bytesPerSecond, wallMs())) return
+      this.#pass = this.#emptyPass(stageAfter())
+    }
     const store = this.#paced(unpaced)
     yield* this.#heal(store, TIMELINES + timeline.id)
-    for (let { part } = this.#position; part !== null; { part } = this.#position) {
-      const isFolder = part === "journal" || part === "checkpoints"
-      const hasMore = yield* isFolder ? this.#documents(store, part as "journal") : this.#objects(store, part)
-      if (!hasMore) yield* this.#advance({ part: partAfter(part), after: "" })
+    while (this.#pass.stage._tag !== "Ended") {
+      const { stage, after } = this.#pass
+      const rest = yield* stage._tag === "Objects"
+        ? this.#objects(store, stage.owner)
+        : this.#documents(store, stage.folder)
+      if (rest === "none") yield* this.#advance(stageAfter(stage), "")
+      else assert(this.#pass.after !== after, "a stage that continues must have read an object")
     }
   }
 
+  #emptyPass(stage: ScrubStage): ScrubPass {
+    const { timeline, nextSequence: endSequence } = this.journal
+    return { timeline: timeline.id, startedMs: this.#parts.wallMs(), endSequence, stage, after: "", bytes: 0 }
+  }
+
   /** The catalog may have changed since the window was read, so a failed read is only a suspicion. */
-  *#objects(store: ObjectStore, owner: string): Step<boolean> {
+  *#objects(store: ObjectStore, owner: string): Step<Rest> {
     const { timeline, catalog, findings } = this.journal
-    const { after, endSequence } = this.#position!
+    const { stage, after, endSequence } = this.#pass
     const { objects, hasMore } = yield* readWindow(store, timeline.id, catalog.logs, { owner, after })
     for (const uses of objects) {
       const extents = uses.map(({ extent }) => extent)
       const first = extents[0]!
-      if (owner === timeline.id && sequenceOfName(first.pack)! >= endSequence) return false
+      if (owner === timeline.id && sequenceOfName(first.pack)! >= endSequence) return "none"
       const bad =
         first.page === undefined
           ? yield* findDamaged(store, timeline.id, extents, 1)
           : new Set((yield* this.#heal(store, pageKeys(timeline.id, first)[0])) ? [] : extents)
       for (const { log, extent } of uses) if (bad.has(extent)) findings.suspects.add(rangeOf(timeline.id, log, extent))
-      yield* this.#advance({ after: first.pack })
+      yield* this.#advance(stage, first.pack)
     }
-    return hasMore
+    return hasMore ? "more" : "none"
   }
 
-  *#documents(store: ObjectStore, folder: "journal" | "checkpoints"): Step<boolean> {
+  *#documents(store: ObjectStore, folder: "journal" | "checkpoints"): Step<Rest> {
     const { id } = this.journal.timeline
-    const { after, endSequence } = this.#position!
+    const { stage, after, endSequence } = this.#pass
     const list = Effect.fnUntraced(function* (from: string) {
-      const [names, ends] = [new Set<string>(), new Set<string>()]
+      const names = new Set<string>()
+      /** Where the page of either copy ends. Beyond that, `names` may have gaps. */
+      const ends = new Set<string>()
       for (const prefix of [keyOf(id, folder), keyOf(spareOf(id), folder)]) {
         const { objects, hasMore } = yield* store.list(prefix, from === "" ? undefined : prefix + from)
         for (const { key } of objects) names.add(key.slice(prefix.length))
@@ -112,16 +122,17 @@ class Scrub {
     })
     const { names, ends } = yield* list(after)
     for (const name of names) {
-      const [key, sequence] = [keyOf(id, folder, name), sequenceOfName(name)]
-      if (sequence !== undefined && sequence >= endSequence) return false
+      const key = keyOf(id, folder, name)
+      const sequence = sequenceOfName(name)
+      if (sequence !== undefined && sequence >= endSequence) return "none"
       if (sequence !== undefined && !(yield* this.#heal(store, key))) {
         const wasSwept = !(yield* list(name.slice(0, -1))).names.includes(name)
         if (!wasSwept) yield* noteLostDocument(this.journal, key)
       }
-      yield* this.#advance({ after: name })
-      if (ends.has(name)) return true
+      yield* this.#advance(stage, name)
+      if (ends.has(name)) return "more"
     }
-    return false
+    return "none"
   }
 
   /** A sweep deletes the two copies one after the other, and must not be undone. */
@@ -131,19 +142,18 @@ class Scrub {
     return yield* this.#parts.turn.withPermit(healCopies(this.#parts.store, key))
   }
 
-  *#advance(change: Partial<ScrubPosition>): Step {
+  *#advance(stage: ScrubStage, after: string): Step {
     const { metadata, nowMs, lagMaxMs } = this.#parts
     const { journal } = this
     if (this.#parts.journal() !== journal) return yield* new Unconfirmed()
-    this.#position = { ...this.#position!, ...change }
+    this.#pass = { ...this.#pass, stage, after }
     this.failures = 0
     yield* journal.warnings.setUpkeep("scrub", undefined)
-    if (change.part !== null && nowMs() - this.#savedMs < intervalMsOf(lagMaxMs)) return
-    if ((yield* journal.format) < PAGED_FORMAT) return
+    if (stage._tag !== "Ended" && nowMs() - this.#savedMs < intervalMsOf(lagMaxMs)) return
+    if (journal.image.format < VARIABLES.scrub.firstFormat) return
     // The next archiver would not come back to what this one has found.
     yield* settle(this.#parts.store, journal)
-    const [name, value] = [SCRUB_VARIABLE, JSON.stringify(this.#position)]
-    const command = { _tag: "CompareAndSet", name, value, expected: journal.image.variables.get(name) ?? null } as const
+    const command = VARIABLES.scrub.change(journal.image, this.#pass)
     yield* Effect.mapError(metadata.propose(command, METADATA_TIMEOUT_MS), () => new Unconfirmed())
     this.#savedMs = nowMs()
   }
@@ -152,7 +162,7 @@ class Scrub {
   #paced(store: ObjectStore): ObjectStore {
     const { nowMs, bytesPerSecond } = this.#parts
     const pay = (bytes: number): void => {
-      this.#position = { ...this.#position!, bytes: this.#position!.bytes + bytes }
+      this.#pass = { ...this.#pass, bytes: this.#pass.bytes + bytes }
       this.#paidMs += (1_000 * bytes) / bytesPerSecond
     }
     const pauseUntil = (atMs: number): void => {

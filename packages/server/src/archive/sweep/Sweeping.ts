@@ -1,21 +1,20 @@
 /** Runs the sweeper on the archiver's node, and keeps its plan in the metadata, so that a restart continues a pass. */
 
 import { sweepIntervalMs } from "@chronik-effect/core/archive/Expiry.ts"
-import { PAGED_FORMAT } from "@chronik-effect/core/archive/Format.ts"
 import { EMPTY_PLAN, type SweepPlan } from "@chronik-effect/core/archive/SweepPlan.ts"
+import { VARIABLES } from "@chronik-effect/core/metadata/Variables.ts"
 import { Effect, type Semaphore } from "effect"
 import { supervise, withBackoff } from "../../actor/Supervisor.ts"
 import { WallClock } from "../../actor/WallClock.ts"
 import { asIdle } from "../../observe/Fibers.ts"
 import { Retention } from "../../storage/cleaning/Retention.ts"
 import type { ArchiverParts } from "../journal/ArchiverParts.ts"
-import { formatToWrite, type JournalError, type JournalParts, type JournalWriter } from "../journal/JournalWriter.ts"
+import type { JournalError, JournalParts, JournalWriter } from "../journal/JournalWriter.ts"
 import { inspectJournal, METADATA_TIMEOUT_MS } from "../journal/Ownership.ts"
 import { audit } from "../proof/Audit.ts"
 import { reviewTimelines } from "../timeline/OtherTimelines.ts"
 import { Sweeper, type Swept } from "./Sweeper.ts"
 
-const PLAN = "archive-sweep"
 /** A warning outlasts its cause by at most this time. */
 const RECHECK_MS = 300_000
 /** Until an idle cluster has noticed a rehearsal, a restore takes the rehearsal for its successor. */
@@ -24,17 +23,14 @@ const SETTLE_MS_MAX = 10_000
 /** The kinds of warnings that no sweep or audit can end soon. */
 const UNWATCHED = ["points", "skipped", "timelines", "expiring", "checkpoint"]
 
-export const loadPlan = ({ metadata }: JournalParts): SweepPlan => {
-  const value = metadata.image().variables.get(PLAN)
-  return value === undefined ? EMPTY_PLAN : (JSON.parse(value) as SweepPlan)
-}
+export const loadPlan = ({ metadata }: JournalParts): SweepPlan => VARIABLES.sweep.read(metadata.image()) ?? EMPTY_PLAN
 
 /** An archive that fits into one window needs no plan. */
 export const savePlan = Effect.fnUntraced(function* (parts: JournalParts, plan: SweepPlan): Effect.fn.Return<void> {
-  const expected = parts.metadata.image().variables.get(PLAN) ?? null
-  const value = Object.keys(plan.cursors).length > 0 ? JSON.stringify(plan) : null
-  if (value === expected || (yield* formatToWrite(parts)) < PAGED_FORMAT) return
-  const saving = parts.metadata.propose({ _tag: "CompareAndSet", name: PLAN, expected, value }, METADATA_TIMEOUT_MS)
+  const image = parts.metadata.image()
+  const command = VARIABLES.sweep.change(image, Object.keys(plan.cursors).length > 0 ? plan : undefined)
+  if (command.value === command.expected || image.format < VARIABLES.sweep.firstFormat) return
+  const saving = parts.metadata.propose(command, METADATA_TIMEOUT_MS)
   yield* Effect.catch(saving, (cause) => Effect.logDebug("The next sweeper will repeat some work.", cause))
 })
 

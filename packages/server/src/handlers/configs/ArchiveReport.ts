@@ -1,4 +1,6 @@
 /** The archive's item in this node's health report. It is never a node problem, so that it cannot fail a probe. */
+
+import { VARIABLES } from "@chronik-effect/core/metadata/Variables.ts"
 import type { HealthItem, TierHealth } from "@chronik-effect/core/node/HealthReport.ts"
 import { Clock, Effect } from "effect"
 import { Archive, type TierReads } from "../../archive/service/Archive.ts"
@@ -30,7 +32,7 @@ export const makeArchiveReport: Effect.Effect<
   })
   return () => {
     if (archive !== undefined) return [{ item: "archive", status: archive.status(), tiers: tiersOf(archive.tierReads) }]
-    const hasHadOne = [...metadata.image().variables.keys()].some((name) => name.startsWith("archive/"))
+    const hasHadOne = VARIABLES.ownership.keys(metadata.image()).length > 0
     return hasHadOne && !isArchiveOff ? [{ item: "archive", status: null }] : []
   }
 })

@@ -54,7 +54,7 @@ const setUp = Effect.fnUntraced(function* (layout: Layout, partitions = 1, level
     const [parent, id] = [`${sequence}`, `${++sequence}`]
     const name = formatEntryName({ sequence, timeMs: 1, kind: "point", writer: "1", id, parent })
     const tier = { startOffset: 0, endOffset, timeline, epoch: 0 }
-    variables = new Map([[`archive/${timeline}`, JSON.stringify({ timeline, head: name })]])
+    variables = new Map([[`archive/${timeline}`, JSON.stringify({ timeline, location: "", writers: [], head: name })]])
     const changes = logs.map((log) => {
       Object.assign(log, { tier, localStartOffset: endOffset })
       variables.set(`tier/t/${log.partition}`, JSON.stringify(tier))
