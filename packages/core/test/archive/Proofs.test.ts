@@ -193,6 +193,6 @@ test.each([
   [1e9, 265],
   [30e12, 720]
 ])("a scrub of %d bytes is repeated within %i hours", (bytes, hours) => {
-  const last = { timeline: "l", startedMs: 0, endSequence: 1, part: null, after: "", bytes }
+  const last = { timeline: "l", startedMs: 0, endSequence: 1, stage: { _tag: "Ended" } as const, after: "", bytes }
   expect([hours - 1, hours].map((time) => isPassDue(last, 2 ** 20, time * 3_600_000))).toEqual([false, true])
 })

@@ -74,6 +74,5 @@ it.for(UNREADABLE)("lets the sweep and the scrub start over after %s, and replac
 it("rejects a variable before its first format", () => {
   const command = VARIABLES.sweep.change(image, { cursors: {}, changed: [] })
   expect(commandProblem(FORMATS, image, command)).toContain("needs data format 16, but the cluster uses format 14")
-  const raised = replay(image, { _tag: "RaiseFormat", format: 16, nodes: [] }, 1).image
-  expect(commandProblem(FORMATS, raised, command)).toBeUndefined()
+  expect(commandProblem(FORMATS, image.with({ format: 16 }), command)).toBeUndefined()
 })
