@@ -6,15 +6,16 @@
  */
 import { execFile } from "node:child_process"
 import { writeFileSync } from "node:fs"
-import { delimiter, join } from "node:path"
+import { join } from "node:path"
 import { promisify } from "node:util"
 import { signedCertificates } from "../../packages/cli/src/commands/cert/Cert.ts"
-import { kafkaJars, missingForKafka } from "../kafka/Jars.ts"
+import { missingForKafka } from "../kafka/Jars.ts"
 import { freePort } from "../support/Ports.ts"
 import { type Candidate, createTopics } from "./Candidates.ts"
 import { brokerStarts, type Comparison, runRounds, warmUp } from "./Comparison.ts"
 import { type Events, KEY_DELIMITER, writeEvents } from "./Events.ts"
 import { succeeds } from "./Host.ts"
+import { consumerPerformance, producerPerformance } from "./KafkaTools.ts"
 import type { Line } from "./Report.ts"
 import type { Figures } from "./Rows.ts"
 
@@ -79,15 +80,10 @@ const JAVA: Client = {
   name: "Java",
   missing: missingForKafka,
   writeAndRead: async ({ bootstrap, topic, codec, events }) => {
-    const java = ["-Dorg.slf4j.simpleLogger.defaultLogLevel=warn", "-cp", (await kafkaJars()).join(delimiter)]
-    const target = ["--bootstrap-server", bootstrap, "--topic", topic, "--num-records", String(events.count)]
-    const tool = (name: string, ...args: ReadonlyArray<string>): Promise<string> =>
-      output("java", ...java, `org.apache.kafka.tools.${name}`, ...target, ...args)
-    const settings = ["--command-property", ...PRODUCER_SETTINGS, `compression.type=${codec}`]
-    await tool("ProducerPerformance", "--payload-file", events.sample, "--throughput", "-1", ...settings)
-    const summary = await tool("ConsumerPerformance", "--group", topic, "--hide-header", "--timeout", "60000")
-    // The last line has the start time, the end time, MB, MB/s and then the number of records.
-    return Number(summary.trim().split("\n").at(-1)!.split(",")[4])
+    const target = { bootstrap, topic, records: events.count }
+    const settings = [...PRODUCER_SETTINGS, `compression.type=${codec}`]
+    await producerPerformance(target, ["--payload-file", events.sample], settings)
+    return (await consumerPerformance(target)).records
   }
 }
 

@@ -24,7 +24,7 @@ export interface Options {
   readonly before: string | undefined
 }
 
-const KINDS = ["start", "create", "produce", "fetch", "e2e", "bench", "clients", "failover"]
+const KINDS = ["start", "create", "produce", "fetch", "e2e", "bench", "clients", "tools", "failover"]
 
 export function listOf(flag: string, text: string | undefined, allowed: ReadonlyArray<string>): ReadonlyArray<string> {
   const list = text?.split(",") ?? []

@@ -4,10 +4,10 @@
  * Each round of a row measures every candidate once, in alternating order, so that changes in the host's speed affect all
  * of them alike. The run ends with a Markdown table.
  *
- *   --only KINDS          start, create, produce, fetch, e2e, bench, clients (one node) and failover (three nodes, without Kafka)
+ *   --only KINDS          start, create, produce, fetch, e2e, bench, clients and tools (one node), and failover (three nodes, without Kafka)
  *   --nodes 1,3           cluster sizes                   --match TEXT       only rows whose title contains TEXT
  *   --rounds 5            rounds per row                  --all              adds more connection and partition counts
- *   --seconds 2           length of a measurement         --megabytes 100    events per measurement of the kind clients
+ *   --seconds 2           length of a measurement         --megabytes 100    per measurement of clients (tools: ten times as many)
  *   --warm-up 30          seconds of warm-up for Kafka    --without kafka,baseline         candidates to leave out
  *   --dir FOLDER          where the servers store data    --out FILE         raw results (default: in .cache/bench)
  *   --before CHECKOUT     also measures the bundle that was built in another checkout, to show the effect of a change
@@ -31,6 +31,7 @@ import { buildBundle, compileGenerators, describeHost, missingForGenerators, unt
 import { type Options, readOptions } from "./PeerOptions.ts"
 import { errorsOf, type Line, type Result, type Rounds, renderMarkdown, renderText } from "./Report.ts"
 import { type Row, rowsFor } from "./Rows.ts"
+import { runToolLoads, TOOL_ROWS, type ToolRow } from "./ToolLoads.ts"
 
 /** The rows that the options select for one cluster size. */
 interface Plan {
@@ -40,6 +41,7 @@ interface Plan {
   readonly create: boolean
   readonly loads: ReadonlyArray<Row>
   readonly clients: ReadonlyArray<ClientRow>
+  readonly tools: ReadonlyArray<ToolRow>
   readonly failovers: ReadonlyArray<FailoverRow>
 }
 
@@ -58,6 +60,7 @@ function plansOf({ nodes: sizes, only, match, all }: Options): ReadonlyArray<Pla
     create: selected(CREATION_ROW),
     loads: rowsFor(nodes, all).filter(selected),
     clients: nodes === 1 ? CLIENT_ROWS.filter(selected) : [],
+    tools: nodes === 1 ? TOOL_ROWS.filter(selected) : [],
     failovers: nodes === 1 ? [] : FAILOVER_ROWS.filter(selected)
   }))
 }
@@ -91,7 +94,7 @@ async function main(options: Options): Promise<void> {
   console.log(JSON.stringify(record.host))
   mkdirSync(dirname(options.out), { recursive: true })
   try {
-    for (const { nodes, start, bench, create, loads, clients, failovers } of plansOf(options)) {
+    for (const { nodes, start, bench, create, loads, clients, tools, failovers } of plansOf(options)) {
       const report: Comparison["report"] = (title, lines, rounds) => {
         const result = { nodes, title, lines, rounds }
         record.results.push(result)
@@ -105,6 +108,7 @@ async function main(options: Options): Promise<void> {
       if (loads.length > 0) await runGeneratorLoads(loads, comparison)
       for (const row of bench) await runBenchLoad(row, comparison)
       if (clients.length > 0) await runClientLoads(clients, comparison)
+      if (tools.length > 0) await runToolLoads(tools, comparison)
       await runFailovers(failovers, comparison)
       rmSync(comparison.folder, { recursive: true })
     }
@@ -119,9 +123,10 @@ function problemsOf(options: Options): ReadonlySet<string> {
   const { before, without } = options
   const plans = plansOf(options)
   const compares = plans.some(
-    ({ start, bench, create, loads, clients }) => start || create || bench.length + loads.length + clients.length > 0
+    ({ start, bench, create, loads, clients, tools }) =>
+      start || create || [bench, loads, clients, tools].flat().length > 0
   )
-  const withClients = plans.flatMap(({ clients, failovers }) => [...clients, ...failovers])
+  const withClients = plans.flatMap(({ clients, tools, failovers }) => [...clients, ...tools, ...failovers])
   const kafka = compares && !without.has(KAFKA) ? missingForKafka() : undefined
   const problems = [
     compares || withClients.length > 0 ? undefined : "No row matches --only, --nodes and --match together.",
