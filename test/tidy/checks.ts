@@ -156,7 +156,7 @@ const RUNTIME_MENTIONS =
   /^(Date\.now|new Date|Math\.random|performance\.\w+|process\.(nextTick|hrtime)|setTimeout|setInterval|setImmediate|queueMicrotask|crypto\.\w+|globalThis\.crypto\.\w+)$/
 
 /** The queue's simulations run its state machines without these shells. */
-const REAL_TIME = ["console", "queue/index.ts", "queue/mover", "queue/sender", "queue/worker"].map(inSource)
+const REAL_TIME = ["console", "queue/index.ts", "queue/sender", "queue/worker"].map(inSource)
 
 /** Time, randomness and scheduling come through ports, so that a simulation can control them. */
 export function runtimeProblems(sources: ReadonlyArray<Source>): Problems {

@@ -57,9 +57,10 @@ export interface Situation {
   readonly isEnding: boolean
 }
 
-export interface FailedCopy {
+export interface Outcome {
   readonly copy: Copy
-  readonly isTooLarge: boolean
+  /** A job has `ended` if its topic was deleted and created again, and then needs no copy. */
+  readonly result: "stored" | "ended" | "refused" | "too large"
 }
 
 const pauseUntil = (untilMs: number): Step => ({ _tag: "Wait", untilMs, watched: [] })
@@ -68,6 +69,14 @@ const windowStartOf = (ms: number): number => ms - (ms % PRECISION_MS)
 
 const bytesOf = ({ key, value, headers }: ReadRecord): number =>
   [key, value, ...headers.map((one) => one.value)].reduce((sum, at) => sum + (at?.length ?? 0), JOB_OVERHEAD_BYTES)
+
+/** A round's offsets pass all its jobs, so a job without an outcome would be lost. */
+function failuresOf(copies: ReadonlyArray<Copy>, outcomes: ReadonlyArray<Outcome>): ReadonlyArray<Outcome> {
+  const open = new Set(copies)
+  for (const { copy } of outcomes) assert(open.delete(copy), "each outcome belongs to another job of its round")
+  assert(open.size === 0, "a round accounts for every job")
+  return outcomes.filter(({ result }) => result === "refused" || result === "too large")
+}
 
 export class MoveMachine {
   readonly #destination: string
@@ -142,13 +151,23 @@ export class MoveMachine {
     this.#clock = { brokerMs, localMs }
   }
 
+  confirmTransaction(outcomes: ReadonlyArray<Outcome>): void {
+    const step = this.#plan.shift()
+    assert(step?._tag === "Transact", "only a transaction stores copies and offsets together")
+    assert(failuresOf(step.copies, outcomes).length === 0, "a transaction that commits has stored all its copies")
+    this.#confirmOffsets(step.offsets)
+  }
+
   /** The round goes on until each of its jobs is stored somewhere, because giving up could repeat the others. */
-  confirmCopy(failed: ReadonlyArray<FailedCopy>, localMs: number): void {
-    assert(this.#plan.shift()?._tag === "Copy", "only a copy can fail in part")
+  confirmCopy(outcomes: ReadonlyArray<Outcome>, localMs: number): void {
+    const step = this.#plan.shift()
+    assert(step?._tag === "Copy", "only a copy can fail in part")
+    const failed = failuresOf(step.copies, outcomes)
     this.#isStuck = failed.some(({ copy }) => copy.partition !== undefined)
     if (failed.length === 0) return
     this.#refusedAtMs = localMs
-    this.#plan.unshift({ _tag: "Copy", copies: failed.map(({ copy, isTooLarge }) => substituteOf(copy, isTooLarge)) })
+    const copies = failed.map(({ copy, result }) => substituteOf(copy, result === "too large"))
+    this.#plan.unshift({ _tag: "Copy", copies })
     if (this.#isStuck) this.#plan.unshift(pauseUntil(localMs + REFUSED_WAIT_MS))
   }
 
@@ -160,10 +179,14 @@ export class MoveMachine {
   /** Reports the success of a step that has no result. */
   confirm(): void {
     const step = this.#plan.shift()
+    assert(step?._tag === "Wait" || step?._tag === "Commit", "a step's result is not left out")
+    if (step._tag === "Commit") this.#confirmOffsets(step.offsets)
+    else this.#view = "stale"
+  }
+
+  #confirmOffsets(offsets: ReadonlyArray<Progress>): void {
     this.#view = "stale"
-    if (step?._tag === "Wait") return
-    assert(step?._tag === "Transact" || step?._tag === "Commit", "a step's result is not left out")
-    for (const { partition, offset } of step.offsets) this.#lanes[partition]!.confirmCommit(offset)
+    for (const { partition, offset } of offsets) this.#lanes[partition]!.confirmCommit(offset)
     if (!this.#lanes.some((lane) => lane.mayHaveCopy(lane.offset))) this.#found = undefined
   }
 

@@ -8,6 +8,7 @@ import { endedMessage, Owners } from "@chronik-effect/client/jobs/Owners.ts"
 import { topicExists } from "@chronik-effect/client/jobs/TopicSetup.ts"
 import type { BatchingProducer } from "@chronik-effect/client/produce/BatchingProducer.ts"
 import { backoffMs, recover } from "@chronik-effect/client/share/ShareSession.ts"
+import { assert } from "@chronik-effect/core/base/Assert.ts"
 import * as Deferred from "effect/Deferred"
 import * as Effect from "effect/Effect"
 import { isDeleted } from "../topics/Setup.ts"
@@ -15,9 +16,9 @@ import { type Arrivals, UNWATCHED_MS_MAX } from "./Arrivals.ts"
 import { type Copy, idOf } from "./Copies.ts"
 import { Election, type Term } from "./Election.ts"
 import type { Position } from "./Lane.ts"
-import { MoveMachine, type Step } from "./MoveMachine.ts"
+import { MoveMachine, type Outcome, type Step } from "./MoveMachine.ts"
 import { RoundWriter, type RoundWriterOptions } from "./RoundWriter.ts"
-import { makeTurn, type Turn } from "./Turns.ts"
+import { localMs, makeTurn, type Turn } from "./Turns.ts"
 import { deleteBefore, fetchPages, rangesFrom, searchSince, stableProgress, type WaitTopic } from "./WaitReader.ts"
 
 /** The limit for the requests that only tidy up. */
@@ -45,6 +46,8 @@ interface Run {
   readonly term: Term
   readonly topic: WaitTopic
   readonly machine: MoveMachine
+  /** After a denial, moved jobs stay in the wait topic, and the mover does not ask again during this run. */
+  deletion: "allowed" | "denied"
 }
 
 /** Returns undefined if `end` comes first. */
@@ -60,7 +63,6 @@ class Mover {
   /** The failures since the mover last finished its work. */
   #failures: number = 0
   #fetches: number = 0
-  #mayDelete: boolean = true
 
   constructor(options: MoverOptions, turn: Turn) {
     this.#options = options
@@ -118,12 +120,13 @@ class Mover {
   #runMachine(term: Term): Effect.Effect<void, ClientError> {
     const { client, destination } = this.#options
     const name = this.#name
+    assert(term.isLeader, "only the elected process moves jobs")
     const load = Effect.gen({ self: this }, function* () {
-      this.#mayDelete = true
       yield* this.#writer.open
       const { topicId } = yield* client.placement(name, true)
       const stored = yield* stableProgress(client, name)
-      return { term, topic: { name, topicId }, machine: new MoveMachine(destination, stored, performance.now()) }
+      const machine = new MoveMachine(destination, stored, localMs())
+      return { term, topic: { name, topicId }, machine, deletion: "allowed" } satisfies Run
     })
     return Effect.gen({ self: this }, function* () {
       const run = yield* unless(term.ending, load)
@@ -131,7 +134,8 @@ class Mover {
       yield* Effect.forkScoped(this.#writer.keepAsking)
       for (;;) {
         const isEnding = Deferred.isDoneUnsafe(term.ending)
-        const step = run.machine.next({ localMs: performance.now(), canTransact: this.#writer.canTransact, isEnding })
+        const step = run.machine.next({ localMs: localMs(), canTransact: this.#writer.canTransact, isEnding })
+        assert(isEnding || step._tag !== "Stop", "a mover stops only at the end of its term")
         if (step._tag === "Stop") return
         const due = "copies" in step ? step.copies.filter(({ partition }) => partition === undefined) : []
         if (step._tag === "Wait") this.#rest()
@@ -142,7 +146,8 @@ class Mover {
   }
 
   /** The end of the term interrupts only the steps that move nothing. */
-  #perform({ term, topic, machine }: Run, step: Exclude<Step, { _tag: "Stop" }>): Effect.Effect<unknown, ClientError> {
+  #perform(run: Run, step: Exclude<Step, { _tag: "Stop" }>): Effect.Effect<unknown, ClientError> {
+    const { term, topic, machine } = run
     const { client, destination, arrivals } = this.#options
     const confirm = Effect.map(() => machine.confirm())
     switch (step._tag) {
@@ -159,30 +164,28 @@ class Mover {
       case "Fetch":
         return Effect.map(
           unless(term.ending, fetchPages(client, topic, step.from, this.#fetches++)),
-          (pages) => pages && machine.confirmFetch(pages, performance.now())
+          (pages) => pages && machine.confirmFetch(pages, localMs())
         )
       case "ReadClock":
-        return Effect.map(
-          unless(term.ending, this.#readClock),
-          (ms) => ms && machine.confirmClock(ms, performance.now())
-        )
+        return Effect.map(unless(term.ending, this.#readClock), (ms) => ms && machine.confirmClock(ms, localMs()))
       case "Transact": {
         const positions = step.offsets.map((one) => ({ topic: topic.name, ...one }))
-        return this.#withoutEnded(step.copies, (copies) =>
-          this.#writer.transact(copies, { ...term.member, positions })
-        ).pipe(confirm)
+        return Effect.map(
+          this.#withoutEnded(step.copies, (copies) => this.#writer.transact(copies, { ...term.member, positions })),
+          (outcomes) => machine.confirmTransaction(outcomes)
+        )
       }
       case "Copy":
         return Effect.map(
           this.#withoutEnded(step.copies, (copies) => this.#writer.copy(copies)),
-          (failed) => machine.confirmCopy(failed, performance.now())
+          (outcomes) => machine.confirmCopy(outcomes, localMs())
         )
       case "Commit":
         return term.commit(topic, step.offsets).pipe(confirm)
       case "Delete":
-        return Effect.map(this.#delete(topic, step.before), (deleted) => machine.confirmDelete(deleted ?? []))
+        return Effect.map(this.#delete(run, step.before), (deleted) => machine.confirmDelete(deleted ?? []))
       case "Wait": {
-        const ms = Math.max(0, Math.ceil(step.untilMs - performance.now()))
+        const ms = Math.max(0, Math.ceil(step.untilMs - localMs()))
         const arrival = ms > UNWATCHED_MS_MAX ? arrivals.watch(rangesFrom(topic, step.watched)) : Effect.never
         return Effect.timeoutOption(unless(term.ending, arrival), ms).pipe(confirm)
       }
@@ -190,20 +193,19 @@ class Mover {
   }
 
   /** Leaves out the delayed jobs that have ended with their topic. The workers do that for retries. */
-  #withoutEnded<A, E>(
+  #withoutEnded(
     copies: ReadonlyArray<Copy>,
-    write: (copies: ReadonlyArray<Copy>) => Effect.Effect<A, E>
-  ): Effect.Effect<A, E> {
+    write: (copies: ReadonlyArray<Copy>) => Effect.Effect<ReadonlyArray<Outcome>, ClientError>
+  ): Effect.Effect<ReadonlyArray<Outcome>, ClientError> {
     const { destination, onError } = this.#options
     return Effect.gen({ self: this }, function* () {
       // Until a job is due, its topic may still be restored.
       const owners = copies.map(({ job, partition }) => (partition === undefined ? job.wait.owner : undefined))
       const haveEnded = yield* this.#owners.haveEnded(owners)
-      const kept = copies.filter((_, index) => !haveEnded[index])
-      const result = yield* write(kept)
-      const dropped = copies.length - kept.length
-      if (dropped > 0) onError(clientError("unsupported", endedMessage(destination, dropped, "delayed jobs")))
-      return result
+      const ended = copies.filter((_, index) => haveEnded[index])
+      const written = yield* write(copies.filter((_, index) => !haveEnded[index]))
+      if (ended.length > 0) onError(clientError("unsupported", endedMessage(destination, ended.length, "delayed jobs")))
+      return [...written, ...ended.map((copy): Outcome => ({ copy, result: "ended" }))]
     })
   }
 
@@ -215,11 +217,11 @@ class Mover {
     return yield* clientError("unsupported", `Cannot time the jobs in ${this.#name}. ${advice}`)
   })
 
-  #delete(topic: WaitTopic, before: ReadonlyArray<Position>): Effect.Effect<ReadonlyArray<Position> | undefined> {
-    if (!this.#mayDelete) return Effect.succeed(before)
-    return deleteBefore(this.#options.client, topic, before).pipe(
+  #delete(run: Run, before: ReadonlyArray<Position>): Effect.Effect<ReadonlyArray<Position> | undefined> {
+    if (run.deletion === "denied") return Effect.succeed(before)
+    return deleteBefore(this.#options.client, run.topic, before).pipe(
       recover((error) => {
-        this.#mayDelete = !isForbidden(error)
+        if (isForbidden(error)) run.deletion = "denied"
         this.#report(error)
       }),
       Effect.timeoutOrElse({ duration: CLEANUP_MS_MAX, orElse: () => Effect.undefined })

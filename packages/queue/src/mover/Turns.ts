@@ -6,6 +6,7 @@
  * - The loop was blocked recently, and a mover has work. Otherwise each of the mover's requests would wait for a
  *   handler, and its session or its transaction would time out again and again.
  */
+import { runtime } from "@chronik-effect/platform/runtime/Runtime.ts"
 import * as Deferred from "effect/Deferred"
 import * as Effect from "effect/Effect"
 import type * as Scope from "effect/Scope"
@@ -19,13 +20,16 @@ const BLOCKED_MS = 750
 /** How long a blocked loop is remembered, and how often a mover gets a turn that is not short. */
 const MEMORY_MS = 60_000
 
+/** Returns the time on the process's monotonic clock. */
+export const localMs = (): number => runtime.micros() / 1_000
+
 /** All queues of the process share this state, as they share the loop. */
 const busy: Set<Turn> = new Set()
 let probedAtMs = 0
 let blockedAtMs: number = Number.NEGATIVE_INFINITY
 
 function probe(): void {
-  const nowMs = performance.now()
+  const nowMs = localMs()
   if (nowMs > probedAtMs + BLOCKED_MS) blockedAtMs = nowMs
   probedAtMs = nowMs
 }
@@ -47,7 +51,7 @@ export class Turn {
     const ended = this.#ended
     this.#ended = Deferred.makeUnsafe()
     this.#moving.clear()
-    if (performance.now() < this.#grantedAtMs + SHORT_TURN_MS) this.#grantedAtMs = Number.NEGATIVE_INFINITY
+    if (localMs() < this.#grantedAtMs + SHORT_TURN_MS) this.#grantedAtMs = Number.NEGATIVE_INFINITY
     Deferred.doneUnsafe(ended, Effect.void)
   }
 
@@ -64,14 +68,9 @@ export class Turn {
 /** Watches the event loop until the scope closes. */
 export const makeTurn: Effect.Effect<Turn, never, Scope.Scope> = Effect.gen(function* () {
   const turn = new Turn()
-  probedAtMs = performance.now()
-  const timer = setInterval(probe, PROBE_MS)
-  yield* Effect.addFinalizer(() =>
-    Effect.sync(() => {
-      clearInterval(timer)
-      turn.end()
-    })
-  )
+  probedAtMs = localMs()
+  yield* Effect.forkScoped(Effect.forever(Effect.delay(Effect.sync(probe), PROBE_MS)))
+  yield* Effect.addFinalizer(() => Effect.sync(() => turn.end()))
   return turn
 })
 

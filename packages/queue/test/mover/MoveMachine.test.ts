@@ -48,7 +48,7 @@ it("keeps later jobs out of a repeated round, and leaves out a count that makes 
   const step = machine.next(PLAIN)
   assert(step._tag === "Copy")
   expect(step.copies).toMatchObject([{ record: withRepeats(job, 2) }])
-  machine.confirmCopy([{ copy: step.copies[0]!, isTooLarge: true }], 0)
+  machine.confirmCopy([{ copy: step.copies[0]!, result: "too large" }], 0)
   expect(machine.next(PLAIN)).toMatchObject({ copies: [{ partition: undefined, record: job }] })
 })
 
@@ -65,9 +65,17 @@ it("leaves out the id that makes an old job too large, and then lets the job wai
     const step = machine.next(PLAIN)
     assert(step._tag === "Copy")
     expect(step.copies[0]!.record.headers.map(({ key }) => key)).toEqual(headers)
-    machine.confirmCopy([{ copy: step.copies[0]!, isTooLarge: true }], 0)
+    machine.confirmCopy([{ copy: step.copies[0]!, result: "too large" }], 0)
   }
   expect(machine.next({ ...PLAIN, isEnding: true })).toEqual({ _tag: "Stop" })
+})
+
+it("commits no round whose outcomes leave out a job", () => {
+  const machine = withDue([JOB, JOB])
+  const step = machine.next(ATOMIC)
+  assert(step._tag === "Transact")
+  const outcomes = [{ copy: step.copies[0]!, result: "stored" }] as const
+  expect(() => machine.confirmTransaction(outcomes)).toThrow("a round accounts for every job")
 })
 
 it("deletes nothing because of an offset beyond the end of the log", () => {

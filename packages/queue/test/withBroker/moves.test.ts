@@ -64,13 +64,14 @@ describe.each([true, false])("with transactions: %s", (hasTransactions) => {
     await t.untilConfirmed("accept a#1", "accept b#1")
   })
 
-  it("a refused job neither blocks nor repeats the others of its round", async () => {
+  it("refused jobs wait again, and neither block nor repeat the others of their round", async () => {
     const t = await start(hasTransactions, { "cleanup.policy": "compact" })
-    await Promise.all([t.delay("a"), t.queue.send(t.topic, "no key", { delayMs: 1 }), t.delay("b")])
+    const keyless = () => t.queue.send(t.topic, "no key", { delayMs: 1 })
+    await Promise.all([t.delay("a"), keyless(), keyless(), keyless(), t.delay("b")])
     await t.work()
     await t.untilConfirmed("accept a#1", "accept b#1")
-    await expect.poll(async () => (await admin.jobs({ group: t.topic })).waiting.count).toBe(1)
-    expect(t.errors.join()).toContain("1 due jobs stay")
+    await expect.poll(async () => (await admin.jobs({ group: t.topic })).waiting.count).toBe(3)
+    expect(t.errors.join()).toContain("due jobs stay")
   })
 })
 

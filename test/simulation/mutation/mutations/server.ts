@@ -16,6 +16,7 @@ import { defineMutation } from "./define.ts"
 import { DISK_MUTATIONS } from "./disks.ts"
 import { EXPIRY_MUTATIONS } from "./expiry.ts"
 import { FORK_MUTATIONS } from "./forks.ts"
+import { MOVER_MUTATIONS } from "./mover.ts"
 import { OPERATOR_MUTATIONS } from "./operators.ts"
 import { PAGE_MUTATIONS } from "./pages.ts"
 import { PAUSE_MUTATIONS } from "./pauses.ts"
@@ -325,6 +326,7 @@ export const SERVER_MUTATIONS: ReadonlyArray<Mutation> = [
   ...DISK_MUTATIONS,
   ...OPERATOR_MUTATIONS,
   ...SHARE_MUTATIONS,
+  ...MOVER_MUTATIONS,
   ...SLICE_MUTATIONS,
   ...UNRELIABLE_MUTATIONS,
   ...TIMED_MUTATIONS,

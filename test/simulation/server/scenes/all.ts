@@ -5,6 +5,7 @@
 
 import type { RunResult, RunSimulation } from "../../kernel/RunResult.ts"
 import { EXPIRY_SCENES } from "../expiry/ExpiryRun.ts"
+import { MOVER_SCENES } from "../mover/MoverRun.ts"
 import { ADOPTION_SCENES } from "./adoptions.ts"
 import { AGE_SCENES } from "./ages.ts"
 import { ARCHIVE_SCENES } from "./archives.ts"
@@ -88,6 +89,7 @@ export const SCENES: ReadonlyArray<Play> = [
   ...DAMAGE_SCENES,
   ...DAMAGED_DIRECTORY_SCENES,
   ...SHARE_SCENES,
+  ...MOVER_SCENES,
   ...CHANGED_DIRECTORY_SCENES,
   ...CATCH_UP_SCENES,
   ...THIN_LINK_SCENES,
