@@ -6,24 +6,19 @@ import { md5 } from "@chronik-effect/platform/crypto/Secret.ts"
 import { makeHttpPool } from "@chronik-effect/platform/http/HttpPool.ts"
 import { Array as Arrays, Effect, Redacted, Result, type Scope } from "effect"
 import { askAws } from "../io/AwsThread.ts"
-import { type ObjectStore, type StoredObject, StoreError } from "./ObjectStore.ts"
-import { type Decode, S3Client } from "./S3Client.ts"
+import { type ObjectStore, StoreError } from "./ObjectStore.ts"
+import { S3Client } from "./S3Client.ts"
 import { fixedCredentials, renewedCredentials } from "./S3Credentials.ts"
 import { invalidResponse, type S3Failure } from "./S3Failure.ts"
+import { list } from "./S3Listing.ts"
 import { makeRoute } from "./S3Route.ts"
 import type { S3Settings } from "./S3Settings.ts"
 import { md5Header, S3Upload } from "./S3Upload.ts"
 import { elementsOf, escapeXml, isComplete, textOf } from "./S3Xml.ts"
 
 const DELETE_KEYS_MAX = 1_000
-/** A bucket with versioning returns empty pages while it skips delete markers. */
-const EMPTY_PAGES_MAX = 10_000
 /** The codes with which stores reject a call that they do not know. */
 const UNSUPPORTED = /^(NotImplemented|InvalidArgument|InvalidRequest|MissingContentMD5)$/
-/** Amazon's GLACIER_IR and Google's ARCHIVE can be read at once. The last three are Alibaba's. */
-const COLD = /^(GLACIER|DEEP_ARCHIVE|Archive|ColdArchive|DeepColdArchive)$/
-
-type Headers = Readonly<Record<string, string>>
 
 export const makeS3Store = Effect.fnUntraced(function* (
   settings: S3Settings
@@ -83,74 +78,6 @@ const get = (
     }
   )
 }
-
-interface Page {
-  readonly objects: ReadonlyArray<StoredObject>
-  /** Present if the listing continues. */
-  readonly token: string | undefined
-}
-
-const decodePage: Decode<Page> = ({ status, body }) => {
-  const xml = body.toString()
-  if (status !== 200 || xml.includes("<Error")) return undefined
-  const isEncoded = textOf(xml, "EncodingType") === "url"
-  const objects = elementsOf(xml, "Contents").map((element) => {
-    const key = textOf(element, "Key") ?? ""
-    // S3 encodes keys like form values, with a plus sign for a space.
-    return {
-      key: isEncoded ? (new URLSearchParams(`key=${key.replaceAll("&", "%26")}`).get("key") ?? "") : key,
-      bytes: Number(textOf(element, "Size")),
-      ...(COLD.test(textOf(element, "StorageClass") ?? "") && { isCold: true as const })
-    }
-  })
-  const token = textOf(xml, "IsTruncated") === "false" ? undefined : (textOf(xml, "NextContinuationToken") ?? "")
-  return isComplete(xml, "ListBucketResult") &&
-    token !== "" &&
-    objects.every(({ key, bytes }) => key !== "" && bytes >= 0)
-    ? Result.succeed({ objects, token })
-    : Result.fail(invalidResponse("is not a complete listing"))
-}
-
-const UNORDERED: S3Failure = {
-  reason: "rejected",
-  code: "",
-  text: "the store does not list keys in order, so a restore would miss objects. Use a bucket with sorted listings."
-}
-
-const folderOf = (key: string): string => key.slice(0, key.lastIndexOf("/") + 1)
-
-/** Compares only within a folder, because a store that walks directories lists `a/b` before `a-b`. */
-const isOrdered = ({ objects }: Page): boolean =>
-  Arrays.zip(objects, objects.slice(1)).every(([a, b]) => a.key <= b.key || folderOf(a.key) !== folderOf(b.key))
-
-const list = Effect.fnUntraced(function* (
-  client: S3Client,
-  root: string,
-  prefix: string,
-  after: string
-): Effect.fn.Return<Effect.Success<ReturnType<ObjectStore["list"]>>, S3Failure> {
-  // SeaweedFS ignores the prefix if the start is outside it.
-  if (after > prefix && !after.startsWith(prefix)) return { objects: [], hasMore: false }
-  let start: Headers = after > prefix ? { "start-after": root + after } : {}
-  for (let pages = 0; pages < EMPTY_PAGES_MAX; pages++) {
-    const query = { "list-type": "2", "encoding-type": "url", prefix: root + prefix, ...start }
-    const page: Page = yield* client.send({ method: "GET", query }, decodePage)
-    if (page.objects.some(({ key }) => !key.startsWith(root + prefix))) {
-      return yield* Effect.fail(invalidResponse("has keys outside the prefix"))
-    }
-    // Storj orders by the encrypted keys. Sorting corrects that only if the page is the whole listing.
-    if ((after > prefix || page.token !== undefined) && !isOrdered(page)) return yield* Effect.fail(UNORDERED)
-    const objects = page.objects
-      .map((object) => ({ ...object, key: object.key.slice(root.length) }))
-      // Web consoles create an empty object for each folder.
-      .filter(({ key }) => key > after && !key.endsWith("/"))
-      .sort((a, b) => (a.key < b.key ? -1 : 1))
-    if (objects.length > 0 || page.token === undefined) return { objects, hasMore: page.token !== undefined }
-    if (page.token === start["continuation-token"]) break
-    start = { "continuation-token": page.token }
-  }
-  return yield* Effect.fail(invalidResponse("is a listing that does not end"))
-})
 
 const remove = (client: S3Client, root: string, keys: ReadonlyArray<string>): Effect.Effect<void, S3Failure> => {
   const objects = keys.map((key) => `<Object><Key>${escapeXml(root + key)}</Key></Object>`).join("")

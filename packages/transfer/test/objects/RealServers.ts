@@ -91,10 +91,18 @@ const garage: Prepare = async (folder, port, nextPort) => {
   }
 }
 
+export interface RealServerOptions {
+  /** Garage has no versioning. */
+  readonly isVersioned?: boolean
+  readonly nextPort?: () => Promise<number>
+}
+
+const VERSIONING = "<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>"
+
 /** Resolves when the bucket accepts writes. `close` kills the server and deletes its data. */
 export const startRealServer = async (
   server: RealServer,
-  nextPort: () => Promise<number> = freePort
+  { isVersioned = false, nextPort = freePort }: RealServerOptions = {}
 ): Promise<Endpoint & { readonly pid: number | undefined }> => {
   if (!isInstalled(server)) throw new Error(`${PROGRAMS[server]} is not on PATH.`)
   const folder = mkdtempSync(join(tmpdir(), `chronik-${server}-`))
@@ -143,6 +151,7 @@ export const startRealServer = async (
   const probe = `/${BUCKET}/ready`
   // SeaweedFS 4.18 holds back its second write until it has run for 15 s.
   const write = call("PUT", probe, "ready")
-  for (const step of [...steps, call("PUT", `/${BUCKET}`), write, write, call("DELETE", probe)]) await repeat(step)
+  const create = [call("PUT", `/${BUCKET}`), ...(isVersioned ? [call("PUT", `/${BUCKET}?versioning=`, VERSIONING)] : [])]
+  for (const step of [...steps, ...create, write, write, call("DELETE", probe)]) await repeat(step)
   return { ...endpoint, pid: child.pid }
 }
