@@ -122,6 +122,8 @@ export const FULL_STEPS: ReadonlyArray<Step> = [
   ),
   step("drills", "npm run drill -- --rounds 20", "seaweedfs"),
   step("drills-minio", "npm run drill -- --rounds 5 --store minio", "minio"),
+  step("drills-versioned", "npm run drill -- --rounds 5 --versioning", "seaweedfs"),
+  step("drills-minio-versioned", "npm run drill -- --rounds 5 --store minio --versioning", "minio"),
   step(
     "clients",
     `${CONFORMANCE} kafkajs,platformatic,kcat,confluent-javascript,kafka-python-2.0,kafka-python-3.0,aiokafka,` +

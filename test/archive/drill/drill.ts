@@ -3,7 +3,7 @@
  * archive, which is on a real S3 server behind a failing proxy. The restored cluster is the next round's victim.
  * It continues on the packs and pages of its ancestors, whose timelines expire meanwhile.
  *
- *   npm run drill -- [--rounds 20] [--seed 1] [--store seaweedfs|minio|garage] [--lag-ms 10000] [--failures 0.1]
+ *   npm run drill -- [--rounds 20] [--seed 1] [--store seaweedfs|minio|garage] [--versioning] [--lag-ms 10000] [--failures 0.1]
  */
 import assert from "node:assert/strict"
 import { execFile } from "node:child_process"
@@ -36,6 +36,7 @@ const { values } = parseArgs({
     rounds: option("20"),
     seed: option("1"),
     store: option("seaweedfs"),
+    versioning: { type: "boolean", default: false },
     "lag-ms": option("10000"),
     failures: option("0.1")
   }
@@ -52,9 +53,10 @@ const [rounds, seed, lagMaxMs, rate] = [
 ]
 const kind =
   REAL_SERVERS.find((name) => name === values.store) ?? assert.fail(`--store must be one of ${REAL_SERVERS}.`)
+assert(!values.versioning || kind !== "garage", "Garage has no versioning.")
 
 process.on("exit", useBundle())
-const server = await startRealServer(kind)
+const server = await startRealServer(kind, { isVersioned: values.versioning })
 const proxy = await startFailingProxy(server, { seed, rate })
 Object.assign(process.env, proxy.environment)
 const folder = temporaryDirectory()
@@ -195,7 +197,9 @@ try {
     }
   }
   await verify()
-  console.log(`Passed on ${kind}. Requests by fault: ${JSON.stringify(proxy.counts)}`)
+  console.log(
+    `Passed on ${kind}${values.versioning ? " with versioning" : ""}. Requests by fault: ${JSON.stringify(proxy.counts)}`
+  )
 } finally {
   await proxy.close()
   await server.close()

@@ -2,6 +2,7 @@
  * What others have decided about a timeline (docs/internals/timelines.md). A notice says everything in its name, so a
  * listing is enough to read it, and its contents cannot be damaged.
  */
+import { LINEAGE_FORMAT, PAGED_FORMAT } from "./Format.ts"
 import { type EntryName, NO_PARENT } from "./Names.ts"
 
 export interface Notice {
@@ -25,8 +26,20 @@ const NOTICE = /^(replaced|retired|expired)-(\d+)-(\d+)-([0-9a-f]+)(\.spare)?$/
 
 export const noticesOf = (timeline: string): string => `${timeline}/notices/`
 
-export const noticeKeys = (timeline: string, { kind, sequence, timeMs, by }: Notice): ReadonlyArray<string> =>
-  ["", ".spare"].map((copy) => `${noticesOf(timeline)}${kind}-${sequence}-${timeMs}-${by}${copy}`)
+/**
+ * Returns the keys of a notice's two copies in an archive of that format. Some stores list a key after those that start
+ * with it, so from `LINEAGE_FORMAT` on, the spare has a zero before its time. Earlier releases read that name as the same notice.
+ */
+export const noticeCopies = (timeline: string, notice: Notice, format: number): ReadonlyArray<string> => {
+  const start = `${noticesOf(timeline)}${notice.kind}-${notice.sequence}-`
+  const end = `${notice.timeMs}-${notice.by}`
+  return [start + end, `${start}${format >= LINEAGE_FORMAT ? "0" : ""}${end}.spare`]
+}
+
+/** Returns all keys that may have the notice, starting with its first copy. */
+export const noticeKeys = (timeline: string, notice: Notice): ReadonlyArray<string> => [
+  ...new Set([PAGED_FORMAT, LINEAGE_FORMAT].flatMap((format) => noticeCopies(timeline, notice, format)))
+]
 
 export const parseNotice = (name: string): Notice | undefined => {
   const [, kind, sequence, timeMs, by = ""] = NOTICE.exec(name) ?? []

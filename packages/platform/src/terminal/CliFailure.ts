@@ -6,6 +6,8 @@ import type { Reason } from "@chronik-effect/core/model/Reason.ts"
 
 export const EXIT_FAILED = 1
 export const EXIT_USAGE = 2
+/** A verification could not read its store, so it has found neither damage nor an intact copy. */
+export const EXIT_UNCHECKED = 4
 
 export interface FailureOptions extends ErrorOptions {
   /** Default: the reason of the nearest cause that has one, or else a general one. */

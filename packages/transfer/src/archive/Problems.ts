@@ -20,13 +20,18 @@ export class Problems {
   /** The newest format of any document. */
   format = 0
 
+  /** Whether further problems would not be listed. */
+  get isFull(): boolean {
+    return this.found.length >= FOUND_MAX
+  }
+
   /** Leaves out what adds nothing to a known damage. */
   note(damage: Damage): void {
     const covers = (known: Damage): boolean =>
       known.key === damage.key &&
       known.detail === damage.detail &&
       (damage.affects === undefined || Equal.equals(known.affects, damage.affects))
-    if (this.found.length < FOUND_MAX && !this.found.some(covers)) this.found.push(damage)
+    if (!this.isFull && !this.found.some(covers)) this.found.push(damage)
   }
 
   get findings(): ReadonlyArray<ArchiveFinding> {

@@ -1,8 +1,10 @@
 /** Gives up a timeline. This deletes nothing: a cluster's sweeper does that later, unless the timeline is continued. */
 import { isGivenUp, lastSequence, stateOf, type TimelineState } from "@chronik-effect/core/archive/Expiry.ts"
+import { formatEntryName, keyOf } from "@chronik-effect/core/archive/Names.ts"
 import { isFence, NO_WRITER, noticeKeys } from "@chronik-effect/core/archive/Notices.ts"
 import { Clock, Effect } from "effect"
 import type { ObjectStore, StoreError } from "../objects/ObjectStore.ts"
+import { checkCopies } from "./Copies.ts"
 import { ArchiveError } from "./Documents.ts"
 import { listEntries } from "./Journal.ts"
 import { mayHavePoint, readHistories } from "./Points.ts"
@@ -23,9 +25,11 @@ export const retireTimeline = Effect.fnUntraced(function* (
   if (mayHavePoint(old) && !all.some((one) => one !== old && one.newest !== undefined && !isGivenUp(one)))
     return yield* reject('no other timeline has a restore point. Run "archive sync" on the cluster that replaces it.')
   if (isDryRun) return stateOf(old)
-  const sequence = lastSequence(yield* readEnds(store, id))
+  const { head } = yield* readEnds(store, id)
+  const sequence = lastSequence({ head })
+  const newest = head && (yield* checkCopies(store, keyOf(id, "journal", formatEntryName(head))))
   const timeMs = Math.floor(yield* Clock.currentTimeMillis)
-  yield* writeNotice(store, id, { kind: "retired", sequence, timeMs, by: NO_WRITER })
+  yield* writeNotice(store, id, { kind: "retired", sequence, timeMs, by: NO_WRITER }, newest?.intact?.format)
   return "retired"
 })
 

@@ -2,7 +2,7 @@
 import { hasExpired, type Root, type TimelineFacts } from "@chronik-effect/core/archive/Expiry.ts"
 import { type Entry, type LogChange, PAGED_FORMAT } from "@chronik-effect/core/archive/Format.ts"
 import { type EntryName, spareOf } from "@chronik-effect/core/archive/Names.ts"
-import { isFence, type Notice, noticeKeys, noticesOf, parseNotice } from "@chronik-effect/core/archive/Notices.ts"
+import { isFence, type Notice, noticeCopies, noticesOf, parseNotice } from "@chronik-effect/core/archive/Notices.ts"
 import { shellWord } from "@chronik-effect/platform/terminal/ShellWord.ts"
 import { Effect } from "effect"
 import type { ObjectStore, StoreError } from "../objects/ObjectStore.ts"
@@ -22,8 +22,16 @@ export const readNotices = Effect.fnUntraced(function* (
   return names.flatMap((name) => parseNotice(name) ?? [])
 })
 
-export const writeNotice = (store: ObjectStore, timeline: string, notice: Notice): Effect.Effect<void, StoreError> =>
-  Effect.forEach(noticeKeys(timeline, notice), (key) => putDocument(store, PAGED_FORMAT, key, {}), { discard: true })
+/** `format` is the archive format that the writer may use. */
+export const writeNotice = (
+  store: ObjectStore,
+  timeline: string,
+  notice: Notice,
+  format: number = PAGED_FORMAT
+): Effect.Effect<void, StoreError> =>
+  Effect.forEach(noticeCopies(timeline, notice, format), (key) => putDocument(store, PAGED_FORMAT, key, {}), {
+    discard: true
+  })
 
 /** Reads an entry or a checkpoint without keeping it. `visit` gets a log in parts, in any order, and maybe twice. */
 export const scanLogs = Effect.fnUntraced(function* (

@@ -16,8 +16,9 @@ import { ArchiveError, checkExtent, damaged, getExisting } from "./Documents.ts"
 import { readStart } from "./History.ts"
 import { readPageCopy } from "./PageStore.ts"
 import { type ChosenPoint, choosePoint, type PointRequest } from "./Points.ts"
-import { Problems } from "./Problems.ts"
+import type { Problems } from "./Problems.ts"
 import { type VerifyProgress, verifyJournal } from "./VerifyJournal.ts"
+import { VerifyRun } from "./VerifyRun.ts"
 import { forEachWindow, type Use } from "./Windows.ts"
 
 export interface Verification extends ChosenPoint {
@@ -49,14 +50,25 @@ const countBatches = (bytes: Uint8Array, { baseOffset, endOffset, position }: Ex
   return count
 }
 
+const isKept = (
+  store: ObjectStore,
+  { timeline, name }: ChosenPoint
+): Effect.Effect<boolean, ArchiveError | StoreError> =>
+  Effect.map(readStart(store, timeline), ({ base }) => name.sequence >= (base?.sequence ?? 0))
+
 const verifyPoint = Effect.fnUntraced(function* (
   store: ObjectStore,
-  { timeline, catalog }: ChosenPoint,
-  problems: Problems,
+  point: ChosenPoint,
+  run: VerifyRun,
   progress: VerifyProgress | undefined
 ): Effect.fn.Return<Pick<Verification, "bytes" | "batches">, ArchiveError | StoreError> {
+  const { timeline, catalog } = point
+  const { problems } = run
   const names = new Map(catalog.state.topics.map(({ topicId, name }) => [topicId, name]))
-  const totals = { bytes: catalog.logs.reduce((sum, { extents }) => sum + bytesOf(extents), 0), batches: 0 }
+  const totals = {
+    bytes: catalog.logs.reduce((sum, { extents }) => sum + bytesOf(extents), 0),
+    batches: run.resumed?.batches ?? 0
+  }
   progress?.start("Verifying records", totals.bytes)
   const lossOf = ({ log, extent: { baseOffset, endOffset } }: Use): Offsets => ({
     topic: names.get(log.topicId) ?? log.topicId,
@@ -72,7 +84,8 @@ const verifyPoint = Effect.fnUntraced(function* (
     if (listed === undefined) problems.damage.add(rangeOf(timeline, use.log, use.extent))
   })
   const verifyPack = Effect.fnUntraced(function* (used: ReadonlyArray<Use>) {
-    if (used.length === 0) return
+    if (used.length === 0) return 0
+    let count = 0
     const key = packKey(timeline, used[0]!.extent)
     const position = used.reduce((min, { extent }) => Math.min(min, extent.position), Number.POSITIVE_INFINITY)
     const end = used.reduce((max, { extent }) => Math.max(max, extent.position + extent.bytes), 0)
@@ -85,12 +98,23 @@ const verifyPoint = Effect.fnUntraced(function* (
       })
       const batches = yield* problems.noting(check, lossOf({ log, extent }))
       if (batches === undefined) problems.damage.add(rangeOf(timeline, log, extent))
-      totals.batches += batches ?? 0
+      count += batches ?? 0
       progress?.advance(extent.bytes)
     }
+    return count
   })
-  const verify = (used: ReadonlyArray<Use>) =>
-    used[0]!.extent.page ? verifyPage(used[0]!) : verifyPack(used.filter(({ extent }) => extent.bytes > 0))
+  const verify = Effect.fnUntraced(function* (used: ReadonlyArray<Use>) {
+    const { extent } = used[0]!
+    const isDue = run.open(extent)
+    let batches = 0
+    // A page that was damaged since an earlier run would hide packs that are still due.
+    if (extent.page) yield* verifyPage(used[0]!)
+    else if (isDue) batches = yield* verifyPack(used.filter((use) => use.extent.bytes > 0))
+    else progress?.advance(bytesOf(used.map((use) => use.extent)))
+    totals.batches += batches
+    run.close(extent, batches)
+    if (problems.found.length > 0) run.isConfirmed ??= yield* isKept(store, point)
+  })
   yield* forEachWindow(store, timeline, catalog.logs, (objects) =>
     Effect.forEach(objects, verify, { concurrency: CONCURRENT_PACKS, discard: true })
   )
@@ -100,18 +124,36 @@ const verifyPoint = Effect.fnUntraced(function* (
 const unfinishedWarning = ({ unfinished }: Problems): ReadonlyArray<ArchiveReason> =>
   unfinished.size === 0 ? [] : [{ _tag: "copies-unfinished", keys: [...unfinished] }]
 
+/** A resumed run keeps its point, although the archive may have newer ones by now. */
+const chooseFor = Effect.fnUntraced(function* (
+  store: ObjectStore,
+  request: PointRequest,
+  run: VerifyRun
+): Effect.fn.Return<ChosenPoint, ArchiveError | StoreError> {
+  const { timeline = run.resumed?.timeline, atMs = run.resumed?.atMs } = request
+  const cannotResume = (why: string): ArchiveError =>
+    new ArchiveError({ reason: "rejected", message: `Cannot resume the check, so run it without --resume. ${why}` })
+  const point = yield* Effect.catchTag(choosePoint(store, { ...request, timeline, atMs }), "ArchiveError", (error) =>
+    run.resumed !== undefined && error.reason === "rejected" ? cannotResume(error.message) : error
+  )
+  return run.begin(point) ? point : yield* cannotResume("The bookmark is mistyped, or belongs to another point.")
+})
+
+/** After a failure, `run` has the problems so far, and the bookmark from which another run can continue. */
 export const verifyArchive = Effect.fnUntraced(function* (
   store: ObjectStore,
   request: PointRequest,
-  progress?: VerifyProgress
+  progress?: VerifyProgress,
+  run: VerifyRun = new VerifyRun()
 ): Effect.fn.Return<Verification, ArchiveError | StoreError> {
   for (let attempt = 0; attempt < ATTEMPTS; attempt++) {
-    const point = yield* choosePoint(store, request)
-    const problems = new Problems()
-    const totals = yield* verifyPoint(store, point, problems, progress)
+    const point = yield* chooseFor(store, request, run)
+    const { problems } = run
+    const totals = yield* verifyPoint(store, point, run, progress)
     const isPointIntact = problems.damage.isEmpty
-    const oldest = problems.found.length === 0 ? undefined : (yield* readStart(store, point.timeline)).base
-    if (point.name.sequence < (oldest?.sequence ?? 0)) continue
+    if (problems.found.length > 0 && !(yield* isKept(store, point))) continue
+    // The journal's check rules out a sweep by itself.
+    run.isConfirmed = true
     yield* verifyJournal(store, point.timeline, problems, progress)
     yield* problems.checkDocument(store, TIMELINES + point.timeline)
     const report = { ranges: problems.damage.ranges, documents: [...problems.documents] }

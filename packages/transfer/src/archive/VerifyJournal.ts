@@ -4,7 +4,7 @@ import { isLive } from "@chronik-effect/core/archive/Reach.ts"
 import { Effect } from "effect"
 import type { ObjectStore, StoreError } from "../objects/ObjectStore.ts"
 import { spareKey } from "./Copies.ts"
-import { type ArchiveError, damaged } from "./Documents.ts"
+import { type ArchiveError, damaged, getExisting, ifIntact } from "./Documents.ts"
 import { readHistory, readStart } from "./History.ts"
 import { listEntries, listEntryCopies, readEntryCopy } from "./Journal.ts"
 import { Problems } from "./Problems.ts"
@@ -101,8 +101,13 @@ class JournalPart {
     yield* Effect.forEach(this.#pages, checkPage, { concurrency: CONCURRENT_DOCUMENTS, discard: true })
     for (const [owner, packs] of this.#packs) {
       yield* lookUp(this.#store, keyOf(owner, "packs"), packs)
-      for (const [pack, { storedBytes = 0, bytes }] of packs)
-        if (storedBytes < bytes) this.#note(keyOf(owner, "packs", pack), storedBytes ? "is truncated" : "is missing")
+      for (const [pack, { storedBytes = 0, bytes }] of packs) {
+        if (storedBytes >= bytes || this.problems.isFull) continue
+        const key = keyOf(owner, "packs", pack)
+        // A listing can be late or incomplete, so only a read proves damage.
+        const end = yield* ifIntact(getExisting(this.#store, key, { position: bytes - 1, bytes: 1 }))
+        if (end?.length !== 1) this.#note(key, end === undefined ? "is missing" : "is truncated")
+      }
     }
     this.#pages.clear()
     this.#packs.clear()

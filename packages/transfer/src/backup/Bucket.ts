@@ -22,7 +22,7 @@ export const useStore = <A>(
     const store = stores.get(location) ?? (yield* Scope.provide(openForLongJob(location), Scope.makeUnsafe()))
     stores.set(location, store)
     return yield* call(store)
-  }).pipe(Effect.mapError(({ message }) => new TransferError(message)))
+  }).pipe(Effect.mapError((cause) => new TransferError(cause.message, { cause })))
 
 /** Returns undefined if the object does not exist. */
 export const readObject = (location: string, key: string): Effect.Effect<Uint8Array | undefined, TransferError> =>

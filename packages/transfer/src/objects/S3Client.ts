@@ -17,8 +17,8 @@ import { textOf } from "./S3Xml.ts"
 const ATTEMPTS_MAX = 5
 const TIMEOUTS_MAX = 3
 const OBJECT_BYTES_MAX = 1024 * 1024 * 1024
-/** A page has 1,000 keys of up to 1,024 bytes, which URL encoding can triple. */
-const XML_BYTES_MAX = 4 * 1024 * 1024
+/** A page has up to 10,000 keys of up to 1,024 bytes. */
+const XML_BYTES_MAX = 16 * 1024 * 1024
 /** Amazon S3 tolerates 15 minutes, and some stores only 5. */
 const SKEW_MS_MAX = 4 * 60_000
 /** The codes for credentials that have expired, or were rotated or revoked. */

@@ -8,6 +8,8 @@ export interface S3Failure {
   /** Only `unavailable` is retried. */
   readonly reason: StoreError["reason"]
   readonly code: string
+  /** Present if the store has responded with an error. */
+  readonly status?: number
   /** Ends a sentence, and adds advice. */
   readonly text: string
 }
@@ -90,6 +92,7 @@ export const responseFailure = (
   return {
     reason: isTransient ? "unavailable" : "rejected",
     code: status === 501 ? "NotImplemented" : code,
+    status,
     text: `HTTP ${status}${said === "" ? "" : ` (${said})`}. ${advice}`
   }
 }

@@ -11,6 +11,7 @@ import { S3Client } from "./S3Client.ts"
 import { fixedCredentials, renewedCredentials } from "./S3Credentials.ts"
 import { invalidResponse, type S3Failure } from "./S3Failure.ts"
 import { list } from "./S3Listing.ts"
+import { S3Pages } from "./S3Pages.ts"
 import { makeRoute } from "./S3Route.ts"
 import type { S3Settings } from "./S3Settings.ts"
 import { md5Header, S3Upload } from "./S3Upload.ts"
@@ -36,12 +37,13 @@ export const makeS3Store = Effect.fnUntraced(function* (
       ({ reason, text }: S3Failure) =>
         new StoreError({ reason, message: `Cannot ${action} ${name} at ${client.url.origin}: ${text}` })
     )
+  const pages = new S3Pages(client)
   const upload = new S3Upload(client, settings)
   return {
     location: settings.endpoint === undefined ? name : `${name}?endpoint=${settings.endpoint}`,
     put: (key, chunks, checksum) => upload.put(key, chunks, checksum).pipe(orCannot("write to")),
     get: (key, range) => get(client, key, range).pipe(orCannot(`read ${key} in`)),
-    list: (prefix, after = "") => list(client, settings.prefix, prefix, after).pipe(orCannot("list")),
+    list: (prefix, after = "") => list(pages, settings.prefix, prefix, after).pipe(orCannot("list")),
     remove: (keys) =>
       Effect.forEach(Arrays.chunksOf(keys, DELETE_KEYS_MAX), (some) => remove(client, settings.prefix, some), {
         discard: true

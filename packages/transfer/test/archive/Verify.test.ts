@@ -2,6 +2,7 @@ import { setBaseOffset } from "@chronik-effect/core/record/RecordBatch.ts"
 import { Effect } from "effect"
 import { expect, it } from "vitest"
 import { verifyArchive } from "../../src/archive/Verify.ts"
+import { parseBookmark, VerifyRun } from "../../src/archive/VerifyRun.ts"
 import { storeFailure } from "../objects/MemoryStore.ts"
 import { archiveOf, TestArchive } from "./TestArchive.ts"
 
@@ -54,4 +55,55 @@ it("finds no damage, whenever the sweeper deletes the point", async () => {
     expect((await verify(store)).problems).toEqual([])
     hasSwept = requests > before
   }
+})
+
+it("does not take a pack that a listing leaves out for damage", async () => {
+  const store = sample()
+  const listed = sample().without(/packs.*-20/)
+  const { problems } = await Effect.runPromise(verifyArchive({ ...store, list: listed.list }, {}))
+  expect(problems).toEqual([])
+})
+
+const TEN = "10 20 30 40 50 60 70 80 90 100"
+const packsRead = ({ requests }: TestArchive): ReadonlyArray<number> =>
+  requests
+    .flatMap(({ operation, key }) => (operation === "get" ? (/packs.*-(\d+)$/.exec(key)?.slice(1) ?? []) : []))
+    .map(Number)
+
+/** Returns a run that has failed at the seventh pack, after it has started the later ones. */
+const interrupted = async (store: TestArchive): Promise<VerifyRun> => {
+  const run = new VerifyRun()
+  const late = Effect.andThen(Effect.yieldNow, storeFailure("unavailable"))
+  store.fault = ({ key }, perform) => (/packs.*-70$/.test(key) ? late : perform)
+  await expect(Effect.runPromise(verifyArchive(store, {}, undefined, run))).rejects.toThrow("(unavailable)")
+  store.fault = undefined
+  store.requests.length = 0
+  return run
+}
+
+const resume = (store: TestArchive, bookmark: string | undefined) =>
+  Effect.runPromise(verifyArchive(store, {}, undefined, new VerifyRun(parseBookmark(bookmark!)!)))
+
+it("resumes its point at the first unread pack, with the totals of a whole run", async () => {
+  const store = archiveOf(TEN)
+  const { name, bytes, batches } = await verify(store)
+  const { bookmark } = await interrupted(store)
+  store.timeline("a", `${TEN} 110`)
+  expect(await resume(store, bookmark)).toMatchObject({ name, bytes, batches, problems: [] })
+  expect(packsRead(store)).toEqual([70, 80, 90, 100])
+})
+
+it("keeps the damage that it found before a failure, and finds it again when it resumes", async () => {
+  const store = archiveOf(TEN).truncating(/packs.*-30$/)
+  const run = await interrupted(store)
+  expect([run.isConfirmed, run.problems.found.length]).toEqual([true, 1])
+  expect(await resume(store, run.bookmark)).toMatchObject({ isPointIntact: false })
+})
+
+it("rejects a mistyped bookmark, and one whose point has expired", async () => {
+  const store = archiveOf(TEN)
+  const { bookmark } = await interrupted(store)
+  await expect(resume(store, bookmark!.replace("6-60", "9-60"))).rejects.toThrow("The bookmark is mistyped")
+  store.timeline("a", `${TEN} 110ec`).without(/\/0+([1-9]|10)-/)
+  await expect(resume(store, bookmark)).rejects.toThrow("Cannot resume the check")
 })

@@ -9,6 +9,8 @@ interface State {
   readonly objects: Map<string, Buffer>
   readonly requests: Array<Pick<IncomingMessage, "method" | "url" | "headers">>
   pageObjects: number
+  /** A listing is sorted by this, and has the keys for which it is greater than the start. */
+  storedName: (key: string) => string
   /** Runs in place of a request. `proceed` handles the request as usual. */
   intercept: ((request: IncomingMessage, response: ServerResponse, proceed: () => void) => void) | undefined
 }
@@ -16,7 +18,13 @@ interface State {
 export type S3Server = Endpoint & State
 
 export const startS3Server = async (port = 0): Promise<S3Server> => {
-  const state: State = { objects: new Map(), requests: [], pageObjects: 1_000, intercept: undefined }
+  const state: State = {
+    objects: new Map(),
+    requests: [],
+    pageObjects: 1_000,
+    storedName: (key) => key,
+    intercept: undefined
+  }
   const endpoint = await listen((request, response) => {
     state.requests.push({ method: request.method, url: request.url, headers: request.headers })
     const chunks: Array<Buffer> = []
@@ -97,14 +105,18 @@ const sendObject = (response: ServerResponse, object: Buffer | undefined, range:
   }
 }
 
-const listing = ({ objects, pageObjects }: State, query: URLSearchParams): string => {
+const listing = ({ objects, pageObjects, storedName }: State, query: URLSearchParams): string => {
   const after = query.get("start-after") ?? Buffer.from(query.get("continuation-token") ?? "", "base64").toString()
-  const keys = [...objects.keys()].filter((key) => key.startsWith(query.get("prefix") ?? "") && key > after).sort()
+  const keys = [...objects.keys()]
+    .filter((key) => key.startsWith(query.get("prefix") ?? "") && storedName(key) > after)
+    .sort((a, b) => (storedName(a) < storedName(b) ? -1 : 1))
   const page = keys.slice(0, pageObjects)
   const isTruncated = page.length < keys.length
   return [
     `<ListBucketResult><EncodingType>url</EncodingType><IsTruncated>${isTruncated}</IsTruncated>`,
-    isTruncated ? `<NextContinuationToken>${Buffer.from(page.at(-1)!).toString("base64")}</NextContinuationToken>` : "",
+    isTruncated
+      ? `<NextContinuationToken>${Buffer.from(storedName(page.at(-1)!)).toString("base64")}</NextContinuationToken>`
+      : "",
     ...page.map(
       (key) =>
         `<Contents><Key>${encodeURIComponent(key).replaceAll("%20", "+")}</Key><Size>${objects.get(key)!.length}</Size></Contents>`

@@ -104,11 +104,22 @@ const listings = (storeAt: (prefix: string) => Promise<ObjectStore>, count: numb
     expect(await keysOf(store)).toEqual([])
   })
 
+  it("lists keys that start with other keys", async () => {
+    const store = await storeAt("pairs")
+    const keys = ["n/a-1", "n/a-1-copy", "n/a-1.spare", "n/a-2", "n/a-2.spare", "n/b", "n/b.spare", "t/1"]
+    await put(store, keys)
+    for (const after of ["", "0", ...keys])
+      expect(await keysOf(store, "", after)).toEqual(keys.filter((key) => key > after))
+  })
+
   it(`lists and removes ${count} objects`, async () => {
     const store = await storeAt("many")
-    const keys = Array.from({ length: count }, (_, index) => `${index % 2}/j/${10_000 + index}`).sort()
+    const keys = Array.from({ length: count }, (_, index) => `${Math.min(index, 1)}/j/${10_000 + index}`).sort()
     await put(store, keys)
     expect(await keysOf(store)).toEqual(keys)
+    // A bucket with versioning now has more than a page of delete markers before the last keys.
+    await run(store.remove(keys.slice(0, -3)))
+    for (const prefix of ["", "1/j/"]) expect(await keysOf(store, prefix)).toEqual(keys.slice(-3))
     await run(store.remove(keys))
     expect(await keysOf(store)).toEqual([])
   })
@@ -140,7 +151,10 @@ describe("memory", () => contract(async () => Object.assign(new MemoryStore(), {
 describe("directory", () => contract((prefix) => open(join(folder, prefix))))
 describe("in-process S3", () => bucketContract(async () => Object.assign(await startS3Server(), { pageObjects: 3 })))
 for (const server of REAL_SERVERS) {
-  describe(server, { tags: server === "seaweedfs" ? [server] : [server, "full"] }, () =>
-    bucketContract(() => startRealServer(server), 1_010)
+  const tags = server === "seaweedfs" ? [server] : [server, "full"]
+  describe(server, { tags }, () => bucketContract(() => startRealServer(server), 1_010))
+  if (server === "garage") continue
+  describe(`${server} with versioning`, { tags }, () =>
+    bucketContract(() => startRealServer(server, { isVersioned: true }), 1_010)
   )
 }

@@ -125,9 +125,7 @@ it.each<[string, Call, Handler]>([
   ["Renew", put, error(400, "ExpiredToken")],
   ["AWS_REGION", get, error(301, "PermanentRedirect", { location: "/elsewhere" })],
   ["s3:DeleteObject", remove, respond(200, `<DeleteResult>${errorXml("AccessDenied")}</DeleteResult>`)],
-  ["keys in order", list, page(MORE + contents("p/c", "p/b"))],
-  ["keys in order", (store) => store.list("", "b"), lastPage("p/c", "p/a")],
-  ["too large", list, respond(200, " ".repeat(5_000_000))]
+  ["too large", list, respond(200, " ".repeat(17_000_000))]
 ])("fails at once with: %s", async (text, call, handler) => {
   server.intercept = handler
   await expect(use(call)).rejects.toMatchObject({ reason: "rejected", message: expect.stringContaining(text) })

@@ -6,9 +6,8 @@ import type { EntryName } from "@chronik-effect/core/archive/Names.ts"
 import { plural } from "@chronik-effect/core/text/Plural.ts"
 import { sizeText } from "@chronik-effect/core/text/Units.ts"
 import { CliFailure, EXIT_FAILED, usage } from "@chronik-effect/platform/terminal/CliFailure.ts"
-import { print, stderr, warn } from "@chronik-effect/platform/terminal/Output.ts"
+import { print, warn } from "@chronik-effect/platform/terminal/Output.ts"
 import type { ArchiveFinding } from "@chronik-effect/transfer/archive/ArchiveReason.ts"
-import { SKIP_FLAG } from "@chronik-effect/transfer/archive/LostEntries.ts"
 import {
   type ChosenPoint,
   choosePoint,
@@ -18,7 +17,6 @@ import {
 } from "@chronik-effect/transfer/archive/Points.ts"
 import { quickCheck } from "@chronik-effect/transfer/archive/QuickCheck.ts"
 import { cancelRetirement, retireTimeline } from "@chronik-effect/transfer/archive/Retire.ts"
-import { reportDamage, type Verification, verifyArchive } from "@chronik-effect/transfer/archive/Verify.ts"
 import type { ObjectStore } from "@chronik-effect/transfer/objects/ObjectStore.ts"
 import { openStore } from "@chronik-effect/transfer/objects/Open.ts"
 import * as Effect from "effect/Effect"
@@ -26,7 +24,6 @@ import * as Result from "effect/Result"
 import type { Parsed } from "../../args/Command.ts"
 import { isSet } from "../../args/Flags.ts"
 import { confirm } from "../../connect/Confirm.ts"
-import { TerminalProgress } from "../../render/TerminalProgress.ts"
 import { renderTable } from "../../render/table.ts"
 import { readLocation, readPointTime, readTimeline } from "../../settings/ArchiveSettings.ts"
 
@@ -52,7 +49,7 @@ const timeOf = (name: EntryName | undefined): string | null => (name ? new Date(
 
 const titled = (...titles: ReadonlyArray<string>) => titles.map((title) => ({ title }))
 
-const describePoint = ({ timeline, name, catalog, warnings }: ChosenPoint) => {
+export const describePoint = ({ timeline, name, catalog, warnings }: ChosenPoint) => {
   const logs = Map.groupBy(catalog.logs, ({ topicId }) => topicId)
   const topics = catalog.state.topics.map(({ name, topicId, partitions }) => ({
     name,
@@ -78,22 +75,6 @@ const checkPoint = Effect.fnUntraced(function* (store: ObjectStore, request: Poi
     findings: [...point.findings, ...findings]
   }
 })
-
-/** Returns whether the cluster will learn of the damage, and what that means. */
-const report = (store: ObjectStore, found: Verification): Effect.Effect<{ reported: boolean; advice?: string }> =>
-  found.report.ranges.length + found.report.documents.length === 0
-    ? Effect.succeed({ reported: false })
-    : Effect.match(reportDamage(store, found), {
-        onSuccess: () => ({
-          reported: true,
-          advice:
-            'The damage is reported in the archive. If the cluster still runs, it repairs what it can within minutes, or at once with "archive sync".'
-        }),
-        onFailure: ({ message }) => ({
-          reported: false,
-          advice: `The damage could not be reported, so the cluster repairs it only when it finds it too. To report it, run this command again when it can write to ${found.timeline}/damage/. ${message}`
-        })
-      })
 
 export async function status(parsed: Parsed): Promise<number> {
   const unused = parsed.command.flags.find(({ name, connection }) => connection && parsed.flags.has(name))
@@ -123,30 +104,6 @@ export async function status(parsed: Parsed): Promise<number> {
     if (problems.length > 0) throw new CliFailure(problems)
   }
   return problems.length > 0 ? EXIT_FAILED : 0
-}
-
-export async function verify(parsed: Parsed): Promise<number> {
-  const progress = new TerminalProgress(stderr, isSet(parsed, "json"))
-  const found = await withArchive(parsed, (store, request) =>
-    Effect.flatMap(verifyArchive(store, request, progress), (result) =>
-      Effect.map(report(store, result), (told) => ({ ...result, ...told }))
-    )
-  ).finally(() => progress.clear())
-  const { bytes, batches, isPointIntact: pointIntact, problems, findings, reported, advice } = found
-  const point = describePoint(found)
-  const intact = problems.length === 0
-  if (isSet(parsed, "json"))
-    print(
-      JSON.stringify({ intact, pointIntact, point, bytes, batches, problems, findings, ...(!intact && { reported }) })
-    )
-  else {
-    for (const message of point.warnings) warn(message)
-    const verdict = pointIntact
-      ? `is intact: ${sizeText(bytes)} in ${plural(point.topics.length, "topic")}. ${intact ? "The journal is whole." : "Other points may be unusable."}`
-      : `is damaged. Put intact copies of the objects back, try an earlier time with --at, or restore the rest with ${SKIP_FLAG}.`
-    print([...problems, `The point of ${point.time} ${verdict}`, ...(advice === undefined ? [] : [advice])])
-  }
-  return intact ? 0 : EXIT_FAILED
 }
 
 /** Points out what a cluster in production looks like, because its id is easily mixed up with a rehearsal's. */

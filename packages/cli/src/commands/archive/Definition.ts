@@ -14,7 +14,7 @@ const POINT: ReadonlyArray<Flag> = [
   { name: "timeline", value: "ID", doc: "Use this timeline, if the archive has the histories of several clusters" }
 ]
 
-const stored = async (name: "status" | "verify" | "retire", parsed: Parsed): Promise<number> =>
+const stored = async (name: "status" | "retire", parsed: Parsed): Promise<number> =>
   (await import("./ArchiveContents.ts"))[name](parsed)
 const live = async (name: "status" | "sync", parsed: Parsed): Promise<number> =>
   (await import("./ArchiveLag.ts"))[name](parsed)
@@ -40,12 +40,17 @@ export const archive: Command = {
       name: "verify",
       doc: "Check every batch of a restore point, and the archive's journal",
       notes: [
-        "The command downloads the whole point. For the timeline's other points, it checks that all objects exist. It needs no cluster, is safe beside a running one, and exits with 1 if it finds damage. If it may write, it then leaves a report, so that the cluster repairs what it can."
+        "The command downloads the whole point. For the timeline's other points, it checks that all objects exist. It needs no cluster, is safe beside a running one, and exits with 1 if it finds damage. If it may write, it then leaves a report, so that the cluster repairs what it can.",
+        "It waits up to 10 minutes for a store that becomes unavailable. If it cannot read the store, it exits with 4, and prints how to continue."
       ],
       arguments: [LOCATION],
-      flags: [...POINT, JSON_OUTPUT],
+      flags: [
+        ...POINT,
+        { name: "resume", value: "BOOKMARK", doc: "Continue an unfinished check, which has printed this bookmark" },
+        JSON_OUTPUT
+      ],
       examples: [["Verify the newest point", "chronik-effect archive verify s3://backups/kafka"]],
-      run: (parsed) => stored("verify", parsed)
+      run: async (parsed) => (await import("./Verify.ts")).verify(parsed)
     },
     {
       name: "sync",

@@ -4,7 +4,7 @@ import { unitFindings } from "@chronik-effect/core/config/RetentionChange.ts"
 import { plural } from "@chronik-effect/core/text/Plural.ts"
 import { backupSizeText } from "@chronik-effect/core/text/Units.ts"
 import { runWithFiles, withFiles } from "@chronik-effect/platform/input/FileAccess.ts"
-import { CliFailure, usage } from "@chronik-effect/platform/terminal/CliFailure.ts"
+import { CliFailure, EXIT_UNCHECKED, usage } from "@chronik-effect/platform/terminal/CliFailure.ts"
 import { print, stderr } from "@chronik-effect/platform/terminal/Output.ts"
 import { backUp } from "@chronik-effect/transfer/backup/Backup.ts"
 import { readManifest } from "@chronik-effect/transfer/backup/Manifest.ts"
@@ -13,6 +13,7 @@ import { checkReplace } from "@chronik-effect/transfer/backup/ReplaceCheck.ts"
 import { countRecords, restoreTopics } from "@chronik-effect/transfer/backup/Restore.ts"
 import type { RestoreOptions } from "@chronik-effect/transfer/backup/RestorePlan.ts"
 import { completeManifest, verifyTopics } from "@chronik-effect/transfer/backup/Verify.ts"
+import { StoreError } from "@chronik-effect/transfer/objects/ObjectStore.ts"
 import type { Parsed } from "../../args/Command.ts"
 import { isSet } from "../../args/Flags.ts"
 import { fromTransfer, withClient } from "../../connect/WithClient.ts"
@@ -27,6 +28,10 @@ async function runWithProgress(parsed: Parsed, run: (progress: Progress) => Prom
   const { sentence: message, fields } = await run(progress)
     .catch((thrown: unknown) => {
       const error = fromTransfer(thrown)
+      if (isSet(parsed, "verify-only") && error instanceof CliFailure && error.cause instanceof StoreError) {
+        const message = `Could not check the backup, so it may be intact. ${error.message}`
+        throw new CliFailure(message, EXIT_UNCHECKED, { cause: error, reason: { _tag: "not-checked" } })
+      }
       if (!(error instanceof CliFailure) || !progress.isResumable) throw error
       const advice = `The ${parsed.command.name} is incomplete (${progress.percent}% of the records). Run the same command again to resume it.`
       throw new CliFailure([...error.lines, advice], error.exitCode, { cause: error })

@@ -3,7 +3,7 @@ import type { ClientError } from "@chronik-effect/client/connection/ClientError.
 import { IMPORT_SOURCE } from "@chronik-effect/core/config/TopicConfig.ts"
 import { plural } from "@chronik-effect/core/text/Plural.ts"
 import { backupSizeText } from "@chronik-effect/core/text/Units.ts"
-import { CliFailure, usage } from "@chronik-effect/platform/terminal/CliFailure.ts"
+import { CliFailure, EXIT_FAILED, usage } from "@chronik-effect/platform/terminal/CliFailure.ts"
 import { ArchiveError } from "@chronik-effect/transfer/archive/Documents.ts"
 import { listTimelines } from "@chronik-effect/transfer/archive/Journal.ts"
 import { verifyArchive } from "@chronik-effect/transfer/archive/Verify.ts"
@@ -32,7 +32,9 @@ const withStore = <A>(
   use: (store: ObjectStore) => Effect.Effect<A, ArchiveError | StoreError | ClientError | CliFailure | TransferError>
 ): Effect.Effect<A, ClientError | CliFailure | TransferError> =>
   Effect.mapError(Effect.scoped(Effect.flatMap(openForLongJob(location), use)), (error) =>
-    error instanceof ArchiveError || error instanceof StoreError ? new CliFailure(error.message) : error
+    error instanceof ArchiveError || error instanceof StoreError
+      ? new CliFailure(error.message, EXIT_FAILED, { cause: error })
+      : error
   )
 
 export const isArchive = (location: string): Promise<boolean> =>

@@ -175,7 +175,7 @@ export class Sweeper {
     if (kind === undefined || format < PAGED_FORMAT) return old
     if (kind === "expired" && !(yield* fenceOff(store, old, settle))) return old
     const notice = { kind, sequence: lastSequence(old), timeMs: wallMs(), by: id }
-    yield* writeNotice(store, old.id, notice)
+    yield* writeNotice(store, old.id, notice, format)
     if (kind === "expired") {
       yield* Effect.logInfo(`Timeline ${old.id} in the archive ${store.location} has expired.`)
       const released = all.filter((owner) => mayInherit(all, old.id, owner.id))
