@@ -9,7 +9,7 @@ import { readPartition } from "@chronik-effect/client/consume/Fetch.ts"
 import { makeProducer } from "@chronik-effect/client/produce/Produce.ts"
 import { copyTopics } from "@chronik-effect/transfer/backup/Backup.ts"
 import { planBackup } from "@chronik-effect/transfer/backup/BackupPlan.ts"
-import { restoreTopics } from "@chronik-effect/transfer/backup/Restore.ts"
+import { checkBackupRestore } from "@chronik-effect/transfer/backup/Restore.ts"
 import { verifyTopics } from "@chronik-effect/transfer/backup/Verify.ts"
 import { Clock, Effect, Exit } from "effect"
 import { afterAll, expect, it } from "vitest"
@@ -78,7 +78,10 @@ it("a backup and a restore survive a leader failure, and a restore fits into a s
       (name: string, replicationFactor?: number, saved = verified) =>
       (kafka: KafkaClient) => {
         const options = { withGroups: true, replicationFactor, configs: {}, unset: [], allowExpired: false }
-        return restoreTopics(kafka, saved, { ...options, topics: new Map([["t", name]]) }, progress)
+        return Effect.flatMap(
+          checkBackupRestore(kafka, saved, { ...options, topics: new Map([["t", name]]) }, progress),
+          ({ run }) => run
+        )
       }
     const rejected = scene.ask("a restore while a node is down", (kafka) => Effect.flip(restoreAs("down")(kafka)))
     expect(rejected.message).toContain(`needs 3 replicas, but node ${backup.leader} is down`)

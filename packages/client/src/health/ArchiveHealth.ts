@@ -53,12 +53,15 @@ const lagReasons = ({ lagMs, lagMaxMs, problem }: ArchiveStatus): ReadonlyArray<
   return lagMs !== null && lagMs > lagMaxMs ? [{ _tag: "archive-behind", lagMs, lagMaxMs }] : []
 }
 
+/** Returns whether the archive may lack more than the records of the next round. */
+export const isBehind = (status: ArchiveStatus): boolean => !isReadOnly(status) && lagReasons(status).length > 0
+
 /** A backlog is normal between two rounds. */
-const tierReasons = ({ node, tiers }: Node, isBehind: boolean): ReadonlyArray<ArchiveReason> => {
+const tierReasons = ({ node, tiers }: Node, isLate: boolean): ReadonlyArray<ArchiveReason> => {
   const { backlogBytes: bytes = 0, readFailure: cause = null } = tiers ?? {}
   return [
     ...(cause === null ? [] : [{ _tag: "tiered-reads-failing", node, cause } as const]),
-    ...(isBehind && bytes > 0 ? [{ _tag: "offload-behind", node, bytes } as const] : [])
+    ...(isLate && bytes > 0 ? [{ _tag: "offload-behind", node, bytes } as const] : [])
   ]
 }
 

@@ -14,6 +14,7 @@ import { DescribeLogDirsApi } from "@chronik-effect/core/protocol/messages/35_De
 import * as Effect from "effect/Effect"
 import { type ClusterStatus, clusterStatus, type NodeStatus } from "../admin/ClusterAdmin.ts"
 import { RESOURCE_TYPES } from "../admin/ConfigAdmin.ts"
+import { ifAllowed, mayDescribeConfigs } from "../admin/Permitted.ts"
 import { brokerError, type ClientError, clientError } from "../connection/ClientError.ts"
 import type { Connection } from "../connection/Connection.ts"
 import type { KafkaClient } from "../connection/KafkaClient.ts"
@@ -75,8 +76,7 @@ const readLogDirs = (connection: Connection): Effect.Effect<ReadonlyArray<Health
     Effect.catch((error) => Effect.as(Effect.logDebug("Cannot read a node's disk use.", error), []))
   )
 
-const readReport = Effect.fnUntraced(function* (client: KafkaClient, { node, host, port, alive }: NodeStatus) {
-  const connection = yield* client.dedicated(client.reach({ nodeId: node, host, port }))
+const readItems = Effect.fnUntraced(function* (connection: Connection, node: number) {
   const resource = { resourceType: RESOURCE_TYPES.broker, resourceName: `${node}`, configurationKeys: [HEALTH_KEY] }
   const [result] = (yield* connection.request(DescribeConfigsApi, { resources: [resource] })).results
   const code = result?.errorCode ?? ErrorCode.UNKNOWN_SERVER_ERROR
@@ -84,7 +84,23 @@ const readReport = Effect.fnUntraced(function* (client: KafkaClient, { node, hos
     return yield* brokerError(code, "Reading its health report", result?.errorMessage)
   }
   const entries = result.configs.filter(({ name }) => name === HEALTH_KEY)
-  const items = entries.map(({ value }) => JSON.parse(value ?? "{}") as HealthItem)
+  return entries.map(({ value }) => JSON.parse(value ?? "{}") as HealthItem)
+})
+
+/** Returns what one node knows about the archive. Returns undefined without an archive, or without the permission to ask. */
+export const archiveStatus = Effect.fnUntraced(function* (client: KafkaClient) {
+  if (!(yield* mayDescribeConfigs(client))) return undefined
+  const node = yield* client.anyNodeId()
+  const items: ReadonlyArray<HealthItem> = yield* ifAllowed(
+    client.atBroker(node, (connection) => readItems(connection, node)),
+    []
+  )
+  return items.find((one) => one.item === "archive")?.status ?? undefined
+})
+
+const readReport = Effect.fnUntraced(function* (client: KafkaClient, { node, host, port, alive }: NodeStatus) {
+  const connection = yield* client.dedicated(client.reach({ nodeId: node, host, port }))
+  const items = yield* readItems(connection, node)
   return !alive || items.some(({ item }) => item === "disk") ? items : [...items, ...(yield* readLogDirs(connection))]
 }, Effect.scoped)
 

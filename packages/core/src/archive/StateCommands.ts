@@ -7,11 +7,11 @@ import { UNFINISHED } from "../config/TopicConfig.ts"
 import { topicSettings } from "../config/TopicSettings.ts"
 import { topicConfigValue } from "../config/TopicValues.ts"
 import { type Command, ConfigOp, ConfigResource } from "../metadata/Command.ts"
-import { isTooNew } from "../metadata/ConfigFormats.ts"
+import { firstFormatOf, isTooNew } from "../metadata/ConfigFormats.ts"
 import type { MetadataImage } from "../metadata/MetadataImage.ts"
 import { configuredReplicas } from "../metadata/WantedReplicas.ts"
 import type { Catalog } from "./Catalog.ts"
-import { type ArchivedTopic, type ClusterState, type Configs, isPortable } from "./ClusterState.ts"
+import { type ArchivedTopic, type ClusterState, type Configs, isPortable, SHARING_DATA_FORMAT } from "./ClusterState.ts"
 
 const ACLS_PER_COMMAND = 100
 const DAY_MS = 86_400_000
@@ -81,6 +81,15 @@ export const finalCommands = (state: ClusterState, image: MetadataImage): Readon
   ),
   ...Object.entries(state.features).map(([name, level]): Command => ({ _tag: "SetFeature", name, level }))
 ]
+
+/**
+ * Returns a data format that the archived cluster had reached. Before archive format 4, that is the oldest one that could
+ * have written the point. Only format 3 and later have terms.
+ */
+export const archivedFormat = ({ state, terms }: Catalog): number =>
+  state.topics
+    .flatMap(({ configs }) => Object.keys(configs))
+    .reduce((most, name) => Math.max(most, firstFormatOf(name)), state.dataFormat ?? (terms ? SHARING_DATA_FORMAT : 0))
 
 /** Returns the topic's replication factor. A topic that was on all nodes of a small cluster gets the new default. */
 export const restoredFactor = (

@@ -13,11 +13,14 @@ const FIRST_FORMATS: ReadonlyMap<string, number> = new Map([
   [UNFINISHED, 19]
 ])
 
+/** Returns the first format that can store a config, or 0 if every format can. */
+export const firstFormatOf = (name: string): number => FIRST_FORMATS.get(name) ?? 0
+
 /**
  * Returns whether the cluster cannot store this config yet. Its inherited value is still accepted, and is left out,
  * because tools copy a topic's whole description.
  */
-export const isTooNew = (name: string, image: MetadataImage): boolean => (FIRST_FORMATS.get(name) ?? 0) > image.format
+export const isTooNew = (name: string, image: MetadataImage): boolean => firstFormatOf(name) > image.format
 
 /** Returns a message if the cluster cannot store one of these configs yet. */
 export const configFormatProblem = (names: Iterable<string>, image: MetadataImage): string | undefined => {

@@ -33,6 +33,7 @@ type ClusterCheck =
   | "upgrade"
   | "data-format"
   | "features"
+  | "archive"
 
 /** Gives each tag a member of its own, so that a sentence gets the fields of its tag. */
 type Each<Tag extends string, Fields = unknown> = Tag extends string ? { readonly _tag: Tag } & Fields : never
@@ -85,6 +86,7 @@ const SUBJECTS: Sentences<Check> = {
   replicas: () => "the present replicas",
   upgrade: () => "whether an upgrade is in progress",
   "data-format": () => "the upgrade",
+  archive: () => "whether the archive has the newest records",
   features: () => "the feature flags",
   "schema-versions": ({ subject }) => `the versions of ${subject}`,
   schema: ({ subject }) => `the schema of ${subject}`,

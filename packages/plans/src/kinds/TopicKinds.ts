@@ -4,14 +4,18 @@ import { ifAllowed } from "@chronik-effect/client/admin/Permitted.ts"
 import * as Admin from "@chronik-effect/client/admin/TopicAdmin.ts"
 import { brokerError, type ClientError, clientError } from "@chronik-effect/client/connection/ClientError.ts"
 import type { KafkaClient, TopicMetadata } from "@chronik-effect/client/connection/KafkaClient.ts"
+import { isBehind } from "@chronik-effect/client/health/ArchiveHealth.ts"
+import { archiveStatus } from "@chronik-effect/client/health/ClusterHealth.ts"
 import { countWaiting, waitingIn } from "@chronik-effect/client/jobs/GroupTopics.ts"
 import { retryTopicOf } from "@chronik-effect/client/jobs/JobTopics.ts"
 import { configsOf } from "@chronik-effect/client/jobs/TopicSetup.ts"
+import type { ArchiveStatus } from "@chronik-effect/core/archive/Status.ts"
 import { durationInWords } from "@chronik-effect/core/config/RetentionChange.ts"
 import { IMPORT_SOURCE } from "@chronik-effect/core/config/TopicConfig.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import type { Sentences } from "@chronik-effect/core/model/Reason.ts"
 import { WAIT_PREFIX } from "@chronik-effect/core/model/TopicRoles.ts"
+import { ageText } from "@chronik-effect/core/text/Units.ts"
 import * as Clock from "effect/Clock"
 import * as Effect from "effect/Effect"
 import {
@@ -45,6 +49,7 @@ type TopicReason = { readonly topic: string } & (
   | { readonly _tag: "active-readers"; readonly groups: ReadonlyArray<string> }
   | { readonly _tag: "recent-writes"; readonly records: number; readonly withinMs: number }
   | { readonly _tag: "topic-has-jobs"; readonly jobs: number }
+  | { readonly _tag: "archive-lacks-records"; readonly lagMs: number | null }
   | { readonly _tag: "deletion-forbidden" }
   | { readonly _tag: "topic-emptied"; readonly records: number }
   | { readonly _tag: "internal-topic-grows" }
@@ -58,6 +63,9 @@ const SENTENCES: Sentences<TopicReason> = {
     `Topic ${topic} received ${counted(records, "record")} in the last ${durationInWords(withinMs)}.`,
   "topic-has-jobs": ({ topic, jobs }) =>
     `Topic ${topic} belongs to a queue with ${counted(jobs, "delayed or retrying job")}.`,
+  "archive-lacks-records": ({ topic, lagMs }) =>
+    `The archive is failing or behind, so it may lack ${lagMs === null ? "all records" : `the last ${ageText(lagMs)}`} of topic ${topic}. ` +
+    'Those records could not be restored. Run "archive sync" first.',
   "deletion-forbidden": ({ topic }) =>
     `The broker will reject this change, because the cleanup.policy of ${topic} lacks "delete".`,
   "topic-emptied": ({ topic, records }) =>
@@ -78,6 +86,7 @@ interface TopicUse extends TopicSeen {
   /** The records that are older than `RECENT_MS`. */
   readonly old: ReadonlyArray<Span> | undefined
   readonly waiting: number | undefined
+  readonly archive: ArchiveStatus | undefined
 }
 
 function waitingFor(
@@ -106,9 +115,10 @@ export const deleteTopic: Kind<ChangeOf<"deleteTopic">, TopicUse> = {
     const sinceMs = Math.max(0, (yield* Clock.currentTimeMillis) - RECENT_MS)
     const filled = logs?.filter(({ start, end }) => start < end)
     const old = filled && (yield* look({ _tag: "recent-writes", topic }, spansBefore(client, filled, sinceMs)))
-    return { metadata, logs, readers, old, waiting }
+    const archive = filled?.length === 0 ? undefined : yield* look({ _tag: "archive" }, archiveStatus(client))
+    return { metadata, logs, readers, old, waiting, archive }
   }),
-  decide: ({ metadata, logs, readers, old, waiting }, { call, topic, topicId = metadata?.topicId }) => {
+  decide: ({ metadata, logs, readers, old, waiting, archive }, { call, topic, topicId = metadata?.topicId }) => {
     const count = logs && countOf(logs)
     const records = count === undefined ? "all of its records" : `its ${counted(count, "record")}`
     const active = readers.filter(({ isActive }) => isActive).map(({ group }) => group)
@@ -144,7 +154,8 @@ export const deleteTopic: Kind<ChangeOf<"deleteTopic">, TopicUse> = {
         ...unreadWarnings(readers, logs ?? []),
         ...warningsFrom(SENTENCES, [
           recent > 0 && { _tag: "recent-writes", topic, records: recent, withinMs: RECENT_MS },
-          !!waiting && { _tag: "topic-has-jobs", topic, jobs: waiting }
+          !!waiting && { _tag: "topic-has-jobs", topic, jobs: waiting },
+          archive !== undefined && isBehind(archive) && { _tag: "archive-lacks-records", topic, lagMs: archive.lagMs }
         ])
       ],
       basis: idFact(topic, metadata?.topicId)

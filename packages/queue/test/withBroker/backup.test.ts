@@ -11,7 +11,7 @@ import { startBroker } from "@chronik-effect/testkit/index.ts"
 import { copyTopics } from "@chronik-effect/transfer/backup/Backup.ts"
 import { planBackup } from "@chronik-effect/transfer/backup/BackupPlan.ts"
 import type { Manifest } from "@chronik-effect/transfer/backup/Manifest.ts"
-import { restoreTopics } from "@chronik-effect/transfer/backup/Restore.ts"
+import { checkBackupRestore } from "@chronik-effect/transfer/backup/Restore.ts"
 import { verifyTopics } from "@chronik-effect/transfer/backup/Verify.ts"
 import * as Effect from "effect/Effect"
 import { afterAll, beforeEach, expect, it } from "vitest"
@@ -55,7 +55,9 @@ async function withLetters() {
     const topics = await Effect.runPromise(verifyTopics(directory.path, manifest, [], progress))
     const { withClient } = await setUp(target)
     for (const _ of [1, 2])
-      await withClient((client) => restoreTopics(client, topics, DEFAULTS, progress, manifest.shareGroups))
+      await withClient((client) =>
+        Effect.flatMap(checkBackupRestore(client, topics, DEFAULTS, progress, manifest.shareGroups), ({ run }) => run)
+      )
     const { dead } = await target.adminClient.jobs({ group: t.topic })
     const redriven = await target.topic(retries).records()
     return { dead: dead.jobs.map(({ value }) => value).join(""), redriven: redriven.map(({ value }) => value).join("") }

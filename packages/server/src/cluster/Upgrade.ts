@@ -53,10 +53,11 @@ export class Upgrade extends Context.Service<
     /** Lets this node count as upgraded during its startup. That is safe only while the cluster has no data. */
     readonly confirmEarly: Effect.Effect<void, never, Observability>
     /**
-     * Ends the upgrade of a cluster without data, unless a hold or an older release prevents that. A node that has never
-     * registered does not count, because it has nothing to go back to.
+     * Ends the upgrade of a cluster without data, unless an older release prevents that. A hold stops it at `heldFormat`,
+     * the format of the data that is about to be restored. A node that has never registered does not count, because it has
+     * nothing to go back to.
      */
-    readonly settle: Effect.Effect<void>
+    readonly settle: (heldFormat: number) => Effect.Effect<void>
     /** Gives a new cluster a moment to reach this release's format. Only the first run on a new directory waits. */
     readonly awaitFirstFormat: Effect.Effect<unknown>
     /** Returns whether this node holds the upgrade. */
@@ -121,7 +122,7 @@ const make = Effect.fnUntraced(function* () {
     confirmStart,
     confirmEarly,
     isHeld,
-    settle: settle(parts),
+    settle: (heldFormat) => settle(parts, heldFormat),
     awaitFirstFormat: yield* Effect.cached(Effect.timeoutOption(reached, FIRST_FORMAT_MS)),
     finish: attempt(parts, true),
     report: () => ({
@@ -154,7 +155,8 @@ const releaseOf = ({ nodeId, own, peers }: Parts, node: number): Effect.Effect<N
 const attempt = Effect.fnUntraced(function* (
   parts: Parts,
   isRequested: boolean,
-  configuration: () => Configuration = () => parts.log.quorum().configuration
+  configuration: () => Configuration = () => parts.log.quorum().configuration,
+  formatMax: number = Number.POSITIVE_INFINITY
 ): Effect.fn.Return<Attempt, UpgradeUnconfirmed> {
   const { metadata } = parts
   const { shared } = metadata
@@ -163,7 +165,8 @@ const attempt = Effect.fnUntraced(function* (
   const image = metadata.image()
   const members = membersOf(image, configuration())
   const releases = yield* Effect.forEach(members, (node) => releaseOf(parts, node), { concurrency: "unbounded" })
-  const survey = new Map(members.map((node, i) => [node, releases[i]]))
+  const capped = releases.map((release) => release && { ...release, format: Math.min(release.format, formatMax) })
+  const survey = new Map(members.map((node, i) => [node, capped[i]]))
   const { status, command } = decideUpgrade({ image, configuration: configuration(), survey, isRequested })
   if (command === undefined) return { status, hasEnded: false }
   if (parts.lacksSpace()) return yield* new UpgradeUnconfirmed({ message: DISK_FULL })
@@ -176,13 +179,22 @@ const attempt = Effect.fnUntraced(function* (
   return { status, hasEnded: true }
 })
 
-const settle = (parts: Parts): Effect.Effect<void> =>
-  attempt(parts, false, () => ({ ...parts.log.quorum().configuration, voters: [], learners: [] })).pipe(
-    Effect.map(({ status, hasEnded }) => hasEnded || status.state !== "in-progress" || status.older.length > 0),
+const settle = (parts: Parts, heldFormat: number): Effect.Effect<void> => {
+  const registered = (): Configuration => ({ ...parts.log.quorum().configuration, voters: [], learners: [] })
+  const isBehind = ({ state, format }: UpgradeStatus): boolean => state === "held" && format < heldFormat
+  return attempt(parts, false, registered).pipe(
+    Effect.flatMap((first) =>
+      isBehind(first.status) ? attempt(parts, true, registered, heldFormat) : Effect.succeed(first)
+    ),
+    Effect.map(
+      ({ status, hasEnded }) =>
+        hasEnded || status.older.length > 0 || (status.state !== "in-progress" && !isBehind(status))
+    ),
     Effect.catch(({ message }) => Effect.as(Effect.logDebug(`The upgrade has not ended yet. ${message}`), false)),
     Effect.repeat({ schedule: Schedule.spaced(SETTLE_RETRY_MS), until: (isSettled) => isSettled }),
     Effect.asVoid
   )
+}
 
 /** Makes an attempt whenever this node is the controller and the nodes have changed, until the upgrade has ended. */
 const endWhenReady = Effect.fnUntraced(function* (

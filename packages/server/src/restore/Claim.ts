@@ -81,7 +81,7 @@ const checkNewerTimelines = Effect.fnUntraced(function* (point: ChosenPoint, fro
   }
 })
 
-const choose = Effect.fnUntraced(function* (node: number, setting: RestoreSetting, open: OpenStore) {
+export const choose = Effect.fnUntraced(function* (node: number, setting: RestoreSetting, open: OpenStore) {
   const { from, atMs = null } = setting
   const archive = yield* writtenArchive
   const point = yield* choosePoint(yield* open(from), setting)

@@ -10,7 +10,12 @@ import type { MetadataError, MetadataStore } from "../metadata/MetadataStore.ts"
 export type Metadata = MetadataStore["Service"]
 export type OpenStore = (location: string) => Effect.Effect<ObjectStore, StoreError, Scope.Scope>
 
+const REMINDER_MS = 30_000
+
 export class RestoreFailed extends Data.TaggedError("RestoreFailed")<{ readonly message: string }> {}
+
+export const rejectedTopic = (topic: string, { message }: { readonly message: string }): RestoreFailed =>
+  new RestoreFailed({ message: `Cannot restore the topic ${topic}: ${message}` })
 
 const Plan = Schema.Struct({
   /** The node that does the work. No other node takes over, so there is never a second writer. */
@@ -43,23 +48,32 @@ export const planOf = (image: MetadataImage): Plan | undefined => {
   return text === undefined ? undefined : decodePlan(text)
 }
 
+/** Repeats a log line for as long as a wait without an end lasts. */
+export const withReminder = <A, E>(wait: Effect.Effect<A, E>, remind: Effect.Effect<void>): Effect.Effect<A, E> =>
+  Effect.raceFirst(wait, Effect.forever(Effect.delay(remind, REMINDER_MS)))
+
+const NO_COMMIT = Effect.logWarning(
+  "The restore is waiting for the metadata log. Check that a majority of the nodes is up, and that their disks have space."
+)
+
 /** Waits without a timeout, because an abandoned command could still take effect after a later step. */
-export const propose = (metadata: Metadata, command: Command): Effect.Effect<CommandResult, MetadataError> =>
+const proposeSilently = (metadata: Metadata, command: Command): Effect.Effect<CommandResult, MetadataError> =>
   metadata.propose(command, Number.POSITIVE_INFINITY)
+
+export const propose: typeof proposeSilently = (metadata, command) =>
+  withReminder(proposeSilently(metadata, command), NO_COMMIT)
 
 /** Commits commands that do not depend on each other. */
 export const commit = (
   metadata: Metadata,
   commands: Iterable<Command>
-): Effect.Effect<void, MetadataError | RestoreFailed> =>
-  Effect.forEach(
-    commands,
-    (command) =>
-      Effect.flatMap(propose(metadata, command), (result) =>
-        result._tag === "Rejected" ? Effect.fail(new RestoreFailed({ message: result.message })) : Effect.void
-      ),
-    { concurrency: 64, discard: true }
-  )
+): Effect.Effect<void, MetadataError | RestoreFailed> => {
+  const commitOne = (command: Command) =>
+    Effect.flatMap(proposeSilently(metadata, command), (result) =>
+      result._tag === "Rejected" ? Effect.fail(new RestoreFailed({ message: result.message })) : Effect.void
+    )
+  return withReminder(Effect.forEach(commands, commitOne, { concurrency: 64, discard: true }), NO_COMMIT)
+}
 
 export const setVariable = (
   metadata: Metadata,

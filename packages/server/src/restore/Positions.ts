@@ -14,7 +14,7 @@ import { type EncodedRecord, encodeGroupRecord } from "@chronik-effect/core/grou
 import type { MetadataImage, TopicImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
 import { OFFSETS_TOPIC, REDRIVE_PREFIX } from "@chronik-effect/core/model/TopicRoles.ts"
 import { encodeDeliveryState } from "@chronik-effect/core/share/DeliveryState.ts"
-import { forEachKeyedRecord, type GroupPosition, readGroups } from "@chronik-effect/transfer/import/ArchivedGroups.ts"
+import { forEachKeyedRecord, type GroupPosition } from "@chronik-effect/transfer/import/ArchivedGroups.ts"
 import type { Losses } from "@chronik-effect/transfer/import/Losses.ts"
 import type { Point } from "@chronik-effect/transfer/import/Point.ts"
 import type { ObjectStore } from "@chronik-effect/transfer/objects/ObjectStore.ts"
@@ -56,11 +56,8 @@ const append = Effect.fnUntraced(function* (
 
 export const restoreGroups = Effect.fnUntraced(function* (
   client: KafkaClient,
-  store: ObjectStore,
-  point: Point,
-  losses: Losses
+  positions: ReadonlyArray<GroupPosition>
 ) {
-  const positions = yield* readGroups(store, point.timeline, point.catalog, losses)
   const image = (yield* MetadataStore).image()
   const topic = image.topic(OFFSETS_TOPIC)!
   const nowMs = yield* Clock.currentTimeMillis

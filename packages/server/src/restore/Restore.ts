@@ -1,45 +1,37 @@
-/** Carries out the plan of a cluster's restore. Every step can be repeated, and skips what an earlier run has done. */
-
-import { bytesOf, extentsEndingIn } from "@chronik-effect/core/archive/Catalog.ts"
-import type { ArchivedTopic, ClusterState } from "@chronik-effect/core/archive/ClusterState.ts"
+import type { ArchivedTopic } from "@chronik-effect/core/archive/ClusterState.ts"
 import { parseEntryName } from "@chronik-effect/core/archive/Names.ts"
 import {
+  archivedFormat,
   changedDefaults,
   defaultsCommand,
   discardCommands,
-  finalCommands,
-  type PointAge,
-  restoredConfigs,
-  restoredFactor,
-  storableTopic
+  finalCommands
 } from "@chronik-effect/core/archive/StateCommands.ts"
-import { IS_MIRRORED, mirrorPhase } from "@chronik-effect/core/config/MirrorSource.ts"
-import { hasTier, spaceWarning, withoutTier } from "@chronik-effect/core/config/RestoredTier.ts"
 import { IMPORT_SOURCE } from "@chronik-effect/core/config/TopicConfig.ts"
-import { topicSettings } from "@chronik-effect/core/config/TopicSettings.ts"
 import type { Command } from "@chronik-effect/core/metadata/Command.ts"
 import { type Decision, decideCreatePartitions, NEW_PARTITIONS_MAX } from "@chronik-effect/core/metadata/Decide.ts"
 import { RESTORED_FROM } from "@chronik-effect/core/metadata/RestoreVariables.ts"
 import { dropUnusedTiers, hasRecords, isTiered, presetTier } from "@chronik-effect/core/metadata/Tiers.ts"
-import { SCHEMAS_TOPIC } from "@chronik-effect/core/model/TopicRoles.ts"
+import { planRestore } from "@chronik-effect/plans/kinds/Restore.ts"
 import { loadPoint } from "@chronik-effect/transfer/archive/LostEntries.ts"
 import { timeText } from "@chronik-effect/transfer/archive/Points.ts"
-import { Losses, lossSummary } from "@chronik-effect/transfer/import/Losses.ts"
+import { readGroups } from "@chronik-effect/transfer/import/ArchivedGroups.ts"
+import { type Losses, lossSummary } from "@chronik-effect/transfer/import/Losses.ts"
+import type { RestoreOutline } from "@chronik-effect/transfer/import/Outline.ts"
 import type { Point } from "@chronik-effect/transfer/import/Point.ts"
-import { logsOf, type RestoreProgress, restoreLogs, sourceOf } from "@chronik-effect/transfer/import/RestoreLogs.ts"
+import { type RestoreProgress, restoreLogs, sourceOf } from "@chronik-effect/transfer/import/RestoreLogs.ts"
 import type { ObjectStore } from "@chronik-effect/transfer/objects/ObjectStore.ts"
 import { Clock, Effect, Random, Result } from "effect"
-import { unenforceable } from "../access/OpenPeerPort.ts"
 import { ownershipsOf, variableOf } from "../archive/journal/Ownership.ts"
 import { randomId } from "../archive/service/RandomId.ts"
 import { Upgrade } from "../cluster/Upgrade.ts"
-import { usesSasl } from "../config/Listeners.ts"
 import { NodeConfig } from "../config/NodeConfig.ts"
+import { Disk } from "../io/disk/Disk.ts"
 import { MetadataStore } from "../metadata/MetadataStore.ts"
 import { decide, randomUuid } from "../metadata/TopicCreation.ts"
 import { inProcessClients } from "../security/InProcessClient.ts"
 import { notNew } from "./Claim.ts"
-import { boundariesOf, checkTiers, chooseTiers, megabytes, passOnDamage } from "./InheritedTiers.ts"
+import { boundariesOf, checkTiers, megabytes, passOnDamage } from "./InheritedTiers.ts"
 import {
   commit,
   commitConfigs,
@@ -47,13 +39,23 @@ import {
   type OpenStore,
   planOf,
   propose,
-  RestoreFailed,
+  rejectedTopic,
   setVariable,
   until,
   updatePlan
 } from "./Plan.ts"
 import { restoreGroups, restoreRedrives } from "./Positions.ts"
-import { awaitInheritance, checkFormat, isOwnArchive } from "./Sharing.ts"
+import {
+  bytesOfTopic,
+  checkSettings,
+  checkSpace,
+  makeLosses,
+  outlineCluster,
+  type RestoredTopic,
+  reviewTopics,
+  type Site
+} from "./Review.ts"
+import { awaitInheritance, checkFormat, checkWritable, isOwnArchive } from "./Sharing.ts"
 
 const NODES_WAIT_MS = 30_000
 const PROGRESS_MS = 5_000
@@ -61,32 +63,14 @@ const PROGRESS_MS = 5_000
 const CLIENT_ID = "__admin_client"
 const PRODUCER_ID_GAP_MIN = 2 ** 32
 const PRODUCER_ID_GAP_MAX = 2 ** 50
-const TIER_ADVICE =
-  "To keep it tiered, start with empty data directories and --archive. For a rehearsal, also set archive.read.only=true."
 
-/** Returns the size of the records from each partition's boundary on. */
-const bytesOfTopic = ({ catalog }: Point, topic: ArchivedTopic, boundaries: ReadonlyArray<number> = []): number =>
-  logsOf(catalog, topic).reduce((sum, log) => sum + bytesOf(extentsEndingIn(log, boundaries[log.partition] ?? 0)), 0)
-
-/** An archive does not have the nodes' own settings, so an operator can forget those that its contents need. */
-const checkSettings = Effect.fnUntraced(function* ({ acls, users, topics }: ClusterState) {
-  const config = yield* NodeConfig
-  const { broker, listeners } = config
-  const message = acls.map((acl) => unenforceable(config, acl)).find(Boolean)
-  if (message !== undefined) return yield* new RestoreFailed({ message })
-  if (acls.length > 0 && !broker.text("authorizer.class.name"))
-    yield* Effect.logWarning("The archive has ACLs, but this node does not enforce them without authorizer.class.name.")
-  if (users.length > 0 && !listeners.some(({ protocol }) => usesSasl(protocol)))
-    yield* Effect.logWarning("The archive has users, but this node has no listener with SASL.")
-  if (topics.some(({ name }) => name === SCHEMAS_TOPIC) && !broker.boolean("schema.registry.enable"))
-    yield* Effect.logWarning("The archive has schemas. To serve them, start the nodes with --schema-registry.")
-})
-
-/** Waits for the other nodes, so that they get their share of the replicas, and the cluster gets its newest format. */
-const awaitNodes = Effect.fnUntraced(function* (metadata: Metadata) {
+/** Waits for the other nodes, so that they get their share of the replicas, and the cluster gets its format. */
+const awaitNodes = Effect.fnUntraced(function* (metadata: Metadata, { catalog }: Point) {
   const { peers = [] } = yield* NodeConfig
   const absent = (): ReadonlyArray<number> =>
     peers.map(({ node }) => node).filter((node) => !metadata.image().brokers.has(node))
+  if (absent().length > 0)
+    yield* Effect.logInfo(`The restore waits up to ${NODES_WAIT_MS / 1_000} s for node ${absent().join(", ")}.`)
   yield* Effect.timeoutOrElse(
     until(metadata, () => absent().length === 0),
     {
@@ -95,7 +79,7 @@ const awaitNodes = Effect.fnUntraced(function* (metadata: Metadata) {
         Effect.logWarning(`Node ${absent().join(", ")} has not started, so the restore continues without it.`)
     }
   )
-  yield* Effect.timeoutOption((yield* Upgrade).settle, NODES_WAIT_MS)
+  yield* Effect.timeoutOption((yield* Upgrade).settle(archivedFormat(catalog)), NODES_WAIT_MS)
 })
 
 /**
@@ -111,48 +95,7 @@ const skipProducerIds = Effect.fnUntraced(function* (metadata: Metadata, nodeId:
 const commitDecision = (metadata: Metadata, topic: string, decision: Decision<Command>): ReturnType<typeof commit> =>
   Result.isSuccess(decision)
     ? commit(metadata, [decision.success])
-    : Effect.fail(new RestoreFailed({ message: `Cannot restore the topic ${topic}: ${decision.failure.message}` }))
-
-/** Returns the commands that preset its tiers, and the step that then creates the topic. */
-const prepareTopic = Effect.fnUntraced(function* (
-  metadata: Metadata,
-  point: Point,
-  archived: ArchivedTopic,
-  age: PointAge
-) {
-  const { topic, warning: formatWarning } = storableTopic(archived, metadata.image())
-  if (formatWarning !== undefined) yield* Effect.logWarning(formatWarning)
-  const { name, internal, partitions } = topic
-  const broker = metadata.brokerConfig()
-  const losesTier = hasTier(topic.configs) && (yield* NodeConfig).archive === undefined
-  const kept = losesTier ? { ...topic, configs: withoutTier(topic.configs) } : topic
-  const { configs, warning } = restoredConfigs(point.catalog, kept, broker, age)
-  const { heir } = planOf(metadata.image())!
-  const settings = topicSettings({ configs: new Map(Object.entries(configs)) }, broker)
-  const tiers = heir !== undefined && settings.isTiered ? chooseTiers(point, topic, settings, { ...age, heir }) : []
-  const boundaries = tiers.map(({ endOffset }) => endOffset)
-  const space = spaceWarning(name, topic.configs, configs, bytesOfTopic(point, topic, boundaries))
-  if (space !== undefined) yield* Effect.logWarning(losesTier ? `${space} ${TIER_ADVICE}` : space)
-  if (mirrorPhase(configs[IMPORT_SOURCE]))
-    yield* Effect.logWarning(`Topic ${name} ${IS_MIRRORED} Start "mirror" again after the restore.`)
-  const all = internal ? topic.configs : { ...configs, [IMPORT_SOURCE]: sourceOf(point, topic) }
-  const request = {
-    name,
-    topicId: yield* randomUuid,
-    numPartitions: Math.min(partitions, NEW_PARTITIONS_MAX),
-    replicationFactor: internal ? -1 : restoredFactor(point.catalog.state, topic, broker),
-    allowFewerReplicas: true,
-    assignments: [],
-    configs: Object.entries(all).map(([name, value]) => ({ name, value }))
-  }
-  if (warning !== undefined) yield* Effect.logWarning(warning)
-  return {
-    presets: tiers.flatMap((tier, partition) =>
-      hasRecords(tier) ? [presetTier(request.topicId, partition, tier)] : []
-    ),
-    create: Effect.suspend(() => commitDecision(metadata, name, decide(metadata, request)))
-  }
-})
+    : Effect.fail(rejectedTopic(topic, decision.failure))
 
 /** Adds the partitions that did not fit into the command that created the topic. */
 const growTopic = Effect.fnUntraced(function* (metadata: Metadata, { name, partitions }: ArchivedTopic) {
@@ -166,31 +109,45 @@ const growTopic = Effect.fnUntraced(function* (metadata: Metadata, { name, parti
   }
 })
 
-const createTopics = Effect.fn("Restore.createTopics")(function* (metadata: Metadata, point: Point, mayShare: boolean) {
-  const { atMs, heir } = planOf(metadata.image())!
+/** Gives the cluster its format and the archived defaults, and decides whether it continues on the packs of the point. */
+const prepareSite = Effect.fnUntraced(function* (metadata: Metadata, point: Point, mayShare: boolean) {
   const { state } = point.catalog
+  const missing = state.topics.filter(({ name }) => metadata.image().topic(name) === undefined)
+  if (missing.length > 0) {
+    yield* awaitNodes(metadata, point)
+    const isUndecided = planOf(metadata.image())!.heir === undefined && missing.length === state.topics.length
+    if (isUndecided && mayShare && (yield* checkFormat(metadata.image(), point)))
+      yield* updatePlan(metadata, { heir: randomId(), archive: (yield* NodeConfig).archive })
+    yield* commitConfigs(metadata, () => [defaultsCommand(state)])
+    for (const [name, value] of Object.entries(changedDefaults(state, metadata.brokerConfig())))
+      yield* Effect.logInfo(`The restored topics keep the archived cluster's default ${name}=${value}.`)
+  }
+  const image = metadata.image()
+  return { image, broker: metadata.brokerConfig(), heir: planOf(image)!.heir } satisfies Site
+})
+
+const createTopics = Effect.fn("Restore.createTopics")(function* (
+  metadata: Metadata,
+  topics: ReadonlyArray<RestoredTopic>
+) {
   // A request to a node without the setting may have been under way when the restore began.
   const foreign = [...metadata.image().topics()].find(
     ({ internal, configs }) => !internal && !configs.has(IMPORT_SOURCE)
   )
   if (foreign !== undefined) return yield* notNew(`the topic ${foreign.name}`)
-  const missing = state.topics.filter(({ name }) => metadata.image().topic(name) === undefined)
-  if (missing.length === 0) return
-  yield* awaitNodes(metadata)
-  const isUndecided = heir === undefined && missing.length === state.topics.length
-  if (isUndecided && mayShare && (yield* checkFormat(metadata, point)))
-    yield* updatePlan(metadata, { heir: randomId(), archive: (yield* NodeConfig).archive })
-  yield* commitConfigs(metadata, () => [defaultsCommand(state)])
-  for (const [name, value] of Object.entries(changedDefaults(state, metadata.brokerConfig())))
-    yield* Effect.logInfo(`The restored topics keep the archived cluster's default ${name}=${value}.`)
-  const nowMs = yield* Clock.currentTimeMillis
-  const age = { nowMs, ageMs: Math.max(0, nowMs - point.name.timeMs), isChosen: atMs !== null }
-  const prepared = yield* Effect.forEach(missing, (topic) => prepareTopic(metadata, point, topic, age))
-  yield* commit(
-    metadata,
-    prepared.flatMap(({ presets }) => presets)
+  const missing = yield* Effect.forEach(
+    topics.filter(({ topic }) => metadata.image().topic(topic.name) === undefined),
+    ({ request, tiers }) => Effect.map(randomUuid, (topicId) => ({ request: { ...request, topicId }, tiers }))
   )
-  yield* Effect.forEach(prepared, ({ create }) => create, { concurrency: 16, discard: true })
+  const presets = missing.flatMap(({ request, tiers }) =>
+    tiers.flatMap((tier, partition) => (hasRecords(tier) ? [presetTier(request.topicId, partition, tier)] : []))
+  )
+  yield* commit(metadata, presets)
+  yield* Effect.forEach(missing, ({ request }) => commitDecision(metadata, request.name, decide(metadata, request)), {
+    concurrency: 16,
+    discard: true
+  })
+  for (const { topic } of topics) yield* growTopic(metadata, topic)
 })
 
 /** The import also reports the `inheritedBytes` that it passes over. */
@@ -210,7 +167,12 @@ const makeProgress = Effect.fnUntraced(function* (
   return { advance, warn: (message) => void runFork(Effect.logWarning(message)) }
 })
 
-const copyRecords = Effect.fn("Restore.copyRecords")(function* (metadata: Metadata, store: ObjectStore, point: Point) {
+const copyRecords = Effect.fn("Restore.copyRecords")(function* (
+  metadata: Metadata,
+  store: ObjectStore,
+  point: Point,
+  losses: Losses
+) {
   const { state } = point.catalog
   const client = yield* (yield* inProcessClients({ clientId: CLIENT_ID })).make
   const image = metadata.image()
@@ -227,8 +189,8 @@ const copyRecords = Effect.fn("Restore.copyRecords")(function* (metadata: Metada
   const totalBytes = targets.reduce((sum, { topic }) => sum + bytesOfTopic(point, topic), 0)
   const importedBytes = targets.reduce((sum, one) => sum + bytesOfTopic(point, one.topic, one.firstOffsets), 0)
   const progress = yield* makeProgress(importedBytes, totalBytes - importedBytes)
-  const skips = (yield* NodeConfig).restore?.skipsDamaged === true
-  const losses = new Losses(store, point, { skips, flag: "--restore-skip-damaged", warn: progress.warn })
+  // The groups are written last, but their damage must not show only after all records were copied.
+  const positions = yield* readGroups(store, point.timeline, point.catalog, losses)
   const damage = heir === undefined ? [] : yield* checkTiers(metadata, store, point, losses)
   // The packs can stand in for the imported records only if they are intact, and an earlier run may have met damage.
   const shares = heir !== undefined && stage === "topics"
@@ -237,7 +199,7 @@ const copyRecords = Effect.fn("Restore.copyRecords")(function* (metadata: Metada
   yield* restoreLogs(client, store, point, targets, progress, losses)
   if (shares && losses.hasMetDamage) yield* updatePlan(metadata, { sharedLogsEnd: undefined })
   yield* passOnDamage(image, store, point, damage)
-  yield* restoreGroups(client, store, point, losses)
+  yield* restoreGroups(client, positions)
   yield* restoreRedrives(client, store, point, losses)
   if (losses.lost.length > 0) yield* Effect.logWarning(`Restored the readable records.${lossSummary(losses.lost)}`)
 }, Effect.scoped)
@@ -254,6 +216,20 @@ const discard = Effect.fn("Restore.discard")(function* (metadata: Metadata) {
   yield* updatePlan(metadata, { stage: "topics", heir: undefined, archive: undefined, sharedLogsEnd: undefined })
 })
 
+/** Logs the plan, and then runs the restore. */
+const logAndPerform = Effect.fnUntraced(function* <R>(
+  { location }: ObjectStore,
+  outline: Effect.Effect<RestoreOutline, Error>,
+  restore: Effect.Effect<void, Error, R>
+) {
+  const run = Effect.provideContext(restore, yield* Effect.context<R>())
+  const check = Effect.map(outline, (outline) => ({ outline, run }))
+  const { plan, perform } = yield* planRestore({ call: "restore", location }, check, [])
+  for (const { text } of plan.effects) yield* Effect.logInfo(text)
+  for (const text of plan.unknowns) yield* Effect.logWarning(text)
+  yield* perform
+})
+
 export const restoreCluster = Effect.fn("Restore.cluster")(function* (store: ObjectStore, open: OpenStore) {
   const metadata = yield* MetadataStore
   const plan = planOf(metadata.image())!
@@ -268,17 +244,28 @@ export const restoreCluster = Effect.fn("Restore.cluster")(function* (store: Obj
   const isWhole = warnings.length === 0
   const isObsolete = plan.heir !== undefined && (!isWhole || plan.archive !== (yield* NodeConfig).archive)
   if (plan.stage === "discard" || (isObsolete && plan.stage !== "state")) yield* discard(metadata)
-  if (planOf(metadata.image())!.stage === "topics") {
-    yield* skipProducerIds(metadata, plan.node)
-    yield* commit(metadata, dropUnusedTiers(metadata.image()))
-    yield* createTopics(metadata, point, isWhole && (yield* isOwnArchive(store, point, open)))
-    for (const topic of catalog.state.topics) yield* growTopic(metadata, topic)
-  }
-  if (plan.stage !== "state") {
-    yield* copyRecords(metadata, store, point)
-    yield* updatePlan(metadata, { stage: "state" })
-  }
-  yield* commitConfigs(metadata, () => finalCommands(catalog.state, metadata.image()))
-  yield* setVariable(metadata, RESTORED_FROM, timeline)
-  yield* Effect.logInfo(`Restored ${what}.`)
+  const losses = yield* makeLosses(store, point)
+  const finish = Effect.gen(function* () {
+    if (plan.stage !== "state") {
+      yield* copyRecords(metadata, store, point, losses)
+      yield* updatePlan(metadata, { stage: "state" })
+    }
+    yield* commitConfigs(metadata, () => finalCommands(catalog.state, metadata.image()))
+    yield* setVariable(metadata, RESTORED_FROM, timeline)
+    yield* Effect.logInfo(`Restored ${what}.`)
+  })
+  if (planOf(metadata.image())!.stage !== "topics")
+    return yield* Effect.andThen(Effect.logInfo("The restore continues where it was interrupted."), finish)
+  yield* skipProducerIds(metadata, plan.node)
+  yield* commit(metadata, dropUnusedTiers(metadata.image()))
+  const site = yield* prepareSite(metadata, point, isWhole && (yield* isOwnArchive(store, point, open)))
+  const topics = yield* reviewTopics(point, site)
+  if (topics.some(({ tiers }) => tiers.some(hasRecords))) yield* checkWritable(open)
+  const { dataDir, durability } = yield* NodeConfig
+  if (durability !== "ephemeral") yield* checkSpace(topics, (yield* Disk).space(dataDir)?.usableBytes)
+  yield* logAndPerform(
+    store,
+    outlineCluster(store, point, topics, losses),
+    Effect.andThen(createTopics(metadata, topics), finish)
+  )
 })

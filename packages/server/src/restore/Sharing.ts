@@ -1,6 +1,7 @@
 /** Decides whether a restored cluster continues on the packs of its point, and waits until it has claimed them. */
 import { SHARING_DATA_FORMAT } from "@chronik-effect/core/archive/ClusterState.ts"
 import { hasTier } from "@chronik-effect/core/config/RestoredTier.ts"
+import type { MetadataImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
 import { tiersOf } from "@chronik-effect/core/metadata/Tiers.ts"
 import { ifIntact, loadCatalog } from "@chronik-effect/transfer/archive/Journal.ts"
 import { isRetained } from "@chronik-effect/transfer/archive/TimelineFacts.ts"
@@ -16,25 +17,50 @@ import { type Metadata, type OpenStore, RestoreFailed, until } from "./Plan.ts"
 const CLAIM_WAIT_MS = 5_000
 const STORE_RETRIES = Schedule.upTo(Schedule.exponential("200 millis"), { duration: "5 seconds" })
 
-/** A copy has the same objects, but may be incomplete. Only a new object tells it from another name for the original. */
-const seesWrites = (source: ObjectStore, target: ObjectStore): Effect.Effect<boolean, StoreError> => {
+const withProbe = <A>(
+  target: ObjectStore,
+  use: (key: string) => Effect.Effect<A, StoreError>
+): Effect.Effect<A, StoreError> => {
   const key = `probe-${randomId()}`
-  return target.put(key, [Uint8Array.of(0)]).pipe(
-    Effect.andThen(Effect.as(source.get(key), true)),
-    Effect.catch((error) => (error.reason === "missing" ? Effect.succeed(false) : Effect.fail(error))),
-    Effect.ensuring(Effect.catch(target.remove([key]), ({ message }) => Effect.logWarning(message)))
+  const remove = Effect.catch(target.remove([key]), ({ message }) => Effect.logWarning(message))
+  return Effect.ensuring(
+    Effect.andThen(target.put(key, [Uint8Array.of(0)]), () => use(key)),
+    remove
   )
 }
 
-/** Returns whether `--archive` is the archive of the point. For a read-only cluster, a copy is as good. */
+/** A copy has the same objects, but may be incomplete. Only a new object tells it from another name for the original. */
+const seesWrites = (source: ObjectStore, target: ObjectStore): Effect.Effect<boolean, StoreError> =>
+  withProbe(target, (key) =>
+    Effect.catch(Effect.as(source.get(key), true), (error) =>
+      error.reason === "missing" ? Effect.succeed(false) : Effect.fail(error)
+    )
+  )
+
+/** A cluster that inherits tiers cannot finish its restore without writing to its archive. It waits out an outage. */
+export const checkWritable = Effect.fnUntraced(function* (open: OpenStore) {
+  const { archive, broker } = yield* NodeConfig
+  if (broker.boolean("archive.read.only")) return
+  yield* Effect.catch(
+    withProbe(yield* open(archive!), () => Effect.void),
+    ({ reason, message }) =>
+      reason === "unavailable"
+        ? Effect.logWarning(`The restore may have to wait for --archive. ${message}`)
+        : new RestoreFailed({
+            message: `The restore must write to --archive, to keep its tiered records there. ${message} For a rehearsal, set archive.read.only=true.`
+          })
+  )
+}, Effect.scoped)
+
+/** Returns whether `--archive` is the archive of the point. For a read-only cluster, a copy is as good. A dry run cannot tell. */
 export const isOwnArchive = Effect.fnUntraced(
-  function* (source: ObjectStore, { timeline, name }: Point, open: OpenStore) {
+  function* (source: ObjectStore, { timeline, name }: Point, open: OpenStore, { mayWrite } = { mayWrite: true }) {
     const { archive, restore, broker } = yield* NodeConfig
     if (archive === undefined) return false
     if (archive === restore?.from) return true
     const target = yield* open(archive)
     if ((yield* ifIntact(loadCatalog(target, timeline, name))) === undefined) return false
-    return broker.boolean("archive.read.only") || (yield* seesWrites(source, target))
+    return !mayWrite || broker.boolean("archive.read.only") || (yield* seesWrites(source, target))
   },
   Effect.scoped,
   (check) => Effect.retry(check, { schedule: STORE_RETRIES, while: ({ reason }) => reason === "unavailable" }),
@@ -47,8 +73,8 @@ export const isOwnArchive = Effect.fnUntraced(
 )
 
 /** Returns whether the cluster has the data format for shared packs. */
-export const checkFormat = Effect.fnUntraced(function* (metadata: Metadata, { catalog }: Point) {
-  const hasFormat = metadata.image().format >= SHARING_DATA_FORMAT
+export const checkFormat = Effect.fnUntraced(function* (image: MetadataImage, { catalog }: Point) {
+  const hasFormat = image.format >= SHARING_DATA_FORMAT
   if (!hasFormat && catalog.state.topics.some(({ configs }) => hasTier(configs)))
     yield* Effect.logWarning(
       `The restore copies all tiered records, because the cluster has not reached data format ${SHARING_DATA_FORMAT}. ` +
@@ -70,6 +96,8 @@ export const awaitInheritance = Effect.fnUntraced(function* (metadata: Metadata,
       })
     yield* archive!.trySync()
     yield* Effect.timeoutOption(until(metadata, isDone), CLAIM_WAIT_MS)
-    if (!isDone()) yield* Effect.logWarning("The restore has to wait until its timeline is in the archive.")
+    const cause = archive!.status().problem ?? ""
+    if (!isDone())
+      yield* Effect.logWarning(`The restore has to wait until its timeline is in the archive. ${cause}`.trim())
   }
 })

@@ -8,6 +8,7 @@ import { isRestoring } from "@chronik-effect/core/metadata/RestoreVariables.ts"
 import { ArchiveError } from "@chronik-effect/transfer/archive/Documents.ts"
 import { type ObjectStore, StoreError } from "@chronik-effect/transfer/objects/ObjectStore.ts"
 import { openStore } from "@chronik-effect/transfer/objects/Open.ts"
+import { outlastOutages } from "@chronik-effect/transfer/objects/Outages.ts"
 import { Cause, Deferred, Effect, Schedule } from "effect"
 import { supervise } from "../actor/Supervisor.ts"
 import { Upgrade } from "../cluster/Upgrade.ts"
@@ -17,7 +18,7 @@ import { processEnvironment } from "../io/process/Environment.ts"
 import { MetadataError, MetadataStore } from "../metadata/MetadataStore.ts"
 import { BatchProposer } from "../replication/BatchProposer.ts"
 import { checkRestored, claim } from "./Claim.ts"
-import { type OpenStore, planOf, RestoreFailed, until } from "./Plan.ts"
+import { type OpenStore, planOf, RestoreFailed, until, withReminder } from "./Plan.ts"
 import { restoreCluster } from "./Restore.ts"
 
 export interface RestoreHost {
@@ -30,33 +31,36 @@ const RETRIES = Schedule.min([Schedule.exponential("200 millis"), Schedule.space
 /** A store that has never responded is more likely a wrong address than an outage. */
 const FIRST_RETRIES = Schedule.upTo(RETRIES, { duration: "30 seconds" })
 
-const opener =
+export const opener =
   ({ objectStore }: RestoreHost): OpenStore =>
   (location) =>
     objectStore ? Effect.sync(() => objectStore(location)) : openStore(location, processEnvironment.env)
 
+/** Returns an opener whose stores outlast an outage. */
+export const patiently =
+  (open: OpenStore, hasResponded = false): OpenStore =>
+  (location) =>
+    Effect.map(open(location), (store) => outlastOutages(store, { onWait: Effect.logWarning, hasResponded }))
+
+/** The cluster's own trouble is waited out without an end. A store that fails has already been waited for. */
 const isTransient = (error: Error): boolean =>
-  (error instanceof StoreError && error.reason === "unavailable") ||
   (error instanceof ClientError && error.retriable) ||
   (error instanceof MetadataError && error.reason !== "stopped" && error.reason !== "too-large")
 
+const isUnreachable = (error: Error): boolean =>
+  isTransient(error) || (error instanceof StoreError && error.reason === "unavailable")
+
 const retried = <A, E extends Error, R>(
   step: Effect.Effect<A, E, R>,
-  schedule: Schedule.Schedule<unknown>
+  schedule: Schedule.Schedule<unknown>,
+  mayPass: (error: Error) => boolean
 ): Effect.Effect<A, E, R> =>
   step.pipe(
     Effect.tapError((error) =>
-      isTransient(error) ? Effect.logWarning(`The restore has to wait: ${error.message}`) : Effect.void
+      mayPass(error) ? Effect.logWarning(`The restore has to wait: ${error.message}`) : Effect.void
     ),
-    Effect.retry({ schedule, while: (error): boolean => isTransient(error) })
+    Effect.retry({ schedule, while: (error): boolean => mayPass(error) })
   )
-
-/** Repeats each failed read, so that a long series of reads finishes on an unreliable store. */
-const withRetries = (store: ObjectStore): ObjectStore => ({
-  ...store,
-  get: (key, range) => retried(store.get(key, range), RETRIES),
-  list: (prefix, after) => retried(store.list(prefix, after), RETRIES)
-})
 
 /** Runs a step under the supervisor. Nothing else watches for a failure of the node before its start has ended. */
 const run = Effect.fnUntraced(function* <R>(host: RestoreHost, step: Effect.Effect<void, Error, R>) {
@@ -84,7 +88,10 @@ const run = Effect.fnUntraced(function* <R>(host: RestoreHost, step: Effect.Effe
 
 export const beginRestore = Effect.fnUntraced(function* (setting: RestoreSetting, host: RestoreHost) {
   const { nodeId } = yield* NodeConfig
-  yield* run(host, retried(claim(yield* MetadataStore, nodeId, setting, opener(host)), FIRST_RETRIES))
+  yield* run(
+    host,
+    retried(claim(yield* MetadataStore, nodeId, setting, patiently(opener(host))), FIRST_RETRIES, isUnreachable)
+  )
 })
 
 const withAdvice = (error: Error): RestoreFailed => {
@@ -107,14 +114,22 @@ const complete = Effect.fnUntraced(function* (open: OpenStore) {
       yield* Effect.logInfo(
         `Node ${plan.node} is restoring the cluster from ${plan.from}. This node serves clients when it has finished. If node ${plan.node} stops, start it again.`
       )
-      yield* until(metadata, (image) => !isRestoring(image))
+      const remind = Effect.suspend(() =>
+        metadata.image().brokers.get(plan.node)?.fenced === false
+          ? Effect.logInfo(`Node ${plan.node} is still restoring the cluster. Its log shows the progress.`)
+          : Effect.logWarning(`Node ${plan.node} has stopped during the restore. Start it again with --restore-from.`)
+      )
+      yield* withReminder(
+        until(metadata, (image) => !isRestoring(image)),
+        remind
+      )
     } else if (restore === undefined) {
       return yield* new RestoreFailed({
         message: `The restore from ${plan.from} is unfinished. Continue it with --restore-from, or start all nodes with empty data directories.`
       })
     } else {
-      const store = withRetries(yield* open(restore.from))
-      yield* Effect.mapError(retried(restoreCluster(store, open), RETRIES), withAdvice)
+      const store = yield* patiently(open, true)(restore.from)
+      yield* Effect.mapError(retried(restoreCluster(store, open), RETRIES, isTransient), withAdvice)
     }
   }
   if (restore !== undefined) yield* checkRestored(metadata.image(), restore, open)

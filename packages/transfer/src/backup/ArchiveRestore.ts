@@ -14,6 +14,7 @@ import { mirrorPhase } from "@chronik-effect/core/config/MirrorSource.ts"
 import { hasTier } from "@chronik-effect/core/config/RestoredTier.ts"
 import { IMPORT_SOURCE } from "@chronik-effect/core/config/TopicConfig.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
+import { Operation } from "@chronik-effect/core/security/Acl.ts"
 import * as Effect from "effect/Effect"
 import type { ArchiveError } from "../archive/Documents.ts"
 import { preparing } from "../compatibility/RestoreSource.ts"
@@ -22,17 +23,20 @@ import { readGroups } from "../import/ArchivedGroups.ts"
 import { warnOf } from "../import/CopyReason.ts"
 import { importedEnd, requestImport } from "../import/Importer.ts"
 import { importSources, setImportSources } from "../import/ImportState.ts"
+import { meetKnownLosses } from "../import/KnownLosses.ts"
 import { Losses, type LostOffsets } from "../import/Losses.ts"
+import { type CheckedRestore, outlinePoint, type RestoreOutline } from "../import/Outline.ts"
 import type { Point } from "../import/Point.ts"
 import { logsOf, pointOfSource, restoreLogs, sourceOf, type Target } from "../import/RestoreLogs.ts"
 import type { ObjectStore, StoreError } from "../objects/ObjectStore.ts"
 import { type ArchiveOptions, type Choice, chooseTopics, timeOf } from "./ArchiveChoice.ts"
 import { omittedCompanions } from "./BackupPlan.ts"
+import { checkSpace, checkTopicAccess } from "./ClusterChecks.ts"
 import { keepWaitingJobs } from "./KeptJobs.ts"
 import type { Progress } from "./Progress.ts"
 import { planGroups, type SavedGroups } from "./Restore.ts"
 import { setting } from "./RestoreConfigs.ts"
-import { destinationOf, newTopic, planConfigs, type TopicShape, topicConflict } from "./RestorePlan.ts"
+import { destinationOf, newTopic, outlineTopic, planConfigs, type TopicShape, topicConflict } from "./RestorePlan.ts"
 
 type Failure = ClientError | TransferError | ArchiveError | StoreError
 
@@ -50,12 +54,19 @@ const isBegun = ({ source, current }: Plan): boolean => current === source
 export const archivedBytes = ({ point, targets }: Choice): number =>
   bytesOf(targets.flatMap(({ topic }) => logsOf(point.catalog, topic).flatMap(({ extents }) => extents)))
 
-export const restoreFromArchive = Effect.fnUntraced(function* (
+export interface ArchiveRestored extends Choice {
+  /** The number of groups for which this run committed offsets. */
+  readonly groups: number
+  readonly lost: ReadonlyArray<LostOffsets>
+}
+
+/** Checks the point, the topics, the groups and the cluster. Only the result's `run` changes anything. */
+export const checkArchiveRestore = Effect.fnUntraced(function* (
   client: KafkaClient,
   store: ObjectStore,
   options: ArchiveOptions,
   progress: Progress
-): Effect.fn.Return<Choice & { readonly groups: number; readonly lost: ReadonlyArray<LostOffsets> }, Failure> {
+): Effect.fn.Return<CheckedRestore<ArchiveRestored, Failure>, Failure> {
   const cluster = yield* client.atAny(() => client.metadata(null))
   const names = new Set(options.topics.values())
   const existing = cluster.topics.filter(({ name }) => names.size === 0 || names.has(name!))
@@ -75,21 +86,46 @@ export const restoreFromArchive = Effect.fnUntraced(function* (
   const { warn } = progress
   const losses = new Losses(store, point, { skips: options.skipsDamaged === true, flag: "--skip-damaged", warn })
   const saved = yield* groupsOf(store, choice, options, progress, losses)
-  const restoreGroups = yield* planGroups(client, saved, begun, options, progress)
-  yield* keepWaitingJobs(client, plans, warn)
-  progress.start("Restoring", archivedBytes(choice))
-  progress.isResumable = true
-  yield* Effect.forEach(plans, (plan) => prepare(client, plan, progress), CONCURRENT)
-  // Groups come first, so that a consumer that starts during the copy waits at its own offset.
-  const groups = yield* restoreGroups
-  yield* setImportSources(
-    client,
-    plans.filter(({ name }) => !begun.has(name)).map(({ name, source }) => [name, source])
-  )
-  const filled = plans.map((plan) => ({ ...plan, isTiered: hasTier(plan.configs) }))
-  yield* restoreLogs(client, store, point, filled, progress, losses)
-  return { ...choice, groups, lost: losses.lost }
+  const groups = yield* planGroups(client, saved, begun, options, progress)
+  yield* checkTopicAccess(client, new Map(plans.map((plan) => [plan.name, operationsFor(point, plan, groups.topics)])))
+  // An interrupted run may have copied the packs that are damaged by now, and has used some of the space.
+  const fresh = plans.filter((plan) => !isBegun(plan))
+  const logs = fresh.flatMap(({ topic }) => logsOf(point.catalog, topic))
+  const isSurveyed = yield* meetKnownLosses(store, point.timeline, logs, losses)
+  yield* checkSpace(client, fresh, progress)
+  const found = yield* outlinePoint(store, point, names.size > 0 ? targets.map(({ topic }) => topic) : undefined)
+  const run = Effect.gen(function* () {
+    yield* keepWaitingJobs(client, plans, warn)
+    progress.start("Restoring", archivedBytes(choice))
+    progress.isResumable = true
+    yield* Effect.forEach(plans, (plan) => prepare(client, plan, progress), CONCURRENT)
+    // Groups come first, so that a consumer that starts during the copy waits at its own offset.
+    yield* groups.restore
+    yield* setImportSources(
+      client,
+      fresh.map(({ name, source }) => [name, source])
+    )
+    const filled = plans.map((plan) => ({ ...plan, isTiered: hasTier(plan.configs) }))
+    yield* restoreLogs(client, store, point, filled, progress, losses)
+    return { ...choice, groups: groups.count, lost: losses.lost }
+  })
+  const outline: RestoreOutline = {
+    ...found,
+    topics: plans.map((plan) => outlineTopic(plan, plan.topic.name)),
+    groups: groups.count,
+    omissions: [...found.omissions, ...losses.omissions],
+    incomplete: isSurveyed ? found.incomplete : [...found.incomplete, "archived-objects"]
+  }
+  return { outline, run }
 })
+
+/** The last step sets a log's start offset with DeleteRecords. */
+const operationsFor = ({ catalog }: Point, { topic, name }: Plan, read: ReadonlySet<string>): Array<Operation> => [
+  Operation.WRITE,
+  Operation.ALTER_CONFIGS,
+  ...(read.has(name) ? [Operation.READ] : []),
+  ...(logsOf(catalog, topic).some(({ startOffset }) => startOffset > 0) ? [Operation.DELETE] : [])
+]
 
 const shapeOf = (point: Point, { topic, name }: Target): Omit<Plan, "existing" | "current"> => ({
   ...topic,

@@ -17,10 +17,13 @@ import type { ClientError } from "@chronik-effect/client/connection/ClientError.
 import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 import { hasTier } from "@chronik-effect/core/config/RestoredTier.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
+import { Operation } from "@chronik-effect/core/security/Acl.ts"
 import * as Effect from "effect/Effect"
 import { TransferError } from "../errors/TransferError.ts"
 import { warnOf } from "../import/CopyReason.ts"
+import type { CheckedRestore } from "../import/Outline.ts"
 import { makePace, UNPACED } from "../import/Pacing.ts"
+import { checkGroupAccess, checkSpace, checkTopicAccess } from "./ClusterChecks.ts"
 import { CONCURRENCY } from "./FetchBatches.ts"
 import { keepWaitingJobs } from "./KeptJobs.ts"
 import type { SavedOffset, SavedShareGroup } from "./Manifest.ts"
@@ -31,6 +34,7 @@ import {
   destinationOf,
   limitsRecords,
   newTopic,
+  outlineTopic,
   planTopic,
   type RestoreOptions,
   type TopicPlan
@@ -49,13 +53,14 @@ export interface Restored {
 export const countRecords = (topics: ReadonlyArray<VerifiedTopic>): number =>
   topics.flatMap(({ partitions }) => partitions).reduce((sum, { records }) => sum + records, 0)
 
-export const restoreTopics = Effect.fnUntraced(function* (
+/** Checks the topics, the groups and the cluster. Only the result's `run` changes anything. */
+export const checkBackupRestore = Effect.fnUntraced(function* (
   client: KafkaClient,
   topics: ReadonlyArray<VerifiedTopic>,
   options: RestoreOptions,
   progress: Progress,
   shareGroups: ReadonlyArray<SavedShareGroup> = []
-): Effect.fn.Return<Restored, ClientError | TransferError> {
+): Effect.fn.Return<CheckedRestore<Restored, ClientError | TransferError>, ClientError | TransferError> {
   const cluster = yield* client.atAny(() => client.metadata(null))
   const existing = new Map(cluster.topics.map((topic) => [topic.name, topic]))
   const destination = yield* destinationOf(client, cluster.brokers)
@@ -68,16 +73,28 @@ export const restoreTopics = Effect.fnUntraced(function* (
       )
     : []
   const finished = new Set(plans.filter(({ state }) => state === "restored").map(({ name }) => name))
-  const restoreGroups = yield* planGroups(client, { offsets, shareGroups }, finished, options, progress)
+  const groups = yield* planGroups(client, { offsets, shareGroups }, finished, options, progress)
   const unfinished = plans.filter(({ state }) => state !== "restored")
-  yield* keepWaitingJobs(client, unfinished, progress.warn)
-  progress.start("Restoring", countRecords(unfinished))
-  progress.isResumable = true
-  for (const plan of unfinished) yield* writeTopic(client, plan, progress)
-  const groups = yield* restoreGroups
-  yield* restoreMarks(client, new Map(plans.map(({ name }, at) => [name, topics[at]!])), progress)
-  const alreadyRestored = plans.flatMap(({ restored }) => restored).reduce((sum, count) => sum + count, 0)
-  return { alreadyRestored, groups }
+  const operationsFor = (plan: TopicPlan): ReadonlyArray<Operation> => [
+    ...(plan.state === "restored" ? [] : [Operation.ALTER_CONFIGS]),
+    ...(plan.partitions.some(({ records }, at) => records > plan.restored[at]!) ? [Operation.WRITE] : []),
+    ...(groups.topics.has(plan.name) ? [Operation.READ] : [])
+  ]
+  yield* checkTopicAccess(client, new Map(plans.map((plan) => [plan.name, operationsFor(plan)])))
+  const empty = plans.filter(({ restored }) => restored.every((count) => count === 0))
+  yield* checkSpace(client, empty, progress)
+  const run = Effect.gen(function* () {
+    yield* keepWaitingJobs(client, unfinished, progress.warn)
+    progress.start("Restoring", countRecords(unfinished))
+    progress.isResumable = true
+    for (const plan of unfinished) yield* writeTopic(client, plan, progress)
+    yield* groups.restore
+    yield* restoreMarks(client, new Map(plans.map(({ name }, at) => [name, topics[at]!])), progress)
+    const alreadyRestored = plans.flatMap(({ restored }) => restored).reduce((sum, count) => sum + count, 0)
+    return { alreadyRestored, groups: groups.count }
+  })
+  const outlines = plans.flatMap((plan, at) => (finished.has(plan.name) ? [] : [outlineTopic(plan, topics[at]!.name)]))
+  return { outline: { topics: outlines, groups: groups.count, omissions: [], incomplete: [] }, run }
 })
 
 export interface SavedGroups {
@@ -86,29 +103,38 @@ export interface SavedGroups {
   readonly shareGroups: ReadonlyArray<SavedShareGroup>
 }
 
-/** Checks the groups. The returned effect restores them, and counts those for which it has committed offsets. */
+export interface PlannedGroups {
+  /** The number of groups that get offsets. */
+  readonly count: number
+  /** The topics of those offsets. */
+  readonly topics: ReadonlySet<string>
+  readonly restore: Effect.Effect<void, ClientError | TransferError>
+}
+
+/** Checks the groups, and changes nothing. */
 export const planGroups = Effect.fnUntraced(function* (
   client: KafkaClient,
   { offsets, shareGroups }: SavedGroups,
   finished: ReadonlySet<string>,
   options: RestoreOptions,
   progress: Progress
-): Effect.fn.Return<Effect.Effect<number, ClientError | TransferError>, ClientError | TransferError> {
+): Effect.fn.Return<PlannedGroups, ClientError | TransferError> {
   const byGroup = Map.groupBy(offsets, ({ group }) => group)
   const shareIds = new Set(shareGroups.map(({ group }) => group))
   const refOf = (groupId: string): GroupRef => ({ groupId, isShare: shareIds.has(groupId) })
   const commits = yield* Effect.forEach(byGroup, ([group, saved]) =>
     planGroup(client, refOf(group), saved, finished, progress)
   )
-  return Effect.gen(function* () {
-    const groups = commits.filter((commit) => commit.length > 0)
+  const groups = commits.filter((commit) => commit.length > 0)
+  for (const commit of groups) yield* checkGroupAccess(client, commit[0]!.group)
+  const restore = Effect.gen(function* () {
     for (const commit of groups) yield* storeOffsets(client, refOf(commit[0]!.group), commit)
     const isFull = options.withGroups && options.topics.size === 0
     for (const saved of shareGroups) {
       if (isFull || byGroup.has(saved.group)) yield* restoreShareConfigs(client, saved, options.topics, progress)
     }
-    return groups.length
   })
+  return { count: groups.length, topics: new Set(groups.flat().map(({ topic }) => topic)), restore }
 })
 
 const writeTopic = Effect.fnUntraced(function* (

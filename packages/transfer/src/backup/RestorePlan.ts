@@ -24,6 +24,7 @@ import * as Clock from "effect/Clock"
 import * as Effect from "effect/Effect"
 import { TransferError } from "../errors/TransferError.ts"
 import { warnOf } from "../import/CopyReason.ts"
+import type { TopicOutline } from "../import/Outline.ts"
 import type { Configs } from "../import/TopicRequests.ts"
 import { SET_ON_TOPIC } from "./BackupPlan.ts"
 import { CONCURRENCY } from "./FetchBatches.ts"
@@ -231,6 +232,14 @@ export const limitsRecords = Effect.fnUntraced(function* (
   if (plan.state === "absent") return isLimit((yield* validate(client, plan, false)).get(DECOMPRESSED_BYTES))
   const config = (yield* Admin.topicConfigs(client, plan.name)).find(({ name }) => name === DECOMPRESSED_BYTES)
   return config?.source === SET_ON_TOPIC || isLimit(config?.value)
+})
+
+export const outlineTopic = ({ name, partitions }: TopicShape, savedName: string): TopicOutline => ({
+  name,
+  savedName,
+  partitions: partitions.length,
+  copiedBytes: partitions.reduce((sum, { bytes = 0 }) => sum + bytes, 0),
+  sharedBytes: 0
 })
 
 export const newTopic = ({ name, partitions, replicationFactor }: TopicShape, configs: Configs): Admin.NewTopic => ({

@@ -72,6 +72,10 @@ export class Losses {
     return joined
   }
 
+  get omissions(): ReadonlyArray<{ readonly _tag: "damaged-records" } & LostOffsets> {
+    return this.lost.map((range) => ({ _tag: "damaged-records", ...range }))
+  }
+
   /** Fails unless the restore may continue without these ranges of a damaged extent. */
   *accept(
     { message: cause }: ArchiveError,

@@ -6,10 +6,10 @@ import { readPartition } from "@chronik-effect/client/consume/Fetch.ts"
 import { buildBatch } from "@chronik-effect/core/record/BatchBuilder.ts"
 import { choosePoint } from "@chronik-effect/transfer/archive/Points.ts"
 import { verifyArchive } from "@chronik-effect/transfer/archive/Verify.ts"
-import { restoreFromArchive } from "@chronik-effect/transfer/backup/ArchiveRestore.ts"
+import { checkArchiveRestore } from "@chronik-effect/transfer/backup/ArchiveRestore.ts"
 import { copyTopics } from "@chronik-effect/transfer/backup/Backup.ts"
 import { planBackup } from "@chronik-effect/transfer/backup/BackupPlan.ts"
-import { restoreTopics } from "@chronik-effect/transfer/backup/Restore.ts"
+import { checkBackupRestore } from "@chronik-effect/transfer/backup/Restore.ts"
 import { verifyTopics } from "@chronik-effect/transfer/backup/Verify.ts"
 import { Effect } from "effect"
 import { expect, it, onTestFinished } from "vitest"
@@ -155,12 +155,16 @@ it("restores from an archive and from a backup of the tier wait longer than the 
     }
     restart(scene, undefined, archive)
     ready(scene)
-    duringOutage("t", START, (kafka) => restoreFromArchive(kafka, from, OPTIONS, progress))
+    duringOutage("t", START, (kafka) =>
+      Effect.flatMap(checkArchiveRestore(kafka, from, OPTIONS, progress), ({ run }) => run)
+    )
     const plan = scene.ask("the plan", (kafka) => planBackup(kafka, [], false, progress))
     const backup = scene.ask("the backup", (kafka) => copyTopics(kafka, directory, plan, progress))
     const saved = scene.finish("the verification", verifyTopics(directory, backup, ["t"], progress))
     const options = { ...OPTIONS, topics: new Map([["t", "copy"]]), configs: { "max.message.bytes": "150000" } }
-    duringOutage("copy", 0, (kafka) => restoreTopics(kafka, saved, options, progress))
+    duringOutage("copy", 0, (kafka) =>
+      Effect.flatMap(checkBackupRestore(kafka, saved, options, progress), ({ run }) => run)
+    )
     expectRecords(scene, "copy", 0)
   })
 })
@@ -170,7 +174,10 @@ it("without an archive, the topic becomes untiered, unless the user insists", as
   play(1, (scene) => {
     const progress = newProgress()
     const restore = (kafka: KafkaClient, configs = {}) =>
-      restoreFromArchive(kafka, from, { ...OPTIONS, topics: new Map([["t", "copy"]]), configs }, progress)
+      Effect.flatMap(
+        checkArchiveRestore(kafka, from, { ...OPTIONS, topics: new Map([["t", "copy"]]), configs }, progress),
+        ({ run }) => run
+      )
     restart(scene, from, undefined)
     ready(scene)
     const { message } = scene.ask("a tiered copy", (kafka) => Effect.flip(restore(kafka, TIERED)))

@@ -8,9 +8,8 @@ import { CliFailure, EXIT_UNCHECKED, usage } from "@chronik-effect/platform/term
 import { print, stderr } from "@chronik-effect/platform/terminal/Output.ts"
 import { backUp } from "@chronik-effect/transfer/backup/Backup.ts"
 import { readManifest } from "@chronik-effect/transfer/backup/Manifest.ts"
-import type { Progress } from "@chronik-effect/transfer/backup/Progress.ts"
 import { checkReplace } from "@chronik-effect/transfer/backup/ReplaceCheck.ts"
-import { countRecords, restoreTopics } from "@chronik-effect/transfer/backup/Restore.ts"
+import { checkBackupRestore, countRecords } from "@chronik-effect/transfer/backup/Restore.ts"
 import type { RestoreOptions } from "@chronik-effect/transfer/backup/RestorePlan.ts"
 import { completeManifest, verifyTopics } from "@chronik-effect/transfer/backup/Verify.ts"
 import { StoreError } from "@chronik-effect/transfer/objects/ObjectStore.ts"
@@ -21,11 +20,15 @@ import { type Summary, TerminalProgress } from "../../render/TerminalProgress.ts
 import { inConfigUnits, optionalInt, typedPairs } from "../../settings/ConfigFlags.ts"
 import { backupPath } from "./BackupPath.ts"
 import { isArchive, restoreArchive } from "./RestoreArchive.ts"
+import { runRestore } from "./RestorePlan.ts"
 
-/** Runs a command with a progress line, and prints its summary. */
-async function runWithProgress(parsed: Parsed, run: (progress: Progress) => Promise<Summary>): Promise<number> {
+/** Runs a command with a progress line, and prints its summary. A dry run has none. */
+async function runWithProgress(
+  parsed: Parsed,
+  run: (progress: TerminalProgress) => Promise<Summary | undefined>
+): Promise<number> {
   const progress = new TerminalProgress(stderr, isSet(parsed, "quiet"))
-  const { sentence: message, fields } = await run(progress)
+  const summary = await run(progress)
     .catch((thrown: unknown) => {
       const error = fromTransfer(thrown)
       if (isSet(parsed, "verify-only") && error instanceof CliFailure && error.cause instanceof StoreError) {
@@ -37,6 +40,8 @@ async function runWithProgress(parsed: Parsed, run: (progress: Progress) => Prom
       throw new CliFailure([...error.lines, advice], error.exitCode, { cause: error })
     })
     .finally(() => progress.clear())
+  if (summary === undefined) return 0
+  const { sentence: message, fields } = summary
   const { warnings, findings } = progress
   if (isSet(parsed, "json")) print(JSON.stringify({ ...fields, warnings, findings }))
   else if (!isSet(parsed, "quiet")) print(message)
@@ -85,6 +90,8 @@ export function restore(parsed: Parsed): Promise<number> {
   const directory = directoryOf(parsed)
   const typed = typedPairs(parsed, "config")
   const options = restoreOptionsOf(parsed, typed)
+  const check = ["verify-only", "check-replace"].find((name) => isSet(parsed, name))
+  if (check !== undefined && isSet(parsed, "dry-run")) throw usage(`Pass either --${check} or --dry-run.`)
   return runWithProgress(parsed, async (progress) => {
     for (const [name, text] of typed)
       for (const { message, reason } of unitFindings(name, text)) progress.warn(message, reason)
@@ -110,9 +117,17 @@ export function restore(parsed: Parsed): Promise<number> {
     if (isSet(parsed, "verify-only")) {
       return { sentence: `The backup from ${manifest.startedAt} is intact: ${content}.`, fields: { topics, records } }
     }
-    const { alreadyRestored, groups } = await withClient(parsed, (client) =>
-      restoreTopics(client, verified, options, progress, manifest.shareGroups)
+    const change = { call: "restore", location: directory, time: manifest.startedAt } as const
+    const restored = await withClient(parsed, (client) =>
+      runRestore(
+        parsed,
+        change,
+        checkBackupRestore(client, verified, options, progress, manifest.shareGroups),
+        progress
+      )
     )
+    if (restored === undefined) return undefined
+    const { alreadyRestored, groups } = restored
     const earlier = alreadyRestored === 0 ? "" : ` The cluster already had ${alreadyRestored} of these records.`
     return {
       sentence: `Restored ${content} and the offsets of ${plural(groups, "group")}.${earlier}`,

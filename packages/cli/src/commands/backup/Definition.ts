@@ -44,6 +44,7 @@ export const restore: Command = {
       name: "skip-damaged",
       doc: "Restore without the batches that are damaged or missing in an archive, and list their offsets"
     },
+    { name: "dry-run", doc: "Only show the plan: the point, the topics, their size, and what is left out" },
     { name: "verify-only", doc: "Only verify the backup or archive; needs no cluster" },
     { name: "check-replace", doc: "Only verify the backup, and that this user may delete and restore its topics" },
     {

@@ -13,7 +13,7 @@ import {
   chooseTopics,
   timeOf
 } from "@chronik-effect/transfer/backup/ArchiveChoice.ts"
-import { archivedBytes, restoreFromArchive } from "@chronik-effect/transfer/backup/ArchiveRestore.ts"
+import { archivedBytes, checkArchiveRestore } from "@chronik-effect/transfer/backup/ArchiveRestore.ts"
 import { openForLongJob } from "@chronik-effect/transfer/backup/LongJob.ts"
 import type { Progress } from "@chronik-effect/transfer/backup/Progress.ts"
 import type { RestoreOptions } from "@chronik-effect/transfer/backup/RestorePlan.ts"
@@ -24,8 +24,9 @@ import * as Effect from "effect/Effect"
 import type { Parsed } from "../../args/Command.ts"
 import { isSet } from "../../args/Flags.ts"
 import { withClient } from "../../connect/WithClient.ts"
-import type { Summary } from "../../render/TerminalProgress.ts"
+import type { Summary, TerminalProgress } from "../../render/TerminalProgress.ts"
 import { readPointTime, readTimeline } from "../../settings/ArchiveSettings.ts"
+import { runRestore } from "./RestorePlan.ts"
 
 const withStore = <A>(
   location: string,
@@ -65,8 +66,8 @@ export async function restoreArchive(
   parsed: Parsed,
   location: string,
   common: RestoreOptions,
-  progress: Progress
-): Promise<Summary> {
+  progress: TerminalProgress
+): Promise<Summary | undefined> {
   if (IMPORT_SOURCE in common.configs) throw usage(`--config cannot set ${IMPORT_SOURCE}, which the restore uses.`)
   const [atMs] = parsed.flags.get("at")?.map((text) => readPointTime(text, "--at")) ?? []
   const [timeline] = parsed.flags.get("timeline")?.map((text) => readTimeline(text, "--timeline")) ?? []
@@ -77,9 +78,14 @@ export async function restoreArchive(
     const { text, fields } = contentOf(verified)
     return { sentence: `The restore point is intact: ${text}.`, fields }
   }
-  const { groups, lost, ...choice } = await withClient(parsed, (client) =>
-    withStore(location, (store) => restoreFromArchive(client, store, options, progress))
+  const restored = await withClient(parsed, (client) =>
+    withStore(location, (store) => {
+      const check = checkArchiveRestore(client, store, options, progress)
+      return runRestore(parsed, { call: "restore", location: store.location }, check, progress)
+    })
   )
+  if (restored === undefined) return undefined
+  const { groups, lost, ...choice } = restored
   const { text, fields } = contentOf(choice)
   return {
     sentence: `Restored ${text}, and the offsets of ${plural(groups, "group")}.${lossSummary(lost)}`,

@@ -16,6 +16,7 @@ export const serve: Command = {
       value: "FILE",
       doc: "Write the broker's address to this file once it is ready, and remove the file on shutdown"
     },
+    { name: "dry-run", doc: "With --restore-from: only show the plan of the restore, and start no broker" },
     ...TESTING_FLAGS
   ],
   examples: [

@@ -51,6 +51,10 @@ export async function serve(parsed: Parsed): Promise<number> {
   const warn = (message: string) =>
     logEvent(values, { message: "warning", level: "WARN", sentence: `warning: ${message}` })
   if (values.archive !== undefined) await checkStore(values.archive)
+  if (isSet(parsed, "dry-run")) {
+    warnings.forEach(warn)
+    return showRestorePlan(values, warn)
+  }
   const dataDir = resolve(values.dataDir)
   const { admin = DEFAULT_ADMIN } = values
   const needsKeys =
@@ -98,6 +102,19 @@ export async function serve(parsed: Parsed): Promise<number> {
   } finally {
     removeReadyFile(readyFile)
   }
+}
+
+async function showRestorePlan(values: NodeConfigValues, warn: (message: string) => void): Promise<number> {
+  if (values.restore === undefined)
+    throw usage('--dry-run needs --restore-from. To check settings, use "config print".')
+  const { planWithoutNode } = await import("@chronik-effect/server/restore/DryRun.ts")
+  const { effects, unknowns } = await Effect.runPromise(
+    Effect.mapError(planWithoutNode(values, values.restore), ({ message }) => new CliFailure(message))
+  )
+  print(effects.map(({ text }) => text))
+  unknowns.forEach(warn)
+  print("Dry run: nothing has changed.")
+  return 0
 }
 
 /** Fails if credentials are missing. It does not contact the store, whose outage must not keep a node down. */

@@ -1,0 +1,168 @@
+/** Works out what the restore of a cluster will do, and what would stop it. It changes nothing in the cluster. */
+
+import { bytesOf, extentsEndingIn } from "@chronik-effect/core/archive/Catalog.ts"
+import type { ArchivedTopic, ClusterState } from "@chronik-effect/core/archive/ClusterState.ts"
+import {
+  type PointAge,
+  restoredConfigs,
+  restoredFactor,
+  storableTopic
+} from "@chronik-effect/core/archive/StateCommands.ts"
+import type { BrokerConfig } from "@chronik-effect/core/config/BrokerConfig.ts"
+import { IS_MIRRORED, mirrorPhase } from "@chronik-effect/core/config/MirrorSource.ts"
+import { hasTier, spaceWarning, withoutTier } from "@chronik-effect/core/config/RestoredTier.ts"
+import { IMPORT_SOURCE } from "@chronik-effect/core/config/TopicConfig.ts"
+import { topicSettings } from "@chronik-effect/core/config/TopicSettings.ts"
+import { NEW_PARTITIONS_MAX } from "@chronik-effect/core/metadata/Decide.ts"
+import type { MetadataImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
+import type { Tier } from "@chronik-effect/core/metadata/Tiers.ts"
+import { SCHEMAS_TOPIC } from "@chronik-effect/core/model/TopicRoles.ts"
+import { copyText } from "@chronik-effect/transfer/import/CopyReason.ts"
+import { spaceShortage } from "@chronik-effect/transfer/import/DiskSpace.ts"
+import { meetKnownLosses } from "@chronik-effect/transfer/import/KnownLosses.ts"
+import { Losses } from "@chronik-effect/transfer/import/Losses.ts"
+import { outlinePoint, type RestoreOutline } from "@chronik-effect/transfer/import/Outline.ts"
+import type { Point } from "@chronik-effect/transfer/import/Point.ts"
+import { logsOf, sourceOf } from "@chronik-effect/transfer/import/RestoreLogs.ts"
+import type { ObjectStore } from "@chronik-effect/transfer/objects/ObjectStore.ts"
+import { Clock, Effect } from "effect"
+import { unenforceable } from "../access/OpenPeerPort.ts"
+import { usesSasl } from "../config/Listeners.ts"
+import { NodeConfig } from "../config/NodeConfig.ts"
+import type { NewTopic } from "../metadata/TopicCreation.ts"
+import { chooseTiers } from "./InheritedTiers.ts"
+import { RestoreFailed } from "./Plan.ts"
+
+const TIER_ADVICE =
+  "To keep it tiered, start with empty data directories and --archive. For a rehearsal, also set archive.read.only=true."
+
+/** The new cluster, once it has its format and the archived defaults. */
+export interface Site {
+  readonly image: MetadataImage
+  readonly broker: BrokerConfig
+  /** The new timeline, if it continues on the packs of the point. */
+  readonly heir: string | undefined
+}
+
+export interface RestoredTopic {
+  readonly topic: ArchivedTopic
+  readonly request: NewTopic
+  /** One for each partition, or none if the topic inherits nothing. */
+  readonly tiers: ReadonlyArray<Tier>
+  readonly copiedBytes: number
+  /** Whether the copied records stay on the disks. Otherwise the archiver offloads them behind the import. */
+  readonly staysOnDisk: boolean
+}
+
+/** Returns the size of the records from each partition's boundary on. */
+export const bytesOfTopic = (
+  { catalog }: Point,
+  topic: ArchivedTopic,
+  boundaries: ReadonlyArray<number> = []
+): number =>
+  logsOf(catalog, topic).reduce((sum, log) => sum + bytesOf(extentsEndingIn(log, boundaries[log.partition] ?? 0)), 0)
+
+export const makeLosses = Effect.fnUntraced(function* (store: ObjectStore, point: Point) {
+  const runFork = Effect.runForkWith(yield* Effect.context<never>())
+  return new Losses(store, point, {
+    skips: (yield* NodeConfig).restore?.skipsDamaged === true,
+    flag: "--restore-skip-damaged",
+    warn: (message) => void runFork(Effect.logWarning(message))
+  })
+})
+
+/** An archive does not have the nodes' own settings, so an operator can forget those that its contents need. */
+export const checkSettings = Effect.fnUntraced(function* ({ acls, users, topics }: ClusterState) {
+  const config = yield* NodeConfig
+  const { broker, listeners } = config
+  const message = acls.map((acl) => unenforceable(config, acl)).find(Boolean)
+  if (message !== undefined) return yield* new RestoreFailed({ message })
+  if (acls.length > 0 && !broker.text("authorizer.class.name"))
+    yield* Effect.logWarning("The archive has ACLs, but this node does not enforce them without authorizer.class.name.")
+  if (users.length > 0 && !listeners.some(({ protocol }) => usesSasl(protocol)))
+    yield* Effect.logWarning("The archive has users, but this node has no listener with SASL.")
+  if (topics.some(({ name }) => name === SCHEMAS_TOPIC) && !broker.boolean("schema.registry.enable"))
+    yield* Effect.logWarning("The archive has schemas. To serve them, start the nodes with --schema-registry.")
+})
+
+const reviewTopic = Effect.fnUntraced(function* (
+  point: Point,
+  archived: ArchivedTopic,
+  { image, broker, heir }: Site,
+  age: PointAge
+): Effect.fn.Return<RestoredTopic, never, NodeConfig> {
+  const { topic, warning: formatWarning } = storableTopic(archived, image)
+  if (formatWarning !== undefined) yield* Effect.logWarning(formatWarning)
+  const { name, internal, partitions } = topic
+  const losesTier = hasTier(topic.configs) && (yield* NodeConfig).archive === undefined
+  const kept = losesTier ? { ...topic, configs: withoutTier(topic.configs) } : topic
+  const { configs, warning } = restoredConfigs(point.catalog, kept, broker, age)
+  const settings = topicSettings({ configs: new Map(Object.entries(configs)) }, broker)
+  const tiers = heir !== undefined && settings.isTiered ? chooseTiers(point, topic, settings, { ...age, heir }) : []
+  const boundaries = tiers.map(({ endOffset }) => endOffset)
+  const copiedBytes = bytesOfTopic(point, topic, boundaries)
+  const space = spaceWarning(name, topic.configs, configs, copiedBytes)
+  if (space !== undefined) yield* Effect.logWarning(losesTier ? `${space} ${TIER_ADVICE}` : space)
+  if (mirrorPhase(configs[IMPORT_SOURCE]))
+    yield* Effect.logWarning(`Topic ${name} ${IS_MIRRORED} Start "mirror" again after the restore.`)
+  if (warning !== undefined) yield* Effect.logWarning(warning)
+  const all = internal ? topic.configs : { ...configs, [IMPORT_SOURCE]: sourceOf(point, topic) }
+  const request = {
+    name,
+    numPartitions: Math.min(partitions, NEW_PARTITIONS_MAX),
+    replicationFactor: internal ? -1 : restoredFactor(point.catalog.state, topic, broker),
+    allowFewerReplicas: true,
+    assignments: [],
+    configs: Object.entries(all).map(([name, value]) => ({ name, value }))
+  }
+  const isOffloaded = settings.isTiered && heir === undefined && !broker.boolean("archive.read.only")
+  return { topic: archived, request, tiers, copiedBytes, staysOnDisk: space !== undefined || !isOffloaded }
+})
+
+/** Returns each topic as the cluster will create it, and logs how that differs from the archived one. */
+export const reviewTopics = Effect.fnUntraced(function* (point: Point, site: Site) {
+  const nowMs = yield* Clock.currentTimeMillis
+  const isChosen = (yield* NodeConfig).restore?.atMs !== undefined
+  const age = { nowMs, ageMs: Math.max(0, nowMs - point.name.timeMs), isChosen }
+  return yield* Effect.forEach(point.catalog.state.topics, (topic) => reviewTopic(point, topic, site, age))
+})
+
+/** A node knows only its own disk, so it takes the other nodes' disks for large enough. */
+export const checkSpace = Effect.fnUntraced(function* (
+  topics: ReadonlyArray<RestoredTopic>,
+  freeBytes: number | undefined
+) {
+  const { nodeId, peers = [] } = yield* NodeConfig
+  const others = peers.filter(({ node }) => node !== nodeId).map(() => Number.POSITIVE_INFINITY)
+  const stored = topics
+    .filter(({ topic, staysOnDisk }) => staysOnDisk && !topic.internal)
+    .map(({ copiedBytes, request }) => ({ bytes: copiedBytes, replicas: request.replicationFactor }))
+  const shortage = freeBytes === undefined ? undefined : spaceShortage(stored, [freeBytes, ...others])
+  if (shortage !== undefined) yield* Effect.logWarning(copyText(shortage))
+})
+
+/** Fails at the damage that can be known without copying, unless `losses` skips it. */
+export const outlineCluster = Effect.fnUntraced(function* (
+  store: ObjectStore,
+  point: Point,
+  topics: ReadonlyArray<RestoredTopic>,
+  losses: Losses
+) {
+  const isSurveyed = yield* meetKnownLosses(store, point.timeline, point.catalog.logs, losses)
+  const found = yield* outlinePoint(store, point)
+  return {
+    ...found,
+    topics: topics
+      .filter(({ topic }) => !topic.internal)
+      .map(({ topic, copiedBytes }) => ({
+        name: topic.name,
+        savedName: topic.name,
+        partitions: topic.partitions,
+        copiedBytes,
+        sharedBytes: bytesOfTopic(point, topic) - copiedBytes
+      })),
+    groups: "all",
+    omissions: [...found.omissions, ...losses.omissions],
+    incomplete: isSurveyed ? found.incomplete : [...found.incomplete, "archived-objects"]
+  } satisfies RestoreOutline
+})

@@ -1,0 +1,79 @@
+/** Asks a cluster about the permissions and the space that the later steps of a restore need. It changes nothing. */
+import type { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
+import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
+import { hasTier } from "@chronik-effect/core/config/RestoredTier.ts"
+import { DescribeGroupsApi } from "@chronik-effect/core/protocol/messages/15_DescribeGroups.ts"
+import { DescribeLogDirsApi } from "@chronik-effect/core/protocol/messages/35_DescribeLogDirs.ts"
+import { cliNameOf, Operation } from "@chronik-effect/core/security/Acl.ts"
+import { chunksOf } from "effect/Array"
+import * as Effect from "effect/Effect"
+import { TransferError } from "../errors/TransferError.ts"
+import { warnOf } from "../import/CopyReason.ts"
+import { spaceShortage } from "../import/DiskSpace.ts"
+import { describeAt } from "../import/TopicRequests.ts"
+import type { Progress } from "./Progress.ts"
+import type { TopicShape } from "./RestorePlan.ts"
+
+const TOPICS_PER_REQUEST = 1_000
+/** These versions of DescribeGroups report the permissions on a group that does not exist. */
+const GROUP_VERSIONS = { first: 3, last: 5 }
+const LOG_DIRS_TIMEOUT_MS = 2_000
+
+type Check = Effect.Effect<void, ClientError | TransferError>
+
+/** A cluster that does not report permissions sends a negative number. */
+const requireOperations = (resource: string, bits: number, needed: ReadonlyArray<Operation>): Check => {
+  const lacked = needed.filter((one) => bits > 0 && !(bits & (1 << one))).map((one) => cliNameOf(Operation, one))
+  if (lacked.length === 0) return Effect.void
+  const message = `This user needs ${lacked.join(", ")} on ${resource} for the restore. Check the ACLs with "acl list".`
+  return Effect.fail(new TransferError(message))
+}
+
+/** `needs` has the operations by topic. */
+export const checkTopicAccess = (client: KafkaClient, needs: ReadonlyMap<string, ReadonlyArray<Operation>>): Check =>
+  Effect.gen(function* () {
+    for (const names of chunksOf(needs.keys(), TOPICS_PER_REQUEST))
+      for (const { name, topicAuthorizedOperations: bits } of yield* client.atAny((at) => describeAt(at, names)))
+        yield* requireOperations(`topic ${name}`, bits, needs.get(name!)!)
+  })
+
+/** Fails unless the user may commit offsets for the group. */
+export const checkGroupAccess = (client: KafkaClient, group: string): Check =>
+  client
+    .atCoordinator(group, (at) => {
+      const version = Math.min(Number(at.versionOf(DescribeGroupsApi)), GROUP_VERSIONS.last)
+      if (!(version >= GROUP_VERSIONS.first)) return Effect.succeed(-1)
+      const request = at.requestIn(DescribeGroupsApi, version, { groups: [group], includeAuthorizedOperations: true })
+      return Effect.map(request, ({ groups }) => groups[0]?.authorizedOperations ?? -1)
+    })
+    .pipe(Effect.flatMap((bits) => requireOperations(`group ${group}`, bits, [Operation.READ])))
+
+/** Warns if the untiered topics do not fit. It says nothing if a node does not report its space. */
+export const checkSpace = (
+  client: KafkaClient,
+  topics: ReadonlyArray<TopicShape>,
+  progress: Progress
+): Effect.Effect<void> => {
+  const stored = topics
+    .filter(({ configs }) => !hasTier(configs))
+    .map(({ partitions, replicationFactor: replicas }) => ({
+      bytes: partitions.reduce((sum, { bytes = 0 }) => sum + bytes, 0),
+      replicas
+    }))
+  if (stored.length === 0) return Effect.void
+  return client
+    .atEach((at) => at.request(DescribeLogDirsApi, { topics: [] }))
+    .pipe(
+      Effect.flatMap((responses) => {
+        const free = responses.map(({ results }) =>
+          results.length > 0 && results.every(({ totalBytes }) => totalBytes > 0)
+            ? results.reduce((sum, { usableBytes }) => sum + usableBytes, 0)
+            : Number.POSITIVE_INFINITY
+        )
+        const shortage = spaceShortage(stored, free)
+        return shortage === undefined ? Effect.void : Effect.sync(() => warnOf(progress, shortage))
+      }),
+      Effect.timeout(LOG_DIRS_TIMEOUT_MS),
+      Effect.catch((error) => Effect.logDebug("Cannot read the free space of the nodes.", error))
+    )
+}
