@@ -33,7 +33,8 @@ export const startNode = async (
   disk = newDisk(),
   settings: Partial<NodeConfigValues> = {},
   tuning: Partial<Tuning> = {},
-  createdMs = 0
+  createdMs = 0,
+  otherStores: ReadonlyArray<MemoryStore> = []
 ) => {
   const platform = {
     disk: Layer.succeed(Disk, { ...DiskMemory.make(disk), identify: () => ({ device: "0", createdMs }) }),
@@ -42,7 +43,7 @@ export const startNode = async (
     descriptors: undefined,
     wal: { chunkBytes: 2 * 1024 * 1024, segmentChunks: 2 },
     shutdown: { drainMs: 0, lingerMs: 0 },
-    objectStore: () => store
+    objectStore: (location: string) => otherStores.find((one) => one.location === location) ?? store
   }
   const defaults = { "transaction.state.log.num.partitions": "1", "archive.lag.max.ms": "3600000" }
   const broker = new Map(Object.entries({ ...defaults, "log.cleaner.enable": "false", ...configs }))

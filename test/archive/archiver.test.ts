@@ -480,7 +480,7 @@ describe("other writers", () => {
     const { timeMs } = (await pointOf(node.store)).name
     await expect.poll(Date.now).toBeGreaterThan(timeMs)
     await node.sync()
-    await expect(pointOf(node.store)).rejects.toThrow("clusters that did not follow one another")
+    expect((await pointOf(node.store)).timeline).toBe((await node.sync()).timeline)
     const { size } = node.store.objects
     await node.sync()
     expect(node.store.objects.size).toBe(size)

@@ -17,7 +17,10 @@ test("an idle cluster notices each writing rehearsal before its next sweep", asy
   const { timeline } = await createTopic(original.peer, "orders").then(original.sync)
   // The sweep at the start may find the first one.
   await using first = await restore(store)
-  await first.sync().then(first.stop)
+  await first
+    .write(await createTopic(first.peer, "trial"), "a")
+    .then(first.sync)
+    .then(first.stop)
   await expect.poll(() => pointOf(store).catch(String)).toContain("Choose one with --timeline")
   await createTopic(original.peer, "later").then(original.sync)
   await using second = await startNode(store, {}, newDisk(), { restore: { from: store.location, timeline: timeline! } })

@@ -89,13 +89,13 @@ describe("a cluster on new disks", () => {
     return { ...moved, store, topic, parent: timeline! }
   }
 
-  test("is restored without a timeline, unless it lacks a topic", async () => {
+  test("is restored without a timeline, even after it has deleted a topic", async () => {
     await using moved = await move()
     const { store, topic, parent } = moved
     expect(await archived(store, topic)).toEqual(["0 a", "1 b"])
     expect((await pointOf(store)).warnings).toEqual([expect.stringContaining(`is used instead of ${parent}`)])
     await deleteTopic(moved.peer, topic).then(moved.sync)
-    await expect(pointOf(store)).rejects.toThrow("Choose one with --timeline")
+    expect((await pointOf(store)).timeline).toBe((await moved.sync()).timeline)
   })
 
   test("keeps archiving during a held upgrade, and leaves the old timeline alone", async () => {
@@ -106,15 +106,16 @@ describe("a cluster on new disks", () => {
   })
 })
 
-test("a rehearsal with newer points blocks the original's restore only until it is retired", async () => {
+test("a rehearsal with newer writes blocks a repetition of its restore only until it is retired", async () => {
   await using original = await startTieredNode()
   const { store, topic } = original
   const { timeline } = await original.write(topic, "a").then(original.sync)
   await original.stop()
-  await using rehearsal = await restore(store)
+  await using rehearsal = await restore(store, {}, { timeline })
+  await rehearsal.write(await createTopic(rehearsal.peer, "trial"), "b")
   const newer = (await rehearsal.sync()).timeline!
   await rehearsal.stop()
-  await expect(restore(store, {}, { timeline })).rejects.toThrow(`archive retire ${store.location} --timeline ${newer}`)
+  await expect(restore(store, {}, { timeline })).rejects.toThrow(`has the timeline ${newer}, with data until`)
   await run(retireTimeline(store, newer))
   await using restored = await restore(store, {}, { timeline })
   expect((await restored.sync()).timeline).toBe((await pointOf(store)).timeline)

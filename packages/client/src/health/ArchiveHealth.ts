@@ -21,6 +21,7 @@ const CODES: ReadonlyMap<string, ArchiveReason["_tag"]> = new Map([
   ["unreadable", "archive-unreadable"],
   ["read-only", "archive-read-only"],
   ["points", "archive-points-lost"],
+  ["lost", "archive-points-lost"],
   ["sweep", "archive-upkeep-failing"],
   ["scrub", "archive-upkeep-failing"],
   ["pages", "archive-upkeep-failing"],

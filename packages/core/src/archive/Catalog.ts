@@ -2,7 +2,7 @@
 import { assert } from "../base/Assert.ts"
 import type { ClusterState } from "./ClusterState.ts"
 import { nextDeletions } from "./Deletions.ts"
-import type { Deletions, Entry, Extent, LogChange, PageSummary, Terms } from "./Format.ts"
+import type { Deletions, Entry, Extent, LastWrite, LogChange, PageSummary, Terms } from "./Format.ts"
 import { parseEntryName } from "./Names.ts"
 
 export interface LogName {
@@ -95,6 +95,7 @@ export class Catalog {
   terms: Terms | undefined
   /** Undefined until an entry with a name is applied. */
   deletions: Deletions | undefined
+  lastWrite: LastWrite | undefined
   #state: ClusterState | undefined
   readonly #logs = new Map<string, ArchivedLog>()
 
@@ -115,11 +116,12 @@ export class Catalog {
     return this.#logs.get(key) ?? { topicId, partition, startOffset: 0, extents: [] }
   }
 
-  apply({ name, state, logs, packsFrom, terms, deletions }: Entry): void {
+  apply({ name, state, logs, packsFrom, terms, deletions, lastWrite }: Entry): void {
     const entry = parseEntryName(name)
     const before = this.#state?.topics ?? []
     if (entry !== undefined)
       this.deletions = deletions ?? nextDeletions(this.deletions, entry, before, state?.topics ?? before)
+    this.lastWrite = lastWrite
     this.terms = terms
     this.packsFrom = packsFrom
     for (const change of logs) {

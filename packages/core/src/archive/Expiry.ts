@@ -2,8 +2,8 @@
 import { assert } from "../base/Assert.ts"
 import { JUMP_MS_MIN } from "../log/ClockJumps.ts"
 import { type ExpiryTime, mayExpire } from "../model/Expiry.ts"
-import type { Terms, Timeline } from "./Format.ts"
-import type { EntryName } from "./Names.ts"
+import type { LastWrite, Terms, Timeline } from "./Format.ts"
+import { type EntryName, parseEntryName } from "./Names.ts"
 import type { Notice } from "./Notices.ts"
 
 const SWEEP_INTERVAL_MS_MAX = 3_600_000
@@ -18,6 +18,9 @@ export interface TimelineFacts {
   readonly head?: EntryName | undefined
   /** Those of the newest entry. Undefined if it is unreadable, or older than format 3. */
   readonly terms?: Terms | undefined
+  /** From the newest entry too. */
+  readonly lastWrite?: LastWrite | undefined
+  readonly hasSkipped?: boolean | undefined
   /** The oldest catalog. No later one uses another timeline's object that this one does not use. */
   readonly root?: Root | undefined
 }
@@ -85,12 +88,35 @@ export const lineage = (all: ReadonlyArray<TimelineFacts>, id: string | undefine
   return found === undefined ? [] : [found, ...lineage(others, found.document?.parent)]
 }
 
-const succeeds = ({ document }: TimelineFacts, parent: TimelineFacts): boolean =>
-  document?.parent === parent.id && (document.succeeds ?? -1) >= lastSequence(parent)
+/** Returns the number of the parent's newest entry at the timeline's start, if its format has stored that. */
+export const parentHeadOf = ({ start, succeeds }: Timeline): number | undefined => start?.parentHead ?? succeeds
+
+/** Returns whether a timeline is known to have begun with all that its parent had. Format 3 knows only entry numbers. */
+export const holdsAll = ({ start, origin, base, succeeds }: Timeline): boolean => {
+  if (start !== undefined) return start.isComplete
+  if (origin === "repair") return true
+  const point = parseEntryName(base ?? "")
+  return point !== undefined && succeeds !== undefined && point.sequence >= succeeds
+}
+
+/** Returns whether `parent` has no entry since the start of its child. */
+export const follows = (child: Timeline | undefined, parent: Pick<TimelineFacts, "id" | "head">): boolean =>
+  child?.parent === parent.id && (parentHeadOf(child) ?? -1) >= lastSequence(parent)
+
+/** Returns whether the child was restored with all that `parent` has. A fork replaces nothing: its original may return. */
+export const replaces = (child: Timeline | undefined, parent: Pick<TimelineFacts, "id" | "head">): boolean =>
+  child?.succeeds !== undefined && follows(child, parent) && holdsAll(child)
+
+/** Returns the state that tells what will happen. An older release also gave notice after a restore of an earlier point. */
+export const stateAmong = (
+  documents: ReadonlyArray<Timeline | undefined>,
+  one: Noticed & Pick<TimelineFacts, "id">
+): TimelineState =>
+  stateOf(one) === "replaced" && !documents.some((child) => replaces(child, one)) ? "kept" : stateOf(one)
 
 /** Returns whether a running cluster must write an entry, to show that its timeline is still in use. */
 export const mustObject = (all: ReadonlyArray<TimelineFacts>, own: TimelineFacts): boolean =>
-  uncanceled(own).length > 0 || all.some((one) => succeeds(one, own))
+  uncanceled(own).length > 0 || all.some(({ document }) => follows(document, own))
 
 /**
  * Returns for how long `old` stays after its `replaced` notice, or undefined if it is not the observer's to replace.
@@ -101,8 +127,10 @@ export const keptForMs = (
   { timeline, terms }: Pick<Observer, "timeline" | "terms">,
   old: TimelineFacts
 ): number | undefined => {
-  const successor = lineage(all, timeline).find((one) => succeeds(one, old))
-  if (successor === undefined || old.terms === undefined) return undefined
+  const successor = lineage(all, timeline).find(({ document }) => replaces(document, old))
+  if (successor === undefined || successor.hasSkipped || old.terms === undefined) return undefined
+  // Only the successor's entries show that its restore has skipped nothing, and they may be gone by now.
+  if (successor.terms === undefined && stateOf(old) !== "replaced") return undefined
   return Math.max(...[old.terms, successor.terms ?? terms, terms].map(retentionOf))
 }
 

@@ -13,6 +13,22 @@ export const PAGED_FORMAT = 3
 /** The first format that records what a timeline continues, and which topics were deleted. */
 export const LINEAGE_FORMAT = 4
 
+/** What a restored or forked timeline continues. It is decided once, before the timeline's first entry. */
+export const Start = Struct({
+  /** The name of the entry whose records the cluster began with. */
+  point: Text,
+  /** The number of the parent's newest entry at that time. With a later one, both clusters were running. */
+  parentHead: Int,
+  /** Whether the parent had taken no write after `point`. */
+  isComplete: Flag,
+  /**
+   * After a restore: the timeline of `point`, which may be in another archive, and the checksum of its end offsets.
+   * `atMs` is the value of `--restore-at`, and `isNamed` says whether `--restore-timeline` was set.
+   */
+  restore: optionalKey(Struct({ timeline: Text, ends: Int, atMs: optionalKey(Schema.Finite), isNamed: Flag }))
+})
+export type Start = typeof Start.Type
+
 /** The history of one cluster. A restored cluster starts its own, so it never changes the one that it came from. */
 export const Timeline = Struct({
   id: Text,
@@ -34,7 +50,9 @@ export const Timeline = Struct({
   /** For the operator: why the cluster has forked, and which records only the parent has. */
   note: optionalKey(Text),
   /** After a restore or a repair: the number of the parent's newest entry. With a later one, the parent is a rival. */
-  succeeds: optionalKey(Int)
+  succeeds: optionalKey(Int),
+  /** From format 4 on, unless the cluster is new or has repaired its own timeline. */
+  start: optionalKey(Start)
 })
 export type Timeline = typeof Timeline.Type
 
@@ -126,6 +144,10 @@ export const Deletions = Struct({
 })
 export type Deletions = typeof Deletions.Type
 
+/** The newest entry that has added records of the timeline's own cluster. Its sequence number is 0 if there is none. */
+export const LastWrite = Struct({ sequence: Int, timeMs: Schema.Finite })
+export type LastWrite = typeof LastWrite.Type
+
 /** A journal entry has what changed since its parent. A checkpoint has the same form, and starts from nothing. */
 export const Entry = Struct({
   /** The entry's own name, so that a misplaced object is detected. */
@@ -137,6 +159,10 @@ export const Entry = Struct({
   packsFrom: Int,
   /** Only a checkpoint has them, from format 4 on. */
   deletions: optionalKey(Deletions),
+  /** Every entry of format 4 has it. */
+  lastWrite: optionalKey(LastWrite),
+  /** Set in the journal if the restore that began the timeline has skipped damaged records. */
+  hasSkipped: optionalKey(Flag),
   terms: optionalKey(Terms)
 })
 export type Entry = typeof Entry.Type

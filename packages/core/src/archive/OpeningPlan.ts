@@ -29,7 +29,7 @@ export interface NoJournal {
   /**
    * - `unmounted`: it is an empty directory, which has had this cluster's archive.
    * - `source`: it has the timeline that the cluster was restored from.
-   * - `abandoned`: the cluster was restored, and no timeline has a point.
+   * - `abandoned`: the cluster was restored, and only earlier attempts at that have points.
    */
   readonly store: "empty" | "unmounted" | "source" | "abandoned" | "foreign"
 }

@@ -15,7 +15,7 @@ import {
 /**
  * A lasting fault that does not stop new points. The kinds are `tier` (the only copy of records is missing), `points`
  * (earlier points may be lost), `sweep` (expired points stay) and `rehearsal` (another cluster continues the archive).
- * `pages` means that the catalog cannot be sealed. Other timelines keep old records, for good (`timelines`) or for now
+ * `lost` means that a whole timeline of the cluster is gone. `pages` means that the catalog cannot be sealed. Other timelines keep old records, for good (`timelines`) or for now
  * (`expiring`).
  * The checks add `damage` (a repair is pending), `unreadable` (this node cannot read the store), `skipped` (an accepted
  * loss) and `scrub` (the scrub is stalled). `checkpoint` means that a checkpoint cannot be written.

@@ -25,10 +25,20 @@ type Range = {
 export type Damage = { readonly location: string; readonly ranges: Sample<Range>; readonly objects: Sample<string> }
 type Terms = { readonly lagMaxMs: number; readonly retentionMs: number }
 
+/**
+ * What a kept timeline is to the cluster that reports it.
+ * - `unwritten`: an attempt without records of its own.
+ * - `restored`: this cluster began with all its records, but it comes from an older release or has no retention limit.
+ * - `unrestored`: this cluster began with only a part of its records, or that is unknown.
+ * - `continued`: its cluster was still running after this one had started.
+ * - `other`: it may belong to a cluster that is still needed.
+ */
+export type KeptContents = "unwritten" | "restored" | "unrestored" | "continued" | "other"
+
 /** `note` says which of its records this cluster lacks. */
 export type OldTimeline = { readonly id: string; readonly note?: string } & (
   | { readonly state: "retired" | "replaced"; readonly keptMs: number }
-  | { readonly state: "kept"; readonly mayBeOriginal: boolean }
+  | { readonly state: "kept"; readonly mayBeOriginal: boolean; readonly contents?: KeptContents }
 )
 
 /** A `cause` quotes the error behind the condition. `shellLocation` is the archive's location, quoted for a shell. */
@@ -46,13 +56,20 @@ export type ArchiveReason =
   | { readonly _tag: "archive-read-only" }
   | { readonly _tag: "archive-unreadable"; readonly node: number; readonly cause: string }
   | ({ readonly _tag: "archive-damaged" } & Damage)
-  | { readonly _tag: "archive-points-lost"; readonly location: string }
+  | {
+      readonly _tag: "archive-points-lost"
+      readonly location: string
+      /** Set if a whole timeline is gone. With `shellLocation`, an operator can retire it. */
+      readonly lost?: { readonly timeline: string; readonly shellLocation?: string }
+    }
   | { readonly _tag: "archive-upkeep-failing"; readonly task: keyof typeof UPKEEP; readonly cause: string }
   | {
       readonly _tag: "archive-continued"
       readonly shellLocation: string
       readonly timeline: string
       readonly rivals: Sample<string>
+      /** The rivals that have taken no writes. */
+      readonly unwritten?: ReadonlyArray<string>
     }
   | { readonly _tag: "archive-old-timelines"; readonly shellLocation: string; readonly timelines: Sample<OldTimeline> }
   | ({ readonly _tag: "tiered-records-lost" } & Damage)
@@ -108,12 +125,40 @@ const durationText = (ms: number): string => {
   )
 }
 
+/** Offers the command only where it cannot delete the only copy of a record. A staging cluster reports production too. */
+const keptAdvice = (shellLocation: string, id: string, contents: KeptContents = "other"): string => {
+  switch (contents) {
+    case "unwritten":
+      return `Its cluster took no writes. ${retireAdvice(shellLocation, id)}`
+    case "restored":
+      return `This cluster was restored with all its records. ${retireAdvice(shellLocation, id)}`
+    case "continued":
+      return "Its cluster was still running after this one had started, so it may be production's. Keep it while that cluster is needed."
+    case "unrestored":
+      return `It may have records that were not restored. "archive status ${shellLocation}" shows their times. It stays until you retire it.`
+    case "other":
+      return `It may be the only backup of another cluster. "archive status ${shellLocation}" shows its times. It stays until you retire it.`
+  }
+}
+
+const lostSentence = ({ location, lost }: ReasonOf<ArchiveReason, "archive-points-lost">): string => {
+  const check = "Check that no lifecycle rule or other program deletes objects there."
+  if (lost === undefined)
+    return `Objects are missing from the archive ${location}, or are damaged. What the nodes have is uploaded again, but earlier restore points may be lost. ${check}`
+  const { timeline, shellLocation } = lost
+  const accept = shellLocation && ` To accept the loss, run "archive retire ${shellLocation} --timeline ${timeline}".`
+  return (
+    `The archive ${location} has lost this cluster's timeline ${timeline}, with all its restore points. What the nodes have is uploaded again. ` +
+    `${check} If the bucket keeps old versions, put the objects back before those versions expire.${accept ?? ""}`
+  )
+}
+
 const oldTimelineSentence = (shellLocation: string, old: OldTimeline): string => {
   const note = old.note === undefined ? "" : `${old.note} `
   const keeps = `${note}Timeline ${old.id} keeps its records in the archive, even those that are deleted here.`
   if (old.state === "kept") {
     const caution = old.mayBeOriginal ? "If this cluster is a copy, the original needs that timeline, so keep it. " : ""
-    return `${keeps} It does not expire on its own. ${caution}${retireAdvice(shellLocation, old.id)}`
+    return `${keeps} It does not expire on its own. ${caution}${keptAdvice(shellLocation, old.id, old.contents)}`
   }
   return old.state === "retired"
     ? `${keeps} It is retired, and expires unless its cluster writes within ${durationText(old.keptMs)}.`
@@ -199,9 +244,8 @@ export const ARCHIVE_CONDITIONS: Rows<ArchiveReason> = {
     severity: "warning",
     summary: "Objects were missing from the archive, or were damaged. Earlier restore points may be lost.",
     remedy:
-      "Stop any lifecycle rule or other program that deletes objects there. The warning ends when the earlier points have expired after archive.retention.ms.",
-    sentence: ({ location }) =>
-      `Objects are missing from the archive ${location}, or are damaged. What the nodes have is uploaded again, but earlier restore points may be lost. Check that no lifecycle rule or other program deletes objects there.`,
+      "Stop any lifecycle rule or other program that deletes objects there. The warning ends when the earlier points have expired after archive.retention.ms. If a whole timeline is lost, it also ends when you put the objects back, or retire that timeline.",
+    sentence: lostSentence,
     alerts
   },
   "archive-upkeep-failing": {
@@ -216,22 +260,23 @@ export const ARCHIVE_CONDITIONS: Rows<ArchiveReason> = {
   "archive-continued": {
     severity: "warning",
     summary:
-      "Another cluster was restored from this cluster's archive, and writes to it. A restore may choose that cluster.",
+      "Another cluster was restored from this cluster's archive, and writes to it. Once it has taken writes, a restore asks which cluster to use.",
     remedy:
       'If the other cluster was a rehearsal, stop it, and run "chronik-effect archive retire LOCATION --timeline ID" with its timeline.',
-    sentence: ({ shellLocation, timeline, rivals }) =>
-      perTimeline(
-        rivals,
-        (id) =>
-          `Another cluster has continued the archive as timeline ${id}, so a restore of this one needs --restore-timeline ${timeline}. If that was a rehearsal, stop it. ${retireAdvice(shellLocation, id)}`
-      ),
+    sentence: ({ shellLocation, timeline, rivals, unwritten }) =>
+      perTimeline(rivals, (id) => {
+        const effect = unwritten?.includes(id)
+          ? "but has taken no writes"
+          : `so a restore of this one needs --restore-timeline ${timeline}`
+        return `Another cluster has continued the archive as timeline ${id}, ${effect}. If that was a rehearsal, stop it. ${retireAdvice(shellLocation, id)}`
+      }),
     alerts
   },
   "archive-old-timelines": {
     severity: "warning",
     summary: "Other timelines keep their records in the archive, even those that this cluster has deleted.",
     remedy:
-      'A replaced or retired timeline expires by itself. If no cluster uses another one, run "chronik-effect archive retire LOCATION --timeline ID".',
+      'A replaced or retired timeline expires by itself. Any other one may have records that exist nowhere else. If no cluster uses it and you need none of them, run "chronik-effect archive retire LOCATION --timeline ID".',
     sentence: ({ shellLocation, timelines }) =>
       perTimeline(timelines, (old) => oldTimelineSentence(shellLocation, old)),
     alerts

@@ -22,3 +22,6 @@ export const adoptionOf = (image: MetadataImage): Adoption | undefined => {
   const plan = VARIABLES.restorePlan.read(image)
   return plan?.heir === undefined ? undefined : { ...plan, heir: plan.heir }
 }
+
+/** Returns undefined unless the cluster was restored, or is being restored. */
+export const restoredPointOf = (image: MetadataImage): RestoreSource | undefined => VARIABLES.restorePlan.read(image)

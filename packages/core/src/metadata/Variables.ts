@@ -37,13 +37,17 @@ const isSuccession = structOf<Succession>({
   wasRecovered: optional(oneOf(true))
 })
 
-/** The fields of a restore's plan that say what the cluster inherits. `server/restore/Plan.ts` has the others. */
+/** The fields of a restore's plan that say what the cluster continues. `server/restore/Plan.ts` has the others. */
 export interface RestoreSource {
   readonly timeline: string
   readonly entry: string
   readonly stage: string
   readonly heir?: string | undefined
   readonly sharedLogsEnd?: number | undefined
+  readonly atMs?: number | null
+  readonly isNamed?: boolean | undefined
+  readonly ends?: number | undefined
+  readonly hasSkipped?: boolean | undefined
 }
 
 const isRestoreSource = structOf<RestoreSource>({
@@ -51,7 +55,11 @@ const isRestoreSource = structOf<RestoreSource>({
   entry: isText,
   stage: isText,
   heir: optional(isText),
-  sharedLogsEnd: optional(isNumber)
+  sharedLogsEnd: optional(isNumber),
+  atMs: optional(either(isNumber, oneOf(null))),
+  isNamed: optional(oneOf(true, false)),
+  ends: optional(isNumber),
+  hasSkipped: optional(oneOf(true, false))
 })
 
 interface SequenceRange {

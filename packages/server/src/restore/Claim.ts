@@ -1,16 +1,16 @@
 /** Compares `--restore-from` with what the cluster has, and records the plan if there is something to restore. */
-import { isGivenUp } from "@chronik-effect/core/archive/Expiry.ts"
+
 import { formatEntryName } from "@chronik-effect/core/archive/Names.ts"
+import { endsOf } from "@chronik-effect/core/archive/Writes.ts"
 import { nodesWithoutSupport } from "@chronik-effect/core/metadata/KnownCommands.ts"
 import type { MetadataImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
 import { RESTORE_PLAN } from "@chronik-effect/core/metadata/RestoreVariables.ts"
-import { readHistory } from "@chronik-effect/transfer/archive/History.ts"
 import { readTimelines } from "@chronik-effect/transfer/archive/Journal.ts"
-import { type ChosenPoint, choosePoint, timeText } from "@chronik-effect/transfer/archive/Points.ts"
-import { readNotices, retireAdvice } from "@chronik-effect/transfer/archive/TimelineFacts.ts"
+import { choosePoint, timeText } from "@chronik-effect/transfer/archive/Points.ts"
 import { Effect, HashMap } from "effect"
 import { NodeConfig } from "../config/NodeConfig.ts"
 import type { RestoreSetting } from "../config/NodeSettings.ts"
+import { checkNewerTimelines } from "./Leftovers.ts"
 import {
   type Metadata,
   type OpenStore,
@@ -61,26 +61,6 @@ const otherData = (image: MetadataImage): RestoreFailed | undefined => {
   return notNew(topic === undefined ? "ACLs" : `the topic ${topic.name}`)
 }
 
-/**
- * The settings of an earlier restore may still be in place when the disks are lost again. A new `--archive` is the way to
- * insist, because it is the only confirmation that does not also apply to the next loss.
- */
-const checkNewerTimelines = Effect.fnUntraced(function* (point: ChosenPoint, from: string, open: OpenStore) {
-  const archive = yield* writtenArchive
-  const store = yield* open(archive ?? from)
-  for (const { id } of yield* readTimelines(store)) {
-    if (id === point.timeline) continue
-    const { newest, head } = yield* readHistory(store, id, Number.POSITIVE_INFINITY)
-    if (newest === undefined || newest.timeMs <= point.name.timeMs) continue
-    if (isGivenUp({ head, notices: yield* readNotices(store, id) })) continue
-    const problem = `The restore settings choose the point of ${timeText(point.name.timeMs)}, but the archive ${store.location} has the timeline ${id}, with data until ${timeText(newest.timeMs)}. For the newest data, set --restore-from to that archive, without --restore-at and --restore-timeline.`
-    if (archive === undefined) return yield* Effect.logWarning(problem)
-    return yield* new RestoreFailed({
-      message: `${problem} For the older point, give --archive an empty prefix, or give up that timeline. ${retireAdvice(store, id)}`
-    })
-  }
-})
-
 export const choose = Effect.fnUntraced(function* (node: number, setting: RestoreSetting, open: OpenStore) {
   const { from, atMs = null } = setting
   const archive = yield* writtenArchive
@@ -89,7 +69,7 @@ export const choose = Effect.fnUntraced(function* (node: number, setting: Restor
   const isElsewhere = (archive ?? from) !== from
   // The restore may use a copy because the store of --archive is lost.
   if (isElsewhere || (atMs ?? setting.timeline) !== undefined)
-    yield* Effect.catch(checkNewerTimelines(point, from, open), (error) =>
+    yield* Effect.catch(checkNewerTimelines(point, setting, archive, open), (error) =>
       error._tag === "RestoreFailed" || !isElsewhere
         ? Effect.fail(error)
         : Effect.logWarning(`Cannot check whether --archive has newer data. ${error.message}`)
@@ -97,13 +77,14 @@ export const choose = Effect.fnUntraced(function* (node: number, setting: Restor
   const effect =
     point.catalog.terms === undefined
       ? "If the archived cluster still runs an earlier release, it stops archiving until it is upgraded."
-      : `Unless the archived cluster still runs, its timeline ${timeline} expires after archive.retention.ms.`
+      : `Unless the archived cluster still runs or has later records, its timeline ${timeline} expires after archive.retention.ms.`
   if (archive === from)
     yield* Effect.logWarning(
       `This cluster will continue the archive, so later restores use its data. ${effect} For a rehearsal, set archive.read.only=true.`
     )
   for (const warning of warnings) yield* Effect.logWarning(warning)
-  return { node, from, atMs, timeline, entry: formatEntryName(name), stage: "topics" } satisfies Plan
+  const facts = { isNamed: setting.timeline !== undefined, ends: endsOf(point.catalog) }
+  return { node, from, atMs, timeline, entry: formatEntryName(name), ...facts, stage: "topics" } satisfies Plan
 }, Effect.scoped)
 
 const begin = Effect.fnUntraced(function* (metadata: Metadata, node: number, setting: RestoreSetting, open: OpenStore) {

@@ -26,6 +26,11 @@ const Plan = Schema.Struct({
   /** The point that was chosen for it. */
   timeline: Schema.String,
   entry: Schema.String,
+  /** For the new timeline: whether `--restore-timeline` was set, and the checksum of the point's end offsets. */
+  isNamed: Schema.optional(Schema.Boolean),
+  ends: Schema.optional(Schema.Int),
+  /** Whether damaged records were left out, so that the point's timeline must not expire by itself. */
+  hasSkipped: Schema.optional(Schema.Boolean),
   /**
    * - `discard`: an attempt with another point has left topics and defaults.
    * - `topics`: the topics are being created.

@@ -248,7 +248,7 @@ export const restoreCluster = Effect.fn("Restore.cluster")(function* (store: Obj
   const finish = Effect.gen(function* () {
     if (plan.stage !== "state") {
       yield* copyRecords(metadata, store, point, losses)
-      yield* updatePlan(metadata, { stage: "state" })
+      yield* updatePlan(metadata, { stage: "state", hasSkipped: losses.lost.length > 0 || !isWhole })
     }
     yield* commitConfigs(metadata, () => finalCommands(catalog.state, metadata.image()))
     yield* setVariable(metadata, RESTORED_FROM, timeline)

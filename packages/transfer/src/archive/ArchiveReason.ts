@@ -48,6 +48,11 @@ const SENTENCES = {
     `This point shares objects with timeline ${timeline}, which the archive lacks. Put ${timeline}/ and ${TIMELINES}${timeline} back, or use a copy of the whole prefix.`,
   "later-timeline-retired": ({ timeline }: { timeline: string }) =>
     `Timeline ${timeline} has a later point, but is retired. To use it, set ${TIMELINE_FLAG}.`,
+  "later-timeline-unwritten": ({ timeline }: { timeline: string }) =>
+    `Timeline ${timeline} has a later point, but its cluster took no writes, so it is not used.`,
+  /** `restored` is the time of the point that `timeline` began with, and `newest` that of the parent's last point. */
+  "parent-timeline-unrestored": (reason: { timeline: string; parent: string; restored: string; newest: string }) =>
+    `This point's cluster was restored as of ${reason.restored}, so it lacks what timeline ${reason.parent} took until ${reason.newest}. To get that instead, use the time ${reason.newest}.`,
   "parent-timeline-replaced": ({
     timeline,
     parent,

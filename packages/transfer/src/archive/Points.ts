@@ -1,7 +1,7 @@
 /** Chooses the restore point for a time. It never guesses between timelines, and never falls back to older data. */
 
 import type { Catalog } from "@chronik-effect/core/archive/Catalog.ts"
-import { activeNotices, hasExpired, isGivenUp, stateOf } from "@chronik-effect/core/archive/Expiry.ts"
+import { activeNotices, hasExpired, holdsAll, isGivenUp, stateOf } from "@chronik-effect/core/archive/Expiry.ts"
 import {
   type EntryName,
   keyOf,
@@ -10,9 +10,8 @@ import {
   spareOf,
   TIMELINES
 } from "@chronik-effect/core/archive/Names.ts"
-import type { Notice } from "@chronik-effect/core/archive/Notices.ts"
-import { isRival } from "@chronik-effect/core/archive/OpeningPlan.ts"
-import { Clock, DateTime, Effect } from "effect"
+import { isAttempt, lineageOf, mayHavePoint } from "@chronik-effect/core/archive/Succession.ts"
+import { Clock, Effect } from "effect"
 import type { ObjectStore, StoreError } from "../objects/ObjectStore.ts"
 import {
   type ArchiveReason,
@@ -24,16 +23,26 @@ import {
   warned
 } from "./ArchiveReason.ts"
 import { ArchiveError, damaged } from "./Documents.ts"
-import { type History, readHistory } from "./History.ts"
-import { forEachObject, ifIntact, listEntries, listEntryCopies, loadCatalog, readTimelines } from "./Journal.ts"
+import { forEachObject, listEntries, listEntryCopies } from "./Journal.ts"
 import { loadPoint } from "./LostEntries.ts"
-import type { FoundTimeline } from "./TimelineDocuments.ts"
-import { readNotices, retireAdvice } from "./TimelineFacts.ts"
+import {
+  describe,
+  readHistories,
+  readLine,
+  rejected,
+  type TimelineHistory,
+  type Timelines,
+  timeText,
+  withoutPoints
+} from "./TimelineChoice.ts"
+import { retireAdvice } from "./TimelineFacts.ts"
+
+export { readHistories, type TimelineHistory, timeText }
 
 export interface PointRequest {
   /** Default: the newest point. */
   readonly atMs?: number | undefined
-  /** Default: the newest descendant that has a point, or its ancestor for an earlier time. */
+  /** Default: the timeline that was current at the time. */
   readonly timeline?: string | undefined
   /** Whether to pass over entries that have no intact copy, with a warning. */
   readonly skipsDamaged?: boolean | undefined
@@ -42,104 +51,16 @@ export interface PointRequest {
 export interface ChosenPoint extends Warned {
   /** The timeline's id. */
   readonly timeline: string
+  /** The ids of that timeline and of its ancestors that still have points, newest first. */
+  readonly line: ReadonlyArray<string>
   readonly name: EntryName
   readonly catalog: Catalog
 }
-
-export interface TimelineHistory extends FoundTimeline, History {
-  readonly notices: ReadonlyArray<Notice>
-}
-
-type Timelines = ReadonlyArray<TimelineHistory>
 
 const TIME_FLAG = "--at (for serve, --restore-at)"
 
 const WARNINGS_MAX = 20
 const NEWEST = Number.POSITIVE_INFINITY
-
-export const timeText = (ms: number): string => DateTime.formatIso(DateTime.makeUnsafe(ms))
-
-const rejected = (store: ObjectStore, problem: string): ArchiveError =>
-  new ArchiveError({ reason: "rejected", message: `The archive ${store.location} ${problem}` })
-
-const describe = (timelines: Timelines): string =>
-  timelines
-    .map(({ id, clusterId, parent, origin, oldest, newest }) => {
-      const range = oldest && newest ? `${timeText(oldest.timeMs)} to ${timeText(newest.timeMs)}` : "no point"
-      const descent = `, continues ${parent}${origin === undefined ? "" : ` after a ${origin}`}`
-      return `${id} (cluster ${clusterId}, ${range}${parent === undefined ? "" : descent})`
-    })
-    .join("; ")
-
-/** Returns the timelines, oldest first. Fails if the location is no archive. */
-export const readHistories = Effect.fnUntraced(function* (
-  store: ObjectStore,
-  atMs: number = NEWEST
-): Effect.fn.Return<Timelines, ArchiveError | StoreError> {
-  const timelines = yield* readTimelines(store)
-  if (timelines.length === 0) {
-    const isBackup = (yield* store.list("", "manifest")).objects.some(({ key }) => key === "manifest.json")
-    const message = isBackup
-      ? `${store.location} has a backup of the "backup" command, not an archive. Use the "restore" command to verify it or to copy it into a running cluster.`
-      : `There is no archive in ${store.location}. Use the location that the cluster had as --archive, with the same prefix.`
-    return yield* new ArchiveError({ reason: "rejected", message })
-  }
-  const read = Effect.fnUntraced(function* (one: FoundTimeline) {
-    const found = { ...one, ...(yield* readHistory(store, one.id, atMs)), notices: yield* readNotices(store, one.id) }
-    return hasExpired(found) ? withoutPoints(found) : found
-  })
-  const histories = yield* Effect.forEach(timelines, read, { concurrency: 4 })
-  const startOf = (one: TimelineHistory): number => one.first?.timeMs ?? (hasExpired(one) ? 0 : Number.MAX_VALUE)
-  return histories.sort((a, b) => startOf(a) - startOf(b))
-})
-
-/** Returns the timeline and its ancestors, newest first. */
-const lineageOf = (timeline: TimelineHistory, all: Timelines): Timelines => {
-  const others = all.filter((other) => other !== timeline)
-  const parent = others.find(({ id }) => id === timeline.parent)
-  return parent === undefined ? [timeline] : [timeline, ...lineageOf(parent, others)]
-}
-
-/** The head stays, because it decides which notices apply. */
-const withoutPoints = ({ newest: _n, chosen: _c, missing: _m, ...rest }: TimelineHistory): TimelineHistory => ({
-  ...rest,
-  first: undefined,
-  oldest: undefined
-})
-
-export const mayHavePoint = ({ newest, missing }: History): boolean => (newest ?? missing) !== undefined
-
-/** A move to new disks looks like a copy. It counts as a move if the parent has no later point, and no further topic. */
-const withMove = Effect.fnUntraced(function* (
-  store: ObjectStore,
-  all: Timelines,
-  one: TimelineHistory
-): Effect.fn.Return<TimelineHistory, ArchiveError | StoreError> {
-  const parent = all.find(({ id }) => id === one.parent)
-  const last = all.findLast((other) => other.newest !== undefined && lineageOf(other, all).includes(one))
-  if (one.origin !== "copy" || parent?.newest === undefined || last === undefined) return one
-  if (parent.newest.sequence > (parseEntryName(one.base ?? "")?.sequence ?? 0)) return one
-  const topicsOf = ({ id, newest }: TimelineHistory) =>
-    Effect.map(loadCatalog(store, id, newest!), ({ catalog }) => new Set(catalog.state.topics.map(({ name }) => name)))
-  const topics = yield* ifIntact(Effect.all([topicsOf(parent), topicsOf(last)]))
-  return topics && [...topics[0]].every((name) => topics[1].has(name)) ? { ...one, origin: "move" } : one
-})
-
-/** Returns the timelines with points, newest first, if each began after the one that it continues had ended. */
-const singleLine = (all: Timelines): Timelines | undefined => {
-  const count = all.filter(mayHavePoint).length
-  const lineages = all.filter(mayHavePoint).map((one) => lineageOf(one, all))
-  const lineage = count === 0 ? [] : lineages.find((one) => one.filter(mayHavePoint).length === count)
-  // The parent of a copy may be the original's. After a conflict, the parent may be the copy's instead.
-  const hasRival = (one: TimelineHistory): boolean =>
-    isRival(one.origin) &&
-    !all.some((parent) => parent.id === one.parent && isGivenUp(parent)) &&
-    (!isGivenUp(one) || lineage?.includes(one) === true) &&
-    (one.origin === "conflict" || lineage?.includes(one) === true) &&
-    lineageOf(one, all).slice(1).some(mayHavePoint)
-  const line = all.some(hasRival) ? undefined : lineage?.filter(mayHavePoint)
-  return line?.every((parent, i) => i === 0 || parent.head!.timeMs <= line[i - 1]!.first!.timeMs) ? line : undefined
-}
 
 /** Returns the timeline of the line that was current at the time, unless that part of it has expired. */
 const timelineAt = (line: Timelines, all: Timelines, atMs: number): TimelineHistory | undefined => {
@@ -222,6 +143,38 @@ const absentTimelineWarnings = ({ logs }: Catalog, all: Timelines): ReadonlyArra
   return [...absent].map((id) => ({ _tag: "timeline-absent", timeline: id }))
 }
 
+/** Returns what the chosen timeline leaves out of the others. */
+const otherTimelineWarnings = (
+  store: ObjectStore,
+  all: Timelines,
+  found: TimelineHistory,
+  atMs: number
+): ReadonlyArray<ArchiveReason> => {
+  const sinceMs = found.head!.timeMs
+  const lineage = lineageOf(found, all)
+  const warnings = all.flatMap((one): ReadonlyArray<ArchiveReason> => {
+    const { id: timeline, parent, chosen, first, head } = one
+    const isLater = (chosen?.timeMs ?? 0) > sinceMs
+    if (isGivenUp(one))
+      return isLater && stateOf(one) === "retired" ? [{ _tag: "later-timeline-retired", timeline }] : []
+    if (isLater && isAttempt(one)) return [{ _tag: "later-timeline-unwritten", timeline }]
+    const hasBegun = (first?.timeMs ?? sinceMs + 1) <= atMs && (parent === found.id || (head?.timeMs ?? 0) > sinceMs)
+    if (chosen !== undefined || !hasBegun) return []
+    return [
+      { _tag: "later-timeline-empty", timeline, advice: mayHavePoint(one) ? undefined : retireAdvice(store, timeline) }
+    ]
+  })
+  const parent = lineage[1]
+  if (parent === undefined || isGivenUp(parent)) return warnings
+  const descent = { timeline: found.id, parent: parent.id }
+  if (found.note !== undefined)
+    return [...warnings, { _tag: "parent-timeline-replaced", ...descent, detail: found.note }]
+  const point = parseEntryName(found.start?.point ?? found.base ?? "")
+  if (point === undefined || holdsAll(found) || (parent.newest?.sequence ?? 0) <= point.sequence) return warnings
+  const times = { restored: timeText(point.timeMs), newest: timeText(parent.newest!.timeMs) }
+  return [...warnings, { _tag: "parent-timeline-unrestored", ...descent, ...times }]
+}
+
 const chooseTimeline = Effect.fnUntraced(function* (
   store: ObjectStore,
   { atMs = NEWEST, timeline }: PointRequest
@@ -230,10 +183,9 @@ const chooseTimeline = Effect.fnUntraced(function* (
   ArchiveError | StoreError
 > {
   const all = yield* readHistories(store, atMs)
-  const usable = all.map((one) => (isGivenUp(one) ? withoutPoints(one) : one))
   const named =
     timeline === undefined
-      ? yield* Effect.forEach(usable, (one) => withMove(store, usable, one))
+      ? all.map((one) => (isGivenUp(one) ? withoutPoints(one) : one))
       : all.filter(({ id }) => id === timeline)
   if (named.length === 0) return yield* rejected(store, `has no timeline ${timeline}. It has ${describe(all)}.`)
   if (named.every(hasExpired))
@@ -244,13 +196,7 @@ const chooseTimeline = Effect.fnUntraced(function* (
     const advice = `It is now ${timeText(nowMs)}. Check the time zone, or omit the time for the newest point.`
     return yield* rejected(store, `has no point for ${timeText(atMs)}, which is in the future. ${advice}`)
   }
-  const line = singleLine(named)
-  if (line === undefined) {
-    const problem = all.some(({ isUnreadable }) => isUnreadable)
-      ? "has lost the document that says which timeline continues which"
-      : "has timelines of clusters that did not follow one another"
-    return yield* rejected(store, `${problem}: ${describe(all)}. Choose one with ${TIMELINE_FLAG}.`)
-  }
+  const line = timeline === undefined ? yield* readLine(store, named) : named.filter(mayHavePoint)
   if (line.length === 0) {
     const advice = 'If the cluster is running, wait with "archive sync".'
     return yield* rejected(store, `has no restore point yet, because the first upload has not finished. ${advice}`)
@@ -266,20 +212,7 @@ const chooseTimeline = Effect.fnUntraced(function* (
     const advice = `Use a complete copy. To restore the point before them, set ${TIMELINE_FLAG} to ${found.id}`
     return yield* damaged(store, keyOf(lost, "journal"), `lacks the points that follow timeline ${found.id}. ${advice}`)
   }
-  const warnings = named
-    .filter((one) => !isGivenUp(one))
-    .filter(({ chosen, first }) => chosen === undefined && (first?.timeMs ?? sinceMs + 1) <= atMs)
-    .filter(({ parent, head }) => parent === found.id || (head?.timeMs ?? 0) > sinceMs)
-    .map(
-      (one): ArchiveReason => ({
-        _tag: "later-timeline-empty",
-        timeline: one.id,
-        advice: mayHavePoint(one) ? undefined : retireAdvice(store, one.id)
-      })
-    )
-  for (const one of timeline === undefined ? all : [])
-    if (stateOf(one) === "retired" && (one.chosen?.timeMs ?? 0) > sinceMs)
-      warnings.push({ _tag: "later-timeline-retired", timeline: one.id })
+  const warnings = timeline === undefined ? [...otherTimelineWarnings(store, all, found, atMs)] : []
   for (const { id, isUnreadable } of all)
     if (isUnreadable)
       warnings.push({
@@ -287,8 +220,6 @@ const chooseTimeline = Effect.fnUntraced(function* (
         key: TIMELINES + id,
         detail: damaged(store, TIMELINES + id, "has no intact copy").message
       })
-  if (found.note !== undefined && named.some((one) => one.id === found.parent && !isGivenUp(one)))
-    warnings.push({ _tag: "parent-timeline-replaced", timeline: found.id, parent: found.parent, detail: found.note })
   return { found, all, warnings }
 })
 
@@ -323,7 +254,16 @@ export const choosePoint: (
       return error.reason === "damaged" ? new ArchiveError({ reason: "damaged", message }) : error
     })
     warnings.push(...absentTimelineWarnings(catalog, all))
-    return { timeline, name, catalog, ...warned([...warnings, ...reasonsOf(skipped), ...behindWarnings(catalog)]) }
+    const line = lineageOf(found, all)
+      .filter(mayHavePoint)
+      .map(({ id }) => id)
+    return {
+      timeline,
+      line,
+      name,
+      catalog,
+      ...warned([...warnings, ...reasonsOf(skipped), ...behindWarnings(catalog)])
+    }
   },
   // The sweeper may have deleted an object between its listing and its use.
   (choose) => Effect.retry(choose, { times: 2, while: ({ reason }) => reason === "damaged" })

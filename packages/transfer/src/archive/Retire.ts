@@ -1,13 +1,20 @@
 /** Gives up a timeline. This deletes nothing: a cluster's sweeper does that later, unless the timeline is continued. */
-import { isGivenUp, lastSequence, stateOf, type TimelineState } from "@chronik-effect/core/archive/Expiry.ts"
+import {
+  isGivenUp,
+  lastSequence,
+  stateAmong,
+  stateOf,
+  type TimelineState
+} from "@chronik-effect/core/archive/Expiry.ts"
 import { formatEntryName, keyOf } from "@chronik-effect/core/archive/Names.ts"
 import { isFence, NO_WRITER, noticeKeys } from "@chronik-effect/core/archive/Notices.ts"
+import { mayHavePoint } from "@chronik-effect/core/archive/Succession.ts"
 import { Clock, Effect } from "effect"
 import type { ObjectStore, StoreError } from "../objects/ObjectStore.ts"
 import { checkCopies } from "./Copies.ts"
 import { ArchiveError } from "./Documents.ts"
 import { listEntries } from "./Journal.ts"
-import { mayHavePoint, readHistories } from "./Points.ts"
+import { readHistories, type TimelineHistory } from "./TimelineChoice.ts"
 import { readEnds, readNotices, writeNotice } from "./TimelineFacts.ts"
 
 /** Returns the timeline's state afterward. A dry run makes the same checks, and writes nothing. */
@@ -19,7 +26,11 @@ export const retireTimeline = Effect.fnUntraced(function* (
   const reject = (why: string) =>
     new ArchiveError({ reason: "rejected", message: `Cannot retire timeline ${id} in ${store.location}: ${why}` })
   const all = yield* readHistories(store)
-  const old = all.find((one) => one.id === id)
+  // Retiring a timeline that the store has lost accepts the loss.
+  const lost: Pick<TimelineHistory, "notices" | "newest"> | undefined = all.some(({ parent }) => parent === id)
+    ? { notices: yield* readNotices(store, id) }
+    : undefined
+  const old = all.find((one) => one.id === id) ?? lost
   if (old === undefined) return yield* reject(`the archive has only ${all.map((one) => one.id).join(", ")}.`)
   if (isGivenUp(old)) return stateOf(old)
   if (mayHavePoint(old) && !all.some((one) => one !== old && one.newest !== undefined && !isGivenUp(one)))
@@ -55,5 +66,5 @@ export const cancelRetirement = Effect.fnUntraced(function* (
     return yield* reject(
       'a cluster has begun to expire it. In an hour, "archive status LOCATION" shows whether it has stayed.'
     )
-  return stateOf({ head, notices: yield* readNotices(store, id) })
+  return stateAmong(all, { id, head, notices: yield* readNotices(store, id) })
 })

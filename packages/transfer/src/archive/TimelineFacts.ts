@@ -1,12 +1,13 @@
 /** Reads what decides whether a timeline expires, and what it keeps of others (docs/internals/timelines.md). */
 import { hasExpired, type Root, type TimelineFacts } from "@chronik-effect/core/archive/Expiry.ts"
-import { type Entry, type LogChange, PAGED_FORMAT } from "@chronik-effect/core/archive/Format.ts"
+import { type Entry, type LastWrite, type LogChange, PAGED_FORMAT } from "@chronik-effect/core/archive/Format.ts"
 import { type EntryName, spareOf } from "@chronik-effect/core/archive/Names.ts"
 import { isFence, type Notice, noticeCopies, noticesOf, parseNotice } from "@chronik-effect/core/archive/Notices.ts"
 import { shellWord } from "@chronik-effect/platform/terminal/ShellWord.ts"
 import { Effect } from "effect"
 import type { ObjectStore, StoreError } from "../objects/ObjectStore.ts"
 import { type ArchiveError, ifIntact, orSpare, putDocument } from "./Documents.ts"
+import type { History } from "./History.ts"
 import { forEachObject, listEntries, readTimelines, scanEntry } from "./Journal.ts"
 import type { FoundTimeline } from "./TimelineDocuments.ts"
 
@@ -49,6 +50,25 @@ export const scanLogs = Effect.fnUntraced(function* (
   return rest
 })
 
+/** Returns the `lastWrite` of a timeline's newest point, unless that point is older than format 4 or may be lost. */
+export const readLastWrite = (
+  store: ObjectStore,
+  timeline: string,
+  { newest, missing }: History
+): Effect.Effect<LastWrite | undefined, ArchiveError | StoreError> =>
+  newest === undefined || missing !== undefined
+    ? Effect.undefined
+    : Effect.map(ifIntact(scanLogs(store, timeline, { folder: "journal", name: newest })), (one) => one?.lastWrite)
+
+const readNewest = Effect.fnUntraced(function* (
+  store: ObjectStore,
+  timeline: string,
+  head: EntryName | undefined
+): Effect.fn.Return<Pick<TimelineFacts, "terms" | "lastWrite" | "hasSkipped">, ArchiveError | StoreError> {
+  const newest = head && (yield* ifIntact(scanLogs(store, timeline, { folder: "journal", name: head })))
+  return { terms: newest?.terms, lastWrite: newest?.lastWrite, hasSkipped: newest?.hasSkipped }
+})
+
 /** Returns both ends of a journal. A first entry is a root only once it is known to be committed. */
 export const readEnds = Effect.fnUntraced(function* (
   store: ObjectStore,
@@ -87,9 +107,9 @@ export const readFacts = Effect.fnUntraced(function* (
     if (id === own.id) continue
     const known = { id, document: timeline.isUnreadable ? undefined : timeline, notices: yield* readNotices(store, id) }
     const ends = hasExpired(known) ? undefined : yield* readEnds(store, id)
-    const newest = ends?.head && (yield* ifIntact(scanLogs(store, id, { folder: "journal", name: ends.head })))
-    others.push({ ...known, ...ends, terms: newest?.terms })
+    others.push({ ...known, ...ends, ...(yield* readNewest(store, id, ends?.head)) })
   }
   const ends = others.length > 0 && (yield* readEnds(store, own.id))
-  return [{ ...ends, ...own, notices: yield* readNotices(store, own.id) }, ...others]
+  const newest = !others.every(hasExpired) && (yield* readNewest(store, own.id, own.head))
+  return [{ ...ends, ...newest, ...own, notices: yield* readNotices(store, own.id) }, ...others]
 })

@@ -1,4 +1,5 @@
 /** Nodes that start with `--restore-from`. */
+
 import { readFileSync } from "node:fs"
 import { brotliDecompressSync } from "node:zlib"
 import { listGroups } from "@chronik-effect/client/admin/GroupAdmin.ts"
@@ -6,6 +7,7 @@ import { storedOffsets } from "@chronik-effect/client/admin/GroupPositions.ts"
 import { createTopic, EARLIEST, lastStableOffset, listOffset } from "@chronik-effect/client/admin/TopicAdmin.ts"
 import { readPartition } from "@chronik-effect/client/consume/Fetch.ts"
 import { loadMarks } from "@chronik-effect/client/letters/RedriveLog.ts"
+import { makeProducer } from "@chronik-effect/client/produce/Produce.ts"
 import { clusterStateOf } from "@chronik-effect/core/archive/ClusterState.ts"
 import { ARCHIVE_FORMAT, PAGED_FORMAT } from "@chronik-effect/core/archive/Format.ts"
 import { formatEntryName } from "@chronik-effect/core/archive/Names.ts"
@@ -240,6 +242,9 @@ it.each(["the same", "another"])("does not repeat an earlier restore over the ne
     scene.restart(1, setting)
     scene.ready()
     expect([...scene.cluster.node(1).warnings].join().includes("For a rehearsal")).toBe(which === "the same")
+    scene.ask("a write", (kafka) =>
+      Effect.flatMap(makeProducer(kafka), (producer) => producer.send("orders", 0, [{ value: Uint8Array.of(1) }]))
+    )
     scene.pass(6_000)
     scene.cluster.node(1).crash("killed")
     scene.cluster.node(1).wipe()

@@ -36,8 +36,11 @@ const mustWarn = ({ scene, nodes }: Site, text: string): void => {
 }
 
 export const FORK_SCENES: ReadonlyArray<Play> = [
-  forkScene("a copy of a cluster cannot delete the tier of its stopped original", 3, (original) => {
-    original.kill().clone("copy").start().grow(1).mustServe().deleteTopic().outlive()
+  forkScene("a copy of a cluster cannot delete the tier of its stopped original", 3, (original, must) => {
+    const copy = original.kill().clone("copy").start().grow(1).mustServe().deleteTopic().outlive()
+    const choice = original.plainRestore()
+    must(`a restore warns, and takes the copy for a move: ${choice}`, choice.startsWith(`${copy.timeline} Timeline`))
+    original.start().sync()
     mustAsk(original)
   }),
   forkScene("two copies keep their tiers when the original deletes its own", 1, (original, must) => {

@@ -1,8 +1,9 @@
 /** The `archive` commands that read the store, and need no cluster. */
 
 import { bytesOf } from "@chronik-effect/core/archive/Catalog.ts"
-import { stateOf } from "@chronik-effect/core/archive/Expiry.ts"
-import type { EntryName } from "@chronik-effect/core/archive/Names.ts"
+import { holdsAll, isGivenUp, stateAmong } from "@chronik-effect/core/archive/Expiry.ts"
+import { type EntryName, parseEntryName } from "@chronik-effect/core/archive/Names.ts"
+import { hasOutlived, isAttempt } from "@chronik-effect/core/archive/Succession.ts"
 import { plural } from "@chronik-effect/core/text/Plural.ts"
 import { sizeText } from "@chronik-effect/core/text/Units.ts"
 import { CliFailure, EXIT_FAILED, usage } from "@chronik-effect/platform/terminal/CliFailure.ts"
@@ -28,7 +29,7 @@ import { renderTable } from "../../render/table.ts"
 import { readLocation, readPointTime, readTimeline } from "../../settings/ArchiveSettings.ts"
 
 const OLD_TIMELINES =
-  'A replaced timeline expires after archive.retention.ms. A kept one stays until a restored cluster replaces it, or you run "archive retire". ' +
+  'A replaced timeline expires after archive.retention.ms. A kept one stays until a cluster is restored with all its records, or you run "archive retire". ' +
   "Never delete a timeline's folder, even after it has expired, because other timelines may use its objects."
 
 function withArchive<A>(
@@ -48,6 +49,27 @@ function withArchive<A>(
 const timeOf = (name: EntryName | undefined): string | null => (name ? new Date(name.timeMs).toISOString() : null)
 
 const titled = (...titles: ReadonlyArray<string>) => titles.map((title) => ({ title }))
+
+const startOf = ({ start, base }: TimelineHistory): string | null => timeOf(parseEntryName(start?.point ?? base ?? ""))
+
+/** `hasWrites` is null unless the timeline is a restore or a fork that records its writes. */
+const describeTimeline = (all: ReadonlyArray<TimelineHistory>, one: TimelineHistory) => ({
+  id: one.id,
+  clusterId: one.clusterId,
+  parent: one.parent ?? null,
+  oldest: timeOf(one.oldest),
+  newest: timeOf(one.newest),
+  state: stateAmong(all, one),
+  startPoint: startOf(one),
+  hasWrites: one.lastWrite === undefined ? null : !isAttempt(one)
+})
+
+const startText = (one: TimelineHistory): ReadonlyArray<string> => {
+  if (startOf(one) === null || isGivenUp(one)) return []
+  const lack = one.parent !== undefined && one.start?.isComplete === false ? ", without its parent's later records" : ""
+  const writes = isAttempt(one) ? " It has taken no writes." : ""
+  return [`Timeline ${one.id} began with the point of ${startOf(one)}${lack}.${writes}`]
+}
 
 export const describePoint = ({ timeline, name, catalog, warnings }: ChosenPoint) => {
   const logs = Map.groupBy(catalog.logs, ({ topicId }) => topicId)
@@ -82,20 +104,15 @@ export async function status(parsed: Parsed): Promise<number> {
   const [histories, chosen] = await withArchive(parsed, (store, request) =>
     Effect.all([readHistories(store), Effect.result(checkPoint(store, request))])
   )
-  const timelines = histories.map(({ id, clusterId, parent = null, oldest, newest, head, notices }) => ({
-    id,
-    clusterId,
-    parent,
-    oldest: timeOf(oldest),
-    newest: timeOf(newest),
-    state: stateOf({ head, notices })
-  }))
+  const timelines = histories.map((one) => describeTimeline(histories, one))
   const { point, problems, findings } = Result.getOrElse(chosen, (error) => ({ point: null, ...unreadable(error) }))
   if (isSet(parsed, "json")) print(JSON.stringify({ timelines, point, problems, findings }))
   else {
-    const rows = timelines.map((one) => Object.values(one).map((cell) => cell ?? "-"))
+    const rows = timelines.map(({ id, clusterId, parent, oldest, newest, state }) =>
+      [id, clusterId, parent, oldest, newest, state].map((cell) => cell ?? "-")
+    )
     print([...renderTable(titled("TIMELINE", "CLUSTER", "PARENT", "OLDEST", "NEWEST", "STATE"), rows), ""])
-    if (timelines.length > 1) print([OLD_TIMELINES, ""])
+    if (timelines.length > 1) print([...histories.flatMap(startText), OLD_TIMELINES, ""])
     if (point === null) throw new CliFailure(problems)
     const topics = point.topics.map(({ name, partitions, bytes }) => [name, String(partitions), sizeText(bytes)])
     print(`The point of ${point.time} in timeline ${point.timeline} has ${plural(topics.length, "topic")}.`)
@@ -108,13 +125,17 @@ export async function status(parsed: Parsed): Promise<number> {
 
 /** Points out what a cluster in production looks like, because its id is easily mixed up with a rehearsal's. */
 const retirementWarnings = (all: ReadonlyArray<TimelineHistory>, id: string): ReadonlyArray<string> => {
-  const { newest } = all.find((one) => one.id === id) ?? {}
-  if (newest === undefined) return []
+  const old = all.find((one) => one.id === id)
+  if (old?.newest === undefined) return []
+  const { newest } = old
   const check = 'Check that "archive status --json" shows another timeline for each cluster that you keep.'
-  const copy = all.find(({ parent, origin }) => parent === id && origin === "copy")
+  const children = all.filter(({ parent }) => parent === id)
+  const copy = children.find(({ origin }) => origin === "copy")
   if (copy !== undefined) return [`Timeline ${id} is the original, and ${copy.id} is its copy. ${check}`]
   const isNewest = all.every((one) => (one.newest?.timeMs ?? 0) <= newest.timeMs)
-  return isNewest ? [`Timeline ${id} has the archive's newest point (${timeOf(newest)}). ${check}`] : []
+  if (isNewest) return [`Timeline ${id} has the archive's newest point (${timeOf(newest)}). ${check}`]
+  const isRestored = children.some((child) => !isGivenUp(child) && holdsAll(child) && !hasOutlived(old, child))
+  return isRestored || isAttempt(old) ? [] : [`No cluster was restored with all records of timeline ${id}. ${check}`]
 }
 
 export async function retire(parsed: Parsed): Promise<number> {

@@ -5,6 +5,7 @@ import type { ClusterState } from "@chronik-effect/core/archive/ClusterState.ts"
 import { Draft } from "@chronik-effect/core/archive/Draft.ts"
 import {
   type Entry,
+  LINEAGE_FORMAT,
   type LogChange,
   PAGED_FORMAT,
   type Terms,
@@ -20,8 +21,10 @@ import {
   spareOf,
   TIMELINES
 } from "@chronik-effect/core/archive/Names.ts"
+import { type Contents, lastWriteOf, type NextEntry } from "@chronik-effect/core/archive/Writes.ts"
 import { formatInUse } from "@chronik-effect/core/metadata/Formats.ts"
 import type { MetadataImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
+import { restoredPointOf } from "@chronik-effect/core/metadata/RestoreVariables.ts"
 import { tierOf, tiersOf } from "@chronik-effect/core/metadata/Tiers.ts"
 import { type ArchiveError, damaged } from "@chronik-effect/transfer/archive/Documents.ts"
 import { type LoadedCatalog, listEntryCopies, readEntry, writeEntry } from "@chronik-effect/transfer/archive/Journal.ts"
@@ -71,8 +74,10 @@ export const formatToWrite = ({ metadata }: JournalParts): Effect.Effect<number>
   Effect.map(Release, ({ formats }) => formatInUse(formats, metadata.image()).archive)
 
 /** A checkpoint of an entry from before the upgrade keeps its format, so that its key never gets other contents. */
-const formatOf = ({ terms }: Entry, current: number): number =>
-  terms === undefined ? Math.min(current, PAGED_FORMAT - 1) : current
+const formatOf = ({ terms, lastWrite }: Entry, current: number): number => {
+  if (terms === undefined) return Math.min(current, PAGED_FORMAT - 1)
+  return lastWrite === undefined ? Math.min(current, LINEAGE_FORMAT - 1) : current
+}
 
 export class JournalWriter {
   /** The archive format of the next document. It rises within a timeline when an upgrade ends. */
@@ -200,8 +205,11 @@ export class JournalWriter {
     if (!isWhole) yield* this.check()
     const [writer, parent] = [ownership.writers.at(-1)!, this.head?.id ?? NO_PARENT]
     const name = formatEntryName({ sequence, timeMs, kind, writer, id: randomId(), parent, isSharded })
-    const terms = (yield* this.format) >= PAGED_FORMAT && { terms: this.terms }
-    const changes = { name, ...terms, ...(!this.hasState(state) && { state }), ...this.draft.entry(sequence) }
+    const format = yield* this.format
+    const drafted = this.draft.entry(sequence)
+    const terms = format >= PAGED_FORMAT && { terms: this.terms }
+    const writes = format >= LINEAGE_FORMAT && this.#writes({ sequence, timeMs, kind }, state, drafted.logs)
+    const changes = { name, ...terms, ...writes, ...(!this.hasState(state) && { state }), ...drafted }
     const entry = isWhole ? { ...changes, state, logs: this.catalog.logs.map(repeated) } : changes
     this.#mayHaveRival = true
     yield* this.#write("journal", entry)
@@ -227,10 +235,31 @@ export class JournalWriter {
     this.lost.entries = false
   }
 
+  #writes(
+    name: NextEntry["name"],
+    state: ClusterState,
+    changed: Entry["logs"]
+  ): Pick<Entry, "lastWrite" | "hasSkipped"> {
+    const { timeline, catalog: before, draft } = this
+    const after: Contents = { state, log: (log) => draft.log(log) }
+    const hasPoint = this.ownership.completeMs !== undefined
+    const lastWrite = lastWriteOf({ timeline, name, hasPoint, before, after, changed })
+    const hasSkipped = timeline.origin === "restore" && restoredPointOf(this.image)?.hasSkipped === true
+    return { lastWrite, ...(hasSkipped && { hasSkipped }) }
+  }
+
   #whole(): Entry {
-    const { state, logs, packsFrom, terms, deletions } = this.catalog
+    const { state, logs, packsFrom, terms, deletions, lastWrite } = this.catalog
     const recorded = state.dataFormat !== undefined && deletions && { deletions }
-    return { name: this.ownership.head!, state, packsFrom, logs, ...(terms && { terms }), ...recorded }
+    return {
+      name: this.ownership.head!,
+      state,
+      packsFrom,
+      logs,
+      ...(terms && { terms }),
+      ...(lastWrite && { lastWrite }),
+      ...recorded
+    }
   }
 
   *#write(folder: "journal" | "checkpoints", entry: Entry): Effect.fn.Return<void, StoreError> {

@@ -7,7 +7,7 @@ import { warningOf } from "../service/Warning.ts"
 
 type Upkeep = ReasonOf<ArchiveReason, "archive-upkeep-failing">["task"]
 
-type Kind = Upkeep | "tier" | "damage" | "skipped" | "points" | "rehearsal" | "timelines" | "expiring"
+type Kind = Upkeep | "tier" | "damage" | "skipped" | "points" | "lost" | "rehearsal" | "timelines" | "expiring"
 
 export class Warnings {
   readonly #byKind = new Map<Kind, ArchiveWarning>()
@@ -28,7 +28,7 @@ export class Warnings {
       if (Equal.equals(warning.reason, this.#byKind.get(kind)?.reason)) return Effect.void
       this.#byKind.set(kind, warning)
       const { message } = warning
-      return kind === "tier" || kind === "points" ? Effect.logError(message) : Effect.logWarning(message)
+      return ["tier", "points", "lost"].includes(kind) ? Effect.logError(message) : Effect.logWarning(message)
     })
   }
 

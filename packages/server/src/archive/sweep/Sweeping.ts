@@ -21,7 +21,7 @@ const RECHECK_MS = 300_000
 const reviewIntervalMs = (lagMaxMs: number): number => Math.min(30 * lagMaxMs, RECHECK_MS)
 const SETTLE_MS_MAX = 10_000
 /** The kinds of warnings that no sweep or audit can end soon. */
-const UNWATCHED = ["points", "skipped", "timelines", "expiring", "checkpoint"]
+const UNWATCHED = ["points", "lost", "skipped", "timelines", "expiring", "checkpoint"]
 
 export const loadPlan = ({ metadata }: JournalParts): SweepPlan => VARIABLES.sweep.read(metadata.image()) ?? EMPTY_PLAN
 

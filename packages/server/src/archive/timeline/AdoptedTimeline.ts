@@ -16,6 +16,7 @@ import type { JournalError, JournalParts, JournalWriter } from "../journal/Journ
 import { confirmSince, currentImage, listJournalEnd, ownershipsOf, Unconfirmed } from "../journal/Ownership.ts"
 import { GIVE_UP } from "../journal/TierCoverage.ts"
 import { claimTimeline, inherit } from "./Inheritance.ts"
+import { documentOf } from "./Start.ts"
 
 /** Returns whether a restore is running that will inherit packs. Its logs are still shorter than those in the catalog. */
 export const isAdopting = (image: MetadataImage): boolean => isRestoring(image) && adoptionOf(image) !== undefined
@@ -78,7 +79,7 @@ export const openAdopted = Effect.fnUntraced(function* (
   const catalog = yield* hasTiers ? loading : ifIntact(loading)
   if (catalog === undefined) return undefined
   const broker = metadata.brokerConfig()
-  const timeline = { id, clusterId: image.clusterId, parent, origin: "restore", base } as const
+  const timeline = yield* documentOf(parts, image, id, { _tag: "Restore", parent, base })
   const journal = yield* claimTimeline(parts, image, timeline)
   const [state, logs] = [clusterStateOf(image, broker), adoptedLogs(catalog, image)]
   yield* inherit(parts, journal, { base: parseEntryName(base)!, state, logs })

@@ -5,6 +5,7 @@ import { hasExpired } from "@chronik-effect/core/archive/Expiry.ts"
 import type { Timeline } from "@chronik-effect/core/archive/Format.ts"
 import { parseEntryName } from "@chronik-effect/core/archive/Names.ts"
 import type { ForkOrigin } from "@chronik-effect/core/archive/OpeningPlan.ts"
+import { assert } from "@chronik-effect/core/base/Assert.ts"
 import type { TierChange } from "@chronik-effect/core/metadata/Command.ts"
 import type { MetadataImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
 import { hasRecords, isTiered, type PartitionTier, tierOf, tiersOf } from "@chronik-effect/core/metadata/Tiers.ts"
@@ -30,6 +31,7 @@ import { findBase, readParent, type StaleTier } from "./ForkBase.ts"
 import { deletedRanges, forkNote, leftBehind } from "./ForkNote.ts"
 import { claimTimeline, inherit } from "./Inheritance.ts"
 import { expiredTimeline } from "./OtherTimelines.ts"
+import { documentOf } from "./Start.ts"
 
 const tiersOnDisk = (
   image: MetadataImage,
@@ -52,6 +54,7 @@ const leave = Effect.fnUntraced(function* (
   wanted: Timeline
 ): Effect.fn.Return<JournalWriter, JournalError> {
   const { store, metadata } = parts
+  assert(wanted.parent === before.timeline, "a fork must continue the timeline that it leaves")
   const { fork: earlier } = before
   const begun = ownershipsOf(image).find(({ timeline }) => timeline === earlier?.id)
   // A copy that was made during the fork may have finished it.
@@ -100,11 +103,12 @@ export const forkJournal = Effect.fnUntraced(function* (
   recovered: Partitions["Service"] | undefined
 ): Effect.fn.Return<JournalWriter, JournalError> {
   const { store, metadata } = parts
-  const document = { id: randomId(), clusterId: image.clusterId, parent: before.timeline, origin }
+  const describe = (inherits: boolean): Effect.Effect<Timeline, JournalError> =>
+    documentOf(parts, image, randomId(), { _tag: "Fork", left: before, origin, inherits })
   const head = parseEntryName(before.head ?? "")
   const isGone = hasExpired({ notices: yield* readNotices(store, before.timeline) })
   if (isGone && tiersOf(image).length > 0) return yield* expiredTimeline(store, before.timeline)
-  if (head === undefined || isGone) return yield* leave(parts, image, before, document)
+  if (head === undefined || isGone) return yield* leave(parts, image, before, yield* describe(false))
   const tiers = tiersOnDisk(image, before.timeline, recovered)
   if (recovered !== undefined && image.brokers.size <= 1 && tiers.some((one) => one.localOffset === undefined))
     return yield* new Unconfirmed("The node has not opened its tiered partitions yet.")
@@ -117,7 +121,7 @@ export const forkJournal = Effect.fnUntraced(function* (
   yield* confirmSince(metadata, image)
   if (found.lacking.length > 0) return yield* lacksTiers(store.location, found.lacking, before.location)
   const note = forkNote(origin, before.timeline, behind, deletedRanges(found))
-  const journal = yield* leave(parts, image, before, { ...document, base: before.head!, note })
+  const journal = yield* leave(parts, image, before, { ...(yield* describe(true)), note })
   yield* Effect.logWarning(
     `This cluster leaves timeline ${before.timeline}, and continues as ${journal.timeline.id}. ${note}`
   )

@@ -1,7 +1,6 @@
 /** Starts a timeline, which may begin with the objects of others (rule 2 in docs/internals/timelines.md). */
 import { type ArchivedLog, Catalog, isContiguous } from "@chronik-effect/core/archive/Catalog.ts"
 import type { ClusterState } from "@chronik-effect/core/archive/ClusterState.ts"
-import { lastSequence } from "@chronik-effect/core/archive/Expiry.ts"
 import { PAGED_FORMAT, type Timeline } from "@chronik-effect/core/archive/Format.ts"
 import { type EntryName, keyOf } from "@chronik-effect/core/archive/Names.ts"
 import { isFork } from "@chronik-effect/core/archive/OpeningPlan.ts"
@@ -10,7 +9,7 @@ import { assert } from "@chronik-effect/core/base/Assert.ts"
 import type { MetadataImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
 import { damaged } from "@chronik-effect/transfer/archive/Documents.ts"
 import { writeTimeline } from "@chronik-effect/transfer/archive/TimelineDocuments.ts"
-import { isRetained, readEnds } from "@chronik-effect/transfer/archive/TimelineFacts.ts"
+import { isRetained } from "@chronik-effect/transfer/archive/TimelineFacts.ts"
 import { Clock, Effect } from "effect"
 import { formatToWrite, type JournalError, type JournalParts, JournalWriter } from "../journal/JournalWriter.ts"
 import { confirmSince, listJournalEnd, ownershipsOf, register, Unconfirmed } from "../journal/Ownership.ts"
@@ -29,12 +28,12 @@ export interface Inheritance {
 export const claimTimeline = Effect.fnUntraced(function* (
   parts: JournalParts,
   image: MetadataImage,
-  wanted: Timeline
+  timeline: Timeline
 ): Effect.fn.Return<JournalWriter, JournalError> {
   const { store, metadata } = parts
-  const { id, parent, origin } = wanted
-  const replaces = parent !== undefined && (origin === "restore" || origin === "repair")
-  const timeline = replaces ? { ...wanted, succeeds: lastSequence(yield* readEnds(store, parent)) } : wanted
+  const { id, parent, origin } = timeline
+  assert(parent !== id, "a timeline must not continue itself")
+  assert(parent !== undefined || timeline.base === undefined, "a timeline can inherit only from a parent")
   const before = ownershipsOf(image).find((one) => one.timeline === id)
   assert(before?.head === undefined, "a timeline with a committed entry must not start again")
   const end = yield* listJournalEnd(store, before ?? { timeline: id, writers: [] })
@@ -42,10 +41,12 @@ export const claimTimeline = Effect.fnUntraced(function* (
     return yield* new Unconfirmed(
       `A copy of this cluster has already started timeline ${id}. Restore the archive into empty data directories.`
     )
-  const ownership = yield* register(parts, id, before, end.writers, replaces ? { document: timeline } : {})
+  // Only a document with a descent cannot be derived again. That of a fork is in its parent's variable.
+  const isKept = !isFork(origin) && (origin ?? timeline.start) !== undefined
+  const ownership = yield* register(parts, id, before, end.writers, isKept ? { document: timeline } : {})
   yield* confirmSince(metadata, image, id)
   // The original may run a release that stops archiving at a document with a newer format.
-  if (isFork(timeline.origin)) yield* writeTimeline(store, PAGED_FORMAT - 1, timeline)
+  if (isFork(origin)) yield* writeTimeline(store, PAGED_FORMAT - 1, timeline)
   yield* writeTimeline(store, yield* formatToWrite(parts), timeline)
   yield* Effect.logInfo(`Started timeline ${id} in the archive ${store.location}.`)
   return new JournalWriter(parts, timeline, ownership, { catalog: new Catalog(), checkpoint: undefined })

@@ -10,12 +10,14 @@ import {
   type OwnJournal,
   planOpening
 } from "@chronik-effect/core/archive/OpeningPlan.ts"
+import { isAttemptFrom, mayHavePoint } from "@chronik-effect/core/archive/Succession.ts"
+import { assert } from "@chronik-effect/core/base/Assert.ts"
 import type { MetadataImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
 import { sourceTimeline } from "@chronik-effect/core/metadata/RestoreVariables.ts"
 import { tiersOf } from "@chronik-effect/core/metadata/Tiers.ts"
 import { ArchiveError } from "@chronik-effect/transfer/archive/Documents.ts"
 import { listEntries, readTimelines } from "@chronik-effect/transfer/archive/Journal.ts"
-import { mayHavePoint, readHistories } from "@chronik-effect/transfer/archive/Points.ts"
+import { readHistories } from "@chronik-effect/transfer/archive/TimelineChoice.ts"
 import { type FoundTimeline, withUnlisted } from "@chronik-effect/transfer/archive/TimelineDocuments.ts"
 import { retireAdvice } from "@chronik-effect/transfer/archive/TimelineFacts.ts"
 import { isUrl } from "@chronik-effect/transfer/objects/Location.ts"
@@ -35,13 +37,24 @@ import { randomId } from "../service/RandomId.ts"
 import { forkJournal } from "./Fork.ts"
 import { CAUSES } from "./ForkNote.ts"
 import { claimTimeline } from "./Inheritance.ts"
+import { reviewLosses } from "./LostTimelines.ts"
 import { type OwnTimeline, resume, resumeTiers } from "./Resuming.ts"
+import { type Beginning, documentOf } from "./Start.ts"
 
 type Timelines = ReadonlyArray<Timeline>
 
+/** A timeline without an entry comes last. */
+const timeOf = ({ head = "" }: Ownership): number => parseEntryName(head)?.timeMs ?? Number.MAX_VALUE
+
+/** Returns the last timeline in which the cluster has committed an entry at this location. */
+const lastWrittenIn = (location: string, image: MetadataImage): Ownership | undefined =>
+  ownershipsOf(image)
+    .filter((one) => one.location === location && one.head !== undefined)
+    .toSorted((a, b) => timeOf(a) - timeOf(b))
+    .at(-1)
+
 /** Derives the lost documents of this cluster's timelines from its metadata. The next audit writes the current one. */
 const withOwnDocuments = (found: ReadonlyArray<FoundTimeline>, image: MetadataImage): ReadonlyArray<Timeline> => {
-  const timeOf = ({ head = "" }: Ownership): number => parseEntryName(head)?.timeMs ?? Number.MAX_VALUE
   const own = ownershipsOf(image)
     .toSorted((a, b) => timeOf(a) - timeOf(b))
     .map(({ timeline }) => timeline)
@@ -98,31 +111,46 @@ const describeStore = Effect.fnUntraced(function* (
   image: MetadataImage,
   timelines: Timelines
 ): Effect.fn.Return<NoJournal["store"], JournalError> {
-  const wasUsed = ownershipsOf(image).some(({ location, head }) => location === store.location && head)
+  const wasUsed = lastWrittenIn(store.location, image) !== undefined
   if (timelines.length === 0) return wasUsed && !isUrl(store.location) ? "unmounted" : "empty"
   const source = sourceTimeline(image)
   if (timelines.some(({ id }) => id === source)) return "source"
-  return source === undefined || (yield* readHistories(store)).some(mayHavePoint) ? "foreign" : "abandoned"
+  if (source === undefined) return "foreign"
+  const withPoints = (yield* readHistories(store)).filter(mayHavePoint)
+  return withPoints.every((one) => isAttemptFrom(one, source)) ? "abandoned" : "foreign"
 })
 
 const create = Effect.fnUntraced(function* (
   parts: JournalParts,
   image: MetadataImage,
-  parent: string | undefined,
-  origin: "restore" | "repair" | "copy"
+  beginning: Beginning
 ): Effect.fn.Return<JournalWriter, JournalError> {
   const all = ownershipsOf(image)
   const unused = all.find(
     ({ timeline, head, location }) =>
       head === undefined && location === parts.store.location && !all.some(({ fork }) => fork?.id === timeline)
   )
-  const hasOrigin = (yield* formatToWrite(parts)) >= PAGED_FORMAT
-  const descent = parent !== undefined && { parent, ...(hasOrigin && { origin }) }
-  return yield* claimTimeline(parts, image, {
-    id: unused?.timeline ?? randomId(),
-    clusterId: image.clusterId,
-    ...descent
-  })
+  assert(tiersOf(image).length === 0, "a timeline that starts empty would lose the tiers")
+  return yield* claimTimeline(parts, image, yield* documentOf(parts, image, unused?.timeline ?? randomId(), beginning))
+})
+
+/** Starts the cluster's first timeline in this store, or the first since the store has lost its objects. */
+const createFirst = Effect.fnUntraced(function* (
+  parts: JournalParts,
+  image: MetadataImage,
+  timelines: Timelines
+): Effect.fn.Return<JournalWriter, JournalError> {
+  const { store } = parts
+  const source = timelines.find(({ id }) => id === sourceTimeline(image))
+  const lost = lastWrittenIn(store.location, image)
+  for (const { id } of source === undefined ? timelines : [])
+    yield* Effect.logWarning(
+      `Timeline ${id} in ${store.location} is from an earlier attempt. ${retireAdvice(store, id)}`
+    )
+  const withoutSource: Beginning = lost === undefined ? { _tag: "New" } : { _tag: "Repair", left: lost }
+  const journal = yield* create(parts, image, source ? { _tag: "Restore", parent: source.id } : withoutSource)
+  yield* reviewLosses(store, journal)
+  return journal
 })
 
 /** Without a tier, the disks can replace a damaged timeline. */
@@ -135,7 +163,7 @@ const resumeOrReplace = (
     error.reason === "damaged"
       ? confirmSince(parts.metadata, image).pipe(
           Effect.andThen(Effect.logError(`${error.message} Everything is uploaded again.`)),
-          Effect.andThen(create(parts, image, own.timeline.id, "repair")),
+          Effect.andThen(create(parts, image, { _tag: "Repair", left: own.before })),
           Effect.tap((journal) => journal.warnOfLostPoints())
         )
       : Effect.fail(error)
@@ -180,19 +208,20 @@ export const openJournal = Effect.fn("Journal.open")(function* (
     ? { ...(yield* describeOwn(parts, image, own, homes)), mayStartOver: holdsUpgrade && !hasTiers }
     : { _tag: "None", hasTiers, store: yield* describeStore(parts, image, timelines) }
   const plan = planOpening(found)
-  if (plan._tag === "Continue") return yield* (hasTiers ? resumeTiers : resumeOrReplace)(parts, image, own!)
-  yield* confirmSince(metadata, image)
-  if (plan._tag === "Wait" || plan._tag === "Reject") return yield* obstacleOf(plan, store.location, image)
-  if (plan._tag === "Fork") {
-    const recovered = found._tag === "Own" && found.wasRecovered ? partitions : undefined
-    return yield* forkJournal(parts, image, own!.before, plan.origin, recovered)
+  if (plan._tag !== "Continue") yield* confirmSince(metadata, image)
+  switch (plan._tag) {
+    case "Wait":
+    case "Reject":
+      return yield* obstacleOf(plan, store.location, image)
+    case "Continue":
+      assert(own !== undefined, "a cluster can continue only its own timeline")
+      return yield* (hasTiers ? resumeTiers : resumeOrReplace)(parts, image, own)
+    case "Fork":
+      assert(own !== undefined && found._tag === "Own", "a cluster can leave only its own timeline")
+      return yield* forkJournal(parts, image, own.before, plan.origin, found.wasRecovered ? partitions : undefined)
+    case "Create":
+      if (own === undefined) return yield* createFirst(parts, image, timelines)
+      yield* Effect.logWarning(`${CAUSES.copy} While the upgrade is held, everything is uploaded again.`)
+      return yield* create(parts, image, { _tag: "Fork", left: own.before, origin: "copy", inherits: false })
   }
-  if (own !== undefined) {
-    yield* Effect.logWarning(`${CAUSES.copy} While the upgrade is held, everything is uploaded again.`)
-    return yield* create(parts, image, own.timeline.id, "copy")
-  }
-  const source = timelines.find(({ id }) => id === sourceTimeline(image))
-  for (const { id } of source === undefined ? timelines : [])
-    yield* Effect.logWarning(`Timeline ${id} in ${store.location} has no point. ${retireAdvice(store, id)}`)
-  return yield* create(parts, image, source?.id, "restore")
 })

@@ -1,17 +1,23 @@
 /** Warns of other timelines that keep data, and keeps the cluster's own from expiring (docs/internals/timelines.md). */
 
 import {
+  follows,
   hasExpired,
+  holdsAll,
   isGivenUp,
   keptForMs,
+  lineage,
   mustObject,
   objectionMs,
+  parentHeadOf,
+  replaces,
   retentionOf,
   stateOf,
   type TimelineFacts
 } from "@chronik-effect/core/archive/Expiry.ts"
 import { isFork } from "@chronik-effect/core/archive/OpeningPlan.ts"
-import { type OldTimeline, sampleOf } from "@chronik-effect/core/conditions/ArchiveConditions.ts"
+import { isAttempt } from "@chronik-effect/core/archive/Succession.ts"
+import { type KeptContents, type OldTimeline, sampleOf } from "@chronik-effect/core/conditions/ArchiveConditions.ts"
 import { shellWord } from "@chronik-effect/platform/terminal/ShellWord.ts"
 import { ArchiveError } from "@chronik-effect/transfer/archive/Documents.ts"
 import { readFacts } from "@chronik-effect/transfer/archive/TimelineFacts.ts"
@@ -19,6 +25,25 @@ import type { ObjectStore } from "@chronik-effect/transfer/objects/ObjectStore.t
 import { Effect } from "effect"
 import type { JournalError, JournalWriter } from "../journal/JournalWriter.ts"
 import { GIVE_UP } from "../journal/TierCoverage.ts"
+import { reviewLosses } from "./LostTimelines.ts"
+
+/** An attempt that is not the default for a restore holds nothing that its parent lacks. */
+const isNeedless = (all: ReadonlyArray<TimelineFacts>, { document, head, lastWrite }: TimelineFacts): boolean => {
+  if (document === undefined) return false
+  const parent = all.find(({ id }) => id === document.parent)
+  if (head === undefined) return document.parent !== undefined
+  if (parent === undefined || isGivenUp(parent) || !isAttempt({ ...document, lastWrite })) return false
+  return head.kind === "progress" || !holdsAll(document) || !follows(document, parent)
+}
+
+const contentsOf = (all: ReadonlyArray<TimelineFacts>, own: string, old: TimelineFacts): KeptContents => {
+  const line = lineage(all, own)
+  const child = line.find(({ document }) => document?.parent === old.id)
+  if (child?.document === undefined) return isNeedless(all, old) ? "unwritten" : "other"
+  if (parentHeadOf(child.document) !== undefined && !follows(child.document, old)) return "continued"
+  if (isFork(child.document.origin)) return "other"
+  return replaces(child.document, old) && !child.hasSkipped ? "restored" : "unrestored"
+}
 
 const describeOld = (
   { timeline, terms }: JournalWriter,
@@ -31,7 +56,7 @@ const describeOld = (
   const keptMs = keptForMs(all, { timeline: timeline.id, terms }, old)
   if (keptMs !== undefined && Number.isFinite(keptMs)) return { ...named, state: "replaced", keptMs }
   const mayBeOriginal = isParent && isFork(timeline.origin) && timeline.origin !== "recovery"
-  return { ...named, state: "kept", mayBeOriginal }
+  return { ...named, state: "kept", mayBeOriginal, contents: contentsOf(all, timeline.id, old) }
 }
 
 /** Others go by the terms of the newest entry, so an idle cluster must tell them of longer ones. */
@@ -59,11 +84,17 @@ export const reviewTimelines = Effect.fnUntraced(function* (
     return yield* expiredTimeline(store, own.id)
   }
   const rivals = others.filter((one) => one.document?.parent === own.id && !isGivenUp(one))
-  const seemsOlder = rivals.some((one) => own.head.timeMs <= ((one.root?.name ?? one.head)?.timeMs ?? -1))
+  // Without a stored start, a restore compares times.
+  const seemsOlder = rivals.some(
+    (one) => one.document?.start === undefined && own.head.timeMs <= ((one.root?.name ?? one.head)?.timeMs ?? -1)
+  )
   if (seemsOlder || mustObject(all, own) || hasLongerTerms(journal)) journal.seemsReplaced = true
   const shellLocation = shellWord(store.location)
   const ids = sampleOf(rivals.map(({ id }) => id))
-  const continued = { _tag: "archive-continued", shellLocation, timeline: own.id, rivals: ids } as const
+  const unwritten = rivals
+    .slice(0, ids.first.length)
+    .flatMap(({ id, document, lastWrite }) => (isAttempt({ ...document, lastWrite }) ? id : []))
+  const continued = { _tag: "archive-continued", shellLocation, timeline: own.id, rivals: ids, unwritten } as const
   yield* warnings.set("rehearsal", rivals.length > 0 ? continued : undefined)
   const old = others.filter((one) => !rivals.includes(one)).map((one) => describeOld(journal, all, one))
   const byKind = Object.groupBy(old, ({ state }) => (state === "kept" ? "timelines" : "expiring"))
@@ -71,4 +102,5 @@ export const reviewTimelines = Effect.fnUntraced(function* (
     const found = byKind[kind]
     yield* warnings.set(kind, found && { _tag: "archive-old-timelines", shellLocation, timelines: sampleOf(found) })
   }
+  yield* reviewLosses(store, journal)
 })

@@ -2,6 +2,7 @@
 import { Catalog } from "@chronik-effect/core/archive/Catalog.ts"
 import type { Timeline } from "@chronik-effect/core/archive/Format.ts"
 import { parseEntryName } from "@chronik-effect/core/archive/Names.ts"
+import { assert } from "@chronik-effect/core/base/Assert.ts"
 import type { MetadataImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
 import { tiersOf } from "@chronik-effect/core/metadata/Tiers.ts"
 import {
@@ -28,6 +29,8 @@ const takeOver = Effect.fnUntraced(function* (
   { timeline, before, end }: OwnTimeline,
   loaded: LoadedCatalog
 ): Effect.fn.Return<JournalWriter, JournalError> {
+  assert(before.timeline === timeline.id, "a cluster must continue only a timeline that its metadata names")
+  assert(before.fork === undefined && !end.hasForeign, "a cluster must not continue a timeline that it has to leave")
   return new JournalWriter(parts, timeline, yield* register(parts, timeline.id, before, end.writers), loaded)
 })
 

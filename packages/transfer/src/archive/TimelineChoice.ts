@@ -1,0 +1,114 @@
+/** Reads the timelines of an archive, and finds those that a restore may use (`core/archive/Succession.ts`). */
+
+import { type Catalog, endOffsetOf } from "@chronik-effect/core/archive/Catalog.ts"
+import { hasExpired, isGivenUp } from "@chronik-effect/core/archive/Expiry.ts"
+import type { LastWrite } from "@chronik-effect/core/archive/Format.ts"
+import type { EntryName } from "@chronik-effect/core/archive/Names.ts"
+import type { Notice } from "@chronik-effect/core/archive/Notices.ts"
+import { mayHavePoint, successionOf } from "@chronik-effect/core/archive/Succession.ts"
+import { takesWrites } from "@chronik-effect/core/archive/Writes.ts"
+import { plural } from "@chronik-effect/core/text/Plural.ts"
+import { DateTime, Effect } from "effect"
+import type { ObjectStore, StoreError } from "../objects/ObjectStore.ts"
+import { TIMELINE_FLAG } from "./ArchiveReason.ts"
+import { listText } from "./DamageText.ts"
+import { ArchiveError } from "./Documents.ts"
+import { type History, readHistory } from "./History.ts"
+import { ifIntact, loadCatalog, readTimelines } from "./Journal.ts"
+import type { FoundTimeline } from "./TimelineDocuments.ts"
+import { readLastWrite, readNotices } from "./TimelineFacts.ts"
+
+type Reading<A> = Effect.fn.Return<A, ArchiveError | StoreError>
+
+export interface TimelineHistory extends FoundTimeline, History {
+  readonly notices: ReadonlyArray<Notice>
+  /** That of the newest point. Only a timeline with a `start` has it. */
+  readonly lastWrite?: LastWrite | undefined
+}
+
+export type Timelines = ReadonlyArray<TimelineHistory>
+
+export const timeText = (ms: number): string => DateTime.formatIso(DateTime.makeUnsafe(ms))
+
+export const rejected = (store: ObjectStore, problem: string): ArchiveError =>
+  new ArchiveError({ reason: "rejected", message: `The archive ${store.location} ${problem}` })
+
+const summaryOf = ({ id, clusterId, parent, origin, oldest, newest }: TimelineHistory): string => {
+  const range = oldest && newest ? `${timeText(oldest.timeMs)} to ${timeText(newest.timeMs)}` : "no point"
+  const descent = `, continues ${parent}${origin === undefined ? "" : ` after a ${origin}`}`
+  return `${id} (cluster ${clusterId}, ${range}${parent === undefined ? "" : descent})`
+}
+
+export const describe = (timelines: Timelines): string => timelines.map(summaryOf).join("; ")
+
+/** The head stays, because it decides which notices apply. */
+export const withoutPoints = ({ newest: _n, chosen: _c, missing: _m, ...rest }: TimelineHistory): TimelineHistory => ({
+  ...rest,
+  first: undefined,
+  oldest: undefined
+})
+
+/** Returns the timelines, oldest first. Fails if the location is no archive. */
+export const readHistories = Effect.fnUntraced(function* (
+  store: ObjectStore,
+  atMs: number = Number.POSITIVE_INFINITY
+): Reading<Timelines> {
+  const timelines = yield* readTimelines(store)
+  if (timelines.length === 0) {
+    const isBackup = (yield* store.list("", "manifest")).objects.some(({ key }) => key === "manifest.json")
+    const message = isBackup
+      ? `${store.location} has a backup of the "backup" command, not an archive. Use the "restore" command to verify it or to copy it into a running cluster.`
+      : `There is no archive in ${store.location}. Use the location that the cluster had as --archive, with the same prefix.`
+    return yield* new ArchiveError({ reason: "rejected", message })
+  }
+  const read = Effect.fnUntraced(function* (one: FoundTimeline): Reading<TimelineHistory> {
+    const found = { ...one, ...(yield* readHistory(store, one.id, atMs)), notices: yield* readNotices(store, one.id) }
+    if (hasExpired(found)) return withoutPoints(found)
+    return one.start === undefined ? found : { ...found, lastWrite: yield* readLastWrite(store, one.id, found) }
+  })
+  const histories = yield* Effect.forEach(timelines, read, { concurrency: 4 })
+  const startOf = (one: TimelineHistory): number => one.first?.timeMs ?? (hasExpired(one) ? 0 : Number.MAX_VALUE)
+  return histories.sort((a, b) => startOf(a) - startOf(b))
+})
+
+/** Counts offsets, which is more than the records if a topic has transactions or is compacted. */
+const topicsText = (catalog: Catalog): string => {
+  const logs = Map.groupBy(catalog.logs, ({ topicId }) => topicId)
+  const topics = catalog.state.topics.filter(takesWrites).map(({ name, topicId }) => ({
+    name,
+    count: (logs.get(topicId) ?? []).reduce((sum, log) => sum + endOffsetOf(log) - log.startOffset, 0)
+  }))
+  const texts = topics
+    .toSorted((a, b) => b.count - a.count)
+    .map((one) => `${one.name} (${plural(one.count, "offset")})`)
+  return texts.length === 0 ? "no topic" : listText(texts)
+}
+
+const holdingOf = Effect.fnUntraced(function* (store: ObjectStore, id: string, newest: EntryName): Reading<string> {
+  const { catalog } = (yield* ifIntact(loadCatalog(store, id, newest))) ?? {}
+  if (catalog === undefined) return `The newest point of timeline ${id} cannot be read.`
+  const { lastWrite } = catalog
+  const holds = `Timeline ${id} has ${topicsText(catalog)}`
+  if (lastWrite === undefined) return `${holds}.`
+  return `${holds}, and ${lastWrite.sequence === 0 ? "took no writes" : `took its last write at ${timeText(lastWrite.timeMs)}`}.`
+})
+
+/**
+ * Returns the timelines that a restore may use, newest first. Fails if two clusters have written different records,
+ * unless only one of them existed at the time.
+ */
+export const readLine = Effect.fnUntraced(function* (store: ObjectStore, all: Timelines): Reading<Timelines> {
+  const beganLater = (one: TimelineHistory): boolean =>
+    one.first?.sequence === 1 && mayHavePoint(one) && (one.chosen ?? one.missing) === undefined
+  for (const candidates of [all, all.filter((one) => !beganLater(one))]) {
+    const found = successionOf(candidates)
+    if (found._tag === "Line" && (candidates === all || found.line.length > 0)) return found.line
+  }
+  const problem = all.some(({ isUnreadable }) => isUnreadable)
+    ? "has lost the document that says which timeline continues which"
+    : "has timelines of clusters that did not follow one another"
+  const sentences = [`${problem}: ${describe(all)}.`]
+  for (const one of all)
+    if (one.newest !== undefined && !isGivenUp(one)) sentences.push(yield* holdingOf(store, one.id, one.newest))
+  return yield* rejected(store, `${sentences.join(" ")} Choose one with ${TIMELINE_FLAG}.`)
+})

@@ -1,0 +1,232 @@
+/** Which timeline a restore uses after earlier restores, and which timelines stay (docs/internals/timelines.md). */
+import { gunzipSync, gzipSync } from "node:zlib"
+import { stateAmong } from "@chronik-effect/core/archive/Expiry.ts"
+import { copyImage } from "@chronik-effect/server/io/disk/DiskMemory.ts"
+import { MetadataStore } from "@chronik-effect/server/metadata/MetadataStore.ts"
+import { type PointRequest, readHistories } from "@chronik-effect/transfer/archive/Points.ts"
+import { retireTimeline } from "@chronik-effect/transfer/archive/Retire.ts"
+import { writeNotice } from "@chronik-effect/transfer/archive/TimelineFacts.ts"
+import { Context, Effect } from "effect"
+import { describe, expect, test } from "vitest"
+import { MemoryStore, storeFailure } from "../../packages/transfer/test/objects/MemoryStore.ts"
+import { createTopic, deleteTopic } from "../badinput/Requests.ts"
+import { archived, keysIn, newDisk, pointOf, startNode } from "./ArchivingNode.ts"
+import { sweepOnce } from "./Sweeps.ts"
+import { TIERED } from "./TieredNode.ts"
+
+type Node = Awaited<ReturnType<typeof startNode>>
+
+const run = Effect.runPromise
+
+const ordersOf = ({ services }: Node) => Context.get(services, MetadataStore).image().topic("orders")!
+
+/** Returns the time of a point that no later one shares. */
+const pointTimeOf = async (node: Node): Promise<number> => {
+  const timeMs = (await node.sync()).pointTimeMs!
+  await expect.poll(Date.now).toBeGreaterThan(timeMs)
+  return timeMs
+}
+
+const write = (node: Node, value: string): Promise<number> =>
+  node.write(ordersOf(node), value).then(() => pointTimeOf(node))
+
+const warningsOf = async (node: Node): Promise<string> =>
+  (await node.sync()).warnings?.map(({ message }) => message).join() ?? ""
+
+/** Production has the record "a" at the early point, and also "b" at the late one. */
+const setUp = async (configs: Record<string, string> = {}) => {
+  const [store, disk] = [new MemoryStore(), newDisk()]
+  const production = await startNode(store, {}, disk)
+  await createTopic(production.peer, "orders", configs)
+  const [early, late] = [await write(production, "a"), await write(production, "b")]
+  const id = (await production.sync()).timeline!
+  const start = (request: PointRequest = {}, archive = store) => {
+    const restore = { from: store.location, ...request }
+    return startNode(archive, {}, newDisk(), { restore }, {}, 0, [store])
+  }
+  return {
+    ...{ store, disk, production, early, late, id, start },
+    [Symbol.asyncDispose]: production.stop,
+    restore: async (request: PointRequest = {}, archive = store) => {
+      const node = await start(request, archive)
+      await pointTimeOf(node)
+      return { ...node, id: (await node.sync()).timeline! }
+    },
+    /** Returns the records that a restore would get. */
+    records: async (request: PointRequest = {}, archive = store): Promise<string> => {
+      const point = pointOf(archive, request)
+      const { topicId } = (await point).catalog.state.topics.find(({ name }) => name === "orders")!
+      return (await archived(archive, { name: "orders", topicId }, 0, point)).map((one) => one.slice(2)).join("")
+    },
+    /** Sweeps until everything has expired that can, and returns the state of production's timeline. */
+    stateAfterSweeps: async (by: Node) => {
+      const journal = await by.takeOver()
+      for (let i = 0; i < 2; i++) await sweepOnce(store, by, journal)
+      const all = await run(readHistories(store))
+      return stateAmong(all, all.find((one) => one.id === id)!)
+    }
+  }
+}
+
+/** Removes from every document what archive format 4 has added. */
+const toFormat3 = (store: MemoryStore): void => {
+  for (const [key, bytes] of store.objects) {
+    if (!/^timelines\/|\/(timeline$|journal\/|checkpoints\/)/.test(key)) continue
+    const { start: _start, lastWrite: _lastWrite, ...rest } = JSON.parse(String(gunzipSync(bytes)))
+    store.objects.set(key, gzipSync(JSON.stringify({ ...rest, format: 3 })))
+  }
+}
+
+describe.each([
+  ["untiered", {}],
+  ["tiered", TIERED]
+])("a restore of too early a point (%s)", (_, configs) => {
+  test("is no history, so it can be repeated with any point", async () => {
+    await using site = await setUp(configs)
+    await site.production.stop()
+    await using first = await site.restore({ atMs: site.early })
+    await createTopic(first.peer, "empty").then(first.sync).then(first.stop)
+    expect((await pointOf(site.store)).findings).toMatchObject([{ reason: { _tag: "later-timeline-unwritten" } }])
+    expect(await site.records()).toBe("ab")
+    await (await site.restore({ atMs: site.early })).stop()
+    await using third = await site.restore({ atMs: site.late })
+    expect((await pointOf(site.store)).timeline).toBe(third.id)
+    await write(third, "c")
+    expect(await site.records()).toBe("abc")
+    expect(await warningsOf(third)).toMatch(
+      new RegExp(`took no writes[^"]*"archive retire \\S+ --timeline ${first.id}`)
+    )
+    expect(await site.stateAfterSweeps(third)).toBe("expired")
+  })
+
+  test("keeps the later records until their timeline is retired", async () => {
+    await using site = await setUp(configs)
+    await deleteTopic(site.production.peer, ordersOf(site.production)).then(site.production.sync)
+    await site.production.stop()
+    await using restored = await site.restore({ atMs: site.early })
+    await write(restored, "x")
+    expect(await site.stateAfterSweeps(restored)).toBe("kept")
+    expect([await site.records(), await site.records({ atMs: site.late })]).toEqual(["ax", "ab"])
+    expect((await pointOf(site.store)).findings).toMatchObject([{ reason: { _tag: "parent-timeline-unrestored" } }])
+    expect(await warningsOf(restored)).toMatch(new RegExp(`${site.id} keeps.*records that were not restored`))
+    await run(retireTimeline(site.store, site.id))
+    expect([await site.stateAfterSweeps(restored), await warningsOf(restored)]).toEqual(["expired", ""])
+  })
+})
+
+test("a restore from before a deletion has all records, so it replaces its parent", async () => {
+  await using site = await setUp()
+  await deleteTopic(site.production.peer, ordersOf(site.production)).then(site.production.sync)
+  await site.production.stop()
+  await using restored = await site.restore({ atMs: site.late })
+  expect([await site.records(), await site.stateAfterSweeps(restored)]).toEqual(["ab", "expired"])
+})
+
+test("a write before a restored cluster's first point makes it history", async () => {
+  await using site = await setUp()
+  await site.production.stop()
+  site.store.fault = ({ operation, key }, perform) =>
+    operation === "put" && key.includes("-point-") ? storeFailure("unavailable") : perform
+  await using restored = await site.start({ atMs: site.early })
+  await restored.write(ordersOf(restored), "x")
+  site.store.fault = undefined
+  await expect.poll(() => restored.sync().then(() => site.records())).toBe("ax")
+})
+
+test("only the settings of a restore that has taken writes are rejected, and the advice works", async () => {
+  await using site = await setUp()
+  await site.production.stop()
+  await using first = await site.restore({ atMs: site.early })
+  await write(first, "x").then(first.stop)
+  const rejection = await site.start({ atMs: site.early }).then(String, String)
+  expect(rejection).toMatch(/For the newest data.*without --restore-at.*For the older point, set --restore-at/)
+  await (await site.restore({ atMs: Date.parse(/--restore-at to (\S+Z)/.exec(rejection)![1]!) })).stop()
+  await using second = await site.restore({ atMs: site.late })
+  await write(second, "y")
+  const holds = (id: string, count: number) =>
+    `Timeline ${id} has orders \\(${count} offsets\\), and took its last write`
+  await expect(pointOf(site.store)).rejects.toThrow(new RegExp(`${holds(first.id, 2)}.*${holds(second.id, 3)}.*Choose`))
+  expect(await site.records({ atMs: site.late })).toBe("ab")
+})
+
+test("a restore into another archive can be repeated there", async () => {
+  await using site = await setUp()
+  await site.production.stop()
+  const next = new MemoryStore("s3://next")
+  await (await site.restore({ atMs: site.early }, next)).stop()
+  await using second = await site.restore({}, next)
+  expect(await site.records({}, next)).toBe("ab")
+  await write(second, "c").then(second.stop)
+  await expect(site.start({}, next)).rejects.toThrow("give --archive an empty prefix")
+})
+
+test("a staging cluster never advises retiring production, and keeps what production writes later", async () => {
+  await using site = await setUp()
+  await using staging = await site.restore({ atMs: site.early })
+  expect(await warningsOf(staging)).not.toContain("archive retire")
+  await using current = await site.restore()
+  await write(site.production, "c")
+  expect(await warningsOf(current)).toMatch(new RegExp(`${site.id} keeps[^,]*, [^,]*was still running`))
+  expect(await warningsOf(current)).not.toContain(`--timeline ${site.id}`)
+  expect([await site.records(), await site.stateAfterSweeps(current)]).toEqual(["abc", "kept"])
+  await write(current, "x")
+  await expect(pointOf(site.store)).rejects.toThrow("Choose one with --timeline")
+})
+
+test("a restore that has skipped damage keeps its parent, and so do its descendants", async () => {
+  await using site = await setUp()
+  await site.production.stop()
+  site.store.objects.delete(keysIn(site.store, "packs")[0]!)
+  await using restored = await site.restore({ skipsDamaged: true })
+  expect([await site.records(), await site.stateAfterSweeps(restored)]).toEqual(["b", "kept"])
+  await restored.stop()
+  await using later = await site.restore()
+  expect([await site.stateAfterSweeps(later), await site.stateAfterSweeps(later)]).toEqual(["kept", "kept"])
+})
+
+test("a stale copy competes with its original only once it has taken writes", async () => {
+  await using site = await setUp()
+  await site.production.stop()
+  const stale = copyImage(site.disk)
+  await using original = await startNode(site.store, {}, site.disk)
+  await write(original, "c").then(original.stop)
+  await using copy = await startNode(site.store, {}, stale, {}, {}, Date.now() + 1)
+  expect(await warningsOf(copy)).not.toContain("archive retire")
+  expect(await site.records()).toBe("abc")
+  await write(copy, "x")
+  await expect(pointOf(site.store)).rejects.toThrow("Choose one with --timeline")
+})
+
+test.each([
+  ["early", "kept"],
+  ["late", "expired"]
+] as const)("in format 3, the parent of a restore of the %s point is %s", async (time, state) => {
+  await using site = await setUp()
+  await site.production.stop()
+  const first = await site.restore({ atMs: site[time] })
+  await first.stop()
+  toFormat3(site.store)
+  const { sequence } = (await pointOf(site.store, { timeline: site.id })).name
+  await run(writeNotice(site.store, site.id, { kind: "replaced", sequence, timeMs: site.late, by: first.id }))
+  await using second = await site.restore()
+  expect(await site.stateAfterSweeps(second)).toBe(state)
+})
+
+test.each(["put back", "retired", "too old"])("an emptied store is a condition until it is %s", async (end) => {
+  await using site = await setUp()
+  const objects = [...site.store.objects]
+  site.store.objects.clear()
+  await site.production.write(ordersOf(site.production), "c")
+  const lost = `has lost this cluster's timeline ${site.id}`
+  await expect.poll(() => warningsOf(site.production)).toContain(lost)
+  await site.production.stop()
+  await using restarted = await startNode(site.store, {}, site.disk)
+  expect(await warningsOf(restarted)).toMatch(new RegExp(`${lost}.*archive retire \\S+ --timeline ${site.id}`))
+  await restarted.stop()
+  if (end === "put back") for (const [key, bytes] of objects) site.store.objects.set(key, bytes)
+  if (end === "retired") await run(retireTimeline(site.store, site.id))
+  await using node = await startNode(site.store, end === "too old" ? { "archive.retention.ms": "400" } : {}, site.disk)
+  await expect.poll(() => warningsOf(node)).not.toContain(lost)
+  expect(await site.records()).toBe("abc")
+  if (end === "put back") expect(await site.records({ atMs: site.early })).toBe("a")
+})
