@@ -9,7 +9,7 @@ import { packKey, pageKeys, TIMELINES } from "@chronik-effect/core/archive/Names
 import * as RecordBatch from "@chronik-effect/core/record/RecordBatch.ts"
 import { Effect } from "effect"
 import { textsOf } from "../errors/Findings.ts"
-import type { ObjectStore, StoreError } from "../objects/ObjectStore.ts"
+import { type ObjectStore, StoreError } from "../objects/ObjectStore.ts"
 import { type ArchiveReason, type Offsets, reasonsOf, warned } from "./ArchiveReason.ts"
 import { listReports, readReports, writeReport } from "./DamageReports.ts"
 import { ArchiveError, checkExtent, damaged, getExisting } from "./Documents.ts"
@@ -17,6 +17,7 @@ import { readStart } from "./History.ts"
 import { readPageCopy } from "./PageStore.ts"
 import { type ChosenPoint, choosePoint, type PointRequest } from "./Points.ts"
 import type { Problems } from "./Problems.ts"
+import { hasTimeline } from "./TimelineDocuments.ts"
 import { type VerifyProgress, verifyJournal } from "./VerifyJournal.ts"
 import { VerifyRun } from "./VerifyRun.ts"
 import { forEachWindow, type Use } from "./Windows.ts"
@@ -50,11 +51,17 @@ const countBatches = (bytes: Uint8Array, { baseOffset, endOffset, position }: Ex
   return count
 }
 
-const isKept = (
+/** Returns whether problems are damage, because the point still exists. An unmounted directory lacks every object. */
+const isKept = Effect.fnUntraced(function* (
   store: ObjectStore,
   { timeline, name }: ChosenPoint
-): Effect.Effect<boolean, ArchiveError | StoreError> =>
-  Effect.map(readStart(store, timeline), ({ base }) => name.sequence >= (base?.sequence ?? 0))
+): Effect.fn.Return<boolean, ArchiveError | StoreError> {
+  if (!(yield* hasTimeline(store, timeline))) {
+    const message = `${store.location} no longer has timeline ${timeline}. Check the store or the mount.`
+    return yield* new StoreError({ reason: "unavailable", message })
+  }
+  return name.sequence >= ((yield* readStart(store, timeline)).base?.sequence ?? 0)
+})
 
 const verifyPoint = Effect.fnUntraced(function* (
   store: ObjectStore,

@@ -16,7 +16,9 @@ const ADVICE: Readonly<Record<string, string>> = {
   EROFS: "Mount the file system for writing.",
   ENOSPC: "Free some space there.",
   EDQUOT: "Free some space there, or raise the quota.",
-  ENOTDIR: "Use the path of a directory."
+  ENOTDIR: "Use the path of a directory.",
+  EISDIR: "Put the file back in place of that directory.",
+  ELOOP: "Correct the symbolic link."
 }
 
 /** `action` completes "Cannot". */

@@ -44,6 +44,15 @@ it("does not take a store that is down for damage", async () => {
   await expect(verify(store)).rejects.toThrow("(unavailable)")
 })
 
+it("does not take a directory that loses its mount for damage", async () => {
+  const store = sample()
+  store.fault = ({ key }, perform) => {
+    if (/packs\/./.test(key)) store.objects.clear()
+    return perform
+  }
+  await expect(verify(store)).rejects.toThrow("Check the store or the mount")
+})
+
 it("finds no damage, whenever the sweeper deletes the point", async () => {
   for (let before = 0, hasSwept = true; hasSwept; before++) {
     const store = archiveOf("10 20c 30")
