@@ -25,7 +25,7 @@ import type { NodeHost } from "./NodeHost.ts"
 import { OwnDisk } from "./OwnDisk.ts"
 import type { DiscoveryMessage } from "./PeerDiscovery.ts"
 import { PromiseRequests } from "./PromiseRequests.ts"
-import { TopicWatch } from "./TopicWatch.ts"
+import { type OnServing, TopicWatch } from "./TopicWatch.ts"
 
 export type { QuorumRequest } from "./AdminRequests.ts"
 
@@ -408,7 +408,7 @@ export class ControllerDriver {
   }
 
   /** Calls `done` with true when all of the topic's leaders are serving, or with false after `timeoutMs`. */
-  awaitServing(topicId: string, timeoutMs: number, done: (serves: boolean) => void): void {
+  awaitServing(topicId: string, timeoutMs: number, done: OnServing): void {
     this.#topics.wait(topicId, timeoutMs, done)
   }
 

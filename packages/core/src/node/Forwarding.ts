@@ -130,7 +130,7 @@ export class Forwarding<Trace = never> {
   applied(image: MetadataImage): void {
     for (const write of this.#writes.values()) {
       const found = "decidedAt" in write.command ? image.appliedCommand(write.command.commandId!) : undefined
-      if (found !== undefined) this.#complete(write, ErrorCode.NONE, found.result, image.offset)
+      if (found !== undefined) this.#complete(write, ErrorCode.NONE, found.result, found.endOffset)
     }
   }
 

@@ -20,6 +20,9 @@ export interface TopicWatchPorts {
   readonly leads: (topicId: string, partition: number) => boolean
 }
 
+/** `lastNode` is the other node whose message has ended the wait, if any. */
+export type OnServing = (serves: boolean, lastNode: number | undefined) => void
+
 type ServingRequest = Extract<ControllerMessage, { readonly _tag: "AskServing" }>
 type WatchMessage = Extract<ControllerMessage, { readonly _tag: "AskServing" | "Serving" | "TopicStarted" }>
 
@@ -27,7 +30,7 @@ interface AwaitedTopic {
   readonly id: number
   readonly topicId: string
   readonly expiresMs: number
-  readonly done: (serves: boolean) => void
+  readonly done: OnServing
   /** For each node, the highest epoch of this topic that it was asked about. */
   readonly asked: Map<number, number>
   readonly serving: Map<number, number>
@@ -68,7 +71,7 @@ export class TopicWatch {
   /**
    * Calls `done` once: with true when all leaders are serving or the topic is deleted, or with false after `timeoutMs`.
    */
-  wait(topicId: string, timeoutMs: number, done: (serves: boolean) => void): void {
+  wait(topicId: string, timeoutMs: number, done: OnServing): void {
     const nowMs = this.#host.nowMs()
     const awaited: AwaitedTopic = {
       id: this.#next++,
@@ -100,7 +103,7 @@ export class TopicWatch {
     return { topic: topic.name, nodes: late.map(([node]) => node) }
   }
 
-  #check(awaited: AwaitedTopic, isRetry = false): void {
+  #check(awaited: AwaitedTopic, isRetry = false, from?: number): void {
     const { id, topicId, asked, serving } = awaited
     const image = this.#ports.image()
     const topic = image.topicById(topicId)
@@ -119,11 +122,11 @@ export class TopicWatch {
     if (isWaiting) return
     this.#served.add(topic)
     this.#started.delete(topicId)
-    this.#end(awaited, true)
+    this.#end(awaited, true, from)
   }
 
-  #end(awaited: AwaitedTopic, serves: boolean): void {
-    if (this.#awaited.delete(awaited.id)) awaited.done(serves)
+  #end(awaited: AwaitedTopic, serves: boolean, lastNode?: number): void {
+    if (this.#awaited.delete(awaited.id)) awaited.done(serves, lastNode)
   }
 
   #leadsAll({ topicId, partitions }: TopicImage): boolean {
@@ -146,7 +149,7 @@ export class TopicWatch {
   #onStarted(from: number, topicId: string): void {
     this.#started.set(topicId, (this.#started.get(topicId) ?? new Set<number>()).add(from))
     if (this.#started.size > PENDING_MAX) this.#started.delete(this.#started.keys().next().value!)
-    for (const awaited of this.#awaited.values()) if (awaited.topicId === topicId) this.#check(awaited)
+    for (const awaited of this.#awaited.values()) if (awaited.topicId === topicId) this.#check(awaited, false, from)
   }
 
   receive(from: number, message: WatchMessage): void {
@@ -154,7 +157,7 @@ export class TopicWatch {
     if (message._tag === "Serving") {
       const awaited = this.#awaited.get(message.id)
       awaited?.serving.set(from, message.epoch)
-      if (awaited !== undefined) this.#check(awaited)
+      if (awaited !== undefined) this.#check(awaited, false, from)
       return
     }
     if (this.#respond(from, message) || this.#pending.length >= PENDING_MAX) return

@@ -19,7 +19,7 @@ import { RequestRpcs } from "./RequestRpcs.ts"
 export const PEER_PROTOCOL_VERSION = 2
 
 /** Counts the compatible additions to the protocol. A node sends a peer only what the peer's revision knows. */
-export const PEER_REVISION = 5
+export const PEER_REVISION = 6
 
 export const Raft = Rpc.make("Raft", { payload: { message: RaftMessage } })
 export const Control = Rpc.make("Control", { payload: { message: ControlMessageSchema } })

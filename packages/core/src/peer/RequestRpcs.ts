@@ -132,6 +132,27 @@ const NewTraces = Rpc.make("NewTraces", {
   error: FilterError
 })
 
+/** The times of an entry of the metadata log on one node: microseconds on its clock, or 0 if a step has not occurred. */
+const EntryTimes = Struct({
+  leader: Int,
+  receivedMicros: Finite,
+  appendedMicros: Finite,
+  writtenMicros: Finite,
+  durableMicros: Finite,
+  committedMicros: Finite,
+  applyingMicros: Finite,
+  appliedMicros: Finite,
+  acknowledged: List(Struct({ node: Int, atMicros: Finite })),
+  pauses: List(Struct({ kind: Text, fromMicros: Finite, toMicros: Finite }))
+})
+
+/** Returns the times of each entry, or null if they are unknown. `ageMs` is the time since the entry's request ended. */
+const MetadataTimes = Rpc.make("MetadataTimes", {
+  payload: { entries: List(Struct({ index: Int, term: Int, ageMs: Finite })) },
+  success: List(NullOr(EntryTimes)),
+  error: PeerUnavailable
+})
+
 const OwnTraffic = Rpc.make("OwnTraffic", { payload: {}, success: TrafficTotals, error: PeerUnavailable })
 
 /** The calls of the archiver's rounds. `ArchiveSync` goes to the archiver, and returns null or the reason for its failure. */
@@ -166,7 +187,8 @@ export const RequestRpcs = RpcGroup.make(
   OwnInFlight,
   NewTraces,
   ...ARCHIVE_RPCS,
-  OwnTraffic
+  OwnTraffic,
+  MetadataTimes
 ).annotateRpcs(Rpc.TracingEnabled, "none")
 
 type ByTag = Rpc.ByTag<RpcGroup.Rpcs<typeof RequestRpcs>>
@@ -180,5 +202,6 @@ export const REVISION_OF: { readonly [Tag in CallTag]?: number } = {
   DescribeRelease: 2,
   ProducerAges: 3,
   ArchivePollHome: 4,
-  OwnTraffic: 5
+  OwnTraffic: 5,
+  MetadataTimes: 6
 }

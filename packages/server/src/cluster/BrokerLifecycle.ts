@@ -11,7 +11,7 @@ import { Prng } from "@chronik-effect/core/base/Prng.ts"
 import { claimDetails, type DirectoryClaim, type Objection } from "@chronik-effect/core/metadata/DirectoryChange.ts"
 import { newestOf } from "@chronik-effect/core/metadata/Formats.ts"
 import { COMMAND_LEVEL } from "@chronik-effect/core/metadata/KnownCommands.ts"
-import type { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
+import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { WRITE_PROBLEMS } from "@chronik-effect/core/model/Problem.ts"
 import type { NodeDescription } from "@chronik-effect/core/model/Registration.ts"
 import type { AdminRequest, PeerAddress } from "@chronik-effect/core/peer/PeerMessage.ts"
@@ -27,9 +27,9 @@ import { KafkaPort } from "../network/KafkaPort.ts"
 import { RegistryPort } from "../network/RegistryPort.ts"
 import { NodeHealth } from "../observe/NodeHealth.ts"
 import type { Observability } from "../observe/Observability.ts"
-import { Dependency } from "../observe/Recorder.ts"
-import { RequestStages } from "../observe/RequestStages.ts"
+import { awaitingController, RequestStages } from "../observe/RequestStages.ts"
 import { currentParent, makeSpans, withoutParent } from "../observe/Spans.ts"
+import type { Wait } from "../observe/Waits.ts"
 import { PeerSwitch } from "../peer/PeerSwitch.ts"
 import { Peers } from "../peer/Peers.ts"
 import { Partitions } from "../replication/Partitions.ts"
@@ -124,23 +124,18 @@ const listen = Effect.fnUntraced(function* (
     isIsolated: () => controller.hasFailed || driver.lostController,
     mayBeDeposed: () => controller.hasFailed || driver.doubtsLeadership,
     awaitLeaders: (topicId) =>
-      heldBy(
-        actor,
-        actor.ask<void>((reply) => ({ _tag: "AwaitLeaders", topicId, reply }))
-      )
+      Effect.flatMap(RequestStages, (stages) => {
+        const served = actor.ask<number | undefined>((reply) => ({ _tag: "AwaitLeaders", topicId, reply }))
+        return Effect.asVoid(stages.during(START, served, actor, describeStart))
+      })
   })
   actor.tell({ _tag: (yield* Wal).problem() === undefined ? "Pump" : "DiskChanged" })
 })
 
-/** Shows the current request as waiting in the controller actor while `call` runs. */
-const heldBy = <A>(actor: Controller["actor"], call: Effect.Effect<A>): Effect.Effect<A> =>
-  Effect.flatMap(RequestStages, (stages) => {
-    stages.called(Dependency.metadata, actor)
-    return Effect.ensuring(
-      call,
-      Effect.sync(() => stages.returned())
-    )
-  })
+const START: Wait = { stage: "start", by: "leaders", text: "Partition startup" }
+
+const describeStart = (lastNode: number | undefined): string =>
+  lastNode === undefined ? START.text : `${START.text} on node ${lastNode}`
 
 const describeNode = Effect.fnUntraced(function* (own: PeerAddress | undefined, claim: DirectoryClaim) {
   const { archive, broker } = yield* NodeConfig
@@ -223,11 +218,14 @@ const make = Effect.fnUntraced(function* () {
         Effect.asVoid
       ),
     request: (request) =>
-      heldBy(
-        actor,
+      awaitingController(
         Effect.flatMap(currentParent, (parent) =>
           actor.ask<ErrorCode>((reply) => ({ _tag: "Request", request, reply, parent }))
-        )
+        ),
+        // The response to an election only confirms that it has begun.
+        (errorCode) =>
+          errorCode === ErrorCode.NONE && request._tag !== "ElectPreferred" && request._tag !== "ElectUnclean",
+        actor
       )
   })
 })

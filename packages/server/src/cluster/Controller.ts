@@ -71,7 +71,8 @@ export type ControllerInput =
       readonly reply: Deferred.Deferred<ErrorCode>
       readonly parent?: Tracer.AnySpan | undefined
     }
-  | { readonly _tag: "AwaitLeaders"; readonly topicId: string; readonly reply: Deferred.Deferred<void> }
+  /** The reply names the other node whose notification ended the wait, if any. */
+  | { readonly _tag: "AwaitLeaders"; readonly topicId: string; readonly reply: Deferred.Deferred<number | undefined> }
   // The results of the driver's own calls. Each carries the driver's continuation, which must run in this actor.
   | { readonly _tag: "CommandEnded"; readonly result: CommandResult | null; readonly ended: ProposalCallback }
   | { readonly _tag: "QuorumChanged"; readonly errorCode: ErrorCode; readonly respond: AdminCallback }
@@ -292,9 +293,9 @@ export class Controller implements Behavior<ControllerInput, ControllerInput | A
         })
       case "AwaitLeaders":
         this.#accepted.set(input, monotonicMicros())
-        return driver.awaitServing(input.topicId, SERVING_MS, () => {
+        return driver.awaitServing(input.topicId, SERVING_MS, (_, lastNode) => {
           this.#accepted.delete(input)
-          Deferred.doneUnsafe(input.reply, Effect.void)
+          Deferred.doneUnsafe(input.reply, Effect.succeed(lastNode))
         })
       case "CommandEnded":
         return input.ended(input.result === null ? ErrorCode.REQUEST_TIMED_OUT : ErrorCode.NONE, input.result)
@@ -421,7 +422,7 @@ export class Controller implements Behavior<ControllerInput, ControllerInput | A
         return void Deferred.doneUnsafe(input.reply, Effect.succeed(errorCode))
       }
       case "AwaitLeaders":
-        return void Deferred.doneUnsafe(input.reply, Effect.void)
+        return void Deferred.doneUnsafe(input.reply, Effect.undefined)
       case "Control":
       case "Tick":
         return

@@ -72,7 +72,7 @@ export class Forwarder {
   readonly #state: State
   readonly #policy: MetadataAcks
   readonly #alarm: Alarm
-  readonly #forwarding: Forwarding<Tracer.AnySpan>
+  readonly #forwarding: Forwarding<Origin>
   readonly #barrier: ReadBarrier
   /** When each write and read in progress arrived, oldest first. */
   readonly #arrivals = new Map<ClusterMessage, number>()
@@ -93,14 +93,14 @@ export class Forwarder {
     this.#policy = state.brokerConfig().text("metadata.acks") === "leader" ? "leader" : "quorum"
     this.#alarm = host.alarm(() => actor.tell({ _tag: "Tick" }))
     const whenApplied = (endOffset: number, wake: () => void) => state.whenReached(endOffset, wake)
-    this.#forwarding = new Forwarding(
-      host,
+    this.#forwarding = new Forwarding<Origin>(
+      { ...host, send: (to, message, origin) => host.send(to, message, origin?.parent) },
       { firstId: firstIdOf(host.incarnation), retryMs: RETRY_MS, responseMs: RESPONSE_MS, writesMax: WRITES_MAX },
       {
         leads: log.leads,
         leader: log.leader,
-        writeHere: (command, ended, parent, from) =>
-          this.#writeHere(command, ended, { parent, kind: from === undefined ? "internal" : "server" }),
+        writeHere: (command, ended, origin, from) =>
+          this.#writeHere(command, ended, { ...origin, kind: from === undefined ? "internal" : "server" }),
         whenApplied
       }
     )
@@ -112,20 +112,23 @@ export class Forwarder {
     const { stopped } = this.#state
     switch (message._tag) {
       case "Write": {
-        const { command, expiresMs, timeoutMs, parent, reply } = message
+        const { command, expiresMs, timeoutMs, parent, change, reply } = message
         if (stopped !== undefined) return void Deferred.doneUnsafe(reply, Effect.fail(stopped))
         this.#arrivals.set(message, monotonicMicros())
-        const respond: WriteCallback = (errorCode, result) => {
+        const respond: WriteCallback = (errorCode, result, endOffset) => {
           this.#arrivals.delete(message)
+          // A rejected command may have no entry, and then reports the offset of an earlier one.
+          if (change !== undefined && endOffset > 0 && result?._tag !== "Rejected")
+            change.entry = this.#state.history.at(endOffset - 1)
           if (errorCode !== ErrorCode.NONE)
             return Deferred.doneUnsafe(reply, Effect.fail(this.#state.stopped ?? failureOf(errorCode, timeoutMs)))
           assert(result !== null, "an applied command must have a result")
           return Deferred.doneUnsafe(reply, Effect.succeed(result))
         }
-        return this.#forwarding.write(command, expiresMs, respond, parent)
+        return this.#forwarding.write(command, expiresMs, respond, { parent, change })
       }
       case "Forward":
-        return this.#forwarding.receive(message.from, message.message, message.parent)
+        return this.#forwarding.receive(message.from, message.message, { parent: message.parent })
       case "Read": {
         this.#arrivals.set(message, monotonicMicros())
         const respond = (isCurrent: boolean): void => {

@@ -26,6 +26,7 @@ import { Context, Effect, Layer } from "effect"
 import { ClusterTiming } from "../actor/ClusterTiming.ts"
 import { Deadlines } from "../actor/Deadlines.ts"
 import { Disk, type DiskError } from "../io/disk/Disk.ts"
+import type { MetadataChange } from "../observe/MetadataHistory.ts"
 import type { Observability } from "../observe/Observability.ts"
 import type { DirectoryFormat } from "../storage/directory/DirectoryFormat.ts"
 import { SALVAGE_ADVICE } from "../storage/directory/SalvageAdvice.ts"
@@ -68,9 +69,9 @@ export class MetadataLog extends Context.Service<
     /**
      * Appends an entry. `ticket` is a number that the caller chooses to recognize its proposal. The applier receives
      * the entry with that ticket once the entry is committed, or the reason why it will not be. Proposals commit in
-     * order, and wait while the WAL is full.
+     * order, and wait while the WAL is full. `change` gets the entry's times.
      */
-    readonly propose: (payload: Uint8Array, ticket: number, acks: MetadataAcks) => void
+    readonly propose: (payload: Uint8Array, ticket: number, acks: MetadataAcks, change: MetadataChange) => void
     /** Drops a proposal if it is still waiting for space. */
     readonly withdraw: (ticket: number) => void
     /** Describes what the log's unfinished work is waiting for. */
@@ -171,7 +172,7 @@ const start = (
     quorum: () => quorumOf(shell),
     takeRecovered: () => outlet.takeRecovered(),
     attach: (to) => outlet.attach(to),
-    propose: (payload, ticket, acks) => actor.tell({ _tag: "Propose", payload, ticket, acks }),
+    propose: (payload, ticket, acks, change) => actor.tell({ _tag: "Propose", payload, ticket, acks, change }),
     withdraw: (ticket) => actor.tell({ _tag: "Withdraw", ticket }),
     waitsFor: () => node.waitsFor(),
     durable: () => {

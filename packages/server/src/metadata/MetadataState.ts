@@ -22,6 +22,7 @@ import type { MembershipChange } from "@chronik-effect/core/raft/Raft.ts"
 import type { ProposalOutcome } from "@chronik-effect/core/raft/Ready.ts"
 import { Data, Deferred, Effect, Result, type Tracer } from "effect"
 import { monotonicMicros } from "../io/process/EventLoopTick.ts"
+import { beginChange, type MetadataChange, type MetadataHistory } from "../observe/MetadataHistory.ts"
 import type { Spans, StartOptions } from "../observe/Spans.ts"
 import type { RejectionReason } from "./LogOutlet.ts"
 import type { MetadataLog } from "./MetadataLog.ts"
@@ -62,8 +63,18 @@ interface Waiter {
   readonly end: OnOutcome
 }
 
-/** Where the span of a proposal belongs. */
-export type Origin = Pick<StartOptions, "parent" | "kind">
+/** Where the span and the times of a proposal belong. */
+export interface Origin extends Pick<StartOptions, "parent" | "kind"> {
+  readonly change?: MetadataChange | undefined
+}
+
+interface StateParts {
+  readonly config: BrokerConfig
+  readonly log: MetadataLog["Service"]
+  readonly spans: Spans
+  readonly formats: Formats
+  readonly history: MetadataHistory
+}
 
 export const timedOut = (timeoutMs: number): MetadataError =>
   new MetadataError({
@@ -76,6 +87,7 @@ export const timedOut = (timeoutMs: number): MetadataError =>
 /** The state that the store's actor owns. Other fibers read the image, and register as listeners or for an offset. */
 export class State {
   image: MetadataImage
+  readonly history: MetadataHistory
   readonly #config: BrokerConfig
   readonly #log: MetadataLog["Service"]
   readonly #spans: Spans
@@ -89,8 +101,9 @@ export class State {
   #offsetWaiters: Array<{ readonly endOffset: number; readonly wake: () => void }> = []
   #stopped: string | undefined
 
-  constructor(image: MetadataImage, config: BrokerConfig, log: MetadataLog["Service"], spans: Spans, formats: Formats) {
+  constructor(image: MetadataImage, { config, log, spans, formats, history }: StateParts) {
     this.image = image
+    this.history = history
     this.#config = config
     this.#log = log
     this.#spans = spans
@@ -134,8 +147,9 @@ export class State {
         )
       return undefined
     }
+    const change = origin.change ?? beginChange()
     const waiter = this.#register(command._tag, encodeCommand(command, this.image.format), origin, end)
-    if (waiter !== undefined) this.#log.propose(waiter.payload, waiter.ticket, acks)
+    if (waiter !== undefined) this.#log.propose(waiter.payload, waiter.ticket, acks, change)
     return waiter?.ticket
   }
 
@@ -202,9 +216,11 @@ export class State {
       for (const entry of this.#unapplied) {
         if ("configuration" in entry) this.#restore(entry, problems)
         else if (entry.index >= this.image.offset) {
+          const fromMicros = monotonicMicros()
           const { image, delta, result } = applyEntry(this.image, entry)
           this.image = image
           this.#notify(delta, problems, false)
+          this.history.applied(entry.index, fromMicros)
           const waiter = entry.ticket === undefined ? undefined : this.#waiters.get(entry.ticket)
           // An entry that changes the log's membership has no result, so report it as applied.
           if (waiter !== undefined) woken.push([waiter, result ?? { _tag: "Applied" }, entry.index + 1])

@@ -27,11 +27,11 @@ import { supervise, withBackoff } from "../actor/Supervisor.ts"
 import { NodeConfig } from "../config/NodeConfig.ts"
 import { Release } from "../config/Release.ts"
 import type { DiskError } from "../io/disk/Disk.ts"
-import { monotonicMicros } from "../io/process/EventLoopTick.ts"
 import { RegistryPort } from "../network/RegistryPort.ts"
 import { type MeasureSet, Measures } from "../observe/Measures.ts"
+import { beginChange, type MetadataChange } from "../observe/MetadataHistory.ts"
 import type { Observability } from "../observe/Observability.ts"
-import { Dependency } from "../observe/Recorder.ts"
+import { Dependency, FlightRecorder } from "../observe/Recorder.ts"
 import { type Holder, RequestStages } from "../observe/RequestStages.ts"
 import { makeSpans } from "../observe/Spans.ts"
 import { SALVAGE_ADVICE } from "../storage/directory/SalvageAdvice.ts"
@@ -117,7 +117,8 @@ const make = Effect.fnUntraced(function* ({ clusterId, listeners, host }: Metada
   const spans = yield* makeSpans
   const spawn = yield* Actor.spawner
   const { formats } = yield* Release
-  const state = new State(yield* recoveredImage(log, clusterId), config, log, spans, formats)
+  const { metadata: history } = yield* FlightRecorder
+  const state = new State(yield* recoveredImage(log, clusterId), { config, log, spans, formats, history })
   const store = new StoreActor({ state, log, host, snapshotDue, spawn })
   // A shutdown fails the waiting proposals, but does not complete `failure`.
   yield* Effect.addFinalizer(() => Effect.sync(() => store.stop("the node is stopping")))
@@ -127,17 +128,17 @@ const make = Effect.fnUntraced(function* ({ clusterId, listeners, host }: Metada
   const timeout = new GrowingTimeout(PROPOSE_TIMEOUT_MS)
   // Without a leader, more time would only delay the error.
   const hasLeader = () => shared === undefined || shared.log.leader() !== undefined
-  const propose = (command: Command, givenMs: number | undefined) =>
+  const propose = (command: Command, givenMs: number | undefined, change: MetadataChange) =>
     Effect.suspend(() => {
       const timeoutMs = givenMs ?? (hasLeader() ? timeout.ms : PROPOSE_TIMEOUT_MS)
-      return Effect.tapError((shared ?? store).propose(command, timeoutMs), ({ reason }) => {
+      return Effect.tapError((shared ?? store).propose(command, timeoutMs, change), ({ reason }) => {
         if (reason === "timeout" && givenMs === undefined && hasLeader()) timeout.expired(timeoutMs)
         return Effect.void
       })
     })
   return MetadataStore.of({
     propose: (command, timeoutMs) =>
-      timed(measures, store.holder, propose(command, timeoutMs)).pipe(
+      timed(measures, store.holder, (change) => propose(command, timeoutMs, change)).pipe(
         creations.count(command),
         Effect.withSpan(
           "metadata propose",
@@ -204,14 +205,19 @@ const makeSnapshots = Effect.fnUntraced(function* (
   return snapshot
 })
 
-const timed = <A, E>(measures: MeasureSet, holder: Holder, proposal: Effect.Effect<A, E>): Effect.Effect<A, E> =>
+const timed = <A, E>(
+  measures: MeasureSet,
+  holder: Holder,
+  propose: (change: MetadataChange) => Effect.Effect<A, E>
+): Effect.Effect<A, E> =>
   Effect.flatMap(RequestStages, (stages) => {
-    const started = monotonicMicros()
-    stages.called(Dependency.metadata, holder)
-    return proposal.pipe(
-      Effect.tap(() => Effect.sync(() => measures.proposals.record(monotonicMicros() - started))),
-      Effect.ensuring(Effect.sync(() => stages.returned()))
-    )
+    const change = beginChange()
+    stages.called(Dependency.metadata, holder, change.fromMicros)
+    return Effect.onExit(propose(change), (exit) => {
+      stages.changed(change)
+      if (exit._tag === "Success") measures.proposals.record(change.toMicros - change.fromMicros)
+      return Effect.void
+    })
   })
 
 /**

@@ -38,6 +38,9 @@ import { ClusterTiming } from "../actor/ClusterTiming.ts"
 import type { Deadlines } from "../actor/Deadlines.ts"
 import type { DiskError } from "../io/disk/Disk.ts"
 import { afterNextPoll, monotonicMicros } from "../io/process/EventLoopTick.ts"
+import { loopWatch } from "../observe/LoopWatch.ts"
+import type { MetadataChange, MetadataHistory } from "../observe/MetadataHistory.ts"
+import { FlightRecorder } from "../observe/Recorder.ts"
 import { makeSpans, type Spans } from "../observe/Spans.ts"
 import type { DirectoryFormat, FormatUnsupported } from "../storage/directory/DirectoryFormat.ts"
 import { isShortage } from "../storage/directory/Shortage.ts"
@@ -69,6 +72,7 @@ interface Proposal {
   readonly payload: Uint8Array
   readonly ticket: number
   readonly acks: MetadataAcks
+  readonly change: MetadataChange
 }
 
 export type RaftMessage =
@@ -115,6 +119,7 @@ interface Services {
   readonly wal: Wal["Service"]
   readonly random: Prng
   readonly spans: Spans
+  readonly history: MetadataHistory
   readonly spawn: Spawn
   readonly nowMillis: () => number
 }
@@ -129,7 +134,8 @@ export const makeRaftNode = Effect.fnUntraced(function* (options: RaftNodeOption
   const random = new Prng(yield* Random.nextIntBetween(0, 2 ** 32 - 1))
   const { msAt } = yield* ClusterTiming
   const services = { wal: yield* Wal, random, spans: yield* makeSpans, spawn: yield* Actor.spawner }
-  const node = new RaftNode(options, { ...services, nowMillis: () => msAt(monotonicMicros()) })
+  const { metadata: history } = yield* FlightRecorder
+  const node = new RaftNode(options, { ...services, history, nowMillis: () => msAt(monotonicMicros()) })
   yield* Effect.addFinalizer(() => Effect.sync(() => node.stop("the node is stopping")))
   return node
 })
@@ -149,6 +155,7 @@ export class RaftNode implements Behavior<RaftMessage, RaftMessage | RaftSignal>
   readonly #directoryFormat: DirectoryFormat
   readonly #abstention: Abstention
   readonly #report: RaftReport
+  readonly #history: MetadataHistory
   readonly #liveness: LogNetwork["liveness"]
   readonly #alarm: Alarm | undefined
   /** The proposals that are not in the log yet, by ticket and in order. The metadata store limits their number. */
@@ -165,10 +172,11 @@ export class RaftNode implements Behavior<RaftMessage, RaftMessage | RaftSignal>
 
   constructor(
     { log, files, directoryFormat, options, peers }: RaftNodeOptions,
-    { wal, random, spans, spawn, nowMillis }: Services
+    { wal, random, spans, history, spawn, nowMillis }: Services
   ) {
     this.#nowMillis = nowMillis
     this.#wal = wal
+    this.#history = history
     this.#liveness = peers?.network.liveness
     this.#files = files
     this.#directoryFormat = directoryFormat
@@ -185,6 +193,12 @@ export class RaftNode implements Behavior<RaftMessage, RaftMessage | RaftSignal>
     const { outlet } = this
     return {
       committed: (entries) => outlet.tell({ _tag: "Committed", entries }),
+      appended: ({ index, term }, endAddress) => {
+        const { leader, self } = this.shell.raft
+        this.#history.appended(index, term, (leader ?? self).node, endAddress)
+        // Watch the event loop during the write. Otherwise a stall of an idle node would be blamed on its disk.
+        if (network !== undefined) loopWatch.touch()
+      },
       restored: (snapshot) => outlet.tell({ _tag: "Restored", snapshot }),
       persisted: (ticket) => outlet.tell({ _tag: "Persisted", ticket }),
       reads: (reads) => outlet.tell({ _tag: "ReadsConfirmed", reads }),
@@ -239,6 +253,7 @@ export class RaftNode implements Behavior<RaftMessage, RaftMessage | RaftSignal>
       case "Step":
         if (!this.#admits(input.message, input.check) || !this.#abstention.mayReceive(input.message)) return
         raft.step(this.#nowMillis(), input.message)
+        this.#recordAcknowledgment(input.message)
         return this.#report.update()
       case "Tick":
         if (this.#liveness) raft.heard(this.#nowMillis(), this.#liveness.heardMs, this.#liveness.extension.ms)
@@ -292,6 +307,12 @@ export class RaftNode implements Behavior<RaftMessage, RaftMessage | RaftSignal>
     }
   }
 
+  #recordAcknowledgment(message: Message): void {
+    const { role, term } = this.shell.raft
+    if (message._tag === "AppendResponse" && role === "leader" && message.term === term)
+      this.#history.acknowledged(message.from.node, message.matchIndex, term)
+  }
+
   /** A check decodes the peer's bytes. If it throws, the state machine is unchanged, so only the message is dropped. */
   #admits(message: Message, check: MessageCheck | undefined): boolean {
     try {
@@ -321,6 +342,7 @@ export class RaftNode implements Behavior<RaftMessage, RaftMessage | RaftSignal>
 
   #ready(): void {
     const { raft } = this.shell
+    this.#history.committed(raft.commitIndex)
     do this.shell.ready()
     while (this.#proposeWaiting())
     this.#report.update()
@@ -332,14 +354,16 @@ export class RaftNode implements Behavior<RaftMessage, RaftMessage | RaftSignal>
 
   /** Appends the proposals for one write, as far as the log has space. Returns whether it appended any. */
   #proposeWaiting(): boolean {
+    const { raft } = this.shell
     let bytes = 0
-    for (const { ticket, payload, acks } of this.#proposals.values()) {
+    for (const { ticket, payload, acks, change } of this.#proposals.values()) {
       const outcome = bytes < WRITE_BYTES ? this.shell.propose(payload, ticket) : "busy"
       if (outcome === "busy") break
       this.#proposals.delete(ticket)
       if (outcome !== "proposed") this.#respond(ticket, outcome === "transferring" ? "not-leader" : outcome)
       else {
         bytes += ENTRY_HEADER_BYTES + payload.length
+        change.entry = this.#history.received(raft.lastIndex, raft.term, raft.self.node, change.fromMicros)
         if (acks === "leader") this.shell.respondEarly(ticket)
       }
     }

@@ -64,6 +64,8 @@ export interface ShellPorts {
   readonly save: (snapshot: Snapshot) => void
   /** Sends the messages to the peers immediately, in order. */
   readonly send: (messages: ReadonlyArray<Message>) => void
+  /** Reports that an entry's record is in the WAL, where it ends at `endAddress`. */
+  readonly appended: (entry: Entry, endAddress: number) => void
   readonly fates: (fates: ReadonlyArray<ProposalOutcome>) => void
   readonly reads: (reads: ReadonlyArray<ReadOutcome>) => void
   /** Reports a proposal of `respondEarly` that is durable on this node but not committed yet. */
@@ -343,6 +345,7 @@ export class RaftShell {
     if (address < 0) return -1
     writeEntryRecord(this.#wal.chunkAt(address), this.#wal.positionAt(address), entry)
     this.addresses.add(entry.index, address, length)
+    this.#ports.appended(entry, address + length)
     return address + length
   }
 

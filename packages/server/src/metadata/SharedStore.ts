@@ -12,7 +12,10 @@ import type { CommandResult } from "@chronik-effect/core/metadata/MetadataImage.
 import type { MembershipChange } from "@chronik-effect/core/raft/Raft.ts"
 import { Effect, type Scope } from "effect"
 import type { Recipient } from "../actor/Actor.ts"
+import type { MetadataChange } from "../observe/MetadataHistory.ts"
+import { RequestStages } from "../observe/RequestStages.ts"
 import { currentParent } from "../observe/Spans.ts"
+import { METADATA_CATCH_UP, type Wait } from "../observe/Waits.ts"
 import type { PeerEvents } from "../peer/PeerSwitch.ts"
 import type { StoreHost } from "./Forwarder.ts"
 import type { SharedLog } from "./MetadataLog.ts"
@@ -26,7 +29,11 @@ export interface SharedStore {
   readonly mailbox: Recipient<PeerEvents["forward"]>
   /** Proposes a command directly on this node, which must lead the log. The controller uses this. */
   readonly proposeHere: (command: Command) => Effect.Effect<CommandResult, MetadataError>
-  readonly propose: (command: Command, timeoutMs: number) => Effect.Effect<CommandResult, MetadataError>
+  readonly propose: (
+    command: Command,
+    timeoutMs: number,
+    change?: MetadataChange
+  ) => Effect.Effect<CommandResult, MetadataError>
   /** Changes the log's membership. Fails with `busy` if the change is not possible now. */
   readonly changeMembership: (change: MembershipChange) => Effect.Effect<CommandResult, MetadataError>
   /**
@@ -40,16 +47,33 @@ export interface SharedStore {
   readonly watchLeader: (recipient: Recipient<LeaderChanged>) => Effect.Effect<void, never, Scope.Scope>
 }
 
+const CATCH_UP: Wait = { ...METADATA_CATCH_UP, text: "Waiting for current metadata" }
+
 export const sharedStoreOf = ({ actor, leaderWatchers }: StoreActor, log: SharedLog, host: StoreHost): SharedStore => ({
   log,
   mailbox: actor,
   proposeHere: (command) => actor.ask((reply) => ({ _tag: "Propose", command, parent: undefined, reply })),
-  propose: (command, timeoutMs) =>
+  propose: (command, timeoutMs, change) =>
     Effect.flatMap(currentParent, (parent) =>
-      actor.ask((reply) => ({ _tag: "Write", command, timeoutMs, expiresMs: host.nowMs() + timeoutMs, parent, reply }))
+      actor.ask((reply) => ({
+        _tag: "Write",
+        command,
+        timeoutMs,
+        expiresMs: host.nowMs() + timeoutMs,
+        parent,
+        change,
+        reply
+      }))
     ),
   changeMembership: (change) => actor.ask((reply) => ({ _tag: "ChangeMembership", change, reply })),
-  awaitCurrent: (timeoutMs) => actor.ask((reply) => ({ _tag: "Read", expiresMs: host.nowMs() + timeoutMs, reply })),
+  awaitCurrent: (timeoutMs) =>
+    Effect.flatMap(RequestStages, (stages) =>
+      stages.during(
+        CATCH_UP,
+        actor.ask((reply) => ({ _tag: "Read", expiresMs: host.nowMs() + timeoutMs, reply })),
+        actor
+      )
+    ),
   checksDecisions: () => log.leads() || (host.revisionOf?.(log.leader()?.node ?? -1) ?? 0) > 0,
   watchLeader: (recipient) =>
     Effect.suspend(() => {

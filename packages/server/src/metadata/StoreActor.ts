@@ -20,6 +20,7 @@ import { Cause, Deferred, Effect, Queue } from "effect"
 import type { Actor, Behavior, Recipient, Rejection, Spawn } from "../actor/Actor.ts"
 import { atMost } from "../actor/Supervisor.ts"
 import { monotonicMicros } from "../io/process/EventLoopTick.ts"
+import type { MetadataChange } from "../observe/MetadataHistory.ts"
 import type { Holder } from "../observe/RequestStages.ts"
 import { currentParent } from "../observe/Spans.ts"
 import { Forwarder, type StoreHost } from "./Forwarder.ts"
@@ -98,10 +99,10 @@ export class StoreActor implements Behavior<StoreMessage, StoreMessage> {
   }
 
   /** Appends a command to this node's log, and waits until it is applied. */
-  propose(command: Command, timeoutMs: number): Effect.Effect<CommandResult, MetadataError> {
+  propose(command: Command, timeoutMs: number, change: MetadataChange): Effect.Effect<CommandResult, MetadataError> {
     return Effect.flatMap(currentParent, (parent) => {
       const reply: Reply = Deferred.makeUnsafe()
-      this.actor.tell({ _tag: "Propose", command, parent, reply })
+      this.actor.tell({ _tag: "Propose", command, parent, change, reply })
       return Deferred.await(reply).pipe(
         Effect.timeoutOrElse({ duration: timeoutMs, orElse: () => Effect.fail(timedOut(timeoutMs)) }),
         Effect.ensuring(Effect.sync(() => Deferred.isDoneUnsafe(reply) || this.actor.tell({ _tag: "Withdraw", reply })))
@@ -145,8 +146,8 @@ export class StoreActor implements Behavior<StoreMessage, StoreMessage> {
     }
   }
 
-  #propose({ command, parent, reply }: Request): void {
-    const ticket = this.#parts.state.propose(command, "quorum", { parent }, (outcome) => {
+  #propose({ command, parent, change, reply }: Request): void {
+    const ticket = this.#parts.state.propose(command, "quorum", { parent, change }, (outcome) => {
       this.#tickets.delete(reply)
       Deferred.doneUnsafe(reply, Effect.fromResult(outcome))
     })

@@ -3,6 +3,7 @@ import type { Command } from "@chronik-effect/core/metadata/Command.ts"
 import type { CommandResult } from "@chronik-effect/core/metadata/MetadataImage.ts"
 import type { MembershipChange } from "@chronik-effect/core/raft/Raft.ts"
 import type { Deferred, Tracer } from "effect"
+import type { MetadataChange } from "../observe/MetadataHistory.ts"
 import type { PeerEvents } from "../peer/PeerSwitch.ts"
 import type { LogOutput } from "./LogOutlet.ts"
 import type { MetadataError } from "./MetadataState.ts"
@@ -14,6 +15,7 @@ export type LeaderChanged = Extract<LogOutput, { readonly _tag: "LeaderChanged" 
 export interface Request {
   readonly command: Command
   readonly parent: Tracer.AnySpan | undefined
+  readonly change?: MetadataChange | undefined
   readonly reply: Reply
 }
 

@@ -22,6 +22,7 @@ import { monotonicMicros } from "../io/process/EventLoopTick.ts"
 import { type Acknowledged, Acknowledgments } from "./Acknowledgments.ts"
 import { CommitHistory } from "./CommitHistory.ts"
 import { loopWatch } from "./LoopWatch.ts"
+import { type EntryTimes, MetadataHistory } from "./MetadataHistory.ts"
 import { PAUSE_MICROS_MIN, type Pause, type PauseSource, Pauses } from "./Pauses.ts"
 import { At, COLUMNS, endOf, Hour, latencyMicros, minuteEndOf, Ring, startOf } from "./Rows.ts"
 import type { Handling, PastWait, Wait } from "./Waits.ts"
@@ -54,6 +55,13 @@ export interface Timed {
 
 export type RowFilter = (row: Float64Array, clientId: string | null) => boolean
 
+/** A request's wait for a metadata change whose entry is known. */
+export interface TracedChange {
+  readonly fromMicros: number
+  readonly toMicros: number
+  readonly entry: EntryTimes
+}
+
 /** A request as readers see it. */
 export interface Recorded extends Timed {
   readonly clientId: string | null
@@ -62,6 +70,7 @@ export interface Recorded extends Timed {
   /** Whether the times of the write's group commit had been overwritten before the row was first read. */
   readonly isCommitLost: boolean
   readonly waits: ReadonlyArray<PastWait>
+  readonly change: TracedChange | undefined
 }
 
 /**
@@ -87,6 +96,7 @@ export type Dependency = (typeof Dependency)[keyof typeof Dependency]
 export class Recorder {
   /** Whether to record. Only benchmarks turn it off, to measure the overhead. */
   enabled = true
+  readonly metadata = new MetadataHistory()
   readonly #commits = new CommitHistory()
   readonly #pauses: Pauses
   readonly #acknowledgments = new Acknowledgments()
@@ -239,6 +249,7 @@ export class Recorder {
   committed(endAddress: number, writtenMicros: number, durableMicros: number): void {
     if (!this.enabled) return
     this.#commits.committed(endAddress, writtenMicros, durableMicros)
+    this.metadata.synced(endAddress, writtenMicros, durableMicros)
     this.#pauses.disk(writtenMicros, durableMicros)
     const { rows, count, oldest } = this.#replicated
     let next = Math.max(this.#durableReplicated, oldest)
@@ -278,6 +289,8 @@ export class Recorder {
       row[At.third] = commit.durableMicros
     }
     const clientId = this.#clients[place] ?? null
+    const change = this.#waits[place]?.find((wait) => wait.change !== undefined)?.change
+    const entry = change && this.metadata.entryOf(change)
     const recorded: Recorded = {
       row,
       pauses: this.#pauses.between(startOf(row), endOf(row)),
@@ -286,7 +299,8 @@ export class Recorder {
         ? this.#acknowledgments.of(row[At.logId]!, row[At.endOffset]!, row[At.first]!, endOf(row))
         : [],
       isCommitLost: commit === "overwritten",
-      waits: this.#waits[place]?.map((wait) => ({ ...wait, text: shortened(wait.text) })) ?? []
+      waits: this.#waits[place]?.map((wait) => ({ ...wait, text: shortened(wait.text) })) ?? [],
+      change: entry && { ...change, entry }
     }
     this.#recorded[place] = recorded
     return recorded
@@ -304,6 +318,10 @@ export class Recorder {
    */
   pausesOf({ row, pauses }: Timed): ReadonlyArray<Pause> {
     return this.#pauses.covers(startOf(row)) ? this.#pauses.between(startOf(row), endOf(row)) : pauses
+  }
+
+  pausesBetween(fromMicros: number, toMicros: number): ReadonlyArray<Pause> {
+    return this.#pauses.between(fromMicros, toMicros)
   }
 
   /**

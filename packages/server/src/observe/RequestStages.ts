@@ -2,10 +2,11 @@
  * The stage times of a request whose handler runs in its own fiber. The metadata log or the coordinator that the
  * handler calls records these times, and they are read when the response is ready.
  */
-import { Context } from "effect"
+import { Context, Effect } from "effect"
 import { monotonicMicros } from "../io/process/EventLoopTick.ts"
+import { beginChange, type MetadataChange } from "./MetadataHistory.ts"
 import { Dependency } from "./Recorder.ts"
-import { type Handling, IN_HANDLER, type PastWait, type Wait } from "./Waits.ts"
+import { type Handling, IN_HANDLER, METADATA_COMMIT, type PastWait, type Wait } from "./Waits.ts"
 
 /** The actor that a request is waiting in. */
 export interface Holder {
@@ -16,9 +17,14 @@ export interface Holder {
 
 /** The stage in which a request waits for the component that it called. */
 export const DEPENDENCY_WAITS: Readonly<Record<number, Wait>> = {
-  [Dependency.metadata]: { stage: "commit", by: "metadata log", text: "Metadata commit" },
+  [Dependency.metadata]: METADATA_COMMIT,
   [Dependency.coordinator]: { stage: "coordinate", by: "coordinator", text: "Waiting for the coordinator and its log" }
 }
+
+type TimedWait = Wait & { readonly fromMicros: number; readonly toMicros: number }
+
+const longer = <A extends Pick<TimedWait, "fromMicros" | "toMicros">>(known: A | undefined, next: A): A =>
+  known !== undefined && known.toMicros - known.fromMicros > next.toMicros - next.fromMicros ? known : next
 
 export class Stages implements Handling {
   readonly isLongPoll = false
@@ -30,13 +36,17 @@ export class Stages implements Handling {
   /** What the request waited for, if the actor knows when it responds. The finished trace shows it. */
   waitedFor: string | undefined
   #lastHolder: Holder | undefined
+  /** A request can make any number of changes and waits. It keeps the longest change, and the longest wait per stage. */
+  #change: MetadataChange | undefined
+  #waits: Map<string, TimedWait> | undefined
+  #currentWait: Wait | undefined
 
   /** Records the start of a call. A request is timed from its first call to its last response. */
-  called(of: Dependency, holder?: Holder): void {
+  called(of: Dependency, holder?: Holder, nowMicros = monotonicMicros()): void {
     this.holder = holder
     this.#lastHolder = holder
     if (this.calledMicros !== 0) return
-    this.calledMicros = monotonicMicros()
+    this.calledMicros = nowMicros
     this.dependency = of
   }
 
@@ -45,11 +55,36 @@ export class Stages implements Handling {
     this.returnedMicros = monotonicMicros()
   }
 
+  /** Records the end of a call that has waited for a metadata change. */
+  changed(change: MetadataChange): void {
+    this.returned()
+    change.toMicros = this.returnedMicros
+    this.#change = longer(this.#change, change)
+  }
+
+  /** Runs a wait that has a stage of its own. `describe` may give a more exact text once the result is known. */
+  during<A>(wait: Wait, effect: Effect.Effect<A>, holder?: Holder, describe?: (result: A) => string): Effect.Effect<A> {
+    const fromMicros = monotonicMicros()
+    this.#currentWait = wait
+    this.holder = holder
+    return Effect.onExit(effect, (exit) => {
+      const text = (exit._tag === "Success" ? describe?.(exit.value) : undefined) ?? wait.text
+      const ended = { ...wait, text, fromMicros, toMicros: monotonicMicros() }
+      this.#waits ??= new Map()
+      this.#waits.set(wait.stage, longer(this.#waits.get(wait.stage), ended))
+      this.#currentWait = undefined
+      this.holder = undefined
+      return Effect.void
+    })
+  }
+
   get pastWaits(): ReadonlyArray<PastWait> | undefined {
     const wait = DEPENDENCY_WAITS[this.dependency]
-    if (wait === undefined) return undefined
+    const own = this.#waits && [...this.#waits.values()]
+    if (wait === undefined) return own
     const text = this.waitedFor?.replace(/^./, (first) => first.toUpperCase()) ?? wait.text
-    return [{ stage: wait.stage, by: this.#lastHolder?.name ?? wait.by, text, toMicros: this.returnedMicros }]
+    const by = this.#lastHolder?.name ?? wait.by
+    return [...(own ?? []), { stage: wait.stage, by, text, toMicros: this.returnedMicros, change: this.#change }]
   }
 
   awaitedPartition(): undefined {
@@ -58,8 +93,9 @@ export class Stages implements Handling {
 
   currentWait(): Wait {
     const { holder } = this
-    const wait = DEPENDENCY_WAITS[this.dependency]
-    if (wait === undefined || (holder === undefined && this.returnedMicros !== 0)) return IN_HANDLER
+    const hasReturned = holder === undefined && this.returnedMicros !== 0
+    const wait = this.#currentWait ?? (hasReturned ? undefined : DEPENDENCY_WAITS[this.dependency])
+    if (wait === undefined) return IN_HANDLER
     return { stage: wait.stage, by: holder?.name ?? wait.by, text: holder?.waitsFor() ?? wait.text }
   }
 }
@@ -68,3 +104,19 @@ export class Stages implements Handling {
 export const RequestStages: Context.Reference<Stages> = Context.Reference("chronik/RequestStages", {
   defaultValue: () => new Stages()
 })
+
+/** Traces a wait for a change that the controller proposes by itself. `hasChanged` tells whether it has made one. */
+export const awaitingController = <A>(
+  wait: Effect.Effect<A>,
+  hasChanged: (result: A) => boolean,
+  holder?: Holder
+): Effect.Effect<A> =>
+  Effect.flatMap(RequestStages, (stages) => {
+    const change = beginChange()
+    stages.called(Dependency.metadata, holder, change.fromMicros)
+    return Effect.onExit(wait, (exit) => {
+      if (exit._tag === "Success" && hasChanged(exit.value)) change.entry = "last"
+      stages.changed(change)
+      return Effect.void
+    })
+  })

@@ -2,6 +2,7 @@
  * What a request waits for. Its handler describes the current wait only when someone asks, and names a finished wait
  * only on slow paths, so an ordinary request pays for neither.
  */
+import type { MetadataChange } from "./MetadataHistory.ts"
 
 export interface Wait {
   /** The name of the stage, such as `sync`. */
@@ -19,6 +20,8 @@ export interface PastWait extends Wait {
   readonly fromMicros?: number | undefined
   /** If absent, the wait lasted until the response was ready. */
   readonly toMicros?: number
+  /** The metadata change that the wait included. It is kept here, so that a write has no further field to record. */
+  readonly change?: MetadataChange | undefined
 }
 
 export interface PartitionName {
@@ -37,6 +40,8 @@ export interface Handling {
 }
 
 export const IN_HANDLER: Wait = { stage: "answer", by: "handler", text: "the handler has not finished" }
+
+export const METADATA_COMMIT: Wait = { stage: "commit", by: "metadata log", text: "Metadata commit" }
 
 export const METADATA_CATCH_UP: Wait = {
   stage: "catch-up",

@@ -29,7 +29,8 @@ const ADDED_IN: Readonly<Record<string, number>> = {
   DescribeRelease: 2,
   ProducerAges: 3,
   ArchivePollHome: 4,
-  OwnTraffic: 5
+  OwnTraffic: 5,
+  MetadataTimes: 6
 }
 const WRITE = { method: "POST", url: "/" }
 const OK = { status: 200, body: "1" }

@@ -4,6 +4,25 @@ import type { Trace, TraceSpan } from "@chronik-effect/core/admin/TraceRpcs.ts"
 /** A span explains another span if it covers more than this fraction of it. */
 export const EXPLAINED_SHARE_MIN = 0.5
 
+const PAUSES: Readonly<Record<string, string>> = {
+  "event-loop": "Event loop stall",
+  "garbage-collection": "Garbage collection pause",
+  disk: "Disk stall"
+}
+
+export const pauseSpan = (name: string, node: number, fromMs: number, toMs: number): TraceSpan => ({
+  name,
+  by: name === "disk" ? "disk" : "process",
+  text: PAUSES[name] ?? name,
+  node,
+  fromMs,
+  toMs,
+  kind: "pause"
+})
+
+/** The stages that wait for other nodes. */
+const REMOTE_STAGES: ReadonlySet<string> = new Set(["replicate", "commit", "unexplained"])
+
 const lengthOf = ({ fromMs, toMs }: TraceSpan): number => toMs - fromMs
 const overlap = (a: TraceSpan, b: TraceSpan): number =>
   Math.max(0, Math.min(a.toMs, b.toMs) - Math.max(a.fromMs, b.fromMs))
@@ -42,8 +61,7 @@ const summaryOf = (span: TraceSpan, spans: ReadonlyArray<TraceSpan>): Cause => {
 export const causeOf = (spans: ReadonlyArray<TraceSpan>, lastFollower: number | undefined): Cause => {
   const stage = longest(spans.filter(({ kind, name }) => kind === "stage" && name !== "wait"))
   if (stage === undefined) return { cause: "No measurable latency" }
-  const isForFollower =
-    (stage.name === "replicate" || stage.name === "unexplained") && stallOf(stage, spans) === undefined
+  const isForFollower = REMOTE_STAGES.has(stage.name) && stallOf(stage, spans) === undefined
   const follower = spans.filter(({ kind, node }) => kind === "replica" && node === lastFollower)
   const coveredMs = follower.reduce((sum, span) => sum + overlap(span, stage), 0)
   if (!isForFollower || coveredMs <= EXPLAINED_SHARE_MIN * lengthOf(stage)) return summaryOf(stage, spans)

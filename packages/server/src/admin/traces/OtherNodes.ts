@@ -6,9 +6,18 @@
 import type { InFlightNode } from "@chronik-effect/core/admin/TraceRpcs.ts"
 import type { ErrorOf, PayloadOf, SuccessOf } from "@chronik-effect/core/peer/RequestRpcs.ts"
 import { Data, Effect } from "effect"
+import { monotonicMicros } from "../../io/process/EventLoopTick.ts"
 import { ClusterPeers } from "../../peer/PeerRpc.ts"
 
-type TraceTag = "Traces" | "ReplicaWrites" | "OwnInFlight" | "NewTraces" | "OwnTraffic"
+type TraceTag = "Traces" | "ReplicaWrites" | "OwnInFlight" | "NewTraces" | "OwnTraffic" | "MetadataTimes"
+
+/** The timeout of a call for timings. It allows for the other node to load its handlers on the first request. */
+export const FOLLOWER_TIMEOUT_MS = 2_000
+/** The largest relative difference between the speeds of two nodes' clocks. */
+const DRIFT_MAX = 0.001
+
+/** Returns the latest time on this node's clock at which an event can have been, given its age on another node. */
+export const microsBefore = (ageMs: number): number => monotonicMicros() - ageMs * (1 - DRIFT_MAX) * 1_000
 
 /** One node's requests in flight. */
 export type OwnInFlight = SuccessOf<"OwnInFlight">

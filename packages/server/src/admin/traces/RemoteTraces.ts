@@ -5,10 +5,9 @@ import type { Trace, TracesOfNodes } from "@chronik-effect/core/admin/TraceRpcs.
 import { normalized } from "@chronik-effect/core/admin/TraceTime.ts"
 import { Effect, Stream } from "effect"
 import { monotonicMicros } from "../../io/process/EventLoopTick.ts"
-import type { CallNode } from "./OtherNodes.ts"
-import { FOLLOWER_TIMEOUT_MS } from "./TraceMaker.ts"
+import { type CallNode, FOLLOWER_TIMEOUT_MS } from "./OtherNodes.ts"
 
-/** The other node calls its own followers, and may wait for one that is down. */
+/** The other node calls the controller and then the followers, and may wait for one that is down. */
 const TIMEOUT_MS = 2 * FOLLOWER_TIMEOUT_MS
 const POLL_MS = 250
 

@@ -13,6 +13,7 @@ import type { Recorded } from "../../observe/Recorder.ts"
 import { DEPENDENCY_WAITS } from "../../observe/RequestStages.ts"
 import { At, endOf, startOf } from "../../observe/Rows.ts"
 import type { Wait } from "../../observe/Waits.ts"
+import { changeStages } from "./MetadataSpans.ts"
 
 interface Stage extends Wait {
   /** 0 if the stage did not occur. */
@@ -56,13 +57,15 @@ const shareStages = (row: Float64Array): ReadonlyArray<Stage> => [
   stage("coordinate", "share group", "Waiting for the delivery state to be committed", row[At.responded])
 ]
 
-const handlerStages = (row: Float64Array): ReadonlyArray<Stage> => {
+const handlerStages = ({ row, waits }: Recorded): ReadonlyArray<Stage> => {
   if (row[At.apiKey] === ShareFetchApi.key || row[At.apiKey] === ShareAcknowledgeApi.key) return shareStages(row)
   const begin = stage("begin", "connection", "Request queue", row[At.first])
   const dependency = DEPENDENCY_WAITS[row[At.fourth]!]
   if (dependency === undefined) return [begin]
   const key = row[At.apiKey]!
-  const startsPartitions = key === CreateTopicsApi.key || key === CreatePartitionsApi.key
+  // In a cluster, the wait for the leaders is timed by itself.
+  const startsPartitions =
+    (key === CreateTopicsApi.key || key === CreatePartitionsApi.key) && !waits.some((wait) => wait.stage === "start")
   return [
     begin,
     stage("decide", "handler", "Request handling", row[At.second]),
@@ -80,7 +83,7 @@ const ordinaryStages = (recorded: Recorded, partition: string, replicated: boole
       ? produceStages(recorded, partition, replicated)
       : key === FetchApi.key
         ? fetchStages(row, partition)
-        : handlerStages(row)
+        : handlerStages(recorded)
   return [
     stage("unread", "event loop", "Socket queue (upper bound)", row[At.received]),
     ...own,
@@ -101,7 +104,7 @@ export const stageSpans = (
   const stages = ordinaryStages(recorded, partition, replicated)
   const previousEnd = (micros: number) =>
     Math.max(row[At.received]!, ...stages.map(({ toMicros }) => toMicros).filter((to) => to < micros))
-  const waits = recorded.waits.map((wait) => {
+  const waits = [...(recorded.change ? changeStages(recorded.change) : []), ...recorded.waits].map((wait) => {
     const toMicros = Math.min(end, wait.toMicros ?? row[At.responded]!)
     return { ...wait, fromMicros: wait.fromMicros ?? previousEnd(toMicros), toMicros }
   })

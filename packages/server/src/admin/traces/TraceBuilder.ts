@@ -13,7 +13,8 @@ import type { Acknowledged } from "../../observe/Acknowledgments.ts"
 import type { Recorded, Recorder } from "../../observe/Recorder.ts"
 import { At, endOf, latencyMicros, startOf } from "../../observe/Rows.ts"
 import type { Partition } from "../../replication/Partition.ts"
-import { causeOf, EXPLAINED_SHARE_MIN } from "./Cause.ts"
+import { causeOf, EXPLAINED_SHARE_MIN, pauseSpan } from "./Cause.ts"
+import { changeSpans, type RemoteEntry } from "./MetadataSpans.ts"
 import { stageSpans } from "./Stages.ts"
 import { traceparentOf } from "./Traceparent.ts"
 
@@ -32,22 +33,6 @@ export interface ReplicaPart {
   readonly durableMs: number
   readonly pauses: ReadonlyArray<{ readonly name: string; readonly fromMs: number; readonly toMs: number }>
 }
-
-const PAUSES: Readonly<Record<string, string>> = {
-  "event-loop": "Event loop stall",
-  "garbage-collection": "Garbage collection pause",
-  disk: "Disk stall"
-}
-
-const pauseSpan = (name: string, node: number, fromMs: number, toMs: number): TraceSpan => ({
-  name,
-  by: name === "disk" ? "disk" : "process",
-  text: PAUSES[name] ?? name,
-  node,
-  fromMs,
-  toMs,
-  kind: "pause"
-})
 
 /**
  * Returns the spans of one follower, from the leader's append or hold to the follower's acknowledgment. The nodes' clocks
@@ -91,7 +76,12 @@ const followerSpans = (
 }
 
 /** Builds a trace. Its sources change over time, so use `traceMaker`, which builds each request's trace only once. */
-export const traceOf = (recorded: Recorded, parts: ReadonlyArray<ReplicaPart>, sources: TraceSources): Trace => {
+export const traceOf = (
+  recorded: Recorded,
+  parts: ReadonlyArray<ReplicaPart>,
+  sources: TraceSources,
+  remote: ReadonlyMap<number, RemoteEntry> = new Map()
+): Trace => {
   const { row, clientId, acknowledged } = recorded
   const { node, recorder, partitionOf, isReplicated, nowMs } = sources
   const ms = (micros: number) => (micros - startOf(row)) / 1_000
@@ -107,10 +97,12 @@ export const traceOf = (recorded: Recorded, parts: ReadonlyArray<ReplicaPart>, s
     const hold: TraceSpan = { name: "spare", by: "replicator", text, node, fromMs, toMs, kind: "replica" }
     return [...(toMs > fromMs ? [hold] : []), ...followerSpans(node, toMs, ms(atMicros), partOf(node))]
   }
+  const change = recorded.change && changeSpans(recorded.change, { self: node, endMicros: endOf(row), remote, ms })
   const spans = clipped(
     [
       ...stageSpans(recorded, place, replicated, node),
       ...acknowledged.flatMap(spansOf),
+      ...(change?.spans ?? []),
       ...recorder
         .pausesOf(recorded)
         .map(({ kind, fromMicros, toMicros }) => pauseSpan(kind, node, ms(fromMicros), ms(toMicros)))
@@ -136,7 +128,7 @@ export const traceOf = (recorded: Recorded, parts: ReadonlyArray<ReplicaPart>, s
     endOffset,
     requestBytes: row[At.bytes]!,
     traceparent: partition === undefined || endOffset === null ? null : traceparentOf(partition, endOffset),
-    ...causeOf(spans, errorCode === 0 ? acknowledged.at(-1)?.node : undefined),
+    ...causeOf(spans, errorCode === 0 ? (change?.lastVoter ?? acknowledged.at(-1)?.node) : undefined),
     spans
   }
 }

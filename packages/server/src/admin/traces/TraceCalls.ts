@@ -18,6 +18,7 @@ export const serveTraces = Effect.gen(function* () {
   const load = Effect.uninterruptible(cached)
   yield* serve("Traces", (payload) => Effect.flatMap(load, ({ Traces }) => Traces(payload)))
   yield* serve("ReplicaWrites", (payload) => Effect.flatMap(load, ({ ReplicaWrites }) => ReplicaWrites(payload)))
+  yield* serve("MetadataTimes", (payload) => Effect.map(load, ({ entryTimes }) => payload.entries.map(entryTimes)))
   yield* serve("OwnInFlight", (payload) => Effect.flatMap(load, ({ ownInFlight }) => ownInFlight(payload)))
   yield* serve("OwnTraffic", yield* makeOwnTraffic)
   yield* serve("NewTraces", (payload) => {

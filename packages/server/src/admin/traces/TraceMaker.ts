@@ -13,14 +13,10 @@ import { MetadataStore } from "../../metadata/MetadataStore.ts"
 import { FlightRecorder, type Recorded, type Recorder } from "../../observe/Recorder.ts"
 import { At } from "../../observe/Rows.ts"
 import { Partitions } from "../../replication/Partitions.ts"
-import { type CallNode, makeCallNode } from "./OtherNodes.ts"
+import { remoteEntriesOf } from "./MetadataTimes.ts"
+import { type CallNode, FOLLOWER_TIMEOUT_MS, makeCallNode, microsBefore } from "./OtherNodes.ts"
 import { indexByLogId } from "./PartitionIndex.ts"
 import { type ReplicaPart, type TraceSources, traceOf } from "./TraceBuilder.ts"
-
-/** The timeout. It allows for the other node to load its handlers on the first request. */
-export const FOLLOWER_TIMEOUT_MS = 2_000
-/** The largest relative difference between the speeds of two nodes' clocks. */
-const DRIFT_MAX = 0.001
 
 export interface Sources extends TraceSources {
   readonly callNode: CallNode
@@ -33,7 +29,7 @@ const built = new WeakMap<Recorded, Trace>()
 
 /** Returns this node's timing of a write that it replicated as a follower. */
 export const replicaWrite = (recorder: Recorder, { stream, endOffset, ageMs = 0 }: Write) => {
-  const write = recorder.replicatedWrite(stream, endOffset, monotonicMicros() - ageMs * (1 - DRIFT_MAX) * 1_000)
+  const write = recorder.replicatedWrite(stream, endOffset, microsBefore(ageMs))
   if (write === undefined) return null
   const ms = (micros: number) => (micros - write.row[At.received]!) / 1_000
   return {
@@ -80,13 +76,14 @@ export const tracesFrom = Effect.fnUntraced(function* (
   sources: Sources,
   requests: ReadonlyArray<Recorded>
 ): Effect.fn.Return<ReadonlyArray<Trace>> {
-  const parts = yield* partsOf(
-    requests.filter((request) => !built.has(request)),
-    sources.callNode
+  const unbuilt = requests.filter((request) => !built.has(request))
+  const [parts, entries] = yield* Effect.all(
+    [partsOf(unbuilt, sources.callNode), remoteEntriesOf(unbuilt, sources.node, sources.callNode)],
+    { concurrency: "unbounded" }
   )
   return requests.map((request) => {
     // Another call may have built the trace while this one waited for the followers.
-    const trace = built.get(request) ?? traceOf(request, parts.get(request) ?? [], sources)
+    const trace = built.get(request) ?? traceOf(request, parts.get(request) ?? [], sources, entries.get(request))
     built.set(request, trace)
     return trace
   })

@@ -24,6 +24,7 @@ import { Effect } from "effect"
 import { resetIn } from "../../compatibility/OverloadedRequests.ts"
 import { ControllerRequests, REQUESTS_AT_ONCE } from "../../metadata/ControllerRequests.ts"
 import { MetadataStore } from "../../metadata/MetadataStore.ts"
+import { awaitingController } from "../../observe/RequestStages.ts"
 import type { Handler } from "../request/Handler.ts"
 import * as ResetPartition from "./ResetPartition.ts"
 
@@ -49,7 +50,8 @@ export const make = Effect.gen(function* () {
         checked.errorCode === ErrorCode.ELIGIBLE_LEADERS_NOT_AVAILABLE
       if (!isWanted || controller === undefined) return Effect.succeed(checked)
       const election = electionType === PREFERRED ? PREFERRED_ELECTION : UNCLEAN_ELECTION
-      return runElection(store, controller, election, topic, partition, timeoutMs)
+      const running = runElection(store, controller, election, topic, partition, timeoutMs)
+      return awaitingController(running, ({ errorCode }) => errorCode === ErrorCode.NONE)
     })
   const handler: Handler<ElectLeadersRequest, ElectLeadersResponse> = {
     api: ElectLeadersApi,

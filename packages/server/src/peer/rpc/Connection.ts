@@ -158,6 +158,7 @@ export const acceptConnection = (
     ReplicaWrites: to("ReplicaWrites"),
     OwnInFlight: to("OwnInFlight"),
     NewTraces: to("NewTraces"),
+    MetadataTimes: to("MetadataTimes"),
     OwnTraffic: to("OwnTraffic"),
     ArchivePoll: to("ArchivePoll"),
     ArchivePollHome: to("ArchivePollHome"),

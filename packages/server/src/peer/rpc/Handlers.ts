@@ -24,6 +24,7 @@ const FIBERS = {
   ReplicaWrites: TRACES,
   OwnInFlight: TRACES,
   NewTraces: TRACES,
+  MetadataTimes: TRACES,
   OwnTraffic: { name: "throughput request", part: "admin", waits: {} },
   ArchivePoll: ARCHIVE,
   ArchivePollHome: ARCHIVE,

@@ -1,0 +1,57 @@
+/** Fetches the times of metadata log entries from the other nodes, and reports this node's times to them. */
+import type { PayloadOf } from "@chronik-effect/core/peer/RequestRpcs.ts"
+import { Effect } from "effect"
+import { monotonicMicros } from "../../io/process/EventLoopTick.ts"
+import type { Recorded, Recorder } from "../../observe/Recorder.ts"
+import { At, endOf } from "../../observe/Rows.ts"
+import { followersOf, leaderOf, type RemoteEntry } from "./MetadataSpans.ts"
+import { type CallNode, FOLLOWER_TIMEOUT_MS, microsBefore } from "./OtherNodes.ts"
+
+export type WantedEntry = PayloadOf<"MetadataTimes">["entries"][number]
+
+/** Returns this node's times of an entry. A copy that arrived after the response, as on a new disk, does not count. */
+export const ownEntry = (recorder: Recorder, { index, term, ageMs }: WantedEntry): RemoteEntry | null => {
+  const entry = recorder.metadata.at(index)
+  if (entry?.term !== term || entry.receivedMicros > microsBefore(ageMs)) return null
+  return { ...entry, pauses: recorder.pausesBetween(entry.receivedMicros, entry.appliedMicros || monotonicMicros()) }
+}
+
+/** Returns the other nodes' times for the requests that changed metadata. Only a controller knows whom else to ask. */
+export const remoteEntriesOf = Effect.fnUntraced(function* (
+  requests: ReadonlyArray<Recorded>,
+  self: number,
+  callNode: CallNode
+) {
+  const changes = requests.flatMap((request) =>
+    request.change === undefined ? [] : [{ request, ...request.change, remote: new Map<number, RemoteEntry>() }]
+  )
+  const ask = (nodesOf: (change: (typeof changes)[number]) => ReadonlyArray<number>) =>
+    Effect.forEach(
+      Map.groupBy(
+        changes.flatMap((change) => nodesOf(change).map((node) => ({ node, ...change }))),
+        ({ node }) => node
+      ),
+      ([node, asked]) => {
+        const entries = asked.map(({ request, entry: { index, term } }) => ({
+          index,
+          term,
+          ageMs: (monotonicMicros() - request.row[At.responded]!) / 1_000
+        }))
+        return callNode(node, { _tag: "MetadataTimes", payload: { entries } }, FOLLOWER_TIMEOUT_MS).pipe(
+          Effect.map((found) =>
+            asked.forEach(({ remote }, i) => {
+              if (found[i] != null) remote.set(node, found[i])
+            })
+          ),
+          Effect.catchTag("NoResponse", (error) => Effect.logDebug("A trace lacks the timings of a node", error))
+        )
+      },
+      { concurrency: "unbounded", discard: true }
+    )
+  yield* ask(({ entry }) => (entry.leader === self ? [] : [entry.leader]))
+  yield* ask(({ request, entry, remote }) => {
+    const leader = leaderOf(entry, self, remote.get(entry.leader))
+    return leader === undefined ? [] : followersOf(leader, self, endOf(request.row)).map(({ node }) => node)
+  })
+  return new Map(changes.map(({ request, remote }) => [request, remote]))
+})
