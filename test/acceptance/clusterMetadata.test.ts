@@ -58,6 +58,24 @@ it("each replica of a new topic is created once, and the steps appear in metrics
   expect(trace!.spans.map(({ name }) => name)).toEqual(expect.arrayContaining(["decide", "commit", "start"]))
 })
 
+it("the trace of a creation has every step, through the controller and through the other nodes", async () => {
+  const forwarded: Array<boolean> = []
+  for (const [i, admin] of admins.entries()) {
+    const topics = [{ name: `traced-${i}`, numPartitions: NODES, replicationFactor: NODES }]
+    await ask(nodes.bootstrap, (client) =>
+      client.atBroker(i + 1, (connection) => connection.request(CreateTopicsApi, { topics, timeoutMs: PATIENCE_MS }))
+    )
+    const { spans } = (await admin.traces({ order: "last", api: "CreateTopics" }))[0]!
+    const own = spans.flatMap(({ kind, name }) => (kind === "stage" ? [name] : []))
+    const others = spans.flatMap(({ kind, name }) => (kind === "replica" ? [name] : []))
+    expect(own).toEqual(expect.arrayContaining(["decide", "write", "sync", "commit", "apply", "wake", "start"]))
+    expect(own.includes("forward") ? others : own).toContain("append")
+    expect(others).toEqual(expect.arrayContaining(["write", "sync"]))
+    forwarded.push(own.includes("forward"))
+  }
+  expect(forwarded).toContain(true)
+})
+
 it("the banner warns about metadata.acks=leader", () => {
   expect(lines(/metadata\.acks=leader: a failover may lose/g)).toBe(NODES)
 })

@@ -69,7 +69,12 @@ it(
       Tick: {},
       Campaign: {},
       Disconnected: { node: 9 },
-      Propose: { payload: new Uint8Array(1), ticket: -1, acks: "quorum" },
+      Propose: {
+        payload: new Uint8Array(1),
+        ticket: -1,
+        acks: "quorum",
+        change: { fromMicros: 0, toMicros: 0, entry: undefined }
+      },
       Withdraw: { ticket: -1 },
       ChangeMembership: { ticket: -1, change: { _tag: "AddLearner", member: MEMBER } },
       ReadIndex: { ticket: -1 },

@@ -120,6 +120,7 @@ const makeShell = (onCommitted: OnCommitted = () => {}): Shell => {
   const time: Shell["time"] = { nowMs: 0, paused: [] }
   const ports: ShellPorts = {
     mayStore: () => true,
+    appended: () => {},
     committed: (entries) => {
       handed.push(entries.map(describeEntry))
       onCommitted(entries, time)

@@ -1,20 +1,10 @@
-/** Fetches the times of metadata log entries from the other nodes, and reports this node's times to them. */
-import type { PayloadOf } from "@chronik-effect/core/peer/RequestRpcs.ts"
+/** Fetches the times of metadata log entries from the other nodes. */
 import { Effect } from "effect"
 import { monotonicMicros } from "../../io/process/EventLoopTick.ts"
-import type { Recorded, Recorder } from "../../observe/Recorder.ts"
+import type { Recorded } from "../../observe/Recorder.ts"
 import { At, endOf } from "../../observe/Rows.ts"
 import { followersOf, leaderOf, type RemoteEntry } from "./MetadataSpans.ts"
-import { type CallNode, FOLLOWER_TIMEOUT_MS, microsBefore } from "./OtherNodes.ts"
-
-export type WantedEntry = PayloadOf<"MetadataTimes">["entries"][number]
-
-/** Returns this node's times of an entry. A copy that arrived after the response, as on a new disk, does not count. */
-export const ownEntry = (recorder: Recorder, { index, term, ageMs }: WantedEntry): RemoteEntry | null => {
-  const entry = recorder.metadata.at(index)
-  if (entry?.term !== term || entry.receivedMicros > microsBefore(ageMs)) return null
-  return { ...entry, pauses: recorder.pausesBetween(entry.receivedMicros, entry.appliedMicros || monotonicMicros()) }
-}
+import { type CallNode, FOLLOWER_TIMEOUT_MS } from "./OtherNodes.ts"
 
 /** Returns the other nodes' times for the requests that changed metadata. Only a controller knows whom else to ask. */
 export const remoteEntriesOf = Effect.fnUntraced(function* (

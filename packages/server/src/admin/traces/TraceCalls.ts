@@ -2,6 +2,7 @@
 import { Effect } from "effect"
 import { monotonicMicros } from "../../io/process/EventLoopTick.ts"
 import { PeerRpc } from "../../peer/PeerRpc.ts"
+import { makeOwnEntries } from "./OwnEntries.ts"
 import { makeOwnTraffic } from "./OwnTraffic.ts"
 import type { peerHandlers } from "./TraceHandlers.ts"
 
@@ -18,9 +19,9 @@ export const serveTraces = Effect.gen(function* () {
   const load = Effect.uninterruptible(cached)
   yield* serve("Traces", (payload) => Effect.flatMap(load, ({ Traces }) => Traces(payload)))
   yield* serve("ReplicaWrites", (payload) => Effect.flatMap(load, ({ ReplicaWrites }) => ReplicaWrites(payload)))
-  yield* serve("MetadataTimes", (payload) => Effect.map(load, ({ entryTimes }) => payload.entries.map(entryTimes)))
   yield* serve("OwnInFlight", (payload) => Effect.flatMap(load, ({ ownInFlight }) => ownInFlight(payload)))
   yield* serve("OwnTraffic", yield* makeOwnTraffic)
+  yield* serve("MetadataTimes", yield* makeOwnEntries)
   yield* serve("NewTraces", (payload) => {
     const receivedMicros = monotonicMicros()
     return Effect.flatMap(load, ({ since }) => since(payload, receivedMicros))

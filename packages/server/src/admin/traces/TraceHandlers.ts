@@ -16,7 +16,6 @@ import type { Recorded, Recorder, RowFilter } from "../../observe/Recorder.ts"
 import { At, endOf, latencyMicros, startOf } from "../../observe/Rows.ts"
 import { keyOf } from "./ApiFilter.ts"
 import { inFlightHandlers } from "./InFlight.ts"
-import { ownEntry, type WantedEntry } from "./MetadataTimes.ts"
 import { followNodes, tracesOfNode } from "./RemoteTraces.ts"
 import { replicaWrite, traceMaker } from "./TraceMaker.ts"
 
@@ -175,7 +174,6 @@ export const traceHandlers = Effect.gen(function* () {
 export const peerHandlers = Effect.gen(function* () {
   const { Traces, ReplicaWrites } = yield* traceHandlers
   const { ownInFlight } = yield* inFlightHandlers
-  const { since, sources } = yield* ownTraces
-  const entryTimes = (wanted: WantedEntry) => ownEntry(sources.recorder, wanted)
-  return { Traces, ReplicaWrites, ownInFlight, since, entryTimes }
+  const { since } = yield* ownTraces
+  return { Traces, ReplicaWrites, ownInFlight, since }
 })
