@@ -39,7 +39,7 @@ export class Stages implements Handling {
   /** A request can make any number of changes and waits. It keeps the longest change, and the longest wait per stage. */
   #change: MetadataChange | undefined
   #waits: Map<string, TimedWait> | undefined
-  #currentWait: Wait | undefined
+  #during: { readonly wait: Wait; readonly holder: Holder } | undefined
 
   /** Records the start of a call. A request is timed from its first call to its last response. */
   called(of: Dependency, holder?: Holder, nowMicros = monotonicMicros()): void {
@@ -63,17 +63,15 @@ export class Stages implements Handling {
   }
 
   /** Runs a wait that has a stage of its own. `describe` may give a more exact text once the result is known. */
-  during<A>(wait: Wait, effect: Effect.Effect<A>, holder?: Holder, describe?: (result: A) => string): Effect.Effect<A> {
+  during<A>(wait: Wait, effect: Effect.Effect<A>, holder: Holder, describe?: (result: A) => string): Effect.Effect<A> {
     const fromMicros = monotonicMicros()
-    this.#currentWait = wait
-    this.holder = holder
+    this.#during = { wait, holder }
     return Effect.onExit(effect, (exit) => {
       const text = (exit._tag === "Success" ? describe?.(exit.value) : undefined) ?? wait.text
       const ended = { ...wait, text, fromMicros, toMicros: monotonicMicros() }
       this.#waits ??= new Map()
       this.#waits.set(wait.stage, longer(this.#waits.get(wait.stage), ended))
-      this.#currentWait = undefined
-      this.holder = undefined
+      this.#during = undefined
       return Effect.void
     })
   }
@@ -92,9 +90,9 @@ export class Stages implements Handling {
   }
 
   currentWait(): Wait {
-    const { holder } = this
+    const holder = this.#during?.holder ?? this.holder
     const hasReturned = holder === undefined && this.returnedMicros !== 0
-    const wait = this.#currentWait ?? (hasReturned ? undefined : DEPENDENCY_WAITS[this.dependency])
+    const wait = this.#during?.wait ?? (hasReturned ? undefined : DEPENDENCY_WAITS[this.dependency])
     if (wait === undefined) return IN_HANDLER
     return { stage: wait.stage, by: holder?.name ?? wait.by, text: holder?.waitsFor() ?? wait.text }
   }
