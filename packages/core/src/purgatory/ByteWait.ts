@@ -120,11 +120,6 @@ export class ByteWait {
     this.wake = wake
   }
 
-  /** The number of heap entries that this reader holds. */
-  get shareCount(): number {
-    return this.#shares.length
-  }
-
   /** Adds a partition to wait on. `capacity` is the most that it can contribute. */
   addPartition(partition: ReadableBytes, capacity: number): void {
     this.#shares.push(new Share(this, partition, Math.max(0, capacity)))

@@ -9,8 +9,8 @@
  * fetches.
  *
  * **Cost:** a fetch skips the partitions that have not changed since its consumer last found them empty (`FetchTargets`).
- * A consumer that names hundreds of partitions in each request is also paced (`FetchContext`), and so is one that
- * reads much old data beside producers (`LateReads`).
+ * Beside producers, two kinds of fetch pay for their time from the node's budget: one that names hundreds of partitions
+ * in each request (`FetchContext`), and one that reads much old data (`LateReads`).
  *
  * **Limits:** as in Kafka, `min.bytes` is capped at `max.bytes`, so a fetch never waits for more than it can return. If
  * the per-partition limits add up to less than `min.bytes`, the fetch waits until it times out.
@@ -44,7 +44,6 @@ import type { Request } from "../../network/RequestHandler.ts"
 import { Measures } from "../../observe/Measures.ts"
 import { FlightRecorder } from "../../observe/Recorder.ts"
 import { ClientQuotas } from "../../quota/ClientQuotas.ts"
-import { BatchProposer } from "../../replication/BatchProposer.ts"
 import { Partitions } from "../../replication/Partitions.ts"
 import { TieredLogs } from "../../replication/TieredLogs.ts"
 import { BUFFERS_KEPT } from "../../storage/segment/SegmentFileBuffers.ts"
@@ -69,8 +68,6 @@ const RESPONSE_BYTES_MAX = 16 * 1024 * 1024
  */
 const COLD_READS_MAX = BUFFERS_KEPT
 const SESSION_EVICTION_MS = 120_000
-/** Producers count as active for this long after a commit. */
-const ACTIVE_MICROS = 50_000
 
 /** Returns Kafka's response to an invalid isolation level. Kafka has no specific error code for it. */
 const invalidIsolationResponse = (body: FetchRequest) => ({
@@ -104,13 +101,13 @@ export const make = Effect.gen(function* () {
   const turn = new EventLoopTick()
   const { image } = yield* MetadataStore
   const waitMs = yield* FetchWaitMs
-  const { times } = yield* BatchProposer
+  const { budget: workBudget } = yield* Wal
   const services: Services = {
     partitions: yield* Partitions,
     tiered: yield* TieredLogs,
     hasArchive: archive !== undefined,
-    hasProducers: () => monotonicMicros() - times.committedMicros < ACTIVE_MICROS,
-    producedBytes: (yield* Wal).batchBytes,
+    workBudget,
+    hasProducers: () => workBudget.hasProducers(monotonicMicros() / 1000),
     deadlines: yield* Deadlines,
     delayed: new DelayedFetches(),
     turn,
@@ -135,6 +132,7 @@ export const make = Effect.gen(function* () {
       sessions.forgetConnection(connection.id)
     },
     handleHot: (request) => {
+      const startMicros = monotonicMicros()
       const version = request.apiVersion
       const body = codecOf(FetchRequest, version).decode(bodyOf(request))
       if (body.isolationLevel !== 0 && body.isolationLevel !== READ_COMMITTED) {
@@ -154,7 +152,7 @@ export const make = Effect.gen(function* () {
       if (typeof opened === "number") {
         return request.respond(encodeResponseFrame(FetchApi, version, request.correlationId, { errorCode: opened }))
       }
-      new PendingFetch(services, request, body, opened).start(waitMs(request, body))
+      new PendingFetch(services, request, body, opened).start(waitMs(request, body), startMicros)
     }
   }
   return handler

@@ -6,19 +6,18 @@
  */
 import { type FetchTarget, FetchTargets, type ReadConditions } from "./FetchTargets.ts"
 
-/** A full fetch decodes and encodes this many partitions in less than a tenth of a millisecond. */
-const PARTITIONS_PER_PAUSE_MS = 64
-/** With this many bytes per named partition, the records cost more than the names. */
-const AMORTIZED_BYTES = 256
+/** A request that names fewer partitions costs too little to be worth measuring. */
+const WIDE_PARTITIONS_MIN = 64
 
 /** What is kept between the fetches of a session, or of a connection that uses no session. */
 export class KeptFetch {
   targets = new FetchTargets()
   readonly usesTopicIds: boolean
   holder: FetchContext | undefined = undefined
-  pausedUntilMs = 0
-  /** Set once a pause has gathered only one record, until a response has more. The producer may wait for the consumer. */
-  getsSingleRecords = false
+  /** How long the last wide request took to decode. */
+  decodeMs = 0
+  /** Whether the last response suggests that a pause would let one response replace several. */
+  gainsFromPause = false
 
   constructor(usesTopicIds: boolean) {
     this.usesTopicIds = usesTopicIds
@@ -40,7 +39,6 @@ export class FetchContext {
   readonly #kept: KeptFetch
   /** The targets of a fetch that does not hold them. */
   #detached: ReadonlyArray<FetchTarget> | undefined = undefined
-  #gainsFromPause = true
 
   constructor(sessionId: number, kept: KeptFetch, named: ReadonlyArray<FetchTarget> | undefined) {
     this.sessionId = sessionId
@@ -54,8 +52,8 @@ export class FetchContext {
     return this.named === undefined
   }
 
-  get mayPause(): boolean {
-    return !this.incremental && this.size >= PARTITIONS_PER_PAUSE_MS
+  get isWide(): boolean {
+    return this.named !== undefined && this.size >= WIDE_PARTITIONS_MIN
   }
 
   /** Whether this fetch may make targets idle. */
@@ -91,33 +89,31 @@ export class FetchContext {
   detach(): void {
     const { wake } = this.#kept.targets
     this.#detached = this.targets
-    this.#release()
+    this.release()
     wake?.()
   }
 
   /**
-   * Returns how long the fetch should wait before its first read. A consumer that names many partitions and gets little
-   * would otherwise take most of the event loop. The pause counts from the last response, so it delays no lone record.
+   * Returns the time that a wide fetch spends on its list of partitions, or 0 if a pause would save none of it. The
+   * response repeats the list at about the same cost. The lower of two measurements leaves out a garbage collection.
    */
-  pauseMs(nowMs: number): number {
-    return Math.floor(this.#kept.pausedUntilMs - nowMs)
-  }
-
-  /** Reports how many offsets the response covers, and whether its limits have left records behind. */
-  gathered(offsets: number, hasBacklog: boolean, wasPaused: boolean): void {
+  avoidableMs(decodeMs: number): number {
     const kept = this.#kept
-    kept.getsSingleRecords = offsets <= 1 && (wasPaused || kept.getsSingleRecords)
-    this.#gainsFromPause = !hasBacklog && !kept.getsSingleRecords
+    const costMs = 2 * Math.min(decodeMs, kept.decodeMs)
+    kept.decodeMs = decodeMs
+    return kept.gainsFromPause ? costMs : 0
   }
 
-  /** Ends the fetch. `bytes` is the size of its records. */
-  responded(bytes: number, nowMs: number): void {
-    const unpaid = bytes === 0 || this.incremental || !this.#gainsFromPause ? 0 : this.size - bytes / AMORTIZED_BYTES
-    this.#kept.pausedUntilMs = nowMs + unpaid / PARTITIONS_PER_PAUSE_MS
-    this.#release()
+  /**
+   * Reports how many offsets a wide response covers, and whether its limits have left records behind. After a single
+   * record, the producer may be waiting for the consumer.
+   */
+  gathered(offsets: number, hasBacklog: boolean): void {
+    this.#kept.gainsFromPause = offsets > 1 && !hasBacklog
   }
 
-  #release(): void {
+  /** Ends the fetch's use of the targets. */
+  release(): void {
     this.onChange(undefined)
     if (this.isHolder) this.#kept.holder = undefined
   }

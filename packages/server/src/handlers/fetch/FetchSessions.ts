@@ -121,7 +121,7 @@ export class FetchSessions {
       this.#connectionTargets > this.#targetsMax * CONNECTIONS_SHARE ||
       topics.some(({ topic }) => topic.length > NAME_LENGTH_MAX)
     if (isTooLarge) {
-      // The connection keeps its pause, because its fetches are the most expensive ones.
+      // The connection keeps its measured cost, because its fetches are the most expensive ones.
       this.#connectionTargets -= kept.targets.size
       kept.close()
     }

@@ -1,9 +1,11 @@
 /** One fetch, from its first read to its response. `01_Fetch.ts` describes the rules. */
+import { assert } from "@chronik-effect/core/base/Assert.ts"
 import type { MetadataImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { encodeResponseFrame } from "@chronik-effect/core/protocol/Frame.ts"
 import { FetchApi, type FetchRequest } from "@chronik-effect/core/protocol/messages/01_Fetch.ts"
 import { ByteWait, type ReadableBytes } from "@chronik-effect/core/purgatory/ByteWait.ts"
+import type { WorkBudget } from "@chronik-effect/core/quota/WorkBudget.ts"
 import { NODE } from "@chronik-effect/core/security/Principal.ts"
 import { Cause, Effect, type Semaphore } from "effect"
 import { logAssertion } from "../../actor/Assertions.ts"
@@ -35,7 +37,7 @@ import {
 import { buildFetchResult, isLedElsewhere, makeIdle, withoutFalseGap } from "./FetchResult.ts"
 import type { FetchSessions } from "./FetchSessions.ts"
 import type { FetchTarget } from "./FetchTargets.ts"
-import { finishReads, isLate } from "./LateReads.ts"
+import { isLate, readLate } from "./LateReads.ts"
 import type { ResponseBudget } from "./ResponseBudget.ts"
 
 export const READ_COMMITTED = 1
@@ -56,7 +58,7 @@ export interface Services {
   readonly tiered: TieredLogs
   readonly hasArchive: boolean
   readonly hasProducers: () => boolean
-  readonly producedBytes: () => number
+  readonly workBudget: WorkBudget
   readonly deadlines: Deadlines["Service"]
   readonly delayed: DelayedFetches
   readonly turn: EventLoopTick
@@ -84,6 +86,36 @@ const DOWNLOAD: Wait = { stage: "read", by: "archive", text: "the records are be
 const PAUSE: Wait = { stage: "gather", by: "delayed fetches", text: "Gathering records for a fetch of many partitions" }
 const BUDGET: Wait = { stage: "look", by: "response budget", text: "other fetch responses are being sent first" }
 
+/**
+ * A fetch begins as `queued`. It never returns to an earlier phase in this list, except that it is `queued` again after a
+ * pause or a catch-up, and `delayed` again if it was woken too early. Only `reading` holds buffers between callbacks.
+ */
+type Phase =
+  /** It waits for the response budget to admit its first read. */
+  | "queued"
+  /** It is wide, and waits until the node's budget has paid for it. */
+  | "paused"
+  /** It names an unknown topic, and waits for newer metadata. */
+  | "catching-up"
+  /** It waits for records, and has a deadline. */
+  | "delayed"
+  /** It still has its deadline, and reads again at the end of the tick. */
+  | "woken"
+  /** It no longer waits for records, but its reads take more than one callback (`LateReads`). */
+  | "reading"
+  /** It has responded, or its connection has closed. */
+  | "ended"
+
+const WAITS: Readonly<Record<Phase, Wait>> = {
+  queued: BUDGET,
+  paused: PAUSE,
+  "catching-up": METADATA_CATCH_UP,
+  delayed: LONG_POLL,
+  woken: LONG_POLL,
+  reading: COLD_READ,
+  ended: COLD_READ
+}
+
 export class PendingFetch implements EndOfTickTask, Handling {
   pastWaits: ReadonlyArray<PastWait> | undefined = undefined
   readonly #services: Services
@@ -93,20 +125,17 @@ export class PendingFetch implements EndOfTickTask, Handling {
   readonly #rackId: string
   readonly #isReplica: boolean
   readonly #mayIdle: boolean
+  #phase: Phase = "queued"
   #minBytes: number
   readonly #maxBytes: number
   #wait: ByteWait | undefined
+  /** Set exactly while the fetch is `delayed` or `woken`. */
   #deadline: Deadline | undefined
   /** Set if the last read lacked archived records. */
   #downloads: ReadonlyArray<ReadableBytes> | undefined
-  #woken = false
   #delayedMicros = 0
   /** When the delayed fetch stopped waiting. */
   #foundMicros = 0
-  #responded = false
-  #isCatchingUp = false
-  #isPaused = false
-  #wasPaused = false
   #coldBytesMax = Number.POSITIVE_INFINITY
 
   constructor(services: Services, request: Request, body: FetchRequest, context: FetchContext) {
@@ -146,24 +175,31 @@ export class PendingFetch implements EndOfTickTask, Handling {
   }
 
   currentWait(): Wait {
-    if (this.#isCatchingUp) return METADATA_CATCH_UP
-    if (this.#isPaused) return PAUSE
-    if (this.isLongPoll && this.#downloads !== undefined) return DOWNLOAD
-    return this.isLongPoll ? LONG_POLL : this.#responded ? COLD_READ : BUDGET
+    return this.isLongPoll && this.#downloads !== undefined ? DOWNLOAD : WAITS[this.#phase]
   }
 
-  start(maxWaitMs: number): void {
-    const pauseMs = Math.min(maxWaitMs, this.#context.pauseMs(this.#request.receivedAtMicros / 1000))
+  /** `startMicros` is the time at which the handler began to decode the request. */
+  start(maxWaitMs: number, startMicros: number): void {
+    const pauseMs = this.#context.isWide ? this.#chargeWidth(maxWaitMs, startMicros) : 0
     if (pauseMs > 0) this.#pause(pauseMs, maxWaitMs - pauseMs)
     else if (this.#services.budget.hasCapacity) this.#run(maxWaitMs)
     else this.#withinBudget(() => this.#run(maxWaitMs))
   }
 
+  /** Returns how long to pause. A consumer that names many partitions and gets little could take most of the event loop. */
+  #chargeWidth(maxWaitMs: number, startMicros: number): number {
+    const nowMs = monotonicMicros() / 1000
+    const costMs = this.#context.avoidableMs(nowMs - startMicros / 1000)
+    if (costMs === 0 || maxWaitMs <= 0) return 0
+    return Math.min(maxWaitMs, this.#services.workBudget.charge("wide-fetch", costMs, nowMs))
+  }
+
   #pause(pauseMs: number, maxWaitMs: number): void {
-    this.#isPaused = this.#wasPaused = true
+    assert(this.#phase === "queued", "a fetch must pause before its first read")
+    this.#phase = "paused"
     const fromMicros = monotonicMicros()
     afterMillis(pauseMs, () => {
-      this.#isPaused = false
+      this.#phase = "queued"
       this.pastWaits = [{ ...PAUSE, fromMicros, toMicros: monotonicMicros() }]
       this.#withinBudget(() => this.#run(maxWaitMs))
     })
@@ -184,13 +220,21 @@ export class PendingFetch implements EndOfTickTask, Handling {
   }
 
   #fail(reason: string): void {
-    this.#responded = true
+    this.#phase = "ended"
     this.#cancelDelay()
     this.#request.close(`a fetch request failed because of a bug in the broker; please report it: ${reason}`)
   }
 
+  /** Ends the fetch, because its connection has closed. */
+  abandon(): void {
+    assert(this.#phase !== "ended", "a fetch must end only once")
+    this.#phase = "ended"
+    this.#cancelDelay()
+    this.#request.respondNothing()
+  }
+
   #run(maxWaitMs: number): void {
-    if (!this.#request.connection.isOpen) return this.#request.respondNothing()
+    if (!this.#request.connection.isOpen) return this.abandon()
     const { quotas } = this.#services
     const pauseMs = quotas.active.fetch ? quotas.fetchThrottleMs(this.#request) : 0
     if (pauseMs > 0) return this.#respondThrottled(pauseMs)
@@ -199,9 +243,9 @@ export class PendingFetch implements EndOfTickTask, Handling {
     if (catchUp === undefined || !reads.some(({ errorCode }) => isUnknownTopic(errorCode)))
       return this.#respondOrDelay(reads, maxWaitMs)
     releaseReads(reads)
-    this.#isCatchingUp = true
+    this.#phase = "catching-up"
     catchUp(() => {
-      this.#isCatchingUp = false
+      this.#phase = "queued"
       this.pastWaits = [...(this.pastWaits ?? []), { ...METADATA_CATCH_UP, toMicros: monotonicMicros() }]
       this.#withinBudget(() => this.#respondOrDelay(this.#read(), maxWaitMs))
     })
@@ -209,16 +253,18 @@ export class PendingFetch implements EndOfTickTask, Handling {
 
   /** Responds with the data that was found, or delays the fetch. */
   #respondOrDelay(reads: ReadonlyArray<PartitionRead>, maxWaitMs: number): void {
+    assert(this.#phase === "queued", "a fetch must get at most one deadline")
     if (!this.#request.connection.isOpen) {
       releaseReads(reads)
-      return this.#request.respondNothing()
+      return this.abandon()
     }
     const waitMs = this.#downloads === undefined ? maxWaitMs : Math.max(maxWaitMs, DOWNLOAD_WAIT_MS)
     // Local records must not wait longer than the client asked.
     if (waitMs > maxWaitMs) this.#minBytes = 1
     const missing = this.#missingBytes(reads)
     if (waitMs <= 0 || missing <= 0) return this.#complete(reads)
-    this.#deadline = this.#services.deadlines.add(waitMs, () => this.#withinBudget(() => this.#complete(this.#read())))
+    this.#phase = "delayed"
+    this.#deadline = this.#services.deadlines.add(waitMs, () => this.#withinBudget(() => this.#expire()))
     this.#services.delayed.add(this.#request.connection, this)
     this.#delayedMicros = monotonicMicros()
     this.#delay(reads, missing)
@@ -248,17 +294,14 @@ export class PendingFetch implements EndOfTickTask, Handling {
    * processing its queued work.
    */
   #wake(): void {
-    if (this.#woken || this.#responded) return
-    this.#woken = true
+    if (this.#phase !== "delayed") return
+    this.#phase = "woken"
     this.#services.turn.add(this)
   }
 
-  /** Cancels the fetch because its connection has closed. */
-  abandon(): void {
-    if (this.#responded) return
-    this.#responded = true
-    this.#cancelDelay()
-    this.#request.respondNothing()
+  /** The fetch may have completed while this call waited for the response budget. */
+  #expire(): void {
+    if (this.isLongPoll) this.#complete(this.#read())
   }
 
   onTickEnd(): void {
@@ -266,8 +309,9 @@ export class PendingFetch implements EndOfTickTask, Handling {
   }
 
   #readAgain(): void {
-    this.#woken = false
-    if (this.#responded) return
+    // The deadline has passed meanwhile, or the connection has closed.
+    if (this.#phase !== "woken") return
+    this.#phase = "delayed"
     const reads = this.#read()
     const missing = this.#missingBytes(reads)
     if (missing <= 0) return this.#complete(reads)
@@ -327,8 +371,8 @@ export class PendingFetch implements EndOfTickTask, Handling {
   }
 
   #complete(reads: ReadonlyArray<PartitionRead>): void {
-    if (this.#responded) return releaseReads(reads)
-    this.#responded = true
+    assert(this.#phase === "queued" || this.#deadline !== undefined, "a fetch must complete only once")
+    this.#phase = "reading"
     if (this.#delayedMicros !== 0) this.#foundMicros = monotonicMicros()
     this.#cancelDelay()
     if (!reads.some(isLate)) return this.#respond(reads)
@@ -340,12 +384,10 @@ export class PendingFetch implements EndOfTickTask, Handling {
 
   /** Responds after the reads that take more than one callback. */
   #respondCold(): Effect.Effect<void> {
-    if (!this.#request.connection.isOpen) return Effect.sync(() => this.#request.respondNothing())
+    if (!this.#request.connection.isOpen) return Effect.sync(() => this.abandon())
     // Cold reads count as unsent only when they finish, so each further one gets a smaller part of the same memory.
     this.#coldBytesMax = Math.ceil(this.#request.responseBytesMax / ++this.#services.runningColdReads)
-    return Effect.suspend(() =>
-      finishReads(this.#readOptions, [...this.#read(false)], this.#bytesMax, this.#services.producedBytes)
-    ).pipe(
+    return readLate(this.#readOptions, () => this.#read(false), this.#bytesMax, this.#services.workBudget).pipe(
       Effect.ensuring(Effect.sync(() => this.#services.runningColdReads--)),
       Effect.map((all) => this.#respond(withoutRevoked(this.#readOptions, all))),
       Effect.catchCause((cause) =>
@@ -384,7 +426,7 @@ export class PendingFetch implements EndOfTickTask, Handling {
   #measure(bytes: number, errorCode: ErrorCode, partition: Partition | undefined): void {
     const { measures } = this.#services
     const now = monotonicMicros()
-    this.#context.responded(bytes, now / 1000)
+    this.#context.release()
     this.#record(now, errorCode, partition)
     measures.responded(FetchApi.key, now - this.#request.receivedAtMicros)
     measures.rejected(FetchApi.key, errorCode)
@@ -395,8 +437,8 @@ export class PendingFetch implements EndOfTickTask, Handling {
   #respondThrottled(pauseMs: number): void {
     const { apiVersion, correlationId } = this.#request
     const { sessionId, incremental } = this.#context
-    this.#responded = true
-    this.#context.responded(0, 0)
+    this.#phase = "ended"
+    this.#context.release()
     this.#services.sessions.drop(this.#context)
     this.#record(monotonicMicros(), ErrorCode.NONE, undefined)
     const response = { sessionId: incremental ? sessionId : 0, throttleTimeMs: pauseMs, responses: [] }
@@ -404,7 +446,7 @@ export class PendingFetch implements EndOfTickTask, Handling {
   }
 
   /** Returns how long the client must be throttled before it may receive the data in `reads`. */
-  #pauseMs(reads: ReadonlyArray<PartitionRead>): number {
+  #throttleMs(reads: ReadonlyArray<PartitionRead>): number {
     let bytes = 0
     for (const { read } of reads) bytes += read?.bytes ?? 0
     return this.#services.quotas.fetched(this.#request, bytes)
@@ -419,12 +461,14 @@ export class PendingFetch implements EndOfTickTask, Handling {
       offsets += next - target.fetchOffset
       hasBacklog ||= next < (this.#readOptions.committedOnly ? partition.lastStableOffset : partition.highWatermark)
     }
-    this.#context.gathered(offsets, hasBacklog, this.#wasPaused)
+    this.#context.gathered(offsets, hasBacklog)
   }
 
   #respond(reads: ReadonlyArray<PartitionRead>): void {
+    assert(this.#phase === "reading" && this.#deadline === undefined, "a fetch must stop waiting before it responds")
+    this.#phase = "ended"
     const { quotas } = this.#services
-    const pauseMs = quotas.active.fetch ? this.#pauseMs(reads) : 0
+    const pauseMs = quotas.active.fetch ? this.#throttleMs(reads) : 0
     if (pauseMs > 0) {
       releaseReads(reads)
       return this.#respondThrottled(pauseMs)
@@ -443,7 +487,7 @@ export class PendingFetch implements EndOfTickTask, Handling {
       isConsumer
     )
     this.#services.budget.charge(bytes)
-    if (this.#context.mayPause) this.#reportGathered(reads)
+    if (this.#context.isWide) this.#reportGathered(reads)
     this.#measure(isConsumer ? bytes : 0, errorCode, reads[0]?.partition ?? this.#firstPartition())
     const { sessionId } = this.#context
     const parts = encodeResponseFrame(FetchApi, request.apiVersion, request.correlationId, {

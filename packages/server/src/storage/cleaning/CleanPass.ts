@@ -24,9 +24,10 @@ import { discardWritten } from "../log/Unlisted.ts"
 import type { SegmentFile } from "../segment/SegmentFile.ts"
 import { BUFFER_BYTES } from "../segment/SegmentFileBuffers.ts"
 import { attempt, StorageError } from "../segment/StorageError.ts"
+import { type BackgroundPace, stopwatch } from "../wal/BackgroundPace.ts"
 import { CleanedFile } from "./CleanedFile.ts"
 import { checkCleanedFile } from "./CleanedFileCheck.ts"
-import { type Throttle, walkBatches } from "./CleanReader.ts"
+import { walkBatches } from "./CleanReader.ts"
 
 /** The maximum decompressed size of one batch's records. */
 const DECOMPRESSED_BYTES_MAX = 256 * 1024 * 1024
@@ -35,7 +36,7 @@ export interface CleanPassParts {
   readonly compress: Compressor
   /** `log.cleaner.dedupe.buffer.size`. */
   readonly dedupeBufferBytes: number
-  readonly throttle: Throttle
+  readonly pace: BackgroundPace
   readonly seed: number
   /** When the first tombstone of a file may be removed. Known only for the files that this process has cleaned. */
   readonly horizons: WeakMap<SegmentFile, number>
@@ -299,5 +300,8 @@ const addTo = (
     return Effect.fail(new StorageError({ path: old.logPath, reason: { _tag: "compacted-copy-too-large" } }))
   }
   const writing = cleanedFile.add(from, at, length)
-  return writing?.pipe(Effect.andThen(pass.throttle.used(Math.max(BUFFER_BYTES, length))), Effect.as(undefined))
+  if (writing === undefined) return undefined
+  const elapsedMs = stopwatch()
+  const rest = () => pass.pace.rest({ bytes: Math.max(BUFFER_BYTES, length), tookMs: elapsedMs() })
+  return writing.pipe(Effect.flatMap(rest), Effect.as(undefined))
 }

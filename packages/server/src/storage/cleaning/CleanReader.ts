@@ -2,8 +2,8 @@
  * Reads the batches of a segment file for the cleaner. It reads large chunks through the thread pool and verifies each
  * batch.
  *
- * The reader yields to the event loop after 0.3 ms of work (`CleanWork`) and obeys
- * `log.cleaner.io.max.bytes.per.second`. If the file is truncated or removed meanwhile, the walk ends.
+ * The reader yields to the event loop after 0.3 ms of work (`CleanWork`), so only its reads count against the node's
+ * budget. If the file is truncated or removed meanwhile, the walk ends.
  */
 
 import { MAX_MESSAGE_BYTES_LIMIT } from "@chronik-effect/core/config/TopicConfig.ts"
@@ -16,6 +16,7 @@ import { type CleanWork, SLICE_MICROS, type VisitResult } from "../log/CleanWork
 import { batchSizeAt, type SegmentFile } from "../segment/SegmentFile.ts"
 import { BUFFER_BYTES, type PooledBuffer } from "../segment/SegmentFileBuffers.ts"
 import { attempt, type StorageError } from "../segment/StorageError.ts"
+import { type BackgroundPace, stopwatch } from "../wal/BackgroundPace.ts"
 
 /** Above this size, a checksum is computed in steps. */
 const CRC_INLINE_BYTES_MAX = 128 * 1024
@@ -26,14 +27,9 @@ const PAUSE: Exclude<VisitResult, undefined> = Effect.as(nextSlice, undefined)
 
 type BatchStart = { readonly position: number; readonly baseOffset: number }
 
-/** Sleeps as needed to stay below a rate in bytes per second. */
-export interface Throttle {
-  readonly used: (bytes: number) => Effect.Effect<void>
-}
-
-/** The two limits on a pass: its I/O throttle, and the work runner that slices its CPU time. */
-export interface Pace {
-  readonly throttle: Throttle
+/** The two limits on a walk: the pace of its reads, and the work runner that slices its CPU time. */
+export interface WalkLimits {
+  readonly pace?: BackgroundPace
   readonly work: CleanWork
 }
 
@@ -47,7 +43,7 @@ export type Visit = (bytes: Uint8Array, pos: number, size: number) => VisitResul
 export const walkBatches = Effect.fnUntraced(function* (
   file: SegmentFile,
   start: BatchStart,
-  { throttle, work }: Pace,
+  { pace, work }: WalkLimits,
   visit: Visit
 ): Effect.fn.Return<boolean, DiskError | StorageError> {
   const walk = new Walk(file, start, work, visit)
@@ -55,9 +51,10 @@ export const walkBatches = Effect.fnUntraced(function* (
   const isChanged = () => file.isRemoved || file.size < size
   return yield* Effect.gen(function* () {
     while (!walk.isAtEnd && !isChanged()) {
+      const elapsedMs = stopwatch()
       const length = yield* walk.fill
       if (isChanged()) return false
-      yield* throttle.used(length)
+      if (pace !== undefined) yield* pace.rest({ bytes: length, tookMs: elapsedMs() })
       walk.begin(length)
       for (let next = yield* attempt(() => walk.step()); next !== "more"; next = yield* attempt(() => walk.step())) {
         if (next === "stop" || (yield* next) === "stop") return true

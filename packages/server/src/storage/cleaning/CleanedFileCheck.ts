@@ -11,10 +11,7 @@ import type { DiskError } from "../../io/disk/Disk.ts"
 import type { CleanWork } from "../log/CleanWork.ts"
 import type { SegmentFile } from "../segment/SegmentFile.ts"
 import { StorageError } from "../segment/StorageError.ts"
-import { type Throttle, walkBatches } from "./CleanReader.ts"
-
-/** The check is not throttled, because the file was just written and is read from the page cache. */
-const UNTHROTTLED: Throttle = { used: () => Effect.void }
+import { walkBatches } from "./CleanReader.ts"
 
 /** Checks a file whose size and end offset are set. Fails if the file must not become part of the log. */
 export const checkCleanedFile = Effect.fnUntraced(function* (
@@ -23,7 +20,8 @@ export const checkCleanedFile = Effect.fnUntraced(function* (
 ): Effect.fn.Return<void, DiskError | StorageError> {
   let checkedBytes = 0
   let endOffset = file.baseOffset
-  yield* walkBatches(file, file.start, { throttle: UNTHROTTLED, work }, (bytes, pos, size) => {
+  // The check takes no rests, because the file was just written and is read from the page cache.
+  yield* walkBatches(file, file.start, { work }, (bytes, pos, size) => {
     checkedBytes += size
     endOffset = RecordBatch.endOffset(bytes, pos)
     return undefined

@@ -37,9 +37,9 @@ import { PartitionStores } from "../log/PartitionStores.ts"
 import type { StoreContext } from "../log/StoreContext.ts"
 import type { SegmentFile } from "../segment/SegmentFile.ts"
 import type { StorageError } from "../segment/StorageError.ts"
+import { BackgroundPace } from "../wal/BackgroundPace.ts"
 import { ageClockMillis, expiryTimeOf, onAgeClock } from "./Ages.ts"
 import { type DuePass, runCleanPass } from "./CleanPass.ts"
-import type { Throttle } from "./CleanReader.ts"
 
 /** The `log.cleaner.*` broker configs. */
 export interface CleanerSettings {
@@ -83,7 +83,6 @@ interface Cleaner {
   readonly options: LogCleanerOptions
   readonly context: StoreContext
   readonly stats: CleanerStats
-  readonly throttle: Throttle
   /** Why a partition's last pass has failed. Unless the pass is retried, the partition is skipped until the next startup. */
   readonly failures: WeakMap<PartitionStore, ReasonOf<StorageReason, "compaction-failed">>
   readonly horizons: WeakMap<SegmentFile, number>
@@ -103,12 +102,10 @@ const make = Effect.fnUntraced(function* (options: LogCleanerOptions) {
     filesReplaced: 0,
     uncleanable: 0
   }
-  const throttle = makeThrottle(() => options.settings().ioBytesPerSecondMax)
   const cleaner: Cleaner = {
     options,
     context,
     stats,
-    throttle,
     failures: new WeakMap(),
     horizons: new WeakMap(),
     limit: ({ logEndOffset }) => logEndOffset,
@@ -242,11 +239,13 @@ const tombstonesDueMillis = ({ horizons }: Cleaner, { listener, manifest, segmen
 
 /** Runs one pass and returns whether it made progress. A failure affects only this partition. */
 const clean = Effect.fnUntraced(function* (cleaner: Cleaner, due: DuePass) {
-  const { context, stats, options, throttle, horizons } = cleaner
+  const { context, stats, options, horizons } = cleaner
   const { store } = due
   if (store.deleted) return false
   const { dedupeBufferBytes } = options.settings()
-  const parts = { compress: options.compress, dedupeBufferBytes, throttle, horizons, seed: cleaner.seed++ }
+  const bytesPerSecondMax = () => Math.max(1, options.settings().ioBytesPerSecondMax)
+  const pace = new BackgroundPace(context.wal.budget, "cleaning", { bytesPerSecondMax })
+  const parts = { compress: options.compress, dedupeBufferBytes, pace, horizons, seed: cleaner.seed++ }
   const pass = runCleanPass(parts, due, expiryTimeOf(context))
   const described = Effect.tap(pass, ({ bytesRead, bytesWritten }) =>
     Effect.annotateCurrentSpan({ "chronik.bytes_read": bytesRead, "chronik.bytes_written": bytesWritten })
@@ -294,23 +293,6 @@ const failuresOf = ({ failures, options }: Cleaner, stores: Iterable<PartitionSt
     const reason = failures.get(store)
     return reason !== undefined && store.identity.settings().compacts && options.settings().enabled ? [reason] : []
   })
-
-/** The throttle sleeps once its accumulated delay reaches this. */
-const DEBT_MS_MAX = 100
-
-const makeThrottle = (bytesPerSecondMax: () => number): Throttle => {
-  let debtMs = 0
-  return {
-    used: (bytes) =>
-      Effect.suspend(() => {
-        debtMs += (bytes / Math.max(1, bytesPerSecondMax())) * 1_000
-        if (debtMs < DEBT_MS_MAX) return Effect.void
-        const pause = debtMs
-        debtMs = 0
-        return Effect.sleep(Duration.millis(pause))
-      })
-  }
-}
 
 export const layer = (
   options: LogCleanerOptions

@@ -7,7 +7,7 @@
  * file. Records that are only in the WAL are read only for a damaged log, because its damage may be there.
  */
 import { scrubStart } from "@chronik-effect/core/log/ScrubStart.ts"
-import { Clock, Context, Duration, Effect, Layer, Queue } from "effect"
+import { Clock, Context, Effect, Layer, Queue } from "effect"
 import { supervise, withBackoff } from "../../actor/Supervisor.ts"
 import { asIdle } from "../../observe/Fibers.ts"
 import type { Observability } from "../../observe/Observability.ts"
@@ -16,6 +16,7 @@ import { PartitionStores } from "../log/PartitionStores.ts"
 import { gapProblem, sizeOnDisk, sizeProblem } from "../segment/FileCheck.ts"
 import { BUFFER_BYTES } from "../segment/SegmentFileBuffers.ts"
 import { attempt, storageError } from "../segment/StorageError.ts"
+import { BackgroundPace, stopwatch } from "../wal/BackgroundPace.ts"
 
 export interface ScrubSettings {
   /** `log.scrub.bytes.per.second`; 0 turns the scrub off. */
@@ -47,6 +48,7 @@ interface Scrubber {
   /** Completes when the settings may have changed. */
   readonly changed: Effect.Effect<void>
   readonly stats: ScrubStats
+  readonly pace: BackgroundPace
 }
 
 /** A log, or the part of it before or after the place where the pass begins. */
@@ -74,11 +76,11 @@ const partsFrom = (logs: ReadonlyArray<PartitionStore>, share: number): Readonly
 const bytesOf = (logs: ReadonlyArray<PartitionStore>): number =>
   logs.reduce((bytes, store) => bytes + store.segments.bytes, 0)
 
-const pace = Effect.fnUntraced(function* ({ settings, changed, stats }: Scrubber, bytes: number) {
+const rest = Effect.fnUntraced(function* ({ settings, changed, stats, pace }: Scrubber, bytes: number, tookMs: number) {
   stats.bytesRead += bytes
   stats.passBytesDone += bytes
   while (settings().bytesPerSecond === 0) yield* changed
-  yield* asIdle(Effect.sleep(Duration.millis((Math.max(bytes, READ_BYTES_MIN) / settings().bytesPerSecond) * 1_000)))
+  yield* asIdle(pace.rest({ bytes: Math.max(bytes, READ_BYTES_MIN), tookMs }))
 })
 
 /** Returns an error message if the file that holds `offset` is missing or too short. */
@@ -99,9 +101,10 @@ const verify = Effect.fnUntraced(function* (scrubber: Scrubber, { store, from = 
     if (problem !== undefined) return problem
     const { endOffset } = segments.find(offset)
     const plan = { offset, endOffset, maxBytes: BUFFER_BYTES, minOneBatch: true, verifiesAll: true }
+    const elapsedMs = stopwatch()
     const read = yield* store.readCold(plan)
     for (const lease of read.leases) lease.release()
-    yield* pace(scrubber, read.bytes)
+    yield* rest(scrubber, read.bytes, elapsedMs())
     offset = Math.max(read.nextOffset, store.logStartOffset)
   }
   if (store.failure !== undefined) yield* verifyRest(scrubber, store, passEnd)
@@ -112,11 +115,12 @@ const verify = Effect.fnUntraced(function* (scrubber: Scrubber, { store, from = 
 const verifyRest = Effect.fnUntraced(function* (scrubber: Scrubber, store: PartitionStore, fromOffset: number) {
   const endOffset = store.logEndOffset
   for (let offset = Math.max(fromOffset, store.logStartOffset); offset < Math.min(endOffset, store.logEndOffset); ) {
+    const elapsedMs = stopwatch()
     const warm = yield* attempt(() => store.read(offset, store.logEndOffset, BUFFER_BYTES, true, true))
     const read = warm.cold === undefined ? warm : yield* store.readCold(warm.cold)
     for (const lease of read.leases) lease.release()
     scrubber.stats.passBytes += read.bytes
-    yield* pace(scrubber, read.bytes)
+    yield* rest(scrubber, read.bytes, elapsedMs())
     offset = Math.max(read.nextOffset, store.logStartOffset)
   }
 })
@@ -167,7 +171,9 @@ const make = Effect.fnUntraced(function* (settings: () => ScrubSettings, subscri
   const unsubscribe = subscribe(() => void Queue.offerUnsafe(changes, undefined))
   yield* Effect.addFinalizer(() => Effect.sync(unsubscribe))
   const stats: ScrubStats = { bytesRead: 0, passes: 0, passBytes: 0, passBytesDone: 0 }
-  const scrubber: Scrubber = { settings, changed: Queue.take(changes), stats }
+  const bytesPerSecondMax = () => Math.max(1, settings().bytesPerSecond)
+  const pace = new BackgroundPace(stores.context.wal.budget, "disk-scrub", { bytesPerSecondMax })
+  const scrubber: Scrubber = { settings, changed: Queue.take(changes), stats, pace }
   let start: number | undefined
   const pass = Effect.gen(function* () {
     const logs = [...stores.all()]

@@ -10,7 +10,7 @@
  * A segment is released only when the manifest lists no batch in it, the edits that say so are proven, a checkpoint is
  * past it, and the WAL's other users (dependents, such as the metadata log) have moved their records out of it.
  *
- * One fiber flushes the segments in order, when `FlushPolicy` says so and as fast as `BackgroundPace` allows. It yields
+ * One fiber flushes the segments in order, when `FlushPolicy` says so and as fast as `WorkBudget` allows. It yields
  * regularly while copying, and its syncs run in the thread pool, a few at a time. A failed write or sync leaves the log unchanged.
  */
 import { assert } from "@chronik-effect/core/base/Assert.ts"
@@ -28,8 +28,9 @@ import type { PartitionStore } from "../log/PartitionStore.ts"
 import { PartitionStores } from "../log/PartitionStores.ts"
 import type { StoreContext } from "../log/StoreContext.ts"
 import { attempt, StorageError } from "../segment/StorageError.ts"
-import { BackgroundPace, PACED_BYTES_MIN } from "../wal/BackgroundPace.ts"
+import { BackgroundPace, stopwatch } from "../wal/BackgroundPace.ts"
 import { Wal, WalFailed } from "../wal/Wal.ts"
+import { SLICE_BYTES } from "../wal/WalFile.ts"
 import { eraseDeleted, eraser } from "./Eraser.ts"
 import { FlushPolicy } from "./FlushPolicy.ts"
 import { type FlushOptions, flushBelow, type Portion, portionOf, relocateSome, YIELD_BYTES } from "./Portions.ts"
@@ -192,11 +193,8 @@ const make = Effect.gen(function* () {
 const flushAll = Effect.fnUntraced(function* (flusher: FlusherParts) {
   const { wal, requests, waiters, policy } = flusher
   const isUrgent = () =>
-    requests.length + waiters.length > 0 || wal.isUnderPressure() || wal.full() || wal.segmentBytes <= PACED_BYTES_MIN
-  const parts: Parts = {
-    ...flusher,
-    pace: new BackgroundPace(wal.batchBytes, isUrgent, () => wal.endAddress() - wal.durableAddress())
-  }
+    requests.length + waiters.length > 0 || wal.isUnderPressure() || wal.full() || wal.segmentBytes <= SLICE_BYTES
+  const parts: Parts = { ...flusher, pace: new BackgroundPace(wal.budget, "flush", { isUrgent }) }
   while (true) {
     for (let request = requests.shift(); request !== undefined; request = requests.shift()) {
       yield* flushRequested(parts, request)
@@ -314,6 +312,7 @@ const flushPortions = (
 const relocatePortions = Effect.fnUntraced(function* (parts: Parts, segment: SealedSegment) {
   const { wal, stats, stores, context, unflushed } = parts
   let yieldedAt = stats.relocatedBytes
+  let elapsedMs = stopwatch()
   const moved = (bytes: number): void => {
     stats.relocatedBytes += bytes
     stats.relocatedBatches++
@@ -330,7 +329,9 @@ const relocatePortions = Effect.fnUntraced(function* (parts: Parts, segment: Sea
       if (waits) result = yield* Effect.as(wal.awaitSpace, "more")
       if (stats.relocatedBytes - yieldedAt < YIELD_BYTES) continue
       yieldedAt = stats.relocatedBytes
-      yield* Effect.andThen(Effect.yieldNow, parts.pace.rest(YIELD_BYTES))
+      yield* Effect.yieldNow
+      yield* parts.pace.rest({ bytes: YIELD_BYTES, tookMs: elapsedMs() })
+      elapsedMs = stopwatch()
     }
   }
 })

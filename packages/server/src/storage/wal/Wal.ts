@@ -17,6 +17,7 @@
  * @see ../../../core/src/wal/Block.ts for the on-disk format
  */
 import type { DiskProblem } from "@chronik-effect/core/model/Registration.ts"
+import type { WorkBudget } from "@chronik-effect/core/quota/WorkBudget.ts"
 import { Context, Data, type Effect } from "effect"
 import type { DiskError } from "../../io/disk/Disk.ts"
 import type { Lease } from "../../io/net/Slabs.ts"
@@ -218,8 +219,8 @@ export class Wal extends Context.Service<
     readonly countRequest: (lingered: boolean, sender: number) => void
     /** Commits the reserved records without waiting for more requests. */
     readonly hurry: () => void
-    /** Returns the size of the batches that producers and leaders have added since startup. */
-    readonly batchBytes: () => number
+    /** The time that the batches of producers and leaders leave to other work. */
+    readonly budget: WorkBudget
     /**
      * Returns whether `reserveDirect` will succeed in this tick. `bytes` is the size of the data for other files, and
      * `length` is the total size of the WAL records, with their headers. If it returns false, wait on `awaitSpace`. The

@@ -84,7 +84,6 @@ const assemble = Effect.fnUntraced(function* (options: WalOptions) {
     ...folder,
     segmentsMax: Math.max(options.segmentsMax ?? 16, log.live.length + 1),
     batchBytes: (): number => appender.batchBytes,
-    pendingBytes: (): number => appender.pendingBytes,
     startBlocks: options.startBlocks ?? 1,
     onBusy: watch.wake,
     onProgress
@@ -189,7 +188,7 @@ function serviceOf(parts: Parts): Wal["Service"] {
       appender.reserveDirect(logId, length, endOffset, bytes, also),
     relocate: (logId, length) => appender.reserve(WalRecordKind.Relocated, logId, length, 0),
     countRequest: (lingered, sender) => committer.countRequest(lingered, sender),
-    batchBytes: () => appender.batchBytes,
+    budget: maintainer.budget,
     hurry: committer.hurry,
     chunkAt: (address) => ring.chunkAt(address),
     positionAt: (address) => ring.positionAt(address),

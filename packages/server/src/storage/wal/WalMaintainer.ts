@@ -19,11 +19,13 @@
  * `segmentsMax`, and on a full disk they get space from the reserve (`Reserve`, a file that sets disk space aside).
  */
 
+import { WorkBudget } from "@chronik-effect/core/quota/WorkBudget.ts"
 import { Deferred, Effect, Exit } from "effect"
 import { attemptDisk, type DiskError, diskCallback } from "../../io/disk/Disk.ts"
+import { monotonicMicros } from "../../io/process/EventLoopTick.ts"
 import { openReserve } from "../directory/Reserve.ts"
 import { shortageOf } from "../directory/Shortage.ts"
-import { BackgroundPace, PACED_BYTES_MIN } from "./BackgroundPace.ts"
+import { BackgroundPace, stopwatch } from "./BackgroundPace.ts"
 import { SLICE_BYTES, syncOrYield, type WalFolder, type WalSegmentFile } from "./WalFile.ts"
 import type { WalSegments } from "./WalSegments.ts"
 import { Signal } from "./WalSignal.ts"
@@ -32,8 +34,8 @@ export interface MaintainerOptions extends WalFolder {
   readonly segmentsMax: number
   /** The maintainer starts once this many blocks are on disk. */
   readonly startBlocks: number
+  /** Returns the size of the batches that producers and leaders have added since startup. */
   readonly batchBytes: () => number
-  readonly pendingBytes: () => number
   /** Called when the maintainer starts a disk operation or the WAL runs out of space. */
   readonly onBusy: () => void
   /** Called when space was allocated or freed, or an attempt failed. Waiting writers should then check again. */
@@ -82,6 +84,7 @@ const isAwaited = (error: DiskError): boolean => shortageOf(error) === "space" |
 export class WalMaintainer {
   /** The number of sealed segments that may wait for a quiet time to be flushed. */
   readonly deferredMax: number
+  readonly budget = new WorkBudget()
 
   readonly #segments: WalSegments
   readonly #options: MaintainerOptions
@@ -222,6 +225,7 @@ export class WalMaintainer {
   /** Called for every block that is durable. */
   blockDone(endAddress: number): void {
     this.#written = endAddress
+    this.budget.produced(this.#options.batchBytes(), monotonicMicros() / 1000)
     if (!this.#isStarted) {
       if (++this.#blocks >= this.#options.startBlocks) this.#start()
     } else if (this.#nextTask !== undefined) this.#signal.notifyLater()
@@ -269,7 +273,8 @@ export class WalMaintainer {
     while (!this.#isStarted) yield* this.#signal.wait
     let pace: BackgroundPace | undefined
     while (true) {
-      pace ??= new BackgroundPace(this.#options.batchBytes, () => this.#mustHurry, this.#options.pendingBytes)
+      pace ??= new BackgroundPace(this.budget, "flush", { isUrgent: () => this.#mustHurry })
+      const elapsedMs = stopwatch()
       const couldUseReserve = this.#mayUseReserve
       this.#stepSinceMicros = this.#options.disk.nowMicros()
       this.#options.onBusy()
@@ -281,7 +286,7 @@ export class WalMaintainer {
       if (outcome._tag === "Success") {
         if (outcome.success === "idle") pace = undefined
         if (pace === undefined) yield* this.#idle()
-        else if (outcome.success === "filledAhead") yield* pace.rest(SLICE_BYTES)
+        else if (outcome.success === "filledAhead") yield* pace.rest({ bytes: SLICE_BYTES, tookMs: elapsedMs() })
         continue
       }
       if (!isAwaited(outcome.failure)) return yield* Effect.fail(outcome.failure)
@@ -332,7 +337,7 @@ export class WalMaintainer {
     this.#isReserveSpent = false
     this.#notifyProgress()
     const isAhead = typeof task === "object" && task !== this.#segments.head && this.#erasures.length === 0
-    return isAhead && this.#options.segmentBytes > PACED_BYTES_MIN ? "filledAhead" : "worked"
+    return isAhead && this.#options.segmentBytes > SLICE_BYTES ? "filledAhead" : "worked"
   })
 
   /**

@@ -17,7 +17,7 @@ const make = () => {
   const keeps = (...request: Parameters<typeof open>): boolean => {
     const context = open(...request)
     const { isHolder } = context
-    context.responded(0, 0)
+    context.release()
     return isHolder
   }
   return { sessions, open, keeps }

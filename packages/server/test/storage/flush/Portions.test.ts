@@ -11,7 +11,7 @@ it.live("a gentle flush ends although a record is deleted during each of its res
     yield* Effect.addFinalizer(() => world.close)
     const store = openStream(world, 1)
     for (let i = 0; i < 20; i++) yield* appendWaiting(world, store, makeBatch({ records: 1, bytes: 100 }))
-    const pace = new BackgroundPace(world.wal.batchBytes, () => false)
+    const pace = new BackgroundPace(world.wal.budget, "flush")
     pace.rest = () => Effect.sync(() => store.startAt(store.logStartOffset + 1))
     yield* flushBelow(store, () => 20, { pace })
     expect([store.logStartOffset, store.segments.endOffset]).toEqual([1, 20])
