@@ -2,14 +2,13 @@
 import type { Connection } from "@chronik-effect/client/connection/Connection.ts"
 import { Prng } from "@chronik-effect/core/base/Prng.ts"
 import { ProduceApi } from "@chronik-effect/core/protocol/messages/00_Produce.ts"
-import { FetchApi } from "@chronik-effect/core/protocol/messages/01_Fetch.ts"
 import { buildBatch } from "@chronik-effect/core/record/BatchBuilder.ts"
 import { hasLingered } from "@chronik-effect/server/storage/wal/CommitPacing.ts"
 import { Effect } from "effect"
 import { describe, expect, it } from "vitest"
 import { EPOCH_MS } from "../server/SimProcess.ts"
 import type { Scene } from "../server/scenes/Scene.ts"
-import { Producer, startConsumer, TOPIC, wallMs, withTopic } from "./Everyday.ts"
+import { Producer, TOPIC, wallMs, withTopic } from "./Everyday.ts"
 
 const range = (length: number) => Array.from({ length }, (_, i) => i)
 const twoRecords = (spanMs: number, lastMs = EPOCH_MS) => [{ timestamp: lastMs - spanMs }, { timestamp: lastMs }]
@@ -81,38 +80,4 @@ it("a producer that pipelines old events is not paced", () =>
 
 it("an append time does not count as lingering", () => {
   expect(hasLingered(buildBatch(twoRecords(0), { logAppendTime: EPOCH_MS + 5 }), EPOCH_MS)).toBe(false)
-})
-
-describe("a consumer of 640 partitions without a session", () => {
-  it.each([
-    [100, 1e6],
-    [1e6, 100]
-  ])("reads a backlog without pauses, with %i bytes per response and %i per partition", (maxBytes, partitionMaxBytes) =>
-    withTopic(1, 640, (scene) => {
-      const partitions = range(640).map((partition) => ({ partition, fetchOffset: 0, partitionMaxBytes }))
-      const request = { maxWaitMs: 500, minBytes: 1, maxBytes, topics: [{ topic: TOPIC, partitions }] }
-      const read = Effect.gen(function* () {
-        const connection = yield* scene.connection(1)
-        for (const _ of range(10)) yield* send(connection, 0, 0)
-        const startMs = scene.kernel.nowMs()
-        for (const _ of range(10)) {
-          yield* connection.requestIn(FetchApi, 11, request)
-          partitions[0]!.fetchOffset += 2
-        }
-        return scene.kernel.nowMs() - startMs
-      })
-      expect(scene.finish("the backlog", read)).toBeLessThan(5)
-    })
-  )
-
-  it("pauses only once if each record is sent after the previous one was read", () =>
-    withTopic(1, 640, (scene) => {
-      const [producer, consumer] = [new Producer(scene, 1), startConsumer(scene, range(640), false)]
-      const startMs = scene.kernel.nowMs()
-      for (const i of range(20)) {
-        producer.send(i)
-        scene.until("the record is read", () => consumer.records > i)
-      }
-      expect(scene.kernel.nowMs() - startMs).toBeLessThan(25)
-    }))
 })

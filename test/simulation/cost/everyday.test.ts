@@ -108,11 +108,6 @@ describe.each([
 
   it("gets a lone record at once, for two reads", () =>
     play(15, (reads, _, lateRecords) => expect({ reads, lateRecords }).toEqual({ reads: 100, lateRecords: 0 })))
-
-  it("is paced only if its requests name all partitions", () =>
-    play(1, (_, responses) =>
-      usesSession ? expect(responses).toBeGreaterThan(35) : expect(responses).toBeLessThan(8)
-    ))
 })
 
 describe.each([1, 3])("group commit on %i nodes", (nodes) => {

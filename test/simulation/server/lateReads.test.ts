@@ -3,9 +3,11 @@ import { aclOfNames, createAcls } from "@chronik-effect/client/admin/AclAdmin.ts
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { ProduceApi } from "@chronik-effect/core/protocol/messages/00_Produce.ts"
 import { FetchApi } from "@chronik-effect/core/protocol/messages/01_Fetch.ts"
+import { WorkBudget } from "@chronik-effect/core/quota/WorkBudget.ts"
 import { buildBatch } from "@chronik-effect/core/record/BatchBuilder.ts"
 import { Effect } from "effect"
 import { afterEach, expect, it, vi } from "vitest"
+import { cpuTime } from "../cost/CpuTime.ts"
 import { Producer, TOPIC, withTopic } from "../cost/Everyday.ts"
 import { EPOCH_MS, simulatedRuntime } from "./SimProcess.ts"
 import type { Scene } from "./scenes/Scene.ts"
@@ -13,7 +15,6 @@ import type { Scene } from "./scenes/Scene.ts"
 const ORDER = [3, 0, 5, 1, 4, 2]
 const REST_MS = 100
 const ACLS = { "authorizer.class.name": "standard", "allow.everyone.if.no.acl.found": "true" }
-const { afterMillis } = simulatedRuntime
 const batchOf = (index: number, batches = 1) =>
   buildBatch([{ timestamp: EPOCH_MS, value: new Uint8Array(600_000 / batches).fill(index) }])
 const contextOf = (scene: Scene) => scene.partition(1, TOPIC)!.store.context
@@ -49,12 +50,14 @@ const restingFetch = (scene: Scene, maxBytes: number, timeoutMs = 4_000) => {
   new Producer(scene, 1).send(7)
   scene.pass(5)
   // Simulated reads take no time, so their rests would be empty.
-  const rests = vi.spyOn(simulatedRuntime, "afterMillis").mockImplementation((_, run) => afterMillis(REST_MS, run))
+  const rests = vi
+    .spyOn(WorkBudget.prototype, "charge")
+    .mockImplementation((kind) => (kind === "late-read" ? REST_MS : 0))
   const partitions = [...ORDER, 6].map((partition) => ({ partition, fetchOffset: 0, partitionMaxBytes: 1e6 }))
   const request = { sessionEpoch: -1, maxWaitMs: 500, minBytes: 1, maxBytes, topics: [{ topic: TOPIC, partitions }] }
   const fetch = Effect.flatMap(scene.connection(1), (to) => to.requestIn(FetchApi, 11, request))
   const begun = scene.start(Effect.timeout(fetch, timeoutMs))
-  scene.until("the fetch rests", () => rests.mock.calls.length > 0)
+  scene.until("the fetch rests", () => rests.mock.calls.some(([kind]) => kind === "late-read"))
   expect(contextOf(scene).buffers.leasedBytes).toBeGreaterThan(0)
   return () => scene.finish("the fetch", scene.ended("the fetch", begun)).responses[0]!.partitions.slice(0, -1)
 }
@@ -119,3 +122,43 @@ it("returns no records if access is revoked during a rest", () =>
 
 it("releases its buffers if the consumer leaves during a rest", () =>
   withRecords((scene) => expect(restingFetch(scene, 4_000_000, REST_MS / 2)).toThrow("TimeoutError")))
+
+it("a late consumer rests, but catches up although a fifth of the time is too little", () => {
+  const spend = cpuTime()
+  const { mock } = vi.spyOn(WorkBudget.prototype, "charge")
+  withTopic(1, ORDER.length, (scene) => {
+    const logs = ORDER.map((index) => scene.partition(1, TOPIC, index)!)
+    for (const log of logs) {
+      const read = log.read.bind(log)
+      log.read = (...args) => {
+        spend(10)
+        return read(...args)
+      }
+    }
+    // A fifth of the time would read one batch in 50 ms, and the producer writes one in 20 ms.
+    const produce = Effect.gen(function* () {
+      const connection = yield* scene.connection(1)
+      for (let i = 0; ; i++) {
+        const partitionData = [{ index: ORDER[i % ORDER.length]!, records: batchOf(0) }]
+        const request = { acks: -1, timeoutMs: 5_000, topicData: [{ name: TOPIC, partitionData }] }
+        yield* Effect.andThen(connection.requestIn(ProduceApi, 9, request), Effect.sleep(20))
+      }
+    })
+    const partitions = ORDER.map((partition) => ({ partition, fetchOffset: 0, partitionMaxBytes: 700_000 }))
+    const lag = () => logs.reduce((sum, log, i) => sum + log.highWatermark - partitions[i]!.fetchOffset, 0)
+    const consume = Effect.gen(function* () {
+      const connection = yield* scene.connection(1)
+      while (true) {
+        const request = { sessionEpoch: -1, maxWaitMs: 500, minBytes: 1, topics: [{ topic: TOPIC, partitions }] }
+        const { responses } = yield* connection.requestIn(FetchApi, 11, request)
+        for (const [i, { records }] of responses[0]!.partitions.entries())
+          if (records!.length > 0) partitions[i]!.fetchOffset++
+      }
+    })
+    scene.start(produce)
+    scene.until("there is a backlog", () => lag() >= 24)
+    scene.start(consume)
+    scene.until("the consumer has caught up", () => lag() === 0, 1_000)
+    expect(mock.results.some(({ value }, i) => mock.calls[i]![0] === "late-read" && value > 0)).toBe(true)
+  })
+})

@@ -1,7 +1,8 @@
 /** Flushes beside a producer. The WAL segments of the other simulations are too small for a flush to rest. */
+import { WorkBudget } from "@chronik-effect/core/quota/WorkBudget.ts"
 import type { PartitionStore } from "@chronik-effect/server/storage/log/PartitionStore.ts"
 import { Effect } from "effect"
-import { describe, expect, it } from "vitest"
+import { afterEach, describe, expect, it, vi } from "vitest"
 import {
   appendWaiting,
   ModelLog,
@@ -16,6 +17,10 @@ import { LOSSES, type Loss } from "../../durability/SimulatedDisk.ts"
 import { inVirtualTime, type VirtualTime } from "./VirtualTime.ts"
 
 const OPTIONS = { chunkBytes: 2 ** 20 }
+/** The real rests of these short steps would end before a test can act. */
+const REST_MS = 10
+
+afterEach(() => void vi.restoreAllMocks())
 
 const expectContent = Effect.fnUntraced(function* (store: PartitionStore, model: ModelLog) {
   expect(store.logEndOffset).toBe(model.end)
@@ -52,6 +57,9 @@ const restingFlush = Effect.fnUntraced(function* (time: VirtualTime, restsMax: n
   yield* Effect.sleep(100)
   const [before, rests] = [timers(), random.between(1, restsMax)]
   const hasRested = (times: number) => () => timers() >= before + times || world.flusher.stats.segments > 0
+  vi.spyOn(WorkBudget.prototype, "charge").mockImplementation((_, { startMs }, __, restMsMax = REST_MS) =>
+    world.wal.budget.hasProducers(startMs) ? Math.floor(Math.min(REST_MS, restMsMax)) : 0
+  )
   world.flusher.start()
   // A simulated flush that sees no batch is over within 4 ms.
   yield* produceUntil(hasRested(1), 0.1)

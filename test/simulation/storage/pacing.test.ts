@@ -1,9 +1,8 @@
 /** The limits on the waits of commits and of background work. */
 import { FlushPolicy } from "@chronik-effect/server/storage/flush/FlushPolicy.ts"
-import { BackgroundPace } from "@chronik-effect/server/storage/wal/BackgroundPace.ts"
 import { GATHER_MS } from "@chronik-effect/server/storage/wal/CommitPacing.ts"
 import { Effect, Fiber } from "effect"
-import { describe, expect, it } from "vitest"
+import { expect, it } from "vitest"
 import {
   appendWaiting,
   makeBatch,
@@ -18,63 +17,6 @@ const MIB = 2 ** 20
 const WAL = { chunkBytes: MIB, segmentChunks: 4, blockBytesMax: MIB / 4 }
 const run = (body: (time: VirtualTime) => Effect.fn.Return<void, unknown>, seed = 1): void =>
   inVirtualTime(seed, (time) => Effect.gen(() => body(time)))
-
-describe("BackgroundPace", () => {
-  it.each([
-    ["rests until it is half as fast again as the producers", 1e6, 3e6, false, 20],
-    ["limits the rest after a small step", 1, 1e5, false, 10],
-    ["limits the rest after a large step", 1, MIB, false, 52],
-    ["does not rest at the producers' speed", 1e6, 1e6, false, 0],
-    ["does not rest without producers", 0, 1e6, false, 0],
-    ["does not rest if the work is urgent", 1, 1e6, true, 0]
-  ])("%s", (_, arrivedBytes, stepBytes, isUrgent, restMs) =>
-    run(function* () {
-      let total = 1e9
-      const pace = new BackgroundPace(
-        () => total,
-        () => isUrgent
-      )
-      yield* Effect.sleep(20)
-      total += arrivedBytes
-      expect(pace.stepped(stepBytes)).toBe(restMs)
-    })
-  )
-
-  it("is not gentle for a while after producers have saturated the node", () =>
-    run(function* () {
-      let [total, pending] = [0, 0]
-      const pace = new BackgroundPace(
-        () => total++,
-        () => false,
-        () => pending
-      )
-      const isGentleWith = (bytes: number) => {
-        pending = bytes
-        return pace.isGentle()
-      }
-      expect([MIB - 1, MIB, 0].map(isGentleWith)).toEqual([true, false, false])
-      yield* Effect.sleep(251)
-      expect(isGentleWith(0)).toBe(true)
-    }))
-
-  it("takes small steps at first, and then only while it keeps up with active producers", () =>
-    run(function* () {
-      let total = 0
-      const pace = new BackgroundPace(
-        () => total,
-        () => false
-      )
-      const isSmallAfter = (arrivedMib: number, doneMib: number) => {
-        total += arrivedMib * MIB
-        pace.stepped(doneMib * MIB)
-        return pace.takesSmallStep()
-      }
-      expect([isSmallAfter(0, 0), isSmallAfter(0, 1)]).toEqual([true, false])
-      expect([isSmallAfter(8, 0), isSmallAfter(1, 0), isSmallAfter(0, 1)]).toEqual([true, false, true])
-      yield* Effect.sleep(51)
-      expect(pace.takesSmallStep()).toBe(false)
-    }))
-})
 
 it.each([
   ["rests while it fills a spare that is not needed yet", 30, true],

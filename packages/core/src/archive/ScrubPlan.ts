@@ -7,9 +7,6 @@ export const SCRUB_RATE = "archive.scrub.bytes.per.second"
 /** A small archive would otherwise be downloaded over and over. */
 const PASSES_SHARE = 1 / 1_000
 const PERIOD_MS_MAX = 30 * 86_400_000
-const FAST_LINK_BYTES_PER_SECOND = 8 * 1024 * 1024
-const LATENCY_MS = 100
-const DOWNLOAD_MS_MAX = 60_000
 
 /** Returns the stage after `ended`, or the first one. The sorted `owners` may change during a pass. */
 export const nextStage = (ended: ScrubStage | undefined, owners: ReadonlyArray<string>): ScrubStage => {
@@ -25,10 +22,3 @@ export const isPassDue = ({ startedMs, bytes }: ScrubPass, bytesPerSecond: numbe
   assert(bytesPerSecond > 0, "a scrub that is off has no passes")
   return Math.abs(wallMs - startedMs) >= Math.min((1_000 * bytes) / bytesPerSecond / PASSES_SHARE, PERIOD_MS_MAX)
 }
-
-/**
- * Returns the least time from the start of a download to that of the next. The rate alone would let the scrub fill a slow
- * link and starve the uploads, so a download counts as what a fast link would have carried in its time.
- */
-export const slowLinkMs = (tookMs: number, bytesPerSecond: number): number =>
-  (Math.max(0, Math.min(tookMs, DOWNLOAD_MS_MAX) - LATENCY_MS) * FAST_LINK_BYTES_PER_SECOND) / bytesPerSecond

@@ -39,6 +39,7 @@ export type WorkKind = keyof typeof PRIORITIES
 
 export interface Step {
   readonly bytes: number
+  readonly startMs: number
   /** How long the step has held the event loop, the disk or the link. */
   readonly tookMs: number
 }
@@ -72,10 +73,14 @@ export class WorkBudget {
     return sinceMs < this.#producedMs + RUNNING_MS
   }
 
-  /** Charges a step that has just ended, and returns the rest that pays for it. Debt beyond `restMsMax` is forgiven. */
-  charge(kind: WorkKind, tookMs: number, nowMs: number, restMsMax: number = Number.POSITIVE_INFINITY): number {
+  /** Charges a step, and returns the rest that is still needed to pay for it. Debt beyond `restMsMax` is forgiven. */
+  charge(
+    kind: WorkKind,
+    { startMs, tookMs }: Step,
+    nowMs: number,
+    restMsMax: number = Number.POSITIVE_INFINITY
+  ): number {
     assert(tookMs >= 0 && restMsMax >= 0, "neither a step nor a rest may have a negative duration")
-    const startMs = nowMs - tookMs
     if (!this.hasProducers(startMs)) return 0
     const account = this.#accountOf(kind, startMs)
     const { bucket } = account
@@ -128,12 +133,12 @@ export class WorkRun {
   }
 
   /** Counts a step, and returns how long to rest for the producers' sake. Urgent work, which something waits for, never rests. */
-  stepped({ bytes, tookMs }: Step, nowMs: number, isUrgent: boolean): number {
-    this.#doneBytes += bytes
+  stepped(step: Step, nowMs: number, isUrgent: boolean): number {
+    this.#doneBytes += step.bytes
     const dueBytes = this.#dueBytes
     const aheadMs =
       dueBytes === 0 ? Number.POSITIVE_INFINITY : (this.#doneBytes / dueBytes - 1) * (nowMs - this.#startMs)
-    return this.#budget.charge(this.#kind, tookMs, nowMs, isUrgent ? 0 : Math.max(0, aheadMs))
+    return this.#budget.charge(this.#kind, step, nowMs, isUrgent ? 0 : Math.max(0, aheadMs))
   }
 
   /** Returns how long to rest after a step to obey a configured rate. A rest of less than 1 ms is carried over. */

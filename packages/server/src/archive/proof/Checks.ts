@@ -9,6 +9,7 @@ import { Effect } from "effect"
 import { supervise, withBackoff } from "../../actor/Supervisor.ts"
 import { NodeConfig } from "../../config/NodeConfig.ts"
 import { asIdle } from "../../observe/Fibers.ts"
+import { Wal } from "../../storage/wal/Wal.ts"
 import type { ArchiverParts } from "../journal/ArchiverParts.ts"
 import { type Probe, startProbe } from "./Probe.ts"
 import { startScrub } from "./Scrub.ts"
@@ -56,7 +57,7 @@ export const startChecks = Effect.fnUntraced(function* (parts: CheckParts) {
   }
   const probe = yield* startProbe({ ...parts, target })
   yield* startExaminer(parts, met)
-  if (bytesPerSecond > 0) yield* startScrub({ ...parts, bytesPerSecond })
+  if (bytesPerSecond > 0) yield* startScrub({ ...parts, bytesPerSecond, budget: (yield* Wal).budget })
   const adopt = (suspects: ReadonlyArray<DamagedRange>): string | null => {
     const findings = journal()?.findings
     if (findings === undefined) return "This node is not the archiver."

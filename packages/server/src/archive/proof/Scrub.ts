@@ -6,9 +6,10 @@
  */
 import { rangeOf } from "@chronik-effect/core/archive/KnownDamage.ts"
 import { keyOf, pageKeys, sequenceOfName, spareOf, TIMELINES } from "@chronik-effect/core/archive/Names.ts"
-import { isPassDue, nextStage, slowLinkMs } from "@chronik-effect/core/archive/ScrubPlan.ts"
+import { isPassDue, nextStage } from "@chronik-effect/core/archive/ScrubPlan.ts"
 import { assert } from "@chronik-effect/core/base/Assert.ts"
 import { type ScrubPass, type ScrubStage, VARIABLES } from "@chronik-effect/core/metadata/Variables.ts"
+import type { WorkBudget } from "@chronik-effect/core/quota/WorkBudget.ts"
 import { checkCopies, healCopies } from "@chronik-effect/transfer/archive/Copies.ts"
 import { findDamaged, REQUEST_COST_BYTES } from "@chronik-effect/transfer/archive/ReadBack.ts"
 import { ownersOf, readWindow } from "@chronik-effect/transfer/archive/Windows.ts"
@@ -16,6 +17,7 @@ import type { ObjectStore } from "@chronik-effect/transfer/objects/ObjectStore.t
 import { Effect, type Semaphore } from "effect"
 import { supervise, withBackoff } from "../../actor/Supervisor.ts"
 import { asIdle } from "../../observe/Fibers.ts"
+import { BackgroundPace, startStep } from "../../storage/wal/BackgroundPace.ts"
 import type { ArchiverParts } from "../journal/ArchiverParts.ts"
 import type { JournalError, JournalWriter } from "../journal/JournalWriter.ts"
 import { METADATA_TIMEOUT_MS, Unconfirmed } from "../journal/Ownership.ts"
@@ -28,6 +30,7 @@ const FAILURES_MAX = 3
 
 export interface ScrubParts extends ArchiverParts {
   readonly bytesPerSecond: number
+  readonly budget: WorkBudget
   /** Returns the journal of this node's archiver. */
   readonly journal: () => JournalWriter | undefined
   /** Excludes sweeps. */
@@ -48,8 +51,6 @@ class Scrub {
   /** The current pass, or the last one. Before the first one, it is an empty pass that has ended. */
   #pass: ScrubPass
   #savedMs: number
-  /** The time at which the downloads so far are paid for. */
-  #paidMs = 0
 
   constructor(parts: ScrubParts, journal: JournalWriter) {
     const saved = VARIABLES.scrub.read(journal.image)
@@ -158,34 +159,23 @@ class Scrub {
     this.#savedMs = nowMs()
   }
 
-  /** Each request first waits until the earlier ones are paid for. */
+  /** Rests after each request, even after one that has failed. On a slow link, the budget leaves room for the uploads. */
   #paced(store: ObjectStore): ObjectStore {
-    const { nowMs, bytesPerSecond } = this.#parts
-    const pay = (bytes: number): void => {
-      this.#pass = { ...this.#pass, bytes: this.#pass.bytes + bytes }
-      this.#paidMs += (1_000 * bytes) / bytesPerSecond
-    }
-    const pauseUntil = (atMs: number): void => {
-      this.#paidMs = Math.max(this.#paidMs, atMs)
-    }
-    const wait = Effect.suspend(() => {
-      const waitMs = this.#paidMs - nowMs()
-      this.#paidMs = Math.max(this.#paidMs, nowMs())
-      pay(REQUEST_COST_BYTES)
-      return waitMs >= 1 ? asIdle(Effect.sleep(waitMs)) : Effect.void
-    })
-    const get: ObjectStore["get"] = Effect.fnUntraced(function* (key, range) {
-      yield* wait
-      const startedMs = nowMs()
-      const found = yield* store.get(key, range)
-      pay(Math.max(0, found.length - REQUEST_COST_BYTES))
-      pauseUntil(startedMs + slowLinkMs(nowMs() - startedMs, bytesPerSecond))
-      return found
-    })
+    const { budget, bytesPerSecond } = this.#parts
+    const pace = new BackgroundPace(budget, "archive-scrub", { bytesPerSecondMax: () => bytesPerSecond })
+    const paid = <A, E>(request: Effect.Effect<A, E>, bytesOf: (found: A) => number): Effect.Effect<A, E> =>
+      Effect.gen({ self: this }, function* (this: Scrub) {
+        const endStep = startStep()
+        const result = yield* Effect.result(request)
+        const bytes = Math.max(REQUEST_COST_BYTES, result._tag === "Success" ? bytesOf(result.success) : 0)
+        this.#pass = { ...this.#pass, bytes: this.#pass.bytes + bytes }
+        yield* asIdle(pace.rest(endStep(bytes)))
+        return yield* Effect.fromResult(result)
+      })
     return {
       ...store,
-      get,
-      list: (prefix, after) => Effect.andThen(wait, store.list(prefix, after))
+      get: (key, range) => paid(store.get(key, range), ({ length }) => length),
+      list: (prefix, after) => paid(store.list(prefix, after), () => 0)
     }
   }
 }

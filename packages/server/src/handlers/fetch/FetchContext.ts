@@ -8,6 +8,8 @@ import { type FetchTarget, FetchTargets, type ReadConditions } from "./FetchTarg
 
 /** A request that names fewer partitions costs too little to be worth measuring. */
 const WIDE_PARTITIONS_MIN = 64
+/** The response repeats the request's list at twice its cost. It cannot be timed itself, because it also copies records. */
+const LIST_COST_FACTOR = 3
 
 /** What is kept between the fetches of a session, or of a connection that uses no session. */
 export class KeptFetch {
@@ -95,11 +97,11 @@ export class FetchContext {
 
   /**
    * Returns the time that a wide fetch spends on its list of partitions, or 0 if a pause would save none of it. The
-   * response repeats the list at about the same cost. The lower of two measurements leaves out a garbage collection.
+   * lower of two measurements leaves out a garbage collection.
    */
   avoidableMs(decodeMs: number): number {
     const kept = this.#kept
-    const costMs = 2 * Math.min(decodeMs, kept.decodeMs)
+    const costMs = LIST_COST_FACTOR * Math.min(decodeMs, kept.decodeMs)
     kept.decodeMs = decodeMs
     return kept.gainsFromPause ? costMs : 0
   }

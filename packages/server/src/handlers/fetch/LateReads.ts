@@ -8,7 +8,7 @@
 
 import type { WorkBudget } from "@chronik-effect/core/quota/WorkBudget.ts"
 import { Effect } from "effect"
-import { BackgroundPace, stopwatch } from "../../storage/wal/BackgroundPace.ts"
+import { BackgroundPace, startStep } from "../../storage/wal/BackgroundPace.ts"
 import { type PartitionRead, type ReadOptions, readPartition, releaseReads, STEP_BYTES } from "./FetchRead.ts"
 import { gathered } from "./GatheredReads.ts"
 import { logReadError, readErrorCode } from "./ReadErrors.ts"
@@ -41,22 +41,23 @@ export const readLate = (
 ): Effect.Effect<ReadonlyArray<PartitionRead>> =>
   Effect.suspend(() => {
     const pace = new BackgroundPace(budget, "late-read")
-    const firstMs = stopwatch()
+    let endStep = startStep()
     const reads = [...readFirst()]
     return Effect.gen(function* () {
       let bytes = reads.reduce((sum, { read }) => sum + (read?.bytes ?? 0), 0)
-      let step = { bytes, tookMs: firstMs() }
+      let step = endStep(bytes)
       for (const [i, found] of reads.entries()) {
         if (found.isPostponed) {
           if (step.bytes >= STEP_BYTES) {
             yield* pace.rest(step)
-            step = { bytes: 0, tookMs: 0 }
+            step = startStep()(0)
           }
-          const elapsedMs = stopwatch()
+          // A step leaves out the cold reads, which do not hold the event loop.
+          endStep = startStep()
           reads[i] = gatheredRead(readPartition(options, found.target, maxBytes - bytes, false, false))
-          step.tookMs += elapsedMs()
-          step.bytes += reads[i].read?.bytes ?? 0
-          bytes += reads[i].read?.bytes ?? 0
+          const read = endStep(reads[i].read?.bytes ?? 0)
+          step = { ...step, bytes: step.bytes + read.bytes, tookMs: step.tookMs + read.tookMs }
+          bytes += read.bytes
         } else reads[i] = gatheredRead(found)
         reads[i] = yield* finishCold(reads[i])
       }

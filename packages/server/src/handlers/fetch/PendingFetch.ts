@@ -189,9 +189,10 @@ export class PendingFetch implements EndOfTickTask, Handling {
   /** Returns how long to pause. A consumer that names many partitions and gets little could take most of the event loop. */
   #chargeWidth(maxWaitMs: number, startMicros: number): number {
     const nowMs = monotonicMicros() / 1000
-    const costMs = this.#context.avoidableMs(nowMs - startMicros / 1000)
-    if (costMs === 0 || maxWaitMs <= 0) return 0
-    return Math.min(maxWaitMs, this.#services.workBudget.charge("wide-fetch", costMs, nowMs))
+    const startMs = startMicros / 1000
+    const tookMs = this.#context.avoidableMs(nowMs - startMs)
+    if (tookMs === 0 || maxWaitMs <= 0) return 0
+    return Math.min(maxWaitMs, this.#services.workBudget.charge("wide-fetch", { bytes: 0, startMs, tookMs }, nowMs))
   }
 
   #pause(pauseMs: number, maxWaitMs: number): void {

@@ -24,7 +24,7 @@ import { discardWritten } from "../log/Unlisted.ts"
 import type { SegmentFile } from "../segment/SegmentFile.ts"
 import { BUFFER_BYTES } from "../segment/SegmentFileBuffers.ts"
 import { attempt, StorageError } from "../segment/StorageError.ts"
-import { type BackgroundPace, stopwatch } from "../wal/BackgroundPace.ts"
+import { type BackgroundPace, startStep } from "../wal/BackgroundPace.ts"
 import { CleanedFile } from "./CleanedFile.ts"
 import { checkCleanedFile } from "./CleanedFileCheck.ts"
 import { walkBatches } from "./CleanReader.ts"
@@ -301,7 +301,7 @@ const addTo = (
   }
   const writing = cleanedFile.add(from, at, length)
   if (writing === undefined) return undefined
-  const elapsedMs = stopwatch()
-  const rest = () => pass.pace.rest({ bytes: Math.max(BUFFER_BYTES, length), tookMs: elapsedMs() })
+  const endStep = startStep()
+  const rest = () => pass.pace.rest(endStep(Math.max(BUFFER_BYTES, length)))
   return writing.pipe(Effect.flatMap(rest), Effect.as(undefined))
 }

@@ -16,7 +16,7 @@ import { type CleanWork, SLICE_MICROS, type VisitResult } from "../log/CleanWork
 import { batchSizeAt, type SegmentFile } from "../segment/SegmentFile.ts"
 import { BUFFER_BYTES, type PooledBuffer } from "../segment/SegmentFileBuffers.ts"
 import { attempt, type StorageError } from "../segment/StorageError.ts"
-import { type BackgroundPace, stopwatch } from "../wal/BackgroundPace.ts"
+import { type BackgroundPace, startStep } from "../wal/BackgroundPace.ts"
 
 /** Above this size, a checksum is computed in steps. */
 const CRC_INLINE_BYTES_MAX = 128 * 1024
@@ -51,15 +51,20 @@ export const walkBatches = Effect.fnUntraced(function* (
   const isChanged = () => file.isRemoved || file.size < size
   return yield* Effect.gen(function* () {
     while (!walk.isAtEnd && !isChanged()) {
-      const elapsedMs = stopwatch()
+      const endStep = startStep()
       const length = yield* walk.fill
+      const read = endStep(length)
       if (isChanged()) return false
-      if (pace !== undefined) yield* pace.rest({ bytes: length, tookMs: elapsedMs() })
       walk.begin(length)
-      for (let next = yield* attempt(() => walk.step()); next !== "more"; next = yield* attempt(() => walk.step())) {
-        if (next === "stop" || (yield* next) === "stop") return true
+      let next = yield* attempt(() => walk.step())
+      while (next !== "more" && next !== "stop") {
+        if ((yield* next) === "stop") break
         if (isChanged()) return false
+        next = yield* attempt(() => walk.step())
       }
+      // Rest only now, because the visits have already left the disk alone for a while.
+      if (pace !== undefined) yield* pace.rest(read)
+      if (next !== "more") return !isChanged()
     }
     return !isChanged()
   }).pipe(

@@ -7,6 +7,7 @@
  * file. Records that are only in the WAL are read only for a damaged log, because its damage may be there.
  */
 import { scrubStart } from "@chronik-effect/core/log/ScrubStart.ts"
+import type { Step } from "@chronik-effect/core/quota/WorkBudget.ts"
 import { Clock, Context, Effect, Layer, Queue } from "effect"
 import { supervise, withBackoff } from "../../actor/Supervisor.ts"
 import { asIdle } from "../../observe/Fibers.ts"
@@ -16,7 +17,7 @@ import { PartitionStores } from "../log/PartitionStores.ts"
 import { gapProblem, sizeOnDisk, sizeProblem } from "../segment/FileCheck.ts"
 import { BUFFER_BYTES } from "../segment/SegmentFileBuffers.ts"
 import { attempt, storageError } from "../segment/StorageError.ts"
-import { BackgroundPace, stopwatch } from "../wal/BackgroundPace.ts"
+import { BackgroundPace, startStep } from "../wal/BackgroundPace.ts"
 
 export interface ScrubSettings {
   /** `log.scrub.bytes.per.second`; 0 turns the scrub off. */
@@ -76,11 +77,12 @@ const partsFrom = (logs: ReadonlyArray<PartitionStore>, share: number): Readonly
 const bytesOf = (logs: ReadonlyArray<PartitionStore>): number =>
   logs.reduce((bytes, store) => bytes + store.segments.bytes, 0)
 
-const rest = Effect.fnUntraced(function* ({ settings, changed, stats, pace }: Scrubber, bytes: number, tookMs: number) {
+const rest = Effect.fnUntraced(function* ({ settings, changed, stats, pace }: Scrubber, read: Step) {
+  const { bytes } = read
   stats.bytesRead += bytes
   stats.passBytesDone += bytes
   while (settings().bytesPerSecond === 0) yield* changed
-  yield* asIdle(pace.rest({ bytes: Math.max(bytes, READ_BYTES_MIN), tookMs }))
+  yield* asIdle(pace.rest({ ...read, bytes: Math.max(bytes, READ_BYTES_MIN) }))
 })
 
 /** Returns an error message if the file that holds `offset` is missing or too short. */
@@ -101,10 +103,10 @@ const verify = Effect.fnUntraced(function* (scrubber: Scrubber, { store, from = 
     if (problem !== undefined) return problem
     const { endOffset } = segments.find(offset)
     const plan = { offset, endOffset, maxBytes: BUFFER_BYTES, minOneBatch: true, verifiesAll: true }
-    const elapsedMs = stopwatch()
+    const endStep = startStep()
     const read = yield* store.readCold(plan)
     for (const lease of read.leases) lease.release()
-    yield* rest(scrubber, read.bytes, elapsedMs())
+    yield* rest(scrubber, endStep(read.bytes))
     offset = Math.max(read.nextOffset, store.logStartOffset)
   }
   if (store.failure !== undefined) yield* verifyRest(scrubber, store, passEnd)
@@ -115,12 +117,12 @@ const verify = Effect.fnUntraced(function* (scrubber: Scrubber, { store, from = 
 const verifyRest = Effect.fnUntraced(function* (scrubber: Scrubber, store: PartitionStore, fromOffset: number) {
   const endOffset = store.logEndOffset
   for (let offset = Math.max(fromOffset, store.logStartOffset); offset < Math.min(endOffset, store.logEndOffset); ) {
-    const elapsedMs = stopwatch()
+    const endStep = startStep()
     const warm = yield* attempt(() => store.read(offset, store.logEndOffset, BUFFER_BYTES, true, true))
     const read = warm.cold === undefined ? warm : yield* store.readCold(warm.cold)
     for (const lease of read.leases) lease.release()
     scrubber.stats.passBytes += read.bytes
-    yield* rest(scrubber, read.bytes, elapsedMs())
+    yield* rest(scrubber, endStep(read.bytes))
     offset = Math.max(read.nextOffset, store.logStartOffset)
   }
 })

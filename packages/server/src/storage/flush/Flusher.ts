@@ -28,7 +28,7 @@ import type { PartitionStore } from "../log/PartitionStore.ts"
 import { PartitionStores } from "../log/PartitionStores.ts"
 import type { StoreContext } from "../log/StoreContext.ts"
 import { attempt, StorageError } from "../segment/StorageError.ts"
-import { BackgroundPace, stopwatch } from "../wal/BackgroundPace.ts"
+import { BackgroundPace, startStep } from "../wal/BackgroundPace.ts"
 import { Wal, WalFailed } from "../wal/Wal.ts"
 import { SLICE_BYTES } from "../wal/WalFile.ts"
 import { eraseDeleted, eraser } from "./Eraser.ts"
@@ -312,7 +312,7 @@ const flushPortions = (
 const relocatePortions = Effect.fnUntraced(function* (parts: Parts, segment: SealedSegment) {
   const { wal, stats, stores, context, unflushed } = parts
   let yieldedAt = stats.relocatedBytes
-  let elapsedMs = stopwatch()
+  let endStep = startStep()
   const moved = (bytes: number): void => {
     stats.relocatedBytes += bytes
     stats.relocatedBatches++
@@ -330,8 +330,8 @@ const relocatePortions = Effect.fnUntraced(function* (parts: Parts, segment: Sea
       if (stats.relocatedBytes - yieldedAt < YIELD_BYTES) continue
       yieldedAt = stats.relocatedBytes
       yield* Effect.yieldNow
-      yield* parts.pace.rest({ bytes: YIELD_BYTES, tookMs: elapsedMs() })
-      elapsedMs = stopwatch()
+      yield* parts.pace.rest(endStep(YIELD_BYTES))
+      endStep = startStep()
     }
   }
 })

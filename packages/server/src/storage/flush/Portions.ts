@@ -13,7 +13,7 @@ import type { SegmentBuilder } from "../segment/SegmentBuilder.ts"
 import { BUFFER_BYTES } from "../segment/SegmentFileBuffers.ts"
 import { SegmentsWriter } from "../segment/SegmentsWriter.ts"
 import { attempt, type StorageError } from "../segment/StorageError.ts"
-import { type BackgroundPace, stopwatch } from "../wal/BackgroundPace.ts"
+import { type BackgroundPace, startStep } from "../wal/BackgroundPace.ts"
 
 /** The limits on bytes copied and batches visited before yielding to the event loop. */
 export const YIELD_BYTES = 512 * 1024
@@ -147,20 +147,20 @@ const flushOnce = Effect.fnUntraced(function* (
   const copy = Effect.gen(function* () {
     while (next < count && !isStale()) {
       const before = total
-      const elapsedMs = stopwatch()
+      const endStep = startStep()
       yield* attempt(addSome)
       const writes = next === count || !writer.hasSpace(index.length(next))
       yield* writes ? writer.writeGathered() : Effect.yieldNow
       // The WAL's syncs would wait behind one large sync at the end.
       if (writes && next < count && pace?.isGentle() && !isStale()) yield* writer.syncWritten()
-      if (pace !== undefined) yield* pace.rest({ bytes: total - before, tookMs: elapsedMs() })
+      if (pace !== undefined) yield* pace.rest(endStep(total - before))
     }
   })
   return yield* Effect.gen(function* () {
     yield* turn?.withPermit(copy) ?? copy
-    const elapsedMs = stopwatch()
+    const endStep = startStep()
     if (!isStale()) yield* writer.sync()
-    if (pace !== undefined) yield* pace.rest({ bytes: 0, tookMs: elapsedMs() })
+    if (pace !== undefined) yield* pace.rest(endStep(0))
     return !isStale() && (yield* attempt(commit)) ? { bytes: total, isDone: count === wanted } : undefined
   }).pipe(
     // The files of a log that has changed may have been deleted, so their errors mean nothing.

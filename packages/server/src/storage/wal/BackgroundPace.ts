@@ -5,10 +5,10 @@ import { afterMillis, monotonicMicros } from "../../io/process/EventLoopTick.ts"
 
 const nowMs = (): number => monotonicMicros() / 1000
 
-/** Returns a function that returns the milliseconds since this call. */
-export const stopwatch = (): (() => number) => {
+/** Starts to measure a step. Returns a function that ends it. */
+export const startStep = (): ((bytes: number) => Step) => {
   const startMs = nowMs()
-  return () => nowMs() - startMs
+  return (bytes) => ({ bytes, startMs, tookMs: nowMs() - startMs })
 }
 
 export interface PaceOptions {
@@ -34,7 +34,7 @@ export class BackgroundPace {
     return this.#run.isGentle(nowMs()) && !this.#isUrgent()
   }
 
-  /** Counts a step that has just ended, and rests if it must. */
+  /** Counts a step, and rests if it must. */
   rest(step: Step): Effect.Effect<void> {
     return Effect.suspend(() => {
       const restMs = this.#run.stepped(step, nowMs(), this.#isUrgent())

@@ -25,7 +25,7 @@ import { attemptDisk, type DiskError, diskCallback } from "../../io/disk/Disk.ts
 import { monotonicMicros } from "../../io/process/EventLoopTick.ts"
 import { openReserve } from "../directory/Reserve.ts"
 import { shortageOf } from "../directory/Shortage.ts"
-import { BackgroundPace, stopwatch } from "./BackgroundPace.ts"
+import { BackgroundPace, startStep } from "./BackgroundPace.ts"
 import { SLICE_BYTES, syncOrYield, type WalFolder, type WalSegmentFile } from "./WalFile.ts"
 import type { WalSegments } from "./WalSegments.ts"
 import { Signal } from "./WalSignal.ts"
@@ -274,7 +274,7 @@ export class WalMaintainer {
     let pace: BackgroundPace | undefined
     while (true) {
       pace ??= new BackgroundPace(this.budget, "flush", { isUrgent: () => this.#mustHurry })
-      const elapsedMs = stopwatch()
+      const endStep = startStep()
       const couldUseReserve = this.#mayUseReserve
       this.#stepSinceMicros = this.#options.disk.nowMicros()
       this.#options.onBusy()
@@ -286,7 +286,7 @@ export class WalMaintainer {
       if (outcome._tag === "Success") {
         if (outcome.success === "idle") pace = undefined
         if (pace === undefined) yield* this.#idle()
-        else if (outcome.success === "filledAhead") yield* pace.rest({ bytes: SLICE_BYTES, tookMs: elapsedMs() })
+        else if (outcome.success === "filledAhead") yield* pace.rest(endStep(SLICE_BYTES))
         continue
       }
       if (!isAwaited(outcome.failure)) return yield* Effect.fail(outcome.failure)

@@ -1,0 +1,100 @@
+/** When a consumer that names 640 partitions in each request is paused. All times are virtual. */
+import { FetchApi } from "@chronik-effect/core/protocol/messages/01_Fetch.ts"
+import { WorkBudget } from "@chronik-effect/core/quota/WorkBudget.ts"
+import { FetchSessions } from "@chronik-effect/server/handlers/fetch/FetchSessions.ts"
+import { Effect } from "effect"
+import { afterEach, expect, it, vi } from "vitest"
+import type { Scene } from "../server/scenes/Scene.ts"
+import { cpuTime } from "./CpuTime.ts"
+import { Producer, startConsumer, TOPIC, withTopic } from "./Everyday.ts"
+
+const range = (length: number) => Array.from({ length }, (_, i) => i)
+const ALL = range(640)
+const { open } = FetchSessions.prototype
+
+afterEach(() => void vi.restoreAllMocks())
+
+/** Plays with requests that take `decodeMs(i)` to decode. `pauses` returns the pauses so far. */
+const withCost = (decodeMs: (i: number) => number, play: (scene: Scene, pauses: () => Array<number>) => void): void => {
+  const spend = cpuTime()
+  let requests = 0
+  vi.spyOn(FetchSessions.prototype, "open").mockImplementation(function (this: FetchSessions, ...args) {
+    spend(decodeMs(requests++))
+    return open.apply(this, args)
+  })
+  const { mock } = vi.spyOn(WorkBudget.prototype, "charge")
+  const pauses = () => mock.results.flatMap(({ value }, i) => (mock.calls[i]![0] === "wide-fetch" && value) || [])
+  withTopic(1, ALL.length, (scene) => play(scene, pauses))
+}
+
+/** Sends 200 records in 50 ms, and returns the number of responses in which the consumer gets them. */
+const responsesUnderLoad = (scene: Scene, usesSession = false): number => {
+  const producers = range(4).map(() => new Producer(scene, 1))
+  const consumer = startConsumer(scene, ALL, usesSession)
+  for (const i of range(50)) {
+    for (const producer of producers) producer.send((i * 37) % ALL.length)
+    scene.pass(1)
+  }
+  scene.until("all records are read", () => consumer.records === 200)
+  return consumer.responses
+}
+
+it("a costly fetch pauses, so that one response replaces several", () =>
+  withCost(
+    () => 1,
+    (scene, pauses) => {
+      expect(responsesUnderLoad(scene)).toBeLessThan(10)
+      expect(Math.max(...pauses())).toBeLessThanOrEqual(15)
+    }
+  ))
+
+it.each([
+  ["a cheap fetch", () => 0.02, false],
+  ["a cheap fetch that meets a garbage collection", (i: number) => (i % 10 === 5 ? 20 : 0.02), false],
+  ["a fetch with a session", () => 1, true]
+])("%s does not pause, however many partitions it has", (_, decodeMs, usesSession) =>
+  withCost(decodeMs, (scene, pauses) => {
+    expect(responsesUnderLoad(scene, usesSession)).toBeGreaterThan(20)
+    expect(pauses()).toEqual([])
+  })
+)
+
+it("a costly fetch does not pause if each record is sent after the previous one was read", () =>
+  withCost(
+    () => 1,
+    (scene, pauses) => {
+      const producer = new Producer(scene, 1)
+      const consumer = startConsumer(scene, ALL, false)
+      for (const i of range(20)) {
+        producer.send(i)
+        scene.until("the record is read", () => consumer.records > i)
+      }
+      expect(pauses()).toEqual([])
+    }
+  ))
+
+it.each([
+  { maxBytes: 200, partitionMaxBytes: 1e6, maxWaitMs: 500, idleMs: 0 },
+  { maxBytes: 1e6, partitionMaxBytes: 200, maxWaitMs: 500, idleMs: 0 },
+  { maxBytes: 1e6, partitionMaxBytes: 1e6, maxWaitMs: 0, idleMs: 0 },
+  { maxBytes: 1e6, partitionMaxBytes: 1e6, maxWaitMs: 500, idleMs: 60 }
+])("a costly fetch does not pause with a backlog, without a wait or without producers: %j", (limits) =>
+  withCost(
+    () => 1,
+    (scene, pauses) => {
+      const { maxBytes, partitionMaxBytes, maxWaitMs, idleMs } = limits
+      const producer = new Producer(scene, 1)
+      for (const _ of range(5)) producer.send(0)
+      scene.until("the records are written", () => producer.inFlight === 0)
+      scene.pass(idleMs)
+      const partitions = ALL.map((partition) => ({ partition, fetchOffset: 0, partitionMaxBytes }))
+      const request = { maxWaitMs, minBytes: 1, maxBytes, topics: [{ topic: TOPIC, partitions }] }
+      const fetches = Effect.flatMap(scene.connection(1), (to) =>
+        Effect.replicateEffect(to.requestIn(FetchApi, 11, request), 5)
+      )
+      const { responses } = scene.finish("the fetches", fetches).at(-1)!
+      expect(responses[0]!.partitions[0]!.records!.length).toBeGreaterThan(100)
+      expect(pauses()).toEqual([])
+    }
+  )
+)
