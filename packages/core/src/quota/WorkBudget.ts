@@ -142,9 +142,9 @@ export class WorkRun {
   }
 
   /** Returns how long to rest after a step to obey a configured rate. A rest of less than 1 ms is carried over. */
-  limited({ bytes, tookMs }: Step, bytesPerSecond: number): number {
+  limited(bytes: number, bytesPerSecond: number): number {
     assert(bytesPerSecond > 0, "work with a rate of zero must not run")
-    const owedMs = Math.max(0, this.#owedMs + (1_000 * bytes) / bytesPerSecond - tookMs)
+    const owedMs = this.#owedMs + (1_000 * bytes) / bytesPerSecond
     this.#owedMs = owedMs < 1 ? owedMs : 0
     return owedMs < 1 ? 0 : owedMs
   }

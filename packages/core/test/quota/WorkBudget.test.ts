@@ -99,6 +99,6 @@ it("without producers, no work rests", () =>
 it.each([100, 100_000])("a configured rate holds with steps of %i bytes", (bytes) => {
   const run = new WorkRun(new WorkBudget(), "cleaning", 0)
   let nowMs = 0
-  for (let done = 0; done < 1_000_000; done += bytes) nowMs += 0.01 + run.limited(stepAt(nowMs, 0.01, bytes), 1_000_000)
+  for (let done = 0; done < 1_000_000; done += bytes) nowMs += run.limited(bytes, 1_000_000)
   expect(Math.abs(nowMs - 1_000)).toBeLessThan(1)
 })

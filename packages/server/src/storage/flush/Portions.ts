@@ -160,8 +160,9 @@ const flushOnce = Effect.fnUntraced(function* (
     yield* turn?.withPermit(copy) ?? copy
     const endStep = startStep()
     if (!isStale()) yield* writer.sync()
+    if (isStale() || !(yield* attempt(commit))) return undefined
     if (pace !== undefined) yield* pace.rest(endStep(0))
-    return !isStale() && (yield* attempt(commit)) ? { bytes: total, isDone: count === wanted } : undefined
+    return { bytes: total, isDone: count === wanted }
   }).pipe(
     // The files of a log that has changed may have been deleted, so their errors mean nothing.
     Effect.catchIf(isStale, () => Effect.succeed(undefined)),
