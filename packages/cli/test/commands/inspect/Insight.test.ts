@@ -3,6 +3,7 @@
 import { connectAdmin } from "@chronik-effect/admin/promises.ts"
 import { ZERO_UUID } from "@chronik-effect/core/base/Uuid.ts"
 import { FetchApi } from "@chronik-effect/core/protocol/messages/01_Fetch.ts"
+import { WorkBudget } from "@chronik-effect/core/quota/WorkBudget.ts"
 import { type EmbeddedBroker, startEmbedded } from "@chronik-effect/embedded/index.ts"
 import type { CallNode } from "@chronik-effect/server/admin/traces/OtherNodes.ts"
 import { tracesOfNode } from "@chronik-effect/server/admin/traces/RemoteTraces.ts"
@@ -73,8 +74,10 @@ describe("trace", () => {
   it("does not report the broker's pause of a fetch as the client's long poll", async () => {
     using peer = await Peer.connect(broker.port)
     const topic = { name: "orders", topicId: ZERO_UUID }
-    // A real pause may be over before a slow host has sent the next fetch.
-    using _pause = vi.spyOn(FetchContext.prototype, "pauseMs").mockReturnValue(5)
+    // A real pause depends on the speed of the host.
+    using _width = vi.spyOn(FetchContext.prototype, "isWide", "get").mockReturnValue(true)
+    using _cost = vi.spyOn(FetchContext.prototype, "avoidableMs").mockReturnValue(1)
+    using _pause = vi.spyOn(WorkBudget.prototype, "charge").mockReturnValue(5)
     await peer.call(FetchApi, 12, fetchRequest([topic], { maxWaitMs: 5 }))
     const { stdout } = await commandLine("trace", "--last", "--api", "Fetch", ...at)
     expect(stdout).toMatch(/gather +delayed fetches/)
