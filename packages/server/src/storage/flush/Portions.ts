@@ -140,10 +140,6 @@ const flushOnce = Effect.fnUntraced(function* (
     }
     copied?.(total - before)
   }
-  const commit = (): boolean => {
-    assert(next === count, "a flush must write all its batches before it lists them")
-    return listFiles(store, writer, generation)
-  }
   const copy = Effect.gen(function* () {
     while (next < count && !isStale()) {
       const before = total
@@ -160,7 +156,8 @@ const flushOnce = Effect.fnUntraced(function* (
     yield* turn?.withPermit(copy) ?? copy
     const endStep = startStep()
     if (!isStale()) yield* writer.sync()
-    if (isStale() || !(yield* attempt(commit))) return undefined
+    assert(next === count || isStale(), "a flush must write all its batches before it lists them")
+    if (isStale() || !(yield* attempt(() => listFiles(store, writer, generation)))) return undefined
     if (pace !== undefined) yield* pace.rest(endStep(0))
     return { bytes: total, isDone: count === wanted }
   }).pipe(
