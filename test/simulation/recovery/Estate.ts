@@ -1,0 +1,144 @@
+/** The operator's clusters. Every start, change and stop goes into the ledger, and every restore is compared with it. */
+import { isDeepStrictEqual } from "node:util"
+import { parseEntryName, TIMELINES } from "@chronik-effect/core/archive/Names.ts"
+import { MetadataStore } from "@chronik-effect/server/metadata/MetadataStore.ts"
+import { planOf } from "@chronik-effect/server/restore/Plan.ts"
+import { Context } from "effect"
+import { Violation } from "../check/Checker.ts"
+import { type PointFlags, wordsOf } from "./Advice.ts"
+import { ARCHIVE, expiredIn, timelinesIn } from "./Audit.ts"
+import { type Change, changesAt, type History, Ledger, NEVER, type Topics, topicsAfter } from "./Ledger.ts"
+import type { Shell } from "./Shell.ts"
+import { Site } from "./Site.ts"
+
+export const RETENTION_MS = 10_000
+const TERMS = ["--set", "archive.lag.max.ms=400", "--set", `archive.retention.ms=${RETENTION_MS}ms`]
+/** More than the clocks' rounding, so that no point has the time of another step. */
+const GAP_MS = 5
+
+export const archiveFlags = (location = ARCHIVE): Array<string> => ["--archive", location, ...TERMS]
+
+export interface Cluster {
+  readonly site: Site
+  /** Only the history of a cluster that writes to production's archive is in the ledger. */
+  readonly history: History
+}
+
+export interface Launch {
+  readonly role: History["role"]
+  readonly flags: ReadonlyArray<string>
+  /** The operator kills the node this long after its start, whether it is ready or not. */
+  readonly killsAfterMs?: number
+}
+
+export const must = (rule: string, holds: boolean, message: string): void => {
+  if (!holds) throw new Violation(rule, message)
+}
+
+export const textOf = (topics: Topics): string => JSON.stringify(Object.fromEntries(topics))
+
+export class Estate {
+  readonly ledger = new Ledger(RETENTION_MS)
+  readonly #shell: Shell
+  #sites = 0
+
+  constructor(shell: Shell) {
+    this.#shell = shell
+  }
+
+  found(): Cluster {
+    const site = new Site(this.#shell, "production", archiveFlags())
+    must("start-failed", site.start(), `${site.error}`)
+    return this.#enter(site, { role: "production", origin: "new", parent: undefined, changes: [] })
+  }
+
+  /** Returns the error of a restore that is rejected, and undefined for one that the operator has cut short. */
+  async restore({ role, flags, killsAfterMs }: Launch, point: PointFlags): Promise<Cluster | string | undefined> {
+    const shell = this.#shell
+    const words = [...flags, "--restore-from", ARCHIVE, ...wordsOf(point, "--restore-")]
+    const startedMs = shell.nowMs
+    const site = new Site(shell, `${role} ${++this.#sites}`, words)
+    const known = timelinesIn(shell)
+    const killedMs = shell.nowMs + (killsAfterMs ?? NEVER)
+    const isReady = site.start(() => shell.nowMs >= killedMs)
+    if (site.error !== undefined) return site.error
+    if (!isReady) return void site.kill()
+    const plan = planOf(Context.get(site.node.services!, MetadataStore).image())!
+    const parent = this.ledger.find(plan.timeline)!
+    must("wrong-point", parent !== undefined, `The restore uses ${plan.timeline}, which no cluster has served.`)
+    const changes = changesAt(parent, parseEntryName(plan.entry)!.timeMs)
+    const served = site.read()
+    const planned = topicsAfter(changes)
+    must("plan-differs", isDeepStrictEqual(served, planned), `${textOf(served)} is not ${textOf(planned)}.`)
+    this.checkChoice(changes, point)
+    const start = { role, origin: "restore", parent, changes } as const
+    if (killsAfterMs === undefined) return this.#enter(site, start, startedMs)
+    site.scene.pass(Math.max(0, killedMs - shell.nowMs))
+    site.kill()
+    site.scene.pass(GAP_MS)
+    for (const timeline of timelinesIn(shell).keys())
+      if (!known.has(timeline))
+        this.ledger.histories.push({
+          ...start,
+          timeline,
+          startedMs,
+          hasPoint: false,
+          stoppedMs: shell.nowMs,
+          retiredMs: NEVER
+        })
+    return undefined
+  }
+
+  checkChoice(restored: ReadonlyArray<Change>, { at, timeline }: PointFlags): void {
+    const atMs = at === undefined ? NEVER : Date.parse(at)
+    const content = textOf(topicsAfter(restored))
+    must("wrong-point", (restored.at(-1)?.beganMs ?? 0) <= atMs, `${content} has changes after ${at}.`)
+    const isLatest = timeline !== undefined || this.ledger.isLatest(restored, atMs, expiredIn(this.#shell))
+    must("wrong-point", isLatest, `${content} lacks the last write before ${at ?? "now"}.`)
+  }
+
+  /** Copies the data directory to a new disk, and starts the node there with the same flags. */
+  move(old: Cluster): Cluster {
+    this.stop(old)
+    const { history } = old
+    const site = new Site(this.#shell, `${history.role} ${++this.#sites}, moved`, old.site.flags)
+    site.node.disk = old.site.node.disk
+    must("start-failed", site.start(), `${site.error}`)
+    return this.#enter(site, { role: history.role, origin: "move", parent: history, changes: [...history.changes] })
+  }
+
+  stop({ site, history }: Cluster): void {
+    site.kill()
+    history.stoppedMs = this.#shell.nowMs
+    site.scene.pass(GAP_MS)
+  }
+
+  /** Records a change that `action` makes, once the archive has it. The action returns undefined if it changes nothing. */
+  async change(cluster: Cluster, isWrite: boolean, action: () => Promise<Topics | undefined>): Promise<void> {
+    const { site, history } = cluster
+    const beganMs = this.#shell.nowMs
+    const topics = await action()
+    if (topics === undefined) return
+    must("timeline-changed", site.sync() === history.timeline, `The cluster has left timeline ${history.timeline}.`)
+    site.scene.pass(GAP_MS)
+    history.changes.push({ by: history, beganMs, archivedMs: this.#shell.nowMs, topics, isWrite })
+    // A cluster that writes cancels its retirement.
+    history.retiredMs = NEVER
+    this.#shell.say(`${history.timeline} has ${textOf(topics)}`)
+    site.scene.pass(GAP_MS)
+  }
+
+  #enter(
+    site: Site,
+    start: Pick<History, "role" | "origin" | "parent" | "changes">,
+    startedMs = this.#shell.nowMs
+  ): Cluster {
+    const hasPoint = site.flags.includes("--archive") && !site.flags.includes("archive.read.only=true")
+    const timeline = hasPoint ? site.sync() : "no timeline"
+    const history = { ...start, timeline, startedMs, hasPoint, stoppedMs: NEVER, retiredMs: NEVER }
+    if (this.#shell.bucket(ARCHIVE).objects.has(TIMELINES + timeline)) this.ledger.histories.push(history)
+    this.#shell.say(`  ready in ${timeline} with ${textOf(topicsAfter(history.changes))}`)
+    site.scene.pass(GAP_MS)
+    return { site, history }
+  }
+}

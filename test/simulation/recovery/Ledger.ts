@@ -1,0 +1,142 @@
+/**
+ * What each cluster has archived, and what the operator may therefore expect. The ledger learns only what the operator
+ * did, and shares no rule with the product.
+ */
+
+export type Topics = ReadonlyMap<string, ReadonlyArray<string>>
+
+/** Something that the operator did to a cluster, and that its archive has confirmed. */
+export interface Change {
+  readonly by: History
+  readonly beganMs: number
+  readonly archivedMs: number
+  /** The topics after the change, with their records. No two writes use the same value. */
+  readonly topics: Topics
+  readonly isWrite: boolean
+}
+
+/** One cluster's use of one timeline. */
+export interface History {
+  readonly timeline: string
+  readonly role: "production" | "staging"
+  readonly origin: "new" | "restore" | "move"
+  readonly parent: History | undefined
+  readonly startedMs: number
+  /** The inherited changes come first. */
+  readonly changes: Array<Change>
+  /** Whether the cluster has confirmed a point. */
+  hasPoint: boolean
+  stoppedMs: number
+  retiredMs: number
+}
+
+export const NEVER = Number.POSITIVE_INFINITY
+
+export const topicsAfter = (changes: ReadonlyArray<Change>): Topics => changes.at(-1)?.topics ?? new Map()
+
+export const changesAt = ({ changes }: History, ms: number): Array<Change> =>
+  changes.filter(({ beganMs }) => beganMs <= ms)
+
+export const writesOf = (changes: ReadonlyArray<Change>): Array<Change> => changes.filter(({ isWrite }) => isWrite)
+
+const recordsOf = (topics: Topics): Array<string> => [...topics.values()].flat()
+
+const startsWith = (all: ReadonlyArray<Change>, first: ReadonlyArray<Change>): boolean =>
+  first.every((change, index) => change === all[index])
+
+const ownWrites = (history: History): Array<Change> => writesOf(history.changes).filter(({ by }) => by === history)
+
+/** A record that a restore of this time must still return. */
+export interface Debt {
+  readonly record: string
+  readonly history: History
+  readonly atMs: number | undefined
+}
+
+export class Ledger {
+  readonly histories: Array<History> = []
+  readonly retentionMs: number
+
+  constructor(retentionMs: number) {
+    this.retentionMs = retentionMs
+  }
+
+  find(timeline: string): History | undefined {
+    return this.histories.find((one) => one.timeline === timeline)
+  }
+
+  get unretired(): ReadonlyArray<History> {
+    return this.histories.filter(({ retiredMs }) => retiredMs === NEVER)
+  }
+
+  /** Returns the own changes of a history whose points are within the retention. */
+  retained(history: History, nowMs: number): ReadonlyArray<Change> {
+    return history.changes.filter(({ by, archivedMs }) => by === history && archivedMs > nowMs - this.retentionMs)
+  }
+
+  /**
+   * A deleted record is owed for the retention. Any other record is owed until a later cluster has had it for that long,
+   * which then owes it instead.
+   */
+  debts(nowMs: number): ReadonlyArray<Debt> {
+    return this.unretired.flatMap((history) => {
+      if (!history.hasPoint) return []
+      const { changes } = history
+      const isPassedOn = (record: string): boolean =>
+        history.stoppedMs !== NEVER &&
+        this.histories.some(
+          (later) =>
+            later.hasPoint &&
+            later.startedMs > history.startedMs &&
+            later.startedMs + this.retentionMs <= Math.min(nowMs, later.retiredMs) &&
+            later.changes.some(({ topics }) => recordsOf(topics).includes(record))
+        )
+      const last = recordsOf(topicsAfter(changes)).filter((record) => !isPassedOn(record))
+      const earlier = changes.flatMap(({ by, beganMs, isWrite }, index) =>
+        by === history && !isWrite && beganMs > nowMs - this.retentionMs
+          ? recordsOf(topicsAfter(changes.slice(0, index))).map((record) => ({ record, history, atMs: beganMs - 1 }))
+          : []
+      )
+      return [...last.map((record) => ({ record, history, atMs: undefined })), ...earlier]
+    })
+  }
+
+  /** Whether each of two clusters has records that the other lacks, or a cluster wrote while its source was running. */
+  get hasRivals(): boolean {
+    const lines = this.unretired.map(({ changes }) => writesOf(changes))
+    const writers = new Set(lines.flat().map(({ by }) => by))
+    return (
+      lines.some((a) => lines.some((b) => !startsWith(a, b) && !startsWith(b, a))) ||
+      [...writers].some(({ parent, startedMs }) => parent !== undefined && parent.stoppedMs > startedMs)
+    )
+  }
+
+  /**
+   * Returns whether a restore without a timeline has production's last write before `atMs`. It may have later writes of
+   * a staging cluster, because nothing in an archive tells a successor from a test that ran after production's end.
+   */
+  isLatest(restored: ReadonlyArray<Change>, atMs: number, expired: ReadonlySet<string>): boolean {
+    const writes = this.unretired
+      .filter(({ timeline, hasPoint }) => hasPoint && !expired.has(timeline))
+      .flatMap((history) => writesOf(changesAt(history, atMs)))
+      .filter(({ by }) => by.role === "production")
+    const last = writes.toSorted((a, b) => a.beganMs - b.beganMs).at(-1)
+    return last === undefined || restored.includes(last)
+  }
+
+  /** Whether a cluster other than the one that made `change` has written since. */
+  isOvertaken(change: Change): boolean {
+    return this.unretired.some(({ changes }) =>
+      writesOf(changes).some(({ by, beganMs }) => by !== change.by && beganMs > change.beganMs)
+    )
+  }
+
+  /** Returns the timelines whose stopped cluster was restored with all its changes, by this cluster or an ancestor. */
+  fullyRestoredBy(history: History): ReadonlyArray<History> {
+    const { parent, origin, startedMs, changes, retiredMs } = history
+    if (parent === undefined) return []
+    const isWhole = origin === "restore" && parent.stoppedMs <= startedMs && startsWith(changes, parent.changes)
+    const hasTakenOver = retiredMs === NEVER && ownWrites(parent).length > 0
+    return [...(isWhole && hasTakenOver ? [parent] : []), ...this.fullyRestoredBy(parent)]
+  }
+}

@@ -1,0 +1,286 @@
+/** An operator in a hurry, who makes the usual mistakes of a recovery and follows the advice of every message. */
+import { isDeepStrictEqual } from "node:util"
+import { createTopic } from "@chronik-effect/client/admin/TopicAdmin.ts"
+import { Prng } from "@chronik-effect/core/base/Prng.ts"
+import { Effect } from "effect"
+import { put, recordOf } from "../server/archive/ArchiveClients.ts"
+import { configsOf } from "../server/tier/TierClients.ts"
+import { commandsIn, demandsTimeline, flagsAfter, type PointFlags, wordsOf } from "./Advice.ts"
+import { ARCHIVE, audit, expiredIn, timelinesIn } from "./Audit.ts"
+import { archiveFlags, type Cluster, Estate, type Launch, must, RETENTION_MS, textOf } from "./Estate.ts"
+import { type Change, changesAt, NEVER, topicsAfter } from "./Ledger.ts"
+import type { Shell } from "./Shell.ts"
+import type { Step } from "./Steps.ts"
+
+const STAGING_ARCHIVE = "s3://backups/staging"
+const TIERED = configsOf({ "remote.storage.enable": true, "local.retention.bytes": 0, "segment.ms": 1 })
+const TOPICS = ["orders", "users", "tiered"]
+const TRIES_MAX = 4
+/** Covers the retention, the objection to a notice, and a few sweeps. */
+const EXPIRY_MS = 2 * RETENTION_MS
+/** The time that a restore takes to choose its point. */
+const MARGIN_MS = 1_000
+
+const timeOf = (ms: number): string => new Date(ms).toISOString()
+
+export class Operator {
+  readonly #shell: Shell
+  readonly #estate: Estate
+  #production: Cluster
+  #staging: Cluster | undefined
+  /** The flags of the last restore, which stay in the node's settings. */
+  #leftover: PointFlags = {}
+  #random = new Prng(0)
+  #records = 0
+
+  constructor(shell: Shell) {
+    this.#shell = shell
+    this.#estate = new Estate(shell)
+    this.#production = this.#estate.found()
+  }
+
+  async play(steps: ReadonlyArray<Step>): Promise<void> {
+    for (const topic of TOPICS) await this.#write(this.#production, topic)
+    for (const step of steps) {
+      this.#shell.say(`--- ${step.kind}`)
+      this.#random = new Prng(step.seed)
+      await this.#perform(step)
+      audit(this.#shell, this.#estate.ledger)
+    }
+    this.#shell.say("--- the end")
+    await this.#finish()
+  }
+
+  async #perform({ kind }: Step): Promise<void> {
+    const random = this.#random
+    switch (kind) {
+      case "write":
+        return this.#write(this.#production, random.pick(TOPICS))
+      case "delete":
+        return this.#delete(this.#production, random.pick(TOPICS))
+      case "undelete":
+        return this.#undelete()
+      case "restore":
+        return this.#replace({})
+      case "restore-at":
+        return this.#replace(this.#earlierPoint())
+      case "restore-same":
+        return this.#replace(this.#leftover)
+      case "abandon":
+        return this.#replace({}, random.between(1, 70))
+      case "rehearse":
+        return this.#rehearse()
+      case "staging":
+        return this.#refreshStaging()
+      case "move":
+        this.#production = this.#estate.move(this.#production)
+        return
+      case "doctor":
+        return void (await this.#doctor(this.#staging && random.chance(0.5) ? this.#staging : this.#production))
+      case "wait":
+        return this.#pass(random.pick([500, 3_000, EXPIRY_MS, EXPIRY_MS]))
+    }
+  }
+
+  #pass(ms: number): void {
+    this.#shell.outside.pass(ms)
+    // A running cluster has had the time to cancel its retirement.
+    if (ms >= EXPIRY_MS)
+      for (const one of this.#estate.ledger.histories) if (one.stoppedMs === NEVER) one.retiredMs = NEVER
+  }
+
+  #write(cluster: Cluster, name: string): Promise<void> {
+    const topics = topicsAfter(cluster.history.changes)
+    const record = `record-${++this.#records}.`
+    const topic = { name, partitions: 1, ...(name === "tiered" && { configs: TIERED }) }
+    return this.#estate.change(cluster, true, async () => {
+      cluster.site.ask((kafka) =>
+        Effect.andThen(
+          topics.has(name) ? Effect.void : createTopic(kafka, topic),
+          put(kafka, name, recordOf("k", record))
+        )
+      )
+      return new Map([...topics, [name, [...(topics.get(name) ?? []), record]]])
+    })
+  }
+
+  #delete(cluster: Cluster, name: string): Promise<void> {
+    const topics = new Map(topicsAfter(cluster.history.changes))
+    return this.#estate.change(cluster, false, async () => {
+      if (!topics.delete(name)) return undefined
+      const { site } = cluster
+      const { isSuccess, text } = await this.#shell.run(["topic", "delete", name, "--yes", ...site.address], site.scene)
+      must("command-failed", isSuccess, text)
+      return topics
+    })
+  }
+
+  /** The changes of production whose points must still exist. */
+  get #retained(): ReadonlyArray<Change> {
+    const { ledger } = this.#estate
+    return ledger.unretired
+      .filter(({ role }) => role === "production")
+      .flatMap((history) => ledger.retained(history, this.#shell.nowMs + MARGIN_MS))
+  }
+
+  #earlierPoint(): PointFlags {
+    const changes = this.#retained
+    return changes.length === 0 ? {} : { at: timeOf(this.#random.pick(changes).archivedMs) }
+  }
+
+  /** Gives up production, and restores it until a cluster runs. */
+  async #replace(point: PointFlags, killsAfterMs?: number): Promise<void> {
+    const flags = [...archiveFlags(), ...(this.#random.chance(0.15) ? ["--hold-upgrade"] : [])]
+    const launch = { role: "production", flags } as const
+    this.#estate.stop(this.#production)
+    if (killsAfterMs !== undefined)
+      await this.#restore({ ...launch, killsAfterMs }, this.#random.chance(0.5) ? this.#earlierPoint() : {})
+    this.#production = (await this.#restore(launch, point))!
+  }
+
+  async #restore(launch: Launch, first: PointFlags): Promise<Cluster | undefined> {
+    let point = first
+    for (let tries = 0; tries < TRIES_MAX; tries++) {
+      const result = await this.#estate.restore(launch, point)
+      if (launch.role === "production") this.#leftover = point
+      if (typeof result !== "string") return result
+      this.#checkRejection(result, point)
+      point = await this.#followError(result, point, launch.role === "production")
+    }
+    must("advice-fails", false, `The advice of ${TRIES_MAX} errors has led to no cluster.`)
+  }
+
+  /** A restore may be rejected only for rivals, for a point that is gone, or for flags that leave out a later cluster. */
+  #checkRejection(error: string, { at, timeline }: PointFlags): void {
+    const { ledger } = this.#estate
+    if (demandsTimeline(error)) return must("needless-question", ledger.hasRivals, error)
+    if (timeline !== undefined) return
+    const change = this.#retained.find(({ archivedMs }) => timeOf(archivedMs) === at)
+    must("needless-rejection", at !== undefined && (change === undefined || ledger.isOvertaken(change)), error)
+  }
+
+  /** Returns the flags of the next try. Without advice, the operator asks for the newest point. */
+  async #followError(error: string, point: PointFlags, isProduction: boolean): Promise<PointFlags> {
+    if (demandsTimeline(error)) {
+      const named = this.#estate.ledger.unretired.filter(({ timeline }) => error.includes(timeline))
+      const expired = expiredIn(this.#shell)
+      const wanted = this.#retained.find(({ archivedMs }) => timeOf(archivedMs) === point.at)?.by
+      const usable = named.filter(({ timeline }) => !expired.has(timeline))
+      const choice = usable.find((one) => one === wanted) ?? usable.findLast(({ role }) => role === "production")
+      must("advice-fails", usable.length > 0, `The error names no timeline to choose. ${error}`)
+      return { ...point, timeline: (choice ?? usable[0]!).timeline }
+    }
+    const suggested = flagsAfter(error, point)
+    const hasCommands = commandsIn(error, ARCHIVE).some((words) => words[1] === "retire")
+    if (!hasCommands || (suggested.length > 0 && this.#random.chance(0.7)))
+      return suggested.length === 0 ? {} : this.#random.pick(suggested)
+    await this.#runCommandsIn(error, isProduction)
+    return point
+  }
+
+  /** Returns whether the message had a command that retires a timeline. */
+  async #runCommandsIn(message: string, isProduction: boolean): Promise<boolean> {
+    const commands = commandsIn(message, ARCHIVE).filter(([first]) => first === "archive")
+    for (const words of commands) {
+      const named =
+        words[1] === "retire" ? this.#estate.ledger.find(words[words.indexOf("--timeline") + 1]!) : undefined
+      const isLive = named === this.#production.history && named.stoppedMs === NEVER
+      must("harmful-advice", isProduction || !isLive, `A test cluster advises to retire production. ${message}`)
+      const { isSuccess, text } = await this.#shell.run(words)
+      must("advice-fails", isSuccess || words[1] !== "retire", text)
+      if (named !== undefined) named.retiredMs = Math.min(named.retiredMs, this.#shell.nowMs)
+    }
+    return commands.some((words) => words[1] === "retire")
+  }
+
+  async #doctor(cluster: Cluster): Promise<string> {
+    const { site } = cluster
+    const { text } = await this.#shell.run(["doctor", ...site.address], site.scene)
+    const location = site.flags[site.flags.indexOf("--archive") + 1]
+    if (location === ARCHIVE) await this.#runCommandsIn(text, cluster === this.#production)
+    return text
+  }
+
+  /** Half of the rehearsals forget `archive.read.only`. */
+  async #rehearse(): Promise<void> {
+    const readOnly = this.#random.chance(0.5) ? ["--set", "archive.read.only=true"] : []
+    const point = this.#random.chance(0.3) ? this.#earlierPoint() : {}
+    const rehearsal = (await this.#restore({ role: "staging", flags: [...archiveFlags(), ...readOnly] }, point))!
+    this.#pass(this.#random.pick([0, 2_000]))
+    await this.#doctor(rehearsal)
+    this.#estate.stop(rehearsal)
+  }
+
+  /** Staging has an archive of its own, or production's settings. */
+  async #refreshStaging(): Promise<void> {
+    const random = this.#random
+    if (this.#staging !== undefined) this.#estate.stop(this.#staging)
+    const flags = archiveFlags(random.chance(0.5) ? ARCHIVE : `${STAGING_ARCHIVE}-${random.uint32()}`)
+    this.#staging = (await this.#restore({ role: "staging", flags }, {}))!
+    if (random.chance(0.6)) await this.#write(this.#staging, random.pick(TOPICS))
+    if (random.chance(0.3)) await this.#delete(this.#staging, random.pick(TOPICS))
+  }
+
+  /** Brings back a deleted topic by the steps of docs/backup.md. */
+  async #undelete(): Promise<void> {
+    const { ledger } = this.#estate
+    const { site, history } = this.#production
+    const topics = topicsAfter(history.changes)
+    const name = TOPICS.find((one) => !topics.has(one))
+    const last = history.changes.findLastIndex((change) => change.topics.has(name ?? ""))
+    if (name === undefined || last < 0) return
+    const deletion = history.changes[last + 1]!
+    const isOwed = this.#retained.includes(deletion) && !ledger.hasRivals
+    await this.#estate.change(this.#production, true, async () => {
+      let point: PointFlags = {}
+      for (let tries = 0; tries < TRIES_MAX; tries++) {
+        const words = ["restore", ARCHIVE, "--topic", name, ...wordsOf(point), "--json", ...site.address]
+        const { isSuccess, stdout, text } = await this.#shell.run(words, site.scene)
+        if (isSuccess) return new Map([...topics, [name, this.#restoredTopic(name, JSON.parse(stdout))]])
+        const error = text.split("\n").findLast((line) => line.includes("error:")) ?? text
+        const [next] = flagsAfter(error, point)
+        if (demandsTimeline(error)) must("needless-question", ledger.hasRivals, error)
+        else if (next === undefined) return void must("topic-not-found", !isOwed, error)
+        point = next ?? (await this.#followError(error, point, true))
+      }
+      must("advice-fails", false, `The advice of ${TRIES_MAX} errors has not restored ${name}.`)
+    })
+  }
+
+  #restoredTopic(name: string, { time, timeline }: { time: string; timeline: string }): ReadonlyArray<string> {
+    const served = this.#production.site.read()
+    const planned = topicsAfter(changesAt(this.#estate.ledger.find(timeline)!, Date.parse(time)))
+    const message = `${name} in ${textOf(served)} differs from ${textOf(planned)}.`
+    must("plan-differs", isDeepStrictEqual(served.get(name), planned.get(name)), message)
+    return served.get(name)!
+  }
+
+  /** Checks that old timelines expire or are reported, and that deleted records leave once the operator retires the rest. */
+  async #finish(): Promise<void> {
+    const shell = this.#shell
+    const { ledger } = this.#estate
+    const { site, history } = this.#production
+    if (this.#staging !== undefined) this.#estate.stop(this.#staging)
+    this.#pass(EXPIRY_MS)
+    audit(shell, ledger)
+    const kept = [...timelinesIn(shell)].flatMap(([id, isExpired]) =>
+      isExpired || id === history.timeline ? [] : [id]
+    )
+    for (const { timeline } of ledger.fullyRestoredBy(history))
+      must("timeline-stays", !kept.includes(timeline), `Timeline ${timeline} was fully restored, but has not expired.`)
+    const { text } = await shell.run(["doctor", ...site.address], site.scene)
+    for (const timeline of kept) {
+      const isShown = text.includes(timeline) || text.includes("further timelines")
+      must("timeline-hidden", isShown, `Timeline ${timeline} stays, but doctor does not name it.`)
+      const retired = await shell.run(["archive", "retire", ARCHIVE, "--timeline", timeline])
+      must("command-failed", retired.isSuccess, retired.text)
+    }
+    for (const one of ledger.unretired) if (kept.includes(one.timeline)) one.retiredMs = shell.nowMs
+    for (const topic of TOPICS) await this.#delete(this.#production, topic)
+    audit(shell, ledger)
+    this.#pass(EXPIRY_MS)
+    const left = [...shell.bucket(ARCHIVE).objects].flatMap(([key, bytes]) => (bytes.includes("record-") ? [key] : []))
+    must("records-stay", left.length === 0, `Deleted records are still in ${left.join(", ")}.`)
+    this.#estate.stop(this.#production)
+  }
+}

@@ -1,0 +1,104 @@
+/** A real node on a simulated host, with the settings that `serve` makes of its flags. */
+import { lastStableOffset, listTopics } from "@chronik-effect/client/admin/TopicAdmin.ts"
+import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
+import { readPartition } from "@chronik-effect/client/consume/Fetch.ts"
+import { Archive } from "@chronik-effect/server/archive/service/Archive.ts"
+import { Cause, Context, Effect, Exit, References, type Scope } from "effect"
+import { parse } from "../../../packages/cli/src/args/Command.ts"
+import { ROOT } from "../../../packages/cli/src/Commands.ts"
+import { resolveSettings } from "../../../packages/cli/src/settings/Sources.ts"
+import { Violation } from "../check/Checker.ts"
+import { ServerCluster } from "../server/ServerCluster.ts"
+import type { ServerNode } from "../server/ServerNode.ts"
+import { Scene } from "../server/scenes/Scene.ts"
+import type { Topics } from "./Ledger.ts"
+import type { Shell } from "./Shell.ts"
+
+const START_MS_MAX = 60_000
+const BROKER = {
+  "offsets.topic.num.partitions": "1",
+  "transaction.state.log.num.partitions": "1",
+  "log.retention.ms": "-1",
+  "log.retention.check.interval.ms": "1000"
+}
+
+export class Site {
+  readonly scene: Scene
+  readonly node: ServerNode
+  readonly flags: ReadonlyArray<string>
+  /** Why the node has exited. */
+  error: string | undefined
+  readonly #shell: Shell
+
+  constructor(shell: Shell, name: string, flags: ReadonlyArray<string>) {
+    const readFile = (path: string): never => {
+      throw new Error(`The flags name no file, but ${path} is read.`)
+    }
+    const { values } = resolveSettings({ flags: parse(ROOT, ["serve", ...flags]).flags, env: {}, readFile })
+    const { archive, restore, holdsUpgrade } = values
+    const broker = new Map([...Object.entries(BROKER), ...values.broker])
+    this.#shell = shell
+    this.flags = flags
+    this.scene = new Scene(new ServerCluster(shell.kernel, 1, broker, name))
+    this.node = this.scene.cluster.node(1)
+    this.node.settings = { ...(archive && { archive }), ...(restore && { restore }), holdsUpgrade }
+    this.node.sizes = { ...this.node.sizes, objectStore: (location) => shell.bucket(location) }
+    this.node.hasTimeServer = true
+    this.node.fileIdentity = { device: "1", inode: name, createdMs: shell.nowMs }
+    this.scene.cluster.onExit = (_, reason) => {
+      this.error = reason.replaceAll(/\n\s+at .*/g, "")
+    }
+    shell.say(`${name}: serve ${flags.join(" ")}`)
+  }
+
+  get address(): ReadonlyArray<string> {
+    return ["-b", this.scene.cluster.bootstrap]
+  }
+
+  /** Returns whether the node serves clients. Its start is cut short once `isEnough`. */
+  start(isEnough = (): boolean => false): boolean {
+    const { node } = this
+    const hasEnded = () => node.services !== undefined || this.error !== undefined || isEnough()
+    node.start()
+    this.scene.until("a start ends", hasEnded, START_MS_MAX)
+    for (const line of [...node.warnings, this.error ?? []].flat()) this.#shell.say(`  ${line}`)
+    return node.services !== undefined
+  }
+
+  kill(): void {
+    if (this.node.up) this.node.crash("killed")
+    const [error] = this.node.errors
+    if (error !== undefined) throw new Violation("error-logged", error)
+  }
+
+  ask<A, E>(call: (kafka: KafkaClient) => Effect.Effect<A, E, Scope.Scope>): A {
+    const exit = this.#shell.runProgram(Effect.flatMap(this.scene.kafka, call), this.scene)
+    if (Exit.isSuccess(exit)) return exit.value
+    throw new Violation("request-failed", `${Cause.squash(exit.cause)} ${this.error ?? ""}`)
+  }
+
+  /** Does what `archive sync` asks of the node, whose admin port is not simulated. Returns the node's timeline. */
+  sync(): string {
+    const { scene, node } = this
+    const sync = Effect.provideService(Context.get(node.services!, Archive)!.sync, References.MinimumLogLevel, "Error")
+    const exit = scene.ended("archive sync", scene.start(sync, scene.cluster.clientIn(node.process!)))
+    if (Exit.isSuccess(exit)) return exit.value.timeline!
+    throw new Violation("sync-failed", String(Cause.squash(exit.cause)))
+  }
+
+  read(): Topics {
+    return this.ask(
+      Effect.fnUntraced(function* (kafka) {
+        const topics = new Map<string, ReadonlyArray<string>>()
+        for (const name of (yield* listTopics(kafka)).map((one) => one.name!).filter((one) => !one.startsWith("__"))) {
+          const records = yield* readPartition(kafka, name, 0, 0, yield* lastStableOffset(kafka, name, 0))
+          topics.set(
+            name,
+            records.map(({ value }) => Buffer.from(value!).toString())
+          )
+        }
+        return topics
+      })
+    )
+  }
+}
