@@ -27,6 +27,7 @@ export interface Cluster {
 export interface Launch {
   readonly role: History["role"]
   readonly flags: ReadonlyArray<string>
+  readonly nodes: number
   /** The operator kills the node this long after its start, whether it is ready or not. */
   readonly killsAfterMs?: number
 }
@@ -47,23 +48,27 @@ export class Estate {
   }
 
   found(): Cluster {
-    const site = new Site(this.#shell, "production", archiveFlags())
+    const site = new Site(this.#shell, "production", archiveFlags(), 1)
     must("start-failed", site.start(), `${site.error}`)
     return this.#enter(site, { role: "production", origin: "new", parent: undefined, changes: [] })
   }
 
   /** Returns the error of a restore that is rejected, and undefined for one that the operator has cut short. */
-  async restore({ role, flags, killsAfterMs }: Launch, point: PointFlags): Promise<Cluster | string | undefined> {
+  async restore(
+    { role, flags, nodes, killsAfterMs }: Launch,
+    point: PointFlags
+  ): Promise<Cluster | string | undefined> {
     const shell = this.#shell
     const words = [...flags, "--restore-from", ARCHIVE, ...wordsOf(point, "--restore-")]
     const startedMs = shell.nowMs
-    const site = new Site(shell, `${role} ${++this.#sites}`, words)
+    const site = new Site(shell, `${role} ${++this.#sites}`, words, nodes)
     const known = timelinesIn(shell)
     const killedMs = shell.nowMs + (killsAfterMs ?? NEVER)
     const isReady = site.start(() => shell.nowMs >= killedMs)
+    if (site.error !== undefined) site.kill()
     if (site.error !== undefined) return site.error
     if (!isReady) return void site.kill()
-    const plan = planOf(Context.get(site.node.services!, MetadataStore).image())!
+    const plan = planOf(Context.get(site.nodes[0]!.services!, MetadataStore).image())!
     const parent = this.ledger.find(plan.timeline)!
     must("wrong-point", parent !== undefined, `The restore uses ${plan.timeline}, which no cluster has served.`)
     const changes = changesAt(parent, parseEntryName(plan.entry)!.timeMs)
@@ -97,12 +102,12 @@ export class Estate {
     must("wrong-point", isLatest, `${content} lacks the last write before ${at ?? "now"}.`)
   }
 
-  /** Copies the data directory to a new disk, and starts the node there with the same flags. */
+  /** Copies the data directories to new disks, and starts the nodes there with the same flags. */
   move(old: Cluster): Cluster {
     this.stop(old)
     const { history } = old
-    const site = new Site(this.#shell, `${history.role} ${++this.#sites}, moved`, old.site.flags)
-    site.node.disk = old.site.node.disk
+    const site = new Site(this.#shell, `${history.role} ${++this.#sites}, moved`, old.site.flags, old.site.nodes.length)
+    for (const [index, node] of site.nodes.entries()) node.disk = old.site.nodes[index]!.disk
     must("start-failed", site.start(), `${site.error}`)
     return this.#enter(site, { role: history.role, origin: "move", parent: history, changes: [...history.changes] })
   }

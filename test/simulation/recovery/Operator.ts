@@ -131,7 +131,7 @@ export class Operator {
   /** Gives up production, and restores it until a cluster runs. */
   async #replace(point: PointFlags, killsAfterMs?: number): Promise<void> {
     const flags = [...archiveFlags(), ...(this.#random.chance(0.15) ? ["--hold-upgrade"] : [])]
-    const launch = { role: "production", flags } as const
+    const launch = { role: "production", flags, nodes: this.#random.chance(0.15) ? 3 : 1 } as const
     this.#estate.stop(this.#production)
     if (killsAfterMs !== undefined)
       await this.#restore({ ...launch, killsAfterMs }, this.#random.chance(0.5) ? this.#earlierPoint() : {})
@@ -205,7 +205,10 @@ export class Operator {
   async #rehearse(): Promise<void> {
     const readOnly = this.#random.chance(0.5) ? ["--set", "archive.read.only=true"] : []
     const point = this.#random.chance(0.3) ? this.#earlierPoint() : {}
-    const rehearsal = (await this.#restore({ role: "staging", flags: [...archiveFlags(), ...readOnly] }, point))!
+    const rehearsal = (await this.#restore(
+      { role: "staging", flags: [...archiveFlags(), ...readOnly], nodes: 1 },
+      point
+    ))!
     this.#pass(this.#random.pick([0, 2_000]))
     await this.#doctor(rehearsal)
     this.#estate.stop(rehearsal)
@@ -216,7 +219,7 @@ export class Operator {
     const random = this.#random
     if (this.#staging !== undefined) this.#estate.stop(this.#staging)
     const flags = archiveFlags(random.chance(0.5) ? ARCHIVE : `${STAGING_ARCHIVE}-${random.uint32()}`)
-    this.#staging = (await this.#restore({ role: "staging", flags }, {}))!
+    this.#staging = (await this.#restore({ role: "staging", flags, nodes: 1 }, {}))!
     if (random.chance(0.6)) await this.#write(this.#staging, random.pick(TOPICS))
     if (random.chance(0.3)) await this.#delete(this.#staging, random.pick(TOPICS))
   }

@@ -1,4 +1,4 @@
-/** A real node on a simulated host, with the settings that `serve` makes of its flags. */
+/** Real nodes on simulated hosts, with the settings that `serve` makes of their flags. */
 import { lastStableOffset, listTopics } from "@chronik-effect/client/admin/TopicAdmin.ts"
 import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 import { readPartition } from "@chronik-effect/client/consume/Fetch.ts"
@@ -24,13 +24,13 @@ const BROKER = {
 
 export class Site {
   readonly scene: Scene
-  readonly node: ServerNode
+  readonly nodes: ReadonlyArray<ServerNode>
   readonly flags: ReadonlyArray<string>
-  /** Why the node has exited. */
+  /** Why the first node that exited has done so. */
   error: string | undefined
   readonly #shell: Shell
 
-  constructor(shell: Shell, name: string, flags: ReadonlyArray<string>) {
+  constructor(shell: Shell, name: string, flags: ReadonlyArray<string>, count: number) {
     const readFile = (path: string): never => {
       throw new Error(`The flags name no file, but ${path} is read.`)
     }
@@ -39,35 +39,38 @@ export class Site {
     const broker = new Map([...Object.entries(BROKER), ...values.broker])
     this.#shell = shell
     this.flags = flags
-    this.scene = new Scene(new ServerCluster(shell.kernel, 1, broker, name))
-    this.node = this.scene.cluster.node(1)
-    this.node.settings = { ...(archive && { archive }), ...(restore && { restore }), holdsUpgrade }
-    this.node.sizes = { ...this.node.sizes, objectStore: (location) => shell.bucket(location) }
-    this.node.hasTimeServer = true
-    this.node.fileIdentity = { device: "1", inode: name, createdMs: shell.nowMs }
-    this.scene.cluster.onExit = (_, reason) => {
-      this.error = reason.replaceAll(/\n\s+at .*/g, "")
+    this.scene = new Scene(new ServerCluster(shell.kernel, count, broker, name))
+    this.nodes = this.scene.cluster.nodes
+    for (const node of this.nodes) {
+      node.settings = { ...(archive && { archive }), ...(restore && { restore }), holdsUpgrade }
+      node.sizes = { ...node.sizes, objectStore: (location) => shell.bucket(location) }
+      node.hasTimeServer = true
+      node.fileIdentity = { device: "1", inode: name, createdMs: shell.nowMs }
     }
-    shell.say(`${name}: serve ${flags.join(" ")}`)
+    this.scene.cluster.onExit = (_, reason) => {
+      this.error ??= reason.replaceAll(/\n\s+at .*/g, "")
+    }
+    shell.say(`${name}, on ${count} nodes: serve ${flags.join(" ")}`)
   }
 
   get address(): ReadonlyArray<string> {
     return ["-b", this.scene.cluster.bootstrap]
   }
 
-  /** Returns whether the node serves clients. Its start is cut short once `isEnough`. */
+  /** Returns whether the nodes serve clients. Their start is cut short once `isEnough`. */
   start(isEnough = (): boolean => false): boolean {
-    const { node } = this
-    const hasEnded = () => node.services !== undefined || this.error !== undefined || isEnough()
-    node.start()
+    const { cluster } = this.scene
+    const hasEnded = () => cluster.serves || this.error !== undefined || isEnough()
+    cluster.start()
     this.scene.until("a start ends", hasEnded, START_MS_MAX)
-    for (const line of [...node.warnings, this.error ?? []].flat()) this.#shell.say(`  ${line}`)
-    return node.services !== undefined
+    for (const line of new Set([this.nodes.flatMap(({ warnings }) => [...warnings]), this.error ?? []].flat()))
+      this.#shell.say(`  ${line}`)
+    return cluster.serves
   }
 
   kill(): void {
-    if (this.node.up) this.node.crash("killed")
-    const [error] = this.node.errors
+    for (const node of this.nodes) if (node.up) node.crash("killed")
+    const [error] = this.nodes.flatMap(({ errors }) => errors)
     if (error !== undefined) throw new Violation("error-logged", error)
   }
 
@@ -79,7 +82,8 @@ export class Site {
 
   /** Does what `archive sync` asks of the node, whose admin port is not simulated. Returns the node's timeline. */
   sync(): string {
-    const { scene, node } = this
+    const { scene } = this
+    const node = this.nodes[0]!
     const sync = Effect.provideService(Context.get(node.services!, Archive)!.sync, References.MinimumLogLevel, "Error")
     const exit = scene.ended("archive sync", scene.start(sync, scene.cluster.clientIn(node.process!)))
     if (Exit.isSuccess(exit)) return exit.value.timeline!
