@@ -7,8 +7,8 @@ import { Context } from "effect"
 import { Violation } from "../check/Checker.ts"
 import { type PointFlags, wordsOf } from "./Advice.ts"
 import { ARCHIVE, expiredIn, timelinesIn } from "./Audit.ts"
-import { type Change, changesAt, type History, Ledger, NEVER, type Topics, topicsAfter } from "./Ledger.ts"
-import type { Shell } from "./Shell.ts"
+import { type Change, changesAt, type History, Ledger, NEVER, type Topics, topicsAfter, writesOf } from "./Ledger.ts"
+import type { Result, Shell } from "./Shell.ts"
 import { Site } from "./Site.ts"
 
 export const RETENTION_MS = 10_000
@@ -38,6 +38,24 @@ export const must = (rule: string, holds: boolean, message: string): void => {
 
 export const textOf = (topics: Topics): string => JSON.stringify(Object.fromEntries(topics))
 
+/** Checks that a restored cluster serves what the dry run has announced, and what its source had at that time. */
+function checkPlan(
+  { isSuccess, text }: Result,
+  source: History,
+  restored: ReadonlyArray<Change>,
+  served: Topics
+): void {
+  const line = /.* restored as of (\S+Z).*/.exec(text)
+  must("plan-differs", isSuccess && line !== null, `The restore works, but its dry run says: ${text}`)
+  const planned = topicsAfter(changesAt(source, Date.parse(line![1]!)))
+  const isAsPlanned = isDeepStrictEqual(served, planned) && isDeepStrictEqual(served, topicsAfter(restored))
+  must("plan-differs", isAsPlanned, `The cluster has ${textOf(served)} instead of ${textOf(planned)}.`)
+  const isListed = [...served.keys()].every((name) => line![0].includes(name))
+  must("plan-differs", isListed, `The plan does not list the topics of ${textOf(served)}. ${text}`)
+  const isWhole = writesOf(restored).length === writesOf(source.changes).length
+  must("plan-differs", isWhole || text.includes("Left out"), `The plan hides that it leaves out records. ${text}`)
+}
+
 export class Estate {
   readonly ledger = new Ledger(RETENTION_MS)
   readonly #shell: Shell
@@ -60,6 +78,7 @@ export class Estate {
   ): Promise<Cluster | string | undefined> {
     const shell = this.#shell
     const words = [...flags, "--restore-from", ARCHIVE, ...wordsOf(point, "--restore-")]
+    const dryRun = await shell.run(["serve", ...words, "--dry-run", "--log-level", "error"])
     const startedMs = shell.nowMs
     const site = new Site(shell, `${role} ${++this.#sites}`, words, nodes)
     const known = timelinesIn(shell)
@@ -72,10 +91,8 @@ export class Estate {
     const parent = this.ledger.find(plan.timeline)!
     must("wrong-point", parent !== undefined, `The restore uses ${plan.timeline}, which no cluster has served.`)
     const changes = changesAt(parent, parseEntryName(plan.entry)!.timeMs)
-    const served = site.read()
-    const planned = topicsAfter(changes)
-    must("plan-differs", isDeepStrictEqual(served, planned), `${textOf(served)} is not ${textOf(planned)}.`)
-    this.checkChoice(changes, point)
+    checkPlan(dryRun, parent, changes, site.read())
+    this.#checkChoice(changes, point)
     const start = { role, origin: "restore", parent, changes } as const
     if (killsAfterMs === undefined) return this.#enter(site, start, startedMs)
     site.scene.pass(Math.max(0, killedMs - shell.nowMs))
@@ -94,7 +111,7 @@ export class Estate {
     return undefined
   }
 
-  checkChoice(restored: ReadonlyArray<Change>, { at, timeline }: PointFlags): void {
+  #checkChoice(restored: ReadonlyArray<Change>, { at, timeline }: PointFlags): void {
     const atMs = at === undefined ? NEVER : Date.parse(at)
     const content = textOf(topicsAfter(restored))
     must("wrong-point", (restored.at(-1)?.beganMs ?? 0) <= atMs, `${content} has changes after ${at}.`)
