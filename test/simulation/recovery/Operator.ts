@@ -8,7 +8,7 @@ import { configsOf } from "../server/tier/TierClients.ts"
 import { commandsIn, demandsTimeline, flagsAfter, type PointFlags, wordsOf } from "./Advice.ts"
 import { ARCHIVE, audit, expiredIn, timelinesIn } from "./Audit.ts"
 import { archiveFlags, type Cluster, Estate, type Launch, must, RETENTION_MS, textOf } from "./Estate.ts"
-import { type Change, changesAt, NEVER, topicsAfter } from "./Ledger.ts"
+import { type Change, changesAt, NEVER, ownWrites, topicsAfter } from "./Ledger.ts"
 import type { Shell } from "./Shell.ts"
 import type { Step } from "./Steps.ts"
 
@@ -184,7 +184,8 @@ export class Operator {
     for (const words of commands) {
       const named =
         words[1] === "retire" ? this.#estate.ledger.find(words[words.indexOf("--timeline") + 1]!) : undefined
-      const isLive = named === this.#production.history && named.stoppedMs === NEVER
+      // A cluster that has taken no writes looks like an abandoned attempt.
+const isLive = named === this.#production.history && named.stoppedMs === NEVER && ownWrites(named).length > 0
       must("harmful-advice", isProduction || !isLive, `A test cluster advises to retire production. ${message}`)
       const { isSuccess, text } = await this.#shell.run(words)
       must("advice-fails", isSuccess || words[1] !== "retire", text)
