@@ -129,6 +129,14 @@ export class Estate {
     return this.#enter(site, { role: history.role, origin: "move", parent: history, changes: [...history.changes] })
   }
 
+  /** Starts a stopped cluster again on its own disks. */
+  resume({ site, history }: Cluster): void {
+    must("start-failed", site.start(), `${site.error}`)
+    must("timeline-changed", site.sync() === history.timeline, `The cluster has left timeline ${history.timeline}.`)
+    history.stoppedMs = NEVER
+    site.scene.pass(GAP_MS)
+  }
+
   stop({ site, history }: Cluster): void {
     site.kill()
     history.stoppedMs = this.#shell.nowMs

@@ -44,7 +44,8 @@ const recordsOf = (topics: Topics): Array<string> => [...topics.values()].flat()
 const startsWith = (all: ReadonlyArray<Change>, first: ReadonlyArray<Change>): boolean =>
   first.every((change, index) => change === all[index])
 
-export const ownWrites = (history: History): Array<Change> => writesOf(history.changes).filter(({ by }) => by === history)
+export const ownWrites = (history: History): Array<Change> =>
+  writesOf(history.changes).filter(({ by }) => by === history)
 
 /** A record that a restore of this time must still return. */
 export interface Debt {

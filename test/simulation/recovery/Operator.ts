@@ -3,7 +3,7 @@ import { isDeepStrictEqual } from "node:util"
 import { createTopic } from "@chronik-effect/client/admin/TopicAdmin.ts"
 import { Prng } from "@chronik-effect/core/base/Prng.ts"
 import { Effect } from "effect"
-import { put, recordOf } from "../server/archive/ArchiveClients.ts"
+import { commit, put, recordOf } from "../server/archive/ArchiveClients.ts"
 import { configsOf } from "../server/tier/TierClients.ts"
 import { commandsIn, demandsTimeline, flagsAfter, type PointFlags, wordsOf } from "./Advice.ts"
 import { ARCHIVE, audit, expiredIn, timelinesIn } from "./Audit.ts"
@@ -28,6 +28,10 @@ export class Operator {
   readonly #estate: Estate
   #production: Cluster
   #staging: Cluster | undefined
+  /** Counts the prefixes that staging has used. */
+  #prefixes = 0
+  /** The cluster that the last restore has replaced. */
+  #previous: Cluster | undefined
   /** The flags of the last restore, which stay in the node's settings. */
   #leftover: PointFlags = {}
   #random = new Prng(0)
@@ -75,8 +79,12 @@ export class Operator {
       case "move":
         this.#production = this.#estate.move(this.#production)
         return
+      case "go-back":
+        return this.#goBack()
+      case "consume":
+        return this.#consume()
       case "doctor":
-        return void (await this.#doctor(this.#staging && random.chance(0.5) ? this.#staging : this.#production))
+        return this.#doctor(this.#staging && random.chance(0.5) ? this.#staging : this.#production)
       case "wait":
         return this.#pass(random.pick([500, 3_000, EXPIRY_MS, EXPIRY_MS]))
     }
@@ -115,6 +123,29 @@ export class Operator {
     })
   }
 
+  #consume(): Promise<void> {
+    const { site, history } = this.#production
+    const topics = topicsAfter(history.changes)
+    const [name] = topics.keys()
+    return this.#estate.change(this.#production, false, async () => {
+      if (name === undefined) return undefined
+      site.ask((kafka) => commit(kafka, `group-${history.changes.length}`, name, 1))
+      return topics
+    })
+  }
+
+  /** Gives up the restored cluster, because the old one's disks turn out to be intact. */
+  #goBack(): void {
+    const previous = this.#previous
+    if (previous?.history.retiredMs !== NEVER || previous.history.stoppedMs < this.#shell.nowMs - RETENTION_MS / 2)
+      return
+    if (expiredIn(this.#shell).has(previous.history.timeline)) return
+    this.#estate.stop(this.#production)
+    this.#estate.resume(previous)
+    this.#previous = this.#production
+    this.#production = previous
+  }
+
   /** The changes of production whose points must still exist. */
   get #retained(): ReadonlyArray<Change> {
     const { ledger } = this.#estate
@@ -133,6 +164,7 @@ export class Operator {
     const flags = [...archiveFlags(), ...(this.#random.chance(0.15) ? ["--hold-upgrade"] : [])]
     const launch = { role: "production", flags, nodes: this.#random.chance(0.15) ? 3 : 1 } as const
     this.#estate.stop(this.#production)
+    this.#previous = this.#production
     if (killsAfterMs !== undefined)
       await this.#restore({ ...launch, killsAfterMs }, this.#random.chance(0.5) ? this.#earlierPoint() : {})
     this.#production = (await this.#restore(launch, point))!
@@ -140,10 +172,16 @@ export class Operator {
 
   async #restore(launch: Launch, first: PointFlags): Promise<Cluster | undefined> {
     let point = first
+    let { flags } = launch
     for (let tries = 0; tries < TRIES_MAX; tries++) {
-      const result = await this.#estate.restore(launch, point)
+      const result = await this.#estate.restore({ ...launch, flags }, point)
       if (launch.role === "production") this.#leftover = point
       if (typeof result !== "string") return result
+      // Staging's own archive may have newer writes than production's.
+      if (result.includes(STAGING_ARCHIVE) && result.includes("an empty prefix")) {
+        flags = archiveFlags(`${STAGING_ARCHIVE}-${++this.#prefixes}`)
+        continue
+      }
       this.#checkRejection(result, point)
       point = await this.#followError(result, point, launch.role === "production")
     }
@@ -178,28 +216,25 @@ export class Operator {
     return point
   }
 
-  /** Returns whether the message had a command that retires a timeline. */
-  async #runCommandsIn(message: string, isProduction: boolean): Promise<boolean> {
+  async #runCommandsIn(message: string, isProduction: boolean): Promise<void> {
     const commands = commandsIn(message, ARCHIVE).filter(([first]) => first === "archive")
     for (const words of commands) {
       const named =
         words[1] === "retire" ? this.#estate.ledger.find(words[words.indexOf("--timeline") + 1]!) : undefined
       // A cluster that has taken no writes looks like an abandoned attempt.
-const isLive = named === this.#production.history && named.stoppedMs === NEVER && ownWrites(named).length > 0
+      const isLive = named === this.#production.history && named.stoppedMs === NEVER && ownWrites(named).length > 0
       must("harmful-advice", isProduction || !isLive, `A test cluster advises to retire production. ${message}`)
       const { isSuccess, text } = await this.#shell.run(words)
       must("advice-fails", isSuccess || words[1] !== "retire", text)
       if (named !== undefined) named.retiredMs = Math.min(named.retiredMs, this.#shell.nowMs)
     }
-    return commands.some((words) => words[1] === "retire")
   }
 
-  async #doctor(cluster: Cluster): Promise<string> {
+  async #doctor(cluster: Cluster): Promise<void> {
     const { site } = cluster
     const { text } = await this.#shell.run(["doctor", ...site.address], site.scene)
     const location = site.flags[site.flags.indexOf("--archive") + 1]
     if (location === ARCHIVE) await this.#runCommandsIn(text, cluster === this.#production)
-    return text
   }
 
   /** Half of the rehearsals forget `archive.read.only`. */
@@ -219,7 +254,7 @@ const isLive = named === this.#production.history && named.stoppedMs === NEVER &
   async #refreshStaging(): Promise<void> {
     const random = this.#random
     if (this.#staging !== undefined) this.#estate.stop(this.#staging)
-    const flags = archiveFlags(random.chance(0.5) ? ARCHIVE : `${STAGING_ARCHIVE}-${random.uint32()}`)
+    const flags = archiveFlags(random.chance(0.5) ? ARCHIVE : `${STAGING_ARCHIVE}-${this.#prefixes}`)
     this.#staging = (await this.#restore({ role: "staging", flags, nodes: 1 }, {}))!
     if (random.chance(0.6)) await this.#write(this.#staging, random.pick(TOPICS))
     if (random.chance(0.3)) await this.#delete(this.#staging, random.pick(TOPICS))

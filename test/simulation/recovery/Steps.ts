@@ -14,6 +14,8 @@ const WEIGHTS = [
   ["rehearse", 1],
   ["staging", 1],
   ["move", 1],
+  ["go-back", 1],
+  ["consume", 1],
   ["doctor", 2],
   ["wait", 2]
 ] as const
@@ -22,6 +24,21 @@ export interface Step {
   readonly kind: (typeof WEIGHTS)[number][0]
   readonly seed: number
 }
+
+/** The shortest runs that have shown a fault. */
+export const REGRESSIONS: ReadonlyArray<string> = [
+  // An attempt hid the records that it had left out, or blocked the next one.
+  "restore-at:517,restore:26",
+  "restore-at:517,restore-at:439",
+  // The timeline with those records expired.
+  "restore-at:439,write:1",
+  // A deletion after a move made every restore ask.
+  "move:1,delete:1,undelete:1",
+  // A topic that was deleted before a cluster's restore was not found.
+  "delete:1,restore:26,undelete:1",
+  // With a leftover --hold-upgrade, the restored timeline never expired.
+  "restore:1"
+]
 
 export function drawSteps(seed: number): ReadonlyArray<Step> {
   const random = new Prng(seed)

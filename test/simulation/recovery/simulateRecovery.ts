@@ -1,7 +1,7 @@
 /**
  * Runs the model of a hurried operator (docs/internals/simulation.md).
  *
- *   npm run simulate:recovery -- --runs N [--from S]     seeds S … S+N-1
+ *   npm run simulate:recovery -- --runs N [--from S]     the regressions, and seeds S … S+N-1
  *   npm run simulate:recovery -- --minutes M [--from S]  runs for M minutes; without --from, on new seeds
  *   npm run simulate:recovery -- --steps STEPS           one run, with its transcript
  *
@@ -11,7 +11,7 @@ import "../../support/assertionSetup.ts"
 import "./redirect.ts"
 import { parseArgs } from "node:util"
 import type { Outcome } from "./RecoveryRun.ts"
-import { drawSteps, formatSteps, parseSteps } from "./Steps.ts"
+import { drawSteps, formatSteps, parseSteps, REGRESSIONS } from "./Steps.ts"
 
 const { values } = parseArgs({
   options: {
@@ -36,6 +36,7 @@ function report({ steps, transcript, violation }: Outcome, withTranscript: boole
 
 if (values.steps !== undefined) report(await play(parseSteps(values.steps)), true)
 else {
+  for (const steps of REGRESSIONS) report(await play(parseSteps(steps)), false)
   const from = Number(values.from ?? (values.minutes === undefined ? 1 : Date.now() % 1e9))
   const runsMax = Number(values.runs ?? (values.minutes === undefined ? 1 : Number.POSITIVE_INFINITY))
   const endMs = performance.now() + 60_000 * Number(values.minutes ?? Number.POSITIVE_INFINITY)
