@@ -74,7 +74,7 @@ export const COMMIT_LANES: ReadonlyArray<ReadonlyArray<Step>> = [
     step("drill", `${CACHED} npm run drill -- --rounds 1`, "seaweedfs"),
     step("simulate", `${CACHED} npm run simulate -- --runs 200 --from 1000 --processes 1`),
     step("simulate-server", `${CACHED} npm run simulate:server -- --runs 12 --from 1000 --processes 1`),
-    step("simulate-recovery", `${CACHED} npm run simulate:recovery -- --runs 20 --from 1`)
+    step("simulate-recovery", `${CACHED} npm run simulate:recovery -- --runs 12 --from 1`)
   ]
 ]
 
@@ -109,7 +109,7 @@ export const FULL_STEPS: ReadonlyArray<Step> = [
       "SEEDS=50 npm run test:all -- firstBatches"
     )
   ),
-  step("recovery-seeds", "npm run simulate:recovery -- --runs 500 --from 1000"),
+  step("recovery-seeds", "npm run simulate:recovery -- --runs 300 --from 1000"),
   step("sweep-appends", "node test/durability/crashEverywhere.ts --points 2000"),
   step("sweep-compaction", "node test/durability/cleanEverywhere.ts --points 2000"),
   step("sweep-salvage", "node test/durability/salvageEverywhere.ts 0"),

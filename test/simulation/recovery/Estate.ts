@@ -3,7 +3,7 @@ import { isDeepStrictEqual } from "node:util"
 import { parseEntryName, TIMELINES } from "@chronik-effect/core/archive/Names.ts"
 import { MetadataStore } from "@chronik-effect/server/metadata/MetadataStore.ts"
 import { planOf } from "@chronik-effect/server/restore/Plan.ts"
-import { Context } from "effect"
+import { Cause, Context } from "effect"
 import { Violation } from "../check/Checker.ts"
 import { type PointFlags, wordsOf } from "./Advice.ts"
 import { ARCHIVE, expiredIn, timelinesIn } from "./Audit.ts"
@@ -94,6 +94,12 @@ export class Estate {
     checkPlan(dryRun, parent, changes, site.read())
     this.#checkChoice(changes, point)
     const start = { role, origin: "restore", parent, changes } as const
+    // The error of a cluster that finds an earlier one in its own archive has advice too.
+    const synced = flags.includes(ARCHIVE) ? undefined : site.trySync()
+    if (synced?._tag === "Failure") {
+      site.kill()
+      return String(Cause.squash(synced.cause))
+    }
     if (killsAfterMs === undefined) return this.#enter(site, start, startedMs)
     site.scene.pass(Math.max(0, killedMs - shell.nowMs))
     site.kill()
@@ -163,7 +169,7 @@ export class Estate {
     start: Pick<History, "role" | "origin" | "parent" | "changes">,
     startedMs = this.#shell.nowMs
   ): Cluster {
-    const hasPoint = site.flags.includes("--archive") && !site.flags.includes("archive.read.only=true")
+    const hasPoint = !site.flags.includes("archive.read.only=true")
     const timeline = hasPoint ? site.sync() : "no timeline"
     const history = { ...start, timeline, startedMs, hasPoint, stoppedMs: NEVER, retiredMs: NEVER }
     if (this.#shell.bucket(ARCHIVE).objects.has(TIMELINES + timeline)) this.ledger.histories.push(history)

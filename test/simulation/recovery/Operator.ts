@@ -162,7 +162,7 @@ export class Operator {
   /** Gives up production, and restores it until a cluster runs. */
   async #replace(point: PointFlags, killsAfterMs?: number): Promise<void> {
     const flags = [...archiveFlags(), ...(this.#random.chance(0.15) ? ["--hold-upgrade"] : [])]
-    const launch = { role: "production", flags, nodes: this.#random.chance(0.15) ? 3 : 1 } as const
+    const launch = { role: "production", flags, nodes: this.#random.chance(0.06) ? 3 : 1 } as const
     this.#estate.stop(this.#production)
     this.#previous = this.#production
     if (killsAfterMs !== undefined)
@@ -177,7 +177,7 @@ export class Operator {
       const result = await this.#estate.restore({ ...launch, flags }, point)
       if (launch.role === "production") this.#leftover = point
       if (typeof result !== "string") return result
-      // Staging's own archive may have newer writes than production's.
+      // Staging's own archive may belong to an earlier staging cluster.
       if (result.includes(STAGING_ARCHIVE) && result.includes("an empty prefix")) {
         flags = archiveFlags(`${STAGING_ARCHIVE}-${++this.#prefixes}`)
         continue

@@ -2,7 +2,8 @@
 import { lastStableOffset, listTopics } from "@chronik-effect/client/admin/TopicAdmin.ts"
 import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 import { readPartition } from "@chronik-effect/client/consume/Fetch.ts"
-import { Archive } from "@chronik-effect/server/archive/service/Archive.ts"
+import type { ArchiveStatus } from "@chronik-effect/core/archive/Status.ts"
+import { Archive, type SyncFailed } from "@chronik-effect/server/archive/service/Archive.ts"
 import { Cause, Context, Effect, Exit, References, type Scope } from "effect"
 import { parse } from "../../../packages/cli/src/args/Command.ts"
 import { ROOT } from "../../../packages/cli/src/Commands.ts"
@@ -80,12 +81,17 @@ export class Site {
     throw new Violation("request-failed", `${Cause.squash(exit.cause)} ${this.error ?? ""}`)
   }
 
-  /** Does what `archive sync` asks of the node, whose admin port is not simulated. Returns the node's timeline. */
-  sync(): string {
+  /** Does what `archive sync` asks of the node, whose admin port is not simulated. */
+  trySync(): Exit.Exit<ArchiveStatus, SyncFailed> {
     const { scene } = this
     const node = this.nodes[0]!
     const sync = Effect.provideService(Context.get(node.services!, Archive)!.sync, References.MinimumLogLevel, "Error")
-    const exit = scene.ended("archive sync", scene.start(sync, scene.cluster.clientIn(node.process!)))
+    return scene.ended("archive sync", scene.start(sync, scene.cluster.clientIn(node.process!)))
+  }
+
+  /** Returns the cluster's timeline. */
+  sync(): string {
+    const exit = this.trySync()
     if (Exit.isSuccess(exit)) return exit.value.timeline!
     throw new Violation("sync-failed", String(Cause.squash(exit.cause)))
   }
