@@ -110,7 +110,8 @@ const startActors = Effect.fnUntraced(function* (parts: ArchiverParts, participa
     partitions: yield* Partitions
   })
   const actor: Actor<ArchiverMessage> = yield* Actor.make(archiver)
-  const [journal, lastReport] = [() => archiver.journal, () => participant.lastReport]
+  const journal = () => archiver.journal
+  const lastReport = () => participant.lastReport
   const checks: Checks = yield* startChecks({ ...parts, nodeId, journal, lastReport, call, round, turn })
   for (const tag of Object.keys(handlers) as Array<ArchiveTag>)
     yield* peers?.serve(tag, handlers[tag] as CallHandler<ArchiveTag>) ?? Effect.void
@@ -157,7 +158,9 @@ const statusOf = (
 }
 
 const connectStorage = Effect.fnUntraced(function* (participant: Participant, tiered: TieredLogs) {
-  const [metadata, cleaner, retention] = [yield* MetadataStore, yield* LogCleaner, yield* Retention]
+  const metadata = yield* MetadataStore
+  const cleaner = yield* LogCleaner
+  const retention = yield* Retention
   cleaner.limitTo(participant.compactionLimit)
   retention.delegate(tierRetention(yield* Partitions, metadata, tiered))
   let { variables } = metadata.image()

@@ -22,6 +22,7 @@ import {
   TIMELINES
 } from "@chronik-effect/core/archive/Names.ts"
 import { type Contents, lastWriteOf, type NextEntry } from "@chronik-effect/core/archive/Writes.ts"
+import { assert } from "@chronik-effect/core/base/Assert.ts"
 import { formatInUse } from "@chronik-effect/core/metadata/Formats.ts"
 import type { MetadataImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
 import { restoredPointOf } from "@chronik-effect/core/metadata/RestoreVariables.ts"
@@ -102,6 +103,8 @@ export class JournalWriter {
   #mayHaveRival: boolean
 
   constructor(parts: JournalParts, timeline: Timeline, ownership: Ownership, { catalog, checkpoint }: LoadedCatalog) {
+    assert(ownership.timeline === timeline.id, "an archiver writes only to a timeline that its cluster owns")
+    assert(ownership.writers.length > 0, "an archiver must register before it writes")
     this.#parts = parts
     this.timeline = timeline
     this.ownership = ownership
@@ -184,7 +187,8 @@ export class JournalWriter {
   /** Call this before a tier grows. */
   *keepSpares(): Effect.fn.Return<void, StoreError> {
     if (this.hasSpares) return
-    const [whole, spare] = [this.#whole(), spareOf(this.timeline.id)]
+    const whole = this.#whole()
+    const spare = spareOf(this.timeline.id)
     yield* writeEntry(this.#parts.store, formatOf(whole, yield* this.format), spare, "checkpoints", whole)
     this.hasSpares = true
   }
@@ -203,7 +207,8 @@ export class JournalWriter {
     const { store, metadata } = this.#parts
     const { ownership, nextSequence: sequence, isSharded } = this
     if (!isWhole) yield* this.check()
-    const [writer, parent] = [ownership.writers.at(-1)!, this.head?.id ?? NO_PARENT]
+    const writer = ownership.writers.at(-1)!
+    const parent = this.head?.id ?? NO_PARENT
     const name = formatEntryName({ sequence, timeMs, kind, writer, id: randomId(), parent, isSharded })
     const format = yield* this.format
     const drafted = this.draft.entry(sequence)
@@ -222,6 +227,7 @@ export class JournalWriter {
       ...(kind !== "progress" && { pointTimeMs: timeMs }),
       ...(completeMs !== undefined && { completeMs })
     })
+    assert(this.head?.sequence === sequence, "the committed head must be the entry that was stored")
     this.#mayHaveRival = false
     this.seemsReplaced = false
     this.catalog.apply(entry)
@@ -230,6 +236,7 @@ export class JournalWriter {
 
   *writeCheckpoint(): Effect.fn.Return<void, StoreError> {
     const { head } = this
+    assert(head !== undefined, "a checkpoint must repeat a committed entry")
     yield* this.#write("checkpoints", this.#whole())
     this.checkpoint = head
     this.lost.entries = false

@@ -35,8 +35,12 @@ const readNewest = Effect.fnUntraced(function* (
   })
   const names = [...sizes.keys()].filter((name) => sequenceOfPack(name)! >= findings.unsyncedFrom).sort()
   const chosen = new Set<string>()
-  for (let bytes = 0; names.length > 0 && bytes < NEW_BYTES_MAX; chosen.add(names.pop()!))
-    bytes += sizes.get(names.at(-1)!)!
+  let bytes = 0
+  for (const name of names.toReversed()) {
+    if (bytes >= NEW_BYTES_MAX) break
+    chosen.add(name)
+    bytes += sizes.get(name)!
+  }
   const newest = logs.flatMap((log) =>
     newIn(log)
       .filter(({ pack }) => chosen.has(pack))

@@ -24,7 +24,7 @@ export interface Checks {
   readonly probe: Probe
   /** Notes that a reader on this node has found a range damaged. */
   readonly suspect: (range: DamagedRange) => void
-  /** Handles `ArchiveSync`. */
+  /** Handles `ArchiveSync`, whose response is null or the text of a failure in every release. */
   readonly sync: (request: PayloadOf<"ArchiveSync">) => Effect.Effect<string | null>
   /** Returns the archiver's warnings, and this node's own. */
   readonly warnings: () => ReadonlyArray<ArchiveWarning>
@@ -71,12 +71,12 @@ export const startChecks = Effect.fnUntraced(function* (parts: CheckParts) {
     suspect: (range) => met.add(range),
     sync: ({ audits, suspects }) => {
       if (suspects !== undefined) return Effect.sync(() => adopt(suspects))
-      return audits
-        ? Effect.andThen(
-            Effect.sync(() => adopt(met.ranges)),
-            auditedSync(parts)
-          )
-        : round
+      if (!audits) return round
+      const syncing = Effect.andThen(
+        Effect.sync(() => adopt(met.ranges)),
+        auditedSync(parts)
+      )
+      return Effect.match(syncing, { onSuccess: () => null, onFailure: ({ message }) => message })
     },
     warnings: () => {
       const own = probe.problem()

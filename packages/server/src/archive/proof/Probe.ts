@@ -43,7 +43,9 @@ export interface Probe {
 
 /** The archiver also learns here what `archive verify` has reported. */
 const probe = Effect.fnUntraced(function* (parts: ProbeParts): Effect.fn.Return<void, JournalError> {
-  const [{ store }, journal, target] = [parts, parts.journal(), parts.target()]
+  const { store } = parts
+  const journal = parts.journal()
+  const target = parts.target()
   if (target === undefined) return
   // A restored cluster reads its parent's point until it has written, which a read-only one never does.
   const adoption = journal === undefined ? pendingAdoption(parts.metadata.image()) : undefined

@@ -100,7 +100,8 @@ export class Repairs {
     const log = draft.log(cut)
     const localOffset = Math.max(log.startOffset, cut.tiered?.localOffset ?? cut.tierEnd ?? 0)
     return overlapping(log.extents, damaged).flatMap((old) => {
-      const [baseOffset, { endOffset }] = [Math.max(old.baseOffset, localOffset), old]
+      const baseOffset = Math.max(old.baseOffset, localOffset)
+      const { endOffset } = old
       if ([findings.suspects, this.#drafted].some((set) => set.overlaps(log, old.baseOffset, endOffset))) return []
       const range = { topicId, partition, leaderEpoch, baseOffset, endOffset, verifies: true }
       if (old.page === undefined && baseOffset < endOffset)
@@ -117,7 +118,8 @@ export class Repairs {
     // Half of an extent repairs nothing, so only the size of a request limits its time.
     const upload = { timeline: timeline.id, sequence, isSharded, budgetMs: RETRY_MS }
     while (waiting.length > 0 && nowMs() < endMs && !nodes.failures.has(node)) {
-      let [count, bytes] = [0, 0]
+      let count = 0
+      let bytes = 0
       while (count < Math.min(waiting.length, EXTENTS_PER_UPLOAD) && bytes < packBytes)
         bytes += waiting[count++]!.old.bytes
       const repairs = waiting.splice(0, count)

@@ -1,8 +1,10 @@
 /** Checks what audits, scrubs, readers and reports suspect, and keeps the result in the store. */
+
 import type { LogName } from "@chronik-effect/core/archive/Catalog.ts"
 import { type Extent, PAGED_FORMAT } from "@chronik-effect/core/archive/Format.ts"
 import type { DamagedRange } from "@chronik-effect/core/archive/KnownDamage.ts"
 import { TIMELINES } from "@chronik-effect/core/archive/Names.ts"
+import { assert } from "@chronik-effect/core/base/Assert.ts"
 import { checkCopies, healCopies, isDocumentKey } from "@chronik-effect/transfer/archive/Copies.ts"
 import { readReports, writeReport } from "@chronik-effect/transfer/archive/DamageReports.ts"
 import { examine, overlapping, readSmall } from "@chronik-effect/transfer/archive/Examine.ts"
@@ -76,7 +78,8 @@ function* examineSuspects(store: ObjectStore, journal: JournalWriter): Step {
 function* save(store: ObjectStore, journal: JournalWriter): Step {
   const { findings, timeline } = journal
   const report = { ranges: findings.damage.ranges, documents: [...findings.documents] }
-  const [text, read] = [JSON.stringify(report), [...findings.reports]]
+  const text = JSON.stringify(report)
+  const read = [...findings.reports]
   const isSaved = text === findings.saved?.text
   const isEmpty = report.ranges.length + report.documents.length === 0
   if ((isSaved && !findings.hasOutdated) || (isEmpty && read.length === 0) || (yield* journal.format) < PAGED_FORMAT)
@@ -88,6 +91,7 @@ function* save(store: ObjectStore, journal: JournalWriter): Step {
   const own = findings.saved!.key
   if (own !== undefined) findings.reports.add(own)
   const older = read.filter((key) => key !== own)
+  assert(isEmpty || own !== undefined, "known damage must be stored before the reports of it go")
   findings.hasOutdated = false
   // A store that forbids deletions keeps the older reports, which cost the next archiver only a few reads.
   yield* Effect.matchEffect(store.remove(older), {

@@ -4,6 +4,7 @@
  */
 
 import { bytesOf } from "@chronik-effect/core/archive/Catalog.ts"
+import { assert } from "@chronik-effect/core/base/Assert.ts"
 import { oldestPack } from "@chronik-effect/transfer/archive/Survey.ts"
 import { Deferred, Effect, Exit } from "effect"
 import type { Behavior } from "../../actor/Actor.ts"
@@ -45,6 +46,20 @@ interface Parts extends OffloadParts {
   readonly alarm: Alarm
 }
 
+/**
+ * - `restoring`: the cluster's restore does not need the archiver yet.
+ * - `standby`: another node leads the metadata log.
+ * - `read-only`: the node only marks the metadata, so that the cluster forks if it ever writes.
+ * - `active`: it runs rounds. Only in this role does it have an open journal.
+ */
+type Role = "restoring" | "standby" | "read-only" | "active"
+
+const roleOf = ({ metadata, awaitsRestore, isReadOnly }: Parts): Role => {
+  if (awaitsRestore() || hasNothingToClaim(metadata.image())) return "restoring"
+  if (metadata.shared?.log.leads() === false) return "standby"
+  return isReadOnly ? "read-only" : "active"
+}
+
 const checkpointIfDue = ({ isCheckpointDue, journal }: Rounds): Effect.Effect<void> =>
   Effect.matchEffect(isCheckpointDue ? Effect.gen(() => journal.writeCheckpoint()) : Effect.void, {
     onSuccess: () => journal.warnings.setUpkeep("checkpoint", undefined),
@@ -83,17 +98,18 @@ export class Archiver implements Behavior<ArchiverMessage> {
   }
 
   afterRound(): Effect.Effect<unknown> | undefined {
-    const { metadata, alarm, nowMs, lagMaxMs } = this.#parts
+    const { alarm, nowMs, lagMaxMs } = this.#parts
     const dueMs = nowMs() + lagMaxMs / 2
-    const isUnfinished = this.#parts.awaitsRestore() || hasNothingToClaim(metadata.image())
+    const role = roleOf(this.#parts)
     alarm.stop()
-    if (metadata.shared?.log.leads() === false || isUnfinished) {
+    if (role === "restoring" || role === "standby") {
       this.#rounds = undefined
       this.#waitingSinceMs = undefined
-      this.#reply(isUnfinished ? "The cluster is still being restored." : new Unconfirmed().message)
+      this.#reply(role === "restoring" ? "The cluster is still being restored." : new Unconfirmed().message)
       return void alarm.set(dueMs)
     }
-    if (this.#parts.isReadOnly) {
+    if (role === "read-only") {
+      assert(this.#rounds === undefined, "a read-only node must never open the journal")
       this.#reply(READ_ONLY)
       alarm.set(dueMs)
       return Effect.catch(markReadOnly(this.#parts), ({ message }) => Effect.logDebug(message))
@@ -130,7 +146,8 @@ export class Archiver implements Behavior<ArchiverMessage> {
     const { metadata, call, nodeId, nowMs, wallMs } = this.#parts
     if (this.#rounds === undefined && ownershipsOf(metadata.image()).length === 0) yield* this.#parts.awaitFirstFormat
     const nodes = new Nodes(randomId(), metadata, call)
-    const [startedMs, pollStartMs] = [wallMs(), nowMs()]
+    const startedMs = wallMs()
+    const pollStartMs = nowMs()
     this.#waitingSinceMs ??= pollStartMs
     const fingerprint = yield* nodes.poll(nodeId)
     const pollMs = nowMs() - pollStartMs
@@ -144,6 +161,7 @@ export class Archiver implements Behavior<ArchiverMessage> {
       Effect.withSpan("archive round"),
       Effect.catch((error) => Effect.succeed(this.#failed(error)))
     )
+    assert(result.outcome !== "failed" || result.problem !== null, "a failed round must not pass for a complete one")
     this.#failures = result.problem === null ? 0 : this.#failures + 1
     const isFinal = result.outcome !== "failed" || this.#failures > SILENT_FAILURES
     yield* report(isFinal ? result : { ...result, problem: null })
@@ -188,7 +206,8 @@ export class Archiver implements Behavior<ArchiverMessage> {
   }
 
   #log(problem: string | null): Effect.Effect<void> {
-    const [nowMs, warnedMs] = [this.#parts.nowMs(), this.#warnedMs]
+    const nowMs = this.#parts.nowMs()
+    const warnedMs = this.#warnedMs
     if (problem === null) {
       this.#warnedMs = undefined
       return warnedMs === undefined ? Effect.void : Effect.logInfo("The archive is current again.")

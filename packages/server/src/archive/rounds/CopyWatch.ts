@@ -15,7 +15,9 @@ const LOOK_MS_MAX = 300_000
 
 /** The data directory itself may be the root of a volume, and those all have the same inode. */
 export const ownHome: Effect.Effect<Home, never, NodeConfig | NodeIdentity | Disk> = Effect.gen(function* () {
-  const [{ dataDir }, { directoryId }, disk] = [yield* NodeConfig, yield* NodeIdentity, yield* Disk]
+  const { dataDir } = yield* NodeConfig
+  const { directoryId } = yield* NodeIdentity
+  const disk = yield* Disk
   return { directoryId, path: disk.absolute(dataDir), ...disk.identify?.(disk.join(dataDir, "wal")) }
 })
 

@@ -64,7 +64,9 @@ export class Offload {
     this: Offload,
     cut: Cut
   ): Effect.fn.Return<void, JournalError> {
-    const [{ nowMs, prove }, journal, proofs] = [this.#parts, this.#journal, this.#proofs]
+    const { nowMs, prove } = this.#parts
+    const journal = this.#journal
+    const proofs = this.#proofs
     const { catalog, draft } = journal
     assert(!draft.hasChanges, "only committed extents may join a tier")
     const tiered = cut.logs.filter((log) => log.tiered !== undefined)

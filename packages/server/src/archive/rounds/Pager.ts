@@ -78,7 +78,8 @@ export class Pager {
     const key = logKey(cut)
     const pinned = draft.rewritesOf(cut, key)
     if (pinned === undefined) return []
-    const [tierEnd, localOffset] = [cut.tierEnd ?? 0, cut.tiered?.localOffset ?? 0]
+    const tierEnd = cut.tierEnd ?? 0
+    const localOffset = cut.tiered?.localOffset ?? 0
     const rules = { pageExtents: this.#parts.pageExtents, tierEnd, localOffset, pinned, unreadable: this.#unreadable }
     return planPages(draft.log(cut, key).extents, rules)
   }

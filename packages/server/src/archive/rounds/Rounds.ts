@@ -5,6 +5,7 @@ import type { Obstacle, RoundReport } from "@chronik-effect/core/archive/Calls.t
 import { type LogName, logKey, slimExtents } from "@chronik-effect/core/archive/Catalog.ts"
 import { type ClusterState, clusterStateOf } from "@chronik-effect/core/archive/ClusterState.ts"
 import type { UploadTask } from "@chronik-effect/core/archive/Draft.ts"
+import { assert } from "@chronik-effect/core/base/Assert.ts"
 import type { MetadataImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
 import { isRestoring } from "@chronik-effect/core/metadata/RestoreVariables.ts"
 import { tiersOf } from "@chronik-effect/core/metadata/Tiers.ts"
@@ -105,6 +106,7 @@ export class Rounds {
     yield* publishDamage(this.#parts.store.location, journal)
     if (problem !== null) return { outcome: "point", problem }
     if (kind === "progress") return { outcome: "progress", problem }
+    assert(journal.head?.kind === "point", "a round is complete only if the newest entry is a consistent point")
     this.#complete = { image, transactionSteps, fingerprint: round.fingerprint }
     return journal.hasLosses ? { outcome: "point", problem } : COMPLETE
   }

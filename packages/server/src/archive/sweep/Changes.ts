@@ -6,6 +6,7 @@ import type { Extent } from "@chronik-effect/core/archive/Format.ts"
 import type { EntryName } from "@chronik-effect/core/archive/Names.ts"
 import { levelOf, type ObjectRange, rangesUsedBy } from "@chronik-effect/core/archive/Pages.ts"
 import { compareLogs, joinRanges } from "@chronik-effect/core/archive/SweepPlan.ts"
+import { assert } from "@chronik-effect/core/base/Assert.ts"
 import { pace } from "@chronik-effect/platform/runtime/Slices.ts"
 import { type ArchiveError, ifIntact } from "@chronik-effect/transfer/archive/Documents.ts"
 import { readPage } from "@chronik-effect/transfer/archive/PageStore.ts"
@@ -34,7 +35,8 @@ const changesOfLog = Effect.fnUntraced(function* (
   const isSmall = [...older, ...newer].filter(isNext).length <= OPEN_PAGES_MAX
   const opened = isSmall ? yield* ifIntact(Effect.all([open(older), open(newer)])) : undefined
   if (opened === undefined) return joinRanges([...freed, ...older.flatMap((one) => rangesUsedBy(timeline, one))])
-  const [from, to] = [opened[0].flat(), opened[1].flat()]
+  const from = opened[0].flat()
+  const to = opened[1].flat()
   const below = yield* changesOfLog(store, timeline, { ...before, extents: from }, { ...after, extents: to })
   return joinRanges([...freed, ...below])
 })
@@ -46,6 +48,7 @@ export const changesBetween = Effect.fnUntraced(function* (
   older: EntryName,
   newer: EntryName
 ): Effect.fn.Return<{ packsFrom: number; changed: ReadonlyArray<ObjectRange> }, ArchiveError | StoreError> {
+  assert(older.sequence <= newer.sequence, "a root must not move back")
   const difference = new CatalogDifference()
   const scan = (name: EntryName, step: "index" | "addOlder" | "addNewer") =>
     scanLogs(store, timeline, { folder: "checkpoints", name }, (part) => difference[step](part))

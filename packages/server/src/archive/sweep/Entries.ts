@@ -1,9 +1,16 @@
 /** Removes expired entries and checkpoints, and ends whole timelines. */
 
-import { isGivenUp, lastSequence, type TimelineFacts } from "@chronik-effect/core/archive/Expiry.ts"
+import {
+  activeNotices,
+  hasExpired,
+  isGivenUp,
+  lastSequence,
+  type TimelineFacts
+} from "@chronik-effect/core/archive/Expiry.ts"
 import { PAGED_FORMAT } from "@chronik-effect/core/archive/Format.ts"
-import { formatEntryName, keyOf, parseEntryName, spareOf } from "@chronik-effect/core/archive/Names.ts"
+import { type EntryName, formatEntryName, keyOf, parseEntryName, spareOf } from "@chronik-effect/core/archive/Names.ts"
 import { fenceAfter, isFence } from "@chronik-effect/core/archive/Notices.ts"
+import { assert } from "@chronik-effect/core/base/Assert.ts"
 import { listReports } from "@chronik-effect/transfer/archive/DamageReports.ts"
 import { writeEntry } from "@chronik-effect/transfer/archive/Journal.ts"
 import { readEnds, readNotices } from "@chronik-effect/transfer/archive/TimelineFacts.ts"
@@ -22,8 +29,8 @@ const removeBelow = Effect.fnUntraced(function* (store: ObjectStore, prefix: str
   }
 })
 
-/** Removes those with a sequence number below `end`. Checkpoints go first, so that none is left without its entries. */
-export const removeEntries = Effect.fnUntraced(function* (
+/** Checkpoints go first, so that none is left without its entries. */
+const removeEntries = Effect.fnUntraced(function* (
   store: ObjectStore,
   timeline: string,
   end: number
@@ -32,12 +39,26 @@ export const removeEntries = Effect.fnUntraced(function* (
     for (const copy of [spareOf(timeline), timeline]) yield* removeBelow(store, keyOf(copy, folder), end)
 })
 
+/** Removes the entries and checkpoints before a timeline's new root. */
+export const removeBefore = (
+  store: ObjectStore,
+  timeline: string,
+  root: EntryName
+): Effect.Effect<void, StoreError> => {
+  assert(root.kind === "point", "a restore point must stay")
+  return removeEntries(store, timeline, root.sequence)
+}
+
 /** Leaves an expired timeline its document, notices, fence, packs and pages. */
-export const removeJournal = (store: ObjectStore, timeline: string): Effect.Effect<void, StoreError> =>
-  removeEntries(store, timeline, Number.POSITIVE_INFINITY).pipe(
-    Effect.andThen(listReports(store, timeline)),
-    Effect.flatMap((keys) => (keys.length > 0 ? store.remove(keys) : Effect.void))
-  )
+export const removeJournal = Effect.fnUntraced(function* (
+  store: ObjectStore,
+  old: TimelineFacts
+): Effect.fn.Return<void, StoreError> {
+  assert(hasExpired(old), "only an expired timeline may lose its newest point")
+  yield* removeEntries(store, old.id, Number.POSITIVE_INFINITY)
+  const reports = yield* listReports(store, old.id)
+  if (reports.length > 0) yield* store.remove(reports)
+})
 
 /**
  * Stops a timeline's cluster from continuing it, and returns whether it has still written nothing. The decision to expire
@@ -48,6 +69,7 @@ export const fenceOff = Effect.fnUntraced(function* (
   old: TimelineFacts,
   settle: Effect.Effect<void>
 ): Effect.fn.Return<boolean, StoreError> {
+  assert(activeNotices(old).length > 0, "a cluster must get a notice before its fence")
   const fence = { name: formatEntryName(fenceAfter(old.head)), logs: [], packsFrom: 0 }
   for (const copy of [old.id, spareOf(old.id)]) yield* writeEntry(store, PAGED_FORMAT, copy, "journal", fence)
   yield* settle

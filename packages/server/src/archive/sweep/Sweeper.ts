@@ -2,6 +2,7 @@
  * Deletes what only expired points and timelines need (docs/internals/timelines.md). A sweeper may pause or stop between
  * any two requests, and several may run at once: what no root uses is never used again.
  */
+
 import type { ArchivedLog } from "@chronik-effect/core/archive/Catalog.ts"
 import {
   hasExpired,
@@ -33,6 +34,7 @@ import {
   withChanges,
   within
 } from "@chronik-effect/core/archive/SweepPlan.ts"
+import { assert } from "@chronik-effect/core/base/Assert.ts"
 import type { KeptPoints } from "@chronik-effect/core/conditions/ClockConditions.ts"
 import { type ExpiryTime, plainTime } from "@chronik-effect/core/model/Expiry.ts"
 import { type ArchiveError, ifIntact } from "@chronik-effect/transfer/archive/Documents.ts"
@@ -42,7 +44,7 @@ import { readFacts, retireAdvice, writeNotice } from "@chronik-effect/transfer/a
 import { type ObjectStore, StoreError } from "@chronik-effect/transfer/objects/ObjectStore.ts"
 import { Effect } from "effect"
 import { changesBetween } from "./Changes.ts"
-import { fenceOff, removeEntries, removeJournal } from "./Entries.ts"
+import { fenceOff, removeBefore, removeJournal } from "./Entries.ts"
 import { freePacks, listWindow, markLogs, packBytesIn, readRoot } from "./Marking.ts"
 
 /** A sweep starts no further window after this many, or after this many reads beyond one per deleted object. */
@@ -51,6 +53,11 @@ const READS_MAX = 20_000
 
 type Step<A> = Effect.fn.Return<A, ArchiveError | StoreError>
 type Timelines = ReadonlyArray<TimelineFacts>
+
+/** `Swept` has the part of the wanted range that is done. With `Held`, nothing in its timeline may be deleted yet. */
+type WindowResult = { readonly _tag: "Swept"; readonly range: ObjectRange } | { readonly _tag: "Held" }
+
+const HELD: WindowResult = { _tag: "Held" }
 
 export interface SweeperParts {
   readonly store: ObjectStore
@@ -122,11 +129,16 @@ export class Sweeper {
   *run(own: Swept): Step<SweepResult> {
     const { store, settle } = this.#parts
     const { id } = own.timeline
+    assert(
+      own.checkpoints.every(({ sequence }) => sequence <= own.head.sequence),
+      "only a committed checkpoint may become the root"
+    )
     const found = yield* this.#readFacts(own, false)
+    assert(found[0]?.id === id, "the cluster's own timeline must come first")
     if (hasExpired(found[0]!)) return { oldest: undefined, problem: `Timeline ${id} has expired.` }
     const others: Array<TimelineFacts> = []
     for (const old of found.slice(1)) others.push(yield* this.#judge(own, found, old))
-    for (const old of others.filter(hasExpired)) yield* removeJournal(store, old.id)
+    for (const old of others.filter(hasExpired)) yield* removeJournal(store, old)
     const problem = this.#claimProblem([found[0]!, ...others], id)
     const oldest = problem === undefined ? yield* this.#expirePoints(own) : undefined
     const root = oldest === undefined ? found[0]!.root : ({ folder: "checkpoints", name: oldest.name } as const)
@@ -195,7 +207,7 @@ export class Sweeper {
       yield* this.#replan(withChanges(this.#plan, changed))
       this.#oldest = { name, packsFrom }
     }
-    yield* withoutAudits(removeEntries(store, id, name.sequence))
+    yield* withoutAudits(removeBefore(store, id, name))
     return this.#oldest
   }
 
@@ -203,56 +215,63 @@ export class Sweeper {
   *#sweepRanges(sweep: Sweep, allowed: ReadonlyArray<ObjectRange>): Step<void> {
     const { nowMs, terms } = this.#parts
     const held = new Set<string>()
-    const [startMs, halfMs] = [nowMs(), sweepIntervalMs(terms) / 2]
+    const startMs = nowMs()
+    const halfMs = sweepIntervalMs(terms) / 2
     const isPassDue = startMs - this.#passedMs >= halfMs
     if (isPassDue) this.#passedMs = startMs
     if (allowed[0]?.timeline === sweep.own.timeline.id) this.#plan = within(this.#plan, allowed)
     for (const { timeline, last } of allowed) {
       const first = this.#plan.cursors[timeline] ?? 0
       if (first > 0 && !isPassDue) continue
-      const done = yield* this.#sweepWindow(sweep, { timeline, first, last })
-      if (done === undefined) held.add(timeline)
-      else yield* this.#replan(afterPassWindow(this.#plan, done, last))
+      const result = yield* this.#sweepWindow(sweep, { timeline, first, last })
+      if (result._tag === "Held") held.add(timeline)
+      else yield* this.#replan(afterPassWindow(this.#plan, result.range, last))
     }
     this.#readsLeft = READS_MAX
     for (let count = 0; count < WINDOWS_MAX && this.#readsLeft > 0; count++) {
       const next = within(this.#plan, allowed).changed.find(({ timeline }) => !held.has(timeline))
       // The next audit must not be late, because it may have to cancel a notice.
       if (next === undefined || (count > 0 && nowMs() - startMs >= halfMs)) break
-      const done = yield* this.#sweepWindow(sweep, next)
-      if (done === undefined) held.add(next.timeline)
-      else yield* this.#replan(afterWindow(this.#plan, done))
+      const result = yield* this.#sweepWindow(sweep, next)
+      if (result._tag === "Held") held.add(next.timeline)
+      else yield* this.#replan(afterWindow(this.#plan, result.range))
     }
     if (sweep.postponed.length > 0) yield* this.#replan(withChanges(this.#plan, sweep.postponed))
   }
 
-  /** Returns the part of `wanted` that is now swept, or undefined if nothing in its timeline may be deleted yet. */
-  *#sweepWindow(sweep: Sweep, wanted: ObjectRange): Step<ObjectRange | undefined> {
+  *#sweepWindow(sweep: Sweep, wanted: ObjectRange): Step<WindowResult> {
     const { own, all } = sweep
+    assert(
+      wanted.timeline === own.timeline.id || all.some((one) => one.id === wanted.timeline && hasExpired(one)),
+      "a sweeper may delete only in its own timeline and in expired ones"
+    )
     const store = this.#store
     const claimed = this.#claimProblem(all, wanted.timeline)
     sweep.problem ??= claimed
-    if (claimed !== undefined) return undefined
+    if (claimed !== undefined) return HELD
     const { range, stored } = yield* listWindow(store, wanted, this.#parts.windowObjects)
-    if (stored.length === 0) return range
-    const [window, use, logs] = [new Window(all, range, stored), new PackUse(), own.logs()]
+    assert(range.last <= wanted.last, "a window must not reach beyond the wanted range")
+    if (stored.length === 0) return { _tag: "Swept", range }
+    const window = new Window(all, range, stored)
+    const use = new PackUse()
+    const logs = own.logs()
     // A catalog that was rebuilt from older entries may use packs that the checkpoint does not.
     const unreadable = yield* markLogs(store, window, own.timeline.id, logs, use)
     sweep.problem ??= unreadable?.message
     for (const user of usersOf(all, range.timeline)) {
-      if (window.hasUnmarked && !(yield* this.#markRoot(sweep, window, user))) return undefined
+      if (window.hasUnmarked && !(yield* this.#markRoot(sweep, window, user))) return HELD
       window.finish(user.id)
     }
     const garbage = window.garbage()
     if (garbage.length > 0) {
-      if (!(yield* sweep.isConfirmed)) return undefined
+      if (!(yield* sweep.isConfirmed)) return HELD
       yield* store.remove(garbage)
       this.#readsLeft += garbage.length
     }
     const sparse = { range, packs: use.sparse() }
     if (unreadable === undefined && !(yield* freePacks(store, own.timeline.id, logs, sparse, own.free)))
       sweep.postponed.push(range)
-    return range
+    return { _tag: "Swept", range }
   }
 
   /** Returns false if it is unknown what the timeline uses. */

@@ -82,10 +82,12 @@ export const startSweeper = Effect.fnUntraced(function* (
     })
     retention.watchPoints(() => (archiver.journal === journal ? sweeper.keptPoints : undefined))
     let reviewedMs = nowMs()
-    for (let sweptMs = Number.NEGATIVE_INFINITY; archiver.journal === journal; ) {
+    let sweptMs = Number.NEGATIVE_INFINITY
+    while (archiver.journal === journal) {
       const isWatching = warnings.all.some(({ kind }) => !UNWATCHED.includes(kind))
       if (nowMs() - sweptMs >= (isWatching ? Math.min(intervalMs, RECHECK_MS) : intervalMs)) {
-        sweptMs = reviewedMs = nowMs()
+        sweptMs = nowMs()
+        reviewedMs = sweptMs
         yield* Effect.catch(sweep(parts, journal, sweeper, turn), ({ _tag, message }) =>
           _tag === "Unconfirmed"
             ? Effect.logDebug(`The sweep will be retried. ${message}`)

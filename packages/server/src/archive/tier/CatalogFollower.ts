@@ -54,7 +54,8 @@ export class CatalogFollower {
     const copy = this.#copies.get(timeline)
     if (copy === undefined) return undefined
     if (copy.variables !== image.variables && this.#checked.get(log) !== image.variables) {
-      const [known, tier] = [copy, image].map((one) => tierOf(one, log.topicId, log.partition))
+      const known = tierOf(copy, log.topicId, log.partition)
+      const tier = tierOf(image, log.topicId, log.partition)
       const isSame = known?.timeline === timeline && known.endOffset === tier?.endOffset && known.epoch === tier.epoch
       if (!isSame || !hasRecords(known)) return undefined
       this.#checked.set(log, image.variables)

@@ -1,5 +1,7 @@
 /** Keeps chunks in memory. Those that a reader has finished or abandoned are evicted first. */
+
 import type { Extent } from "@chronik-effect/core/archive/Format.ts"
+import { assert } from "@chronik-effect/core/base/Assert.ts"
 import { freeBuffer } from "@chronik-effect/platform/memory/HeapGarbage.ts"
 import { type Boundary, type Chunk, startOf } from "./Chunk.ts"
 
@@ -96,6 +98,7 @@ export class ChunkCache {
     this.#finish(chunk)
     this.#keys.delete(chunk)
     this.#bytes -= this.#costOf(chunk)
+    assert(this.#bytes >= 0 && this.#unfinishedBytes >= 0, "the cache must count each chunk once")
     freeBuffer(chunk.bytes)
   }
 }

@@ -1,4 +1,5 @@
 /** Runs each download once for all of its readers, in a fiber that outlives them, and reports failures. */
+import { assert } from "@chronik-effect/core/base/Assert.ts"
 import { ReadableBytes } from "@chronik-effect/core/purgatory/ByteWait.ts"
 import { Cause, Deferred, Effect, Exit } from "effect"
 import { logAssertion } from "../../actor/Assertions.ts"
@@ -16,7 +17,8 @@ export interface Download {
   readonly done: Deferred.Deferred<void, TierUnavailable>
   /** Wakes delayed fetches when the download ends, and again when a failed one may be retried. */
   readonly waiters: ReadableBytes
-  hasFailed: boolean
+  /** A failed download stays known for a while, so that its readers do not retry at once. */
+  state: "running" | "failed"
 }
 
 export class Downloads {
@@ -37,7 +39,7 @@ export class Downloads {
   /** Returns the download if it is unfinished or has just failed. Reports one that keeps its readers waiting. */
   get(key: string): Download | undefined {
     const download = this.#byKey.get(key)
-    if (download?.hasFailed === false && this.#wallMs() - download.startedMs >= SLOW_MS) {
+    if (download?.state === "running" && this.#wallMs() - download.startedMs >= SLOW_MS) {
       const message = `Reading ${download.what} from the archive takes over ${SLOW_MS / 1_000} s. Check the store and the network.`
       this.totals.lastFailure = { message, timeMs: this.#wallMs() }
     }
@@ -47,13 +49,13 @@ export class Downloads {
   /** Starts `work`, unless a download with this key is unfinished. `what` completes "Cannot read". */
   start(key: string, what: string, bytes: number, work: Effect.Effect<void, { readonly message: string }>): Download {
     const known = this.#byKey.get(key)
-    if (known?.hasFailed === false) return known
+    if (known?.state === "running") return known
     const download: Download = {
       what,
       startedMs: this.#wallMs(),
       done: Deferred.makeUnsafe(),
       waiters: new ReadableBytes(),
-      hasFailed: false
+      state: "running"
     }
     this.#byKey.set(key, download)
     this.count++
@@ -64,6 +66,7 @@ export class Downloads {
       const exit = yield* Effect.exit(work)
       this.count--
       this.bytes -= bytes
+      assert(this.count >= 0, "a download must end only once")
       if (Exit.isFailure(exit)) yield* this.#fail(download, what, exit.cause)
       if (this.#byKey.get(key) === download) this.#byKey.delete(key)
       download.waiters.wakeAll()
@@ -78,7 +81,7 @@ export class Downloads {
     const timeMs = this.#wallMs()
     this.totals.failures++
     this.totals.lastFailure = { message, timeMs }
-    download.hasFailed = true
+    download.state = "failed"
     download.waiters.wakeAll()
     yield* logAssertion(cause)
     if (Math.abs(timeMs - this.#loggedMs) >= LOG_INTERVAL_MS) {

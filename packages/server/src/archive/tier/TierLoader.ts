@@ -62,7 +62,7 @@ export class TierLoader {
   request(misses: ReadonlyArray<TierMiss>, isServed: boolean): ReadonlyArray<ReadableBytes> {
     const { downloads } = this.#parts
     const known = misses.map((miss) => downloads.get(this.#keyOf(miss)))
-    let needsOne = !isServed && downloads.count < QUEUED_MAX && known.every((one) => one?.hasFailed !== false)
+    let needsOne = !isServed && downloads.count < QUEUED_MAX && known.every((one) => one?.state !== "running")
     // Small extents share the size of that one download, so that a full cache does not make them take turns.
     const bytesMax = needsOne ? downloads.bytes + Math.min(CHUNK_BYTES, this.#parts.cacheBytes / REQUESTS_MAX) : 0
     for (const [index, miss] of misses.entries()) {

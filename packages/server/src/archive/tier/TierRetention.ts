@@ -150,7 +150,8 @@ export const tierRetention = (
       logs.filter((log) => log.logStartOffset < log.localStartOffset),
       "load"
     )
-    const [exact, sealed]: [Array<Partition>, Array<Partition>] = [[], []]
+    const exact: Array<Partition> = []
+    const sealed: Array<Partition> = []
     yield* forEachInSlices(logs, (log) => (views.sealedEdgeOf(log) === undefined ? exact : sealed).push(log))
     for (const some of Arrays.chunksOf(exact, TIER_CHANGES_MAX)) yield* advance(some)
     for (const some of Arrays.chunksOf(sealed, OPENED_LOGS_MAX)) {

@@ -16,11 +16,12 @@ export const makeBacklog = Effect.fnUntraced(function* (
   const partitions = yield* Partitions
   const scope = yield* Effect.scope
   const bytesMax = BACKLOG_PACKS_MAX * (yield* Tuning).packBytes
-  let [isRunning, problem] = [false, ""]
+  let state: "idle" | "offloading" = "idle"
+  let failure: SyncFailed | undefined
   const runRound = Effect.gen(function* () {
-    problem = yield* Effect.match(round, { onSuccess: () => "", onFailure: ({ message }) => ` ${message}` })
-    if (problem !== "") yield* Effect.sleep(RETRY_MS)
-    isRunning = false
+    failure = yield* Effect.match(round, { onSuccess: () => undefined, onFailure: (error) => error })
+    if (failure !== undefined) yield* Effect.sleep(RETRY_MS)
+    state = "idle"
   })
   return Effect.fnUntraced(function* (topic) {
     const logs = [...partitions.all()].filter(
@@ -30,11 +31,12 @@ export const makeBacklog = Effect.fnUntraced(function* (
       (sum, log) => sum + (isServing(log, log.leaderEpoch) ? backlogBytesOf(log.store, log.tier?.endOffset) : 0),
       0
     )
-    if (bytes < bytesMax / 2) problem = ""
-    else if (!isRunning) {
-      isRunning = true
+    if (bytes < bytesMax / 2) failure = undefined
+    else if (state === "idle") {
+      state = "offloading"
       yield* Effect.forkIn(runRound, scope)
     }
-    return bytes < bytesMax ? undefined : `${Math.ceil(bytes / 1e6)} MB must move to the archive first.${problem}`
+    if (bytes < bytesMax) return undefined
+    return `${Math.ceil(bytes / 1e6)} MB must move to the archive first. ${failure?.message ?? ""}`.trim()
   })
 })

@@ -5,6 +5,7 @@ import { ExtentScan } from "@chronik-effect/core/archive/ExtentScan.ts"
 import type { Extent } from "@chronik-effect/core/archive/Format.ts"
 import { resetEpochs } from "@chronik-effect/core/archive/InheritedExtents.ts"
 import type { Piece } from "@chronik-effect/core/archive/PackPlan.ts"
+import { assert } from "@chronik-effect/core/base/Assert.ts"
 import { crc32c } from "@chronik-effect/core/base/Crc32c.ts"
 import * as RecordBatch from "@chronik-effect/core/record/RecordBatch.ts"
 import { pace } from "@chronik-effect/platform/runtime/Slices.ts"
@@ -112,7 +113,9 @@ export class Pack {
     range: UploadRange,
     index: number
   ): Effect.fn.Return<UploadRange | Obstacle, StoreError> {
-    const [position, stored] = [this.#length, [...range.stored!]]
+    const position = this.#length
+    const stored = [...range.stored!]
+    assert(stored.length > 0 && !this.isFull, "a pack must have room for one of the stored extents")
     const taken: Array<Extent> = []
     let bytes = 0
     while (stored.length > 0 && position + bytes < this.#fullBytes) {

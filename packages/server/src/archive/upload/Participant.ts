@@ -2,6 +2,7 @@
 
 import type { CutStep, LogCut, RoundReport } from "@chronik-effect/core/archive/Calls.ts"
 import { logKey } from "@chronik-effect/core/archive/Catalog.ts"
+import { assert } from "@chronik-effect/core/base/Assert.ts"
 import {
   OFFSETS_TOPIC,
   REDRIVE_PREFIX,
@@ -138,6 +139,7 @@ export class Participant {
       const isDamaged = log.isOnlyReplica && log.store.failure !== undefined
       const offloaded = isDamaged ? tier.endOffset : Math.min(due, tier.endOffset)
       const offset = Math.min(Math.max(tier.startOffset, offloaded), log.highWatermark)
+      assert(offset <= tier.endOffset, "only deleted records and those in the tier may leave the disk")
       if (offset > log.localStartOffset) log.store.listener.startAt(offset)
     }
   }

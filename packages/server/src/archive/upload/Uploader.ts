@@ -7,6 +7,7 @@ import type { Obstacle, Upload, Uploaded, UploadRange } from "@chronik-effect/co
 import type { Extent } from "@chronik-effect/core/archive/Format.ts"
 import { keyOf, mixedPackId, packName } from "@chronik-effect/core/archive/Names.ts"
 import { PackPlan } from "@chronik-effect/core/archive/PackPlan.ts"
+import { assert } from "@chronik-effect/core/base/Assert.ts"
 import { MEMORY } from "@chronik-effect/platform/memory/MemoryBudgets.ts"
 import { readExtent } from "@chronik-effect/transfer/archive/Documents.ts"
 import { hasTimeline } from "@chronik-effect/transfer/archive/TimelineDocuments.ts"
@@ -61,6 +62,7 @@ export class Uploader implements Behavior<UploadMessage> {
   }
 
   receive(message: UploadMessage): undefined {
+    assert(this.#current === undefined, "the uploader must handle one request at a time")
     this.#current = message
     this.#startedMs = this.#nowMs()
   }
@@ -105,7 +107,8 @@ export class Uploader implements Behavior<UploadMessage> {
     const remaining = [...ranges]
     const plan = new PackPlan()
     const storing: Array<Effect.Effect<void, StoreError>> = []
-    for (let index = 0, count = 0; index < ranges.length; count++) {
+    let index = 0
+    for (let count = 0; index < ranges.length; count++) {
       if (storing.length === MEMORY.archivePacks) yield* storing.shift()!
       if (count > 0 && this.#nowMs() >= endMs) break
       const turn = count % MEMORY.archivePacks
