@@ -1,123 +1,225 @@
-/** Several clusters share one archive (docs/internals/timelines.md). A phase with faults is followed by one without. */
-
-import { formatEntryName, keyOf, packName } from "@chronik-effect/core/archive/Names.ts"
-import { NO_WRITER } from "@chronik-effect/core/archive/Notices.ts"
-import { SliceQueue } from "@chronik-effect/core/base/SliceQueue.ts"
-import { installRuntime, runtime } from "@chronik-effect/platform/runtime/Runtime.ts"
-import { timelineKeys } from "@chronik-effect/transfer/archive/TimelineDocuments.ts"
-import { readEnds, writeNotice } from "@chronik-effect/transfer/archive/TimelineFacts.ts"
+/**
+ * Real clusters share one archive (docs/internals/timelines.md). A phase with faults is followed by one without, in which
+ * whatever must expire has to go, and whatever stays has to be reported.
+ */
+import { keyOf, packName } from "@chronik-effect/core/archive/Names.ts"
+import type { Prng } from "@chronik-effect/core/base/Prng.ts"
+import { choosePoint } from "@chronik-effect/transfer/archive/Points.ts"
 import { Effect } from "effect"
 import { Violation } from "../check/Checker.ts"
-import type { RunResult } from "../kernel/RunResult.ts"
-import { hashText } from "../kernel/Streams.ts"
-import { Cluster } from "./Cluster.ts"
-import { Ledger } from "./Ledger.ts"
-import { World } from "./World.ts"
+import { drawOptions } from "../kernel/DrawOptions.ts"
+import { Kernel } from "../kernel/Kernel.ts"
+import { overrideOptions } from "../kernel/Options.ts"
+import type { RunResult, RunSimulation } from "../kernel/RunResult.ts"
+import { endOf, type Point } from "../server/archive/ArchiveReader.ts"
+import { ServerCluster } from "../server/ServerCluster.ts"
+import { takeRan } from "../server/SimProcess.ts"
+import { type Cluster, LAG_MS, LONG_MS, SHORT_MS, TOPICS } from "./Cluster.ts"
+import { type History, YEAR_MS } from "./Ledger.ts"
+import { EXPIRY_MS, SETS, World } from "./World.ts"
 
-const FAULTS = 24
-const CLUSTERS_MAX = 5
-const LIVENESS_SECONDS = 40
-const FOREVER = Number.POSITIVE_INFINITY
+const FAULTS = 16
+const CLUSTERS_MAX = 4
+const DELETION_MS_MAX = 30_000
+/** The requests between which the rules must allow any pause. */
+const DECISIVE = [
+  /^put timelines/,
+  /^put .*journal/,
+  /^put .*-progress-0-/,
+  /^put .*notices/,
+  /^remove/,
+  /^get .*packs/
+]
 
-const retire = (world: World, id: string): void => {
-  const store = world.storeOf({ pausedUntilMs: 0, pauseChance: 0 })
-  const notice = { kind: "retired", timeMs: 0, by: NO_WRITER } as const
-  world.start(
-    Effect.flatMap(readEnds(store, id), ({ head }) =>
-      writeNotice(store, id, { ...notice, sequence: head?.sequence ?? 0 })
-    )
-  )
-}
+class Run {
+  readonly #world: World
+  readonly #random: Prng
+  /** The point from which each cluster was restored. */
+  readonly #sources = new Map<Cluster, Point>()
+  /** The functions that end the current faults. */
+  readonly #endings = new Set<() => void>()
 
-const addFault = (world: World, ledger: Ledger, clusters: Array<Cluster>): void => {
-  const { random } = world
-  const cluster = random.pick(clusters)
-  if (cluster.history === undefined) return
-  const { id } = cluster.history.timeline
-  const points = ledger.restorable(cluster.history)
-  const downMs = random.pick([500, 1_500, 4_000, FOREVER])
-  const branch = (origin: "restore" | "copy", stops: boolean): void => {
-    if (points.length === 0 || clusters.length >= CLUSTERS_MAX) return
-    if (stops) cluster.stopFor(downMs)
-    clusters.push(new Cluster(world, ledger, origin, random.pick([points[0]!, random.pick(points)])))
+  constructor(kernel: Kernel) {
+    this.#world = new World(kernel)
+    this.#random = kernel.stream("timelines")
   }
-  const damage = (kind: "damaged" | "lost", ends: ReadonlyArray<string>): void => {
-    for (const end of ends) {
-      world.damage.set(end, kind)
-      world.after(1_500, () => world.damage.delete(end))
+
+  play(): void {
+    const world = this.#world
+    const random = this.#random
+    world.found({ retentionMs: this.#drawRetention() }, random.chance(0.75))
+    for (let i = 0; i < FAULTS; i++) {
+      this.#addFault(random.pick(world.clusters))
+      for (const cluster of world.clusters) if (cluster.isServing && random.chance(0.4)) this.#work(cluster)
+      world.scene.pass(random.below(2 * LAG_MS))
+    }
+    for (const end of this.#endings) end()
+    world.scene.pass(3 * LAG_MS)
+    this.#checkChoice()
+    this.#checkExpiry()
+    this.#checkDeletion()
+    world.checkDefects()
+  }
+
+  #drawRetention(): number {
+    return this.#random.pick([SHORT_MS, SHORT_MS, LONG_MS])
+  }
+
+  #work(cluster: Cluster): void {
+    const history = this.#world.historyOf(cluster)
+    const newest = history && cluster.isArchiving ? this.#world.pointsOf(history).at(-1) : undefined
+    const end = endOf(newest?.logs.get(`${cluster.image.topic(TOPICS[0])!.topicId}/0`))
+    if (this.#random.chance(0.25) && end > 0) cluster.trim(this.#random.between(1, end))
+    else cluster.write(this.#random.chance(0.3) ? TOPICS : TOPICS.slice(0, 1))
+  }
+
+  #lasts(end: () => unknown): void {
+    const once = (): void => void (this.#endings.delete(once) && end())
+    this.#endings.add(once)
+    this.#world.kernel.after(this.#random.pick([1, 4, 10]) * LAG_MS, "end of a fault", once)
+  }
+
+  #stall(cluster: Cluster): void {
+    this.#lasts(this.#world.hold(cluster, this.#random.pick(DECISIVE)).release)
+  }
+
+  #stop(cluster: Cluster): void {
+    const random = this.#random
+    if (random.chance(0.5)) cluster.kill()
+    else cluster.pause()
+    if (random.chance(0.6)) this.#lasts(() => cluster.launch())
+  }
+
+  #branch(parent: Cluster, history: History, kind: "restore" | "copy" | "snapshot"): void {
+    const world = this.#world
+    const random = this.#random
+    const points = world.pointsOf(history).filter(({ state }) => state.topics.length >= TOPICS.length)
+    if (points.length === 0 || world.clusters.length >= CLUSTERS_MAX) return
+    if (kind !== "restore" && !parent.isServing) return
+    // A snapshot has the configs of its original, because both may write to one timeline.
+    const options = { retentionMs: kind === "restore" ? this.#drawRetention() : parent.retentionMs }
+    const point = random.pick([points[0]!, points.at(-1)!, points.at(-1)!])
+    const child = kind === "restore" ? world.restoreOf(point, options) : world.add(options).copyFrom(parent, kind)
+    if (kind === "restore") this.#sources.set(child, point)
+    if (random.chance(0.7)) this.#stop(parent)
+    if (random.chance(0.4)) this.#stall(child)
+    child.launch()
+    world.kernel.cover(`timelines.${kind}`)
+  }
+
+  #damage(history: History): void {
+    const world = this.#world
+    const root = world.ledger.restorable(history)[0]
+    if (root === undefined) return
+    const [page = "no page"] = [...world.ledger.keysOf(root)].flatMap((key) => /pages\/.*/.exec(key) ?? [])
+    const part = this.#random.pick([`timelines/${history.id}`, root.key.split("/").at(-1)!, page])
+    this.#lasts(world.damage(part === page ? "lost" : "truncated", (key) => key.endsWith(part)))
+  }
+
+  #addFault(cluster: Cluster): void {
+    const world = this.#world
+    const history = world.historyOf(cluster)
+    if (history === undefined) return
+    const jump = (): void => {
+      if (!cluster.node.up || cluster.node.process!.wallOffsetMs > YEAR_MS / 2) return
+      cluster.stepClock(YEAR_MS)
+      world.kernel.cover("timelines.clock jump")
+    }
+    this.#random.pick<() => unknown>([
+      () => this.#branch(cluster, history, "restore"),
+      () => this.#branch(cluster, history, "restore"),
+      () => this.#branch(cluster, history, "restore"),
+      () => this.#branch(cluster, history, this.#random.pick(["copy", "snapshot"])),
+      () => this.#stall(cluster),
+      () => cluster.kill().launch(),
+      () => world.retire(history),
+      () => this.#damage(history),
+      jump
+    ])()
+  }
+
+  /** A restore without flags passes over an attempt that lacks records, and asks nothing if only one cluster has written. */
+  #checkChoice(): void {
+    const { ledger, store, scene, clusters, kernel } = this.#world
+    const choice = scene.finish("the choice", Effect.result(choosePoint(store, {})))
+    const all = [...ledger.histories.values()]
+    const hasWritten = ({ entries, cluster }: History): boolean =>
+      entries.some((entry) => [...ledger.recordsOf(entry)].some((record) => record.endsWith(cluster.name)))
+    const isKept = ({ isRetired, expiredAt }: History): boolean => !isRetired && expiredAt === undefined
+    if (choice._tag === "Failure") {
+      const [first, ...attempts] = all
+      const isAttempt = (one: History): boolean => this.#sources.has(one.cluster) && !hasWritten(one)
+      if (isKept(first!) && first!.cluster === clusters[0] && attempts.every(isAttempt))
+        throw new Violation("needless-question", choice.failure.message)
+      return
+    }
+    const chosen = ledger.histories.get(choice.success.timeline)!
+    const source = this.#sources.get(chosen.cluster)
+    const parent = source && ledger.histories.get(source.timeline)!
+    if (parent === undefined || !isKept(parent) || all.some((one) => one.cluster === chosen.cluster && hasWritten(one)))
+      return
+    const restored = ledger.recordsOf(source)
+    const lacking = [...ledger.recordsOf(this.#world.pointsOf(parent).at(-1))].find((one) => !restored.has(one))
+    if (lacking !== undefined) throw new Violation("attempt-chosen", `${chosen.id} lacks ${lacking}`)
+    kernel.cover("timelines.attempt chosen")
+  }
+
+  /** Leaves one cluster running. What it has fully restored must expire, and it must report every other timeline. */
+  #checkExpiry(): void {
+    const world = this.#world
+    const survivor = world.clusters.findLast(({ isArchiving }) => isArchiving)
+    for (const cluster of world.clusters) if (cluster !== survivor) cluster.kill()
+    if (survivor === undefined) return
+    // Its clock is right again after a restart.
+    survivor
+      .kill()
+      .start()
+      .scene.pass(EXPIRY_MS + LAG_MS)
+    if (!survivor.isArchiving) return
+    const own = [...world.ledger.histories.values()].filter(({ cluster }) => cluster === survivor)
+    const source = own.length === 1 ? this.#sources.get(survivor) : undefined
+    const warnings = JSON.stringify(survivor.status!.warnings ?? [])
+    for (const { id, entries, expiredAt } of world.ledger.histories.values()) {
+      if (expiredAt !== undefined || id === survivor.status!.timeline) continue
+      if (source !== undefined && source === entries.at(-1)) throw new Violation("never-expired", id)
+      if (!warnings.includes(id) && !/"more":[1-9]/.test(warnings))
+        throw new Violation("kept-silently", `${id} is not in ${warnings}`)
+      world.kernel.cover("timelines.kept")
     }
   }
-  const pages = [...(points[0]?.keys ?? [])].flatMap((key) => /pages\/.*/.exec(key) ?? [])
-  random.pick<() => unknown>([
-    () => branch("restore", true),
-    () => branch("restore", false),
-    () => branch("copy", random.chance(0.3)),
-    () => cluster.stopFor(Math.min(downMs, 1_500)),
-    () => cluster.isRunning && cluster.replaceSweeper(downMs),
-    () => Object.assign(cluster, { isBusy: random.chance(0.5) }),
-    () => Object.assign(cluster, { clockAheadMs: cluster.clockAheadMs + random.pick([0, 100, 5_000]) }),
-    () => retire(world, id),
-    () => [cluster.stopFor(2_000), retire(world, id)],
-    // A claim that has no other object yet cannot survive the loss of both copies.
-    () => damage(cluster.isRunning ? "lost" : "damaged", timelineKeys(id).slice(0, random.between(1, 2))),
-    () => points[0] && damage("damaged", [formatEntryName(points[0].name)]),
-    () => damage("lost", pages.slice(0, 2))
-  ])()
-}
 
-/** Retires all but two timelines, and waits until the store has only their newest points. */
-const awaitDeletion = (world: World, ledger: Ledger, clusters: ReadonlyArray<Cluster>): void => {
-  world.hasFaults = false
-  for (const isBusy of [false, true]) {
-    for (const cluster of clusters) cluster.isBusy = isBusy
-    world.runFor(isBusy ? 600 : 2_000)
-  }
-  const kept = world.random.shuffle(clusters.filter(({ isRunning }) => isRunning)).slice(0, world.random.between(1, 2))
-  for (const cluster of clusters.filter((one) => !kept.includes(one))) cluster.stopFor(FOREVER)
-  world.runFor(600)
-  for (const cluster of kept) cluster.isBusy = false
-  world.runFor(3_000)
-  // Only the full pass finds the late upload of a deposed leader.
-  for (const { history, newest } of kept) {
-    const key = keyOf(history!.timeline.id, "packs", packName(newest?.name.sequence ?? 0, world.id()))
-    world.start(world.storeOf({ pausedUntilMs: 0, pauseChance: 0 }).put(key, []))
-  }
-  world.runFor(100)
-  for (let seconds = 0; kept.some(({ isRunning }) => isRunning); seconds++) {
-    const points = kept.flatMap(({ isRunning, newest }) => (isRunning ? [newest!] : []))
-    for (const [id, one] of ledger.histories)
-      if (one.expiredAt === undefined && !points.some(({ history }) => history === one)) retire(world, id)
-    const left = [...world.objects.keys()]
-      .filter((key) => !/timeline|notices|-progress-0-/.test(key))
-      .find((key) => !points.some(({ keys, name }) => keys.has(key) || key.endsWith(formatEntryName(name))))
-    if (left === undefined) return void world.cover("all deleted")
-    if (seconds === LIVENESS_SECONDS) throw new Violation("never-deleted", left)
-    world.runFor(1_000)
+  /** Retires the other timelines, and waits until the store has only the survivor's newest point. */
+  #checkDeletion(): void {
+    const world = this.#world
+    const { ledger, store, scene, kernel } = world
+    const survivor = world.clusters.find(({ isArchiving }) => isArchiving)
+    if (survivor === undefined) return
+    const own = ledger.histories.get(survivor.status!.timeline!)!
+    // Only the full pass finds the late upload of a deposed leader.
+    scene.finish("an upload", store.put(keyOf(own.id, "packs", packName(own.entries.at(-1)!.sequence, "a")), []))
+    survivor.write().sync()
+    for (const one of ledger.histories.values()) if (one !== own && one.expiredAt === undefined) world.retire(one)
+    const endMs = kernel.nowMs() + DELETION_MS_MAX
+    while (world.leftoverBeside([own]) !== undefined) {
+      if (kernel.nowMs() > endMs) throw new Violation("never-deleted", world.leftoverBeside([own])!)
+      scene.pass(LAG_MS)
+    }
+    kernel.cover("timelines.all deleted")
   }
 }
 
-export const runSimulation = (seed: number): RunResult => {
-  const world = new World(seed)
-  const endless = new SliceQueue(
-    () => 0,
-    () => {}
-  )
-  const before = installRuntime({ ...runtime, slices: () => endless })
+export const runSimulation = (seed: number, _options?: unknown, hooks?: Parameters<RunSimulation>[2]): RunResult => {
+  const found = overrideOptions(drawOptions(1), SETS)
+  if ("problem" in found) throw new Error(found.problem)
+  const kernel = new Kernel(seed, found.options, hooks?.trace)
   let violation: RunResult["violation"]
   try {
-    const ledger = new Ledger(world)
-    const clusters = [new Cluster(world, ledger, "restore")]
-    world.runFor(1_000)
-    for (let i = 0; i < FAULTS; i++) {
-      addFault(world, ledger, clusters)
-      world.runFor(world.random.below(600))
-    }
-    awaitDeletion(world, ledger, clusters)
+    takeRan()
+    ServerCluster.simulated(() => new Run(kernel).play())
   } catch (error) {
-    violation = { rule: error instanceof Violation ? error.rule : "defect", message: String(error), atMs: world.nowMs }
-  } finally {
-    installRuntime(before)
+    const rule = error instanceof Violation ? error.rule : "defect"
+    violation = { rule, message: rule === "defect" ? `${(error as Error).stack}` : `${error}`, atMs: kernel.nowMs() }
   }
-  const { events, nowMs: virtualMs, coverage, objects } = world
-  return { seed, ok: !violation, violation, events, virtualMs, coverage, hash: hashText([...objects.keys()].join()) }
+  const { events, hash, coverage } = kernel
+  return { seed, ok: !violation, violation, events, virtualMs: kernel.nowMs(), coverage: coverage.counts, hash }
 }

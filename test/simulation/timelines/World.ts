@@ -1,120 +1,142 @@
-/** Virtual time, and a store that processes use one request at a time. Its listings are late, and it can be damaged. */
-import { Prng } from "@chronik-effect/core/base/Prng.ts"
-import { type ObjectStore, StoreError } from "@chronik-effect/transfer/objects/ObjectStore.ts"
-import { Cause, Context, Effect, Exit, References, Scheduler } from "effect"
+/** Several real clusters on one simulated store, whose listings are late. The ledger checks every change. */
+import { ArchiveError } from "@chronik-effect/transfer/archive/Documents.ts"
+import { cancelRetirement, retireTimeline } from "@chronik-effect/transfer/archive/Retire.ts"
+import { Effect } from "effect"
+import { Violation } from "../check/Checker.ts"
+import type { Kernel } from "../kernel/Kernel.ts"
+import type { Point } from "../server/archive/ArchiveReader.ts"
+import { SimObjectStore, type StoreFault, type StoreRequest } from "../server/archive/SimObjectStore.ts"
+import { FORK_OPTIONS } from "../server/forks/ForkRun.ts"
+import type { SimProcess } from "../server/SimProcess.ts"
+import type { Scene } from "../server/scenes/Scene.ts"
+import { Cluster, type ClusterOptions, LAG_MS, LONG_MS } from "./Cluster.ts"
+import { type History, Ledger } from "./Ledger.ts"
 
-export const LATE_MS = 20
-const PAGE_OBJECTS = 24
+const OPTIONS = { ...FORK_OPTIONS, packBytes: 2_000, mergeInterval: 4, pageExtents: 2, storePageKeys: 1_000 }
+export const SETS: ReadonlyArray<string> = Object.entries(OPTIONS).map(([key, value]) => `${key}=${value}`)
 
-export interface Process {
-  /** It does nothing before this time. Infinity means that it has crashed. */
-  pausedUntilMs: number
-  /** The chance of a long pause before each request. It is much higher before a fence. */
-  pauseChance: number
+/** Half of the shortest time that a sweeper waits for a listing. */
+const LISTING_LAG_MS = 12
+/** A restore's first point, the longer retention, and the objection time. */
+export const EXPIRY_MS = LONG_MS + 6 * LAG_MS
+
+/** The requests that the store holds for one reason. */
+export interface Hold {
+  readonly isMet: () => boolean
+  readonly release: () => void
 }
 
 export class World {
-  readonly random: Prng
-  readonly objects = new Map<string, { readonly bytes: Uint8Array; readonly listedMs: number }>()
-  /** For now, the keys that end in one of these are damaged or lost. */
-  readonly damage = new Map<string, "damaged" | "lost">()
-  readonly coverage: Record<string, number> = {}
-  nowMs = 0
-  events = 0
-  hasFaults = true
-  beforeChange: (change: "put" | "remove", key: string) => void = () => {}
-  readonly #queue: Array<{ readonly atMs: number; readonly run: () => void }> = []
-  #keys: ReadonlyArray<string> | undefined
-  #failure: unknown
+  readonly kernel: Kernel
+  readonly store: SimObjectStore
+  readonly ledger: Ledger
+  readonly clusters: Array<Cluster> = []
+  readonly #senders = new WeakMap<SimProcess, Cluster>()
 
-  constructor(seed: number) {
-    this.random = new Prng(seed)
+  constructor(kernel: Kernel) {
+    this.kernel = kernel
+    this.store = new SimObjectStore(kernel)
+    this.store.listingLagMs = LISTING_LAG_MS
+    this.store.onRequest = ({ process }) => void this.clusterOf(process)
+    this.ledger = new Ledger(kernel, this.store, (process) => this.clusterOf(process))
   }
 
-  cover(name: string): void {
-    this.coverage[name] = (this.coverage[name] ?? 0) + 1
+  /** Lets time pass, and runs the operator's commands. */
+  get scene(): Scene {
+    return this.clusters[0]!.scene
   }
 
-  id(): string {
-    return Buffer.from(this.random.bytes(8)).toString("hex")
+  /** A request may arrive after its process has died. */
+  clusterOf(process: SimProcess): Cluster | undefined {
+    const running = this.clusters.find(({ node }) => node.process === process)
+    if (running !== undefined) this.#senders.set(process, running)
+    return this.#senders.get(process)
   }
 
-  after(ms: number, run: () => void): void {
-    const atMs = this.nowMs + ms
-    this.#queue.splice(this.#queue.findLastIndex((event) => event.atMs <= atMs) + 1, 0, { atMs, run })
+  /** Returns a cluster that has not started. */
+  add(options: ClusterOptions = {}): Cluster {
+    const cluster = new Cluster(this.kernel, this.store, `cluster ${this.clusters.length + 1}`, options)
+    this.clusters.push(cluster)
+    return cluster
   }
 
-  runFor(ms: number): void {
-    const endMs = this.nowMs + ms
-    while (this.#queue.length > 0 && this.#queue[0]!.atMs <= endMs) {
-      const { atMs, run } = this.#queue.shift()!
-      this.nowMs = atMs
-      this.events++
-      run()
-      if (this.#failure !== undefined) throw this.#failure
+  /** Starts the first cluster, with pages if it has a tier. */
+  found(options: ClusterOptions = {}, hasTier = true): Cluster {
+    return this.add(options).start().createTopics(hasTier).grow(6).sync().sync()
+  }
+
+  /** Returns a cluster that has not started. */
+  restoreOf({ timeline, timeMs }: Point, options: ClusterOptions = {}): Cluster {
+    this.scene.pass(LISTING_LAG_MS)
+    return this.add(options).restoreFrom({ timeline, atMs: timeMs })
+  }
+
+  /** Returns the newest timeline that the cluster has written. */
+  historyOf(cluster: Cluster): History | undefined {
+    return [...this.ledger.histories.values()].findLast((one) => one.cluster === cluster)
+  }
+
+  pointsOf(history: History): ReadonlyArray<Point> {
+    return this.ledger.restorable(history).filter(({ kind }) => kind === "point")
+  }
+
+  /** Runs `archive retire`, and returns whether the command has succeeded. */
+  retire({ id }: History, action: "retire" | "cancel" = "retire"): boolean {
+    const command = action === "retire" ? retireTimeline(this.store, id) : cancelRetirement(this.store, id)
+    const isRejection = (error: unknown): boolean => error instanceof ArchiveError
+    return this.scene.finish(
+      action,
+      Effect.catchIf(Effect.as(command, true), isRejection, () => Effect.succeed(false))
+    )
+  }
+
+  /** Holds the cluster's requests whose call and key match, such as `/^put .*journal/`. */
+  hold(cluster: Cluster, pattern: RegExp): Hold {
+    const { store } = this
+    const sends: Array<() => void> = []
+    const fault: StoreFault = ({ call, key, process }: StoreRequest) => {
+      if (this.clusterOf(process) !== cluster || !pattern.test(`${call} ${key}`)) return undefined
+      const index = store.held.length
+      sends.push(() => store.held[index]!())
+      cluster.heldRequests++
+      return "held"
     }
-    this.nowMs = endMs
-  }
-
-  start(program: Effect.Effect<unknown, unknown>): void {
-    const scheduler = new Scheduler.MixedScheduler("async", (task) => {
-      this.after(0, task)
-      return () => {}
-    })
-    const context = Context.make(Scheduler.Scheduler, scheduler).pipe(Context.add(References.MinimumLogLevel, "None"))
-    Effect.runForkWith(context)(program).addObserver((exit) => {
-      if (Exit.isFailure(exit)) this.#failure ??= Cause.squash(exit.cause)
-    })
-  }
-
-  sleep(process: Process, ms: number): Effect.Effect<void> {
-    return Effect.callback((resume) => {
-      const wake = (): void =>
-        process.pausedUntilMs > this.nowMs ? this.after(process.pausedUntilMs - this.nowMs, wake) : resume(Effect.void)
-      this.after(ms, wake)
-    })
-  }
-
-  storeOf(process: Process): ObjectStore {
-    const { random, objects } = this
-    const request = <A>(perform: () => A, isDecisive = false): Effect.Effect<A> =>
-      Effect.suspend(() => {
-        const pauses = this.hasFaults && random.chance(process.pauseChance * (isDecisive ? 30 : 1))
-        return Effect.map(this.sleep(process, random.below(pauses ? 2_000 : 2)), perform)
-      })
-    const change = (key: string, bytes?: Uint8Array): void => {
-      this.beforeChange(bytes ? "put" : "remove", key)
-      this.#keys = undefined
-      if (bytes === undefined) objects.delete(key)
-      else objects.set(key, { bytes, listedMs: objects.get(key)?.listedMs ?? this.nowMs + random.below(LATE_MS) })
+    store.faults.add(fault)
+    const release = (): void => {
+      store.faults.delete(fault)
+      if (sends.length > 0) cluster.disturbFor(LAG_MS)
+      cluster.heldRequests -= sends.length
+      for (const send of sends.splice(0)) send()
     }
-    return {
-      location: "s3://simulated",
-      put: (key, chunks) => request(() => change(key, Buffer.concat(chunks)), key.includes("-progress-0-")),
-      remove: (keys) => Effect.forEach(keys, (key) => request(() => change(key)), { discard: true }),
-      list: (prefix, after = "") => request(() => this.#list(prefix, after)),
-      get: (key) => Effect.flatten(request(() => this.#get(key)))
+    return { isMet: () => sends.length > 0, release }
+  }
+
+  /** Loses or truncates all copies of the matching objects, until the returned function is called. */
+  damage(kind: "lost" | "truncated", matches: (key: string) => boolean): () => void {
+    const { objects, rotten } = this.store
+    const keys = [...objects.keys()].filter(matches)
+    for (const key of keys) rotten.set(key, kind === "lost" ? undefined : objects.get(key)!.subarray(0, -1))
+    return () => {
+      for (const key of keys) rotten.delete(key)
+      for (const cluster of this.clusters) cluster.disturbFor(LAG_MS)
     }
   }
 
-  #damageOf(key: string): "damaged" | "lost" | undefined {
-    for (const [end, kind] of this.damage) if (key.endsWith(end)) return kind
-    return undefined
+  /** Returns a point, a pack or a page that the newest entries of these timelines do not need. */
+  leftoverBeside(kept: ReadonlyArray<History>): string | undefined {
+    const heads = kept.map(({ entries }) => entries.at(-1)!)
+    const isNeeded = (key: string): boolean =>
+      heads.some((head) => this.ledger.keysOf(head).has(key) || key.replace("checkpoints", "journal") === head.key)
+    return [...this.store.objects.keys()]
+      .filter((key) => /\/(journal|checkpoints|packs|pages)\//.test(key) && !key.includes("-progress-0-"))
+      .find((key) => !isNeeded(key.replace("spare/", "")))
   }
 
-  #get(key: string): Effect.Effect<Uint8Array, StoreError> {
-    const [bytes, damage] = [this.objects.get(key)?.bytes, this.#damageOf(key)]
-    if (bytes === undefined || damage === "lost")
-      return Effect.fail(new StoreError({ reason: "missing", message: key }))
-    return Effect.succeed(damage === undefined ? bytes : bytes.subarray(0, -1))
-  }
-
-  #list(prefix: string, after: string) {
-    this.#keys ??= [...this.objects.keys()].sort()
-    const objects = this.#keys
-      .filter((key) => key.startsWith(prefix) && key > after)
-      .filter((key) => this.objects.get(key)!.listedMs <= this.nowMs && this.#damageOf(key) !== "lost")
-      .map((key) => ({ key, bytes: 1 }))
-    return { objects: objects.slice(0, PAGE_OBJECTS), hasMore: objects.length > PAGE_OBJECTS }
+  /** A supervisor restarts a fiber that fails, which would hide the bug. */
+  checkDefects(): void {
+    for (const { name, node, exit = "" } of this.clusters) {
+      const defect = [...node.errors, exit].find((line) => /AssertionError|TypeError|The fiber/.test(line))
+      if (defect !== undefined) throw new Violation("defect", `${name}: ${defect}`)
+    }
   }
 }

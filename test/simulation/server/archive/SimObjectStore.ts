@@ -2,6 +2,8 @@
  * An object store in virtual time. A request takes effect at one instant, which may be long after its sender has given
  * up or died. Writes are unconditional, and list pages are small.
  */
+import { isDeepStrictEqual } from "node:util"
+import { gunzipSync } from "node:zlib"
 import { crc32c } from "@chronik-effect/core/base/Crc32c.ts"
 import type { Prng } from "@chronik-effect/core/base/Prng.ts"
 import { type ObjectStore, StoreError } from "@chronik-effect/transfer/objects/ObjectStore.ts"
@@ -33,6 +35,12 @@ export type StoreFault = (request: StoreRequest) => Trouble | undefined
 export const LOCATION = "s3://simulated/archive"
 const DELAY_MS = 400
 
+/** An audit repairs a timeline's document from memory, in the current format, and with its fields in any order. */
+const isSameTimeline = (key: string, before: Buffer, after: Buffer): boolean => {
+  const fieldsOf = (bytes: Buffer): unknown => ({ ...JSON.parse(gunzipSync(bytes).toString()), format: 0 })
+  return key.includes("timeline") && isDeepStrictEqual(fieldsOf(before), fieldsOf(after))
+}
+
 export class SimObjectStore implements ObjectStore {
   readonly location: string = LOCATION
   readonly objects = new Map<string, Buffer>()
@@ -50,6 +58,11 @@ export class SimObjectStore implements ObjectStore {
   onStored: (key: string) => void = () => {}
   /** Called after a write or a removal has taken effect. */
   onChange: (request: StoreRequest) => void = () => {}
+  /** Called before a removal deletes one of its objects. */
+  onRemove: (key: string, sender: SimProcess) => void = () => {}
+  /** Listings show a new object only after this time. */
+  listingLagMs = 0
+  readonly #storedMs = new Map<string, number>()
   readonly #kernel: Kernel
   readonly #random: Prng
 
@@ -67,12 +80,15 @@ export class SimObjectStore implements ObjectStore {
   readonly put: ObjectStore["put"] = (key, chunks, checksum) =>
     Effect.suspend(() => {
       const bytes = Buffer.concat(chunks)
-      if (this.sent.get(key)?.equals(bytes) === false) this.#broken("archive-overwritten", `${key} gets other bytes`)
+      const before = this.sent.get(key) ?? bytes
+      if (!before.equals(bytes) && !(this.rotten.has(key) && isSameTimeline(key, before, bytes)))
+        this.#broken("archive-overwritten", `${key} gets other bytes`)
       if (checksum !== undefined && checksum !== crc32c(bytes, 0, bytes.length))
         this.#broken("archive-checksum", `${key} is sent with a wrong checksum`)
       this.sent.set(key, bytes)
       return Effect.map(
         this.#request("put", key, () => {
+          if (!this.objects.has(key)) this.#storedMs.set(key, this.#kernel.nowMs())
           this.objects.set(key, bytes)
           this.rotten.delete(key)
           this.onStored(key)
@@ -94,6 +110,7 @@ export class SimObjectStore implements ObjectStore {
     this.#request("list", prefix, () => {
       const keys = [...this.objects.keys()]
         .filter((key) => key.startsWith(prefix) && key > after && this.#visible(key))
+        .filter((key) => (this.#storedMs.get(key) ?? 0) + this.listingLagMs <= this.#kernel.nowMs())
         .sort()
       const page = keys.slice(0, this.#random.between(1, this.#kernel.options.storePageKeys))
       const objects = page.map((key) => ({ key, bytes: this.#visible(key)!.length }))
@@ -104,8 +121,12 @@ export class SimObjectStore implements ObjectStore {
   readonly remove: ObjectStore["remove"] = (keys) =>
     keys.length === 0
       ? Effect.void
-      : this.#request("remove", keys[0]!, (fails) => {
-          for (const key of keys) if (!fails || this.#random.chance(0.5)) this.objects.delete(key)
+      : this.#request("remove", keys[0]!, (fails, sender) => {
+          for (const key of keys) {
+            if (fails && !this.#random.chance(0.5)) continue
+            if (this.objects.has(key)) this.onRemove(key, sender)
+            this.objects.delete(key)
+          }
         })
 
   #visible(key: string): Buffer | undefined {
@@ -130,7 +151,7 @@ export class SimObjectStore implements ObjectStore {
   #request<A>(
     call: StoreRequest["call"],
     key: string,
-    act: (fails: boolean) => A | StoreError
+    act: (fails: boolean, sender: SimProcess) => A | StoreError
   ): Effect.Effect<A, StoreError> {
     return Effect.callback((resume) => {
       const kernel = this.#kernel
@@ -154,7 +175,7 @@ export class SimObjectStore implements ObjectStore {
       const arrive = (): void => {
         this.inFlight--
         const isRepair = call === "put" && key.includes("/journal/") && this.objects.has(key)
-        const result = act(trouble === "lost" || trouble === "late")
+        const result = act(trouble === "lost" || trouble === "late", request.process)
         if (trouble === "lost") fail("unavailable")
         else if (trouble !== "late") respond(result)
         if (call === "get" || call === "list") return

@@ -4,6 +4,7 @@
  */
 
 import type { RunResult, RunSimulation } from "../../kernel/RunResult.ts"
+import { TIMELINE_SCENES } from "../../timelines/scenes.ts"
 import { EXPIRY_SCENES } from "../expiry/ExpiryRun.ts"
 import { MOVER_SCENES } from "../mover/MoverRun.ts"
 import { ADOPTION_SCENES } from "./adoptions.ts"
@@ -101,6 +102,7 @@ export const SCENES: ReadonlyArray<Play> = [
   ...CONTROLLER_DEFECT_SCENES,
   ...ARCHIVE_SCENES,
   ...FORK_SCENES,
+  ...TIMELINE_SCENES,
   ...PAGE_SCENES,
   ...ROT_SCENES,
   ...TIER_SCENES,
