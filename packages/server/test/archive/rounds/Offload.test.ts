@@ -49,7 +49,8 @@ const offloadUpTo = async (offloadOffset: number, epoch = 3) => {
     metadata: { image: () => image, propose }
   } as unknown as OffloadParts
   const intact = { lost: {}, findings: new Findings(), check: () => Effect.void, keepSpares: () => Effect.void }
-  const journal = { ...intact, catalog, draft, timeline: { id: "l" }, ownership: {} } as unknown as JournalWriter
+  const ownership = { timeline: "l", location: "", writers: [] }
+  const journal = { ...intact, catalog, draft, timeline: { id: "l" }, ownership } as unknown as JournalWriter
   // An offload reads only these two fields of a cut.
   await Effect.runPromise(new Offload(parts, journal).run({ logs, image } as unknown as Cut))
   return { tierEnd, merges: draft.optionalTasks().length }
