@@ -152,7 +152,9 @@ test("the timeline of an older release stays until it is retired, and stands in 
   await site.sweep(third)
   expect([await site.state(), await site.state(second.id)]).toEqual(["kept", "expired"])
   await expect(pointOf(site.store, { atMs })).rejects.toThrow("which has expired")
-  expect(await warningsOf(third)).toMatch(new RegExp(`does not expire on its own.*--timeline ${site.id}`))
+  expect(await warningsOf(third)).toMatch(
+    new RegExp(`${site.id} keeps.*does not expire on its own.*until you retire it`)
+  )
   await run(retireTimeline(site.store, site.id))
   await site.sweep(third)
   expect([await site.state(), await archived(site.store, topicOf(third, "orders"))]).toEqual(["expired", ["0 kept"]])

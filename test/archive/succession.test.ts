@@ -122,6 +122,22 @@ test("a restore from before a deletion has all records, so it replaces its paren
   expect([await site.records(), await site.stateAfterSweeps(restored)]).toEqual(["ab", "expired"])
 })
 
+test("an attempt stays one after it was moved and retired", async () => {
+  await using site = await setUp()
+  await site.production.stop()
+  const disk = newDisk()
+  await using first = await startNode(site.store, {}, disk, {
+    restore: { from: site.store.location, atMs: site.early }
+  })
+  const { timeline } = await first.sync()
+  await first.stop()
+  await using moved = await startNode(site.store, {}, copyImage(disk), {}, {}, Date.now() + 1)
+  await moved.sync().then(() => run(retireTimeline(site.store, timeline!)))
+  expect([await site.records(), await site.stateAfterSweeps(moved), await site.records()]).toEqual(["ab", "kept", "ab"])
+  await write(moved, "x")
+  expect(await site.records()).toBe("ax")
+})
+
 test("a write before a restored cluster's first point makes it history", async () => {
   await using site = await setUp()
   await site.production.stop()
@@ -229,4 +245,24 @@ test.each(["put back", "retired", "too old"])("an emptied store is a condition u
   await expect.poll(() => warningsOf(node)).not.toContain(lost)
   expect(await site.records()).toBe("abc")
   if (end === "put back") expect(await site.records({ atMs: site.early })).toBe("a")
+})
+
+test("the warning of a lost pack outlasts a restart, until the earlier points have expired", async () => {
+  await using site = await setUp()
+  const lost = "earlier restore points may be lost"
+  site.store.objects.delete(keysIn(site.store, "packs")[0]!)
+  expect(await warningsOf(site.production)).toContain(lost)
+  await site.production.stop()
+  await using restarted = await startNode(site.store, {}, site.disk)
+  expect(await warningsOf(restarted)).toContain(lost)
+  await restarted.stop()
+  await using brief = await startNode(
+    site.store,
+    { "archive.lag.max.ms": "100", "archive.retention.ms": "400" },
+    site.disk
+  )
+  await expect.poll(() => warningsOf(brief)).toBe("")
+  await brief.sync().then(brief.stop)
+  await using node = await startNode(site.store, {}, site.disk)
+  expect(await warningsOf(node)).toBe("")
 })

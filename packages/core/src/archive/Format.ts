@@ -21,6 +21,8 @@ export const Start = Struct({
   parentHead: Int,
   /** Whether the parent had taken no write after `point`. */
   isComplete: Flag,
+  /** Set if the parent had taken no write at all, which its own entries show only until it expires. */
+  isParentUnwritten: optionalKey(Flag),
   /**
    * After a restore: the timeline of `point`, which may be in another archive, and the checksum of its end offsets.
    * `atMs` is the value of `--restore-at`, and `isNamed` says whether `--restore-timeline` was set.

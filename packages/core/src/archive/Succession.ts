@@ -76,8 +76,10 @@ export const successionOf = <A extends Member>(all: ReadonlyArray<A>): Successio
   const isHistory = (one: A): boolean => {
     // After a conflict, the parent's last entries may be those of a clone, and this cluster may be the original.
     if (one.origin === "conflict" && !isGivenUp(one)) return true
+    if (isUsable(one)) return !isAttempt(one) || childrenOf(one).some(isHistory)
     // The writes of a timeline that is gone live on in its descendants.
-    return isUsable(one) ? !isAttempt(one) || childrenOf(one).some(isHistory) : leadsToPoint(one)
+    const hasItsWrites = (child: A): boolean => leadsToPoint(child) && child.start?.isParentUnwritten !== true
+    return childrenOf(one).some((child) => hasItsWrites(child) || isHistory(child))
   }
   const roots: ReadonlyArray<A> = all.filter((one) => !all.some(({ id }) => id === one.parent))
   const chain: Array<A> = []
@@ -87,7 +89,7 @@ export const successionOf = <A extends Member>(all: ReadonlyArray<A>): Successio
     if (history.length > 1) return { _tag: "Rivals" }
     const standsIn = (one: A): boolean =>
       parent === undefined || !isUsable(parent) || (holdsAll(one) && !hasOutlived(parent, one))
-    const successor = history[0] ?? bestAttempt(next.filter(isUsable).filter(standsIn))
+    const successor = history[0] ?? bestAttempt(next.filter(leadsToPoint).filter(standsIn))
     if (successor === undefined) break
     chain.push(successor)
     next = childrenOf(successor)

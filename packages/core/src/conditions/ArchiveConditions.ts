@@ -125,13 +125,13 @@ const durationText = (ms: number): string => {
   )
 }
 
-/** Offers the command only where it cannot delete the only copy of a record. A staging cluster reports production too. */
+/** Offers the command only for a timeline without records of its own, because a staging cluster reports production's too. */
 const keptAdvice = (shellLocation: string, id: string, contents: KeptContents = "other"): string => {
   switch (contents) {
     case "unwritten":
       return `Its cluster took no writes. ${retireAdvice(shellLocation, id)}`
     case "restored":
-      return `This cluster was restored with all its records. ${retireAdvice(shellLocation, id)}`
+      return "This cluster was restored with all its records, but its own cluster may still need it. It stays until you retire it."
     case "continued":
       return "Its cluster was still running after this one had started, so it may be production's. Keep it while that cluster is needed."
     case "unrestored":

@@ -39,6 +39,8 @@ export interface Ownership {
   /** The time of the newest point, and the time before which the archive has everything. */
   readonly pointTimeMs?: number
   readonly completeMs?: number
+  /** From format 4 on, set while the points before this entry may have lost objects. */
+  readonly intactFrom?: number
   readonly homes?: Homes
   /** Replaces the store's copies if both are lost. A fork has it in its parent's `fork`. */
   readonly document?: Timeline
@@ -59,6 +61,7 @@ const OWNERSHIP = VARIABLES.ownership.narrow(
     isSharded: optional(oneOf(true)),
     pointTimeMs: optional(isNumber),
     completeMs: optional(isNumber),
+    intactFrom: optional(isNumber),
     homes: optional(recordOf(is(Home))),
     document: optional(is(Timeline)),
     wasRecovered: optional(oneOf(true)),

@@ -1,4 +1,4 @@
-/** An archiver's lasting warnings. The next archiver's audit finds them again, except for the lost points. */
+/** An archiver's lasting warnings. The next archiver's audit finds them again, and the metadata has the lost points. */
 import type { ArchiveWarning } from "@chronik-effect/core/archive/Status.ts"
 import type { ArchiveReason } from "@chronik-effect/core/conditions/ArchiveConditions.ts"
 import type { ReasonOf } from "@chronik-effect/core/model/Reason.ts"

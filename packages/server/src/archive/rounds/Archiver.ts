@@ -18,6 +18,7 @@ import { ownershipsOf, Unconfirmed } from "../journal/Ownership.ts"
 import { randomId } from "../service/RandomId.ts"
 import { READ_ONLY } from "../service/ReadOnly.ts"
 import { hasNothingToClaim, openAdopted } from "../timeline/AdoptedTimeline.ts"
+import { saveLostPoints } from "../timeline/LostPoints.ts"
 import { openJournal } from "../timeline/Opening.ts"
 import { CopyWatch, markReadOnly } from "./CopyWatch.ts"
 import type { OffloadParts } from "./Offload.ts"
@@ -180,6 +181,7 @@ export class Archiver implements Behavior<ArchiverMessage> {
         (yield* openJournal(this.#parts, homes, this.#parts.partitions, this.#parts.holdsUpgrade()))
     )
     yield* this.#copies.beforeRound(this.#rounds.journal, homes)
+    yield* saveLostPoints(this.#parts, this.#rounds.journal)
     return yield* this.#rounds.run(round)
   }
 

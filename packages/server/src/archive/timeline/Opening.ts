@@ -37,7 +37,7 @@ import { randomId } from "../service/RandomId.ts"
 import { forkJournal } from "./Fork.ts"
 import { CAUSES } from "./ForkNote.ts"
 import { claimTimeline } from "./Inheritance.ts"
-import { reviewLosses } from "./LostTimelines.ts"
+import { reviewLosses } from "./LostPoints.ts"
 import { type OwnTimeline, resume, resumeTiers } from "./Resuming.ts"
 import { type Beginning, documentOf } from "./Start.ts"
 

@@ -25,7 +25,7 @@ import type { ObjectStore } from "@chronik-effect/transfer/objects/ObjectStore.t
 import { Effect } from "effect"
 import type { JournalError, JournalWriter } from "../journal/JournalWriter.ts"
 import { GIVE_UP } from "../journal/TierCoverage.ts"
-import { reviewLosses } from "./LostTimelines.ts"
+import { reviewLosses } from "./LostPoints.ts"
 
 /** An attempt that is not the default for a restore holds nothing that its parent lacks. */
 const isNeedless = (all: ReadonlyArray<TimelineFacts>, { document, head, lastWrite }: TimelineFacts): boolean => {

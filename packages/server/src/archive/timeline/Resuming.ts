@@ -17,6 +17,7 @@ import { Effect } from "effect"
 import { type JournalError, type JournalParts, JournalWriter } from "../journal/JournalWriter.ts"
 import { confirmSince, type JournalEnd, type Ownership, register, Unconfirmed } from "../journal/Ownership.ts"
 import { coversTier, lacksTiers } from "../journal/TierCoverage.ts"
+import { loadLostPoints } from "./LostPoints.ts"
 
 export interface OwnTimeline {
   readonly timeline: Timeline
@@ -31,7 +32,9 @@ const takeOver = Effect.fnUntraced(function* (
 ): Effect.fn.Return<JournalWriter, JournalError> {
   assert(before.timeline === timeline.id, "a cluster must continue only a timeline that its metadata names")
   assert(before.fork === undefined && !end.hasForeign, "a cluster must not continue a timeline that it has to leave")
-  return new JournalWriter(parts, timeline, yield* register(parts, timeline.id, before, end.writers), loaded)
+  const journal = new JournalWriter(parts, timeline, yield* register(parts, timeline.id, before, end.writers), loaded)
+  yield* loadLostPoints(journal)
+  return journal
 })
 
 export const resume = Effect.fnUntraced(function* (

@@ -35,7 +35,12 @@ const readStart = Effect.fnUntraced(function* (store: ObjectStore, parent: strin
   const { newest, missing } = history
   const lastWrite = (yield* readLastWrite(store, parent, history)) ?? newest
   const isComplete = lastWrite !== undefined && missing === undefined && lastWrite.sequence <= name.sequence
-  return { point, parentHead: lastSequence(history), isComplete }
+  return {
+    point,
+    parentHead: lastSequence(history),
+    isComplete,
+    ...(lastWrite?.sequence === 0 && { isParentUnwritten: true })
+  }
 })
 
 /** A plan of an older release lacks the facts, so its timeline gets no `start`. */

@@ -1,17 +1,17 @@
-/** Warns while the store lacks a timeline that this cluster has written there. The metadata remembers such a timeline. */
+/** Keeps the warnings of lost restore points across restarts and new timelines. The metadata remembers what was written. */
 import { retentionOf } from "@chronik-effect/core/archive/Expiry.ts"
+import { LINEAGE_FORMAT } from "@chronik-effect/core/archive/Format.ts"
 import { parseEntryName } from "@chronik-effect/core/archive/Names.ts"
 import { shellWord } from "@chronik-effect/platform/terminal/ShellWord.ts"
-import { readTimeline } from "@chronik-effect/transfer/archive/TimelineDocuments.ts"
 import { readEnds, readNotices } from "@chronik-effect/transfer/archive/TimelineFacts.ts"
 import type { ObjectStore } from "@chronik-effect/transfer/objects/ObjectStore.ts"
 import { Clock, Effect } from "effect"
-import type { JournalError, JournalWriter } from "../journal/JournalWriter.ts"
-import { ownershipsOf } from "../journal/Ownership.ts"
+import type { JournalError, JournalParts, JournalWriter } from "../journal/JournalWriter.ts"
+import { commitOwnership, ownershipsOf } from "../journal/Ownership.ts"
 
 /** A notice means that an operator has accepted the loss, or that the timeline has expired. */
 const isLost = Effect.fnUntraced(function* (store: ObjectStore, id: string): Effect.fn.Return<boolean, JournalError> {
-  if (!(yield* readTimeline(store, id)).isUnreadable || (yield* readEnds(store, id)).head !== undefined) return false
+  if ((yield* readEnds(store, id)).head !== undefined) return false
   return (yield* readNotices(store, id)).every(({ kind }) => kind === "replaced")
 })
 
@@ -35,4 +35,25 @@ export const reviewLosses = Effect.fnUntraced(function* (
       return yield* warnings.set("lost", { _tag: "archive-points-lost", location, lost })
     }
   yield* warnings.set("lost", undefined)
+})
+
+/** Stores the warning of the timeline's own lost points. Without a retention, only a restart can end it, so it is not stored. */
+export const saveLostPoints = Effect.fnUntraced(function* (
+  { metadata }: JournalParts,
+  journal: JournalWriter
+): Effect.fn.Return<void, JournalError> {
+  const { intactFrom: saved, ...rest } = journal.ownership
+  const isWarning = journal.warnings.get("points") !== undefined && Number.isFinite(retentionOf(journal.terms))
+  const intactFrom = isWarning ? journal.intactFrom : undefined
+  if (intactFrom === saved || (yield* journal.format) < LINEAGE_FORMAT) return
+  const next = intactFrom === undefined ? rest : { ...rest, intactFrom }
+  journal.ownership = yield* commitOwnership(metadata, journal.ownership, next)
+})
+
+/** Continues the warning that an earlier archiver has stored. */
+export const loadLostPoints = Effect.fnUntraced(function* (journal: JournalWriter): Effect.fn.Return<void> {
+  const { intactFrom } = journal.ownership
+  if (intactFrom === undefined || !Number.isFinite(retentionOf(journal.terms))) return
+  yield* journal.warnOfLostPoints()
+  journal.intactFrom = intactFrom
 })
