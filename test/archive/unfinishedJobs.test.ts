@@ -1,4 +1,4 @@
-/** The queue library sets `retention.unfinished` by itself, so that config must not stop the restore of a cluster. */
+/** The queue library sets `retention.unfinished` by itself, so not even a held upgrade may lose it in the restore of a cluster. */
 import { MetadataStore } from "@chronik-effect/server/metadata/MetadataStore.ts"
 import { Context } from "effect"
 import { expect, test } from "vitest"
@@ -9,10 +9,7 @@ import { newDisk, startNode } from "./ArchivingNode.ts"
 const KEEP = { "retention.unfinished": "keep", "retention.ms": "86400000" }
 const EXPIRE = { "retention.unfinished": "expire" }
 
-test.each([
-  [false, [KEEP, EXPIRE]],
-  [true, [{ "retention.ms": "-1" }, {}]]
-])("a restore with holdsUpgrade=%s keeps unfinished jobs", async (holdsUpgrade, expected) => {
+test.each([false, true])("a restore with holdsUpgrade=%s keeps unfinished jobs", async (holdsUpgrade) => {
   const store = new MemoryStore()
   await using source = await startNode(store)
   await source.write(await createTopic(source.peer, "jobs", KEEP), "a", { timestamp: Date.now() })
@@ -22,5 +19,5 @@ test.each([
   const settings = { archive: undefined, restore: { from: store.location }, holdsUpgrade }
   await using restored = await startNode(store, {}, newDisk(), settings)
   const image = Context.get(restored.services, MetadataStore).image()
-  expect(["jobs", "pings"].map((name) => Object.fromEntries(image.topic(name)!.configs))).toEqual(expected)
+  expect(["jobs", "pings"].map((name) => Object.fromEntries(image.topic(name)!.configs))).toEqual([KEEP, EXPIRE])
 })

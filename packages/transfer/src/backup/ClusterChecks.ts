@@ -2,6 +2,7 @@
 import type { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
 import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 import { hasTier } from "@chronik-effect/core/config/RestoredTier.ts"
+import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { DescribeGroupsApi } from "@chronik-effect/core/protocol/messages/15_DescribeGroups.ts"
 import { DescribeLogDirsApi } from "@chronik-effect/core/protocol/messages/35_DescribeLogDirs.ts"
 import { cliNameOf, Operation } from "@chronik-effect/core/security/Acl.ts"
@@ -33,8 +34,12 @@ const requireOperations = (resource: string, bits: number, needed: ReadonlyArray
 export const checkTopicAccess = (client: KafkaClient, needs: ReadonlyMap<string, ReadonlyArray<Operation>>): Check =>
   Effect.gen(function* () {
     for (const names of chunksOf(needs.keys(), TOPICS_PER_REQUEST))
-      for (const { name, topicAuthorizedOperations: bits } of yield* client.atAny((at) => describeAt(at, names)))
-        yield* requireOperations(`topic ${name}`, bits, needs.get(name!)!)
+      for (const topic of yield* client.atAny((at) => describeAt(at, names))) {
+        // A user who may not describe a topic may not read or write it either.
+        const isHidden = topic.errorCode === ErrorCode.TOPIC_AUTHORIZATION_FAILED
+        const bits = isHidden ? 1 << Operation.ALTER_CONFIGS : topic.topicAuthorizedOperations
+        yield* requireOperations(`topic ${topic.name}`, bits, needs.get(topic.name!)!)
+      }
   })
 
 /** Fails unless the user may commit offsets for the group. */

@@ -321,15 +321,18 @@ it("replicates the topics of a single node, and needs no store for a replaced no
   }))
 
 it("starts no coordinator on a log that has only some of the groups", () => {
-  const crash = (scene: RestoreScene): void => {
-    scene.restart(1, NEWEST)
-    scene.until("the groups are read", () => scene.store.requests.some(({ key }) => key.endsWith("-d")))
-    // Each record is a batch of its own, and needs an fsync.
-    scene.pass(4)
-    scene.restart(1, NEWEST)
-    scene.expectNewest()
+  // The groups follow the last pack. Each of their records is a batch of its own, and needs an fsync.
+  for (let delayMs = 0, isDone = false; !isDone; delayMs += 3) {
+    const crash = (scene: RestoreScene): void => {
+      scene.restart(1, NEWEST)
+      scene.until("the last pack is read", () => scene.store.requests.some(({ key }) => key === LAST_PACK))
+      scene.pass(delayMs)
+      isDone = scene.cluster.serves
+      scene.restart(1, NEWEST)
+      scene.expectNewest()
+    }
+    play(1, crash, { "message.max.bytes": "250" })
   }
-  play(1, crash, { "message.max.bytes": "250" })
 })
 
 it.each([1, 3])("continues after crashes at many moments, with %i nodes", (nodes) => {
