@@ -173,6 +173,8 @@ test("a deleted topic is recorded in checkpoints, and is found after the restore
   await node.sync()
   const restore = ["restore", copyOf(store, "deleted"), "--topic", "users", ...addressOf(node)]
   const at = new Date(name.timeMs).toISOString()
+  const { deleted } = JSON.parse((await commandLine("archive", "status", restore[1]!, "--json")).stdout)
+  expect(deleted).toEqual({ topics: [{ name: "users", time: at, timeline }], isComplete: true })
   expect((await commandLine(...restore)).stderr).toContain(`For the topic that was deleted, use --at ${at}.`)
   expect((await commandLine(...restore, "--at", at)).stdout).toContain("Restored 1 topic")
 })

@@ -1,6 +1,6 @@
 /** Works out what the restore of a cluster will do, and what would stop it. It changes nothing in the cluster. */
 
-import { bytesOf, extentsEndingIn } from "@chronik-effect/core/archive/Catalog.ts"
+import { bytesOf, extentsEndingIn, type LogName } from "@chronik-effect/core/archive/Catalog.ts"
 import type { ArchivedTopic, ClusterState } from "@chronik-effect/core/archive/ClusterState.ts"
 import {
   type PointAge,
@@ -16,7 +16,7 @@ import { topicSettings } from "@chronik-effect/core/config/TopicSettings.ts"
 import { NEW_PARTITIONS_MAX } from "@chronik-effect/core/metadata/Decide.ts"
 import type { MetadataImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
 import type { Tier } from "@chronik-effect/core/metadata/Tiers.ts"
-import { SCHEMAS_TOPIC } from "@chronik-effect/core/model/TopicRoles.ts"
+import { OFFSETS_TOPIC, SCHEMAS_TOPIC } from "@chronik-effect/core/model/TopicRoles.ts"
 import { copyText } from "@chronik-effect/transfer/import/CopyReason.ts"
 import { spaceShortage } from "@chronik-effect/transfer/import/DiskSpace.ts"
 import { meetKnownLosses } from "@chronik-effect/transfer/import/KnownLosses.ts"
@@ -148,7 +148,11 @@ export const outlineCluster = Effect.fnUntraced(function* (
   topics: ReadonlyArray<RestoredTopic>,
   losses: Losses
 ) {
-  const isSurveyed = yield* meetKnownLosses(store, point.timeline, point.catalog.logs, losses)
+  const used = topics.filter(({ topic }) => !topic.internal || topic.name === OFFSETS_TOPIC)
+  const tiers = new Map(used.map(({ topic, tiers }) => [topic.topicId, tiers]))
+  const logs = point.catalog.logs.filter(({ topicId }) => tiers.has(topicId))
+  const boundaryOf = ({ topicId, partition }: LogName): number => tiers.get(topicId)![partition]?.endOffset ?? 0
+  const isSurveyed = yield* meetKnownLosses(store, point.timeline, logs, losses, boundaryOf)
   const found = yield* outlinePoint(store, point)
   return {
     ...found,

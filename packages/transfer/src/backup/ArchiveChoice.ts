@@ -45,7 +45,7 @@ const adviceFor = Effect.fnUntraced(function* (
   if (found === undefined)
     return isComplete
       ? "No other point has it either. Check the name. Internal topics cannot be restored."
-      : 'The search for it is incomplete, because some points are damaged. Choose another time with --at, or run "archive verify".'
+      : 'The search for it is incomplete, because some points cannot be read. Choose another time with --at, or run "archive verify".'
   const which = found.lastPoint.timeMs > point.name.timeMs ? "the last point that has it" : "the topic that was deleted"
   return `For ${which}, use ${yield* flagsFor(store, found, timeline)}.`
 })

@@ -8,7 +8,7 @@ import { isRestorable } from "@chronik-effect/core/archive/Deletions.ts"
 import type { DeletedTopic } from "@chronik-effect/core/archive/Format.ts"
 import type { EntryName } from "@chronik-effect/core/archive/Names.ts"
 import { Effect } from "effect"
-import { type ArchiveError, ifIntact } from "../archive/Documents.ts"
+import type { ArchiveError } from "../archive/Documents.ts"
 import { readStart } from "../archive/History.ts"
 import { listEntries, loadCatalog } from "../archive/Journal.ts"
 import { readHistories } from "../archive/Points.ts"
@@ -46,8 +46,19 @@ interface Limits {
 /** A point whose catalog may not be loaded yet. */
 type Start = Omit<Point, "catalog"> & { readonly catalog?: Catalog }
 
-const catalogAt = (store: ObjectStore, timeline: string, name: EntryName) =>
-  ifIntact(Effect.map(loadCatalog(store, timeline, name), ({ catalog }) => catalog))
+/** Returns undefined if the point is damaged, or cannot be read for another lasting reason. That must not stop a restore. */
+export const catalogAt = (
+  store: ObjectStore,
+  timeline: string,
+  name: EntryName
+): Effect.Effect<Catalog | undefined, Failure> =>
+  loadCatalog(store, timeline, name).pipe(
+    Effect.map(({ catalog }) => catalog),
+    Effect.catchIf(
+      ({ reason }) => reason !== "unavailable",
+      ({ message }) => Effect.as(Effect.logDebug(message), undefined)
+    )
+  )
 
 /** Returns the topics of a point, and those that its catalog records as deleted. */
 const topicsOf = ({ state, deletions }: Catalog, { sequence, timeMs }: EntryName): ReadonlyArray<DeletedTopic> => [

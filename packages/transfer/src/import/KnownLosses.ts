@@ -20,16 +20,20 @@ const READS_MAX = 256
 
 type Failure = ArchiveError | StoreError
 
-/** Fails at the first loss, unless `losses` skips it. Returns whether the search has covered every object. */
+/**
+ * Fails at the first loss, unless `losses` skips it. Returns whether the search has covered every object. Below
+ * `copiedAfter`, a log stays in the archive, and its size must not delay the restore.
+ */
 export const meetKnownLosses = Effect.fnUntraced(function* (
   store: ObjectStore,
   timeline: string,
   logs: ReadonlyArray<ArchivedLog>,
-  losses: Losses
+  losses: Losses,
+  copiedAfter: (log: ArchivedLog) => number = () => 0
 ): Effect.fn.Return<boolean, Failure> {
   // The point already has a warning for the entries that have left gaps.
   const stored = logs.map((log) => ({ ...log, extents: log.extents.filter((extent) => !isGap(extent)) }))
-  const { ranges, isComplete } = yield* survey(store, timeline, stored, () => 0)
+  const { ranges, isComplete } = yield* survey(store, timeline, stored, copiedAfter)
   const suspects = Map.groupBy([...(yield* readKnownDamage(store, timeline)), ...ranges], logKey)
   const rescue = makeRescue(store)
   let reads = 0

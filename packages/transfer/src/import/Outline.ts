@@ -1,13 +1,13 @@
 /** What a restore will do, as its checks have found it. `plans/kinds/Restore.ts` turns that into a plan. */
 import { type Catalog, endOffsetOf } from "@chronik-effect/core/archive/Catalog.ts"
 import type { ArchivedTopic } from "@chronik-effect/core/archive/ClusterState.ts"
+import { isAttempt } from "@chronik-effect/core/archive/Succession.ts"
 import { Effect } from "effect"
-import { type ArchiveError, ifIntact } from "../archive/Documents.ts"
-import { loadCatalog } from "../archive/Journal.ts"
+import type { ArchiveError } from "../archive/Documents.ts"
 import { readHistories, timeText } from "../archive/Points.ts"
 import type { ObjectStore, StoreError } from "../objects/ObjectStore.ts"
 import type { LostOffsets } from "./CopyReason.ts"
-import { listDeletedTopics } from "./DeletedTopics.ts"
+import { catalogAt, listDeletedTopics } from "./DeletedTopics.ts"
 import type { Point } from "./Point.ts"
 import { logsOf } from "./RestoreLogs.ts"
 
@@ -76,13 +76,15 @@ export const outlinePoint = Effect.fnUntraced(function* (
 ): Effect.fn.Return<Pick<RestoreOutline, "point" | "omissions" | "incomplete">, ArchiveError | StoreError> {
   const omissions: Array<Omission> = []
   const incomplete: Array<RestoreCheck> = []
-  for (const { id: timeline, newest } of yield* readHistories(store)) {
+  for (const history of yield* readHistories(store)) {
+    const { id: timeline, newest } = history
     if (newest === undefined) continue
     const time = timeText(newest.timeMs)
     if (timeline !== point.timeline) {
-      if (newest.timeMs > point.name.timeMs) omissions.push({ _tag: "later-timeline", timeline, time })
+      if (newest.timeMs > point.name.timeMs && !isAttempt(history))
+        omissions.push({ _tag: "later-timeline", timeline, time })
     } else if (newest.sequence > point.name.sequence) {
-      const { catalog } = (yield* ifIntact(loadCatalog(store, timeline, newest))) ?? {}
+      const catalog = yield* catalogAt(store, timeline, newest)
       const chosen = topics ?? point.catalog.state.topics.filter(({ internal }) => !internal)
       const hasAll = ({ topicId }: ArchivedTopic): boolean =>
         catalog !== undefined &&

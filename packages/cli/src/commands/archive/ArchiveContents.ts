@@ -14,10 +14,12 @@ import {
   choosePoint,
   type PointRequest,
   readHistories,
-  type TimelineHistory
+  type TimelineHistory,
+  timeText
 } from "@chronik-effect/transfer/archive/Points.ts"
 import { quickCheck } from "@chronik-effect/transfer/archive/QuickCheck.ts"
 import { cancelRetirement, retireTimeline } from "@chronik-effect/transfer/archive/Retire.ts"
+import { listDeletedTopics } from "@chronik-effect/transfer/import/DeletedTopics.ts"
 import type { ObjectStore } from "@chronik-effect/transfer/objects/ObjectStore.ts"
 import { openStore } from "@chronik-effect/transfer/objects/Open.ts"
 import * as Effect from "effect/Effect"
@@ -31,6 +33,9 @@ import { readLocation, readPointTime, readTimeline } from "../../settings/Archiv
 const OLD_TIMELINES =
   'A replaced timeline expires after archive.retention.ms. A kept one stays until a cluster is restored with all its records, or you run "archive retire". ' +
   "Never delete a timeline's folder, even after it has expired, because other timelines may use its objects."
+
+const OTHER_TOPICS = 'These topics are only in other points. To get one back, run "restore" with its --topic and --at.'
+const UNRECORDED_TOPICS = 'Not all deleted topics are recorded. "restore --topic NAME" searches every point for one.'
 
 function withArchive<A>(
   parsed: Parsed,
@@ -91,7 +96,10 @@ const checkPoint = Effect.fnUntraced(function* (store: ObjectStore, request: Poi
   const { problems, warnings, findings } = yield* Effect.catch(quickCheck(store, point), (error) =>
     Effect.succeed(unreadable(error))
   )
+  const { topics, isComplete } = yield* listDeletedTopics(store, point)
+  const deleted = topics.map(({ name, timeline, lastPoint }) => ({ name, time: timeText(lastPoint.timeMs), timeline }))
   return {
+    deleted: { topics: deleted, isComplete },
     point: describePoint({ ...point, warnings: [...point.warnings, ...warnings] }),
     problems,
     findings: [...point.findings, ...findings]
@@ -105,18 +113,25 @@ export async function status(parsed: Parsed): Promise<number> {
     Effect.all([readHistories(store), Effect.result(checkPoint(store, request))])
   )
   const timelines = histories.map((one) => describeTimeline(histories, one))
-  const { point, problems, findings } = Result.getOrElse(chosen, (error) => ({ point: null, ...unreadable(error) }))
-  if (isSet(parsed, "json")) print(JSON.stringify({ timelines, point, problems, findings }))
+  const { point, deleted, problems, findings } = Result.getOrElse(chosen, (error) => ({
+    point: null,
+    deleted: null,
+    ...unreadable(error)
+  }))
+  if (isSet(parsed, "json")) print(JSON.stringify({ timelines, point, deleted, problems, findings }))
   else {
     const rows = timelines.map(({ id, clusterId, parent, oldest, newest, state }) =>
       [id, clusterId, parent, oldest, newest, state].map((cell) => cell ?? "-")
     )
     print([...renderTable(titled("TIMELINE", "CLUSTER", "PARENT", "OLDEST", "NEWEST", "STATE"), rows), ""])
     if (timelines.length > 1) print([...histories.flatMap(startText), OLD_TIMELINES, ""])
-    if (point === null) throw new CliFailure(problems)
+    if (point === null || deleted === null) throw new CliFailure(problems)
     const topics = point.topics.map(({ name, partitions, bytes }) => [name, String(partitions), sizeText(bytes)])
     print(`The point of ${point.time} in timeline ${point.timeline} has ${plural(topics.length, "topic")}.`)
     if (topics.length > 0) print(renderTable(titled("TOPIC", "PARTITIONS", "SIZE"), topics))
+    const others = deleted.topics.map(({ name, time }) => [name, time])
+    if (others.length > 0) print(["", OTHER_TOPICS, ...renderTable(titled("TOPIC", "LAST POINT"), others)])
+    if (!deleted.isComplete) print(["", UNRECORDED_TOPICS])
     for (const message of point.warnings) warn(message)
     if (problems.length > 0) throw new CliFailure(problems)
   }
