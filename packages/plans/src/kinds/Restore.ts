@@ -46,6 +46,7 @@ const OMISSIONS: Sentences<Omission> = {
   "later-points": ({ topic, time }) => `any later records of ${topic}, whose last point is ${time}`,
   "later-timeline": ({ timeline, time }) => `the later points of timeline ${timeline}, up to ${time}`,
   "absent-topic": ({ topic, time }) => `topic ${topic}, whose last point is ${time}`,
+  "recreated-topic": ({ topic, time }) => `another topic named ${topic}, whose last point is ${time}`,
   "damaged-records": (range) => `the damaged ${lostText(range)}`
 }
 

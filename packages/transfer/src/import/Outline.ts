@@ -29,6 +29,8 @@ export type Omission =
   | { readonly _tag: "later-points"; readonly topic: string; readonly time: string }
   | { readonly _tag: "later-timeline"; readonly timeline: string; readonly time: string }
   | { readonly _tag: "absent-topic"; readonly topic: string; readonly time: string }
+  /** The point has another topic of this name. */
+  | { readonly _tag: "recreated-topic"; readonly topic: string; readonly time: string }
   | ({ readonly _tag: "damaged-records" } & LostOffsets)
 
 /** The searches that may not cover the whole archive. */
@@ -96,8 +98,13 @@ export const outlinePoint = Effect.fnUntraced(function* (
   }
   if (topics === undefined) {
     const absent = yield* listDeletedTopics(store, point)
-    for (const { name, lastPoint } of absent.topics)
-      omissions.push({ _tag: "absent-topic", topic: name, time: timeText(lastPoint.timeMs) })
+    const names = new Set(point.catalog.state.topics.map(({ name }) => name))
+    for (const { name: topic, lastPoint } of absent.topics)
+      omissions.push({
+        _tag: names.has(topic) ? "recreated-topic" : "absent-topic",
+        topic,
+        time: timeText(lastPoint.timeMs)
+      })
     if (!absent.isComplete) incomplete.push("deleted-topics")
   }
   return { point: { time: timeText(point.name.timeMs), timeline: point.timeline }, omissions, incomplete }
