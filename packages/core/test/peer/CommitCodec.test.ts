@@ -21,7 +21,7 @@ const samples: ReadonlyArray<CommitMessage> = [
     ({ from, to }) => from.directoryId.isWellFormed() && to.directoryId.isWellFormed()
   ),
   STARTED
-].filter(isCommitMessage)
+].flatMap((message) => (isCommitMessage(message) ? [message] : []))
 
 const encode = (message: CommitMessage): Uint8Array => {
   const out = new Writer()
