@@ -82,7 +82,14 @@ export class Stages implements Handling {
     if (wait === undefined) return own
     const text = this.waitedFor?.replace(/^./, (first) => first.toUpperCase()) ?? wait.text
     const by = this.#lastHolder?.name ?? wait.by
-    return [...(own ?? []), { stage: wait.stage, by, text, toMicros: this.returnedMicros, change: this.#change }]
+    const { returnedMicros: toMicros } = this
+    // New partitions start from the moment of their change, and not only once the handler asks about them.
+    const others = (own ?? []).map((one) =>
+      one.stage === "start" && this.#change !== undefined
+        ? { ...one, fromMicros: Math.min(one.fromMicros, toMicros) }
+        : one
+    )
+    return [...others, { stage: wait.stage, by, text, toMicros, change: this.#change }]
   }
 
   awaitedPartition(): undefined {

@@ -153,7 +153,7 @@ describe("peers", () => {
     await withNodes([one, two], async () => {
       one.reach([2, two])
       await one.until(() => one.connected.length > 0)
-      expect(one.peers.revisionOf(2)).toBe(5)
+      expect(one.peers.revisionOf(2)).toBe(6)
       await two.stop()
       await one.until(() => one.disconnected.length > 0)
       expect(one.peers.revisionOf(2)).toBe(0)
