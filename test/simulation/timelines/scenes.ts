@@ -47,8 +47,28 @@ const withStoppedCopy = (name: string, damage: (world: World, copy: History) => 
     must("the original has swept", world.pointsOf(first).length === 1)
   })
 
+/** With a tier, the restored cluster claims its timeline before the import meets the damage. */
+const afterSkippedDamage = (name: string, hasTier: boolean): Play => {
+  const play = (stage: Stage): void => {
+    const { world, original, first, newest, pass } = stage
+    const { topicId } = original.write(["plain"]).sync().image.topic("plain")!
+    original.kill()
+    const { pack } = newest().logs.get(`${topicId}/0`)!.extents.at(-1)!
+    world.damage("lost", (key) => key.endsWith(`packs/${pack}`))
+    const restored = world.add().restoreFrom({ skipsDamaged: true }).start().sync()
+    pass(EXPIRY_MS)
+    mustBeKept(stage, first, restored)
+  }
+  return scene(name, play, {}, hasTier)
+}
+
 const SHARING: ReadonlyArray<Play> = [
   withStoppedCopy("a stopped copy keeps what its oldest point uses", () => {}),
+  scene("a copy whose first entry has expired keeps what its oldest checkpoint uses", ({ world, original }) => {
+    const copy = world.add({ retentionMs: LONG_MS }).copyFrom(original, "copy").start().sync().outlive()
+    copy.trim().grow(3).kill()
+    original.trim().sync().outlive()
+  }),
   withStoppedCopy("an unreadable root keeps all that it may use", (world, { entries }) => {
     world.damage("truncated", (key) => key.endsWith(entries[0]!.key.split("/").at(-1)!))
   }),
@@ -104,7 +124,8 @@ const POINTS: ReadonlyArray<Play> = [
     ({ world, original, first, pass, must }) => {
       const before = world.pointsOf(first).length
       original.stepClock(YEAR_MS).grow(1)
-      pass(LAG_MS)
+      // This is more than the time between two sweeps.
+      pass(4 * LAG_MS)
       must("all points stay", world.pointsOf(first).length > before)
     },
     { retentionMs: 4 * LONG_MS }
@@ -212,20 +233,8 @@ const EXPIRY: ReadonlyArray<Play> = [
     records.release()
     restored.start().sync()
   }),
-  scene(
-    "a restore that has skipped damage expires nothing",
-    (stage) => {
-      const { world, original, first, newest, pass } = stage
-      original.kill()
-      const [pack] = world.ledger.keysOf(newest())
-      world.damage("lost", (key) => key === pack)
-      const restored = world.add().restoreFrom({ skipsDamaged: true }).start().sync()
-      pass(EXPIRY_MS)
-      mustBeKept(stage, first, restored)
-    },
-    {},
-    false
-  ),
+  afterSkippedDamage("a restore that has skipped damage expires nothing", false),
+  afterSkippedDamage("a restore that skips damage after its claim expires nothing", true),
   scene("a clock jump expires no timeline", ({ world, original, first, newest, pass, must, until }) => {
     original.kill()
     const restored = world.restoreOf(newest(), { retentionMs: 4 * LONG_MS }).start()

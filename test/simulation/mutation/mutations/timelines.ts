@@ -25,7 +25,12 @@ const DECISIONS: ReadonlyArray<Mutation> = [
     "!ancestors.includes(one)",
     "!hasExpired(lineage(all, owner)[0]!)"
   ),
-  withStoppedCopy("a timeline's root is its newest checkpoint", FACTS, "checkpoints[0]]", "checkpoints.at(-1)]"),
+  inScene("a copy whose first entry has expired keeps what its oldest checkpoint uses")(
+    "a timeline's root is its newest checkpoint",
+    FACTS,
+    "checkpoints[0]]",
+    "checkpoints.at(-1)]"
+  ),
   withStoppedCopy("the sweeper marks only its own root", GARBAGE, "!ancestors.includes(one)", "one === all[0]"),
   withStoppedCopy("the sweeper deletes in a kept timeline", GARBAGE, "all.filter(hasExpired)", "all.slice(1)"),
   inScene("a restore inherits nothing from a point that expires before its claim")(
@@ -39,7 +44,7 @@ const DECISIONS: ReadonlyArray<Mutation> = [
   whenObjecting("no entry cancels a notice", EXPIRY, "sequence >= lastSequence(facts)", "true"),
   inScene("the parent of a copy stays")("a fork replaces its parent", EXPIRY, "child?.succeeds !== undefined && ", ""),
   afterEarlyRestore("a restore of an earlier point replaces its parent", EXPIRY, " && holdsAll(child)", ""),
-  inScene("a restore that has skipped damage expires nothing")(
+  inScene("a restore that skips damage after its claim expires nothing")(
     "a restore with losses replaces its parent",
     EXPIRY,
     " || successor.hasSkipped",

@@ -95,7 +95,7 @@ export const UPGRADE_MUTATIONS: ReadonlyArray<Mutation> = [
   gated(
     "an upgrade allows new commands at once",
     "core/src/metadata/Formats.ts",
-    "first.format <= image.format",
+    "needed <= image.format",
     "true"
   ),
   gated(
