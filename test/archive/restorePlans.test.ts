@@ -8,7 +8,7 @@ import { KafkaListener } from "@chronik-effect/server/network/KafkaListener.ts"
 import { Partitions } from "@chronik-effect/server/replication/Partitions.ts"
 import { listEntries, readEntry } from "@chronik-effect/transfer/archive/Journal.ts"
 import { Context, Effect } from "effect"
-import { afterAll, expect, test, vi } from "vitest"
+import { afterAll, expect, onTestFinished, test, vi } from "vitest"
 import { commandLine } from "../../packages/cli/test/commands/CommandLine.ts"
 import { MemoryStore, storeFailure } from "../../packages/transfer/test/objects/MemoryStore.ts"
 import { createTopic } from "../badinput/Requests.ts"
@@ -133,6 +133,19 @@ test("a leftover hold leaves the tier in the archive", async () => {
   expect(imageOf(node).format).toBe(newestOf(FORMATS).format)
   expect(Context.get(node.services, Partitions).find("orders", 0)!.localStartOffset).toBe(3)
   expect(keysIn(store, "packs")).toEqual(packs)
+})
+
+test("the plan warns if --archive belongs to another cluster", async () => {
+  const [older, newer] = [copyOf(await tieredArchive(), "older"), copyOf(await tieredArchive(), "newer")]
+  const log = vi.spyOn(console, "error").mockReturnValue()
+  onTestFinished(() => log.mockRestore())
+  const flags = ["--data-dir", join(folder, "unused"), "--kafka-port", "0", "--admin-port", "0", "--dry-run"]
+  const warns = async (archive: string) => {
+    log.mockClear()
+    expect((await commandLine("serve", ...flags, "--restore-from", newer, "--archive", archive)).code).toBe(0)
+    return log.mock.calls.join().includes("is the archive of another cluster")
+  }
+  expect([await warns(older), await warns(newer), await warns(join(folder, "empty"))]).toEqual([true, false, false])
 })
 
 test("a hold still keeps the format of an archived cluster that was held", async () => {

@@ -1,7 +1,13 @@
 /** The settings of an earlier restore may still be in place when the disks are lost again. They must not hide newer data. */
 import { isGivenUp } from "@chronik-effect/core/archive/Expiry.ts"
 import { formatEntryName } from "@chronik-effect/core/archive/Names.ts"
-import { isAttempt, isAttemptFrom, lineageOf, mayRepeat } from "@chronik-effect/core/archive/Succession.ts"
+import {
+  isAttempt,
+  isAttemptFrom,
+  lineageOf,
+  mayHavePoint,
+  mayRepeat
+} from "@chronik-effect/core/archive/Succession.ts"
 import { readTimelines } from "@chronik-effect/transfer/archive/Journal.ts"
 import { type ChosenPoint, readHistories, timeText } from "@chronik-effect/transfer/archive/Points.ts"
 import type { TimelineHistory, Timelines } from "@chronik-effect/transfer/archive/TimelineChoice.ts"
@@ -37,10 +43,14 @@ export const checkNewerTimelines = Effect.fnUntraced(function* (
 ) {
   const store = yield* open(archive ?? from)
   const all = (yield* readTimelines(store)).length === 0 ? [] : yield* readHistories(store)
+  const hasSource = all.some(({ id }) => id === point.timeline)
+  if (!hasSource && !all.filter(mayHavePoint).every((one) => isAttemptFrom(one, point.timeline)))
+    yield* Effect.logWarning(
+      `${store.location} is the archive of another cluster, so the restored cluster will have no backup, and cannot offload tiered records. Give --archive an empty prefix.`
+    )
   const newer = newerTimelines(all, point)
   if (newer.length === 0) return
   const chosen = { timeline: point.timeline, point: formatEntryName(point.name), isNamed: timeline !== undefined }
-  const hasSource = all.some(({ id }) => id === point.timeline)
   const isRepeatedBy = (one: TimelineHistory, time: number | undefined): boolean =>
     !hasSource ||
     (time ?? timeline) === undefined ||
