@@ -3,8 +3,6 @@
  * the data directories for empty, and the other nodes for started with the same release and settings.
  */
 
-import { existsSync } from "node:fs"
-import { dirname, resolve } from "node:path"
 import { parseEntryName } from "@chronik-effect/core/archive/Names.ts"
 import { archivedFormat } from "@chronik-effect/core/archive/StateCommands.ts"
 import { ZERO_UUID } from "@chronik-effect/core/base/Uuid.ts"
@@ -44,9 +42,6 @@ const imageOf = ({ nodeId, archive, broker }: NodeConfigShape, format: number): 
   return format > image.format ? replay(image, { _tag: "RaiseFormat", format, surveyedAt: 1 }, 1).image : image
 }
 
-const freeBytesAt = (path: string): number | undefined =>
-  existsSync(path) || dirname(path) === path ? disk.space(path)?.usableBytes : freeBytesAt(dirname(path))
-
 const plan = Effect.fnUntraced(function* (setting: RestoreSetting) {
   const config = yield* NodeConfig
   const { broker } = config
@@ -65,12 +60,12 @@ const plan = Effect.fnUntraced(function* (setting: RestoreSetting) {
     const decision = decideCreateTopic({ ...request, topicId: ZERO_UUID }, { image, broker, start: 0 })
     if (Result.isFailure(decision)) return yield* rejectedTopic(request.name, decision.failure)
   }
-  if (config.durability !== "ephemeral") yield* checkSpace(topics, freeBytesAt(resolve(config.dataDir)))
+  if (config.durability !== "ephemeral") yield* checkSpace(topics, disk.space(config.dataDir)?.usableBytes)
   const outline = outlineCluster(store, point, topics, yield* makeLosses(store, point))
   const check = Effect.map(outline, (outline) => ({ outline, run: Effect.void }))
   return (yield* planRestore({ call: "restore", location: store.location }, check, [])).plan
 }, Effect.scoped)
 
-/** Logs the warnings that the node would log. */
+/** Logs the warnings that the node would log. `values.dataDir` must be a folder that exists on the node's disk. */
 export const planWithoutNode = (values: NodeConfigValues, setting: RestoreSetting) =>
   plan(setting).pipe(Effect.provide(NodeConfig.layer(values)), Effect.provide(layerLogging(values)))

@@ -5,9 +5,9 @@
  * and supervised.
  */
 
-import { readFileSync } from "node:fs"
+import { existsSync, readFileSync } from "node:fs"
 import { flushCompileCache } from "node:module"
-import { resolve } from "node:path"
+import { dirname, resolve } from "node:path"
 import { unitWarnings } from "@chronik-effect/core/config/RetentionChange.ts"
 import { CliFailure, EXIT_FAILED, EXIT_USAGE, usage } from "@chronik-effect/platform/terminal/CliFailure.ts"
 import { print, stderr, stdout } from "@chronik-effect/platform/terminal/Output.ts"
@@ -104,12 +104,16 @@ export async function serve(parsed: Parsed): Promise<number> {
   }
 }
 
+const nearestFolder = (path: string): string =>
+  existsSync(path) || dirname(path) === path ? path : nearestFolder(dirname(path))
+
 async function showRestorePlan(values: NodeConfigValues, warn: (message: string) => void): Promise<number> {
   if (values.restore === undefined)
     throw usage('--dry-run needs --restore-from. To check settings, use "config print".')
+  const dataDir = nearestFolder(resolve(values.dataDir))
   const { planWithoutNode } = await import("@chronik-effect/server/restore/DryRun.ts")
   const { effects, unknowns } = await Effect.runPromise(
-    Effect.mapError(planWithoutNode(values, values.restore), ({ message }) => new CliFailure(message))
+    Effect.mapError(planWithoutNode({ ...values, dataDir }, values.restore), ({ message }) => new CliFailure(message))
   )
   print(effects.map(({ text }) => text))
   unknowns.forEach(warn)
