@@ -275,6 +275,7 @@ export const SLEEPERS: ReadonlyMap<string, string> = new Map([
   ["packages/testkit/src/operations/ClockJobs.ts", "no event says that a worker has stopped making progress"],
   ["packages/testkit/src/operations/Wait.ts", "the timeout of a wait, and the pause between costly checks"],
   ["packages/transfer/src/import/Pacing.ts", "a client that asks the nodes again while they have a backlog"],
+  ["packages/transfer/src/objects/Outages.ts", "no event says that a store is available again"],
   ["packages/transfer/src/objects/S3Client.ts", "the delay before a request is retried"],
   ["packages/transfer/src/objects/S3Credentials.ts", "the pause between two renewals"],
   ["packages/transfer/src/schemas/Import.ts", "the delay before a request is retried"]
