@@ -64,7 +64,7 @@ const laterIn = (newest: Catalog, time: string, point: Point, saved: ArchivedTop
     return isLater ? [{ _tag: "later-points", topic, time: timeText(last.timeMs) }] : []
   }
   const records = logsOf(newest, now).reduce(
-    (sum, log) => sum + Math.max(0, endOffsetOf(log) - endOffsetOf(point.catalog.log(log))),
+    (sum, log) => sum + Math.max(0, endOffsetOf(log) - Math.max(log.startOffset, endOffsetOf(point.catalog.log(log)))),
     0
   )
   return records > 0 ? [{ _tag: "later-records", topic, records, time }] : []
