@@ -147,6 +147,8 @@ const anotherPoint: AdoptionSteps = (scene, adoption) => {
   adoption.logs = adoption.logs.slice(0, -1)
   adoption.read()
   adoption.equal("the end of the later topic", scene.partition(1, "plain")!.logEndOffset, 0)
+  // Without a write, the newest point would still be that of the parent.
+  adoption.write()
   scene.must("the tier is shared", adoption.sharedPart("tiered") > 0)
 }
 
