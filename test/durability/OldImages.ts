@@ -3,12 +3,12 @@ import { crc32 } from "node:zlib"
 import { FORMAT_BASE } from "@chronik-effect/core/metadata/MetadataImage.ts"
 import { decompress } from "@chronik-effect/platform/compression/Compression.ts"
 import { Disk, writeWhole } from "@chronik-effect/server/io/disk/Disk.ts"
+import * as BatchProposer from "@chronik-effect/server/replication/BatchProposer.ts"
 import { openNodeFile, reachedFormat, writeNodeFile } from "@chronik-effect/server/storage/directory/NodeFile.ts"
 import * as Flusher from "@chronik-effect/server/storage/flush/Flusher.ts"
 import { expectedOldWalEnd, importDirectory } from "@chronik-effect/server/storage/legacy/Import.ts"
 import type { PartitionStore } from "@chronik-effect/server/storage/log/PartitionStore.ts"
 import * as PartitionStores from "@chronik-effect/server/storage/log/PartitionStores.ts"
-import { WalEvents } from "@chronik-effect/server/storage/wal/Wal.ts"
 import * as WalLayer from "@chronik-effect/server/storage/wal/WalLayer.ts"
 import { Context, Effect, Layer } from "effect"
 import { DATA, readAll, SETTINGS, topicIdOf } from "../../packages/server/test/storage/log/PartitionStoreWorld.ts"
@@ -42,7 +42,6 @@ export const startImported = Effect.fnUntraced(
   function* (_: Disk["Service"], hasPeers: boolean) {
     const file = yield* openNodeFile(DATA, { nodeId: 1 })
     const expectedEnd = yield* expectedOldWalEnd(DATA, hasPeers)
-    const events = Layer.succeed(WalEvents, { committed: () => {}, failed: () => {}, sealed: () => {} })
     const wal = WalLayer.layer({ directory: `${DATA}/wal`, durability: "durable", expectedEnd, ...WAL })
     const names = { partitions: NAMES, nextLogId: 3 }
     const { producerExpirationMs } = SETTINGS
@@ -50,7 +49,7 @@ export const startImported = Effect.fnUntraced(
     const built = yield* Flusher.layer.pipe(
       Layer.provideMerge(PartitionStores.layer({ dataDir: DATA, decompress, hasPeers })),
       Layer.provide(reachedFormat(file) < FORMAT_BASE ? Layer.effectDiscard(imported) : Layer.empty),
-      Layer.provide(Layer.provide(wal, events)),
+      Layer.provide(Layer.provide(wal, BatchProposer.layer)),
       Layer.build
     )
     const stores = Context.get(built, PartitionStores.PartitionStores)

@@ -37,8 +37,6 @@ export const withTopic = (nodes: number, partitions: number, play: (scene: Scene
 export class Producer {
   readonly latenciesMs: Array<number> = []
   inFlight = 0
-  /** How old the newest record of a batch is. */
-  ageMs = 0
   readonly #scene: Scene
   readonly #client: ReturnType<Scene["cluster"]["makeClient"]>
   #connection: Connection | undefined
@@ -54,16 +52,11 @@ export class Producer {
     scene.until("the producer is connected", () => this.#connection !== undefined)
   }
 
-  /** Does nothing if the window is full. The batch has a second record if it has lingered. */
-  send(index: number, lingerMs = 0): void {
+  /** Does nothing if the window is full. */
+  send(index: number): void {
     if (this.inFlight === 5) return
     const { kernel, must } = this.#scene
-    const records = buildBatch(
-      [...new Set([0, lingerMs])].map((ms) => ({
-        timestamp: wallMs(this.#scene) - this.ageMs - lingerMs + ms,
-        value: null
-      }))
-    )
+    const records = buildBatch([{ timestamp: wallMs(this.#scene), value: null }])
     const request = { acks: -1, timeoutMs: 30_000, topicData: [{ name: TOPIC, partitionData: [{ index, records }] }] }
     const sentMs = kernel.nowMs()
     this.inFlight++

@@ -2,7 +2,6 @@
  * Limits the work below saturation, summed over all nodes. All counts are exact, and `PRINT_COST=1` prints them. Lower a
  * ceiling when a change lowers its count.
  */
-import { Prng } from "@chronik-effect/core/base/Prng.ts"
 import { PeerSwitch } from "@chronik-effect/server/peer/PeerSwitch.ts"
 import { Partitions } from "@chronik-effect/server/replication/Partitions.ts"
 import { Context, Effect } from "effect"
@@ -108,47 +107,4 @@ describe.each([
 
   it("gets a lone record at once, for two reads", () =>
     play(15, (reads, _, lateRecords) => expect({ reads, lateRecords }).toEqual({ reads: 100, lateRecords: 0 })))
-})
-
-describe.each([1, 3])("group commit on %i nodes", (nodes) => {
-  /** Offers 2,400 requests per second at random times. */
-  const load = (scene: Scene, lingerMs: number, ageMs = 0) => {
-    const producers = range(nodes).map((i) => new Producer(scene, i + 1))
-    for (const producer of producers) producer.ageMs = ageMs
-    const random = new Prng(1)
-    const before = syncs(scene)
-    for (const i of range(900)) {
-      producers[i % nodes]!.send(i % 15, lingerMs)
-      scene.pass(-Math.log(1 - random.fraction()) / 2.4)
-    }
-    scene.until("all requests have ended", () => producers.every(({ inFlight }) => inFlight === 0))
-    const sorted = producers.flatMap(({ latenciesMs }) => latenciesMs).sort((a, b) => a - b)
-    const result = { syncs: syncs(scene) - before, medianMs: sorted[sorted.length >> 1]!, longestMs: sorted.at(-1)! }
-    print({ nodes, lingerMs, requests: sorted.length, ...result })
-    return result
-  }
-
-  it("needs far fewer syncs for producers that linger, and does not delay other producers", () =>
-    withTopic(nodes, 15, (scene) => {
-      const [prompt, paced] = [load(scene, 0), load(scene, 5)]
-      expect(prompt.longestMs).toBeLessThan(2)
-      expect(paced.syncs).toBeLessThan(0.5 * prompt.syncs)
-      expect(paced.medianMs).toBeLessThan(prompt.medianMs + 1)
-      expect(paced.longestMs).toBeLessThan(5)
-    }))
-
-  it("does not delay producers of old events", () =>
-    withTopic(nodes, 15, (scene) => expect(load(scene, 5, 60_000).longestMs).toBeLessThan(2)))
-
-  it("does not delay a lone request, even after such a load", () =>
-    withTopic(nodes, 15, (scene) => {
-      const lone = new Producer(scene, 1)
-      load(scene, 5)
-      scene.pass(5)
-      for (const _ of range(20)) {
-        lone.send(0, 5)
-        scene.until("the response arrives", () => lone.inFlight === 0)
-      }
-      expect(Math.max(...lone.latenciesMs)).toBeLessThan(1)
-    }))
 })

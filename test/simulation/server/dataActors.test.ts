@@ -146,6 +146,7 @@ it(
   inCluster((scene) => {
     const node = scene.cluster.node(1)
     const messages = tagsOf<ProposerMessage>({
+      TickEnded: 0,
       Synced: 0,
       Disconnected: 0,
       Exited: 0,

@@ -13,10 +13,11 @@ import * as PartitionStores from "@chronik-effect/server/storage/log/PartitionSt
 import { expectedWalEnd } from "@chronik-effect/server/storage/manifest/Checkpoint.ts"
 import { obsoleteDamageCheck } from "@chronik-effect/server/storage/manifest/ObsoleteDamage.ts"
 import { SegmentFileBuffers } from "@chronik-effect/server/storage/segment/SegmentFileBuffers.ts"
-import { Wal, WalEvents, type WalFailed } from "@chronik-effect/server/storage/wal/Wal.ts"
+import { Wal, type WalFailed } from "@chronik-effect/server/storage/wal/Wal.ts"
 import * as WalLayer from "@chronik-effect/server/storage/wal/WalLayer.ts"
 import { Cause, Clock, Context, Effect, Exit, Layer, Logger, Random, References, Scheduler, Scope } from "effect"
 import { type Ambient, makeAmbient } from "../../../packages/server/test/Ambient.ts"
+import { observedProposer } from "../../../packages/server/test/storage/wal/ObservedProposer.ts"
 import type { SimulatedDisk } from "../../durability/SimulatedDisk.ts"
 import { EventLoop } from "./EventLoop.ts"
 import { NOW_MILLIS } from "./LogModel.ts"
@@ -193,7 +194,7 @@ let buffers = new SegmentFileBuffers()
 const buildLayers = Effect.fnUntraced(function* (around: Surroundings, failed: (error: WalFailed) => void) {
   const { hasPeers, scrubs, inlineSnapshotBytesMax } = around
   let flusher: Layers["flusher"] | undefined
-  const events = WalEvents.of({ committed: () => {}, failed, sealed: (sequence) => flusher?.sealed(sequence) })
+  const events = yield* Layer.build(observedProposer({ failed, sealed: (sequence) => flusher?.sealed(sequence) }))
   const wal = yield* WalLayer.make({
     directory: `${DATA}/wal`,
     durability: "durable",
@@ -203,7 +204,7 @@ const buildLayers = Effect.fnUntraced(function* (around: Surroundings, failed: (
     metadataReserveBytes: 8 * 1024,
     expectedEnd: yield* expectedWalEnd(DATA),
     isObsolete: yield* obsoleteDamageCheck(DATA)
-  }).pipe(Effect.provideService(WalEvents, events))
+  }).pipe(Effect.provideContext(events))
   const options = { dataDir: DATA, decompress, hasPeers, directBytesMin: DIRECT_BYTES_MIN, inlineSnapshotBytesMax }
   const scrub = { bytesPerSecond: 1e9, intervalMs: SCRUB_INTERVAL_MS }
   const layers = LogCleaner.layer({ compress, settings: () => CLEANER }).pipe(

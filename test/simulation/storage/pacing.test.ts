@@ -1,6 +1,5 @@
-/** The limits on the waits of commits and of background work. */
+/** The limits on the waits of background work. */
 import { FlushPolicy } from "@chronik-effect/server/storage/flush/FlushPolicy.ts"
-import { GATHER_MS } from "@chronik-effect/server/storage/wal/CommitPacing.ts"
 import { Effect, Fiber } from "effect"
 import { expect, it } from "vitest"
 import {
@@ -78,29 +77,4 @@ it.each([
     expect(store.logEndOffset - small).toBe(expected)
     yield* world.close
   })
-)
-
-it.each(range(1, 8))("every paced block is committed within the bound, with seed %i", (seed) =>
-  run(function* ({ disk, random, nowMs, timers }) {
-    const node = yield* startNode(disk.service, WAL)
-    const latenciesMs: Array<number> = []
-    let gapMs = 0
-    for (const number of range(1, 1_000)) {
-      const sentMs = nowMs()
-      expect(write(node, number, random.between(100, 500))).toBe(true)
-      // Some records, such as edits, belong to no request.
-      if (random.chance(0.9)) node.wal.countRequest(random.chance(0.95), 1)
-      if (random.chance(0.01)) node.wal.hurry()
-      const measure = Effect.map(node.wal.awaitDurable, () => latenciesMs.push(nowMs() - sentMs))
-      yield* Effect.forkChild(measure, { startImmediately: true })
-      if (random.chance(0.15)) gapMs = [0, 0, 0.3, 1.5, 10][random.below(5)]!
-      if (gapMs > 0) yield* Effect.sleep(gapMs * random.fraction())
-    }
-    yield* Effect.sleep(10)
-    expect(node.notified).toEqual(range(1, 1_000))
-    expect(timers(), "blocks have waited").toBeGreaterThan(10)
-    // A block also waits for the sync before it, and for its own.
-    expect(Math.max(...latenciesMs)).toBeLessThan(GATHER_MS + 1.2)
-    yield* node.close
-  }, seed)
 )

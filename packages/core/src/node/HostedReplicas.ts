@@ -261,8 +261,12 @@ export class HostedReplicas<D, S extends ReplicaShell<D>> implements Outbox<D> {
     return this.#events.length > 0 || this.#incoming.isReady
   }
 
-  /** Handles pending events and sends whatever may be sent now. Returns whether there was any work. */
-  pump(): boolean {
+  /**
+   * Handles pending events and sends whatever may be sent now. Returns whether there was any work. `isHeld`: whether the
+   * batch proposer holds back the records since its last hand-over. Otherwise this call is such a hand-over.
+   */
+  pump(isHeld = false): boolean {
+    for (const { inbox } of this.#senders) inbox.setHeld(isHeld)
     let didWork = this.#events.length > 0 || this.#healthChanged
     this.#reportsChanged ||= this.#healthChanged
     this.#healthChanged = false

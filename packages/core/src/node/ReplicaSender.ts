@@ -132,7 +132,7 @@ export class ReplicaSender<D, S extends ReplicaShell<D>> implements PeerChannel<
   #pacedMs(nowMs: number): number {
     const { entries, bytes } = this.inbox.offer
     const hasRequests = this.#queues.none.size > 0 || this.#maySendNew
-    if (!hasRequests && entries.length === 0) return Number.POSITIVE_INFINITY
+    if (!hasRequests && (entries.length === 0 || this.inbox.isHeld)) return Number.POSITIVE_INFINITY
     return this.#pacing.opensMs(nowMs, !hasRequests && bytes < GROWTH_BYTES_MAX, this.inbox.isNeeded)
   }
 

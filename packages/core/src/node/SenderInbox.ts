@@ -12,6 +12,8 @@ export class Offer<D> {
   /** The reads whose memory must be released after sending. */
   readonly reads: Array<LogRead<D>> = []
   bytes = 0
+  /** Whether the batch proposer has handed over any of the entries. Later ones then travel with them. */
+  isHandedOver = false
 
   release(): void {
     for (const { release } of this.reads) release!()
@@ -28,6 +30,13 @@ export class SenderInbox<D, Hosted> implements PeerInbox<D> {
   isNeeded = false
   /** Whether the peer has responded to an append request. */
   hasResponses = false
+  /** Whether all entries belong to a batch that the batch proposer holds. They are no reason to send a proposal. */
+  isHeld = false
+
+  setHeld(isHeld: boolean): void {
+    if (!isHeld) this.offer.isHandedOver = this.offer.entries.length > 0
+    this.isHeld = isHeld && !this.offer.isHandedOver
+  }
 
   add(entry: OwnEntry<D>): void {
     this.offer.entries.push(entry)

@@ -2,8 +2,8 @@
  * The mailbox message for an append to a partition, and the callbacks that report its outcome.
  *
  * An `Append` is one record batch for one partition. Its waiter is the object that receives the outcome, such as a
- * produce request. The partition keeps the append in a queue, ordered by end offset, until that offset is durable
- * (acks=1) or committed (acks=all). The partition then calls `waiter.appended` exactly once, with success or an error
+ * produce request. The append waits in its partition's `WaiterQueue` until its end offset is durable (acks=1) or
+ * committed (acks=all). The waiter then gets exactly one call of `appended`, with success or an error
  * code. An append with acks=0 gets that call only if it fails or is a duplicate.
  *
  * **Bytes** The batch is in memory that the waiter owns (a socket's receive memory or a coordinator's buffer). The
@@ -11,6 +11,8 @@
  * immediately calls `waiter.copied`. After that, the memory may be reused.
  */
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
+import type { Batch } from "@chronik-effect/core/proposer/Batch.ts"
+import type { Waiter } from "@chronik-effect/core/proposer/WaiterQueue.ts"
 import { Data, Deferred, type Effect, Exit } from "effect"
 import type { Verification } from "./PartitionTransactions.ts"
 
@@ -56,7 +58,7 @@ export const waitForLocalDisk = ({ endOffset }: Append): AppendWait => ({
   nodes: []
 })
 
-export class Append {
+export class Append implements Waiter {
   readonly _tag = "Append"
   readonly waiter: AppendWaiter
   /** An object that the waiter uses to identify this append. */
@@ -96,6 +98,8 @@ export class Append {
   logId = 0
   /** The batch's address in the write-ahead log, or -1 if it was not written there (a duplicate, for example). */
   address = -1
+  isPatient = false
+  batch: Batch | undefined = undefined
   #isReleased = false
   #isCompleted = false
 

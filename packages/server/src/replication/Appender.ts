@@ -137,7 +137,7 @@ export class Appender {
       append.storedTime = time
     }
     if (endOffset <= watermarks.highWatermark) append.complete(ErrorCode.NONE)
-    else waiters.push(append)
+    else waiters.pushDuplicate(append)
   }
 }
 

@@ -1,27 +1,35 @@
 /**
- * The batch proposer is the actor that turns acknowledgements into commits. It takes this node's own fsyncs and the
- * responses of the followers, and passes each to the affected partitions. They advance their high watermarks, complete
- * their pending appends in offset order, and wake waiting readers.
+ * The batch proposer is the actor that owns each group commit from its first record to its commit. `core/proposer/Batches`
+ * decides, and this shell carries the decisions out.
  *
- * On a standalone node, the local fsync is the quorum, and each group commit wakes the fiber at once. In a cluster, the
- * fiber wakes once per event-loop tick, or at once for a lone record, and ends each round by waking the replicators.
- * Either way, the number of wake-ups does not depend on the number of producers and partitions.
+ * 1. The WAL reports each record, and the partitions register their waiting appends. Both run in the sender's call.
+ * 2. At the end of the event-loop tick, the batch closes unless it is held. The round then has the WAL write the batch,
+ *    and hands it to the replicators, so replication overlaps the local fsync.
+ * 3. The local fsync and the followers' responses arrive as messages, and go to the affected partitions. Those advance
+ *    their high watermarks, which completes the batch's appends in offset order and wakes waiting readers.
  *
- * The batch proposer also implements the `WalEvents` interface, so the WAL does not depend on higher layers. If the WAL
+ * On a standalone node, the local fsync is the quorum, and wakes the fiber at once. In a cluster, the fiber wakes once
+ * per tick, or at once for a lone record. Either way, the number of wake-ups does not depend on the number of producers
+ * and partitions.
+ *
+ * The batch proposer implements the `WalEvents` interface, so the WAL does not depend on higher layers. If the WAL
  * fails, each log's owner is notified once and `failure` completes. The node then stops; nothing is retried.
  *
- * **A defect** has the same effect as a failed WAL, because a lost notification would leave appends waiting forever.
+ * **A defect** fails the WAL, because no batch would be written, and appends would wait forever.
  */
 
+import type { Batch, BatchState } from "@chronik-effect/core/proposer/Batch.ts"
+import { Batches, HOLD_MS } from "@chronik-effect/core/proposer/Batches.ts"
 import type { AppendRequest, ReplicaMessage } from "@chronik-effect/core/replication/AppendRequest.ts"
 import type { ProposalAcknowledgement } from "@chronik-effect/core/replication/Proposal.ts"
+import { plural } from "@chronik-effect/core/text/Plural.ts"
 import { Cause, Context, Deferred, Effect, Exit, Layer } from "effect"
 import { Actor, type Behavior, type Rejection } from "../actor/Actor.ts"
-import { monotonicMicros } from "../io/process/EventLoopTick.ts"
+import { afterMillis, afterNextPoll, monotonicMicros } from "../io/process/EventLoopTick.ts"
 import { METADATA_LOG_ID } from "../metadata/RaftRecords.ts"
 import type { Observability } from "../observe/Observability.ts"
 import { FlightRecorder } from "../observe/Recorder.ts"
-import { type BatchNotification, WalEvents, WalFailed } from "../storage/wal/Wal.ts"
+import { type BatchNotification, type BlockWriter, WalEvents, WalFailed } from "../storage/wal/Wal.ts"
 
 /** The owner of a log in the WAL: a partition, or the metadata log (log id 0). */
 export interface LogOwner {
@@ -46,13 +54,17 @@ export type QuorumMessage =
 export interface Quorum {
   /** Gets every message of a round. The batch proposer itself passes `Synced` to the owners. */
   receive(message: ProposerMessage, nowMicros: number): void
-  /** Processes the replicas' outputs: commits what has a quorum, and sends what the followers lack. */
-  afterRound(): void
+  /**
+   * Processes the replicas' outputs: commits what has a quorum, and sends what the followers lack. `isHeld`: whether the
+   * open batch must not be proposed yet.
+   */
+  afterRound(isHeld: boolean): void
 }
 
 /** One group commit: how far it made each log durable. */
 export interface Synced {
   readonly _tag: "Synced"
+  readonly sequence: number
   /** The owners at the time of the commit. A log id may have a new owner by the time the message is handled. */
   readonly owners: ReadonlyArray<LogOwner>
   readonly endOffsets: ReadonlyArray<number>
@@ -60,7 +72,9 @@ export interface Synced {
   readonly durableMicros: number
 }
 
-export type ProposerMessage = Synced | QuorumMessage
+const TICK_ENDED = { _tag: "TickEnded" } as const
+
+export type ProposerMessage = typeof TICK_ENDED | Synced | QuorumMessage
 
 /** The times at which the current group commit passed each stage. Read by code that records stage latencies. */
 export interface PassTimes {
@@ -79,6 +93,8 @@ export interface ProposerStats {
 export class BatchProposer extends Context.Service<
   BatchProposer,
   {
+    /** The state machine, for the partitions' waiter queues. */
+    readonly batches: Batches
     readonly register: (logId: number, owner: LogOwner) => void
     readonly unregister: (logId: number) => void
     /** Registers the replicas of a cluster node. Returns the function that sends their messages to the mailbox. */
@@ -94,6 +110,24 @@ export class BatchProposer extends Context.Service<
 
 /** A mailbox that is half full is emptied at once, without waiting for the end of the tick. */
 const MAILBOX_CAPACITY = 8_192
+/** `fibers` names this many batches, oldest first. */
+const LISTED_MAX = 3
+
+const WAITS: Readonly<Record<BatchState, string>> = {
+  open: "is open",
+  ready: "waits for the disk",
+  syncing: "waits for its fsync",
+  replicating: "waits for a quorum",
+  done: "is done"
+}
+
+const describe = ({ sequence, state, waiters }: Readonly<Batch>): string =>
+  `batch ${sequence} ${WAITS[state]}${waiters === 0 ? "" : ` with ${plural(waiters, "append")}`}`
+
+interface ProposerPorts {
+  readonly tellNow: (message: ProposerMessage) => void
+  readonly logDefect: (defect: unknown) => void
+}
 
 class Proposer implements Behavior<ProposerMessage> {
   readonly name = "batch proposer"
@@ -105,25 +139,85 @@ class Proposer implements Behavior<ProposerMessage> {
   readonly owners = new Map<number, LogOwner>()
   readonly times: PassTimes = { writtenMicros: 0, durableMicros: 0, committedMicros: 0 }
   readonly failure = Deferred.makeUnsafe<WalFailed>()
+  readonly batches = new Batches()
   quorum: Quorum | undefined
-  readonly #logDefect: (defect: unknown) => void
+  /** Set when the WAL starts, which is before its first block. */
+  writer: BlockWriter | undefined
+  readonly #ports: ProposerPorts
+  /** Whether `TickEnded` will be sent. */
+  #isTickWatched = false
+  /** Whether the current round has had that message. */
+  #isTickOver = false
+  /** The timer that limits the current hold. */
+  #hold: { readonly batch: Batch; readonly cancel: () => void } | undefined
 
-  constructor(logDefect: (defect: unknown) => void) {
-    this.#logDefect = logDefect
+  constructor(ports: ProposerPorts) {
+    this.#ports = ports
+  }
+
+  /** Makes sure that a round runs at the end of this tick. */
+  watchTick(): void {
+    if (this.#isTickWatched) return
+    this.#isTickWatched = true
+    afterNextPoll(this.#onTickEnd)
+  }
+
+  readonly #onTickEnd = (): void => {
+    this.#isTickWatched = false
+    // A hold that goes on needs no round.
+    if (this.#hold === undefined || this.#hold.batch !== this.batches.held) this.#ports.tellNow(TICK_ENDED)
   }
 
   receive(message: ProposerMessage, nowMicros: number): undefined {
     this.quorum?.receive(message, nowMicros)
+    if (message._tag === "TickEnded") this.#isTickOver = true
     if (message._tag !== "Synced") return
     const { owners, endOffsets } = message
     this.times.writtenMicros = message.writtenMicros
     this.times.durableMicros = message.durableMicros
     this.times.committedMicros = monotonicMicros()
     for (let i = 0; i < owners.length; i++) owners[i]!.durable(endOffsets[i]!)
+    this.batches.synced(message.sequence)
   }
 
   afterRound(): undefined {
-    this.quorum?.afterRound()
+    const { batches, writer } = this
+    const isTickOver = this.#isTickOver
+    this.#isTickOver = false
+    // Without an fsync, a hold would save nothing.
+    if (isTickOver && writer!.syncs) batches.tickEnded()
+    else if (isTickOver) batches.endHold()
+    while (writer?.canWrite === true) {
+      const batch = batches.write(isTickOver)
+      if (batch === undefined) break
+      writer.write(batch.sequence)
+    }
+    const { held } = batches
+    if (held !== this.#hold?.batch) this.#limitHold(held)
+    this.quorum?.afterRound(held !== undefined)
+  }
+
+  #limitHold(batch: Batch | undefined): void {
+    this.#hold?.cancel()
+    this.#hold = batch && { batch, cancel: afterMillis(HOLD_MS, this.#onHoldEnd) }
+  }
+
+  readonly #onHoldEnd = (): void => {
+    this.batches.endHold()
+    this.watchTick()
+  }
+
+  waitsFor(): string | undefined {
+    const listed: Array<string> = []
+    for (const batch of this.batches.inFlight()) if (listed.push(describe(batch)) === LISTED_MAX) break
+    const others = this.batches.size - listed.length
+    if (others > 0) listed.push(`and ${others} more ${others === 1 ? "is" : "are"} in flight`)
+    return listed.length === 0 ? undefined : listed.join(", ")
+  }
+
+  waitingMicros(): number | undefined {
+    const [oldest] = this.batches.inFlight()
+    return oldest && monotonicMicros() - oldest.openedMicros
   }
 
   reject(_: ProposerMessage, reason: Rejection): void {
@@ -141,9 +235,11 @@ class Proposer implements Behavior<ProposerMessage> {
       try {
         owner.failed(error)
       } catch (defect) {
-        this.#logDefect(defect)
+        this.#ports.logDefect(defect)
       }
     }
+    this.#limitHold(undefined)
+    this.writer?.fail(error.reason)
   }
 }
 
@@ -159,8 +255,8 @@ const syncedOf = (notification: BatchNotification, byLogId: ReadonlyMap<number, 
     if (owners.at(-1) !== owner || endOffset < endOffsets.at(-1)!) owners.push(owner)
     endOffsets[owners.length - 1] = endOffset
   }
-  const { writtenAtMicros: writtenMicros, durableAtMicros: durableMicros } = notification
-  return { _tag: "Synced", owners, endOffsets, writtenMicros, durableMicros }
+  const { sequence, writtenAtMicros: writtenMicros, durableAtMicros: durableMicros } = notification
+  return { _tag: "Synced", sequence, owners, endOffsets, writtenMicros, durableMicros }
 }
 
 /** A message about a single partition shows a light load, under which it would wait for the end of the tick alone. */
@@ -174,7 +270,11 @@ const make = Effect.gen(function* () {
   const recorder = yield* FlightRecorder
   const sealedListeners: Array<(sequence: number) => void> = []
   const stats: ProposerStats = { proposals: 0, frames: 0 }
-  const proposer = new Proposer((defect) => runFork(Effect.logError("Cannot notify a log of a WAL failure", defect)))
+  const proposer: Proposer = new Proposer({
+    tellNow: (message) => actor.tellNow(message),
+    logDefect: (defect) => runFork(Effect.logError("Cannot notify a log of a WAL failure", defect))
+  })
+  const { batches } = proposer
   const actor = yield* Actor.make<ProposerMessage>(proposer)
   const tell = (message: ProposerMessage): void => {
     const isDue =
@@ -184,10 +284,23 @@ const make = Effect.gen(function* () {
   }
 
   const events = WalEvents.of({
+    started: (writer) => {
+      proposer.writer = writer
+    },
+    opened: (sequence) => {
+      batches.open(sequence, monotonicMicros())
+      proposer.watchTick()
+    },
+    reserved: () => {
+      batches.add()
+      proposer.watchTick()
+    },
     committed: (notification) => {
       recorder.committed(notification.endAddress, notification.writtenAtMicros, notification.durableAtMicros)
       stats.proposals++
       stats.frames += notification.count
+      // The disk has room for another batch.
+      if (batches.hasUnwritten) proposer.watchTick()
       tell(syncedOf(notification, proposer.owners))
     },
     failed: (error) => {
@@ -200,6 +313,7 @@ const make = Effect.gen(function* () {
     }
   })
   const service = BatchProposer.of({
+    batches,
     register: (logId, owner) => void proposer.owners.set(logId, owner),
     unregister: (logId) => void proposer.owners.delete(logId),
     join: (quorum) => {

@@ -374,8 +374,6 @@ export class Partition {
       append.isInternal = true
       onAppend?.(append)
       this.append(append)
-      // The clients that the commit expects may be the ones that wait for this batch.
-      this.#state.wal.hurry()
       return waiter.await
     })
 

@@ -142,12 +142,9 @@ export class PartitionRegistry {
       settings: () => hosted.settings
     })
     const tier = tierOf(this.parts.metadata.image(), topic.topicId, image.partition)
-    return new PartitionState(
-      store,
-      { ...configOf(image, hosted.settings), tier },
-      this.parts.wal,
-      this.parts.nowMillis
-    )
+    const { wal, proposer, nowMillis } = this.parts
+    const shared = { wal, batches: proposer.batches, nowMillis }
+    return new PartitionState(store, { ...configOf(image, hosted.settings), tier }, shared)
   }
 
   /** Creates the partition's actor, and connects it to its store and to the batch proposer. */

@@ -8,13 +8,15 @@ import { ExpectedRetries } from "@chronik-effect/core/log/ExpectedRetries.ts"
 import type { TransactionTable } from "@chronik-effect/core/log/TransactionTable.ts"
 import type { Tier } from "@chronik-effect/core/metadata/Tiers.ts"
 import type { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
+import type { Batches } from "@chronik-effect/core/proposer/Batches.ts"
+import { WaiterQueue } from "@chronik-effect/core/proposer/WaiterQueue.ts"
 import { NO_PRODUCER_ID, producerId } from "@chronik-effect/core/record/RecordBatch.ts"
 import { Watermarks } from "@chronik-effect/core/replication/Watermarks.ts"
 import { monotonicMicros } from "../io/process/EventLoopTick.ts"
 import type { PartitionStore } from "../storage/log/PartitionStore.ts"
 import type { Wal } from "../storage/wal/Wal.ts"
+import type { Append } from "./Append.ts"
 import { PartitionTransactions } from "./PartitionTransactions.ts"
-import { WaiterQueue } from "./WaiterQueue.ts"
 import type { WaitingReaders } from "./WaitingReaders.ts"
 
 /** What the metadata says about a partition. */
@@ -27,6 +29,13 @@ export interface PartitionConfig {
   readonly tier?: Tier | undefined
 }
 
+/** What all partitions of a node share. */
+export interface SharedParts {
+  readonly wal: Wal["Service"]
+  readonly batches: Batches
+  readonly nowMillis: () => number
+}
+
 export class PartitionState {
   readonly store: PartitionStore
   readonly wal: Wal["Service"]
@@ -35,9 +44,9 @@ export class PartitionState {
   readonly transactions: PartitionTransactions
   readonly expectedRetries = new ExpectedRetries()
   /** The appends that wait for the high watermark. */
-  readonly waiters = new WaiterQueue()
+  readonly waiters: WaiterQueue<Append>
   /** The acks=1 appends of a replicated partition, which wait only for this node's disk. */
-  readonly localWaiters = new WaiterQueue()
+  readonly localWaiters: WaiterQueue<Append>
   config: PartitionConfig
   /** In a cluster, the replica state machine's watermarks replace the initial ones. */
   watermarks: Watermarks
@@ -50,11 +59,13 @@ export class PartitionState {
   /** A shortcut to `store.producers.transactions`. Each commit checks it, and the long way costs two cache misses. */
   readonly #transactionTable: TransactionTable
 
-  constructor(store: PartitionStore, config: PartitionConfig, wal: Wal["Service"], nowMillis: () => number) {
+  constructor(store: PartitionStore, config: PartitionConfig, { wal, batches, nowMillis }: SharedParts) {
     this.store = store
     this.config = config
     this.wal = wal
     this.nowMillis = nowMillis
+    this.waiters = new WaiterQueue(batches)
+    this.localWaiters = new WaiterQueue(batches)
     // Start with the whole log committed: recovery has verified every batch on this node's disk.
     this.watermarks = new Watermarks(store.logStartOffset, store.logEndOffset, store.logEndOffset)
     this.transactions = new PartitionTransactions(store.producers)

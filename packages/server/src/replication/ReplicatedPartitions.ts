@@ -20,8 +20,6 @@ import type { Observability } from "../observe/Observability.ts"
 import { FlightRecorder } from "../observe/Recorder.ts"
 import type { PeerRpc } from "../peer/PeerRpc.ts"
 import { Peers } from "../peer/Peers.ts"
-import { hasLingered, proposedSender } from "../storage/wal/CommitPacing.ts"
-import { Wal } from "../storage/wal/Wal.ts"
 import { AppendQueue } from "./AppendQueue.ts"
 import { CatchUpThrottle } from "./CatchUpThrottle.ts"
 import type { FollowerReads } from "./FollowerReads.ts"
@@ -123,16 +121,6 @@ const freesSpace =
     return previous.epoch < epoch && isTieredWithoutMajority(metadata.image(), topicId, partition)
   }
 
-/** Lets a follower pace its commits as the leader does. */
-const makeProposalCounter = Effect.gen(function* () {
-  const wal = yield* Wal
-  const clock = yield* Effect.clockWith(Effect.succeed)
-  return (batch: Uint8Array, partition: number): void => {
-    const lingered = hasLingered(batch, clock.currentTimeMillisUnsafe())
-    wal.countRequest(lingered, proposedSender(batch, partition, lingered))
-  }
-})
-
 const make = Effect.fnUntraced(function* (host: ReplicationHost) {
   const registry = yield* PartitionRegistry.make
   const { wal, proposer, metadata, stores, spawn, fork } = registry.parts
@@ -164,7 +152,6 @@ const make = Effect.fnUntraced(function* (host: ReplicationHost) {
     recorder,
     options: { ...defaultReplicaOptions, firstProbeDelayMs, ...watermarks, ...replicas, lagTimeMaxMs },
     image: metadata.image(),
-    proposed: yield* makeProposalCounter,
     warn: (message) => fork(Effect.logWarning(message)),
     report: (message) => fork(Effect.logError(message)),
     ports: portsOf(registry, () => parts)

@@ -72,8 +72,6 @@ export interface ReplicationParts {
   readonly recorder: Recorder
   readonly options: ReplicaOptions
   readonly image: MetadataImage
-  /** Called with a batch of each proposal that waits for a group commit. */
-  readonly proposed?: (batch: Uint8Array, partition: number) => void
   readonly warn: (message: string) => void
   readonly report: (message: string) => void
   readonly ports: Omit<HostedReplicasPorts<Uint8Array, PartitionReplica>, "send" | "reaches" | "replicate">
@@ -121,7 +119,7 @@ export class Replication {
     this.hostedReplicas = new HostedReplicas(host, parts.options, ports, parts.image)
     this.#tellProposer = proposer.join({
       receive: (message) => this.#onProposerMessage(message),
-      afterRound: () => this.#afterRound()
+      afterRound: (isHeld) => this.#afterRound(isHeld)
     })
     this.#alarm = host.alarm(() => this.#tell({ _tag: "Tick" }))
   }
@@ -141,8 +139,6 @@ export class Replication {
     if (message._tag !== "Proposal") return this.#tell(message)
     // If the entries wait for a group commit, that commit starts the next round.
     this.hostedReplicas.receive(message)
-    const last = message.entries.at(-1)
-    if (last?.batches[0] !== undefined) this.#parts.proposed?.(last.batches[0].data, last.partition)
     if (this.hostedReplicas.hasOutput) this.wake()
   }
 
@@ -201,6 +197,7 @@ export class Replication {
     this.#isRoundDue = true
     switch (message._tag) {
       case "Synced":
+      case "TickEnded":
       case "Wake":
         return
       case "Tick":
@@ -216,9 +213,9 @@ export class Replication {
     }
   }
 
-  #afterRound(): void {
+  #afterRound(isHeld: boolean): void {
     this.#isRoundDue = false
-    this.hostedReplicas.pump()
+    this.hostedReplicas.pump(isHeld)
     if (this.hostedReplicas.takeReportsChanged()) this.#controller.reportsChanged()
     this.#alarm.set(this.hostedReplicas.nextDeadline(COALESCE_MS))
   }

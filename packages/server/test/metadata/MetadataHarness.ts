@@ -9,12 +9,13 @@ import { METADATA_LOG_ID } from "@chronik-effect/server/metadata/RaftRecords.ts"
 import type { CommittedEntry } from "@chronik-effect/server/metadata/RaftShell.ts"
 import { makeDirectoryFormat } from "@chronik-effect/server/storage/directory/DirectoryFormat.ts"
 import { FORMAT } from "@chronik-effect/server/storage/directory/NodeFile.ts"
-import { Wal, WalEvents, type WalOptions } from "@chronik-effect/server/storage/wal/Wal.ts"
+import { Wal, type WalOptions } from "@chronik-effect/server/storage/wal/Wal.ts"
 import * as WalLayer from "@chronik-effect/server/storage/wal/WalLayer.ts"
 import { Context, Effect, Exit, Layer, Scope } from "effect"
 import type { NodeConfigValues } from "../../src/config/NodeSettings.ts"
 import { Disk } from "../../src/io/disk/Disk.ts"
 import { layerAmbient } from "../Ambient.ts"
+import { observedProposer } from "../storage/wal/ObservedProposer.ts"
 
 export const CLUSTER = "test-cluster"
 export const SELF: Member = { node: 1, directoryId: "directory-1" }
@@ -46,7 +47,7 @@ export const startNode = (
     const scope = yield* Scope.make()
     let log: MetadataLog["Service"] | undefined
     let blocks = 0
-    const events = WalEvents.of({
+    const events = observedProposer({
       committed: (n) => {
         blocks++
         for (let i = 0; i < n.count; i++) if (n.logIds[i] === METADATA_LOG_ID && n.endOffsets[i]! > 0) log?.durable()
@@ -57,7 +58,7 @@ export const startNode = (
     const below = Layer.mergeAll(
       WalLayer.layer({ directory: `${DATA}/wal`, durability: "durable", ...SMALL, ...options.wal }),
       NodeConfig.layer(options.config ?? {})
-    ).pipe(Layer.provideMerge(Layer.mergeAll(Layer.succeed(Disk, disk), Layer.succeed(WalEvents, events))))
+    ).pipe(Layer.provideMerge(Layer.mergeAll(Layer.succeed(Disk, disk), events)))
     // These tests have no `node.json`, and a directory of the newest format never changes it.
     const file = {
       format: FORMAT,

@@ -1,25 +1,38 @@
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import * as BatchProposerModule from "@chronik-effect/server/replication/BatchProposer.ts"
 import { BatchProposer } from "@chronik-effect/server/replication/BatchProposer.ts"
-import { type BatchNotification, WalEvents, WalFailed } from "@chronik-effect/server/storage/wal/Wal.ts"
+import { WalEvents, WalFailed } from "@chronik-effect/server/storage/wal/Wal.ts"
 import { Context, Effect, Layer } from "effect"
 import { describe, expect, it } from "vitest"
 import { SimulatedDisk } from "../../../../test/durability/SimulatedDisk.ts"
 import { batchOf, Responses, run, startNode, turns, until } from "./PartitionHarness.ts"
 
-const notification = (logIds: Array<number>, endOffsets: Array<number>): BatchNotification => ({
-  sequence: 1,
-  count: logIds.length,
-  logIds,
-  endOffsets,
-  endAddress: 0,
-  writtenAtMicros: 10,
-  durableAtMicros: 20
-})
-
+/** Starts the batch proposer on a stand-in for the WAL, whose blocks are durable when the test says so. */
 const services = Effect.gen(function* () {
   const built = yield* Layer.build(BatchProposerModule.layer)
-  return { proposer: Context.get(built, BatchProposer), events: Context.get(built, WalEvents) }
+  const proposer = Context.get(built, BatchProposer)
+  const events = Context.get(built, WalEvents)
+  const failures: Array<string> = []
+  let opened = 0
+  let written = 0
+  let durable = 0
+  events.started({
+    syncs: true,
+    canWrite: true,
+    write: (sequence) => {
+      written = sequence
+    },
+    fail: (reason) => void failures.push(reason)
+  })
+  const write = (blocks: number) => {
+    for (let i = 0; i < blocks; i++) events.opened(++opened)
+    return until("the blocks are written", () => written === opened)
+  }
+  const commit = (logIds: Array<number>, endOffsets: Array<number>): void => {
+    const times = { writtenAtMicros: 10, durableAtMicros: 20 }
+    events.committed({ sequence: ++durable, count: logIds.length, logIds, endOffsets, endAddress: 0, ...times })
+  }
+  return { proposer, events, failures, write, commit }
 })
 
 /** An owner that records its notifications. */
@@ -79,7 +92,8 @@ describe("BatchProposer", () => {
   it("treats a defect as a failed log, so that nothing waits for the lost notification", () =>
     run(
       Effect.gen(function* () {
-        const { proposer, events } = yield* services
+        const { proposer, failures, write, commit } = yield* services
+        yield* write(2)
         const told: Array<string> = []
         proposer.register(1, noting("a", told))
         proposer.register(2, {
@@ -89,24 +103,26 @@ describe("BatchProposer", () => {
           failed: () => {}
         })
         proposer.register(3, noting("c", told))
-        events.committed(notification([1, 2, 3], [1, 1, 1]))
-        events.committed(notification([3, 2, 1], [2, 2, 2]))
+        commit([1, 2, 3], [1, 1, 1])
+        commit([3, 2, 1], [2, 2, 2])
         expect((yield* proposer.failure).reason).toBe(
           "an internal error occurred in the batch proposer: Error: planted"
         )
         expect(told).toEqual(["a 1", "a failed", "c failed"])
+        expect(failures).toEqual([(yield* proposer.failure).reason])
       })
     ))
 
   it("handles the fsyncs and the followers' responses of one tick in one round, in order", () =>
     run(
       Effect.gen(function* () {
-        const { proposer, events } = yield* services
+        const { proposer, write, commit } = yield* services
+        yield* write(2)
         const told: Array<string> = []
         proposer.register(1, noting("a", told))
         const tell = proposer.join({ receive: ({ _tag }) => told.push(_tag), afterRound: () => told.push("|") })
         tell({ _tag: "Disconnected", peer: 2 })
-        events.committed(notification([1, 1], [1, 2]))
+        commit([1, 1], [1, 2])
         tell({ _tag: "Wake" })
         expect(told).toEqual([])
         yield* until("the round", () => told.length > 0)
@@ -121,7 +137,8 @@ describe("BatchProposer", () => {
   it("copies what it cannot process immediately", () =>
     run(
       Effect.gen(function* () {
-        const { proposer, events } = yield* services
+        const { proposer, write, commit } = yield* services
+        yield* write(2)
         const told: Array<string> = []
         const streams = [1]
         proposer.register(1, {
@@ -130,12 +147,12 @@ describe("BatchProposer", () => {
             // The next notification arrives while this one is being processed. Then the committer reuses its arrays.
             if (endOffset !== 1) return
             const ends = [2]
-            events.committed(notification(streams, ends))
+            commit(streams, ends)
             streams[0] = ends[0] = 99
           },
           failed: () => {}
         })
-        events.committed(notification([1], [1]))
+        commit([1], [1])
         yield* until("both", () => told.length === 2)
         expect(told).toEqual(["a 1", "a 2"])
       })
@@ -144,12 +161,13 @@ describe("BatchProposer", () => {
   it("ignores WAL records without an offset, and logs that no longer have an owner", () =>
     run(
       Effect.gen(function* () {
-        const { proposer, events } = yield* services
+        const { proposer, write, commit } = yield* services
+        yield* write(2)
         const told: Array<string> = []
         proposer.register(1, noting("a", told))
         proposer.register(2, noting("b", told))
         proposer.unregister(2)
-        events.committed(notification([1, 2, 7, 1], [0, 5, 5, 4]))
+        commit([1, 2, 7, 1], [0, 5, 5, 4])
         yield* until("the notification", () => told.length > 0)
         yield* turns(5)
         expect(told).toEqual(["a 4"])

@@ -109,7 +109,7 @@ describe("Partition", () => {
         expect(store.read(0, 1, 1, true).cold).toBeDefined()
         const settings: TopicSettings = { ...SETTINGS, timestampType: "LogAppendTime" }
         const config = { leaderEpoch: 0, replicas: 1, inSyncReplicas: 1, settings }
-        const state = new PartitionState(store, config, world.wal, () => 1_000)
+        const state = new PartitionState(store, config, { ...world, nowMillis: () => 1_000 })
         const spawn = yield* Actor.spawner
         const commit = new LocalCommit(state)
         const partition = new Partition({ internal: false, state, commit, spawn, fork: Effect.runFork })

@@ -64,8 +64,7 @@ export const startNode = (
       return new PartitionState(
         store,
         { leaderEpoch, replicas: 1, inSyncReplicas: 1, settings: SETTINGS },
-        wal,
-        () => 1_000
+        { wal, batches: proposer.batches, nowMillis: () => 1_000 }
       )
     }
     const add = (state: PartitionState, commit: CommitPath = new LocalCommit(state)) => {

@@ -57,7 +57,7 @@ const replicaOn = (world: World, readable: () => void = () => {}) =>
       drop: nothing
     }
     const config = { leaderEpoch: 0, replicas: 1, inSyncReplicas: 1, settings: SETTINGS }
-    const state = new PartitionState(store, config, world.wal, () => 0)
+    const state = new PartitionState(store, config, { ...world, nowMillis: () => 0 })
     const spawn = yield* Actor.spawner
     const replica = new PartitionReplica(
       state,

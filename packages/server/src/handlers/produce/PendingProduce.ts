@@ -1,10 +1,12 @@
 /**
  * One Produce request in progress. It waits for all appends, and retains the request's bytes until they are copied.
- * `#respond` is the only place that completes a request, and runs once, triggered by the last partition or the timeout.
+ * `Phase` names its states.
  */
+import { assert } from "@chronik-effect/core/base/Assert.ts"
 import { importingMessage } from "@chronik-effect/core/config/MirrorSource.ts"
 import { SEQUENCE_OF_ENDED_TRANSACTION, TOO_MANY_PRODUCERS } from "@chronik-effect/core/log/ProducerState.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
+import type { Sender } from "@chronik-effect/core/proposer/Sender.ts"
 import type { Partially } from "@chronik-effect/core/protocol/codec/Descriptor.ts"
 import { encodeResponseFrame } from "@chronik-effect/core/protocol/Frame.ts"
 import {
@@ -24,7 +26,6 @@ import { RequestStages, Stages } from "../../observe/RequestStages.ts"
 import { METADATA_CATCH_UP } from "../../observe/Waits.ts"
 import { Append, type AppendWaiter } from "../../replication/Append.ts"
 import type { Partition } from "../../replication/Partition.ts"
-import { hasLingered } from "../../storage/wal/CommitPacing.ts"
 import { type TopicAccessCheck, writeAccessCheck } from "../access/RecordAccess.ts"
 import { CurrentLeaders } from "../request/CurrentLeaders.ts"
 import { isUnknownTopic } from "../request/MetadataCatchUp.ts"
@@ -60,6 +61,25 @@ const IMPLICIT_ADD_FROM = 12
 const LEADERS_FROM = 10
 const IDS_FROM = 13
 
+/**
+ * - `submitting`: it validates its batches, and sends them to their partitions.
+ * - `suspended`: it waits for metadata, a coordinator, a validation or the next tick. So do its remaining batches, and
+ *   the connection's later requests.
+ * - `committing`: every batch is submitted or rejected, and it waits for the results. With acks=0, it waits only until
+ *   the batches are in memory, so that a client that outruns the disk is slowed down before it can fill a mailbox.
+ * - `timed-out`: the client has an error. Batches that are not in their logs yet are dropped.
+ * - `ended`: it has its response, needs none, or its connection was closed.
+ */
+type Phase = "submitting" | "suspended" | "committing" | "timed-out" | "ended"
+
+const NEXT: Readonly<Record<Phase, ReadonlyArray<Phase>>> = {
+  submitting: ["suspended", "committing"],
+  suspended: ["submitting"],
+  committing: ["ended", "timed-out"],
+  "timed-out": [],
+  ended: []
+}
+
 /** A batch that waits for an earlier batch to be processed. */
 interface QueuedBatch {
   readonly partition: Partition
@@ -70,30 +90,29 @@ interface QueuedBatch {
 export class PendingProduce implements AppendWaiter, DecompressionBudget {
   inlineBytes = TICK_DECOMPRESSED_BYTES_MAX
   bytes = REQUEST_DECOMPRESSED_BYTES_MAX
-  hasTimedOut = false
+  #phase: Phase = "submitting"
   readonly #services: ProduceServices
   readonly #request: Request
+  /** Undefined with acks=0, because such a request has no response to wait for. */
+  readonly #sender: Sender | undefined
+  readonly #isPatient: boolean
   readonly #acks: number
   readonly #transactionalId: string | null
   readonly #timeoutMs: number
   #nowMillis = 0
-  /** The batches that wait, in order, while the request is suspended. Undefined if the request was never suspended. */
+  /**
+   * The batches that wait, in order. It is set from the first suspension until all are submitted, and the request
+   * retains its bytes and holds its connection for that time.
+   */
   #queued: Array<QueuedBatch> | undefined
   #nextQueued = 0
   /** The coordinator's verification result for each partition in which this request starts the transaction. */
   #verified: ReadonlyMap<Partition, VerificationResult> | undefined
-  #suspended = false
-  /** Whether the request's bytes are retained for the batches that wait. */
-  #retainsQueued = false
   #topics: ReadonlyArray<TopicResponse> = []
-  #outstanding = 1
-  #hasLingered = false
-  #responded = false
-  /** Whether a request with acks=0 has left its connection's queue. */
-  #isEnded = false
+  /** The number of appends without a result. */
+  #outstanding = 0
   #deadline: Deadline | undefined
   #failed: ErrorCode = ErrorCode.NONE
-  #needsLeaderHints = false
   #throttleMs = 0
   /** The append that completed last. */
   #last: Append | undefined
@@ -110,6 +129,17 @@ export class PendingProduce implements AppendWaiter, DecompressionBudget {
     this.#acks = body.acks
     this.#transactionalId = body.transactionalId
     this.#timeoutMs = Math.max(0, body.timeoutMs)
+    this.#sender = body.acks === 0 ? undefined : services.senderOf(request.connection)
+    this.#isPatient = this.#sender?.requested(request.receivedAtMicros, request.end - request.start) === true
+  }
+
+  get hasTimedOut(): boolean {
+    return this.#phase === "timed-out"
+  }
+
+  #moveTo(phase: Phase): void {
+    assert(NEXT[this.#phase].includes(phase), "a produce request must pass through its phases in order")
+    this.#phase = phase
   }
 
   /**
@@ -118,16 +148,14 @@ export class PendingProduce implements AppendWaiter, DecompressionBudget {
    */
   begin(body: ProduceRequest): void {
     const { catchUp } = this.#services
-    if (catchUp === undefined || !this.#hasUnknownPartition(body)) return this.start(body)
+    if (catchUp === undefined || !this.#hasUnknownPartition(body)) {
+      this.#start(body)
+      if (this.#phase === "submitting") this.#allSubmitted()
+      return
+    }
     this.#suspend()
     this.#waits.suspended(METADATA_CATCH_UP)
-    catchUp(() =>
-      this.#afterWait(() => {
-        this.#suspended = false
-        this.start(body)
-        if (!this.#suspended) this.#resume()
-      })
-    )
+    catchUp(() => this.#afterWait(() => this.#start(body)))
   }
 
   #hasUnknownPartition({ topicData }: ProduceRequest): boolean {
@@ -144,7 +172,7 @@ export class PendingProduce implements AppendWaiter, DecompressionBudget {
       : partitions.serving(name, index)
   }
 
-  start(body: ProduceRequest): void {
+  #start(body: ProduceRequest): void {
     const { quotas, access } = this.#services
     if (access !== undefined)
       this.#rejection = writeAccessCheck(access, this.#request.connection, body, this.#request.apiVersion >= IDS_FROM)
@@ -161,8 +189,6 @@ export class PendingProduce implements AppendWaiter, DecompressionBudget {
         return response
       })
     }))
-    if (this.#acks === 0) return this.#finishWithoutResponse()
-    if (this.#queued === undefined) this.#allSubmitted()
   }
 
   /**
@@ -187,7 +213,6 @@ export class PendingProduce implements AppendWaiter, DecompressionBudget {
     const verify = Effect.map(verification.ask(transactionalId, producer, partitions, options), (verified) =>
       this.#afterWait(() => {
         this.#verified = new Map(partitions.map((partition, i) => [partition, verified[i]!]))
-        this.#resume()
       })
     )
     // Yield first, so that all batches of the request are queued before the result arrives.
@@ -205,9 +230,19 @@ export class PendingProduce implements AppendWaiter, DecompressionBudget {
 
   /** Called when every batch has been appended or rejected. Only the wait for the commit remains. */
   #allSubmitted(): void {
-    if (--this.#outstanding === 0) return this.#respond()
-    this.#services.wal.countRequest(this.#hasLingered, this.#request.connection.id)
-    this.#deadline = this.#services.deadlines.add(this.#timeoutMs, () => this.#timedOut())
+    this.#moveTo("committing")
+    this.#endIfComplete()
+    if (this.#phase === "committing" && this.#acks !== 0)
+      this.#deadline = this.#services.deadlines.add(this.#timeoutMs, () => this.#timedOut())
+  }
+
+  #endIfComplete(): void {
+    if (this.#phase !== "committing") return
+    const isComplete = this.#outstanding === 0 || (this.#acks === 0 && this.#failed !== ErrorCode.NONE)
+    if (!isComplete) return
+    this.#moveTo("ended")
+    if (this.#acks === 0) this.#endWithoutResponse()
+    else this.#respond()
   }
 
   copied(append: Append): void {
@@ -230,8 +265,9 @@ export class PendingProduce implements AppendWaiter, DecompressionBudget {
       if (errorCode === ErrorCode.UNKNOWN_PRODUCER_ID) response.errorMessage = SEQUENCE_OF_ENDED_TRANSACTION
     }
     this.#outstanding--
-    if (this.#acks === 0) return this.#endWithoutResponse()
-    if (this.#outstanding === 0) this.#respond()
+    // After a defect, an append with acks=0 can fail although it was copied.
+    if (this.#acks === 0 && this.#phase === "ended") closeOnError(this.#request, this.#failed)
+    this.#endIfComplete()
   }
 
   #accessError(topic: string, topicId: string): ErrorCode {
@@ -258,7 +294,7 @@ export class PendingProduce implements AppendWaiter, DecompressionBudget {
       return this.#reject(response, ErrorCode.INVALID_TOPIC_EXCEPTION)
     }
     response.logStartOffset = partition.logStartOffset
-    if (this.#suspended) this.#queued!.push({ partition, records, response })
+    if (this.#phase === "suspended") this.#queued!.push({ partition, records, response })
     else this.#validate(partition, records, response)
   }
 
@@ -273,9 +309,9 @@ export class PendingProduce implements AppendWaiter, DecompressionBudget {
       )
     }
     this.#validated(partition, response, accepted)
-    if (this.inlineBytes > 0 || this.#suspended) return
+    if (this.inlineBytes > 0 || this.#phase === "suspended") return
     this.#suspend()
-    afterNextPoll(() => this.#afterWait(() => this.#resume()))
+    afterNextPoll(() => this.#afterWait())
   }
 
   #validated(partition: Partition, response: PartitionResponse, accepted: Uint8Array | RejectedBatch): void {
@@ -300,14 +336,7 @@ export class PendingProduce implements AppendWaiter, DecompressionBudget {
     if (!Effect.isEffect(verdict)) return finish(verdict)
     this.#suspend()
     this.#waits.suspended(VALIDATION)
-    runFork(
-      Effect.map(verdict, (late) =>
-        this.#afterWait(() => {
-          finish(late)
-          this.#resume()
-        })
-      )
-    )
+    runFork(Effect.map(verdict, (late) => this.#afterWait(() => finish(late))))
   }
 
   #validatedOffThread(
@@ -317,51 +346,51 @@ export class PendingProduce implements AppendWaiter, DecompressionBudget {
     result: CodecResult | CodecThreadFailed
   ): void {
     this.#nowMillis = this.#services.nowMillis()
-    this.#suspended = false
     this.#validated(partition, response, finishOffThread(job, result, partition.settings, this.#nowMillis, this))
-    if (!this.#suspended) this.#resume()
   }
 
-  /** Pauses the rest of this request, and the connection's later requests, until `#resume` is called. */
+  /** Pauses the rest of this request, and the connection's later requests, until `#afterWait` is called. */
   #suspend(): void {
-    this.#suspended = true
+    this.#moveTo("suspended")
     if (this.#queued !== undefined) return
     this.#queued = []
-    this.#retainsQueued = true
     this.#request.retain()
     this.#request.connection.hold()
   }
 
   /** Continues a suspended request. An exception closes the connection, as it does in the socket callback. */
-  #afterWait(step: () => void): void {
+  #afterWait(step?: () => void): void {
+    if (this.#phase === "ended") return
     try {
+      this.#moveTo("submitting")
       this.#waits.resumed()
-      step()
+      step?.()
+      if (this.#phase === "submitting") this.#submitQueued()
     } catch (cause) {
+      this.#phase = "ended"
       this.#releaseQueued()
       const text = cause instanceof Error ? cause.stack : cause
       this.#request.close(`an internal error occurred in a produce request: ${String(text)}`)
     }
   }
 
-  #resume(): void {
+  #submitQueued(): void {
     const queued = this.#queued!
-    this.#suspended = false
     this.inlineBytes = TICK_DECOMPRESSED_BYTES_MAX
     this.#nowMillis = this.#services.nowMillis()
     while (this.#nextQueued < queued.length) {
       const { partition, records, response } = queued[this.#nextQueued++]!
       this.#validate(partition, records, response)
-      if (this.#suspended) return
+      if (this.#phase === "suspended") return
     }
     this.#releaseQueued()
-    if (this.#acks !== 0) this.#allSubmitted()
+    this.#allSubmitted()
     this.#request.connection.unhold()
   }
 
   #releaseQueued(): void {
-    if (this.#retainsQueued) this.#request.release()
-    this.#retainsQueued = false
+    if (this.#queued !== undefined) this.#request.release()
+    this.#queued = undefined
   }
 
   #append(partition: Partition, batch: Uint8Array, response: PartitionResponse): void {
@@ -376,9 +405,9 @@ export class PendingProduce implements AppendWaiter, DecompressionBudget {
       return
     }
     this.#outstanding++
-    this.#hasLingered ||= hasLingered(batch, this.#nowMillis)
     this.#request.retain()
     const append = new Append(this, response, batch, 0, batch.length, this.#acks)
+    append.isPatient = this.#isPatient
     if (verified !== undefined) append.verification = verified.verification
     this.#waits.submitted(partition, append)
     partition.append(append)
@@ -406,12 +435,12 @@ export class PendingProduce implements AppendWaiter, DecompressionBudget {
   #reject(response: PartitionResponse, errorCode: ErrorCode): void {
     setError(response, errorCode)
     this.#failed = errorCode
-    if (errorCode === ErrorCode.NOT_LEADER_OR_FOLLOWER) this.#needsLeaderHints = true
-    if (this.#acks === 0 && this.#responded) closeOnError(this.#request, this.#failed)
   }
 
   #leaders(): Partially<ProduceResponse>["nodeEndpoints"] {
+    const isMisdirected = ({ errorCode }: PartitionResponse) => errorCode === ErrorCode.NOT_LEADER_OR_FOLLOWER
     if (this.#request.apiVersion < LEADERS_FROM) return undefined
+    if (!this.#topics.some(({ partitionResponses }) => partitionResponses.some(isMisdirected))) return undefined
     return addLeaders(this.#topics, new CurrentLeaders(this.#services.image(), this.#request.connection.listener))
   }
 
@@ -421,7 +450,8 @@ export class PendingProduce implements AppendWaiter, DecompressionBudget {
   }
 
   #timedOut(): void {
-    this.hasTimedOut = true
+    if (this.#phase === "ended") return
+    this.#moveTo("timed-out")
     this.#traced = this.#waits.timedOut()
     for (const { partitionResponses } of this.#topics) {
       for (const response of partitionResponses) {
@@ -431,29 +461,14 @@ export class PendingProduce implements AppendWaiter, DecompressionBudget {
     this.#respond()
   }
 
-  /**
-   * Finishes a request with acks=0. The client expects no response, so a closed connection is its only sign of failure.
-   */
-  #finishWithoutResponse(): void {
-    this.#responded = true
-    if (this.#failed !== ErrorCode.NONE) return closeOnError(this.#request, this.#failed)
-    this.#endWithoutResponse()
-  }
-
-  /**
-   * Ends a request with acks=0 once all of its batches are in the log's memory. Until then it counts as in flight, so a
-   * client that outruns the disk is slowed down before it can fill a partition's mailbox.
-   */
+  /** Ends a request with acks=0. The client expects no response, so a closed connection is its only sign of failure. */
   #endWithoutResponse(): void {
-    if (!this.#responded || this.#outstanding !== 1) return
-    if (!this.#isEnded) this.#request.respondNothing()
-    this.#isEnded = true
+    if (this.#failed === ErrorCode.NONE) this.#request.respondNothing()
+    else closeOnError(this.#request, this.#failed)
     this.#record(monotonicMicros())
   }
 
   #respond(): void {
-    if (this.#responded) return
-    this.#responded = true
     const { measures, proposer, deadlines, quotas } = this.#services
     const request = this.#request
     if (quotas.active.time) this.#throttleMs = Math.max(this.#throttleMs, quotas.timeThrottleMs(request))
@@ -462,7 +477,7 @@ export class PendingProduce implements AppendWaiter, DecompressionBudget {
       encodeResponseFrame(ProduceApi, request.apiVersion, request.correlationId, {
         responses: this.#topics,
         throttleTimeMs: this.#throttleMs,
-        nodeEndpoints: this.#needsLeaderHints ? this.#leaders() : undefined
+        nodeEndpoints: this.#failed === ErrorCode.NONE ? undefined : this.#leaders()
       })
     )
     const { writtenMicros, durableMicros } = proposer.times
@@ -471,6 +486,7 @@ export class PendingProduce implements AppendWaiter, DecompressionBudget {
     const isCommit = this.#failed === ErrorCode.NONE && this.#last !== undefined && this.#last.address >= 0
     const isStandalone = this.#services.partitions.replication === undefined
     const committedMicros = isStandalone && isCommit ? proposer.times.committedMicros : monotonicMicros()
+    this.#sender!.answered(committedMicros, request.end - request.start)
     this.#record(committedMicros)
     const appendedMicros = this.#last === undefined ? 0 : this.#last.appendedMicros
     measures.produced(request.receivedAtMicros, appendedMicros, writtenMicros, durableMicros, committedMicros)

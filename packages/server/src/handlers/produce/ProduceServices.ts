@@ -1,6 +1,7 @@
 /** The services of the handlers that append batches, as plain values for use in a socket callback. */
 import { EarlyBatches } from "@chronik-effect/core/log/EarlyBatches.ts"
 import type { MetadataImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
+import { Sender } from "@chronik-effect/core/proposer/Sender.ts"
 import { Effect } from "effect"
 import { Deadlines } from "../../actor/Deadlines.ts"
 import { Archive, type ArchiveService } from "../../archive/service/Archive.ts"
@@ -9,12 +10,12 @@ import { CodecPool } from "../../io/threads/CodecPool.ts"
 import type { CodecRunner } from "../../io/threads/CodecThread.ts"
 import { MetadataStore } from "../../metadata/MetadataStore.ts"
 import { RegistryPort } from "../../network/RegistryPort.ts"
+import type { Connection } from "../../network/RequestHandler.ts"
 import { type MeasureSet, Measures } from "../../observe/Measures.ts"
 import { FlightRecorder, type Recorder } from "../../observe/Recorder.ts"
 import { ClientQuotas } from "../../quota/ClientQuotas.ts"
 import { BatchProposer } from "../../replication/BatchProposer.ts"
 import { Partitions } from "../../replication/Partitions.ts"
-import { Wal } from "../../storage/wal/Wal.ts"
 import { makeRecordAccess, type RecordAccess } from "../access/RecordAccess.ts"
 import { type CatchUp, makeCatchUp } from "../request/MetadataCatchUp.ts"
 import { type ExpiryCheck, makeExpiryCheck } from "./ExpiredOnArrival.ts"
@@ -26,7 +27,7 @@ export interface ProduceServices {
   readonly verification: TransactionVerification["Service"]
   readonly runFork: (effect: Effect.Effect<void>) => void
   readonly proposer: BatchProposer["Service"]
-  readonly wal: Wal["Service"]
+  readonly senderOf: (connection: Connection) => Sender
   readonly codecs: CodecRunner
   readonly deadlines: Deadlines["Service"]
   readonly recorder: Recorder
@@ -44,13 +45,16 @@ export const makeProduceServices = Effect.gen(function* () {
   const clock = yield* Effect.clockWith(Effect.succeed)
   const scope = yield* Effect.scope
   const runFork = Effect.runForkWith(yield* Effect.context<never>())
+  const senders = new WeakMap<Connection, Sender>()
+  const senderOf = (connection: Connection): Sender =>
+    senders.get(connection) ?? senders.set(connection, new Sender()).get(connection)!
   const services: ProduceServices = {
     partitions: yield* Partitions,
     early: new EarlyBatches(),
     verification: yield* TransactionVerification,
     runFork: (effect) => void runFork(Effect.forkIn(effect, scope)),
     proposer: yield* BatchProposer,
-    wal: yield* Wal,
+    senderOf,
     codecs: yield* CodecPool,
     deadlines: yield* Deadlines,
     recorder: yield* FlightRecorder,

@@ -2,9 +2,9 @@
  * The node's write-ahead log (WAL). Everything that must be durable goes through it, in a single order.
  *
  * A caller reserves a WAL record and immediately copies its payload into the commit ring, the in-memory buffer of the
- * newest records. The committer seals the reserved records into a block, writes the block with one system call, syncs
- * it in the thread pool, and then emits one notification. This is a group commit. At most two blocks are in flight, and
- * records reserved meanwhile join the next block. Only under load does a block wait for more records (`CommitPacing`).
+ * newest records. When the batch proposer says so, the committer seals the reserved records into a block, writes the
+ * block with one system call, syncs it in the thread pool, and then emits one notification. This is a group commit. At
+ * most two blocks are in flight, and records reserved meanwhile join the next block.
  *
  * **Addresses** An address is one monotonic number: `segment sequence * segmentBytes + position`. A record's payload
  * lies entirely within one 16 MiB chunk of the ring, which mirrors the last 64 to 80 MiB of the WAL.
@@ -215,10 +215,6 @@ export class Wal extends Context.Service<
      * on producers does not apply to it.
      */
     readonly relocate: (logId: number, length: number) => number
-    /** Reports that a produce request or a proposal has added its batches. See `CommitPacing`. */
-    readonly countRequest: (lingered: boolean, sender: number) => void
-    /** Commits the reserved records without waiting for more requests. */
-    readonly hurry: () => void
     /** The time that the batches of producers and leaders leave to other work. */
     readonly budget: WorkBudget
     /**
@@ -344,13 +340,31 @@ export class Wal extends Context.Service<
   }
 >()("chronik/Wal") {}
 
+/** The WAL's commands for the batch proposer. The WAL writes no block on its own. */
+export interface BlockWriter {
+  /** Whether a written block needs an fsync. */
+  readonly syncs: boolean
+  /** Whether there is an unwritten block, and the blocks in flight leave room for it. */
+  readonly canWrite: boolean
+  /** Writes the oldest unwritten block, which must have this number, and starts its fsync. Requires `canWrite`. */
+  write(sequence: number): void
+  /** Fails the WAL, because no further block will be written. */
+  fail(reason: string): void
+}
+
 /**
- * The WAL's event callbacks, which the replication layer implements. They run synchronously and in order on the
- * committer's fiber, and must not throw. Records that they reserve join the next block.
+ * The WAL's event callbacks, which the batch proposer implements. They run synchronously and in order, and must not
+ * throw. Records that they reserve join the next block.
  */
 export class WalEvents extends Context.Service<
   WalEvents,
   {
+    /** Called once, before any other event. */
+    readonly started: (writer: BlockWriter) => void
+    /** Called when a block starts. The previous block then takes no more records. */
+    readonly opened: (sequence: number) => void
+    /** Called for each record in the newest block, before its payload is copied. */
+    readonly reserved: () => void
     /** Called when a block is durable. */
     readonly committed: (notification: BatchNotification) => void
     /** Called once, when the WAL fails. No other event follows. */

@@ -29,7 +29,7 @@ import {
   WalRecordKind
 } from "@chronik-effect/core/wal/Block.ts"
 import type { CommitRing } from "./CommitRing.ts"
-import type { ExtraSync } from "./Wal.ts"
+import type { ExtraSync, WalEvents } from "./Wal.ts"
 import type { WalSegmentFile } from "./WalFile.ts"
 import type { WalMaintainer } from "./WalMaintainer.ts"
 import type { WalSegments } from "./WalSegments.ts"
@@ -62,8 +62,7 @@ export interface AppenderOptions {
   readonly metadataReserveBytes: number
   /** The sequence number of the last block on disk. */
   readonly lastSequence: number
-  /** Called when there is a new block to write. */
-  readonly onWork: () => void
+  readonly events: Pick<WalEvents["Service"], "opened" | "reserved">
 }
 
 const STOP_MARK_BYTES = 2 * BLOCK_ALIGNMENT
@@ -189,6 +188,7 @@ export class WalAppender {
       block.gaps[at + 1] = payload + length
     }
     this.#end = header + RECORD_HEADER_BYTES + length
+    this.#options.events.reserved()
     return header + RECORD_HEADER_BYTES
   }
 
@@ -270,7 +270,7 @@ export class WalAppender {
     this.#seal()
     this.#startBlock(start)
     this.#setLimits(start, size)
-    this.#options.onWork()
+    this.#options.events.opened(this.#sequence)
     return true
   }
 
@@ -387,15 +387,6 @@ export class WalAppender {
   /** The segment of the next block to write, or undefined if there is no such block. */
   get nextSegment(): WalSegmentFile | undefined {
     return (this.#sealed[0] ?? this.#open)?.segment
-  }
-
-  /** The size of the open block, with its direct writes. */
-  get openBytes(): number {
-    return this.#open === undefined ? 0 : this.#end - this.#open.start + this.#open.directBytes
-  }
-
-  get hasSealed(): boolean {
-    return this.#sealed.length > 0
   }
 
   /** Takes the next block to write, sealing the current block if necessary. There must be one. */

@@ -1,11 +1,9 @@
 /**
  * The committer is the back end of the WAL. It writes blocks, syncs them, and reports when they are durable.
  *
- * One fiber runs `step` whenever a block is waiting or a sync has returned. A step first completes the durable blocks,
- * in order. It then launches the blocks that are ready: it puts the header and CRC into the ring, does one write on
+ * The batch proposer decides when a block is written. `write` puts the header and CRC into the ring, does one write on
  * this thread, and starts one sync in the thread pool. At most two blocks are in flight, and both are in the same
- * segment. A block that is still open is launched only at the end of the event-loop tick, so that everything from that
- * tick joins it. Under load, it may wait a little longer for more requests (`CommitPacing`).
+ * segment. The committer's fiber wakes when a sync has returned, and completes the durable blocks in order.
  *
  * **Failure** The first failed write or sync fails the WAL. No later group commit completes, even if its own sync
  * succeeded, because the kernel reports an error only once and then marks the pages clean (rule 34).
@@ -15,23 +13,16 @@ import { blockCrc, emptyHeader, encodeHeader, type Geometry, VERSION } from "@ch
 import type { Salt } from "@chronik-effect/core/wal/Scanner.ts"
 import { Deferred, Effect, Exit } from "effect"
 import { type Disk, DiskError } from "../../io/disk/Disk.ts"
-import { afterMillis } from "../../io/process/EventLoopTick.ts"
+import { afterCallback } from "../../io/process/EventLoopTick.ts"
 import type { MeasureSet } from "../../observe/Measures.ts"
-import { CommitPacing, GATHER_MS } from "./CommitPacing.ts"
 import type { CommitRing } from "./CommitRing.ts"
-import { type BatchNotification, type WalEvents, WalFailed, type WalStats } from "./Wal.ts"
+import { type BatchNotification, type BlockWriter, type WalEvents, WalFailed, type WalStats } from "./Wal.ts"
 import type { WalAppender, WalBlock } from "./WalAppender.ts"
 import type { WalFolder } from "./WalFile.ts"
 import type { WalSegments } from "./WalSegments.ts"
 import { Signal } from "./WalSignal.ts"
 
 const COMMITS_IN_FLIGHT_MAX = 2
-/** A block of this size waits for no further requests. Its producers are busy enough to gain from overlapping commits. */
-const WAITING_BYTES_MAX = 48 * 1024
-/** The bounds of `#isGathering`. */
-const GATHERING_RECORDS_MIN = 8
-const GATHERING_BYTES_MAX = 256 * 1024
-const GATHERING_SYNC_MICROS_MAX = 3_000
 
 export interface CommitterOptions extends Pick<WalFolder, "disk" | "syncs"> {
   readonly geometry: Geometry
@@ -65,7 +56,8 @@ interface DurableWaiter {
 
 type Notification = { -readonly [K in keyof BatchNotification]: BatchNotification[K] }
 
-export class WalCommitter {
+export class WalCommitter implements BlockWriter {
+  readonly syncs: boolean
   readonly #disk: Disk["Service"]
   readonly #ring: CommitRing
   readonly #segments: WalSegments
@@ -79,8 +71,6 @@ export class WalCommitter {
   readonly #header = emptyHeader()
   readonly #notification: Notification
   readonly #totals = { blocks: 0, frames: 0, bytes: 0, lastSyncMicros: 0 }
-  readonly #pacing = new CommitPacing()
-  #cancelWait: (() => void) | undefined
   #failure: WalFailed | undefined
   #spaceAvailable: Deferred.Deferred<void, WalFailed> | undefined
   #progress: Deferred.Deferred<void, WalFailed> | undefined
@@ -88,6 +78,7 @@ export class WalCommitter {
   #onSyncsFinished: (() => void) | undefined
 
   constructor(ring: CommitRing, segments: WalSegments, appender: WalAppender, options: CommitterOptions) {
+    this.syncs = options.syncs
     this.#disk = options.disk
     this.#ring = ring
     this.#segments = segments
@@ -106,50 +97,6 @@ export class WalCommitter {
     for (let i = 0; i < COMMITS_IN_FLIGHT_MAX; i++) this.#idleCommits.push(this.#makeCommit())
   }
 
-  /** Called when there is a new block to write. */
-  opened(): void {
-    if (this.#pacing.isWaiting) this.#pacing.opened(this.#disk.nowMicros() / 1000)
-    this.#wake()
-  }
-
-  #wake(): void {
-    if (this.#inFlight.length < COMMITS_IN_FLIGHT_MAX && !this.#isGathering && !this.#waits())
-      this.#signal.notifyLater()
-  }
-
-  /** Returns whether the open block waits for more requests, and if so, makes sure that the wait ends. */
-  #waits(): boolean {
-    if (!this.#pacing.isWaiting || this.#appender.hasSealed) return false
-    this.#cancelWait ??= afterMillis(GATHER_MS, this.hurry)
-    return true
-  }
-
-  /** See `Wal.countRequest`. */
-  countRequest(lingered: boolean, sender: number): void {
-    if (!this.#options.syncs || this.#appender.nextSegment === undefined) return
-    this.#pacing.requested(lingered)
-    if (this.#pacing.hasLingeringProducers) this.#pacing.sentBy(sender, this.#disk.nowMicros() / 1000)
-    if (!this.#waits() || this.#appender.openBytes >= WAITING_BYTES_MAX) this.hurry()
-  }
-
-  /** See `Wal.hurry`. */
-  readonly hurry = (): void => {
-    if (this.#appender.nextSegment === undefined) return
-    this.#pacing.release()
-    this.#wake()
-  }
-
-  /**
-   * Whether the open block waits for the block in flight. With many small records and a fast disk, CPU time is the limit,
-   * and a second sync costs more of it than the overlap saves.
-   */
-  get #isGathering(): boolean {
-    const block = this.#inFlight[0]?.block
-    if (block === undefined || block.count < GATHERING_RECORDS_MIN || this.#appender.hasSealed) return false
-    const bytes = block.end - block.start + block.directBytes
-    return bytes < GATHERING_BYTES_MAX && this.#totals.lastSyncMicros < GATHERING_SYNC_MICROS_MAX
-  }
-
   get stats(): Pick<WalStats, "blocks" | "frames" | "bytes" | "lastSyncMicros" | "flights" | "waitingMicros"> {
     return { ...this.#totals, flights: this.#inFlight.length, waitingMicros: this.waitingMicros }
   }
@@ -164,39 +111,23 @@ export class WalCommitter {
   readonly run: Effect.Effect<never, WalFailed> = Effect.gen({ self: this }, function* (this: WalCommitter) {
     while (true) {
       yield* this.#signal.wait
-      this.#step()
+      this.#complete()
       if (this.#failure !== undefined) return yield* Effect.fail(this.#failure)
     }
   })
 
-  #step(): void {
-    const isTickOver = this.#signal.takeTickEnded()
-    this.#complete()
-    // Bound the loop. Without syncs, a launch completes immediately, and the callers that it notifies could keep the
-    // loop running by reserving more records.
-    for (let launches = 0; launches < COMMITS_IN_FLIGHT_MAX && this.#mayLaunch(isTickOver); launches++) {
-      this.#launch(this.#appender.take())
-      this.#complete()
-    }
-    if (this.#mayLaunch(true)) this.#signal.notifyLater()
-  }
-
-  /** Returns whether the next block may be launched. Blocks of two segments are never in flight together. */
-  #mayLaunch(isTickOver: boolean): boolean {
+  /** Blocks of two segments are never in flight together. */
+  get canWrite(): boolean {
     if (this.#failure !== undefined || this.#inFlight.length === COMMITS_IN_FLIGHT_MAX) return false
     const segment = this.#appender.nextSegment
-    if (segment === undefined || !(isTickOver || this.#appender.hasSealed) || this.#isGathering) return false
-    if (this.#waits()) return false
-    return this.#inFlight.length === 0 || this.#inFlight[0]!.block!.segment === segment
+    return segment !== undefined && (this.#inFlight.length === 0 || this.#inFlight[0]!.block!.segment === segment)
   }
 
-  #launch(block: WalBlock): void {
-    assert(this.#idleCommits.length > 0, "at most two blocks may be in flight")
-    assert((this.#inFlight[0]?.block ?? block).segment === block.segment, "blocks in flight must share a segment")
+  write(sequence: number): void {
+    assert(this.canWrite, "at most two blocks may be in flight, and they must share a segment")
+    const block = this.#appender.take()
+    assert(block.sequence === sequence, "each batch must be one block")
     const commit = this.#idleCommits.pop()!
-    this.#pacing.launched()
-    this.#cancelWait?.()
-    this.#cancelWait = undefined
     commit.block = block
     commit.state = "syncing"
     try {
@@ -225,6 +156,8 @@ export class WalCommitter {
       for (const { release } of block.also) release()
       commit.durableAtMicros = commit.writtenAtMicros
       commit.state = "durable"
+      // Let the batch proposer end its round first, so that it handles the notification at once.
+      afterCallback(() => this.#signal.notify())
     }
   }
 
@@ -300,7 +233,6 @@ export class WalCommitter {
     const { start, end, segment, count } = block
     this.#header.durableSequence = block.sequence
     this.#appender.committed(block)
-    this.#pacing.committed(commit.durableAtMicros / 1000)
     const totals = this.#totals
     totals.blocks++
     totals.frames += count

@@ -94,7 +94,7 @@ const assemble = Effect.fnUntraced(function* (options: WalOptions) {
     pendingBytesMax: Math.min(options.pendingBytesMax ?? 32 * MIB, 2 * chunkBytes),
     metadataReserveBytes: Math.min(options.metadataReserveBytes ?? MIB, chunkBytes / 2),
     lastSequence,
-    onWork: (): void => committer.opened()
+    events
   })
   const committer = new WalCommitter(ring, segments, appender, {
     ...folder,
@@ -107,6 +107,7 @@ const assemble = Effect.fnUntraced(function* (options: WalOptions) {
     lockLost: options.lockLost ?? (() => undefined),
     onBusy: watch.wake
   })
+  events.started(committer)
   return { log, segmentBytes, ring, segments, maintainer, appender, committer, watch }
 })
 
@@ -153,7 +154,7 @@ const start = Effect.fnUntraced(function* ({ ring, segments, maintainer, appende
     {
       name: "wal committer",
       part: "log",
-      waits: { time: "a block to write, or a sync to finish" },
+      waits: { time: "a sync to finish" },
       ...diskWait(committer, "the disk has not finished a WAL write or sync"),
       restart: "never",
       onDown
@@ -187,9 +188,7 @@ function serviceOf(parts: Parts): Wal["Service"] {
     reserveDirect: (logId, length, endOffset, bytes, also) =>
       appender.reserveDirect(logId, length, endOffset, bytes, also),
     relocate: (logId, length) => appender.reserve(WalRecordKind.Relocated, logId, length, 0),
-    countRequest: (lingered, sender) => committer.countRequest(lingered, sender),
     budget: maintainer.budget,
-    hurry: committer.hurry,
     chunkAt: (address) => ring.chunkAt(address),
     positionAt: (address) => ring.positionAt(address),
     recordBytesMax: appender.recordBytesMax,

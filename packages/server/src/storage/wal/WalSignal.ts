@@ -9,7 +9,6 @@ import { assert, costlyAssertions } from "@chronik-effect/core/base/Assert.ts"
 import { Effect, Scheduler } from "effect"
 
 export class Signal {
-  #tickEnded = false
   #resume: ((effect: Effect.Effect<void>) => void) | undefined
   #pending = false
   #scheduled = false
@@ -38,13 +37,6 @@ export class Signal {
     })
   }
 
-  /** Returns whether `notifyLater` has fired, at the end of an event-loop tick, since the last call. */
-  takeTickEnded(): boolean {
-    const tickEnded = this.#tickEnded
-    this.#tickEnded = false
-    return tickEnded
-  }
-
   notify(): void {
     const resume = this.#resume
     this.#resume = undefined
@@ -55,7 +47,6 @@ export class Signal {
   notifyLater(): void {
     if (this.#scheduled) return
     if (this.#dispatcher === undefined) {
-      this.#tickEnded = true
       this.#pending = true
       return
     }
@@ -65,7 +56,6 @@ export class Signal {
 
   readonly #fire = () => {
     this.#scheduled = false
-    this.#tickEnded = true
     this.notify()
   }
 }

@@ -8,6 +8,7 @@ import type { TopicSettings } from "@chronik-effect/core/config/TopicSettings.ts
 import { buildBatch } from "@chronik-effect/core/record/BatchBuilder.ts"
 import * as RecordBatch from "@chronik-effect/core/record/RecordBatch.ts"
 import { compress, decompress } from "@chronik-effect/platform/compression/Compression.ts"
+import { BatchProposer } from "@chronik-effect/server/replication/BatchProposer.ts"
 import * as RetentionModule from "@chronik-effect/server/storage/cleaning/Retention.ts"
 import { Retention } from "@chronik-effect/server/storage/cleaning/Retention.ts"
 import * as FlusherModule from "@chronik-effect/server/storage/flush/Flusher.ts"
@@ -16,11 +17,12 @@ import type { Read } from "@chronik-effect/server/storage/log/LogReader.ts"
 import type { PartitionStore } from "@chronik-effect/server/storage/log/PartitionStore.ts"
 import * as PartitionStoresModule from "@chronik-effect/server/storage/log/PartitionStores.ts"
 import { PartitionStores } from "@chronik-effect/server/storage/log/PartitionStores.ts"
-import { Wal, WalEvents } from "@chronik-effect/server/storage/wal/Wal.ts"
+import { Wal } from "@chronik-effect/server/storage/wal/Wal.ts"
 import * as WalLayer from "@chronik-effect/server/storage/wal/WalLayer.ts"
 import { Context, Effect, Exit, Layer, Scope } from "effect"
 import { Disk } from "../../../src/io/disk/Disk.ts"
 import { withAmbient } from "../../Ambient.ts"
+import { observedProposer } from "../wal/ObservedProposer.ts"
 
 export const DATA = "/data"
 export const CHUNK_BYTES = 64 * 1024
@@ -65,6 +67,7 @@ export const SETTINGS: TopicSettings = {
 
 export interface World {
   readonly wal: Wal["Service"]
+  readonly batches: BatchProposer["Service"]["batches"]
   readonly stores: PartitionStores["Service"]
   readonly flusher: Flusher["Service"]
   readonly retention: Retention["Service"]
@@ -89,10 +92,7 @@ export const start = (disk: Disk["Service"], options: WorldOptions = {}): Effect
     const scope = yield* Scope.make()
     const dataDir = options.dataDir ?? DATA
     let onSealed: (sequence: number) => void = () => {}
-    const events = Layer.succeed(
-      WalEvents,
-      WalEvents.of({ committed: () => {}, failed: () => {}, sealed: (sequence) => onSealed(sequence) })
-    )
+    const events = observedProposer({ sealed: (sequence) => onSealed(sequence) })
     const wal = WalLayer.layer({
       directory: disk.join(dataDir, "wal"),
       durability: "durable",
@@ -100,7 +100,7 @@ export const start = (disk: Disk["Service"], options: WorldOptions = {}): Effect
       segmentChunks: 4,
       blockBytesMax: 32 * 1024,
       metadataReserveBytes: 8 * 1024
-    }).pipe(Layer.provide(events))
+    }).pipe(Layer.provideMerge(events))
     const { warmBytes, directBytesMin, inlineSnapshotBytesMax } = options
     const limits = {
       verifiesRecent: options.verifiesRecent === true,
@@ -124,6 +124,7 @@ export const start = (disk: Disk["Service"], options: WorldOptions = {}): Effect
     onSealed = (sequence) => flusher.sealed(sequence)
     return {
       wal: Context.get(built.value, Wal),
+      batches: Context.get(built.value, BatchProposer).batches,
       stores: Context.get(built.value, PartitionStores),
       flusher,
       retention: Context.get(built.value, Retention),

@@ -196,7 +196,7 @@ describe("a truncation inside a compacted range that spans the start of an epoch
         const { disk, world, store } = yield* compacted
         const config = { leaderEpoch: 2, replicas: 3, inSyncReplicas: 3, settings: COMPACTS }
         const writes = new ReplicaWrites(world.wal, yield* Queue.unbounded<void>(), () => {})
-        const state = new PartitionState(store, config, world.wal, () => 1000)
+        const state = new PartitionState(store, config, { ...world, nowMillis: () => 1000 })
         const writer = new ReplicaWriter(state, { writes, recorder: new Recorder() }, (queued) => writer.run(queued))
         writer.write(1, { _tag: "Truncate", to: { epoch: 2, offset: 4 } })
         yield* world.close

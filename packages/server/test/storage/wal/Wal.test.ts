@@ -55,29 +55,6 @@ describe("group commit", () => {
     })
   )
 
-  it.effect.each([
-    { syncMicros: 500, bytes: 50, syncs: 1 },
-    { syncMicros: 5_000, bytes: 50, syncs: 2 },
-    { syncMicros: 500, bytes: 2_500, syncs: 2 }
-  ])("a block of many records delays the next, unless the disk is slow or the next is full: %o", (given) =>
-    Effect.gen(function* () {
-      const disk = manual()
-      disk.nowMicros = () => 0
-      const node = yield* startManual(disk)
-      write(node, 1, 50)
-      yield* until("the first block is in flight", () => disk.pendingSyncs.length === 1)
-      disk.nowMicros = () => given.syncMicros
-      disk.finishSync()
-      for (const number of range(2, 9)) write(node, number, 50)
-      yield* until("the second block is in flight", () => node.wal.stats().flights === 1)
-      for (const number of range(10, 11)) write(node, number, given.bytes)
-      yield* turns(5)
-      expect(node.wal.stats().flights).toBe(given.syncs)
-      yield* finishAll(disk, node)
-      expect(node.notified).toEqual(range(1, 11))
-    })
-  )
-
   it.effect("no writer is notified of a flush too early, whatever the notified writers write in response", () =>
     Effect.gen(function* () {
       const disk = manual()

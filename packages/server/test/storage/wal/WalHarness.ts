@@ -1,19 +1,14 @@
 /** A node with only a WAL. It writes numbered WAL records and compares them with the recovered ones. Tests only. */
 import { crc32c } from "@chronik-effect/core/base/Crc32c.ts"
 import { WalRecordKind } from "@chronik-effect/core/wal/Block.ts"
-import {
-  type BatchNotification,
-  type Wal,
-  type WalCorrupt,
-  WalEvents,
-  type WalOptions
-} from "@chronik-effect/server/storage/wal/Wal.ts"
+import type { BatchNotification, Wal, WalCorrupt, WalOptions } from "@chronik-effect/server/storage/wal/Wal.ts"
 import { make } from "@chronik-effect/server/storage/wal/WalLayer.ts"
-import { Effect, Exit, Scope } from "effect"
+import { Effect, Exit, Layer, Scope } from "effect"
 import { SimulatedDisk } from "../../../../../test/durability/SimulatedDisk.ts"
 import { turns, until } from "../../../../../test/support/Until.ts"
 import { Disk, type DiskError } from "../../../src/io/disk/Disk.ts"
 import { withAmbient } from "../../Ambient.ts"
+import { observedProposer } from "./ObservedProposer.ts"
 
 export const DIRECTORY = "/data/wal"
 export const SMALL: WalOptions = {
@@ -43,7 +38,7 @@ export const startNode = (
   Effect.gen(function* () {
     const scope = yield* Scope.make()
     const node: Omit<WalNode, "wal" | "close"> = { notified: [], events: [], blocks: [], onSealed: () => {} }
-    const events = WalEvents.of({
+    const proposer = observedProposer({
       committed: (n) => {
         node.blocks.push({ sequence: n.sequence, count: n.count, endAddress: n.endAddress })
         for (let i = 0; i < n.count; i++) node.notified.push(n.endOffsets[i]! - 1)
@@ -54,9 +49,10 @@ export const startNode = (
         node.onSealed(sequence)
       }
     })
+    const events = yield* Layer.buildWithScope(proposer, scope)
     const made = yield* make({ ...SMALL, ...options }).pipe(
       Effect.provideService(Disk, disk),
-      Effect.provideService(WalEvents, events),
+      Effect.provideContext(events),
       Scope.provide(scope),
       Effect.exit
     )

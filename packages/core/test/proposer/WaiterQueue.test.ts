@@ -1,27 +1,28 @@
 import { Prng } from "@chronik-effect/core/base/Prng.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
-import { Append } from "@chronik-effect/server/replication/Append.ts"
-import { WaiterQueue } from "@chronik-effect/server/replication/WaiterQueue.ts"
+import { Batches } from "@chronik-effect/core/proposer/Batches.ts"
+import { type Waiter, WaiterQueue } from "@chronik-effect/core/proposer/WaiterQueue.ts"
 import { describe, expect, it } from "vitest"
 
 class Told {
   readonly calls: Array<readonly [endOffset: number, errorCode: number]> = []
+  readonly #batches = new Batches()
+  readonly queue = new WaiterQueue<Waiter>(this.#batches)
 
-  append(endOffset: number): Append {
-    const waiter = {
-      copied: () => {},
-      appended: (append: Append, errorCode: ErrorCode) => void this.calls.push([append.endOffset, errorCode])
-    }
-    const append = new Append(waiter, undefined, new Uint8Array(0), 0, 0, -1)
-    append.endOffset = endOffset
-    return append
+  constructor() {
+    this.#batches.open(1, 0)
+  }
+
+  append(endOffset: number, complete = (errorCode: ErrorCode) => void this.calls.push([endOffset, errorCode])): Waiter {
+    this.#batches.add()
+    return { endOffset, isPatient: false, batch: undefined, complete }
   }
 }
 
 describe("WaiterQueue", () => {
   it("completes in order of offsets, up to the one given and no further", () => {
     const told = new Told()
-    const queue = new WaiterQueue()
+    const { queue } = told
     for (const end of [1, 3, 7]) queue.push(told.append(end))
     queue.completeBelow(2)
     expect(told.calls).toEqual([[1, 0]])
@@ -36,8 +37,9 @@ describe("WaiterQueue", () => {
 
   it("lets a duplicate wait for its neighbor, and completes it with the neighbor", () => {
     const told = new Told()
-    const queue = new WaiterQueue()
-    for (const end of [5, 9, 5]) queue.push(told.append(end))
+    const { queue } = told
+    for (const end of [5, 9]) queue.push(told.append(end))
+    queue.pushDuplicate(told.append(5))
     queue.completeBelow(5)
     expect(told.calls).toEqual([[5, 0]])
     queue.completeBelow(9)
@@ -50,7 +52,7 @@ describe("WaiterQueue", () => {
 
   it("fails all that wait, once", () => {
     const told = new Told()
-    const queue = new WaiterQueue()
+    const { queue } = told
     for (const end of [1, 2]) queue.push(told.append(end))
     queue.failAll(ErrorCode.KAFKA_STORAGE_ERROR)
     queue.failAll(ErrorCode.KAFKA_STORAGE_ERROR)
@@ -63,16 +65,9 @@ describe("WaiterQueue", () => {
 
   it("fails the current waiters, but not those that start waiting as a result", () => {
     const told = new Told()
-    const queue = new WaiterQueue()
+    const { queue } = told
     // A leader that has started its next epoch accepts the same records again immediately.
-    const again = new Append(
-      { copied: () => {}, appended: () => queue.push(told.append(8)) },
-      undefined,
-      new Uint8Array(0),
-      0,
-      0,
-      -1
-    )
+    const again = told.append(1, () => void queue.push(told.append(8)))
     queue.push(again)
     queue.push(told.append(7))
     queue.failAll(ErrorCode.NOT_LEADER_OR_FOLLOWER)
@@ -84,7 +79,7 @@ describe("WaiterQueue", () => {
   it("keeps its order while its ring grows and wraps", () => {
     const random = new Prng(5)
     const told = new Told()
-    const queue = new WaiterQueue()
+    const { queue } = told
     let pushed = 0
     let completed = 0
     for (let round = 0; round < 500; round++) {
@@ -98,16 +93,8 @@ describe("WaiterQueue", () => {
 
   it("accepts a push from a waiter that is being notified", () => {
     const told = new Told()
-    const queue = new WaiterQueue()
-    const again = new Append(
-      { copied: () => {}, appended: () => queue.push(told.append(2)) },
-      undefined,
-      new Uint8Array(0),
-      0,
-      0,
-      -1
-    )
-    again.endOffset = 1
+    const { queue } = told
+    const again = told.append(1, () => void queue.push(told.append(2)))
     queue.push(again)
     queue.completeBelow(2)
     expect(told.calls).toEqual([[2, 0]])
