@@ -40,6 +40,11 @@ export class Batches {
     return this.#unwritten.length > 0
   }
 
+  /** The oldest batch that is not durable on this node. */
+  get oldestUnsynced(): Readonly<Batch> | undefined {
+    return this.#syncing[0] ?? this.#unwritten[0]
+  }
+
   /** The number of batches that are not done. */
   get size(): number {
     return this.#unwritten.length + this.#syncing.length + this.#replicating.size

@@ -215,9 +215,10 @@ class Proposer implements Behavior<ProposerMessage> {
     return listed.length === 0 ? undefined : listed.join(", ")
   }
 
-  waitingMicros(): number | undefined {
-    const [oldest] = this.batches.inFlight()
-    return oldest && monotonicMicros() - oldest.openedMicros
+  /** Counts only the wait for the local disk. A missing quorum makes its partition stuck, while other batches go on. */
+  waitingMicros(): number {
+    const { oldestUnsynced } = this.batches
+    return oldestUnsynced === undefined ? 0 : monotonicMicros() - oldestUnsynced.openedMicros
   }
 
   reject(_: ProposerMessage, reason: Rejection): void {

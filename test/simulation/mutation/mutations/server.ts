@@ -88,8 +88,8 @@ export const SERVER_MUTATIONS: ReadonlyArray<Mutation> = [
     "a block counts as durable when it is written",
     "durability",
     "storage/wal/WalCommitter.ts",
-    '      if (commit.state === "syncing") return\n',
-    "",
+    "block.segment.file.datasync(commit.synced)",
+    "block.segment.file.datasync(() => {}); afterCallback(() => commit.synced(undefined))",
     ALONE
   ),
   mutation(
