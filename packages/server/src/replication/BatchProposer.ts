@@ -23,9 +23,9 @@ import { Batches, HOLD_MS } from "@chronik-effect/core/proposer/Batches.ts"
 import type { AppendRequest, ReplicaMessage } from "@chronik-effect/core/replication/AppendRequest.ts"
 import type { ProposalAcknowledgement } from "@chronik-effect/core/replication/Proposal.ts"
 import { plural } from "@chronik-effect/core/text/Plural.ts"
-import { Cause, Context, Deferred, Effect, Exit, Layer } from "effect"
+import { Cause, Context, Deferred, Effect, Exit, Layer, Scheduler } from "effect"
 import { Actor, type Behavior, type Rejection } from "../actor/Actor.ts"
-import { afterMillis, afterNextPoll, monotonicMicros } from "../io/process/EventLoopTick.ts"
+import { afterMillis, monotonicMicros } from "../io/process/EventLoopTick.ts"
 import { METADATA_LOG_ID } from "../metadata/RaftRecords.ts"
 import type { Observability } from "../observe/Observability.ts"
 import { FlightRecorder } from "../observe/Recorder.ts"
@@ -125,6 +125,7 @@ const describe = ({ sequence, state, waiters }: Readonly<Batch>): string =>
   `batch ${sequence} ${WAITS[state]}${waiters === 0 ? "" : ` with ${plural(waiters, "append")}`}`
 
 interface ProposerPorts {
+  readonly atTickEnd: (task: () => void) => void
   readonly tellNow: (message: ProposerMessage) => void
   readonly logDefect: (defect: unknown) => void
 }
@@ -159,7 +160,7 @@ class Proposer implements Behavior<ProposerMessage> {
   watchTick(): void {
     if (this.#isTickWatched) return
     this.#isTickWatched = true
-    afterNextPoll(this.#onTickEnd)
+    this.#ports.atTickEnd(this.#onTickEnd)
   }
 
   readonly #onTickEnd = (): void => {
@@ -271,7 +272,9 @@ const make = Effect.gen(function* () {
   const recorder = yield* FlightRecorder
   const sealedListeners: Array<(sequence: number) => void> = []
   const stats: ProposerStats = { proposals: 0, frames: 0 }
+  const dispatcher = (yield* Scheduler.Scheduler).makeDispatcher()
   const proposer: Proposer = new Proposer({
+    atTickEnd: (task) => dispatcher.scheduleTask(task, 0),
     tellNow: (message) => actor.tellNow(message),
     logDefect: (defect) => runFork(Effect.logError("Cannot notify a log of a WAL failure", defect))
   })
