@@ -40,12 +40,12 @@ const ENTRY_HEADER_BYTES = 64
 const EPOCH_START_BYTES = 13
 const COPIED_BYTES_MAX = 2 * 1024
 
-export const writeId = (out: Writer, id: ReplicaId): void => {
+const writeId = (out: Writer, id: ReplicaId): void => {
   out.int32(id.node)
   out.string(id.directoryId)
 }
 
-export const readId = (input: Reader): ReplicaId => ({ node: input.int32(), directoryId: input.string() })
+const readId = (input: Reader): ReplicaId => ({ node: input.int32(), directoryId: input.string() })
 
 const writePosition = (out: Writer, position: OffsetAndEpoch): void => {
   out.int32(position.epoch)
@@ -53,7 +53,7 @@ const writePosition = (out: Writer, position: OffsetAndEpoch): void => {
 }
 
 /** `Reader.int64` returns a bigint beyond 2^53. */
-export const readOffset = (input: Reader): number => {
+const readOffset = (input: Reader): number => {
   const offset = input.int64()
   if (typeof offset !== "number") throw new ProtocolError("an offset is out of range")
   return offset

@@ -8,23 +8,14 @@
  * Older releases ignore the third element.
  *
  * On the `replicas` connection, `ReplicaCodec` serializes `Replicate`, and its handler runs in the socket's callback.
- * The records are then views of the read buffer, where `effect/rpc` would copy them three times. The messages that
- * a metadata change waits for take the same shortcut, with `CommitCodec`, if the peer knows that encoding.
+ * The records are then views of the read buffer, where `effect/rpc` would copy them three times.
  */
 
-import {
-  COMMIT_CODEC_REVISION,
-  decodeCommitMessage,
-  encodeCommitMessage,
-  isCommitMessage,
-  startsCommitMessage
-} from "@chronik-effect/core/peer/CommitCodec.ts"
 import type { LinkKind } from "@chronik-effect/core/peer/Handshake.ts"
 import type { PeerLanes } from "@chronik-effect/core/peer/PeerMessage.ts"
 import { Control, MessageRpcs, Raft } from "@chronik-effect/core/peer/PeerRpcs.ts"
 import { decodeReplicaMessages } from "@chronik-effect/core/peer/ReplicaCodec.ts"
 import { ProtocolError } from "@chronik-effect/core/protocol/codec/ProtocolError.ts"
-import { Writer } from "@chronik-effect/core/protocol/codec/Writer.ts"
 import { Context, Effect, Option, Queue, References, Schema, type Scope, Tracer } from "effect"
 import { type RpcMessage, RpcSerialization, RpcServer } from "effect/rpc"
 import { Packr } from "msgpackr/pack"
@@ -53,24 +44,18 @@ export interface Calls {
 
 /**
  * Creates the sender of calls to one peer. It validates and encodes them with the contract's schemas. An `RpcClient`
- * would add a second validation and two fibers, to await a response that these calls lack. `revision` returns
- * the `PEER_REVISION` of the current connection.
+ * would add a second validation and two fibers, to await a response that these calls lack.
  */
-export const makeCalls = (deliver: Deliver, revision: () => number): Effect.Effect<Calls> =>
+export const makeCalls = (deliver: Deliver): Effect.Effect<Calls> =>
   Effect.gen(function* () {
     const codecFor = yield* payloadCodec
     const isTraced = yield* References.TracerEnabled
-    const writer = new Writer()
-    const senderOf = <Message extends PeerLanes["raft" | "control"]>(rpc: {
+    const senderOf = <Message>(rpc: {
       readonly _tag: string
       readonly payloadSchema: Schema.Codec<{ readonly message: Message }, unknown>
     }) => {
       const encode = Schema.encodeSync(codecFor(rpc.payloadSchema))
       return (message: Message, parent?: Tracer.AnySpan): void => {
-        if (isCommitMessage(message) && revision() >= COMMIT_CODEC_REVISION) {
-          encodeCommitMessage(writer.reset(), message)
-          return deliver(writer.finishBytes())
-        }
         const envelope = [rpc._tag, encode({ message })]
         if (isTraced && parent !== undefined && !Context.get(parent.annotations, Tracer.DisablePropagation)) {
           envelope.push([parent.traceId, parent.spanId, parent.sampled])
@@ -137,12 +122,6 @@ export const serveCalls = (received: Received): Effect.Effect<TakeFrame, never, 
     let id = 0
     return (from, kind, bytes, start, end) => {
       if (kind === "replicas") return decodeReplicaMessages(bytes, start, end, (one) => received.replica(from, one))
-      if (start < end && startsCommitMessage(bytes[start]!)) {
-        const message = decodeCommitMessage(bytes, start, end)
-        return message._tag === "TopicStarted"
-          ? received.control(from, message, undefined)
-          : received.raft(from, message)
-      }
       const [tag, payload, trace] = envelopeOf(bytes.slice(start, end))
       run(take(from, { _tag: "Request", id: id++, tag, payload, ...trace, headers: [], isNotification: true }))
     }

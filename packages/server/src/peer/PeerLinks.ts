@@ -211,10 +211,7 @@ class PeerLinks {
     const replicas = link("replicas", UNSENT_REPLICAS_MAX)
     const requests = new ReplicaRequests(replicas, this.#turn, () => this.handler.disconnected(address.node))
     const start = Effect.gen({ self: this }, function* () {
-      const lanes = yield* makeCalls(
-        (bytes) => void calls.send([bytes], undefined),
-        () => identities.get("calls")?.revision ?? 0
-      )
+      const lanes = yield* makeCalls((bytes) => void calls.send([bytes], undefined))
       this.outbound.set(address.node, { address, scope, identities, calls, replicas, requests, lanes })
       yield* supervise(
         {

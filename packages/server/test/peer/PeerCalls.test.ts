@@ -1,5 +1,3 @@
-import type { ControlMessage } from "@chronik-effect/core/peer/PeerMessage.ts"
-import { PEER_REVISION } from "@chronik-effect/core/peer/PeerRpcs.ts"
 import { Effect, Queue, Tracer } from "effect"
 import { Packr } from "msgpackr/pack"
 import { expect, it } from "vitest"
@@ -14,14 +12,11 @@ const hex = (value: string | Uint8Array) => Buffer.from(value).toString("hex")
 const traced = (sampled: boolean) =>
   `93${RELEASED.slice(2)}93d920${hex(IDS.traceId)}b0${hex(IDS.spanId)}${sampled ? "c3" : "c2"}`
 
-const sent = (parent: Tracer.AnySpan | undefined, message: ControlMessage = MESSAGE, revision = PEER_REVISION) =>
+const sent = (parent: Tracer.AnySpan | undefined) =>
   Effect.gen(function* () {
     const frames = yield* Queue.unbounded<string>()
-    const calls = yield* makeCalls(
-      (bytes) => Queue.offerUnsafe(frames, hex(bytes)),
-      () => revision
-    )
-    calls.control(message, parent)
+    const calls = yield* makeCalls((bytes) => Queue.offerUnsafe(frames, hex(bytes)))
+    calls.control(MESSAGE, parent)
     return yield* Queue.take(frames)
   }).pipe(Effect.withSpan("the request that opened the connection"), Effect.scoped, Effect.runPromise)
 
@@ -41,16 +36,6 @@ const received = (bytes: Uint8Array) =>
 it("sends and accepts the released bytes for a call without a span", async () => {
   expect(await sent(undefined)).toBe(RELEASED)
   expect(await received(Buffer.from(RELEASED, "hex"))).toEqual({ message: MESSAGE, parent: undefined })
-})
-
-it.each([
-  [5, "92"],
-  [6, "02"]
-])("sends a peer of revision %i an encoding that it knows, which starts with 0x%s", async (revision, first) => {
-  const message = { _tag: "TopicStarted", topicId: "t" } as const
-  const bytes = await sent(undefined, message, revision)
-  expect(bytes.slice(0, 2)).toBe(first)
-  expect(await received(Buffer.from(bytes, "hex"))).toEqual({ message, parent: undefined })
 })
 
 it.each([true, false])("carries the sender's span, with sampled = %s", async (sampled) => {
