@@ -83,6 +83,8 @@ export class Operator {
         return this.#goBack()
       case "consume":
         return this.#consume()
+      case "retire":
+        return this.#retireAttempt()
       case "doctor":
         return this.#doctor(this.#staging && random.chance(0.5) ? this.#staging : this.#production)
       case "wait":
@@ -132,6 +134,18 @@ export class Operator {
       site.ask((kafka) => commit(kafka, `group-${history.changes.length}`, name, 1))
       return topics
     })
+  }
+
+  /** Tidies up the timeline of a stopped cluster that took no writes. */
+  async #retireAttempt(): Promise<void> {
+    const attempts = this.#estate.ledger.unretired.filter(
+      (one) => one.stoppedMs !== NEVER && ownWrites(one).length === 0
+    )
+    if (attempts.length === 0) return
+    const attempt = this.#random.pick(attempts)
+    const { isSuccess, text } = await this.#shell.run(["archive", "retire", ARCHIVE, "--timeline", attempt.timeline])
+    must("command-failed", isSuccess, text)
+    attempt.retiredMs = this.#shell.nowMs
   }
 
   /** Gives up the restored cluster, because the old one's disks turn out to be intact. */

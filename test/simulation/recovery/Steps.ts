@@ -16,6 +16,7 @@ const WEIGHTS = [
   ["move", 1],
   ["go-back", 1],
   ["consume", 1],
+  ["retire", 1],
   ["doctor", 2],
   ["wait", 2]
 ] as const
@@ -32,6 +33,9 @@ export const REGRESSIONS: ReadonlyArray<string> = [
   "restore-at:517,restore-at:439",
   // The timeline with those records expired.
   "restore-at:439,write:1",
+  // After a move, a retired or expired attempt counted as history.
+  "restore-at:439,move:1,retire:1,restore:26",
+  "restore-at:439,move:1,retire:1,wait:73,restore:26",
   // A deletion after a move made every restore ask.
   "move:1,delete:1,undelete:1",
   // A topic that was deleted before a cluster's restore was not found.
