@@ -69,7 +69,7 @@ export class Turn {
 export const makeTurn: Effect.Effect<Turn, never, Scope.Scope> = Effect.gen(function* () {
   const turn = new Turn()
   probedAtMs = localMs()
-  yield* Effect.forkScoped(Effect.forever(Effect.delay(Effect.sync(probe), PROBE_MS)))
+  yield* Effect.forkScoped(Effect.forever(Effect.map(Effect.sleep(PROBE_MS), probe)))
   yield* Effect.addFinalizer(() => Effect.sync(() => turn.end()))
   return turn
 })
