@@ -36,6 +36,8 @@ export const REGRESSIONS: ReadonlyArray<string> = [
   // After a move, a retired or expired attempt counted as history.
   "restore-at:439,move:1,retire:1,restore:26",
   "restore-at:439,move:1,retire:1,wait:73,restore:26",
+  // Once production's last writer had expired, an old rehearsal stood in for it.
+  "staging:18,write:782,restore:26,restore:26,wait:714,restore:26",
   // A deletion after a move made every restore ask.
   "move:1,delete:1,undelete:1",
   // A topic that was deleted before a cluster's restore was not found.

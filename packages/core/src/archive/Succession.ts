@@ -66,7 +66,10 @@ export type Succession<A> =
 /** Returns the attempt that has the most: the newest complete one, or else the one with the latest point. */
 const bestAttempt = <A extends Member>(attempts: ReadonlyArray<A>): A | undefined => {
   const pointMs = ({ start }: A): number => parseEntryName(start?.point ?? "")?.timeMs ?? 0
-  return attempts.findLast(holdsAll) ?? attempts.toSorted((a, b) => pointMs(a) - pointMs(b)).at(-1)
+  const headOf = (one: A): number => parentHeadOf(one) ?? 0
+  // An attempt was complete at its start. A sibling that saw more of the parent shows that it may no longer be.
+  const isComplete = (one: A): boolean => holdsAll(one) && attempts.every((other) => headOf(other) <= headOf(one))
+  return attempts.findLast(isComplete) ?? attempts.toSorted((a, b) => pointMs(a) - pointMs(b)).at(-1)
 }
 
 /** `all` is sorted by the time of each timeline's start. */
