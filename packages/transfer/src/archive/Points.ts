@@ -143,6 +143,17 @@ const absentTimelineWarnings = ({ logs }: Catalog, all: Timelines): ReadonlyArra
   return [...absent].map((id) => ({ _tag: "timeline-absent", timeline: id }))
 }
 
+/** Returns what the first timeline lacks of its parent. A complete attempt is no history, so it lacks what its parent does. */
+const unrestoredWarnings = ([child, ...ancestors]: Timelines): ReadonlyArray<ArchiveReason> => {
+  const [parent] = ancestors
+  if (child === undefined || parent === undefined || isGivenUp(parent)) return []
+  if (holdsAll(child)) return isAttempt(child) ? unrestoredWarnings(ancestors) : []
+  const point = parseEntryName(child.start?.point ?? child.base ?? "")
+  if (point === undefined || (parent.newest?.sequence ?? 0) <= point.sequence) return []
+  const times = { restored: timeText(point.timeMs), newest: timeText(parent.newest!.timeMs) }
+  return [{ _tag: "parent-timeline-unrestored", timeline: child.id, parent: parent.id, ...times }]
+}
+
 /** Returns what the chosen timeline leaves out of the others. */
 const otherTimelineWarnings = (
   store: ObjectStore,
@@ -166,13 +177,12 @@ const otherTimelineWarnings = (
   })
   const parent = lineage[1]
   if (parent === undefined || isGivenUp(parent)) return warnings
-  const descent = { timeline: found.id, parent: parent.id }
   if (found.note !== undefined)
-    return [...warnings, { _tag: "parent-timeline-replaced", ...descent, detail: found.note }]
-  const point = parseEntryName(found.start?.point ?? found.base ?? "")
-  if (point === undefined || holdsAll(found) || (parent.newest?.sequence ?? 0) <= point.sequence) return warnings
-  const times = { restored: timeText(point.timeMs), newest: timeText(parent.newest!.timeMs) }
-  return [...warnings, { _tag: "parent-timeline-unrestored", ...descent, ...times }]
+    return [
+      ...warnings,
+      { _tag: "parent-timeline-replaced", timeline: found.id, parent: parent.id, detail: found.note }
+    ]
+  return [...warnings, ...unrestoredWarnings(lineage)]
 }
 
 const chooseTimeline = Effect.fnUntraced(function* (

@@ -84,13 +84,26 @@ const topicsText = (catalog: Catalog): string => {
   return texts.length === 0 ? "no topic" : listText(texts)
 }
 
-const holdingOf = Effect.fnUntraced(function* (store: ObjectStore, id: string, newest: EntryName): Reading<string> {
+/** Without this, an operator who is looking for a deleted topic would choose the other cluster's timeline. */
+const deletionsText = ({ deletions }: Catalog, oldest: EntryName | undefined): string => {
+  const kept = (deletions?.topics ?? []).filter(({ lastPoint }) => lastPoint.sequence >= (oldest?.sequence ?? 0))
+  const names = [...new Set(kept.toReversed().map(({ name }) => name))]
+  return names.length === 0 ? "" : ` Its earlier points have what was deleted: ${listText(names)}.`
+}
+
+const holdingOf = Effect.fnUntraced(function* (
+  store: ObjectStore,
+  { id, oldest }: TimelineHistory,
+  newest: EntryName
+): Reading<string> {
   const { catalog } = (yield* ifIntact(loadCatalog(store, id, newest))) ?? {}
   if (catalog === undefined) return `The newest point of timeline ${id} cannot be read.`
   const { lastWrite } = catalog
   const holds = `Timeline ${id} has ${topicsText(catalog)}`
-  if (lastWrite === undefined) return `${holds}.`
-  return `${holds}, and ${lastWrite.sequence === 0 ? "took no writes" : `took its last write at ${timeText(lastWrite.timeMs)}`}.`
+  const deleted = deletionsText(catalog, oldest)
+  if (lastWrite === undefined) return `${holds}.${deleted}`
+  const writes = lastWrite.sequence === 0 ? "took no writes" : `took its last write at ${timeText(lastWrite.timeMs)}`
+  return `${holds}, and ${writes}.${deleted}`
 })
 
 /**
@@ -109,6 +122,6 @@ export const readLine = Effect.fnUntraced(function* (store: ObjectStore, all: Ti
     : "has timelines of clusters that did not follow one another"
   const sentences = [`${problem}: ${describe(all)}.`]
   for (const one of all)
-    if (one.newest !== undefined && !isGivenUp(one)) sentences.push(yield* holdingOf(store, one.id, one.newest))
+    if (one.newest !== undefined && !isGivenUp(one)) sentences.push(yield* holdingOf(store, one, one.newest))
   return yield* rejected(store, `${sentences.join(" ")} Choose one with ${TIMELINE_FLAG}.`)
 })

@@ -2,6 +2,7 @@
 import { isRestoreSource, mirrorPhase } from "@chronik-effect/core/config/MirrorSource.ts"
 import { IMPORT_SOURCE } from "@chronik-effect/core/config/TopicConfig.ts"
 import * as Effect from "effect/Effect"
+import { listText } from "../archive/DamageText.ts"
 import type { ArchiveError } from "../archive/Documents.ts"
 import { choosePoint, type PointRequest, timeText } from "../archive/Points.ts"
 import { TransferError } from "../errors/TransferError.ts"
@@ -41,13 +42,17 @@ const adviceFor = Effect.fnUntraced(function* (
   progress: Progress
 ): Effect.fn.Return<string, ArchiveError | StoreError> {
   const { topics, isComplete } = yield* findMissingTopic(store, point, name, progress)
-  const [found] = topics
+  const [found, ...earlier] = topics
   if (found === undefined)
     return isComplete
       ? "No other point has it either. Check the name. Internal topics cannot be restored."
       : 'The search for it is incomplete, because some points cannot be read. Choose another time with --at, or run "archive verify".'
   const which = found.lastPoint.timeMs > point.name.timeMs ? "the last point that has it" : "the topic that was deleted"
-  return `For ${which}, use ${yield* flagsFor(store, found, timeline)}.`
+  const advice = `For ${which}, use ${yield* flagsFor(store, found, timeline)}.`
+  if (earlier.length === 0) return advice
+  // The last topic of this name may itself be a restore of too early a point.
+  const times = listText(earlier.map(({ lastPoint }) => timeText(lastPoint.timeMs)))
+  return `That name was used more than once, and an earlier topic may have more records (last point: ${times}). ${advice}`
 })
 
 /** `sources` has the `import.source` of the unfinished topics. Without a time, their restore continues from its point. */

@@ -39,7 +39,7 @@ export const completeManifest = (directory: string): Effect.Effect<Manifest, Tra
     if (manifest?.complete === true) return Effect.succeed(manifest)
     const message =
       manifest === undefined
-        ? `${directory} contains no backup: it has no ${MANIFEST}.`
+        ? `${directory} contains no backup: it has no ${MANIFEST}. It is not an archive either. Check the location.`
         : `The backup in ${directory} is incomplete. Run the same backup command again to finish it.`
     return Effect.fail(new TransferError(message))
   })

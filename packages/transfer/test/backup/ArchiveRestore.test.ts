@@ -208,6 +208,20 @@ it("names the time that has a deleted topic, and takes over its empty successor"
   expect(await logOf("gone", 1)).toEqual({ start: 0, end: 1, offsets: [0] })
 })
 
+it("names the last point of every deleted topic of a name", async () => {
+  const archive = archiveOf("twice")
+  await archive.add([topicOf("twice")], [{ topicId: "twice", batches: [batchAt([0, 1])] }])
+  await archive.add([topicOf("twice", { topicId: "again" })], [{ topicId: "again", batches: [batchAt([0])] }])
+  await archive.add([])
+  expect(await restore(archive, "--topic", "twice")).toEqual(
+    failure(`may have more records (last point: ${timeOf(1)}). For the topic that was deleted, use --at ${timeOf(2)}.`)
+  )
+})
+
+it("says that a misspelled location has neither a backup nor an archive", async () => {
+  expect(await restore(archiveOf("misspelled"))).toEqual(failure("It is not an archive either. Check the location."))
+})
+
 it("reopens an empty topic that gets a record just before it is closed", async () => {
   const archive = archiveOf("raced")
   await archive.add([topicOf("raced")], [{ topicId: "raced", batches: [batchAt([0])] }])
