@@ -42,6 +42,8 @@ export const REGRESSIONS: ReadonlyArray<string> = [
   "move:1,delete:1,undelete:1",
   // A topic that was deleted before a cluster's restore was not found.
   "delete:1,restore:26,undelete:1",
+  // The plan did not name a topic that was deleted and created again after its point.
+  "write:50,delete:693,restore-at:332,go-back:465,undelete:634,restore-same:215",
   // With a leftover --hold-upgrade, the restored timeline never expired.
   "restore:1"
 ]

@@ -146,7 +146,7 @@ export const findReplacedTopics = Effect.fnUntraced(function* (
 
 /**
  * Lists the topics that other points have, but `point` lacks. It reads one catalog per timeline. A restore gives a topic
- * a new id, so a topic at the end of a timeline counts only if no later timeline has its name.
+ * a new id, so a topic at the end of another timeline counts only if no later timeline has its name.
  */
 export const listDeletedTopics = Effect.fnUntraced(function* (
   store: ObjectStore,
@@ -160,7 +160,8 @@ export const listDeletedTopics = Effect.fnUntraced(function* (
     const search = yield* searchTimeline(store, start, { catalogsMax: 1 })
     isComplete &&= search.isComplete
     for (const topic of search.topics) {
-      const isContinued = topic.lastPoint.sequence === start.name.sequence && names.has(topic.name)
+      const isAtOtherEnd = start.timeline !== point.timeline && topic.lastPoint.sequence === start.name.sequence
+      const isContinued = isAtOtherEnd && names.has(topic.name)
       if (!ids.has(topic.topicId) && !isContinued) topics.push(topic)
       names.add(topic.name)
       ids.add(topic.topicId)
