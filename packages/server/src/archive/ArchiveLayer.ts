@@ -132,14 +132,16 @@ const statusOf = (
   participant: Participant,
   warningsOf: Checks["warnings"]
 ) => {
-  const stored = ownershipsOf(metadata.image())
-    .filter((one) => one.location === location)
-    .sort((a, b) => (b.completeMs ?? 0) - (a.completeMs ?? 0))[0]
-  if (stored?.completeMs !== undefined) participant.completeMs = nowMs() - Math.max(0, wallMs() - stored.completeMs)
+  const stored = () =>
+    ownershipsOf(metadata.image())
+      .filter((one) => one.location === location)
+      .sort((a, b) => (b.completeMs ?? 0) - (a.completeMs ?? 0))[0]
+  const storedMs = stored()?.completeMs
+  if (storedMs !== undefined) participant.completeMs = nowMs() - Math.max(0, wallMs() - storedMs)
   const retentionMs = Number.isFinite(keptMs) ? keptMs : -1
   return (): ArchiveStatus => {
     const { lastReport, completeMs } = participant
-    const { timeline = null, pointTimeMs = null } = (lastReport?.timeline ? lastReport : stored) ?? {}
+    const { timeline = null, pointTimeMs = null } = (lastReport?.timeline ? lastReport : stored()) ?? {}
     const { bytes = 0, problem = null } = lastReport ?? {}
     const warnings = warningsOf()
     const lagMs = completeMs === undefined ? null : nowMs() - completeMs
