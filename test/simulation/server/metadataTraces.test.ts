@@ -139,6 +139,14 @@ it("names the disk that the commit waited for, and not a slower one that it coul
     }
   }))
 
+it("names the controller's disk if it completed the quorum after two followers", () =>
+  onCluster((scene, { controller, follower, third }) => {
+    for (const node of scene.othersThan(follower)) scene.cluster.disk(node).slowDown(2 * SLOWNESS)
+    scene.cluster.disk(third).slowDown(10)
+    slowDown(scene, controller)
+    expect(traceOfCreation(scene, follower).causeSpan).toEqual({ name: "sync", node: controller })
+  }, 5))
+
 it("names the leader that a new topic waited for", () =>
   onCluster((scene, { follower, third }) => {
     slowDown(scene, third)

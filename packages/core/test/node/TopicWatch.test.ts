@@ -107,6 +107,14 @@ describe("the node that created a topic", () => {
     expect(one.sent).toMatchObject([{ _tag: "AskServing" }])
   })
 
+  it("ends its wait as soon as the last leader's notification arrives", () => {
+    const { one, two, served, wait } = created()
+    wait()
+    expect(served).toEqual([])
+    one.take(2, two.sent)
+    expect(served).toEqual([true])
+  })
+
   it("exchanges no notifications with an older release", () => {
     const { one, two, wait } = created(0)
     wait()

@@ -67,6 +67,15 @@ describe("closing", () => {
     expect([proposer.batches.held, proposer.tick()]).toEqual([undefined, 1])
   })
 
+  it("lets a batch that has waited for the disk take the records of the whole tick", () => {
+    const proposer = new Proposer()
+    proposer.append(0)
+    proposer.batches.tickEnded()
+    expect([proposer.batches.write(false), proposer.states]).toEqual([undefined, "1 ready"])
+    proposer.append(1)
+    expect(proposer.batches.write(true)).toMatchObject({ sequence: 1, records: 2 })
+  })
+
   it("never holds a batch without records, or one that the replicators already have", () => {
     const proposer = new Proposer()
     proposer.open()

@@ -28,6 +28,15 @@ it("neither do senders that share a connection and react to their responses", ()
     expect(round(sender, [from + 100, from + 200, from + 300, from + 500, from + 700])).toBe("-----")
 })
 
+it("neither do they if their window never empties", () => {
+  const sender = known()
+  for (let i = 0; i < 3; i++) sender.requested(0, BYTES)
+  for (let micros = 300; micros < 6_000; micros += 300) {
+    expect(sender.requested(micros, BYTES), `at ${micros} µs`).toBe(false)
+    sender.answered(micros + 100, BYTES)
+  }
+})
+
 it("a burst after a pause is no stream", () => {
   expect(round(known(), [5_000, 5_010, 5_020, 5_030])).toBe("----")
 })

@@ -16,14 +16,15 @@ const services = Effect.gen(function* () {
   let opened = 0
   let written = 0
   let durable = 0
-  events.started({
+  const writer = {
     syncs: true,
     canWrite: true,
-    write: (sequence) => {
+    write: (sequence: number) => {
       written = sequence
     },
-    fail: (reason) => void failures.push(reason)
-  })
+    fail: (reason: string) => void failures.push(reason)
+  }
+  events.started(writer)
   const write = (blocks: number) => {
     for (let i = 0; i < blocks; i++) events.opened(++opened)
     return until("the blocks are written", () => written === opened)
@@ -32,7 +33,7 @@ const services = Effect.gen(function* () {
     const times = { writtenAtMicros: 10, durableAtMicros: 20 }
     events.committed({ sequence: ++durable, count: logIds.length, logIds, endOffsets, endAddress: 0, ...times })
   }
-  return { proposer, events, failures, write, commit }
+  return { proposer, events, writer, failures, write, commit }
 })
 
 /** An owner that records its notifications. */
@@ -133,6 +134,22 @@ describe("BatchProposer", () => {
         expect(told).not.toContain("a failed")
       })
     ))
+
+  it.each([true, false])("holds a batch only if that saves an fsync (the WAL syncs: %s)", (syncs) =>
+    run(
+      Effect.gen(function* () {
+        const { proposer, events, writer } = yield* services
+        writer.syncs = syncs
+        const holds: Array<boolean> = []
+        proposer.join({ receive: () => {}, afterRound: (isHeld) => holds.push(isHeld) })
+        events.opened(1)
+        events.reserved()
+        proposer.batches.follow(true)
+        yield* until("the first round", () => holds.length > 0)
+        expect(holds[0]).toBe(syncs)
+      })
+    )
+  )
 
   it("copies what it cannot process immediately", () =>
     run(

@@ -1,3 +1,4 @@
+import { packName } from "@chronik-effect/core/archive/Names.ts"
 import { setBaseOffset } from "@chronik-effect/core/record/RecordBatch.ts"
 import { Effect } from "effect"
 import { expect, it } from "vitest"
@@ -115,4 +116,16 @@ it("rejects a mistyped bookmark, and one whose point has expired", async () => {
   await expect(resume(store, bookmark!.replace("6-60", "9-60"))).rejects.toThrow("The bookmark is mistyped")
   store.timeline("a", `${TEN} 110ec`).without(/\/0+([1-9]|10)-/)
   await expect(resume(store, bookmark)).rejects.toThrow("Cannot resume the check")
+})
+
+it("skips no pack of its own timeline after a bookmark among the inherited packs", async () => {
+  const point = await verify(archiveOf("10"))
+  const own = point.catalog.logs[0]!.extents[0]!
+  const inherited = { ...own, timeline: "0".repeat(16), pack: packName(9, "90") }
+  const first = new VerifyRun()
+  first.begin(point)
+  first.open(inherited)
+  first.close(inherited, 1)
+  const second = new VerifyRun(parseBookmark(first.bookmark!))
+  expect([second.begin(point), second.open(inherited), second.open(own)]).toEqual([true, false, true])
 })

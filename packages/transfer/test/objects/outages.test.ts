@@ -58,3 +58,11 @@ it.each<[string, Outage]>([
   const failure = { reason: outage.reason, message: expect.stringMatching(/^The test made/) }
   expect(await during(outage)).toMatchObject({ failure, minutes: 0, messages: [] })
 })
+
+it("passes on the range of a read and the start of a listing", async () => {
+  const memory = new MemoryStore()
+  for (const key of ["a", "b"]) memory.objects.set(key, Uint8Array.of(1, 2, 3))
+  const store = outlastOutages(memory, { onWait: () => Effect.void })
+  const found = await Effect.runPromise(Effect.all([store.get("a", { position: 1, bytes: 1 }), store.list("", "a")]))
+  expect(found).toEqual([Uint8Array.of(2), { objects: [{ key: "b", bytes: 3 }], hasMore: false }])
+})

@@ -1,0 +1,15 @@
+import { Effect } from "effect"
+import { expect, it } from "vitest"
+import { planRestore } from "../../src/kinds/Restore.ts"
+
+it("the plan of a restore names each check that was incomplete", async () => {
+  const incomplete = ["archived-objects", "later-records", "deleted-topics"] as const
+  const point = { time: "2025-01-01T00:00:00Z", timeline: "a" }
+  const outline = { point, topics: [], groups: 0, omissions: [], incomplete }
+  const checked = Effect.succeed({ outline, run: Effect.void })
+  const { plan } = await Effect.runPromise(planRestore({ call: "restore", location: "s3://archive" }, checked, []))
+  expect(plan.findings).toMatchObject(
+    incomplete.map((check) => ({ reason: { _tag: "restore-check-incomplete", check } }))
+  )
+  expect([plan.warnings.length, plan.unknowns.length]).toEqual([0, 3])
+})
