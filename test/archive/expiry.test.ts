@@ -160,6 +160,22 @@ test("the timeline of an older release stays until it is retired, and stands in 
   expect([await site.state(), await archived(site.store, topicOf(third, "orders"))]).toEqual(["expired", ["0 kept"]])
 })
 
+test("a timeline of format 3 stays beside a successor of format 4, because its release cannot object", async () => {
+  await using site = await setUp()
+  await site.node.stop()
+  for (const key of keysIn(site.store, "journal")) {
+    const { lastWrite: _, ...entry } = JSON.parse(gunzipSync(site.store.objects.get(key)!).toString())
+    site.store.objects.set(key, gzipSync(JSON.stringify({ ...entry, format: 3 })))
+  }
+  await using restored = await site.restore()
+  await site.sweep(restored)
+  expect(await site.state()).toBe("kept")
+  expect(await warningsOf(restored)).toMatch(new RegExp(`${site.id} keeps.*does not expire on its own`))
+  await run(retireTimeline(site.store, site.id))
+  await site.sweep(restored)
+  expect(await site.state()).toBe("expired")
+})
+
 test("a node that restarts after every window finishes the full pass", async () => {
   await using site = await setUp({})
   for (const value of "abc") await site.node.write(topicOf(site.node, "orders"), value).then(site.node.sync)

@@ -75,7 +75,7 @@ export const choose = Effect.fnUntraced(function* (node: number, setting: Restor
         : Effect.logWarning(`Cannot check whether --archive has newer data. ${error.message}`)
     )
   const effect =
-    point.catalog.terms === undefined
+    point.catalog.lastWrite === undefined
       ? "If the archived cluster still runs an earlier release, it stops archiving until it is upgraded."
       : `Unless the archived cluster still runs or has later records, its timeline ${timeline} expires after archive.retention.ms.`
   if (archive === from)
