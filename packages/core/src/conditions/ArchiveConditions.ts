@@ -165,6 +165,20 @@ const oldTimelineSentence = (shellLocation: string, old: OldTimeline): string =>
     : `${keeps} It expires ${durationText(old.keptMs)} after it was replaced.`
 }
 
+/** Offers the command only for a timeline without writes, because an old cluster that returns reports production's. */
+const continuedSentence = (
+  { shellLocation, timeline, unwritten }: ReasonOf<ArchiveReason, "archive-continued">,
+  id: string
+): string => {
+  const continued = `Another cluster has continued the archive as timeline ${id}`
+  if (unwritten?.includes(id))
+    return `${continued}, but has taken no writes. If that was a rehearsal, stop it. ${retireAdvice(shellLocation, id)}`
+  return (
+    `${continued}, so a restore of this one needs --restore-timeline ${timeline}. If that was a rehearsal, stop it. ` +
+    `That timeline may be production's, with records that exist nowhere else. "archive status ${shellLocation}" shows its times. It stays until you retire it.`
+  )
+}
+
 const perTimeline = <A>({ first, more }: Sample<A>, sentence: (timeline: A) => string): string =>
   [...first.map(sentence), ...(more > 0 ? ['"archive status LOCATION" lists further timelines.'] : [])].join(" ")
 
@@ -262,14 +276,8 @@ export const ARCHIVE_CONDITIONS: Rows<ArchiveReason> = {
     summary:
       "Another cluster was restored from this cluster's archive, and writes to it. Once it has taken writes, a restore asks which cluster to use.",
     remedy:
-      'If the other cluster was a rehearsal, stop it, and run "chronik-effect archive retire LOCATION --timeline ID" with its timeline.',
-    sentence: ({ shellLocation, timeline, rivals, unwritten }) =>
-      perTimeline(rivals, (id) => {
-        const effect = unwritten?.includes(id)
-          ? "but has taken no writes"
-          : `so a restore of this one needs --restore-timeline ${timeline}`
-        return `Another cluster has continued the archive as timeline ${id}, ${effect}. If that was a rehearsal, stop it. ${retireAdvice(shellLocation, id)}`
-      }),
+      'If the other cluster was a rehearsal, stop it, and run "chronik-effect archive retire LOCATION --timeline ID" with its timeline. If it has replaced this cluster, stop this one instead, and keep that timeline.',
+    sentence: (reason) => perTimeline(reason.rivals, (id) => continuedSentence(reason, id)),
     alerts
   },
   "archive-old-timelines": {
