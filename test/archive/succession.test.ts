@@ -73,6 +73,7 @@ const toFormat3 = (store: MemoryStore): void => {
   for (const [key, bytes] of store.objects) {
     if (!/^timelines\/|\/(timeline$|journal\/|checkpoints\/)/.test(key)) continue
     const { start: _start, lastWrite: _lastWrite, ...rest } = JSON.parse(String(gunzipSync(bytes)))
+    delete rest.state?.dataFormat
     store.objects.set(key, gzipSync(JSON.stringify({ ...rest, format: 3 })))
   }
 }
@@ -189,6 +190,18 @@ test("a staging cluster never advises retiring production, and keeps what produc
   await expect(pointOf(site.store)).rejects.toThrow("Choose one with --timeline")
 })
 
+test("a cluster that returns offers to retire its successor only until that has taken writes", async () => {
+  await using site = await setUp()
+  await site.production.stop()
+  await using successor = await site.restore()
+  await using returned = await startNode(site.store, {}, site.disk)
+  expect(await warningsOf(returned)).toMatch(new RegExp(`archive retire \\S+ --timeline ${successor.id}`))
+  await write(successor, "x")
+  const warnings = await warningsOf(returned)
+  expect(warnings).toMatch(new RegExp(`timeline ${successor.id}.*may be production's`))
+  expect(warnings).not.toContain("archive retire")
+})
+
 test("a restore that has skipped damage keeps its parent, and so do its descendants", async () => {
   await using site = await setUp()
   await site.production.stop()
@@ -198,6 +211,39 @@ test("a restore that has skipped damage keeps its parent, and so do its descenda
   await restored.stop()
   await using later = await site.restore()
   expect([await site.stateAfterSweeps(later), await site.stateAfterSweeps(later)]).toEqual(["kept", "kept"])
+})
+
+test("a held cluster that has skipped damage keeps its parent, although its entries cannot say so", async () => {
+  await using site = await setUp(TIERED)
+  await site.production.stop()
+  toFormat3(site.store)
+  site.store.objects.delete(keysIn(site.store, "packs")[0]!)
+  const restore = { from: site.store.location, skipsDamaged: true }
+  await using restored = await startNode(site.store, {}, newDisk(), { restore, holdsUpgrade: true })
+  await restored.sync()
+  expect(Context.get(restored.services, MetadataStore).image().format).toBe(16)
+  expect(await site.stateAfterSweeps(restored)).toBe("kept")
+  expect(await warningsOf(restored)).toContain("records that were not restored")
+})
+
+test.each([
+  [false, "expired"],
+  [true, "kept"]
+])("after a run that may skip damage (interrupted: %s), the parent is %s", async (isInterrupted, state) => {
+  await using site = await setUp()
+  await site.production.stop()
+  const disk = newDisk()
+  const start = (skipsDamaged: boolean) =>
+    startNode(site.store, {}, disk, { restore: { from: site.store.location, skipsDamaged } })
+  if (isInterrupted) {
+    const pack = keysIn(site.store, "packs").at(-1)
+    site.store.fault = ({ key }, perform) => (key === pack ? storeFailure("rejected") : perform)
+    await expect(start(true)).rejects.toThrow("The restore continues when this node starts again")
+    site.store.fault = undefined
+  }
+  await using restored = await start(!isInterrupted)
+  await restored.sync()
+  expect([await site.records(), await site.stateAfterSweeps(restored)]).toEqual(["ab", state])
 })
 
 test("a stale copy competes with its original only once it has taken writes", async () => {

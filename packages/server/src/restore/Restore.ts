@@ -196,6 +196,8 @@ const copyRecords = Effect.fn("Restore.copyRecords")(function* (
   const shares = heir !== undefined && stage === "topics"
   yield* updatePlan(metadata, { stage: "records", sharedLogsEnd: shares ? image.nextLogId : undefined })
   yield* awaitInheritance(metadata, store, point)
+  // A later run cannot tell what this one has skipped, if the damaged object is put back in between.
+  if (losses.skips) yield* updatePlan(metadata, { hasSkipped: true })
   yield* restoreLogs(client, store, point, targets, progress, losses)
   if (shares && losses.hasMetDamage) yield* updatePlan(metadata, { sharedLogsEnd: undefined })
   yield* passOnDamage(image, store, point, damage)
@@ -213,7 +215,8 @@ const discard = Effect.fn("Restore.discard")(function* (metadata: Metadata) {
     const { name, value: expected } = variableOf(ownershipsOf(metadata.image())[0]!)
     yield* propose(metadata, { _tag: "CompareAndSet", name, expected, value: null })
   }
-  yield* updatePlan(metadata, { stage: "topics", heir: undefined, archive: undefined, sharedLogsEnd: undefined })
+  const unset = { heir: undefined, archive: undefined, sharedLogsEnd: undefined, hasSkipped: undefined }
+  yield* updatePlan(metadata, { stage: "topics", ...unset })
 })
 
 /** Logs the plan, and then runs the restore. */
@@ -247,8 +250,9 @@ export const restoreCluster = Effect.fn("Restore.cluster")(function* (store: Obj
   const losses = yield* makeLosses(store, point)
   const finish = Effect.gen(function* () {
     if (plan.stage !== "state") {
+      const { hasSkipped = !isWhole } = planOf(metadata.image())!
       yield* copyRecords(metadata, store, point, losses)
-      yield* updatePlan(metadata, { stage: "state", hasSkipped: losses.lost.length > 0 || !isWhole })
+      yield* updatePlan(metadata, { stage: "state", hasSkipped: hasSkipped || losses.lost.length > 0 })
     }
     yield* commitConfigs(metadata, () => finalCommands(catalog.state, metadata.image()))
     yield* setVariable(metadata, RESTORED_FROM, timeline)

@@ -98,7 +98,7 @@ export const isRetained = Effect.fnUntraced(function* (
 /** `own` is the caller's timeline, which is always in the result. Its journal is listed only if there are others. */
 export const readFacts = Effect.fnUntraced(function* (
   store: ObjectStore,
-  own: Pick<TimelineFacts, "id" | "document" | "head">,
+  own: Pick<TimelineFacts, "id" | "document" | "head" | "hasSkipped">,
   timelines?: ReadonlyArray<FoundTimeline>
 ): Effect.fn.Return<ReadonlyArray<TimelineFacts>, ArchiveError | StoreError> {
   const others: Array<TimelineFacts> = []

@@ -136,6 +136,11 @@ export class JournalWriter {
     )
   }
 
+  /** Whether the restore that began the timeline may have skipped damage. Entries before format 4 cannot say so. */
+  get hasSkipped(): boolean {
+    return this.timeline.origin === "restore" && restoredPointOf(this.image)?.hasSkipped === true
+  }
+
   get terms(): Terms {
     const broker = this.#parts.metadata.brokerConfig()
     return { retentionMs: broker.integer("archive.retention.ms"), lagMaxMs: broker.integer("archive.lag.max.ms") }
@@ -247,11 +252,10 @@ export class JournalWriter {
     state: ClusterState,
     changed: Entry["logs"]
   ): Pick<Entry, "lastWrite" | "hasSkipped"> {
-    const { timeline, catalog: before, draft } = this
+    const { timeline, catalog: before, draft, hasSkipped } = this
     const after: Contents = { state, log: (log) => draft.log(log) }
     const hasPoint = this.ownership.completeMs !== undefined
     const lastWrite = lastWriteOf({ timeline, name, hasPoint, before, after, changed })
-    const hasSkipped = timeline.origin === "restore" && restoredPointOf(this.image)?.hasSkipped === true
     return { lastWrite, ...(hasSkipped && { hasSkipped }) }
   }
 

@@ -82,6 +82,7 @@ export interface Swept {
   readonly format: number
   readonly head: EntryName
   readonly hasPoint: boolean
+  readonly hasSkipped: boolean
   readonly checkpoints: ReadonlyArray<EntryName>
   readonly logs: () => ReadonlyArray<ArchivedLog>
   /** Asks the archiver to move an extent out of a sparse pack. Returns false if too many are waiting. */
@@ -164,7 +165,7 @@ export class Sweeper {
   }
 
   /** A timeline that is not listed keeps nothing, so a settled listing must at least have the cluster's own. */
-  *#readFacts({ timeline, head }: Swept, isSettled: boolean): Step<Timelines> {
+  *#readFacts({ timeline, head, hasSkipped }: Swept, isSettled: boolean): Step<Timelines> {
     const { store } = this.#parts
     const listed = yield* readTimelines(store)
     if (isSettled && !listed.some(({ id }) => id === timeline.id)) {
@@ -173,7 +174,7 @@ export class Sweeper {
     }
     const timelines = yield* withUnlisted(store, listed, this.#seenTimelines)
     this.#seenTimelines = timelines.map(({ id }) => id)
-    return yield* readFacts(store, { id: timeline.id, document: timeline, head }, timelines)
+    return yield* readFacts(store, { id: timeline.id, document: timeline, head, hasSkipped }, timelines)
   }
 
   /** Gives another timeline the notice that is due, if any. */

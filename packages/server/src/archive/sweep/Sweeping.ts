@@ -51,6 +51,7 @@ export const sweep = Effect.fnUntraced(function* (
     checkpoints,
     format: yield* journal.format,
     hasPoint: ownership.completeMs !== undefined,
+    hasSkipped: journal.hasSkipped,
     logs: () => journal.catalog.logs,
     free: (log, extent) => journal.draft.relocations.add(log, extent)
   }

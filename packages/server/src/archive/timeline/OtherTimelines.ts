@@ -75,8 +75,8 @@ export const reviewTimelines = Effect.fnUntraced(function* (
   store: ObjectStore,
   journal: JournalWriter
 ): Effect.fn.Return<void, JournalError> {
-  const { timeline, head, warnings } = journal
-  const all = yield* readFacts(store, { id: timeline.id, document: timeline, head })
+  const { timeline, head, hasSkipped, warnings } = journal
+  const all = yield* readFacts(store, { id: timeline.id, document: timeline, head, hasSkipped })
   const [own, others] = [{ ...all[0]!, head: journal.head! }, all.slice(1).filter((one) => !hasExpired(one))]
   if (hasExpired(own)) {
     // The next round then meets the fence.

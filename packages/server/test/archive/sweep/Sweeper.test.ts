@@ -58,7 +58,7 @@ const sweepAfter = async (
   const own = { timeline: { id: ID, clusterId: "" }, format: PAGED_FORMAT, head: checkpoints[1]!, hasPoint: true }
   const pages = [...store.objects.keys()].filter((key) => key.includes("pages"))
   store.requests.length = 0
-  await run(Effect.gen(() => sweeper.run({ ...own, checkpoints, logs: () => [versions[1]!], free })))
+  await run(Effect.gen(() => sweeper.run({ ...own, hasSkipped: false, checkpoints, logs: () => [versions[1]!], free })))
   const gone = EXTENTS.filter(({ pack }) => !store.objects.has(keyOf(ID, "packs", pack)))
   return {
     freed,
