@@ -70,7 +70,12 @@ export class Producer {
 }
 
 /** Starts a consumer that follows the partitions on node 1, and returns its counters. */
-export const startConsumer = (scene: Scene, indexes: ReadonlyArray<number>, usesSession: boolean) => {
+export const startConsumer = (
+  scene: Scene,
+  indexes: ReadonlyArray<number>,
+  usesSession: boolean,
+  maxWaitMs = 3_000
+) => {
   const seen = { records: 0, responses: 0 }
   const all = new Map(indexes.map((partition) => [partition, { partition, fetchOffset: 0, partitionMaxBytes: 1e6 }]))
   const follow = Effect.gen(function* () {
@@ -78,7 +83,7 @@ export const startConsumer = (scene: Scene, indexes: ReadonlyArray<number>, uses
     let [sessionId, partitions] = [0, [...all.values()]]
     while (true) {
       const session = { sessionId, sessionEpoch: usesSession ? seen.responses : -1 }
-      const request = { ...session, maxWaitMs: 3_000, minBytes: 1, topics: [{ topic: TOPIC, partitions }] }
+      const request = { ...session, maxWaitMs, minBytes: 1, topics: [{ topic: TOPIC, partitions }] }
       const response = yield* connection.requestIn(FetchApi, 11, request)
       seen.responses++
       sessionId = response.sessionId

@@ -48,6 +48,18 @@ it("a costly fetch pauses, so that one response replaces several", () =>
     }
   ))
 
+it("a costly fetch does not pause for the cost of a consumer that allows only a short wait", () =>
+  withCost(
+    () => 1,
+    (scene, pauses) => {
+      startConsumer(scene, ALL, false, 2)
+      responsesUnderLoad(scene)
+      expect(Math.max(...pauses())).toBeGreaterThan(2)
+      // One fetch of each consumer costs 4 ms in all, which takes 20 ms to pay for.
+      expect(Math.max(...pauses())).toBeLessThanOrEqual(20)
+    }
+  ))
+
 it.each([
   ["a cheap fetch", () => 0.02, false],
   ["a cheap fetch that meets a garbage collection", (i: number) => (i % 10 === 5 ? 20 : 0.02), false],

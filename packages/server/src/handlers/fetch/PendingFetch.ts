@@ -192,7 +192,8 @@ export class PendingFetch implements EndOfTickTask, Handling {
     const startMs = startMicros / 1000
     const tookMs = this.#context.avoidableMs(nowMs - startMs)
     if (tookMs === 0 || maxWaitMs <= 0) return 0
-    return Math.min(maxWaitMs, this.#services.workBudget.charge("wide-fetch", { bytes: 0, startMs, tookMs }, nowMs))
+    // The debt that this fetch cannot wait for must not fall to the other consumers.
+    return this.#services.workBudget.charge("wide-fetch", { bytes: 0, startMs, tookMs }, nowMs, maxWaitMs)
   }
 
   #pause(pauseMs: number, maxWaitMs: number): void {
