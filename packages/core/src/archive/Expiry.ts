@@ -129,8 +129,9 @@ export const keptForMs = (
 ): number | undefined => {
   const successor = lineage(all, timeline).find(({ document }) => replaces(document, old))
   if (successor === undefined || successor.hasSkipped || old.terms === undefined) return undefined
-  // A release before format 4 cannot read such a successor, so its running cluster could not object.
-  if (successor.document?.start !== undefined && old.lastWrite === undefined) return undefined
+  // A release before format 4 cannot read an archive with such a timeline, so its running cluster could not object.
+  const hasFormat4 = all.some(({ document, lastWrite }) => (lastWrite ?? document?.start) !== undefined)
+  if (hasFormat4 && old.lastWrite === undefined && stateOf(old) !== "replaced") return undefined
   // Only the successor's entries show that its restore has skipped nothing, and they may be gone by now.
   if (successor.terms === undefined && stateOf(old) !== "replaced") return undefined
   return Math.max(...[old.terms, successor.terms ?? terms, terms].map(retentionOf))
