@@ -137,13 +137,13 @@ it("a late consumer rests, but catches up although a fifth of the time is too li
         return { ...found, pinnedBytes: Math.max(found.pinnedBytes, found.bytes) }
       }
     }
-    // With full rests, a fetch of six batches takes 100 ms, in which the producer writes about eight.
+    // With full rests, a fetch of six batches takes 100 ms, in which the producer writes more than ten.
     const produce = Effect.gen(function* () {
       const connection = yield* scene.connection(1)
       for (let i = 0; ; i++) {
         const partitionData = [{ index: ORDER[i % ORDER.length]!, records: batchOf(0) }]
         const request = { acks: -1, timeoutMs: 5_000, topicData: [{ name: TOPIC, partitionData }] }
-        yield* Effect.andThen(connection.requestIn(ProduceApi, 9, request), Effect.sleep(12))
+        yield* Effect.andThen(connection.requestIn(ProduceApi, 9, request), Effect.sleep(7))
       }
     })
     const partitions = ORDER.map((partition) => ({ partition, fetchOffset: 0, partitionMaxBytes: 700_000 }))

@@ -37,6 +37,26 @@ type State =
   | { readonly _tag: "Proving"; readonly job: ProofJob }
   | { readonly _tag: "Failed"; readonly journal: JournalWriter; readonly error: JournalError }
 
+/** Confirms each extent that the store returns intact, and reports the others. */
+const readBack = Effect.fnUntraced(function* (
+  store: ObjectStore,
+  { journal, proofs, tasks }: Pick<ProofJob, "journal" | "proofs" | "tasks">,
+  nowMs: () => number
+) {
+  const { id } = journal.timeline
+  const bad = yield* findDamaged(
+    store,
+    id,
+    tasks.map(({ extent }) => extent)
+  )
+  for (const task of tasks) {
+    const { log, extent } = task
+    if (!bad.has(extent)) proofs.confirm(task, nowMs())
+    else if (extentEndingAt(journal.catalog.log(log), extent.endOffset) === extent)
+      journal.findings.damage.add(rangeOf(id, log, extent))
+  }
+})
+
 export const startProver = Effect.fnUntraced(function* (parts: ArchiverParts) {
   const { nowMs, lagMaxMs, progressMs, packBytes, proofMs } = parts
   const hasJob = Latch.makeUnsafe(false)
@@ -70,18 +90,7 @@ export const startProver = Effect.fnUntraced(function* (parts: ArchiverParts) {
     let bytes = 0
     while (count < Math.min(tasks.length, STEP_EXTENTS) && bytes < stepBytes) bytes += tasks[count++]!.extent.bytes
     const needed = tasks.splice(0, count).filter((task) => proofs.isNeeded(task, nowMs()))
-    const { id } = journal.timeline
-    const bad = yield* findDamaged(
-      store,
-      id,
-      needed.map(({ extent }) => extent)
-    )
-    for (const task of needed) {
-      const { log, extent } = task
-      if (!bad.has(extent)) proofs.confirm(task, nowMs())
-      else if (extentEndingAt(journal.catalog.log(log), extent.endOffset) === extent)
-        journal.findings.damage.add(rangeOf(id, log, extent))
-    }
+    yield* readBack(store, { journal, proofs, tasks: needed }, nowMs)
   })
   const proving = Effect.gen(function* () {
     while (true) {
