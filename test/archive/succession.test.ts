@@ -213,6 +213,19 @@ test("a restore that has skipped damage keeps its parent, and so do its descenda
   expect([await site.stateAfterSweeps(later), await site.stateAfterSweeps(later)]).toEqual(["kept", "kept"])
 })
 
+test("a held restore of an earlier point gives an older release no reason to expire its parent", async () => {
+  await using site = await setUp(TIERED)
+  const { timeMs: atMs } = (await pointOf(site.store)).name
+  await write(site.production, "x")
+  await site.production.stop()
+  toFormat3(site.store)
+  const restore = { from: site.store.location, atMs }
+  await using restored = await startNode(site.store, {}, newDisk(), { restore, holdsUpgrade: true })
+  await restored.sync()
+  const child = (await run(readHistories(site.store))).find(({ parent }) => parent !== undefined)
+  expect([child?.origin, child?.succeeds]).toEqual(["restore", undefined])
+})
+
 test("a held cluster that has skipped damage keeps its parent, although its entries cannot say so", async () => {
   await using site = await setUp(TIERED)
   await site.production.stop()

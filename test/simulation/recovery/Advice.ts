@@ -33,6 +33,8 @@ export function flagsAfter(error: string, flags: PointFlags): ReadonlyArray<Poin
   const text = unquoted(error)
   const at = VALUES.at.exec(text)?.[1]
   const timeline = VALUES.timeline.exec(text)?.[1]
+  // Such an error offers two ways, and the time belongs to the second.
+  if (text.includes(`${timeline}, without --restore-at`)) return [{ timeline }, ...(at ? [{ ...flags, at }] : [])]
   return [
     ...(/(without|remove) --restore-at|omit the time/i.test(text) ? [{}] : []),
     ...((at ?? timeline) === undefined ? [] : [{ at: at ?? flags.at, timeline: timeline ?? flags.timeline }])

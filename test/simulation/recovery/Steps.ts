@@ -44,6 +44,8 @@ export const REGRESSIONS: ReadonlyArray<string> = [
   "delete:1,restore:26,undelete:1",
   // The plan did not name a topic that was deleted and created again after its point.
   "write:50,delete:693,restore-at:332,go-back:465,undelete:634,restore-same:215",
+  // Among rivals, the advice to remove --restore-timeline led back to the question.
+  "restore-at:340,write:909,wait:511,go-back:697,wait:268,staging:142,restore-same:481",
   // With a leftover --hold-upgrade, the restored timeline never expired.
   "restore:1"
 ]

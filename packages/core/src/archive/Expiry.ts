@@ -132,8 +132,9 @@ export const keptForMs = (
   // A release before format 4 cannot read an archive with such a timeline, so its running cluster could not object.
   const hasFormat4 = all.some(({ document, lastWrite }) => (lastWrite ?? document?.start) !== undefined)
   if (hasFormat4 && old.lastWrite === undefined && stateOf(old) !== "replaced") return undefined
-  // Only the successor's entries show that its restore has skipped nothing, and they may be gone by now.
-  if (successor.terms === undefined && stateOf(old) !== "replaced") return undefined
+  // Only the successor's own cluster and its entries of format 4 show that its restore has skipped nothing.
+  const isKnown = successor.terms !== undefined && (successor.id === timeline || successor.lastWrite !== undefined)
+  if (!isKnown && stateOf(old) !== "replaced") return undefined
   return Math.max(...[old.terms, successor.terms ?? terms, terms].map(retentionOf))
 }
 

@@ -6,7 +6,8 @@ import {
   isAttemptFrom,
   lineageOf,
   mayHavePoint,
-  mayRepeat
+  mayRepeat,
+  successionOf
 } from "@chronik-effect/core/archive/Succession.ts"
 import { readTimelines } from "@chronik-effect/transfer/archive/Journal.ts"
 import { type ChosenPoint, readHistories, timeText } from "@chronik-effect/transfer/archive/Points.ts"
@@ -60,7 +61,10 @@ export const checkNewerTimelines = Effect.fnUntraced(function* (
   const problem = `The restore settings choose the point of ${timeText(point.name.timeMs)}, but the archive ${store.location} has the timeline ${id}, with data until ${timeText(newest!.timeMs)}.`
   if (repeated === undefined)
     return yield* Effect.logWarning(`${problem} The new cluster lacks that data, which stays in the archive.`)
-  const advice = "For the newest data, set --restore-from to that archive, without --restore-at and --restore-timeline."
+  const advice =
+    successionOf(all)._tag === "Rivals"
+      ? `For that data, set --restore-from to that archive and --restore-timeline to ${id}, without --restore-at.`
+      : "For the newest data, set --restore-from to that archive, without --restore-at and --restore-timeline."
   if (archive === undefined) return yield* Effect.logWarning(`${problem} ${advice}`)
   const unused = all.map((_, i) => point.name.timeMs + i).find((time) => !newer.some((one) => isRepeatedBy(one, time)))
   const otherTime = unused === undefined ? "" : `set --restore-at to ${timeText(unused)}, or `

@@ -101,5 +101,8 @@ export const documentOf = Effect.fnUntraced(function* (
   assert(base === undefined || format >= PAGED_FORMAT, "an older release would delete the inherited packs")
   const own = { id, clusterId: image.clusterId }
   if (format < PAGED_FORMAT) return { ...own, ...(parent !== undefined && { parent }) }
-  return { ...own, ...descent, ...(start !== undefined && format >= LINEAGE_FORMAT && { start }) }
+  if (format >= LINEAGE_FORMAT) return { ...own, ...descent, ...(start !== undefined && { start }) }
+  // The cluster can still return to a release that expires the parent of any timeline with `succeeds`.
+  const { succeeds: _, ...incomplete } = descent
+  return { ...own, ...(start?.isComplete === false ? incomplete : descent) }
 })
