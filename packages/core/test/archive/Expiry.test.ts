@@ -22,7 +22,7 @@ it("a parent expires only if its release can read the successor, or has already 
   expect(keptFor({}, {})).toBe(60_000)
   expect(keptFor(format4, format4)).toBe(60_000)
   expect(keptFor({}, format4)).toBeUndefined()
-  expect(keptFor({ notices: [{ kind: "replaced", sequence: 5, timeMs: 2_000 }] }, format4)).toBe(60_000)
+  expect(keptFor({ notices: [{ kind: "replaced", sequence: 5, timeMs: 2_000, by: ID }] }, format4)).toBe(60_000)
 })
 
 it("a later cluster does not replace an ancestor whose successor's entries cannot show skipped damage", () => {
