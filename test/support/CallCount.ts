@@ -5,6 +5,7 @@
  * product, such as `Array.prototype.includes`, are not counted.
  */
 import { type Profiler, Session } from "node:inspector"
+import { costlyAssertions, enableCostlyAssertions } from "@chronik-effect/core/base/Assert.ts"
 
 const PRODUCT = /\/packages\/[^/]+\/src\//
 
@@ -38,8 +39,15 @@ export const startCountingCalls = (): (() => number) => {
   }
 }
 
+/** Leaves out the costly assertions, which a node does not run. */
 export const countCalls = (work: () => unknown): number => {
-  const stop = startCountingCalls()
-  work()
-  return stop()
+  const wereEnabled = costlyAssertions
+  enableCostlyAssertions(false)
+  try {
+    const stop = startCountingCalls()
+    work()
+    return stop()
+  } finally {
+    enableCostlyAssertions(wereEnabled)
+  }
 }

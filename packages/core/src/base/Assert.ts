@@ -25,6 +25,6 @@ export function rethrowAssertion(error: unknown): void {
 /** Whether to check the invariants that take more than constant time. Only tests and simulators turn this on. */
 export let costlyAssertions: boolean = false
 
-export function enableCostlyAssertions(): void {
-  costlyAssertions = true
+export function enableCostlyAssertions(isEnabled: boolean = true): void {
+  costlyAssertions = isEnabled
 }
