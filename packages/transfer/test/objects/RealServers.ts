@@ -151,7 +151,10 @@ export const startRealServer = async (
   const probe = `/${BUCKET}/ready`
   // SeaweedFS 4.18 holds back its second write until it has run for 15 s.
   const write = call("PUT", probe, "ready")
-  const create = [call("PUT", `/${BUCKET}`), ...(isVersioned ? [call("PUT", `/${BUCKET}?versioning=`, VERSIONING)] : [])]
+  const create = [
+    call("PUT", `/${BUCKET}`),
+    ...(isVersioned ? [call("PUT", `/${BUCKET}?versioning=`, VERSIONING)] : [])
+  ]
   for (const step of [...steps, ...create, write, write, call("DELETE", probe)]) await repeat(step)
   return { ...endpoint, pid: child.pid }
 }

@@ -92,12 +92,7 @@ export const UPGRADE_MUTATIONS: ReadonlyArray<Mutation> = [
     "formatOfLog(options.log.recovered)",
     "0"
   ),
-  gated(
-    "an upgrade allows new commands at once",
-    "core/src/metadata/Formats.ts",
-    "needed <= image.format",
-    "true"
-  ),
+  gated("an upgrade allows new commands at once", "core/src/metadata/Formats.ts", "needed <= image.format", "true"),
   gated(
     "an upgrade writes the new archive format at once",
     "server/src/archive/journal/JournalWriter.ts",
