@@ -115,7 +115,7 @@ test("replicas whose segments end at different offsets free their disks under ea
     const logs = () => [1, 2, 3].map((node) => scene.partition(node, "t")!.store)
     for (const node of [2, 3]) {
       write(scene, MIB / 4)
-      scene.partition(node, "t")!.store.closeFile()
+      scene.cluster.node(node).process!.call(() => scene.partition(node, "t")!.store.closeFile())
     }
     write(scene, 2 * MIB)
     expect(new Set(logs().map(({ segments }) => segments.files[1]!.endOffset)).size).toBe(3)

@@ -378,7 +378,7 @@ export const ARCHIVE_SCENES: ReadonlyArray<Play> = [
   archiveScene("records that are deleted during their upload leave no gap", 1, deletedDuringUpload),
   archiveScene("a merge that takes many rounds keeps its first packs", 1, slowMerge, {
     archiveLagMs: 100,
-    mergeInterval: 32,
+    mergeInterval: 48,
     packBytes: 64,
     storeDelayMs: 4,
     storePageKeys: 1_000
