@@ -245,7 +245,8 @@ describe("the packs of a tier", () => {
     expect(await node.failedSync()).toContain(key)
     store.objects.set(key, bytes)
     await node.sync()
-    expect([site.warnings(), (await site.read()).slice(0, 8)]).toEqual([[], "0a 1b 2c"])
+    // The warning of earlier points outlasts the takeover in `expire`, because the metadata has it.
+    expect([site.warnings(), (await site.read()).slice(0, 8)]).toEqual([["points"], "0a 1b 2c"])
   })
 
   test("outlive all points, and go with their records or their topic", async () => {
