@@ -122,7 +122,14 @@ export class Ledger {
       .flatMap((history) => writesOf(changesAt(history, atMs)))
       .filter(({ by }) => by.role === "production")
     const last = writes.toSorted((a, b) => a.beganMs - b.beganMs).at(-1)
-    return last === undefined || restored.includes(last)
+    // An incomplete restore that takes writes is history from its start, also for a time before its first write.
+    const wasProduction = (history: History): boolean =>
+      history.role === "production" &&
+      history.startedMs <= atMs &&
+      atMs < history.stoppedMs &&
+      ownWrites(history).length > 0 &&
+      startsWith(writesOf(restored), writesOf(changesAt(history, atMs)))
+    return last === undefined || restored.includes(last) || this.unretired.some(wasProduction)
   }
 
   /** Whether a cluster other than the one that made `change` has written since. */
