@@ -11,7 +11,7 @@ import { type Cluster, LAG_MS, SHORT_MS } from "./Cluster.ts"
 
 export const YEAR_MS = 365 * 86_400_000
 
-/** Clocks jump by exactly a year, and nobody accepts that time. */
+/** Clocks jump by exactly a year, and no operator accepts that time. */
 const trusted = (wallMs: number): number => (wallMs - EPOCH_MS) % YEAR_MS
 
 /** What the store has received for one timeline. Times without "wall" are the simulation's. */

@@ -50,6 +50,7 @@ const offloadUpTo = async (offloadOffset: number, epoch = 3) => {
   } as unknown as OffloadParts
   const intact = { lost: {}, findings: new Findings(), check: () => Effect.void, keepSpares: () => Effect.void }
   const ownership = { timeline: "l", location: "", writers: [] }
+  // An offload uses only these members of the journal.
   const journal = { ...intact, catalog, draft, timeline: { id: "l" }, ownership } as unknown as JournalWriter
   // An offload reads only these two fields of a cut.
   await Effect.runPromise(new Offload(parts, journal).run({ logs, image } as unknown as Cut))
