@@ -1,7 +1,7 @@
 /** Compares each load with and without the batch proposer's holds. All times are virtual. */
 import type { Connection } from "@chronik-effect/client/connection/Connection.ts"
 import { Prng } from "@chronik-effect/core/base/Prng.ts"
-import { Sender } from "@chronik-effect/core/proposer/Sender.ts"
+import { Sender, STREAMING_MICROS } from "@chronik-effect/core/proposer/Sender.ts"
 import { ProduceApi } from "@chronik-effect/core/protocol/messages/00_Produce.ts"
 import { buildBatch } from "@chronik-effect/core/record/BatchBuilder.ts"
 import { Effect } from "effect"
@@ -82,7 +82,7 @@ describe.each([1, 3])("on %i nodes", (nodes) => {
       expect(held.syncs).toBeLessThan(0.5 * prompt.syncs)
       expect(held.medianMs).toBeLessThan(prompt.medianMs + 1)
       expect(held.longestMs).toBeLessThan(4)
-      scene.pass(10)
+      scene.pass(STREAMING_MICROS / 1_000)
       for (const _ of range(20)) {
         producer.send(0)
         scene.until("the response arrives", () => producer.inFlight === 0)

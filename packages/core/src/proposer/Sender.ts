@@ -16,7 +16,7 @@ export const WINDOW_BYTES = 48 * 1024
 /** Requests that span this much time without a response are more than a burst. */
 export const BURST_MICROS = 1_000
 /** How long a connection counts as streaming after it has last shown that. */
-export const STREAMING_MICROS = 10_000
+export const STREAMING_MICROS = 20_000
 
 export class Sender {
   /** The unanswered requests, and their size. */
