@@ -34,6 +34,8 @@ const CONFORMANCE = "npm run conformance -- --nodes 3 --only"
 const EXAMPLE_PROGRAMS = ["librdkafka", "compiler", "python"] as const
 const LIBRDKAFKA_PROGRAMS = ["compiler", "librdkafka-headers", "python", "java", "openssl"] as const
 const SANDBOX_PROGRAMS = ["root", "iproute2", "openssl"] as const
+/** The parts of a release's check that run its guides and examples. For the newest release, only `--full` has them. */
+const GUIDE_PARTS = ["guides", "examples"]
 
 const release = (commit: string, ...flags: ReadonlyArray<string>): Step =>
   step(
@@ -55,7 +57,7 @@ export const COMMIT_LANES: ReadonlyArray<ReadonlyArray<Step>> = [
     ),
     // The examples keep their runner's default timeouts, so they run when the host is least busy.
     step("examples", `${LIBRDKAFKA} npm run examples`, ...EXAMPLE_PROGRAMS),
-    release(RELEASES.at(-1)!, "--except guides")
+    release(RELEASES.at(-1)!, ...GUIDE_PARTS.map((part) => `--except ${part}`))
   ],
   [
     step("types", "npm run typecheck"),
@@ -69,8 +71,6 @@ export const COMMIT_LANES: ReadonlyArray<ReadonlyArray<Step>> = [
     ),
     step("fallbacks", "npm run test:platforms -- fallbacks"),
     step("manual", "npm run manual", "openssl"),
-    // Guides get ports of their own, so the newest release's can run in this lane, which is the shorter one.
-    step("release-guides", "node test/releases/releases.ts --only guides", "openssl"),
     step("drill", `${CACHED} npm run drill -- --rounds 1`, "seaweedfs"),
     step("simulate", `${CACHED} npm run simulate -- --runs 200 --from 1000 --processes 1`),
     step("simulate-server", `${CACHED} npm run simulate:server -- --runs 12 --from 1000 --processes 1`),
@@ -83,9 +83,14 @@ export const FULL_STEPS: ReadonlyArray<Step> = [
   step(
     "costly-tests",
     `${VITEST} --tagsFilter full --maxWorkers 1 ${WITH_FULL_TAG}`,
-    ...(["root", "chromium", "go", "otelcol", "minio", "garage", "seaweedfs"] as const)
+    ...(["root", "chromium", "go", "otelcol", "promtool", "minio", "garage", "seaweedfs"] as const)
   ),
   step("old-cluster", `${VITEST} --tagsFilter full test/endurance/oldCluster.test.ts`, "chromium"),
+  step(
+    "release-guides",
+    [LIBRDKAFKA, "node test/releases/releases.ts", ...GUIDE_PARTS.map((part) => `--only ${part}`)].join(" "),
+    ...([...EXAMPLE_PROGRAMS, "openssl"] as const)
+  ),
   ...RELEASES.slice(0, -1).map((commit) => release(commit)),
   step("mutations", `${CACHED} npm run simulate:mutations`),
   ...inParts(3, step("server-mutations", `${CACHED} npm run simulate:mutations -- --server`)),

@@ -23,20 +23,27 @@ const servedFrom = async (directory: string, end: NodeJS.Signals) => {
   }
 }
 
-it.each([[2, "clean"] as const, ...OLD_FORMATS.map((format) => [format, "killed"] as const)])(
-  "a format %i directory (%s) keeps all its data in a salvage, an upgrade and more restarts",
-  async (oldFormat, name) => {
-    const root = temporaryDirectory()
-    onTestFinished(() => rmSync(root, { recursive: true }))
-    const { directory, image } = unpack(oldFormat, root, name)
-    execFileSync(process.execPath, [LAUNCHER, "salvage", "--data-dir", directory, "--to", join(root, "new")])
-    expect(await servedFrom(join(root, "new"), "SIGKILL")).toEqual(image)
-    for (const end of ["SIGKILL", "SIGTERM"] as const) expect(await servedFrom(directory, end)).toEqual(image)
-    expect(await servedFrom(directory, "SIGKILL")).toEqual(image)
-    const { format, upgradingFrom } = JSON.parse(readFileSync(join(directory, "node.json"), "utf8"))
-    expect({ format, upgradingFrom }).toEqual({ format: FORMAT })
-  }
-)
+const KEEPS_ITS_DATA = "a format %i directory (%s) keeps all its data in a salvage, an upgrade and more restarts"
+/** The formats that releases wrote. */
+const RELEASED = [2, 6, 10, 14, 18]
+
+const keepsItsData = async (oldFormat: number, name: string) => {
+  const root = temporaryDirectory()
+  onTestFinished(() => rmSync(root, { recursive: true }))
+  const { directory, image } = unpack(oldFormat, root, name)
+  execFileSync(process.execPath, [LAUNCHER, "salvage", "--data-dir", directory, "--to", join(root, "new")])
+  expect(await servedFrom(join(root, "new"), "SIGKILL")).toEqual(image)
+  for (const end of ["SIGKILL", "SIGTERM"] as const) expect(await servedFrom(directory, end)).toEqual(image)
+  expect(await servedFrom(directory, "SIGKILL")).toEqual(image)
+  const { format, upgradingFrom } = JSON.parse(readFileSync(join(directory, "node.json"), "utf8"))
+  expect({ format, upgradingFrom }).toEqual({ format: FORMAT })
+}
+
+const killed = (format: number) => [format, "killed"] as const
+const unreleased = OLD_FORMATS.filter((format) => !RELEASED.includes(format))
+
+it.each([[2, "clean"] as const, ...RELEASED.map(killed)])(KEEPS_ITS_DATA, keepsItsData)
+it.each(unreleased.map(killed))(KEEPS_ITS_DATA, { tags: ["full"] }, keepsItsData)
 
 it.each([8, 10])("a format %i directory opens although it was killed before its first checkpoint", async (format) => {
   const broker = new BrokerProcess(await freePort(), temporaryDirectory())

@@ -184,5 +184,5 @@ const testsAt = (age: Age) => (): void => {
   it("shows its records, groups and transactions in the console", { tags: ["chromium"] }, () => showsInConsole(site))
 }
 
-describe("a cluster that is a month old", { timeout: TIMEOUT_MS }, testsAt(MONTH))
+describe("a cluster that is a month old", { timeout: TIMEOUT_MS, tags: ["full"] }, testsAt(MONTH))
 describe("a cluster that is a year old", { timeout: TIMEOUT_MS, tags: ["full"] }, testsAt(YEAR))

@@ -43,7 +43,7 @@ it("uses only metrics that a node exports", async () => {
 })
 
 it("the alerts fire when nodes are down, jobs are lost or certificates expire, and only then", {
-  tags: ["promtool"]
+  tags: ["promtool", "full"]
 }, () => {
   const cases = fileURLToPath(new URL("./alerts.test.yml", import.meta.url))
   const { stdout, stderr, status } = spawnSync("promtool", ["test", "rules", cases], { encoding: "utf8" })

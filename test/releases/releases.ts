@@ -2,7 +2,7 @@
  * Tests this checkout against an earlier release, which it builds from git history.
  *
  *   node test/releases/releases.ts [COMMIT] [--only PART]…   Default: the newest release, and all parts
- *   node test/releases/releases.ts [COMMIT] --except PART    All other parts
+ *   node test/releases/releases.ts [COMMIT] --except PART…   All other parts
  *   node test/releases/releases.ts --record                  Generates names.txt from all releases
  */
 import { spawn } from "node:child_process"
@@ -93,12 +93,13 @@ async function record(): Promise<void> {
   writeList(RELEASES, groups)
 }
 
+const list = { type: "string", multiple: true } as const
 const { values, positionals } = parseArgs({
   allowPositionals: true,
-  options: { only: { type: "string", multiple: true }, except: { type: "string" }, record: { type: "boolean" } }
+  options: { only: list, except: list, record: { type: "boolean" } }
 })
 const [commit = RELEASES.at(-1)!, ...surplus] = positionals
-const parts = values.only ?? Object.keys(PARTS).filter((part) => part !== values.except)
+const parts = values.only ?? Object.keys(PARTS).filter((part) => !values.except?.includes(part))
 const isKnown =
   RELEASES.includes(commit) &&
   surplus.length === 0 &&
