@@ -24,8 +24,8 @@ const servedFrom = async (directory: string, end: NodeJS.Signals) => {
 }
 
 const KEEPS_ITS_DATA = "a format %i directory (%s) keeps all its data in a salvage, an upgrade and more restarts"
-/** The formats that releases wrote. */
-const RELEASED = [2, 6, 10, 14, 18]
+/** The formats that no release wrote. Each format after them belongs to a release. */
+const UNRELEASED = [4, 5, 7, 8, 9, 11, 12, 13, 15, 16, 17]
 
 const keepsItsData = async (oldFormat: number, name: string) => {
   const root = temporaryDirectory()
@@ -40,10 +40,10 @@ const keepsItsData = async (oldFormat: number, name: string) => {
 }
 
 const killed = (format: number) => [format, "killed"] as const
-const unreleased = OLD_FORMATS.filter((format) => !RELEASED.includes(format))
+const released = OLD_FORMATS.filter((format) => !UNRELEASED.includes(format))
 
-it.each([[2, "clean"] as const, ...RELEASED.map(killed)])(KEEPS_ITS_DATA, keepsItsData)
-it.each(unreleased.map(killed))(KEEPS_ITS_DATA, { tags: ["full"] }, keepsItsData)
+it.each([[2, "clean"] as const, ...released.map(killed)])(KEEPS_ITS_DATA, keepsItsData)
+it.each(UNRELEASED.map(killed))(KEEPS_ITS_DATA, { tags: ["full"] }, keepsItsData)
 
 it.each([8, 10])("a format %i directory opens although it was killed before its first checkpoint", async (format) => {
   const broker = new BrokerProcess(await freePort(), temporaryDirectory())

@@ -1,4 +1,4 @@
-import { Sender, STREAMING_MICROS, WINDOW_BYTES } from "@chronik-effect/core/proposer/Sender.ts"
+import { Sender, WINDOW_BYTES } from "@chronik-effect/core/proposer/Sender.ts"
 import { expect, it } from "vitest"
 
 const BYTES = 100
@@ -52,10 +52,10 @@ it("a streaming sender lets batches wait until its window is full", () => {
   expect(round(sender, [4_400, 4_800, 5_200], WINDOW_BYTES / 2)).toBe("+--")
 })
 
-it("a sender that stops streaming stops being held", () => {
+it("a sender is held for 20 ms after it has stopped streaming", () => {
   const sender = known()
   round(sender, [400, 800, 1_200, 1_600])
-  expect(round(sender, [1_000 + STREAMING_MICROS]) + round(sender, [1_600 + STREAMING_MICROS])).toBe("+-")
+  expect(round(sender, [21_000]) + round(sender, [21_600])).toBe("+-")
 })
 
 it("rejects a response without a request", () => {
