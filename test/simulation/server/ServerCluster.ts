@@ -64,6 +64,9 @@ export interface Client {
   readonly run: <A, E>(effect: Effect.Effect<A, E, Scope.Scope>, ended?: (exit: Exit.Exit<A, E>) => void) => void
 }
 
+/** A fiber must wait for space. Its restarts would be reported as a fault of their own, even after space is freed. */
+const CRASH_BY_FULL_DISK = /will be restarted: DiskError.*ENOSPC/
+
 export class ServerCluster {
   readonly kernel: Kernel
   readonly network: SimTcpNetwork
@@ -120,7 +123,8 @@ export class ServerCluster {
             const unsaved = /Cannot save the producer state in \/data\/topics\/([^.]+)\./.exec(message)?.[1]
             if (unsaved !== undefined) this.unsavedProducers.add(unsaved)
             if (this.excuses.some((excuses) => excuses(node, message))) return
-            if (this.disk(node).rejected === 0) this.complaints.push(`node ${node} logs an error: ${message}`)
+            if (this.disk(node).rejected === 0 || CRASH_BY_FULL_DISK.test(message))
+              this.complaints.push(`node ${node} logs an error: ${message}`)
           }
         })
     )

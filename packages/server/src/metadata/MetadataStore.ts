@@ -35,6 +35,7 @@ import { Dependency, FlightRecorder } from "../observe/Recorder.ts"
 import { type Holder, RequestStages } from "../observe/RequestStages.ts"
 import { makeSpans } from "../observe/Spans.ts"
 import { SALVAGE_ADVICE } from "../storage/directory/SalvageAdvice.ts"
+import { retryDuringShortage } from "../storage/directory/Shortage.ts"
 import type { WalFailed } from "../storage/wal/Wal.ts"
 import { type ListenerAddress, staticBrokerConfig } from "./BrokerSettings.ts"
 import { Creations } from "./Creations.ts"
@@ -188,6 +189,11 @@ const makeSnapshots = Effect.fnUntraced(function* (
       const image = state.image
       return log.saveSnapshot(image.offset, inSlices(encodingSnapshot(image)))
     }).pipe(oneSnapshot.withPermits(1))
+  // It waits without the permit, so the flusher still gets its own error, and can free space.
+  const saveNewest = retryDuringShortage(
+    "A snapshot of the metadata cannot be saved yet, and will be retried. The changes stay in the write-ahead log.",
+    Effect.suspend(() => snapshot(state.image.offset))
+  )
   yield* supervise(
     {
       name: "metadata snapshots",
@@ -195,12 +201,7 @@ const makeSnapshots = Effect.fnUntraced(function* (
       waits: { queue: "enough entries for a new snapshot" },
       restart: withBackoff
     },
-    Effect.forever(
-      Effect.andThen(
-        Queue.take(due),
-        Effect.suspend(() => snapshot(state.image.offset))
-      )
-    )
+    Effect.forever(Effect.andThen(Queue.take(due), saveNewest))
   )
   return snapshot
 })

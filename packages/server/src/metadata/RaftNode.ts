@@ -31,7 +31,7 @@ import {
 } from "@chronik-effect/core/raft/Raft.ts"
 import type { RaftOptions } from "@chronik-effect/core/raft/RaftOptions.ts"
 import { reasonOf } from "@chronik-effect/platform/runtime/Thrown.ts"
-import { Cause, Deferred, Effect, Random, Schedule } from "effect"
+import { Cause, Deferred, Effect, Random } from "effect"
 import { Actor, type Behavior, type Rejection, type Spawn } from "../actor/Actor.ts"
 import { Alarm } from "../actor/Alarm.ts"
 import { ClusterTiming } from "../actor/ClusterTiming.ts"
@@ -43,7 +43,7 @@ import type { MetadataChange, MetadataHistory } from "../observe/MetadataHistory
 import { FlightRecorder } from "../observe/Recorder.ts"
 import { makeSpans, type Spans } from "../observe/Spans.ts"
 import type { DirectoryFormat, FormatUnsupported } from "../storage/directory/DirectoryFormat.ts"
-import { isShortage } from "../storage/directory/Shortage.ts"
+import { retryDuringShortage } from "../storage/directory/Shortage.ts"
 import { Wal, type WalFailed } from "../storage/wal/Wal.ts"
 import { Abstention } from "./Abstention.ts"
 import { formatOfLog } from "./FormatOfLog.ts"
@@ -454,9 +454,4 @@ type SaveError = DiskError | FormatUnsupported
 
 /** Retries the save while the disk is full, as the log does for entries. */
 const retryWhileDiskFull = (what: string, save: Effect.Effect<void, SaveError>): Effect.Effect<void, SaveError> =>
-  Effect.catchIf(save, isShortage, (error) =>
-    Effect.andThen(
-      Effect.logWarning(`This node cannot follow the metadata log until it can save ${what}. ${error.message}`),
-      Effect.retry(save, { while: isShortage, schedule: Schedule.spaced("1 second") })
-    )
-  )
+  retryDuringShortage(`This node cannot follow the metadata log until it can save ${what}.`, save)

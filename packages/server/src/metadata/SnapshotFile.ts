@@ -76,7 +76,10 @@ export const make = (disk: Disk["Service"], directory: string): SnapshotFiles =>
       // metadata.
       yield* diskCallback((done) => disk.syncDirectoryLater(disk.join(directory, ".."), done))
     }
-    yield* writeWholeLater(disk, directory, name, encode(disk, snapshot))
+    // Each attempt may have a new name, and would leave another file on a full disk.
+    yield* writeWholeLater(disk, directory, name, encode(disk, snapshot)).pipe(
+      Effect.tapError(() => attemptDisk(() => removeUnfinished(disk, directory)))
+    )
     yield* attemptDisk(() => removeOld(disk, directory))
   }, Semaphore.makeUnsafe(1).withPermits(1))
 })
@@ -85,10 +88,12 @@ const snapshotNames = (names: ReadonlyArray<string>): Array<string> =>
   names.filter((name) => /^\d{20}\.snapshot$/.test(name)).sort()
 
 const removeOld = (disk: Disk["Service"], directory: string): void => {
-  const names = disk.list(directory)
-  const old = snapshotNames(names).slice(0, -KEPT)
-  for (const name of [...old, ...names.filter((n) => n.endsWith(`${SUFFIX}.tmp`))])
-    disk.remove(disk.join(directory, name))
+  for (const name of snapshotNames(disk.list(directory)).slice(0, -KEPT)) disk.remove(disk.join(directory, name))
+  removeUnfinished(disk, directory)
+}
+
+const removeUnfinished = (disk: Disk["Service"], directory: string): void => {
+  for (const name of disk.list(directory)) if (name.endsWith(`${SUFFIX}.tmp`)) disk.remove(disk.join(directory, name))
 }
 
 const encode = (disk: Disk["Service"], { endOffset, term, configuration, payload }: StoredSnapshot): Uint8Array => {

@@ -6,12 +6,14 @@ import { encodeSnapshot } from "@chronik-effect/core/metadata/Snapshot.ts"
 import { WalRecordKind } from "@chronik-effect/core/wal/Block.ts"
 import { START_BLOCKS } from "@chronik-effect/server/metadata/MetadataLog.ts"
 import { describe, expect } from "@effect/vitest"
-import { Effect, Fiber, References } from "effect"
+import { Effect, Fiber, Logger, References } from "effect"
 import { SimulatedDisk } from "../../../../test/durability/SimulatedDisk.ts"
 import { failureOf } from "../../../../test/support/Reasons.ts"
+import { eventually } from "../../../../test/support/Until.ts"
 import type { Disk } from "../../src/io/disk/Disk.ts"
 import * as DiskMemory from "../../src/io/disk/DiskMemory.ts"
 import { it } from "../Ambient.ts"
+import { restartsOf } from "../actor/restarts.ts"
 import { CLUSTER, creation, type MetadataNode, registration, startNode, topicId } from "./MetadataHarness.ts"
 import { fillSegment, framesOf, recycle } from "./MetadataWal.ts"
 
@@ -319,6 +321,29 @@ describe("snapshots", () => {
       yield* node.close
     })
   )
+
+  it.live("that are due on a full disk wait for space, with one warning and no unfinished file", () => {
+    const lines: Array<string> = []
+    const logger = Logger.make(({ logLevel, message }) => void lines.push(`${logLevel}: ${message}`))
+    return Effect.gen(function* () {
+      const disk = new SimulatedDisk(7)
+      const broker = new Map([["metadata.log.max.record.bytes.between.snapshots", "1000"]])
+      const node = yield* startNode(disk.service, { config: { broker } })
+      let attempts = 0
+      disk.reject = (operation, path) =>
+        operation === "write" && path.includes(".snapshot") && ++attempts ? "ENOSPC" : undefined
+      yield* node.store.propose(creation("a", 1, 500))
+      yield* Effect.promise(() => eventually("a second attempt", () => attempts > 1))
+      // The flusher's call does not wait, because the flusher may be able to free space.
+      expect(failureOf(yield* Effect.exit(settleAll(node)))).toContain(".snapshot.tmp: ENOSPC")
+      expect(disk.service.list(SNAPSHOTS)).toEqual([])
+      disk.reject = () => undefined
+      yield* Effect.promise(() => eventually("the snapshot", () => node.log.snapshotOffset() === 3))
+      expect(lines).toEqual([expect.stringMatching(/^Warn: A snapshot of the metadata .* ENOSPC/)])
+      expect(yield* restartsOf("metadata snapshots")).toBe(0)
+      yield* node.close
+    }).pipe(Effect.provide(Logger.layer([logger])))
+  })
 })
 
 describe("the quorum of one", () => {
