@@ -40,7 +40,7 @@ const MODELS = [
 const SIMULATION = ["test/simulation/**/*.test.ts", "test/durability/*Everywhere.test.ts", ...MODELS]
 /** All other tests. They use real sockets, disks and processes, and some need programs such as kcat or Chromium. */
 const PROCESS = ["packages/*/test/**/*.test.ts", "test/**/*.test.ts"]
-/** Sample projects for other test runners, which `npm run installed` runs. */
+/** Sample projects for other test runners, which `npm run installed -- --projects` runs. */
 const NO_TESTS = ["**/node_modules/**", "test/install/projects/**"]
 const NOT_PROCESS = [...UNIT, ...UNIT_ISOLATED, ...SMOKE, ...SIMULATION, ...NO_TESTS]
 /** A test kit or process test gets a process of its own if it changes or measures that process, or has the comment `@isolated`. */

@@ -34,15 +34,14 @@ const CONFORMANCE = "npm run conformance -- --nodes 3 --only"
 const EXAMPLE_PROGRAMS = ["librdkafka", "compiler", "python"] as const
 const LIBRDKAFKA_PROGRAMS = ["compiler", "librdkafka-headers", "python", "java", "openssl"] as const
 const SANDBOX_PROGRAMS = ["root", "iproute2", "openssl"] as const
-/** The parts of a release's check that run its guides and examples. For the newest release, only `--full` has them. */
-const GUIDE_PARTS = ["guides", "examples"]
+/** The costly parts of the newest release's check, by their step in `--full`. */
+const COSTLY_PARTS = { "release-guides": ["guides", "examples"], "release-upgrade": ["upgrade"] }
 
-const release = (commit: string, ...flags: ReadonlyArray<string>): Step =>
-  step(
-    `release-${commit}`,
-    [LIBRDKAFKA, "node test/releases/releases.ts", commit, ...flags].join(" "),
-    ...EXAMPLE_PROGRAMS
-  )
+const release = (commit: string, flags: ReadonlyArray<string> = [], name = `release-${commit}`): Step =>
+  step(name, [LIBRDKAFKA, "node test/releases/releases.ts", commit, ...flags].join(" "), ...EXAMPLE_PROGRAMS, "openssl")
+
+const withFlag = (flag: string, values: ReadonlyArray<string>): ReadonlyArray<string> =>
+  values.map((value) => `${flag} ${value}`)
 
 /** The steps for every commit. The lanes run side by side, so that steps that wait overlap with steps that compute. */
 export const COMMIT_LANES: ReadonlyArray<ReadonlyArray<Step>> = [
@@ -56,8 +55,7 @@ export const COMMIT_LANES: ReadonlyArray<ReadonlyArray<Step>> = [
       ...(["root", "chromium", "helm", "java", "kcat", "openssl", "promtool", "pytest", "seaweedfs"] as const)
     ),
     // The examples keep their runner's default timeouts, so they run when the host is least busy.
-    step("examples", `${LIBRDKAFKA} npm run examples`, ...EXAMPLE_PROGRAMS),
-    release(RELEASES.at(-1)!, ...GUIDE_PARTS.map((part) => `--except ${part}`))
+    step("examples", `${LIBRDKAFKA} npm run examples`, ...EXAMPLE_PROGRAMS)
   ],
   [
     step("types", "npm run typecheck"),
@@ -71,7 +69,7 @@ export const COMMIT_LANES: ReadonlyArray<ReadonlyArray<Step>> = [
     ),
     step("fallbacks", "npm run test:platforms -- fallbacks"),
     step("manual", "npm run manual", "openssl"),
-    step("drill", `${CACHED} npm run drill -- --rounds 1`, "seaweedfs"),
+    release(RELEASES.at(-1)!, withFlag("--except", Object.values(COSTLY_PARTS).flat())),
     step("simulate", `${CACHED} npm run simulate -- --runs 200 --from 1000 --processes 1`),
     step("simulate-server", `${CACHED} npm run simulate:server -- --runs 12 --from 1000 --processes 1`),
     step("simulate-recovery", `${CACHED} npm run simulate:recovery -- --runs 12 --from 1`)
@@ -86,11 +84,8 @@ export const FULL_STEPS: ReadonlyArray<Step> = [
     ...(["root", "chromium", "go", "otelcol", "promtool", "minio", "garage", "seaweedfs"] as const)
   ),
   step("old-cluster", `${VITEST} --tagsFilter full test/endurance/oldCluster.test.ts`, "chromium"),
-  step(
-    "release-guides",
-    [LIBRDKAFKA, "node test/releases/releases.ts", ...GUIDE_PARTS.map((part) => `--only ${part}`)].join(" "),
-    ...([...EXAMPLE_PROGRAMS, "openssl"] as const)
-  ),
+  step("installed-projects", "npm run installed -- --projects"),
+  ...Object.entries(COSTLY_PARTS).map(([name, parts]) => release(RELEASES.at(-1)!, withFlag("--only", parts), name)),
   ...RELEASES.slice(0, -1).map((commit) => release(commit)),
   step("mutations", `${CACHED} npm run simulate:mutations`),
   ...inParts(3, step("server-mutations", `${CACHED} npm run simulate:mutations -- --server`)),

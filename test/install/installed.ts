@@ -1,6 +1,6 @@
 /**
- * `npm run installed`: the package as its users install it, from git and from the packed file, on each Node that it supports,
- * and inside the projects of `projects/`, which stand for the ways in which people load it.
+ * `npm run installed`: the package as its users install it, from git and from the packed file, on each Node that it supports.
+ * With `--projects`, it runs inside the projects of `projects/` instead, which stand for the ways in which people load it.
  *
  * Nothing of the checkout is used but the packed file and the git repository itself, at the last commit. Exits with 1 when
  * anything is off. `npm run smoke` is the short form, without a registry.
@@ -9,6 +9,7 @@ import { deepStrictEqual, match, ok } from "node:assert"
 import { cpSync, existsSync, readdirSync, readFileSync } from "node:fs"
 import { delimiter, dirname, join } from "node:path"
 import { pathToFileURL } from "node:url"
+import { parseArgs } from "node:util"
 import { backUpWithRole } from "../../packages/transfer/test/objects/RoleBackup.ts"
 import { isolateFromAws } from "../support/AwsIsolation.ts"
 import {
@@ -171,15 +172,19 @@ async function projects(setup: Platform, packed: string): Promise<void> {
   for (const result of await Promise.allSettled([work(), work()])) if (result.status === "rejected") throw result.reason
 }
 
-const setup = await makeInstallEnvironment()
-try {
-  const packed = await pack(setup)
+async function installations(setup: Platform, packed: string): Promise<void> {
   await publishable()
   await fromFile(setup, packed)
   await image(setup, packed)
   const clone = await cloneRepository(setup.folder)
   await readme(setup, clone, await fromGit(setup, clone))
-  await projects(setup, packed)
+}
+
+const { values } = parseArgs({ options: { projects: { type: "boolean" } } })
+const setup = await makeInstallEnvironment()
+try {
+  const packed = await pack(setup)
+  await (values.projects ? projects : installations)(setup, packed)
   console.log(`${passed} passed, 0 failed`)
 } finally {
   removeInstallEnvironment(setup)
