@@ -155,6 +155,9 @@ const POINTS: ReadonlyArray<Play> = [
     "a sweep deletes nothing once another cluster has written to its journal",
     (stage) => {
       const { world, original, first, pass, must, until } = stage
+      // Only a later checkpoint lets a point expire.
+      const checkpoints = () => [...world.store.objects.keys()].filter((key) => key.includes("/checkpoints/")).length
+      for (const count = checkpoints(); checkpoints() <= count; ) original.grow(1)
       const snapshot = world.add().copyFrom(original, "snapshot")
       const audit = world.hold(original, /^list .*checkpoints/)
       until("a sweep has begun", audit.isMet)

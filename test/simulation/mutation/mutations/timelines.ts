@@ -55,8 +55,8 @@ const DECISIONS: ReadonlyArray<Mutation> = [
   inScene("the timeline of an older release stays")(
     "the timeline of an older release is replaced",
     FACTS,
-    "newest?.terms",
-    "newest?.terms ?? { retentionMs: 800, lagMaxMs: 400 }"
+    "newest?.terms, lastWrite: newest?.lastWrite",
+    "newest?.terms ?? { retentionMs: 800, lagMaxMs: 400 }, lastWrite: newest?.lastWrite ?? head"
   ),
   bySeeds(
     "a walk skips a page at the window's edge",

@@ -43,6 +43,11 @@ export const FORK_SCENES: ReadonlyArray<Play> = [
     original.start().sync()
     mustAsk(original)
   }),
+  forkScene("a restore asks if a copy lacks the last records of its stopped original", 1, (original) => {
+    const copy = original.clone("copy")
+    original.grow(2).kill()
+    mustAsk(copy.start().grow(1))
+  }),
   forkScene("two copies keep their tiers when the original deletes its own", 1, (original, must) => {
     for (const copy of [original.clone("copy"), original.clone("copy")])
       copy.start().grow(1).kill().start().sync().kill()
