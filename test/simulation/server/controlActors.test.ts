@@ -151,6 +151,7 @@ it(
       Leave: {},
       Request: { request: ELECT, reply: Deferred.makeUnsafe() },
       AwaitLeaders: { topicId: "unknown", reply: Deferred.makeUnsafe() },
+      AwaitDeletion: { topics: [], reply: Deferred.makeUnsafe() },
       CommandEnded: { result: null, ended: () => {} },
       QuorumChanged: { errorCode: ErrorCode.NONE, respond: () => {} },
       Promised: { answer: { _tag: "Refused", promised: 1 }, reply: () => {} }

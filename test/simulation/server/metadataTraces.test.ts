@@ -198,6 +198,19 @@ it("traces a deletion with its wait for current metadata, and the changes that t
     }
   }))
 
+it("names the replica that a deletion has waited for", () =>
+  onCluster((scene, { controller, third }) => {
+    const { name } = scene.finish("the creation", create(scene, controller, [controller]))
+    slowDown(scene, third)
+    scene.finish(
+      "the deletion",
+      Effect.flatMap(scene.connection(controller), (to) =>
+        to.request(DeleteTopicsApi, { topics: [{ name }], timeoutMs: 2_000 })
+      )
+    )
+    expect(traceOn(scene, controller, DeleteTopicsApi).cause).toContain(`Partition shutdown on node ${third}`)
+  }))
+
 it("shows the times of an older release as unknown, whether it is the controller or a follower", () => {
   const { receive } = HandshakeInitiator.prototype
   vi.spyOn(HandshakeInitiator.prototype, "receive").mockImplementation(function (this: HandshakeInitiator, bytes) {

@@ -12,7 +12,7 @@ import type { ControllerReady, HeartbeatResponse, PartitionReport } from "../con
 import type { Command, RegisterNode } from "../metadata/Command.ts"
 import { desiredMembershipOf } from "../metadata/DesiredMembership.ts"
 import type { MetadataDelta } from "../metadata/MetadataDelta.ts"
-import type { CommandResult, MetadataImage } from "../metadata/MetadataImage.ts"
+import type { CommandResult, MetadataImage, TopicImage } from "../metadata/MetadataImage.ts"
 import { replicasOn } from "../metadata/ReplayPartitions.ts"
 import { ErrorCode } from "../model/ErrorCode.ts"
 import type { DiskProblem, NodeDescription } from "../model/Registration.ts"
@@ -410,6 +410,11 @@ export class ControllerDriver {
   /** Calls `done` with true when all of the topic's leaders are serving, or with false after `timeoutMs`. */
   awaitServing(topicId: string, timeoutMs: number, done: OnServing): void {
     this.#topics.wait(topicId, timeoutMs, done)
+  }
+
+  /** See `TopicWatch.waitForDeletion`. After one session, a node that is cut off accepts no writes (rule 25). */
+  awaitDeletion(topics: ReadonlyArray<TopicImage>, done: OnServing): void {
+    this.#topics.waitForDeletion(topics, this.#options.sessionMs + this.controller.extension.ms, done)
   }
 
   // --- time

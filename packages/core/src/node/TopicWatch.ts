@@ -7,7 +7,11 @@
  * be served is not checked again until it changes.
  *
  * The node that created the topic skips its first request, because the leaders notify it when they apply the creation.
+ *
+ * A deletion waits with the same request until the nodes that store the topic have applied it. Until then, they would
+ * acknowledge writes that are meant for a new topic of the same name.
  */
+import { assert } from "../base/Assert.ts"
 import type { MetadataDelta } from "../metadata/MetadataDelta.ts"
 import type { MetadataImage, TopicImage } from "../metadata/MetadataImage.ts"
 import type { ControllerMessage } from "../peer/PeerMessage.ts"
@@ -29,9 +33,17 @@ export type OnServing = (serves: boolean, lastNode: number | undefined) => void
 type ServingRequest = Extract<ControllerMessage, { readonly _tag: "AskServing" }>
 type WatchMessage = Extract<ControllerMessage, { readonly _tag: "AskServing" | "Serving" | "TopicStarted" }>
 
+interface Deletion {
+  readonly name: string
+  /** The other nodes that must apply the metadata up to `metadataOffset`. */
+  readonly nodes: ReadonlyArray<number>
+  readonly metadataOffset: number
+}
+
 interface AwaitedTopic {
   readonly id: number
   readonly topicId: string
+  readonly deletion: Deletion | undefined
   readonly expiresMs: number
   readonly done: OnServing
   /** For each node, the highest epoch of this topic that it was asked about. */
@@ -40,7 +52,7 @@ interface AwaitedTopic {
   /** Whether a local replica has yet to start leading. */
   waitsForLocalReplica: boolean
   retryMs: number
-  /** The other leaders that had not responded by the first retry. */
+  /** The other nodes that had not responded by the first retry. */
   silent?: ReadonlyArray<number>
 }
 
@@ -77,10 +89,27 @@ export class TopicWatch {
    * Calls `done` once: with true when all leaders are serving or the topic is deleted, or with false after `timeoutMs`.
    */
   wait(topicId: string, timeoutMs: number, done: OnServing): void {
+    this.#begin(topicId, undefined, timeoutMs, done)
+  }
+
+  /**
+   * Calls `done` once: with true when the nodes that store these topics have applied their deletion, or with false
+   * after `timeoutMs`. This node must have applied it.
+   */
+  waitForDeletion(topics: ReadonlyArray<TopicImage>, timeoutMs: number, done: OnServing): void {
+    const image = this.#ports.image()
+    assert(topics.length > 0, "a deletion has a topic")
+    const { name, topicId } = topics[0]!
+    const nodes = [...possibleWriters(topics, image)].filter((node) => node !== this.#host.node)
+    this.#begin(topicId, { name, nodes, metadataOffset: image.offset }, timeoutMs, done)
+  }
+
+  #begin(topicId: string, deletion: Deletion | undefined, timeoutMs: number, done: OnServing): void {
     const nowMs = this.#host.nowMs()
     const awaited: AwaitedTopic = {
       id: this.#next++,
       topicId,
+      deletion,
       expiresMs: nowMs + timeoutMs,
       done,
       asked: new Map(),
@@ -97,22 +126,34 @@ export class TopicWatch {
     return this.#awaited.size + this.#pending.length > 0
   }
 
-  /** Returns the topic that has been awaited longest, and its leaders that are not known to be serving yet. */
-  oldest(): { readonly topic: string; readonly nodes: ReadonlyArray<number> } | undefined {
+  /** Returns the topic that has been awaited longest, and the nodes that it still waits for. */
+  oldest(): { readonly topic: string; readonly isDeleted: boolean; readonly nodes: ReadonlyArray<number> } | undefined {
     const awaited = this.#awaited.values().next().value
-    const topic = awaited && this.#ports.image().topicById(awaited.topicId)
+    const topic = awaited && (awaited.deletion ?? this.#ports.image().topicById(awaited.topicId))
     if (awaited === undefined || topic === undefined) return undefined
-    return { topic: topic.name, nodes: this.#lateLeaders(awaited) }
+    return { topic: topic.name, isDeleted: awaited.deletion !== undefined, nodes: this.#lateNodes(awaited) }
   }
 
-  #lateLeaders({ topicId, waitsForLocalReplica, serving }: AwaitedTopic): ReadonlyArray<number> {
+  #lateNodes({ topicId, deletion, waitsForLocalReplica, serving }: AwaitedTopic): ReadonlyArray<number> {
+    if (deletion !== undefined) return deletion.nodes.filter((node) => !serving.has(node))
     const topic = this.#ports.image().topicById(topicId)
     const isLate = (node: number, epoch: number) =>
       node === this.#host.node ? waitsForLocalReplica : serving.get(node) !== epoch
     return [...(topic ? leadersOf(topic) : [])].filter(([node, epoch]) => isLate(node, epoch)).map(([node]) => node)
   }
 
+  #checkDeletion(awaited: AwaitedTopic, { metadataOffset }: Deletion, from: number | undefined): void {
+    const { id, topicId, asked } = awaited
+    const late = this.#lateNodes(awaited)
+    if (late.length === 0) return this.#end(awaited, true, from)
+    for (const node of late.filter((node) => !asked.has(node))) {
+      asked.set(node, 0)
+      this.#host.send(node, { _tag: "AskServing", id, topicId, epoch: 0, metadataOffset })
+    }
+  }
+
   #check(awaited: AwaitedTopic, isRetry = false, from?: number): void {
+    if (awaited.deletion !== undefined) return this.#checkDeletion(awaited, awaited.deletion, from)
     const { id, topicId, asked, serving } = awaited
     const image = this.#ports.image()
     const topic = image.topicById(topicId)
@@ -209,7 +250,7 @@ export class TopicWatch {
       if (awaited.expiresMs <= nowMs) this.#end(awaited, false)
       else if (awaited.retryMs <= nowMs) {
         awaited.retryMs = nowMs + RETRY_MS
-        awaited.silent ??= this.#lateLeaders(awaited).filter((node) => node !== this.#host.node)
+        awaited.silent ??= this.#lateNodes(awaited).filter((node) => node !== this.#host.node)
         awaited.asked.clear()
         this.#check(awaited, true)
       }
@@ -233,4 +274,19 @@ const leadersOf = ({ partitions }: TopicImage): ReadonlyMap<number, number> => {
     if (leader >= 0) leaders.set(leader, Math.max(leaders.get(leader) ?? 0, leaderEpoch))
   }
   return leaders
+}
+
+/**
+ * Returns the nodes that could acknowledge a write to these topics. A fenced node may not know that it is fenced, but
+ * it has no quorum once another node leads the partition.
+ */
+const possibleWriters = (topics: ReadonlyArray<TopicImage>, { brokers }: MetadataImage): ReadonlySet<number> => {
+  const nodes = new Set<number>()
+  for (const { replicas, leader } of topics.flatMap(({ partitions }) => partitions)) {
+    for (const node of replicas) {
+      const broker = brokers.get(node)
+      if (broker !== undefined && (!broker.fenced || leader < 0 || leader === node)) nodes.add(node)
+    }
+  }
+  return nodes
 }

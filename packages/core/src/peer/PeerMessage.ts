@@ -89,8 +89,8 @@ export type ControllerMessage =
       readonly target: number
     }
   /**
-   * Asks a node to respond once it has applied `metadataOffset` and leads its partitions of this topic. The response
-   * echoes `epoch`.
+   * Asks a node to respond once it has applied `metadataOffset` and leads its partitions of this topic, if the topic
+   * still exists. The response echoes `epoch`.
    */
   | {
       readonly _tag: "AskServing"

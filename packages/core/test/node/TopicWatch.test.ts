@@ -131,6 +131,38 @@ describe("the node that created a topic", () => {
   })
 })
 
+describe("waiting until a deletion is applied", () => {
+  const DELETION: Command = { _tag: "DeleteTopic", topicId: "orders-id" }
+  const deleted = () => {
+    const [one, two] = [new Node(1), new Node(2)]
+    for (const node of [one, two]) node.apply(registration(1), registration(2), TOPIC)
+    const topic = one.image.topic("orders")!
+    one.apply(DELETION)
+    const ended: Array<boolean> = []
+    one.watch.waitForDeletion([topic], 2_000, (isApplied) => void ended.push(isApplied))
+    return { one, two, ended }
+  }
+
+  it("lasts until the other replica has applied it", () => {
+    const { one, two, ended } = deleted()
+    two.take(1, one.sent)
+    expect([two.sent, one.watch.oldest()]).toEqual([[], { topic: "orders", isDeleted: true, nodes: [2] }])
+    two.apply(DELETION)
+    one.take(2, two.sent)
+    expect(ended).toEqual([true])
+  })
+
+  it("retries without asking for later changes, and ends at its timeout", () => {
+    const { one, ended } = deleted()
+    const [question] = one.sent.splice(0)
+    one.apply(registration(3))
+    one.watch.tick(one.watch.nextDeadline())
+    expect([one.sent, ended]).toEqual([[question], []])
+    one.watch.tick(2_000)
+    expect(ended).toEqual([false])
+  })
+})
+
 describe("waiting until a new topic is served", () => {
   it("lasts until the remote leader has learned of it and leads", () => {
     const { one, two, served } = twoNodes()

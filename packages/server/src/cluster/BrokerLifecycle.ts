@@ -35,7 +35,7 @@ import { Peers } from "../peer/Peers.ts"
 import { Partitions } from "../replication/Partitions.ts"
 import { Wal } from "../storage/wal/Wal.ts"
 import { ClusterHost } from "./ClusterHost.ts"
-import { Controller, type ControllerFailed, type ControllerParts } from "./Controller.ts"
+import { Controller, type ControllerFailed, type ControllerInput, type ControllerParts } from "./Controller.ts"
 import { CurrentExtension } from "./CurrentExtension.ts"
 import { makeClaim } from "./DirectoryReview.ts"
 import { makeParticipants } from "./Participants.ts"
@@ -123,19 +123,26 @@ const listen = Effect.fnUntraced(function* (
     },
     isIsolated: () => controller.hasFailed || driver.lostController,
     mayBeDeposed: () => controller.hasFailed || driver.doubtsLeadership,
-    awaitLeaders: (topicId) =>
-      Effect.flatMap(RequestStages, (stages) => {
-        const served = actor.ask<number | undefined>((reply) => ({ _tag: "AwaitLeaders", topicId, reply }))
-        return Effect.asVoid(stages.during(START, served, actor, describeStart))
-      })
+    awaitLeaders: (topicId) => awaitNodes(controller, START, (reply) => ({ _tag: "AwaitLeaders", topicId, reply })),
+    awaitDeletion: (topics) => awaitNodes(controller, STOP, (reply) => ({ _tag: "AwaitDeletion", topics, reply }))
   })
   actor.tell({ _tag: (yield* Wal).problem() === undefined ? "Pump" : "DiskChanged" })
 })
 
 const START: Wait = { stage: "start", by: "leaders", text: "Partition startup" }
+const STOP: Wait = { stage: "stop", by: "replicas", text: "Partition shutdown" }
 
-const describeStart = (lastNode: number | undefined): string =>
-  lastNode === undefined ? START.text : `${START.text} on node ${lastNode}`
+/** Waits as a stage of the current request. The stage's text names the node that was last. */
+const awaitNodes = (
+  { actor }: Controller,
+  wait: Wait,
+  input: (reply: Deferred.Deferred<number | undefined>) => ControllerInput
+): Effect.Effect<void> =>
+  Effect.flatMap(RequestStages, (stages) => {
+    const describe = (node: number | undefined): string =>
+      node === undefined ? wait.text : `${wait.text} on node ${node}`
+    return Effect.asVoid(stages.during(wait, actor.ask(input), actor, describe))
+  })
 
 const describeNode = Effect.fnUntraced(function* (own: PeerAddress | undefined, claim: DirectoryClaim) {
   const { archive, broker } = yield* NodeConfig

@@ -22,7 +22,7 @@
 import type { Prng } from "@chronik-effect/core/base/Prng.ts"
 import type { BrokerConfig } from "@chronik-effect/core/config/BrokerConfig.ts"
 import type { MetadataDelta } from "@chronik-effect/core/metadata/MetadataDelta.ts"
-import type { CommandResult, MetadataImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
+import type { CommandResult, MetadataImage, TopicImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import type { AdminCallback } from "@chronik-effect/core/node/AdminRequests.ts"
 import {
@@ -31,6 +31,7 @@ import {
   type ProposalCallback
 } from "@chronik-effect/core/node/ControllerDriver.ts"
 import type { PromiseReply } from "@chronik-effect/core/node/HostedReplica.ts"
+import type { OnServing } from "@chronik-effect/core/node/TopicWatch.ts"
 import type { AdminRequest, ControlMessage } from "@chronik-effect/core/peer/PeerMessage.ts"
 import { Cause, Data, Deferred, Effect, Schedule, type Tracer } from "effect"
 import type { Actor, Behavior, Rejection, Spawn } from "../actor/Actor.ts"
@@ -73,10 +74,17 @@ export type ControllerInput =
     }
   /** The reply names the other node whose notification ended the wait, if any. */
   | { readonly _tag: "AwaitLeaders"; readonly topicId: string; readonly reply: Deferred.Deferred<number | undefined> }
+  | {
+      readonly _tag: "AwaitDeletion"
+      readonly topics: ReadonlyArray<TopicImage>
+      readonly reply: Deferred.Deferred<number | undefined>
+    }
   // The results of the driver's own calls. Each carries the driver's continuation, which must run in this actor.
   | { readonly _tag: "CommandEnded"; readonly result: CommandResult | null; readonly ended: ProposalCallback }
   | { readonly _tag: "QuorumChanged"; readonly errorCode: ErrorCode; readonly respond: AdminCallback }
   | { readonly _tag: "Promised"; readonly answer: Parameters<PromiseReply>[0]; readonly reply: PromiseReply }
+
+type TopicWait = Extract<ControllerInput, { readonly _tag: "AwaitLeaders" | "AwaitDeletion" }>
 
 /** `whole` is true if a snapshot from the leader replaced the image. */
 export interface Applied {
@@ -148,7 +156,7 @@ export class Controller implements Behavior<ControllerInput, ControllerInput | A
   readonly #requestSpans: AdminRequestSpans
   readonly #sessionMs: number
   /** The requests that the driver has accepted and not responded to, with their arrival times. */
-  readonly #accepted = new Map<Extract<ControllerInput, { readonly _tag: "Request" | "AwaitLeaders" }>, number>()
+  readonly #accepted = new Map<Extract<ControllerInput, { readonly _tag: "Request" }> | TopicWait, number>()
   /** Since when this node has been waiting for the controller to confirm it, or to let it stop. */
   #unconfirmedSinceMicros: number | undefined
   /** The number of inputs since the last round. Each may cause one slice of the driver's work. */
@@ -292,11 +300,9 @@ export class Controller implements Behavior<ControllerInput, ControllerInput | A
           Deferred.doneUnsafe(input.reply, Effect.succeed(errorCode))
         })
       case "AwaitLeaders":
-        this.#accepted.set(input, monotonicMicros())
-        return driver.awaitServing(input.topicId, SERVING_MS, (_, lastNode) => {
-          this.#accepted.delete(input)
-          Deferred.doneUnsafe(input.reply, Effect.succeed(lastNode))
-        })
+        return driver.awaitServing(input.topicId, SERVING_MS, this.#accept(input))
+      case "AwaitDeletion":
+        return driver.awaitDeletion(input.topics, this.#accept(input))
       case "CommandEnded":
         return input.ended(input.result === null ? ErrorCode.REQUEST_TIMED_OUT : ErrorCode.NONE, input.result)
       case "QuorumChanged":
@@ -305,6 +311,15 @@ export class Controller implements Behavior<ControllerInput, ControllerInput | A
         return input.reply(input.answer)
       default:
         input satisfies never
+    }
+  }
+
+  /** Returns the callback that ends the wait. */
+  #accept(input: TopicWait): OnServing {
+    this.#accepted.set(input, monotonicMicros())
+    return (_, lastNode) => {
+      this.#accepted.delete(input)
+      Deferred.doneUnsafe(input.reply, Effect.succeed(lastNode))
     }
   }
 
@@ -422,6 +437,7 @@ export class Controller implements Behavior<ControllerInput, ControllerInput | A
         return void Deferred.doneUnsafe(input.reply, Effect.succeed(errorCode))
       }
       case "AwaitLeaders":
+      case "AwaitDeletion":
         return void Deferred.doneUnsafe(input.reply, Effect.undefined)
       case "Control":
       case "Tick":
@@ -481,7 +497,10 @@ export class Controller implements Behavior<ControllerInput, ControllerInput | A
     const election = this.#elections.waitsFor(driver.controller)
     if (election !== undefined) return election
     const awaited = driver.awaitedTopic
-    if (awaited !== undefined) return `${nodesHave(awaited.nodes)} not started to serve topic ${awaited.topic}`
+    if (awaited !== undefined) {
+      const step = awaited.isDeleted ? "applied the deletion of" : "started to serve"
+      return `${nodesHave(awaited.nodes)} not ${step} topic ${awaited.topic}`
+    }
     const isLeaving = this.#isLeaving
     if (this.#accepted.size === 0 && !isLeaving && !driver.lostController) return undefined
     const leader = this.#parts.shared.log.leader()?.node

@@ -10,7 +10,7 @@
  */
 
 import type { MetadataDelta } from "@chronik-effect/core/metadata/MetadataDelta.ts"
-import type { MetadataImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
+import type { MetadataImage, TopicImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
 import { appendProblem } from "@chronik-effect/core/node/AppendCheck.ts"
 import { HostedReplicas, type HostedReplicasPorts } from "@chronik-effect/core/node/HostedReplicas.ts"
 import type { NodeHost } from "@chronik-effect/core/node/NodeHost.ts"
@@ -53,6 +53,8 @@ export interface ControllerLink {
   readonly mayBeDeposed: () => boolean
   /** Completes when all partitions of the topic are served by their leaders, on any node (rule 24). */
   readonly awaitLeaders: (topicId: string) => Effect.Effect<void>
+  /** Completes when the other nodes accept no more writes to these topics, which this node has deleted (rule 24). */
+  readonly awaitDeletion: (topics: ReadonlyArray<TopicImage>) => Effect.Effect<void>
 }
 
 /** The controller actor starts after the replicas, and before any client is served. */
@@ -60,7 +62,8 @@ const NOT_STARTED: ControllerLink = {
   reportsChanged: () => {},
   isIsolated: () => false,
   mayBeDeposed: () => false,
-  awaitLeaders: () => Effect.void
+  awaitLeaders: () => Effect.void,
+  awaitDeletion: () => Effect.void
 }
 
 export interface ReplicationParts {

@@ -81,7 +81,8 @@ const lead = (waitMsMax: number) =>
       reportsChanged: nothing,
       isIsolated: () => world.cutOff,
       mayBeDeposed: () => world.doubted,
-      awaitLeaders: () => Effect.void
+      awaitLeaders: () => Effect.void,
+      awaitDeletion: () => Effect.void
     }
     const parts: ReplicaParts = {
       needsFullReplicas: () => false,

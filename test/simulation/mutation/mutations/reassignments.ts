@@ -119,6 +119,24 @@ export const SERVER_REASSIGNMENT_MUTATIONS: ReadonlyArray<Mutation> = [
     scene: "a topic's creation waits for current metadata and for its leaders"
   }),
   once({
+    name: "a deletion does not wait for the replicas",
+    rule: "24",
+    what: "The response is sent when one node has applied the deletion.",
+    file: "packages/server/src/handlers/topics/20_DeleteTopics.ts",
+    find: "replication === undefined || deleted.length === 0",
+    replace: "replication === undefined || deleted.length >= 0",
+    scene: "a lagging leader acknowledges no write after its topic's deletion"
+  }),
+  once({
+    name: "a deletion skips every fenced node",
+    rule: "24",
+    what: "A fenced node is assumed to know that it is fenced.",
+    file: "packages/core/src/node/TopicWatch.ts",
+    find: " || leader < 0 || leader === node",
+    replace: "",
+    scene: "a fenced leader acknowledges no write after its topic's deletion"
+  }),
+  once({
     name: "a creation conflicts with itself",
     rule: "24",
     what: "The second attempt does not recognize the topic of the first.",

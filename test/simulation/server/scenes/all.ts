@@ -19,6 +19,7 @@ import { DAMAGE_SCENES } from "./damage.ts"
 import { DAMAGED_ARCHIVE_SCENES } from "./damagedArchives.ts"
 import { DAMAGED_DIRECTORY_SCENES } from "./damagedDirectories.ts"
 import { DEFAULT_SCENES } from "./defaults.ts"
+import { DELETION_SCENES } from "./deletion.ts"
 import { DISK_SCENES } from "./disks.ts"
 import { EMPTY_DISK_SCENES } from "./emptyDisks.ts"
 import { FAILOVER_SCENES } from "./failovers.ts"
@@ -62,6 +63,7 @@ export const SCENES: ReadonlyArray<Play> = [
   ...UPGRADE_SCENES,
   ...METADATA_SCENES,
   ...CREATION_SCENES,
+  ...DELETION_SCENES,
   ...REPLICA_SCENES,
   ...REASSIGNMENT_SCENES,
   ...GROUP_SCENES,

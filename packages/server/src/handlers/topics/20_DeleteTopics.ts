@@ -1,6 +1,6 @@
 /**
- * DeleteTopics (key 20): deletes topics by name or by id. A topic's result is ready when this node has applied the
- * deletion. From then on its partitions reject all requests.
+ * DeleteTopics (key 20): deletes topics by name or by id. The response is ready when this node and the nodes that
+ * store the topics have applied the deletion (rule 24). From then on their partitions reject all requests.
  *
  * Versions: v3 TOPIC_DELETION_DISABLED (INVALID_REQUEST before); v4 flexible; v5 error messages; v6 topic ids.
  *
@@ -23,6 +23,7 @@ import { Archive } from "../../archive/service/Archive.ts"
 import { MetadataStore, PROPOSE_TIMEOUT_MS } from "../../metadata/MetadataStore.ts"
 import { rejectionOf } from "../../metadata/TopicCreation.ts"
 import { ClientQuotas, type MutationQuota } from "../../quota/ClientQuotas.ts"
+import { Partitions } from "../../replication/Partitions.ts"
 import type { Handler } from "../request/Handler.ts"
 
 type TopicResponse = DeleteTopicsResponse["responses"][number]
@@ -51,6 +52,9 @@ export const make = Effect.gen(function* () {
   const store = yield* MetadataStore
   const quotas = yield* ClientQuotas
   const archive = yield* Archive
+  const { replication } = yield* Partitions
+  const clock = yield* Effect.clockWith(Effect.succeed)
+  const nowMs = (): number => Number(clock.monotonicTimeNanosUnsafe()) / 1e6
 
   const holdsSchemas = (topic: TopicImage): boolean =>
     topic.name === SCHEMAS_TOPIC &&
@@ -77,6 +81,14 @@ export const make = Effect.gen(function* () {
     )
   }
 
+  /** The topics are deleted either way, so the wait leaves half of the remaining time for the response. */
+  const awaitReplicas = (resolved: ReadonlyArray<Resolved>, deadlineMs: number): Effect.Effect<unknown> => {
+    const deleted = resolved.flatMap(({ topic }) => (topic && !store.image().topicById(topic.topicId) ? [topic] : []))
+    if (replication === undefined || deleted.length === 0) return Effect.void
+    const remainingMs = deadlineMs - nowMs()
+    return Effect.timeoutOption(replication.controller.awaitDeletion(deleted), remainingMs / 2)
+  }
+
   const handler: Handler<DeleteTopicsRequest, DeleteTopicsResponse> = {
     api: DeleteTopicsApi,
     handle: (request, client) =>
@@ -86,6 +98,7 @@ export const make = Effect.gen(function* () {
         const requested: ReadonlyArray<RequestedTopic> =
           apiVersion >= 6 ? request.topics : request.topicNames.map((name) => ({ name, topicId: ZERO_UUID }))
         const timeoutMs = request.timeoutMs > 0 ? request.timeoutMs : PROPOSE_TIMEOUT_MS
+        const deadlineMs = nowMs() + timeoutMs
         const resolved: ReadonlyArray<Resolved> = store.brokerConfig().boolean("delete.topic.enable")
           ? resolve(requested, store.image())
           : requested.map((one) => ({ response: disabled(one, apiVersion) }))
@@ -93,7 +106,10 @@ export const make = Effect.gen(function* () {
           resolved,
           (one) => (one.topic === undefined ? Effect.succeed(one.response) : remove(one.topic, timeoutMs, quota)),
           { concurrency: DELETIONS_AT_ONCE }
-        ).pipe(Effect.map((responses) => ({ throttleTimeMs: quota.throttleMs(), responses })))
+        ).pipe(
+          Effect.tap(() => awaitReplicas(resolved, deadlineMs)),
+          Effect.map((responses) => ({ throttleTimeMs: quota.throttleMs(), responses }))
+        )
         // No later round could archive a topic's last records.
         const isArchived = archive !== undefined && resolved.some(({ topic }) => topic !== undefined)
         return isArchived ? Effect.andThen(archive.trySync(timeoutMs / 2), deletion) : deletion
