@@ -149,11 +149,11 @@ it("takes a list of ids, and changes nothing if one of them is unknown", async (
   await t.send(..."abcde")
   await t.untilDead(5)
   const { jobs } = (await t.list()).dead
-  const [a, b, , d] = jobs.toSorted((one, other) => one.id.localeCompare(other.id))
+  const [a, b, c, d, e] = jobs
   for (const id of [`${a!.id},0:5`, `${a!.id},`, ","])
     await expect(t.queue.discard(t.topic, { id })).rejects.toThrow("has no dead job")
   expect((await t.queue.redrive(t.topic, { id: [d!.jobId, b!.id, a!.id, a!.jobId].join() })).redriven).toBe(3)
-  expect((await t.list()).dead.jobs.map(({ id }) => id).sort()).toEqual(["0:2", "0:4"])
+  expect((await t.list()).dead.jobs.map(({ id }) => id).sort()).toEqual([c!.id, e!.id].sort())
 })
 
 it("keeps the id of another producer's job through a letter of the broker", async () => {
