@@ -12,7 +12,7 @@ import type { ControllerReady, HeartbeatResponse, PartitionReport } from "../con
 import type { Command, RegisterNode } from "../metadata/Command.ts"
 import { desiredMembershipOf } from "../metadata/DesiredMembership.ts"
 import type { MetadataDelta } from "../metadata/MetadataDelta.ts"
-import type { CommandResult, MetadataImage, TopicImage } from "../metadata/MetadataImage.ts"
+import type { CommandResult, MetadataImage } from "../metadata/MetadataImage.ts"
 import { replicasOn } from "../metadata/ReplayPartitions.ts"
 import { ErrorCode } from "../model/ErrorCode.ts"
 import type { DiskProblem, NodeDescription } from "../model/Registration.ts"
@@ -25,7 +25,7 @@ import type { NodeHost } from "./NodeHost.ts"
 import { OwnDisk } from "./OwnDisk.ts"
 import type { DiscoveryMessage } from "./PeerDiscovery.ts"
 import { PromiseRequests } from "./PromiseRequests.ts"
-import { type OnServing, TopicWatch } from "./TopicWatch.ts"
+import { type DeletedTopics, type OnServing, TopicWatch } from "./TopicWatch.ts"
 
 export type { QuorumRequest } from "./AdminRequests.ts"
 
@@ -413,7 +413,7 @@ export class ControllerDriver {
   }
 
   /** See `TopicWatch.waitForDeletion`. After one session, a node that is cut off accepts no writes (rule 25). */
-  awaitDeletion(topics: ReadonlyArray<TopicImage>, done: OnServing): void {
+  awaitDeletion(topics: DeletedTopics, done: OnServing): void {
     this.#topics.waitForDeletion(topics, this.#options.sessionMs + this.controller.extension.ms, done)
   }
 

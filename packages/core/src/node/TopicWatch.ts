@@ -33,7 +33,12 @@ export type OnServing = (serves: boolean, lastNode: number | undefined) => void
 type ServingRequest = Extract<ControllerMessage, { readonly _tag: "AskServing" }>
 type WatchMessage = Extract<ControllerMessage, { readonly _tag: "AskServing" | "Serving" | "TopicStarted" }>
 
-interface Deletion {
+export interface DeletedTopics {
+  readonly topics: ReadonlyArray<TopicImage>
+  readonly hasExited: (node: number) => boolean
+}
+
+interface Deletion extends Pick<DeletedTopics, "hasExited"> {
   readonly name: string
   /** The other nodes that must apply the metadata up to `metadataOffset`. */
   readonly nodes: ReadonlyArray<number>
@@ -94,14 +99,14 @@ export class TopicWatch {
 
   /**
    * Calls `done` once: with true when the nodes that store these topics have applied their deletion, or with false
-   * after `timeoutMs`. This node must have applied it.
+   * after `timeoutMs`. This node must have applied it. A node that has exited catches up before it serves again.
    */
-  waitForDeletion(topics: ReadonlyArray<TopicImage>, timeoutMs: number, done: OnServing): void {
+  waitForDeletion({ topics, hasExited }: DeletedTopics, timeoutMs: number, done: OnServing): void {
     const image = this.#ports.image()
     assert(topics.length > 0, "a deletion has a topic")
     const { name, topicId } = topics[0]!
     const nodes = [...possibleWriters(topics, image)].filter((node) => node !== this.#host.node)
-    this.#begin(topicId, { name, nodes, metadataOffset: image.offset }, timeoutMs, done)
+    this.#begin(topicId, { name, nodes, hasExited, metadataOffset: image.offset }, timeoutMs, done)
   }
 
   #begin(topicId: string, deletion: Deletion | undefined, timeoutMs: number, done: OnServing): void {
@@ -135,7 +140,7 @@ export class TopicWatch {
   }
 
   #lateNodes({ topicId, deletion, waitsForLocalReplica, serving }: AwaitedTopic): ReadonlyArray<number> {
-    if (deletion !== undefined) return deletion.nodes.filter((node) => !serving.has(node))
+    if (deletion !== undefined) return deletion.nodes.filter((node) => !serving.has(node) && !deletion.hasExited(node))
     const topic = this.#ports.image().topicById(topicId)
     const isLate = (node: number, epoch: number) =>
       node === this.#host.node ? waitsForLocalReplica : serving.get(node) !== epoch
@@ -277,8 +282,8 @@ const leadersOf = ({ partitions }: TopicImage): ReadonlyMap<number, number> => {
 }
 
 /**
- * Returns the nodes that could acknowledge a write to these topics. A fenced node may not know that it is fenced, but
- * it has no quorum once another node leads the partition.
+ * Returns the nodes that could commit a write to these topics. A fenced node may not know that it is fenced, but it has
+ * no quorum once another node leads the partition.
  */
 const possibleWriters = (topics: ReadonlyArray<TopicImage>, { brokers }: MetadataImage): ReadonlySet<number> => {
   const nodes = new Set<number>()

@@ -139,7 +139,11 @@ describe("waiting until a deletion is applied", () => {
     const topic = one.image.topic("orders")!
     one.apply(DELETION)
     const ended: Array<boolean> = []
-    one.watch.waitForDeletion([topic], 2_000, (isApplied) => void ended.push(isApplied))
+    one.watch.waitForDeletion(
+      { topics: [topic], hasExited: () => false },
+      2_000,
+      (isApplied) => void ended.push(isApplied)
+    )
     return { one, two, ended }
   }
 

@@ -302,7 +302,10 @@ export class Controller implements Behavior<ControllerInput, ControllerInput | A
       case "AwaitLeaders":
         return driver.awaitServing(input.topicId, SERVING_MS, this.#accept(input))
       case "AwaitDeletion":
-        return driver.awaitDeletion(input.topics, this.#accept(input))
+        return driver.awaitDeletion(
+          { topics: input.topics, hasExited: this.#parts.peers.hasExited },
+          this.#accept(input)
+        )
       case "CommandEnded":
         return input.ended(input.result === null ? ErrorCode.REQUEST_TIMED_OUT : ErrorCode.NONE, input.result)
       case "QuorumChanged":

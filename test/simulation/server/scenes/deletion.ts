@@ -71,12 +71,23 @@ const fenced = (scene: Scene): void => {
   scene.must("only the first write is stored", scene.partition(other, TOPIC)!.logEndOffset === 1)
 }
 
-const deadFollower = (scene: Scene): void => {
-  const { controller, other } = begun(scene, 3)
-  scene.cluster.node(other).crash("lost")
-  scene.pass(2 * SESSION_MS)
-  const tookMs = remove(scene, controller)
+const mustBePrompt = (scene: Scene, node: number): void => {
+  const tookMs = remove(scene, node)
   scene.must(`${tookMs} ms is prompt`, tookMs < AMPLE_MS)
+}
+
+const fencedFollower = (scene: Scene): void => {
+  const { controller, third, other } = begun(scene, 3)
+  scene.part(other, [controller, third])
+  scene.pass(2 * SESSION_MS)
+  mustBePrompt(scene, controller)
+}
+
+const exited = (scene: Scene): void => {
+  const { third, other } = begun(scene, 1)
+  scene.cluster.node(other).crash("killed")
+  scene.pass(FENCE_MS)
+  mustBePrompt(scene, third)
 }
 
 const impatient = (scene: Scene): void => {
@@ -90,6 +101,7 @@ const impatient = (scene: Scene): void => {
 export const DELETION_SCENES: ReadonlyArray<Play> = Object.entries({
   "a lagging leader acknowledges no write after its topic's deletion": lagging,
   "a fenced leader acknowledges no write after its topic's deletion": fenced,
-  "a topic's deletion does not wait for a fenced follower": deadFollower,
+  "a topic's deletion does not wait for a fenced follower": fencedFollower,
+  "a topic's deletion does not wait for a leader that has exited": exited,
   "a topic's deletion succeeds within its timeout although a replica is silent": impatient
 }).map(([name, play]) => ({ name, nodes: 3, broker: BROKER, play }))
