@@ -42,6 +42,8 @@ export const WalRecordKind = {
 } as const
 export type WalRecordKind = (typeof WalRecordKind)[keyof typeof WalRecordKind]
 
+export const isBatchKind = (kind: number): boolean => kind === WalRecordKind.Batch || kind === WalRecordKind.Relocated
+
 /** "CWAL" as a little-endian integer. */
 export const MAGIC = 0x4c415743
 export const VERSION = 1
@@ -182,7 +184,7 @@ export const recordLength = (bytes: Uint8Array, at: number) =>
 
 /** Returns whether the block's CRC covers only the batch header of such a record. */
 export const isExcludedFromCrc = (kind: number, length: number) =>
-  (kind === WalRecordKind.Batch || kind === WalRecordKind.Relocated) && length >= BATCH_COVERED_WHOLE_BELOW
+  isBatchKind(kind) && length >= BATCH_COVERED_WHOLE_BELOW
 
 /** zlib's CRC-32. `seed` is the CRC of the preceding bytes. */
 export type Crc32 = (bytes: Uint8Array, seed?: number) => number

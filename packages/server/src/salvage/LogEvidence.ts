@@ -5,9 +5,8 @@
 import { readInt64 } from "@chronik-effect/core/base/Bytes.ts"
 import { decodeEdit, type Edit, type FileEntry, type SnapshotEntry } from "@chronik-effect/core/log/Edit.ts"
 import * as RecordBatch from "@chronik-effect/core/record/RecordBatch.ts"
-import { WalRecordKind } from "@chronik-effect/core/wal/Block.ts"
+import { isBatchKind, WalRecordKind } from "@chronik-effect/core/wal/Block.ts"
 import { isIntact, offsetCount } from "./SegmentScan.ts"
-import { isBatchKind } from "./WalBlocks.ts"
 import type { WalRecord, WalScan } from "./WalScan.ts"
 
 /** An unverified base offset that lies further beyond the log end is taken for damage. */

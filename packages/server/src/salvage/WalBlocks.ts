@@ -5,11 +5,11 @@ import {
   type BlockHeader,
   decodeHeader,
   emptyHeader,
+  isBatchKind,
   isExcludedFromCrc,
   MAGIC,
   RECORD_HEADER_BYTES,
-  recordLength,
-  WalRecordKind
+  recordLength
 } from "@chronik-effect/core/wal/Block.ts"
 import { visitRecords } from "@chronik-effect/core/wal/Scanner.ts"
 import { isIntact } from "./SegmentScan.ts"
@@ -28,8 +28,6 @@ export interface Block {
   /** The whole block, if it took a correction to verify it. */
   readonly corrected?: Uint8Array
 }
-
-export const isBatchKind = (kind: number): boolean => kind === WalRecordKind.Batch || kind === WalRecordKind.Relocated
 
 const headerOf = (bytes: Uint8Array): BlockHeader => {
   const header = emptyHeader()

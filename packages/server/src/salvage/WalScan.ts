@@ -12,6 +12,7 @@ import {
   BLOCK_HEADER_BYTES,
   CLEAN_STOP,
   type Geometry,
+  isBatchKind,
   RECORD_HEADER_BYTES,
   recordLength,
   recordLogId,
@@ -20,7 +21,7 @@ import {
 import { visitRecords } from "@chronik-effect/core/wal/Scanner.ts"
 import { liveName, SLICE_BYTES } from "../storage/wal/WalFile.ts"
 import type { Source } from "./Source.ts"
-import { type Block, blockAt, isBatchKind } from "./WalBlocks.ts"
+import { type Block, blockAt } from "./WalBlocks.ts"
 
 /** How far to look for the remains of a block after the last one. */
 const REMAINS_BYTES = 64 * 1024

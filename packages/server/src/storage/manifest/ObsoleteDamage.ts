@@ -14,7 +14,7 @@ import { AssertionError } from "@chronik-effect/core/base/Assert.ts"
 import { decodeEdit } from "@chronik-effect/core/log/Edit.ts"
 import { Manifest } from "@chronik-effect/core/log/Manifest.ts"
 import * as RecordBatch from "@chronik-effect/core/record/RecordBatch.ts"
-import { WalRecordKind } from "@chronik-effect/core/wal/Block.ts"
+import { isBatchKind, WalRecordKind } from "@chronik-effect/core/wal/Block.ts"
 import { Effect, Result } from "effect"
 import type { Disk } from "../../io/disk/Disk.ts"
 import { batchSizeAt } from "../segment/SegmentFile.ts"
@@ -23,8 +23,6 @@ import { type Checkpoint, readCheckpoint } from "./Checkpoint.ts"
 
 /** Every edit starts with the header of a short msgpack array. */
 const isEdit = (firstByte: number): boolean => firstByte >= 0x92 && firstByte <= 0x9f
-
-const isBatch = (kind: number): boolean => kind === WalRecordKind.Batch || kind === WalRecordKind.Relocated
 
 /** Applies the records after the checkpoint. Returns false if they do not fit it. */
 const replay = ({ manifest, address: from }: Checkpoint, frames: (visit: WalRecordVisitor) => void): boolean => {
@@ -55,7 +53,7 @@ const isObsolete = (checkpoint: Checkpoint, ...[blocks, frames]: Parameters<Dama
       // The metadata log has the log id 0, so a damaged kind cannot disguise its records.
       if (kind === WalRecordKind.Edit) isHarmless &&= address <= checkpoint.address && isEdit(bytes[at]!)
       else if (kind === WalRecordKind.Mark) isHarmless &&= length === 0
-      else if (!isBatch(kind) || logId === 0 || length < RecordBatch.HEADER_BYTES) isHarmless = false
+      else if (!isBatchKind(kind) || logId === 0 || length < RecordBatch.HEADER_BYTES) isHarmless = false
       else if (batchSizeAt(bytes, at, -1, length) === length && RecordBatch.verifyCrc(bytes, at)) {
         const epoch = RecordBatch.partitionLeaderEpoch(bytes, at)
         intact.set(address, { baseOffset: RecordBatch.baseOffset(bytes, at), epoch })

@@ -9,7 +9,7 @@ import type { ReadonlyLogManifest } from "@chronik-effect/core/log/LogManifest.t
 import { Manifest } from "@chronik-effect/core/log/Manifest.ts"
 import { BATCH_CASES, CHECKPOINT_CASES, decide, EDIT_CASES } from "@chronik-effect/core/log/RecoveryCases.ts"
 import * as RecordBatch from "@chronik-effect/core/record/RecordBatch.ts"
-import { WalRecordKind } from "@chronik-effect/core/wal/Block.ts"
+import { isBatchKind, WalRecordKind } from "@chronik-effect/core/wal/Block.ts"
 import { Effect, type Scope } from "effect"
 import type { Disk, DiskError } from "../../io/disk/Disk.ts"
 import type { Observability } from "../../observe/Observability.ts"
@@ -76,7 +76,7 @@ class Replay {
     if (address <= this.#from) return
     if (kind === WalRecordKind.Edit) return this.#edit(logId, address, bytes.subarray(at, at + length))
     if (this.torn.has(logId)) return
-    if (kind === WalRecordKind.Batch || kind === WalRecordKind.Relocated) this.headers.add(address, bytes, at)
+    if (isBatchKind(kind)) this.headers.add(address, bytes, at)
     if (kind === WalRecordKind.Batch) this.#manifest.log(logId).append(bytes, at, address, length)
     else if (kind === WalRecordKind.Relocated)
       this.#manifest.log(logId).relocate(RecordBatch.baseOffset(bytes, at), address, length)

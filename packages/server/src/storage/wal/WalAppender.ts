@@ -24,6 +24,7 @@ import {
   CHUNK_OVERHEAD_BYTES,
   CLEAN_STOP,
   encodeRecordHeader,
+  isBatchKind,
   isExcludedFromCrc,
   RECORD_HEADER_BYTES,
   WalRecordKind
@@ -463,8 +464,6 @@ const makeBlock = (segment: WalSegmentFile): Block => ({
   also: [],
   directBytes: 0
 })
-
-const isBatchKind = (kind: number): boolean => kind === WalRecordKind.Batch || kind === WalRecordKind.Relocated
 
 function grow(block: Block): void {
   const logIds = new Uint32Array(2 * block.logIds.length)
