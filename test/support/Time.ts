@@ -26,10 +26,19 @@ export const loopMs = (): number => {
   return loopMsAt(performance.now())
 }
 
-/** Returns a clock on `loopMs` for a node in the test's process, so that its sessions and quotas cannot outrun the test. */
-export const runningClock = (): Clock.Clock => {
+/**
+ * Returns a monotonic time in which computing counts for a tenth. It is for code whose time limits a test has scaled
+ * down, because the work between them is not scaled down with them.
+ */
+export const waitingMs = (): number => {
+  const { idle, active } = performance.eventLoopUtilization()
+  return idle + active / 10
+}
+
+/** Returns a clock for code in the test's process, so that its sessions, quotas and time limits cannot outrun the test. */
+export const runningClock = (monotonicMs: () => number = loopMs): Clock.Clock => {
   const real = Effect.runSync(Effect.service(Clock.Clock))
-  const nanos = () => BigInt(Math.round(loopMs() * 1e6))
+  const nanos = () => BigInt(Math.round(monotonicMs() * 1e6))
   return Object.create(real, {
     monotonicTimeNanosUnsafe: { value: nanos },
     monotonicTimeNanos: { value: Effect.sync(nanos) }

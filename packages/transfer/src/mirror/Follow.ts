@@ -172,7 +172,7 @@ export const follow = Effect.fnUntraced(function* (
   { followers, bytesPerSecond, report, tickMs = 1_000 }: FollowOptions
 ): Effect.fn.Return<never, never, Scope.Scope> {
   const clock = yield* Clock.Clock
-  const now = (): number => clock.currentTimeMillisUnsafe() / tickMs
+  const now = (): number => Number(clock.monotonicTimeNanosUnsafe()) / 1e6 / tickMs
   const pause: Timing["pause"] = (ticks) => Effect.suspend(() => Effect.sleep(tickMs * ticks * following.slowdown))
   const fibers = yield* FiberMap.make<number, never, never>()
   const following = new Following(mirror, bytesPerSecond, { ticks: now, pause }, fibers)

@@ -1,6 +1,7 @@
 /** Runs the work of the two commands in this process, with short pauses. */
-import { Effect, Fiber } from "effect"
+import { Clock, Effect, Fiber } from "effect"
 import { expect } from "vitest"
+import { runningClock, waitingMs } from "../../../../test/support/Time.ts"
 import { type CutoverOptions, cutover } from "../../src/mirror/cutover/Cutover.ts"
 import { type FollowOptions, follow } from "../../src/mirror/Follow.ts"
 import type { Mirror, Progress } from "../../src/mirror/state/Mirror.ts"
@@ -8,9 +9,8 @@ import { type Pair, run } from "./Pair.ts"
 
 export const startMirror = (mirror: Mirror, options: Partial<FollowOptions> = {}) => {
   const reports: Array<Progress> = []
-  const fiber = Effect.runFork(
-    follow(mirror, { followers: [], tickMs: 30, report: (one) => reports.push(one), ...options })
-  )
+  const following = follow(mirror, { followers: [], tickMs: 30, report: (one) => reports.push(one), ...options })
+  const fiber = Effect.runFork(Effect.provideService(following, Clock.Clock, runningClock(waitingMs)))
   const stop = () => run(Fiber.interrupt(fiber))
   const latest = () => fiber.pollUnsafe() ?? reports.at(-1)
   const until = (expected: object) => expect.poll(latest, { interval: 10 }).toMatchObject(expected)

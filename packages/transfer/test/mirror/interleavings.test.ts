@@ -25,7 +25,10 @@ it("is not caught up while the source is down", async () => {
   await using running = startMirror(await pair.open())
   await running.caughtUp()
   await pair.source.close()
-  await running.until({ isCaughtUp: false, problems: [] })
+  const count = running.reports.length
+  await running.until({ isLagKnown: false, isCaughtUp: false })
+  // It says so before the failed requests count as problems.
+  expect(running.reports.slice(count).find(({ isCaughtUp }) => !isCaughtUp)).toMatchObject({ problems: [] })
 })
 
 it("copies the other topics while one keeps getting a retriable error", async () => {
