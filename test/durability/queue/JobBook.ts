@@ -19,7 +19,8 @@ import {
   type DelayedJob,
   JOBS_GROUP,
   JOBS_TOPIC,
-  type JobEvent
+  type JobEvent,
+  type Pause
 } from "./Jobs.ts"
 import { Journal } from "./Journal.ts"
 
@@ -61,6 +62,7 @@ export class JobBook {
   readonly sent = new Map<number, string>()
   /** The same for delayed jobs, with their ids. */
   readonly sentDelayed = new Map<number, string>()
+  readonly pauses: Array<Pause> = []
   readonly journal: Journal<JobEvent>
   readonly #delayedJournal: Journal<DelayedEvent>
   readonly #contact: Contact
@@ -112,8 +114,8 @@ export class JobBook {
     const dueDead = dead.filter(({ id }) => isDueId(id))
     return {
       totals: {
-        ...checkJobs(jobs, events, dueLetters, retried.filter(isDue)),
-        ...checkDelayed(delayed, delayedEvents, dueDead)
+        ...checkJobs(jobs, events, dueLetters, retried.filter(isDue), this.pauses),
+        ...checkDelayed(delayed, delayedEvents, dueDead, this.pauses)
       },
       forget: () => {
         this.journal.drop(events)

@@ -16,6 +16,16 @@ it("allows a redelivery until an acceptance is confirmed", () => {
   expect(() => check(["started", "returned", "accept", "started"])).toThrow("delivered after")
 })
 
+it("allows one late delivery if a node was paused during the confirmation", () => {
+  const late = (count: number, fromMs: number) => () => {
+    const events = ["started", "returned", "accept", ...Array(count).fill("started")].map((type) => ({ ...JOB, type }))
+    return checkJobs(new Map([[JOB.record, JOB.job]]), events, [], [], [{ fromMs, toMs: fromMs + 1 }])
+  }
+  expect(late(1, 0)()).toMatchObject({ accepted: 1, deliveries: 2 })
+  expect(late(2, 0)).toThrow("delivered after")
+  for (const fromMs of [-2, 1]) expect(late(1, fromMs)).toThrow("delivered after")
+})
+
 it("requires a job that never succeeded to be a dead letter, after its last attempt", () => {
   expect(check(["started"], [DELIVERIES_MAX])).toMatchObject({ deadOthers: 1 })
   expect(() => check(["started"], [1])).toThrow("before the delivery limit")

@@ -30,6 +30,12 @@ export interface JobEvent {
   readonly atMs: number
 }
 
+/** A time in which a node was paused. */
+export interface Pause {
+  readonly fromMs: number
+  readonly toMs: number
+}
+
 export interface DeadLetter {
   readonly record: string
   readonly job: number
@@ -67,15 +73,27 @@ const retryLatenessMs = (events: ReadonlyArray<JobEvent>, copies: number): Reado
   })
 }
 
+/** A paused leader may hold one delivery that it had committed, and send it after its successor's confirmation. */
+const runsAfter = (
+  confirmedAt: number,
+  events: ReadonlyArray<JobEvent | DelayedEvent>,
+  pauses: ReadonlyArray<Pause>
+): boolean => {
+  const { atMs } = events[confirmedAt]!
+  const held = pauses.some(({ fromMs, toMs }) => fromMs <= atMs && atMs <= toMs) ? 1 : 0
+  return events.slice(confirmedAt).filter(({ type }) => type === "started").length > held
+}
+
 const problemOf = (
   job: number,
   events: ReadonlyArray<JobEvent>,
   letters: ReadonlyArray<DeadLetter>,
-  copies: number
+  copies: number,
+  pauses: ReadonlyArray<Pause>
 ): string | undefined => {
   // The job's record and each of its copies end once.
   const confirmedAt = distinctEnds(events)[copies]
-  if (confirmedAt !== undefined && events.findLastIndex(({ type }) => type === "started") > confirmedAt)
+  if (confirmedAt !== undefined && runsAfter(confirmedAt, events, pauses))
     return "was delivered after its acknowledgement was confirmed"
   if ([...events, ...letters].some((one) => one.job !== job)) return "has changed its value"
   if (retryLatenessMs(events, copies).some((ms) => ms < 0)) return "was retried early"
@@ -98,7 +116,8 @@ export const checkJobs = (
   jobs: ReadonlyMap<string, number>,
   events: ReadonlyArray<JobEvent>,
   deadLetters: ReadonlyArray<DeadLetter>,
-  retried: ReadonlyArray<string>
+  retried: ReadonlyArray<string>,
+  pauses: ReadonlyArray<Pause> = []
 ): Readonly<Record<string, number>> => {
   const eventsOf = Map.groupBy(events, ({ record }) => record)
   const lettersOf = Map.groupBy(deadLetters, ({ record }) => record)
@@ -117,7 +136,7 @@ export const checkJobs = (
     const [own, letters] = [eventsOf.get(record) ?? [], lettersOf.get(record) ?? []]
     const copies = copiesOf.get(record)?.length ?? 0
     totals.timedRetries += retryLatenessMs(own, copies).length
-    const problem = problemOf(job, own, letters, copies)
+    const problem = problemOf(job, own, letters, copies, pauses)
     if (problem !== undefined)
       throw new Error(`job ${job} at ${record} ${problem}: ${JSON.stringify([...own, ...letters])}`)
     if (letters.length > 0) totals[POISON.has(kindOf(job)) ? "deadPoison" : "deadOthers"]++
@@ -140,13 +159,17 @@ export interface DelayedEvent extends DelayedJob {
   readonly atMs: number
 }
 
-const delayedProblemOf = (events: ReadonlyArray<DelayedEvent>, jobId: string | undefined): string | undefined => {
+const delayedProblemOf = (
+  events: ReadonlyArray<DelayedEvent>,
+  jobId: string | undefined,
+  pauses: ReadonlyArray<Pause>
+): string | undefined => {
   const first = events[0]!
   if (first.atMs < first.dueMs) return `started ${first.dueMs - first.atMs} ms early`
   if (events.some(({ offset }) => offset !== first.offset)) return "was moved twice"
   if (events.some((event) => event.jobId !== (jobId ?? first.jobId))) return "has changed its id"
   const confirmedAt = events.findIndex(({ type }) => type === "accept")
-  const isRepeated = confirmedAt >= 0 && events.findLastIndex(({ type }) => type === "started") > confirmedAt
+  const isRepeated = confirmedAt >= 0 && runsAfter(confirmedAt, events, pauses)
   return isRepeated ? "ran again after its acceptance was confirmed" : undefined
 }
 
@@ -157,10 +180,11 @@ const delayedProblemOf = (events: ReadonlyArray<DelayedEvent>, jobId: string | u
 export const checkDelayed = (
   sent: ReadonlyMap<number, string>,
   events: ReadonlyArray<DelayedEvent>,
-  dead: ReadonlyArray<DelayedJob>
+  dead: ReadonlyArray<DelayedJob>,
+  pauses: ReadonlyArray<Pause> = []
 ): Readonly<Record<string, number>> => {
   for (const [id, own] of Map.groupBy(events, (event) => event.id)) {
-    const problem = delayedProblemOf(own, sent.get(id))
+    const problem = delayedProblemOf(own, sent.get(id), pauses)
     if (problem !== undefined) throw new Error(`delayed job ${id} ${problem}: ${JSON.stringify(own)}`)
   }
   const starts = events.filter(({ type }) => type === "started")

@@ -50,6 +50,11 @@ export class QueueLoad {
     this.#book = new JobBook(contact, this.directory)
   }
 
+  /** Notes that a node was paused from `fromMs` until now. */
+  notePause(fromMs: number): void {
+    this.#book.pauses.push({ fromMs, toMs: Date.now() })
+  }
+
   /**
    * Sends jobs until `stopped`, lets the workers finish them, and checks the result. Rejects if a worker fails. It can
    * be called again.

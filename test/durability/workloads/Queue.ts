@@ -43,7 +43,7 @@ export const queue: Workload<"killWorkers" | "killJobsLeader" | "killCoordinator
     const load = new QueueLoad(nodes.application)
     note(`the workers' journal and errors are in ${load.directory}`)
     let running: Promise<Totals> | undefined = watch(load.run(size, stopped))
-    let hasPassed = false
+    let [hasPassed, struckAtMs] = [false, 0]
     const killLeader = async (topic: string, partition: number): Promise<Fault> =>
       killNodes(nodes, [await leaderOf(nodes, topic, partition, WAIT_MS_MAX)], random.below(DOWN_MS_MAX))
     const checkLogs = async (): Promise<void> => {
@@ -70,8 +70,14 @@ export const queue: Workload<"killWorkers" | "killJobsLeader" | "killCoordinator
         })
       },
       beforeFault: () => pause(random.below(calmMsMax)).then(() => load.flows()),
-      duringFault: checkLogs,
-      afterFault: () => load.flows(),
+      duringFault() {
+        struckAtMs = Date.now()
+        return checkLogs()
+      },
+      afterFault(round) {
+        if (round.faults.some(({ kind }) => kind === "SIGSTOP")) load.notePause(struckAtMs)
+        return load.flows()
+      },
       audit: () => load.audit(),
       async finish() {
         const totals = await (running ?? load.run(size, stopped))
