@@ -24,8 +24,8 @@ const abort: OnFailure = (_, error) => Effect.fail(error)
 it("is not caught up while the source is down", async () => {
   await using running = startMirror(await pair.open())
   await running.caughtUp()
-  await pair.source.close()
   const count = running.reports.length
+  await pair.source.close()
   await running.until({ isLagKnown: false, isCaughtUp: false })
   // It says so before the failed requests count as problems.
   expect(running.reports.slice(count).find(({ isCaughtUp }) => !isCaughtUp)).toMatchObject({ problems: [] })
