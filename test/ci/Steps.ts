@@ -87,9 +87,10 @@ export const COMMIT_LANES: ReadonlyArray<ReadonlyArray<Step>> = [
 export const FULL_STEPS: ReadonlyArray<Step> = [
   step(
     "costly-tests",
-    `${VITEST} --tagsFilter full --maxWorkers 1 ${WITH_FULL_TAG}`,
+    `${VITEST} --project '!simulation' --tagsFilter full --maxWorkers 1 ${WITH_FULL_TAG}`,
     ...(["root", "chromium", "go", "otelcol", "promtool", "minio", "garage", "seaweedfs"] as const)
   ),
+  step("costly-simulations", `${VITEST} --project simulation --tagsFilter full ${WITH_FULL_TAG}`),
   step("old-cluster", `${VITEST} --tagsFilter full test/endurance/oldCluster.test.ts`, "chromium"),
   step("installed-projects", "npm run installed -- --projects"),
   ...Object.entries(COSTLY_PARTS).map(([name, parts]) => release(RELEASES.at(-1)!, withFlag("--only", parts), name)),
