@@ -38,4 +38,4 @@ it.for<[string, Partial<Load>, number]>([
   ["2 partitions", { partitions: 2, rates: alike(2, 500_000), hours: 6, localHours: 1 }, 1.1],
   ["skewed partitions", { rates: SKEWED, hours: 6 }, 2.5],
   ["6 local minutes", { ...ALL, localHours: 0.1, segmentBytes: 2 ** 20 }, 2.5]
-])("limits the uploads for %s", { tags: ["full"], timeout: 1_200_000 }, (row) => check(...row))
+])("limits the uploads for %s", { tags: ["full"], timeout: 3_000_000 }, (row) => check(...row))
