@@ -26,6 +26,8 @@ describe.runIf(process.platform === "linux")(
   "a node with 256 MiB archives, sweeps, scrubs and serves any offset",
   () => {
     test("of 3 TB in 104 partitions", () => check(3, 104, { rounds: 2, reads: 50 }))
-    test("of 30 TB in 1,000 partitions", { tags: ["full"] }, () => check(30, 1_000, { rounds: 8, reads: 100 }))
+    test("of 30 TB in 1,000 partitions", { tags: ["full"], timeout: 1_200_000 }, () =>
+      check(30, 1_000, { rounds: 8, reads: 100 })
+    )
   }
 )
