@@ -5,10 +5,8 @@ import { readPartition } from "@chronik-effect/client/consume/Fetch.ts"
 import { makeProducer } from "@chronik-effect/client/produce/Produce.ts"
 import type { Extent } from "@chronik-effect/core/archive/Format.ts"
 import { LARGE_BYTES } from "@chronik-effect/core/archive/MergePlan.ts"
-import { choosePoint } from "@chronik-effect/transfer/archive/Points.ts"
-import type { ObjectStore } from "@chronik-effect/transfer/objects/ObjectStore.ts"
-import { openStore } from "@chronik-effect/transfer/objects/Open.ts"
 import { Effect } from "effect"
+import { lastConsistentPoint, withStore } from "./ConsistentPoint.ts"
 import { type Site, USER } from "./Site.ts"
 
 const TOPIC = "scans"
@@ -52,7 +50,7 @@ export class PagedTier {
   /** Waits until the first timeline has expired and has lost its journal. Its packs and its page must still be in use. */
   async outliveTimeline(): Promise<void> {
     const count = async (folder: string): Promise<number> =>
-      (await this.#withStore((store) => store.list(`${this.#timeline}/${folder}/`))).objects.length
+      (await withStore(this.#location, (store) => store.list(`${this.#timeline}/${folder}/`))).objects.length
     for (let seconds = 0; (await count("checkpoints")) > 0; seconds++) {
       assert(seconds < EXPIRY_SECONDS_MAX, `timeline ${this.#timeline} does not expire`)
       await pause(1_000)
@@ -63,12 +61,8 @@ export class PagedTier {
   }
 
   async #extents(): Promise<ReadonlyArray<Extent>> {
-    const { catalog } = await this.#withStore((store) => choosePoint(store, {}))
+    const { catalog } = await withStore(this.#location, lastConsistentPoint)
     const { topicId } = catalog.state.topics.find(({ name }) => name === TOPIC)!
     return catalog.log({ topicId, partition: 0 }).extents
-  }
-
-  #withStore<A, E>(call: (store: ObjectStore) => Effect.Effect<A, E>): Promise<A> {
-    return Effect.runPromise(Effect.scoped(Effect.flatMap(openStore(this.#location, process.env), call)))
   }
 }

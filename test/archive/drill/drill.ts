@@ -20,6 +20,7 @@ import { temporaryDirectory } from "../../support/BrokerProcess.ts"
 import useBundle from "../../support/bundleSetup.ts"
 import { reportStall } from "../../support/stalls/Stalls.ts"
 import { eventually } from "../../support/Until.ts"
+import { lastConsistentPoint, withStore } from "./ConsistentPoint.ts"
 import { History, type Restored } from "./History.ts"
 import { Load } from "./Load.ts"
 import { PagedTier } from "./PagedTier.ts"
@@ -74,7 +75,7 @@ function checkOutput(output: string): void {
   assert.doesNotMatch(output, /AssertionError|TypeError|RangeError|Signature=/)
 }
 
-function makeNodes(count: 1 | typeof NODES, restores: boolean): Promise<Nodes> {
+function makeNodes(count: 1 | typeof NODES, disaster: Disaster | undefined): Promise<Nodes> {
   const location = proxy.location("drill")
   const settings = [
     `archive.lag.max.ms=${lagMaxMs}`,
@@ -87,7 +88,8 @@ function makeNodes(count: 1 | typeof NODES, restores: boolean): Promise<Nodes> {
   ]
   const args = [
     ...["--archive", location, "--admin-key-file", secretFile],
-    ...(restores ? ["--restore-from", location] : []),
+    ...(disaster === undefined ? [] : ["--restore-from", location]),
+    ...(disaster?.at === undefined ? [] : ["--restore-at", disaster.at]),
     ...(count === 1 ? [] : ["--cluster-secret-file", secretFile]),
     ...settings.flatMap((setting) => ["--set", setting])
   ]
@@ -99,6 +101,8 @@ interface Disaster {
   readonly killedMs: number
   /** The latest time up to which a node has called the archive complete. */
   readonly dueMs: number
+  /** The time of the last consistent point, if the newest one is partial. */
+  readonly at: string | undefined
   readonly events: ReadonlyArray<string>
 }
 
@@ -137,7 +141,9 @@ async function strike(site: Site, load: Load, isFirst: boolean): Promise<Disaste
   const killedMs = performance.now()
   await Promise.all(nodes.processes.map((node) => node.end("SIGKILL")))
   proxy.rate = rate
-  return { killedMs, dueMs, events }
+  const { at } = await withStore(server.location("drill"), lastConsistentPoint)
+  if (at !== undefined) events.push("the newest point was partial")
+  return { killedMs, dueMs, at, events }
 }
 
 async function setUp(site: Site): Promise<void> {
@@ -147,8 +153,8 @@ async function setUp(site: Site): Promise<void> {
   proxy.rate = rate
 }
 
-async function verify(): Promise<void> {
-  const args = [process.env.TEST_LAUNCHER!, "archive", "verify", server.location("drill")]
+async function verify(at: string | undefined): Promise<void> {
+  const args = [process.env.TEST_LAUNCHER!, "archive", "verify", server.location("drill"), ...(at ? ["--at", at] : [])]
   const { stdout, stderr } = await promisify(execFile)(process.execPath, args)
   checkOutput(stdout + stderr)
 }
@@ -171,11 +177,11 @@ async function check(site: Site, round: number, { killedMs, dueMs, events }: Dis
 try {
   let disaster: Disaster | undefined
   for (let round = 0; round <= rounds; round++) {
-    const nodes = await makeNodes(round > 1 && random.chance(0.2) ? 1 : NODES, round > 0)
+    const nodes = await makeNodes(round > 1 && random.chance(0.2) ? 1 : NODES, disaster)
     try {
       // A node that is denied access before its restore exits, as it should.
       proxy.faults = TRANSIENT_FAULTS
-      await Promise.all([nodes.start(), disaster && verify()])
+      await Promise.all([nodes.start(), disaster && verify(disaster.at)])
       await nodes.ready()
       proxy.faults = FAULTS
       const site = new Site(nodes)
@@ -196,7 +202,7 @@ try {
       await nodes.dispose()
     }
   }
-  await verify()
+  await verify((await withStore(server.location("drill"), lastConsistentPoint)).at)
   console.log(
     `Passed on ${kind}${values.versioning ? " with versioning" : ""}. Requests by fault: ${JSON.stringify(proxy.counts)}`
   )
