@@ -35,13 +35,26 @@ export interface Plan {
   readonly conclude: (run: Run, loads: ReadonlyMap<string, Load>) => Promise<Report>
 }
 
-/** Returns a function that audits all loads, after they have forgotten what is older than `rememberMs`. */
+/**
+ * Returns a function that audits all loads, after they have forgotten what is older than `rememberMs`. Very slow rounds
+ * let retention come first, so a failure states the age of the records.
+ */
 function auditor(loads: ReadonlyArray<Load>, rememberMs: number): () => Promise<void> {
   const audits: Array<{ readonly atMs: number; readonly forget: Forget }> = []
+  let forgottenMs = 0
   return async () => {
-    while (audits.length > 0 && performance.now() - audits[0]!.atMs >= rememberMs) await audits.shift()!.forget()
-    const forgets = await Promise.all(loads.flatMap((load) => load.audit?.() ?? []))
-    audits.push({ atMs: performance.now(), forget: forgetAll(forgets) })
+    try {
+      while (audits.length > 0 && performance.now() - audits[0]!.atMs >= rememberMs) {
+        const { atMs, forget } = audits.shift()!
+        await forget()
+        forgottenMs = atMs
+      }
+      const forgets = await Promise.all(loads.flatMap((load) => load.audit?.() ?? []))
+      audits.push({ atMs: performance.now(), forget: forgetAll(forgets) })
+    } catch (cause) {
+      const seconds = Math.ceil((performance.now() - forgottenMs) / 1_000)
+      throw new Error(`an audit of the records of the last ${seconds} s has failed: ${cause}`, { cause })
+    }
   }
 }
 
@@ -53,6 +66,7 @@ async function injectFaults(run: Run, loads: ReadonlyArray<Load>, plan: Plan, op
   const endMs = performance.now() + minutes * 60_000
   const due = (plan.opening ?? []).toReversed()
   let [number, restartMsMax] = [0, 0]
+  await audit?.()
   while (number < rounds && performance.now() < endMs && !run.stopped.aborted) {
     number++
     if (due.length === 0) due.push(...random.shuffle([...run.faults]))
