@@ -7,19 +7,26 @@ import { Effect } from "effect"
 
 const PARTIAL_TIME = new RegExp(`${PARTIAL_RISK}\\. Set .* to (\\S+) to accept it`)
 
-export interface ConsistentPoint extends ChosenPoint {
-  /** The value for `--restore-at`, unless the point is the newest. */
-  readonly at: string | undefined
+export interface Rewind {
+  /** The value for `--restore-at`. */
+  readonly at: string
+  /** The timeline of the partial point. No restore replaces it, so it stays until it is retired. */
+  readonly timeline: string
 }
 
 export const withStore = <A, E>(location: string, call: (store: ObjectStore) => Effect.Effect<A, E>): Promise<A> =>
   Effect.runPromise(Effect.scoped(Effect.flatMap(openStore(location, process.env), call)))
 
-export const lastConsistentPoint = (store: ObjectStore, atMs?: number): Effect.Effect<ConsistentPoint, Error> =>
-  choosePoint(store, { atMs }).pipe(
-    Effect.map((point) => ({ ...point, at: atMs === undefined ? undefined : timeText(point.name.timeMs) })),
-    Effect.catch((error) => {
-      const time = PARTIAL_TIME.exec(error.message)?.[1]
-      return time === undefined ? Effect.fail(error) : lastConsistentPoint(store, Date.parse(time) - 1)
+export const lastConsistentPoint = (
+  store: ObjectStore,
+  atMs?: number
+): Effect.Effect<ChosenPoint & { readonly rewind?: Rewind }, Error> =>
+  Effect.catch(choosePoint(store, { atMs }), (error) =>
+    Effect.gen(function* () {
+      const partialMs = Date.parse(PARTIAL_TIME.exec(error.message)?.[1] ?? "")
+      if (Number.isNaN(partialMs)) return yield* error
+      const { timeline } = yield* choosePoint(store, { atMs: partialMs })
+      const point = yield* lastConsistentPoint(store, partialMs - 1)
+      return { ...point, rewind: { at: timeText(point.name.timeMs), timeline } }
     })
   )

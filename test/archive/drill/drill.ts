@@ -12,6 +12,7 @@ import { join } from "node:path"
 import { setTimeout as pause } from "node:timers/promises"
 import { parseArgs, promisify } from "node:util"
 import { Prng } from "@chronik-effect/core/base/Prng.ts"
+import { retireTimeline } from "@chronik-effect/transfer/archive/Retire.ts"
 import { KEYS } from "../../../packages/transfer/test/objects/Endpoint.ts"
 import { FAULTS, startFailingProxy, TRANSIENT_FAULTS } from "../../../packages/transfer/test/objects/FailingProxy.ts"
 import { REAL_SERVERS, startRealServer } from "../../../packages/transfer/test/objects/RealServers.ts"
@@ -19,8 +20,8 @@ import { NODES, Nodes } from "../../durability/cluster/Nodes.ts"
 import { temporaryDirectory } from "../../support/BrokerProcess.ts"
 import useBundle from "../../support/bundleSetup.ts"
 import { reportStall } from "../../support/stalls/Stalls.ts"
-import { eventually } from "../../support/Until.ts"
-import { lastConsistentPoint, withStore } from "./ConsistentPoint.ts"
+import { eventually, untilSuccess } from "../../support/Until.ts"
+import { lastConsistentPoint, type Rewind, withStore } from "./ConsistentPoint.ts"
 import { History, type Restored } from "./History.ts"
 import { Load } from "./Load.ts"
 import { PagedTier } from "./PagedTier.ts"
@@ -89,7 +90,7 @@ function makeNodes(count: 1 | typeof NODES, disaster: Disaster | undefined): Pro
   const args = [
     ...["--archive", location, "--admin-key-file", secretFile],
     ...(disaster === undefined ? [] : ["--restore-from", location]),
-    ...(disaster?.at === undefined ? [] : ["--restore-at", disaster.at]),
+    ...(disaster?.rewind === undefined ? [] : ["--restore-at", disaster.rewind.at]),
     ...(count === 1 ? [] : ["--cluster-secret-file", secretFile]),
     ...settings.flatMap((setting) => ["--set", setting])
   ]
@@ -101,8 +102,8 @@ interface Disaster {
   readonly killedMs: number
   /** The latest time up to which a node has called the archive complete. */
   readonly dueMs: number
-  /** The time of the last consistent point, if the newest one is partial. */
-  readonly at: string | undefined
+  /** Defined if the newest point is partial. */
+  readonly rewind: Rewind | undefined
   readonly events: ReadonlyArray<string>
 }
 
@@ -141,9 +142,9 @@ async function strike(site: Site, load: Load, isFirst: boolean): Promise<Disaste
   const killedMs = performance.now()
   await Promise.all(nodes.processes.map((node) => node.end("SIGKILL")))
   proxy.rate = rate
-  const { at } = await withStore(server.location("drill"), lastConsistentPoint)
-  if (at !== undefined) events.push("the newest point was partial")
-  return { killedMs, dueMs, at, events }
+  const { rewind } = await withStore(server.location("drill"), lastConsistentPoint)
+  if (rewind !== undefined) events.push("the newest point was partial")
+  return { killedMs, dueMs, rewind, events }
 }
 
 async function setUp(site: Site): Promise<void> {
@@ -153,10 +154,17 @@ async function setUp(site: Site): Promise<void> {
   proxy.rate = rate
 }
 
-async function verify(at: string | undefined): Promise<void> {
-  const args = [process.env.TEST_LAUNCHER!, "archive", "verify", server.location("drill"), ...(at ? ["--at", at] : [])]
+async function verify(rewind: Rewind | undefined): Promise<void> {
+  const args = [process.env.TEST_LAUNCHER!, "archive", "verify", server.location("drill")]
+  if (rewind !== undefined) args.push("--at", rewind.at)
   const { stdout, stderr } = await promisify(execFile)(process.execPath, args)
   checkOutput(stdout + stderr)
+}
+
+/** The restored cluster needs a point of its own first. */
+async function retire(site: Site, { timeline }: Rewind): Promise<void> {
+  await untilSuccess(() => site.admin.syncArchive())
+  await withStore(server.location("drill"), (store) => retireTimeline(store, timeline))
 }
 
 async function check(site: Site, round: number, { killedMs, dueMs, events }: Disaster): Promise<Restored> {
@@ -181,13 +189,14 @@ try {
     try {
       // A node that is denied access before its restore exits, as it should.
       proxy.faults = TRANSIENT_FAULTS
-      await Promise.all([nodes.start(), disaster && verify(disaster.at)])
+      await Promise.all([nodes.start(), disaster && verify(disaster.rewind)])
       await nodes.ready()
       proxy.faults = FAULTS
       const site = new Site(nodes)
       if (disaster === undefined) await setUp(site)
       const load = new Load(site, history, random.fork(), disaster && (await check(site, round, disaster)))
       await load.works()
+      if (disaster?.rewind !== undefined) await retire(site, disaster.rewind)
       if (round === rounds || round === EXPIRY_ROUND) await paged.outliveTimeline()
       if (round < rounds) disaster = await strike(site, load, round === 0)
       else await eventually("a cold read", () => load.hasReadCold)
@@ -202,7 +211,7 @@ try {
       await nodes.dispose()
     }
   }
-  await verify((await withStore(server.location("drill"), lastConsistentPoint)).at)
+  await verify((await withStore(server.location("drill"), lastConsistentPoint)).rewind)
   console.log(
     `Passed on ${kind}${values.versioning ? " with versioning" : ""}. Requests by fault: ${JSON.stringify(proxy.counts)}`
   )
