@@ -24,8 +24,8 @@ export interface Running {
 }
 
 /**
- * These settings remove dependencies on timing: retention depends on when it is checked, and the assignor on when it last
- * ran.
+ * These settings remove dependencies on timing: retention and the timeout of a transaction depend on when they are
+ * checked, and the assignor on when it last ran.
  */
 const SETTINGS: Readonly<Record<string, string>> = {
   "num.partitions": "4",
@@ -33,7 +33,8 @@ const SETTINGS: Readonly<Record<string, string>> = {
   "group.consumer.min.assignment.interval.ms": "0",
   "group.consumer.assignment.interval.ms": "0",
   "group.share.assignment.interval.ms": "0",
-  "log.retention.check.interval.ms": "86400000"
+  "log.retention.check.interval.ms": "86400000",
+  "transaction.abort.timed.out.transaction.cleanup.interval.ms": "86400000"
 }
 
 const replicated = (nodes: number): Readonly<Record<string, string>> => ({
