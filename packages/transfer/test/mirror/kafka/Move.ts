@@ -35,11 +35,20 @@ const replaceConfigs = async ({ bootstrap }: Cluster, topic: string, settings: S
 const following = (mirror: Command): Promise<void> =>
   mirror.reported("a copy of every partition", ({ copiedBytes, unavailable }) => copiedBytes > 0 && unavailable === 0)
 
-/** Nothing in this scenario needs the operator, so every reported problem is false. */
+const problemsOf = ({ reports }: Command): Array<string> => [...new Set(reports.flatMap(({ problems }) => problems))]
+
+/** Before the cutover, nothing in this scenario needs the operator, so every reported problem is false. */
 const killMirror = async (mirror: Command): Promise<void> => {
   say("kill -9 of the mirror")
   await mirror.kill()
-  assert.deepEqual([...new Set(mirror.reports.flatMap(({ problems }) => problems))], [])
+  assert.deepEqual(problemsOf(mirror), [])
+}
+
+/** A mirror rightly reports a cutover that was killed or is slow, but only until the topics are open. */
+const killAfterCutover = async (mirror: Command): Promise<void> => {
+  await mirror.kill()
+  for (const problem of problemsOf(mirror)) assert.match(problem, /^Topic \S+ waits for a cutover/)
+  assert.deepEqual(mirror.reports.at(-1)?.problems, [])
 }
 
 const killNode = async (run: Run, side: "source" | "target", node: number, delayMs: number): Promise<void> => {
@@ -133,6 +142,7 @@ export const move = async (
   if (!keepsMirror) await killMirror(mirror)
   await java("source trim")
   await java("source stop-producers")
+  assert.deepEqual(problemsOf(mirror), [])
 
   // Without this kill, the measured cutover has to do all the work.
   if (rounds > 0) {
@@ -153,5 +163,5 @@ export const move = async (
   for (const step of [`start ${protocol}`, "await-commits", "await-compaction", "stop-producers"])
     await java(`target ${step}`)
   say(await java("target audit"))
-  if (keepsMirror) await killMirror(mirror)
+  if (keepsMirror) await killAfterCutover(mirror)
 }
