@@ -105,6 +105,13 @@ const deleteOvertaken = async ({ java, output }: Run): Promise<void> => {
   }
 }
 
+/** The last deletion can overtake the copy too, and its advice must come before the cutover that is compared. */
+const followLastTrim = async (run: Run, running: Command | undefined): Promise<void> => {
+  const mirror = running ?? run.mirror("--topic", "trimmed")
+  await mirror.reported("a complete copy", ({ isCaughtUp }) => isCaughtUp)
+  if (running === undefined) await mirror.kill()
+}
+
 /** The kills let the source overtake a copy only by chance. */
 export const overtake = async (run: Run): Promise<void> => {
   const { java } = run
@@ -142,6 +149,7 @@ export const move = async (
   if (!keepsMirror) await killMirror(mirror)
   await java("source trim")
   await java("source stop-producers")
+  if (run.source.isOldest) await followLastTrim(run, keepsMirror ? mirror : undefined)
   assert.deepEqual(problemsOf(mirror), [])
 
   // Without this kill, the measured cutover has to do all the work.
