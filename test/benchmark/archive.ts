@@ -38,6 +38,8 @@ const TURNS = 4
 const IN_FLIGHT = 5
 /** Ten times as many rounds as by default, so that a short run has enough of them. */
 const SHORT_LAG = ["--set", "archive.lag.max.ms=1000"]
+/** With the short lag, the scrub's first pass would be counted as the requests of an idle node. */
+const NO_SCRUB = ["--set", "archive.scrub.bytes.per.second=0"]
 const REQUEST_SECONDS = 5
 const TRANSACTION_SECONDS = 15
 
@@ -162,7 +164,8 @@ async function cpu(): Promise<void> {
 async function requests(): Promise<void> {
   for (const partitions of [10, 1_000]) {
     const proxy = await startFailingProxy(store, { seed: 1, rate: 0 })
-    const nodes = await start(["--archive", proxy.location(`requests-${partitions}`), ...SHORT_LAG], partitions)
+    const location = proxy.location(`requests-${partitions}`)
+    const nodes = await start(["--archive", location, ...SHORT_LAG, ...NO_SCRUB], partitions)
     const counted = async (step?: () => Promise<unknown>): Promise<number> => {
       await adminOf(nodes).syncArchive()
       const [before, endMs] = [proxy.counts.none!, performance.now() + REQUEST_SECONDS * 1_000]
