@@ -90,7 +90,9 @@ const OWN_FIELDS = [
   "topics.partitions.acknowledgementBatches.standsFor",
   "groups.topics.partitions.deleted",
   "createsJobTopics",
-  "topics.hasJobRetention"
+  "topics.hasJobRetention",
+  "includeReplicaCounts",
+  "topics.replicaCounts"
 ]
 
 const ourRows = (message: Message<unknown>, fields: Fields, version: number, path: string): Array<string> =>

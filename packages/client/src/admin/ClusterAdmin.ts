@@ -159,16 +159,30 @@ export const clusterStatus = (client: KafkaClient): Effect.Effect<ClusterStatus,
     })
   )
 
-/** Returns the partitions with the replicas that they have once their reassignments end. */
+/** Returns a lookup of a partition's reassignment. */
+export const movesByPartition = (
+  moves: ClusterStatus["moves"]
+): ((partition: Pick<Reassignment, "topic" | "partition">) => Reassignment | undefined) => {
+  const byPartition = new Map(moves?.map((move) => [`${move.partition}/${move.topic}`, move]))
+  return ({ topic, partition }) => byPartition.get(`${partition}/${topic}`)
+}
+
+/** Returns the replicas that a partition has once its reassignment ends. An older release lists only some new ones. */
+export const settledReplicas = (
+  listed: ReadonlyArray<number>,
+  move: Reassignment | undefined
+): ReadonlyArray<number> =>
+  move === undefined
+    ? listed
+    : [...new Set([...listed, ...move.adding])].filter((node) => !move.removing.includes(node))
+
+/** Returns the partitions with their `settledReplicas`. */
 export const settledPartitions = ({
   partitions,
   moves
 }: Pick<ClusterStatus, "partitions" | "moves">): ReadonlyArray<PartitionStatus> => {
-  const leaving = new Map(moves?.map(({ topic, partition, removing }) => [`${partition}/${topic}`, removing]))
-  return partitions.map((one) => {
-    const removing = leaving.get(`${one.partition}/${one.topic}`) ?? []
-    return { ...one, replicas: one.replicas.filter((node) => !removing.includes(node)) }
-  })
+  const moveOf = movesByPartition(moves)
+  return partitions.map((one) => ({ ...one, replicas: settledReplicas(one.replicas, moveOf(one)) }))
 }
 
 /** The timeout per node. A node that does not respond is reported by other checks. */
@@ -362,8 +376,7 @@ export function spreadOf(
   only?: SpreadScope,
   planned?: ReadonlyArray<PlacedPartition>
 ): Spreading {
-  const moveOf = ({ topic, partition }: PartitionStatus) =>
-    inProgress?.find((move) => move.topic === topic && move.partition === partition)
+  const moveOf = movesByPartition(inProgress)
   const selected = partitions.filter(({ topic }) => only === undefined || only.topic === topic)
   const idle = selected.filter((one) => moveOf(one) === undefined)
   const live = nodes.filter(({ alive }) => alive)
@@ -408,7 +421,7 @@ const conflictOf = (
   move: Reassignment | undefined,
   factor: number
 ): Array<Rejected> => {
-  const count = replicas.length - (move?.removing.length ?? 0)
+  const count = settledReplicas(replicas, move).length
   if (move === undefined || count === factor) return []
   const reason =
     `It is being reassigned to ${count} ${count === 1 ? "replica" : "replicas"}. Try again when that ` +

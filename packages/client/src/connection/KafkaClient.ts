@@ -213,7 +213,7 @@ export class KafkaClient {
   ): Effect.Effect<MetadataResponse, ClientError> {
     return Effect.gen({ self: this }, function* () {
       const topics = names === null ? null : names.map((name) => ({ name }))
-      const request = { topics, allowAutoTopicCreation, createsJobTopics }
+      const request = { topics, allowAutoTopicCreation, createsJobTopics, includeReplicaCounts: true }
       const { connection, response } = yield* this.onceAtAny((connection) =>
         Effect.map(connection.request(MetadataApi, request), (response) => ({ connection, response }))
       )

@@ -5,7 +5,13 @@
 import { type Condition, conditionOf } from "@chronik-effect/core/conditions/Conditions.ts"
 import { isLow } from "@chronik-effect/core/conditions/SettingConditions.ts"
 import { sharedAddresses } from "@chronik-effect/core/metadata/SharedAddresses.ts"
-import type { ClusterStatus, NodeStatus, PartitionStatus, Reassignment } from "../admin/ClusterAdmin.ts"
+import {
+  type ClusterStatus,
+  movesByPartition,
+  type NodeStatus,
+  type PartitionStatus,
+  settledReplicas
+} from "../admin/ClusterAdmin.ts"
 import { problemCondition, reportedCondition } from "../compatibility/HealthItems.ts"
 import { archiveConditions } from "./ArchiveHealth.ts"
 import { type Reports, warningConditions } from "./ClusterWarnings.ts"
@@ -30,14 +36,8 @@ export const problemConditions = ({ nodes }: ClusterState, reports: Reports): Re
     return problems.map((problem) => problemCondition(problem, node))
   })
 
-/** Returns a lookup of each partition's reassignment. */
-const movesOf = ({ moves }: ClusterState): ((one: PartitionStatus) => Reassignment | undefined) => {
-  const byPartition = new Map(moves?.map((move) => [`${move.partition}/${move.topic}`, move]))
-  return ({ topic, partition }) => byPartition.get(`${partition}/${topic}`)
-}
-
 export const troubleOf = (state: ClusterState, reports: Reports): ReadonlyArray<PartitionTrouble> => {
-  const moveOf = movesOf(state)
+  const moveOf = movesByPartition(state.moves)
   const reported = new Map(
     [...reports].flatMap(([node, report]) =>
       report.filter((one) => one.item === "partition").map((one) => [`${node}/${one.partition}/${one.topic}`, one])
@@ -73,14 +73,15 @@ const topicConditions = (trouble: ReadonlyArray<PartitionTrouble>): ReadonlyArra
  * enough replicas does not count.
  */
 export const withFewReplicas = (state: ClusterState): ReadonlyArray<PartitionStatus> => {
-  const moveOf = movesOf(state)
+  const moveOf = movesByPartition(state.moves)
   return state.partitions.flatMap((one) => {
-    const { adding = [], removing = [] } = moveOf(one) ?? {}
+    const move = moveOf(one)
+    const { adding = [], removing = [] } = move ?? {}
     const before = one.replicas.filter((node) => !adding.includes(node))
-    const after = new Set([...one.replicas, ...adding].filter((node) => !removing.includes(node)))
+    const after = settledReplicas(one.replicas, move)
     const isChanging = (node: number): boolean => adding.includes(node) || removing.includes(node)
     const replicas = one.replicas.filter((node) => one.inSync.includes(node) || !isChanging(node))
-    const count = Math.max(replicas.length, Math.min(before.length, after.size))
+    const count = Math.max(replicas.length, Math.min(before.length, after.length))
     return hasFewReplicas(count, state.nodes.length) ? { ...one, replicas: one.leader < 0 ? before : replicas } : []
   })
 }

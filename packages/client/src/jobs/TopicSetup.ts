@@ -14,6 +14,7 @@ import type * as Scope from "effect/Scope"
 import { alterConfigs, describeConfigs, describeConfigsAt } from "../admin/ConfigAdmin.ts"
 import { isChronik } from "../admin/FeatureAdmin.ts"
 import { ifAllowed, isForbidden } from "../admin/Permitted.ts"
+import { replicationFactorOf } from "../admin/ReplicationFactors.ts"
 import { shareOffsets } from "../admin/ShareGroupAdmin.ts"
 import { createTopic, type NewTopic, topicConfigs, validateTopic } from "../admin/TopicAdmin.ts"
 import { brokerError, type ClientError, clientError } from "../connection/ClientError.ts"
@@ -147,6 +148,14 @@ export const growLike = Effect.fnUntraced(function* (
   )
 })
 
+/** Returns the replication factor that the topic gets by default, unless the broker rejects that factor. */
+const defaultFactorOf = (client: KafkaClient, topic: NewTopic): Effect.Effect<number | undefined, ClientError> =>
+  Effect.catchIf(
+    Effect.map(createTopic(client, topic, true), ({ replicationFactor }) => replicationFactor),
+    ({ code }: ClientError) => code === ErrorCode.INVALID_REPLICATION_FACTOR || code === ErrorCode.POLICY_VIOLATION,
+    () => Effect.undefined
+  )
+
 /** Creates a missing topic with the replication of `model`. Returns whether it did. */
 export const createLike = Effect.fnUntraced(function* (
   client: KafkaClient,
@@ -156,20 +165,24 @@ export const createLike = Effect.fnUntraced(function* (
 ): Effect.fn.Return<boolean, ClientError> {
   // The permission to create a topic does not include the one to see it.
   if (yield* ifAllowed(topicExists(client, topic.name), false)) return false
-  const { partitions } = yield* client.atAny(() => client.placement(model))
+  const factor = yield* replicationFactorOf(client, yield* client.atAny(() => client.placement(model, true)))
   const ofModel = yield* configsOf(client, model)
-  const create = Effect.fnUntraced(function* (replicationFactor?: number, minInSync?: string | null) {
+  const create = Effect.fnUntraced(function* (replicas: number, minInSync?: string | null) {
+    // A topic that is created while nodes are missing gains replicas later only if it has the default factor.
+    const replicationFactor = replicas === (yield* defaultFactorOf(client, topic)) ? undefined : replicas
     const defaults = yield* validateTopic(client, { ...topic, replicationFactor })
     const configs = new Map([...needs(ofModel, defaults, yield* sizeMaxOf(client)), ...(topic.configs ?? [])])
     if (minInSync && minInSync !== defaults.get(MIN_IN_SYNC)) configs.set(MIN_IN_SYNC, minInSync)
     yield* createTopic(client, { ...topic, replicationFactor, configs })
     return true
   })
-  return yield* create(partitions[0]?.replicaNodes.length, ofModel.get(MIN_IN_SYNC)).pipe(
-    Effect.catchIf(
-      ({ code }) => code === ErrorCode.INVALID_REPLICATION_FACTOR,
-      () => Effect.flatMap(client.metadata([]), ({ brokers }) => create(brokers.length))
-    ),
+  const createOnFewer = Effect.fnUntraced(function* (rejection: ClientError) {
+    // A node that is being removed is still listed, but takes no replicas.
+    const replicas = Math.min(factor - 1, (yield* client.metadata([])).brokers.length)
+    return yield* replicas > 0 ? create(replicas) : rejection
+  })
+  return yield* create(factor, ofModel.get(MIN_IN_SYNC)).pipe(
+    Effect.catchIf(({ code }) => code === ErrorCode.INVALID_REPLICATION_FACTOR, createOnFewer),
     Effect.catchIf(
       ({ code }) => code === ErrorCode.TOPIC_ALREADY_EXISTS,
       () => Effect.succeed(false)

@@ -21,7 +21,8 @@ import { BROKER_CONFIGS } from "../config/BrokerConfigDefinitions.ts"
 import { isUnsetDefault, LOCAL_RETENTION } from "../config/RestoredTier.ts"
 import { topicSettings } from "../config/TopicSettings.ts"
 import { topicConfigValue } from "../config/TopicValues.ts"
-import type { MetadataImage, PartitionImage, TopicImage } from "../metadata/MetadataImage.ts"
+import type { MetadataImage, TopicImage } from "../metadata/MetadataImage.ts"
+import { replicationFactorOf } from "../metadata/ReplicationFactor.ts"
 import { hasRecords, isTiered, tierOf } from "../metadata/Tiers.ts"
 import { REPLICAS_CONFIG, wantedReplicas } from "../metadata/WantedReplicas.ts"
 
@@ -118,14 +119,12 @@ export const isPortable = (name: string): boolean => {
   return definition?.mutability === "cluster-wide" && definition.type !== "password"
 }
 
-const replicasOf = ({ target, replicas }: PartitionImage): number => new Set(target.length > 0 ? target : replicas).size
-
 const archivedTopic = ({ name, topicId, internal, partitions, configs }: TopicImage): ArchivedTopic => ({
   name,
   topicId,
   internal,
   partitions: partitions.length,
-  replicationFactor: partitions.reduce((most, one) => Math.max(most, replicasOf(one)), wantedReplicas({ configs })),
+  replicationFactor: Math.max(replicationFactorOf({ partitions }), wantedReplicas({ configs })),
   configs: recordOf(configs, (key) => key !== REPLICAS_CONFIG && !key.endsWith(".throttled.replicas"))
 })
 

@@ -21,6 +21,7 @@ import { importConfigProblem } from "./ImportSupport.ts"
 import type { BrokerImage, MetadataImage, TopicImage } from "./MetadataImage.ts"
 import { place } from "./Placement.ts"
 import { validationProblem } from "./RegistryNodes.ts"
+import { replicationFactorOf } from "./ReplicationFactor.ts"
 import { shareConfigProblem } from "./ShareVersion.ts"
 import { tieredTopicProblem } from "./TieredTopics.ts"
 import type { TopicRequest } from "./TopicRequest.ts"
@@ -332,11 +333,13 @@ export const decideCreatePartitions = (
       `Attempted to add ${added} additional partition(s), but only ${assignments.length} assignment(s) were specified.`
     )
   }
-  const factor = topic.partitions[0]!.replicas.length
+  const factor = replicationFactorOf(topic)
+  // Kafka asks for as many replicas as the first partition has at the moment, and its tools may assign that many.
+  const inKafka = topic.partitions[0]!.replicas.length
   const newPartitions =
     assignments === null
       ? placeNew(context, added, factor, context.start)
-      : checkAssignments(assignments, factor, context.image)
+      : checkAssignments(assignments, assignments[0]!.length === inKafka ? inKafka : factor, context.image)
   return Result.map(newPartitions, (partitions) => ({
     _tag: "CreatePartitions",
     topicId: topic.topicId,

@@ -2,11 +2,13 @@
  * Disaster recovery (`cluster recover`): rewrites the metadata of a cluster that has lost its majority, so that one
  * surviving node is the whole cluster.
  */
+
 import { HashMap } from "effect"
 import type { ReplicaId } from "../replication/AppendRequest.ts"
 import { MEMBERSHIP_CONFIG } from "./DesiredMembership.ts"
 import type { MetadataImage, PartitionImage, TopicImage } from "./MetadataImage.ts"
 import { recoveredVariables } from "./Ownerships.ts"
+import { replicationFactorOf } from "./ReplicationFactor.ts"
 import { isTiered } from "./Tiers.ts"
 import { REPLICAS_CONFIG, wantedReplicas } from "./WantedReplicas.ts"
 
@@ -108,10 +110,7 @@ export const soleSurvivorImage = (
  * their factor from the broker configs.
  */
 const withWantedReplicas = (topic: TopicImage): TopicImage["configs"] => {
-  const count = topic.partitions.reduce(
-    (most, { replicas, target }) => Math.max(most, target.length || replicas.length),
-    0
-  )
+  const count = replicationFactorOf(topic)
   const isKnown = topic.internal || count <= Math.max(1, wantedReplicas(topic))
   return isKnown ? topic.configs : new Map(topic.configs).set(REPLICAS_CONFIG, String(count))
 }

@@ -1,14 +1,15 @@
 /** Reads a cluster's topics, users, ACLs and quotas through the Kafka protocol. */
+
 import { authorizerOptions, listAcls } from "@chronik-effect/client/admin/AclAdmin.ts"
 import { clientQuotas } from "@chronik-effect/client/admin/QuotaAdmin.ts"
+import { replicationFactors } from "@chronik-effect/client/admin/ReplicationFactors.ts"
 import { listTopics } from "@chronik-effect/client/admin/TopicAdmin.ts"
 import { listUsers } from "@chronik-effect/client/admin/UserAdmin.ts"
 import type { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
 import type { KafkaClientOptions } from "@chronik-effect/client/connection/ClientOptions.ts"
 import { type KafkaClient, makeKafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
-import { ifOffered, isRefusal } from "@chronik-effect/client/connection/Refusal.ts"
+import { isRefusal } from "@chronik-effect/client/connection/Refusal.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
-import { ListPartitionReassignmentsApi } from "@chronik-effect/core/protocol/messages/46_ListPartitionReassignments.ts"
 import { EVERY_ACL } from "@chronik-effect/core/security/Acl.ts"
 import { readConfigs } from "@chronik-effect/transfer/import/TopicRequests.ts"
 import * as Effect from "effect/Effect"
@@ -31,42 +32,23 @@ export interface Observation {
 
 export const AT_ONCE = { concurrency: 8 } as const
 
-/** Returns how many replicas each moving partition will have. Until then, its metadata lists the old and the new ones. */
-const readMoves = Effect.fnUntraced(function* (
-  client: KafkaClient
-): Effect.fn.Return<ReadonlyMap<string, number>, ClientError> {
-  const response = yield* client.atAny((at) => ifOffered(at.request(ListPartitionReassignmentsApi, { topics: null })))
-  const counts = new Map<string, number>()
-  for (const { name, partitions } of response?.topics ?? [])
-    for (const { partitionIndex, replicas, addingReplicas, removingReplicas } of partitions)
-      counts.set(`${name}-${partitionIndex}`, new Set([...replicas, ...addingReplicas]).size - removingReplicas.length)
-  return counts
-})
-
 export const readTopics = Effect.fnUntraced(function* (
   client: KafkaClient,
   wants: (name: string) => boolean
 ): Effect.fn.Return<Present["topics"], ClientError> {
-  const moves = yield* readMoves(client)
-  const topics = (yield* listTopics(client)).flatMap(({ name, partitions }) =>
-    name !== null && wants(name) ? { name, partitions } : []
-  )
+  const topics = (yield* listTopics(client)).filter(({ name }) => name !== null && wants(name))
+  const { factorOf, isUniform } = yield* replicationFactors(client, topics)
   const configsOf = yield* readConfigs(
     client,
-    topics.map(({ name }) => name),
+    topics.map(({ name }) => name!),
     null
   )
   return new Map(
-    topics.map(({ name, partitions }): [string, PresentTopic] => {
-      const [factor, other] = new Set(
-        partitions.map((one) => moves.get(`${name}-${one.partitionIndex}`) ?? one.replicaNodes.length)
-      )
-      const found = configsOf(name)
+    topics.map((topic): [string, PresentTopic] => {
+      const found = configsOf(topic.name!)
       const configs = typeof found === "string" ? found : new Map(Object.entries(found.own))
-      return [
-        name,
-        { partitions: partitions.length, replicationFactor: other === undefined ? factor : undefined, configs }
-      ]
+      const replicationFactor = isUniform(topic) ? factorOf(topic) : undefined
+      return [topic.name!, { partitions: topic.partitions.length, replicationFactor, configs }]
     })
   )
 })

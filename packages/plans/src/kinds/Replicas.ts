@@ -31,7 +31,7 @@ const nameOf = ({ topic, partition }: Omit<PlacedPartition, "replicas">): string
 const nodesText = (nodes: Nodes): string => `${nodes.length === 1 ? "node" : "nodes"} ${nodes.join(", ")}`
 
 /** Returns the replicas that each partition has once its present reassignment ends, so that progress changes nothing. */
-function settledReplicas(status: Seen["status"]): ReadonlyMap<string, Nodes> {
+function replicasAfterMoves(status: Seen["status"]): ReadonlyMap<string, Nodes> {
   return new Map(status && ClusterAdmin.settledPartitions(status).map((one) => [nameOf(one), one.replicas]))
 }
 
@@ -71,7 +71,7 @@ function decideMoves(
   moves: ReadonlyArray<PlacedPartition>,
   isListed: boolean
 ): Omit<Decision<never>, "change"> {
-  const settled = settledReplicas(status)
+  const settled = replicasAfterMoves(status)
   const steps = moves.map((move) => ({ move, from: settled.get(nameOf(move)) }))
   const changing = steps.filter(({ move, from }) => from?.join() !== move.replicas.join())
   const down = status?.nodes.filter(({ alive }) => !alive).map(({ node }) => node) ?? []

@@ -1,5 +1,6 @@
 /** Creates the topics of the `topics` option, and looks topics up for the kit's other calls. */
 
+import { replicationFactorOf } from "@chronik-effect/client/admin/ReplicationFactors.ts"
 import { createTopic, listTopics, type NewTopic, topicConfigs } from "@chronik-effect/client/admin/TopicAdmin.ts"
 import { brokerError, type ClientError } from "@chronik-effect/client/connection/ClientError.ts"
 import type { KafkaClient, TopicMetadata } from "@chronik-effect/client/connection/KafkaClient.ts"
@@ -24,11 +25,11 @@ const ensureTopic = (client: KafkaClient, topic: NewTopic): Effect.Effect<unknow
   )
 
 const checkExisting = Effect.fnUntraced(function* (client: KafkaClient, topic: NewTopic) {
-  const { partitions } = yield* client.atAny(() => client.topic(topic.name, true))
+  const found = yield* client.atAny(() => client.topic(topic.name, true))
   const configs = new Map((yield* topicConfigs(client, topic.name)).map(({ name, value }) => [name, value]))
   const settings = [
-    { name: "partitions", wanted: topic.partitions, actual: partitions.length },
-    { name: "replicationFactor", wanted: topic.replicationFactor, actual: partitions[0]?.replicaNodes.length },
+    { name: "partitions", wanted: topic.partitions, actual: found.partitions.length },
+    { name: "replicationFactor", wanted: topic.replicationFactor, actual: yield* replicationFactorOf(client, found) },
     ...[...(topic.configs ?? [])].map(([name, wanted]) => ({ name, wanted, actual: configs.get(name) }))
   ]
   const conflict = settings.find(({ name, wanted, actual }) => wanted !== undefined && !isSame(name, wanted, actual))

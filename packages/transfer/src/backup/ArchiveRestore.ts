@@ -4,6 +4,7 @@
  */
 
 import { alterConfigs } from "@chronik-effect/client/admin/ConfigAdmin.ts"
+import { replicationFactorOf } from "@chronik-effect/client/admin/ReplicationFactors.ts"
 import * as Admin from "@chronik-effect/client/admin/TopicAdmin.ts"
 import type { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
 import type { KafkaClient, TopicMetadata } from "@chronik-effect/client/connection/KafkaClient.ts"
@@ -170,7 +171,7 @@ const hasHeldRecords = ({ topic, name }: Plan): TransferError => topicConflict(t
 const checkExisting = Effect.fnUntraced(function* (
   client: KafkaClient,
   plan: Plan,
-  { partitions }: TopicMetadata,
+  existing: TopicMetadata,
   { replicationFactor }: ArchiveOptions
 ): Effect.fn.Return<void, Failure> {
   const { name, topic, current } = plan
@@ -181,7 +182,8 @@ const checkExisting = Effect.fnUntraced(function* (
     const problem = `Topic ${name} has an unfinished restore of another topic or time (${other ? timeOf(other) : current}).`
     return yield* Effect.fail(new TransferError(`${problem} Repeat that restore without --at, or delete the topic.`))
   }
-  const replicas = partitions[0]!.replicaNodes.length
+  const { partitions } = existing
+  const replicas = yield* replicationFactorOf(client, existing)
   if (replicas !== (replicationFactor ?? replicas))
     return yield* conflict(`its replication factor is ${replicas}, not ${replicationFactor}`)
   if (partitions.length > topic.partitions)

@@ -3,6 +3,7 @@
 import { visibleCoordinatorFindings } from "@chronik-effect/client/admin/Coordinators.ts"
 import { listGroups } from "@chronik-effect/client/admin/GroupAdmin.ts"
 import { resolveGroup, storedOffsets } from "@chronik-effect/client/admin/GroupPositions.ts"
+import { replicationFactors } from "@chronik-effect/client/admin/ReplicationFactors.ts"
 import * as Admin from "@chronik-effect/client/admin/TopicAdmin.ts"
 import { type ClientError, clientError } from "@chronik-effect/client/connection/ClientError.ts"
 import type { KafkaClient, TopicMetadata } from "@chronik-effect/client/connection/KafkaClient.ts"
@@ -84,9 +85,10 @@ export const planBackup = Effect.fnUntraced(function* (
     yield* client.atAny(() => client.topic(OFFSETS_TOPIC, true))
   // Group offsets are read first, so after a restore a consumer may repeat records but never skips one.
   const groups = withGroups ? yield* planGroups(client, names, selection.length === 0, progress) : { offsets: [] }
+  const { factorOf } = yield* replicationFactors(client, all)
   const plan = (topic: TopicMetadata): Effect.Effect<SavedTopic, ClientError> => {
     const isOfQueue = hasPrefix(topic, WAIT_PREFIX, RETRY_PREFIX, REDRIVE_PREFIX) || names.has(waitTopicOf(topic.name!))
-    return planTopic(client, topic, isOfQueue, progress)
+    return planTopic(client, { name: topic.name!, isOfQueue, replicationFactor: factorOf(topic) }, progress)
   }
   const topics = yield* Effect.forEach(chosen, plan)
   // The saved offsets and marks may have passed a job whose copy is in a topic that the queue has just created.
@@ -158,11 +160,13 @@ const planGroups = Effect.fnUntraced(function* (
 
 const planTopic = Effect.fnUntraced(function* (
   client: KafkaClient,
-  listed: TopicMetadata,
-  isOfQueue: boolean,
+  {
+    name,
+    isOfQueue,
+    replicationFactor
+  }: Pick<SavedTopic, "name" | "replicationFactor"> & { readonly isOfQueue: boolean },
   progress: Progress
 ): Effect.fn.Return<SavedTopic, ClientError> {
-  const name = listed.name!
   const topic = yield* client.atAny(() => client.placement(name))
   const configs: Record<string, string> = {}
   const inherited: Record<string, string> = {}
@@ -178,11 +182,6 @@ const planTopic = Effect.fnUntraced(function* (
     topic.partitions.keys(),
     (partition) => planPartition(client, name, partition, isOfQueue, progress),
     { concurrency: REQUESTS_AT_A_TIME }
-  )
-  // Use the smallest replica count, because a partition that is being reassigned has extra replicas.
-  const replicationFactor = topic.partitions.reduce(
-    (least, { replicaNodes }) => Math.min(least, replicaNodes.length),
-    Number.POSITIVE_INFINITY
   )
   return { name, topicId: topic.topicId, replicationFactor, configs, inherited, partitions }
 })

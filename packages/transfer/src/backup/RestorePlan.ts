@@ -5,6 +5,7 @@
 
 import { fencedNodes } from "@chronik-effect/client/admin/ClusterAdmin.ts"
 import { defaultFactorOf } from "@chronik-effect/client/admin/ClusterGrowth.ts"
+import { replicationFactorOf } from "@chronik-effect/client/admin/ReplicationFactors.ts"
 import * as Admin from "@chronik-effect/client/admin/TopicAdmin.ts"
 import type { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
 import type { KafkaClient, TopicMetadata } from "@chronik-effect/client/connection/KafkaClient.ts"
@@ -113,7 +114,7 @@ export const planConfigs = Effect.fnUntraced(function* <Topic extends TopicShape
 ): Effect.fn.Return<Topic, ClientError | TransferError> {
   const { name } = saved
   const replicationFactor =
-    existing?.partitions[0]?.replicaNodes.length ??
+    (existing && (yield* replicationFactorOf(client, existing))) ??
     options.replicationFactor ??
     (saved.replicationFactor < replicasMin ? replicasMin : Math.min(saved.replicationFactor, brokers))
   if (replicationFactor < saved.replicationFactor && replicationFactor !== options.replicationFactor) {

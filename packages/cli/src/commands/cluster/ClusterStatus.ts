@@ -2,7 +2,7 @@
  * `cluster status`: shows the nodes, the controller and any problems of a Kafka-compatible cluster.
  */
 
-import { openListeners, type Reassignment } from "@chronik-effect/client/admin/ClusterAdmin.ts"
+import { openListeners, type Reassignment, settledReplicas } from "@chronik-effect/client/admin/ClusterAdmin.ts"
 import { withFewReplicas } from "@chronik-effect/client/health/ClusterConditions.ts"
 import {
   type ClusterHealth,
@@ -166,7 +166,7 @@ function findObstacle(move: Reassignment, { controller, nodes, partitions, probl
   const { leader = -1, replicas = [] } = partitions.find(isMoved) ?? {}
   if (controller < 0) return "a controller"
   if (leader < 0) return "a leader"
-  const staying = [...new Set([...replicas, ...move.adding])].filter((node) => !move.removing.includes(node))
+  const staying = settledReplicas(replicas, move)
   const obstacleOn = (node: number): ReadonlyArray<string> => {
     const kind = nodes.some((one) => one.node === node)
       ? problems.find((one) => one.node === node && blocks(one, move))?.kind

@@ -3,6 +3,7 @@
 import { nodeCount } from "@chronik-effect/client/admin/ClusterAdmin.ts"
 import { describeConfigs } from "@chronik-effect/client/admin/ConfigAdmin.ts"
 import { isPermitted, mayDescribeConfigs } from "@chronik-effect/client/admin/Permitted.ts"
+import { replicationFactorOf } from "@chronik-effect/client/admin/ReplicationFactors.ts"
 import { createTopic, listTopics } from "@chronik-effect/client/admin/TopicAdmin.ts"
 import { brokerError, type ClientError } from "@chronik-effect/client/connection/ClientError.ts"
 import type { KafkaClient, TopicMetadata } from "@chronik-effect/client/connection/KafkaClient.ts"
@@ -22,17 +23,14 @@ import { timeoutOf } from "../../connect/WithClient.ts"
 import { discoverRegistry, givenRegistry } from "../../connect/WithRegistry.ts"
 
 /** The broker may auto-create the topic, as it does for other producers. */
-export const partitionsOf = (
-  client: KafkaClient,
-  topic: string
-): Effect.Effect<TopicMetadata["partitions"], ClientError> =>
+export const findOrCreate = (client: KafkaClient, topic: string): Effect.Effect<TopicMetadata, ClientError> =>
   client.atAny(() =>
     Effect.gen(function* () {
       const response = yield* client.metadata([topic], true)
       const found = response.topics[0]
       const code = found?.errorCode ?? ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
       if (found === undefined || code !== ErrorCode.NONE) return yield* brokerError(code, `Topic ${topic}`)
-      return found.partitions
+      return found
     })
   )
 
@@ -43,14 +41,15 @@ export const openTopic = Effect.fnUntraced(function* (
 ): Effect.fn.Return<number, ClientError> {
   const [before] = (yield* client.atAny(() => client.metadata([topic]))).topics
   if (before?.errorCode === ErrorCode.NONE) return before.partitions.length
-  const all = yield* partitionsOf(client, topic)
+  const found = yield* findOrCreate(client, topic)
+  const all = found.partitions
   if (before?.errorCode !== ErrorCode.UNKNOWN_TOPIC_OR_PARTITION) return all.length
   const others = (yield* listTopics(client)).flatMap(({ name }) => (name === null || name === topic ? [] : [name]))
   warnAboutFindings([
     ...warningsFrom(WRITE_SENTENCES, [
       { _tag: "topic-created", topic, partitions: all.length, similar: nearest(topic, others) }
     ]),
-    ...fewReplicasFindings(topic, all[0]?.replicaNodes.length ?? 0, yield* nodeCount(client))
+    ...fewReplicasFindings(topic, yield* replicationFactorOf(client, found), yield* nodeCount(client))
   ])
   return all.length
 })

@@ -27,7 +27,7 @@ import { encodingOf } from "../../records/ProduceEncoding.ts"
 import { type InputFormat, isSkipped, Lines, lineCleaner, recordOf, recordOfLine } from "../../records/RecordInput.ts"
 import type { PartitionedRecord } from "../../records/RecordJson.ts"
 import { printDryRun } from "../../render/dryRun.ts"
-import { openTopic, partitionsOf, previewTopic, registryOf } from "./OpenTopic.ts"
+import { findOrCreate, openTopic, previewTopic, registryOf } from "./OpenTopic.ts"
 
 const LINE_BYTES_MAX = 64 * 1024 * 1024
 /** The batch size limit: below the brokers' default maximum, with space for record overhead. */
@@ -239,7 +239,7 @@ export async function produce(parsed: Parsed): Promise<number> {
         // The topic may gain partitions while the command runs. Asking for them would create a missing topic.
         const recount = isDryRun
           ? Effect.succeed(partitions)
-          : Effect.map(partitionsOf(client, topic), (all) => all.length)
+          : Effect.map(findOrCreate(client, topic), ({ partitions }) => partitions.length)
         if (partition !== undefined && partition >= partitions) {
           return yield* Effect.fail(
             usage(

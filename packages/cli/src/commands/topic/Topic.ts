@@ -3,6 +3,7 @@
  */
 
 import { listReassignments, type Reassignment } from "@chronik-effect/client/admin/ClusterAdmin.ts"
+import { replicationFactors } from "@chronik-effect/client/admin/ReplicationFactors.ts"
 import * as Admin from "@chronik-effect/client/admin/TopicAdmin.ts"
 import type { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
 import type { KafkaClient, TopicMetadata } from "@chronik-effect/client/connection/KafkaClient.ts"
@@ -100,11 +101,10 @@ const sizeOf = (made: Created): string =>
     : ` with ${plural(made.partitions, "partition")} and replication factor ${made.replicationFactor}`
 
 export async function list(parsed: Parsed): Promise<number> {
-  const [all, moves] = await withClient(parsed, (client) =>
-    Effect.all([
-      Admin.listTopics(client),
-      isSet(parsed, "json") ? Effect.succeed(null) : client.atAny(listReassignments)
-    ])
+  const [all, { factorOf }] = await withClient(parsed, (client) =>
+    Effect.flatMap(Admin.listTopics(client), (all) =>
+      Effect.map(replicationFactors(client, isSet(parsed, "json") ? [] : all), (factors) => [all, factors] as const)
+    )
   )
   const topics = all.filter((topic) => isSet(parsed, "internal") || !topic.isInternal)
   if (isSet(parsed, "json")) {
@@ -120,13 +120,7 @@ export async function list(parsed: Parsed): Promise<number> {
     { title: "PARTITIONS", align: "right" },
     { title: "REPLICAS", align: "right" }
   ]
-  // During a reassignment, Metadata lists the new replicas too. An older release lists only some of them.
-  const added = new Map(moves?.map((move) => [nameOf(move), move.adding]))
-  const rows = topics.map(({ name, partitions }) => {
-    const adding = added.get(nameOf({ topic: name ?? "", partition: partitions[0]?.partitionIndex ?? 0 }))
-    const replicas = partitions[0]?.replicaNodes.filter((node) => !adding?.includes(node)) ?? []
-    return [name ?? "", String(partitions.length), String(replicas.length)]
-  })
+  const rows = topics.map((topic) => [topic.name ?? "", String(topic.partitions.length), String(factorOf(topic))])
   print(renderTable(columns, rows))
   return 0
 }

@@ -28,7 +28,9 @@ export const MetadataRequest = message(
     includeClusterAuthorizedOperations: bool("8-10"),
     includeTopicAuthorizedOperations: bool("8+"),
     /** chronik-effect only: a topic that this request creates gets `retention.unfinished=keep`. */
-    createsJobTopics: bool("9+", { tag: 30_000, ignorable: true })
+    createsJobTopics: bool("9+", { tag: 30_000, ignorable: true }),
+    /** chronik-effect only. */
+    includeReplicaCounts: bool("9+", { tag: 30_001, ignorable: true })
   }
 )
 export type MetadataRequest = TypeOf<typeof MetadataRequest>
@@ -62,7 +64,9 @@ export const MetadataResponse = message(
       }),
       topicAuthorizedOperations: int32("8+", { default: -2147483648 }),
       /** chronik-effect only, with `createsJobTopics`: the topic has its own `retention.unfinished`, or `retention.ms=-1`. */
-      hasJobRetention: bool("9+", { tag: 30_000, ignorable: true })
+      hasJobRetention: bool("9+", { tag: 30_000, ignorable: true }),
+      /** chronik-effect only, with `includeReplicaCounts`: the replicas of each partition once its reassignment ends. */
+      replicaCounts: array("9+", "int16", { tag: 30_001, ignorable: true })
     }),
     clusterAuthorizedOperations: int32("8-10", { default: -2147483648 }),
     errorCode: int16("13+", { ignorable: true })

@@ -11,6 +11,7 @@ import { effectiveConfigs } from "@chronik-effect/core/config/TopicSettings.ts"
 import { topicConfigValue } from "@chronik-effect/core/config/TopicValues.ts"
 import { isMoving, listedReplicasOf } from "@chronik-effect/core/metadata/ListedReplicas.ts"
 import type { MetadataImage, PartitionImage, TopicImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
+import { replicationFactorOf } from "@chronik-effect/core/metadata/ReplicationFactor.ts"
 import { isTiered } from "@chronik-effect/core/metadata/Tiers.ts"
 import { roleOf } from "@chronik-effect/core/model/TopicRoles.ts"
 import { observeAndDecide } from "@chronik-effect/plans/engine/Engine.ts"
@@ -31,12 +32,6 @@ const isHidden = ({ name, internal }: TopicImage, { hideInternal, hideLibrary }:
 }
 
 const nameOf = ({ name }: TopicImage): string => name
-
-/** Like Kafka's tools, leaves out the replicas that are being added. */
-const replicationFactorOf = (partition: PartitionImage): number => {
-  const { replicas, adding } = listedReplicasOf(partition)
-  return replicas.length - adding.length
-}
 
 /** As in `cluster status`, an unfinished copy is out of sync, and a replica that was removed already is not. */
 const lacksReplicas = ({ replicas, target, isr }: PartitionImage): boolean =>
@@ -89,7 +84,7 @@ export const topicHandlers = Effect.fnUntraced(function* (kafka: InternalClient,
     id: topicId,
     internal,
     partitions: all.length,
-    replicationFactor: all[0] === undefined ? 0 : replicationFactorOf(all[0]),
+    replicationFactor: replicationFactorOf({ partitions: all }),
     underReplicated: all.filter(lacksReplicas).length,
     offline: all.filter(({ leader }) => leader < 0).length,
     bytesHere: seesSizes

@@ -8,11 +8,13 @@
  * A standalone node cannot move replicas, and rejects any other assignment.
  * @see KIP-455, KIP-860
  */
+
 import type { BrokerConfig } from "@chronik-effect/core/config/BrokerConfig.ts"
 import { isLeaving } from "@chronik-effect/core/metadata/DesiredMembership.ts"
 import { isMoving } from "@chronik-effect/core/metadata/ListedReplicas.ts"
 import type { MetadataImage, PartitionImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
 import { originalOf } from "@chronik-effect/core/metadata/ReassignmentState.ts"
+import { intendedReplicas } from "@chronik-effect/core/metadata/ReplicationFactor.ts"
 import {
   configuredReplicas,
   effectiveWantedReplicas,
@@ -202,10 +204,6 @@ const checkReplicas = (image: MetadataImage, replicas: ReadonlyArray<number>): V
     `The list of replicas contains broker ${unknown}, which does not exist.`
   )
 }
-
-/** Returns the target replicas during a reassignment, and the current replicas otherwise. */
-const intendedReplicas = (partition: PartitionImage): ReadonlyArray<number> =>
-  partition.target.length > 0 ? partition.target : partition.replicas
 
 const checkFactorChange = (
   partition: PartitionImage,

@@ -15,10 +15,12 @@
  * Concurrent creations of the same name share one command. A request creates no more partitions than a CreateTopics
  * request may. Topics beyond that limit get UNKNOWN_TOPIC_OR_PARTITION, and the client retries.
  */
+
 import { ZERO_UUID } from "@chronik-effect/core/base/Uuid.ts"
 import { UNFINISHED } from "@chronik-effect/core/config/TopicConfig.ts"
 import { isInternalTopic, NEW_PARTITIONS_MAX, topicNameProblem } from "@chronik-effect/core/metadata/Decide.ts"
 import type { MetadataImage, TopicImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
+import { replicaCountsOf } from "@chronik-effect/core/metadata/ReplicationFactor.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import {
   MetadataApi,
@@ -167,7 +169,7 @@ const responseTo = (
     brokers: brokers.map(({ nodeId, endpoint, rack }) => ({ nodeId, host: endpoint.host, port: endpoint.port, rack })),
     clusterId: image.clusterId,
     controllerId: view.controllerId,
-    topics: found.map((one) => responseOf(one, live, hidden, operations, request.createsJobTopics)),
+    topics: found.map((one) => responseOf(one, live, hidden, operations, request)),
     clusterAuthorizedOperations: request.includeClusterAuthorizedOperations
       ? CLUSTER_OPERATIONS
       : OPERATIONS_NOT_REQUESTED,
@@ -251,7 +253,7 @@ const responseOf = (
   live: ReadonlySet<number>,
   hidden: ReadonlySet<number> | undefined,
   operations: number,
-  isJobTopic: boolean
+  { createsJobTopics, includeReplicaCounts }: MetadataRequest
 ): TopicResponse => {
   if (found.topic === undefined) {
     return {
@@ -261,7 +263,8 @@ const responseOf = (
       isInternal: found.name !== null && isInternalTopic(found.name),
       partitions: [],
       topicAuthorizedOperations: OPERATIONS_NOT_REQUESTED,
-      hasJobRetention: false
+      hasJobRetention: false,
+      replicaCounts: []
     }
   }
   const { topic, serves } = found
@@ -272,6 +275,8 @@ const responseOf = (
     isInternal: topic.internal,
     partitions: topic.partitions.map((partition) => partitionView(partition, live, hidden)),
     topicAuthorizedOperations: operations,
-    hasJobRetention: isJobTopic && (topic.configs.has(UNFINISHED) || topic.configs.get("retention.ms")?.trim() === "-1")
+    hasJobRetention:
+      createsJobTopics && (topic.configs.has(UNFINISHED) || topic.configs.get("retention.ms")?.trim() === "-1"),
+    replicaCounts: includeReplicaCounts ? replicaCountsOf(topic) : []
   }
 }

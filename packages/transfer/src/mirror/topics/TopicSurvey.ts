@@ -1,5 +1,6 @@
 /** Compares the topics of both clusters, and decides what each one needs. It changes nothing. */
 
+import { replicationFactors } from "@chronik-effect/client/admin/ReplicationFactors.ts"
 import { brokerError, ClientError, clientError } from "@chronik-effect/client/connection/ClientError.ts"
 import type { TopicMetadata } from "@chronik-effect/client/connection/KafkaClient.ts"
 import { type MirrorPhase, mirrorPhase, mirrorSource } from "@chronik-effect/core/config/MirrorSource.ts"
@@ -186,6 +187,14 @@ const addWanted = Effect.fnUntraced(function* (
     const existing = some.filter(({ copy }) => copy !== undefined)
     const ofCopy = yield* readConfigs(mirror.target, names(existing), null)
     const ofOriginal = yield* readConfigs(mirror.source, names(some), null)
+    const atSource = yield* replicationFactors(
+      mirror.source,
+      some.map(({ original }) => original)
+    )
+    const atTarget = yield* replicationFactors(
+      mirror.target,
+      existing.map(({ copy }) => copy!)
+    )
     const open = existing.flatMap(({ name, copy, mark }) =>
       mark === "" ? { name, partitions: copy!.partitions.length } : []
     )
@@ -200,7 +209,8 @@ const addWanted = Effect.fnUntraced(function* (
               copy.partitions.map((_, at) => bounds!(name, at))
             )
           : undefined
-      const found = wantedOf(mirror, sides, ofOriginal(name), copy && ofCopy(name), target)
+      const factors = { factor: atSource.factorOf(sides.original), copyFactor: copy && atTarget.factorOf(copy) }
+      const found = wantedOf(mirror, { ...sides, ...factors }, ofOriginal(name), copy && ofCopy(name), target)
       if ("_tag" in found) problems.push(found)
       else if (use !== undefined) problems.push(use)
       else wanted.push(found)
@@ -220,26 +230,21 @@ const signatureOf = ({ original, copy, mark }: Sides, { all }: TopicConfigs): st
     ...URGENT.map((name) => all[name])
   ].join(" ")
 
-/** Uses the smallest count, because a partition that is being reassigned has extra replicas. */
-const factorOf = ({ partitions }: TopicMetadata): number =>
-  partitions.reduce((least, { replicaNodes }) => Math.min(least, replicaNodes.length), Number.POSITIVE_INFINITY)
-
 /** Returns what the copy should be, or why there can be none. */
 function wantedOf(
   { clusterId }: Mirror,
-  sides: Sides,
+  sides: Sides & { readonly factor: number; readonly copyFactor: number | undefined },
   source: TopicConfigs | string,
   current: TopicConfigs | string | undefined,
   target: Target
 ): Wanted | MirrorReason {
-  const { name, original, copy, mark } = sides
+  const { name, original, copy, mark, factor, copyFactor } = sides
   if (typeof source === "string")
     return { _tag: "topic-configs-unreadable", topic: name, side: "source", detail: source }
   if (typeof current === "string")
     return { _tag: "topic-configs-unreadable", topic: name, side: "target", detail: current }
   if (source.own[IMPORT_SOURCE]) return { _tag: "source-topic-importing", topic: name }
-  const factor = factorOf(original)
-  const replicationFactor = copy === undefined ? target.factorFor(factor) : factorOf(copy)
+  const replicationFactor = copyFactor ?? target.factorFor(factor)
   const own = current?.own ?? {}
   const translation = translateConfigs(withStandIns(source, own), own, replicationFactor, target)
   if (typeof translation === "string") return { _tag: "topic-configs-unsupported", topic: name, detail: translation }
