@@ -1,25 +1,29 @@
 /**
- * Gives a queue's existing topics `retention.unfinished=keep`. New topics get it when they are created.
+ * Gives `retention.unfinished=keep` to the queue's own topics, and to those that had never had a record when this client
+ * came. New topics get it when they are created. Any other topic may be an ordinary one, whose records would then never
+ * expire. It stays as it is, as does one for which an operator has chosen `retention.unfinished` or a retention time.
  *
- * A queue works without that config, so nothing here fails. A topic stays as it is if an operator has chosen its
- * `retention.unfinished` or a retention time. If the cluster cannot store the config yet, the client keeps trying.
- *
- * The client warns unless it knows that the topic has a `retention.unfinished`, or no retention time.
+ * A queue works without that config, so nothing here fails. If the cluster cannot store it yet, the client keeps trying.
+ * The client warns once of a topic that is left without it, unless it knows that no job expires there.
  */
+
+import { ConfigSource } from "@chronik-effect/core/config/BrokerConfig.ts"
 import { IMPORT_SOURCE, UNFINISHED } from "@chronik-effect/core/config/TopicConfig.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
+import { endSentence } from "@chronik-effect/core/text/Sentence.ts"
 import * as Effect from "effect/Effect"
 import * as Fiber from "effect/Fiber"
+import * as Option from "effect/Option"
 import { alterConfigs, type ConfigChange } from "../admin/ConfigAdmin.ts"
 import { isChronik } from "../admin/FeatureAdmin.ts"
 import { ifAllowed, isForbidden, mayDescribeConfigs } from "../admin/Permitted.ts"
-import { topicConfigs } from "../admin/TopicAdmin.ts"
+import { type ConfigEntry, topicConfigs } from "../admin/TopicAdmin.ts"
 import type { ClientError } from "../connection/ClientError.ts"
-import type { KafkaClient } from "../connection/KafkaClient.ts"
+import type { KafkaClient, TopicMetadata } from "../connection/KafkaClient.ts"
+import type { Stored } from "../produce/BatchingProducer.ts"
+import { UnusedTopics } from "./UnusedTopics.ts"
 
 export const RETENTION_MS = "retention.ms"
-/** Kafka's `ConfigSource` of a topic's own configs. */
-const SET_ON_TOPIC = 1
 /** How long a send or a worker's start waits for the config. The attempt then continues in the background. */
 const WAIT_MS_MAX = 5_000
 const RETRY_MS_FIRST = 1_000
@@ -27,16 +31,23 @@ const RETRY_MS_MAX = 30_000
 
 export interface KeptTopic {
   readonly name: string
-  /** The jobs that expire without the config, for a warning. There is none if the broker keeps them by default. */
+  /** The jobs that expire without the config, for a warning. */
   readonly atRisk?: string | undefined
+  /** Whether the queue has created the topic. */
+  readonly isOwn?: boolean | undefined
   /** For a topic of copies. They may expire if the jobs of this topic may. */
   readonly jobTopic?: string | undefined
   /** Whether this client has set `retention.ms=-1` in place of the config. */
   readonly hasStandIn?: boolean | undefined
 }
 
+export const keptJobsOf = (name: string): KeptTopic => ({ name, atRisk: "Unfinished jobs" })
+
 export const warnOfRetention = (message: string): void =>
   process.emitWarning(`chronik-effect/queue: ${message}`, { code: "CHRONIK_QUEUE_RETENTION" })
+
+const ownOf = (configs: ReadonlyArray<ConfigEntry>): ReadonlyMap<string, string | undefined> =>
+  new Map(configs.filter(({ source }) => source === ConfigSource.TOPIC).map(({ name, value }) => [name, value?.trim()]))
 
 /** Returns the configs that are set on a topic, or undefined if the client may not read them. */
 export const ownConfigsOf = Effect.fnUntraced(function* (
@@ -44,46 +55,57 @@ export const ownConfigsOf = Effect.fnUntraced(function* (
   topic: string
 ): Effect.fn.Return<ReadonlyMap<string, string | undefined> | undefined, ClientError> {
   if (!(yield* mayDescribeConfigs(client, topic))) return undefined
-  const own = (yield* topicConfigs(client, topic)).filter(({ source }) => source === SET_ON_TOPIC)
-  return new Map(own.map(({ name, value }) => [name, value?.trim()]))
+  return ownOf(yield* topicConfigs(client, topic))
 })
 
 export const letsJobsExpire = (client: KafkaClient, topic: string): Effect.Effect<boolean, ClientError> =>
   Effect.map(ownConfigsOf(client, topic), (own) => own?.get(UNFINISHED) === "expire")
 
-const UNSEEN =
-  `unless it has ${UNFINISHED}=keep, which this client cannot confirm. ` +
-  "Set that config, or allow this client DescribeConfigs and AlterConfigs on the topic."
-const OWN_TIME = `because it has its own ${RETENTION_MS}. Set ${UNFINISHED} on the topic: keep prevents that, and expire accepts it.`
-const UNCHECKED = `unless it has ${UNFINISHED}=keep. The broker is slow to confirm that, so check the topic's configs.`
+const UNSEEN = `unless it has ${UNFINISHED}=keep, which this client cannot confirm without DescribeConfigs on the topic.`
+const OWN_TIME = `because it has its own ${RETENTION_MS}.`
+const USED = "because it had records before, so the queue does not change its retention."
+const UNCHECKED = `unless it has ${UNFINISHED}=keep, which the broker is slow to confirm.`
 
-/** The changes that a topic lacks and whether its records expire without them, or why the client cannot keep them. */
-type Lack = { readonly changes: ReadonlyArray<ConfigChange>; readonly expires: boolean } | { readonly obstacle: string }
+/** What a topic lacks: the changes that the client may make, or the reason why it makes none. */
+type Lack = { readonly expires: boolean } & (
+  | { readonly changes: ReadonlyArray<ConfigChange> }
+  | { readonly obstacle: string }
+)
 
 const lookAt = Effect.fnUntraced(function* (
   client: KafkaClient,
-  { name, atRisk, jobTopic, hasStandIn }: KeptTopic
+  unused: UnusedTopics,
+  { name, atRisk, isOwn, jobTopic, hasStandIn }: KeptTopic
 ): Effect.fn.Return<Lack | undefined, ClientError> {
-  const own = yield* ifAllowed(ownConfigsOf(client, name), undefined)
-  if (own === undefined) {
+  const configs = (yield* mayDescribeConfigs(client, name))
+    ? yield* ifAllowed(topicConfigs(client, name), undefined)
+    : undefined
+  if (configs === undefined) {
     if (atRisk === undefined) return undefined
     const { topics } = yield* client.atAny(() => client.metadata([name], false, true))
-    return topics[0]?.hasJobRetention || !(yield* isChronik(client)) ? undefined : { obstacle: UNSEEN }
+    return topics[0]?.hasJobRetention || !(yield* isChronik(client)) ? undefined : { obstacle: UNSEEN, expires: true }
   }
+  const own = ownOf(configs)
   if (own.has(IMPORT_SOURCE)) return undefined
-  const time = own.get(RETENTION_MS)
-  const standIn: Array<ConfigChange> = hasStandIn && time === "-1" ? [{ _tag: "Unset", name: RETENTION_MS }] : []
+  const expires = configs.find((one) => one.name === RETENTION_MS)?.value?.trim() !== "-1"
+  const standIn: Array<ConfigChange> =
+    hasStandIn && own.get(RETENTION_MS) === "-1" ? [{ _tag: "Unset", name: RETENTION_MS }] : []
   if (own.has(UNFINISHED))
     return own.get(UNFINISHED) === "keep" && standIn.length > 0 ? { changes: standIn, expires: false } : undefined
   if (!(yield* isChronik(client))) return undefined
   if (jobTopic !== undefined && (yield* letsJobsExpire(client, jobTopic))) return undefined
-  if (time !== undefined && time !== "-1") return { obstacle: OWN_TIME }
-  const changes: Array<ConfigChange> = [{ _tag: "Set", name: UNFINISHED, value: "keep" }, ...standIn]
-  return { changes, expires: time === undefined }
+  if (own.has(RETENTION_MS) && expires) return { obstacle: OWN_TIME, expires }
+  if (!isOwn && !(yield* unused.has(name))) return { obstacle: USED, expires }
+  return { changes: [{ _tag: "Set", name: UNFINISHED, value: "keep" }, ...standIn], expires }
 })
 
-function warnOfExpiry({ name, atRisk }: KeptTopic, explanation: string): void {
-  if (atRisk !== undefined) warnOfRetention(`${atRisk} can expire from topic ${name}, ${explanation}`)
+const commandFor = (topic: string, config: string): string => `"chronik-effect topic alter ${topic} --config ${config}"`
+
+const choiceFor = (topic: string): string =>
+  `To keep them, run ${commandFor(topic, `${UNFINISHED}=keep`)}. To accept that they expire, set expire instead.`
+
+function warnOfExpiry({ name, atRisk }: KeptTopic, explanation: string, advice = choiceFor(name)): void {
+  if (atRisk !== undefined) warnOfRetention(`${atRisk} can expire from topic ${name}, ${explanation} ${advice}`)
 }
 
 interface FirstAttempt {
@@ -93,6 +115,7 @@ interface FirstAttempt {
 }
 
 class Keeper {
+  readonly unused: UnusedTopics
   readonly #client: KafkaClient
   /** The topics to try again. They share one series of attempts, because the cluster accepts all or none. */
   readonly #later = new Map<string, KeptTopic>()
@@ -102,6 +125,17 @@ class Keeper {
 
   constructor(client: KafkaClient) {
     this.#client = client
+    this.unused = new UnusedTopics(client)
+  }
+
+  /** Waits for work that continues in the background if it takes too long. Returns whether it has ended. */
+  waitBriefly(work: Effect.Effect<unknown, ClientError>): Effect.Effect<boolean> {
+    return Effect.forkIn(work, this.#client.scope).pipe(
+      Effect.flatMap((fiber) =>
+        Effect.timeoutOption(Fiber.await(fiber), Math.min(WAIT_MS_MAX, this.#client.timeoutMs / 4))
+      ),
+      Effect.map(Option.isSome)
+    )
   }
 
   keep(topic: KeptTopic): Effect.Effect<unknown> {
@@ -110,13 +144,8 @@ class Keeper {
       this.#later.set(topic.name, topic)
       return this.#later.size === 1 ? Effect.forkIn(this.#catchUp(), this.#client.scope) : Effect.void
     })
-    return Effect.flatMap(Effect.forkIn(first, this.#client.scope), (fiber) =>
-      Effect.timeoutOrElse(Fiber.await(fiber), {
-        duration: Math.min(WAIT_MS_MAX, this.#client.timeoutMs / 4),
-        // The process may end before the attempt does.
-        orElse: () => Effect.sync(() => warnOfExpiry(topic, UNCHECKED))
-      })
-    )
+    // The process may end before the attempt does.
+    return Effect.map(this.waitBriefly(first), (hasEnded) => hasEnded || warnOfExpiry(topic, UNCHECKED))
   }
 
   afterFirstAttempt(topic: KeptTopic, callback: () => void): void {
@@ -141,32 +170,29 @@ class Keeper {
     const { name } = topic
     let { atRisk } = topic
     return Effect.gen({ self: this }, function* () {
-      const lacking = yield* lookAt(this.#client, topic)
+      const lacking = yield* lookAt(this.#client, this.unused, topic)
       if (lacking === undefined) return true
-      if ("obstacle" in lacking) {
-        this.#warnOnce(topic, lacking.obstacle)
-        return true
-      }
       if (!lacking.expires) atRisk = undefined
-      yield* alterConfigs(this.#client, { kind: "topic", name }, lacking.changes)
+      if ("obstacle" in lacking) this.#warnOnce({ name, atRisk }, lacking.obstacle)
+      else yield* alterConfigs(this.#client, { kind: "topic", name }, lacking.changes)
       return true
     }).pipe(Effect.catch((error) => Effect.sync(() => this.#failed({ name, atRisk }, error))))
   }
 
-  #warnOnce(topic: KeptTopic, explanation: string): void {
+  #warnOnce(topic: KeptTopic, explanation: string, advice?: string): void {
     if (topic.atRisk === undefined || this.#warned.has(topic.name)) return
     this.#warned.add(topic.name)
-    warnOfExpiry(topic, explanation)
+    warnOfExpiry(topic, explanation, advice)
   }
 
   #failed(topic: KeptTopic, error: ClientError): boolean {
     if (error.code === ErrorCode.UNKNOWN_TOPIC_OR_PARTITION) return true
     const isTooOld = error.code === ErrorCode.INVALID_CONFIG
-    const advice = isTooOld
-      ? `Upgrade the cluster, or set ${RETENTION_MS}=-1 on the topic.`
-      : `Set ${UNFINISHED}=keep on the topic${isForbidden(error) ? ", or allow this client AlterConfigs on it" : ""}.`
-    const cause = isTooOld ? `the cluster does not support ${UNFINISHED} yet.` : `a request failed: ${error.message}`
-    this.#warnOnce(topic, `because ${cause} ${advice}`)
+    if (isTooOld) {
+      const advice = `Upgrade the cluster, or run ${commandFor(topic.name, `${RETENTION_MS}=-1`)}.`
+      this.#warnOnce(topic, `because the cluster does not support ${UNFINISHED} yet.`, advice)
+    } else if (isForbidden(error)) this.#warnOnce(topic, "because this client lacks AlterConfigs on it.")
+    else this.#warnOnce(topic, `because a request failed: ${endSentence(error.message)}`)
     return !isTooOld && !error.retriable
   }
 
@@ -193,6 +219,25 @@ function keeperOf(client: KafkaClient): Keeper {
 export const keepUnfinished = (client: KafkaClient, topic: KeptTopic): Effect.Effect<unknown> =>
   Effect.suspend(() => keeperOf(client).keep(topic))
 
-/** Follows a write, and calls back once the client has tried to keep the topic. A topic that is created again is new. */
-export const whenKept = (client: KafkaClient, topic: KeptTopic, callback: () => void): void =>
-  keeperOf(client).afterFirstAttempt(topic, callback)
+/** Precedes the first write to a job topic, after which nobody could tell that the topic had no records. */
+export function beforeFirstJob(client: KafkaClient, topic: TopicMetadata): Effect.Effect<unknown> {
+  if (topic.hasJobRetention) return Effect.void
+  const keeper = keeperOf(client)
+  // If this look fails, the attempt after the write repeats it, and reports the error.
+  return keeper.waitBriefly(keeper.unused.has(topic.name!))
+}
+
+/**
+ * Follows a write, and calls back once the client has tried to keep the topic. A topic that is created again is new.
+ * `stored` is the record, unless it waits in another topic.
+ */
+export function whenKept(
+  client: KafkaClient,
+  topic: KeptTopic,
+  stored: Stored | undefined,
+  callback: () => void
+): void {
+  const keeper = keeperOf(client)
+  if (stored?.offset === 0) keeper.unused.add(topic.name, stored.partition)
+  keeper.afterFirstAttempt(topic, callback)
+}

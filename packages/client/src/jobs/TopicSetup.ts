@@ -212,7 +212,7 @@ export const createForCopies = Effect.fnUntraced(function* (
   const unlimited = Effect.catchIf(createWith(RETENTION_MS, "-1"), isRefused, () => plain)
   const hasStandIn = holds === "letters"
   const withoutConfig = Effect.tap(hasStandIn ? unlimited : plain, (isNew) =>
-    isNew ? keepUnfinished(client, { name: topic.name, hasStandIn }) : Effect.void
+    isNew ? keepUnfinished(client, { name: topic.name, hasStandIn, isOwn: true }) : Effect.void
   )
   if (yield* letsJobsExpire(client, jobTopic)) return yield* createWith(UNFINISHED, "expire")
   return yield* Effect.catchIf(createWith(UNFINISHED, "keep", keepsUnfinishedCopies), isRefused, () => withoutConfig)

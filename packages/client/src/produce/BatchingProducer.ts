@@ -104,17 +104,22 @@ const orFail = (slots: ReadonlyArray<Slot>, send: Effect.Effect<void, ClientErro
     })
   )
 
+/** Runs for each topic that the producer may create, once the topic exists. It can run again after a failure. */
+type BeforeFirstWrite = (topic: TopicMetadata) => Effect.Effect<unknown>
+
 export class BatchingProducer {
   readonly #client: KafkaClient
   readonly #scope: Scope.Scope
   /** The next round of each topic that is being sent. */
   readonly #rounds = new Map<string, Array<Slot>>()
-  readonly #topics = new Map<string, { refreshAtMs: number; turn: number }>()
+  readonly #topics = new Map<string, { refreshAtMs: number; turn: number; topicId?: string }>()
+  readonly #beforeFirstWrite: BeforeFirstWrite | undefined
   #current: Producer | undefined
 
   /** A send that is pending when `scope` closes never completes. */
-  constructor(client: KafkaClient, scope: Scope.Scope) {
+  constructor(client: KafkaClient, scope: Scope.Scope, beforeFirstWrite?: BeforeFirstWrite) {
     this.#client = client
+    this.#beforeFirstWrite = beforeFirstWrite
     this.#scope = scope
   }
 
@@ -179,9 +184,12 @@ export class BatchingProducer {
       const state = this.#topics.get(topic) ?? { refreshAtMs: 0, turn: runtime.randomBytes(1)[0]! }
       const create = mayCreate(round)
       const isStale = nowMs >= state.refreshAtMs
-      const { topicId, partitions } = yield* isStale
+      const found = yield* isStale
         ? ensureTopic(client, topic, create)
         : Effect.catch(client.placement(topic), () => ensureTopic(client, topic, create))
+      const { topicId, partitions } = found
+      if (create && state.topicId !== topicId && this.#beforeFirstWrite) yield* this.#beforeFirstWrite(found)
+      state.topicId = topicId
       if (isStale) state.refreshAtMs = nowMs + METADATA_AGE_MS_MAX
       this.#topics.set(topic, state)
       // Request one producer id, instead of one per partition.

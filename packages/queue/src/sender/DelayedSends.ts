@@ -2,6 +2,7 @@
 
 import type { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
 import { waitTopicOf } from "@chronik-effect/client/jobs/JobTopics.ts"
+import { beforeFirstJob } from "@chronik-effect/client/jobs/KeptJobs.ts"
 import { Owners } from "@chronik-effect/client/jobs/Owners.ts"
 import { ensureWaitTopic, growLike, requireAccess, sameSize } from "@chronik-effect/client/jobs/TopicSetup.ts"
 import { ensureTopic } from "@chronik-effect/client/produce/BatchingProducer.ts"
@@ -30,7 +31,8 @@ export function delayedSends(
 ): (job: PendingJob) => void {
   const { client, producer } = delays
   const name = waitTopicOf(topic)
-  const steps = [ensureTopic(client, topic), requireAccess(client, topic, "Write"), ensureWaitTopic(client, topic)]
+  const ensured = Effect.flatMap(ensureTopic(client, topic), (found) => beforeFirstJob(client, found))
+  const steps = [ensured, requireAccess(client, topic, "Write"), ensureWaitTopic(client, topic)]
   const setup = new Setup(Effect.map(Effect.all(steps), onWaitTopic), growLike(client, topic, name, sameSize), scope)
   const owners = new Owners(client, topic, name)
   const waiting = Effect.runSync(Queue.unbounded<PendingJob>())

@@ -1,7 +1,7 @@
 /** Holds a queue's pending sends. Each is a plain entry with one promise, because a fiber takes kilobytes. */
 import { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
 import type { Content } from "@chronik-effect/client/jobs/JobHeaders.ts"
-import { whenKept } from "@chronik-effect/client/jobs/KeptJobs.ts"
+import { keptJobsOf, whenKept } from "@chronik-effect/client/jobs/KeptJobs.ts"
 import * as Cause from "effect/Cause"
 import * as Effect from "effect/Effect"
 import * as Latch from "effect/Latch"
@@ -101,7 +101,12 @@ export class Sender {
   readonly #onResult: OnResult = (job, result) => {
     if (result._tag === "Success") {
       const confirm = (): void => this.#end(job, true)?.resolve(job.sentAs(result.value))
-      return whenKept(this.#context.delays.client, { name: job.topic, atRisk: "Jobs that no worker has seen" }, confirm)
+      return whenKept(
+        this.#context.delays.client,
+        keptJobsOf(job.topic),
+        job.isDelayed ? undefined : result.value,
+        confirm
+      )
     }
     const error = Cause.squash(result.cause)
     if (!(error instanceof ClientError)) return this.#end(job, false)?.reject(error)

@@ -1,4 +1,5 @@
 /** Prepares a topic before jobs are sent to it. */
+import { isForbidden } from "@chronik-effect/client/admin/Permitted.ts"
 import type { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
 import { refusesRecord } from "@chronik-effect/client/produce/Transactions.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
@@ -8,6 +9,16 @@ import type * as Scope from "effect/Scope"
 
 /** Returns whether `before` sends again after this error. */
 export const isCurable = (error: ClientError): boolean => refusesRecord(error) || isDeleted(error)
+
+/**
+ * Returns whether the same call keeps failing until someone changes a permission, a name or a limit on records. Any other
+ * error may pass, such as a lack of nodes for a new topic.
+ */
+export const isFinal = (error: ClientError): boolean =>
+  isForbidden(error) ||
+  refusesRecord(error) ||
+  error.kind === "unsupported" ||
+  error.code === ErrorCode.INVALID_TOPIC_EXCEPTION
 
 /** Prepares a topic once for any number of sends, and again after it was deleted. Runs `grow` if a job does not fit. */
 export class Setup {

@@ -15,10 +15,14 @@ import {
   unmetNeeds
 } from "@chronik-effect/client/jobs/TopicSetup.ts"
 import { shareVersionOf } from "@chronik-effect/client/share/ShareMember.ts"
+import { backoffMs, recover } from "@chronik-effect/client/share/ShareSession.ts"
 import { DEAD_LETTER_PREFIX } from "@chronik-effect/core/model/TopicRoles.ts"
 import * as Effect from "effect/Effect"
+import * as Schedule from "effect/Schedule"
+import type * as Scope from "effect/Scope"
 import { QueueError } from "../api/QueueError.ts"
 import { configError } from "../api/Reports.ts"
+import { isFinal } from "../topics/Setup.ts"
 import { isFalse, ownOf, setMissing } from "./GroupSetup.ts"
 
 const TOPIC_NAME = "errors.deadletterqueue.topic.name"
@@ -44,6 +48,8 @@ export interface DeadLetterRequest {
   readonly wanted: boolean | string | undefined
   readonly configureGroup: boolean
   readonly warn: (error: QueueError) => void
+  /** The worker's scope. */
+  readonly scope: Scope.Scope
 }
 
 const refuse = (reason: string): ClientError => clientError("unsupported", reason)
@@ -111,6 +117,23 @@ const prepareTopic = Effect.fnUntraced(function* (request: DeadLetterRequest, na
     yield* setMissing(client, resource, own, { [ACCEPTS]: "true" })
 })
 
+/** Keeps trying in the background, because the broker may hold letters back that no failed job of this worker follows. */
+function prepareLater(
+  request: DeadLetterRequest,
+  name: string,
+  isOperators: boolean,
+  cause: ClientError
+): Effect.Effect<unknown> {
+  const { group, warn, scope } = request
+  const problem = `The dead-letter topic of group ${group} is not ready, so its dead jobs wait`
+  warn(configError(problem, cause, "The worker keeps trying"))
+  return prepareTopic(request, name, isOperators).pipe(
+    Effect.retry({ schedule: Schedule.spaced(backoffMs(Number.POSITIVE_INFINITY)), until: isFinal }),
+    recover((error) => warn(configError(problem, error, "Correct that, and restart the worker"))),
+    Effect.forkIn(scope)
+  )
+}
+
 /** `current` is the name in the group's configs. Apache Kafka checks a name only when it drops a job. */
 const chooseName = Effect.fnUntraced(function* (request: DeadLetterRequest, current: string | undefined) {
   const { client, group, wanted, configureGroup } = request
@@ -151,13 +174,16 @@ const prepareWriters = Effect.fnUntraced(function* (
     ofBroker ??= yield* forBroker(
       alterConfigs(client, resource, [{ _tag: "Set", name: TOPIC_NAME, value: name }], true)
     )
-  const ofTopic = yield* obstacleOf(prepareTopic(request, name, isOperators))
+  const obstacle = yield* obstacleOf(prepareTopic(request, name, isOperators))
+  const isPostponed = obstacle !== undefined && wanted === undefined && !isFinal(obstacle)
+  if (isPostponed) yield* prepareLater(request, name, isOperators, obstacle)
+  const ofTopic = isPostponed ? undefined : obstacle
   if (ofTopic && !isForbidden(ofTopic)) return yield* ofTopic
   if (ofTopic && !isOperators) ofBroker ??= yield* forBroker(ofTopic)
   ofBroker ??= yield* forBroker(setMissing(client, resource, own, { [TOPIC_NAME]: name, [COPY_RECORD]: "true" }))
   if (configureGroup) ofBroker ??= ofTopic
   const isMissing = ofTopic && !(yield* mayExist(client, name))
-  const ofWorker = isMissing ? ofTopic : yield* obstacleOf(requireAccess(client, name, "Write"))
+  const ofWorker = isMissing || isPostponed ? ofTopic : yield* obstacleOf(requireAccess(client, name, "Write"))
 
   if (ofWorker && !configureGroup) return yield* ofWorker
   if (ofWorker && ofBroker) return without(request, ofWorker)
@@ -172,10 +198,12 @@ const prepareWriters = Effect.fnUntraced(function* (
     warnOf(request, `${loss}, because it has ${COPY_RECORD}=false. Remove that config, or pass deadLetter: false.`)
     return { brokerKeeps: false }
   }
+  const isOwnBroker = yield* isChronik(client)
   return {
     topic: ofWorker ? undefined : name,
-    brokerKeeps: configureGroup && !ofBroker,
-    brokerKeepsHeaders: yield* isChronik(client)
+    // While the topic is missing, Apache Kafka drops its letters, and chronik-effect holds them back.
+    brokerKeeps: configureGroup && !ofBroker && (isOwnBroker || !isPostponed),
+    brokerKeepsHeaders: isOwnBroker
   }
 })
 

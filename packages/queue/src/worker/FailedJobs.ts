@@ -1,12 +1,15 @@
 /** Carries out the steps of a failed job's `Fate`. The worker keeps the job's lock meanwhile. */
+
 import type { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
 import { type Content, type History, header, withHistory, withStack } from "@chronik-effect/client/jobs/JobHeaders.ts"
 import { whenKept } from "@chronik-effect/client/jobs/KeptJobs.ts"
 import { growLike, roomForHeaders } from "@chronik-effect/client/jobs/TopicSetup.ts"
+import type { Stored } from "@chronik-effect/client/produce/BatchingProducer.ts"
 import type { Delivery } from "@chronik-effect/client/share/ShareConsumer.ts"
 import { backoffMs } from "@chronik-effect/client/share/ShareSession.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { DEAD_LETTER_HEADER_PREFIX, DEAD_LETTER_MESSAGES } from "@chronik-effect/core/share/DeadLetterBatch.ts"
+import { endSentence } from "@chronik-effect/core/text/Sentence.ts"
 import * as Deferred from "effect/Deferred"
 import * as Effect from "effect/Effect"
 import type * as Scope from "effect/Scope"
@@ -15,7 +18,7 @@ import { RetryJob } from "../api/Errors.ts"
 import { QueueError } from "../api/QueueError.ts"
 import { stackOf } from "../api/Reports.ts"
 import type { Delays } from "../mover/Delays.ts"
-import { Setup } from "../topics/Setup.ts"
+import { isFinal, Setup } from "../topics/Setup.ts"
 import { createDeadLetterTopic, keptLettersOf } from "./DeadLetterSetup.ts"
 import {
   type Acknowledge,
@@ -33,7 +36,7 @@ export interface FailedJob {
   readonly content: Content
   readonly history: History
   readonly error: QueueError
-  /** Called if the job waits in this worker. */
+  /** Called once, if the job waits in this worker. */
   readonly onHold: () => void
 }
 
@@ -57,6 +60,8 @@ export class FailedJobs {
   readonly #deadLetterTopic: Setup
   readonly #probes: Semaphore.Semaphore
   #nextSuccess: Deferred.Deferred<void> | undefined
+  /** The reasons for postponed stores that were reported since a store last succeeded. */
+  readonly #obstacles = new Set<string>()
 
   constructor(options: FailedJobsOptions, concurrency: number) {
     this.#probes = Semaphore.makeUnsafe(concurrency)
@@ -87,18 +92,23 @@ export class FailedJobs {
       chance: Math.random()
     })
     const steps = Effect.gen({ self: this }, function* () {
-      while (fate.step._tag !== "Acknowledge")
+      let isHeld = false
+      while (fate.step._tag !== "Acknowledge") {
+        if (!isHeld && (fate.step._tag === "Hold" || fate.step.isPostponed)) {
+          isHeld = true
+          job.onHold()
+        }
         fate.completed(yield* this.#perform(fate.step, job), Deferred.isDoneUnsafe(this.#options.stopping))
+      }
       return fate.step
     })
     return Effect.raceFirst(steps, delivery.lost)
   }
 
   #perform(step: Exclude<Step, Acknowledge>, job: FailedJob): Effect.Effect<StepResult> {
-    const { retryTopics, stopping, onError } = this.#options
+    const { retryTopics, stopping } = this.#options
     const { content, history } = job
     if (step._tag === "Hold") {
-      job.onHold()
       const cut = step.endsAtStop ? Deferred.await(stopping) : Effect.never
       // A timer can fire a millisecond early.
       const delay = Effect.as(Effect.timeoutOption(cut, step.delayMs + 1), "done" as const)
@@ -110,22 +120,39 @@ export class FailedJobs {
     const store =
       step._tag === "StoreRetry"
         ? retryTopics.send(content, history, step.delayMs)
-        : Effect.as(Effect.andThen(this.#storeLetter(job, step.cause), this.#keepLetters), true)
-    return Effect.match(step.failures > 0 ? Effect.delay(store, backoffMs(step.failures - 1)) : store, {
-      onSuccess: (isStored) => (isStored ? "done" : "refused"),
-      onFailure: (cause) => {
-        const place = `${history.topic}-${history.partition}@${history.offset}`
-        onError(new QueueError("BROKER", `Cannot store the failed job ${place}. ${cause.message}`, cause))
-        return cause.retriable ? "failed" : "refused"
-      }
+        : Effect.as(this.#storeLetter(job, step.cause), true)
+    const pauseMs = backoffMs(step.failures - 1)
+    // Postponed jobs wake together, so that they share one attempt to create their topic.
+    const delayMs = step.isPostponed ? pauseMs - (performance.now() % pauseMs) : pauseMs
+    return Effect.match(step.failures > 0 ? Effect.delay(store, delayMs) : store, {
+      onSuccess: (isStored) => {
+        if (isStored) this.#obstacles.clear()
+        return isStored ? "done" : "refused"
+      },
+      onFailure: (cause) => this.#failed(history, cause)
     })
   }
 
+  #failed({ topic, partition, offset }: History, cause: ClientError): StepResult {
+    const { onError } = this.#options
+    const problem = `Cannot store the failed job ${topic}-${partition}@${offset}.`
+    if (cause.retriable || isFinal(cause)) {
+      onError(new QueueError("BROKER", `${problem} ${cause.message}`, cause))
+      return cause.retriable ? "failed" : "refused"
+    }
+    const outlook = "Until the cluster accepts that, failed jobs wait in this worker, which discards none of them."
+    if (!this.#obstacles.has(cause.message))
+      onError(new QueueError("BROKER", `${problem} ${endSentence(cause.message)} ${outlook}`, cause))
+    this.#obstacles.add(cause.message)
+    return "postponed"
+  }
+
   /** Someone may have created the topic again since the worker's start. */
-  readonly #keepLetters: Effect.Effect<void> = Effect.callback((resume) => {
-    const { delays, topic, deadLetters } = this.#options
-    whenKept(delays.client, keptLettersOf(topic, deadLetters.topic!), () => resume(Effect.void))
-  })
+  readonly #keepLetters = (letter: Stored): Effect.Effect<void> =>
+    Effect.callback((resume) => {
+      const { delays, topic, deadLetters } = this.#options
+      whenKept(delays.client, keptLettersOf(topic, deadLetters.topic!), letter, () => resume(Effect.void))
+    })
 
   #storeLetter({ content, history, error }: FailedJob, cause: DeathCause): Effect.Effect<unknown, ClientError> {
     const { delays, group, deadLetters } = this.#options
@@ -141,7 +168,10 @@ export class FailedJobs {
     }
     const write = (stack: string): Effect.Effect<unknown, ClientError> =>
       this.#deadLetterTopic.before(() =>
-        delays.producer.send(deadLetters.topic!, withStack(letter, stack), { create: false, compress: true })
+        Effect.flatMap(
+          delays.producer.send(deadLetters.topic!, withStack(letter, stack), { create: false, compress: true }),
+          this.#keepLetters
+        )
       )
     // The stack trace must not be the reason why a topic refuses the letter. A topic that cannot grow is `unsupported`.
     return Effect.catchIf(

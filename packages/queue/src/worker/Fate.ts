@@ -34,21 +34,39 @@ export type DeathCause = "rejected" | "exhausted"
 export interface Acknowledge {
   readonly _tag: "Acknowledge"
   readonly type: Outcome
-  readonly standsFor?: DeathCause | "retried"
+  readonly standsFor?: DeathCause | "retried" | "declined"
   /** What the worker reports once the broker has confirmed the acknowledgement. */
   readonly outcome: Outcome
   readonly isDead: boolean
 }
 
+interface Store {
+  readonly failures: number
+  /** The job may wait long, so it frees its slot. */
+  readonly isPostponed?: boolean
+}
+
 export type Step =
-  | { readonly _tag: "StoreRetry"; readonly delayMs: number; readonly failures: number }
-  | { readonly _tag: "StoreLetter"; readonly cause: DeathCause; readonly failures: number }
+  | (Store & { readonly _tag: "StoreRetry"; readonly delayMs: number })
+  | (Store & { readonly _tag: "StoreLetter"; readonly cause: DeathCause })
   /** `precedesLoss` means that another failure may end the job without a dead letter. */
   | { readonly _tag: "Hold"; readonly delayMs: number; readonly endsAtStop: boolean; readonly precedesLoss: boolean }
   | Acknowledge
 
-/** A store that has `failed` may succeed later, and one that is `refused` needs an operator. */
-export type StepResult = "done" | "failed" | "refused"
+/**
+ * A store that has `failed` did not get through to the cluster. One that is `postponed` was rejected for a reason that may
+ * pass, such as a topic that cannot be created yet. One that is `refused` needs an operator.
+ */
+export type StepResult = "done" | "failed" | "postponed" | "refused"
+
+/** Gives the job back without using up a delivery, so that restarts cannot end it. Apache Kafka counts the delivery. */
+const DECLINE: Acknowledge = {
+  _tag: "Acknowledge",
+  type: "release",
+  standsFor: "declined",
+  outcome: "release",
+  isDead: false
+}
 
 /**
  * Decides which attempt a delivery is. A suspect job is rescued, which means that its previous attempt fails and it does
@@ -104,6 +122,13 @@ export class Fate {
     return this.#settings.rules.areKnown && this.#deliveriesLeft <= 0
   }
 
+  /** Whether releases could end the job without a dead letter. The last delivery is left to a crash. */
+  get #dependsOnCopy(): boolean {
+    const { rules, deadLetters } = this.#settings
+    if (deadLetters.brokerKeeps) return false
+    return !rules.areKnown || (deadLetters.topic === undefined && this.#deliveriesLeft <= 1)
+  }
+
   #first(): Step {
     const { rules, policy } = this.#settings
     const { kind, attempt } = this.#failure
@@ -115,6 +140,8 @@ export class Fate {
   }
 
   #after(step: Exclude<Step, Acknowledge>, result: StepResult, isStopping: boolean): Step {
+    if (result === "postponed" && step._tag !== "Hold" && (step._tag === "StoreLetter" || this.#dependsOnCopy))
+      return isStopping ? DECLINE : { ...step, failures: step.failures + 1, isPostponed: true }
     switch (step._tag) {
       case "Hold":
         return this.#release()

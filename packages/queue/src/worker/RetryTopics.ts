@@ -85,7 +85,7 @@ export class RetryTopics {
     yield* requireAccess(delays.client, this.name, "Read")
     this.#isRead = true
     read(this.name)
-    yield* keepUnfinished(delays.client, { name: this.name, jobTopic: topic })
+    yield* keepUnfinished(delays.client, { name: this.name, jobTopic: topic, isOwn: true })
     yield* growLike(delays.client, topic, this.name).pipe(recover(onError))
   })
 
@@ -148,7 +148,6 @@ export class RetryTopics {
     const { delays, watch, group, topic, sendsRetries, scope, onError } = this.#options
     const { client } = delays
     const waitTopic = waitTopicOf(this.name)
-    yield* keepUnfinished(client, { name: topic })
     const creatable = (name: string) =>
       Effect.flatMap(topicExists(client, name), (exists) =>
         exists ? Effect.void : validateTopic(client, { name, partitions: 1, replicationFactor: 1 })

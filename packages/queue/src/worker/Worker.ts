@@ -1,6 +1,7 @@
 /** The life of a worker: it prepares its group and topics, joins the group, runs jobs and stops. */
 
 import type { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
+import { keepUnfinished, keptJobsOf } from "@chronik-effect/client/jobs/KeptJobs.ts"
 import { ensureTopic } from "@chronik-effect/client/produce/BatchingProducer.ts"
 import { makeShareConsumer } from "@chronik-effect/client/share/ShareConsumer.ts"
 import { CLOSE_MS_MAX, shareVersionOf } from "@chronik-effect/client/share/ShareMember.ts"
@@ -102,12 +103,17 @@ export class JobWorker<T> {
       yield* ensureTopic(client, topic)
       // A worker that cannot start reports only why.
       const warnings: Array<QueueError> = []
-      const warn = (warning: QueueError) => void warnings.push(warning)
-      const deadLetters = yield* prepareDeadLetters({ client, topic, group, wanted, configureGroup, warn })
+      let hasJoined = false
+      const warn = (warning: QueueError): void => void (hasJoined ? onError(warning) : warnings.push(warning))
+      const scope = yield* Effect.scope
+      const prepareLetters = Effect.suspend(() =>
+        prepareDeadLetters({ client, topic, group, wanted, configureGroup, warn, scope })
+      )
+      const deadLetters = yield* prepareLetters
       const rules = configureGroup ? yield* prepareGroup(client, group, warn) : DEFAULT_RULES
       const isPulled = this.#options[CONTROL]?.onPull !== undefined
       // A broker that was reset has also lost the group's configs, without which the group skips jobs.
-      const onRecreated = prepareDeadLetters({ client, topic, group, wanted, configureGroup, warn: onError }).pipe(
+      const onRecreated = prepareLetters.pipe(
         Effect.catch((error) => Effect.sync(() => onError(error))),
         Effect.andThen(configureGroup ? prepareGroup(client, group, onError) : Effect.void)
       )
@@ -121,12 +127,14 @@ export class JobWorker<T> {
         onRecreated,
         onError
       })
+      hasJoined = true
       for (const warning of warnings) onError(warning)
-      const common = { delays, group, topic, scope: yield* Effect.scope, onError }
+      const common = { delays, group, topic, scope, onError }
       // Only the broker can apply a delivery limit that the worker cannot read.
       const sendsRetries = rules.areKnown || retry !== undefined || deadLetters.topic !== undefined
       const policy = retryPolicyOf(retry, sendsRetries ? rules.chosenLimit : Number.POSITIVE_INFINITY)
       const retryTopics = new RetryTopics({ ...common, watch: this.#watch, sendsRetries, read: consumer.subscribe })
+      yield* keepUnfinished(client, keptJobsOf(topic))
       yield* retryTopics.start
       const endsJobs = rules.areKnown || retryTopics.areUsable || deadLetters.topic !== undefined
       if (onDead && !endsJobs && policy.attempts > rules.deliveryLimit) onError(new QueueError("CONFIG", UNSEEN_DEATHS))

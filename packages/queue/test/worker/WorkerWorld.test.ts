@@ -9,6 +9,15 @@ it("workers lose no job, start none early and bound their repeats, with a fault 
     for (const event of world.seen) seen.add(event)
   }
   expect([...seen]).toEqual(
-    expect.arrayContaining(["Hold", "StoreLetter", "StoreRetry", "blocked", "declined", "repeated", "rescued"])
+    expect.arrayContaining([
+      "Hold",
+      "StoreLetter",
+      "StoreRetry",
+      "blocked",
+      "declined",
+      "repeated",
+      "rescued",
+      "postponed at a stop"
+    ])
   )
 })

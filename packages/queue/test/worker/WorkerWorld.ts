@@ -46,6 +46,8 @@ interface Delivery extends Arrival {
   attempt: number
   notBeforeMs: number
   heldUntilMs?: number
+  isWaiting?: boolean
+  isPostponed?: boolean
 }
 
 interface Worker {
@@ -70,6 +72,8 @@ export class WorkerWorld {
   readonly #jobs: ReadonlyArray<Job>
   readonly #records = new Set<Stored>()
   readonly #workers: Array<Worker>
+  /** Until then, the cluster cannot create the workers' topics. */
+  readonly #topicsAtMs: number
   #faultRate: number
   #offset = 0
   #nowMs = 0
@@ -98,6 +102,7 @@ export class WorkerWorld {
     }))
     for (const job of this.#jobs) this.#append(job, 0, 0, 0)
     this.#workers = Array.from({ length: random.between(1, 3) }, () => this.#newWorker())
+    this.#topicsAtMs = random.chance(0.3) ? random.below(60_000) : 0
   }
 
   run(): void {
@@ -142,7 +147,7 @@ export class WorkerWorld {
     for (const one of start) one.phase = "parsing"
     for (const one of decline) one.phase = "declined"
     const all = [...worker.deliveries].filter(({ phase }) => phase !== "declined")
-    const waiting = all.filter(({ heldUntilMs }) => heldUntilMs !== undefined)
+    const waiting = all.filter(({ isWaiting }) => isWaiting)
     const used = all.length - waiting.length + worker.demand
     const bytes = waiting.reduce((sum, { record }) => sum + record.job.bytes, 0)
     assert(all.every(({ phase }) => phase !== "arrived") && used <= concurrency, "every acquired job must have a slot")
@@ -289,13 +294,22 @@ export class WorkerWorld {
     const isStopping = worker.state !== "running"
     this.seen.add(step._tag)
     if (step._tag === "Acknowledge") return this.#acknowledge(worker, delivery, step)
+    if (!delivery.isWaiting && (step._tag === "Hold" || step.isPostponed)) {
+      delivery.isWaiting = true
+      worker.scheduler.waits(delivery, job.bytes)
+    }
     if (step._tag === "Hold") {
-      if (delivery.heldUntilMs === undefined) worker.scheduler.waits(delivery, job.bytes)
       delivery.heldUntilMs ??= this.#nowMs + step.delayMs
       if (this.#nowMs >= delivery.heldUntilMs || (isStopping && step.endsAtStop)) fate.completed("done", isStopping)
       return
     }
     if (step._tag === "StoreRetry" && !this.#storesRetries) return fate.completed("refused", isStopping)
+    delivery.isPostponed = this.#nowMs < this.#topicsAtMs
+    if (delivery.isPostponed) {
+      // The job may go without its copy, or run again after a stop.
+      if (isStopping || job.faults === 0) job.faults++
+      return fate.completed("postponed", isStopping)
+    }
     const result = this.#random.chance(2 * this.#faultRate) ? this.#random.pick(["failed", "refused"] as const) : "done"
     if (result !== "done") job.faults++
     if (result === "done" || (result === "failed" && this.#random.chance(0.5))) this.#store(delivery, step)
@@ -312,6 +326,10 @@ export class WorkerWorld {
     const { record } = delivery
     const { rules, deadLetters } = this.#settings
     if (type === "release") worker.scheduler.releases(delivery)
+    if (standsFor === "declined" && record.holder === delivery) {
+      this.seen.add("postponed at a stop")
+      record.deliveryCount--
+    }
     const result = this.#atBroker(delivery, type)
     this.#end(worker, delivery)
     if (result === "refused") return
@@ -319,6 +337,8 @@ export class WorkerWorld {
     if (worker.state === "running") record.notBeforeMs = delivery.notBeforeMs
     if (result === "dead" && worker.state === "running" && rules.areKnown && deadLetters.topic !== undefined)
       assert(deadLetters.brokerKeeps, "a running worker must not discard a job")
+    if (result === "dead" && delivery.isPostponed)
+      assert(deadLetters.brokerKeeps, "a missing topic must not discard a job")
     const hasDied = result === "dead" || (result === "accepted" && standsFor !== "retried")
     assert(isDead === hasDied || (hasDied && !rules.areKnown), "exactly the deaths must be reported")
     record.job.reportedDeaths += Number(isDead)
