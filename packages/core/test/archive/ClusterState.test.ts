@@ -1,7 +1,7 @@
 import { expect, it } from "vitest"
 import { Catalog } from "../../src/archive/Catalog.ts"
 import { clusterStateOf } from "../../src/archive/ClusterState.ts"
-import { finalCommands, restoredConfigs, restoredFactor } from "../../src/archive/StateCommands.ts"
+import { finalCommands, restoredConfigs, restoredFactor, storableTopic } from "../../src/archive/StateCommands.ts"
 import { defaultBrokerConfig } from "../../src/config/BrokerConfig.ts"
 import { type Command, ConfigOp, ConfigResource } from "../../src/metadata/Command.ts"
 import { emptyImage, type MetadataImage } from "../../src/metadata/MetadataImage.ts"
@@ -116,4 +116,26 @@ it.each([
   const tiered = { ...topic, configs: { "remote.storage.enable": "true", ...own } }
   const { configs } = restoredConfigs(catalog, tiered, broker, { nowMs: 0, ageMs: 0, isChosen: false })
   expect(configs["local.retention.ms"]).toBe(expected)
+})
+
+const MODE = "retention.unfinished"
+
+it.each([
+  [{ [MODE]: "keep" }, { "retention.ms": "-1" }, `--set ${MODE}=keep --unset retention.ms"`],
+  [{ [MODE]: "keep", "retention.ms": "7" }, { "retention.ms": "-1" }, `--set ${MODE}=keep --set retention.ms=7"`],
+  [{ [MODE]: " keep ", "segment.ms": "5" }, { "retention.ms": "-1", "segment.ms": "5" }, "so it gets retention.ms=-1"],
+  [{ [MODE]: "expire", "retention.ms": "7" }, { "retention.ms": "7" }, `--set ${MODE}=expire"`],
+  [{ [MODE]: "auto" }, {}, `--set ${MODE}=auto"`]
+])("restores a topic with %o as %o below format 19, and unchanged from then on", (configs, stored, advice) => {
+  const archived = { ...topic, configs }
+  expect(storableTopic(archived, emptyImage("c").with({ format: 18 }))).toEqual({
+    topic: { ...topic, configs: stored },
+    warning: expect.stringContaining(advice)
+  })
+  expect(storableTopic(archived, emptyImage("c").with({ format: 19 }))).toEqual({ topic: archived })
+})
+
+it("restores a topic without retention.unfinished unchanged below format 19", () => {
+  const archived = { ...topic, configs: { "retention.ms": "7" } }
+  expect(storableTopic(archived, emptyImage("c").with({ format: 18 }))).toEqual({ topic: archived })
 })
