@@ -1,15 +1,14 @@
 /**
  * Compares the config keys of chronik-effect with those of Apache Kafka 4.4.0, as recorded by `recordConfigs.ts`. A
  * shared key must have the same type and default, and be dynamic in both or in neither. Every difference is listed here
- * with its reason, and every entry must be a real difference.
+ * with its reason, and every entry must be a real difference. A key that Kafka lacks says so in its definition.
  */
 
 import { BROKER_CONFIGS, CLUSTER_DEFAULTS } from "@chronik-effect/core/config/BrokerConfigDefinitions.ts"
-import { REGISTRY_CONFIGS } from "@chronik-effect/core/config/BrokerRegistryConfigs.ts"
 import { CLIENT_METRICS_CONFIGS } from "@chronik-effect/core/config/ClientMetricsConfig.ts"
 import { CONFIG_TYPE_ID, type ConfigDefinition } from "@chronik-effect/core/config/ConfigDefinition.ts"
 import { GROUP_CONFIGS } from "@chronik-effect/core/config/GroupConfig.ts"
-import { TOPIC_CONFIGS, VALIDATION_CONFIGS } from "@chronik-effect/core/config/TopicConfig.ts"
+import { TOPIC_CONFIGS } from "@chronik-effect/core/config/TopicConfig.ts"
 import { describe, expect, it } from "vitest"
 import { type Kind, kafkaConfigs, type Row } from "./SetConfigs.ts"
 
@@ -71,29 +70,6 @@ const ABSENT: Readonly<Record<string, string>> = {
   "socket.connection.setup.timeout": "connections between Kafka's own nodes"
 }
 
-/** Keys that chronik-effect lists and Kafka does not. */
-const ADDED: Readonly<Record<string, string>> = {
-  "allow.everyone.if.no.acl.found": "belongs to Kafka's authorizer, which is a plugin in Kafka",
-  "disk.stall.timeout.ms": "when a disk counts as stalled",
-  "archive.lag.max.ms": "Kafka has no archive",
-  "archive.read.only": "Kafka has no archive",
-  "archive.retention.ms": "Kafka has no archive",
-  "archive.scrub.bytes.per.second": "Kafka has no archive",
-  "audit.log.enable": "enables the audit log",
-  "log.scrub.bytes.per.second": "Kafka has no scrub",
-  "log.scrub.interval.ms": "Kafka has no scrub",
-  "log.verify.recent.reads": "Kafka never verifies the batches that it serves",
-  "super.users": "belongs to Kafka's authorizer, which is a plugin in Kafka",
-  "num.tls.threads": "Kafka runs TLS in its network threads",
-  "security.inter.broker.allow.plaintext": "Kafka switches to TLS through a second listener",
-  "metadata.acks": "when a cluster acknowledges a config change",
-  "remote.log.skip.damaged": "Kafka cannot pass over damaged batches",
-  "retention.unfinished": "Kafka cannot keep the unfinished records of a share group",
-  "import.source": "Kafka cannot write records at chosen offsets",
-  ...Object.fromEntries(REGISTRY_CONFIGS.map(({ name }) => [name, "Kafka has no schema registry"])),
-  ...Object.fromEntries(VALIDATION_CONFIGS.map((name) => [name, "Kafka has no schema registry"]))
-}
-
 const absentFor = (name: string): string | undefined => Object.keys(ABSENT).find((prefix) => name.startsWith(prefix))
 
 const rowOf = (definition: ConfigDefinition, kind: Kind): Row => [
@@ -125,9 +101,8 @@ describe.each(Object.keys(KAFKA) as ReadonlyArray<Kind>)("the config keys of a %
     expect(missing.filter((name) => absentFor(name) === undefined)).toEqual([])
   })
 
-  it("include no others, except those added for a listed reason", () => {
-    const added = [...OURS[kind].keys()].filter((name) => KAFKA[kind][name] === undefined)
-    expect(added.filter((name) => ADDED[name] === undefined)).toEqual([])
+  it("say whether Kafka has them", () => {
+    for (const { name, isInKafka } of OURS[kind].values()) expect(isInKafka, name).toBe(name in KAFKA[kind])
   })
 
   it("have Kafka's type even if they differ otherwise", () => {
@@ -142,7 +117,7 @@ describe("the list of differences", () => {
   const kinds = Object.keys(KAFKA) as ReadonlyArray<Kind>
   const missing = kinds.flatMap((kind) => Object.keys(KAFKA[kind]).filter((name) => !OURS[kind].has(name)))
 
-  it("lists only keys that differ, are absent or are added", () => {
+  it("lists only keys that differ or are absent", () => {
     for (const name of Object.keys(DIFFERENT))
       expect(
         kinds.some((kind) => differs(kind, name)),
@@ -152,12 +127,6 @@ describe("the list of differences", () => {
       expect(
         missing.some((name) => absentFor(name) === prefix),
         prefix
-      ).toBe(true)
-    }
-    for (const name of Object.keys(ADDED)) {
-      expect(
-        kinds.some((kind) => OURS[kind].has(name) && KAFKA[kind][name] === undefined),
-        name
       ).toBe(true)
     }
   })

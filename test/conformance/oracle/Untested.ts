@@ -2,7 +2,10 @@
  * Known differences in configs, logins and follower reads that the differential test does not provoke. `setConfigs.test.ts`
  * checks those in configs, and Kafka's own integration tests meet most of the others.
  */
-import type { UntestedCase } from "./Rule.ts"
+import { TOPIC_CONFIGS } from "@chronik-effect/core/config/TopicConfig.ts"
+import { codeList, type UntestedCase } from "./Rule.ts"
+
+const OWN_TOPIC_CONFIGS = [...TOPIC_CONFIGS.values()].flatMap(({ name, isInKafka }) => (isInKafka ? [] : name))
 
 export const configCases: ReadonlyArray<UntestedCase> = [
   {
@@ -33,7 +36,7 @@ export const configCases: ReadonlyArray<UntestedCase> = [
     reason: "Kafka accepts it for its own tests. chronik-effect rejects it as unknown, because it would have no effect."
   },
   {
-    what: "A topic sets `retention.unfinished`, `import.source`, `remote.log.skip.damaged` or a config for schema validation.",
+    what: `A topic sets one of these configs: ${codeList(OWN_TOPIC_CONFIGS)}.`,
     reason:
       "Kafka does not have these configs. chronik-effect describes them only if they are set, because some tools " +
       "copy all described configs to another cluster."

@@ -1,7 +1,7 @@
 /**
  * Broker configs for the group coordinator: classic groups, consumer groups (KIP-848) and committed offsets.
  */
-import { CLUSTER_WIDE, type ConfigDefinition, define, noEffect } from "./ConfigDefinition.ts"
+import { CLUSTER_WIDE, type ConfigDefinition, define, KAFKA, noEffect } from "./ConfigDefinition.ts"
 
 const MIB = 1024 * 1024
 
@@ -11,9 +11,10 @@ export const GROUP_COORDINATOR_CONFIGS: ReadonlyArray<ConfigDefinition> = [
     "int",
     0,
     "How long the first rebalance of a group waits for more members to join.",
-    { min: 0 }
+    { ...KAFKA, min: 0 }
   ),
   define("group.min.session.timeout.ms", "int", 6000, "The minimum session timeout that a group member can request.", {
+    ...KAFKA,
     min: 0
   }),
   define(
@@ -21,23 +22,26 @@ export const GROUP_COORDINATOR_CONFIGS: ReadonlyArray<ConfigDefinition> = [
     "int",
     1_800_000,
     "The maximum session timeout that a group member can request.",
-    {
-      min: 0
-    }
+    { ...KAFKA, min: 0 }
   ),
-  define("group.max.size", "int", 2_147_483_647, "The maximum number of members in a classic group.", { min: 1 }),
+  define("group.max.size", "int", 2_147_483_647, "The maximum number of members in a classic group.", {
+    ...KAFKA,
+    min: 1
+  }),
   define(
     "group.coordinator.rebalance.protocols",
     "list",
     "classic,consumer",
     'The enabled group rebalance protocols. The values "share" and "streams" have no effect: the feature ' +
       "share.version enables share groups, and streams groups are not supported.",
-    {
-      values: ["classic", "consumer", "share", "streams"]
-    }
+    { ...KAFKA, values: ["classic", "consumer", "share", "streams"] }
   ),
-  define("group.coordinator.threads", "int", 4, noEffect("All coordinators run on one event loop."), { min: 1 }),
+  define("group.coordinator.threads", "int", 4, noEffect("All coordinators run on one event loop."), {
+    ...KAFKA,
+    min: 1
+  }),
   define("group.coordinator.background.threads", "int", 2, noEffect("All coordinators run on one event loop."), {
+    ...KAFKA,
     min: 1
   }),
   define(
@@ -45,11 +49,13 @@ export const GROUP_COORDINATOR_CONFIGS: ReadonlyArray<ConfigDefinition> = [
     "int",
     -1,
     noEffect("Instead of lingering, the coordinator batches the records that arrive during an fsync."),
-    {
-      min: -1
-    }
+    { ...KAFKA, min: -1 }
   ),
-  define("group.coordinator.cached.buffer.max.bytes", "int", 1_048_588, noEffect(), { min: 524_288, ...CLUSTER_WIDE }),
+  define("group.coordinator.cached.buffer.max.bytes", "int", 1_048_588, noEffect(), {
+    ...KAFKA,
+    min: 524_288,
+    ...CLUSTER_WIDE
+  }),
   // --- consumer groups
   define(
     "group.consumer.heartbeat.interval.ms",
@@ -57,21 +63,21 @@ export const GROUP_COORDINATOR_CONFIGS: ReadonlyArray<ConfigDefinition> = [
     5000,
     "The heartbeat interval for members of consumer groups. A group can override it with " +
       "consumer.heartbeat.interval.ms.",
-    { min: 1 }
+    { ...KAFKA, min: 1 }
   ),
   define(
     "group.consumer.min.heartbeat.interval.ms",
     "int",
     5000,
     "The minimum heartbeat interval that can be configured for a consumer group.",
-    { min: 1 }
+    { ...KAFKA, min: 1 }
   ),
   define(
     "group.consumer.max.heartbeat.interval.ms",
     "int",
     15_000,
     "The maximum heartbeat interval that can be configured for a consumer group.",
-    { min: 1 }
+    { ...KAFKA, min: 1 }
   ),
   define(
     "group.consumer.session.timeout.ms",
@@ -79,21 +85,21 @@ export const GROUP_COORDINATOR_CONFIGS: ReadonlyArray<ConfigDefinition> = [
     45_000,
     "A member of a consumer group is removed if it sends no heartbeat for this long. A group can override it " +
       "with consumer.session.timeout.ms.",
-    { min: 1 }
+    { ...KAFKA, min: 1 }
   ),
   define(
     "group.consumer.min.session.timeout.ms",
     "int",
     45_000,
     "The minimum session timeout that can be configured for a consumer group.",
-    { min: 1 }
+    { ...KAFKA, min: 1 }
   ),
   define(
     "group.consumer.max.session.timeout.ms",
     "int",
     60_000,
     "The maximum session timeout that can be configured for a consumer group.",
-    { min: 1 }
+    { ...KAFKA, min: 1 }
   ),
   define(
     "group.consumer.assignment.interval.ms",
@@ -101,23 +107,24 @@ export const GROUP_COORDINATOR_CONFIGS: ReadonlyArray<ConfigDefinition> = [
     1000,
     "The minimum time between two computations of a consumer group's assignment. A group can override it with " +
       "consumer.assignment.interval.ms.",
-    { min: 0, ...CLUSTER_WIDE }
+    { ...KAFKA, min: 0, ...CLUSTER_WIDE }
   ),
   define(
     "group.consumer.min.assignment.interval.ms",
     "int",
     0,
     "The minimum assignment interval that can be configured for a consumer group.",
-    { min: 0 }
+    { ...KAFKA, min: 0 }
   ),
   define(
     "group.consumer.max.assignment.interval.ms",
     "int",
     15_000,
     "The maximum assignment interval that can be configured for a consumer group.",
-    { min: 0 }
+    { ...KAFKA, min: 0 }
   ),
   define("group.consumer.max.size", "int", 2_147_483_647, "The maximum number of members in a consumer group.", {
+    ...KAFKA,
     min: 1
   }),
   define(
@@ -125,7 +132,7 @@ export const GROUP_COORDINATOR_CONFIGS: ReadonlyArray<ConfigDefinition> = [
     "list",
     "uniform,range",
     "The server-side assignors that members can choose from. The first is the default.",
-    { values: ["uniform", "range"] }
+    { ...KAFKA, values: ["uniform", "range"] }
   ),
   define(
     "group.consumer.migration.policy",
@@ -133,7 +140,7 @@ export const GROUP_COORDINATOR_CONFIGS: ReadonlyArray<ConfigDefinition> = [
     "bidirectional",
     "Whether a non-empty group can switch protocols: upgrade (classic to consumer), downgrade (consumer to " +
       "classic), bidirectional or disabled. An empty group can always switch.",
-    { values: ["disabled", "downgrade", "upgrade", "bidirectional"] }
+    { ...KAFKA, values: ["disabled", "downgrade", "upgrade", "bidirectional"] }
   ),
   // --- offsets
   define(
@@ -141,24 +148,22 @@ export const GROUP_COORDINATOR_CONFIGS: ReadonlyArray<ConfigDefinition> = [
     "int",
     50,
     "The number of partitions of __consumer_offsets. It is fixed when the topic is created.",
-    {
-      min: 1
-    }
+    { ...KAFKA, min: 1 }
   ),
   define(
     "offsets.topic.replication.factor",
     "short",
     1,
     "The replication factor with which __consumer_offsets is created.",
-    {
-      min: 1
-    }
+    { ...KAFKA, min: 1 }
   ),
   define("offsets.topic.segment.bytes", "int", 100 * MIB, "The segment.bytes value for __consumer_offsets.", {
+    ...KAFKA,
     min: 1
   }),
-  define("offsets.topic.compression.codec", "int", 0, noEffect(), { min: 0, max: 4 }),
+  define("offsets.topic.compression.codec", "int", 0, noEffect(), { ...KAFKA, min: 0, max: 4 }),
   define("offsets.retention.minutes", "int", 10_080, "How long the committed offsets of an empty group are retained.", {
+    ...KAFKA,
     min: 1
   }),
   define(
@@ -166,19 +171,21 @@ export const GROUP_COORDINATOR_CONFIGS: ReadonlyArray<ConfigDefinition> = [
     "long",
     600_000,
     "How often the coordinator checks for expired offsets.",
-    {
-      min: 1
-    }
+    { ...KAFKA, min: 1 }
   ),
-  define("offset.metadata.max.bytes", "int", 4096, "The maximum length of the metadata string in an offset commit."),
+  define(
+    "offset.metadata.max.bytes",
+    "int",
+    4096,
+    "The maximum length of the metadata string in an offset commit.",
+    KAFKA
+  ),
   define(
     "offsets.commit.timeout.ms",
     "int",
     5000,
     noEffect("A commit waits until it is replicated or the coordinator loses leadership."),
-    {
-      min: 1
-    }
+    { ...KAFKA, min: 1 }
   ),
-  define("offsets.load.buffer.size", "int", 5 * MIB, noEffect(), { min: 1 })
+  define("offsets.load.buffer.size", "int", 5 * MIB, noEffect(), { ...KAFKA, min: 1 })
 ]

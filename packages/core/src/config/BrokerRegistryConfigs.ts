@@ -1,5 +1,5 @@
 /** Definitions of the broker configs for the schema registry. Apache Kafka has none of them. */
-import { booleanOf, type ConfigDefinition, define } from "./ConfigDefinition.ts"
+import { booleanOf, type ConfigDefinition, define, OWN } from "./ConfigDefinition.ts"
 
 export const REGISTRY_PORT_DEFAULT = 8081
 
@@ -13,22 +13,20 @@ const urlProblem = (text: string): string | undefined =>
     : "Expected an http:// or https:// URL without a query. Put credentials into schema.registry.basic.auth.user.info"
 
 export const REGISTRY_CONFIGS: ReadonlyArray<ConfigDefinition> = [
-  define("schema.registry.enable", "boolean", false, "Whether this node runs the built-in schema registry."),
+  define("schema.registry.enable", "boolean", false, "Whether this node runs the built-in schema registry.", OWN),
   define(
     "schema.registry.port",
     "int",
     REGISTRY_PORT_DEFAULT,
     "The port of the built-in schema registry. 0 picks a free port.",
-    {
-      min: 0,
-      max: 65_535
-    }
+    { ...OWN, min: 0, max: 65_535 }
   ),
   define(
     "schema.registry.listener.name",
     "string",
     null,
-    "The listener whose host, TLS settings and users the built-in schema registry shares. Defaults to the first listener."
+    "The listener whose host, TLS settings and users the built-in schema registry shares. Defaults to the first listener.",
+    OWN
   ),
   define(
     "schema.registry.url",
@@ -36,13 +34,14 @@ export const REGISTRY_CONFIGS: ReadonlyArray<ConfigDefinition> = [
     null,
     "The schema registry with which the command line, the admin API and the console decode records. If the node runs " +
       "the built-in registry, this is the address that it advertises.",
-    { check: urlProblem }
+    { ...OWN, check: urlProblem }
   ),
   define(
     "schema.registry.basic.auth.user.info",
     "password",
     null,
-    "The user:password with which this node authenticates to an external schema registry."
+    "The user:password with which this node authenticates to an external schema registry.",
+    OWN
   )
 ]
 

@@ -1,5 +1,5 @@
 /** Broker configs for SASL authentication, under Kafka's names. */
-import { type ConfigDefinition, define } from "./ConfigDefinition.ts"
+import { type ConfigDefinition, define, KAFKA } from "./ConfigDefinition.ts"
 
 const SASL_MECHANISMS = ["PLAIN", "SCRAM-SHA-256", "SCRAM-SHA-512", "OAUTHBEARER"] as const
 
@@ -9,7 +9,7 @@ export const SASL_CONFIGS: ReadonlyArray<ConfigDefinition> = [
     "list",
     "PLAIN,SCRAM-SHA-256,SCRAM-SHA-512,OAUTHBEARER",
     "The SASL mechanisms that clients can use on SASL listeners.",
-    { values: SASL_MECHANISMS, mutability: "per-broker" }
+    { ...KAFKA, values: SASL_MECHANISMS, mutability: "per-broker" }
   ),
   define(
     "sasl.jaas.config",
@@ -17,66 +17,74 @@ export const SASL_CONFIGS: ReadonlyArray<ConfigDefinition> = [
     null,
     "Static PLAIN users that are not stored in the cluster, in Kafka's JAAS format. Each user is an option of " +
       'PlainLoginModule, such as user_alice="secret".',
-    { mutability: "per-broker" }
+    { ...KAFKA, mutability: "per-broker" }
   ),
   define(
     "sasl.server.max.receive.size",
     "int",
     524_288,
-    "The maximum size in bytes of a request from a client that has not yet authenticated."
+    "The maximum size in bytes of a request from a client that has not yet authenticated.",
+    KAFKA
   ),
   define(
     "connections.max.reauth.ms",
     "long",
     0,
     "How long a SASL session lasts before the client must re-authenticate on the same connection. With 0, it " +
-      "lasts as long as the connection."
+      "lasts as long as the connection.",
+    KAFKA
   ),
   define(
     "connection.failed.authentication.delay.ms",
     "int",
     100,
     "How long the broker delays its response to a failed authentication, to slow down password guessing.",
-    { min: 0 }
+    { ...KAFKA, min: 0 }
   ),
   define(
     "sasl.oauthbearer.jwks.endpoint.url",
     "string",
     null,
     "The URL of the JSON Web Key Set that verifies OAUTHBEARER tokens. It can be an HTTPS URL or a file URL. If " +
-      "unset, OAUTHBEARER is not offered."
+      "unset, OAUTHBEARER is not offered.",
+    KAFKA
   ),
   define(
     "sasl.oauthbearer.jwks.endpoint.refresh.ms",
     "long",
     3_600_000,
-    "How long keys fetched from the JWKS endpoint are cached before they are refreshed."
+    "How long keys fetched from the JWKS endpoint are cached before they are refreshed.",
+    KAFKA
   ),
-  define("sasl.oauthbearer.expected.issuer", "string", null, "The required issuer of a token (the iss claim)."),
+  define("sasl.oauthbearer.expected.issuer", "string", null, "The required issuer of a token (the iss claim).", KAFKA),
   define(
     "sasl.oauthbearer.expected.audience",
     "list",
     "",
     "The accepted audiences. A token's aud claim must contain one of them. If the list is empty, a token must " +
-      "have no audience."
+      "have no audience.",
+    KAFKA
   ),
   define(
     "sasl.oauthbearer.allow.unverified.audience",
     "boolean",
     null,
-    "Applies if sasl.oauthbearer.expected.audience is empty. With true, a token may have any audience. With false, a node that accepts tokens does not start."
+    "Applies if sasl.oauthbearer.expected.audience is empty. With true, a token may have any audience. With false, a node that accepts tokens does not start.",
+    KAFKA
   ),
   define(
     "sasl.oauthbearer.allow.unverified.issuer",
     "boolean",
     null,
-    "Applies if sasl.oauthbearer.expected.issuer is unset. With false, a node that accepts tokens does not start. Otherwise a token may have any issuer."
+    "Applies if sasl.oauthbearer.expected.issuer is unset. With false, a node that accepts tokens does not start. Otherwise a token may have any issuer.",
+    KAFKA
   ),
-  define("sasl.oauthbearer.sub.claim.name", "string", "sub", "The token claim that holds the user name."),
+  define("sasl.oauthbearer.sub.claim.name", "string", "sub", "The token claim that holds the user name.", KAFKA),
   define(
     "sasl.oauthbearer.clock.skew.seconds",
     "int",
     30,
-    "The allowed clock difference between the token issuer and this node."
+    "The allowed clock difference between the token issuer and this node.",
+    KAFKA
   )
 ]

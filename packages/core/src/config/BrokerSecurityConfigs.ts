@@ -1,7 +1,7 @@
 /** Broker configs for authorization, audit logging and delegation tokens. */
 import { Result } from "effect"
 import { parsePrincipal } from "../security/Principal.ts"
-import { type ConfigDefinition, define } from "./ConfigDefinition.ts"
+import { type ConfigDefinition, define, KAFKA, OWN } from "./ConfigDefinition.ts"
 
 /**
  * The valid authorizer names. "standard" is short for Kafka's class name, and the empty string disables authorization.
@@ -17,7 +17,7 @@ export const SECURITY_CONFIGS: ReadonlyArray<ConfigDefinition> = [
     "",
     `The authorizer. Set to "standard" to enforce ACLs as Kafka's StandardAuthorizer does. If empty, all clients ` +
       "can perform all operations.",
-    { values: AUTHORIZERS }
+    { ...KAFKA, values: AUTHORIZERS }
   ),
   define(
     "super.users",
@@ -25,6 +25,7 @@ export const SECURITY_CONFIGS: ReadonlyArray<ConfigDefinition> = [
     "",
     "The principals that can perform all operations regardless of ACLs, for example User:admin;User:other.",
     {
+      ...OWN,
       check: (text) =>
         superUsersOf(text)
           .map(principalProblem)
@@ -35,46 +36,45 @@ export const SECURITY_CONFIGS: ReadonlyArray<ConfigDefinition> = [
     "allow.everyone.if.no.acl.found",
     "boolean",
     false,
-    "Whether all users can access a resource that has no ACLs. Applies only if an authorizer is configured."
+    "Whether all users can access a resource that has no ACLs. Applies only if an authorizer is configured.",
+    OWN
   ),
   define(
     "audit.log.enable",
     "boolean",
     null,
     "Whether to log changes and denied requests, with the user who made them. If unset, audit logging is " +
-      "enabled when an authorizer is configured."
+      "enabled when an authorizer is configured.",
+    OWN
   ),
   define(
     "delegation.token.secret.key",
     "password",
     null,
     "The key from which delegation token secrets are derived. It must be the same on all nodes. If unset, " +
-      "delegation tokens are disabled."
+      "delegation tokens are disabled.",
+    KAFKA
   ),
   define(
     "delegation.token.max.lifetime.ms",
     "long",
     7 * DAY_MS,
     "The maximum lifetime of a delegation token, after which it cannot be renewed.",
-    {
-      min: 1
-    }
+    { ...KAFKA, min: 1 }
   ),
   define(
     "delegation.token.expiry.time.ms",
     "long",
     DAY_MS,
     "How long a delegation token is valid before it must be renewed.",
-    {
-      min: 1
-    }
+    { ...KAFKA, min: 1 }
   ),
   define(
     "delegation.token.expiry.check.interval.ms",
     "long",
     DAY_MS / 24,
     "The longest time for which an expired delegation token is still listed.",
-    { min: 1 }
+    { ...KAFKA, min: 1 }
   )
 ]
 

@@ -1,5 +1,5 @@
 /** Broker configs for TLS, under Kafka's names. */
-import { type ConfigDefinition, define, listElements } from "./ConfigDefinition.ts"
+import { type ConfigDefinition, define, KAFKA, listElements } from "./ConfigDefinition.ts"
 
 const PER_BROKER = { mutability: "per-broker" } as const
 
@@ -21,80 +21,91 @@ const protocolsProblem = (text: string): string | undefined => {
 }
 
 export const TLS_CONFIGS: ReadonlyArray<ConfigDefinition> = [
-  define("ssl.keystore.type", "string", "PEM", DETECTED, STORE_TYPE),
+  define("ssl.keystore.type", "string", "PEM", DETECTED, { ...KAFKA, ...STORE_TYPE }),
   define(
     "ssl.keystore.location",
     "string",
     null,
     "The file with this node's certificate chain and private key. It is reloaded when it changes.",
-    PER_BROKER
+    { ...KAFKA, ...PER_BROKER }
   ),
-  define("ssl.keystore.password", "password", null, "The password of a PKCS12 or JKS key store.", PER_BROKER),
-  define("ssl.keystore.certificate.chain", "password", null, "The certificate chain as inline PEM text.", PER_BROKER),
-  define("ssl.keystore.key", "password", null, "The private key as inline PEM text.", PER_BROKER),
-  define("ssl.key.password", "password", null, "The password of an encrypted private key.", PER_BROKER),
-  define("ssl.truststore.type", "string", "PEM", DETECTED, STORE_TYPE),
+  define("ssl.keystore.password", "password", null, "The password of a PKCS12 or JKS key store.", {
+    ...KAFKA,
+    ...PER_BROKER
+  }),
+  define("ssl.keystore.certificate.chain", "password", null, "The certificate chain as inline PEM text.", {
+    ...KAFKA,
+    ...PER_BROKER
+  }),
+  define("ssl.keystore.key", "password", null, "The private key as inline PEM text.", { ...KAFKA, ...PER_BROKER }),
+  define("ssl.key.password", "password", null, "The password of an encrypted private key.", {
+    ...KAFKA,
+    ...PER_BROKER
+  }),
+  define("ssl.truststore.type", "string", "PEM", DETECTED, { ...KAFKA, ...STORE_TYPE }),
   define(
     "ssl.truststore.location",
     "string",
     null,
     "The file with the CA certificates that verify client certificates.",
-    PER_BROKER
+    { ...KAFKA, ...PER_BROKER }
   ),
-  define("ssl.truststore.password", "password", null, "The password of a PKCS12 or JKS trust store.", PER_BROKER),
-  define(
-    "ssl.truststore.certificates",
-    "password",
-    null,
-    "The trusted CA certificates as inline PEM text.",
-    PER_BROKER
-  ),
+  define("ssl.truststore.password", "password", null, "The password of a PKCS12 or JKS trust store.", {
+    ...KAFKA,
+    ...PER_BROKER
+  }),
+  define("ssl.truststore.certificates", "password", null, "The trusted CA certificates as inline PEM text.", {
+    ...KAFKA,
+    ...PER_BROKER
+  }),
   define(
     "ssl.client.auth",
     "string",
     "none",
     "Whether the broker requests or requires a client certificate to identify the client (mTLS).",
-    {
-      values: ["none", "requested", "required"],
-      ...PER_BROKER
-    }
+    { ...KAFKA, values: ["none", "requested", "required"], ...PER_BROKER }
   ),
   define("ssl.enabled.protocols", "list", "TLSv1.2,TLSv1.3", "The enabled TLS versions.", {
+    ...KAFKA,
     check: protocolsProblem,
     ...PER_BROKER
   }),
-  define(
-    "ssl.cipher.suites",
-    "list",
-    "",
-    "The enabled cipher suites. If empty, the Node.js defaults apply.",
-    PER_BROKER
-  ),
+  define("ssl.cipher.suites", "list", "", "The enabled cipher suites. If empty, the Node.js defaults apply.", {
+    ...KAFKA,
+    ...PER_BROKER
+  }),
   define(
     "ssl.endpoint.identification.algorithm",
     "string",
     "",
     "If set to https, a node that connects to another node verifies that the certificate matches the host name " +
       "or address.",
-    { ...PER_BROKER, check: (text) => (/^(https)?$/i.test(text) ? undefined : "Expected https or an empty value") }
+    {
+      ...KAFKA,
+      ...PER_BROKER,
+      check: (text) => (/^(https)?$/i.test(text) ? undefined : "Expected https or an empty value")
+    }
   ),
   define(
     "ssl.allow.dn.changes",
     "boolean",
     false,
-    "Whether a dynamically configured key store can have a different subject than the current one."
+    "Whether a dynamically configured key store can have a different subject than the current one.",
+    KAFKA
   ),
   define(
     "ssl.allow.san.changes",
     "boolean",
     false,
-    "Whether a dynamically configured key store can omit subject alternative names that the current one has."
+    "Whether a dynamically configured key store can omit subject alternative names that the current one has.",
+    KAFKA
   ),
   define(
     "ssl.principal.mapping.rules",
     "string",
     "DEFAULT",
     "The rules that map the subject of a client certificate to a user name. For example, " +
-      "RULE:^CN=(.*?),.*$/$1/L uses the lowercase common name. DEFAULT uses the whole subject."
+      "RULE:^CN=(.*?),.*$/$1/L uses the lowercase common name. DEFAULT uses the whole subject.",
+    KAFKA
   )
 ]

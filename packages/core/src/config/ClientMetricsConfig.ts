@@ -9,6 +9,7 @@ import {
   define,
   definitionTable,
   displayText,
+  KAFKA,
   listElements,
   noEffect
 } from "./ConfigDefinition.ts"
@@ -28,12 +29,15 @@ const INTERVAL_MS_MAX = 3_600_000
 /** All client metrics config definitions, keyed and sorted by name. */
 export const CLIENT_METRICS_CONFIGS: ReadonlyMap<string, ConfigDefinition> = definitionTable([
   define("interval.ms", "int", 300_000, noEffect("In Kafka, it sets how often clients push their metrics."), {
+    ...KAFKA,
     mutability: "cluster-wide"
   }),
   define("match", "list", "", noEffect("In Kafka, it selects the clients that push metrics, as selector=pattern."), {
+    ...KAFKA,
     mutability: "cluster-wide"
   }),
   define("metrics", "list", "", noEffect("In Kafka, it lists the prefixes of the metrics to push, or * for all."), {
+    ...KAFKA,
     mutability: "cluster-wide"
   })
 ])

@@ -36,7 +36,24 @@ export interface Synonym {
   readonly factor: number
 }
 
-export interface ConfigDefinition {
+/** Who knows a key. Every definition must say it: see "Changing the data format" in CONTRIBUTING.md. */
+export interface Origin {
+  /**
+   * The first data format in which a cluster may store the key. A node of an earlier release would not obey it, and would
+   * reject every later change to a topic or group that has it. It is 0 for the keys that format 14 already had, and for
+   * read-only broker keys, which are never stored.
+   */
+  readonly firstFormat: number
+  /** Whether Apache Kafka has the key. The keys of its plugins, such as `super.users`, do not count. */
+  readonly isInKafka: boolean
+}
+
+/** The origin of a key that Apache Kafka has too, and that needs no data format. */
+export const KAFKA: Origin = { firstFormat: 0, isInKafka: true }
+/** The origin of a key that Apache Kafka lacks, and that needs no data format. */
+export const OWN: Origin = { firstFormat: 0, isInKafka: false }
+
+export interface ConfigDefinition extends Origin {
   readonly name: string
   readonly type: ConfigType
   /** The default value. If `null`, the key is unset and another key in the synonym list supplies the value. */
@@ -182,13 +199,15 @@ export const define = (
   type: ConfigType,
   defaultValue: string | number | boolean | null,
   description: Description,
-  options: DefinitionOptions = {}
+  options: Origin & DefinitionOptions
 ): ConfigDefinition => ({
   name,
   type,
   default: defaultValue === null ? null : String(defaultValue),
   documentation: typeof description === "string" ? description : NO_EFFECT + description.withoutEffect,
   hasEffect: typeof description === "string",
+  firstFormat: options.firstFormat,
+  isInKafka: options.isInKafka,
   mutability: options.mutability ?? "read-only",
   synonyms: (options.synonyms ?? []).map((synonym) =>
     typeof synonym === "string" ? { name: synonym, factor: 1 } : { name: synonym[0], factor: synonym[1] }

@@ -11,22 +11,30 @@ import { BOUNDED_SHARE_SETTINGS } from "./BrokerShareConfigs.ts"
 import {
   CLUSTER_WIDE,
   type ConfigDefinition,
+  type DefinitionOptions,
   define,
   definitionTable,
   displayText,
   integerOf,
-  invalidReason
+  invalidReason,
+  KAFKA,
+  type Origin
 } from "./ConfigDefinition.ts"
 import { parseOffsetReset } from "./OffsetReset.ts"
 
-const group = (name: string, fallback: number, min: number, documentation: string): ConfigDefinition =>
-  define(name, "int", fallback, documentation, { min, synonyms: [`group.${name}`], mutability: "cluster-wide" })
+const group = (
+  name: string,
+  fallback: number,
+  documentation: string,
+  options: Origin & DefinitionOptions
+): ConfigDefinition =>
+  define(name, "int", fallback, documentation, { ...options, synonyms: [`group.${name}`], mutability: "cluster-wide" })
 
 export const DEAD_LETTER_TOPIC = "errors.deadletterqueue.topic.name"
 
 const SHARE: ReadonlyArray<ConfigDefinition> = [
-  ...BOUNDED_SHARE_SETTINGS.map(({ key, documentation, value: [fallback, { min }] }) =>
-    group(`share.${key}`, fallback, Number(min), documentation)
+  ...BOUNDED_SHARE_SETTINGS.map(({ key, documentation, origin, value: [fallback, { min }] }) =>
+    group(`share.${key}`, fallback, documentation, { ...origin, min: Number(min) })
   ),
   define(
     "share.auto.offset.reset",
@@ -34,6 +42,7 @@ const SHARE: ReadonlyArray<ConfigDefinition> = [
     "latest",
     "Where a share group starts to read a topic: earliest, latest, or an age such as by_duration:PT1H.",
     {
+      ...KAFKA,
       ...CLUSTER_WIDE,
       check: (text) =>
         parseOffsetReset(text) === undefined
@@ -46,21 +55,19 @@ const SHARE: ReadonlyArray<ConfigDefinition> = [
     "string",
     "read_uncommitted",
     "With read_committed, a share group receives no records of open or aborted transactions.",
-    { ...CLUSTER_WIDE, values: ["read_committed", "read_uncommitted"] }
+    { ...KAFKA, ...CLUSTER_WIDE, values: ["read_committed", "read_uncommitted"] }
   ),
-  define(
-    "share.renew.acknowledge.enable",
-    "boolean",
-    true,
-    "Whether members of a share group can renew their locks.",
-    CLUSTER_WIDE
-  ),
+  define("share.renew.acknowledge.enable", "boolean", true, "Whether members of a share group can renew their locks.", {
+    ...KAFKA,
+    ...CLUSTER_WIDE
+  }),
   define(
     DEAD_LETTER_TOPIC,
     "string",
     "",
     "The topic for a share group's records that are rejected or reach the delivery limit. If empty, they are discarded.",
     {
+      ...KAFKA,
       ...CLUSTER_WIDE,
       check: (text) =>
         /^(?!__|\.\.?$)[\w.-]{0,249}$/.test(text) ? undefined : "Use a valid topic name that does not start with __"
@@ -71,25 +78,28 @@ const SHARE: ReadonlyArray<ConfigDefinition> = [
     "boolean",
     false,
     "Whether a dead letter has the key, value and headers of the original record.",
-    CLUSTER_WIDE
+    { ...KAFKA, ...CLUSTER_WIDE }
   )
 ]
 
 /** All group config definitions, keyed and sorted by name. */
 export const GROUP_CONFIGS: ReadonlyMap<string, ConfigDefinition> = definitionTable([
   ...SHARE,
-  group("consumer.heartbeat.interval.ms", 5000, 1, "The heartbeat interval for members of this consumer group."),
+  group("consumer.heartbeat.interval.ms", 5000, "The heartbeat interval for members of this consumer group.", {
+    ...KAFKA,
+    min: 1
+  }),
   group(
     "consumer.session.timeout.ms",
     45_000,
-    1,
-    "A member of this consumer group is removed if it sends no heartbeat for this long."
+    "A member of this consumer group is removed if it sends no heartbeat for this long.",
+    { ...KAFKA, min: 1 }
   ),
   group(
     "consumer.assignment.interval.ms",
     1000,
-    0,
-    "The minimum time between two computations of this consumer group's assignment."
+    "The minimum time between two computations of this consumer group's assignment.",
+    { ...KAFKA, min: 0 }
   )
 ])
 

@@ -2,7 +2,7 @@
  * The broker configs that only Apache Kafka has. A node stores such a config if a client sets it, but never reads it.
  * The definitions serve only to describe it as Kafka would: without a type, its value would count as a secret.
  */
-import { type ConfigDefinition, type ConfigType, define, definitionTable, noEffect } from "./ConfigDefinition.ts"
+import { type ConfigDefinition, type ConfigType, define, definitionTable, KAFKA, noEffect } from "./ConfigDefinition.ts"
 
 /** Parses lists of `name` or `name=default`. A default is given only if Kafka can list it beside a dynamic value. */
 const tableOf = (lists: Partial<Record<ConfigType, string>>): ReadonlyMap<string, ConfigDefinition> =>
@@ -10,7 +10,7 @@ const tableOf = (lists: Partial<Record<ConfigType, string>>): ReadonlyMap<string
     Object.entries(lists).flatMap(([type, list]) =>
       list.split(/\s+/).map((word) => {
         const [name = "", fallback = null] = word.split("=")
-        return define(name, type as ConfigType, fallback, noEffect("It configures a part of Apache Kafka."))
+        return define(name, type as ConfigType, fallback, noEffect("It configures a part of Apache Kafka."), KAFKA)
       })
     )
   )

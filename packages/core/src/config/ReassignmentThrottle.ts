@@ -5,14 +5,14 @@
  * As in Kafka, these keys can only be set dynamically, and are not in the list of configs that every broker describes.
  */
 import type { BrokerConfig } from "./BrokerConfig.ts"
-import { CLUSTER_WIDE, define, integerOf, invalidReason } from "./ConfigDefinition.ts"
+import { CLUSTER_WIDE, define, integerOf, invalidReason, KAFKA } from "./ConfigDefinition.ts"
 
 export const LEADER_THROTTLED_RATE = define(
   "leader.replication.throttled.rate",
   "long",
   null,
   "The maximum bytes per second that a node sends to replicas being added, across all partitions that it leads.",
-  { min: 0, ...CLUSTER_WIDE }
+  { ...KAFKA, min: 0, ...CLUSTER_WIDE }
 )
 
 export const FOLLOWER_THROTTLED_RATE = define(
@@ -20,7 +20,7 @@ export const FOLLOWER_THROTTLED_RATE = define(
   "long",
   null,
   "The maximum bytes per second that a node receives for replicas being added to it, from all leaders combined.",
-  { min: 0, ...CLUSTER_WIDE }
+  { ...KAFKA, min: 0, ...CLUSTER_WIDE }
 )
 
 export const THROTTLED_RATES = new Map(

@@ -13,9 +13,12 @@ import {
   type Description,
   define,
   definitionTable,
+  KAFKA,
   LONG_MAX,
   listElements,
-  noEffect
+  noEffect,
+  type Origin,
+  OWN
 } from "./ConfigDefinition.ts"
 
 const HOUR_MS = 3_600_000
@@ -57,9 +60,13 @@ const topic = (
   defaultValue: string | number | boolean,
   synonyms: NonNullable<DefinitionOptions["synonyms"]>,
   description: Description,
-  options: DefinitionOptions = {}
-): ConfigDefinition =>
-  define(name, type, defaultValue, description, { ...options, synonyms, mutability: "cluster-wide" })
+  options: Origin & DefinitionOptions
+): ConfigDefinition => {
+  const definition = define(name, type, defaultValue, description, { ...options, synonyms, mutability: "cluster-wide" })
+  return definition.isInKafka
+    ? definition
+    : { ...definition, documentation: `${definition.documentation} Apache Kafka does not have this config.` }
+}
 
 const RETENTION: ReadonlyArray<ConfigDefinition> = [
   topic(
@@ -69,7 +76,7 @@ const RETENTION: ReadonlyArray<ConfigDefinition> = [
     ["log.cleanup.policy"],
     'The cleanup policy for old records. "delete" removes whole segments that exceed the retention limits, and ' +
       '"compact" keeps the latest record for each key. The two can be combined.',
-    { values: ["compact", "delete"] }
+    { ...KAFKA, values: ["compact", "delete"] }
   ),
   topic(
     "retention.ms",
@@ -77,14 +84,15 @@ const RETENTION: ReadonlyArray<ConfigDefinition> = [
     7 * 24 * HOUR_MS,
     ["log.retention.ms", ["log.retention.minutes", 60_000], ["log.retention.hours", HOUR_MS]],
     "How long records are retained under the delete policy, based on their timestamps. -1 means no time limit.",
-    { min: -1 }
+    { ...KAFKA, min: -1 }
   ),
   topic(
     "retention.bytes",
     "long",
     -1,
     ["log.retention.bytes"],
-    "The size that a partition can reach before its oldest segments are deleted. -1 means no size limit."
+    "The size that a partition can reach before its oldest segments are deleted. -1 means no size limit.",
+    KAFKA
   ),
   topic(
     UNFINISHED,
@@ -94,8 +102,8 @@ const RETENTION: ReadonlyArray<ConfigDefinition> = [
     'Whether unfinished work outlasts retention.ms. With "keep", a record stays until at least one share group reads ' +
       "the topic and all such groups have finished it, and a dead letter stays until it is redriven or discarded. " +
       'With "expire", nothing stays. With "auto", only groups with share.auto.offset.reset=earliest keep records, and ' +
-      "only if no retention time is set on the topic or the broker. Apache Kafka does not have this config.",
-    { values: ["keep", "expire", "auto"] }
+      "only if no retention time is set on the topic or the broker.",
+    { firstFormat: 19, isInKafka: false, values: ["keep", "expire", "auto"] }
   ),
   topic(
     "delete.retention.ms",
@@ -104,7 +112,7 @@ const RETENTION: ReadonlyArray<ConfigDefinition> = [
     ["log.cleaner.delete.retention.ms"],
     "How long compaction retains tombstones, so that a consumer that reads from the beginning still sees the " +
       "deletion.",
-    { min: 0 }
+    { ...KAFKA, min: 0 }
   ),
   topic(
     "min.compaction.lag.ms",
@@ -112,7 +120,7 @@ const RETENTION: ReadonlyArray<ConfigDefinition> = [
     0,
     ["log.cleaner.min.compaction.lag.ms"],
     "Records younger than this are not compacted.",
-    { min: 0 }
+    { ...KAFKA, min: 0 }
   ),
   topic(
     "max.compaction.lag.ms",
@@ -120,7 +128,7 @@ const RETENTION: ReadonlyArray<ConfigDefinition> = [
     LONG_MAX,
     ["log.cleaner.max.compaction.lag.ms"],
     "The maximum time before a record becomes eligible for compaction.",
-    { min: 1 }
+    { ...KAFKA, min: 1 }
   ),
   topic(
     "min.cleanable.dirty.ratio",
@@ -128,7 +136,7 @@ const RETENTION: ReadonlyArray<ConfigDefinition> = [
     0.5,
     ["log.cleaner.min.cleanable.ratio"],
     "The fraction of the log that must be uncompacted before the log is compacted again.",
-    { min: 0, max: 1 }
+    { ...KAFKA, min: 0, max: 1 }
   ),
   topic(
     "file.delete.delay.ms",
@@ -136,7 +144,7 @@ const RETENTION: ReadonlyArray<ConfigDefinition> = [
     60_000,
     ["log.segment.delete.delay.ms"],
     "How long the file of a deleted segment stays on disk. A tiered topic deletes it at once.",
-    { min: 0 }
+    { ...KAFKA, min: 0 }
   )
 ]
 
@@ -147,7 +155,7 @@ const SEGMENTS: ReadonlyArray<ConfigDefinition> = [
     1024 * MIB,
     ["log.segment.bytes"],
     "The size at which a segment is closed and a new one is started.",
-    { min: MIB }
+    { ...KAFKA, min: MIB }
   ),
   topic(
     "segment.ms",
@@ -155,7 +163,7 @@ const SEGMENTS: ReadonlyArray<ConfigDefinition> = [
     7 * 24 * HOUR_MS,
     ["log.roll.ms", ["log.roll.hours", HOUR_MS]],
     "The age at which a segment is closed even if it is not full, so that retention and compaction can process it.",
-    { min: 1 }
+    { ...KAFKA, min: 1 }
   ),
   topic(
     "segment.jitter.ms",
@@ -163,7 +171,7 @@ const SEGMENTS: ReadonlyArray<ConfigDefinition> = [
     0,
     ["log.roll.jitter.ms", ["log.roll.jitter.hours", HOUR_MS]],
     "The maximum random jitter subtracted from segment.ms, so that segments do not all roll at once.",
-    { min: 0 }
+    { ...KAFKA, min: 0 }
   ),
   topic(
     "segment.index.bytes",
@@ -171,7 +179,7 @@ const SEGMENTS: ReadonlyArray<ConfigDefinition> = [
     10 * MIB,
     ["log.index.size.max.bytes"],
     "The maximum size of a segment's index file.",
-    { min: 4 }
+    { ...KAFKA, min: 4 }
   ),
   topic(
     "index.interval.bytes",
@@ -179,7 +187,7 @@ const SEGMENTS: ReadonlyArray<ConfigDefinition> = [
     4096,
     ["log.index.interval.bytes"],
     "The number of log bytes between two entries in the offset index.",
-    { min: 0 }
+    { ...KAFKA, min: 0 }
   ),
   topic(
     "preallocate",
@@ -187,7 +195,8 @@ const SEGMENTS: ReadonlyArray<ConfigDefinition> = [
     false,
     ["log.preallocate"],
     "Accepted for compatibility with Kafka's tools. The write-ahead log is always preallocated, and segment " +
-      "files never are."
+      "files never are.",
+    KAFKA
   ),
   topic(
     "flush.messages",
@@ -195,7 +204,7 @@ const SEGMENTS: ReadonlyArray<ConfigDefinition> = [
     LONG_MAX,
     ["log.flush.interval.messages"],
     "Accepted for compatibility with Kafka's tools. Every record is synced to disk before it is acknowledged.",
-    { min: 1 }
+    { ...KAFKA, min: 1 }
   ),
   topic(
     "flush.ms",
@@ -203,7 +212,7 @@ const SEGMENTS: ReadonlyArray<ConfigDefinition> = [
     LONG_MAX,
     ["log.flush.interval.ms", "log.flush.scheduler.interval.ms"],
     "Accepted for compatibility with Kafka's tools. Every record is synced to disk before it is acknowledged.",
-    { min: 0 }
+    { ...KAFKA, min: 0 }
   )
 ]
 
@@ -214,7 +223,7 @@ const RECORDS: ReadonlyArray<ConfigDefinition> = [
     1_048_588,
     ["message.max.bytes"],
     "The maximum size of a record batch, after compression. A value above 16711680 (just under 16 MiB) is lowered to that.",
-    { min: 0, check: messageBytesProblem }
+    { ...KAFKA, min: 0, check: messageBytesProblem }
   ),
   topic(
     DECOMPRESSED_BYTES,
@@ -222,7 +231,7 @@ const RECORDS: ReadonlyArray<ConfigDefinition> = [
     RECORD_BYTES_UNLIMITED,
     [DECOMPRESSED_BYTES],
     "The maximum size of one record in a compressed batch that a producer sends, after decompression. Stored records are not affected.",
-    { min: 1, max: RECORD_BYTES_UNLIMITED }
+    { firstFormat: 15, isInKafka: true, min: 1, max: RECORD_BYTES_UNLIMITED }
   ),
   topic(
     "message.timestamp.type",
@@ -231,7 +240,7 @@ const RECORDS: ReadonlyArray<ConfigDefinition> = [
     ["log.message.timestamp.type"],
     "Whether a record's timestamp is set by the producer (CreateTime) or by the broker when it appends the " +
       "record (LogAppendTime).",
-    { values: ["CreateTime", "LogAppendTime"] }
+    { ...KAFKA, values: ["CreateTime", "LogAppendTime"] }
   ),
   topic(
     "message.timestamp.before.max.ms",
@@ -239,7 +248,7 @@ const RECORDS: ReadonlyArray<ConfigDefinition> = [
     LONG_MAX,
     ["log.message.timestamp.before.max.ms"],
     "How far a record's timestamp can be behind the broker's clock.",
-    { min: 0 }
+    { ...KAFKA, min: 0 }
   ),
   topic(
     "message.timestamp.after.max.ms",
@@ -247,7 +256,7 @@ const RECORDS: ReadonlyArray<ConfigDefinition> = [
     HOUR_MS,
     ["log.message.timestamp.after.max.ms"],
     "How far a record's timestamp can be ahead of the broker's clock.",
-    { min: 0 }
+    { ...KAFKA, min: 0 }
   ),
   topic(
     "compression.type",
@@ -255,7 +264,7 @@ const RECORDS: ReadonlyArray<ConfigDefinition> = [
     "producer",
     ["compression.type"],
     'The compression codec for stored batches. The value "producer" keeps the codec that the producer used.',
-    { values: ["uncompressed", "zstd", "lz4", "snappy", "gzip", "producer"] }
+    { ...KAFKA, values: ["uncompressed", "zstd", "lz4", "snappy", "gzip", "producer"] }
   ),
   topic(
     "compression.gzip.level",
@@ -264,6 +273,7 @@ const RECORDS: ReadonlyArray<ConfigDefinition> = [
     ["compression.gzip.level"],
     "The compression level if the broker compresses with gzip: 1 to 9, or -1 for the default level.",
     {
+      ...KAFKA,
       check: (text) => (/^(-1|[1-9])$/.test(text) ? undefined : "Value must be between 1 and 9 or equal to -1")
     }
   ),
@@ -273,10 +283,7 @@ const RECORDS: ReadonlyArray<ConfigDefinition> = [
     9,
     ["compression.lz4.level"],
     noEffect("The broker's lz4 compressor has only one level."),
-    {
-      min: 1,
-      max: 17
-    }
+    { ...KAFKA, min: 1, max: 17 }
   ),
   topic(
     "compression.zstd.level",
@@ -284,10 +291,7 @@ const RECORDS: ReadonlyArray<ConfigDefinition> = [
     3,
     ["compression.zstd.level"],
     "The compression level if the broker compresses with zstd.",
-    {
-      min: -131_072,
-      max: 22
-    }
+    { ...KAFKA, min: -131_072, max: 22 }
   )
 ]
 
@@ -298,7 +302,7 @@ const REPLICATION: ReadonlyArray<ConfigDefinition> = [
     1,
     ["min.insync.replicas"],
     "The minimum number of in-sync replicas required to accept a produce request with acks=all.",
-    { min: 1 }
+    { ...KAFKA, min: 1 }
   ),
   topic(
     "unclean.leader.election.enable",
@@ -306,7 +310,8 @@ const REPLICATION: ReadonlyArray<ConfigDefinition> = [
     false,
     ["unclean.leader.election.enable"],
     `${CLUSTER_ONLY}Whether a replica that may be missing acknowledged records can become leader if no other replica ` +
-      "is available. This can lose data."
+      "is available. This can lose data.",
+    KAFKA
   ),
   topic(
     "leader.replication.throttled.replicas",
@@ -314,9 +319,7 @@ const REPLICATION: ReadonlyArray<ConfigDefinition> = [
     "",
     [],
     noEffect("The broker's throttle rates apply to all reassignments, so you do not need to list replicas."),
-    {
-      check: throttledReplicasProblem
-    }
+    { ...KAFKA, check: throttledReplicasProblem }
   ),
   topic(
     "follower.replication.throttled.replicas",
@@ -324,9 +327,7 @@ const REPLICATION: ReadonlyArray<ConfigDefinition> = [
     "",
     [],
     noEffect("The broker's throttle rates apply to all reassignments, so you do not need to list replicas."),
-    {
-      check: throttledReplicasProblem
-    }
+    { ...KAFKA, check: throttledReplicasProblem }
   )
 ]
 
@@ -336,28 +337,32 @@ const REMOTE: ReadonlyArray<ConfigDefinition> = [
     "boolean",
     false,
     [],
-    "Whether records beyond the local retention leave the disks, and are served from the archive. Every node needs --archive."
+    "Whether records beyond the local retention leave the disks, and are served from the archive. Every node needs --archive.",
+    KAFKA
   ),
   topic(
     "remote.log.copy.disable",
     "boolean",
     false,
     [],
-    "Whether a tiered topic keeps all further records on disk. Older records stay readable, and the backup continues."
+    "Whether a tiered topic keeps all further records on disk. Older records stay readable, and the backup continues.",
+    KAFKA
   ),
   topic(
     "remote.log.delete.on.disable",
     "boolean",
     false,
     [],
-    "Must be true to turn remote.storage.enable off, which deletes the records that have left the disks."
+    "Must be true to turn remote.storage.enable off, which deletes the records that have left the disks.",
+    KAFKA
   ),
   topic(
     SKIP_DAMAGED,
     "boolean",
     false,
     [],
-    "Whether consumers pass over tiered batches that are damaged or missing in the archive. Nothing is deleted. Apache Kafka does not have this config."
+    "Whether consumers pass over tiered batches that are damaged or missing in the archive. Nothing is deleted.",
+    { firstFormat: 16, isInKafka: false }
   ),
   topic(
     "remote.copy.lag.ms",
@@ -366,6 +371,8 @@ const REMOTE: ReadonlyArray<ConfigDefinition> = [
     [],
     noEffect("Must be 0: the archive is also the backup, so a topic cannot delay its uploads."),
     {
+      firstFormat: 15,
+      isInKafka: true,
       min: -1,
       check: (text) =>
         BigInt(text) === 0n
@@ -379,7 +386,7 @@ const REMOTE: ReadonlyArray<ConfigDefinition> = [
     -1,
     [],
     noEffect("As in Kafka, no value delays an upload while remote.copy.lag.ms is 0."),
-    { min: -1 }
+    { firstFormat: 15, isInKafka: true, min: -1 }
   ),
   topic(
     "local.retention.ms",
@@ -387,7 +394,7 @@ const REMOTE: ReadonlyArray<ConfigDefinition> = [
     -2,
     ["log.local.retention.ms"],
     "How long a tiered topic keeps an archived segment on disk. -2 means the value of retention.ms.",
-    { min: -2 }
+    { ...KAFKA, min: -2 }
   ),
   topic(
     "local.retention.bytes",
@@ -395,9 +402,7 @@ const REMOTE: ReadonlyArray<ConfigDefinition> = [
     -2,
     ["log.local.retention.bytes"],
     "The size per partition above which a tiered topic's archived segments leave the disk. -2 means the value of retention.bytes.",
-    {
-      min: -2
-    }
+    { ...KAFKA, min: -2 }
   )
 ]
 
@@ -412,7 +417,8 @@ const VALIDATION: ReadonlyArray<ConfigDefinition> = VALIDATION_CONFIGS.map((name
     false,
     [],
     `Whether to reject a record whose ${part} does not name a schema of the subject TOPIC-${part}. Every node must ` +
-      "run the built-in schema registry. Apache Kafka does not have this config."
+      "run the built-in schema registry.",
+    OWN
   )
 })
 
@@ -432,13 +438,15 @@ export const TOPIC_CONFIGS: ReadonlyMap<string, ConfigDefinition> = definitionTa
     "",
     [],
     "Set by a mirror until its cutover, and by a restore from an archive until the topic is complete. Meanwhile, " +
-      "producers get an error, and retention does not run. Changing it needs Alter on the cluster. Apache Kafka does not have this config."
+      "producers get an error, and retention does not run. Changing it needs Alter on the cluster.",
+    OWN
   ),
   topic(
     "errors.deadletterqueue.group.enable",
     "boolean",
     false,
     [],
-    "Whether share groups can use this topic as their dead-letter topic."
+    "Whether share groups can use this topic as their dead-letter topic.",
+    KAFKA
   )
 ])

@@ -1,20 +1,26 @@
-/**
- * The configs that a cluster may store only from a certain data format on. A node of an earlier release would not obey
- * them, and would reject every later change to a topic that has one.
- */
-import { DECOMPRESSED_BYTES, SKIP_DAMAGED, UNFINISHED } from "../config/TopicConfig.ts"
+/** Decides whether the cluster's data format allows a config, by the `firstFormat` of its definition. */
+import { BROKER_CONFIGS } from "../config/BrokerConfigDefinitions.ts"
+import { CLIENT_METRICS_CONFIGS } from "../config/ClientMetricsConfig.ts"
+import type { ConfigDefinition } from "../config/ConfigDefinition.ts"
+import { GROUP_CONFIGS } from "../config/GroupConfig.ts"
+import { THROTTLED_RATES } from "../config/ReassignmentThrottle.ts"
+import { TOPIC_CONFIGS } from "../config/TopicConfig.ts"
 import type { MetadataImage } from "./MetadataImage.ts"
 
-const FIRST_FORMATS: ReadonlyMap<string, number> = new Map([
-  [DECOMPRESSED_BYTES, 15],
-  ["remote.copy.lag.bytes", 15],
-  ["remote.copy.lag.ms", 15],
-  [SKIP_DAMAGED, 16],
-  [UNFINISHED, 19]
-])
+/** The definitions of all configs that a node obeys. A name has the same first format in each table that has it. */
+export const CONFIG_TABLES: Readonly<Record<string, ReadonlyMap<string, ConfigDefinition>>> = {
+  topic: TOPIC_CONFIGS,
+  broker: BROKER_CONFIGS,
+  throttle: THROTTLED_RATES,
+  group: GROUP_CONFIGS,
+  metrics: CLIENT_METRICS_CONFIGS
+}
 
 /** Returns the first format that can store a config, or 0 if every format can. */
-export const firstFormatOf = (name: string): number => FIRST_FORMATS.get(name) ?? 0
+export const firstFormatOf = (name: string): number =>
+  Object.values(CONFIG_TABLES)
+    .find((table) => table.has(name))
+    ?.get(name)?.firstFormat ?? 0
 
 /**
  * Returns whether the cluster cannot store this config yet. Its inherited value is still accepted, and is left out,
@@ -27,7 +33,7 @@ export const configFormatProblem = (names: Iterable<string>, image: MetadataImag
   const name = [...names].find((one) => isTooNew(one, image))
   return (
     name &&
-    `${name} needs data format ${FIRST_FORMATS.get(name)}, but the cluster uses format ${image.format} until its ` +
+    `${name} needs data format ${firstFormatOf(name)}, but the cluster uses format ${image.format} until its ` +
       'upgrade ends. "cluster status" shows what the upgrade is waiting for.'
   )
 }

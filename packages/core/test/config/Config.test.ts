@@ -59,13 +59,9 @@ const brokerWith = (values: Record<string, string>) => {
 
 describe("topic configs", () => {
   it("has Kafka's keys with Kafka's defaults, in the order of their names", () => {
-    const shown = [...TOPIC_CONFIGS.keys()]
-      .filter(
-        (name) =>
-          !name.startsWith("confluent.") &&
-          !["import.source", "remote.log.skip.damaged", "retention.unfinished"].includes(name)
-      )
-      .map((name) => [name, topicConfigValue(new Map(), broker, name)])
+    const shown = [...TOPIC_CONFIGS.values()]
+      .filter(({ isInKafka }) => isInKafka)
+      .map(({ name }) => [name, topicConfigValue(new Map(), broker, name)])
     expect(shown).toEqual(Object.entries(KAFKA_TOPIC_DEFAULTS).sort(([a], [b]) => (a < b ? -1 : 1)))
   })
 

@@ -3,10 +3,13 @@ import { expect, it } from "vitest"
 import { defaultBrokerConfig } from "../../src/config/BrokerConfig.ts"
 import { DECOMPRESSED_BYTES as name } from "../../src/config/TopicConfig.ts"
 import { ConfigOp, ConfigResource } from "../../src/metadata/Command.ts"
+import { CONFIG_TABLES, firstFormatOf } from "../../src/metadata/ConfigFormats.ts"
 import { type Decision, decideCreateTopic } from "../../src/metadata/Decide.ts"
 import { decideAlterConfigs } from "../../src/metadata/DecideConfigs.ts"
+import { FORMATS, newestOf } from "../../src/metadata/Formats.ts"
 import type { MetadataImage } from "../../src/metadata/MetadataImage.ts"
 import { replayAll, topicIdOf } from "./Arbitrary.ts"
+import { RELEASED_CONFIGS, RELEASED_FORMAT } from "./ReleasedConfigs.ts"
 
 const broker = defaultBrokerConfig()
 const partitions = [{ replicas: [1], isr: [1], leader: 1 }]
@@ -38,4 +41,25 @@ it.each([
   const outcome = (value: string, format: number) => Result.merge(set(value, base.with({ format })))
   expect(outcome("100", 14)).toMatchObject({ message: expect.stringContaining(`${name} needs data format 15`) })
   expect([outcome("2147483639", 14), outcome("2147483639", 15), outcome("100", 15)]).toEqual([false, true, true])
+})
+
+const definitions = Object.entries(CONFIG_TABLES).flatMap(([table, byName]) =>
+  Array.from(byName.values(), (definition) => ({ ...definition, table }))
+)
+
+it("keeps the first format of each released config, and gives no new config a released format", () => {
+  const actual = definitions
+    .filter(({ mutability, firstFormat }) => mutability !== "read-only" && firstFormat <= RELEASED_FORMAT)
+    .map(({ table, name, firstFormat }) => `${table} ${name} ${firstFormat}`)
+  const released = RELEASED_CONFIGS.flatMap(([firstFormat, table, names]) =>
+    names.split(/\s+/).map((name) => `${table} ${name} ${firstFormat}`)
+  )
+  expect(actual.sort(), 'see "Changing the data format" in CONTRIBUTING.md').toEqual(released.sort())
+})
+
+it("gives each name one first format, which this release supports", () => {
+  for (const { name, firstFormat, mutability } of definitions) {
+    expect(firstFormatOf(name), name).toBe(firstFormat)
+    expect(firstFormat, name).toBeLessThanOrEqual(mutability === "read-only" ? 0 : newestOf(FORMATS).format)
+  }
 })

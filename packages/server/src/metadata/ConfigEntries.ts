@@ -22,13 +22,7 @@ import { parseListenerKey } from "@chronik-effect/core/config/ListenerConfig.ts"
 import { printedValue } from "@chronik-effect/core/config/PrintedValue.ts"
 import { THROTTLED_RATES } from "@chronik-effect/core/config/ReassignmentThrottle.ts"
 import { isLiveListenerKey } from "@chronik-effect/core/config/SettingRule.ts"
-import {
-  IMPORT_SOURCE,
-  SKIP_DAMAGED,
-  TOPIC_CONFIGS,
-  UNFINISHED,
-  VALIDATION_CONFIGS
-} from "@chronik-effect/core/config/TopicConfig.ts"
+import { IMPORT_SOURCE, TOPIC_CONFIGS } from "@chronik-effect/core/config/TopicConfig.ts"
 import { brokerValueOf } from "@chronik-effect/core/config/TopicValues.ts"
 import { visibleConfigs } from "@chronik-effect/core/metadata/WantedReplicas.ts"
 
@@ -60,7 +54,7 @@ export const topicEntries = (
   broker: BrokerConfig
 ): ReadonlyArray<ConfigEntry> =>
   inheritedTopicEntries(broker)
-    .filter(({ name }) => overrides.has(name) || !LISTED_ONLY_IF_SET.has(name))
+    .filter(({ name }) => overrides.has(name) || TOPIC_CONFIGS.get(name)!.isInKafka)
     .map((inherited) => {
       const { name } = inherited
       const text = overrides.get(name)
@@ -70,13 +64,6 @@ export const topicEntries = (
       const synonyms = [{ name, value, source: ConfigSource.TOPIC }, ...inherited.synonyms]
       return { ...inherited, value, configSource: ConfigSource.TOPIC, synonyms }
     })
-
-const LISTED_ONLY_IF_SET: ReadonlySet<string> = new Set([
-  IMPORT_SOURCE,
-  SKIP_DAMAGED,
-  UNFINISHED,
-  ...VALIDATION_CONFIGS
-])
 
 /**
  * A cache of the entries that all topics inherit from a broker configuration. Tools often describe all topics at once.

@@ -1,6 +1,7 @@
 /**
  * Differences in configs.
  */
+import { BROKER_CONFIGS } from "@chronik-effect/core/config/BrokerConfigDefinitions.ts"
 import type { Difference, Value } from "../Compare.ts"
 import { anyStruct, codeList, type Rule } from "../Rule.ts"
 
@@ -72,27 +73,9 @@ const NODE_SPECIFIC: ReadonlySet<string> = new Set([
   "transaction.state.log.replication.factor"
 ])
 
-const ADDED: ReadonlyArray<string> = [
-  "allow.everyone.if.no.acl.found",
-  "super.users",
-  "disk.stall.timeout.ms",
-  "archive.lag.max.ms",
-  "archive.read.only",
-  "archive.retention.ms",
-  "archive.scrub.bytes.per.second",
-  "audit.log.enable",
-  "log.scrub.bytes.per.second",
-  "log.scrub.interval.ms",
-  "log.verify.recent.reads",
-  "metadata.acks",
-  "num.tls.threads",
-  "security.inter.broker.allow.plaintext",
-  "schema.registry.enable",
-  "schema.registry.port",
-  "schema.registry.listener.name",
-  "schema.registry.url",
-  "schema.registry.basic.auth.user.info"
-]
+const ADDED: ReadonlyArray<string> = [...BROKER_CONFIGS.values()].flatMap(({ name, isInKafka }) =>
+  isInKafka ? [] : name
+)
 
 /** Defaults that differ on purpose, each with its reason. */
 export const OTHER_DEFAULTS: ReadonlyMap<string, string> = new Map([
@@ -165,8 +148,8 @@ export const configRules: ReadonlyArray<Rule> = [
     what: `chronik-effect also lists these broker configs: ${codeList(ADDED)}.`,
     when: ({ kafka, ours }) => kafka === undefined && ADDED.includes(String((ours as Value).name)),
     reason:
-      "The first two belong to Kafka's authorizer, which is a plugin in Kafka. The others exist only in " +
-      "chronik-effect."
+      "`allow.everyone.if.no.acl.found` and `super.users` belong to Kafka's authorizer, which is a plugin in Kafka. " +
+      "The others exist only in chronik-effect."
   },
   {
     api: "DescribeConfigs",

@@ -25,12 +25,9 @@ const make = Effect.gen(function* () {
 })
 
 /** The broker lists its own topic configs only if they are set. */
-const KAFKA_KEYS = [...TOPIC_CONFIGS.keys()]
-  .filter(
-    (name) =>
-      !name.startsWith("confluent.") &&
-      !["import.source", "remote.log.skip.damaged", "retention.unfinished"].includes(name)
-  )
+const KAFKA_KEYS = [...TOPIC_CONFIGS.values()]
+  .filter(({ isInKafka }) => isInKafka)
+  .map(({ name }) => name)
   .sort()
 
 const TOPIC = { ...creation("t", 1), configs: [["retention.ms", "7"]] as const }

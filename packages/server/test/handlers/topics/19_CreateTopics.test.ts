@@ -11,12 +11,9 @@ import { creation, registration } from "../../metadata/MetadataHarness.ts"
 import { ask, onCluster, versionsOf } from "../ClusterHarness.ts"
 
 /** The broker lists its own topic configs only if they are set. */
-const KAFKA_KEYS = [...TOPIC_CONFIGS.keys()]
-  .filter(
-    (name) =>
-      !name.startsWith("confluent.") &&
-      !["import.source", "remote.log.skip.damaged", "retention.unfinished"].includes(name)
-  )
+const KAFKA_KEYS = [...TOPIC_CONFIGS.values()]
+  .filter(({ isInKafka }) => isInKafka)
+  .map(({ name }) => name)
   .sort()
 
 type Topic = Partially<CreateTopicsRequest["topics"][number]>
