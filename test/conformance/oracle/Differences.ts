@@ -128,6 +128,19 @@ export const untestedCases: ReadonlyArray<UntestedCase> = [
       "rebalances the group."
   },
   {
+    what: "A subscribed topic grows, or is created or deleted, after a group has returned to the classic protocol without a rebalance.",
+    reason:
+      "No member knows that it is the leader, so in Kafka nobody reads the new partitions until the next rebalance. " +
+      "Until the group's first classic rebalance, chronik-effect's coordinator watches the topics and starts one."
+  },
+  {
+    what: "A coordinator loads a classic group of consumers whose assignments have no user data, as with Java's built-in assignors.",
+    reason:
+      "The log does not say whether such a group has just returned to the classic protocol. So chronik-effect starts " +
+      "one rebalance if the assignments do not match the subscribed partitions, or when those partitions or the " +
+      "subscribed topics change. Kafka leaves that to the group's leader."
+  },
+  {
     what: "A static member restarts with the consumer protocol while its classic group is rebalancing.",
     reason: "Kafka keeps the previous assignment, which omits new members. chronik-effect computes a new one."
   },

@@ -41,6 +41,7 @@ import {
 import { onAssignmentCommitted, onAssignmentLost, sync } from "./classic/Sync.ts"
 import { ConsumerGroups } from "./consumer/ConsumerGroups.ts"
 import { validateConsumerCommit } from "./consumer/ConsumerOffsets.ts"
+import { checkTopics } from "./consumer/TopicWatch.ts"
 import {
   type CommitCommand,
   type DeleteGroupCommand,
@@ -359,6 +360,7 @@ export class GroupMachine implements CoordinatorMachine<GroupCommand, GroupRecor
         sync(this.#context, builder, group, ticket, command)
         return
       case "Heartbeat":
+        checkTopics(this.#consumers.context, builder, group)
         builder.respond(ticket, { _tag: "Heartbeat", errorCode: heartbeat(this.#context, builder, group, command) })
         return
       case "Leave":

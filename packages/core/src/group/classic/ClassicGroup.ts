@@ -42,6 +42,14 @@ export type RebalanceEvent =
       readonly client: Pick<Member, "clientId" | "clientHost"> | undefined
     }
 
+/** What the coordinator knows of a group's topics while it watches them for the leader (`consumer/TopicWatch.ts`). */
+export interface TopicWatch {
+  /** The number of topic changes at the last check, or -1 if a check is due. */
+  topicsSeen: number
+  /** The hash of the topics that the assignment is for. It is unknown after a load. */
+  readonly metadataHash: number | undefined
+}
+
 export class ClassicGroup {
   readonly type = "classic"
   readonly groupId: string
@@ -65,6 +73,8 @@ export class ClassicGroup {
   writingGeneration = -1
   /** Whether the log has a record for this group. If so, dropping the group requires a tombstone. */
   persisted = false
+  /** Set after a downgrade or a load, until the next generation tells a member that it leads. */
+  topicWatch: TopicWatch | undefined
   lastEvent: RebalanceEvent | undefined
   joinTimer: GroupTimer | undefined
   syncTimer: GroupTimer | undefined
@@ -148,6 +158,8 @@ export class ClassicGroup {
     if (successor.groupInstanceId !== null) this.staticMembers.set(successor.groupInstanceId, successor.memberId)
     if (this.pendingSyncs.delete(oldMemberId)) this.pendingSyncs.add(successor.memberId)
     if (this.leader === oldMemberId) this.leader = successor.memberId
+    // The successor may subscribe to other topics.
+    if (this.topicWatch !== undefined) this.topicWatch.topicsSeen = -1
   }
 
   /**
@@ -247,6 +259,7 @@ export class ClassicGroup {
   /** Starts the next generation with the current members. */
   startGeneration(now: number): void {
     this.generation = this.generation === 0x7fffffff ? 1 : this.generation + 1
+    this.topicWatch = undefined
     this.pendingSyncs.clear()
     if (this.members.size === 0) {
       this.protocolName = null

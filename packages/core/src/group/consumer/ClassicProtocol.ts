@@ -6,6 +6,8 @@
 import { ProtocolError } from "../../protocol/codec/ProtocolError.ts"
 import { ConsumerProtocolAssignment, ConsumerProtocolSubscription } from "../../protocol/records/ConsumerProtocol.ts"
 import { decodeVersionedLenient, encodeVersioned } from "../../protocol/records/CoordinatorRecord.ts"
+import type { ClassicGroup } from "../classic/ClassicGroup.ts"
+import { type Member, metadataFor } from "../classic/Member.ts"
 import type { Partitions } from "../model/ConsumerRecord.ts"
 import type { TopicPartitions } from "../model/PartitionSets.ts"
 import type { TopicsView } from "../state/ConsumerEnvironment.ts"
@@ -14,6 +16,27 @@ import type { TopicsView } from "../state/ConsumerEnvironment.ts"
 export const readSubscription = (metadata: Uint8Array): ConsumerProtocolSubscription | undefined => {
   try {
     return decodeVersionedLenient(ConsumerProtocolSubscription, metadata)
+  } catch (error) {
+    if (error instanceof ProtocolError) return undefined
+    throw error
+  }
+}
+
+/**
+ * Parses a member's subscription and assignment, or returns undefined if they are not in the consumer format. An
+ * unassigned member has no assignment bytes.
+ */
+export const readMember = (group: ClassicGroup, member: Member) => {
+  const metadata =
+    group.protocolName === null ? (member.protocols[0]?.metadata ?? null) : metadataFor(member, group.protocolName)
+  const subscription = metadata === null ? undefined : readSubscription(metadata)
+  if (subscription === undefined) return undefined
+  try {
+    const assignment: ConsumerProtocolAssignment =
+      member.assignment.length === 0
+        ? { assignedPartitions: [], userData: null }
+        : decodeVersionedLenient(ConsumerProtocolAssignment, member.assignment)
+    return { subscription, assignment }
   } catch (error) {
     if (error instanceof ProtocolError) return undefined
     throw error

@@ -7,19 +7,18 @@
  * Heartbeat requests (`ClassicMembers.ts`). Members that are waiting in a rebalance are told to rejoin.
  *
  * A **downgrade** happens when the last consumer protocol member leaves, or restarts as a static member of the classic
- * protocol. The members become a classic group.
+ * protocol. The members become a classic group. None of them knows that it leads before the next rebalance, so the
+ * coordinator watches their topics until then (`TopicWatch.ts`).
  *
  * A static member that only changes its protocol keeps its partitions. If the group was stable, it stays stable.
  *
  * `group.consumer.migration.policy` sets which directions are allowed. Groups of other protocol types cannot migrate.
  */
 import { ErrorCode } from "../../model/ErrorCode.ts"
-import { ProtocolError } from "../../protocol/codec/ProtocolError.ts"
-import {
+import type {
   ConsumerProtocolAssignment,
-  type ConsumerProtocolSubscription
+  ConsumerProtocolSubscription
 } from "../../protocol/records/ConsumerProtocol.ts"
-import { decodeVersionedLenient } from "../../protocol/records/CoordinatorRecord.ts"
 import { ClassicGroup } from "../classic/ClassicGroup.ts"
 import { CONSUMER_PROTOCOL_TYPE } from "../classic/ConsumerSubscription.ts"
 import { type Member, makeMember, metadataFor } from "../classic/Member.ts"
@@ -33,11 +32,11 @@ import {
 import { joinError } from "../model/Commands.ts"
 import { MemberState, NO_EPOCH_PARTITIONS, type Partitions } from "../model/ConsumerRecord.ts"
 import { MEMBERS_MAX } from "../model/GroupConfig.ts"
-import { withAssignmentEpoch } from "../model/PartitionSets.ts"
+import { withAssignmentEpoch, partitionsOf as withoutEpochs } from "../model/PartitionSets.ts"
 import { type ConsumerEnvironment, mayDowngrade, mayUpgrade, type TopicsView } from "../state/ConsumerEnvironment.ts"
 import { ConsumerGroup } from "../state/ConsumerGroup.ts"
-import { assignmentFor, readSubscription } from "./ClassicProtocol.ts"
-import { type ConsumerContext, consumerGroup, renewSession, write } from "./ConsumerContext.ts"
+import { assignmentFor, readMember } from "./ClassicProtocol.ts"
+import { type ConsumerContext, consumerGroup, currentAssignmentOf, renewSession, write } from "./ConsumerContext.ts"
 import { membersMaxOf, removeMember, sortedNames } from "./Membership.ts"
 import { hashOf } from "./Subscriptions.ts"
 
@@ -98,27 +97,6 @@ const readMembers = (context: ConsumerContext, group: ClassicGroup): ReadonlyArr
   return upgraded
 }
 
-/**
- * Parses a member's subscription and assignment, or returns undefined if they are not in the consumer format. An
- * unassigned member has no assignment bytes.
- */
-const readMember = (group: ClassicGroup, member: Member) => {
-  const metadata =
-    group.protocolName === null ? (member.protocols[0]?.metadata ?? null) : metadataFor(member, group.protocolName)
-  const subscription = metadata === null ? undefined : readSubscription(metadata)
-  if (subscription === undefined) return undefined
-  try {
-    const assignment: ConsumerProtocolAssignment =
-      member.assignment.length === 0
-        ? { assignedPartitions: [], userData: null }
-        : decodeVersionedLenient(ConsumerProtocolAssignment, member.assignment)
-    return { subscription, assignment }
-  } catch (error) {
-    if (error instanceof ProtocolError) return undefined
-    throw error
-  }
-}
-
 const partitionsOf = (assignment: ConsumerProtocolAssignment, topics: TopicsView): Partitions => {
   const partitions = new Map<string, ReadonlyArray<number>>()
   for (const { topic, partitions: numbers } of assignment.assignedPartitions) {
@@ -162,7 +140,8 @@ const writeUpgraded = (
     renewSession(context, builder, groupId, member.memberId, value)
   }
   // A group in a rebalance needs a new assignment. Without the hash of its topics, it gets a new epoch at once.
-  const metadataHash = state === "Stable" ? hashOf(consumerGroup(context, groupId), context.environment.topics()) : 0
+  const metadataHash =
+    state === "Stable" ? hashOf(consumerGroup(context, groupId).subscribedTopics(), context.environment.topics()) : 0
   write(context, builder, { _tag: "ConsumerGroupMetadata", groupId, value: { epoch, metadataHash } })
   for (const { member, partitions } of upgraded) {
     const { memberId } = member
@@ -216,24 +195,32 @@ export const downgrade = (
   generation: number,
   leaving: ReadonlySet<string> = NO_MEMBERS
 ): ClassicGroup => {
-  const { groupId } = group
+  const { groupId, metadataHash } = group
   const staysStable = leaving.size === 0 && group.state === "Stable"
   const classic = classicFrom(builder, group, leaving)
   classic.generation = generation
   const topics = context.environment.topics()
-  const assignments = new Map<string, Uint8Array>()
+  const held = new Map<string, Uint8Array>()
   for (const member of classic.members.values()) {
     const metadata = metadataFor(member, classic.protocolName)
-    assignments.set(member.memberId, assignmentFor(group.targetOf(member.memberId), topics, metadata))
+    const { assigned } = currentAssignmentOf(group, member.memberId)
+    held.set(member.memberId, assignmentFor(withoutEpochs(assigned), topics, metadata))
+    member.assignment = assignmentFor(group.targetOf(member.memberId), topics, metadata)
   }
-  const value = classic.toRecordValue(assignments)
+  // Store what the members hold, not their targets. A coordinator that loads the group before its rebalance has ended
+  // takes it for stable, and must see that a partition has no owner.
+  const value = classic.toRecordValue(held)
   deleteGroupRecords(context, builder, group)
   write(context, builder, { _tag: "GroupMetadata", groupId, value })
   const created = context.table.get(groupId)!.group as ClassicGroup
+  created.topicWatch = { topicsSeen: -1, metadataHash }
   for (const member of created.members.values()) {
+    const { protocols, assignment } = classic.members.get(member.memberId)!
     // Restore all of the member's protocols. The record has metadata only for the selected protocol, but the next
     // selection must consider them all.
-    created.setProtocols(member, classic.members.get(member.memberId)!.protocols)
+    created.setProtocols(member, protocols)
+    // As in Kafka, DescribeGroups shows the targets during the rebalance. In a stable group, the members hold them.
+    member.assignment = assignment
     renewClassicSession(context.classic, builder, created, member.memberId, member.sessionTimeoutMs)
   }
   if (!staysStable) prepareRebalance(context.classic, builder, created)

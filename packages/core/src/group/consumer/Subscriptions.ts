@@ -43,7 +43,7 @@ export const refreshSubscriptions = (
   const topics = context.environment.topics()
   deleteUnusedRegexes(context, builder, group)
   const regexesChanged = requester !== undefined && resolveRegexes(context, builder, group, topics, requester, isDue)
-  const metadataHash = hashOf(group, topics)
+  const metadataHash = hashOf(group.subscribedTopics(), topics)
   // After a load or a rollback, check that the target still fits the members, and bump the epoch if not. Records that
   // span several batches can be partially committed, leaving a membership change without its epoch bump.
   const isPartiallyCommitted =
@@ -75,7 +75,7 @@ export const bumpForDeparture = (
   group: ConsumerGroup
 ): void => {
   deleteUnusedRegexes(context, builder, group)
-  bumpEpoch(context, builder, group, hashOf(group, context.environment.topics()))
+  bumpEpoch(context, builder, group, hashOf(group.subscribedTopics(), context.environment.topics()))
 }
 
 const bumpEpoch = (
@@ -172,9 +172,9 @@ const sameNames = (a: ReadonlyArray<string>, b: ReadonlyArray<string>): boolean 
  * Hashes the subscribed topics to 52 bits (a safe integer). It is a sum, so topic order does not matter, and it is 0 if
  * none of the topics exists.
  */
-export const hashOf = (group: ConsumerGroup, topics: TopicsView): number =>
+export const hashOf = (subscribed: Iterable<string>, topics: TopicsView): number =>
   hashOfTexts(
-    [...group.subscribedTopics()].flatMap((name) => {
+    [...subscribed].flatMap((name) => {
       const topic = topics.topic(name)
       return topic === undefined ? [] : `${topic.topicId}/${topic.partitions}/${name}`
     })

@@ -4,6 +4,7 @@
  * Files have the format of `../Scenario.ts`. `topics t=3 u=0` gives topic t three partitions and removes u. A client's
  * name is its member id. The client remembers its epoch and its assignment (`owned=told`). Partitions are written
  * `t:0,1/u:2`. `rights a=t,u` authorizes a to describe only these topics, and `rights a=*` all topics.
+ * After `topics unannounced t=3`, the state machine can see the change, but has not been told of it.
  */
 
 import { atOnce } from "../../../src/base/Work.ts"
@@ -84,7 +85,7 @@ export class ConsumerScenario {
   #command(verb: string, names: ReadonlyArray<string>, args: Args): void {
     switch (verb) {
       case "topics":
-        this.#changeTopics(args)
+        this.#changeTopics(args, !names.includes("unannounced"))
         return
       case "rights":
         for (const [name, topics] of args) {
@@ -154,7 +155,7 @@ export class ConsumerScenario {
             protocolName,
             assignments: assignments.map((part) => ({
               memberId: this.#client(part.split("=>")[0]!).memberId,
-              assignment: classicAssignment(part.split("=>")[1]!)
+              assignment: classicAssignment(part.split("=>")[1]!, args.has("user-data") ? Uint8Array.of(1) : null)
             }))
           })
         }
@@ -184,8 +185,9 @@ export class ConsumerScenario {
     }
   }
 
-  #changeTopics(args: Args): void {
+  #changeTopics(args: Args, isAnnounced: boolean): void {
     for (const [name, partitions] of args) this.#topics.set(name, Number(partitions))
+    if (!isAnnounced) return
     const gone = [...args].filter(([, partitions]) => partitions === "0").map(([name]) => name)
     if (gone.length > 0) this.#driver.ask("-", "topics", { _tag: "TopicsDeleted", topics: gone })
     this.#driver.ask("-", "topics", { _tag: "TopicsChanged" })
@@ -364,12 +366,12 @@ const parsePartitions = (text: string): ReadonlyArray<TopicPartitions> =>
       return { topicId: topicIdOf(name), partitions: partitions.split(",").map(Number) }
     })
 
-const classicAssignment = (text: string): Uint8Array => {
+const classicAssignment = (text: string, userData: Uint8Array | null): Uint8Array => {
   const assignedPartitions = parsePartitions(text).map(({ topicId, partitions }) => ({
     topic: topicId.replace(/A*$/, ""),
     partitions: [...partitions]
   }))
-  return encodeVersioned(ConsumerProtocolAssignment, 1, { assignedPartitions, userData: null })
+  return encodeVersioned(ConsumerProtocolAssignment, 1, { assignedPartitions, userData })
 }
 
 const compile = (pattern: string) => {
