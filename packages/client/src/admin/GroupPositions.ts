@@ -15,6 +15,7 @@ import {
   setGroupOffsets,
   type TopicPartition
 } from "./GroupAdmin.ts"
+import { END, offsetsOf, START } from "./LogOffsets.ts"
 import { readTopicLogs, type TopicLogs } from "./LogSpans.ts"
 import { lookUpShareGroup, setShareOffsets, shareOffsets } from "./ShareGroupAdmin.ts"
 import * as Admin from "./TopicAdmin.ts"
@@ -158,9 +159,7 @@ const targetOffset = (
   from: number | undefined
 ): Effect.Effect<number, ClientError> =>
   Effect.gen(function* () {
-    const at = (timestamp: number) => Admin.listOffset(client, topic, partition, timestamp)
-    const start = yield* at(Admin.EARLIEST)
-    const end = yield* at(Admin.LATEST)
+    const { start, end } = yield* offsetsOf(client, { topic, partition }, { start: START, end: END })
     switch (target._tag) {
       case "Earliest":
         return start
@@ -173,7 +172,7 @@ const targetOffset = (
       case "Shift":
         return Math.min(end, Math.max(start, (from ?? start) + target.by))
       case "Time": {
-        const found = yield* at(target.timestampMs)
+        const found = yield* Admin.listOffset(client, topic, partition, target.timestampMs)
         return found < 0 ? end : found
       }
     }

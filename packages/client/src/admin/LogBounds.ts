@@ -1,55 +1,29 @@
-/** Looks up the offsets of many partitions with one request per leader, and checks that a log still has a known end. */
+/** Looks up one offset for each of a topic's partitions, and checks that a log still has a known end. */
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
-import { ListOffsetsApi } from "@chronik-effect/core/protocol/messages/02_ListOffsets.ts"
 import { OffsetForLeaderEpochApi } from "@chronik-effect/core/protocol/messages/23_OffsetForLeaderEpoch.ts"
 import * as Effect from "effect/Effect"
-import { brokerError, ClientError } from "../connection/ClientError.ts"
-import type { Connection } from "../connection/Connection.ts"
+import { ClientError } from "../connection/ClientError.ts"
 import type { KafkaClient } from "../connection/KafkaClient.ts"
-
-export interface Bound {
-  readonly offset: number
-  /** It is -1 if it is unknown. */
-  readonly leaderEpoch: number
-}
+import { atLeaders, type LeaderCall } from "../connection/Leaders.ts"
+import { type Bound, offsetsError, offsetsOn } from "./LogOffsets.ts"
 
 /** A result for each partition. */
 export type Bounds = ReadonlyMap<number, Bound | ClientError>
 
-type Ask = (
-  connection: Connection,
-  partitions: ReadonlyArray<number>
-) => Effect.Effect<ReadonlyArray<Bound & { readonly partition: number; readonly errorCode: number }>, ClientError>
-
 const READ_COMMITTED = 1
 
-/** Asks each leader once, by the cached metadata. */
-const askLeaders = Effect.fnUntraced(function* (
+const askLeaders = (
   client: KafkaClient,
   topic: string,
   partitions: Iterable<number>,
-  ask: Ask
-): Effect.fn.Return<Bounds, ClientError> {
-  const leaders = new Map((yield* client.placement(topic)).partitions.map((one) => [one.partitionIndex, one.leaderId]))
-  const bounds = new Map<number, Bound | ClientError>()
-  const askOne = Effect.fnUntraced(function* (led: ReadonlyArray<number>) {
-    const rows = yield* client.leaderAddress(topic, led[0]!).pipe(
-      Effect.flatMap((address) => client.unlessSilent(address, (connection) => ask(connection, led))),
-      Effect.map((all) => new Map(all.map((row) => [row.partition, row]))),
-      Effect.catch(Effect.succeed)
-    )
-    for (const partition of led) {
-      const row = rows instanceof ClientError ? rows : rows.get(partition)
-      const what = `Listing the offsets of ${topic}-${partition}`
-      if (row instanceof ClientError || row?.errorCode === ErrorCode.NONE) bounds.set(partition, row)
-      else bounds.set(partition, brokerError(row?.errorCode ?? ErrorCode.UNKNOWN_SERVER_ERROR, what))
-    }
-  })
-  yield* Effect.forEach(Map.groupBy(partitions, (one) => leaders.get(one)).values(), askOne, {
-    concurrency: "unbounded"
-  })
-  return bounds
-})
+  call: LeaderCall<Bound>
+): Effect.Effect<Bounds, ClientError> => {
+  const places = Array.from(partitions, (partition) => ({ topic, partition }))
+  return Effect.map(
+    Effect.andThen(client.placement(topic), atLeaders(client, places, { call })),
+    (results) => new Map(places.map(({ partition }, at) => [partition, results[at]!]))
+  )
+}
 
 /** Like `Admin.listOffset`, without retries. */
 export const boundsAt = (
@@ -59,13 +33,9 @@ export const boundsAt = (
   timestamp: number,
   isolationLevel: number = READ_COMMITTED
 ): Effect.Effect<Bounds, ClientError> =>
-  askLeaders(client, topic, partitions, (connection, led) => {
-    const topics = [{ name: topic, partitions: led.map((partitionIndex) => ({ partitionIndex, timestamp })) }]
-    const request = { replicaId: -1, isolationLevel, topics, timeoutMs: client.timeoutMs }
-    return Effect.map(connection.request(ListOffsetsApi, request), (response) =>
-      (response.topics[0]?.partitions ?? []).map((one) => ({ ...one, partition: one.partitionIndex }))
-    )
-  })
+  askLeaders(client, topic, partitions, (connection, led) =>
+    offsetsOn(connection, led, { offset: { timestamp, isolationLevel } }, client.timeoutMs)
+  )
 
 const epochEnds = (
   client: KafkaClient,
@@ -74,10 +44,16 @@ const epochEnds = (
   epochOf: (partition: number) => number
 ): Effect.Effect<Bounds, ClientError> =>
   askLeaders(client, topic, partitions, (connection, led) => {
-    const topics = [{ topic, partitions: led.map((partition) => ({ partition, leaderEpoch: epochOf(partition) })) }]
-    return Effect.map(connection.request(OffsetForLeaderEpochApi, { topics }), (response) =>
-      (response.topics[0]?.partitions ?? []).map((one) => ({ ...one, offset: one.endOffset }))
-    )
+    const topics = [{ topic, partitions: led.map(({ partition }) => ({ partition, leaderEpoch: epochOf(partition) })) }]
+    return Effect.map(connection.request(OffsetForLeaderEpochApi, { topics }), (response) => {
+      const rows = new Map(response.topics[0]?.partitions.map((row) => [row.partition, row]))
+      return led.map((place) => {
+        const row = rows.get(place.partition)
+        return row?.errorCode === ErrorCode.NONE
+          ? { offset: row.endOffset, leaderEpoch: row.leaderEpoch }
+          : offsetsError(row?.errorCode ?? ErrorCode.UNKNOWN_SERVER_ERROR, place)
+      })
+    })
   })
 
 /** Repeats a lookup with fresh metadata until every partition has a result. */

@@ -4,7 +4,6 @@
 
 import { ZERO_UUID } from "@chronik-effect/core/base/Uuid.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
-import { ListOffsetsApi } from "@chronik-effect/core/protocol/messages/02_ListOffsets.ts"
 import { CreateTopicsApi, type CreateTopicsResponse } from "@chronik-effect/core/protocol/messages/19_CreateTopics.ts"
 import { DeleteTopicsApi } from "@chronik-effect/core/protocol/messages/20_DeleteTopics.ts"
 import { DeleteRecordsApi } from "@chronik-effect/core/protocol/messages/21_DeleteRecords.ts"
@@ -12,8 +11,10 @@ import { DescribeConfigsApi } from "@chronik-effect/core/protocol/messages/32_De
 import { CreatePartitionsApi } from "@chronik-effect/core/protocol/messages/37_CreatePartitions.ts"
 import * as Effect from "effect/Effect"
 import { brokerError, type ClientError, notRetriable } from "../connection/ClientError.ts"
-import type { Connection } from "../connection/Connection.ts"
 import type { KafkaClient, TopicMetadata } from "../connection/KafkaClient.ts"
+import { LATEST, offsetsOf } from "./LogOffsets.ts"
+
+export { EARLIEST, EARLIEST_LOCAL, LATEST } from "./LogOffsets.ts"
 
 export interface NewTopic {
   readonly name: string
@@ -45,10 +46,6 @@ export interface ConfigEntry {
   /** Kafka's `ConfigSource`: 1 if the config is set on the topic, 5 for a default. */
   readonly source: number
 }
-
-export const EARLIEST = -2
-export const EARLIEST_LOCAL = -4
-export const LATEST = -1
 
 /** Returns the first timestamp at or after a time. It keeps -1 and -2, which mean the end and the start in Kafka. */
 export const timestampOf = (timeMs: number): number =>
@@ -240,36 +237,7 @@ export const listOffset = (
   timestamp: number,
   isolationLevel = 0
 ): Effect.Effect<number, ClientError> =>
-  client.atLeader(name, partition, (connection) =>
-    offsetAt(connection, name, { partition, timestamp, isolationLevel, timeoutMs: client.timeoutMs })
+  Effect.map(
+    offsetsOf(client, { topic: name, partition }, { offset: { timestamp, isolationLevel } }),
+    ({ offset }) => offset
   )
-
-/** Like `listOffset`, on a connection to the partition's leader. */
-export const offsetAt = (
-  connection: Connection,
-  name: string,
-  {
-    partition,
-    timestamp,
-    isolationLevel,
-    timeoutMs
-  }: Record<"partition" | "timestamp" | "isolationLevel" | "timeoutMs", number>
-): Effect.Effect<number, ClientError> =>
-  Effect.gen(function* () {
-    const response = yield* connection.request(ListOffsetsApi, {
-      replicaId: -1,
-      isolationLevel,
-      topics: [{ name, partitions: [{ partitionIndex: partition, timestamp }] }],
-      timeoutMs
-    })
-    const found = response.topics[0]?.partitions[0]
-    const code = found?.errorCode ?? ErrorCode.UNKNOWN_SERVER_ERROR
-    if (found === undefined || code !== ErrorCode.NONE) {
-      const hint =
-        code === ErrorCode.KAFKA_STORAGE_ERROR
-          ? 'It cannot read its disk or its archive. Run "chronik-effect doctor".'
-          : null
-      return yield* brokerError(code, `Listing the offsets of ${name}-${partition}`, hint)
-    }
-    return found.offset
-  })

@@ -30,6 +30,7 @@ type Call<A> = (connection: Connection) => Effect.Effect<A, ClientError>
 
 export type TopicMetadata = MetadataResponse["topics"][number]
 export type PartitionMetadata = TopicMetadata["partitions"][number]
+export type Placements = Pick<MetadataResponse, "brokers" | "topics">
 
 type Address = Pick<BrokerAddress, "host" | "port">
 
@@ -69,6 +70,8 @@ export class KafkaClient {
   private readonly connections = new Map<string, SharedConnection>()
   private hasConnected = false
   private brokers = new Map<number, BrokerAddress>()
+  /** The brokers with the addresses that they advertise. */
+  private listed: Placements["brokers"] = []
   private controllerId = -1
   private notified = false
   /**
@@ -228,6 +231,7 @@ export class KafkaClient {
 
   private cache(response: MetadataResponse): void {
     this.brokers = new Map(response.brokers.map((broker) => [broker.nodeId, this.reach(broker)]))
+    this.listed = response.brokers
     this.controllerId = response.controllerId
     for (const topic of response.topics) {
       if (topic.name === null) continue
@@ -239,6 +243,12 @@ export class KafkaClient {
   /** Returns a topic's id in the cache, which is the one that requests use. */
   cachedIdOf(name: string): string | undefined {
     return this.topics.get(name)?.topicId
+  }
+
+  /** Returns the cached metadata of these topics, unless one of them is missing. */
+  cachedPlacements(names: ReadonlyArray<string>): Placements | undefined {
+    const topics = names.flatMap((name) => this.topics.get(name) ?? [])
+    return topics.length === names.length ? { brokers: this.listed, topics } : undefined
   }
 
   /** Returns one topic's metadata, from the cache unless `fresh`. Its partitions may have no leader. */
@@ -410,7 +420,7 @@ export class KafkaClient {
   }
 }
 
-const noLeader = (topic: string, { partitionIndex, replicaNodes }: PartitionMetadata): ClientError =>
+export const noLeader = (topic: string, { partitionIndex, replicaNodes }: PartitionMetadata): ClientError =>
   brokerError(
     ErrorCode.LEADER_NOT_AVAILABLE,
     `Partition ${partitionIndex} of ${topic}`,

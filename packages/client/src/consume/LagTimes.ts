@@ -10,14 +10,16 @@
 import { grouping } from "@chronik-effect/core/base/Work.ts"
 import type { LogSpan } from "@chronik-effect/core/model/Lag.ts"
 import { forEachInSlices, inSlices, pace } from "@chronik-effect/platform/runtime/Slices.ts"
+import { chunksOf } from "effect/Array"
 import * as Clock from "effect/Clock"
 import * as Effect from "effect/Effect"
 import type * as Scope from "effect/Scope"
-import { type LogSpans, readSpansAt } from "../admin/LogSpans.ts"
+import { END, offsetsOn, PARTITIONS_PER_REQUEST, START } from "../admin/LogOffsets.ts"
 import { type ClientError, clientError } from "../connection/ClientError.ts"
 import type { BrokerAddress } from "../connection/ClientOptions.ts"
 import type { Connection } from "../connection/Connection.ts"
 import type { KafkaClient } from "../connection/KafkaClient.ts"
+import { isError } from "../connection/Leaders.ts"
 import { fetchOnce, recordsOf, visitBatches } from "./Fetch.ts"
 
 const REMEMBERED_MAX = 100_000
@@ -97,13 +99,17 @@ function* inTurns(pairs: ReadonlyArray<ReadonlyArray<Reading>>, nowMs: number): 
   }
 }
 
-const boundsAt = Effect.fnUntraced(function* (connection: Connection, places: ReadonlyArray<LagPlace>) {
-  const distinct = [...Map.groupBy(places, ({ topic }) => topic).values()].flatMap((all) => [
-    ...new Map(all.map((one) => [one.partition, one])).values()
-  ])
-  const spans: LogSpans = new Map()
-  yield* readSpansAt(connection, distinct, spans)
-  return spans
+const logKey = ({ topic, partition }: LagPlace): string => `${topic} ${partition}`
+
+/** Leaves out the logs for which the broker returns an error. */
+const logsAt = Effect.fnUntraced(function* (connection: Connection, places: ReadonlyArray<LagPlace>) {
+  const logs = new Map<string, LogSpan>()
+  for (const batch of chunksOf(new Map(places.map((one) => [logKey(one), one])).values(), PARTITIONS_PER_REQUEST)) {
+    yield* pace
+    for (const [at, log] of (yield* offsetsOn(connection, batch, { start: START, end: END })).entries())
+      if (!isError(log)) logs.set(logKey(batch[at]!), log)
+  }
+  return logs
 })
 
 /** Looks for the first record from `offset` in one response. */
@@ -194,13 +200,13 @@ export class LagTimes {
       // On a shared connection, a slow or throttled read would delay the client's other calls.
       const connect = yield* Effect.cached(client.dedicated(client.reach(places[0]!.leader)))
       const unbounded = places.filter((place) => place.bounds === undefined)
-      const listed = unbounded.length === 0 ? undefined : yield* boundsAt(yield* connect, unbounded)
+      const listed = unbounded.length === 0 ? undefined : yield* logsAt(yield* connect, unbounded)
       const pairs: Array<ReadonlyArray<Reading>> = []
       yield* forEachInSlices(yield* inSlices(grouping(places, ({ group }) => group)), ([, ofGroup]) => {
         for (const pair of Map.groupBy(ofGroup, ({ topic }) => topic).values()) {
           const searches = this.#searches.get(pairOf(pair[0]!))
           const readings = pair.map((place) => {
-            const log = place.bounds ?? listed?.get(place.topic)?.[place.partition]
+            const log = place.bounds ?? listed?.get(logKey(place))
             return log && { place, end: log.end, search: resume(searches?.get(place.partition), place, log.start) }
           })
           pairs.push(readings.filter((reading) => reading !== undefined))

@@ -5,7 +5,8 @@
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import * as Clock from "effect/Clock"
 import * as Effect from "effect/Effect"
-import { EARLIEST, offsetAt, topicConfigs } from "../admin/TopicAdmin.ts"
+import { offsetOn, START } from "../admin/LogOffsets.ts"
+import { topicConfigs } from "../admin/TopicAdmin.ts"
 import { brokerError, ClientError, clientError, notRetriable } from "../connection/ClientError.ts"
 import type { Connection } from "../connection/Connection.ts"
 import type { KafkaClient } from "../connection/KafkaClient.ts"
@@ -66,12 +67,7 @@ const readOf = Effect.fnUntraced(function* (
   let read = fetched instanceof ClientError ? fetched : classify(range, fetched, options)
   if (read instanceof ClientError && read.code === ErrorCode.OFFSET_OUT_OF_RANGE) {
     const { topic, partition, from } = range
-    const start = yield* offsetAt(connection, topic, {
-      partition,
-      timestamp: EARLIEST,
-      isolationLevel: 0,
-      timeoutMs: 0
-    })
+    const start = yield* offsetOn(connection, { topic, partition }, START)
     const reason = "the log was truncated or replaced during the read. Start the read again."
     read = deletedUpTo(range, start) ?? brokerError(read.code, `Fetching ${topic}-${partition} at ${from}`, reason)
   }

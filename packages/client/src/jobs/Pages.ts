@@ -1,10 +1,8 @@
 /** Reads ranges of offsets one fetch at a time, so that memory does not depend on their size. */
 
-import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
-import { ListOffsetsApi } from "@chronik-effect/core/protocol/messages/02_ListOffsets.ts"
 import type { ReadRecord } from "@chronik-effect/core/record/Records.ts"
 import * as Effect from "effect/Effect"
-import { EARLIEST, LATEST, listOffset } from "../admin/TopicAdmin.ts"
+import { END, readOffsets, START } from "../admin/LogOffsets.ts"
 import type { ClientError } from "../connection/ClientError.ts"
 import type { KafkaClient } from "../connection/KafkaClient.ts"
 import { recordsIn } from "../consume/Fetch.ts"
@@ -40,26 +38,9 @@ export const rangesOf = Effect.fnUntraced(function* (
   isolationLevel: number = READ_COMMITTED
 ): Effect.fn.Return<Array<Range>, ClientError> {
   const { topicId, partitions } = yield* client.atAny(() => client.placement(topic, true))
-  const leaders = [...Map.groupBy(partitions, ({ leaderId }) => leaderId).values()]
-  const offsetsAt = Effect.fnUntraced(function* (timestamp: number) {
-    const offsets: Array<number> = []
-    for (const led of leaders) {
-      const topics = [{ name: topic, partitions: led.map(({ partitionIndex }) => ({ partitionIndex, timestamp })) }]
-      const request = { replicaId: -1, isolationLevel, topics, timeoutMs: client.timeoutMs }
-      const response = yield* client.atLeader(topic, led[0]!.partitionIndex, (at) =>
-        at.request(ListOffsetsApi, request)
-      )
-      for (const { partitionIndex, errorCode, offset } of response.topics[0]?.partitions ?? [])
-        if (errorCode === ErrorCode.NONE) offsets[partitionIndex] = offset
-    }
-    // A single request follows a new leader, or reports the error.
-    for (const index of partitions.keys())
-      offsets[index] ??= yield* listOffset(client, topic, index, timestamp, isolationLevel)
-    return offsets
-  })
-  const starts = yield* offsetsAt(EARLIEST)
-  const ends = yield* offsetsAt(LATEST)
-  return starts.map((from, partition) => ({ topic, topicId, partition, from, end: ends[partition]! }))
+  const places = partitions.map((_, partition) => ({ topic, partition }))
+  const logs = yield* readOffsets(client, places, { from: START, end: { ...END, isolationLevel } })
+  return logs.map(({ from, end }, partition) => ({ topic, topicId, partition, from, end }))
 })
 
 /** Reads the first committed records of a range. It passes over offsets that were deleted. */

@@ -1,11 +1,11 @@
 /** Waits for appends at a leader with an ordinary fetch, which acquires nothing. It does not see released records. */
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { FetchApi } from "@chronik-effect/core/protocol/messages/01_Fetch.ts"
-import { ListOffsetsApi } from "@chronik-effect/core/protocol/messages/02_ListOffsets.ts"
 import * as Effect from "effect/Effect"
-import { LATEST } from "../admin/TopicAdmin.ts"
+import { END, offsetsOn } from "../admin/LogOffsets.ts"
 import type { ClientError } from "../connection/ClientError.ts"
 import type { Connection } from "../connection/Connection.ts"
+import { isError } from "../connection/Leaders.ts"
 
 /** Less than any batch. It is more than one byte, so that the test kit does not shorten the wait. */
 const BYTES = 2
@@ -24,26 +24,17 @@ export const watchAppends = Effect.fnUntraced(function* (
   connection: Connection,
   watched: ReadonlyArray<WatchedTopic>
 ): Effect.fn.Return<AppendWatch, ClientError> {
-  const ends = yield* connection.request(ListOffsetsApi, {
-    replicaId: -1,
-    topics: watched.map(({ topic, partitions }) => ({
-      name: topic,
-      partitions: partitions.map((partitionIndex) => ({ partitionIndex, timestamp: LATEST }))
-    }))
-  })
-  const topics = watched.map(({ topic, topicId, partitions }) => {
-    const listed = ends.topics.find(({ name }) => name === topic)?.partitions
-    const offsets = new Map(listed?.map(({ partitionIndex, offset }) => [partitionIndex, offset]))
-    return {
-      topic,
-      topicId,
-      partitions: partitions.map((partition) => ({
-        partition,
-        fetchOffset: offsets.get(partition) ?? -1,
-        partitionMaxBytes: BYTES
-      }))
-    }
-  })
+  const places = watched.flatMap(({ topic, partitions }) => partitions.map((partition) => ({ topic, partition })))
+  const ends = (yield* offsetsOn(connection, places, { end: END })).values()
+  const topics = watched.map(({ topic, topicId, partitions }) => ({
+    topic,
+    topicId,
+    partitions: partitions.map((partition) => {
+      const log = ends.next().value!
+      // Without an end, the fetch is out of range, which counts as the partition's error.
+      return { partition, fetchOffset: isError(log) ? -1 : log.end, partitionMaxBytes: BYTES }
+    })
+  }))
   return (maxWaitMs) =>
     Effect.map(
       connection.request(FetchApi, { maxWaitMs, minBytes: BYTES, maxBytes: BYTES, topics }, maxWaitMs),

@@ -72,7 +72,7 @@ class Model {
       if (apiKey === FetchApi.key) return reply(this.fetch(value as FetchRequest))
       if (apiKey === ListOffsetsApi.key) {
         const isLatest = (value as ListOffsetsRequest).topics[0]!.partitions[0]!.timestamp === LATEST
-        return reply({ topics: [{ partitions: [{ offset: isLatest ? this.end : this.start }] }] })
+        return reply({ topics: [{ name: "t", partitions: [{ offset: isLatest ? this.end : this.start }] }] })
       }
       const configs = Object.entries(this.configs).map(([name, value]) => ({ name, value }))
       if (apiKey === DescribeConfigsApi.key) return reply({ results: [{ configs }] })

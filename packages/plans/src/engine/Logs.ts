@@ -1,7 +1,7 @@
 /** Observes topics and the offsets of their partitions. One request covers many partitions. */
 
 import type { TopicPartition } from "@chronik-effect/client/admin/GroupAdmin.ts"
-import { EARLIEST, LATEST, listOffset } from "@chronik-effect/client/admin/TopicAdmin.ts"
+import { END, PARTITIONS_PER_REQUEST, readOffsets, START } from "@chronik-effect/client/admin/LogOffsets.ts"
 import { brokerError, ClientError, notRetriable } from "@chronik-effect/client/connection/ClientError.ts"
 import {
   ConnectionPurpose,
@@ -9,13 +9,10 @@ import {
   type TopicMetadata
 } from "@chronik-effect/client/connection/KafkaClient.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
-import { ListOffsetsApi } from "@chronik-effect/core/protocol/messages/02_ListOffsets.ts"
-import { pace } from "@chronik-effect/platform/runtime/Slices.ts"
-import { chunksOf } from "effect/Array"
 import * as Effect from "effect/Effect"
 import { type Look, sumOf } from "./Plan.ts"
 
-const PARTITIONS_PER_REQUEST = 500
+const BATCHED = { partitionsMax: PARTITIONS_PER_REQUEST }
 /** A broker of Apache Kafka can learn of a new topic this much later than the client that created it. */
 const METADATA_LAG_MS = 250
 const MISSING = ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
@@ -65,45 +62,19 @@ export function requirePartitions(
 }
 
 /** Like `listOffset`, for each of the places in order. */
-export const offsetsAt = Effect.fnUntraced(function* (
+export const offsetsAt = (
   client: KafkaClient,
   places: ReadonlyArray<TopicPartition>,
   timestamp: number
-): Effect.fn.Return<ReadonlyArray<number>, ClientError> {
-  const leaders = yield* client.retry((tries) =>
-    Effect.andThen(
-      tries > 0 ? client.metadata([...new Set(places.map(({ topic }) => topic))]) : Effect.void,
-      Effect.forEach(places, ({ topic, partition }) => client.leaderAddress(topic, partition))
-    )
-  )
-  const found = new Map<string, number>()
-  const byLeader = [...Map.groupBy(places, (_, at) => leaders[at]!.nodeId).values()]
-  for (const batch of byLeader.flatMap((led) => chunksOf(led, PARTITIONS_PER_REQUEST))) {
-    yield* pace
-    const topics = [...Map.groupBy(batch, ({ topic }) => topic)].map(([name, all]) => ({
-      name,
-      partitions: all.map(({ partition }) => ({ partitionIndex: partition, timestamp }))
-    }))
-    const response = yield* client.atLeader(batch[0].topic, batch[0].partition, (connection) =>
-      connection.request(ListOffsetsApi, { replicaId: -1, topics, timeoutMs: client.timeoutMs })
-    )
-    for (const { name: topic, partitions } of response.topics)
-      for (const { partitionIndex: partition, errorCode, offset } of partitions)
-        if (errorCode === ErrorCode.NONE) found.set(keyOf({ topic, partition }), offset)
-  }
-  // A single request follows a new leader, or reports the error.
-  for (const place of places)
-    if (!found.has(keyOf(place)))
-      found.set(keyOf(place), yield* listOffset(client, place.topic, place.partition, timestamp))
-  return places.map((place) => found.get(keyOf(place))!)
-})
+): Effect.Effect<ReadonlyArray<number>, ClientError> =>
+  Effect.map(readOffsets(client, places, { offset: { timestamp } }, BATCHED), (all) => all.map(({ offset }) => offset))
 
 export const logsOf = (
   client: KafkaClient,
   places: ReadonlyArray<TopicPartition>
 ): Effect.Effect<ReadonlyArray<Span>, ClientError> =>
-  Effect.zipWith(offsetsAt(client, places, EARLIEST), offsetsAt(client, places, LATEST), (starts, ends) =>
-    places.map(({ topic, partition }, at) => ({ topic, partition, start: starts[at]!, end: ends[at]! }))
+  Effect.map(readOffsets(client, places, { start: START, end: END }, BATCHED), (logs) =>
+    places.map(({ topic, partition }, at) => ({ topic, partition, start: logs[at]!.start, end: logs[at]!.end }))
   ).pipe(apart)
 
 /** Uses connections of its own, so that the change does not wait behind a slow read, such as one from an archive. */

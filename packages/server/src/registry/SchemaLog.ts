@@ -5,7 +5,7 @@
  * The fiber works in sessions. A session ends when the topic or its leader changes, or when a connection fails.
  */
 
-import { EARLIEST, LATEST, offsetAt } from "@chronik-effect/client/admin/TopicAdmin.ts"
+import { offsetOn, STABLE, START } from "@chronik-effect/client/admin/LogOffsets.ts"
 import type { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
 import type { Connection } from "@chronik-effect/client/connection/Connection.ts"
 import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
@@ -46,14 +46,14 @@ const RETRIES = Schedule.min([Schedule.exponential("2 millis"), Schedule.spaced(
 /** The most warnings about records while the topic loads, and again in each hour after that. */
 const WARNINGS_MAX = 20
 const HOUR_MS = 3_600_000
-const END = { partition: 0, timestamp: LATEST, isolationLevel: 1, timeoutMs: TIMEOUT_MS }
-const START = { ...END, timestamp: EARLIEST }
 
 interface Placement {
   readonly topicId: string
   readonly leader: number
   readonly leaderEpoch: number
 }
+
+const placeOf = ({ leaderEpoch }: Placement) => ({ topic: SCHEMAS_TOPIC, partition: 0, leaderEpoch })
 
 /** A prefix of the topic, and the state that results from it. */
 interface Replayed {
@@ -155,7 +155,7 @@ export class SchemaLog {
           ? Effect.failSync(() => new NotCaughtUp({ reason: "closed" }))
           : Effect.succeed(this.#queries)
       ),
-      Effect.flatMap((connection) => offsetAt(connection, SCHEMAS_TOPIC, END)),
+      Effect.flatMap((connection) => offsetOn(connection, placeOf(placement), STABLE, TIMEOUT_MS)),
       Effect.flatMap((end) => this.reached(end))
     )
     yield* Effect.raceFirst(
@@ -278,7 +278,7 @@ export class SchemaLog {
         if (!isSame) this.#startOver(topicId)
       }
       const replayed = this.#replayed
-      replayed.offset ??= yield* offsetAt(queries, SCHEMAS_TOPIC, START)
+      replayed.offset ??= yield* offsetOn(queries, placeOf(placement), START, TIMEOUT_MS)
       if (this.#placement !== placement) return
       if (costlyAssertions) assert(replayed.topicId === topicId, "a state must come from one topic")
       yield* Effect.addFinalizer(() =>

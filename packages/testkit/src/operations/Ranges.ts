@@ -1,6 +1,7 @@
 /** Reads a partition's offsets and ranges of its records through the kit's own client. */
 
-import { EARLIEST, LATEST, listOffset } from "@chronik-effect/client/admin/TopicAdmin.ts"
+import { END, offsetsOf, STABLE, START } from "@chronik-effect/client/admin/LogOffsets.ts"
+import { LATEST, listOffset } from "@chronik-effect/client/admin/TopicAdmin.ts"
 import type { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
 import type { KafkaClient, TopicMetadata } from "@chronik-effect/client/connection/KafkaClient.ts"
 import { collectRecords } from "@chronik-effect/client/consume/Fetch.ts"
@@ -52,11 +53,10 @@ export interface Bounds {
 }
 
 export const boundsOf = (client: KafkaClient, topic: string, partition: number): Effect.Effect<Bounds, ClientError> =>
-  Effect.all({
-    start: listOffset(client, topic, partition, EARLIEST),
-    stable: listOffset(client, topic, partition, LATEST, 1),
-    end: listOffset(client, topic, partition, LATEST)
-  })
+  Effect.map(
+    offsetsOf(client, { topic, partition }, { start: START, stable: STABLE, end: END }),
+    ({ start, stable, end }) => ({ start, stable, end })
+  )
 
 export const partitionsOf = ({ partitions }: TopicMetadata): ReadonlyArray<number> =>
   partitions.map((_, index) => index)

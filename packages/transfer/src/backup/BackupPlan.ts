@@ -3,6 +3,7 @@
 import { visibleCoordinatorFindings } from "@chronik-effect/client/admin/Coordinators.ts"
 import { listGroups } from "@chronik-effect/client/admin/GroupAdmin.ts"
 import { resolveGroup, storedOffsets } from "@chronik-effect/client/admin/GroupPositions.ts"
+import { END, offsetsOf, START } from "@chronik-effect/client/admin/LogOffsets.ts"
 import { replicationFactors } from "@chronik-effect/client/admin/ReplicationFactors.ts"
 import * as Admin from "@chronik-effect/client/admin/TopicAdmin.ts"
 import { type ClientError, clientError } from "@chronik-effect/client/connection/ClientError.ts"
@@ -193,8 +194,8 @@ const planPartition = Effect.fnUntraced(function* (
   isOfQueue: boolean,
   progress: Progress
 ): Effect.fn.Return<SavedPartition, ClientError> {
-  const startOffset = yield* Admin.listOffset(client, topic, partition, Admin.EARLIEST)
-  const highWatermark = yield* Admin.listOffset(client, topic, partition, Admin.LATEST)
+  const queries = { startOffset: START, highWatermark: END }
+  const { startOffset, highWatermark } = yield* offsetsOf(client, { topic, partition }, queries)
   // The saved offsets and marks may have passed a job whose copy is behind an open transaction, or still lacks its marker.
   const endOffset = yield* Effect.repeat(Admin.lastStableOffset(client, topic, partition), {
     while: (offset) => isOfQueue && offset < highWatermark,

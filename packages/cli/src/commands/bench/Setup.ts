@@ -4,6 +4,7 @@
  * A topic that the run created is deleted when the scope closes, even after a failure or an interrupt.
  */
 
+import { END, readOffsets, START } from "@chronik-effect/client/admin/LogOffsets.ts"
 import * as Admin from "@chronik-effect/client/admin/TopicAdmin.ts"
 import type { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
 import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
@@ -58,13 +59,10 @@ export const prepareSetup = (
     }
     // Each attempt fetches fresh metadata: the cluster may need a moment to elect a leader for every partition.
     const topic = yield* client.retry(() => client.topic(name, true))
-    const partitions = topic.partitions.map((_, partition) => partition)
-    const offsets = (timestamp: number) =>
-      Effect.forEach(partitions, (partition) => Admin.listOffset(client, name, partition, timestamp), {
-        concurrency: CONNECT_CONCURRENCY
-      })
-    const firstOffsets = yield* offsets(Admin.EARLIEST)
-    const startOffsets = yield* offsets(Admin.LATEST)
+    const places = topic.partitions.map((_, partition) => ({ topic: name, partition }))
+    const logs = yield* readOffsets(client, places, { start: START, end: END })
+    const firstOffsets = logs.map(({ start }) => start)
+    const startOffsets = logs.map(({ end }) => end)
     return { client, topic: name, topicId: topic.topicId, preexisting, firstOffsets, startOffsets }
   })
 

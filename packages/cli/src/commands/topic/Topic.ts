@@ -3,6 +3,7 @@
  */
 
 import { listReassignments, type Reassignment } from "@chronik-effect/client/admin/ClusterAdmin.ts"
+import { END, LOCAL_START, offsetsOf, START } from "@chronik-effect/client/admin/LogOffsets.ts"
 import { replicationFactors } from "@chronik-effect/client/admin/ReplicationFactors.ts"
 import * as Admin from "@chronik-effect/client/admin/TopicAdmin.ts"
 import type { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
@@ -128,9 +129,7 @@ export async function list(parsed: Parsed): Promise<number> {
 interface Described {
   readonly topic: TopicMetadata
   /** Undefined for a partition without a leader. */
-  readonly offsets: ReadonlyArray<
-    { readonly start: number; readonly local: number | undefined; readonly end: number } | undefined
-  >
+  readonly offsets: ReadonlyArray<{ readonly start: number; readonly local?: number; readonly end: number } | undefined>
   readonly isTiered: boolean
   readonly configs: ReadonlyArray<Admin.ConfigEntry>
   /** Empty for a user who may not list reassignments. */
@@ -144,16 +143,11 @@ const describeTopic = (client: KafkaClient, name: string): Effect.Effect<Describ
     const moves = (yield* client.atAny(listReassignments))?.filter((move) => move.topic === name) ?? []
     const configs = yield* Admin.topicConfigs(client, name)
     const isTiered = configs.some((config) => config.name === TIERED && booleanOf(config.value ?? ""))
+    const queries = { start: START, ...(isTiered && { local: LOCAL_START }), end: END }
     const offsets = yield* Effect.forEach(
       partitions,
-      ({ partitionIndex, leaderId }) =>
-        leaderId < 0
-          ? Effect.succeed(undefined)
-          : Effect.all({
-              start: Admin.listOffset(client, name, partitionIndex, Admin.EARLIEST),
-              local: isTiered ? Admin.listOffset(client, name, partitionIndex, Admin.EARLIEST_LOCAL) : Effect.undefined,
-              end: Admin.listOffset(client, name, partitionIndex, Admin.LATEST)
-            }),
+      ({ partitionIndex: partition, leaderId }) =>
+        leaderId < 0 ? Effect.undefined : offsetsOf(client, { topic: name, partition }, queries),
       { concurrency: 16 }
     )
     return { topic: { ...topic, partitions }, offsets, isTiered, configs, moves }

@@ -22,7 +22,7 @@ it.each([
       return reply({ results: [{ configs: [{ name: "cleanup.policy", value: policy }] }] })
     if (apiKey === ListOffsetsApi.key) {
       const isLatest = (value as ListOffsetsRequest).topics[0]!.partitions[0]!.timestamp === -1
-      return reply({ topics: [{ partitions: [{ offset: isLatest ? 5 : 0 }] }] })
+      return reply({ topics: [{ name: "t", partitions: [{ offset: isLatest ? 5 : 0 }] }] })
     }
     const brokers = [{ nodeId: 1, host: "127.0.0.1", port: socket.localPort }]
     reply({ brokers, controllerId: 1, topics: [{ name: "t", partitions: [{ leaderId: 1 }] }] })

@@ -3,6 +3,7 @@
  * Kafka protocol.
  */
 
+import { END, LOCAL_START, offsetsOf, START } from "@chronik-effect/client/admin/LogOffsets.ts"
 import * as Admin from "@chronik-effect/client/admin/TopicAdmin.ts"
 import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 import { NotFound } from "@chronik-effect/core/admin/AdminErrors.ts"
@@ -56,17 +57,17 @@ const positionOf = (client: KafkaClient, topic: TopicImage, image: PartitionImag
   Effect.gen(function* () {
     const { partition, leader } = image
     const listed = listedReplicasOf(image)
-    const at = (timestamp: number) =>
-      leader < 0 ? Effect.succeed(null) : Admin.listOffset(client, topic.name, partition, timestamp)
+    const queries = { start: START, ...(isTiered(topic) && { local: LOCAL_START }), end: END }
+    const log = leader < 0 ? undefined : yield* offsetsOf(client, { topic: topic.name, partition }, queries)
     return {
       partition,
       leader,
       leaderEpoch: image.leaderEpoch,
       ...(isMoving(image) ? listed : { replicas: listed.replicas }),
       inSync: image.isr,
-      startOffset: yield* at(Admin.EARLIEST),
-      ...(isTiered(topic) && { localStartOffset: yield* at(Admin.EARLIEST_LOCAL) }),
-      endOffset: yield* at(Admin.LATEST)
+      startOffset: log?.start ?? null,
+      ...(isTiered(topic) && { localStartOffset: log?.local ?? null }),
+      endOffset: log?.end ?? null
     }
   })
 

@@ -1,9 +1,9 @@
 /** Gives each partition to the loop of its leader in the source. No partition is in two running loops. */
 import type { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
 import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
+import { partitionIn } from "@chronik-effect/client/connection/Leaders.ts"
 import * as Effect from "effect/Effect"
 import * as FiberMap from "effect/FiberMap"
-import { leadersOf } from "../source/Bounds.ts"
 import type { Mirror } from "../state/Mirror.ts"
 import { BrokerLoop, Status, type Timing } from "./BrokerLoop.ts"
 import type { Copies } from "./Copies.ts"
@@ -41,8 +41,7 @@ export class BrokerLoops {
     const names = [...new Set(all.map(({ topic }) => topic.name))]
     const describe = (client: KafkaClient) => client.retry(() => client.metadata(names))
     const metadata = { target: yield* describe(this.#mirror.target), source: yield* describe(this.#mirror.source) }
-    const leaderOf = leadersOf(metadata.source)
-    const leaders = new Map(all.map((copy) => [copy, leaderOf(copy.source)?.leaderId ?? NO_LEADER]))
+    const leaders = new Map(all.map((copy) => [copy, partitionIn(metadata.source, copy.source)?.leaderId ?? NO_LEADER]))
     const shares = Map.groupBy(all, (copy) => leaders.get(copy)!)
     for (const [id, { assignment }] of this.#loops) {
       // The loop may be waiting for a silent broker, and would hold on to the partition until its timeout.

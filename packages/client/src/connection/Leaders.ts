@@ -1,0 +1,147 @@
+/** Sends a call about many partitions to their leaders, all leaders concurrently. One leader's failure affects no other. */
+import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
+import { forEachInSlices, pace } from "@chronik-effect/platform/runtime/Slices.ts"
+import { chunksOf } from "effect/Array"
+import * as Effect from "effect/Effect"
+import { memoize } from "effect/Function"
+import { brokerError, ClientError, errorFor } from "./ClientError.ts"
+import type { BrokerAddress } from "./ClientOptions.ts"
+import type { Connection } from "./Connection.ts"
+import { type KafkaClient, noLeader, type PartitionMetadata, type Placements } from "./KafkaClient.ts"
+
+export interface Place {
+  readonly topic: string
+  readonly partition: number
+  /** The epoch in which the broker must be the leader. Without it, a deposed leader may respond. */
+  readonly leaderEpoch?: number
+}
+
+/** A result for each place, in order. */
+export type Results<A> = ReadonlyArray<A | ClientError>
+
+export type LeaderCall<A> = (
+  connection: Connection,
+  led: ReadonlyArray<Place>
+) => Effect.Effect<Results<A>, ClientError>
+
+export interface LeaderOptions {
+  /** The most partitions in one call, which bounds how long it occupies a broker. Default: all that the broker leads. */
+  readonly partitionsMax?: number
+  /** Limits all calls at one leader together. The results of its earlier calls remain. */
+  readonly timeoutMs?: number
+  /** Whether to wait for a broker that the client regards as silent. Default: `"skip"`. */
+  readonly silent?: "await" | "skip"
+}
+
+/** Many calls may share one response, so it is indexed only once. */
+const topicsOf = memoize(({ topics }: Placements) => new Map(topics.map((topic) => [topic.name, topic])))
+const partitionsOf = memoize(
+  ({ partitions }: Placements["topics"][number]) => new Map(partitions.map((one) => [one.partitionIndex, one]))
+)
+
+export function partitionIn(metadata: Placements, { topic, partition }: Place): PartitionMetadata | undefined {
+  const found = topicsOf(metadata).get(topic)
+  return found && partitionsOf(found).get(partition)
+}
+
+/** Returns the error for a partition that the metadata does not list. */
+export function notPlaced(metadata: Placements, { topic, partition }: Place): ClientError {
+  const code = topicsOf(metadata).get(topic)?.errorCode ?? ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
+  return code === ErrorCode.NONE
+    ? brokerError(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, `Partition ${partition} of ${topic}`)
+    : brokerError(code, `Topic ${topic}`)
+}
+
+/** Asks the leaders that the metadata names, and each of them once. The call gets the places with their epochs. */
+export const atLeadersIn = Effect.fnUntraced(function* <A>(
+  client: KafkaClient,
+  metadata: Placements,
+  places: ReadonlyArray<Place>,
+  { call, partitionsMax = places.length, timeoutMs, silent = "skip" }: LeaderOptions & { readonly call: LeaderCall<A> }
+): Effect.fn.Return<Results<A>> {
+  const results = new Array<A | ClientError>(places.length)
+  const byLeader = new Map(metadata.brokers.map(({ nodeId }) => [nodeId, [] as Array<Place & { at: number }>]))
+  yield* forEachInSlices(places.entries(), ([at, place]) => {
+    const { topic, partition } = place
+    const found = partitionIn(metadata, place)
+    const led = found && byLeader.get(found.leaderId)
+    if (found && led) led.push({ topic, partition, leaderEpoch: found.leaderEpoch, at })
+    else results[at] = found ? noLeader(topic, found) : notPlaced(metadata, place)
+  })
+  const ask = (broker: BrokerAddress): Effect.Effect<void> => {
+    const [led, address] = [byLeader.get(broker.nodeId)!, client.reach(broker)]
+    const calls = Effect.fnUntraced(function* (connection: Connection) {
+      for (const batch of chunksOf(led, partitionsMax)) {
+        yield* pace
+        for (const [index, result] of (yield* call(connection, batch)).entries()) results[batch[index]!.at] = result
+      }
+    })
+    const asked =
+      silent === "skip" ? client.unlessSilent(address, calls) : Effect.flatMap(client.advertised(address), calls)
+    const orElse = () => Effect.fail(errorFor({ _tag: "broker-timeout", address: `${address.host}:${address.port}` }))
+    const limited = timeoutMs === undefined ? asked : Effect.timeoutOrElse(asked, { duration: timeoutMs, orElse })
+    return Effect.catch(limited, (error) => forEachInSlices(led, ({ at }) => (results[at] ??= error)))
+  }
+  const leaders = metadata.brokers.filter(({ nodeId }) => byLeader.get(nodeId)!.length > 0)
+  yield* Effect.forEach(leaders, ask, { concurrency: "unbounded", discard: true })
+  return results
+})
+
+/** Reads the places again whose results are wanted anew, and returns all results. */
+export const readAgain = Effect.fnUntraced(function* <A, E>(
+  places: ReadonlyArray<Place>,
+  results: Results<A>,
+  isWanted: (result: A | ClientError) => boolean,
+  read: (places: ReadonlyArray<Place>) => Effect.Effect<Results<A>, E>
+): Effect.fn.Return<Results<A>, E> {
+  const wanted = results.flatMap((result, at) => (isWanted(result) ? at : []))
+  if (wanted.length === 0) return results
+  const all = [...results]
+  for (const [index, result] of (yield* read(wanted.map((at) => places[at]!))).entries()) all[wanted[index]!] = result
+  return all
+})
+
+export const isError = (result: unknown): result is ClientError => result instanceof ClientError
+
+const isOtherEpoch = (result: unknown): boolean =>
+  isError(result) && (result.code === ErrorCode.FENCED_LEADER_EPOCH || result.code === ErrorCode.UNKNOWN_LEADER_EPOCH)
+
+const topicsIn = (places: ReadonlyArray<Place>): Array<string> => [...new Set(places.map(({ topic }) => topic))]
+
+/**
+ * Like `atLeadersIn`, by the cached metadata. A broker can still be the leader in another epoch than the cached one, so
+ * a rejected epoch gets a second attempt at once, with fresh metadata.
+ */
+export const atLeaders = Effect.fnUntraced(function* <A>(
+  client: KafkaClient,
+  places: ReadonlyArray<Place>,
+  options: LeaderOptions & { readonly call: LeaderCall<A>; readonly fresh?: boolean }
+): Effect.fn.Return<Results<A>, ClientError> {
+  const afresh = (asked: ReadonlyArray<Place>) =>
+    Effect.flatMap(client.metadata(topicsIn(asked)), (metadata) => atLeadersIn(client, metadata, asked, options))
+  const cached = options.fresh ? undefined : client.cachedPlacements(topicsIn(places))
+  if (cached === undefined) return yield* afresh(places)
+  return yield* readAgain(places, yield* atLeadersIn(client, cached, places, options), isOtherEpoch, (asked) =>
+    Effect.catch(afresh(asked), (error) => Effect.succeed(asked.map(() => error)))
+  )
+})
+
+/** Like `KafkaClient.atLeader`, for many partitions. A retry asks only for the results that are missing. */
+export const atEveryLeader = <A>(
+  client: KafkaClient,
+  places: ReadonlyArray<Place>,
+  options: LeaderOptions & { readonly call: LeaderCall<A> }
+): Effect.Effect<ReadonlyArray<A>, ClientError> =>
+  Effect.suspend(() => {
+    let results: Results<A> | undefined
+    return client.retry(
+      Effect.fnUntraced(function* (tries) {
+        const ask = (asked: ReadonlyArray<Place>) =>
+          atLeaders(client, asked, { silent: "await", ...options, fresh: tries > 0 })
+        results = yield* results === undefined ? ask(places) : readAgain(places, results, isError, ask)
+        const errors = results.filter(isError)
+        const error = errors.find(({ retriable }) => !retriable) ?? errors[0]
+        return error === undefined ? (results as ReadonlyArray<A>) : yield* error
+      })
+    )
+  })
