@@ -23,11 +23,13 @@ export const leftBehind = (
   recovered: Partitions["Service"] | undefined
 ): ReadonlyArray<string> => {
   const newest = versions.at(-1)?.catalog
-  const names = new Map(newest?.state.topics.map(({ topicId, name }) => [topicId, name]))
+  const names = new Map(
+    newest?.state.topics.filter(({ internal }) => !internal).map(({ topicId, name }) => [topicId, name])
+  )
   return (newest?.logs ?? []).flatMap((log) => {
     const { topicId, partition, startOffset, extents } = log
     const topic = names.get(topicId)
-    if (topic === undefined || topic.startsWith("__") || extents.length === 0) return []
+    if (topic === undefined || extents.length === 0) return []
     const local = recovered?.findById(topicId, partition)
     const shared = local?.store.epochs.endOf(extents.at(-1)!.epoch, local.logEndOffset)
     const tierEnd = tierOf(image, topicId, partition)?.endOffset ?? 0
