@@ -2,6 +2,7 @@
 import { createAcls, deleteAcls, listAcls } from "@chronik-effect/client/admin/AclAdmin.ts"
 import { setGroupOffsets } from "@chronik-effect/client/admin/GroupAdmin.ts"
 import { alterQuotas, listQuotas } from "@chronik-effect/client/admin/QuotaAdmin.ts"
+import { createTopic, deleteTopic } from "@chronik-effect/client/admin/TopicAdmin.ts"
 import { setPassword } from "@chronik-effect/client/admin/UserAdmin.ts"
 import { brokerError, clientError } from "@chronik-effect/client/connection/ClientError.ts"
 import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
@@ -118,6 +119,19 @@ test("ACLs follow, except the target's own and those of skipped or moved topics"
   expect(pair.warnings.splice(0)).toContainEqual(has("not mirrored: allow User:y read on topic *"))
   await sync(mirrored("a"))
   expect(pair.warnings).toEqual([expect.stringMatching(/revoked in the target too: .*User:x write on topic a/)])
+})
+
+test("a wildcard ACL gets a warning for a user's topic in the target, even if its name starts with _", async () => {
+  const warning = has("not mirrored: allow User:y read on topic *")
+  await add(source, "allow y read *")
+  await run(createTopic(target, { name: "_confluent-metrics" }))
+  await sync()
+  expect(pair.warnings).not.toContainEqual(warning)
+  await run(deleteAcls(target, [EVERY_ACL]))
+  await run(createTopic(target, { name: "_payroll" }))
+  await sync()
+  for (const name of ["_confluent-metrics", "_payroll"]) await run(deleteTopic(target, name))
+  expect(pair.warnings).toContainEqual(warning)
 })
 
 test("after a cutover, the ACLs that its clients may need outlive the source's", async () => {

@@ -23,6 +23,7 @@ import { coversAny } from "../fence/Coverage.ts"
 import { deniesWrites, fenceGrants } from "../fence/Fence.ts"
 import { fatesOf, isForTopics } from "../fence/Revocations.ts"
 import { listAt, withOffsets } from "../groups/GroupList.ts"
+import { belongsToCluster } from "../source/SystemTopics.ts"
 import { changeEntries, type Entry, isCopy, naming, type Review, readEntries, reviewing } from "../state/Entries.ts"
 import type { Follower, Mirror, Topics } from "../state/Mirror.ts"
 import { type MirrorReason, named } from "../state/MirrorReason.ts"
@@ -200,7 +201,7 @@ const review = Effect.fnUntraced(function* (
   const remove = (acls: Acls) =>
     changeEntries(mirror, target, "remove", acls, (some) => deleteAcls(mirror.target, some))
   const copies = new Set(mirrored)
-  const others = present.filter((name) => !copies.has(name) && !name.startsWith("_"))
+  const others = present.filter((name) => !copies.has(name) && !belongsToCluster(name) && name !== SCHEMAS_TOPIC)
   const wide = [...added, ...removed].filter((acl) => isForTopics(acl) && coversAny(acl, others))
   return {
     counts: { acls: wanted.length },

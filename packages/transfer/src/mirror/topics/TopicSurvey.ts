@@ -6,9 +6,8 @@ import type { TopicMetadata } from "@chronik-effect/client/connection/KafkaClien
 import { type MirrorPhase, mirrorPhase, mirrorSource } from "@chronik-effect/core/config/MirrorSource.ts"
 import { hasTier } from "@chronik-effect/core/config/RestoredTier.ts"
 import { IMPORT_SOURCE, MAX_MESSAGE_BYTES_LIMIT } from "@chronik-effect/core/config/TopicConfig.ts"
-import { isInternalTopic } from "@chronik-effect/core/metadata/Decide.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
-import { MIRROR_TOPIC, SCHEMAS_TOPIC } from "@chronik-effect/core/model/TopicRoles.ts"
+import { SCHEMAS_TOPIC } from "@chronik-effect/core/model/TopicRoles.ts"
 import { chunksOf } from "effect/Array"
 import * as Effect from "effect/Effect"
 import {
@@ -21,6 +20,7 @@ import {
 } from "../../import/TopicRequests.ts"
 
 import { type Bounds, pollBounds } from "../source/Bounds.ts"
+import { belongsToCluster } from "../source/SystemTopics.ts"
 import type { Mirror, MirroredTopic, Topics } from "../state/Mirror.ts"
 import { failureOf, type MirrorReason } from "../state/MirrorReason.ts"
 import { movedId } from "../state/State.ts"
@@ -64,8 +64,6 @@ export const preparing = (clusterId: string): string => mirrorSource("mirror", c
 
 /** The source's configs that matter before the cutover. */
 const URGENT = ["cleanup.policy", "min.compaction.lag.ms", BATCH_BYTES]
-const VENDOR_TOPIC =
-  /^(_confluent[-_](?!ksql)|__amazon_msk_(?!connect)|__remote_log_metadata$|__?redpanda[._]|__strimzi[-_]|__(Kafka)?CruiseControl|strimzi\.cruisecontrol\.|__auto_balancer_)/
 
 /** Returns why a topic of the target cannot become a copy. */
 function useOf(topic: string, partitions: ReadonlyArray<Bounds | ClientError>): MirrorReason | undefined {
@@ -109,8 +107,7 @@ export const surveyTopics = Effect.fnUntraced(function* (
     const reject = (reason: MirrorReason): void => void survey.problems.push(reason)
     const error = original?.errorCode || copy?.errorCode
     if (original === undefined) mismatches.set(name, { _tag: "source-topic-deleted", topic: name })
-    else if (original.isInternal || isInternalTopic(name) || name === MIRROR_TOPIC || VENDOR_TOPIC.test(name))
-      survey.leftOut.push(name)
+    else if (original.isInternal || belongsToCluster(name)) survey.leftOut.push(name)
     else if (
       name === SCHEMAS_TOPIC &&
       !isCopy &&
