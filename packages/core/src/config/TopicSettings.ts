@@ -18,6 +18,7 @@ export interface TopicSettings {
   readonly deletes: boolean
   /** Whether `cleanup.policy` includes compact, so records must have keys. */
   readonly compacts: boolean
+  readonly forbidsDeleteRecords: boolean
   /** -1 means no time limit. */
   readonly retentionMs: number
   /** -1 means no size limit. */
@@ -103,6 +104,12 @@ const inheritedSettings = (broker: BrokerConfig): TopicSettings => {
   return settings
 }
 
+/** Returns whether a topic only compacts. A mirror or a restore must still be able to set the start of such a topic. */
+export const forbidsDeleteRecords = (text: (config: string) => string): boolean => {
+  const policy = listElements(text("cleanup.policy"))
+  return policy.includes("compact") && !policy.includes("delete") && text("import.source") === ""
+}
+
 const settingsOf = (overrides: ReadonlyMap<string, string>, broker: BrokerConfig): TopicSettings => {
   const text = (name: string): string => topicConfigValue(overrides, broker, name) ?? ""
   const integer = (name: string): number => integerOf(text(name))
@@ -121,6 +128,7 @@ const settingsOf = (overrides: ReadonlyMap<string, string>, broker: BrokerConfig
     isRestoring,
     deletes: policy.includes("delete") && importSource === "",
     compacts: policy.includes("compact") && !isTiered,
+    forbidsDeleteRecords: forbidsDeleteRecords(text),
     retentionMs: integer("retention.ms"),
     retentionBytes: integer("retention.bytes"),
     segmentBytes: integer("segment.bytes"),

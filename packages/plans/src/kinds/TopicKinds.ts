@@ -11,7 +11,7 @@ import { retryTopicOf } from "@chronik-effect/client/jobs/JobTopics.ts"
 import { configsOf } from "@chronik-effect/client/jobs/TopicSetup.ts"
 import type { ArchiveStatus } from "@chronik-effect/core/archive/Status.ts"
 import { durationInWords } from "@chronik-effect/core/config/RetentionChange.ts"
-import { IMPORT_SOURCE } from "@chronik-effect/core/config/TopicConfig.ts"
+import { forbidsDeleteRecords } from "@chronik-effect/core/config/TopicSettings.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import type { Sentences } from "@chronik-effect/core/model/Reason.ts"
 import { WAIT_PREFIX } from "@chronik-effect/core/model/TopicRoles.ts"
@@ -177,10 +177,7 @@ function offsetsOf({ partition, offset, offsets }: ChangeOf<"deleteRecords">): E
 }
 
 const forbidsDeletion = (client: KafkaClient, topic: string): Effect.Effect<boolean, ClientError> =>
-  Effect.map(
-    configsOf(client, topic),
-    (configs) => configs.get("cleanup.policy") === "compact" && !configs.get(IMPORT_SOURCE)
-  )
+  Effect.map(configsOf(client, topic), (configs) => forbidsDeleteRecords((name) => configs.get(name) ?? ""))
 
 interface RecordsSeen extends TopicSeen {
   readonly isForbidden: boolean | undefined

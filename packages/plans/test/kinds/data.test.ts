@@ -312,3 +312,17 @@ describe("under faults", () => {
     await expect(admin.applyPlan(plan)).rejects.toMatchObject(stale("An earlier attempt"))
   })
 })
+
+it.each([
+  ["delete", false],
+  ["compact", true],
+  ["compact, delete", false],
+  ["", false]
+])("with cleanup.policy=%j, the plan and the broker both forbid deleting records: %s", async (policy, isForbidden) => {
+  await fill(topic, { "cleanup.policy": policy, "retention.ms": "-1" })
+  const plan = await admin.plan({ call: "deleteRecords", topic, partition: 0, offset: 4 })
+  expect(plan.warnings.some((text) => text.includes("The broker will reject"))).toBe(isForbidden)
+  const applied = admin.applyPlan(plan)
+  await (isForbidden ? expect(applied).rejects.toThrow("POLICY_VIOLATION") : applied)
+  expect((await admin.topic({ topic })).partitions[0]!.startOffset).toBe(isForbidden ? 0 : 4)
+})

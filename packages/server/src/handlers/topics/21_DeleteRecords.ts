@@ -84,7 +84,7 @@ const rejected = ({ partitionIndex }: RequestedPartition, errorCode: ErrorCode):
 
 const rejectionOf = (partition: Partition, offset: number): ErrorCode => {
   if (partition.internal) return ErrorCode.INVALID_TOPIC_EXCEPTION
-  if (!partition.settings.deletes && partition.settings.importSource === "") return ErrorCode.POLICY_VIOLATION
+  if (partition.settings.forbidsDeleteRecords) return ErrorCode.POLICY_VIOLATION
   const mayBeStale = !partition.isEpochCommitted && partition.highWatermark < partition.logEndOffset
   if (mayBeStale && (offset === HIGH_WATERMARK || offset > partition.highWatermark))
     return ErrorCode.NOT_LEADER_OR_FOLLOWER

@@ -16,7 +16,7 @@ import { ask } from "../ClusterHarness.ts"
 const layerOf = (deleteRecords: Partition["deleteRecords"]) => {
   const partition = {
     internal: false,
-    settings: { deletes: true },
+    settings: { forbidsDeleteRecords: false },
     logStartOffset: 5,
     highWatermark: 10,
     deleteRecords

@@ -30,6 +30,7 @@ export const CHUNK_BYTES = 64 * 1024
 export const SETTINGS: TopicSettings = {
   deletes: true,
   compacts: false,
+  forbidsDeleteRecords: false,
   isTiered: false,
   skipsDamaged: false,
   localRetentionMs: -1,
