@@ -59,7 +59,7 @@ it("indexes the metadata once for the loops of all brokers", async () => {
       return []
     }
   }
-  for (let loop = 0; loop < 30; loop++) await run(boundsOf(source, metadata, []))
+  for (let loop = 0; loop < 30; loop++) await run(boundsOf(source, metadata, [{ topic: "orders", partition: 0 }]))
   expect(reads).toBe(1)
 })
 
