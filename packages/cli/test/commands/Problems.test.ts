@@ -244,9 +244,9 @@ describe("a topic with one partition being reassigned", () => {
   it.each([
     ["all", [3, 2, 1]],
     ["none", [1]]
-  ])("leaves the replica count of topic list as it is, if Metadata has %s of the new replicas", async (_, listed) => {
+  ])("gives topic list the replica count of its target, if Metadata has %s of the new replicas", async (_, listed) => {
     await using cluster = await startMove(listed, [1], [2, 3], [1])
-    expect((await cluster.run("topic", "list")).stdout).toMatch(/^t +1 +1$/m)
+    expect((await cluster.run("topic", "list")).stdout).toMatch(/^t +1 +2$/m)
   })
 
   it("is not under-replicated because of a replica that it has removed already", async () => {

@@ -177,9 +177,11 @@ export const createLike = Effect.fnUntraced(function* (
     return true
   })
   const createOnFewer = Effect.fnUntraced(function* (rejection: ClientError) {
-    // A node that is being removed is still listed, but takes no replicas.
-    const replicas = Math.min(factor - 1, (yield* client.metadata([])).brokers.length)
-    return yield* replicas > 0 ? create(replicas) : rejection
+    const { brokers } = yield* client.metadata([])
+    if (brokers.length < factor) return yield* create(brokers.length)
+    // A node that is being removed is still listed, but takes no replica. The default factor leaves it out.
+    const byDefault = (yield* defaultFactorOf(client, topic)) ?? 0
+    return yield* byDefault >= Math.max(1, factor - 1) ? create(byDefault) : rejection
   })
   return yield* create(factor, ofModel.get(MIN_IN_SYNC)).pipe(
     Effect.catchIf(({ code }) => code === ErrorCode.INVALID_REPLICATION_FACTOR, createOnFewer),

@@ -1,8 +1,9 @@
 /** Remembers which topics had never had a record when this client first saw them, although it has written since. */
 import * as Effect from "effect/Effect"
+import { END, pollOffsets } from "../admin/LogOffsets.ts"
 import type { ClientError } from "../connection/ClientError.ts"
 import type { KafkaClient } from "../connection/KafkaClient.ts"
-import { rangesOf } from "./Pages.ts"
+import { isError } from "../connection/Leaders.ts"
 
 export class UnusedTopics {
   readonly #client: KafkaClient
@@ -18,10 +19,21 @@ export class UnusedTopics {
     this.#partitionsOf(name).add(partition)
   }
 
+  /** Waits for no leader. It fails if the answer depends on a partition that it cannot read. */
   has(name: string): Effect.Effect<boolean, ClientError> {
-    return Effect.map(rangesOf(this.#client, name, 0), (ranges) => {
-      for (const { partition, end } of ranges) if (end === 0) this.add(name, partition)
-      return ranges.every(({ partition }) => this.#partitionsOf(name).has(partition))
+    const client = this.#client
+    return Effect.gen({ self: this }, function* () {
+      const metadata = yield* client.atAny(() => client.metadata([name]))
+      const { partitions } = yield* client.placement(name)
+      const unused = this.#partitionsOf(name)
+      const places = [...partitions.keys()].flatMap((partition) =>
+        unused.has(partition) ? [] : { topic: name, partition }
+      )
+      const logs = yield* pollOffsets(client, places, { end: END }, { metadata })
+      for (const [at, log] of logs.entries()) if (!isError(log) && log.end === 0) unused.add(places[at]!.partition)
+      if (logs.some((log, at) => !isError(log) && !unused.has(places[at]!.partition))) return false
+      const error = logs.find(isError)
+      return error === undefined || (yield* error)
     })
   }
 

@@ -277,6 +277,50 @@ describe("more partitions", () => {
     })
   })
 
+  /** Returns the topic with other replicas and targets. */
+  const placed = (...all: Array<[replicas: Array<number>, target: Array<number>]>) => ({
+    ...topic,
+    partitions: all.map(([replicas, target], at) => ({ ...topic.partitions[at]!, replicas, target }))
+  })
+  const added = (to: typeof topic, assignments: Array<Array<number>> | null = null) => {
+    const decision = decideCreatePartitions({ topic: to, count: 3, assignments }, { image, broker, start: 2 })
+    return Result.isSuccess(decision) ? decision.success.partitions[0]!.replicas.length : decision.failure.message
+  }
+
+  it.each([
+    [
+      "replaces a replica",
+      placed(
+        [
+          [1, 2, 3],
+          [1, 3]
+        ],
+        [
+          [1, 2, 3],
+          [2, 3]
+        ]
+      ),
+      2
+    ],
+    ["has not begun to add replicas", placed([[1], [1, 2, 3]], [[2], [1, 2, 3]]), 3],
+    ["removes a replica", placed([[1, 2], [1]], [[2], []]), 1],
+    ["has fewer replicas in its first partition", placed([[1], []], [[2, 3], []]), 2]
+  ])("get the factor that a topic ends with, if it %s", (_, moving, factor) => {
+    expect(added(moving)).toBe(factor)
+  })
+
+  it("can be assigned the factor during a move, or as many replicas as Kafka asks for", () => {
+    const moving = placed(
+      [
+        [1, 2, 3],
+        [1, 3]
+      ],
+      [[2, 3], []]
+    )
+    expect([added(moving, [[1, 2]]), added(moving, [[1, 2, 3]])]).toEqual([2, 3])
+    expect(added(moving, [[1]])).toContain("previous partitions, which have 2 replica(s)")
+  })
+
   it("are rejected if the count does not grow or the assignment is invalid", () => {
     expect(codeOf(more(2))).toBe(ErrorCode.INVALID_PARTITIONS)
     expect(codeOf(more(1))).toBe(ErrorCode.INVALID_PARTITIONS)

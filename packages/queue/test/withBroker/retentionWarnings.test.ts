@@ -112,7 +112,7 @@ it("keeps the jobs of an empty topic to which several queues send at once", asyn
   const others = await Promise.all([1, 2, 3].map(() => setUp(broker)))
   using gate = broker.faults.on("Produce", { topic: t.topic }).hold()
   const sent = Promise.all(others.map(({ queue }) => queue.send(t.topic, "a")))
-  await gate.waitUntilHeld({ count: others.length })
+  await gate.waitForHits(others.length)
   gate.open()
   await sent
   expect([await t.mode(), t.warnings()]).toEqual(["keep", []])
