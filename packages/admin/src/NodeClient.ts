@@ -5,6 +5,8 @@
  * The package has it as a bundle of its own (`packages/cli/build/Admin.ts`). In the program's bundle, most of `effect` is in the
  * broker's chunk, which `top` and `trace` would then have to load.
  */
+import type { TLSSocket } from "node:tls"
+import { type ClientTrust, caOptionOf, trustAsClient } from "@chronik-effect/platform/net/TrustStore.ts"
 import * as NodeHttpClient from "@effect/platform-node/NodeHttpClient"
 import * as Effect from "effect/Effect"
 import * as Exit from "effect/Exit"
@@ -27,11 +29,9 @@ export interface NodeClients {
 
 /** `extraCa` has CA certificates in PEM format, which are trusted in addition to Node's own. */
 export function openClients(extraCa: string | undefined): NodeClients {
-  const ca =
-    extraCa === undefined ? undefined : [...process.getBuiltinModule("node:tls").getCACertificates("default"), extraCa]
   const scope = Scope.makeUnsafe()
   const http = NodeHttpClient.makeNodeHttp.pipe(
-    Effect.provideServiceEffect(NodeHttpClient.HttpAgent, NodeHttpClient.makeAgent({ ...AGENT, ca })),
+    Effect.provideServiceEffect(NodeHttpClient.HttpAgent, makeAgents({ authorities: extraCa, keepsDefaults: true })),
     Scope.provide(scope),
     Effect.runSync
   )
@@ -44,3 +44,10 @@ export function openClients(extraCa: string | undefined): NodeClients {
 
 /** The node closes a connection that is idle for 5 s. The client closes it earlier, so that no request races with that. */
 const AGENT = { keepAlive: true, timeout: 4_000 }
+
+const makeAgents = (trust: ClientTrust) =>
+  Effect.map(NodeHttpClient.makeAgent({ ...AGENT, ...caOptionOf(trust) }), (agents) => {
+    const connect = agents.https.createConnection.bind(agents.https)
+    agents.https.createConnection = (options) => trustAsClient(connect(options) as TLSSocket, trust)
+    return agents
+  })

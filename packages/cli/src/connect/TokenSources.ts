@@ -91,7 +91,6 @@ function unreachable({ reason, code = "" }: HttpCallFailed): Failure {
 export const tokenEndpoint = (url: URL, client: string, scope: string | undefined): TokenSource => ({
   origin: `The token endpoint ${url.origin}${url.pathname}`,
   read: Effect.fnUntraced(function* (timeoutMs, authorities) {
-    const known = (): ReadonlyArray<string> => process.getBuiltinModule("node:tls").getCACertificates("default")
     const { status, body } = yield* httpCall({
       origin: url.origin,
       path: url.pathname + url.search,
@@ -102,7 +101,7 @@ export const tokenEndpoint = (url: URL, client: string, scope: string | undefine
         "content-type": "application/x-www-form-urlencoded"
       },
       body: new URLSearchParams({ grant_type: "client_credentials", ...(scope && { scope }) }).toString(),
-      tls: authorities ? { authorities: [...known(), authorities].join("\n") } : undefined,
+      tls: { authorities, keepsDefaults: true },
       timeoutMs,
       responseBytesMax: OUTPUT_BYTES_MAX
     }).pipe(Effect.mapError(unreachable))

@@ -28,11 +28,8 @@ const NO_REGISTRY =
 const CREDENTIAL_FLAGS = "--schema-registry-user or --schema-registry-token-file"
 
 /** A registry that is not part of the broker may have a public certificate, and its hostname is always verified. */
-export const tlsElsewhere = (tls: ClientTls | undefined): ClientTls | undefined => {
-  if (tls?.authorities === undefined) return tls && { ...tls, anyName: false }
-  const known = process.getBuiltinModule("node:tls").getCACertificates("default")
-  return { ...tls, anyName: false, authorities: [...known, tls.authorities].join("\n") }
-}
+export const tlsElsewhere = (tls: ClientTls | undefined): ClientTls | undefined =>
+  tls && { ...tls, anyName: false, keepsDefaults: true }
 
 export const explainWith =
   (loginAdvice: string): Registry["explain"] =>

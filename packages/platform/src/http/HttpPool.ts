@@ -10,7 +10,7 @@ import type * as Scope from "effect/Scope"
 import { countDownloaded } from "../memory/HeapGarbage.ts"
 import { type ClientTls, connectionProblem, tlsOptionsOf } from "../net/NetClient.ts"
 import { codeOf, reasonOf } from "../runtime/Thrown.ts"
-import { makeConnections, type Outgoing } from "./HttpProxy.ts"
+import { makeConnections, type Outgoing, trusting } from "./HttpProxy.ts"
 
 /** Some proxies never send `100 Continue`. */
 const CONTINUE_MS = 1_000
@@ -90,7 +90,7 @@ export const httpCall = (call: HttpCall): Effect.Effect<HttpResult, HttpCallFail
     const headers = { ...call.headers, ...(body.length > 0 && { "Content-Length": body.length }) }
     const request = moduleFor(origin).request(origin, { path, method, headers, agent, ...tlsOptionsOf(tls) })
     const limits = { sliceBytes: Number.POSITIVE_INFINITY, responseBytesMax: () => responseBytesMax }
-    return Effect.sync(run(request, { headers, body: [body], ...limits }, resume))
+    return Effect.sync(run(trusting(request, tls), { headers, body: [body], ...limits }, resume))
   }).pipe(
     Effect.mapBoth({
       onSuccess: ({ status, body }) => ({ status, body: body.toString() }),

@@ -6,7 +6,8 @@ import type { ClientRequest, OutgoingHttpHeaders } from "node:http"
 import type { RequestOptions } from "node:https"
 import { isIP } from "node:net"
 import type { Duplex } from "node:stream"
-import type { ConnectionOptions } from "node:tls"
+import type { ConnectionOptions, TLSSocket } from "node:tls"
+import { type ClientTrust, caOptionOf, trustAsClient } from "../net/TrustStore.ts"
 
 export type Variables = Readonly<Record<string, string | undefined>>
 
@@ -77,16 +78,17 @@ type TunnelOptions = RequestOptions &
   Pick<ConnectionOptions, "secureContext"> & {
     readonly connect: () => ClientRequest
     readonly ended: AbortSignal | undefined
+    readonly trust: ClientTrust
   }
 
 const openTunnel = (options: RequestOptions, done?: (error: Error | null, socket: Duplex) => void): undefined => {
-  const { connect, ended, host, servername, secureContext } = options as TunnelOptions
+  const { connect, ended, host, servername, secureContext, trust } = options as TunnelOptions
   const fail = done as (error: Error) => void
   const request = connect().on("error", fail)
   request.end().on("connect", ({ statusCode }, socket) => {
     if (statusCode === 200) {
       const settings = { socket, host: host!, servername, secureContext, signal: ended }
-      const secure = process.getBuiltinModule("node:tls").connect(settings).on("error", fail)
+      const secure = trustAsClient(process.getBuiltinModule("node:tls").connect(settings), trust).on("error", fail)
       // Node 22 closes a request's socket if it has unread bytes, even if they belong to the handshake.
       return void secure.once("secureConnect", () => done?.(null, secure))
     }
@@ -104,17 +106,25 @@ const proxyOptions = ({ hostname, username, password }: URL, headers: OutgoingHt
   }
 }
 
+/** Applies the rule of trust to the request's connection, if that is a new one with TLS. */
+export const trusting = (request: ClientRequest, trust: ClientTrust): ClientRequest =>
+  request.once("socket", (socket) => {
+    if (!request.reusedSocket && (socket as Partial<TLSSocket>).authorized === false)
+      trustAsClient(socket as TLSSocket, trust)
+  })
+
 /** `ca` has PEM certificates to trust in addition to Node's. */
 export const makeConnections = (ca?: string): Connections => {
   const tls = process.getBuiltinModule("node:tls")
-  const trust = ca ? { secureContext: tls.createSecureContext({ ca: [...tls.getCACertificates(), ca] }) } : {}
+  const trust: ClientTrust = { authorities: ca, keepsDefaults: true }
+  const context = ca ? { secureContext: tls.createSecureContext(caOptionOf(trust)) } : {}
   const [http, https] = [process.getBuiltinModule("node:http"), process.getBuiltinModule("node:https")]
   const kept = { keepAlive: true, maxFreeSockets: 16, timeout: IDLE_MS }
   const [plain, secure, tunnels] = [new http.Agent(kept), new https.Agent(kept), new https.Agent(kept)]
   tunnels.createConnection = openTunnel
   const send = (origin: string, options: RequestOptions): ClientRequest =>
     origin.startsWith("https:")
-      ? https.request(origin, { agent: secure, ...trust, ...options })
+      ? trusting(https.request(origin, { agent: secure, ...context, ...options }), trust)
       : http.request(origin, { agent: plain, ...options })
   return {
     request: ({ origin, path, method, headers, proxy }, signal) => {
@@ -127,7 +137,7 @@ export const makeConnections = (ca?: string): Connections => {
       const host = `${target.hostname}:${portOf(target)}`
       const connect = (): ClientRequest =>
         send(proxy.origin, { ...proxyOptions(proxy, { host }), path: host, method: "CONNECT", agent: false, signal })
-      const options: TunnelOptions = { path, method, headers, agent: tunnels, connect, ended: signal }
+      const options: TunnelOptions = { path, method, headers, agent: tunnels, connect, ended: signal, trust }
       return send(origin, options)
     },
     close: () => {

@@ -13,6 +13,7 @@ import * as Effect from "effect/Effect"
 import { reasonOf } from "../runtime/Thrown.ts"
 import { idleDescriptor, writeTo } from "./DirectWrite.ts"
 import type { NameCache } from "./NameCache.ts"
+import { type ClientTrust, caOptionOf, trustAsClient } from "./TrustStore.ts"
 
 export class ConnectFailed extends Data.TaggedError("ConnectFailed")<{
   readonly host: string
@@ -86,9 +87,7 @@ export interface ClientSocket {
 /**
  * How to verify the broker's certificate, and which client certificate to present. Certificates and keys are PEM.
  */
-export interface ClientTls {
-  /** The trusted CAs. Defaults to Node's built-in CAs. */
-  readonly authorities?: string | undefined
+export interface ClientTls extends ClientTrust {
   readonly cert?: string | undefined
   readonly key?: string | undefined
   /** Certificate and key as PKCS12. */
@@ -167,16 +166,17 @@ const lookupIn =
 const connectTls = (target: net.TcpNetConnectOpts & { readonly host: string }, tls: ClientTls): net.Socket => {
   const { host } = target
   const { connect } = process.getBuiltinModule("node:tls")
-  return connect({
+  const socket = connect({
     ...target,
     ...(net.isIP(host) === 0 ? { servername: host } : {}),
     ...tlsOptionsOf(tls)
-  }).setNoDelay(true)
+  })
+  return trustAsClient(socket, tls).setNoDelay(true)
 }
 
 /** Returns the options for `node:tls`. */
 export const tlsOptionsOf = (tls: ClientTls) => ({
-  ...(tls.authorities === undefined ? {} : { ca: tls.authorities }),
+  ...caOptionOf(tls),
   ...(tls.cert === undefined ? {} : { cert: tls.cert, key: tls.key }),
   ...(tls.pfx === undefined ? {} : { pfx: Buffer.from(tls.pfx) }),
   ...(tls.passphrase === undefined ? {} : { passphrase: tls.passphrase }),

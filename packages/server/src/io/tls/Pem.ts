@@ -5,6 +5,7 @@
 
 import { createPrivateKey, type KeyObject, X509Certificate } from "node:crypto"
 import { visiting, type Work } from "@chronik-effect/core/base/Work.ts"
+import { chainOf, TRUSTED_FOR_TLS } from "@chronik-effect/platform/net/TrustStore.ts"
 import { Data } from "effect"
 
 export const pemOf = (label: string, der: Uint8Array): string =>
@@ -64,18 +65,10 @@ export const identityOf = (
   const all = blocksOf(certificates).flatMap(({ label, text }) =>
     label.endsWith("CERTIFICATE") ? [new X509Certificate(text)] : []
   )
-  const chain = new Map<string, X509Certificate>()
-  for (let next = all.find((one) => one.checkPrivateKey(key)); next !== undefined; ) {
-    const issued = next
-    chain.set(issued.fingerprint256, issued)
-    next = all.find((one) => !chain.has(one.fingerprint256) && issued.checkIssued(one))
-  }
-  if (chain.size === 0) throw new Error("none of its certificates matches its private key")
-  return { cert: [...chain.values()].join(""), key: key.export({ type: "pkcs8", format: "pem" }).toString() }
+  const own = all.find((one) => one.checkPrivateKey(key))
+  if (own === undefined) throw new Error("none of its certificates matches its private key")
+  return { cert: chainOf(own, all).join(""), key: key.export({ type: "pkcs8", format: "pem" }).toString() }
 }
-
-/** OpenSSL's trust settings, appended to a certificate: trusted for TLS servers and TLS clients. */
-const TRUSTED_FOR_TLS = Buffer.from("3016301406082b0601050507030106082b06010505070302", "hex")
 
 /**
  * Marks every certificate as a trust anchor, as Java treats them. The mark is needed because OpenSSL ends a chain only

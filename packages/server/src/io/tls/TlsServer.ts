@@ -10,6 +10,7 @@
 import type * as net from "node:net"
 import type { SecureContextOptions, Server, TLSSocket } from "node:tls"
 import { endSentence } from "@chronik-effect/core/text/Sentence.ts"
+import { trustAnyEntry, trustEntriesOf } from "@chronik-effect/platform/net/TrustStore.ts"
 import { runtime } from "@chronik-effect/platform/runtime/Runtime.ts"
 import { codeOf, reasonOf } from "@chronik-effect/platform/runtime/Thrown.ts"
 import { Data } from "effect"
@@ -76,6 +77,8 @@ export interface TlsServer {
 const RELOAD_CHECK_MICROS = 1_000_000
 const QUIET_MICROS = 1_000_000
 
+const sslOptions = () => process.getBuiltinModule("node:crypto").constants
+
 /** Creates a TLS server. Throws `CertificateRejected`. */
 export const makeTlsServer = ({
   read,
@@ -87,8 +90,14 @@ export const makeTlsServer = ({
 }: TlsSettings): TlsServer => {
   const { createSecureContext, createServer } = process.getBuiltinModule("node:tls")
   const clientAuth = { requestCert: clients !== "none", rejectUnauthorized: clients === "required" }
+  // A client could renegotiate with an untrusted certificate, and Node would still call its socket authorized.
+  const secureOptions = clients === "none" ? 0 : sslOptions().SSL_OP_NO_RENEGOTIATION
   let presented = createOrReject(read)
-  const server = createOrReject(() => createServer({ ...presented, ...clientAuth }))
+  const server = createOrReject(() => createServer({ ...presented, ...clientAuth, secureOptions }))
+  const applyTrust = () => {
+    if (clients !== "none") trustAnyEntryOf(server, { ...presented, secureOptions })
+  }
+  createOrReject(applyTrust)
   let seen = generation?.()
   let rejection: string | undefined
   let checkedMicros = runtime.micros()
@@ -101,8 +110,9 @@ export const makeTlsServer = ({
       const fresh = read()
       if (JSON.stringify(fresh) !== JSON.stringify(presented)) {
         checkRenewal?.(presented, fresh)
-        server.setSecureContext(fresh)
+        server.setSecureContext({ ...fresh, secureOptions })
         presented = fresh
+        applyTrust()
       }
       rejection = undefined
     } catch (error) {
@@ -134,6 +144,28 @@ export const makeTlsServer = ({
         if (done !== undefined) secured(done)
       })
   }
+}
+
+/** Applies the rule of `TrustStore.ts` to the server's next handshakes. `files` are the ones that it uses now. */
+const trustAnyEntryOf = (server: Server, files: TlsFiles & { readonly secureOptions: number }): void => {
+  server.removeAllListeners("keylog")
+  const entries = trustEntriesOf(files.ca ?? "")
+  // With a single CA, OpenSSL's first verdict is final.
+  if (entries.length <= 1 && entries.every(({ certificate }) => certificate.ca)) return
+  let hasTickets = true
+  const preventResumption = () => {
+    // Node cannot withhold the ticket of one session. The new context also rejects the tickets of the old one.
+    if (hasTickets)
+      server.setSecureContext({ ...files, secureOptions: files.secureOptions | sslOptions().SSL_OP_NO_TICKET })
+    hasTickets = false
+  }
+  const known = new WeakSet<TLSSocket>()
+  // No other event names a socket before Node acts on the verdict.
+  server.on("keylog", (_line, socket) => {
+    if (!known.has(socket))
+      trustAnyEntry(socket, { ...files, isServer: true, entries: () => entries, preventResumption })
+    known.add(socket)
+  })
 }
 
 /** Returns a function that passes a socket to the server, and reports the end of its handshake. */

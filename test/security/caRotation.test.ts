@@ -1,0 +1,101 @@
+/** The guide's change of the CA on three running nodes, with a new CA that has the old name. */
+import { X509Certificate } from "node:crypto"
+import { once } from "node:events"
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs"
+import { tmpdir } from "node:os"
+import { join } from "node:path"
+import { connect } from "node:tls"
+import { startCluster } from "@chronik-effect/server/Cluster.ts"
+import { defaultNodeConfig } from "@chronik-effect/server/config/NodeConfig.ts"
+import { expect, it, onTestFinished } from "vitest"
+import { commandLine } from "../../packages/cli/test/commands/CommandLine.ts"
+import { freePort } from "../support/BrokerProcess.ts"
+import { authority, type Issued, leaf, pemOf } from "./Issuer.ts"
+
+const NODES = [0, 1, 2]
+const PATIENCE = { timeout: 60_000 }
+
+it("changes the CA one node at a time, and serves both generations of clients meanwhile", {
+  tags: ["openssl"]
+}, async () => {
+  const root = mkdtempSync(join(tmpdir(), "ca-rotation-"))
+  const save = (name: string, text: string): string => {
+    writeFileSync(join(root, name), text)
+    return join(root, name)
+  }
+  const [old, renewed] = [authority("shop"), authority("shop")]
+  const both = save("both.pem", pemOf(old, renewed))
+  const certify = (name: string, by: Issued): Issued => {
+    const own = leaf(name, { by })
+    save(`${name}.pem`, own.cert + own.key)
+    return own
+  }
+  const peers: Array<{ node: number; host: string; port: number; kafkaPort: number }> = []
+  for (const node of NODES) {
+    peers.push({ node, host: "127.0.0.1", port: await freePort(), kafkaPort: await freePort() })
+    certify(`node${node}`, old)
+    save(`trust${node}.pem`, old.cert)
+  }
+  const start = (node: number) =>
+    startCluster({
+      ...defaultNodeConfig,
+      nodeId: node,
+      dataDir: join(root, `${node}`),
+      kafkaPort: peers[node]!.kafkaPort,
+      admin: "off",
+      logLevel: "none",
+      peers,
+      clusterSecret: new TextEncoder().encode("the secret of three nodes"),
+      broker: new Map([
+        ["listeners", `SSL://127.0.0.1:${peers[node]!.kafkaPort}`],
+        ["security.inter.broker.protocol", "SSL"],
+        ["ssl.client.auth", "required"],
+        ["ssl.keystore.location", join(root, `node${node}.pem`)],
+        ["ssl.truststore.location", join(root, `trust${node}.pem`)]
+      ])
+    })
+  const nodes = await Promise.all(NODES.map(start))
+  onTestFinished(() => Promise.all(nodes.map((node) => node.close())).then(() => rmSync(root, { recursive: true })))
+
+  const clientOf = (name: string, by: Issued) => {
+    const own = certify(name, by)
+    const config = save(
+      `${name}.properties`,
+      `security.protocol=SSL\nssl.truststore.type=PEM\nssl.truststore.location=${both}\n` +
+        `ssl.keystore.type=PEM\nssl.keystore.location=${join(root, `${name}.pem`)}\n`
+    )
+    const run = (line: string, node = 0) =>
+      commandLine(...line.split(" "), "-b", nodes[node]!.bootstrap, "--command-config", config)
+    return { own, run, status: async (node: number) => (await run("cluster status", node)).code }
+  }
+  const [before, after] = [clientOf("before", old), clientOf("after", renewed)]
+  const shownBy = async (port: number) => {
+    const socket = connect({ host: "127.0.0.1", port, rejectUnauthorized: false, ...before.own })
+    await once(socket, "secureConnect")
+    return socket
+      .end()
+      .on("error", () => {})
+      .getPeerCertificate().serialNumber
+  }
+  await expect.poll(() => before.status(0), PATIENCE).toBe(0)
+  expect(await before.run("topic create orders --partitions 3 --replication-factor 3")).toMatchObject({ code: 0 })
+
+  for (const node of NODES) save(`trust${node}.pem`, node === 1 ? pemOf(renewed, old) : pemOf(old, renewed))
+  for (const node of NODES)
+    for (const client of [after, before]) await expect.poll(() => client.status(node), PATIENCE).toBe(0)
+  for (const node of NODES) {
+    const { serialNumber } = new X509Certificate(certify(`node${node}`, renewed).cert)
+    for (const port of [peers[node]!.port, peers[node]!.kafkaPort])
+      await expect.poll(() => shownBy(port), PATIENCE).toBe(serialNumber)
+    // The restart makes the next node connect to nodes of both generations, and them to it.
+    const next = (node + 1) % NODES.length
+    await nodes[next]!.close()
+    nodes[next] = await start(next)
+    for (const client of [after, before]) await expect.poll(() => client.status(next), PATIENCE).toBe(0)
+  }
+  for (const node of NODES) {
+    save(`trust${node}.pem`, renewed.cert)
+    await expect.poll(async () => (await before.run("topic list", node)).stderr, PATIENCE).toMatch(/certificate/)
+    await expect.poll(() => after.status(node), PATIENCE).toBe(0)
+  }
+})
