@@ -14,6 +14,16 @@ import { authority, type Issued, leaf, pemOf } from "./Issuer.ts"
 
 const NODES = [0, 1, 2]
 const PATIENCE = { timeout: 60_000 }
+const API_VERSIONS = Buffer.from("0000000a0012000000000001ffff", "hex")
+
+/** A node tells a client no reason for rejecting its certificate. `trustStore.test.ts` asserts the logged one. */
+const responds = (port: number, own: Issued) =>
+  new Promise<boolean>((resolve) => {
+    const socket = connect({ host: "127.0.0.1", port, rejectUnauthorized: false, ...own })
+    socket.on("error", () => resolve(false)).on("close", () => resolve(false))
+    socket.on("data", () => resolve(true)).on("data", () => socket.destroy())
+    socket.write(API_VERSIONS)
+  })
 
 it("changes the CA one node at a time, and serves both generations of clients meanwhile", {
   tags: ["openssl"]
@@ -95,7 +105,8 @@ it("changes the CA one node at a time, and serves both generations of clients me
   }
   for (const node of NODES) {
     save(`trust${node}.pem`, renewed.cert)
-    await expect.poll(async () => (await before.run("topic list", node)).stderr, PATIENCE).toMatch(/certificate/)
+    await expect.poll(() => responds(peers[node]!.kafkaPort, before.own), PATIENCE).toBe(false)
+    expect(await responds(peers[node]!.kafkaPort, after.own)).toBe(true)
     await expect.poll(() => after.status(node), PATIENCE).toBe(0)
   }
 })
