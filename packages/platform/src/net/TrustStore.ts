@@ -7,7 +7,7 @@
  * name, sets `authorized`, or closes the connection. A chain that OpenSSL accepts at once causes no further work.
  */
 import type { X509Certificate } from "node:crypto"
-import type { TLSSocket } from "node:tls"
+import type { DetailedPeerCertificate, TLSSocket } from "node:tls"
 import { rethrowAssertion } from "@chronik-effect/core/base/Assert.ts"
 import { checkChain, type OwnEnd, verifierOf } from "./ChainCheck.ts"
 
@@ -17,20 +17,38 @@ export const TRUSTED_FOR_TLS: Buffer = Buffer.from("3016301406082b06010505070301
 /** Limits the work that a peer can cause. Java rejects a longer chain. */
 const CHAIN_LENGTH_MAX = 10
 
-export interface TrustEntry {
+interface TrustEntry {
   readonly certificate: X509Certificate
   readonly pem: string
   /** Whether the operator gave it trust settings, as `openssl x509 -addreject` does. */
   readonly hasOwnSettings: boolean
 }
 
-/** Returns the certificates of PEM text. Throws if one is corrupt. */
-export const trustEntriesOf = (text: string): ReadonlyArray<TrustEntry> =>
-  Array.from(text.matchAll(/^-----BEGIN [A-Z0-9 ]*CERTIFICATE-----([^-]*)-----END [^-]*-----/gm), ([pem, body]) => {
-    const certificate = new (process.getBuiltinModule("node:crypto").X509Certificate)(pem)
+export interface TrustStore {
+  readonly entries: ReadonlyArray<TrustEntry>
+  /** Whether some of its CAs have signed each other. */
+  readonly hasCycle: boolean
+}
+
+const parse = (certificate: string | Uint8Array): X509Certificate =>
+  new (process.getBuiltinModule("node:crypto").X509Certificate)(certificate)
+
+const formsCycle = (authorities: ReadonlyArray<X509Certificate>): boolean => {
+  const issued = authorities.filter((one) => authorities.some((issuer) => one.checkIssued(issuer)))
+  return issued.length > 0 && (issued.length === authorities.length || formsCycle(issued))
+}
+
+/** Reads PEM text. Throws if a certificate is corrupt. */
+export const trustStoreOf = (text: string): TrustStore => {
+  const blocks = text.matchAll(/^-----BEGIN [A-Z0-9 ]*CERTIFICATE-----([^-]*)-----END [^-]*-----/gm)
+  const entries = Array.from(blocks, ([pem, body]): TrustEntry => {
+    const certificate = parse(pem)
     const settings = Buffer.from(body!, "base64").subarray(certificate.raw.length)
     return { certificate, pem, hasOwnSettings: settings.length > 0 && !settings.equals(TRUSTED_FOR_TLS) }
   })
+  const intermediates = entries.map(({ certificate }) => certificate).filter((one) => one.ca && !one.checkIssued(one))
+  return { entries, hasCycle: formsCycle(intermediates) }
+}
 
 /** Returns whether `issuer` has the right name and has made the signature. That alone is no reason for trust. */
 const isSignedBy = (certificate: X509Certificate, issuer: X509Certificate): boolean =>
@@ -46,17 +64,16 @@ export const chainOf = (
   return issuer === undefined ? [leaf] : [leaf, ...chainOf(issuer, rest)]
 }
 
-/** Avoids `getPeerCertificate(true)`, which never returns if two entries of the store have signed each other. */
-const presentedChain = (socket: TLSSocket, { isServer }: OwnEnd): ReadonlyArray<X509Certificate> => {
-  if (!isServer) {
-    // Node 22 takes the certificates out of the socket below, and its host name check would find none.
-    const leaf = socket.getPeerCertificate()
-    Object.assign(socket, { getPeerCertificate: () => leaf })
-  }
-  const all: Array<X509Certificate> = []
-  for (let next = socket.getPeerX509Certificate(); next && all.length < CHAIN_LENGTH_MAX; next = next.issuerCertificate)
-    all.push(next)
-  return all[0] === undefined ? [] : chainOf(all[0], all)
+/**
+ * Avoids `getPeerX509Certificate`, with which Node 22 leaks the chain. Node follows the issuers on into the store, and
+ * would never return from a cycle, so such a store gets only the peer's own certificate.
+ */
+const presentedChain = (socket: TLSSocket, { hasCycle }: TrustStore): ReadonlyArray<X509Certificate> => {
+  const seen = new Set<Partial<DetailedPeerCertificate>>()
+  let next: Partial<DetailedPeerCertificate> | undefined = socket.getPeerCertificate(!hasCycle)
+  for (; next?.raw && !seen.has(next) && seen.size < CHAIN_LENGTH_MAX; next = next.issuerCertificate) seen.add(next)
+  const [leaf, ...others] = Array.from(seen, ({ raw }) => parse(raw!))
+  return leaf === undefined ? [] : chainOf(leaf, others)
 }
 
 /** Returns a store for each entry that could verify the chain. */
@@ -75,7 +92,7 @@ function* storesFor(chain: ReadonlyArray<X509Certificate>, entries: ReadonlyArra
 
 export interface Trust extends OwnEnd {
   /** Called only if OpenSSL has rejected a chain. */
-  readonly entries: () => ReadonlyArray<TrustEntry>
+  readonly store: () => TrustStore
   /**
    * Called if a chain is trusted after all. It must prevent the resumption of the session, which holds OpenSSL's first
    * verdict and not the chain.
@@ -87,9 +104,11 @@ export interface Trust extends OwnEnd {
 const bestVerdict = (socket: TLSSocket, trust: Trust, first: Error): Error | null => {
   let error = first
   try {
-    const chain = presentedChain(socket, trust)
-    for (const store of storesFor(chain, trust.entries())) {
-      const verdict = checkChain(chain, store, trust)
+    const store = trust.store()
+    if (store.entries.length === 0) return first
+    const chain = presentedChain(socket, store)
+    for (const candidate of storesFor(chain, store.entries)) {
+      const verdict = checkChain(chain, candidate, trust)
       if (verdict === null) return null
       error = verdict ?? error
     }
@@ -136,17 +155,17 @@ export const caOptionOf = ({ authorities, keepsDefaults }: ClientTrust): { reado
  * Of Node's CAs, only those of NODE_EXTRA_CA_CERTS count as entries. An operating system also lists intermediate CAs
  * that are not meant as anchors.
  */
-const clientEntries = ({ authorities, keepsDefaults }: ClientTrust): ReadonlyArray<TrustEntry> => {
-  if (authorities && !keepsDefaults) return trustEntriesOf(authorities)
+const clientStore = ({ authorities, keepsDefaults }: ClientTrust): TrustStore => {
+  if (authorities && !keepsDefaults) return trustStoreOf(authorities)
   const extra = process.getBuiltinModule("node:tls").getCACertificates("extra")
-  return trustEntriesOf([authorities, ...extra.filter((pem) => defaultAuthorities().includes(pem))].join("\n"))
+  return trustStoreOf([authorities, ...extra.filter((pem) => defaultAuthorities().includes(pem))].join("\n"))
 }
 
 /** Applies the rule to a new outgoing connection that was opened with `caOptionOf(trust)`. */
 export const trustAsClient = (socket: TLSSocket, trust: ClientTrust): TLSSocket => {
   trustAnyEntry(socket, {
     isServer: false,
-    entries: () => clientEntries(trust),
+    store: () => clientStore(trust),
     // An HTTP agent stores the sessions that this event reports.
     preventResumption: () => socket.removeAllListeners("session")
   })

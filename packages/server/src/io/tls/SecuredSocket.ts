@@ -14,7 +14,7 @@ import { unshared } from "../threads/SharedCopy.ts"
 import { SlicedWriter } from "./SlicedWriter.ts"
 
 /** A TLS socket, or a plain one if the port also accepts connections without TLS. */
-type Stream = net.Socket & Partial<Pick<TLSSocket, "authorized" | "getPeerX509Certificate">>
+type Stream = net.Socket & Partial<Pick<TLSSocket, "authorized" | "getPeerCertificate">>
 
 /** The result of a handshake: the socket, or else the reason. */
 export type Outcome<Socket = TLSSocket> = (socket: Socket | undefined, reason: string) => void
@@ -69,8 +69,9 @@ export class SecuredSocket implements NetSocket {
     }
     this.#handshake(raw, (socket, reason) => {
       if (socket === undefined) return reject(reason)
-      const presented = socket.authorized ? socket.getPeerX509Certificate?.() : undefined
-      const subject = presented && subjectOf(presented.raw)
+      // With `getPeerX509Certificate`, Node 22 would leak the rest of the chain.
+      const presented = socket.authorized ? socket.getPeerCertificate?.().raw : undefined
+      const subject = presented && subjectOf(presented)
       if (presented !== undefined && subject === undefined)
         return reject("the subject of its certificate is not valid DER")
       this.#socket = socket

@@ -10,7 +10,7 @@
 import type * as net from "node:net"
 import type { SecureContextOptions, Server, TLSSocket } from "node:tls"
 import { endSentence } from "@chronik-effect/core/text/Sentence.ts"
-import { trustAnyEntry, trustEntriesOf } from "@chronik-effect/platform/net/TrustStore.ts"
+import { trustAnyEntry, trustStoreOf } from "@chronik-effect/platform/net/TrustStore.ts"
 import { runtime } from "@chronik-effect/platform/runtime/Runtime.ts"
 import { codeOf, reasonOf } from "@chronik-effect/platform/runtime/Thrown.ts"
 import { Data } from "effect"
@@ -149,9 +149,9 @@ export const makeTlsServer = ({
 /** Applies the rule of `TrustStore.ts` to the server's next handshakes. `files` are the ones that it uses now. */
 const trustAnyEntryOf = (server: Server, files: TlsFiles & { readonly secureOptions: number }): void => {
   server.removeAllListeners("keylog")
-  const entries = trustEntriesOf(files.ca ?? "")
+  const store = trustStoreOf(files.ca ?? "")
   // With a single CA, OpenSSL's first verdict is final.
-  if (entries.length <= 1 && entries.every(({ certificate }) => certificate.ca)) return
+  if (store.entries.length <= 1 && store.entries.every(({ certificate }) => certificate.ca)) return
   let hasTickets = true
   const preventResumption = () => {
     // Node cannot withhold the ticket of one session. The new context also rejects the tickets of the old one.
@@ -162,8 +162,7 @@ const trustAnyEntryOf = (server: Server, files: TlsFiles & { readonly secureOpti
   const known = new WeakSet<TLSSocket>()
   // No other event names a socket before Node acts on the verdict.
   server.on("keylog", (_line, socket) => {
-    if (!known.has(socket))
-      trustAnyEntry(socket, { ...files, isServer: true, entries: () => entries, preventResumption })
+    if (!known.has(socket)) trustAnyEntry(socket, { ...files, isServer: true, store: () => store, preventResumption })
     known.add(socket)
   })
 }
@@ -228,7 +227,7 @@ const logRejections = (warn: TlsSettings["warn"]) => {
  * even then, because that clears OpenSSL's error from the failed verification, which would otherwise close the connection.
  */
 const hasUntrustedCertificate = (socket: TLSSocket, clients: ClientCertificates): boolean =>
-  clients !== "none" && !socket.authorized && socket.getPeerX509Certificate() !== undefined && clients !== "optional"
+  clients !== "none" && !socket.authorized && socket.getPeerCertificate().raw !== undefined && clients !== "optional"
 
 const createOrReject = <A>(make: () => A): A => {
   try {
