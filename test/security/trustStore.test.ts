@@ -1,4 +1,5 @@
 /** A chain is trusted if any entry of the trust store verifies it: in any order, in both directions and with both versions of TLS. */
+
 import { X509Certificate } from "node:crypto"
 import { once } from "node:events"
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs"
@@ -14,6 +15,7 @@ import { makeConnections } from "@chronik-effect/platform/http/HttpProxy.ts"
 import { type ClientTls, connectSocket } from "@chronik-effect/platform/net/NetClient.ts"
 import { listen } from "@chronik-effect/server/io/net/Net.ts"
 import { anchorsOf, identityOf } from "@chronik-effect/server/io/tls/Pem.ts"
+import { trustedCertificateOf } from "@chronik-effect/server/io/tls/SecuredSocket.ts"
 import { type ClientCertificates, makeTlsServer } from "@chronik-effect/server/io/tls/TlsServer.ts"
 import { TlsThreads } from "@chronik-effect/server/io/tls/TlsThreads.ts"
 import { Effect, Exit, Scope } from "effect"
@@ -315,18 +317,18 @@ describe("a trust store", { tags: ["openssl"] }, () => {
       clients: "optional",
       warn: expect.unreachable
     })
-    const port = await portOf(
-      createPlainServer((plain) => server.wrap(plain, (socket) => socket.on("error", () => {}).resume()))
-    )
-    const client = tls.connect(port, "127.0.0.1", {
-      ...leaf("bob", { by: old }),
-      ca: renewed.cert,
-      maxVersion: "TLSv1.2"
-    })
+    const secured = Promise.withResolvers<tls.TLSSocket>()
+    const port = await portOf(createPlainServer((plain) => server.wrap(plain, secured.resolve)))
+    const bob = leaf("bob", { by: old })
+    const client = tls.connect(port, "127.0.0.1", { ...bob, ca: renewed.cert, maxVersion: "TLSv1.2" })
     onTestFinished(() => void client.destroy())
     await once(client, "secureConnect")
-    const outcome = await new Promise((resolve) => client.on("error", resolve).renegotiate({}, resolve))
-    expect(outcome).toMatchObject({ code: "ERR_SSL_NO_RENEGOTIATION" })
+    const socket = (await secured.promise).on("error", () => {}).resume()
+    await new Promise((resolve, reject) => client.on("error", reject).renegotiate({}, resolve))
+    // Node's client cannot change its certificate, so the socket only reports another one.
+    const other = { raw: new X509Certificate(leaf("root").cert).raw } as tls.DetailedPeerCertificate
+    vi.spyOn(socket, "getPeerCertificate").mockReturnValue(other)
+    expect(new X509Certificate(trustedCertificateOf(socket)!).subject).toBe("CN=bob")
   })
 
   it("causes one more check per entry that has signed the chain, and none if OpenSSL accepts it at once", async () => {

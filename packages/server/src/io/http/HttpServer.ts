@@ -7,13 +7,13 @@
 
 import type { IncomingMessage } from "node:http"
 import type { Socket } from "node:net"
-import type { TLSSocket } from "node:tls"
 import { MEMORY } from "@chronik-effect/platform/memory/MemoryBudgets.ts"
 import * as NodeHttpServer from "@effect/platform-node/NodeHttpServer"
 import * as NodeHttpServerRequest from "@effect/platform-node/NodeHttpServerRequest"
 import { Context, Effect, Option, Scope } from "effect"
 import type * as HttpServerRequest from "effect/http/HttpServerRequest"
 import type * as HttpServerResponse from "effect/http/HttpServerResponse"
+import { trustedCertificateOf } from "../tls/SecuredSocket.ts"
 import { HEADERS_MS_MAX, type HttpConnection, type ServeHttp } from "./HttpPort.ts"
 import { HttpResponse, UnsentResponses } from "./HttpResponse.ts"
 import { HttpTurns } from "./HttpTurns.ts"
@@ -104,10 +104,8 @@ export const serveHttp = Effect.fnUntraced(function* (
 })
 
 /** Returns the certificate (DER) that the client has presented, if a trusted CA has signed it. */
-export const clientCertificateOf = (request: HttpServerRequest.HttpServerRequest): Uint8Array | undefined => {
-  const socket = NodeHttpServerRequest.toIncomingMessage(request).socket as Partial<TLSSocket>
-  return socket.authorized === true ? socket.getPeerCertificate?.().raw : undefined
-}
+export const clientCertificateOf = (request: HttpServerRequest.HttpServerRequest): Uint8Array | undefined =>
+  trustedCertificateOf(NodeHttpServerRequest.toIncomingMessage(request).socket)
 
 export const isEncrypted = (request: HttpServerRequest.HttpServerRequest): boolean =>
   "encrypted" in NodeHttpServerRequest.toIncomingMessage(request).socket

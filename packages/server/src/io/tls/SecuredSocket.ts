@@ -16,6 +16,19 @@ import { SlicedWriter } from "./SlicedWriter.ts"
 /** A TLS socket, or a plain one if the port also accepts connections without TLS. */
 type Stream = net.Socket & Partial<Pick<TLSSocket, "authorized" | "getPeerCertificate">>
 
+const trustedCertificates = new WeakMap<Stream, Uint8Array | undefined>()
+
+/**
+ * Returns the client's certificate (DER), if it is trusted. The first result stands, because Node still calls a socket
+ * authorized after it has renegotiated with an untrusted certificate.
+ */
+export const trustedCertificateOf = (socket: Stream): Uint8Array | undefined => {
+  // With `getPeerX509Certificate`, Node 22 would leak the rest of the chain.
+  if (!trustedCertificates.has(socket))
+    trustedCertificates.set(socket, socket.authorized ? socket.getPeerCertificate?.().raw : undefined)
+  return trustedCertificates.get(socket)
+}
+
 /** The result of a handshake: the socket, or else the reason. */
 export type Outcome<Socket = TLSSocket> = (socket: Socket | undefined, reason: string) => void
 
@@ -69,8 +82,7 @@ export class SecuredSocket implements NetSocket {
     }
     this.#handshake(raw, (socket, reason) => {
       if (socket === undefined) return reject(reason)
-      // With `getPeerX509Certificate`, Node 22 would leak the rest of the chain.
-      const presented = socket.authorized ? socket.getPeerCertificate?.().raw : undefined
+      const presented = trustedCertificateOf(socket)
       const subject = presented && subjectOf(presented)
       if (presented !== undefined && subject === undefined)
         return reject("the subject of its certificate is not valid DER")

@@ -15,7 +15,7 @@ import { runtime } from "@chronik-effect/platform/runtime/Runtime.ts"
 import { codeOf, reasonOf } from "@chronik-effect/platform/runtime/Thrown.ts"
 import { Data } from "effect"
 import type { NetSocket } from "../net/Net.ts"
-import { type Outcome, SecuredSocket } from "./SecuredSocket.ts"
+import { type Outcome, SecuredSocket, trustedCertificateOf } from "./SecuredSocket.ts"
 
 export type ClientCertificates = "optional" | "none" | "requested" | "required"
 
@@ -77,8 +77,6 @@ export interface TlsServer {
 const RELOAD_CHECK_MICROS = 1_000_000
 const QUIET_MICROS = 1_000_000
 
-const sslOptions = () => process.getBuiltinModule("node:crypto").constants
-
 /** Creates a TLS server. Throws `CertificateRejected`. */
 export const makeTlsServer = ({
   read,
@@ -90,12 +88,10 @@ export const makeTlsServer = ({
 }: TlsSettings): TlsServer => {
   const { createSecureContext, createServer } = process.getBuiltinModule("node:tls")
   const clientAuth = { requestCert: clients !== "none", rejectUnauthorized: clients === "required" }
-  // A client could renegotiate with an untrusted certificate, and Node would still call its socket authorized.
-  const secureOptions = clients === "none" ? 0 : sslOptions().SSL_OP_NO_RENEGOTIATION
   let presented = createOrReject(read)
-  const server = createOrReject(() => createServer({ ...presented, ...clientAuth, secureOptions }))
+  const server = createOrReject(() => createServer({ ...presented, ...clientAuth }))
   const applyTrust = () => {
-    if (clients !== "none") trustAnyEntryOf(server, { ...presented, secureOptions })
+    if (clients !== "none") trustAnyEntryOf(server, presented)
   }
   createOrReject(applyTrust)
   let seen = generation?.()
@@ -110,7 +106,7 @@ export const makeTlsServer = ({
       const fresh = read()
       if (JSON.stringify(fresh) !== JSON.stringify(presented)) {
         checkRenewal?.(presented, fresh)
-        server.setSecureContext({ ...fresh, secureOptions })
+        server.setSecureContext(fresh)
         presented = fresh
         applyTrust()
       }
@@ -141,13 +137,16 @@ export const makeTlsServer = ({
     },
     wrap: (socket, secured) =>
       handshake(socket, (done) => {
-        if (done !== undefined) secured(done)
+        if (done === undefined) return
+        // Read it now, before the client can renegotiate.
+        trustedCertificateOf(done)
+        secured(done)
       })
   }
 }
 
 /** Applies the rule of `TrustStore.ts` to the server's next handshakes. `files` are the ones that it uses now. */
-const trustAnyEntryOf = (server: Server, files: TlsFiles & { readonly secureOptions: number }): void => {
+const trustAnyEntryOf = (server: Server, files: TlsFiles): void => {
   server.removeAllListeners("keylog")
   const store = trustStoreOf(files.ca ?? "")
   // With a single CA, OpenSSL's first verdict is final.
@@ -156,7 +155,10 @@ const trustAnyEntryOf = (server: Server, files: TlsFiles & { readonly secureOpti
   const preventResumption = () => {
     // Node cannot withhold the ticket of one session. The new context also rejects the tickets of the old one.
     if (hasTickets)
-      server.setSecureContext({ ...files, secureOptions: files.secureOptions | sslOptions().SSL_OP_NO_TICKET })
+      server.setSecureContext({
+        ...files,
+        secureOptions: process.getBuiltinModule("node:crypto").constants.SSL_OP_NO_TICKET
+      })
     hasTickets = false
   }
   const known = new WeakSet<TLSSocket>()
