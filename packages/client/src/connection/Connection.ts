@@ -33,6 +33,7 @@ import {
   type ConnectFailed,
   connectSocket
 } from "@chronik-effect/platform/net/NetClient.ts"
+import { monotonicMsOf } from "@chronik-effect/platform/runtime/MonotonicTime.ts"
 import { inSlices } from "@chronik-effect/platform/runtime/Slices.ts"
 import * as Clock from "effect/Clock"
 import * as Deferred from "effect/Deferred"
@@ -143,7 +144,7 @@ export class Connection {
 
   /** Whether a request is waiting for its response. A long poll counts only if it has taken much longer than it asked. */
   get isWaiting(): boolean {
-    return (this.dueMs ?? Number.POSITIVE_INFINITY) <= this.clock.currentTimeMillisUnsafe()
+    return (this.dueMs ?? Number.POSITIVE_INFINITY) <= monotonicMsOf(this.clock)
   }
 
   get isOpen(): boolean {
@@ -202,7 +203,7 @@ export class Connection {
       response.failed(this.closedBy)
       return
     }
-    const nowMs = this.clock.currentTimeMillisUnsafe()
+    const nowMs = monotonicMsOf(this.clock)
     const deadlineMs = nowMs + waitMs + this.timeoutMs
     const entry: Pending = { response, correlationId, dueMs: nowMs + 1.25 * waitMs, deadlineMs, next: undefined }
     if (this.newest === undefined) this.oldest = entry
@@ -324,7 +325,7 @@ export class Connection {
         yield* Deferred.await(this.busy)
         continue
       }
-      const leftMs = oldest.deadlineMs - this.clock.currentTimeMillisUnsafe()
+      const leftMs = oldest.deadlineMs - monotonicMsOf(this.clock)
       const isDownloading = this.recentBytes >= PROGRESS_BYTES
       this.recentBytes = 0
       if (leftMs > 0 || isDownloading) yield* Effect.sleep(leftMs > 0 ? leftMs : this.timeoutMs)
@@ -348,7 +349,7 @@ export const connect = Effect.fnUntraced(function* (
   )
   const data = (chunk: Uint8Array) => {
     connection.recentBytes += chunk.length
-    connection.heardMs = clock.currentTimeMillisUnsafe()
+    connection.heardMs = monotonicMsOf(clock)
     try {
       frames.push(chunk)
     } catch (error) {

@@ -1,5 +1,5 @@
 /** The backoff between the attempts of a call. */
-import * as Clock from "effect/Clock"
+import { monotonicMs } from "@chronik-effect/platform/runtime/MonotonicTime.ts"
 import * as Context from "effect/Context"
 import * as Duration from "effect/Duration"
 import * as Effect from "effect/Effect"
@@ -24,13 +24,16 @@ const retries = (
   let notified = false
   return Schedule.min([Schedule.exponential(RETRY_FIRST_MS), Schedule.spaced(RETRY_MS_MAX)]).pipe(
     Schedule.setInputType<ClientError>(),
-    Schedule.while(({ input, now, duration }) =>
-      RetryMsMax.useSync(
-        (msMax) => input.retriable && now + Duration.toMillis(duration) <= startMs + Math.min(timeoutMs, msMax)
+    // The schedule's own `now` is the wall clock.
+    Schedule.while(({ input, duration }) =>
+      Effect.flatMap(monotonicMs, (now) =>
+        RetryMsMax.useSync(
+          (msMax) => input.retriable && now + Duration.toMillis(duration) <= startMs + Math.min(timeoutMs, msMax)
+        )
       )
     ),
-    Schedule.tap(({ input, now }) =>
-      Effect.sync(() => {
+    Schedule.tap(({ input }) =>
+      Effect.map(monotonicMs, (now) => {
         if (notified || now - startMs < NOTIFY_AFTER_MS) return
         notified = true
         onWaiting?.(input)
@@ -45,7 +48,7 @@ export const retrying = <A, R>(
   attempt: (tries: number) => Effect.Effect<A, ClientError, R>,
   onWaiting?: (error: ClientError) => void
 ): Effect.Effect<A, ClientError, R> =>
-  Effect.flatMap(Clock.currentTimeMillis, (startMs) =>
+  Effect.flatMap(monotonicMs, (startMs) =>
     // Producers and consumers call this too, so only a request that has failed pays for a schedule.
     Effect.catch(attempt(0), (first) =>
       Effect.retry(

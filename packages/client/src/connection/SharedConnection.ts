@@ -1,5 +1,5 @@
 /** The connection to one broker that a client's calls share. Opening it never delays a call to another broker. */
-import * as Clock from "effect/Clock"
+import { monotonicMs } from "@chronik-effect/platform/runtime/MonotonicTime.ts"
 import * as Effect from "effect/Effect"
 import * as Exit from "effect/Exit"
 import * as Scope from "effect/Scope"
@@ -39,7 +39,7 @@ export class SharedConnection {
       if (this.#connection?.isOpen === true) return Effect.succeed(this.#connection)
       const earlier = this.#timeout
       return this.#turn.withPermit(
-        Effect.flatMap(Clock.currentTimeMillis, (nowMs) => {
+        Effect.flatMap(monotonicMs, (nowMs) => {
           if (this.#connection?.isOpen === true) return Effect.succeed(this.#connection)
           return this.#timeout && this.#timeout !== earlier ? Effect.fail(this.#timeout) : this.#attempt(openMs, nowMs)
         })

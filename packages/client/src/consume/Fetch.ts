@@ -15,7 +15,7 @@ import { ControlType, controlType } from "@chronik-effect/core/record/ControlRec
 import * as RecordBatch from "@chronik-effect/core/record/RecordBatch.ts"
 import { openRecords, type ReadRecord, type RecordReader } from "@chronik-effect/core/record/Records.ts"
 import { decompress } from "@chronik-effect/platform/compression/Compression.ts"
-import * as Clock from "effect/Clock"
+import { monotonicMs } from "@chronik-effect/platform/runtime/MonotonicTime.ts"
 import * as Effect from "effect/Effect"
 import { brokerError, type ClientError, clientError } from "../connection/ClientError.ts"
 import type { Connection } from "../connection/Connection.ts"
@@ -260,7 +260,7 @@ export const readPartition = (
       )
       const next = visitBatches(fetched, offset, take)
       if (typeof next !== "number") return yield* next
-      const nowMs = yield* Clock.currentTimeMillis
+      const nowMs = yield* monotonicMs
       stalledMs = next > offset ? undefined : (stalledMs ?? nowMs)
       if (nowMs - (stalledMs ?? nowMs) > client.timeoutMs) return yield* noRecordsError(topic, partition, offset)
       offset = next

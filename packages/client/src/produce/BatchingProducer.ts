@@ -7,6 +7,7 @@ import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import type { RecordInput } from "@chronik-effect/core/record/BatchBuilder.ts"
 import { partitionOfKey } from "@chronik-effect/core/record/Partitioner.ts"
 import { Codec } from "@chronik-effect/core/record/RecordBatch.ts"
+import { monotonicMs } from "@chronik-effect/platform/runtime/MonotonicTime.ts"
 import { runtime } from "@chronik-effect/platform/runtime/Runtime.ts"
 import * as Clock from "effect/Clock"
 import * as Deferred from "effect/Deferred"
@@ -179,7 +180,7 @@ export class BatchingProducer {
   #sendRound(topic: string, round: ReadonlyArray<Slot>): Effect.Effect<void, ClientError> {
     return Effect.gen({ self: this }, function* () {
       const client = this.#client
-      const nowMs = yield* Clock.currentTimeMillis
+      const nowMs = yield* monotonicMs
       // The first turn is random, so that short-lived producers do not all use one partition.
       const state = this.#topics.get(topic) ?? { refreshAtMs: 0, turn: runtime.randomBytes(1)[0]! }
       const create = mayCreate(round)

@@ -1,12 +1,13 @@
 import { FetchApi } from "@chronik-effect/core/protocol/messages/01_Fetch.ts"
 import { type Connect, connectSocket } from "@chronik-effect/platform/net/NetClient.ts"
 import { expect, it } from "@effect/vitest"
-import { Effect, Fiber } from "effect"
+import { Clock, Effect, Fiber } from "effect"
 import { TestClock } from "effect/testing"
 import { clientError } from "../../src/connection/ClientError.ts"
 import { connect } from "../../src/connection/Connection.ts"
 import { SharedConnection } from "../../src/connection/SharedConnection.ts"
 import { startFakeBroker } from "../FakeBroker.ts"
+import { steppingClock } from "./SteppingClock.ts"
 
 const link = Effect.gen(function* () {
   const { port } = yield* Effect.acquireRelease(
@@ -36,6 +37,19 @@ it.effect("a request outlasts its timeout while its response is downloading, but
       yield* TestClock.adjust(10_000)
     }
     expect((yield* Fiber.join(request)).message).toContain("did not respond in time")
+  })
+)
+
+it.effect.each([3_600_000, -3_600_000])("a request keeps its timeout if the wall clock steps by %d ms", (stepMs) =>
+  Effect.gen(function* () {
+    const { clock, step } = yield* steppingClock
+    const connection = yield* Effect.provideService((yield* link).open, Clock.Clock, clock)
+    yield* Effect.forkChild(Effect.flip(connection.request(FetchApi, {})), { startImmediately: true })
+    step(stepMs)
+    yield* TestClock.adjust(9_999)
+    expect([connection.isOpen, connection.isWaiting]).toEqual([true, true])
+    yield* TestClock.adjust(10_001)
+    expect(connection.isOpen).toBe(false)
   })
 )
 

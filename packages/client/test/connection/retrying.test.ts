@@ -3,6 +3,7 @@ import { TestClock } from "effect/testing"
 import { expect, test } from "vitest"
 import { ClientError } from "../../src/connection/ClientError.ts"
 import { RetryMsMax, retrying } from "../../src/connection/Retry.ts"
+import { steppingClock } from "./SteppingClock.ts"
 
 /** Runs attempts that all fail. Returns their start times, the errors that were announced, and the last error. */
 const run = (timeoutMs: number, { attemptMs = 0, retriable = true, msMax = Number.POSITIVE_INFINITY } = {}) =>
@@ -52,4 +53,20 @@ test("the first attempt counts toward the timeout", async () => {
 test("a final error and the caller's limit end the retries", async () => {
   expect((await run(4_000, { retriable: false })).startsMs).toEqual([0])
   expect((await run(4_000, { msMax: 100 })).startsMs).toEqual([0, 20, 60])
+})
+
+test.each([3_600_000, -3_600_000])("a step of the wall clock by %d ms does not change the retries", async (stepMs) => {
+  const tries = Effect.gen(function* () {
+    const { clock, step } = yield* steppingClock
+    let count = 0
+    const attempt = () =>
+      Effect.suspend(() => {
+        if (count++ === 0) step(stepMs)
+        return new ClientError({ kind: "timeout", code: 0, retriable: true, message: "down" })
+      })
+    yield* Effect.forkChild(Effect.provideService(Effect.flip(retrying(100, attempt)), Clock.Clock, clock))
+    yield* TestClock.adjust(1_000)
+    return count
+  })
+  expect(await Effect.runPromise(Effect.provide(tries, TestClock.layer()))).toBe(3)
 })
