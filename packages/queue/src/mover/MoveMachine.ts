@@ -31,6 +31,8 @@ const DELETE_INTERVAL_MS = 60_000
 /** How old a reading of the broker's clock may be when a job leaves, and while jobs only wait. */
 const CLOCK_AGE_MS_MAX = 60_000
 const IDLE_CLOCK_AGE_MS_MAX = 600_000
+/** A smaller difference from the last reading may be the delay of a request or a transaction. */
+const CLOCK_STEP_MS_MIN = 5_000
 /** If the next round is this near, it also commits the offsets that have only passed markers. */
 const NEAR_MS = 250
 /** After a refused job, more of them are expected for this long. */
@@ -136,6 +138,12 @@ export class MoveMachine {
   confirmFetch(pages: ReadonlyArray<WaitPage>, localMs: number): void {
     const step = this.#plan.shift()
     assert(step?._tag === "Fetch", "pages answer a fetch")
+    for (const { partition, records } of pages) {
+      // A record that has just arrived shows the broker's time. If that has stepped, the last reading is useless.
+      const arrivedMs = this.#lanes[partition]!.isAtEnd ? records.at(-1)?.timestamp : undefined
+      if (this.#clock && arrivedMs !== undefined && Math.abs(arrivedMs - this.#brokerMs(localMs)) > CLOCK_STEP_MS_MIN)
+        this.#clock = undefined
+    }
     for (const { partition } of step.from) this.#lanes[partition]!.isAtEnd = false
     for (const page of pages) this.#lanes[page.partition]!.add(page)
     const ticks = this.#lanes[CLOCK_PARTITION]!.records.splice(0)

@@ -4,6 +4,7 @@ import { retryTopicOf } from "@chronik-effect/client/jobs/JobTopics.ts"
 import { utf8Bytes } from "@chronik-effect/core/base/Bytes.ts"
 import { assert, expect, it } from "vitest"
 import { FoundCopies } from "../../src/mover/Copies.ts"
+import type { WaitPage } from "../../src/mover/Lane.ts"
 import { MoveMachine } from "../../src/mover/MoveMachine.ts"
 
 const JOB: Content = { key: null, value: utf8Bytes("a"), headers: [] }
@@ -83,4 +84,26 @@ it("deletes nothing because of an offset beyond the end of the log", () => {
   machine.next(PLAIN)
   machine.confirmFetch([{ partition: 1, records: [], nextOffset: 0, logStartOffset: 0, isLast: false }], 0)
   expect(machine.next({ ...PLAIN, isEnding: true })).toEqual({ _tag: "Stop" })
+})
+
+it.each([
+  ["has stepped ahead", 3_600_000, true],
+  ["has stepped back", -3_600_000, true],
+  ["has not stepped", 0, false]
+])("reads the broker's clock again only if a new job shows a step: the clock %s", (_, stepMs, readsClock) => {
+  const brokerMs = 1e12
+  const machine = new MoveMachine("jobs", [], 0)
+  const pageOf = (partition: number, timestamps: ReadonlyArray<number>): WaitPage => {
+    const records = timestamps.map((timestamp, offset) => ({ ...JOB, offset, timestamp }))
+    return { partition, records, nextOffset: records.length, logStartOffset: 0, isLast: true }
+  }
+  machine.next(ATOMIC)
+  machine.confirmFetch([pageOf(1, []), pageOf(2, [brokerMs])], 0)
+  machine.next(ATOMIC)
+  machine.confirmClock(brokerMs, 0)
+  expect(machine.next(ATOMIC)._tag).toBe("Wait")
+  machine.confirm()
+  machine.next(ATOMIC)
+  machine.confirmFetch([pageOf(1, [brokerMs + stepMs])], 0)
+  expect(machine.next(ATOMIC)._tag === "ReadClock").toBe(readsClock)
 })
