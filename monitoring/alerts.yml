@@ -328,7 +328,7 @@ groups:
           code: clock-jumped
         annotations:
           summary: Cluster {{ $labels.cluster }} has the condition clock-jumped
-          description: The node's clock has jumped ahead by a day or more, or the node was stopped for that long, and no other node has confirmed the time. Retention does not count that time, so it keeps records and restore points that would have expired. Compare the clocks of all nodes with the real time. If a clock is wrong, correct it, and restart its node. If this node's clock is right, run "chronik-effect cluster accept-clock --admin HOST:PORT --execute" with this node's admin address. The node can keep running, and its disk may be full.
+          description: The node's clock has jumped ahead by a day or more, or the node was stopped for that long, and no other node has confirmed the time. Retention does not count that time, so it keeps records and restore points that would have expired. Compare the clocks of all nodes with the real time. If a clock is wrong, correct it. If this node's clock is right, run "chronik-effect cluster accept-clock --admin HOST:PORT --execute" with this node's admin address. The node can keep running, and its disk may be full.
       - alert: ChronikCondition
         expr: max by (cluster) (chronik_conditions{code="collector-failing"} * on (job, instance) group_left (cluster) chronik_node_info) > 0
         for: 15m

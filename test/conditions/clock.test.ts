@@ -66,6 +66,17 @@ it("deletes nothing in a dry run, not even what has expired without a doubt", as
   expect(await site.run("consume", topic)).toBe("old\n")
 })
 
+it("counts the offsets that accepting the time would delete, but not those committed after the jump", async () => {
+  await using site = new Site()
+  const { admin } = await site.start()
+  await admin.createTopic({ topic })
+  await admin.produce({ topic, records: [{ value: "x" }] })
+  await site.run("consume", topic, "--group", "before")
+  shiftClock(site, 10 * DAY_MS)
+  await site.run("consume", topic, "--group", "after")
+  expect(await admin.acceptClock({ dryRun: true })).toMatchObject({ wasInDoubt: true, offsets: 1 })
+})
+
 it("does not accept a clock that is ahead of all other nodes", async () => {
   await using site = new Site()
   const { admin, services } = await site.start()

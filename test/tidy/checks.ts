@@ -168,6 +168,21 @@ export function runtimeProblems(sources: ReadonlyArray<Source>): Problems {
     )
 }
 
+/** The code that stamps what coordinators, share groups and producers store. */
+const STAMPING = ["coordinator", "share/DeadLetters.ts", "handlers/produce", "admin/handlers/ProduceHandlers.ts"].map(
+  (path) => inSource(`server/${path}`)
+)
+
+/** Stored times come from `WallClock`. A clock that is built from a start time drifts away from the wall clock. */
+export function stampProblems(sources: ReadonlyArray<Source>): Problems {
+  return sources.flatMap((source) => {
+    const banned = withinAny(source.path, STAMPING) ? /\.(timeOrigin$|currentTime)/ : /\.timeOrigin$/
+    return source.mentions
+      .filter(({ name }) => banned.test(name))
+      .map(({ name, line }) => `${where(source, line)} uses ${name}: take the time to store from WallClock.`)
+  })
+}
+
 /** The command line may import the client. Only `serve` and `testing` load the broker. */
 export function cliProblems(sources: ReadonlyArray<Source>): Problems {
   const problems: Array<string> = []

@@ -30,6 +30,7 @@ describe("the repository", () => {
   it("keeps core pure", () => expect(Checks.purityProblems(product)).toEqual([]))
   it("imports Node in io folders and front ends only", () => expect(Checks.nodeProblems(product)).toEqual([]))
   it("gets time and randomness through ports", () => expect(Checks.runtimeProblems(product)).toEqual([]))
+  it("stores no time from a private clock", () => expect(Checks.stampProblems(product)).toEqual([]))
   it("loads the broker on demand", () => expect(Checks.cliProblems(product)).toEqual([]))
   it("has no file that is too long", () => expect(Checks.sizeProblems(everything)).toEqual([]))
   it("has no function that is too long", () => expect(Checks.functionProblems(everything)).toEqual([]))
@@ -206,6 +207,13 @@ describe("the other checks, on a deliberate violation", () => {
       expect(Checks.runtimeProblems(fixture("packages/server/src/storage/X.ts", text))).not.toEqual([])
       expect(Checks.runtimeProblems(fixture("packages/server/src/io/X.ts", text))).toEqual([])
     }
+  })
+
+  it("detects a private clock", () => {
+    const started = "const startedMs = clock.currentTimeMillisUnsafe()"
+    expect(Checks.stampProblems(fixture("packages/server/src/coordinator/X.ts", started))).not.toEqual([])
+    expect(Checks.stampProblems(fixture("packages/server/src/actor/X.ts", started))).toEqual([])
+    expect(Checks.stampProblems(fixture("packages/queue/src/X.ts", "performance.timeOrigin"))).toHaveLength(1)
   })
 
   it("detects that the command line loads the broker", () => {

@@ -1,7 +1,7 @@
 /** The services around a part of a node that a test starts on its own: new observability, and every feature off. */
 
 import { AccessControl } from "@chronik-effect/server/access/AccessControl.ts"
-import { WallClock } from "@chronik-effect/server/actor/WallClock.ts"
+import { makeWallClock, WallClock } from "@chronik-effect/server/actor/WallClock.ts"
 import { Archive } from "@chronik-effect/server/archive/service/Archive.ts"
 import { LogLevels, make as makeLogLevels } from "@chronik-effect/server/config/LogLevels.ts"
 import { TransactionPeers } from "@chronik-effect/server/coordinator/TransactionPeers.ts"
@@ -13,7 +13,7 @@ import { makeObservability } from "@chronik-effect/server/observe/Observability.
 import { ClusterPeers } from "@chronik-effect/server/peer/PeerRpc.ts"
 import { layerNoTiers } from "@chronik-effect/server/replication/TieredLogs.ts"
 import { it as plain, type TestOptions, type Vitest } from "@effect/vitest"
-import { Context, Effect, Layer, type Scope } from "effect"
+import { Clock, Context, Effect, Layer, type Scope } from "effect"
 import { it as vitestIt } from "vitest"
 
 export const layerAmbient = Layer.mergeAll(
@@ -36,9 +36,12 @@ export type Ambient = Layer.Success<typeof layerAmbient>
 export const makeAmbient = (): Context.Context<Ambient> =>
   Effect.runSync(Effect.scoped(Effect.map(Layer.build(layerAmbient), Context.omit(Layer.CurrentMemoMap))))
 
-/** Keeps each service that the test has provided itself. */
+/** Keeps each service that the test has provided itself, and follows the test's clock. */
 export const withAmbient = <A, E, R>(effect: Effect.Effect<A, E, R>): Effect.Effect<A, E, Exclude<R, Ambient>> =>
-  Effect.flatMap(Effect.context<never>(), (given) => Effect.provideContext(effect, Context.merge(makeAmbient(), given)))
+  Effect.flatMap(Effect.all([Effect.context<never>(), Clock.Clock]), ([given, clock]) => {
+    const ambient = Context.add(makeAmbient(), WallClock, makeWallClock(clock))
+    return Effect.provideContext(effect, Context.merge(ambient, given))
+  })
 
 type Test = Effect.Effect<unknown, unknown, Ambient | Scope.Scope>
 

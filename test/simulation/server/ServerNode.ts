@@ -4,6 +4,7 @@
  * A crash drops the process immediately, with everything that was not synced, and the next start finds what the disk
  * kept. A node that fails by itself (its disk fails, its log is full) exits as the real process does, and is restarted.
  */
+
 import type { Prng } from "@chronik-effect/core/base/Prng.ts"
 import { ClusterTiming } from "@chronik-effect/server/actor/ClusterTiming.ts"
 import type { WallClock } from "@chronik-effect/server/actor/WallClock.ts"
@@ -16,6 +17,7 @@ import { LogLevels, make as makeLogLevels } from "@chronik-effect/server/config/
 import { NodeConfig, type NodeConfigShape } from "@chronik-effect/server/config/NodeConfig.ts"
 import type { NodeConfigValues, PeerSetting } from "@chronik-effect/server/config/NodeSettings.ts"
 import { Release } from "@chronik-effect/server/config/Release.ts"
+import type { GroupCoordinator } from "@chronik-effect/server/coordinator/GroupCoordinator.ts"
 import type { TransactionCoordinator } from "@chronik-effect/server/coordinator/TransactionCoordinator.ts"
 import { Disk, type FileIdentity } from "@chronik-effect/server/io/disk/Disk.ts"
 import type { Platform } from "@chronik-effect/server/Layers.ts"
@@ -84,6 +86,7 @@ export type Services =
   | KafkaListener
   | ShareGroups
   | Upgrade
+  | GroupCoordinator
   | TransactionCoordinator
 
 export class ServerNode {

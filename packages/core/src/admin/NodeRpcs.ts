@@ -113,6 +113,8 @@ export const AcceptClock = Rpc.make("AcceptClock", {
     bytes: Schema.Number,
     /** Present if the last sweep has kept the restore points before `beforeMs`. They take up to about `bytesMax`. */
     points: Schema.optional(Schema.Struct({ beforeMs: Schema.Number, bytesMax: Schema.Number })),
+    /** How many expired offsets the node's coordinators have kept. Absent if one of them could not be asked. */
+    offsets: Schema.optional(Schema.Int),
     /** False in a dry run, and if the node had no doubt. */
     changed: Schema.Boolean
   }),

@@ -23,7 +23,7 @@ export type ClockReason =
 const ACCEPT = '"chronik-effect cluster accept-clock --admin HOST:PORT --execute"'
 
 const ADVICE = {
-  "ahead-of-peers": "Correct the clock that is wrong, and restart its node.",
+  "ahead-of-peers": "Correct the clock that is wrong.",
   stored: `If the clock is wrong, correct it. If it is right, ${ACCEPT} lets that data expire.`,
   unstored: `If the clock is wrong, correct it before you restart the node. If it is right, ${ACCEPT} or a restart lets that data expire.`
 }
@@ -50,7 +50,7 @@ export const CLOCK_CONDITIONS: Rows<ClockReason> = {
     severity: "warning",
     summary:
       "The node's clock has jumped ahead by a day or more, or the node was stopped for that long, and no other node has confirmed the time. Retention does not count that time, so it keeps records and restore points that would have expired.",
-    remedy: `Compare the clocks of all nodes with the real time. If a clock is wrong, correct it, and restart its node. If this node's clock is right, run ${ACCEPT} with this node's admin address. The node can keep running, and its disk may be full.`,
+    remedy: `Compare the clocks of all nodes with the real time. If a clock is wrong, correct it. If this node's clock is right, run ${ACCEPT} with this node's admin address. The node can keep running, and its disk may be full.`,
     sentence: jumpedSentence
   },
   "clock-file-damaged": {

@@ -11,10 +11,12 @@
  * Each request has an id, called its ticket. A request either gets its response in its own decision, or waits until a
  * later decision, timeout or replay responds to its ticket.
  *
- * Time is passed in as data. The state machine tracks its own deadlines: `nextDeadline` returns the earliest one, and
- * `tick` handles those that have expired. Nothing here depends on fibers, clocks or partitions.
+ * Time is passed in as data. The state machine tracks its own deadlines, in `Moment.timerMs`: `nextDeadline` returns
+ * the earliest one, and `tick` handles those that have expired. Nothing here depends on fibers, clocks or partitions.
  */
+
 import type { ErrorCode } from "../model/ErrorCode.ts"
+import type { Moment } from "../model/Moment.ts"
 
 /**
  * The id that matches a response to its request. The runtime assigns it, and it is unique for the lifetime of one state
@@ -57,9 +59,9 @@ export class DecisionBuilder<Record, Response> implements Decision<Record, Respo
   readonly records: Array<Record> = []
   readonly responses: Array<TicketResponse<Response>> = []
   divisible = false
-  readonly now: number
+  readonly now: Moment
 
-  constructor(now: number) {
+  constructor(now: Moment) {
     this.now = now
   }
 
@@ -99,13 +101,13 @@ export interface CoordinatorMachine<Command, Record, Response> {
   /** Applies one committed record while the coordinator loads the log. */
   readonly load: (record: Record) => void
   /** Called when loading reaches the end of the log. The sessions of the loaded members start now. */
-  readonly loaded: (now: number) => Decision<Record, Response>
-  readonly decide: (ticket: Ticket, command: Command, now: number) => Decision<Record, Response>
+  readonly loaded: (now: Moment) => Decision<Record, Response>
+  readonly decide: (ticket: Ticket, command: Command, now: Moment) => Decision<Record, Response>
   /**
    * Applies one committed record from this state machine's own decisions. Responses that waited for the record are sent
    * immediately.
    */
-  readonly replay: (record: Record, now: number) => Decision<Record, Response>
+  readonly replay: (record: Record, now: Moment) => Decision<Record, Response>
   /**
    * Called if the records of `decision` were not committed. Undoes everything that depended on them and fails the
    * request with `error`. `command` is undefined if the decision came from `tick` or `loaded`.
@@ -115,7 +117,7 @@ export interface CoordinatorMachine<Command, Record, Response> {
     command: Command | undefined,
     decision: Decision<Record, Response>,
     error: ErrorCode,
-    now: number
+    now: Moment
   ) => Decision<Record, Response>
   /**
    * Returns false if the decision depends on an earlier decision that has since been rejected. The runtime then rejects
@@ -128,5 +130,5 @@ export interface CoordinatorMachine<Command, Record, Response> {
   /** Moves all deadlines by a time in which the coordinator could not take requests. Without it, that time counts. */
   readonly postpone?: (stalledMs: number) => void
   /** Handles the deadlines that have expired by `now`. */
-  readonly tick: (now: number) => Decision<Record, Response>
+  readonly tick: (now: Moment) => Decision<Record, Response>
 }

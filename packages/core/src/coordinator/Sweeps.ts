@@ -6,6 +6,7 @@
  *
  * The sweeps that arrive during a pass over the keys share the next pass, so thousands of them cost as much as two.
  */
+import type { Moment } from "../model/Moment.ts"
 import { type Decision, DecisionBuilder, type Sweep } from "./Decision.ts"
 
 /** The sweeps of one name, numbered from 1. */
@@ -69,21 +70,21 @@ export class Sweeps<Record, Response> {
   }
 
   /** Returns the decision that must precede a request for `key`. */
-  before(key: string, now: number): Decision<Record, Response> {
+  before(key: string, now: Moment): Decision<Record, Response> {
     const builder = divisible<Record, Response>(now)
     for (const series of this.#unfinished.values()) series.visit(builder, key)
     return builder
   }
 
   /** Visits the next key for each name, so that steady deletions cannot hold up an expiration check. */
-  step(now: number): Decision<Record, Response> {
+  step(now: Moment): Decision<Record, Response> {
     const builder = divisible<Record, Response>(now)
     for (const [name, series] of this.#unfinished) if (!series.step(builder)) this.#unfinished.delete(name)
     return builder
   }
 }
 
-const divisible = <Record, Response>(now: number): DecisionBuilder<Record, Response> => {
+const divisible = <Record, Response>(now: Moment): DecisionBuilder<Record, Response> => {
   const builder = new DecisionBuilder<Record, Response>(now)
   builder.divisible = true
   return builder

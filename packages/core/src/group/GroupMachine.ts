@@ -15,6 +15,7 @@
 
 import { assert } from "../base/Assert.ts"
 import { DeadlineHeap } from "../base/DeadlineHeap.ts"
+import { visiting, type Work } from "../base/Work.ts"
 import {
   type CoordinatorMachine,
   type Decision,
@@ -24,6 +25,8 @@ import {
   type Ticket
 } from "../coordinator/Decision.ts"
 import { ErrorCode } from "../model/ErrorCode.ts"
+import { type ExpiryTime, plainTime } from "../model/Expiry.ts"
+import type { Moment } from "../model/Moment.ts"
 import { ClassicGroup, type GroupTimerEvent } from "./classic/ClassicGroup.ts"
 import { subscribedTopics } from "./classic/ConsumerSubscription.ts"
 import { join, validateJoin } from "./classic/Join.ts"
@@ -40,7 +43,7 @@ import {
 } from "./classic/Rebalance.ts"
 import { onAssignmentCommitted, onAssignmentLost, sync } from "./classic/Sync.ts"
 import { ConsumerGroups } from "./consumer/ConsumerGroups.ts"
-import { validateConsumerCommit } from "./consumer/ConsumerOffsets.ts"
+import { planConsumerExpiry, validateConsumerCommit } from "./consumer/ConsumerOffsets.ts"
 import { checkTopics } from "./consumer/TopicWatch.ts"
 import {
   type CommitCommand,
@@ -131,13 +134,13 @@ export class GroupMachine implements CoordinatorMachine<GroupCommand, GroupRecor
     else this.#consumers.table.apply(record)
   }
 
-  loaded(now: number): GroupDecision {
+  loaded(now: Moment): GroupDecision {
     const builder: GroupDecisionBuilder = new DecisionBuilder(now)
     for (const groupId of [...this.#groups.keys()]) this.#dropIfUnused(groupId)
     this.#consumers.loaded(builder)
     builder.divisible = true
     for (const groupId of this.shares.groups.keys()) {
-      this.shares.restore(groupId, now)
+      this.shares.restore(groupId, now.timerMs)
       removeDeletedTopics(this.shares, builder, groupId)
     }
     for (const { group } of this.#groups.values()) {
@@ -150,7 +153,7 @@ export class GroupMachine implements CoordinatorMachine<GroupCommand, GroupRecor
     return builder
   }
 
-  decide(ticket: Ticket, command: GroupCommand, now: number): GroupDecision {
+  decide(ticket: Ticket, command: GroupCommand, now: Moment): GroupDecision {
     const builder: GroupDecisionBuilder = new DecisionBuilder(now)
     const conflict = "groupId" in command && this.#isShareId(command.groupId) ? rejectOtherProtocol(command) : undefined
     if (conflict !== undefined) {
@@ -222,13 +225,29 @@ export class GroupMachine implements CoordinatorMachine<GroupCommand, GroupRecor
     }
   }
 
+  /** Counts the offsets that have expired by `time` if its doubt is ignored, but not otherwise. */
+  *keptByDoubt(time: ExpiryTime): Work<{ readonly offsets: number }> {
+    const countAt = ({ group, offsets }: GroupEntry, at: ExpiryTime): number => {
+      const { records } =
+        group.type === "consumer"
+          ? planConsumerExpiry(group, offsets, at, this.#config)
+          : planExpiry(group, offsets, subscribedTopics(group), at, this.#config)
+      return records.filter(({ _tag }) => _tag === "Offset").length
+    }
+    let count = 0
+    yield* visiting(this.#groups.values(), (entry) => {
+      count += countAt(entry, plainTime(time.nowMs)) - countAt(entry, time)
+    })
+    return { offsets: count }
+  }
+
   /** Yields the ids of the groups of all types. */
   *groupIds(): IterableIterator<string> {
     yield* this.#groups.keys()
     yield* this.shares.groups.keys()
   }
 
-  replay(record: GroupRecord, now: number): GroupDecision {
+  replay(record: GroupRecord, now: Moment): GroupDecision {
     const builder: GroupDecisionBuilder = new DecisionBuilder(now)
     if (record._tag === "Offset") {
       this.#applyOffset(record)
@@ -270,7 +289,7 @@ export class GroupMachine implements CoordinatorMachine<GroupCommand, GroupRecor
     command: GroupCommand | undefined,
     decision: GroupDecision,
     error: ErrorCode,
-    now: number
+    now: Moment
   ): GroupDecision {
     const builder: GroupDecisionBuilder = new DecisionBuilder(now)
     // Only OffsetCommit has an error code for "too large for the log". Other requests get a generic error.
@@ -286,7 +305,7 @@ export class GroupMachine implements CoordinatorMachine<GroupCommand, GroupRecor
     this.#consumers.rollBack(builder, decision.records, errorCode)
     for (const groupId of new Set(decision.records.map((record) => record.groupId))) {
       this.#creating.delete(groupId)
-      this.shares.restore(groupId, now)
+      this.shares.restore(groupId, now.timerMs)
     }
     for (const record of decision.records) {
       this.#dropIfUnused(record.groupId)
@@ -310,10 +329,14 @@ export class GroupMachine implements CoordinatorMachine<GroupCommand, GroupRecor
     for (const timers of [this.#timers, this.#consumers, this.shares.deadlines]) timers.postpone(stalledMs)
   }
 
-  tick(now: number): GroupDecision {
+  tick(now: Moment): GroupDecision {
     const builder: GroupDecisionBuilder = new DecisionBuilder(now)
     builder.divisible = true
-    for (let event = this.#timers.popExpired(now); event !== undefined; event = this.#timers.popExpired(now)) {
+    for (
+      let event = this.#timers.popExpired(now.timerMs);
+      event !== undefined;
+      event = this.#timers.popExpired(now.timerMs)
+    ) {
       const group = this.#groups.get(event.groupId)?.group
       assert(group?.type === "classic", `a timer outlived its group ${event.groupId}`)
       if (event._tag === "Session") sessionExpired(this.#context, builder, group, event.memberId)
@@ -390,8 +413,8 @@ export class GroupMachine implements CoordinatorMachine<GroupCommand, GroupRecor
     if (group?.type === "classic") recordHeartbeat(this.#context, builder, group, command.memberId)
     const check = typeof allowed === "number" ? undefined : allowed
     const { records, errorCodes } = mirror
-      ? planMirrorCommit(this.#config, command, mirror, builder.now, entry, this.environment.topics())
-      : planCommit(this.#config, command, builder.now, check)
+      ? planMirrorCommit(this.#config, command, mirror, builder.now.stampMs, entry, this.environment.topics())
+      : planCommit(this.#config, command, builder.now.stampMs, check)
     for (const record of records) builder.append(record)
     if (entry === undefined && records.length > 0) this.#creating.add(command.groupId)
     builder.respond(ticket, { _tag: "Commit", errorCodes })
@@ -425,7 +448,7 @@ export class GroupMachine implements CoordinatorMachine<GroupCommand, GroupRecor
 
   #expireOffsets(builder: GroupDecisionBuilder, { group, offsets }: GroupEntry): void {
     if (group.type === "consumer") return this.#consumers.expire(builder, group, offsets, this.#config)
-    const plan = planExpiry(group, offsets, subscribedTopics(group), builder.now, this.#config)
+    const plan = planExpiry(group, offsets, subscribedTopics(group), builder.now.expiry, this.#config)
     for (const record of plan.records) builder.append(record)
   }
 

@@ -129,6 +129,17 @@ export class ClockJumps {
     }
   }
 
+  /**
+   * Returns the time to store: the wall clock, or the time that all peers have reached if that is a day or more later.
+   * Other nodes would expire fresh data with an old stamp. If the peers are wrong, the data only stays longer.
+   */
+  stampAt(wallMs: number, monotonicMs: number): number {
+    let offsetMs = Number.POSITIVE_INFINITY
+    for (const peer of this.#peers.values()) offsetMs = Math.min(offsetMs, peer.offsetMs)
+    const peersMs = monotonicMs + offsetMs
+    return this.#peers.size > 0 && peersMs - wallMs >= JUMP_MS_MIN ? peersMs : wallMs
+  }
+
   observe(wallMs: number, monotonicMs: number): void {
     const byMs = wallMs - this.#wallMs - (monotonicMs - this.#monotonicMs)
     this.#wallMs = wallMs

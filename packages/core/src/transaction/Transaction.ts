@@ -94,19 +94,19 @@ export const initialize = (
   current: Transaction | undefined,
   timeoutMs: number,
   expected: ProducerIdentity | undefined,
-  now: number,
+  stampMs: number,
   takeProducerId: TakeProducerId
 ): Step => {
   if (current === undefined) {
     const producerId = takeProducerId()
     if (producerId < 0) return ErrorCode.COORDINATOR_LOAD_IN_PROGRESS
-    return { ...initialFields(timeoutMs, now), producerId, previousProducerId: NO_PRODUCER_ID, producerEpoch: 0 }
+    return { ...initialFields(timeoutMs, stampMs), producerId, previousProducerId: NO_PRODUCER_ID, producerEpoch: 0 }
   }
   if (expected !== undefined && !mayReinitialize(current, expected)) return ErrorCode.PRODUCER_FENCED
   if (isEnding(current)) return ErrorCode.CONCURRENT_TRANSACTIONS
-  if (current.state === TransactionState.Ongoing) return fence(current, now, takeProducerId)
+  if (current.state === TransactionState.Ongoing) return fence(current, stampMs, takeProducerId)
   const { producerId, producerEpoch, lastProducerEpoch } = current
-  const rest = { ...initialFields(timeoutMs, now), previousProducerId: producerId }
+  const rest = { ...initialFields(timeoutMs, stampMs), previousProducerId: producerId }
   if (isExhausted(producerEpoch) && (expected === undefined || expected.producerEpoch === producerEpoch)) {
     const fresh = takeProducerId()
     if (fresh < 0) return ErrorCode.COORDINATOR_LOAD_IN_PROGRESS
@@ -123,14 +123,14 @@ export const initialize = (
   return ErrorCode.PRODUCER_FENCED
 }
 
-const initialFields = (timeoutMs: number, now: number) => ({
+const initialFields = (timeoutMs: number, stampMs: number) => ({
   state: TransactionState.Empty,
   nextProducerId: NO_PRODUCER_ID,
   lastProducerEpoch: NO_EPOCH,
   timeoutMs,
   partitions: NO_PARTITIONS,
   startedAt: -1,
-  updatedAt: now,
+  updatedAt: stampMs,
   clientVersion: 0
 })
 
@@ -144,7 +144,7 @@ export const addPartitions = (
   producer: ProducerIdentity,
   partitions: PartitionSet,
   clientVersion: number,
-  now: number
+  stampMs: number
 ): Step => {
   const rejected = validateProducer(current, producer)
   if (current === undefined || rejected !== ErrorCode.NONE) return rejected
@@ -156,8 +156,8 @@ export const addPartitions = (
     state: TransactionState.Ongoing,
     previousProducerId: current.producerId,
     partitions: joined,
-    startedAt: open ? current.startedAt : now,
-    updatedAt: now,
+    startedAt: open ? current.startedAt : stampMs,
+    updatedAt: stampMs,
     clientVersion
   }
 }
@@ -175,21 +175,26 @@ export const end = (
   producer: ProducerIdentity,
   committed: boolean,
   clientVersion: number,
-  now: number,
+  stampMs: number,
   takeProducerId: TakeProducerId
 ): Step => {
   if (current === undefined) return ErrorCode.INVALID_PRODUCER_ID_MAPPING
   return clientVersion < TRANSACTIONS_V2
-    ? endWithoutBump(current, producer, committed, now)
-    : endWithBump(current, producer, committed, now, takeProducerId)
+    ? endWithoutBump(current, producer, committed, stampMs)
+    : endWithBump(current, producer, committed, stampMs, takeProducerId)
 }
 
-const endWithoutBump = (current: Transaction, producer: ProducerIdentity, committed: boolean, now: number): Step => {
+const endWithoutBump = (
+  current: Transaction,
+  producer: ProducerIdentity,
+  committed: boolean,
+  stampMs: number
+): Step => {
   if (current.producerId !== producer.producerId) return ErrorCode.INVALID_PRODUCER_ID_MAPPING
   if (current.producerEpoch !== producer.producerEpoch) return ErrorCode.PRODUCER_FENCED
   if (current.state === TransactionState.Ongoing) {
     const previousProducerId = current.producerId
-    return { ...current, state: prepareState(committed), previousProducerId, updatedAt: now, clientVersion: 0 }
+    return { ...current, state: prepareState(committed), previousProducerId, updatedAt: stampMs, clientVersion: 0 }
   }
   return retryResult(current, committed)
 }
@@ -204,7 +209,7 @@ const endWithBump = (
   current: Transaction,
   producer: ProducerIdentity,
   committed: boolean,
-  now: number,
+  stampMs: number,
   takeProducerId: TakeProducerId
 ): Step => {
   const retriedAcrossIds =
@@ -227,25 +232,25 @@ const endWithBump = (
     return retryResult(current, committed)
   }
   if (!isCurrent) return ErrorCode.PRODUCER_FENCED
-  if (current.state === TransactionState.Ongoing) return prepareWithBump(current, committed, now, takeProducerId)
+  if (current.state === TransactionState.Ongoing) return prepareWithBump(current, committed, stampMs, takeProducerId)
   // No partitions were added, so a commit is invalid. An abort is accepted and bumps the epoch, because the producer
   // does not know which of its writes reached the partitions.
   if (committed) return ErrorCode.INVALID_TXN_STATE
-  const ended = prepareWithBump({ ...current, startedAt: now }, false, now, takeProducerId)
-  return typeof ended === "number" ? ended : complete(ended, now)
+  const ended = prepareWithBump({ ...current, startedAt: stampMs }, false, stampMs, takeProducerId)
+  return typeof ended === "number" ? ended : complete(ended, stampMs)
 }
 
 /**
  * Aborts an open transaction because it timed out or another producer initialized. No producer is given the bumped
  * epoch.
  */
-export const fence = (current: Transaction, now: number, takeProducerId: TakeProducerId): Step =>
-  prepareWithBump(current, false, now, takeProducerId)
+export const fence = (current: Transaction, stampMs: number, takeProducerId: TakeProducerId): Step =>
+  prepareWithBump(current, false, stampMs, takeProducerId)
 
 const prepareWithBump = (
   current: Transaction,
   committed: boolean,
-  now: number,
+  stampMs: number,
   takeProducerId: TakeProducerId
 ): Step => {
   const { producerEpoch } = current
@@ -258,7 +263,7 @@ const prepareWithBump = (
     nextProducerId,
     producerEpoch: Math.min(producerEpoch + 1, EPOCH_MAX),
     lastProducerEpoch: producerEpoch,
-    updatedAt: now,
+    updatedAt: stampMs,
     clientVersion: TRANSACTIONS_V2
   }
 }
@@ -269,7 +274,7 @@ const completeState = (committed: boolean): TransactionState =>
   committed ? TransactionState.CompleteCommit : TransactionState.CompleteAbort
 
 /** Completes the transaction once all partitions have its marker. */
-export const complete = (current: Transaction, now: number): Transaction => {
+export const complete = (current: Transaction, stampMs: number): Transaction => {
   const rotated = current.nextProducerId !== NO_PRODUCER_ID
   return {
     ...current,
@@ -279,7 +284,7 @@ export const complete = (current: Transaction, now: number): Transaction => {
     nextProducerId: NO_PRODUCER_ID,
     producerEpoch: rotated ? 0 : current.producerEpoch,
     partitions: NO_PARTITIONS,
-    updatedAt: now
+    updatedAt: stampMs
   }
 }
 

@@ -15,6 +15,7 @@
  * transaction once per state machine instance. The server writes the markers, retrying as needed, and then sends the
  * `Marked` command.
  */
+
 import { assert } from "../base/Assert.ts"
 import { type DeadlineHandle, DeadlineHeap } from "../base/DeadlineHeap.ts"
 import {
@@ -26,7 +27,8 @@ import {
   type Ticket
 } from "../coordinator/Decision.ts"
 import { ErrorCode } from "../model/ErrorCode.ts"
-import { type DoubtedMs, mayExpire, NO_DOUBT } from "../model/Expiry.ts"
+import { mayExpire } from "../model/Expiry.ts"
+import type { Moment } from "../model/Moment.ts"
 import {
   type AddPartitionsCommand,
   type EndCommand,
@@ -73,7 +75,6 @@ export interface TransactionConfig {
   readonly cleanupIntervalMs: () => number
   /** Returns how much time a test has skipped since a timestamp, for open transactions or for unused ids. */
   readonly skippedSinceMs?: (timestamp: number, kind: "transactions" | "producers") => number
-  readonly doubtedMs?: DoubtedMs
 }
 
 type TransactionDecisionBuilder = DecisionBuilder<TransactionRecord, TransactionResult>
@@ -85,7 +86,19 @@ interface Entry {
   planned: Transaction | undefined
   /** Incremented whenever the planned state is discarded. */
   generation: number
+  /** When the open transaction began, in `Moment.timerMs`. */
+  openedMs: number
   timer: DeadlineHandle<Entry> | undefined
+}
+
+/**
+ * Returns how much of its timeout a loaded transaction has used. The only evidence is the stored start, and the clock
+ * may have stepped since, or be another node's. If that start is in the future, or overdue by a whole timeout, the
+ * timeout starts again. After a real outage, that delays the abort by less than the transaction was already overdue.
+ */
+const usedMsOf = ({ startedAt, timeoutMs }: Transaction, stampMs: number): number => {
+  const ageMs = stampMs - startedAt
+  return ageMs >= 0 && ageMs < 2 * timeoutMs ? ageMs : 0
 }
 
 /** A transaction whose commit or abort marker must be written to its partitions. */
@@ -126,6 +139,11 @@ export class TransactionMachine
     }
   }
 
+  /** Returns when each open transaction times out, in `Moment.timerMs`. */
+  timeouts(): ReadonlyArray<number> {
+    return [...this.#entries.values()].flatMap((entry) => this.#timeoutOf(entry) ?? [])
+  }
+
   /** Returns the transactions that have entered PrepareCommit or PrepareAbort in the log since the last call. */
   takeEndings(): ReadonlyArray<Ending> {
     const endings = this.#endings
@@ -143,12 +161,15 @@ export class TransactionMachine
     entry.planned = value
   }
 
-  loaded(now: number): TransactionDecision {
-    for (const entry of this.#entries.values()) this.#onCommitted(entry, now)
+  loaded(now: Moment): TransactionDecision {
+    for (const entry of this.#entries.values()) {
+      entry.openedMs = now.timerMs - usedMsOf(entry.committed!, now.stampMs)
+      this.#onCommitted(entry)
+    }
     return new DecisionBuilder(now)
   }
 
-  decide(ticket: Ticket, command: TransactionCommand, now: number): TransactionDecision {
+  decide(ticket: Ticket, command: TransactionCommand, now: Moment): TransactionDecision {
     const builder: TransactionDecisionBuilder = new DecisionBuilder(now)
     switch (command._tag) {
       case "Initialize":
@@ -168,7 +189,7 @@ export class TransactionMachine
         builder.respond(ticket, transactionResult(ErrorCode.NONE))
         return builder
       case "CheckTimeouts":
-        for (const entry of this.#entries.values()) this.#arm(entry, now, 0, true)
+        for (const entry of this.#entries.values()) this.#arm(entry, 0, true)
         this.#abortTimedOut(builder)
         builder.respond(ticket, transactionResult(ErrorCode.NONE))
         return builder
@@ -180,12 +201,13 @@ export class TransactionMachine
     return { name: command._tag, keys: this.#entries.keys(), visit: (builder, id) => this.#expire(builder, id) }
   }
 
-  replay({ transactionalId, value }: TransactionRecord, now: number): TransactionDecision {
+  replay({ transactionalId, value }: TransactionRecord, now: Moment): TransactionDecision {
     const entry = this.#entries.get(transactionalId)
     assert(entry !== undefined, "a transactional id must have an entry once its record is decided")
+    if (entry.committed?.state !== TransactionState.Ongoing) entry.openedMs = now.timerMs
     entry.committed = value ?? undefined
     if (value === null && entry.planned === undefined) this.#entries.delete(transactionalId)
-    this.#onCommitted(entry, now)
+    this.#onCommitted(entry)
     return new DecisionBuilder(now)
   }
 
@@ -198,7 +220,7 @@ export class TransactionMachine
     command: TransactionCommand | undefined,
     decision: TransactionDecision,
     error: ErrorCode,
-    now: number
+    now: Moment
   ): TransactionDecision {
     const builder: TransactionDecisionBuilder = new DecisionBuilder(now)
     for (const record of decision.records)
@@ -213,7 +235,7 @@ export class TransactionMachine
   }
 
   /** Aborts transactions that have timed out. */
-  tick(now: number): TransactionDecision {
+  tick(now: Moment): TransactionDecision {
     const builder: TransactionDecisionBuilder = new DecisionBuilder(now)
     this.#abortTimedOut(builder)
     return builder
@@ -222,13 +244,17 @@ export class TransactionMachine
   #abortTimedOut(builder: TransactionDecisionBuilder): void {
     const { now } = builder
     builder.divisible = true
-    for (let entry = this.#timers.popExpired(now); entry !== undefined; entry = this.#timers.popExpired(now)) {
+    for (
+      let entry = this.#timers.popExpired(now.timerMs);
+      entry !== undefined;
+      entry = this.#timers.popExpired(now.timerMs)
+    ) {
       entry.timer = undefined
       // Do not abort if a request from the producer arrived just before the timeout and is not committed yet. The
       // request takes precedence.
       if (entry.planned !== entry.committed || entry.planned?.state !== TransactionState.Ongoing) continue
-      const aborted = fence(entry.planned, now, this.#takeProducerId)
-      if (typeof aborted === "number") this.#arm(entry, now, now + ABORT_RETRY_MS)
+      const aborted = fence(entry.planned, now.stampMs, this.#takeProducerId)
+      if (typeof aborted === "number") this.#arm(entry, now.timerMs + ABORT_RETRY_MS)
       else this.#plan(builder, entry, aborted)
     }
   }
@@ -243,7 +269,7 @@ export class TransactionMachine
     if (known === undefined && this.#entries.size >= TRANSACTIONAL_IDS_MAX) {
       return builder.respond(ticket, rejectedResult(command, ErrorCode.COORDINATOR_NOT_AVAILABLE))
     }
-    const step = initialize(known?.planned, timeoutMs, expected, builder.now, this.#takeProducerId)
+    const step = initialize(known?.planned, timeoutMs, expected, builder.now.stampMs, this.#takeProducerId)
     if (typeof step === "number")
       return builder.respond(ticket, rejectedResult(command, this.#clientError(known, step)))
     this.#plan(builder, known ?? this.#entry(transactionalId), step)
@@ -260,7 +286,7 @@ export class TransactionMachine
     if (command.transactionalId === "")
       return builder.respond(ticket, rejectedResult(command, ErrorCode.INVALID_REQUEST))
     const entry = this.#entries.get(command.transactionalId)
-    const step = addPartitions(entry?.planned, command, command.partitions, command.clientVersion, builder.now)
+    const step = addPartitions(entry?.planned, command, command.partitions, command.clientVersion, builder.now.stampMs)
     builder.respond(ticket, transactionResult(this.#applyStep(builder, entry, step)))
   }
 
@@ -268,7 +294,7 @@ export class TransactionMachine
     const { transactionalId, committed, clientVersion } = command
     if (transactionalId === "") return builder.respond(ticket, rejectedResult(command, ErrorCode.INVALID_REQUEST))
     const entry = this.#entries.get(transactionalId)
-    const step = end(entry?.planned, command, committed, clientVersion, builder.now, this.#takeProducerId)
+    const step = end(entry?.planned, command, committed, clientVersion, builder.now.stampMs, this.#takeProducerId)
     const errorCode = this.#applyStep(builder, entry, step)
     const returnsIdentity = errorCode === ErrorCode.NONE && clientVersion >= TRANSACTIONS_V2
     builder.respond(
@@ -286,7 +312,7 @@ export class TransactionMachine
     const ending = entry?.planned
     // Ignore a late report about the markers of an earlier transaction.
     if (ending?.producerId === producerId && ending.producerEpoch === producerEpoch && isEnding(ending)) {
-      this.#plan(builder, entry!, complete(ending, builder.now))
+      this.#plan(builder, entry!, complete(ending, builder.now.stampMs))
     }
     builder.respond(ticket, transactionResult(ErrorCode.NONE))
   }
@@ -295,9 +321,10 @@ export class TransactionMachine
     const entry = this.#entries.get(transactionalId)
     if (entry?.planned === undefined || entry.planned !== entry.committed || !isIdle(entry.planned)) return
     const { updatedAt } = entry.planned
-    const { expirationMs, skippedSinceMs, doubtedMs = NO_DOUBT } = this.#config
-    const nowMs = builder.now + (skippedSinceMs?.(updatedAt, "producers") ?? 0)
-    if (mayExpire({ nowMs, doubtedMs }, expirationMs(), updatedAt)) this.#plan(builder, entry, undefined)
+    const { expirationMs, skippedSinceMs } = this.#config
+    const { expiry } = builder.now
+    const nowMs = expiry.nowMs + (skippedSinceMs?.(updatedAt, "producers") ?? 0)
+    if (mayExpire({ ...expiry, nowMs }, expirationMs(), updatedAt)) this.#plan(builder, entry, undefined)
   }
 
   /** Plans the new state from a transition, or returns its error code. */
@@ -326,39 +353,48 @@ export class TransactionMachine
     return this.#entries.get(record.transactionalId)?.generation === this.#generations.get(record)
   }
 
-  #discardPlan(transactionalId: string, now: number): void {
+  #discardPlan(transactionalId: string, now: Moment): void {
     const entry = this.#entries.get(transactionalId)!
     entry.generation++
     entry.planned = entry.committed
     if (entry.committed === undefined) this.#entries.delete(transactionalId)
-    else this.#arm(entry, now, now + ABORT_RETRY_MS)
+    else this.#arm(entry, now.timerMs + ABORT_RETRY_MS)
   }
 
   /** Updates the pending markers and the timer after `committed` has changed. */
-  #onCommitted(entry: Entry, now: number): void {
+  #onCommitted(entry: Entry): void {
     const { committed, transactionalId } = entry
     if (committed !== undefined && isEnding(committed)) this.#endings.push({ transactionalId, transaction: committed })
-    this.#arm(entry, now, 0)
+    this.#arm(entry, 0)
   }
 
   /** Sets the timeout of an open transaction, to fire no sooner than `earliest`. `isExact` ignores the cleanup interval. */
-  #arm(entry: Entry, now: number, earliest: number, isExact = false): void {
+  #arm(entry: Entry, earliest: number, isExact = false): void {
     if (entry.timer !== undefined) this.#timers.remove(entry.timer)
     entry.timer = undefined
-    const { committed } = entry
-    if (committed?.state !== TransactionState.Ongoing || committed.timeoutMs === NO_TIMEOUT) return
-    // Cap the start time at the current time, because it may come from another node whose clock is ahead.
-    const startedAt = Math.min(committed.startedAt, now)
-    const timeoutAt = startedAt + committed.timeoutMs - (this.#config.skippedSinceMs?.(startedAt, "transactions") ?? 0)
+    const timeoutAt = this.#timeoutOf(entry)
+    if (timeoutAt === undefined) return
     const intervalMs = isExact ? 1 : this.#config.cleanupIntervalMs()
     const cleanupAt = Math.ceil(timeoutAt / intervalMs) * intervalMs
     entry.timer = this.#timers.add(Math.max(earliest, cleanupAt), entry)
   }
 
+  #timeoutOf({ committed, openedMs }: Entry): number | undefined {
+    if (committed?.state !== TransactionState.Ongoing || committed.timeoutMs === NO_TIMEOUT) return undefined
+    return openedMs + committed.timeoutMs - (this.#config.skippedSinceMs?.(committed.startedAt, "transactions") ?? 0)
+  }
+
   #entry(transactionalId: string): Entry {
     let entry = this.#entries.get(transactionalId)
     if (entry === undefined) {
-      entry = { transactionalId, committed: undefined, planned: undefined, generation: 0, timer: undefined }
+      entry = {
+        transactionalId,
+        committed: undefined,
+        planned: undefined,
+        generation: 0,
+        openedMs: 0,
+        timer: undefined
+      }
       this.#entries.set(transactionalId, entry)
     }
     return entry

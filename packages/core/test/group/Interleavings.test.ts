@@ -3,6 +3,7 @@
  * any order, there is one leader, generations increase, every waiting request gets exactly one response, and
  * assignments belong to the current generation.
  */
+
 import fc from "fast-check"
 import { expect, test } from "vitest"
 import type { Decision, TicketResponse } from "../../src/coordinator/Decision.ts"
@@ -10,6 +11,7 @@ import { GroupMachine } from "../../src/group/GroupMachine.ts"
 import type { GroupCommand, GroupResult } from "../../src/group/model/Commands.ts"
 import type { GroupRecord } from "../../src/group/model/GroupRecord.ts"
 import { ErrorCode } from "../../src/model/ErrorCode.ts"
+import { momentAt } from "../model/Moments.ts"
 import { defaultGroupConfig } from "./DefaultConfig.ts"
 
 /** `proceed` is a well-behaved client's next step. It lets runs reach deep states. */
@@ -83,7 +85,7 @@ class World {
     ) {
       this.now = Math.max(this.now, next)
       this.commitLog()
-      this.take(this.machine.tick(this.now))
+      this.take(this.machine.tick(momentAt(this.now)))
       this.check()
     }
     this.now = until
@@ -145,14 +147,14 @@ class World {
     const ticket = ++this.#ticket
     client.ticket = ticket
     this.#asked.set(ticket, { client, command })
-    this.#held.push({ ticket, command, decision: this.machine.decide(ticket, command, this.now) })
+    this.#held.push({ ticket, command, decision: this.machine.decide(ticket, command, momentAt(this.now)) })
   }
 
   take(decision: Decision<GroupRecord, GroupResult>): void {
     this.respond(decision.responses)
     for (const record of decision.records) {
       this.log.push(record)
-      this.respond(this.machine.replay(record, this.now).responses)
+      this.respond(this.machine.replay(record, momentAt(this.now)).responses)
     }
   }
 
@@ -167,7 +169,10 @@ class World {
     this.#held = []
     for (const { ticket, command, decision } of held) {
       if (decision.records.length === 0) this.respond(decision.responses)
-      else this.respond(this.machine.reject(ticket, command, decision, ErrorCode.NOT_COORDINATOR, this.now).responses)
+      else
+        this.respond(
+          this.machine.reject(ticket, command, decision, ErrorCode.NOT_COORDINATOR, momentAt(this.now)).responses
+        )
     }
   }
 

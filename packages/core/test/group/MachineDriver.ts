@@ -2,11 +2,14 @@
  * Drives one group state machine as its shell would. Decisions become durable after each command, unless they are held
  * back until they commit or fail. Only `tick` advances time. The trace is a list of lines.
  */
+
 import { type Decision, NO_TICKET, type TicketResponse } from "../../src/coordinator/Decision.ts"
 import type { GroupMachine } from "../../src/group/GroupMachine.ts"
 import type { GroupCommand, GroupResult } from "../../src/group/model/Commands.ts"
 import type { GroupRecord } from "../../src/group/model/GroupRecord.ts"
 import type { ErrorCode } from "../../src/model/ErrorCode.ts"
+import type { Moment } from "../../src/model/Moment.ts"
+import { momentAt } from "../model/Moments.ts"
 import { showRecord, showResult } from "./Show.ts"
 
 interface Held {
@@ -14,6 +17,9 @@ interface Held {
   readonly command: GroupCommand
   readonly decision: Decision<GroupRecord, GroupResult>
 }
+
+/** Keeps the two clocks apart, so that a trace changes if the state machine takes one for the other. */
+const TIMER_LEAD_MS = 1e12
 
 export class MachineDriver {
   machine: GroupMachine
@@ -32,10 +38,14 @@ export class MachineDriver {
     this.machine = make()
   }
 
+  get #moment(): Moment {
+    return momentAt(this.now + TIMER_LEAD_MS, this.now)
+  }
+
   ask(name: string, what: string, command: GroupCommand): void {
     const ticket = ++this.#lastTicket
     this.#tickets.set(ticket, { name, what })
-    const decision = this.machine.decide(ticket, command, this.now)
+    const decision = this.machine.decide(ticket, command, this.#moment)
     if (this.#held !== undefined) this.#held.push({ ticket, command, decision })
     else this.#commitDecision(decision)
     if (this.#held === undefined && this.#tickets.has(ticket)) this.trace.push(`${name} ${what} waits`)
@@ -56,7 +66,7 @@ export class MachineDriver {
     this.#held = undefined
     for (const { ticket, command, decision } of held) {
       if (decision.records.length === 0) this.#send(decision.responses)
-      else this.#send(this.machine.reject(ticket, command, decision, error, this.now).responses)
+      else this.#send(this.machine.reject(ticket, command, decision, error, this.#moment).responses)
     }
   }
 
@@ -64,12 +74,12 @@ export class MachineDriver {
     const until = this.now + ms
     for (
       let next = this.machine.nextDeadline();
-      next !== undefined && next <= until;
+      next !== undefined && next <= until + TIMER_LEAD_MS;
       next = this.machine.nextDeadline()
     ) {
-      this.now = next
+      this.now = next - TIMER_LEAD_MS
       const before = this.trace.length
-      this.#commitDecision(this.machine.tick(this.now))
+      this.#commitDecision(this.machine.tick(this.#moment))
       if (this.trace.length > before) this.trace.splice(before, 0, `at ${this.now}`)
     }
     this.now = until
@@ -79,7 +89,7 @@ export class MachineDriver {
   restart(): void {
     this.machine = this.#make()
     for (const record of this.log) this.machine.load(record)
-    this.#commitDecision(this.machine.loaded(this.now))
+    this.#commitDecision(this.machine.loaded(this.#moment))
     this.#tickets.clear()
   }
 
@@ -89,7 +99,7 @@ export class MachineDriver {
       this.trace.push(`record ${showRecord(record)}`)
     }
     this.#send(decision.responses)
-    for (const record of decision.records) this.#send(this.machine.replay(record, this.now).responses)
+    for (const record of decision.records) this.#send(this.machine.replay(record, this.#moment).responses)
   }
 
   #send(responses: ReadonlyArray<TicketResponse<GroupResult>>): void {

@@ -5,6 +5,7 @@
  * In every run, no request waits forever, an assignment belongs to the generation that requests it and to the leader
  * that computed it, acknowledged offsets survive, and well-behaved clients eventually form one stable generation again.
  */
+
 import fc from "fast-check"
 import { expect, test } from "vitest"
 import type { Decision, TicketResponse } from "../../src/coordinator/Decision.ts"
@@ -12,6 +13,7 @@ import { GroupMachine } from "../../src/group/GroupMachine.ts"
 import type { GroupCommand, GroupResult } from "../../src/group/model/Commands.ts"
 import type { GroupRecord } from "../../src/group/model/GroupRecord.ts"
 import { ErrorCode } from "../../src/model/ErrorCode.ts"
+import { momentAt } from "../model/Moments.ts"
 import { defaultGroupConfig } from "./DefaultConfig.ts"
 
 /** With `everybody`, each client takes its next step, which lets runs reach deep states. */
@@ -109,7 +111,7 @@ class World {
     ) {
       this.now = Math.max(this.now, next)
       this.commitLog()
-      this.#take(this.machine.tick(this.now))
+      this.#take(this.machine.tick(momentAt(this.now)))
       this.check()
     }
     this.now = until
@@ -122,7 +124,7 @@ class World {
     this.#asked.clear()
     this.machine = new GroupMachine(this.#config)
     for (const record of this.#log) this.machine.load(record)
-    this.#take(this.machine.loaded(this.now))
+    this.#take(this.machine.loaded(momentAt(this.now)))
     const offset = this.machine.groups.get("g")?.offsets.get("t", 0)?.offset ?? -1
     expect(offset, "an acknowledged offset outlives a crash").toBeGreaterThanOrEqual(this.#acknowledgedOffset)
   }
@@ -162,7 +164,7 @@ class World {
     const ticket = ++this.#ticket
     client.ticket = ticket
     this.#asked.set(ticket, { client, command })
-    this.#held.push(this.machine.decide(ticket, command, this.now))
+    this.#held.push(this.machine.decide(ticket, command, momentAt(this.now)))
   }
 
   #command(client: Client, action: Exclude<Action, "everybody" | "newProcess" | "crash">): GroupCommand {
@@ -230,7 +232,7 @@ class World {
     this.#respond(decision.responses)
     for (const record of decision.records) {
       this.#log.push(record)
-      this.#respond(this.machine.replay(record, this.now).responses)
+      this.#respond(this.machine.replay(record, momentAt(this.now)).responses)
     }
   }
 

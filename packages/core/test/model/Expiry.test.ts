@@ -7,9 +7,9 @@ import { expect, it } from "vitest"
 
 const offsetExpires =
   (expireTimestamp: number) =>
-  ({ nowMs, doubtedMs }: ExpiryTime): boolean => {
+  (time: ExpiryTime): boolean => {
     const value = { commitTimestamp: 1_000, expireTimestamp } as CommittedOffset
-    return isExpired({ value, agesFrom: 2_000, isHeld: false }, nowMs, { offsetsRetentionMs: 500, doubtedMs })
+    return isExpired({ value, agesFrom: 2_000, isHeld: false }, time, { offsetsRetentionMs: 500 })
   }
 
 it.each<readonly [string, number, (time: ExpiryTime) => boolean]>([

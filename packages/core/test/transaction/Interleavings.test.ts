@@ -3,6 +3,7 @@
  * gets an identity that another holds, an acknowledged commit takes effect once on all its partitions, and no
  * transaction stays open forever.
  */
+
 import fc from "fast-check"
 import { expect, test } from "vitest"
 import type { Decision, TicketResponse } from "../../src/coordinator/Decision.ts"
@@ -16,6 +17,7 @@ import {
   encodeTransactionRecord,
   type TransactionRecord
 } from "../../src/transaction/TransactionRecord.ts"
+import { momentAt } from "../model/Moments.ts"
 
 type Action = "initialize" | "again" | "enrol" | "commit" | "abort" | "mark" | "tick" | "forget" | "restart"
 interface Step {
@@ -78,7 +80,7 @@ class World {
     this.now += passMs
     const who = this.producers[producer]!
     if (action === "restart") this.restart()
-    else if (action === "tick") this.#decided(-1, undefined, this.machine.tick(this.now))
+    else if (action === "tick") this.#decided(-1, undefined, this.machine.tick(momentAt(this.now)))
     else if (action === "forget") this.#ask({ _tag: "Forget" }, () => {})
     else if (action === "mark") this.mark()
     else this.#act(who, action)
@@ -127,7 +129,7 @@ class World {
   #ask(command: TransactionCommand, told: (result: TransactionResult) => void): void {
     const ticket = this.#ticket++
     this.#asked.set(ticket, told)
-    this.#decided(ticket, command, this.machine.decide(ticket, command, this.now))
+    this.#decided(ticket, command, this.machine.decide(ticket, command, momentAt(this.now)))
   }
 
   #decided(
@@ -144,13 +146,14 @@ class World {
     for (const { ticket, command, decision } of held) {
       if (!this.machine.isStillValid(decision)) {
         this.#send(
-          this.machine.reject(ticket, command, decision, ErrorCode.COORDINATOR_NOT_AVAILABLE, this.now).responses
+          this.machine.reject(ticket, command, decision, ErrorCode.COORDINATOR_NOT_AVAILABLE, momentAt(this.now))
+            .responses
         )
         continue
       }
       for (const record of decision.records) {
         this.log.push(record)
-        this.machine.replay(record, this.now)
+        this.machine.replay(record, momentAt(this.now))
       }
       this.#send(decision.responses)
     }
@@ -164,7 +167,8 @@ class World {
     if (failed !== undefined) {
       const { ticket, command, decision } = failed
       this.#send(
-        this.machine.reject(ticket, command, decision, ErrorCode.COORDINATOR_NOT_AVAILABLE, this.now).responses
+        this.machine.reject(ticket, command, decision, ErrorCode.COORDINATOR_NOT_AVAILABLE, momentAt(this.now))
+          .responses
       )
     }
     this.commit()
@@ -198,7 +202,7 @@ class World {
       const { key, value } = encodeTransactionRecord(record)
       this.machine.load(decodeTransactionRecord(key, value)!)
     }
-    this.machine.loaded(this.now)
+    this.machine.loaded(momentAt(this.now))
     this.#endings.push(...this.machine.takeEndings())
   }
 
@@ -219,7 +223,7 @@ class World {
       this.commit()
       for (let at = this.machine.nextDeadline(); at !== undefined; at = this.machine.nextDeadline()) {
         this.now = Math.max(this.now, at)
-        this.#decided(-1, undefined, this.machine.tick(this.now))
+        this.#decided(-1, undefined, this.machine.tick(momentAt(this.now)))
         this.commit()
       }
     }

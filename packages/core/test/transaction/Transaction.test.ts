@@ -2,6 +2,7 @@
  * Each step of a transaction in each possible state, for transactions v1 and v2. The expected error codes are Apache
  * Kafka 4.3's.
  */
+
 import { describe, expect, test } from "vitest"
 import { ErrorCode } from "../../src/model/ErrorCode.ts"
 import { partitionSet } from "../../src/transaction/PartitionSet.ts"
@@ -17,6 +18,7 @@ import {
   TransactionState
 } from "../../src/transaction/Transaction.ts"
 import { TransactionMachine } from "../../src/transaction/TransactionMachine.ts"
+import { momentAt } from "../model/Moments.ts"
 
 const ID = 7
 const FRESH = 900
@@ -207,12 +209,25 @@ test("an overdue transaction can commit until the next clean-up", () => {
   const config = { timeoutMsMax: () => 60_000, expirationMs: () => 1e9, cleanupIntervalMs: () => 10_000 }
   const machine = new TransactionMachine(config, takeProducerId)
   machine.load({ transactionalId: "t", value: { ...open(2), startedAt: 12_000, timeoutMs: 100 } })
-  machine.loaded(12_000)
-  expect(machine.tick(19_999).records).toEqual([])
-  expect(machine.tick(20_000).records).toMatchObject([{ value: { state: TransactionState.PrepareAbort } }])
+  machine.loaded(momentAt(12_000))
+  expect(machine.tick(momentAt(19_999)).records).toEqual([])
+  expect(machine.tick(momentAt(20_000)).records).toMatchObject([{ value: { state: TransactionState.PrepareAbort } }])
 })
 
 describe("a coordinator that takes over", () => {
+  test.each([
+    ["in the future", -1, 100],
+    ["recent", 30, 70],
+    ["overdue", 199, -99],
+    ["overdue by a whole timeout", 200, 100]
+  ])("sets the timer of a transaction whose start is %s", (_, ageMs, leftMs) => {
+    const config = { timeoutMsMax: () => 60_000, expirationMs: () => 1e9, cleanupIntervalMs: () => 1 }
+    const machine = new TransactionMachine(config, takeProducerId)
+    machine.load({ transactionalId: "t", value: { ...open(2), startedAt: 1e12, timeoutMs: 100 } })
+    machine.loaded(momentAt(500, 1e12 + ageMs))
+    expect(machine.nextDeadline()).toBe(500 + leftMs)
+  })
+
   test("waits no longer than the timeout for a transaction that began by a clock ahead of its own", () => {
     const machine = new TransactionMachine(
       { timeoutMsMax: () => 60_000, expirationMs: () => 1e9, cleanupIntervalMs: () => 1 },
@@ -220,8 +235,8 @@ describe("a coordinator that takes over", () => {
     )
     const value = { ...open(2), startedAt: 5_000_000 }
     machine.load({ transactionalId: "t", value })
-    machine.loaded(10_000)
+    machine.loaded(momentAt(10_000))
     expect(machine.nextDeadline()).toBe(10_000 + value.timeoutMs)
-    expect(machine.tick(70_000).records).toMatchObject([{ value: { state: TransactionState.PrepareAbort } }])
+    expect(machine.tick(momentAt(70_000)).records).toMatchObject([{ value: { state: TransactionState.PrepareAbort } }])
   })
 })

@@ -1,13 +1,16 @@
-/** The node's one judgment of its wall clock. It feeds `core/log/ClockJumps`, and keeps the result across restarts. */
+/**
+ * The node's one judgment of its wall clock: the time to store, and the time that is in doubt. It feeds
+ * `core/log/ClockJumps`, and keeps the result across restarts.
+ */
 import {
   type ClockHistory,
   ClockJumps,
   type Doubt,
-  JUMP_MS_MIN,
   type Jump,
   type ToldTime
 } from "@chronik-effect/core/log/ClockJumps.ts"
-import type { DoubtedMs } from "@chronik-effect/core/model/Expiry.ts"
+import type { Moment } from "@chronik-effect/core/model/Moment.ts"
+import { monotonicMsOf } from "@chronik-effect/platform/runtime/MonotonicTime.ts"
 import { Clock, Context, Effect, Layer } from "effect"
 
 /** Where a node keeps its jumps. */
@@ -21,8 +24,10 @@ export class WallClock extends Context.Service<
   {
     /** Returns what is in doubt now. Use it only with a time that was read in the same tick. */
     readonly doubt: () => Doubt
-    /** Returns the doubt for a clock that is read now, and then advances monotonically, as a coordinator's does. */
-    readonly doubtFromNow: () => DoubtedMs
+    /** Returns the time to write into a replicated log. */
+    readonly stampMs: () => number
+    /** Reads all clocks at once, for a state machine that has both deadlines and stored times. */
+    readonly now: () => Moment
     /** Returns the time to tell the peers. */
     readonly told: () => ToldTime
     /** Takes the time that a peer has told. Undefined forgets the peer. */
@@ -42,28 +47,24 @@ export class WallClock extends Context.Service<
   )
 }
 
-export const monotonicMsOf = (clock: Clock.Clock): number => Number(clock.monotonicTimeNanosUnsafe() / 1_000_000n)
-
 export const makeWallClock = (clock: Clock.Clock, store?: ClockStore): WallClock["Service"] => {
   const startMs = clock.currentTimeMillisUnsafe()
   const jumps = new ClockJumps(store ?? { lastRunMs: startMs, jumps: [] }, startMs, monotonicMsOf(clock))
   // A damaged record stays, so that the next start is as careful as this one.
   const save = (): boolean => store !== undefined && (jumps.all === undefined || store.save(jumps.all))
-  const observed = (): ClockJumps => {
-    jumps.observe(clock.currentTimeMillisUnsafe(), monotonicMsOf(clock))
+  const observed = (wallMs = clock.currentTimeMillisUnsafe(), monotonicMs = monotonicMsOf(clock)): ClockJumps => {
+    jumps.observe(wallMs, monotonicMs)
     save()
     return jumps
   }
-  const offsetMs = (): number => clock.currentTimeMillisUnsafe() - monotonicMsOf(clock)
   return {
     doubt: () => observed().doubt,
-    doubtFromNow: () => {
-      const startOffsetMs = offsetMs()
-      return (sinceMs) => {
-        // The wall clock may have jumped since, or may have been corrected. The smaller of the two ages counts.
-        const leadMs = startOffsetMs - offsetMs()
-        return Math.max(0, observed().doubt.doubtedMs(sinceMs) + (Math.abs(leadMs) < JUMP_MS_MIN ? 0 : leadMs))
-      }
+    stampMs: () => jumps.stampAt(clock.currentTimeMillisUnsafe(), monotonicMsOf(clock)),
+    now: () => {
+      const nowMs = clock.currentTimeMillisUnsafe()
+      const timerMs = monotonicMsOf(clock)
+      const { doubtedMs } = observed(nowMs, timerMs).doubt
+      return { timerMs, stampMs: jumps.stampAt(nowMs, timerMs), expiry: { nowMs, doubtedMs } }
     },
     told: () => observed().told,
     hear: (node, told) => observed().hear(node, told),

@@ -28,6 +28,7 @@ import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { Effect, Result, Semaphore } from "effect"
 import { Actor } from "../actor/Actor.ts"
 import { Deadlines } from "../actor/Deadlines.ts"
+import { WallClock } from "../actor/WallClock.ts"
 import { NodeConfig } from "../config/NodeConfig.ts"
 import { MetadataStore } from "../metadata/MetadataStore.ts"
 import { watchRestore } from "../metadata/RestoreWatch.ts"
@@ -71,12 +72,8 @@ export const makeCoordinatorRuntime = Effect.fnUntraced(function* <Machine, Comm
   const partitions = yield* Partitions
   const deadlines = yield* Deadlines
   const { nodeId } = yield* NodeConfig
-  const clock = yield* Effect.clockWith(Effect.succeed)
+  const { now } = yield* WallClock
   const spawn = yield* Actor.spawner
-
-  const startedAt = clock.currentTimeMillisUnsafe()
-  const startedNanos = clock.monotonicTimeNanosUnsafe()
-  const now = () => startedAt + Math.floor(Number(clock.monotonicTimeNanosUnsafe() - startedNanos) / 1e6)
 
   const hostedShards = new HostedShards(
     topic,

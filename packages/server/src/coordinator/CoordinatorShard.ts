@@ -8,9 +8,9 @@
  * Work on all groups or transactional ids takes one slice per round, after the reads. A *scan* only reads, and a *sweep*
  * writes. The actor waits for that slice, so nothing is uncommitted during it.
  *
- * The shard has one alarm, regardless of the number of members. The state machine's clock is the wall clock at startup
- * plus the monotonic time since then, so a jump in the wall clock does not expire any session. Neither does a pause
- * of the process or a slow write, during which the heartbeats wait in the sockets or the mailbox.
+ * The shard has one alarm, regardless of the number of members. Deadlines are on the monotonic clock, so a jump in the
+ * wall clock does not expire any session. Neither does a pause of the process or a slow write, during which the
+ * heartbeats wait in the sockets or the mailbox.
  *
  * **Full mailbox.** A request gets COORDINATOR_LOAD_IN_PROGRESS, the only error code that makes all clients back off
  * and retry. A command from `tell` is kept until there is room.
@@ -33,6 +33,7 @@ import {
 } from "@chronik-effect/core/coordinator/Decision.ts"
 import { Sweeps } from "@chronik-effect/core/coordinator/Sweeps.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
+import type { Moment } from "@chronik-effect/core/model/Moment.ts"
 import { isSliceOver, pace, runSlice } from "@chronik-effect/platform/runtime/Slices.ts"
 import { Effect, Latch } from "effect"
 import type { Actor, Rejection, Spawn } from "../actor/Actor.ts"
@@ -81,7 +82,7 @@ export class CoordinatorShard<Machine, Command, Record, Response> {
   readonly actor: Actor<ShardMessage<Machine, Command, Response>>
   readonly #log: CoordinatorLog
   readonly #kind: CoordinatorKind<Machine, Command, Record, Response>
-  readonly #now: () => number
+  readonly #now: () => Moment
   readonly #alarm: Alarm
   /** Open while there is a state machine, and once the shard is closed. */
   readonly #loaded = Latch.makeUnsafe(false)
@@ -97,7 +98,7 @@ export class CoordinatorShard<Machine, Command, Record, Response> {
   readonly #asks = new Map<Ticket, Ask<Command, Response>>()
   #nextTicket = 0
   /** The round that is receiving messages. */
-  #round: { readonly now: number; readonly reads: Array<Read<Machine>> } | undefined
+  #round: { readonly now: Moment; readonly reads: Array<Read<Machine>> } | undefined
   #lastRoundMs = 0
   /** The commands from `tell` that found the mailbox full. Equal commands are idempotent, and are kept once. */
   readonly #overflow = new Map<string, Command>()
@@ -111,14 +112,14 @@ export class CoordinatorShard<Machine, Command, Record, Response> {
     kind: CoordinatorKind<Machine, Command, Record, Response>,
     spawn: Spawn,
     deadlines: Deadlines["Service"],
-    now: () => number
+    now: () => Moment
   ) {
     this.#log = log
     this.#kind = kind
     this.#now = now
     // A wake-up that finds the mailbox full is not needed, because every round checks the deadlines.
     const wake = () => this.actor.tell({ _tag: "Wake" })
-    this.#alarm = new Alarm(deadlines, now, wake)
+    this.#alarm = new Alarm(deadlines, () => now().timerMs, wake)
     this.actor = spawn<ShardMessage<Machine, Command, Response>>({
       name: `coordinator ${log.name}`,
       part: "coordinators",
@@ -245,8 +246,9 @@ export class CoordinatorShard<Machine, Command, Record, Response> {
         this.#writer = writer
         this.#watcher = this.#kind.watch?.(writer.machine)
         this.#loadFailure = undefined
-        this.#lastRoundMs = this.#now()
-        writer.add(NO_TICKET, undefined, writer.machine.loaded(this.#now()))
+        const now = this.#now()
+        this.#lastRoundMs = now.timerMs
+        writer.add(NO_TICKET, undefined, writer.machine.loaded(now))
         this.#loaded.openUnsafe()
         return this.#persist(writer, [])
       })
@@ -271,10 +273,10 @@ export class CoordinatorShard<Machine, Command, Record, Response> {
     if (this.#round === undefined) {
       const now = this.#now()
       this.#round = { now, reads: [] }
-      const stalledMs = now - this.#lastRoundMs - ROUND_INTERVAL_MS
+      const stalledMs = now.timerMs - this.#lastRoundMs - ROUND_INTERVAL_MS
       if (stalledMs > ROUND_INTERVAL_MS) machine.postpone?.(stalledMs)
-      this.#lastRoundMs = now
-      if ((machine.nextDeadline() ?? Number.POSITIVE_INFINITY) <= now) {
+      this.#lastRoundMs = now.timerMs
+      if ((machine.nextDeadline() ?? Number.POSITIVE_INFINITY) <= now.timerMs) {
         this.#decided(NO_TICKET, undefined, machine.tick(now))
       }
     }

@@ -12,6 +12,7 @@ import type {
   TicketResponse
 } from "@chronik-effect/core/coordinator/Decision.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
+import type { Moment } from "@chronik-effect/core/model/Moment.ts"
 import { BatchBuilder } from "@chronik-effect/core/record/BatchBuilder.ts"
 import { pace } from "@chronik-effect/platform/runtime/Slices.ts"
 import { Effect } from "effect"
@@ -33,7 +34,7 @@ export class DecisionWriter<Machine, Command, Record, Response> {
   readonly machine: Machine & CoordinatorMachine<Command, Record, Response>
   readonly #log: CoordinatorLog
   readonly #kind: CoordinatorKind<Machine, Command, Record, Response>
-  readonly #now: () => number
+  readonly #now: () => Moment
   readonly #send: (responses: ReadonlyArray<TicketResponse<Response>>) => void
   readonly #builder = new BatchBuilder()
   #decided: Array<Decided<Command, Record, Response>> = []
@@ -46,7 +47,7 @@ export class DecisionWriter<Machine, Command, Record, Response> {
     machine: Machine & CoordinatorMachine<Command, Record, Response>,
     log: CoordinatorLog,
     kind: CoordinatorKind<Machine, Command, Record, Response>,
-    now: () => number,
+    now: () => Moment,
     send: (responses: ReadonlyArray<TicketResponse<Response>>) => void
   ) {
     this.machine = machine
@@ -148,7 +149,7 @@ export class DecisionWriter<Machine, Command, Record, Response> {
 
   #append(part: ReadonlyArray<Decided<Command, Record, Response>>): Effect.Effect<ErrorCode> {
     const builder = this.#builder
-    const timestamp = this.#now()
+    const timestamp = this.#now().stampMs
     builder.reset(timestamp)
     for (const { encoded } of part) for (const record of encoded) builder.append({ ...record, timestamp })
     if (builder.count === 0) return Effect.succeed(ErrorCode.NONE)

@@ -45,7 +45,7 @@ import { Context, Effect, Layer, Random } from "effect"
 import { AccessControl } from "../access/AccessControl.ts"
 import { Deadlines } from "../actor/Deadlines.ts"
 import { SkippedTime } from "../actor/SkippedTime.ts"
-import { WallClock } from "../actor/WallClock.ts"
+import type { WallClock } from "../actor/WallClock.ts"
 import type { NodeConfig } from "../config/NodeConfig.ts"
 import { liveBrokerViews } from "../metadata/ClusterView.ts"
 import { MetadataStore } from "../metadata/MetadataStore.ts"
@@ -229,10 +229,7 @@ const make = Effect.gen(function* () {
   const expressions = makeRegularExpressions()
   const { authorizer } = yield* AccessControl
   const skipped = yield* SkippedTime
-  const ages = {
-    skippedSinceMs: (at: number): number => skipped.sinceMs(at, "offsets"),
-    doubtedMs: (yield* WallClock).doubtFromNow()
-  }
+  const ages = { skippedSinceMs: (at: number): number => skipped.sinceMs(at, "offsets") }
   const kind = groupKind(metadata, expressions, authorizer, yield* Events, yield* makeSpans, ages)
   const runtime = yield* makeCoordinatorRuntime(OFFSETS_TOPIC, kind)
 

@@ -190,8 +190,7 @@ const makeRuntime = Effect.fnUntraced(function* (ask: Ask, ending: Map<string, C
     expirationMs: () => metadata.brokerConfig().integer("transactional.id.expiration.ms"),
     cleanupIntervalMs: () =>
       metadata.brokerConfig().integer("transaction.abort.timed.out.transaction.cleanup.interval.ms"),
-    skippedSinceMs: (yield* SkippedTime).sinceMs,
-    doubtedMs: (yield* WallClock).doubtFromNow()
+    skippedSinceMs: (yield* SkippedTime).sinceMs
   }
   const runtime: Runtime = yield* makeCoordinatorRuntime(TRANSACTIONS_TOPIC, {
     makeMachine: () => new TransactionMachine(config, producerIds.takeNow),
@@ -213,7 +212,7 @@ const makeRuntime = Effect.fnUntraced(function* (ask: Ask, ending: Map<string, C
 
 const make = Effect.gen(function* () {
   const metadata = yield* MetadataStore
-  const clock = yield* Effect.clockWith(Effect.succeed)
+  const { stampMs } = yield* WallClock
   const ask: Ask = (command) =>
     Effect.suspend(() => {
       const shard = runtime.shardOf(command.transactionalId)
@@ -256,7 +255,7 @@ const make = Effect.gen(function* () {
         const value = describeTransaction(machine, transactionalId)
         return value === undefined ? { errorCode: ErrorCode.NONE } : { errorCode: ErrorCode.NONE, value }
       }),
-    list: (filter) => listAll(runtime, filter, () => clock.currentTimeMillisUnsafe()),
+    list: (filter) => listAll(runtime, filter, stampMs),
     shards: runtime.shards,
     markerHold
   })

@@ -2,11 +2,13 @@
  * Writes transaction markers to the partitions that this node leads. For `__consumer_offsets`, it sends a command to
  * the group state machine, which writes the marker itself.
  */
+
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { OFFSETS_TOPIC } from "@chronik-effect/core/model/TopicRoles.ts"
 import type { TransactionRequest } from "@chronik-effect/core/peer/PeerMessage.ts"
 import { buildMarkerBatch } from "@chronik-effect/core/record/ControlRecord.ts"
 import { Context, Effect, Layer } from "effect"
+import { WallClock } from "../actor/WallClock.ts"
 import { Dependency } from "../observe/Recorder.ts"
 import { RequestStages } from "../observe/RequestStages.ts"
 import type { Append } from "../replication/Append.ts"
@@ -33,27 +35,28 @@ export class TransactionMarkers extends Context.Service<
     ) => Effect.Effect<ReadonlyArray<ErrorCode>>
   }
 >()("chronik/TransactionMarkers") {
-  static readonly layer: Layer.Layer<TransactionMarkers, never, Partitions | GroupCoordinator> = Layer.effect(
-    TransactionMarkers,
-    Effect.gen(function* () {
-      const partitions = yield* Partitions
-      const groups = yield* GroupCoordinator
-      const clock = yield* Effect.clockWith(Effect.succeed)
-      const write = (topic: string, number: number, end: EndOfTransaction): Effect.Effect<ErrorCode> =>
-        Effect.suspend(() => {
-          if (topic === OFFSETS_TOPIC) return Effect.map(groups.endTransaction(number, end), partitionError)
-          const partition = partitions.serving(topic, number)
-          if (typeof partition === "number") return Effect.succeed(partition)
-          const batch = buildMarkerBatch({ ...end, timestamp: clock.currentTimeMillisUnsafe() })
-          return appendMarker(partition, batch, end.transactionVersion)
+  static readonly layer: Layer.Layer<TransactionMarkers, never, Partitions | GroupCoordinator | WallClock> =
+    Layer.effect(
+      TransactionMarkers,
+      Effect.gen(function* () {
+        const partitions = yield* Partitions
+        const groups = yield* GroupCoordinator
+        const { stampMs } = yield* WallClock
+        const write = (topic: string, number: number, end: EndOfTransaction): Effect.Effect<ErrorCode> =>
+          Effect.suspend(() => {
+            if (topic === OFFSETS_TOPIC) return Effect.map(groups.endTransaction(number, end), partitionError)
+            const partition = partitions.serving(topic, number)
+            if (typeof partition === "number") return Effect.succeed(partition)
+            const batch = buildMarkerBatch({ ...end, timestamp: stampMs() })
+            return appendMarker(partition, batch, end.transactionVersion)
+          })
+        return TransactionMarkers.of({
+          write,
+          writeAll: (all, end) =>
+            Effect.forEach(all, ({ topic, partition }) => write(topic, partition, end), { concurrency: "unbounded" })
         })
-      return TransactionMarkers.of({
-        write,
-        writeAll: (all, end) =>
-          Effect.forEach(all, ({ topic, partition }) => write(topic, partition, end), { concurrency: "unbounded" })
       })
-    })
-  )
+    )
 }
 
 const appendMarker = (partition: Partition, batch: Uint8Array, version: number): Effect.Effect<ErrorCode> =>

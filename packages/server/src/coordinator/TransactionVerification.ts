@@ -6,8 +6,10 @@
  * write, and this node adds the partitions. Only a transaction's first batch in each partition needs this request.
  * @see KIP-890
  */
+
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import type { ProducerIdentity } from "@chronik-effect/core/transaction/Transaction.ts"
+import { monotonicMsOf } from "@chronik-effect/platform/runtime/MonotonicTime.ts"
 import { Context, Effect, Layer } from "effect"
 import { NodeConfig } from "../config/NodeConfig.ts"
 import { MetadataStore } from "../metadata/MetadataStore.ts"
@@ -112,7 +114,7 @@ export class TransactionVerification extends Context.Service<
       ): Effect.Effect<ReadonlyArray<VerificationResult>> =>
         Effect.flatMap(ask, (results) => {
           const ends = results.some(({ errorCode }) => errorCode === ErrorCode.CONCURRENT_TRANSACTIONS)
-          if (!ends || clock.currentTimeMillisUnsafe() >= until) return Effect.succeed(results)
+          if (!ends || monotonicMsOf(clock) >= until) return Effect.succeed(results)
           return Effect.andThen(
             awaitPreviousTransaction(transactionalId),
             Effect.suspend(() => withRetries(transactionalId, ask, until))
@@ -126,7 +128,7 @@ export class TransactionVerification extends Context.Service<
             const { producerId, producerEpoch } = producer
             const _tag = joins ? "Join" : "Verify"
             const ask = attempt({ _tag, transactionalId, producerId, producerEpoch, topics }, requested, knowsAbortable)
-            return joins ? withRetries(transactionalId, ask, clock.currentTimeMillisUnsafe() + ENDING_WAIT_MS) : ask
+            return joins ? withRetries(transactionalId, ask, monotonicMsOf(clock) + ENDING_WAIT_MS) : ask
           })
       })
     })

@@ -17,7 +17,7 @@ import { type Content, DeadLetterBatch } from "@chronik-effect/core/share/DeadLe
 import { recordsIn } from "@chronik-effect/core/share/DeliveryState.ts"
 import type { DeadLetterWork } from "@chronik-effect/core/share/ShareWork.ts"
 import { decompress } from "@chronik-effect/platform/compression/Compression.ts"
-import { Clock, Effect, Result } from "effect"
+import { Effect, Result } from "effect"
 import { createTopic } from "../metadata/TopicCreation.ts"
 import type { Partition } from "../replication/Partition.ts"
 import type { TieredLogs } from "../replication/TieredLogs.ts"
@@ -48,7 +48,7 @@ export const writeDeadLetters: (
   const target = topicSettings(topic, services.metadata.brokerConfig())
   const problem = topicProblem(topic, target)
   if (problem !== undefined) return yield* new DeadLetterFailed({ message: problem })
-  const now = yield* Clock.currentTimeMillis
+  const now = services.stampMs()
   const source = { group, topic: led.log.topic, partition: led.partition }
   const letters = new DeadLetterBatch(source, target.maxMessageBytes, now)
   const originals = new Originals(led.log, services.tiers)

@@ -2,6 +2,7 @@
  * Delivers the records of this node's partitions to share groups (KIP-932). It keeps one actor per group that has a
  * session here, and routes calls between partition leaders and group coordinators. Membership is the coordinator's job.
  */
+
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import type { ShareCall, ShareInspection, ShareReply } from "@chronik-effect/core/peer/PeerMessage.ts"
 import { keyOf, type ShareRequest, type ShareResult } from "@chronik-effect/core/share/ShareRequest.ts"
@@ -12,6 +13,7 @@ import { Context, Effect, FiberSet, Layer, Semaphore } from "effect"
 import { Actor } from "../actor/Actor.ts"
 import { Deadlines } from "../actor/Deadlines.ts"
 import { GrowingTimeout } from "../actor/GrowingTimeout.ts"
+import { WallClock } from "../actor/WallClock.ts"
 import { NodeConfig } from "../config/NodeConfig.ts"
 import { GroupCoordinator, periodically } from "../coordinator/GroupCoordinator.ts"
 import { MetadataStore } from "../metadata/MetadataStore.ts"
@@ -62,6 +64,7 @@ export class ShareGroups extends Context.Service<
     | ClusterPeers
     | Observability
     | TieredLogs
+    | WallClock
   > = Layer.effect(
     ShareGroups,
     Effect.suspend(() => make)
@@ -184,6 +187,7 @@ const makeServices = Effect.fnUntraced(function* (actors: ReadonlyMap<string, Sh
     spawn: yield* Actor.spawner,
     fork: yield* FiberSet.makeRuntime<never, void, never>(),
     now,
+    stampMs: (yield* WallClock).stampMs,
     warnOfDeletion: deletionWarner(now),
     uuid: coordinator.kafkaUuid,
     call,

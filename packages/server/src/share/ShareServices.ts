@@ -29,6 +29,8 @@ export interface ShareServices {
   readonly fork: (effect: Effect.Effect<void>) => void
   /** Monotonic milliseconds. */
   readonly now: () => number
+  /** The time to store. */
+  readonly stampMs: () => number
   readonly uuid: () => string
   /** Calls a node, which may be this one. If it does not respond in time, the reply is COORDINATOR_NOT_AVAILABLE. */
   readonly call: (node: number, call: ShareCall) => Effect.Effect<ShareReply>

@@ -1,4 +1,5 @@
 /** A coordinator shard on an in-memory log and a test clock, and commands to send to it. */
+
 import { ZERO_UUID } from "@chronik-effect/core/base/Uuid.ts"
 import { GroupMachine } from "@chronik-effect/core/group/GroupMachine.ts"
 import { fetchOffsets } from "@chronik-effect/core/group/GroupViews.ts"
@@ -12,6 +13,7 @@ import { Effect, type Scope } from "effect"
 import { defaultGroupConfig } from "../../../core/test/group/DefaultConfig.ts"
 import { Actor } from "../../src/actor/Actor.ts"
 import { Deadlines } from "../../src/actor/Deadlines.ts"
+import { makeWallClock } from "../../src/actor/WallClock.ts"
 import type { CoordinatorKind } from "../../src/coordinator/CoordinatorKind.ts"
 import { CoordinatorShard } from "../../src/coordinator/CoordinatorShard.ts"
 import { type Ambient, withAmbient } from "../Ambient.ts"
@@ -34,8 +36,7 @@ export const openShard = <M, C, R, A>(
   kind: CoordinatorKind<M, C, R, A>
 ): Effect.Effect<CoordinatorShard<M, C, R, A>, never, Ambient | Deadlines | Scope.Scope> =>
   Effect.gen(function* () {
-    const clock = yield* Effect.clockWith(Effect.succeed)
-    const now = () => Math.floor(Number(clock.monotonicTimeNanosUnsafe()) / 1e6)
+    const { now } = makeWallClock(yield* Effect.clockWith(Effect.succeed))
     return new CoordinatorShard(log, kind, yield* Actor.spawner, yield* Deadlines, now)
   })
 

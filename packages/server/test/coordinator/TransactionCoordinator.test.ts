@@ -85,6 +85,9 @@ it.effect("does not count the time that the node's clock doubts toward the age o
     expect((yield* coordinator.describe(transactionalId)).value).toBeUndefined()
   }).pipe(
     Effect.provide(layerOf(node)),
-    Effect.updateService(WallClock, (clock) => ({ ...clock, doubtFromNow: () => () => 6_000 }))
+    Effect.updateService(WallClock, (clock) => ({
+      ...clock,
+      now: () => ({ ...clock.now(), expiry: { ...clock.now().expiry, doubtedMs: () => 6_000 } })
+    }))
   )
 })

@@ -164,9 +164,6 @@ const endOffsets = Effect.fnUntraced(function* (harness: Harness) {
   return ends
 })
 
-/** A coordinator's clock is rounded down twice, so it is up to this far behind the wall clock. */
-const COORDINATOR_LAG_MS = 2
-
 const leap = Effect.fnUntraced(function* (harness: Harness, ms: number, transactions: boolean) {
   const { clock } = harness
   const ends = yield* endOffsets(harness)
@@ -180,7 +177,7 @@ const leap = Effect.fnUntraced(function* (harness: Harness, ms: number, transact
   )
   clock.state = { ...clock.state, leaps }
   // Leave the leap's millisecond, so that no later timestamp can be taken for an earlier one.
-  yield* Effect.sleep(COORDINATOR_LAG_MS + 2)
+  yield* Effect.sleep(2)
 })
 
 const runChecks = Effect.fnUntraced(function* (harness: Harness, transactions: boolean) {

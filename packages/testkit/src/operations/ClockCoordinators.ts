@@ -1,7 +1,7 @@
 /** Makes the coordinators of one node run their periodic checks now. Each effect completes when the results are committed. */
+
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
-import { NO_TIMEOUT, TransactionState } from "@chronik-effect/core/transaction/Transaction.ts"
-import { SkippedTime } from "@chronik-effect/server/actor/SkippedTime.ts"
+import { monotonicMs } from "@chronik-effect/platform/runtime/MonotonicTime.ts"
 import type { CoordinatorShard } from "@chronik-effect/server/coordinator/CoordinatorShard.ts"
 import { GroupCoordinator } from "@chronik-effect/server/coordinator/GroupCoordinator.ts"
 import { TransactionCoordinator } from "@chronik-effect/server/coordinator/TransactionCoordinator.ts"
@@ -46,13 +46,10 @@ const allTransactions = Effect.gen(function* () {
 
 /** Returns the time until each open transaction times out. */
 export const transactionDeadlinesMs = Effect.gen(function* () {
-  const skipped = yield* SkippedTime
-  const transactions = yield* allTransactions
-  const nowMillis = yield* Effect.clockWith((clock) => clock.currentTimeMillis)
-  return transactions
-    .filter(([, { state, timeoutMs }]) => state === TransactionState.Ongoing && timeoutMs !== NO_TIMEOUT)
-    .map(([, { startedAt, timeoutMs }]) => startedAt + timeoutMs - skipped.sinceMs(startedAt, "transactions"))
-    .map((millis) => Math.max(1, millis - nowMillis))
+  const { shards } = yield* TransactionCoordinator
+  const timeouts = yield* Effect.forEach(shards(), (shard) => readLoaded(shard, (machine) => machine.timeouts()))
+  const nowMs = yield* monotonicMs
+  return timeouts.flat().map((timeoutMs) => Math.max(1, timeoutMs - nowMs))
 })
 
 /** Waits for the markers of all transactions that are committing or aborting. */

@@ -7,6 +7,8 @@ const alone = inScene("data expires by its true age on one node with seed 1")
 const inCluster = inScene("data expires by its true age on 3 nodes with seed 1")
 const whenSuspended = inScene("one accepted clock settles a cluster that was suspended")
 const JUMPS = "core/src/log/ClockJumps.ts"
+const CLOCK = "server/src/actor/WallClock.ts"
+const TRANSACTIONS = "core/src/transaction/TransactionMachine.ts"
 const RETENTION = "server/src/storage/cleaning/Retention.ts"
 const FILE = "server/src/storage/directory/ClockFile.ts"
 const TIER_PLAN = "expiryTimeOf(context), holdOf(store, start)?.offset)"
@@ -27,12 +29,7 @@ const EARLY: ReadonlyArray<Mutation> = [
     "() => 0"
   ),
   alone("a clock jump expires tombstones", "server/src/storage/cleaning/CleanPass.ts", "time.doubtedMs", "() => 0"),
-  alone(
-    "a clock jump expires offsets",
-    "server/src/coordinator/GroupCoordinator.ts",
-    "(yield* WallClock).doubtFromNow()",
-    "() => 0"
-  ),
+  alone("a clock jump expires offsets", CLOCK, "expiry: { nowMs, doubtedMs }", "expiry: { nowMs, doubtedMs: () => 0 }"),
   alone(
     "a clock jump expires producers",
     "server/src/storage/log/PartitionStore.ts",
@@ -59,4 +56,37 @@ const LATE: ReadonlyArray<Mutation> = [
   alone("no condition has the kept restore points", RETENTION, "keptRecords.watchPoints", "() => {}")
 ]
 
-export const EXPIRY_MUTATIONS: ReadonlyArray<Mutation> = [...EARLY, ...LATE]
+const STEPS: ReadonlyArray<Mutation> = [
+  inScene("fresh data ages from its write after eleven nights of sleep")(
+    "a coordinator stamps with its own clock",
+    CLOCK,
+    "stampMs: jumps.stampAt(nowMs, timerMs)",
+    "stampMs: startMs + timerMs"
+  ),
+  inScene("fresh data ages from its write on a node whose clock is behind the others")(
+    "a node stamps with a clock that is behind all others",
+    JUMPS,
+    "? peersMs : wallMs",
+    "? wallMs : wallMs"
+  ),
+  inScene("a transaction keeps its timeout if the clock steps ahead")(
+    "a coordinator's timers follow the wall clock",
+    CLOCK,
+    "return { timerMs, ",
+    "return { timerMs: nowMs, "
+  ),
+  inScene("a transaction outlives a step ahead and a failover")(
+    "a new coordinator trusts any stored start",
+    TRANSACTIONS,
+    " && ageMs < 2 * timeoutMs",
+    ""
+  ),
+  inScene("a transaction keeps its timeout across a failover")(
+    "a failover restarts a transaction's timeout",
+    TRANSACTIONS,
+    "? ageMs : 0",
+    "? 0 : 0"
+  )
+]
+
+export const EXPIRY_MUTATIONS: ReadonlyArray<Mutation> = [...EARLY, ...LATE, ...STEPS]

@@ -67,8 +67,8 @@ export const TRANSACTION_MUTATIONS: ReadonlyArray<Mutation> = [
   mutation(
     "a new coordinator does not finish transactions that were completing",
     "core/src/transaction/TransactionMachine.ts",
-    "    for (const entry of this.#entries.values()) this.#onCommitted(entry, now)",
-    "    for (const entry of this.#entries.values()) this.#arm(entry, now, 0)",
+    "      this.#onCommitted(entry)\n",
+    "      this.#arm(entry, 0)\n",
     "the next coordinator completes a committed transaction"
   ),
   mutation(

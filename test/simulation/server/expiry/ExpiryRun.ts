@@ -3,9 +3,8 @@
  * each step, nothing may have expired early, and everything else must be gone (docs/retention.md).
  */
 import { Prng } from "@chronik-effect/core/base/Prng.ts"
-import { clockHandlers } from "@chronik-effect/server/admin/handlers/ClockHandlers.ts"
 import { NodeHealth } from "@chronik-effect/server/observe/NodeHealth.ts"
-import { Context, Effect, Logger } from "effect"
+import { Context } from "effect"
 import { SimObjectStore } from "../archive/SimObjectStore.ts"
 import type { ServerNode } from "../ServerNode.ts"
 import type { Play, Scene } from "../scenes/Scene.ts"
@@ -151,13 +150,7 @@ class ExpiryRun {
   }
 
   #accept(): void {
-    const { process, services } = this.#nodes[0]!
-    const accepting = Effect.flatMap(clockHandlers, ({ AcceptClock }) => AcceptClock({})).pipe(
-      Effect.provide(Logger.layer([]))
-    )
-    const client = this.#scene.cluster.clientIn(process!)
-    const exit = this.#scene.ended("the call", this.#scene.start(Effect.provideContext(accepting, services!), client))
-    this.#must("the node accepts the time", exit._tag === "Success")
+    this.#hosts.accept(this.#nodes[0]!)
     this.#ledger.doubt(() => 0)
     this.#check("the operator accepts the time")
     this.#restart(this.#nodes)

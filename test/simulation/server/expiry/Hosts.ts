@@ -1,7 +1,9 @@
 /** The clocks and the power switches of a run's hosts. Days pass at once, for the wall and monotonic clocks alike. */
 
+import { clockHandlers } from "@chronik-effect/server/admin/handlers/ClockHandlers.ts"
 import { writeWhole } from "@chronik-effect/server/io/disk/Disk.ts"
 import { CLOCK_FILE } from "@chronik-effect/server/storage/directory/ClockFile.ts"
+import { Effect, Logger } from "effect"
 import type { SimObjectStore } from "../archive/SimObjectStore.ts"
 import { LOCATION } from "../archive/SimObjectStore.ts"
 import type { ServerNode } from "../ServerNode.ts"
@@ -54,6 +56,17 @@ export class Hosts {
   start(nodes: ReadonlyArray<ServerNode>): void {
     for (const node of nodes) node.start()
     this.#scene.until("all nodes are ready", () => this.#scene.cluster.serves)
+  }
+
+  /** Runs `cluster accept-clock --execute`. */
+  accept({ process, services }: ServerNode): { readonly offsets?: number | undefined } {
+    const accepting = Effect.flatMap(clockHandlers, ({ AcceptClock }) => AcceptClock({})).pipe(
+      Effect.provide(Logger.layer([]))
+    )
+    const client = this.#scene.cluster.clientIn(process!)
+    const exit = this.#scene.ended("the call", this.#scene.start(Effect.provideContext(accepting, services!), client))
+    this.#scene.must("the node accepts the time", exit._tag === "Success")
+    return exit._tag === "Success" ? exit.value : {}
   }
 
   damageClockFile({ disk }: ServerNode): void {

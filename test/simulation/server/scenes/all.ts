@@ -5,6 +5,7 @@
 
 import type { RunResult, RunSimulation } from "../../kernel/RunResult.ts"
 import { TIMELINE_SCENES } from "../../timelines/scenes.ts"
+import { CLOCK_STEP_SCENES } from "../expiry/ClockSteps.ts"
 import { EXPIRY_SCENES } from "../expiry/ExpiryRun.ts"
 import { MOVER_SCENES } from "../mover/MoverRun.ts"
 import { ADOPTION_SCENES } from "./adoptions.ts"
@@ -108,7 +109,8 @@ export const SCENES: ReadonlyArray<Play> = [
   ...PAGE_SCENES,
   ...ROT_SCENES,
   ...TIER_SCENES,
-  ...EXPIRY_SCENES
+  ...EXPIRY_SCENES,
+  ...CLOCK_STEP_SCENES
 ]
 
 export const runSimulation: RunSimulation = (seed, _options, { trace }) => {

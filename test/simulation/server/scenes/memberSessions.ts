@@ -81,6 +81,10 @@ const pause = (forMs: number) => (scene: Scene) => {
   for (const { process } of scene.cluster.nodes) process!.resume()
 }
 
+const stepClock = (byMs: number) => (scene: Scene) => {
+  for (const { process } of scene.cluster.nodes) process!.wallOffsetMs += byMs
+}
+
 /** The heartbeats wait in the mailbox, behind the commit of another group. */
 const slowCommit = (scene: Scene): void => {
   for (const { node } of scene.cluster.nodes) scene.cluster.disk(node).stall()
@@ -101,6 +105,8 @@ const broker = {
 
 export const MEMBER_SESSION_SCENES: ReadonlyArray<Play> = [
   { name: "members outlive a long pause of their coordinator", nodes: 1, broker, play: survives(pause(20_000)) },
+  { name: "sessions ignore a clock that steps ahead", nodes: 1, broker, play: survives(stepClock(3_600_000)) },
+  { name: "sessions ignore a clock that steps back", nodes: 1, broker, play: survives(stepClock(-3_600_000)) },
   {
     name: "members outlive a pause that ends with their sessions",
     nodes: 1,

@@ -89,9 +89,9 @@ export class ClassicGroup {
     this.groupId = groupId
   }
 
-  enter(state: GroupState, now: number): void {
+  enter(state: GroupState, stampMs: number): void {
     this.state = state
-    this.stateTimestamp = now
+    this.stateTimestamp = stampMs
   }
 
   /** Records what a member or a pending member id did. Must be called before the member is removed. */
@@ -257,18 +257,18 @@ export class ClassicGroup {
   }
 
   /** Starts the next generation with the current members. */
-  startGeneration(now: number): void {
+  startGeneration(stampMs: number): void {
     this.generation = this.generation === 0x7fffffff ? 1 : this.generation + 1
     this.topicWatch = undefined
     this.pendingSyncs.clear()
     if (this.members.size === 0) {
       this.protocolName = null
       this.leader = null
-      this.enter("Empty", now)
+      this.enter("Empty", stampMs)
       return
     }
     this.protocolName = this.selectProtocol()
-    this.enter("CompletingRebalance", now)
+    this.enter("CompletingRebalance", stampMs)
   }
 
   membersForLeader(): ReadonlyArray<JoinedMember> {

@@ -41,9 +41,9 @@ export const renewSession = (
   timeoutMs: number
 ): void => {
   const running = group.sessions.get(memberId)
-  if (running !== undefined && context.timers.move(running, builder.now + timeoutMs)) return
+  if (running !== undefined && context.timers.move(running, builder.now.timerMs + timeoutMs)) return
   const event = { _tag: "Session", groupId: group.groupId, memberId } as const
-  group.sessions.set(memberId, context.timers.add(builder.now + timeoutMs, event))
+  group.sessions.set(memberId, context.timers.add(builder.now.timerMs + timeoutMs, event))
 }
 
 export const endSession = (context: ClassicContext, group: ClassicGroup, memberId: string): void => {
@@ -110,7 +110,7 @@ export const prepareRebalance = (context: ClassicContext, builder: GroupDecision
   cancelSyncPhase(context, group)
   group.pendingSyncs.clear()
   const first = group.state === "Empty"
-  group.enter("PreparingRebalance", builder.now)
+  group.enter("PreparingRebalance", builder.now.stampMs)
   if (!first) {
     if (group.allJoined()) completeJoinPhase(context, builder, group)
     else scheduleJoinPhase(context, builder, group, group.rebalanceTimeoutMs())
@@ -206,7 +206,7 @@ const scheduleJoinPhase = (
   afterMs: number
 ): void => {
   if (group.joinTimer !== undefined) context.timers.remove(group.joinTimer)
-  group.joinTimer = context.timers.add(builder.now + afterMs, { _tag: "JoinPhase", groupId: group.groupId })
+  group.joinTimer = context.timers.add(builder.now.timerMs + afterMs, { _tag: "JoinPhase", groupId: group.groupId })
 }
 
 const completeJoinPhase = (context: ClassicContext, builder: GroupDecisionBuilder, group: ClassicGroup): void => {
@@ -224,7 +224,7 @@ const completeJoinPhase = (context: ClassicContext, builder: GroupDecisionBuilde
     scheduleJoinPhase(context, builder, group, group.rebalanceTimeoutMs())
     return
   }
-  group.startGeneration(builder.now)
+  group.startGeneration(builder.now.stampMs)
   if (group.state === "Empty") {
     if (group.persisted) builder.append(groupRecord(group, NO_ASSIGNMENTS))
     return
@@ -236,7 +236,7 @@ const completeJoinPhase = (context: ClassicContext, builder: GroupDecisionBuilde
     renewSession(context, builder, group, member.memberId, member.sessionTimeoutMs)
   }
   const event = { _tag: "SyncPhase", groupId: group.groupId } as const
-  group.syncTimer = context.timers.add(builder.now + group.rebalanceTimeoutMs(), event)
+  group.syncTimer = context.timers.add(builder.now.timerMs + group.rebalanceTimeoutMs(), event)
 }
 
 export const groupRecord = (group: ClassicGroup, assignments: ReadonlyMap<string, Uint8Array>): GroupRecord => ({

@@ -65,7 +65,7 @@ export const onAssignmentCommitted = (
 ): void => {
   if (group.state !== "CompletingRebalance" || group.writingGeneration !== value.generation) return
   group.writingGeneration = -1
-  group.enter("Stable", builder.now)
+  group.enter("Stable", builder.now.stampMs)
   for (const { memberId, assignment } of value.members) {
     const member = group.members.get(memberId)
     if (member !== undefined) member.assignment = assignment

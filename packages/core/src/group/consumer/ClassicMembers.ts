@@ -137,7 +137,7 @@ const join = (
   if (downgrades) return { ...result, protocolName: downgrade(context, builder, group, generation).protocolName }
   context.timers.stop("Rebalance", groupId, memberId)
   context.timers.stop("Join", groupId, memberId)
-  context.timers.start("Sync", groupId, memberId, builder.now + command.rebalanceTimeoutMs)
+  context.timers.start("Sync", groupId, memberId, builder.now.timerMs + command.rebalanceTimeoutMs)
   renewSession(context, builder, groupId, memberId, member)
   return result
 }
@@ -253,7 +253,7 @@ const expectJoin = (
   member: MemberMetadata
 ): void => {
   if (context.timers.isRunning("Join", groupId, memberId)) return
-  context.timers.start("Join", groupId, memberId, builder.now + member.rebalanceTimeoutMs)
+  context.timers.start("Join", groupId, memberId, builder.now.timerMs + member.rebalanceTimeoutMs)
 }
 
 /** Whether another member still owns any partition in this member's target. */

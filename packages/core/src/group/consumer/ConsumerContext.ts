@@ -67,5 +67,5 @@ export const renewSession = (
   member: MemberMetadata
 ): void => {
   const timeoutMs = member.classic?.sessionTimeoutMs ?? context.environment.settingsOf(groupId).sessionTimeoutMs
-  context.timers.start("Session", groupId, memberId, builder.now + timeoutMs)
+  context.timers.start("Session", groupId, memberId, builder.now.timerMs + timeoutMs)
 }

@@ -108,7 +108,7 @@ export class ConsumerGroups {
   }
 
   expire(builder: GroupDecisionBuilder, group: ConsumerGroup, offsets: OffsetTable, config: GroupConfig): void {
-    const { records, isLeft } = planConsumerExpiry(group, offsets, builder.now, config)
+    const { records, isLeft } = planConsumerExpiry(group, offsets, builder.now.expiry, config)
     for (const record of records) builder.append(record)
     if (!isLeft && group.isPersisted) this.delete(builder, group)
   }
@@ -178,7 +178,7 @@ export class ConsumerGroups {
 
   /** Handles one expired timer. Returns the id of the affected group, or undefined if no timer has expired. */
   tick(builder: GroupDecisionBuilder): string | undefined {
-    const event = this.#heap.popExpired(builder.now)
+    const event = this.#heap.popExpired(builder.now.timerMs)
     if (event === undefined) return undefined
     const { groupId, memberId } = event
     this.context.timers.clearExpired(event)
@@ -205,7 +205,7 @@ export class ConsumerGroups {
       renewSession(this.context, builder, groupId, memberId, member)
       const mustRevoke =
         currentAssignmentOf(group, memberId).state === MemberState.UNREVOKED_PARTITIONS && member.classic === null
-      if (mustRevoke) timers.start("Rebalance", groupId, memberId, builder.now + member.rebalanceTimeoutMs)
+      if (mustRevoke) timers.start("Rebalance", groupId, memberId, builder.now.timerMs + member.rebalanceTimeoutMs)
       else timers.stop("Rebalance", groupId, memberId)
     }
   }

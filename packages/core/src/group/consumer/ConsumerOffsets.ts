@@ -5,7 +5,9 @@
  * that epoch, so a commit that is in flight during an epoch bump does not fail. If the group is empty, any client can
  * commit without an epoch.
  */
+
 import { ErrorCode } from "../../model/ErrorCode.ts"
+import type { ExpiryTime } from "../../model/Expiry.ts"
 import type { CommitCommand, OffsetToCommit } from "../model/Commands.ts"
 import type { GroupRecord } from "../model/GroupRecord.ts"
 import { isExpired, type OffsetRetention } from "../offsets/Expiry.ts"
@@ -63,7 +65,7 @@ export const validateConsumerFetch = (
 export const planConsumerExpiry = (
   group: ConsumerGroup,
   offsets: OffsetTable,
-  now: number,
+  time: ExpiryTime,
   config: OffsetRetention
 ): { readonly records: ReadonlyArray<GroupRecord>; readonly isLeft: boolean } => {
   const { groupId } = group
@@ -74,7 +76,7 @@ export const planConsumerExpiry = (
   for (const [topic, partition, value] of offsets.entries()) {
     const agesFrom = Math.max(value.commitTimestamp, emptySince)
     const isHeld = subscribed.has(topic) || offsets.isUnstable(topic, partition)
-    if (!isExpired({ value, agesFrom, isHeld }, now, config)) kept++
+    if (!isExpired({ value, agesFrom, isHeld }, time, config)) kept++
     else records.push({ _tag: "Offset", groupId, topic, partition, value: null })
   }
   return { records, isLeft: kept > 0 || offsets.hasUnstable || group.members.size > 0 }

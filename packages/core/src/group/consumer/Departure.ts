@@ -90,6 +90,6 @@ export const remove = (
   if (group.members.size > 0) return
   // The time of the empty target starts the retention. Many clients commit only offsets that have changed, so a quiet
   // partition's offset would otherwise expire during a short restart.
-  const value = { assignmentEpoch: group.epoch, assignmentTimestamp: builder.now }
+  const value = { assignmentEpoch: group.epoch, assignmentTimestamp: builder.now.stampMs }
   write(context, builder, { _tag: "ConsumerGroupTargetAssignmentMetadata", groupId: group.groupId, value })
 }

@@ -41,7 +41,7 @@ export const reconcileMember = (
   if (group.currents.has(memberId) && sameCurrent(current, next)) return
   write(context, builder, { _tag: "ConsumerGroupCurrentMemberAssignment", groupId, memberId, value: next })
   if (member.classic === null && next.state === MemberState.UNREVOKED_PARTITIONS) {
-    context.timers.start("Rebalance", groupId, memberId, builder.now + member.rebalanceTimeoutMs)
+    context.timers.start("Rebalance", groupId, memberId, builder.now.timerMs + member.rebalanceTimeoutMs)
   } else context.timers.stop("Rebalance", groupId, memberId)
 }
 

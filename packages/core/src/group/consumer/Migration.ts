@@ -242,7 +242,7 @@ const classicFrom = (
   }
   classic.protocolType = CONSUMER_PROTOCOL_TYPE
   classic.protocolName = classic.selectProtocol()
-  classic.enter("Stable", builder.now)
+  classic.enter("Stable", builder.now.stampMs)
   return classic
 }
 

@@ -37,8 +37,8 @@ export const refreshSubscriptions = (
   requester?: Requester
 ): void => {
   const topicsChanged = group.topicsSeen !== context.topicChanges
-  if (topicsChanged) group.regexesDueAt = Math.min(group.regexesDueAt, builder.now)
-  const isDue = requester !== undefined && builder.now >= group.regexesDueAt
+  if (topicsChanged) group.regexesDueAt = Math.min(group.regexesDueAt, builder.now.timerMs)
+  const isDue = requester !== undefined && builder.now.timerMs >= group.regexesDueAt
   if (!changed && !topicsChanged && !isDue && group.epoch > 0) return
   const topics = context.environment.topics()
   deleteUnusedRegexes(context, builder, group)
@@ -122,15 +122,17 @@ const resolveRegexes = (
   let regexesChanged = false
   if (isDue) {
     group.regexesDueAt =
-      group.subscribedRegexes.size === 0 ? Number.POSITIVE_INFINITY : builder.now + REGEX_PERMISSIONS_INTERVAL_MS
+      group.subscribedRegexes.size === 0
+        ? Number.POSITIVE_INFINITY
+        : builder.now.timerMs + REGEX_PERMISSIONS_INTERVAL_MS
   }
   for (const regex of group.subscribedRegexes.keys()) {
     const before = group.regexes.get(regex)
     if (before !== undefined) {
       if (!isDue) continue
-      const age = builder.now - before.timestamp
+      const age = builder.now.stampMs - before.timestamp
       if (age >= 0 && age < REGEX_REFRESH_INTERVAL_MS) {
-        group.regexesDueAt = Math.min(group.regexesDueAt, before.timestamp + REGEX_REFRESH_INTERVAL_MS)
+        group.regexesDueAt = Math.min(group.regexesDueAt, builder.now.timerMs + REGEX_REFRESH_INTERVAL_MS - age)
         continue
       }
     }
@@ -141,7 +143,7 @@ const resolveRegexes = (
       _tag: "ConsumerGroupRegularExpression",
       groupId: group.groupId,
       regularExpression: regex,
-      value: { topics: matching, version: topics.version, timestamp: builder.now }
+      value: { topics: matching, version: topics.version, timestamp: builder.now.stampMs }
     })
   }
   return regexesChanged

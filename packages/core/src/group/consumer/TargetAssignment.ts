@@ -27,7 +27,7 @@ export const refreshTarget = (context: ConsumerContext, builder: GroupDecisionBu
   write(context, builder, {
     _tag: "ConsumerGroupTargetAssignmentMetadata",
     groupId,
-    value: { assignmentEpoch: group.epoch, assignmentTimestamp: builder.now }
+    value: { assignmentEpoch: group.epoch, assignmentTimestamp: builder.now.stampMs }
   })
 }
 
@@ -37,7 +37,7 @@ export const refreshTarget = (context: ConsumerContext, builder: GroupDecisionBu
  */
 const isDue = (context: ConsumerContext, builder: GroupDecisionBuilder, group: ConsumerGroup): boolean => {
   if (group.targets.size === 0) return true
-  const age = builder.now - group.targetTimestamp
+  const age = builder.now.stampMs - group.targetTimestamp
   return (
     group.targetTimestamp === 0 || age < 0 || age >= context.environment.settingsOf(group.groupId).assignmentIntervalMs
   )

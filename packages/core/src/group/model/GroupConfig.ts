@@ -1,5 +1,4 @@
 /** The broker configs that the group state machine uses, and the limits that bound its memory. */
-import type { DoubtedMs } from "../../model/Expiry.ts"
 
 export interface GroupConfig {
   /** `group.initial.rebalance.delay.ms`: how long an empty group waits for more members. 0 disables the delay. */
@@ -16,7 +15,6 @@ export interface GroupConfig {
   readonly offsetsRetentionMs: number
   /** Returns how much time a test has skipped since a timestamp. It counts only toward the age of offsets. */
   readonly skippedSinceMs?: (timestamp: number) => number
-  readonly doubtedMs?: DoubtedMs
 }
 
 /**

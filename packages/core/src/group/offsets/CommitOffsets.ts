@@ -39,17 +39,17 @@ export const validateCommit = (group: ClassicGroup | undefined, command: CommitC
 export const planCommit = (
   config: GroupConfig,
   command: CommitCommand,
-  now: number,
+  stampMs: number,
   check: (offset: OffsetToCommit, index: number) => ErrorCode = () => ErrorCode.NONE
 ): { readonly records: ReadonlyArray<GroupRecord>; readonly errorCodes: ReadonlyArray<ErrorCode> } => {
   const records: Array<GroupRecord> = []
-  const expireTimestamp = command.retentionTimeMs < 0 ? -1 : now + command.retentionTimeMs
+  const expireTimestamp = command.retentionTimeMs < 0 ? -1 : stampMs + command.retentionTimeMs
   const errorCodes = command.offsets.map((asked, index) => {
     const { topic, partition, topicId, offset, leaderEpoch, metadata } = asked
     const rejected = check(asked, index)
     if (rejected !== ErrorCode.NONE) return rejected
     if (isLongerThan(metadata, config.offsetMetadataBytesMax)) return ErrorCode.OFFSET_METADATA_TOO_LARGE
-    const value = { offset, leaderEpoch, metadata, commitTimestamp: now, expireTimestamp, topicId }
+    const value = { offset, leaderEpoch, metadata, commitTimestamp: stampMs, expireTimestamp, topicId }
     const record = { _tag: "Offset", groupId: command.groupId, topic, partition, value } as const
     records.push(command.producer === undefined ? record : { ...record, producer: command.producer })
     return ErrorCode.NONE

@@ -6,13 +6,13 @@
  * commit. An offset in an open transaction never expires. An empty group without offsets is deleted too.
  */
 
-import { mayExpire, NO_DOUBT } from "../../model/Expiry.ts"
+import { type ExpiryTime, mayExpire } from "../../model/Expiry.ts"
 import type { ClassicGroup } from "../classic/ClassicGroup.ts"
 import type { GroupConfig } from "../model/GroupConfig.ts"
 import type { CommittedOffset, GroupRecord } from "../model/GroupRecord.ts"
 import type { OffsetTable } from "../state/OffsetTable.ts"
 
-export type OffsetRetention = Pick<GroupConfig, "offsetsRetentionMs" | "skippedSinceMs" | "doubtedMs">
+export type OffsetRetention = Pick<GroupConfig, "offsetsRetentionMs" | "skippedSinceMs">
 
 interface AgingOffset {
   readonly value: CommittedOffset
@@ -29,7 +29,7 @@ export const planExpiry = (
   group: ClassicGroup,
   offsets: OffsetTable,
   subscribed: ReadonlySet<string> | undefined,
-  now: number,
+  time: ExpiryTime,
   config: OffsetRetention
 ): ExpiryPlan => {
   const records: Array<GroupRecord> = []
@@ -40,7 +40,7 @@ export const planExpiry = (
     const from = agesFrom(topic, value)
     if (
       from === undefined ||
-      !isExpired({ value, agesFrom: from, isHeld: offsets.isUnstable(topic, partition) }, now, config)
+      !isExpired({ value, agesFrom: from, isHeld: offsets.isUnstable(topic, partition) }, time, config)
     )
       kept++
     else records.push({ _tag: "Offset", groupId, topic, partition, value: null })
@@ -66,11 +66,15 @@ const retentionStartOf = (
 }
 
 /** An offset that was committed with its own deadline ignores the configured retention. */
-export const isExpired = ({ value, agesFrom, isHeld }: AgingOffset, now: number, config: OffsetRetention): boolean => {
-  const { offsetsRetentionMs, skippedSinceMs, doubtedMs = NO_DOUBT } = config
+export const isExpired = (
+  { value, agesFrom, isHeld }: AgingOffset,
+  time: ExpiryTime,
+  config: OffsetRetention
+): boolean => {
+  const { offsetsRetentionMs, skippedSinceMs } = config
   const hasDeadline = value.expireTimestamp >= 0
   // An offset without a commit time is as old as the epoch, as in Kafka.
   const sinceMs = Math.max(0, hasDeadline ? value.commitTimestamp : agesFrom)
   const retentionMs = hasDeadline ? Math.max(0, value.expireTimestamp - sinceMs) : offsetsRetentionMs
-  return mayExpire({ nowMs: now + (skippedSinceMs?.(sinceMs) ?? 0), doubtedMs }, retentionMs, sinceMs, isHeld)
+  return mayExpire({ ...time, nowMs: time.nowMs + (skippedSinceMs?.(sinceMs) ?? 0) }, retentionMs, sinceMs, isHeld)
 }

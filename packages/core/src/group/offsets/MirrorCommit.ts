@@ -12,13 +12,13 @@ export const planMirrorCommit = (
   config: GroupConfig,
   command: CommitCommand,
   { sourcePrefix, expectedOffsets, offsetModulus = Number.POSITIVE_INFINITY }: MirrorConditions,
-  now: number,
+  stampMs: number,
   entry: GroupEntry | undefined,
   topics: TopicsView
 ): ReturnType<typeof planCommit> => {
   const isEmpty = entry === undefined || entry.group.state === "Empty"
   const subscribed = isEmpty ? new Set<string>() : subscribedTo(entry.group)
-  const plan = planCommit(config, command, now, ({ topic, partition, offset }, index) => {
+  const plan = planCommit(config, command, stampMs, ({ topic, partition, offset }, index) => {
     if (!topics.topic(topic)?.importSource?.startsWith(sourcePrefix)) return ErrorCode.INVALID_TOPIC_EXCEPTION
     if (subscribed === undefined || subscribed.has(topic) || entry?.offsets.isUnstable(topic, partition))
       return ErrorCode.GROUP_SUBSCRIBED_TO_TOPIC

@@ -55,7 +55,7 @@ export const shareHeartbeat = (
   const hasMissed = memberEpoch !== group.assignments.get(memberId)?.memberEpoch
   const sendsAssignment =
     reconcile(table, builder, group, memberId) || hasMissed || command.subscribedTopicNames !== null
-  table.renewSession(groupId, memberId, builder.now)
+  table.renewSession(groupId, memberId, builder.now.timerMs)
   const current = group.assignments.get(memberId)!
   return {
     ...SUCCESS,

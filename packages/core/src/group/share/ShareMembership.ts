@@ -65,8 +65,8 @@ export const refreshSilence = (
   const hasReturned = silent.delete(sender)
   const before = silent.size
   for (const memberId of group.members.keys()) {
-    if (memberId === sender || !heardAt.has(memberId)) heardAt.set(memberId, builder.now)
-    else if (builder.now - heardAt.get(memberId)! > limitMs) silent.add(memberId)
+    if (memberId === sender || !heardAt.has(memberId)) heardAt.set(memberId, builder.now.timerMs)
+    else if (builder.now.timerMs - heardAt.get(memberId)! > limitMs) silent.add(memberId)
   }
   if (hasReturned || silent.size > before) refreshEpoch(table, builder, group)
 }
@@ -81,7 +81,7 @@ export const refreshTarget = (
   const { groupId, epoch, target } = group
   if (epoch === group.targetEpoch) return
   // The previous coordinator's clock may have been ahead of this one.
-  const ageMs = target === null ? Number.POSITIVE_INFINITY : Math.abs(builder.now - target.assignmentTimestamp)
+  const ageMs = target === null ? Number.POSITIVE_INFINITY : Math.abs(builder.now.stampMs - target.assignmentTimestamp)
   const isUrgent = isJoin && group.members.size <= PROMPT_MEMBERS_MAX
   if (!isUrgent && ageMs < table.environment.shareSettingsOf(groupId).assignmentIntervalMs) return
   const active = new Map([...group.members].filter(([id]) => !group.silent.has(id) || !group.targets.has(id)))
@@ -98,7 +98,7 @@ export const refreshTarget = (
     if (group.targets.has(memberId) && samePartitions(last, next)) continue
     table.write(builder, { _tag: "ShareTarget", groupId, memberId, value: { topicPartitions: listPartitions(next) } })
   }
-  const value = { assignmentEpoch: epoch, assignmentTimestamp: builder.now }
+  const value = { assignmentEpoch: epoch, assignmentTimestamp: builder.now.stampMs }
   table.write(builder, { _tag: "ShareTargetEpoch", groupId, value })
 }
 
@@ -141,7 +141,11 @@ export const removeMember = (
 export const expireSessions = (table: ShareTable, builder: GroupDecisionBuilder): void => {
   const { deadlines } = table
   const changed = new Set<ShareGroup>()
-  for (let event = deadlines.popExpired(builder.now); event !== undefined; event = deadlines.popExpired(builder.now)) {
+  for (
+    let event = deadlines.popExpired(builder.now.timerMs);
+    event !== undefined;
+    event = deadlines.popExpired(builder.now.timerMs)
+  ) {
     changed.add(table.groups.get(event.groupId)!)
     removeMember(table, builder, event.groupId, event.memberId)
   }

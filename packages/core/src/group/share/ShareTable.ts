@@ -79,12 +79,17 @@ export class ShareTable {
     ]
   }
 
-  renewSession(groupId: string, memberId: string, now: number): void {
-    this.timers.start("Session", groupId, memberId, now + this.environment.shareSettingsOf(groupId).sessionTimeoutMs)
+  renewSession(groupId: string, memberId: string, timerMs: number): void {
+    this.timers.start(
+      "Session",
+      groupId,
+      memberId,
+      timerMs + this.environment.shareSettingsOf(groupId).sessionTimeoutMs
+    )
   }
 
   /** Rebuilds what a group does not store, after a load or a rollback. */
-  restore(groupId: string, now: number): void {
+  restore(groupId: string, timerMs: number): void {
     const group = this.groups.get(groupId)
     for (const memberId of this.timers.membersWithTimers(groupId)) {
       if (group?.members.has(memberId) !== true) this.timers.stopMember(groupId, memberId)
@@ -92,7 +97,7 @@ export class ShareTable {
     if (group === undefined) return
     group.topicsSeen = -1
     for (const memberId of group.members.keys()) {
-      if (!this.timers.isRunning("Session", groupId, memberId)) this.renewSession(groupId, memberId, now)
+      if (!this.timers.isRunning("Session", groupId, memberId)) this.renewSession(groupId, memberId, timerMs)
     }
   }
 }

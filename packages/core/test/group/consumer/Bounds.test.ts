@@ -1,4 +1,5 @@
 /** Limits on the state that a client can make a consumer group hold, and the errors beyond those limits. */
+
 import { expect, test } from "vitest"
 import { ZERO_UUID } from "../../../src/base/Uuid.ts"
 import { GroupMachine } from "../../../src/group/GroupMachine.ts"
@@ -13,6 +14,7 @@ import {
 } from "../../../src/group/state/ConsumerEnvironment.ts"
 import { ErrorCode } from "../../../src/model/ErrorCode.ts"
 import { anonymous } from "../../../src/security/Principal.ts"
+import { momentAt } from "../../model/Moments.ts"
 import { defaultGroupConfig } from "../DefaultConfig.ts"
 
 const makeMachine = (): GroupMachine =>
@@ -43,9 +45,9 @@ const ask = (machine: GroupMachine, changes: Partial<ConsumerHeartbeatCommand>, 
       uuid: "u",
       ...changes
     },
-    now
+    momentAt(now)
   )
-  for (const record of decision.records) machine.replay(record, now)
+  for (const record of decision.records) machine.replay(record, momentAt(now))
   return decision.responses[0]!.response
 }
 
@@ -125,9 +127,9 @@ test("an old offset lasts for the retention time after the last member has left"
     expireTimestamp: -1,
     topicId: ZERO_UUID
   }
-  machine.replay({ _tag: "Offset", groupId: "g", topic: "t", partition: 0, value }, 1_000)
+  machine.replay({ _tag: "Offset", groupId: "g", topic: "t", partition: 0, value }, momentAt(1_000))
   ask(machine, { memberEpoch: -1 }, 10 * weekMs)
-  const expiredAt = (now: number) => machine.decide(1, { _tag: "ExpireOffsets" }, now).records
+  const expiredAt = (now: number) => machine.decide(1, { _tag: "ExpireOffsets" }, momentAt(now)).records
   expect(expiredAt(11 * weekMs - 60_000)).toEqual([])
   expect(expiredAt(11 * weekMs)[0]).toMatchObject({ _tag: "Offset", value: null })
 })

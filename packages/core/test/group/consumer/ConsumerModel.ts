@@ -8,6 +8,7 @@
  *
  * Once events stop, every member soon becomes stable and owns its target assignment.
  */
+
 import { expect } from "vitest"
 import type { Decision, TicketResponse } from "../../../src/coordinator/Decision.ts"
 import { GroupMachine } from "../../../src/group/GroupMachine.ts"
@@ -18,6 +19,7 @@ import { decodeGroupRecord, encodeGroupRecord } from "../../../src/group/RecordC
 import { type ConsumerEnvironment, defaultConsumerEnvironment } from "../../../src/group/state/ConsumerEnvironment.ts"
 import type { ConsumerGroup } from "../../../src/group/state/ConsumerGroup.ts"
 import { ErrorCode } from "../../../src/model/ErrorCode.ts"
+import { momentAt } from "../../model/Moments.ts"
 import { defaultGroupConfig } from "../DefaultConfig.ts"
 import { showEpochs, showPartitions } from "../Show.ts"
 import { FakeTopics } from "./FakeTopics.ts"
@@ -99,7 +101,7 @@ export class ConsumerModel {
 
   #hold(command: GroupCommand): number {
     const ticket = ++this.#ticket
-    this.#held.push({ ticket, command, decision: this.machine.decide(ticket, command, this.now) })
+    this.#held.push({ ticket, command, decision: this.machine.decide(ticket, command, momentAt(this.now)) })
     return ticket
   }
 
@@ -115,7 +117,9 @@ export class ConsumerModel {
     for (const { ticket, command, decision } of held) {
       if (decision.records.length === 0) this.#respond(decision.responses)
       else {
-        this.#respond(this.machine.reject(ticket, command, decision, ErrorCode.NOT_COORDINATOR, this.now).responses)
+        this.#respond(
+          this.machine.reject(ticket, command, decision, ErrorCode.NOT_COORDINATOR, momentAt(this.now)).responses
+        )
       }
     }
   }
@@ -127,7 +131,10 @@ export class ConsumerModel {
     for (const [i, { ticket, command, decision }] of held.entries()) {
       const lost = i === index % held.length || !this.machine.isStillValid(decision)
       if (!lost || decision.records.length === 0) this.#take(decision)
-      else this.#respond(this.machine.reject(ticket, command, decision, ErrorCode.NOT_COORDINATOR, this.now).responses)
+      else
+        this.#respond(
+          this.machine.reject(ticket, command, decision, ErrorCode.NOT_COORDINATOR, momentAt(this.now)).responses
+        )
     }
   }
 
@@ -146,7 +153,9 @@ export class ConsumerModel {
       else {
         this.#take({ ...decision, records: records.slice(0, kept), responses: [] })
         const rest = { ...decision, records: records.slice(kept) }
-        this.#respond(this.machine.reject(ticket, command, rest, ErrorCode.NOT_COORDINATOR, this.now).responses)
+        this.#respond(
+          this.machine.reject(ticket, command, rest, ErrorCode.NOT_COORDINATOR, momentAt(this.now)).responses
+        )
       }
     }
   }
@@ -166,7 +175,7 @@ export class ConsumerModel {
     for (const [ticket, client] of this.#asked) this.#lose(ticket, client)
     this.#asked.clear()
     this.#dropped.clear()
-    const decision = this.machine.loaded(this.now)
+    const decision = this.machine.loaded(momentAt(this.now))
     this.#held.push({ ticket: -1, command: undefined, decision })
     this.commitLog()
   }
@@ -194,7 +203,7 @@ export class ConsumerModel {
   #take(decision: Decision<GroupRecord, GroupResult>): void {
     this.#append(decision.records)
     this.#respond(decision.responses)
-    for (const record of decision.records) this.#respond(this.machine.replay(record, this.now).responses)
+    for (const record of decision.records) this.#respond(this.machine.replay(record, momentAt(this.now)).responses)
   }
 
   #respond(responses: ReadonlyArray<TicketResponse<GroupResult>>): void {
@@ -235,7 +244,7 @@ export class ConsumerModel {
     ) {
       this.now = Math.max(this.now, next)
       this.commitLog()
-      this.#take(this.machine.tick(this.now))
+      this.#take(this.machine.tick(momentAt(this.now)))
       this.check()
     }
     this.now = until
@@ -298,7 +307,7 @@ export class ConsumerModel {
   #checkReplay(group: ConsumerGroup | undefined, log: ReadonlyArray<GroupRecord>): void {
     const loaded = this.#make()
     for (const record of log) loaded.load(record)
-    loaded.loaded(this.now)
+    loaded.loaded(momentAt(this.now))
     const again = loaded.consumerGroup(GROUP)
     expect(again === undefined ? undefined : picture(again), "the log says what is remembered").toEqual(
       group === undefined ? undefined : picture(group)

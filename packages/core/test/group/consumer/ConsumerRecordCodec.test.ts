@@ -5,6 +5,7 @@ import { MemberState } from "../../../src/group/model/ConsumerRecord.ts"
 import type { GroupRecord } from "../../../src/group/model/GroupRecord.ts"
 import { decodeGroupRecord, encodeGroupRecord } from "../../../src/group/RecordCodec.ts"
 import { defaultConsumerEnvironment } from "../../../src/group/state/ConsumerEnvironment.ts"
+import { momentAt } from "../../model/Moments.ts"
 import { defaultGroupConfig } from "../DefaultConfig.ts"
 import { showRecord } from "../Show.ts"
 
@@ -28,7 +29,7 @@ const decoded = (until = golden.length): ReadonlyArray<GroupRecord> =>
 const loaded = (records: ReadonlyArray<GroupRecord>): GroupMachine => {
   const machine = new GroupMachine(defaultGroupConfig, defaultConsumerEnvironment)
   for (const record of records) machine.load(record)
-  machine.loaded(0)
+  machine.loaded(momentAt(0))
   return machine
 }
 

@@ -4,6 +4,7 @@ import { AdminRpcs } from "@chronik-effect/core/admin/AdminRpcs.ts"
 import type { Requester } from "@chronik-effect/core/security/Authorizer.ts"
 import { Effect } from "effect"
 import { AccessControl } from "../../access/AccessControl.ts"
+import { WallClock } from "../../actor/WallClock.ts"
 import { Archive } from "../../archive/service/Archive.ts"
 import { Upgrade } from "../../cluster/Upgrade.ts"
 import { NodeConfig } from "../../config/NodeConfig.ts"
@@ -64,7 +65,7 @@ export const handlersFor = Effect.fnUntraced(function* (
     ...quotaHandlers(kafka),
     ...recordHandlers(kafka, registry, streamLimit(streams, user !== undefined)),
     ...scanHandlers(kafka, registry, streamLimit(streams, user !== undefined)),
-    ...produceHandlers(kafka, registry),
+    ...produceHandlers(kafka, { registry, stampMs: (yield* WallClock).stampMs }),
     ...schemaHandlers(registry),
     ...(yield* traceHandlers),
     InFlight: (yield* inFlightHandlers).InFlight,

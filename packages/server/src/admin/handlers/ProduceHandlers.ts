@@ -17,7 +17,7 @@ import { Codec } from "@chronik-effect/core/record/RecordBatch.ts"
 import { makeWriteChecks } from "@chronik-effect/plans/kinds/WriteChecks.ts"
 import { decodeBase64 } from "@chronik-effect/platform/input/Base64.ts"
 import { schemaHeaderOf } from "@chronik-effect/schemas/records/Framing.ts"
-import { Clock, Effect } from "effect"
+import { Effect } from "effect"
 import { type InternalClient, partitionsOf } from "../caller/InternalClient.ts"
 import type { NodeRegistry } from "./NodeRegistry.ts"
 import { withFindings } from "./RowFindings.ts"
@@ -60,9 +60,13 @@ const outgoingOf = (records: ReadonlyArray<RecordToProduce>): Effect.Effect<Read
       )
     : Effect.succeed(records.map(toWrite))
 
-const send = Effect.fnUntraced(function* (client: KafkaClient, topic: string, records: ReadonlyArray<Outgoing>) {
+const send = Effect.fnUntraced(function* (
+  client: KafkaClient,
+  topic: string,
+  records: ReadonlyArray<Outgoing>,
+  timestamp: number
+) {
   const { length: count } = (yield* client.placement(topic)).partitions
-  const timestamp = yield* Clock.currentTimeMillis
   const keylessPartition = timestamp % count
   const placed = records.map((input, at) => ({
     at,
@@ -96,10 +100,15 @@ const awaitThrottle = (client: KafkaClient, topic: string, written: ReadonlyArra
     Effect.catch((error) => Effect.logDebug("Stopped waiting for a user's quota.", error))
   )
 
+interface ProduceParts {
+  readonly registry: NodeRegistry | undefined
+  readonly stampMs: () => number
+}
+
 /** Checks the partitions first, so that one that does not exist leaves no records in the others. */
 const write = Effect.fnUntraced(function* (
   kafka: InternalClient,
-  registry: NodeRegistry | undefined,
+  { registry, stampMs }: ProduceParts,
   topic: string,
   records: ReadonlyArray<Outgoing>
 ) {
@@ -114,7 +123,7 @@ const write = Effect.fnUntraced(function* (
       return yield* check(records)
     })
   )
-  const written = yield* kafka((client) => send(client, topic, records))
+  const written = yield* kafka((client) => send(client, topic, records, stampMs()))
   if (kafka.isUser) yield* kafka((client) => awaitThrottle(client, topic, written))
   return withFindings(written, findings)
 })
@@ -156,11 +165,11 @@ const copyOf = Effect.fnUntraced(function* (kafka: InternalClient, request: Inpu
 const ENCODED =
   'is already encoded with a schema. Copy it with "produce", or pass the JSON of its "decodedKey" or "decodedValue".'
 
-export const produceHandlers = (kafka: InternalClient, registry: NodeRegistry | undefined) => ({
+export const produceHandlers = (kafka: InternalClient, parts: ProduceParts) => ({
   Produce: ({ topic, records }: Input<"Produce">) =>
-    Effect.flatMap(outgoingOf(records), (outgoing) => write(kafka, registry, topic, outgoing)),
+    Effect.flatMap(outgoingOf(records), (outgoing) => write(kafka, parts, topic, outgoing)),
   ResendRecord: Effect.fnUntraced(function* (request: Input<"ResendRecord">) {
-    const [place] = yield* write(kafka, registry, request.topic, [yield* copyOf(kafka, request)])
+    const [place] = yield* write(kafka, parts, request.topic, [yield* copyOf(kafka, request)])
     return place!
   }),
   ProduceWithSchema: ({ topic, records, keySchema: key, valueSchema: value }: Input<"ProduceWithSchema">) =>
@@ -172,7 +181,7 @@ export const produceHandlers = (kafka: InternalClient, registry: NodeRegistry | 
       // A schema id starts with a zero byte, and JSON never does. A string schema would encode such data a second time.
       const at = outgoing.findIndex((record) => (key && record.key?.[0] === 0) || (value && record.value?.[0] === 0))
       if (at >= 0) return yield* new InvalidInput({ message: `Record ${at + 1} ${ENCODED}` })
-      const encoded = yield* withRegistry(registry, (client) => encodeRecords(client, { key, value }, outgoing))
-      return yield* write(kafka, registry, topic, encoded)
+      const encoded = yield* withRegistry(parts.registry, (client) => encodeRecords(client, { key, value }, outgoing))
+      return yield* write(kafka, parts, topic, encoded)
     })
 })

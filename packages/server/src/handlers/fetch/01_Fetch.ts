@@ -30,11 +30,13 @@
  *
  * @see KIP-74 (sizes), KIP-227 (sessions), KIP-320 (epochs), KIP-392 (followers), KIP-516 (topic ids)
  */
+
 import { Prng } from "@chronik-effect/core/base/Prng.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { codecOf } from "@chronik-effect/core/protocol/codec/Message.ts"
 import { encodeResponseFrame } from "@chronik-effect/core/protocol/Frame.ts"
 import { FetchApi, FetchRequest } from "@chronik-effect/core/protocol/messages/01_Fetch.ts"
+import { monotonicMsOf } from "@chronik-effect/platform/runtime/MonotonicTime.ts"
 import { Context, Effect, type Scope, Semaphore } from "effect"
 import { Deadlines } from "../../actor/Deadlines.ts"
 import { NodeConfig } from "../../config/NodeConfig.ts"
@@ -147,7 +149,7 @@ export const make = Effect.gen(function* () {
         body.topics,
         body.forgottenTopicsData,
         version >= 13,
-        clock.currentTimeMillisUnsafe(),
+        monotonicMsOf(clock),
         request.connection.id
       )
       if (typeof opened === "number") {

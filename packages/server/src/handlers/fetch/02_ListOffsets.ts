@@ -28,8 +28,8 @@ import {
   type ListOffsetsRequest,
   type ListOffsetsResponse
 } from "@chronik-effect/core/protocol/messages/02_ListOffsets.ts"
+import { monotonicMsOf } from "@chronik-effect/platform/runtime/MonotonicTime.ts"
 import { Clock, Effect } from "effect"
-import { monotonicMsOf } from "../../actor/WallClock.ts"
 import { searchLog } from "../../replication/LogSearch.ts"
 import type { Partition } from "../../replication/Partition.ts"
 import { Partitions } from "../../replication/Partitions.ts"

@@ -1,9 +1,11 @@
 /** The services of the handlers that append batches, as plain values for use in a socket callback. */
+
 import { EarlyBatches } from "@chronik-effect/core/log/EarlyBatches.ts"
 import type { MetadataImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
 import { Sender } from "@chronik-effect/core/proposer/Sender.ts"
 import { Effect } from "effect"
 import { Deadlines } from "../../actor/Deadlines.ts"
+import { WallClock } from "../../actor/WallClock.ts"
 import { Archive, type ArchiveService } from "../../archive/service/Archive.ts"
 import { TransactionVerification } from "../../coordinator/TransactionVerification.ts"
 import { CodecPool } from "../../io/threads/CodecPool.ts"
@@ -42,7 +44,6 @@ export interface ProduceServices {
 }
 
 export const makeProduceServices = Effect.gen(function* () {
-  const clock = yield* Effect.clockWith(Effect.succeed)
   const scope = yield* Effect.scope
   const runFork = Effect.runForkWith(yield* Effect.context<never>())
   const senders = new WeakMap<Connection, Sender>()
@@ -61,7 +62,7 @@ export const makeProduceServices = Effect.gen(function* () {
     measures: yield* Measures,
     quotas: yield* ClientQuotas,
     image: (yield* MetadataStore).image,
-    nowMillis: () => clock.currentTimeMillisUnsafe(),
+    nowMillis: (yield* WallClock).stampMs,
     catchUp: yield* makeCatchUp,
     checkExpiry: yield* makeExpiryCheck,
     access: yield* makeRecordAccess,

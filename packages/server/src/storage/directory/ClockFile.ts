@@ -2,10 +2,12 @@
  * `clock.json` keeps the jumps of the wall clock across restarts, as `{ savedMs, jumps: [{ toMs, byMs, wasRunning }] }`.
  * It exists only after a jump. Without it, a second start with a wrong clock would trust the time of the first.
  */
+
 import { utf8Bytes, utf8Text } from "@chronik-effect/core/base/Bytes.ts"
 import type { Jump } from "@chronik-effect/core/log/ClockJumps.ts"
+import { monotonicMsOf } from "@chronik-effect/platform/runtime/MonotonicTime.ts"
 import { Clock, Effect, Layer } from "effect"
-import { makeWallClock, monotonicMsOf, WallClock } from "../../actor/WallClock.ts"
+import { makeWallClock, WallClock } from "../../actor/WallClock.ts"
 import { Disk, DiskError, readWhole, writeWhole } from "../../io/disk/Disk.ts"
 import { NodeIdentity } from "./NodeIdentity.ts"
 
