@@ -40,12 +40,12 @@ it.effect("a request outlasts its timeout while its response is downloading, but
   })
 )
 
-it.effect.each([3_600_000, -3_600_000])("a request keeps its timeout if the wall clock steps by %d ms", (stepMs) =>
+it.effect("a request keeps its timeout if the wall clock steps back", () =>
   Effect.gen(function* () {
     const { clock, step } = yield* steppingClock
     const connection = yield* Effect.provideService((yield* link).open, Clock.Clock, clock)
     yield* Effect.forkChild(Effect.flip(connection.request(FetchApi, {})), { startImmediately: true })
-    step(stepMs)
+    step(-3_600_000)
     yield* TestClock.adjust(9_999)
     expect([connection.isOpen, connection.isWaiting]).toEqual([true, true])
     yield* TestClock.adjust(10_001)

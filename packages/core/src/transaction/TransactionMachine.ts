@@ -204,7 +204,8 @@ export class TransactionMachine
   replay({ transactionalId, value }: TransactionRecord, now: Moment): TransactionDecision {
     const entry = this.#entries.get(transactionalId)
     assert(entry !== undefined, "a transactional id must have an entry once its record is decided")
-    if (entry.committed?.state !== TransactionState.Ongoing) entry.openedMs = now.timerMs
+    const opens = value?.state === TransactionState.Ongoing && entry.committed?.state !== TransactionState.Ongoing
+    if (opens) entry.openedMs = now.timerMs
     entry.committed = value ?? undefined
     if (value === null && entry.planned === undefined) this.#entries.delete(transactionalId)
     this.#onCommitted(entry)
