@@ -40,6 +40,8 @@ export class Lane {
   readonly inherited: Intent | undefined
   /** The records that were fetched, and are in no round yet. */
   records: Array<ReadRecord> = []
+  /** When `records` were fetched, on the local clock. */
+  readAtMs: number = 0
   isAtEnd: boolean = false
   /** Invariant: marked <= committed <= `offset` <= fetch. */
   fetchOffset: number
@@ -84,7 +86,7 @@ export class Lane {
     return offset < (this.inherited?.end ?? 0)
   }
 
-  add({ records, nextOffset, logStartOffset, isLast }: WaitPage): void {
+  add({ records, nextOffset, logStartOffset, isLast }: WaitPage, localMs: number): void {
     assert(this.records.length === 0, "a partition is fetched only after its records have left")
     assert((records[0]?.offset ?? this.fetchOffset) >= this.fetchOffset, "no waiting job is read twice")
     assert((records.at(-1)?.offset ?? -1) < nextOffset, "a page ends after its records")
@@ -94,6 +96,7 @@ export class Lane {
       this.markedOffset = 0
     }
     this.records = [...records]
+    this.readAtMs = localMs
     this.fetchOffset = nextOffset
     this.deletedOffset = Math.max(this.deletedOffset, logStartOffset)
     this.isAtEnd = isLast

@@ -145,7 +145,7 @@ export class MoveMachine {
         this.#clock = undefined
     }
     for (const { partition } of step.from) this.#lanes[partition]!.isAtEnd = false
-    for (const page of pages) this.#lanes[page.partition]!.add(page)
+    for (const page of pages) this.#lanes[page.partition]!.add(page, localMs)
     const ticks = this.#lanes[CLOCK_PARTITION]!.records.splice(0)
     for (const tick of ticks) {
       this.#times.add(tick)
@@ -272,8 +272,13 @@ export class MoveMachine {
   #copyOf(lane: Lane, record: ReadRecord, job: Copy["job"], nowMs: number): Copy | undefined {
     const dueContent = (): Copy["record"] => dueContentOf(this.#destination, lane.partition, record, job.content)
     if (lane.mayHaveCopy(record.offset) && this.#found?.has(dueContent(), record.timestamp)) return undefined
-    const dueAtMs = this.#dueAt(job.wait)
-    if (dueAtMs > nowMs) return hopOf(job, windowStartOf(dueAtMs) > nowMs ? Math.max(dueAtMs - nowMs, PRECISION_MS) : 0)
+    const sinceMs = this.#startOf(lane, job.wait.sinceMs)
+    const dueAtMs = this.#dueAt({ ...job.wait, sinceMs })
+    if (dueAtMs > nowMs) {
+      // The mover's clock may be the wrong one, so the copy gets no time from it, and waits for the rest like a new job.
+      const wait = sinceMs === job.wait.sinceMs ? job.wait : { ...job.wait, sinceMs: 0, delayMs: dueAtMs - nowMs }
+      return hopOf({ ...job, wait }, windowStartOf(dueAtMs) > nowMs ? Math.max(dueAtMs - nowMs, PRECISION_MS) : 0)
+    }
     const repeats = lane.mayHaveCopy(record.offset) && !this.#hasFoundAll ? lane.inherited!.copies : 0
     return { job, partition: undefined, record: { ...withRepeats(dueContent(), repeats), timestamp: nowMs } }
   }
@@ -324,9 +329,17 @@ export class MoveMachine {
     return first === undefined ? Number.POSITIVE_INFINITY : this.#leavesAt(lane, first, splitWait(first).wait)
   }
 
-  #leavesAt({ partition }: Lane, record: ReadRecord, wait: Wait): number {
-    const stayEndMs = this.#dueAt({ sinceMs: record.timestamp, delayMs: STAY_MS[partition]! })
+  /** A wait has begun before its record was read. A later time is from before the broker's clock has stepped back. */
+  #startOf({ readAtMs }: Lane, storedMs: number): number {
+    const readMs = this.#brokerMs(readAtMs)
+    return storedMs > readMs + CLOCK_STEP_MS_MIN ? readMs : storedMs
+  }
+
+  #leavesAt(lane: Lane, record: ReadRecord, wait: Wait): number {
+    const { partition } = lane
+    const stayEndMs = this.#dueAt({ sinceMs: this.#startOf(lane, record.timestamp), delayMs: STAY_MS[partition]! })
     const needsHop = partition !== LAST_PARTITION && wait.delayMs !== STAY_MS[partition]
-    return Math.min(needsHop ? windowStartOf(stayEndMs) : stayEndMs, this.#dueAt(wait))
+    const dueAtMs = this.#dueAt({ ...wait, sinceMs: this.#startOf(lane, wait.sinceMs) })
+    return Math.min(needsHop ? windowStartOf(stayEndMs) : stayEndMs, dueAtMs)
   }
 }

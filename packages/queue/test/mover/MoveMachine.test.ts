@@ -1,8 +1,8 @@
-import { type Content, withHistory, withRepeats } from "@chronik-effect/client/jobs/JobHeaders.ts"
+import { type Content, withHistory, withRepeats, withWait } from "@chronik-effect/client/jobs/JobHeaders.ts"
 import { identified } from "@chronik-effect/client/jobs/JobId.ts"
 import { retryTopicOf } from "@chronik-effect/client/jobs/JobTopics.ts"
 import { utf8Bytes } from "@chronik-effect/core/base/Bytes.ts"
-import { assert, expect, it } from "vitest"
+import { assert, describe, expect, it } from "vitest"
 import { FoundCopies } from "../../src/mover/Copies.ts"
 import type { WaitPage } from "../../src/mover/Lane.ts"
 import { MoveMachine } from "../../src/mover/MoveMachine.ts"
@@ -106,4 +106,46 @@ it.each([
   machine.next(ATOMIC)
   machine.confirmFetch([pageOf(1, [brokerMs + stepMs])], 0)
   expect(machine.next(ATOMIC)._tag === "ReadClock").toBe(readsClock)
+})
+
+describe("after the broker's clock has stepped back by a year", () => {
+  const NOW_MS = 1e12
+  const BEFORE_MS = NOW_MS + 365 * 86_400_000
+  const waiting = (delayMs: number, sinceMs = 0): Content => withWait(JOB, { delayMs, sinceMs })
+
+  /** Returns the first round after a job from before the step was read, with a later one behind it, and the round's time. */
+  function firstRound(partition: number, early: Content, later: Content) {
+    const machine = new MoveMachine("jobs", [], 0)
+    const records = [
+      { ...early, offset: 0, timestamp: BEFORE_MS },
+      { ...later, offset: 1, timestamp: NOW_MS }
+    ]
+    machine.next(ATOMIC)
+    machine.confirmFetch([{ partition, records, nextOffset: 2, logStartOffset: 0, isLast: true }], 0)
+    machine.next(ATOMIC)
+    machine.confirmClock(NOW_MS, 0)
+    for (let localMs = 0; localMs < 10_000; localMs++) {
+      const step = machine.next({ ...ATOMIC, localMs })
+      if (step._tag === "Transact") return { localMs, copies: step.copies }
+      machine.confirm()
+      machine.next({ ...ATOMIC, localMs })
+      machine.confirmFetch([], localMs)
+    }
+    return undefined
+  }
+
+  it("counts a waiting job's delay from its reading, so that it holds up no later job", () => {
+    const due = { partition: undefined }
+    expect(firstRound(3, waiting(1_000), waiting(1_000))).toMatchObject({ localMs: 1_001, copies: [due, due] })
+  })
+
+  it.each([0, BEFORE_MS])(
+    "stores the rest of a longer delay without a time from before the step: since %d",
+    (sinceMs) => {
+      expect(firstRound(3, waiting(3_000, sinceMs), waiting(3_000))).toMatchObject({
+        localMs: 1_000,
+        copies: [{ record: waiting(2_001) }, { record: waiting(3_000, NOW_MS) }]
+      })
+    }
+  )
 })
