@@ -27,7 +27,7 @@ import {
   type Ticket
 } from "../coordinator/Decision.ts"
 import { ErrorCode } from "../model/ErrorCode.ts"
-import { mayExpire } from "../model/Expiry.ts"
+import { type ExpiryTime, mayExpire } from "../model/Expiry.ts"
 import type { Moment } from "../model/Moment.ts"
 import {
   type AddPartitionsCommand,
@@ -91,15 +91,9 @@ interface Entry {
   timer: DeadlineHandle<Entry> | undefined
 }
 
-/**
- * Returns how much of its timeout a loaded transaction has used. The only evidence is the stored start, and the clock
- * may have stepped since, or be another node's. If that start is in the future, or overdue by a whole timeout, the
- * timeout starts again. After a real outage, that delays the abort by less than the transaction was already overdue.
- */
-const usedMsOf = ({ startedAt, timeoutMs }: Transaction, stampMs: number): number => {
-  const ageMs = stampMs - startedAt
-  return ageMs >= 0 && ageMs < 2 * timeoutMs ? ageMs : 0
-}
+/** Returns how much of its timeout a loaded transaction has used. As for any stored time, what is in doubt does not count. */
+const usedMsOf = ({ startedAt }: Transaction, { nowMs, doubtedMs }: ExpiryTime): number =>
+  Math.max(0, nowMs - startedAt - doubtedMs(startedAt))
 
 /** A transaction whose commit or abort marker must be written to its partitions. */
 export interface Ending {
@@ -163,7 +157,7 @@ export class TransactionMachine
 
   loaded(now: Moment): TransactionDecision {
     for (const entry of this.#entries.values()) {
-      entry.openedMs = now.timerMs - usedMsOf(entry.committed!, now.stampMs)
+      entry.openedMs = now.timerMs - usedMsOf(entry.committed!, now.expiry)
       this.#onCommitted(entry)
     }
     return new DecisionBuilder(now)

@@ -216,15 +216,15 @@ test("an overdue transaction can commit until the next clean-up", () => {
 
 describe("a coordinator that takes over", () => {
   test.each([
-    ["in the future", -1, 100],
-    ["recent", 30, 70],
-    ["overdue", 199, -99],
-    ["overdue by a whole timeout", 200, 100]
-  ])("sets the timer of a transaction whose start is %s", (_, ageMs, leftMs) => {
+    ["in the future", -1, 0, 100],
+    ["recent", 30, 0, 70],
+    ["long overdue", 400, 0, -300],
+    ["old only by a time that is in doubt", 1_000, 970, 70]
+  ])("sets the timer of a transaction whose start is %s", (_, ageMs, doubtedMs, leftMs) => {
     const config = { timeoutMsMax: () => 60_000, expirationMs: () => 1e9, cleanupIntervalMs: () => 1 }
     const machine = new TransactionMachine(config, takeProducerId)
     machine.load({ transactionalId: "t", value: { ...open(2), startedAt: 1e12, timeoutMs: 100 } })
-    machine.loaded(momentAt(500, 1e12 + ageMs))
+    machine.loaded({ ...momentAt(500, 1e12 + ageMs), expiry: { nowMs: 1e12 + ageMs, doubtedMs: () => doubtedMs } })
     expect(machine.nextDeadline()).toBe(500 + leftMs)
   })
 

@@ -75,17 +75,17 @@ const STEPS: ReadonlyArray<Mutation> = [
     "return { timerMs, ",
     "return { timerMs: nowMs, "
   ),
-  inScene("a transaction outlives a step ahead and a failover")(
+  inScene("a transaction outlives a jump and a failover")(
     "a new coordinator trusts any stored start",
     TRANSACTIONS,
-    " && ageMs < 2 * timeoutMs",
+    " - doubtedMs(startedAt)",
     ""
   ),
   inScene("a transaction keeps its timeout across a failover")(
     "a failover restarts a transaction's timeout",
     TRANSACTIONS,
-    "? ageMs : 0",
-    "? 0 : 0"
+    "now.timerMs - usedMsOf(entry.committed!, now.expiry)",
+    "now.timerMs"
   )
 ]
 

@@ -148,6 +148,8 @@ const openTransaction = (stepMs: number, restarts: boolean) => (scene: Scene) =>
   const openedMs = scene.kernel.nowMs()
   scene.pass(TIMEOUT_MS / 2)
   steps.hosts.step(steps.nodes, stepMs)
+  // A node that crashes at once would miss the jump.
+  scene.pass(CHECKS_MS)
   if (restarts) steps.restart([scene.cluster.node(scene.leaderOf(TRANSACTIONS_TOPIC))])
   const latestMs = (restarts && stepMs !== 0 ? scene.kernel.nowMs() : openedMs) + TIMEOUT_MS
   // A change to the transaction sets its timer again.
@@ -179,7 +181,7 @@ const PLAYS: ReadonlyArray<readonly [name: string, nodes: number, play: Play["pl
   ["a transaction keeps its timeout if the clock steps ahead", 1, openTransaction(HOUR_MS, false)],
   ["a transaction keeps its timeout if the clock steps back", 1, openTransaction(-HOUR_MS, false)],
   ["a transaction keeps its timeout across a failover", 3, openTransaction(0, true)],
-  ["a transaction outlives a step ahead and a failover", 3, openTransaction(HOUR_MS, true)],
+  ["a transaction outlives a jump and a failover", 3, openTransaction(3 * DAY_MS, true)],
   ["a transaction times out after a step back and a restart", 1, openTransaction(-HOUR_MS, true)]
 ]
 

@@ -116,7 +116,10 @@ export class MoverFleet {
     const random = this.#random
     this.hasIntent ||= frame.includes("moving ")
     const chance = IDLE_APIS.includes(frame.readInt16BE(4)) ? FAULT_CHANCE / 10 : FAULT_CHANCE
-    if (random.chance(chance)) this.#scene.kernel.after(3 * random.fraction(), "fault", () => this.#inject(member))
+    // Some seeds would have no fault otherwise.
+    const isFirst = this.injected === 0 && this.faults.length > 0 && chance === FAULT_CHANCE
+    if (random.chance(chance) || isFirst)
+      this.#scene.kernel.after(3 * random.fraction(), "fault", () => this.#inject(member))
   }
 
   #inject(member: Member): void {
