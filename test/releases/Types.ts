@@ -37,6 +37,9 @@ function assignmentsOf({ entry, name, kind, arity, members }: Export): ReadonlyA
       assignment(`Parameters<typeof ${old}${path}>`, `Parameters<typeof ${now}${path}>`)
     ]
     if (FACTORIES.test(name)) return parametersOf("")
+    // Its options have a conditional type, and `tsc` can relate two copies of that only without the type parameter.
+    if (name === "connectQueue")
+      return [...parametersOf(""), assignment(`ReturnType<typeof ${now}>`, `ReturnType<typeof ${old}>`)]
     if (name === "TestBroker") {
       return [assignment(withoutFrom(`Parameters<typeof ${old}.layer>[0]`), `Parameters<typeof ${now}.layer>[0]`)]
     }

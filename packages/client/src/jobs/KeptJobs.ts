@@ -102,7 +102,8 @@ const lookAt = Effect.fnUntraced(function* (
 const commandFor = (topic: string, config: string): string => `"chronik-effect topic alter ${topic} --config ${config}"`
 
 const choiceFor = (topic: string): string =>
-  `To keep them, run ${commandFor(topic, `${UNFINISHED}=keep`)}. To accept that they expire, set expire instead.`
+  `If it has only jobs, run ${commandFor(topic, `${UNFINISHED}=keep`)}. Its records then stay until they are ` +
+  `finished. Otherwise, check the topic's name, or set ${UNFINISHED}=expire to end this warning.`
 
 function warnOfExpiry({ name, atRisk }: KeptTopic, explanation: string, advice = choiceFor(name)): void {
   if (atRisk !== undefined) warnOfRetention(`${atRisk} can expire from topic ${name}, ${explanation} ${advice}`)

@@ -7,8 +7,12 @@ import {
   describeConfigs,
   describeConfigsAt
 } from "@chronik-effect/client/admin/ConfigAdmin.ts"
+import { isChronik } from "@chronik-effect/client/admin/FeatureAdmin.ts"
+import { shareOffsets } from "@chronik-effect/client/admin/ShareGroupAdmin.ts"
 import { type ClientError, clientError } from "@chronik-effect/client/connection/ClientError.ts"
 import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
+import { rangesOf } from "@chronik-effect/client/jobs/Pages.ts"
+import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import * as Effect from "effect/Effect"
 import type { QueueError } from "../api/QueueError.ts"
 import { configError } from "../api/Reports.ts"
@@ -65,10 +69,17 @@ export const setMissing = (
   return Effect.andThen(alterConfigs(client, resource, changes), propagated)
 }
 
+const wouldSkipJobs = (client: KafkaClient, group: string, topic: string): Effect.Effect<boolean, ClientError> =>
+  Effect.map(
+    Effect.all([shareOffsets(client, group), rangesOf(client, topic)]),
+    ([offsets, ranges]) => offsets.every((one) => one.topic !== topic) && ranges.some(({ from, end }) => from < end)
+  )
+
 /** Returns the group's rules. A missing permission is only a warning. */
 export const prepareGroup = Effect.fnUntraced(function* (
   client: KafkaClient,
   name: string,
+  topic: string,
   warn: (error: QueueError) => void
 ): Effect.fn.Return<GroupRules, ClientError> {
   const group = { kind: "group", name } as const
@@ -92,6 +103,9 @@ export const prepareGroup = Effect.fnUntraced(function* (
   )
   if (result._tag === "Success") return rules
   if (result.failure.retriable) return yield* result.failure
+  // The group would start after the waiting jobs for good, although the same request can succeed later.
+  const mayPass = result.failure.code === ErrorCode.POLICY_VIOLATION && !(RESET in own) && (yield* isChronik(client))
+  if (mayPass && (yield* wouldSkipJobs(client, name, topic))) return yield* result.failure
   const risks = [
     ...(RESET in own ? [] : ["skip jobs that were sent before its first worker started"]),
     ...(ISOLATION in own ? [] : ["run jobs of aborted transactions"])

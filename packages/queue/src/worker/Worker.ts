@@ -110,12 +110,12 @@ export class JobWorker<T> {
         prepareDeadLetters({ client, topic, group, wanted, configureGroup, warn, scope })
       )
       const deadLetters = yield* prepareLetters
-      const rules = configureGroup ? yield* prepareGroup(client, group, warn) : DEFAULT_RULES
+      const rules = configureGroup ? yield* prepareGroup(client, group, topic, warn) : DEFAULT_RULES
       const isPulled = this.#options[CONTROL]?.onPull !== undefined
       // A broker that was reset has also lost the group's configs, without which the group skips jobs.
       const onRecreated = prepareLetters.pipe(
         Effect.catch((error) => Effect.sync(() => onError(error))),
-        Effect.andThen(configureGroup ? prepareGroup(client, group, onError) : Effect.void)
+        Effect.andThen(configureGroup ? prepareGroup(client, group, topic, onError) : Effect.void)
       )
       const consumer = yield* makeShareConsumer(client, {
         group,

@@ -94,3 +94,15 @@ it("does not start a worker that insists on dead letters", async () => {
   const t = await withoutNewTopics()
   await expect(t.work(failBad, { deadLetter: true })).rejects.toThrow(/Cannot set up dead letters.*POLICY_VIOLATION/)
 })
+
+it("does not start a group that would skip jobs because the cluster cannot store its configs", async () => {
+  const t = await setUp(broker)
+  await t.send("a")
+  const limit = broker.faults.on("IncrementalAlterConfigs").error("POLICY_VIOLATION")
+  await expect(t.work()).rejects.toThrow("POLICY_VIOLATION")
+  const empty = await setUp(broker)
+  await empty.work()
+  limit.remove()
+  await t.work()
+  await t.untilConfirmed("accept a#1")
+})
