@@ -1,0 +1,138 @@
+/** The states in which a cluster can be while an operator or a program does something else. */
+import { Kafka, logLevel, Partitioners } from "kafkajs"
+import { expect } from "vitest"
+import { shiftClock } from "../conditions/StorageCases.ts"
+import { type Cluster, OFFSETS_RETENTION_MS, PATIENCE } from "./Cluster.ts"
+import { recordsOf, STATE_VALUE } from "./Outcome.ts"
+
+export interface Lasting {
+  /** Fails if the state has ended by itself, because a procedure may then have met a calm cluster. */
+  readonly check?: () => Promise<void>
+  readonly end?: () => Promise<void>
+}
+
+export interface State {
+  /** Runs before the first node starts. */
+  readonly configure?: (cluster: Cluster) => void
+  /** Puts the cluster into the state, with each of the procedures' topics if the state is one of topics. */
+  readonly begin: (cluster: Cluster, topics: ReadonlyArray<string>) => Promise<Lasting>
+}
+
+const THROTTLE = "leader.replication.throttled.rate"
+const BALLAST = "ballast"
+
+const movingTopics = async ({ admin }: Cluster): Promise<ReadonlyArray<string>> =>
+  (await admin.cluster()).moves?.map(({ topic }) => topic) ?? []
+
+/**
+ * Adds a fourth node, and stalls all moves until the result is called. A throttle charges a batch after it was sent, so
+ * each leader first sends a batch that uses up a day's allowance. The other batches are for leaders that restart.
+ */
+async function stallMoves(cluster: Cluster): Promise<() => Promise<void>> {
+  const { admin } = cluster
+  const partitions = 12
+  await admin.createTopic({ topic: BALLAST, partitions })
+  for (let partition = 0; partition < partitions; partition++)
+    await admin.produce({ topic: BALLAST, records: [{ partition, value: "x".repeat(86_400) }] })
+  const added = await cluster.addNode()
+  await cluster.run(`config alter broker --set ${THROTTLE}=1`)
+  for (const node of cluster.site.nodes) {
+    const configs = () => node.admin.configs({ kind: "broker", name: `${node.report.nodeId}` })
+    await expect.poll(configs).toContainEqual(expect.objectContaining({ name: THROTTLE, value: "1" }))
+  }
+  const placed = (await admin.topic({ topic: BALLAST })).partitions
+  for (const { partition, leader } of new Map(placed.map((one) => [one.leader, one])).values()) {
+    const replicas = [leader, leader === 1 ? 2 : 1, added]
+    expect(await admin.reassign({ topic: BALLAST, partitions: [partition], replicas })).toEqual([])
+  }
+  await cluster.untilCalm()
+  return async () => void (await cluster.run(`config alter broker --unset ${THROTTLE}`))
+}
+
+async function stalled(cluster: Cluster, topics: ReadonlyArray<string>, end: () => Promise<void>): Promise<Lasting> {
+  await expect.poll(() => movingTopics(cluster), PATIENCE).toEqual(expect.arrayContaining([...topics]))
+  return { check: async () => expect(await movingTopics(cluster)).toContain(BALLAST), end }
+}
+
+export const calm: State = { begin: async () => ({}) }
+
+/** Each partition moves one of its three replicas to a fourth node. */
+export const move: State = {
+  begin: async (cluster, topics) => {
+    const resume = await stallMoves(cluster)
+    for (const topic of [...topics, BALLAST]) await cluster.run(`cluster reassign ${topic} --replicas 1,2,4 --yes`)
+    return stalled(cluster, topics, resume)
+  }
+}
+
+/** A cluster of four nodes returns to three. */
+export const removal: State = {
+  begin: async (cluster, topics) => {
+    const resume = await stallMoves(cluster)
+    await cluster.admin.removeNode({ node: 3 })
+    return stalled(cluster, topics, () => resume().then(() => cluster.untilLeft(3)))
+  }
+}
+
+/** One of three nodes is down. It was the controller. */
+export const nodeDown: State = {
+  begin: async (cluster) => {
+    await cluster.run("cluster transfer-leadership 3")
+    await cluster.site.stop(3)
+    const down = expect.objectContaining({ node: 3, alive: false })
+    await expect.poll(async () => (await cluster.admin.cluster()).nodes, PATIENCE).toContainEqual(down)
+    return { end: () => cluster.start(3) }
+  }
+}
+
+/** A transaction has written to each topic. It commits at the end. */
+export const openTransaction: State = {
+  begin: async (cluster, topics) => {
+    const retry = { retries: 100, initialRetryTime: 20, maxRetryTime: 500 }
+    const producer = new Kafka({ brokers: cluster.brokers, logLevel: logLevel.NOTHING, retry }).producer({
+      transactionalId: "open",
+      transactionTimeout: 900_000,
+      createPartitioner: Partitioners.DefaultPartitioner,
+      retry
+    })
+    await producer.connect()
+    cluster.clients.defer(() => producer.disconnect())
+    const transaction = await producer.transaction()
+    for (const topic of topics) await transaction.send({ topic, messages: [{ partition: 0, value: STATE_VALUE }] })
+    const listed = async () => (await cluster.admin.transactions({ search: "open" })).transactions
+    return {
+      check: () => expect.poll(listed).toMatchObject([{ state: "Ongoing" }]),
+      end: async () => {
+        await transaction.commit()
+        for (const topic of topics) {
+          const written = async () => (await recordsOf(cluster, topic)).filter(({ value }) => value === STATE_VALUE)
+          await expect.poll(written, PATIENCE).toHaveLength(1)
+        }
+      }
+    }
+  }
+}
+
+/** The wall clock of all nodes and clients has stepped, and stays there. */
+const stepped = (ms: number): State => ({
+  begin: async ({ site }) => {
+    shiftClock(site, ms)
+    return {}
+  }
+})
+
+/** As after a night's sleep: longer than offsets are kept, but too short for a node to doubt it. */
+export const clockAhead: State = stepped(OFFSETS_RETENTION_MS + 4 * 3_600_000)
+/** The nodes doubt this step. */
+export const clockFarAhead: State = stepped(3 * 86_400_000)
+/** Longer than any wait of the table, but not before the certificates begin. */
+export const clockBack: State = stepped(-30 * 60_000)
+
+/** The cluster writes the oldest format that it can hold. */
+export const heldUpgrade: State = {
+  configure: ({ options }) => void options.push(() => ({ holdsUpgrade: true })),
+  begin: async (cluster) => {
+    await expect.poll(() => cluster.admin.cluster()).toMatchObject({ upgrade: { state: "held" } })
+    return { end: async () => void (await cluster.runAsAdmin("cluster finish-upgrade")) }
+  }
+}
