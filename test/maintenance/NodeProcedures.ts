@@ -14,14 +14,17 @@ import { type Procedure, restored, withRecords } from "./Procedures.ts"
 export const restoreFromArchive: Procedure = {
   topic: "archived",
   configure: async ({ options, site }) => void options.push(() => ({ archive: join(site.folder, "archive") })),
-  prepare: withRecords((cluster, topic) => ({
-    run: async () => {
-      const archive = join(cluster.site.folder, "archive")
-      await cluster.runAsAdmin("archive sync")
-      await command(`archive verify ${archive}`)
-      await cluster.run(`restore ${archive} --topic ${topic}=${topic}-restored`)
+  prepare: withRecords((cluster, topic) => {
+    const archive = join(cluster.site.folder, "archive")
+    let point: string | undefined
+    return {
+      run: async () => {
+        point ??= new Date((await cluster.admin.syncArchive()).pointTimeMs!).toISOString()
+        await command(`archive verify ${archive}`)
+        await cluster.run(`restore ${archive} --topic ${topic}=${topic}-restored --at ${point}`)
+      }
     }
-  })),
+  }),
   calm: restored("archived")
 }
 
@@ -67,7 +70,10 @@ async function useTls(cluster: Cluster): Promise<void> {
 /** Waits until a client with these certificates can use a node's TLS listener. A node rereads its files once per second. */
 async function untilServed(cluster: Cluster, node: number, client: string, trusted: string): Promise<void> {
   const { port } = cluster.site.node(node).report.listeners.find(({ name }) => name === "SECURE")!
-  const flags = `-b 127.0.0.1:${port} --tls-cert ${pemOf(cluster, client)} --tls-ca ${pemOf(cluster, trusted)}`
+  const file = join(cluster.site.folder, "client.properties")
+  const store = (kind: string, name: string): string => `ssl.${kind}.type=PEM\nssl.${kind}.location=${pemOf(cluster, name)}`
+  writeFileSync(file, ["security.protocol=SSL", store("keystore", client), store("truststore", trusted)].join("\n"))
+  const flags = `-b 127.0.0.1:${port} --command-config ${file}`
   await expect.poll(() => command(`topic list ${flags}`), PATIENCE).toContain("renewed")
 }
 

@@ -1,5 +1,5 @@
 /** What a procedure has left in a cluster, without what may differ between two right runs, such as ids and placement. */
-import { hasRole } from "@chronik-effect/core/model/TopicRoles.ts"
+import { roleOf } from "@chronik-effect/core/model/TopicRoles.ts"
 import { expect } from "vitest"
 import { type Cluster, PATIENCE } from "./Cluster.ts"
 
@@ -16,6 +16,8 @@ export interface TopicOutcome {
 
 export interface Outcome {
   readonly topics: Readonly<Record<string, TopicOutcome>>
+  /** The numbers of replicas that occur in Kafka's internal topics, which a procedure may be the first to need. */
+  readonly internalReplicas: ReadonlySet<number>
   /** The committed offsets of the procedure's group, by `topic-partition`. */
   readonly committed: Readonly<Record<string, number | null>>
   /** What the procedure itself has returned. */
@@ -32,7 +34,7 @@ export const recordsOf = (
 async function topicOutcome(cluster: Cluster, topic: string): Promise<TopicOutcome> {
   const { partitions, configs } = await cluster.admin.topic({ topic })
   const shape = { replicas: partitions.map(({ replicas }) => replicas.length), configs }
-  if (hasRole(topic, "wait", "retry")) return shape
+  if (roleOf(topic) !== undefined) return shape
   const values = (await recordsOf(cluster, topic)).map(({ value }) => value)
   return { ...shape, records: values.filter((value) => value !== STATE_VALUE).sort() }
 }
@@ -43,12 +45,15 @@ export async function outcomeOf(cluster: Cluster, topic: string, result: unknown
   const topics: Record<string, TopicOutcome> = {}
   for (const one of (await admin.topics({ search: topic })).topics)
     topics[one.topic] = await topicOutcome(cluster, one.topic)
+  const internalReplicas = new Set<number>()
+  for (const one of (await admin.topics({ search: "__" })).topics)
+    for (const { replicas } of (await admin.topic({ topic: one.topic })).partitions) internalReplicas.add(replicas.length)
   const group = readersOf(topic)
   const { groups, findings } = await admin.groups({ search: group })
   expect(findings).toBeUndefined()
   const positions = groups.length === 0 ? [] : (await admin.group({ group })).positions
   const committed = Object.fromEntries(positions.map((one) => [`${one.topic}-${one.partition}`, one.committed]))
-  return { topics, committed, result }
+  return { topics, internalReplicas, committed, result }
 }
 
 /** Waits until the coordinator has looked for expired offsets. That check also deletes a group without offsets. */

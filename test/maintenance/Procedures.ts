@@ -1,8 +1,8 @@
 /** The manual's procedures and the libraries' first calls that leave the nodes alone, so that they can share a cluster. */
-import { readFileSync, writeFileSync } from "node:fs"
+import { existsSync, readFileSync, writeFileSync } from "node:fs"
 import { join } from "node:path"
 import { waitTopicOf } from "@chronik-effect/client/jobs/JobTopics.ts"
-import { connectQueue, type Queue } from "@chronik-effect/queue/index.ts"
+import { connectQueue, type Job, type Queue } from "@chronik-effect/queue/index.ts"
 import type { Manifest } from "@chronik-effect/transfer/backup/Manifest.ts"
 import { expect, vi } from "vitest"
 import { type Cluster, PATIENCE } from "./Cluster.ts"
@@ -29,7 +29,9 @@ export interface Procedure {
 /** The records of a procedure's topic at the end. All but the last precede the state. */
 export const RECORDS = ['"a"', '"b"', '"c"', '"d"', '"later"']
 
-export const threeEach = (partitions: number): ReadonlyArray<number> => Array(partitions).fill(3)
+const KEEP = { "retention.unfinished": "keep" }
+
+const threeEach = (partitions: number): ReadonlyArray<number> => Array(partitions).fill(3)
 
 /** Returns a `prepare` for a topic of plain records. */
 export const withRecords =
@@ -42,7 +44,7 @@ export const withRecords =
 
 /** Returns a `prepare` for a topic of jobs. Its queue stays open until the outcome is read, as an application's does. */
 const withJobs =
-  (stepsOf: (cluster: Cluster, topic: string, queue: Queue) => Steps): Procedure["prepare"] =>
+  (stepsOf: (cluster: Cluster, topic: string, queue: Queue) => Steps | Promise<Steps>): Procedure["prepare"] =>
   async (cluster, topic) => {
     const queue = cluster.clients.use(await connectQueue({ brokers: cluster.brokers }))
     for (const [i, value] of RECORDS.slice(0, -1).entries()) await queue.send(topic, JSON.parse(value), { key: "ad"[i % 2]! })
@@ -88,38 +90,58 @@ export const sendDelayedJob: Procedure = {
   })),
   calm: {
     topics: {
-      delayed: { configs: { "retention.unfinished": "keep" }, records: [...RECORDS, '"due"'].sort() },
+      delayed: { configs: KEEP, records: [...RECORDS, '"due"'].sort() },
       [waitTopicOf("delayed")]: { replicas: threeEach(12) }
     }
   }
 }
 
+const JOB_ERROR = "This job always fails."
+
+/** Starts a worker that fails the job "b" twice, and waits for its dead letter. */
+async function failOneJob({ admin }: Cluster, topic: string, queue: Queue) {
+  const errors = new Set<string>()
+  const attempts = new Set<number>()
+  const handle = ({ value, attempt }: Job): void => {
+    if (value !== "b") return
+    attempts.add(attempt)
+    throw new Error(JOB_ERROR)
+  }
+  const onError = ({ message }: Error): void => void errors.add(message)
+  const worker = await queue.work(topic, handle, { group: topic, retry: { delaysMs: [100] }, onError })
+  const deadJobs = async () => {
+    const { jobs } = (await admin.jobs({ group: topic })).dead
+    if (jobs.length === 0) throw new Error(`No job is dead. The worker has reported:\n${[...errors].join("\n")}`)
+    return jobs.map(({ value, error }) => ({ value, error }))
+  }
+  const dead = await vi.waitFor(deadJobs, PATIENCE)
+  return { worker, result: { attempts: [...attempts], dead } }
+}
+
 export const startWorker: Procedure = {
   topic: "worked",
-  prepare: withJobs((cluster, topic, queue) => ({
-    run: async () => {
-      const errors = new Set<string>()
-      const attempts = new Set<number>()
-      const handle = ({ value, attempt }: { readonly value: unknown; readonly attempt: number }): void => {
-        if (value !== "b") return
-        attempts.add(attempt)
-        throw new Error("This job always fails.")
-      }
-      const onError = ({ message }: Error): void => void errors.add(message)
-      await queue.work(topic, handle, { group: topic, retry: { delaysMs: [100] }, onError })
-      const deadJobs = async () => {
-        const { jobs } = (await cluster.admin.jobs({ group: topic })).dead
-        if (jobs.length === 0) throw new Error(`No job is dead. The worker has reported:\n${[...errors].join("\n")}`)
-        return jobs
-      }
-      const jobs = await vi.waitFor(deadJobs, PATIENCE)
-      return { attempts: [...attempts], dead: jobs.map(({ value, error }) => ({ value, error })) }
-    }
-  })),
+  prepare: withJobs((cluster, topic, queue) => ({ run: async () => (await failOneJob(cluster, topic, queue)).result })),
   calm: {
-    topics: { "dlq.worked": { replicas: [3], configs: { "retention.unfinished": "keep" }, records: ['"b"'] } },
-    result: { attempts: [1, 2], dead: [{ value: '"b"', error: "This job always fails." }] }
+    topics: { "dlq.worked": { replicas: [3], configs: KEEP, records: ['"b"'] } },
+    result: { attempts: [1, 2], dead: [{ value: '"b"', error: JOB_ERROR }] }
   }
+}
+
+export const redriveJob: Procedure = {
+  topic: "mended",
+  prepare: withJobs(async (cluster, topic, queue) => {
+    await (await failOneJob(cluster, topic, queue)).worker.stop()
+    return {
+      run: async () => {
+        const { redriven } = await queue.redrive(topic)
+        const handled: Array<unknown> = []
+        await queue.work(topic, ({ value }) => void handled.push(value), { group: topic })
+        await expect.poll(() => handled, PATIENCE).toContain("b")
+        return { redriven, dead: (await cluster.admin.jobs({ group: topic })).dead.count }
+      }
+    }
+  }),
+  calm: { topics: { "dlq.mended": { configs: KEEP } }, result: { redriven: 1, dead: 0 } }
 }
 
 export const applyFile: Procedure = {
@@ -158,7 +180,7 @@ export const backUp: Procedure = {
   prepare: withRecords((cluster, topic) => ({
     run: async () => {
       const folder = join(cluster.site.folder, "backup")
-      await cluster.run(`backup ${folder} --topic ${topic}`)
+      if (!existsSync(folder)) await cluster.run(`backup ${folder} --topic ${topic}`)
       await cluster.run(`restore ${folder} --topic ${topic}=${topic}-restored`)
       const { topics, offsets }: Manifest = JSON.parse(readFileSync(join(folder, "manifest.json"), "utf8")).backup
       const { topicId: _, partitions, ...saved } = topics[0]!

@@ -13,6 +13,7 @@ import {
   growTopic,
   type Procedure,
   RECORDS,
+  redriveJob,
   sendDelayedJob,
   startWorker
 } from "./Procedures.ts"
@@ -37,6 +38,7 @@ const SHARING = {
   "grow a topic": growTopic,
   "send a first delayed job": sendDelayedJob,
   "start a first worker": startWorker,
+  "redrive a first dead job": redriveJob,
   "apply a file": applyFile,
   "back up and restore": backUp
 }
@@ -53,6 +55,8 @@ type ProcedureName = keyof typeof SHARING | keyof typeof ALONE
 
 const ERRORS: { readonly [State in StateName]?: { readonly [Name in ProcedureName]?: string } } = {
   "a node is down": {
+    "back up and restore": "needs 3 replicas, but node 3 is down",
+    "restore from the archive": "needs 3 replicas, but node 3 is down",
     upgrade: "Node 3 is down"
   }
 }
@@ -84,6 +88,7 @@ function testPairs(procedures: { readonly [Name in ProcedureName]?: Procedure },
         expect(calm).toMatchObject(procedure.calm)
         expect(calm).toMatchObject({
           topics: { [topic]: { replicas: expect.arrayContaining([3]), records: expect.arrayContaining(RECORDS) } },
+          internalReplicas: new Set([3]),
           committed: { [`${topic}-0`]: 1, [`${topic}-1`]: 1 }
         })
       })
