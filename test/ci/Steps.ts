@@ -27,7 +27,7 @@ const inParts = (count: number, { name, command, needs }: Step): ReadonlyArray<S
 const CACHED = 'export NODE_COMPILE_CACHE="$PWD/node_modules/.cache/test-compile";'
 const VITEST = `${CACHED} npm run test:all --`
 /** Vitest would load every file to read its tags. A file of shared cases stands for its folder. */
-const WITH_FULL_TAG = `$(git grep -lE 'tags:.*"full"' -- '*.ts' ':!test/ci' ':!*/oldCluster.test.ts' | sed -E '/test.ts$/!s|[^/]*$||')`
+const WITH_FULL_TAG = `$(git grep -lE 'tags:.*"full"' -- '*.ts' ':!test/ci' ':!test/maintenance' ':!*/oldCluster.test.ts' | sed -E '/test.ts$/!s|[^/]*$||')`
 const KILL = "npm run kill:cluster -- --seed 1"
 const LIBRDKAFKA = 'LIBRDKAFKA_PREFIX="$PROGRAMS_HOME/librdkafka"'
 const CONFORMANCE = "npm run conformance -- --nodes 3 --only"
@@ -92,6 +92,7 @@ export const FULL_STEPS: ReadonlyArray<Step> = [
   ),
   step("costly-simulations", `${VITEST} --project simulation --tagsFilter full ${WITH_FULL_TAG}`),
   step("old-cluster", `${VITEST} --tagsFilter full test/endurance/oldCluster.test.ts`, "chromium"),
+  step("maintenance", `${VITEST} --tagsFilter full test/maintenance`),
   step("installed-projects", "npm run installed -- --projects"),
   ...Object.entries(COSTLY_PARTS).map(([name, parts]) => release(RELEASES.at(-1)!, withFlag("--only", parts), name)),
   ...RELEASES.slice(0, -1).map((commit) => release(commit)),

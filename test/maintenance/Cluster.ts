@@ -20,9 +20,6 @@ const CONFIG = {
   "group.initial.rebalance.delay.ms": 0
 }
 
-/** A command has exited with an error. The message is its output. */
-export class CommandFailed extends Error {}
-
 export class Cluster implements AsyncDisposable {
   readonly site: Site = new Site()
   /** Closes the clients that outlast a state. */
@@ -82,7 +79,7 @@ export class Cluster implements AsyncDisposable {
       return [...nodes.map((one) => one.node), ...voters, ...observers]
     }
     await expect.poll(members, PATIENCE).not.toContain(node)
-    await this.site.stop(node)
+    if (this.running.includes(node)) await this.site.stop(node)
   }
 
   async untilCalm(): Promise<void> {
@@ -90,8 +87,8 @@ export class Cluster implements AsyncDisposable {
   }
 
   /** Runs a command against node 1, and returns its output. */
-  run(line: string): Promise<string> {
-    return command(`${line} -b ${this.site.node(1).bootstrap}`)
+  run(line: string, options?: Parameters<typeof command>[1]): Promise<string> {
+    return command(`${line} -b ${this.site.node(1).bootstrap}`, options)
   }
 
   /** Like `run`, for a command that uses the admin port. */
@@ -105,8 +102,9 @@ export class Cluster implements AsyncDisposable {
   }
 }
 
-export async function command(line: string): Promise<string> {
+/** Runs a command, and returns its output. With `isStrict`, a warning counts as an error. */
+export async function command(line: string, { isStrict = false } = {}): Promise<string> {
   const { code, stdout, stderr } = await commandLine(...line.split(" "))
-  if (code !== 0) throw new CommandFailed(`"${line}" exited with ${code}: ${stderr}${stdout}`)
+  if (code !== 0 || (isStrict && stderr.includes("warning:"))) throw new Error(`"${line}" exited with ${code}: ${stderr}${stdout}`)
   return stdout
 }

@@ -73,7 +73,7 @@ async function untilServed(cluster: Cluster, node: number, client: string, trust
   const file = join(cluster.site.folder, "client.properties")
   const store = (kind: string, name: string): string => `ssl.${kind}.type=PEM\nssl.${kind}.location=${pemOf(cluster, name)}`
   writeFileSync(file, ["security.protocol=SSL", store("keystore", client), store("truststore", trusted)].join("\n"))
-  const flags = `-b 127.0.0.1:${port} --command-config ${file}`
+  const flags = `-b 127.0.0.1:${port} --command-config ${file} --timeout 5`
   await expect.poll(() => command(`topic list ${flags}`), PATIENCE).toContain("renewed")
 }
 

@@ -1,12 +1,13 @@
 /** The manual's procedures and the libraries' first calls that leave the nodes alone, so that they can share a cluster. */
-import { existsSync, readFileSync, writeFileSync } from "node:fs"
+import { mkdtempSync, readFileSync, writeFileSync } from "node:fs"
 import { join } from "node:path"
 import { waitTopicOf } from "@chronik-effect/client/jobs/JobTopics.ts"
 import { connectQueue, type Job, type Queue } from "@chronik-effect/queue/index.ts"
 import type { Manifest } from "@chronik-effect/transfer/backup/Manifest.ts"
 import { expect, vi } from "vitest"
+import { Site } from "../conditions/Site.ts"
 import { type Cluster, PATIENCE } from "./Cluster.ts"
-import { type Outcome, recordsOf, type TopicOutcome } from "./Outcome.ts"
+import { type Outcome, readersOf, recordsOf, type TopicOutcome } from "./Outcome.ts"
 
 export interface Steps {
   /** Runs in the state, and again after it if it has failed. Its result is a part of the outcome. */
@@ -171,21 +172,64 @@ export const applyFile: Procedure = {
 
 /** The outcome of a topic that was restored under another name. */
 export const restored = (topic: string): Procedure["calm"] => ({
-  topics: { [`${topic}-restored`]: { replicas: threeEach(2), records: RECORDS.slice(0, -1) } },
+  topics: { [`${topic}-restored`]: { replicas: threeEach(2), records: RECORDS } },
   committed: { [`${topic}-restored-0`]: 1, [`${topic}-restored-1`]: 1 }
 })
 
+/** Returns a call that makes one backup, and returns its folder. A backup that warns lacks something, so it does not count. */
+function backingUp(cluster: Cluster, flags: string): () => Promise<string> {
+  let complete: string | undefined
+  return async () => {
+    if (complete !== undefined) return complete
+    const folder = mkdtempSync(join(cluster.site.folder, "backup-"))
+    await cluster.run(`backup ${folder} ${flags}`, { isStrict: true })
+    complete = folder
+    return folder
+  }
+}
+
+function savedIn(folder: string, topic: string) {
+  const { topics, offsets }: Manifest = JSON.parse(readFileSync(join(folder, "manifest.json"), "utf8")).backup
+  const own = topics.filter(({ name }) => name.includes(topic)).sort((a, b) => a.name.localeCompare(b.name))
+  return {
+    topics: own.map(({ topicId: _, partitions, ...saved }) => ({ ...saved, partitions: partitions.length })),
+    offsets: offsets.filter(({ group }) => group === readersOf(topic))
+  }
+}
+
 export const backUp: Procedure = {
   topic: "saved",
-  prepare: withRecords((cluster, topic) => ({
-    run: async () => {
-      const folder = join(cluster.site.folder, "backup")
-      if (!existsSync(folder)) await cluster.run(`backup ${folder} --topic ${topic}`)
-      await cluster.run(`restore ${folder} --topic ${topic}=${topic}-restored`)
-      const { topics, offsets }: Manifest = JSON.parse(readFileSync(join(folder, "manifest.json"), "utf8")).backup
-      const { topicId: _, partitions, ...saved } = topics[0]!
-      return { ...saved, ends: partitions.map(({ endOffset }) => endOffset), offsets }
+  prepare: withRecords((cluster, topic) => {
+    const backup = backingUp(cluster, `--topic ${topic}`)
+    return {
+      run: async () => {
+        const folder = await backup()
+        await cluster.run(`restore ${folder} --topic ${topic}=${topic}-restored`)
+        return savedIn(folder, topic)
+      }
     }
-  })),
-  calm: { ...restored("saved"), result: { replicationFactor: 3, ends: [2, 2] } }
+  }),
+  calm: { ...restored("saved"), result: { topics: [{ replicationFactor: 3, partitions: 2 }], offsets: { length: 2 } } }
+}
+
+/** Backs up the whole cluster with a dead and a waiting job, and restores it on a new node. */
+export const backUpQueue: Procedure = {
+  topic: "queued",
+  prepare: withJobs(async (cluster, topic, queue) => {
+    await (await failOneJob(cluster, topic, queue)).worker.stop()
+    await queue.send(topic, "waiting", { delayMs: 30 * 86_400_000 })
+    const backup = backingUp(cluster, "--timeout 10")
+    return {
+      run: async () => {
+        const folder = await backup()
+        await using target = new Site()
+        const { admin } = await target.start()
+        await target.run("restore", folder)
+        const { waiting, dead } = await admin.jobs({ group: topic })
+        const [waits, died] = [waiting, dead].map(({ jobs }) => jobs.map(({ value }) => value))
+        return { factors: savedIn(folder, topic).topics.map((one) => [one.name, one.replicationFactor]), waits, died }
+      }
+    }
+  }),
+  calm: { result: { factors: expect.arrayContaining([["dlq.queued", 3]]), waits: ['"waiting"'], died: ['"b"'] } }
 }

@@ -1,6 +1,6 @@
 /** The states in which a cluster can be while an operator or a program does something else. */
 import { Kafka, logLevel, Partitioners } from "kafkajs"
-import { expect } from "vitest"
+import { expect, vi } from "vitest"
 import { shiftClock } from "../conditions/StorageCases.ts"
 import { type Cluster, OFFSETS_RETENTION_MS, PATIENCE } from "./Cluster.ts"
 import { recordsOf, STATE_VALUE } from "./Outcome.ts"
@@ -65,22 +65,31 @@ export const move: State = {
   }
 }
 
+/** Stops node 3 while it is the controller. */
+async function loseNode(cluster: Cluster): Promise<void> {
+  await cluster.run("cluster transfer-leadership 3")
+  await cluster.site.stop(3)
+  const down = expect.objectContaining({ node: 3, alive: false })
+  await expect.poll(async () => (await cluster.admin.cluster()).nodes, PATIENCE).toContainEqual(down)
+}
+
 /** A cluster of four nodes returns to three. */
-export const removal: State = {
+const removing = (first?: typeof loseNode): State => ({
   begin: async (cluster, topics) => {
     const resume = await stallMoves(cluster)
+    await first?.(cluster)
     await cluster.admin.removeNode({ node: 3 })
     return stalled(cluster, topics, () => resume().then(() => cluster.untilLeft(3)))
   }
-}
+})
 
-/** One of three nodes is down. It was the controller. */
+export const removal: State = removing()
+export const removalOfLostNode: State = removing(loseNode)
+
+/** One of three nodes is down. */
 export const nodeDown: State = {
   begin: async (cluster) => {
-    await cluster.run("cluster transfer-leadership 3")
-    await cluster.site.stop(3)
-    const down = expect.objectContaining({ node: 3, alive: false })
-    await expect.poll(async () => (await cluster.admin.cluster()).nodes, PATIENCE).toContainEqual(down)
+    await loseNode(cluster)
     return { end: () => cluster.start(3) }
   }
 }
@@ -133,6 +142,7 @@ export const heldUpgrade: State = {
   configure: ({ options }) => void options.push(() => ({ holdsUpgrade: true })),
   begin: async (cluster) => {
     await expect.poll(() => cluster.admin.cluster()).toMatchObject({ upgrade: { state: "held" } })
-    return { end: async () => void (await cluster.runAsAdmin("cluster finish-upgrade")) }
+    // A node that a procedure is removing blocks the command until it has left.
+    return { end: async () => void (await vi.waitFor(() => cluster.runAsAdmin("cluster finish-upgrade"), PATIENCE)) }
   }
 }

@@ -25,16 +25,16 @@ interface Run {
   result?: unknown
 }
 
-/** Runs a procedure between a commit and a write, which must both outlast it. */
+/** Runs a procedure after a commit and a write in the state, which must both outlast it. */
 async function runInState(cluster: Cluster, run: Run): Promise<void> {
   const { topic } = run.procedure
   await cluster.run(`group reset ${readersOf(topic)} --topic ${topic} --to-offset 1 --execute`)
+  await cluster.admin.produce({ topic, records: [{ partition: 0, value: RECORDS.at(-1)! }] })
   try {
     run.result = await run.steps.run()
   } catch (error) {
     run.ending.error = error
   }
-  await cluster.admin.produce({ topic, records: [{ partition: 1, value: RECORDS.at(-1)! }] })
 }
 
 async function finish(run: Run): Promise<void> {

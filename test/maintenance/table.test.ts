@@ -9,6 +9,7 @@ import { renewCertificate, replaceNode, restoreFromArchive, upgrade } from "./No
 import {
   applyFile,
   backUp,
+  backUpQueue,
   createTopic,
   growTopic,
   type Procedure,
@@ -24,6 +25,7 @@ const STATES = {
   "a calm cluster": States.calm,
   "partitions move": States.move,
   "a node is being removed": States.removal,
+  "a lost node is being removed": States.removalOfLostNode,
   "a node is down": States.nodeDown,
   "a transaction is open": States.openTransaction,
   "the clock has stepped ahead": States.clockAhead,
@@ -44,6 +46,7 @@ const SHARING = {
 }
 
 const ALONE = {
+  "back up a job queue": backUpQueue,
   "restore from the archive": restoreFromArchive,
   "renew the certificates": renewCertificate,
   "replace a node": replaceNode,
@@ -53,11 +56,19 @@ const ALONE = {
 type StateName = keyof typeof STATES
 type ProcedureName = keyof typeof SHARING | keyof typeof ALONE
 
+/** The pairs that end in an error, each with a part of its message. */
 const ERRORS: { readonly [State in StateName]?: { readonly [Name in ProcedureName]?: string } } = {
   "a node is down": {
     "back up and restore": "needs 3 replicas, but node 3 is down",
     "restore from the archive": "needs 3 replicas, but node 3 is down",
+    "replace a node": "These other nodes are down: 3",
     upgrade: "Node 3 is down"
+  },
+  "a lost node is being removed": { upgrade: "Node 3 is down" },
+  "a transaction is open": {
+    // The command exits with 0, but warns.
+    "back up and restore": "open transaction",
+    "back up a job queue": "would lack jobs that are behind an open transaction"
   }
 }
 
