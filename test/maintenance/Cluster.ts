@@ -105,6 +105,7 @@ export class Cluster implements AsyncDisposable {
 /** Runs a command, and returns its output. With `isStrict`, a warning counts as an error. */
 export async function command(line: string, { isStrict = false } = {}): Promise<string> {
   const { code, stdout, stderr } = await commandLine(...line.split(" "))
-  if (code !== 0 || (isStrict && stderr.includes("warning:"))) throw new Error(`"${line}" exited with ${code}: ${stderr}${stdout}`)
+  if (code !== 0 || (isStrict && stderr.includes("warning:")))
+    throw new Error(`"${line}" exited with ${code}: ${stderr}${stdout}`)
   return stdout
 }

@@ -42,7 +42,11 @@ const NODES = [1, 2, 3, 4, 5]
 /** Both CAs have the same name, and no certificate has a key identifier that would tell them apart. */
 async function useTls(cluster: Cluster): Promise<void> {
   for (const ca of ["old", "new"]) {
-    const wanted = ["node", "client"].map((name) => ({ file: `${name}.pem`, subject: `CN=${name}`, names: ["127.0.0.1"] }))
+    const wanted = ["node", "client"].map((name) => ({
+      file: `${name}.pem`,
+      subject: `CN=${name}`,
+      names: ["127.0.0.1"]
+    }))
     for (const [file, text] of await signedCertificates(wanted, 30))
       writeFileSync(join(cluster.site.folder, `${ca}-${file}`), text)
   }
@@ -71,7 +75,8 @@ async function useTls(cluster: Cluster): Promise<void> {
 async function untilServed(cluster: Cluster, node: number, client: string, trusted: string): Promise<void> {
   const { port } = cluster.site.node(node).report.listeners.find(({ name }) => name === "SECURE")!
   const file = join(cluster.site.folder, "client.properties")
-  const store = (kind: string, name: string): string => `ssl.${kind}.type=PEM\nssl.${kind}.location=${pemOf(cluster, name)}`
+  const store = (kind: string, name: string): string =>
+    `ssl.${kind}.type=PEM\nssl.${kind}.location=${pemOf(cluster, name)}`
   writeFileSync(file, ["security.protocol=SSL", store("keystore", client), store("truststore", trusted)].join("\n"))
   const flags = `-b 127.0.0.1:${port} --command-config ${file} --timeout 5`
   await expect.poll(() => command(`topic list ${flags}`), PATIENCE).toContain("renewed")

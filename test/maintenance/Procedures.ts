@@ -48,7 +48,8 @@ const withJobs =
   (stepsOf: (cluster: Cluster, topic: string, queue: Queue) => Steps | Promise<Steps>): Procedure["prepare"] =>
   async (cluster, topic) => {
     const queue = cluster.clients.use(await connectQueue({ brokers: cluster.brokers }))
-    for (const [i, value] of RECORDS.slice(0, -1).entries()) await queue.send(topic, JSON.parse(value), { key: "ad"[i % 2]! })
+    for (const [i, value] of RECORDS.slice(0, -1).entries())
+      await queue.send(topic, JSON.parse(value), { key: "ad"[i % 2]! })
     return stepsOf(cluster, topic, queue)
   }
 

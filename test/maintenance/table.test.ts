@@ -81,10 +81,14 @@ function expectEnding(ending: Ending, reason: string | undefined): void {
   if ("laterError" in ending) throw ending.laterError
 }
 
-function testPairs(procedures: { readonly [Name in ProcedureName]?: Procedure }, options: { tags?: Array<string> }): void {
+function testPairs(
+  procedures: { readonly [Name in ProcedureName]?: Procedure },
+  options: { tags?: Array<string> }
+): void {
   const trials = new Map<States.State, Promise<Endings>>()
   const endingsIn = (state: States.State): Promise<Endings> => {
-    const run = async () => trial(state, Object.values(procedures), state === States.calm ? undefined : await endingsIn(States.calm))
+    const run = async () =>
+      trial(state, Object.values(procedures), state === States.calm ? undefined : await endingsIn(States.calm))
     return trials.get(state) ?? trials.set(state, run()).get(state)!
   }
   describe.each(Object.keys(STATES) as Array<StateName>)("%s:", (stateName) => {
