@@ -25,7 +25,7 @@ export class Cluster implements AsyncDisposable {
   /** Closes the clients that outlast a state. */
   readonly clients: AsyncDisposableStack = new AsyncDisposableStack()
   /** Each adds to the options of every later start of a node. */
-  readonly options: Array<(node: number) => NodeOptions> = []
+  readonly options: Set<(node: number) => NodeOptions> = new Set()
   #lastId = 3
 
   /** No state and no procedure takes node 1 away. */
@@ -42,8 +42,10 @@ export class Cluster implements AsyncDisposable {
   }
 
   #optionsOf(nodeId: number): NodeOptions & { readonly nodeId: number } {
-    const parts = this.options.map((of) => of(nodeId))
-    return Object.assign({ nodeId }, ...parts, { config: Object.assign({}, CONFIG, ...parts.map((one) => one.config)) })
+    const parts = [...this.options].map((of) => of(nodeId))
+    const config = Object.assign({}, CONFIG, ...parts.map((one) => one.config))
+    const around: NodeOptions["around"] = (node) => parts.reduce((inner, one) => one.around?.(inner) ?? inner, node)
+    return Object.assign({ nodeId }, ...parts, { config, around })
   }
 
   form(): Promise<void> {

@@ -13,7 +13,7 @@ import { type Procedure, restored, withRecords } from "./Procedures.ts"
 
 export const restoreFromArchive: Procedure = {
   topic: "archived",
-  configure: async ({ options, site }) => void options.push(() => ({ archive: join(site.folder, "archive") })),
+  configure: async ({ options, site }) => void options.add(() => ({ archive: join(site.folder, "archive") })),
   prepare: withRecords((cluster, topic) => {
     const archive = join(cluster.site.folder, "archive")
     let point: string | undefined
@@ -56,7 +56,7 @@ async function useTls(cluster: Cluster): Promise<void> {
     install(cluster, `node-${node}`, "old-node")
     ports.set(node, [await freePort(), await freePort()])
   }
-  cluster.options.push((node) => ({
+  cluster.options.add((node) => ({
     listeners: [
       { name: "PLAIN", host: "127.0.0.1", port: ports.get(node)![0], protocol: "PLAINTEXT" },
       { name: "SECURE", host: "127.0.0.1", port: ports.get(node)![1], protocol: "SSL" }
@@ -119,17 +119,18 @@ export const replaceNode: Procedure = {
   calm: {}
 }
 
-const previousRelease: NodeOptions = {
+const previousRelease = (): NodeOptions => ({
   around: (node) => Layer.provide(node, Layer.succeed(Release, { version: "0.0.0", formats: FORMATS.slice(0, -1) }))
-}
+})
 
 /** The nodes start as a release that lacks the newest format. `test/releases` upgrades the real releases. */
 export const upgrade: Procedure = {
   topic: "upgraded",
-  configure: async ({ options }) => void options.push(() => previousRelease),
+  configure: async ({ options }) => void options.add(previousRelease),
   prepare: withRecords((cluster) => ({
     run: async () => {
-      cluster.options.push(() => ({ around: (node) => node, holdsUpgrade: true }))
+      cluster.options.delete(previousRelease)
+      cluster.options.add(() => ({ holdsUpgrade: true }))
       for (const node of cluster.running) await cluster.restart(node)
       await cluster.runAsAdmin("cluster finish-upgrade")
       await expect.poll(() => cluster.admin.cluster()).toMatchObject({ upgrade: { state: "none" } })

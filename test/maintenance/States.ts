@@ -1,4 +1,6 @@
 /** The states in which a cluster can be while an operator or a program does something else. */
+import { OFFSETS_TOPIC } from "@chronik-effect/core/model/TopicRoles.ts"
+import { Clock, Effect, Layer } from "effect"
 import { Kafka, logLevel, Partitioners } from "kafkajs"
 import { expect, vi } from "vitest"
 import { shiftClock } from "../conditions/StorageCases.ts"
@@ -137,9 +139,44 @@ export const clockFarAhead: State = stepped(3 * 86_400_000)
 /** Longer than any wait of the table, but not before the certificates begin. */
 export const clockBack: State = stepped(-30 * 60_000)
 
+/** By cluster and node, how far that node's wall clock is ahead. */
+const leadsMs = new WeakMap<Cluster, Map<number, number>>()
+
+function clockAheadBy(leadMs: () => number): Clock.Clock {
+  const real = Effect.runSync(Effect.service(Clock.Clock))
+  const millis = (): number => real.currentTimeMillisUnsafe() + leadMs()
+  const nanos = (): bigint => BigInt(millis()) * 1_000_000n
+  return Object.create(real, {
+    currentTimeMillisUnsafe: { value: millis },
+    currentTimeMillis: { value: Effect.sync(millis) },
+    currentTimeNanosUnsafe: { value: nanos },
+    currentTimeNanos: { value: Effect.sync(nanos) }
+  })
+}
+
+/** Only the clock of the groups' coordinator has stepped. It is corrected at the end. */
+const oneStepped = (ms: number): State => ({
+  configure: (cluster) => {
+    const leads = new Map<number, number>()
+    leadsMs.set(cluster, leads)
+    cluster.options.add((id) => {
+      const clock = clockAheadBy(() => leads.get(id) ?? 0)
+      return { around: (node) => Layer.provide(node, Layer.succeed(Clock.Clock, clock)) }
+    })
+  },
+  begin: async (cluster) => {
+    const leads = leadsMs.get(cluster)!
+    leads.set((await cluster.admin.topic({ topic: OFFSETS_TOPIC })).partitions[0]!.leader, ms)
+    return { end: async () => leads.clear() }
+  }
+})
+
+export const oneClockAhead: State = oneStepped(3 * 86_400_000)
+export const oneClockBack: State = oneStepped(-30 * 60_000)
+
 /** The cluster writes the oldest format that it can hold. */
 export const heldUpgrade: State = {
-  configure: ({ options }) => void options.push(() => ({ holdsUpgrade: true })),
+  configure: ({ options }) => void options.add(() => ({ holdsUpgrade: true })),
   begin: async (cluster) => {
     await expect.poll(() => cluster.admin.cluster()).toMatchObject({ upgrade: { state: "held" } })
     // A node that a procedure is removing blocks the command until it has left.

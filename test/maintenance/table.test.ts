@@ -31,6 +31,8 @@ const STATES = {
   "the clock has stepped ahead": States.clockAhead,
   "the clock has stepped far ahead": States.clockFarAhead,
   "the clock has stepped back": States.clockBack,
+  "one node's clock has stepped far ahead": States.oneClockAhead,
+  "one node's clock has stepped back": States.oneClockBack,
   "an upgrade is held": States.heldUpgrade
 }
 
