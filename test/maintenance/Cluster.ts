@@ -5,7 +5,7 @@ import { commandLine } from "../../packages/cli/test/commands/CommandLine.ts"
 import { type NodeOptions, Site } from "../conditions/Site.ts"
 
 /** Only catches hangs. The queue library can pause for 30 s between two attempts. */
-export const PATIENCE = { timeout: Number(process.env.PAT ?? 60_000), interval: 100 }
+export const PATIENCE = { timeout: 60_000, interval: 100 }
 export const OFFSETS_RETENTION_MS = 12 * 3_600_000
 
 const CONFIG = {
