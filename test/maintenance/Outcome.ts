@@ -26,10 +26,14 @@ export interface Outcome {
 
 export const readersOf = (topic: string): string => `readers-of-${topic}`
 
-export const recordsOf = (
+export async function recordsOf(
   { admin }: Cluster,
   topic: string
-): Promise<ReadonlyArray<{ readonly value: string | null }>> => Array.fromAsync(admin.records({ topic }))
+): Promise<ReadonlyArray<{ readonly value: string | null }>> {
+  const records = []
+  for await (const record of admin.records({ topic })) records.push(record)
+  return records
+}
 
 async function topicOutcome(cluster: Cluster, topic: string): Promise<TopicOutcome> {
   const { partitions, configs } = await cluster.admin.topic({ topic })
