@@ -26,6 +26,8 @@ import { authority, chained, distrusted, fromKeytool, type Issued, leaf, pemOf, 
 
 const VERSIONS = ["TLSv1.2", "TLSv1.3"] as const
 const TRUSTED = "trusted"
+/** The code depends on the version of Node. */
+const NO_CA = /^INVALID_(CA|PURPOSE)$/
 const FORGED = "CERT_SIGNATURE_FAILURE"
 
 const portOf = async (server: Server): Promise<number> => {
@@ -39,6 +41,34 @@ interface Listener {
   readonly threads?: number
   readonly own?: Issued
 }
+
+/** Runs after each of a client's TLS records. */
+type Between = (records: number) => Promise<unknown> | undefined
+
+/** Passes a client's records on one at a time, so that a listener in this thread gets each in a read of its own. */
+const relay = (port: number, between: Between): Promise<number> =>
+  portOf(
+    createPlainServer(async (client) => {
+      const server = connectPlain({ port, host: "127.0.0.1", noDelay: true })
+      server.on("error", () => client.destroy()).pipe(client)
+      let records = 0
+      let rest = Buffer.alloc(0)
+      const forward = async () => {
+        for await (const chunk of client) {
+          for (rest = Buffer.concat([rest, chunk]); rest.length >= 5 && rest.length >= 5 + rest.readUInt16BE(3); ) {
+            const size = 5 + rest.readUInt16BE(3)
+            await new Promise((resolve) => server.write(rest.subarray(0, size), resolve))
+            rest = rest.subarray(size)
+            for (let turn = 0; turn < 3; turn++) await new Promise(setImmediate)
+            await between(++records)
+          }
+        }
+      }
+      // The listener reports why a connection broke.
+      await Promise.allSettled([forward()])
+      server.end()
+    })
+  )
 
 /** Returns a function that connects. Its `verdict` is the subject that the listener saw, or the code of its rejection. */
 async function listener(
@@ -71,10 +101,11 @@ async function listener(
       onClose: () => {}
     })
   }, expect.unreachable)
-  return async (options: ConnectionOptions) => {
+  return async (options: ConnectionOptions, between?: Between) => {
+    const target = between === undefined ? port : await relay(port, between)
     const verdict = new Promise<string>((resolve) => (report = resolve))
     const seen: { session?: Buffer; isResumed?: boolean } = {}
-    const client = tls.connect(port, "127.0.0.1", { ca: own.cert, ...options }, () => {
+    const client = tls.connect(target, "127.0.0.1", { ca: own.cert, ...options }, () => {
       seen.isResumed = client.isSessionReused()
       client.write("?")
     })
@@ -309,6 +340,51 @@ describe("a trust store", { tags: ["openssl"] }, () => {
       store = pemOf(old)
       expect((await connect({ ...carol, session })).verdict).toBe(FORGED)
     })
+  })
+
+  it.each(VERSIONS)("applies if a handshake with %s arrives in pieces", async (maxVersion) => {
+    const [first, second] = [authority("ca", { algorithm: "rsa" }), authority("ca", { algorithm: "rsa" })]
+    const connect = await listener(() => pemOf(first, second, old, renewed))
+    const verdictOf = async (by: Issued) =>
+      (await connect({ ...leaf("ann", { by }), maxVersion }, () => undefined)).verdict
+    for (const by of [first, second, old, renewed]) expect(await verdictOf(by)).toBe("CN=ann")
+    expect(await verdictOf(authority("ca"))).toBe(FORGED)
+    expect(Object.hasOwn(tls.TLSSocket.prototype, "on")).toBe(false)
+  })
+
+  it("does not return to an earlier store when a handshake from that time ends", async () => {
+    let store = both
+    const own = leaf("node")
+    const server = makeTlsServer({
+      read: () => ({ ...own, ca: anchorsOf(store) }),
+      generation: () => store,
+      clients: "optional",
+      warn: expect.unreachable
+    })
+    const reply = (socket: tls.TLSSocket) => socket.on("error", () => {}).end(`${socket.authorized}`)
+    const port = await portOf(createPlainServer((plain) => server.wrap(plain, reply)))
+    const isTrusted = async (peer: Issued, at = port) =>
+      `${(await once(tls.connect(at, "127.0.0.1", { ...peer, ca: own.cert }), "data"))[0]}`
+    const removeOld = async (records: number) => {
+      if (records !== 1) return
+      store = pemOf(renewed)
+      server.settings()
+    }
+    expect(await isTrusted(ann, await relay(port, removeOld))).toBe("true")
+    expect([await isTrusted(leaf("bob", { by: old })), await isTrusted(ann)]).toEqual(["false", "true"])
+  })
+
+  it("ends a handshake although two entries have signed each other", async () => {
+    for (const make of [authority, leaf]) {
+      const [a, b] = [make("a"), make("b")]
+      const cycle = pemOf(make("a", { by: b, keyOf: a }), make("b", { by: a, keyOf: b }))
+      const peer = leaf("ann", { by: a })
+      expect(await dial(await serve(peer), { authorities: cycle })).toMatch(
+        make === leaf ? NO_CA : "UNABLE_TO_GET_ISSUER_CERT"
+      )
+      const connect = await listener(() => cycle)
+      expect((await connect(peer)).verdict).toMatch(make === leaf ? NO_CA : "CN=ann")
+    }
   })
 
   it("does not let a renegotiation replace a trusted certificate", async () => {

@@ -26,6 +26,8 @@ import { UnusedTopics } from "./UnusedTopics.ts"
 export const RETENTION_MS = "retention.ms"
 /** How long a send or a worker's start waits for the config. The attempt then continues in the background. */
 const WAIT_MS_MAX = 5_000
+/** How long a topic's first write waits for the look at its offsets. */
+const LOOK_MS_MAX = 1_000
 const RETRY_MS_FIRST = 1_000
 const RETRY_MS_MAX = 30_000
 
@@ -103,7 +105,8 @@ const commandFor = (topic: string, config: string): string => `"chronik-effect t
 
 const choiceFor = (topic: string): string =>
   `If it has only jobs, run ${commandFor(topic, `${UNFINISHED}=keep`)}. Its records then stay until they are ` +
-  `finished. Otherwise, check the topic's name, or set ${UNFINISHED}=expire to end this warning.`
+  `finished. Otherwise, check the topic's name, or set ${UNFINISHED}=expire to end this warning. ` +
+  `If the cluster is too old for that config, set ${RETENTION_MS}=-1.`
 
 function warnOfExpiry({ name, atRisk }: KeptTopic, explanation: string, advice = choiceFor(name)): void {
   if (atRisk !== undefined) warnOfRetention(`${atRisk} can expire from topic ${name}, ${explanation} ${advice}`)
@@ -118,7 +121,7 @@ interface FirstAttempt {
 class Keeper {
   readonly unused: UnusedTopics
   readonly #client: KafkaClient
-  /** The topics to try again. They share one series of attempts, because the cluster accepts all or none. */
+  /** The topics to try again. A failure ends the round, because its cause is usually the whole cluster. */
   readonly #later = new Map<string, KeptTopic>()
   readonly #warned = new Set<string>()
   /** By the name of each topic that the client has written to. */
@@ -130,11 +133,9 @@ class Keeper {
   }
 
   /** Waits for work that continues in the background if it takes too long. Returns whether it has ended. */
-  waitBriefly(work: Effect.Effect<unknown, ClientError>): Effect.Effect<boolean> {
+  waitBriefly(work: Effect.Effect<unknown, ClientError>, msMax: number): Effect.Effect<boolean> {
     return Effect.forkIn(work, this.#client.scope).pipe(
-      Effect.flatMap((fiber) =>
-        Effect.timeoutOption(Fiber.await(fiber), Math.min(WAIT_MS_MAX, this.#client.timeoutMs / 4))
-      ),
+      Effect.flatMap((fiber) => Effect.timeoutOption(Fiber.await(fiber), Math.min(msMax, this.#client.timeoutMs / 4))),
       Effect.map(Option.isSome)
     )
   }
@@ -146,7 +147,7 @@ class Keeper {
       return this.#later.size === 1 ? Effect.forkIn(this.#catchUp(), this.#client.scope) : Effect.void
     })
     // The process may end before the attempt does.
-    return Effect.map(this.waitBriefly(first), (hasEnded) => hasEnded || warnOfExpiry(topic, UNCHECKED))
+    return Effect.map(this.waitBriefly(first, WAIT_MS_MAX), (hasEnded) => hasEnded || warnOfExpiry(topic, UNCHECKED))
   }
 
   afterFirstAttempt(topic: KeptTopic, callback: () => void): void {
@@ -164,6 +165,10 @@ class Keeper {
     Effect.runFork(this.keep(topic)).addObserver(() => {
       for (const one of waiting.splice(0)) one()
     })
+  }
+
+  forgetLook(name: string): void {
+    if (!this.#firstAttempts.has(name) && !this.#later.has(name)) this.unused.forget(name)
   }
 
   /** Returns false if a later attempt may succeed. */
@@ -190,7 +195,7 @@ class Keeper {
     if (error.code === ErrorCode.UNKNOWN_TOPIC_OR_PARTITION) return true
     const isTooOld = error.code === ErrorCode.INVALID_CONFIG
     if (isTooOld) {
-      const advice = `Upgrade the cluster, or run ${commandFor(topic.name, `${RETENTION_MS}=-1`)}.`
+      const advice = `Run ${commandFor(topic.name, `${RETENTION_MS}=-1`)}, or finish the cluster's upgrade while this process runs.`
       this.#warnOnce(topic, `because the cluster does not support ${UNFINISHED} yet.`, advice)
     } else if (isForbidden(error)) this.#warnOnce(topic, "because this client lacks AlterConfigs on it.")
     else this.#warnOnce(topic, `because a request failed: ${endSentence(error.message)}`)
@@ -202,8 +207,12 @@ class Keeper {
       for (let pauseMs = RETRY_MS_FIRST; this.#later.size > 0; pauseMs = Math.min(2 * pauseMs, RETRY_MS_MAX)) {
         yield* Effect.sleep(pauseMs)
         for (const topic of this.#later.values()) {
-          if (!(yield* this.#attempt(topic))) break
+          const isDone = yield* this.#attempt(topic)
           this.#later.delete(topic.name)
+          if (isDone) continue
+          // It goes to the end, so that a problem of its own holds up no other topic.
+          this.#later.set(topic.name, topic)
+          break
         }
       }
     })
@@ -224,9 +233,13 @@ export const keepUnfinished = (client: KafkaClient, topic: KeptTopic): Effect.Ef
 export function beforeFirstJob(client: KafkaClient, topic: TopicMetadata): Effect.Effect<unknown> {
   if (topic.hasJobRetention) return Effect.void
   const keeper = keeperOf(client)
+  const look = Effect.flatMap(isChronik(client), (is) => (is ? keeper.unused.has(topic.name!) : Effect.void))
   // If this look fails, the attempt after the write repeats it, and reports the error.
-  return keeper.waitBriefly(keeper.unused.has(topic.name!))
+  return keeper.waitBriefly(look, LOOK_MS_MAX)
 }
+
+/** Others may write to the topic before this client's next job, so the look before this one no longer counts. */
+export const afterFailedJob = (client: KafkaClient, topic: string): void => keeperOf(client).forgetLook(topic)
 
 /**
  * Follows a write, and calls back once the client has tried to keep the topic. A topic that is created again is new.

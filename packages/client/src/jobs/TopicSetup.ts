@@ -16,7 +16,7 @@ import { isChronik } from "../admin/FeatureAdmin.ts"
 import { ifAllowed, isForbidden } from "../admin/Permitted.ts"
 import { replicationFactorOf } from "../admin/ReplicationFactors.ts"
 import { shareOffsets } from "../admin/ShareGroupAdmin.ts"
-import { createTopic, type NewTopic, topicConfigs, validateTopic } from "../admin/TopicAdmin.ts"
+import { type CreatedTopic, createTopic, type NewTopic, topicConfigs } from "../admin/TopicAdmin.ts"
 import { brokerError, type ClientError, clientError } from "../connection/ClientError.ts"
 import type { KafkaClient } from "../connection/KafkaClient.ts"
 import { retrying } from "../connection/Retry.ts"
@@ -148,10 +148,10 @@ export const growLike = Effect.fnUntraced(function* (
   )
 })
 
-/** Returns the replication factor that the topic gets by default, unless the broker rejects that factor. */
-const defaultFactorOf = (client: KafkaClient, topic: NewTopic): Effect.Effect<number | undefined, ClientError> =>
+/** Returns the topic as it would be with the default replication factor, unless the broker rejects that factor. */
+const byDefault = (client: KafkaClient, topic: NewTopic): Effect.Effect<CreatedTopic | undefined, ClientError> =>
   Effect.catchIf(
-    Effect.map(createTopic(client, topic, true), ({ replicationFactor }) => replicationFactor),
+    createTopic(client, topic, true),
     ({ code }: ClientError) => code === ErrorCode.INVALID_REPLICATION_FACTOR || code === ErrorCode.POLICY_VIOLATION,
     () => Effect.undefined
   )
@@ -167,10 +167,14 @@ export const createLike = Effect.fnUntraced(function* (
   if (yield* ifAllowed(topicExists(client, topic.name), false)) return false
   const factor = yield* replicationFactorOf(client, yield* client.atAny(() => client.placement(model, true)))
   const ofModel = yield* configsOf(client, model)
+  // A check counts toward the user's quota like a creation, so its result serves every attempt.
+  const usual = yield* Effect.cached(byDefault(client, topic))
   const create = Effect.fnUntraced(function* (replicas: number, minInSync?: string | null) {
+    const known = yield* usual
     // A topic that is created while nodes are missing gains replicas later only if it has the default factor.
-    const replicationFactor = replicas === (yield* defaultFactorOf(client, topic)) ? undefined : replicas
-    const defaults = yield* validateTopic(client, { ...topic, replicationFactor })
+    const replicationFactor = replicas === known?.replicationFactor ? undefined : replicas
+    const checked = known ?? (yield* createTopic(client, { ...topic, replicationFactor }, true))
+    const defaults = new Map(checked.configs.map(({ name, value }) => [name, value]))
     const configs = new Map([...needs(ofModel, defaults, yield* sizeMaxOf(client)), ...(topic.configs ?? [])])
     if (minInSync && minInSync !== defaults.get(MIN_IN_SYNC)) configs.set(MIN_IN_SYNC, minInSync)
     yield* createTopic(client, { ...topic, replicationFactor, configs })
@@ -180,8 +184,8 @@ export const createLike = Effect.fnUntraced(function* (
     const { brokers } = yield* client.metadata([])
     if (brokers.length < factor) return yield* create(brokers.length)
     // A node that is being removed is still listed, but takes no replica. The default factor leaves it out.
-    const byDefault = (yield* defaultFactorOf(client, topic)) ?? 0
-    return yield* byDefault >= Math.max(1, factor - 1) ? create(byDefault) : rejection
+    const replicas = (yield* usual)?.replicationFactor ?? 0
+    return yield* replicas >= Math.max(1, factor - 1) ? create(replicas) : rejection
   })
   return yield* create(factor, ofModel.get(MIN_IN_SYNC)).pipe(
     Effect.catchIf(({ code }) => code === ErrorCode.INVALID_REPLICATION_FACTOR, createOnFewer),

@@ -1,7 +1,7 @@
 /** Remembers which topics had never had a record when this client first saw them, although it has written since. */
 import * as Effect from "effect/Effect"
 import { END, pollOffsets } from "../admin/LogOffsets.ts"
-import type { ClientError } from "../connection/ClientError.ts"
+import { type ClientError, clientError } from "../connection/ClientError.ts"
 import type { KafkaClient } from "../connection/KafkaClient.ts"
 import { isError } from "../connection/Leaders.ts"
 
@@ -19,6 +19,10 @@ export class UnusedTopics {
     this.#partitionsOf(name).add(partition)
   }
 
+  forget(name: string): void {
+    this.#topics.delete(name)
+  }
+
   /** Waits for no leader. It fails if the answer depends on a partition that it cannot read. */
   has(name: string): Effect.Effect<boolean, ClientError> {
     const client = this.#client
@@ -33,7 +37,8 @@ export class UnusedTopics {
       for (const [at, log] of logs.entries()) if (!isError(log) && log.end === 0) unused.add(places[at]!.partition)
       if (logs.some((log, at) => !isError(log) && !unused.has(places[at]!.partition))) return false
       const error = logs.find(isError)
-      return error === undefined || (yield* error)
+      // A leader may not know a new topic yet, so its code does not say that the topic is gone.
+      return error === undefined || (yield* clientError("timeout", error.message))
     })
   }
 

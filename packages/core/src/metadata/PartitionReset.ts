@@ -4,6 +4,7 @@
  *
  * `replay` checks the conditions again, so a replica that returns before the command is applied is never discarded.
  */
+
 import { Result } from "effect"
 import { ErrorCode } from "../model/ErrorCode.ts"
 import type { ReplicaId } from "../replication/AppendRequest.ts"
@@ -17,6 +18,7 @@ import { APPLIED, type Outcome, rejected } from "./Outcome.ts"
 import { NO_NODE } from "./ReassignmentState.ts"
 import { withTopic } from "./ReplayConfigs.ts"
 import { countedReplicas, isLive, learners, NO_LEARNERS } from "./Replicas.ts"
+import { intendedReplicas } from "./ReplicationFactor.ts"
 import { hasRecords, tierOf } from "./Tiers.ts"
 import { isUnhealthy } from "./UnhealthyNodes.ts"
 
@@ -64,10 +66,6 @@ const resetObstacle = (image: MetadataImage, partition: PartitionImage): string 
   return `Node ${node} is running and has a replica, so the partition is not lost.${hint}`
 }
 
-/** Returns the reassignment target if there is one, or else the current replicas. */
-const wantedNodesOf = ({ replicas, target }: PartitionImage): ReadonlyArray<number> =>
-  target.length > 0 ? target : replicas
-
 export const decideReset = (
   image: MetadataImage,
   topic: TopicImage,
@@ -90,7 +88,9 @@ export const decideReset = (
     .filter((node) => !isLeaving(image, node) && !isUnhealthy(image.brokers, node))
   const learner = survivingLearner(image, partition)?.node
   const node =
-    learner ?? wantedNodesOf(partition).find((one) => usable.includes(one)) ?? usable[partition.logId % usable.length]
+    learner ??
+    intendedReplicas(partition).find((one) => usable.includes(one)) ??
+    usable[partition.logId % usable.length]
   if (node === undefined) {
     return reject(
       ErrorCode.ELIGIBLE_LEADERS_NOT_AVAILABLE,
@@ -134,7 +134,7 @@ export const resetPartition = (image: MetadataImage, command: ResetPartition, en
   if (before.configVersion !== command.expectedConfigVersion || learner !== node || !isLive(image.brokers, command)) {
     return rejected(ErrorCode.ELIGIBLE_LEADERS_NOT_AVAILABLE, "The partition or its nodes have changed. Try again.")
   }
-  const wanted = wantedNodesOf(before)
+  const wanted = intendedReplicas(before)
   const isComplete = wanted.length === 1 && wanted[0] === node
   const after: PartitionImage = {
     ...before,

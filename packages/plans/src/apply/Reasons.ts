@@ -108,7 +108,7 @@ const SENTENCES: Sentences<ApplyReason> = {
     `Topic ${topic} is internal, so only its owner creates it. Remove it from the file.`,
   "user-without-password": ({ user }) => `User ${user} does not exist. To create it, add passwordFile or passwordEnv.`,
   "uneven-replicas": ({ topic }) =>
-    `The partitions of ${topic} have different numbers of replicas, which stay as they are.`,
+    `The partitions of ${topic} have different numbers of replicas, which stay as they are. New partitions get the largest number. To even them out, run "chronik-effect cluster reassign ${topic} --replication-factor N".`,
   "topic-kept": ({ topic, because }) => kept(`Topic ${topic}`, because),
   "user-kept": ({ user, because }) => kept(`User ${user}`, because),
   "access-kept": ({ principal, because }) => kept(`Some access of ${principal}`, because),

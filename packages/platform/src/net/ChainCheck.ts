@@ -11,6 +11,8 @@ import type { SecureContextOptions, TLSSocket } from "node:tls"
 /** Returns OpenSSL's error about the peer's chain, or null if the chain is trusted. */
 export interface Verifier {
   verifyError: () => Error | null
+  /** Gets the error that ends the connection. */
+  onerror?: (error: Error & { readonly library?: string }) => void
 }
 
 /**

@@ -46,7 +46,7 @@ export const trustStoreOf = (text: string): TrustStore => {
     const settings = Buffer.from(body!, "base64").subarray(certificate.raw.length)
     return { certificate, pem, hasOwnSettings: settings.length > 0 && !settings.equals(TRUSTED_FOR_TLS) }
   })
-  const intermediates = entries.map(({ certificate }) => certificate).filter((one) => one.ca && !one.checkIssued(one))
+  const intermediates = entries.map(({ certificate }) => certificate).filter((one) => !one.checkIssued(one))
   return { entries, hasCycle: formsCycle(intermediates) }
 }
 
@@ -105,7 +105,8 @@ const bestVerdict = (socket: TLSSocket, trust: Trust, first: Error): Error | nul
   let error = first
   try {
     const store = trust.store()
-    if (store.entries.length === 0) return first
+    // Node's client reads the whole chain of a server that it trusts, and would never return from a cycle.
+    if (store.entries.length === 0 || (store.hasCycle && !trust.isServer)) return first
     const chain = presentedChain(socket, store)
     for (const candidate of storesFor(chain, store.entries)) {
       const verdict = checkChain(chain, candidate, trust)

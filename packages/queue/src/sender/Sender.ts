@@ -1,7 +1,7 @@
 /** Holds a queue's pending sends. Each is a plain entry with one promise, because a fiber takes kilobytes. */
 import { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
 import type { Content } from "@chronik-effect/client/jobs/JobHeaders.ts"
-import { keptJobsOf, whenKept } from "@chronik-effect/client/jobs/KeptJobs.ts"
+import { afterFailedJob, keptJobsOf, whenKept } from "@chronik-effect/client/jobs/KeptJobs.ts"
 import * as Cause from "effect/Cause"
 import * as Effect from "effect/Effect"
 import * as Latch from "effect/Latch"
@@ -108,6 +108,7 @@ export class Sender {
         confirm
       )
     }
+    afterFailedJob(this.#context.delays.client, job.topic)
     const error = Cause.squash(result.cause)
     if (!(error instanceof ClientError)) return this.#end(job, false)?.reject(error)
     if (this.#lastError?.cause !== error) this.#lastError = queueErrorOf(error)

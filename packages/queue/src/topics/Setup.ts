@@ -11,14 +11,11 @@ import type * as Scope from "effect/Scope"
 export const isCurable = (error: ClientError): boolean => refusesRecord(error) || isDeleted(error)
 
 /**
- * Returns whether the same call keeps failing until someone changes a permission, a name or a limit on records. Any other
- * error may pass, such as a lack of nodes for a new topic.
+ * Returns whether the same call keeps failing until someone changes a permission or a limit on records. Any other error
+ * may pass, such as a lack of nodes for a new topic.
  */
 export const isFinal = (error: ClientError): boolean =>
-  isForbidden(error) ||
-  refusesRecord(error) ||
-  error.kind === "unsupported" ||
-  error.code === ErrorCode.INVALID_TOPIC_EXCEPTION
+  isForbidden(error) || refusesRecord(error) || error.kind === "unsupported"
 
 /** Prepares a topic once for any number of sends, and again after it was deleted. Runs `grow` if a job does not fit. */
 export class Setup {

@@ -12,6 +12,7 @@ import { DEAD_LETTER_HEADER_PREFIX, DEAD_LETTER_MESSAGES } from "@chronik-effect
 import { endSentence } from "@chronik-effect/core/text/Sentence.ts"
 import * as Deferred from "effect/Deferred"
 import * as Effect from "effect/Effect"
+import * as Option from "effect/Option"
 import type * as Scope from "effect/Scope"
 import * as Semaphore from "effect/Semaphore"
 import { RetryJob } from "../api/Errors.ts"
@@ -121,16 +122,19 @@ export class FailedJobs {
       step._tag === "StoreRetry"
         ? retryTopics.send(content, history, step.delayMs)
         : Effect.as(this.#storeLetter(job, step.cause), true)
-    const pauseMs = backoffMs(step.failures - 1)
-    // Postponed jobs wake together, so that they share one attempt to create their topic.
-    const delayMs = step.isPostponed ? pauseMs - (performance.now() % pauseMs) : pauseMs
-    return Effect.match(step.failures > 0 ? Effect.delay(store, delayMs) : store, {
-      onSuccess: (isStored) => {
+    const stored = Effect.match(store, {
+      onSuccess: (isStored): StepResult => {
         if (isStored) this.#obstacles.clear()
         return isStored ? "done" : "refused"
       },
       onFailure: (cause) => this.#failed(history, cause)
     })
+    if (step.failures === 0) return stored
+    const pauseMs = backoffMs(step.failures - 1)
+    if (!step.isPostponed) return Effect.delay(stored, pauseMs)
+    // Postponed jobs wake together, so that they share one attempt to create their topic.
+    const pause = Effect.timeoutOption(Deferred.await(stopping), pauseMs - (performance.now() % pauseMs))
+    return Effect.flatMap(pause, (stop) => (Option.isSome(stop) ? Effect.succeed("postponed") : stored))
   }
 
   #failed({ topic, partition, offset }: History, cause: ClientError): StepResult {

@@ -140,7 +140,7 @@ export class Fate {
   }
 
   #after(step: Exclude<Step, Acknowledge>, result: StepResult, isStopping: boolean): Step {
-    if (result === "postponed" && step._tag !== "Hold" && (step._tag === "StoreLetter" || this.#dependsOnCopy))
+    if (step._tag !== "Hold" && this.#mustWait(step, result, isStopping))
       return isStopping ? DECLINE : { ...step, failures: step.failures + 1, isPostponed: true }
     switch (step._tag) {
       case "Hold":
@@ -157,6 +157,14 @@ export class Fate {
       default:
         return unreachable(step)
     }
+  }
+
+  /** Whether the job may neither go on without this store, nor use up a delivery at a stop. */
+  #mustWait({ _tag }: Exclude<Step, Acknowledge>, result: StepResult, isStopping: boolean): boolean {
+    if (result !== "postponed" && !(result === "failed" && isStopping)) return false
+    return _tag === "StoreRetry"
+      ? this.#dependsOnCopy
+      : result === "postponed" || !this.#settings.deadLetters.brokerKeeps
   }
 
   #withoutCopy(): Step {

@@ -101,6 +101,7 @@ export class JobWorker<T> {
       const { group = topic, deadLetter: wanted, configureGroup = true, retry, onDead } = this.#options
       yield* shareVersionOf(client)
       yield* ensureTopic(client, topic)
+      yield* keepUnfinished(client, keptJobsOf(topic))
       // A worker that cannot start reports only why.
       const warnings: Array<QueueError> = []
       let hasJoined = false
@@ -134,7 +135,6 @@ export class JobWorker<T> {
       const sendsRetries = rules.areKnown || retry !== undefined || deadLetters.topic !== undefined
       const policy = retryPolicyOf(retry, sendsRetries ? rules.chosenLimit : Number.POSITIVE_INFINITY)
       const retryTopics = new RetryTopics({ ...common, watch: this.#watch, sendsRetries, read: consumer.subscribe })
-      yield* keepUnfinished(client, keptJobsOf(topic))
       yield* retryTopics.start
       const endsJobs = rules.areKnown || retryTopics.areUsable || deadLetters.topic !== undefined
       if (onDead && !endsJobs && policy.attempts > rules.deliveryLimit) onError(new QueueError("CONFIG", UNSEEN_DEATHS))

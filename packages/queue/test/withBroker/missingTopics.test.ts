@@ -8,7 +8,12 @@ const broker = await startBroker({ waitTimeout: 60_000 })
 afterAll(() => broker.close())
 afterEach(() => broker.faults.clear())
 
-const CODES = ["INVALID_REPLICATION_FACTOR", "POLICY_VIOLATION", "UNKNOWN_SERVER_ERROR"] as const
+const CODES = [
+  "INVALID_REPLICATION_FACTOR",
+  "POLICY_VIOLATION",
+  "UNKNOWN_SERVER_ERROR",
+  "INVALID_TOPIC_EXCEPTION"
+] as const
 const failBad = ({ value }: Job) => (String(value).startsWith("bad") ? Promise.reject(new Error("no")) : undefined)
 
 async function withoutNewTopics(code: (typeof CODES)[number] = "POLICY_VIOLATION") {

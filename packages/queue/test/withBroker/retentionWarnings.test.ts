@@ -128,6 +128,23 @@ it.each(USES)("leaves a topic with records as it is after %s, and names the comm
   expect(t.warnings()[0]).toContain("because it had records before")
 })
 
+it("keeps the jobs of an empty topic whose leader does not know it yet", async () => {
+  const t = await withTopic()
+  const lag = broker.faults.on("ListOffsets").error("UNKNOWN_TOPIC_OR_PARTITION")
+  await t.send("a")
+  expect(t.warnings()).toEqual([expect.stringContaining("UNKNOWN_TOPIC_OR_PARTITION")])
+  lag.remove()
+  await expect.poll(t.mode).toBe("keep")
+})
+
+it("counts the records that others write after a send has failed", async () => {
+  const t = await withTopic({ "max.message.bytes": "1000" })
+  await expect(t.send("a".repeat(2_000))).rejects.toThrow("MESSAGE_TOO_LARGE")
+  await broker.produce(t.topic, { value: "1" })
+  await t.send("a")
+  expect([await t.mode(), t.warnings().length]).toEqual([undefined, 1])
+})
+
 it("counts records that are deleted", async () => {
   const t = await withTopic()
   await broker.produce(t.topic, { partition: 1, value: "1" })

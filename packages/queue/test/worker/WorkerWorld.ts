@@ -308,7 +308,7 @@ export class WorkerWorld {
     if (delivery.isPostponed) {
       // The job may go without its copy, or run again after a stop.
       if (isStopping || job.faults === 0) job.faults++
-      return fate.completed("postponed", isStopping)
+      return fate.completed(this.#random.pick(["postponed", "failed"]), isStopping)
     }
     const result = this.#random.chance(2 * this.#faultRate) ? this.#random.pick(["failed", "refused"] as const) : "done"
     if (result !== "done") job.faults++

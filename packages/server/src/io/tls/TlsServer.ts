@@ -7,14 +7,15 @@
  *
  * Node's TLS module does the work, and is loaded only if a listener needs it.
  */
+
 import type * as net from "node:net"
 import type { SecureContextOptions, Server, TLSSocket } from "node:tls"
 import { endSentence } from "@chronik-effect/core/text/Sentence.ts"
-import { trustAnyEntry, trustStoreOf } from "@chronik-effect/platform/net/TrustStore.ts"
 import { runtime } from "@chronik-effect/platform/runtime/Runtime.ts"
 import { codeOf, reasonOf } from "@chronik-effect/platform/runtime/Thrown.ts"
 import { Data } from "effect"
 import type { NetSocket } from "../net/Net.ts"
+import { type Accept, trustAnyEntryOf } from "./ClientTrust.ts"
 import { type Outcome, SecuredSocket, trustedCertificateOf } from "./SecuredSocket.ts"
 
 export type ClientCertificates = "optional" | "none" | "requested" | "required"
@@ -90,10 +91,9 @@ export const makeTlsServer = ({
   const clientAuth = { requestCert: clients !== "none", rejectUnauthorized: clients === "required" }
   let presented = createOrReject(read)
   const server = createOrReject(() => createServer({ ...presented, ...clientAuth }))
-  const applyTrust = () => {
-    if (clients !== "none") trustAnyEntryOf(server, presented)
-  }
-  createOrReject(applyTrust)
+  const acceptWith = (files: TlsFiles): Accept =>
+    trustAnyEntryOf(server, clients === "none" ? {} : files, () => presented === files)
+  let accept = createOrReject(() => acceptWith(presented))
   let seen = generation?.()
   let rejection: string | undefined
   let checkedMicros = runtime.micros()
@@ -108,7 +108,7 @@ export const makeTlsServer = ({
         checkRenewal?.(presented, fresh)
         server.setSecureContext(fresh)
         presented = fresh
-        applyTrust()
+        accept = acceptWith(fresh)
       }
       rejection = undefined
     } catch (error) {
@@ -117,7 +117,7 @@ export const makeTlsServer = ({
       rejection = reason
     }
   }
-  const startHandshake = makeHandshakes(server, clients, warn)
+  const startHandshake = makeHandshakes(server, (socket) => accept(socket), clients, warn)
   const handshake = (socket: net.Socket, outcome: Outcome) => {
     reloadIfChanged()
     startHandshake(socket, outcome)
@@ -145,32 +145,8 @@ export const makeTlsServer = ({
   }
 }
 
-/** Applies the rule of `TrustStore.ts` to the server's next handshakes. `files` are the ones that it uses now. */
-const trustAnyEntryOf = (server: Server, files: TlsFiles): void => {
-  server.removeAllListeners("keylog")
-  const store = trustStoreOf(files.ca ?? "")
-  // With a single CA, OpenSSL's first verdict is final.
-  if (store.entries.length <= 1 && store.entries.every(({ certificate }) => certificate.ca)) return
-  let hasTickets = true
-  const preventResumption = () => {
-    // Node cannot withhold the ticket of one session. The new context also rejects the tickets of the old one.
-    if (hasTickets)
-      server.setSecureContext({
-        ...files,
-        secureOptions: process.getBuiltinModule("node:crypto").constants.SSL_OP_NO_TICKET
-      })
-    hasTickets = false
-  }
-  const known = new WeakSet<TLSSocket>()
-  // No other event names a socket before Node acts on the verdict.
-  server.on("keylog", (_line, socket) => {
-    if (!known.has(socket)) trustAnyEntry(socket, { ...files, isServer: true, store: () => store, preventResumption })
-    known.add(socket)
-  })
-}
-
 /** Returns a function that passes a socket to the server, and reports the end of its handshake. */
-const makeHandshakes = (server: Server, clients: ClientCertificates, warn: TlsSettings["warn"]) => {
+const makeHandshakes = (server: Server, accept: Accept, clients: ClientCertificates, warn: TlsSettings["warn"]) => {
   /** Pending handshakes, keyed by remote address, because Node does not say which plain socket a TLS socket wraps. */
   const pending = new Map<string, Outcome>()
   const addressOf = (socket: net.Socket) => `${socket.remoteAddress} ${socket.remotePort}`
@@ -189,7 +165,7 @@ const makeHandshakes = (server: Server, clients: ClientCertificates, warn: TlsSe
     const address = addressOf(socket)
     pending.set(address, outcome)
     socket.on("close", () => pending.delete(address))
-    server.emit("connection", socket)
+    accept(socket)
   }
 }
 
