@@ -118,6 +118,12 @@ describe.each(Object.entries(SPAN_READERS))("%s", (_, read) => {
     const { result } = await play({ leaders: () => [[1, 0]], log: () => ({ epoch: 0, start: 7, end: 4 }) }, read)
     expect(result).toEqual([{ start: 7, end: 7 }])
   })
+
+  it("does not take an unknown start for an offset", async () => {
+    let asked = 0
+    const log = () => ({ epoch: 0, start: asked++ === 0 ? -1 : 2, end: 9 })
+    expect((await play({ leaders: () => [[1, 0]], log }, read)).result).toEqual([{ start: 2, end: 9 }])
+  })
 })
 
 const HEALTHY: Log = { epoch: 0, start: 2, end: 9 }

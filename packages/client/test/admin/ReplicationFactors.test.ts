@@ -17,9 +17,11 @@ interface Scene {
   readonly move?: { addingReplicas: Array<number>; removingReplicas: Array<number> }
   readonly mayList?: boolean
   readonly errorCode?: number
+  /** Whether the controller never lists the reassignments. */
+  readonly isSilent?: boolean
 }
 
-async function observe({ listed, replicaCounts = [], move, mayList = true, errorCode = 0 }: Scene) {
+async function observe({ listed, replicaCounts = [], move, mayList = true, errorCode = 0, isSilent }: Scene) {
   const offered = [
     { api: MetadataApi, minVersion: 12, maxVersion: 12 },
     { api: DescribeClusterApi, minVersion: 0, maxVersion: 0 },
@@ -28,6 +30,7 @@ async function observe({ listed, replicaCounts = [], move, mayList = true, error
   await using broker = await startFakeBroker(offered, ({ apiKey, reply }) => {
     if (apiKey === DescribeClusterApi.key)
       return reply({ clusterAuthorizedOperations: operationBits(mayList ? [Operation.DESCRIBE] : []) })
+    if (apiKey === ListPartitionReassignmentsApi.key && isSilent) return
     if (apiKey === ListPartitionReassignmentsApi.key)
       return reply({ errorCode, topics: move ? [{ name: "t", partitions: [{ partitionIndex: 0, ...move }] }] : [] })
     const partitions = listed.map((replicaNodes, partitionIndex) => ({ partitionIndex, leaderId: 1, replicaNodes }))
@@ -63,7 +66,8 @@ it.each<[string, Scene, number, boolean, boolean]>([
     3,
     false,
     true
-  ]
+  ],
+  ["the shortest list, if the controller is silent", { listed: [MOVING, CALM], isSilent: true }, 3, false, true]
 ])("takes %s", async (_, scene, factor, isUniform, asksForMoves) => {
   expect(await observe(scene)).toEqual({ factor, isUniform, asksForMoves })
 })

@@ -111,3 +111,24 @@ it("does not start a group that would skip jobs because the cluster cannot store
   await t.work()
   await t.untilConfirmed("accept a#1")
 })
+
+it("asks for an operator once the dead-letter topic turns out to be forbidden", async () => {
+  const t = await withoutNewTopics()
+  await t.work()
+  broker.faults.on("CreateTopics").error("TOPIC_AUTHORIZATION_FAILED")
+  t.recover()
+  await expect.poll(() => t.errors.join()).toMatch(/TOPIC_AUTHORIZATION_FAILED.*restart the worker/)
+})
+
+it("reports a reason again if it returns after a letter was stored", async () => {
+  const t = await withoutNewTopics()
+  await t.work(() => Promise.reject(new RejectJob()))
+  await t.send("a")
+  await t.untilReported("dlq")
+  t.recover()
+  await t.untilConfirmed("reject a#1")
+  broker.faults.on("CreateTopics").error("POLICY_VIOLATION")
+  await broker.adminClient.deleteTopic({ topic: `dlq.${t.topic}` })
+  await t.send("b")
+  await expect.poll(t.waits).toHaveLength(2)
+})

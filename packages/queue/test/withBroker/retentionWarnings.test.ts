@@ -188,3 +188,12 @@ it("leaves a dead-letter topic with records as it is", async () => {
   expect((await broker.adminClient.topic({ topic })).configs[MODE]).toBeUndefined()
   expect(t.warnings()).toEqual([expect.stringContaining(`Dead letters can expire from topic ${topic}`)])
 })
+
+it("does not take a partition that it cannot read for an empty one", async () => {
+  const t = await withTopic()
+  await broker.produce(t.topic, { partition: 2, value: "1" })
+  const fault = broker.faults.on("ListOffsets").error("UNKNOWN_SERVER_ERROR")
+  onTestFinished(() => void fault.remove())
+  await t.send("a")
+  expect([await t.mode(), t.warnings()]).toEqual([undefined, [expect.stringContaining("UNKNOWN_SERVER_ERROR")]])
+})

@@ -204,3 +204,13 @@ it.effect("a target replica whose node is down is offline, also while its partit
     })
   )
 )
+
+it.effect("Metadata counts only the target replicas of a moving partition", () =>
+  onCluster({ commands: [...BASE, moving] }, () =>
+    Effect.gen(function* () {
+      const { topics } = yield* ask(yield* makeMetadata, 12, { topics: [{ name: "b" }], includeReplicaCounts: true })
+      expect(topics[0]!.partitions[1]!.replicaNodes).toHaveLength(2)
+      expect(topics[0]!.replicaCounts).toEqual([1, 1])
+    })
+  )
+)
