@@ -8,6 +8,7 @@ import { createServer as createHttpsServer } from "node:https"
 import { type AddressInfo, connect as connectPlain, createServer as createPlainServer, type Server } from "node:net"
 import { tmpdir } from "node:os"
 import { join } from "node:path"
+import { text } from "node:stream/consumers"
 import tls, { type ConnectionOptions, type SecureVersion } from "node:tls"
 import { openClients } from "@chronik-effect/admin/NodeClient.ts"
 import { httpCall, keepAliveAgent } from "@chronik-effect/platform/http/HttpPool.ts"
@@ -363,8 +364,7 @@ describe("a trust store", { tags: ["openssl"] }, () => {
     })
     const reply = (socket: tls.TLSSocket) => socket.on("error", () => {}).end(`${socket.authorized}`)
     const port = await portOf(createPlainServer((plain) => server.wrap(plain, reply)))
-    const isTrusted = async (peer: Issued, at = port) =>
-      `${(await once(tls.connect(at, "127.0.0.1", { ...peer, ca: own.cert }), "data"))[0]}`
+    const isTrusted = (peer: Issued, at = port) => text(tls.connect(at, "127.0.0.1", { ...peer, ca: own.cert }))
     const removeOld = async (records: number) => {
       if (records !== 1) return
       store = pemOf(renewed)
