@@ -31,6 +31,7 @@ export const FOREIGN_TEXT: Exceptions = new Map([
   ["platform/net/NetClient.ts#tlsProblem", "reads OpenSSL's message"],
   ["platform/runtime/Host.ts#openFilesLimit", "parses /proc"],
   ["queue/api/Reports.ts#stackOf", "finds the frames in V8's stack trace"],
+  ["server/io/tls/ClientTrust.ts#ignoreSignatureError", "reads the name of the OpenSSL library that has failed"],
   ["queue/mover/Lane.ts#Lane", "parses the released encoding of a commit's metadata"],
   ["schemas/json/Validator.ts#Validator", "Ajv's keyword has a space"],
   ["schemas/protobuf/Identity.ts#keepsOption", "parses the user's schema"],
