@@ -227,7 +227,7 @@ describe("a cluster of three, as Kafka clients see it", { timeout: PATIENCE_MS }
     expect((await admin.topic({ topic: name })).partitions).toMatchObject(shown)
     expect(JSON.parse((await cluster.run("topic", "describe", name, "--json")).stdout).partitions).toMatchObject(shown)
     const underReplicated = indexes.length
-    expect((await admin.topics({ search: name })).topics).toMatchObject([{ replicationFactor: 1, underReplicated }])
+    expect((await admin.topics({ search: name })).topics).toMatchObject([{ replicationFactor: 2, underReplicated }])
     expect((await admin.cluster()).trouble.filter(({ topic }) => topic === name)).toHaveLength(underReplicated)
     await first(DeleteTopicsApi, { topicNames: [name], topics: [{ name }], timeoutMs: PATIENCE_MS })
     await throttle(1)

@@ -28,7 +28,7 @@ interface GroupJson {
 
 interface StatusJson {
   readonly behind: ReadonlyArray<{ readonly topic: string }>
-  readonly moves: ReadonlyArray<{ readonly topic: string; readonly partition: number; readonly adding: Nodes }> | null
+  readonly moves: ReadonlyArray<{ readonly topic: string; readonly partition: number; readonly removing: Nodes }> | null
 }
 
 const sortedTexts = (values: ReadonlyArray<unknown>): ReadonlyArray<string> =>
@@ -78,14 +78,19 @@ export const compareTopicViews = async (stage: Stage): Promise<void> => {
   const partitions = (await admin.topic({ topic: name })).partitions.map((one) => ({ ...one, isr: one.inSync }))
   check(stage, "the console's topic", topicOf(topic), topicOf({ partitions }))
   check(stage, "the console's cluster", movesOf(status), movesOf(await admin.cluster()))
-  // This is how kafka-topics derives the replication factor.
+  // The factor is that of the target, whereas kafka-topics shows the one before the move.
   const factorOf = (partition: number): number =>
     topic.partitions[partition]!.replicas.length -
-    (status.moves?.find((move) => move.topic === name && move.partition === partition)?.adding.length ?? 0)
+    (status.moves?.find((move) => move.topic === name && move.partition === partition)?.removing.length ?? 0)
   const underReplicated = status.behind.filter((one) => one.topic === name).length
   const listed = (await admin.topics({})).topics.find((one) => one.topic === name)
   const figures = [listed?.replicationFactor, listed?.underReplicated]
-  check(stage, "the console's topics", [factorOf(0), underReplicated], figures)
+  check(
+    stage,
+    "the console's topics",
+    [Math.max(...topic.partitions.map((_, at) => factorOf(at))), underReplicated],
+    figures
+  )
 }
 
 export const compareGroupViews = async (stage: Stage): Promise<void> => {
