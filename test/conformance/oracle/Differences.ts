@@ -155,6 +155,19 @@ export const untestedCases: ReadonlyArray<UntestedCase> = [
       "caught up. A removed replica stays in the list of replicas until the end, but is no longer in sync."
   },
   {
+    what: "A topic gets more partitions during a reassignment, or its partitions differ in their number of replicas.",
+    reason:
+      "Kafka gives the new partitions as many replicas as the first partition lists, including those that it is about " +
+      "to lose. chronik-effect uses the topic's [replication factor](../reference/operations.md#reassignments). A " +
+      "manual assignment can have either number."
+  },
+  {
+    what: "The clock jumps while a transaction is open.",
+    reason:
+      "Kafka compares the start with the wall clock, and aborts the transaction. chronik-effect measures the timeout " +
+      "on the monotonic clock. After a failover, it [leaves out time that is in doubt](../reference/operations.md#clock-jumps)."
+  },
+  {
     what: "A reassignment is cancelled or gets another target.",
     reason:
       "Kafka cancels at once, and adds the previous target to the replicas to remove. chronik-effect drops unfinished " +

@@ -142,6 +142,12 @@ export class Connection {
     return this.oldest?.dueMs
   }
 
+  /** How long the broker has owed a response without sending any part of one. */
+  get silentMs(): number {
+    const nowMs = monotonicMsOf(this.clock)
+    return Math.max(0, nowMs - Math.max(this.dueMs ?? nowMs, this.heardMs))
+  }
+
   /** Whether a request is waiting for its response. A long poll counts only if it has taken much longer than it asked. */
   get isWaiting(): boolean {
     return (this.dueMs ?? Number.POSITIVE_INFINITY) <= monotonicMsOf(this.clock)

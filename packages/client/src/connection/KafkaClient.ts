@@ -10,7 +10,6 @@
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { MetadataApi, type MetadataResponse } from "@chronik-effect/core/protocol/messages/03_Metadata.ts"
 import { FindCoordinatorApi } from "@chronik-effect/core/protocol/messages/10_FindCoordinator.ts"
-import { monotonicMs } from "@chronik-effect/platform/runtime/MonotonicTime.ts"
 import * as Context from "effect/Context"
 import * as Effect from "effect/Effect"
 import * as Exit from "effect/Exit"
@@ -166,8 +165,7 @@ export class KafkaClient {
     const addresses = [...this.brokers.values(), ...this.bootstrap]
     const openMs = addresses.length > 1 ? this.passOverMs : undefined
     const rotated = addresses.map((_, i) => addresses[(i + this.failures) % addresses.length]!)
-    const nowMs = yield* monotonicMs
-    const isLate = (address: Address) => this.shared(address).silentMs(nowMs) >= (this.silentAfterMs ?? Infinity) / 4
+    const isLate = (address: Address) => this.shared(address).silentMs >= (this.silentAfterMs ?? Infinity) / 4
     const rank = (address: Address) => (isLate(address) ? 2 : Number(this.partitioned.has(keyOf(address))))
     for (const address of rotated.sort((a, b) => rank(a) - rank(b))) {
       if (this.unresponsive.has(keyOf(address))) continue
@@ -388,8 +386,8 @@ export class KafkaClient {
       // This attempt outlives the call, so that later calls fail at once until the broker is back.
       if (!shared.isOpening) yield* Effect.forkIn(shared.get(), this.scope, { startImmediately: true })
       const error = errorFor({ _tag: "broker-timeout", address: keyOf(broker) })
-      const silence: Effect.Effect<never, ClientError> = Effect.flatMap(monotonicMs, (nowMs) => {
-        const leftMs = silentAfterMs - shared.silentMs(nowMs)
+      const silence: Effect.Effect<never, ClientError> = Effect.suspend(() => {
+        const leftMs = silentAfterMs - shared.silentMs
         return leftMs > 0 ? Effect.delay(silence, leftMs) : Effect.fail(error)
       })
       return yield* Effect.raceFirst(silence, work)

@@ -1,5 +1,7 @@
 /** The connection to one broker that a client's calls share. Opening it never delays a call to another broker. */
-import { monotonicMs } from "@chronik-effect/platform/runtime/MonotonicTime.ts"
+
+import { monotonicMsOf } from "@chronik-effect/platform/runtime/MonotonicTime.ts"
+import * as Clock from "effect/Clock"
 import * as Effect from "effect/Effect"
 import * as Exit from "effect/Exit"
 import * as Scope from "effect/Scope"
@@ -18,7 +20,7 @@ export class SharedConnection {
   /** The scope of the last attempt. The next one closes it, so that the client does not keep every broken connection. */
   #scope: Scope.Closeable | undefined
   /** When the current attempt to connect began, or the first of the attempts before it that all timed out. */
-  #openingSinceMs: number | undefined
+  #opening: { readonly clock: Clock.Clock; readonly sinceMs: number } | undefined
   /** The error of the last attempt that has used up the whole timeout. */
   #timeout: ClientError | undefined
 
@@ -27,10 +29,10 @@ export class SharedConnection {
     this.#open = open
   }
 
-  /** Returns how long the broker has owed a response without sending any part of one. */
-  silentMs(nowMs: number): number {
-    const { dueMs = nowMs, heardMs = 0 } = this.#connection ?? {}
-    return Math.max(0, nowMs - (this.#openingSinceMs ?? Math.max(dueMs, heardMs)))
+  /** Like `Connection.silentMs`. Each time is read from the clock that began it, because callers can have different ones. */
+  get silentMs(): number {
+    const opening = this.#opening
+    return opening === undefined ? (this.#connection?.silentMs ?? 0) : monotonicMsOf(opening.clock) - opening.sinceMs
   }
 
   /** Concurrent callers share one new connection, or one timeout. */
@@ -39,18 +41,18 @@ export class SharedConnection {
       if (this.#connection?.isOpen === true) return Effect.succeed(this.#connection)
       const earlier = this.#timeout
       return this.#turn.withPermit(
-        Effect.flatMap(monotonicMs, (nowMs) => {
+        Clock.clockWith((clock) => {
           if (this.#connection?.isOpen === true) return Effect.succeed(this.#connection)
-          return this.#timeout && this.#timeout !== earlier ? Effect.fail(this.#timeout) : this.#attempt(openMs, nowMs)
+          return this.#timeout && this.#timeout !== earlier ? Effect.fail(this.#timeout) : this.#attempt(openMs, clock)
         })
       )
     })
   }
 
-  #attempt(openMs: number | undefined, nowMs: number): Effect.Effect<Connection, ClientError> {
+  #attempt(openMs: number | undefined, clock: Clock.Clock): Effect.Effect<Connection, ClientError> {
     let hasTimedOut = false
     this.isOpening = true
-    this.#openingSinceMs ??= nowMs
+    this.#opening ??= { clock, sinceMs: monotonicMsOf(clock) }
     const [earlier, scope] = [this.#scope, Scope.forkUnsafe(this.#clientScope)]
     this.#scope = scope
     return (earlier === undefined ? Effect.void : Scope.close(earlier, Exit.void)).pipe(
@@ -68,7 +70,7 @@ export class SharedConnection {
       Effect.ensuring(
         Effect.sync(() => {
           this.isOpening = false
-          if (!hasTimedOut) this.#openingSinceMs = undefined
+          if (!hasTimedOut) this.#opening = undefined
         })
       )
     )

@@ -59,9 +59,10 @@ it.effect("a broker is silent only since the last bytes of its response", () =>
     const shared = new SharedConnection(() => open, yield* Effect.scope)
     yield* Effect.forkChild((yield* shared.get()).request(FetchApi, {}), { startImmediately: true })
     yield* TestClock.adjust(4_000)
-    expect(shared.silentMs(4_000)).toBe(4_000)
+    expect(shared.silentMs).toBe(4_000)
     receive(Uint8Array.of(0, 16, 0, 0))
-    expect(shared.silentMs(6_000)).toBe(2_000)
+    yield* TestClock.adjust(2_000)
+    expect(shared.silentMs).toBe(2_000)
   })
 )
 
