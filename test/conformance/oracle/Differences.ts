@@ -130,7 +130,7 @@ export const untestedCases: ReadonlyArray<UntestedCase> = [
   {
     what: "A subscribed topic grows, or is created or deleted, after a group has returned to the classic protocol without a rebalance.",
     reason:
-      "No member knows that it is the leader, so in Kafka nobody reads the new partitions until the next rebalance. " +
+      "No member knows that it is the leader, so in Kafka no member reads the new partitions until the next rebalance. " +
       "Until the group's first classic rebalance, chronik-effect's coordinator watches the topics and starts one."
   },
   {

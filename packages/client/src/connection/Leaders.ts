@@ -87,7 +87,7 @@ export const atLeadersIn = Effect.fnUntraced(function* <A>(
   return results
 })
 
-/** Reads the places again whose results are wanted anew, and returns all results. */
+/** Reads again the places whose results `isWanted` selects, and returns all results. */
 export const readAgain = Effect.fnUntraced(function* <A, E>(
   places: ReadonlyArray<Place>,
   results: Results<A>,

@@ -229,7 +229,7 @@ function keeperOf(client: KafkaClient): Keeper {
 export const keepUnfinished = (client: KafkaClient, topic: KeptTopic): Effect.Effect<unknown> =>
   Effect.suspend(() => keeperOf(client).keep(topic))
 
-/** Precedes the first write to a job topic, after which nobody could tell that the topic had no records. */
+/** Precedes the first write to a job topic, after which its offsets no longer show that it had no records. */
 export function beforeFirstJob(client: KafkaClient, topic: TopicMetadata): Effect.Effect<unknown> {
   if (topic.hasJobRetention) return Effect.void
   const keeper = keeperOf(client)
