@@ -2,6 +2,7 @@
 
 import { ConnectionWatch } from "@chronik-effect/client/connection/ConnectionWatch.ts"
 import { ConfigSource } from "@chronik-effect/core/config/BrokerConfig.ts"
+import { UNDO_MS } from "@chronik-effect/core/config/RetentionChange.ts"
 import { FORMAT_BASE } from "@chronik-effect/core/metadata/MetadataImage.ts"
 import { isRestoring } from "@chronik-effect/core/metadata/RestoreVariables.ts"
 import { compress, decompress } from "@chronik-effect/platform/compression/Compression.ts"
@@ -104,6 +105,7 @@ const WalNotifications = Layer.effectDiscard(
 const layerMigration = (directory: string) =>
   Layer.effectDiscard(Effect.flatMap(NodeIdentity, (identity) => migrate(directory, identity, DIRECTORY_STEPS)))
 
+const RETENTION_INTERVAL = "log.retention.check.interval.ms"
 const DEDUPE_BYTES = "log.cleaner.dedupe.buffer.size"
 
 /** The log cleaner, with the current broker configs. */
@@ -402,7 +404,11 @@ const layerLogs = (config: NodeConfigShape, { descriptors, ...platform }: Platfo
   Layer.mergeAll(
     Cleaning,
     Scrubbing,
-    Retention.layer({ checkIntervalMs: config.broker.integer("log.retention.check.interval.ms"), awaitsHolds: true })
+    Retention.layer({
+      checkIntervalMs: config.broker.integer(RETENTION_INTERVAL),
+      fullCheckIntervalMs: config.broker.isSet(RETENTION_INTERVAL) ? undefined : UNDO_MS,
+      awaitsHolds: true
+    })
   ).pipe(
     Layer.provideMerge(Flusher.layer),
     Layer.provideMerge(

@@ -31,5 +31,11 @@ export const PRIVATE_ROWS: ReadonlyArray<KafkaRow> = [
     allowed: "ELECTION_NOT_NEEDED",
     request: ({ topic }) => ({ topic, execute: true })
   }),
+  reads("PreviewConfigs", ["DESCRIBE_CONFIGS topic", "DESCRIBE topic"], {
+    given,
+    request: ({ topic }) => ({ resourceType: 2, resourceName: topic, replicas: [{ topic, partition: 0 }] })
+  }),
+  // It runs the guard of the request that it validates, and returns a denial as its result.
+  reads("ValidateRequest", [], { allowed: "UNSUPPORTED_VERSION", request: () => ({ apiKey: 3 }) }),
   changes("AlterMembership", ["ALTER_CONFIGS cluster"], { request: () => ({ nodeId: 9, membership: "observer" }) })
 ]

@@ -68,23 +68,27 @@ export const leavingFindings = (status: ClusterStatus, node: number): ReadonlyAr
 export const leavingProblem = (status: ClusterStatus, node: number): string | undefined =>
   leavingFindings(status, node)[0]?.message
 
+/** Returns the partitions whose replica on a leaving node no running node can replace. */
+export const losingReplica = (status: ClusterStatus, node: number): ReturnType<typeof settledPartitions> => {
+  const remainingNodes = status.nodes.filter((one) => one.node !== node && one.alive).length
+  return settledPartitions(status).filter(({ replicas }) => replicas.includes(node) && replicas.length > remainingNodes)
+}
+
 /**
  * Returns an error message if removing the node would leave topics with fewer replicas. `overrideOption` names the option that
  * allows that.
  */
 export const removalProblem = (status: ClusterStatus, node: number, overrideOption: string): string | undefined => {
   const { nodes } = status
-  const partitions = settledPartitions(status)
-  const remainingNodes = nodes.filter((one) => one.node !== node && one.alive).length
-  const losingReplica = partitions.filter(({ replicas }) => replicas.includes(node) && replicas.length > remainingNodes)
-  if (losingReplica.length === 0) return undefined
+  const losing = losingReplica(status, node)
+  if (losing.length === 0) return undefined
   const down = nodes.filter((one) => one.node !== node && !one.alive).map((one) => one.node)
   const hint =
     down.length === 0
       ? ""
       : `These other nodes are down: ${down.join(", ")}. Check that node ${node} is the one to remove. `
   return (
-    `${hint}Without node ${node} there are too few nodes for all replicas of ${topicsOf(losingReplica)}. ` +
+    `${hint}Without node ${node} there are too few nodes for all replicas of ${topicsOf(losing)}. ` +
     `${down.length === 0 ? "Add" : "Start or add"} a node first, or ` +
     `accept one replica fewer with ${overrideOption}.`
   )

@@ -18,20 +18,12 @@ const call =
     api: Api<Wire, Res>,
     fallback: Overloaded.Call<Req, Res>
   ): Overloaded.Call<Req, Res> =>
-  (connection, request, waitMs) => {
-    const { address, passesPrivateCalls: passes } = connection
-    if (!connection.offeredPrivately.has(api.key) || passes.get(address) === false)
-      return fallback(connection, request, waitMs)
-    return connection.request(api, request, waitMs).pipe(
-      Effect.tap(() => Effect.sync(() => passes.set(address, true))),
-      Effect.tapError(() =>
-        Effect.sync(() => {
-          // A proxy may forward the announcement and still reject the key. The caller's retry then uses the fallback.
-          if (!connection.isOpen && !passes.has(address)) passes.set(address, false)
-        })
-      )
+  (connection, request, waitMs) =>
+    Effect.filterOrElse(
+      connection.requestIfOffered(api, request, waitMs),
+      (response) => response !== undefined,
+      () => fallback(connection, request, waitMs)
     )
-  }
 
 export const importBatches = call(ImportBatchesApi, Overloaded.importBatches)
 export const checkImportBacklog = call(CheckImportBacklogApi, Overloaded.checkImportBacklog)

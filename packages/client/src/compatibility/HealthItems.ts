@@ -18,7 +18,8 @@ export const problemCondition = (
     severity: row?.severity ?? "problem",
     reason: reason ?? { _tag: kind, ...place },
     message,
-    remedy: row?.remedy ?? FOLLOW_MESSAGE,
+    // A reason has the fields of its tag, and TypeScript cannot relate the tag to its row.
+    remedy: (reason && row?.underWay?.(reason as never)) ?? row?.remedy ?? FOLLOW_MESSAGE,
     node
   }
 }

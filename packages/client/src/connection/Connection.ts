@@ -36,6 +36,7 @@ import {
 import { monotonicMsOf } from "@chronik-effect/platform/runtime/MonotonicTime.ts"
 import { inSlices } from "@chronik-effect/platform/runtime/Slices.ts"
 import * as Clock from "effect/Clock"
+import * as Context from "effect/Context"
 import * as Deferred from "effect/Deferred"
 import * as Effect from "effect/Effect"
 import type * as Scope from "effect/Scope"
@@ -91,6 +92,19 @@ export interface VersionBounds {
   readonly minVersion: number
   readonly maxVersion: number
 }
+
+/** Returns what happens instead of a typed request, or undefined to send it. */
+type Gate = <Req>(
+  connection: Connection,
+  api: Api<Req>,
+  version: number,
+  value: Partially<Req>
+) => Effect.Effect<never, ClientError> | undefined
+
+/** Set by `Rehearsal`. */
+export const RequestGate: Context.Reference<Gate | undefined> = Context.Reference("chronik/client/RequestGate", {
+  defaultValue: (): Gate | undefined => undefined
+})
 
 const MAX_FRAME_BYTES = 512 * 1024 * 1024
 /** A connection that receives this much per timeout is slow, not dead. A retry would only start its downloads over. */
@@ -272,6 +286,25 @@ export class Connection {
     })
   }
 
+  /** Sends a private call. Returns undefined if the broker does not offer it, or if a proxy has not let one through. */
+  requestIfOffered<Req, Res>(
+    api: Api<Req, Res>,
+    value: Partially<Req>,
+    waitMs = 0
+  ): Effect.Effect<Res | undefined, ClientError> {
+    const { address, passesPrivateCalls: passes } = this
+    if (!this.offeredPrivately.has(api.key) || passes.get(address) === false) return Effect.undefined
+    return this.request(api, value, waitMs).pipe(
+      Effect.tap(() => Effect.sync(() => passes.set(address, true))),
+      Effect.tapError(() =>
+        Effect.sync(() => {
+          // A proxy may forward the announcement and still reject the key. The caller's retry then does without it.
+          if (!this.isOpen && !passes.has(address)) passes.set(address, false)
+        })
+      )
+    )
+  }
+
   requestIn<Req, Res>(
     api: Api<Req, Res>,
     version: number,
@@ -280,6 +313,17 @@ export class Connection {
   ): Effect.Effect<Res, ClientError> {
     const tooLong = tooLongIn(value)
     if (tooLong !== undefined) return Effect.fail(tooLong)
+    return Effect.withFiber(
+      (fiber) => fiber.getRef(RequestGate)?.(this, api, version, value) ?? this.send(api, version, value, waitMs)
+    )
+  }
+
+  private send<Req, Res>(
+    api: Api<Req, Res>,
+    version: number,
+    value: Partially<Req>,
+    waitMs: number
+  ): Effect.Effect<Res, ClientError> {
     return Effect.callback((resume) => {
       const correlationId = this.allocateCorrelationId()
       const parts = encodeRequestFrame(api, version, correlationId, this.clientId, value)

@@ -110,7 +110,9 @@ const otherConditions = (reports: Reports): ReadonlyArray<Condition> =>
       }
       if (one.item !== "disk" || one.freeBytes === null || one.totalBytes === null) return []
       const space = { node, freeBytes: one.freeBytes, totalBytes: one.totalBytes }
-      return isLow(space) ? conditionOf({ _tag: "low-disk-space", ...space }, node) : []
+      return isLow(space)
+        ? conditionOf({ _tag: "low-disk-space", ...space, expiringBytes: one.expiringBytes }, node)
+        : []
     })
   )
 

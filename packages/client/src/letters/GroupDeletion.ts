@@ -3,6 +3,7 @@
 import { RETRY_PREFIX } from "@chronik-effect/core/model/TopicRoles.ts"
 import type { ReadRecord } from "@chronik-effect/core/record/Records.ts"
 import * as Effect from "effect/Effect"
+import type * as Exit from "effect/Exit"
 import { describeConfigs } from "../admin/ConfigAdmin.ts"
 import { deleteGroup } from "../admin/GroupAdmin.ts"
 import { shareOffsets } from "../admin/ShareGroupAdmin.ts"
@@ -39,11 +40,11 @@ const spareOriginals = Effect.fnUntraced(function* (
     yield* clientError("unsupported", `Topic ${topic} is too large to check whether its dead letters need them.`)
 })
 
-/** Deletes a group of any type. Returns a warning if finished retries remain. */
-export const deleteGroupAndRetries = Effect.fnUntraced(function* (
+/** Returns the offset below which each retry topic goes with the group. Nothing goes if `checked` has failed. */
+export const finishedRetries = Effect.fnUntraced(function* (
   client: KafkaClient,
   group: string
-): Effect.fn.Return<string | undefined, ClientError> {
+): Effect.fn.Return<{ readonly ends: ReadonlyMap<string, number>; readonly checked: Exit.Exit<void, ClientError> }> {
   // A broker without share groups rejects this request. The deletion reports any other problem.
   const offsets = yield* Effect.orElseSucceed(shareOffsets(client, group), () => [])
   const own = new Set(
@@ -52,6 +53,15 @@ export const deleteGroupAndRetries = Effect.fnUntraced(function* (
   const finished = offsets.filter((one) => one.partition === 0 && one.offset > 0 && own.has(one.topic))
   const ends = new Map(finished.map(({ topic, offset }) => [topic, offset]))
   const checked = yield* Effect.exit(ends.size > 0 ? spareOriginals(client, group, ends) : Effect.void)
+  return { ends, checked }
+})
+
+/** Deletes a group of any type. Returns a warning if finished retries remain. */
+export const deleteGroupAndRetries = Effect.fnUntraced(function* (
+  client: KafkaClient,
+  group: string
+): Effect.fn.Return<string | undefined, ClientError> {
+  const { ends, checked } = yield* finishedRetries(client, group)
   yield* deleteGroup(client, group)
   const deletions = Effect.forEach(ends, ([topic, end]) => deleteRecords(client, topic, 0, end))
   return yield* Effect.match(Effect.andThen(checked, deletions), {

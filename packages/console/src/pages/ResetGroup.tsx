@@ -133,7 +133,7 @@ export function SkipRecord({
       title={`Skip a record of ${topic}-${partition}`}
       action="Skip"
       change={hasMoved || view.members.length > 0 ? undefined : change}
-      fits={({ effects }) => effects.every(({ from }) => from === committed)}
+      fits={({ effects }) => effects.every(({ kind, from }) => kind !== "offsets" || from === committed)}
       onClose={onClose}
     >
       <StopMembers view={view} />

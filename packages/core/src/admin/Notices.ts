@@ -1,6 +1,6 @@
 /** Tells the warnings that need a confirmation from the notices, which are facts that are also true of intended changes. */
 
-const NOTICES: ReadonlyArray<string> = ["group-created", "unread-records-deleted"]
+const NOTICES: ReadonlyArray<string> = ["group-created", "unread-records-deleted", "not-permitted"]
 
 interface Leveled {
   readonly level: string

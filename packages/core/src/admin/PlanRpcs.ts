@@ -79,6 +79,25 @@ export type Change = typeof Change.Type
 
 const Figure = Schema.optional(Schema.NullOr(Schema.Union([Schema.Finite, Schema.String])))
 
+/** What a part of an effect waits for. */
+const When = Schema.Struct({
+  event: openLiterals([
+    "change",
+    "undo-delay",
+    "segment-expiry",
+    "clock-trusted",
+    "compaction",
+    "segment-end",
+    "retention-check",
+    "replica-copy",
+    "token-expiry"
+  ]),
+  /** The part of the effect's `count`. */
+  count: Schema.optional(Schema.Number),
+  /** The longest time from the change to the event, if that is known and no record is written meanwhile. */
+  afterMs: Schema.optional(Schema.Number)
+})
+
 /** One consequence of a change. */
 export const PlanEffect = Schema.Struct({
   kind: openLiterals(["records", "offsets", "partitions", "replicas", "access", "value", "jobs", "schemas"]),
@@ -93,6 +112,10 @@ export const PlanEffect = Schema.Struct({
   count: Schema.optional(Schema.Number),
   /** How many records the topic has now, if a config will delete records and that number is known. */
   total: Schema.optional(Schema.Number),
+  /** Set if `count` is only a bound or an estimate, for example because the broker does not report its segments. */
+  isBound: Schema.optional(Schema.Boolean),
+  /** When the effect happens, if that is not at once. */
+  when: Schema.optional(Schema.Array(When)),
   /** The present value, or null if there is none. */
   from: Figure,
   /** The value after the change, or null if there is none. */

@@ -44,7 +44,8 @@ export interface Condition {
 
 export const conditionOf = (reason: ConditionReason, node?: number): Condition => {
   // TypeScript cannot relate a union's tag to the same member's row.
-  const { severity, remedy, sentence } = CONDITIONS[reason._tag] as Row<ConditionReason>
+  const { severity, sentence, ...row } = CONDITIONS[reason._tag] as Row<ConditionReason>
+  const remedy = row.underWay?.(reason) ?? row.remedy
   const condition = { code: reason._tag, severity, reason: plainReason(reason), message: sentence(reason), remedy }
   return node === undefined ? condition : { ...condition, node }
 }

@@ -1,5 +1,7 @@
 /** The conditions that make a node unhealthy (`model/Problem`). Readiness probes and `chronik_node_problems` name them too. */
+
 import type { ReasonOf } from "../model/Reason.ts"
+import { type Expiring, whileExpiring } from "./Expiring.ts"
 import type { Rows } from "./Row.ts"
 
 type Place = { readonly topic: string; readonly partition: number }
@@ -7,7 +9,12 @@ type Place = { readonly topic: string; readonly partition: number }
 /** A `cause` quotes the error behind the problem, in complete sentences. */
 export type ProblemReason =
   /** `lacksSpace` is false if another error keeps the write-ahead log from reusing its files. */
-  | { readonly _tag: "disk-full"; readonly directory: string; readonly lacksSpace: boolean; readonly cause: string }
+  | ({
+      readonly _tag: "disk-full"
+      readonly directory: string
+      readonly lacksSpace: boolean
+      readonly cause: string
+    } & Expiring)
   | { readonly _tag: "disk-stalled"; readonly directory: string; readonly stallMs: number }
   | { readonly _tag: "out-of-descriptors"; readonly cause: string }
   | ({ readonly _tag: "replica-failed" } & Place &
@@ -47,16 +54,19 @@ const conflictSentence = (reason: ReasonOf<ProblemReason, "records-conflict">): 
 const HELD_RECORDS =
   "If a topic keeps unfinished records, delete an unused share group, or set retention.unfinished=expire on the topic. Workers, redrives and discards need free space."
 
+const FREE_SPACE = `Free space, delete a topic or lower its retention, which deletes whole segments within a minute. Writes resume automatically. ${HELD_RECORDS}`
+
 const alerts = ["ChronikNodeProblem"]
 
 export const PROBLEM_CONDITIONS: Rows<ProblemReason> = {
   "disk-full": {
     severity: "problem",
     summary: "The node's disk or write-ahead log is full, so the node stores no records.",
-    remedy: `Free space, delete a topic or lower its retention. Writes resume automatically. ${HELD_RECORDS}`,
-    sentence: ({ directory, lacksSpace, cause }) =>
+    remedy: FREE_SPACE,
+    underWay: whileExpiring,
+    sentence: ({ directory, lacksSpace, cause, ...expiring }) =>
       lacksSpace
-        ? `The disk of ${directory} is full, so no records are stored. ${cause} Free space, delete a topic or lower its retention; writes resume automatically. ${HELD_RECORDS}`
+        ? `The disk of ${directory} is full, so no records are stored. ${cause} ${whileExpiring(expiring) ?? FREE_SPACE}`
         : `The write-ahead log in ${directory} is full, so no records are stored. ${cause} Writes resume automatically when that error is resolved.`,
     alerts
   },

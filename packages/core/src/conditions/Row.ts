@@ -15,6 +15,8 @@ export interface Row<R extends Reason> {
   readonly summary: string
   /** What makes the condition clear. Commands are in double quotes. */
   readonly remedy: string
+  /** Replaces the remedy while it is under way. */
+  readonly underWay?: (reason: R) => string | undefined
   /** What failed, why, and what to do. It must be complete, because an older client shows nothing else. */
   readonly sentence: (reason: R) => string
   /** The alerts in `monitoring/alerts.yml` that cover this fault with other metrics. If absent, a rule is generated. */

@@ -4,6 +4,7 @@ import { ALLOW_PLAINTEXT, PLAINTEXT_WARNING } from "../config/PeerTls.ts"
 import { shortSessionWarning } from "../config/SessionTimeout.ts"
 import { plural } from "../text/Plural.ts"
 import { endSentence } from "../text/Sentence.ts"
+import { type Expiring, whileExpiring } from "./Expiring.ts"
 import type { Rows } from "./Row.ts"
 
 export type DiskSpace = {
@@ -15,7 +16,7 @@ export type DiskSpace = {
 }
 
 export type SettingReason =
-  | ({ readonly _tag: "low-disk-space" } & DiskSpace)
+  | ({ readonly _tag: "low-disk-space" } & DiskSpace & Expiring)
   | {
       readonly _tag: "limit-nearly-full"
       readonly limit: string
@@ -32,6 +33,7 @@ export type SettingReason =
   | { readonly _tag: "reassignment-throttle"; readonly config: string; readonly bytesPerSecond: number }
 
 const FREE_SHARE_MIN = 0.1
+const MAKE_SPACE = "Lower retention.ms of large topics, or add disk space."
 
 export const isLow = ({ freeBytes, totalBytes }: DiskSpace): boolean => freeBytes < totalBytes * FREE_SHARE_MIN
 
@@ -44,9 +46,10 @@ export const SETTING_CONDITIONS: Rows<SettingReason> = {
   "low-disk-space": {
     severity: "warning",
     summary: `Less than ${100 * FREE_SHARE_MIN}% of a node's disk is free. A node with a full disk rejects writes.`,
-    remedy: "Lower retention.ms of large topics, or add disk space.",
+    remedy: MAKE_SPACE,
+    underWay: whileExpiring,
     sentence: (space) =>
-      `${freeSpaceSentence(space)} A broker with a full disk rejects writes. Lower retention.ms of large topics, or add disk space.`,
+      `${freeSpaceSentence(space)} A broker with a full disk rejects writes. ${whileExpiring(space) ?? MAKE_SPACE}`,
     alerts: ["ChronikDiskSoonFull", "ChronikDiskLow"]
   },
   "limit-nearly-full": {

@@ -69,6 +69,11 @@ export class BrokerConfig {
     return new BrokerConfig(this.profile, this.staticValues, clusterDefault, own)
   }
 
+  /** Returns this node's config under the cluster's dynamic configs, which are listed by node id, or by "" for all nodes. */
+  under(dynamic: ReadonlyMap<string, ReadonlyMap<string, string>>): BrokerConfig {
+    return this.withDynamic(dynamic.get("") ?? new Map(), dynamic.get(this.text("node.id") ?? "") ?? new Map())
+  }
+
   /** Returns the effective value: null if the key is known but unset, undefined if the key is unknown. */
   text(name: string): string | null | undefined {
     return (

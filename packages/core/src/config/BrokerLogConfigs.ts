@@ -65,7 +65,7 @@ export const LOG_CONFIGS: ReadonlyArray<ConfigDefinition> = [
     "log.retention.check.interval.ms",
     "long",
     300_000,
-    "How often the broker checks for segments that retention can delete.",
+    "How often the broker checks for segments that retention can delete. Unless this is set, it checks every minute while its disk is full.",
     { ...KAFKA, min: 1 }
   ),
   define("log.segment.bytes", "int", 1024 * MIB, "The default for the topic config segment.bytes.", {

@@ -1,5 +1,6 @@
 /** The rule for a record that is already past its topic's retention when it is written. Kafka accepts such a record. */
-import { durationInWords, limitOf, type RetentionRules } from "./RetentionChange.ts"
+import { durationInWords, limitOf } from "./RetentionChange.ts"
+import type { RetentionRules } from "./TopicSettings.ts"
 
 /** A record can be this old after an ordinary delay in its producer. */
 export const ORDINARY_AGE_MS = 3_600_000

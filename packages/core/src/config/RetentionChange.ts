@@ -3,9 +3,7 @@
  * all of these changes, so none is rejected.
  */
 import { type Finding, findingOf, type Sentences } from "../model/Reason.ts"
-import type { TopicSettings } from "./TopicSettings.ts"
-
-export type RetentionRules = Pick<TopicSettings, "deletes" | "compacts" | "retentionMs" | "retentionBytes">
+import type { RetentionRules } from "./TopicSettings.ts"
 
 /** How long retention leaves a topic alone after such a change, unless its check interval is shorter. */
 export const UNDO_MS = 60_000

@@ -110,12 +110,23 @@ export const forbidsDeleteRecords = (text: (config: string) => string): boolean 
   return policy.includes("compact") && !policy.includes("delete") && text("import.source") === ""
 }
 
+export type RetentionRules = Pick<TopicSettings, "deletes" | "compacts" | "retentionMs" | "retentionBytes">
+
+/** Returns which records a topic with these effective configs deletes. */
+export const retentionRulesOf = (text: (config: string) => string): RetentionRules => {
+  const importSource = text("import.source")
+  const policy = isRestoreSource(importSource) ? [] : listElements(text("cleanup.policy"))
+  return {
+    deletes: policy.includes("delete") && importSource === "",
+    compacts: policy.includes("compact") && !booleanOf(text("remote.storage.enable")),
+    retentionMs: integerOf(text("retention.ms")),
+    retentionBytes: integerOf(text("retention.bytes"))
+  }
+}
+
 const settingsOf = (overrides: ReadonlyMap<string, string>, broker: BrokerConfig): TopicSettings => {
   const text = (name: string): string => topicConfigValue(overrides, broker, name) ?? ""
   const integer = (name: string): number => integerOf(text(name))
-  const importSource = text("import.source")
-  const isRestoring = isRestoreSource(importSource)
-  const policy = isRestoring ? [] : listElements(text("cleanup.policy"))
   const isTiered = booleanOf(text("remote.storage.enable"))
   const local = (name: string): number =>
     isTiered && !booleanOf(text("remote.log.copy.disable")) ? Math.max(-1, integer(name)) : -1
@@ -125,12 +136,9 @@ const settingsOf = (overrides: ReadonlyMap<string, string>, broker: BrokerConfig
     localRetentionBytes: local("local.retention.bytes"),
     skipsDamaged: booleanOf(text("remote.log.skip.damaged")),
     importSource: text("import.source"),
-    isRestoring,
-    deletes: policy.includes("delete") && importSource === "",
-    compacts: policy.includes("compact") && !isTiered,
+    isRestoring: isRestoreSource(text("import.source")),
+    ...retentionRulesOf(text),
     forbidsDeleteRecords: forbidsDeleteRecords(text),
-    retentionMs: integer("retention.ms"),
-    retentionBytes: integer("retention.bytes"),
     segmentBytes: integer("segment.bytes"),
     segmentMs: integer("segment.ms"),
     segmentJitterMs: integer("segment.jitter.ms"),

@@ -16,6 +16,10 @@ export const topicConfigValue = (
   return overrides.get(name) ?? brokerValueOf(definition, broker)
 }
 
+/** Returns whether the broker sets a value for the topics without an override, instead of leaving the default. */
+export const isSetOnBroker = (broker: BrokerConfig, name: string): boolean =>
+  TOPIC_CONFIGS.get(name)?.synonyms.some((synonym) => broker.isSet(synonym.name)) === true
+
 /** Returns the value that a topic without an override inherits from this broker. */
 export const brokerValueOf = (definition: ConfigDefinition, broker: BrokerConfig): string => {
   for (const synonym of definition.synonyms) {

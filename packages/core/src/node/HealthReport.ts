@@ -9,6 +9,7 @@
 
 import type { ArchiveStatus } from "../archive/Status.ts"
 import type { Condition } from "../conditions/Conditions.ts"
+import type { Expiring } from "../conditions/Expiring.ts"
 import { countedReplicas } from "../metadata/Replicas.ts"
 import type { NodeRelease } from "../metadata/Upgrade.ts"
 import type { Problem } from "../model/Problem.ts"
@@ -46,7 +47,7 @@ export interface DiskUse {
 }
 
 export type HealthItem =
-  | ({ readonly item: "disk" } & DiskUse)
+  | ({ readonly item: "disk" } & DiskUse & Expiring)
   /** The status is null if the cluster has had an archive, and the node lacks the setting. */
   | { readonly item: "archive"; readonly status: ArchiveStatus | null; readonly tiers?: TierHealth }
   /** `members` includes the nodes that have not registered, which no Metadata response lists. */

@@ -1,4 +1,5 @@
-import { newlyDeleted, type RetentionRules } from "@chronik-effect/core/config/RetentionChange.ts"
+import { newlyDeleted } from "@chronik-effect/core/config/RetentionChange.ts"
+import type { RetentionRules } from "@chronik-effect/core/config/TopicSettings.ts"
 import { expect, it } from "vitest"
 
 const WEEK: RetentionRules = { deletes: true, compacts: false, retentionMs: 604_800_000, retentionBytes: -1 }

@@ -2,12 +2,12 @@
 import { viewOf } from "@chronik-effect/client/admin/AclAdmin.ts"
 import type { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
 import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
+import { LOSS_CONFIGS } from "@chronik-effect/core/config/DataLoss.ts"
 import * as Effect from "effect/Effect"
 import { checkPlan, prepare } from "../engine/Engine.ts"
 import type { Kind, Plan } from "../engine/Plan.ts"
 import { withOneSurvey } from "../engine/Readers.ts"
 import { KINDS } from "../kinds/Kinds.ts"
-import { LOSS_CONFIGS } from "../kinds/Losses.ts"
 import { AT_ONCE } from "./Observe.ts"
 import { type Declared, ofKind, prunes, type Step } from "./State.ts"
 

@@ -12,6 +12,7 @@ type TopicCheck =
   | "topic-jobs"
   | "cleanup-policy"
   | "retention"
+  | "held-records"
   | "topic-defaults"
 
 type ClusterCheck =
@@ -34,6 +35,7 @@ type ClusterCheck =
   | "data-format"
   | "features"
   | "archive"
+  | "acceptance"
 
 /** Gives each tag a member of its own, so that a sentence gets the fields of its tag. */
 type Each<Tag extends string, Fields = unknown> = Tag extends string ? { readonly _tag: Tag } & Fields : never
@@ -62,6 +64,7 @@ const SUBJECTS: Sentences<Check> = {
   "topic-jobs": ({ topic }) => `the jobs that wait for ${topic}`,
   "cleanup-policy": ({ topic }) => `the cleanup.policy of ${topic}`,
   retention: ({ topic }) => `whether the records are older than the retention of ${topic}`,
+  "held-records": ({ topic }) => `whether expired records of ${topic} stay only for this group`,
   "topic-defaults": ({ topic }) => `the defaults that apply to topic ${topic}`,
   configs: (resource) => `the configs of ${resourceLabel(resource)}`,
   "topic-configs": ({ topics }) => `the configs of ${listed(topics)}`,
@@ -87,6 +90,7 @@ const SUBJECTS: Sentences<Check> = {
   upgrade: () => "whether an upgrade is in progress",
   "data-format": () => "the upgrade",
   archive: () => "whether the archive has the newest records",
+  acceptance: () => "whether the broker will accept the change",
   features: () => "the feature flags",
   "schema-versions": ({ subject }) => `the versions of ${subject}`,
   schema: ({ subject }) => `the schema of ${subject}`,

@@ -5,6 +5,7 @@
  */
 
 import { ClientError, clientError } from "@chronik-effect/client/connection/ClientError.ts"
+import { rehearse } from "@chronik-effect/client/connection/Rehearsal.ts"
 import { RetryMsMax } from "@chronik-effect/client/connection/Retry.ts"
 import { isLikelyMistake } from "@chronik-effect/core/admin/Notices.ts"
 import { makeUuid } from "@chronik-effect/core/base/Uuid.ts"
@@ -18,6 +19,7 @@ import type { Attempts } from "./Attempts.ts"
 import { unchecked } from "./Checks.ts"
 import { distinct, type Kind, type Look, type Plan, verdictOf } from "./Plan.ts"
 import { GroupsMax } from "./Readers.ts"
+import { rejectionFindings } from "./Rejections.ts"
 
 const LOOK_MS = 4_000
 const ALL_LOOKS_MS = 8_000
@@ -57,10 +59,10 @@ export const observeAndDecide = Effect.fnUntraced(function* <C, Seen, Result, Ta
   kind: Kind<C, Seen, Result, Target, E>,
   target: Target,
   change: C,
-  allLooksMs: number = ALL_LOOKS_MS
+  { allLooksMs = ALL_LOOKS_MS, rehearses = false }: { readonly allLooksMs?: number; readonly rehearses?: boolean } = {}
 ) {
   const unknowns: Array<Finding> = []
-  const endMs = (yield* Clock.currentTimeMillis) + allLooksMs
+  let endMs = (yield* Clock.currentTimeMillis) + allLooksMs
   const retryMs = Math.min(RETRY_MS, yield* RetryMsMax)
   const late = Effect.fail(clientError("timeout", "The cluster did not respond in time."))
   const look: Look = (check, observation) =>
@@ -74,8 +76,15 @@ export const observeAndDecide = Effect.fnUntraced(function* <C, Seen, Result, Ta
     )
   const seen = yield* kind.observe(target, change, look)
   const { warnings, ...decision } = kind.decide(seen, change)
+  const rehearsed = rehearses ? kind.rehearsal?.(decision.change, seen) : undefined
+  // Slow observations must not leave the rehearsal without time.
+  endMs = Number.POSITIVE_INFINITY
+  // Only the kinds that work on a Kafka client have a rehearsal.
+  const operation = rehearsed && (kind.perform(target, rehearsed) as Effect.Effect<unknown, ClientError>)
+  const rejection = operation ? yield* look({ _tag: "acceptance" }, rehearse(operation)) : undefined
+  const rejections = rejection ? rejectionFindings(rejection, warnings) : []
   unknowns.sort((a, b) => (a.message < b.message ? -1 : 1))
-  return { ...decision, seen, findings: distinct([...warnings, ...unknowns]) }
+  return { ...decision, seen, findings: distinct([...warnings, ...rejections, ...unknowns]) }
 })
 
 const decideNow: typeof observeAndDecide = (...all) => Effect.withSpan(observeAndDecide(...all), "Plan.observe")
@@ -110,7 +119,14 @@ export const prepare = Effect.fn("Plan.prepare")(function* <C, Seen, Result, Tar
   asked: NoInfer<C>
 ): Effect.fn.Return<Prepared<Result, E, C, Seen>, E> {
   if (kind.validate) yield* kind.validate(target, asked)
-  const { change, shown = change, effects, findings, basis: facts, seen } = yield* decideNow(kind, target, asked)
+  const {
+    change,
+    shown = change,
+    effects,
+    findings,
+    basis: facts,
+    seen
+  } = yield* decideNow(kind, target, asked, { rehearses: true })
   const basis = Object.fromEntries(
     Object.entries(facts).flatMap(([fact, value]) => (value === undefined ? [] : [[fact, value] as const]))
   )
@@ -159,7 +175,7 @@ export const findingsOf = <C, Seen, Result, Target, E>(
   target: Target,
   change: C
 ): Effect.Effect<ReadonlyArray<Finding>> =>
-  decideNow(kind, target, change, GLANCE_MS).pipe(
+  decideNow(kind, target, change, { allLooksMs: GLANCE_MS }).pipe(
     Effect.map(({ findings }) => findings),
     Effect.provideService(RetryMsMax, 0),
     Effect.provideService(GroupsMax, GLANCE_GROUPS),

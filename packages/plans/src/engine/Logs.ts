@@ -29,7 +29,9 @@ export const countOf = (spans: ReadonlyArray<Span>): number =>
   sumOf(spans, ({ start, end }) => Math.max(0, end - start))
 
 export const placesOf = ({ name, partitions }: TopicMetadata): ReadonlyArray<TopicPartition> =>
-  partitions.map((_, partition) => ({ topic: name ?? "", partition }))
+  partitions
+    .map(({ partitionIndex: partition }) => ({ topic: name ?? "", partition }))
+    .sort((a, b) => a.partition - b.partition)
 
 /** Fails if the topic does not exist. Returns undefined if the client may not describe it. */
 export const lookAtTopic = Effect.fnUntraced(function* (

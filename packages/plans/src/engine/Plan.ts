@@ -43,6 +43,11 @@ export type Look = <A>(check: Check, observation: Effect.Effect<A, Failure>) => 
 export interface Kind<C, Seen, Result = void, Target = KafkaClient, E = ClientError> {
   /** Asks the broker whether it would accept the change, before a plan is made. */
   validate?(target: Target, change: C): Effect.Effect<void, E>
+  /**
+   * For a change that Kafka's protocol cannot validate. Returns the change with which `perform` is run up to its first
+   * changing request, which a node then only validates. Undefined skips that. `perform` must not produce records.
+   */
+  rehearsal?(change: C, seen: Seen): C | undefined
   /** Changes nothing. Fails only if the change itself would fail, and uses `look` for everything else. */
   observe(target: Target, change: C, look: Look): Effect.Effect<Seen, E>
   /** Pure. */

@@ -7,6 +7,7 @@ import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import type { Sentences } from "@chronik-effect/core/model/Reason.ts"
 import * as Effect from "effect/Effect"
+import { identity } from "effect/Function"
 import { requirePartitions } from "../engine/Logs.ts"
 import { type ChangeOf, type Kind, warningsFrom } from "../engine/Plan.ts"
 
@@ -57,6 +58,7 @@ export const abortTransaction: Kind<Abort, Seen> = {
       basis: { [`the id of topic ${topic}`]: topicId, "the transaction's producer": String(producerId) }
     }
   },
+  rehearsal: identity,
   perform: (client, change) =>
     Effect.flatMap(find(client, change), (found) => TransactionAdmin.abortTransaction(client, found))
 }

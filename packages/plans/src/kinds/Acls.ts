@@ -8,6 +8,7 @@ import type { AclView } from "@chronik-effect/core/admin/AccessRpcs.ts"
 import { superUsersOf } from "@chronik-effect/core/config/BrokerSecurityConfigs.ts"
 import { type Acl, EVERY_ACL, PatternType } from "@chronik-effect/core/security/Acl.ts"
 import * as Effect from "effect/Effect"
+import { identity } from "effect/Function"
 import type { ChangeOf, Kind, Look } from "../engine/Plan.ts"
 import { type AccessSettings, decideAcls, type SeenAccess } from "./AclEffects.ts"
 
@@ -54,12 +55,14 @@ const observe = (
 export const createAcls: Kind<ChangeOf<"createAcls">, SeenAccess> = {
   observe,
   decide: (seen, change) => ({ change, ...decideAcls(seen, change.acls.map(AclAdmin.aclOfNames), true) }),
+  rehearsal: identity,
   perform: (client, { acls }) => AclAdmin.createAcls(client, acls.map(AclAdmin.aclOfNames))
 }
 
 export const deleteAcls: Kind<ChangeOf<"deleteAcls">, SeenAccess, ReadonlyArray<AclView>> = {
   observe,
   decide: (seen, change) => ({ change, ...decideAcls(seen, change.acls.map(AclAdmin.aclOfNames), false) }),
+  rehearsal: identity,
   perform: (client, { acls }) =>
     Effect.map(AclAdmin.deleteAcls(client, acls.map(AclAdmin.aclOfNames)), (deleted) => deleted.map(AclAdmin.viewOf))
 }

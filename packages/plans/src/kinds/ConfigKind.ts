@@ -1,11 +1,13 @@
 /** The plan for changing the configs of a topic, a group or brokers. */
 
 import * as ConfigAdmin from "@chronik-effect/client/admin/ConfigAdmin.ts"
+import { previewConfigs } from "@chronik-effect/client/admin/ConfigPreview.ts"
 import { isChronik } from "@chronik-effect/client/admin/FeatureAdmin.ts"
 import { listTopics } from "@chronik-effect/client/admin/TopicAdmin.ts"
 import { type ClientError, clientError } from "@chronik-effect/client/connection/ClientError.ts"
 import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 import { ConfigSource } from "@chronik-effect/core/config/BrokerConfig.ts"
+import { LOSS_CONFIGS, type Threat } from "@chronik-effect/core/config/DataLoss.ts"
 import { definitionOf } from "@chronik-effect/core/config/ListenerConfig.ts"
 import { toConfigUnit } from "@chronik-effect/core/config/Quantity.ts"
 import { durationInWords } from "@chronik-effect/core/config/RetentionChange.ts"
@@ -14,6 +16,7 @@ import { TOPIC_CONFIGS } from "@chronik-effect/core/config/TopicConfig.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import type { Finding } from "@chronik-effect/core/model/Reason.ts"
 import { DescribeConfigsApi } from "@chronik-effect/core/protocol/messages/32_DescribeConfigs.ts"
+import { quorumOf } from "@chronik-effect/core/replication/CommitQuorum.ts"
 import { pace } from "@chronik-effect/platform/runtime/Slices.ts"
 import { chunksOf } from "effect/Array"
 import * as Effect from "effect/Effect"
@@ -43,15 +46,8 @@ import {
   type Value
 } from "./ConfigValues.ts"
 import { CONFIG_SENTENCES, topicWarnings, valueWarnings } from "./ConfigWarnings.ts"
-import {
-  type Affected,
-  LOSS_CONFIGS,
-  type Loss,
-  lookAtLosses,
-  lookAtSparedJobs,
-  lossEffect,
-  threatOf
-} from "./Losses.ts"
+import { lossEffect, soonOf } from "./LossEffects.ts"
+import { type Affected, type Loss, lookAtLosses, type Preview, threatIn } from "./Losses.ts"
 import { roleWarnings } from "./TopicRoles.ts"
 
 type Change = ChangeOf<"alterConfigs">
@@ -123,12 +119,16 @@ const heirsOf = Effect.fnUntraced(function* (
   look: Look
 ): Effect.fn.Return<ReadonlyArray<Affected>, ClientError> {
   const { before, after } = inheritedTransition(new Map(), broker)
-  const changed = [...TOPIC_CONFIGS.keys()].filter((name) => before(name).text !== after(name).text)
+  const changed = [...TOPIC_CONFIGS.keys()].filter(
+    (name) =>
+      before(name).text !== after(name).text || (name === "retention.ms" && before(name).isSet !== after(name).isSet)
+  )
   if (changed.length === 0) return []
   const configurationKeys = [...new Set([...changed, ...LOSS_CONFIGS])]
-  const all = (yield* listTopics(client)).filter(
-    ({ partitions }) => node === "" || partitions.some(({ replicaNodes }) => replicaNodes.includes(Number(node)))
-  )
+  const all = (yield* listTopics(client)).flatMap((topic) => {
+    const partitions = topic.partitions.filter(({ replicaNodes }) => node === "" || replicaNodes.includes(Number(node)))
+    return partitions.length > 0 ? { ...topic, partitions } : []
+  })
   const heirs: Array<Affected> = []
   const closed: Array<string> = []
   for (const batch of chunksOf(all, TOPICS_PER_REQUEST)) {
@@ -164,7 +164,10 @@ function wordsOf(name: string, { text, isOwn }: Value): string {
 }
 
 function valueEffect({ before, after }: Transition, change: Change, name: string): PlanEffect | undefined {
-  const [from, to] = [before(name), after(name)]
+  // A node does not describe the configs that Kafka lacks until they are set.
+  const fallback = (change.kind === "topic" && TOPIC_CONFIGS.get(name)?.default) || null
+  const shown = (value: Value): Value => (value.text === null ? { ...value, text: fallback } : value)
+  const [from, to] = [shown(before(name)), shown(after(name))]
   const about = { kind: "value", name, ...(change.kind !== "broker" && { [change.kind]: change.name }) }
   const text = `${name} of ${resourceLabel(change)} will change`
   if (from.text !== undefined && from.text === to.text && from.isOwn === to.isOwn) return undefined
@@ -181,10 +184,16 @@ function valueEffect({ before, after }: Transition, change: Change, name: string
 const defaultsOf = (seen: Seen, { kind }: Change): Transition | undefined =>
   kind === "broker" ? inheritedTransition(new Map(), seen) : undefined
 
+/** Leaves out the threat that depends on a topic's readers. */
+function ownThreatIn(values: Transition): Threat | undefined {
+  const threat = threatIn(values)
+  return threat?.needsShareGroups ? undefined : threat
+}
+
 function lossWarnings(seen: Seen, change: Change): ReadonlyArray<Finding> {
   const lost = seen.losses.map(lossEffect).filter(({ count }) => count !== 0)
   const defaults = defaultsOf(seen, change)
-  const threat = defaults && threatOf(defaults)
+  const threat = defaults && ownThreatIn(defaults)
   const { after } = defaults ?? seen
   const isBlind = [...seen.edits.keys()].some((edit) => {
     const name = edit.replace(/^log\./, "")
@@ -196,7 +205,8 @@ function lossWarnings(seen: Seen, change: Change): ReadonlyArray<Finding> {
         _tag: "records-deleted",
         topics: lost.map(({ topic }) => topic!),
         records: lost.every(({ count }) => count !== undefined) ? sumOf(lost, ({ count }) => count!) : null,
-        isEstimate: seen.losses.some(({ threat }) => threat.bytes !== undefined)
+        soon: soonOf(lost),
+        isEstimate: lost.some(({ isBound }) => isBound)
       },
       isBlind && { _tag: "record-loss-unknown" },
       threat && { _tag: "default-deletes-records", deletes: threat.text }
@@ -207,15 +217,22 @@ function lossWarnings(seen: Seen, change: Change): ReadonlyArray<Finding> {
 }
 
 function replicaWarnings(topics: ReadonlyArray<Affected>): ReadonlyArray<Finding> {
-  const short = topics.filter(({ before, after, metadata }) => {
-    const wanted = after(MIN_IN_SYNC).text
-    return (
-      wanted !== before(MIN_IN_SYNC).text &&
-      metadata?.partitions.some(({ isrNodes }) => isrNodes.length < Number(wanted))
-    )
-  })
+  const shortOf = (neededOf: (replicas: number, wanted: number) => number): ReadonlyArray<Affected> =>
+    topics.filter(({ before, after, metadata }) => {
+      const wanted = after(MIN_IN_SYNC).text
+      return (
+        wanted !== before(MIN_IN_SYNC).text &&
+        metadata?.partitions.some((one) => one.isrNodes.length < neededOf(one.replicaNodes.length, Number(wanted)))
+      )
+    })
+  const failing = shortOf(quorumOf)
+  const short = failing.length > 0 ? failing : shortOf((_, wanted) => wanted)
   return warningsFrom(CONFIG_SENTENCES, [
-    short.length > 0 && { _tag: "too-few-in-sync", topics: short.map(({ topic }) => topic) }
+    short.length > 0 && {
+      _tag: "too-few-in-sync",
+      topics: short.map(({ topic }) => topic),
+      isCapped: failing.length === 0
+    }
   ])
 }
 
@@ -226,7 +243,7 @@ function basisOf(seen: Seen, change: Change): Basis {
   const fact = (what: string, name: string, value: Value) =>
     [`${what} of ${resourceLabel(change)}`, value.text === undefined ? undefined : wordsOf(name, value)] as const
   const related = isAboutLoss ? LOSS_CONFIGS : []
-  const threats = topics?.flatMap((one) => threatOf(one)?.text.concat(` in ${one.topic}`) ?? []).sort()
+  const threats = topics?.flatMap((one) => ownThreatIn(one)?.text.concat(` in ${one.topic}`) ?? []).sort()
   return {
     ...(change.kind === "topic" && idFact(change.name, topics?.[0]?.metadata?.topicId)),
     ...Object.fromEntries([
@@ -255,8 +272,9 @@ export const alterConfigs: Kind<Change, Seen> = {
     const own = kind === "topic" ? [{ topic: name, metadata, ...values }] : []
     const topics =
       kind === "broker" ? yield* look({ _tag: "inheriting-topics" }, heirsOf(client, name, values, look)) : own
-    const lowered = yield* lookAtLosses(client, topics ?? [], look)
-    const losses = lowered.length === 0 ? yield* lookAtSparedJobs(client, topics ?? [], look) : lowered
+    const preview: Preview = (logs) =>
+      previewConfigs(client, change, new Map([...edits].filter(([config]) => !isSecret(config))), logs)
+    const losses = yield* lookAtLosses({ client, preview, look }, topics ?? [])
     const expires = kind === "topic" && losses[0]?.expired?.some(({ start, end }) => start < end)
     return {
       ...values,

@@ -11,6 +11,8 @@ export interface Value {
   readonly text: string | null | undefined
   /** Whether the resource sets the config itself. */
   readonly isOwn: boolean
+  /** Whether the resource or a broker sets the config, so that it does not have its built-in default. */
+  readonly isSet: boolean
 }
 
 export type Values = (name: string) => Value
@@ -25,30 +27,42 @@ export type Edits = ReadonlyMap<string, string | null>
 
 type Described = ReadonlyArray<DescribedConfig>
 
-const applying = (before: Values, edits: Edits, inherited: (name: string) => Value["text"]): Transition => ({
+/** What stands for the configs of retention that a broker does not report. An unknown limit deletes nothing. */
+export const UNKNOWN_LIMITS: Readonly<Record<string, string>> = {
+  "cleanup.policy": "delete",
+  "retention.ms": "-1",
+  "retention.bytes": "-1"
+}
+
+const UNKNOWN: Value = { text: undefined, isOwn: false, isSet: false }
+
+const applying = (before: Values, edits: Edits, inherited: Values): Transition => ({
   before,
   after: (name) => {
     const text = edits.get(name)
-    if (typeof text === "string") return { text, isOwn: true }
-    return text === null && before(name).isOwn ? { text: inherited(name), isOwn: false } : before(name)
+    if (typeof text === "string") return { text, isOwn: true, isSet: true }
+    return text === null && before(name).isOwn ? inherited(name) : before(name)
   }
 })
 
+const isSetIn = (source: number | undefined): boolean => source !== undefined && source !== ConfigSource.DEFAULT
+
 export const unknownTransition = (edits: Edits): Transition =>
   applying(
-    () => ({ text: undefined, isOwn: false }),
+    () => UNKNOWN,
     edits,
-    () => undefined
+    () => UNKNOWN
   )
 
 /** Returns the value that a topic or a group inherits from a broker. */
-export function inheritedFrom(broker: Values, definition: ConfigDefinition): Value["text"] {
+function inheritedFrom(broker: Values, definition: ConfigDefinition): Value {
   for (const { name, factor } of definition.synonyms) {
-    const { text } = broker(name)
+    const { text, isSet } = broker(name)
     if (text === null) continue
-    return text === undefined || factor === 1 ? text : String(Math.max(-1, Number(text) * factor))
+    const isPlain = text === undefined || factor === 1
+    return { text: isPlain ? text : String(Math.max(-1, Number(text) * factor)), isOwn: false, isSet }
   }
-  return definition.default
+  return { ...UNKNOWN, text: definition.default }
 }
 
 /** For all brokers, `described` is that of any one, whose own overrides are then left out. */
@@ -58,12 +72,13 @@ export function brokerTransition(described: Described, isForAll: boolean, edits:
   const from = (sourceMin: number, name: string): Value => {
     const { synonyms = [], value = null } = entries.get(name) ?? {}
     const found = synonyms.find((one) => one.name === name && one.source >= sourceMin)
-    return { text: synonyms.length === 0 ? value : (found?.value ?? null), isOwn: found?.source === own }
+    const text = synonyms.length === 0 ? value : (found?.value ?? null)
+    return { text, isOwn: found?.source === own, isSet: isSetIn(found?.source) }
   }
   return applying(
     (name) => from(own, name),
     edits,
-    (name) => from(own + 1, name).text
+    (name) => from(own + 1, name)
   )
 }
 
@@ -79,12 +94,16 @@ export function ownTransition(
   const entries = new Map(described.map((entry) => [entry.name, entry]))
   const defaults = (broker ? brokerTransition(broker, false, new Map()) : unknownTransition(new Map())).before
   return applying(
-    (name) => ({ text: entries.get(name)?.value ?? null, isOwn: entries.get(name)?.configSource === own }),
+    (name) => {
+      const { value = null, configSource } = entries.get(name) ?? {}
+      return { text: value, isOwn: configSource === own, isSet: isSetIn(configSource) }
+    },
     edits,
     (name) => {
       const next = entries.get(name)?.synonyms.find(({ source }) => source !== own)
       const definition = definitions.get(name)
-      if (definition === undefined || (next && next.name === definition.synonyms[0]?.name)) return next?.value
+      if (definition === undefined || (next && next.name === definition.synonyms[0]?.name))
+        return { text: next?.value, isOwn: false, isSet: isSetIn(next?.source) }
       return inheritedFrom(defaults, definition)
     }
   )
@@ -96,7 +115,7 @@ export function inheritedTransition(overrides: ReadonlyMap<string, string | null
     (defaults: Values): Values =>
     (name) =>
       overrides.has(name)
-        ? { text: overrides.get(name), isOwn: true }
-        : { text: inheritedFrom(defaults, TOPIC_CONFIGS.get(name)!), isOwn: false }
+        ? { text: overrides.get(name), isOwn: true, isSet: true }
+        : inheritedFrom(defaults, TOPIC_CONFIGS.get(name)!)
   return { before: under(broker.before), after: under(broker.after) }
 }

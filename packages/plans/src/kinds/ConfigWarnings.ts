@@ -26,7 +26,7 @@ type ConfigReason =
   | { readonly _tag: "unclean-election"; readonly config: string }
   | { readonly _tag: "dead-letters-disabled"; readonly config: string }
   | { readonly _tag: "mirror-without-cutover"; readonly topic: string }
-  | { readonly _tag: "too-few-in-sync"; readonly topics: ReadonlyArray<string> }
+  | { readonly _tag: "too-few-in-sync"; readonly topics: ReadonlyArray<string>; readonly isCapped: boolean }
   | { readonly _tag: "record-loss-unknown" }
   | { readonly _tag: "default-deletes-records"; readonly deletes: string }
   | {
@@ -34,6 +34,8 @@ type ConfigReason =
       readonly topics: ReadonlyArray<string>
       /** Null unless all records were considered. */
       readonly records: number | null
+      /** The part that is certain to go within the undo delay, or with the next compaction. */
+      readonly soon: number
       readonly isEstimate: boolean
     }
 
@@ -45,15 +47,20 @@ export const CONFIG_SENTENCES: Sentences<ConfigReason> = {
   "unclean-election": ({ config }) => `With ${config}=true, a failover can lose acknowledged records.`,
   "dead-letters-disabled": ({ config }) => `Without ${config}, the group will discard the records that fail.`,
   "mirror-without-cutover": ({ topic }) => `After this change, topic ${topic} ${LEFT_MIRROR}`,
-  "too-few-in-sync": ({ topics }) =>
-    `min.insync.replicas will exceed the in-sync replicas of ${listed(topics)}, so writes with acks=all can fail.`,
+  "too-few-in-sync": ({ topics, isCapped }) =>
+    `min.insync.replicas will exceed the in-sync replicas of ${listed(topics)}` +
+    (isCapped
+      ? ". A write never needs more replicas than its partition has, except in older versions of Apache Kafka."
+      : ", so writes with acks=all can fail."),
   "record-loss-unknown": () =>
     "It is unknown whether records will be deleted, because a present value or a default cannot be read.",
   "default-deletes-records": ({ deletes }) => `Every topic that inherits this config will delete ${deletes}.`,
-  "records-deleted": ({ topics, records, isEstimate }) =>
-    records === null
-      ? `This change can delete records of ${listed(topics)}.`
-      : `This change deletes ${isEstimate ? "about " : ""}${counted(records, "record")} of ${listed(topics)}.`
+  "records-deleted": ({ topics, records, soon, isEstimate }) => {
+    if (records === null) return `This change can delete records of ${listed(topics)}.`
+    const later = `${isEstimate ? "up to about " : ""}${counted(records - soon, soon > 0 ? "more record" : "record")}`
+    if (soon === 0) return `This change lets ${later} of ${listed(topics)} be deleted later.`
+    return `This change deletes ${counted(soon, "record")} of ${listed(topics)}${records > soon ? `, and ${later} later` : ""}.`
+  }
 }
 
 /** `typed` is the new value as the user wrote it. */

@@ -7,16 +7,28 @@ import { findTopic } from "@chronik-effect/client/admin/TopicAdmin.ts"
 import { brokerError, type ClientError, clientError } from "@chronik-effect/client/connection/ClientError.ts"
 import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 import { scan } from "@chronik-effect/client/jobs/Pages.ts"
-import { deleteGroupAndRetries } from "@chronik-effect/client/letters/GroupDeletion.ts"
+import { deleteGroupAndRetries, finishedRetries } from "@chronik-effect/client/letters/GroupDeletion.ts"
 import { letterOf } from "@chronik-effect/client/letters/Letters.ts"
 import * as Redrive from "@chronik-effect/client/letters/Redrive.ts"
 import { loadMarks } from "@chronik-effect/client/letters/RedriveLog.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import * as Effect from "effect/Effect"
+import { identity } from "effect/Function"
 import { countOf, keyOf, logsOf, placesOf, requirePartitions, type Span } from "../engine/Logs.ts"
-import { type ChangeOf, counted, type Decision, idFact, type Kind, type Look, warningsFrom } from "../engine/Plan.ts"
+import {
+  type ChangeOf,
+  counted,
+  type Decision,
+  idFact,
+  type Kind,
+  type Look,
+  type PlanEffect,
+  warningsFrom
+} from "../engine/Plan.ts"
 import { type GroupState, lookAtGroup, offsetsFact } from "./GroupState.ts"
 import { GROUP_SENTENCES, membersReason, moverReason } from "./GroupWarnings.ts"
+import { lookAtReleases } from "./ReleasedRecords.ts"
+import { deletionEffects } from "./TopicKinds.ts"
 
 const SCAN_BYTES_MAX = 16 * 1024 * 1024
 
@@ -30,6 +42,8 @@ interface Seen {
   readonly state: GroupState
   readonly offsets: ReadonlyArray<Offset> | undefined
   readonly logs: ReadonlyArray<Span> | undefined
+  /** The records that go with the offsets of a share group. */
+  readonly records: ReadonlyArray<PlanEffect>
 }
 
 const lookAtOffsets = Effect.fnUntraced(function* (
@@ -46,7 +60,7 @@ const lookAtOffsets = Effect.fnUntraced(function* (
     state.type === "none" ? yield* look({ _tag: "group", group: groupId }, GroupAdmin.listGroups(client)) : undefined
   if (all?.every((one) => one.groupId !== groupId))
     return yield* brokerError(ErrorCode.GROUP_ID_NOT_FOUND, `Group ${groupId}`)
-  if (state.type === undefined) return { state, offsets: undefined, logs: undefined }
+  if (state.type === undefined) return { state, offsets: undefined, logs: undefined, records: [] }
   const stored = yield* look(
     { _tag: "offsets", group: groupId },
     storedOffsets(client, { groupId, isShare: state.type === "share" })
@@ -55,7 +69,13 @@ const lookAtOffsets = Effect.fnUntraced(function* (
     ?.filter(isChosen)
     .map(({ topic, partition, offset, lag }) => ({ topic, partition, from: offset, lag }))
     .sort(byTopicPartition)
-  return { state, offsets, logs: offsets && (yield* look({ _tag: "lag", group: groupId }, logsOf(client, offsets))) }
+  const logs = offsets && (yield* look({ _tag: "lag", group: groupId }, logsOf(client, offsets)))
+  return {
+    state,
+    offsets,
+    logs,
+    records: yield* lookAtReleases(client, (state.type === "share" && offsets) || [], look)
+  }
 })
 
 const unreadIn = (log: Span, { from, lag = Number.POSITIVE_INFINITY }: Offset): number =>
@@ -80,14 +100,27 @@ function lossOfOffsets({ offsets, logs = [] }: Seen, group: string): Omit<Decisi
 }
 
 export const deleteGroup: Kind<ChangeOf<"deleteGroup">, Seen, { readonly warning?: string }> = {
-  observe: (client, { group }, look) => lookAtOffsets(client, group, () => true, look),
+  observe: Effect.fnUntraced(function* (client, { group }, look) {
+    const seen = yield* lookAtOffsets(client, group, () => true, look)
+    if (seen.state.type !== "share") return seen
+    const finished = Effect.flatMap(finishedRetries(client, group), ({ ends, checked }) => Effect.as(checked, ends))
+    const ends = yield* look({ _tag: "group-jobs", group }, finished)
+    const retries = [...(ends ?? [])].flatMap(([topic, offset]) =>
+      deletionEffects({ topic, partition: 0, offset }, seen.logs?.find((log) => log.topic === topic)?.start)
+    )
+    return { ...seen, records: [...retries, ...seen.records] }
+  }),
   decide: (seen, change) => {
     const [{ group }, { state }] = [change, seen]
     const { effects, warnings, basis } = lossOfOffsets(seen, group)
     const retries = state.type === "share" ? ", with any retries that it has finished" : ""
     return {
       change,
-      effects: [{ kind: "offsets", group, text: `Group ${group} will be deleted${retries}.` }, ...effects],
+      effects: [
+        { kind: "offsets", group, text: `Group ${group} will be deleted${retries}.` },
+        ...effects,
+        ...seen.records
+      ],
       warnings: [
         ...warningsFrom(GROUP_SENTENCES, [membersReason(group, state)]),
         ...warnings,
@@ -98,6 +131,7 @@ export const deleteGroup: Kind<ChangeOf<"deleteGroup">, Seen, { readonly warning
       basis
     }
   },
+  rehearsal: identity,
   perform: (client, { group }) =>
     Effect.map(deleteGroupAndRetries(client, group), (warning) => (warning ? { warning } : {}))
 }
@@ -126,7 +160,7 @@ export const deleteOffsets: Kind<ChangeOf<"deleteOffsets">, Seen & Effect.Succes
     const { effects, warnings, basis } = lossOfOffsets(seen, group)
     return {
       change: isShare ? change : { ...change, partitions: seen.chosen },
-      effects,
+      effects: [...effects, ...seen.records],
       warnings: [
         ...warningsFrom(GROUP_SENTENCES, [
           (isShare || state.subscribed.includes(topic)) && membersReason(group, state)
@@ -136,6 +170,7 @@ export const deleteOffsets: Kind<ChangeOf<"deleteOffsets">, Seen & Effect.Succes
       basis: { ...idFact(topic, seen.topicId), ...basis }
     }
   },
+  rehearsal: identity,
   perform: (client, change) =>
     Effect.flatMap(scopeOf(client, change), ({ chosen, isShare }) =>
       isShare

@@ -8,6 +8,7 @@ import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import type { Sentences } from "@chronik-effect/core/model/Reason.ts"
 import { samePrincipal, userPrincipal } from "@chronik-effect/core/security/Principal.ts"
 import * as Effect from "effect/Effect"
+import { identity } from "effect/Function"
 import { type Basis, type ChangeOf, counted, type Kind, warningsFrom } from "../engine/Plan.ts"
 
 type Users = ReadonlyArray<UserAdmin.KnownUser>
@@ -49,6 +50,7 @@ export const deleteUser: Kind<ChangeOf<"deleteUser">, { readonly users: Users; r
       basis: basisOf(users, user)
     }
   },
+  rehearsal: identity,
   perform: (client, { user }) => UserAdmin.removeUserByName(client, user)
 }
 
@@ -66,6 +68,8 @@ export const setPassword: Kind<ChangeOf<"setPassword">, Users | undefined> = {
       : `User ${user} will get a new password. Clients with the old password will no longer be able to authenticate.`
     return { change, shown, effects: [{ kind: "access", name: user, text }], warnings: [], basis: basisOf(users, user) }
   },
+  // A plan needs no password, and the broker never sees one.
+  rehearsal: (change) => ({ ...change, password: "rehearsal" }),
   perform: (client, { user, password, iterations = UserAdmin.DEFAULT_ITERATIONS }) =>
     password
       ? UserAdmin.setPassword(client, user, password, iterations)
@@ -88,7 +92,9 @@ export const expireDelegationToken: Kind<
     const text = `Token ${tokenId} of ${owner} will expire ${when}. Its clients will no longer be able to authenticate.`
     return {
       change,
-      effects: [{ kind: "access", name: owner, text }],
+      effects: [
+        { kind: "access", name: owner, text, ...(periodMs && { when: [{ event: "token-expiry", afterMs: periodMs }] }) }
+      ],
       warnings: [],
       basis: { "the token's expiry time": String(expiresAtMs) }
     }

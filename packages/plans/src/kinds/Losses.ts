@@ -1,91 +1,71 @@
-/** Counts the records that topics will lose to a new retention, to compaction, or with their tier. */
+/**
+ * Finds out which records topics will lose to a new retention, to compaction, or with their tier, and when.
+ *
+ * The new limits apply to single records, which gives an upper bound on any broker. Only a node knows its segments and
+ * holds, so it says which of those records go when (`PreviewConfigs`).
+ */
 
+import type { LogPreview } from "@chronik-effect/client/admin/ConfigPreview.ts"
 import { EARLIEST_LOCAL } from "@chronik-effect/client/admin/TopicAdmin.ts"
 import { brokerError, type ClientError, clientError } from "@chronik-effect/client/connection/ClientError.ts"
 import type { KafkaClient, TopicMetadata } from "@chronik-effect/client/connection/KafkaClient.ts"
 import { type Range, scan } from "@chronik-effect/client/jobs/Pages.ts"
 import { booleanOf } from "@chronik-effect/core/config/ConfigDefinition.ts"
-import { limitOf, newlyDeleted, type RetentionRules } from "@chronik-effect/core/config/RetentionChange.ts"
+import { type LossConfigs, type Threat, threatOf } from "@chronik-effect/core/config/DataLoss.ts"
 import { TIERED } from "@chronik-effect/core/config/TierConfigs.ts"
-import { IMPORT_SOURCE, UNFINISHED } from "@chronik-effect/core/config/TopicConfig.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { DescribeLogDirsApi } from "@chronik-effect/core/protocol/messages/35_DescribeLogDirs.ts"
 import type { ReadRecord } from "@chronik-effect/core/record/Records.ts"
 import * as Clock from "effect/Clock"
 import * as Effect from "effect/Effect"
 import { apart, countOf, keyOf, logsOf, placesOf, type Span, spansBefore } from "../engine/Logs.ts"
-import { counted, digits, type Look, type PlanEffect, present } from "../engine/Plan.ts"
-import { lookAtReaders, type Reader, unreadBy } from "../engine/Readers.ts"
-import type { Transition, Values } from "./ConfigValues.ts"
+import type { Look } from "../engine/Plan.ts"
+import { lookAtReaders, unreadBy } from "../engine/Readers.ts"
+import { type Transition, UNKNOWN_LIMITS, type Values } from "./ConfigValues.ts"
 
 const SCAN_BYTES_MAX = 8 * 1024 * 1024
-
-/** The topic configs that decide which records are deleted. */
-export const LOSS_CONFIGS: ReadonlyArray<string> = [
-  "cleanup.policy",
-  "retention.ms",
-  "retention.bytes",
-  UNFINISHED,
-  TIERED,
-  IMPORT_SOURCE
-]
 
 export interface Affected extends Transition {
   readonly topic: string
   readonly metadata: TopicMetadata | undefined
 }
 
-/** What a topic will delete that it has kept so far. */
-interface Threat {
-  readonly text: string
-  readonly ms: number | undefined
-  readonly bytes: number | undefined
-  /** Whether only finished records can expire by age. */
-  readonly keepsUnfinished: boolean
-  readonly compacts: boolean
-  readonly isTiered: boolean
-  readonly losesTier: boolean
+/** Returns the node's preview of each log, or undefined if the brokers offer none. */
+export type Preview = (logs: ReadonlyArray<Span>) => Effect.Effect<ReadonlyArray<LogPreview> | undefined, ClientError>
+
+/** The part at the start of a log that retention or the end of the tier deletes. */
+export interface Expired extends Span {
+  /** The end of the records that go with the tier. */
+  readonly tierEnd: number
+  readonly preview: LogPreview | undefined
+}
+
+/** The later records that compaction deletes. Unless `isComplete`, the counts are lower bounds. */
+interface Compacted {
+  readonly count: number
+  /** Those that the cleaner's next pass deletes. */
+  readonly soon: number
+  readonly isComplete: boolean
 }
 
 export interface Loss {
   readonly topic: string
   readonly threat: Threat
   readonly total: number | undefined
-  /** The part at the start of each log that retention or the end of the tier deletes. */
-  readonly expired: ReadonlyArray<Span> | undefined
-  /** The later records that compaction deletes. Unless `isComplete`, the count is a lower bound. */
-  readonly compacted: { readonly count: number; readonly isComplete: boolean } | undefined
+  readonly expired: ReadonlyArray<Expired> | undefined
+  readonly compacted: Compacted | undefined
 }
 
-function rulesOf(values: Values): RetentionRules {
-  // A topic deletes nothing while it is mirrored or restored.
-  const policy = values(IMPORT_SOURCE).text ? "" : (values("cleanup.policy").text ?? "delete")
-  return {
-    deletes: policy.includes("delete"),
-    compacts: policy.includes("compact"),
-    retentionMs: Number(values("retention.ms").text ?? -1),
-    retentionBytes: Number(values("retention.bytes").text ?? -1)
-  }
-}
+const lossConfigsOf = (values: Values): LossConfigs => ({
+  text: (name) => values(name).text ?? UNKNOWN_LIMITS[name] ?? "",
+  hasRetentionTime: values("retention.ms").isSet
+})
 
-const modeOf = (values: Values): string => values(UNFINISHED).text?.trim() || "auto"
-
-export function threatOf({ before, after }: Transition): Threat | undefined {
-  const keepsUnfinished = modeOf(after) === "keep"
-  const endsKeeping = modeOf(before) === "keep" && !keepsUnfinished
-  const [old, next] = [{ ...rulesOf(before), ...(endsKeeping && { retentionMs: -1 }) }, rulesOf(after)]
-  const lowered = (name: "retentionMs" | "retentionBytes"): number | undefined =>
-    limitOf(next, name) < limitOf(old, name) ? next[name] : undefined
-  const isTiered = booleanOf(after(TIERED).text ?? "")
-  const losesTier = booleanOf(before(TIERED).text ?? "") && !isTiered
-  const text = present([newlyDeleted(old, next), losesTier && "the records that have left its disks"]).join(", and ")
-  const compacts = next.compacts && !old.compacts
-  const [ms, bytes] = [lowered("retentionMs"), lowered("retentionBytes")]
-  return text ? { text, ms, bytes, keepsUnfinished, compacts, isTiered, losesTier } : undefined
-}
+export const threatIn = ({ before, after }: Transition): Threat | undefined =>
+  threatOf(lossConfigsOf(before), lossConfigsOf(after))
 
 /** Returns the size of each partition's largest replica. */
-const sizesOf = Effect.fnUntraced(function* (client: KafkaClient, logs: ReadonlyArray<Span>) {
+const sizesOf = Effect.fnUntraced(function* (client: KafkaClient, logs: ReadonlyArray<Span>, isTiered: boolean) {
   const topics = [...Map.groupBy(logs, ({ topic }) => topic)].map(([topic, all]) => ({
     topic,
     partitions: all.map(({ partition }) => partition)
@@ -100,132 +80,96 @@ const sizesOf = Effect.fnUntraced(function* (client: KafkaClient, logs: Readonly
       }
     }
   }
-  return sizes
-})
-
-/** Shortens the spans to the records that all share groups have finished. Without a group, none is finished. */
-const finishedIn = Effect.fnUntraced(function* (client: KafkaClient, spans: ReadonlyArray<Span>, look: Look) {
-  const readers = new Map<string, ReadonlyArray<Reader>>()
-  for (const { topic, start, end } of spans)
-    if (start < end && !readers.has(topic)) readers.set(topic, yield* lookAtReaders(client, topic, look))
-  return spans.map((span) => {
-    const starts = readers
-      .get(span.topic)
-      ?.flatMap((one) => (one.isShare ? (one.offsets.get(span.partition) ?? 0) : []))
-    return { ...span, end: starts?.length ? Math.min(span.end, ...starts) : span.start }
-  })
+  if (isTiered || logs.some((log) => !sizes.has(keyOf(log))))
+    return yield* clientError("unsupported", "The brokers do not report the whole size of each partition.")
+  return logs.map((log) => sizes.get(keyOf(log))!)
 })
 
 const expiredOf = Effect.fnUntraced(function* (
   client: KafkaClient,
   logs: ReadonlyArray<Span>,
-  { ms, bytes, keepsUnfinished, isTiered, losesTier }: Threat,
-  look: Look
-): Effect.fn.Return<ReadonlyArray<Span>, ClientError> {
-  const cuts: Array<ReadonlyArray<Span>> = []
-  if (ms !== undefined) {
-    const old = yield* spansBefore(client, logs, Math.max(0, (yield* Clock.currentTimeMillis) - Math.floor(ms)))
-    cuts.push(keepsUnfinished ? yield* finishedIn(client, old, look) : old)
-  }
-  if (losesTier) cuts.push(yield* spansBefore(client, logs, EARLIEST_LOCAL))
-  if (bytes !== undefined && logs.length > 0) {
-    const sizes = yield* sizesOf(client, logs)
-    if (isTiered || logs.some((log) => !sizes.has(keyOf(log))))
-      return yield* clientError("unsupported", "The brokers do not report the whole size of each partition.")
+  { ms, bytes, losesTier, isTiered }: Threat & { readonly isTiered: boolean },
+  preview: Preview
+): Effect.fn.Return<ReadonlyArray<Expired>, ClientError> {
+  if (logs.length === 0) return []
+  const previews = yield* apart(preview(logs))
+  const nowMs = yield* Clock.currentTimeMillis
+  const old = ms === undefined ? undefined : yield* spansBefore(client, logs, Math.max(0, nowMs - ms))
+  const archived = losesTier ? yield* spansBefore(client, logs, EARLIEST_LOCAL) : undefined
+  const sizes = bytes === undefined || previews ? undefined : yield* sizesOf(client, logs, isTiered)
+  return logs.map((log, at) => {
+    const { heldOffset = -1, expiredOffset = 0, bytes: size = sizes?.[at] ?? 0 } = previews?.[at] ?? {}
+    const byAge = Math.min(old?.[at]?.end ?? 0, heldOffset < 0 ? log.end : heldOffset)
     // The estimate takes all records of a partition to have the same size.
-    const keptOf = (log: Span): number =>
-      Math.floor(((log.end - log.start) * bytes) / Math.max(1, sizes.get(keyOf(log))!))
-    cuts.push(logs.map((log) => ({ ...log, end: log.end - keptOf(log) })))
-  }
-  return logs.map((log, at) => ({ ...log, end: Math.max(log.start, ...cuts.map((cut) => cut[at]!.end)) }))
+    const bySize = bytes === undefined ? 0 : log.end - Math.floor(((log.end - log.start) * bytes) / Math.max(1, size))
+    const tierEnd = archived?.[at]?.end ?? log.start
+    const end = Math.min(log.end, Math.max(tierEnd, byAge, bySize, expiredOffset))
+    return { ...log, end, tierEnd, preview: previews?.[at] }
+  })
 })
 
 /** Counts, by topic, the records without a key and those with the key of a later record. */
-const compactedOf = Effect.fnUntraced(function* (client: KafkaClient, ranges: ReadonlyArray<Range>) {
+const compactedOf = Effect.fnUntraced(function* (
+  client: KafkaClient,
+  ranges: ReadonlyArray<Range>,
+  expired: ReadonlyArray<Expired> = []
+) {
+  const passEnds = new Map(expired.map((log) => [keyOf(log), log.preview?.compactedOffset ?? 0]))
   const keys = new Set<string>()
-  const counts = new Map<string, number>()
+  const counts = new Map<string, { count: number; soon: number }>()
   const visit = (record: ReadRecord, range: Range): void => {
     const key = record.key && `${keyOf(range)} ${record.key.join()}`
-    if (key === null || keys.has(key)) counts.set(range.topic, (counts.get(range.topic) ?? 0) + 1)
-    else keys.add(key)
+    if (key !== null && !keys.has(key)) return void keys.add(key)
+    const { count = 0, soon = 0 } = counts.get(range.topic) ?? {}
+    counts.set(range.topic, {
+      count: count + 1,
+      soon: soon + Number(record.offset < (passEnds.get(keyOf(range)) ?? 0))
+    })
   }
   return { isComplete: yield* apart(scan(client, ranges, visit, SCAN_BYTES_MAX)), counts }
 })
 
+interface Sources {
+  readonly client: KafkaClient
+  readonly preview: Preview
+  readonly look: Look
+}
+
 /** Topics with the same threat share their requests. */
 const lookAtThreat = Effect.fnUntraced(function* (
-  client: KafkaClient,
+  { client, preview, look }: Sources,
   topics: ReadonlyArray<Affected>,
-  threat: Threat,
-  look: Look
+  threat: Threat
 ): Effect.fn.Return<ReadonlyArray<Loss>> {
   const check = { _tag: "deleted-records" } as const
   const places = topics.flatMap(({ metadata }) => (metadata ? placesOf(metadata) : []))
   const all = places.length === 0 ? undefined : yield* look(check, logsOf(client, places))
   const logs = all?.filter(({ start, end }) => start < end)
-  const expired = logs && (yield* look(check, expiredOf(client, logs, threat, look)))
+  const isTiered = topics.some(({ after }) => booleanOf(after(TIERED).text ?? ""))
+  const expired = logs && (yield* look(check, expiredOf(client, logs, { ...threat, isTiered }, preview)))
   const rest = threat.compacts ? logs?.map((log, at) => ({ ...log, from: expired?.[at]?.end ?? log.start })) : []
-  const compacted = rest && (yield* look(check, compactedOf(client, rest)))
-  const [logsBy, expiredBy] = [logs, expired].map((spans) => spans && Map.groupBy(spans, ({ topic }) => topic))
+  const compacted = rest && (yield* look(check, compactedOf(client, rest, expired)))
+  const logsBy = logs && Map.groupBy(logs, ({ topic }) => topic)
+  const expiredBy = expired && Map.groupBy(expired, ({ topic }) => topic)
   return topics.map(({ topic }) => ({
     topic,
     threat,
     total: logsBy && countOf(logsBy.get(topic) ?? []),
     expired: expiredBy && (expiredBy.get(topic) ?? []),
-    compacted: compacted && { count: compacted.counts.get(topic) ?? 0, isComplete: compacted.isComplete }
+    compacted: compacted && { count: 0, soon: 0, ...compacted.counts.get(topic), isComplete: compacted.isComplete }
   }))
 })
 
-export const lookAtLosses = (
-  client: KafkaClient,
-  topics: ReadonlyArray<Affected>,
-  look: Look
-): Effect.Effect<ReadonlyArray<Loss>> =>
-  Effect.forEach(Map.groupBy(topics, (one) => JSON.stringify(threatOf(one))).values(), (alike) => {
-    const threat = threatOf(alike[0]!)
-    return threat ? lookAtThreat(client, alike, threat, look) : Effect.succeed([])
-  }).pipe(Effect.map((losses) => losses.flat()))
+/** Without share groups, a topic that gets a retention time of its own loses nothing that it would have kept. */
+const matters = ({ client, look }: Sources, { topic, threat, expired = [] }: Loss): Effect.Effect<boolean> =>
+  !threat.needsShareGroups || countOf(expired) === 0
+    ? Effect.succeed(!threat.needsShareGroups)
+    : Effect.map(lookAtReaders(client, topic, look), (all) =>
+        all.some((one) => one.isShare && unreadBy(one, expired) > 0)
+      )
 
-/** The effect has no count unless all records were considered. */
-export function lossEffect({ topic, threat, total, expired, compacted }: Loss): PlanEffect {
-  const kept = threat.keepsUnfinished && threat.ms !== undefined ? " Unfinished jobs do not expire by age." : ""
-  const effect = (now: string, count?: number): PlanEffect => ({
-    kind: "records",
-    topic,
-    count,
-    total,
-    text: `From now on, topic ${topic} will delete ${threat.text}. ${now}${kept}`
-  })
-  if (total === undefined) return effect("The number of such records is unknown.")
-  if (total === 0) return effect("It has no records now.", 0)
-  const records = counted(total, "record")
-  const count = countOf(expired ?? []) + (compacted?.count ?? 0)
-  if (expired === undefined || !compacted?.isComplete)
-    return effect(
-      count > 0
-        ? `That applies to at least ${digits(count)} of its ${records}.`
-        : `That may apply to any of its ${records}.`
-    )
-  const amount = count === 0 ? "none" : `${threat.bytes === undefined ? "" : "about "}${digits(count)}`
-  return effect(`That already applies to ${amount} of its ${records}.`, count)
-}
-
-/** With `auto`, the default retention time spares unfinished jobs, so even a longer time that is set can delete them. */
-export const lookAtSparedJobs = Effect.fnUntraced(function* (
-  client: KafkaClient,
-  topics: ReadonlyArray<Affected>,
-  look: Look
-): Effect.fn.Return<ReadonlyArray<Loss>> {
-  const unlimited = topics.flatMap((topic) => {
-    const [from, to] = [topic.before("retention.ms"), topic.after("retention.ms")]
-    const before: Values = (name) => (name === "retention.ms" ? { text: "-1", isOwn: false } : topic.before(name))
-    if (from.isOwn || modeOf(topic.before) !== "auto" || modeOf(topic.after) === "keep") return []
-    return to.isOwn || to.text !== from.text || modeOf(topic.after) === "expire" ? [{ ...topic, before }] : []
-  })
-  const losses = (yield* lookAtLosses(client, unlimited, look)).filter(({ expired = [] }) => countOf(expired) > 0)
-  return yield* Effect.filter(losses, ({ topic, expired = [] }) =>
-    Effect.map(lookAtReaders(client, topic, look), (all) =>
-      all.some((one) => one.isShare && unreadBy(one, expired) > 0)
-    )
-  )
-})
+export const lookAtLosses = (sources: Sources, topics: ReadonlyArray<Affected>): Effect.Effect<ReadonlyArray<Loss>> =>
+  Effect.forEach(Map.groupBy(topics, (one) => JSON.stringify(threatIn(one))).values(), (alike) => {
+    const threat = threatIn(alike[0]!)
+    return threat ? lookAtThreat(sources, alike, threat) : Effect.succeed([])
+  }).pipe(Effect.flatMap((losses) => Effect.filter(losses.flat(), (loss) => matters(sources, loss))))

@@ -6,10 +6,16 @@ import {
   settledPartitions,
   unregisterNode
 } from "@chronik-effect/client/admin/ClusterAdmin.ts"
-import { leavingFindings, removalProblem, setDesiredMembership } from "@chronik-effect/client/admin/MemberAdmin.ts"
+import {
+  leavingFindings,
+  losingReplica,
+  removalProblem,
+  setDesiredMembership
+} from "@chronik-effect/client/admin/MemberAdmin.ts"
 import { clientError } from "@chronik-effect/client/connection/ClientError.ts"
 import type { Finding, Sentences } from "@chronik-effect/core/model/Reason.ts"
 import * as Effect from "effect/Effect"
+import { identity } from "effect/Function"
 import {
   type Basis,
   type ChangeOf,
@@ -32,16 +38,18 @@ const basisOf = (status: ClusterStatus | undefined): Basis => ({
     status && fingerprint(status.nodes.flatMap(({ node, alive }) => (alive ? [node] : [])))
 })
 
+const AFTER_COPY = [{ event: "replica-copy" }]
+
 function replicaEffects(status: ClusterStatus, node: number): ReadonlyArray<PlanEffect> {
-  const remaining = status.nodes.filter((one) => one.node !== node && one.alive).length
+  const short = Map.groupBy(losingReplica(status, node), ({ topic }) => topic)
   const held = settledPartitions(status).filter(({ replicas }) => replicas.includes(node))
   return Array.from(
     Map.groupBy(held, ({ topic }) => topic),
     ([topic, own]) => {
-      const lost = own.filter(({ replicas }) => replicas.length > remaining).length
+      const lost = short.get(topic)?.length ?? 0
       const outcome = lost === 0 ? "Other nodes will take over." : `No running node can replace ${lost} of them.`
       const text = `Topic ${topic} will lose ${counted(own.length, "replica")} on node ${node}. ${outcome}`
-      return { kind: "replicas", topic, count: own.length, text }
+      return { kind: "replicas", topic, count: own.length, text, when: AFTER_COPY }
     }
   )
 }
@@ -73,7 +81,11 @@ export const nodeRemoval = (option: string): Kind<ChangeOf<"removeNode">, Seen> 
   decide: ({ status, upgrade }, change) => ({
     change,
     effects: [
-      { kind: "replicas", text: `Node ${change.node} will leave the cluster.` },
+      {
+        kind: "replicas",
+        text: `Node ${change.node} will leave the cluster once its replicas have moved.`,
+        when: AFTER_COPY
+      },
       ...(status ? replicaEffects(status, change.node) : [])
     ],
     warnings: [...(status ? removalWarnings(status, change.node) : []), ...upgradeWarnings(upgrade)],
@@ -96,5 +108,6 @@ export const forgetNode: Kind<ChangeOf<"forgetNode">, ClusterStatus | undefined>
     warnings: [],
     basis: basisOf(status)
   }),
+  rehearsal: identity,
   perform: (client, { node }) => unregisterNode(client, node)
 }

@@ -8,6 +8,7 @@ import type { KafkaClient, TopicMetadata } from "@chronik-effect/client/connecti
 import type { PlacedPartition } from "@chronik-effect/core/metadata/Spread.ts"
 import type { Sentences } from "@chronik-effect/core/model/Reason.ts"
 import * as Effect from "effect/Effect"
+import { identity } from "effect/Function"
 import {
   type ChangeOf,
   counted,
@@ -38,10 +39,14 @@ function replicasAfterMoves(status: Seen["status"]): ReadonlyMap<string, Nodes> 
 function moveEffect(move: PlacedPartition, from: Nodes | undefined): PlanEffect {
   const { topic, partition, replicas: to } = move
   const lost = from?.filter((node) => !to.includes(node)) ?? []
+  const copies = to.some((node) => !from?.includes(node))
   const text =
     `${nameOf(move)} will move ${from ? `from ${nodesText(from)} ` : ""}to ${nodesText(to)}.` +
-    (lost.length > 0 ? ` Its data on ${nodesText(lost)} will be deleted.` : "")
-  return { kind: "replicas", topic, partition, from: from?.join(), to: to.join(), text }
+    (lost.length > 0
+      ? ` Its data on ${nodesText(lost)} will be deleted${copies ? " once the new replicas have caught up" : ""}.`
+      : "")
+  const when = copies ? { when: [{ event: "replica-copy" }] } : {}
+  return { kind: "replicas", topic, partition, from: from?.join(), to: to.join(), text, ...when }
 }
 
 type MoveReason =
@@ -52,6 +57,7 @@ type MoveReason =
       readonly to: number
       readonly isListed: boolean
     }
+  | { readonly _tag: "move-rejected"; readonly topic: string; readonly partition: number; readonly why: string }
   | { readonly _tag: "unknown-node"; readonly node: number }
   | { readonly _tag: "target-node-down"; readonly node: number }
 
@@ -61,6 +67,7 @@ const SENTENCES: Sentences<MoveReason> = {
     (isListed
       ? "The replicas are a list of node IDs. To choose their number, set the replication factor instead."
       : "The topic will survive fewer failures."),
+  "move-rejected": ({ why, ...place }) => `${nameOf(place)} will not be changed. ${why}`,
   "unknown-node": ({ node }) => `The cluster does not list a node ${node}, so it may reject the reassignment.`,
   "target-node-down": ({ node }) => `Node ${node} is down, so the reassignment cannot finish until it returns.`
 }
@@ -102,11 +109,14 @@ function decideMoves(
   }
 }
 
-function decideCancel({ status, topic }: Seen, change: ChangeOf<"reassign">): Decision<ChangeOf<"reassign">> {
-  const moving = status?.moves
+const movingOf = ({ status }: Seen, change: ChangeOf<"reassign">): Nodes | undefined =>
+  status?.moves
     ?.filter((move) => move.topic === change.topic && (change.partitions?.includes(move.partition) ?? true))
     .map(({ partition }) => partition)
     .sort((a, b) => a - b)
+
+function decideCancel(seen: Seen, change: ChangeOf<"reassign">): Decision<ChangeOf<"reassign">> {
+  const [{ topic }, moving] = [seen, movingOf(seen, change)]
   const effectOf = (subject: string, partition?: number): PlanEffect => ({
     kind: "replicas",
     topic: change.topic,
@@ -139,6 +149,11 @@ export const reassign: Kind<ChangeOf<"reassign">, Seen, ReadonlyArray<ClusterAdm
     const moves = partitions.map((partition) => ({ topic, partition, replicas }))
     return { change: { ...change, partitions }, ...decideMoves(seen, moves, true) }
   },
+  // Without a list, a partition that is not moving is no error.
+  rehearsal: (change, seen) => {
+    const partitions = change.partitions ?? movingOf(seen, change)
+    return partitions?.length ? { ...change, partitions } : undefined
+  },
   perform: Effect.fnUntraced(function* (client, { topic, partitions, replicas }) {
     const all = partitions ?? partitionsOf(yield* client.placement(topic, true))
     if (replicas === null && partitions === undefined) return yield* ClusterAdmin.stopReassignments(client, topic, all)
@@ -166,9 +181,18 @@ const spreading = <C extends Spread>(): Kind<C, Seen<ClusterAdmin.ClusterStatus>
     return { topic, status, upgrade: yield* lookAtUpgrade(client, look) }
   }),
   decide: (seen, change) => {
-    const moves = ClusterAdmin.spreadOf(seen.status, scopeOf(change), change.moves).moves
-    return { change: { ...change, moves }, ...decideMoves(seen, moves, false) }
+    const { moves, refused } = ClusterAdmin.spreadOf(seen.status, scopeOf(change), change.moves)
+    const decision = decideMoves(seen, moves, false)
+    const conflicts = refused.map(
+      ({ topic, partition, reason: why }) => ({ _tag: "move-rejected", topic, partition, why }) as const
+    )
+    return {
+      change: { ...change, moves },
+      ...decision,
+      warnings: [...decision.warnings, ...warningsFrom(SENTENCES, conflicts)]
+    }
   },
+  rehearsal: identity,
   perform: (client: KafkaClient, change: C): Effect.Effect<SpreadResult, ClientError> =>
     Effect.map(ClusterAdmin.spreadReplicas(client, scopeOf(change), change.moves), ({ moves, refused }) => ({
       moves: moves.length,

@@ -14,10 +14,12 @@ import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.
 import { withoutRetryTopics } from "@chronik-effect/client/jobs/GroupTopics.ts"
 import * as Clock from "effect/Clock"
 import * as Effect from "effect/Effect"
+import { identity } from "effect/Function"
 import { keyOf, logsOf, requirePartitions, type Span } from "../engine/Logs.ts"
 import { type ChangeOf, counted, idFact, type Kind, type PlanEffect, sumOf, warningsFrom } from "../engine/Plan.ts"
 import { type GroupState, lookAtGroup, offsetsFact } from "./GroupState.ts"
 import { GROUP_SENTENCES, type GroupReason, membersReason, moverReason } from "./GroupWarnings.ts"
+import { lookAtReleases } from "./ReleasedRecords.ts"
 
 type Change = ChangeOf<"resetGroup">
 
@@ -133,6 +135,7 @@ interface Seen extends Moves {
   readonly nowMs: number
   /** The logs in which an offset moves. */
   readonly logs: ReadonlyArray<Span> | undefined
+  readonly released: ReadonlyArray<PlanEffect>
   readonly ids: ReadonlyArray<readonly [topic: string, id: string]>
 }
 
@@ -145,15 +148,17 @@ export const resetGroup: Kind<Change, Seen, ReadonlyArray<Move>> = {
     const state = yield* lookAtGroup(client, change.group, look)
     const moving = moves.filter(({ from, to }) => from !== null && from !== to)
     const logs = yield* look({ _tag: "lag", group: change.group }, logsOf(client, moving))
-    return { ref, moves, ids, nowMs, state, logs }
+    const ahead = moves.flatMap(({ from, ...move }) => (from !== null && move.to > from ? { ...move, from } : []))
+    const released = yield* lookAtReleases(client, ref.isShare ? ahead : [], look)
+    return { ref, moves, ids, nowMs, state, logs, released }
   }),
-  decide: ({ ref, moves, ids, nowMs, state, logs }, change) => {
+  decide: ({ ref, moves, ids, nowMs, state, logs, released }, change) => {
     const { call, group } = change
     const offsets = moves.map(({ topic, partition, to }) => ({ topic, partition, offset: to }))
     const logOf = new Map(logs?.map((log) => [keyOf(log), log]))
     return {
       change: { call, group, to: { offsets }, share: ref.isShare },
-      effects: moves.map((move) => effectOf(group, move, logOf.get(keyOf(move)))),
+      effects: [...moves.map((move) => effectOf(group, move, logOf.get(keyOf(move)))), ...released],
       warnings: warningsFrom(GROUP_SENTENCES, [
         state.type === "none" && moves.length > 0 && { _tag: "group-created", group },
         membersReason(group, state),
@@ -169,6 +174,7 @@ export const resetGroup: Kind<Change, Seen, ReadonlyArray<Move>> = {
       }
     }
   },
+  rehearsal: identity,
   perform: Effect.fnUntraced(function* (client, change) {
     const { ref, moves } = yield* movesOf(client, change)
     if (moves.length === 0) return moves

@@ -18,6 +18,7 @@ import { WAIT_PREFIX } from "@chronik-effect/core/model/TopicRoles.ts"
 import { ageText } from "@chronik-effect/core/text/Units.ts"
 import * as Clock from "effect/Clock"
 import * as Effect from "effect/Effect"
+import { identity } from "effect/Function"
 import {
   countOf,
   keyOf,
@@ -161,6 +162,7 @@ export const deleteTopic: Kind<ChangeOf<"deleteTopic">, TopicUse> = {
       basis: idFact(topic, metadata?.topicId)
     }
   },
+  rehearsal: identity,
   perform: (client, { topic, topicId }) => Admin.deleteTopic(client, topic, topicId)
 }
 
@@ -178,6 +180,17 @@ function offsetsOf({ partition, offset, offsets }: ChangeOf<"deleteRecords">): E
 
 const forbidsDeletion = (client: KafkaClient, topic: string): Effect.Effect<boolean, ClientError> =>
   Effect.map(configsOf(client, topic), (configs) => forbidsDeleteRecords((name) => configs.get(name) ?? ""))
+
+/** Describes the deletion of the records below an offset, in a log that starts at `from`. */
+export function deletionEffects(
+  { topic, partition, offset: to }: Offsets[number] & { readonly topic: string },
+  from: number | undefined
+): ReadonlyArray<PlanEffect> {
+  const count = from === undefined ? undefined : Math.max(0, to - from)
+  const records = count === undefined ? "The records" : counted(count, "record")
+  const text = `${records} of ${topic}-${partition} below offset ${to} will be deleted.`
+  return count === 0 ? [] : [{ kind: "records", topic, partition, count, from, to, text }]
+}
 
 interface RecordsSeen extends TopicSeen {
   readonly isForbidden: boolean | undefined
@@ -209,13 +222,7 @@ export const deleteRecords: Kind<ChangeOf<"deleteRecords">, RecordsSeen, { reado
     return { metadata, logs, offsets, isForbidden, readers: yield* lookAtReaders(client, topic, look) }
   }),
   decide: ({ metadata, logs, offsets, isForbidden, readers }, { call, topic }) => {
-    const effects = offsets.flatMap(({ partition, offset: to }, at) => {
-      const from = logs?.[at]?.start
-      const count = from === undefined ? undefined : Math.max(0, to - from)
-      const records = count === undefined ? "The records" : counted(count, "record")
-      const text = `${records} of ${topic}-${partition} below offset ${to} will be deleted.`
-      return count === 0 ? [] : [{ kind: "records", topic, partition, count, from, to, text }]
-    })
+    const effects = offsets.flatMap((one, at) => deletionEffects({ topic, ...one }, logs?.[at]?.start))
     const deleted = (logs ?? []).map((log, at) => ({ ...log, end: offsets[at]!.offset }))
     const total = logs?.length === metadata?.partitions.length ? countOf(logs ?? []) : 0
     const empties = total > 0 && logs?.every(({ start, end }, at) => start === end || offsets[at]!.offset === end)
@@ -231,6 +238,7 @@ export const deleteRecords: Kind<ChangeOf<"deleteRecords">, RecordsSeen, { reado
       basis: idFact(topic, metadata?.topicId)
     }
   },
+  rehearsal: identity,
   perform: Effect.fnUntraced(function* (client, change) {
     const startOffsets: Array<Offsets[number]> = []
     const withProgress = (error: ClientError): ClientError => {

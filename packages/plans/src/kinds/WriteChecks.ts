@@ -2,6 +2,7 @@
  * The checks of a write, for the command, the admin API and the console. A write has no plan, because its records can be
  * a stream. No check fails a write, and each one asks the cluster at most once, and only if a record needs the answer.
  */
+
 import { mayDescribeConfigs } from "@chronik-effect/client/admin/Permitted.ts"
 import { topicConfigs } from "@chronik-effect/client/admin/TopicAdmin.ts"
 import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
@@ -14,7 +15,7 @@ import {
   isExpired,
   ORDINARY_AGE_MS
 } from "@chronik-effect/core/config/ExpiredRecords.ts"
-import type { RetentionRules } from "@chronik-effect/core/config/RetentionChange.ts"
+import { type RetentionRules, retentionRulesOf } from "@chronik-effect/core/config/TopicSettings.ts"
 import type { Finding, Sentences } from "@chronik-effect/core/model/Reason.ts"
 import type { RecordInput } from "@chronik-effect/core/record/BatchBuilder.ts"
 import { partitionOfKey } from "@chronik-effect/core/record/Partitioner.ts"
@@ -25,6 +26,7 @@ import * as Result from "effect/Result"
 import * as Schema from "effect/Schema"
 import { type Failure, unchecked } from "../engine/Checks.ts"
 import { counted, warningsFrom } from "../engine/Plan.ts"
+import { UNKNOWN_LIMITS } from "./ConfigValues.ts"
 
 const CHECK_MS = 1_000
 
@@ -88,12 +90,8 @@ const rulesOf = Effect.fnUntraced(function* (client: KafkaClient, topic: string)
   if (!(yield* mayDescribeConfigs(client, topic)))
     return yield* Effect.fail({ message: 'That needs "describe-configs" on the topic.' })
   const configs = new Map((yield* topicConfigs(client, topic)).map(({ name, value }) => [name, value]))
-  const policy = configs.get("cleanup.policy") ?? ""
   return {
-    deletes: policy.includes("delete"),
-    compacts: policy.includes("compact"),
-    retentionMs: Number(configs.get("retention.ms") ?? -1),
-    retentionBytes: Number(configs.get("retention.bytes") ?? -1),
+    ...retentionRulesOf((name) => configs.get(name) ?? UNKNOWN_LIMITS[name] ?? ""),
     keepsTimestamps: configs.get("message.timestamp.type") !== "LogAppendTime"
   }
 })

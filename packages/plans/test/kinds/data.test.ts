@@ -128,17 +128,31 @@ describe("a topic", () => {
 describe("a config change", () => {
   it.each([
     [{ "retention.ms": 30 }, 10, ["only 30 milliseconds", "deletes 10 records", "billing (8 records)"]],
-    [{ "retention.ms": "7d" }, 3, ["deletes 3 records", "billing (1 record)"]],
+    [{ "retention.ms": "7d" }, 3, ["lets 3 records of orders be deleted later", "billing (1 record)"]],
     [{ "retention.ms": "30d" }, 0, []],
-    [{ "retention.bytes": 4_500 }, 6, ["is in bytes", "deletes about 6 records", "billing (4 records)"]],
+    [{ "retention.bytes": 4_500 }, 6, ["is in bytes", "lets up to about 6 records", "billing (4 records)"]],
     [{ "retention.bytes": "1GB" }, 0, []],
-    [{ "cleanup.policy": "compact" }, 7, ["deletes 7 records"]],
-    [{ "cleanup.policy": "compact,delete", "retention.ms": "8d" }, 7, ["deletes 7 records"]]
-  ])("to %j deletes %d records", async (set, count, warnings) => {
+    [{ "cleanup.policy": "compact" }, 7, ["lets 7 records"]],
+    [{ "cleanup.policy": "compact,delete", "retention.ms": "8d" }, 7, ["lets 7 records"]]
+  ])("to %j applies to %d records of one segment", async (set, count, warnings) => {
     await fill().then(() => commit(2))
     const plan = await configure(set)
     expect([lossesOf(plan), plan.warnings, plan.unknowns]).toEqual([[[topic, count]], warnings.map(has), []])
     expect((await admin.topic({ topic })).configs).toEqual({ "retention.ms": "-1" })
+  })
+
+  it("says which records go after the undo delay, and how long the others wait for their segment", async () => {
+    await admin.createTopic({ topic, configs: { "retention.ms": "-1", "segment.ms": `${2.5 * DAY_MS}` } })
+    for (const days of [9, 8, 7, 6, 5, 4, 1])
+      await admin.produce({ topic, records: [{ value: "x", createTimeMs: Date.now() - days * DAY_MS }] })
+    const plan = await configure({ "retention.ms": 4.5 * DAY_MS })
+    const [soon, later] = plan.effects.at(-1)!.when!
+    expect([soon, later]).toMatchObject([
+      { event: "undo-delay", count: 3, afterMs: 60_000 },
+      { event: "segment-expiry", count: 2 }
+    ])
+    expect(later!.afterMs! / DAY_MS).toBeCloseTo(0.5, 1)
+    expect(plan.warnings).toEqual(["This change deletes 3 records of orders, and 2 more records later."])
   })
 
   it("finds the default behind a reset, and depends on it", async () => {
@@ -284,6 +298,17 @@ describe("under faults", () => {
     })
   )
   const retention = async () => (await admin.topic({ topic })).configs["retention.ms"]
+
+  it("a broker that offers no preview gets a bound", async () => {
+    await fill()
+    const { plan } = await Effect.runPromise(Effect.scoped(prepared))
+    expect(plan.effects.at(-1)).toMatchObject({
+      count: 9,
+      isBound: true,
+      when: [{ event: "retention-check", count: 9 }],
+      text: has("upper bound")
+    })
+  })
 
   it("a count that never arrives is unknown, and does not block the change", async () => {
     await fill()

@@ -130,18 +130,23 @@ export const makeWarningReport: Effect.Effect<
   }
 })
 
-export const makeDiskReport: Effect.Effect<() => ReadonlyArray<HealthItem>, never, Partitions | PartitionStores | Wal> =
-  Effect.gen(function* () {
-    const partitions = yield* Partitions
-    const wal = yield* Wal
-    const { context } = yield* PartitionStores
-    return (): ReadonlyArray<HealthItem> => {
-      let usedBytes = wal.stats().fileBytes
-      for (const { store } of partitions.all()) usedBytes += store.segments.bytes
-      const space = context.disk.space(context.dataDirectory)
-      return [{ item: "disk", usedBytes, freeBytes: space?.usableBytes ?? null, totalBytes: space?.totalBytes ?? null }]
-    }
-  })
+export const makeDiskReport: Effect.Effect<
+  () => ReadonlyArray<HealthItem>,
+  never,
+  Partitions | PartitionStores | Wal | NodeHealth
+> = Effect.gen(function* () {
+  const partitions = yield* Partitions
+  const wal = yield* Wal
+  const health = yield* NodeHealth
+  const { context } = yield* PartitionStores
+  return (): ReadonlyArray<HealthItem> => {
+    let usedBytes = wal.stats().fileBytes
+    for (const { store } of partitions.all()) usedBytes += store.segments.bytes
+    const space = context.disk.space(context.dataDirectory)
+    const use = { usedBytes, freeBytes: space?.usableBytes ?? null, totalBytes: space?.totalBytes ?? null }
+    return [{ item: "disk", ...use, ...(health.expiringBytes && { expiringBytes: health.expiringBytes }) }]
+  }
+})
 
 export const makeReleaseReport: Effect.Effect<() => ReadonlyArray<HealthItem>, never, Upgrade | NodeConfig> =
   Effect.gen(function* () {

@@ -26,6 +26,7 @@ import * as IncrementalAlterConfigs from "./configs/44_IncrementalAlterConfigs.t
 import * as DescribeClientQuotas from "./configs/48_DescribeClientQuotas.ts"
 import * as AlterClientQuotas from "./configs/49_AlterClientQuotas.ts"
 import * as ListConfigResources from "./configs/74_ListConfigResources.ts"
+import * as PreviewConfigs from "./configs/PreviewConfigs.ts"
 import * as Dispatcher from "./Dispatcher.ts"
 import * as Fetch from "./fetch/01_Fetch.ts"
 import * as ListOffsets from "./fetch/02_ListOffsets.ts"
@@ -83,6 +84,7 @@ import * as TxnOffsetCommit from "./transactions/28_TxnOffsetCommit.ts"
 import * as DescribeProducers from "./transactions/61_DescribeProducers.ts"
 import * as DescribeTransactions from "./transactions/65_DescribeTransactions.ts"
 import * as ListTransactions from "./transactions/66_ListTransactions.ts"
+import * as ValidateRequest from "./ValidateRequest.ts"
 
 /**
  * How long a Metadata request waits for current metadata. It is short, because clients also send these requests during
@@ -154,6 +156,7 @@ const handlers = Effect.gen(function* () {
     yield* AlterConfigs.make,
     yield* CreatePartitions.make,
     yield* IncrementalAlterConfigs.make,
+    yield* PreviewConfigs.make,
     yield* AlterPartitionReassignments.make,
     yield* ListPartitionReassignments.make,
     yield* DescribeClientQuotas.make,
@@ -198,7 +201,7 @@ const handlers = Effect.gen(function* () {
     ...(yield* wrapAll([yield* CreateTopics.make], CreateTopics.beforeGuard)),
     ...(yield* wrapAll([...administration, ...ofSecurity], withCurrentMetadata())),
     ...(yield* wrapAll(records, retryOnUnknownTopic)),
-    ...(yield* wrapAll([...others, ...credentials], Effect.succeed))
+    ...(yield* wrapAll([...others, ...credentials, yield* ValidateRequest.make], Effect.succeed))
   ]
   const apiVersions = yield* ApiVersions.make([...hot, ...forked].map((handler) => handler.api))
   return { hot, forked, apiVersions }

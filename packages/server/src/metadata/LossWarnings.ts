@@ -8,19 +8,13 @@
 
 import type { BrokerConfig } from "@chronik-effect/core/config/BrokerConfig.ts"
 import { displayText } from "@chronik-effect/core/config/ConfigDefinition.ts"
+import { type LossConfigs, threatOf } from "@chronik-effect/core/config/DataLoss.ts"
 import { kafkaOnlyOf } from "@chronik-effect/core/config/KafkaOnlyConfigs.ts"
 import { isRestoreSource, LEFT_MIRROR, mirrorPhase } from "@chronik-effect/core/config/MirrorSource.ts"
-import {
-  deletionWarning,
-  durationInWords,
-  limitOf,
-  newlyDeleted,
-  retentionWarning,
-  subjectOf
-} from "@chronik-effect/core/config/RetentionChange.ts"
-import { tierWarnings } from "@chronik-effect/core/config/TierConfigs.ts"
+import { deletionWarning, retentionWarning, subjectOf } from "@chronik-effect/core/config/RetentionChange.ts"
+import { TIERED, tierWarnings } from "@chronik-effect/core/config/TierConfigs.ts"
 import { IMPORT_SOURCE } from "@chronik-effect/core/config/TopicConfig.ts"
-import { settingsAfterImport } from "@chronik-effect/core/config/TopicSettings.ts"
+import { isSetOnBroker } from "@chronik-effect/core/config/TopicValues.ts"
 import { unfinishedModeOf } from "@chronik-effect/core/group/share/UnfinishedWork.ts"
 import type { TopicImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
 import { configsOn } from "@chronik-effect/core/metadata/TieredTopics.ts"
@@ -35,13 +29,11 @@ const kafkaOnlyWarnings = (before: BrokerConfig, after: BrokerConfig): ReadonlyA
     .filter(([name, value]) => kafkaOnlyOf(name) !== undefined && value !== before.text(name))
     .map(([name]) => `The broker config ${displayText(name)} has no effect in chronik-effect. Remove it.`)
 
-/** Returns the records that expire because a topic keeps less unfinished work, or undefined if there are none. */
-const newlyExpiring = (old: TopicImage, topic: TopicImage, broker: BrokerConfig): string | undefined => {
-  const [from, to] = [unfinishedModeOf(old), unfinishedModeOf(topic)]
-  const limitMs = limitOf(settingsAfterImport(topic, broker), "retentionMs")
-  if (from === to || from === "expire" || to === "keep" || !Number.isFinite(limitMs)) return undefined
-  return `unfinished records older than ${durationInWords(limitMs)}`
-}
+/** An import only defers a loss, and a disabled tier has a warning of its own. */
+const lossConfigsOf = (topic: TopicImage, broker: BrokerConfig): LossConfigs => ({
+  text: (name) => (name === IMPORT_SOURCE || name === TIERED ? "" : configsOn(broker, topic).text(name)),
+  hasRetentionTime: topic.configs.has("retention.ms") || isSetOnBroker(broker, "retention.ms")
+})
 
 export const layerLossWarnings: Layer.Layer<never, never, MetadataStore | Retention> = Layer.effectDiscard(
   Effect.gen(function* () {
@@ -67,10 +59,10 @@ export const layerLossWarnings: Layer.Layer<never, never, MetadataStore | Retent
       const affected = changed.flatMap((topic) => {
         const old = before.image.topicById(topic.topicId)
         if (old === undefined || isRestoreSource(old.configs.get(IMPORT_SOURCE))) return []
-        const deleted =
-          newlyDeleted(settingsAfterImport(old, before.broker), settingsAfterImport(topic, broker)) ??
-          newlyExpiring(old, topic, broker)
-        return deleted === undefined ? [] : [{ topic, deleted }]
+        const threat = threatOf(lossConfigsOf(old, before.broker), lossConfigsOf(topic, broker))
+        // Most topics that get a retention time of their own have no unfinished records.
+        const isQuiet = threat?.needsShareGroups && unfinishedModeOf(old) === unfinishedModeOf(topic)
+        return threat === undefined ? [] : [{ topic, deleted: isQuiet ? undefined : threat.text }]
       })
       for (const { name, topicId, configs } of delta.topicConfigsChanged) {
         const phase = mirrorPhase(before.image.topicById(topicId)?.configs.get(IMPORT_SOURCE))
@@ -83,6 +75,7 @@ export const layerLossWarnings: Layer.Layer<never, never, MetadataStore | Retent
       before = { image, broker }
       for (const { topic } of affected) retention.postpone(topic.topicId)
       for (const [deleted, some] of Map.groupBy(affected, (one) => one.deleted)) {
+        if (deleted === undefined) continue
         run(Effect.logWarning(retentionWarning(subjectOf(some.map(({ topic }) => topic.name)), deleted)))
       }
       for (const warning of delta.topicsDeleted.flatMap(({ name }) => deletionWarning(name) ?? [])) {

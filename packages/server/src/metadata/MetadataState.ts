@@ -307,8 +307,7 @@ export class State {
   brokerConfig(): BrokerConfig {
     const from = this.image.brokerConfigs
     if (this.#effective?.from !== from) {
-      const own = from.get(this.#config.text("node.id") ?? "") ?? new Map()
-      this.#effective = { from, config: this.#config.withDynamic(from.get("") ?? new Map(), own) }
+      this.#effective = { from, config: this.#config.under(from) }
     }
     return this.#effective.config
   }

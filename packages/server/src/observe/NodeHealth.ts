@@ -8,7 +8,7 @@ import { rethrowAssertion } from "@chronik-effect/core/base/Assert.ts"
 import { type ConditionCode, type ConditionReason, conditionOf } from "@chronik-effect/core/conditions/Conditions.ts"
 import type { ProblemReason } from "@chronik-effect/core/conditions/ProblemConditions.ts"
 import { isProblemKind, type Problem, type ProblemKind, WRITE_PROBLEMS } from "@chronik-effect/core/model/Problem.ts"
-import type { Reason } from "@chronik-effect/core/model/Reason.ts"
+import type { Reason, ReasonOf } from "@chronik-effect/core/model/Reason.ts"
 import { Context, Effect, type Scope } from "effect"
 
 export type ProblemListener = (problem: Problem, change: "reported" | "cleared") => void
@@ -59,10 +59,25 @@ export class ProblemList {
   readonly #listeners = new Set<ProblemListener>()
   /** Whether a cluster node has yet to catch up after its start (`core/node/CatchUp`). Once false, it stays false. */
   isCatchingUp = false
+  #expiringBytes: number | undefined
+  #full: ReasonOf<ProblemReason, "disk-full"> | undefined
+
+  /** What the recent changes of retention will delete from the disk. The conditions about disk space show it. */
+  get expiringBytes(): number | undefined {
+    return this.#expiringBytes
+  }
+
+  set expiringBytes(bytes: number | undefined) {
+    this.#expiringBytes = bytes
+    if (this.#full !== undefined && this.has("disk-full")) this.raise(this.#full)
+  }
 
   /** Adds a condition until `clear` is called. It replaces the one with the same code, `topic` and `partition`. */
   raise(reason: ConditionReason): void {
-    if (isProblem(reason)) this.#report(reason)
+    if (reason._tag === "disk-full") {
+      this.#full = reason
+      this.#report({ ...reason, ...(this.#expiringBytes && { expiringBytes: this.#expiringBytes }) })
+    } else if (isProblem(reason)) this.#report(reason)
     else this.#warnings.set(keyOf({ kind: reason._tag, ...placeOf(reason) }), reason)
   }
 

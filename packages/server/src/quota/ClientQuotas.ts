@@ -56,7 +56,7 @@ export interface MutationQuota {
   readonly throttleMs: () => number
 }
 
-const UNLIMITED: MutationQuota = { take: () => true, throttleMs: () => 0 }
+export const UNLIMITED: MutationQuota = { take: () => true, throttleMs: () => 0 }
 
 export class ClientQuotas extends Context.Service<
   ClientQuotas,

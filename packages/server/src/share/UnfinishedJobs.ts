@@ -6,6 +6,7 @@
 
 import { retryTopicOf } from "@chronik-effect/client/jobs/JobTopics.ts"
 import { DEAD_LETTER_TOPIC } from "@chronik-effect/core/config/GroupConfig.ts"
+import { isSetOnBroker } from "@chronik-effect/core/config/TopicValues.ts"
 import { listGroups } from "@chronik-effect/core/group/GroupViews.ts"
 import {
   holdsOf,
@@ -22,10 +23,9 @@ import { decodeDeliveryState, startOffsetOf } from "@chronik-effect/core/share/D
 import { keyOf } from "@chronik-effect/core/share/ShareRequest.ts"
 import { Effect } from "effect"
 import type { GroupCoordinator } from "../coordinator/GroupCoordinator.ts"
-import type { Holds } from "../storage/cleaning/Holds.ts"
+import type { Configs, ReadHolds } from "../storage/cleaning/Holds.ts"
 import type { ShareServices } from "./ShareServices.ts"
 
-const BROKER_TIMES = ["log.retention.ms", "log.retention.minutes", "log.retention.hours"]
 const TIMEOUT_MS = 10_000
 
 /** A dead letter that the broker has yet to write needs its original. */
@@ -78,10 +78,9 @@ function allGroupIds({ metadata, call }: ShareServices): Effect.Effect<ReadonlyA
   )
 }
 
-function defaultGroupIds({ metadata }: ShareServices): ReadonlyArray<string> {
-  const image = metadata.image()
+function defaultGroupIds({ image, broker }: Configs): ReadonlyArray<string> {
   if (shareVersion(image) === 0 || image.topic(OFFSETS_TOPIC) === undefined) return []
-  if (BROKER_TIMES.some((name) => metadata.brokerConfig().isSet(name))) return []
+  if (isSetOnBroker(broker, "retention.ms")) return []
   return [...image.groupConfigs]
     .filter(([, configs]) => configs.get("share.auto.offset.reset")?.trim().toLowerCase() === "earliest")
     .map(([groupId]) => groupId)
@@ -91,12 +90,13 @@ function defaultGroupIds({ metadata }: ShareServices): ReadonlyArray<string> {
  * Runs before each round of retention. With `auto`, an unknown group would stop retention in ordinary topics too, so
  * there it keeps its last known offsets while its coordinator is unavailable.
  */
-export function unfinishedJobs(services: ShareServices): Effect.Effect<Holds> {
+export function unfinishedJobs(services: ShareServices): ReadHolds {
   const { metadata, callCoordinator } = services
-  let byDefault = new Map<string, Starts>()
-  return Effect.gen(function* () {
-    const defaultIds = defaultGroupIds(services)
-    const isKept = [...metadata.image().topics()].some((topic) => unfinishedModeOf(topic) === "keep")
+  let lastKnown = new Map<string, Starts>()
+  return Effect.fnUntraced(function* (previewed) {
+    const configs = (): Configs => previewed ?? { image: metadata.image(), broker: metadata.brokerConfig() }
+    const defaultIds = defaultGroupIds(configs())
+    const isKept = [...configs().image.topics()].some((topic) => unfinishedModeOf(topic) === "keep")
     const allIds = isKept ? yield* allGroupIds(services) : undefined
     const ids = new Set([...defaultIds, ...(allIds ?? [])])
     const current = new Map<string, Starts>()
@@ -105,7 +105,8 @@ export function unfinishedJobs(services: ShareServices): Effect.Effect<Holds> {
         current.set(groupId, startsOf(metadata.image(), groupId, reply))
       )
     if (ids.size > 0) yield* Effect.timeoutOption(Effect.forEach(ids, read, { concurrency: 16 }), TIMEOUT_MS)
-    byDefault = new Map(defaultIds.map((id) => [id, current.get(id) ?? byDefault.get(id)]))
+    const byDefault = new Map(defaultIds.map((id) => [id, current.get(id) ?? lastKnown.get(id)]))
+    if (previewed === undefined) lastKnown = byDefault
     const all = allIds && new Map(allIds.map((id) => [id, current.get(id)]))
     const image = metadata.image()
     const letterOwners = Map.groupBy(
@@ -114,7 +115,7 @@ export function unfinishedJobs(services: ShareServices): Effect.Effect<Holds> {
     )
     const holdOf = holdsOf({ all, byDefault, letterOwners })
     return ({ identity }, startOffset) => {
-      const topic = metadata.image().topicById(identity.topicId)
+      const topic = (previewed?.image ?? metadata.image()).topicById(identity.topicId)
       return topic && holdOf(topic, identity.partition, startOffset)
     }
   })

@@ -33,7 +33,7 @@ function holdWith(replies: Readonly<Record<string, ShareReply>>): Effect.Effect<
     callCoordinator: ({ groupId }) => Effect.succeed(replies[groupId]!)
   }
   const store = { identity: JOBS } as Parameters<Holds>[0]
-  return Effect.map(unfinishedJobs(services as ShareServices), (holds) => holds(store, 0))
+  return Effect.map(unfinishedJobs(services as ShareServices)(), (holds) => holds(store, 0))
 }
 
 it.effect("keeps the original of a dead letter that the broker has yet to write", () =>

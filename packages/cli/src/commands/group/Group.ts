@@ -229,7 +229,8 @@ export async function reset(parsed: Parsed): Promise<number> {
         if (plan.effects.length === 0) return yield* Effect.as(requireGroup(client, groupId), { moves: [], findings })
         if (!execute) {
           if (!isSet(parsed, "json")) warnAbout([plan])
-          return { moves: plan.effects, findings }
+          for (const { kind, text } of plan.effects) if (kind !== "offsets") warn(text)
+          return { moves: plan.effects.filter(({ kind }) => kind === "offsets"), findings }
         }
         yield* rejectLiveGroup(client, groupId)
         const step = yield* confirm(parsed, [plan])

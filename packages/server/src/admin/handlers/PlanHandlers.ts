@@ -128,7 +128,7 @@ const resetAsUser: typeof resetGroup = {
   ...resetGroup,
   observe: (client, change, look) =>
     resetGroup.observe(client, change, (check, observation) =>
-      check._tag === "group-jobs" ? Effect.undefined : look(check, observation)
+      check._tag === "group-jobs" || check._tag === "held-records" ? Effect.undefined : look(check, observation)
     )
 }
 

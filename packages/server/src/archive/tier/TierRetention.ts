@@ -12,7 +12,7 @@ import type { Partitions } from "../../replication/Partitions.ts"
 import type { TieredLogs, TierUnavailable } from "../../replication/TieredLogs.ts"
 import { TIER_CHANGES_MAX, tierStartOf } from "../../replication/TierStart.ts"
 import { onAgeClock } from "../../storage/cleaning/Ages.ts"
-import { hasLimits, type TierRetention } from "../../storage/cleaning/Retention.ts"
+import { hasLimits, type TierPlan, type TierRetention } from "../../storage/cleaning/Retention.ts"
 import { isServing } from "../upload/LedLog.ts"
 
 /** The next round of all topics' retention waits this long for the store. */
@@ -70,10 +70,10 @@ const archivedSegments = (log: Partition, extents: Extents = []): ReadonlyArray<
 class Views {
   readonly extents = new Map<Partition, Extents>()
   readonly #tiered: TieredLogs
-  readonly #plan: Parameters<TierRetention>[0]
+  readonly #plan: TierPlan
   #waitedMs = 0
 
-  constructor(tiered: TieredLogs, plan: Parameters<TierRetention>[0]) {
+  constructor(tiered: TieredLogs, plan: TierPlan) {
     this.#tiered = tiered
     this.#plan = plan
   }
@@ -85,7 +85,7 @@ class Views {
   /** Returns an offset whose page may let more records expire: at the local segments' start, or at the planned one. */
   sealedEdgeOf(log: Partition): number | undefined {
     const extents = this.extents.get(log) ?? []
-    if (!isDue(log) || !extents.some(({ page }) => page !== undefined)) return undefined
+    if (!isLed(log) || !extents.some(({ page }) => page !== undefined)) return undefined
     return [localBaseOf(log), this.startOf(log)].find(
       (offset) => offset >= log.logStartOffset && extentAt(extents, offset)?.page !== undefined
     )
@@ -121,16 +121,47 @@ class Views {
   }
 }
 
-const isDue = (log: Partition): boolean =>
-  log.settings.isTiered && isServing(log, log.leaderEpoch) && hasLimits(log.store)
+const isLed = (log: Partition): boolean => log.settings.isTiered && isServing(log, log.leaderEpoch)
+
+const isDue = (log: Partition): boolean => isLed(log) && hasLimits(log.store)
+
+/** Loads what `plan` needs to see, and passes the logs to `visit`, a few at a time. */
+const survey = Effect.fnUntraced(function* (
+  views: Views,
+  logs: ReadonlyArray<Partition>,
+  visit: (some: ReadonlyArray<Partition>) => Effect.Effect<void>
+) {
+  yield* views.tryFor(
+    logs.filter((log) => log.logStartOffset < log.localStartOffset),
+    "load"
+  )
+  const exact: Array<Partition> = []
+  const sealed: Array<Partition> = []
+  yield* forEachInSlices(logs, (log) => (views.sealedEdgeOf(log) === undefined ? exact : sealed).push(log))
+  for (const some of Arrays.chunksOf(exact, TIER_CHANGES_MAX)) yield* visit(some)
+  for (const some of Arrays.chunksOf(sealed, OPENED_LOGS_MAX)) {
+    yield* views.tryFor(some, "openEdges")
+    yield* visit(some)
+  }
+})
 
 /** Without the catalog, a log still loses the records that its local part alone has pushed beyond `retention.bytes`. */
 export const tierRetention = (
   partitions: Partitions["Service"],
   metadata: MetadataStore["Service"],
   tiered: TieredLogs
-): TierRetention =>
-  Effect.fnUntraced(function* (plan) {
+): TierRetention => ({
+  preview: (stores, plan) => {
+    const [asked, views] = [new Set(stores), new Views(tiered, plan)]
+    const logs = [...partitions.all()].filter((log) => asked.has(log.store) && isLed(log))
+    return survey(views, logs, (some) =>
+      forEachInSlices(some, (log) => {
+        if (isLed(log)) views.startOf(log)
+        views.extents.delete(log)
+      })
+    )
+  },
+  round: Effect.fnUntraced(function* (plan) {
     const logs = [...partitions.all()].filter(isDue)
     if (logs.length === 0) return
     const views = new Views(tiered, plan)
@@ -146,16 +177,6 @@ export const tierRetention = (
         Effect.logWarning(`The retention of tiered topics will be retried. ${message}`)
       )
     })
-    yield* views.tryFor(
-      logs.filter((log) => log.logStartOffset < log.localStartOffset),
-      "load"
-    )
-    const exact: Array<Partition> = []
-    const sealed: Array<Partition> = []
-    yield* forEachInSlices(logs, (log) => (views.sealedEdgeOf(log) === undefined ? exact : sealed).push(log))
-    for (const some of Arrays.chunksOf(exact, TIER_CHANGES_MAX)) yield* advance(some)
-    for (const some of Arrays.chunksOf(sealed, OPENED_LOGS_MAX)) {
-      yield* views.tryFor(some, "openEdges")
-      yield* advance(some)
-    }
+    yield* survey(views, logs, advance)
   })
+})

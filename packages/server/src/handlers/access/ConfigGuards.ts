@@ -1,4 +1,5 @@
 /** Authorization guards for the config and quota APIs. */
+
 import { IMPORT_SOURCE } from "@chronik-effect/core/config/TopicConfig.ts"
 import { ConfigOp } from "@chronik-effect/core/metadata/Command.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
@@ -8,6 +9,7 @@ import { IncrementalAlterConfigsApi } from "@chronik-effect/core/protocol/messag
 import { DescribeClientQuotasApi } from "@chronik-effect/core/protocol/messages/48_DescribeClientQuotas.ts"
 import { AlterClientQuotasApi } from "@chronik-effect/core/protocol/messages/49_AlterClientQuotas.ts"
 import { ListConfigResourcesApi } from "@chronik-effect/core/protocol/messages/74_ListConfigResources.ts"
+import { PreviewConfigsApi } from "@chronik-effect/core/protocol/private/PreviewConfigs.ts"
 import { Operation } from "@chronik-effect/core/security/Acl.ts"
 import type { Access } from "./Access.ts"
 import { dataGuard, failure, type Guard, guard, partition } from "./Guard.ts"
@@ -99,6 +101,15 @@ const incrementalAlterConfigs = guard(IncrementalAlterConfigsApi, (request, acce
   }
 })
 
+/** A preview shows no more of a log than its configs and ListOffsets do. */
+const previewConfigs = dataGuard(PreviewConfigsApi, ({ resourceType, resourceName, replicas }, access) => {
+  const isHidden = (): boolean => replicas.some(({ topic }) => !access.mayTopic(Operation.DESCRIBE, topic))
+  const response =
+    rejection(Operation.DESCRIBE_CONFIGS, { resourceType, resourceName }, access) ??
+    (isHidden() ? failure(TOPIC_AUTHORIZATION_FAILED) : undefined)
+  return response && { response }
+})
+
 const listConfigResources = dataGuard(ListConfigResourcesApi, (_request, access) =>
   access.mayCluster(Operation.DESCRIBE_CONFIGS) ? undefined : { response: { errorCode: CLUSTER_AUTHORIZATION_FAILED } }
 )
@@ -123,6 +134,7 @@ export const CONFIG_GUARDS: ReadonlyArray<Guard> = [
   describeConfigs,
   alterConfigs,
   incrementalAlterConfigs,
+  previewConfigs,
   listConfigResources,
   describeClientQuotas,
   alterClientQuotas

@@ -45,7 +45,8 @@ const UNGUARDED: ReadonlyMap<number, string> = new Map([
   [78, "ShareFetch authorizes the group, and the topics of its session, itself"],
   [79, "ShareAcknowledge uses the same checks as ShareFetch"],
   [30_000, "ImportBatches works on raw bytes and authorizes the cluster and the topic itself"],
-  [30_001, "CheckImportBacklog uses the same checks as ImportBatches"]
+  [30_001, "CheckImportBacklog uses the same checks as ImportBatches"],
+  [30_006, "ValidateRequest runs the guard of the request that it validates"]
 ])
 
 /** Wraps a handler in its guard, and logs its changes in the audit log. */

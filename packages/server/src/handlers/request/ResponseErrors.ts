@@ -9,21 +9,29 @@ const SCANNED_MAX = 100
 /** How deep nested lists are scanned: topics, then partitions. */
 const DEPTH = 2
 
-/** Returns the first error code that matches the predicate, or NONE. */
-export const firstErrorIn = (
-  response: unknown,
-  matches: (errorCode: number) => boolean = () => true,
-  depth = DEPTH
-): number => {
-  if (typeof response !== "object" || response === null) return ErrorCode.NONE
+interface Failure {
+  readonly errorCode: number
+  readonly errorMessage?: string | null
+}
+
+type Matches = (errorCode: number) => boolean
+
+/** Returns the first part of a response with an error code that matches the predicate. */
+export const firstFailureIn = (response: unknown, matches?: Matches, depth = DEPTH): Failure | undefined => {
+  if (typeof response !== "object" || response === null) return undefined
   const { errorCode } = response as { readonly errorCode?: unknown }
-  if (typeof errorCode === "number" && errorCode !== ErrorCode.NONE && matches(errorCode)) return errorCode
+  if (typeof errorCode === "number" && errorCode !== ErrorCode.NONE && (matches?.(errorCode) ?? true))
+    return response as Failure
   for (const field of depth === 0 ? [] : Object.values(response)) {
     if (!Array.isArray(field)) continue
     for (let i = 0; i < Math.min(field.length, SCANNED_MAX); i++) {
-      const found = firstErrorIn(field[i], matches, depth - 1)
-      if (found !== ErrorCode.NONE) return found
+      const found = firstFailureIn(field[i], matches, depth - 1)
+      if (found !== undefined) return found
     }
   }
-  return ErrorCode.NONE
+  return undefined
 }
+
+/** Returns the first error code that matches the predicate, or NONE. */
+export const firstErrorIn = (response: unknown, matches?: Matches): number =>
+  firstFailureIn(response, matches)?.errorCode ?? ErrorCode.NONE

@@ -63,6 +63,24 @@ export const make = Effect.gen(function* () {
   return handler
 })
 
+/** Reports the same rejections, and deletes nothing. */
+export const makeValidator = Effect.map(
+  Partitions,
+  (partitions): Handler<DeleteRecordsRequest, DeleteRecordsResponse> => ({
+    api: DeleteRecordsApi,
+    handle: ({ topics }) =>
+      Effect.succeed({
+        topics: topics.map(({ name, partitions: requested }) => ({
+          name,
+          partitions: requested.map((one) => {
+            const found = partitions.serving(name, one.partitionIndex)
+            return rejected(one, typeof found === "number" ? found : rejectionOf(found, one.offset))
+          })
+        }))
+      })
+  })
+)
+
 /** Groups the request by topic and partition. If a partition is listed several times, the last entry wins. */
 const lastEntries = (
   topics: DeleteRecordsRequest["topics"]

@@ -16,6 +16,7 @@
 
 import { conditionOf } from "@chronik-effect/core/conditions/Conditions.ts"
 import type { StorageReason } from "@chronik-effect/core/conditions/StorageConditions.ts"
+import type { TopicSettings } from "@chronik-effect/core/config/TopicSettings.ts"
 import { type CleanableFile, planCleaning } from "@chronik-effect/core/log/CleanPlan.ts"
 import type { FileEntry } from "@chronik-effect/core/log/Edit.ts"
 import { isInternalTopic } from "@chronik-effect/core/metadata/Decide.ts"
@@ -74,6 +75,10 @@ export class LogCleaner extends Context.Service<
     /** Runs one round now, over all partitions that need it. Returns the number of passes that made progress. */
     readonly round: Effect.Effect<number>
     readonly stats: Readonly<CleanerStats>
+    /** The longest time between two rounds. */
+    readonly backoffMs: () => number
+    /** Returns the end of the part of a log that the next pass would compact under other settings. */
+    readonly preview: (store: PartitionStore, settings: TopicSettings) => number
     /** Sets a function that returns the offset beyond which no further pass may change a log. */
     readonly limitTo: (limit: Cleaner["limit"]) => void
   }
@@ -154,7 +159,18 @@ const make = Effect.fnUntraced(function* (options: LogCleanerOptions) {
       }
     })
   )
-  return LogCleaner.of({ round, stats, limitTo: (limit) => (cleaner.limit = limit) })
+  const preview = (store: PartitionStore, settings: TopicSettings): number => {
+    const isCleaned = settings.compacts && options.settings().enabled && store.failure === undefined
+    const plan = isCleaned ? planOf(cleaner, store, store.rolls.segments(), store.logEndOffset, settings) : undefined
+    return plan?.endOffset ?? 0
+  }
+  return LogCleaner.of({
+    round,
+    stats,
+    preview,
+    backoffMs: () => options.settings().backoffMs,
+    limitTo: (limit) => (cleaner.limit = limit)
+  })
 })
 
 /**
@@ -195,10 +211,10 @@ const planOf = (
   cleaner: Cleaner,
   store: PartitionStore,
   segments: ReadonlyArray<FileEntry | CleanableFile>,
-  endOffset: number
+  endOffset: number,
+  settings: TopicSettings = store.identity.settings()
 ) => {
   const { listener, rolls, manifest } = store
-  const settings = store.identity.settings()
   const { nowMs, doubtedMs } = expiryTimeOf(store.context)
   const dueMs = tombstonesDueMillis(cleaner, store)
   const limit = Math.min(endOffset, cleaner.limit(store))

@@ -1,6 +1,5 @@
 /**
- * Retention deletes old data. One fiber checks all partitions with a delete policy every
- * `log.retention.check.interval.ms`.
+ * Retention deletes old data. One fiber checks all partitions with a delete policy, whenever `RetentionSchedule` says so.
  *
  * `core/log/Retention` plans the deletion by segment, using the segments that Kafka would have rolled, whether they are
  * in files or still in the WAL. The log start offset is advanced through the partition, so that fetches see it,
@@ -14,35 +13,43 @@
 import { assert, costlyAssertions } from "@chronik-effect/core/base/Assert.ts"
 import type { KeptByClock, KeptPoints } from "@chronik-effect/core/conditions/ClockConditions.ts"
 import { UNDO_MS } from "@chronik-effect/core/config/RetentionChange.ts"
+import type { TopicSettings } from "@chronik-effect/core/config/TopicSettings.ts"
 import { isInDoubt } from "@chronik-effect/core/log/ClockJumps.ts"
 import { TABLES_PER_EXPIRY } from "@chronik-effect/core/log/ProducerState.ts"
-import { planRetention, type RetainedLog, type RetentionSegment } from "@chronik-effect/core/log/Retention.ts"
-import type { LogSegment } from "@chronik-effect/core/log/SegmentRolls.ts"
+import { planRetention, type RetentionSegment } from "@chronik-effect/core/log/Retention.ts"
 import { type ExpiryTime, plainTime } from "@chronik-effect/core/model/Expiry.ts"
 import { HEADER_BYTES } from "@chronik-effect/core/record/RecordBatch.ts"
 import { pace } from "@chronik-effect/platform/runtime/Slices.ts"
-import { Clock, Context, Duration, Effect, Layer } from "effect"
-import { supervise, withBackoff } from "../../actor/Supervisor.ts"
-import { asIdle } from "../../observe/Fibers.ts"
-import { deriveConditions } from "../../observe/NodeHealth.ts"
+import { Context, Effect, Layer } from "effect"
+import { deriveConditions, NodeHealth } from "../../observe/NodeHealth.ts"
 import type { Observability } from "../../observe/Observability.ts"
 import type { PartitionStore } from "../log/PartitionStore.ts"
 import { PartitionStores } from "../log/PartitionStores.ts"
-import { ageClockMillis, expiryTimeOf, onAgeClock } from "./Ages.ts"
-import type { Hold, Holds } from "./Holds.ts"
+import { ageClockMillis, expiryTimeOf } from "./Ages.ts"
+import type { Configs, Hold, ReadHolds } from "./Holds.ts"
 import { type Kept, KeptRecords } from "./KeptRecords.ts"
+import { logOf, retentionSegments } from "./RetainedLogs.ts"
+import { previewRetention, type RetentionPreview } from "./RetentionPreview.ts"
+import { type Spared, scheduleRounds } from "./RetentionSchedule.ts"
 
 export interface RetentionOptions {
   /** `log.retention.check.interval.ms`. */
   readonly checkIntervalMs: number
+  /** The same while the disk is full. */
+  readonly fullCheckIntervalMs?: number | undefined
   /** Whether rounds delete nothing until `respect` is called. */
   readonly awaitsHolds?: boolean
 }
 
-/** One round for the tiered logs. `plan` returns a log's new start, given the segments before its local ones. */
-export type TierRetention = (
-  plan: (store: PartitionStore, startOffset: number, older: ReadonlyArray<RetentionSegment>) => number
-) => Effect.Effect<void>
+/** Returns a log's new start, given the segments before its local ones. */
+export type TierPlan = (store: PartitionStore, startOffset: number, older: ReadonlyArray<RetentionSegment>) => number
+
+export interface TierRetention {
+  /** One round for the tiered logs. */
+  readonly round: (plan: TierPlan) => Effect.Effect<void>
+  /** Shows tiered logs to `plan` as a round would, and deletes nothing. Its last call for a log has the best view. */
+  readonly preview: (stores: ReadonlyArray<PartitionStore>, plan: TierPlan) => Effect.Effect<void>
+}
 
 export class Retention extends Context.Service<
   Retention,
@@ -57,12 +64,19 @@ export class Retention extends Context.Service<
     readonly keptByClock: () => KeptByClock
     /** Sets the function that returns the restore points which stay only because of the clock. */
     readonly watchPoints: (kept: () => KeptPoints | undefined) => void
-    /** Makes the next periodic round skip a topic, if that round begins within `UNDO_MS`. */
+    /** How long `postpone` spares a topic. */
+    readonly undoMs: number
+    /** Returns what the round after `undoMs` would do to each log under other configs. It omits a log that it cannot see. */
+    readonly preview: (
+      settings: ReadonlyMap<PartitionStore, TopicSettings>,
+      configs: Configs
+    ) => Effect.Effect<ReadonlyMap<PartitionStore, RetentionPreview>>
+    /** Spares a topic for `undoMs`, and then runs a round for it. */
     readonly postpone: (topicId: string) => void
     /** Until this is called, tiered logs keep all their records. */
     readonly delegate: (tiered: TierRetention) => void
     /** Sets how each round learns its holds. */
-    readonly respect: (holds: Effect.Effect<Holds>) => void
+    readonly respect: (holds: ReadHolds) => void
   }
 >()("chronik/Retention") {}
 
@@ -77,42 +91,18 @@ export const expireAllProducers = Effect.fnUntraced(function* ({ producers, list
   }
 })
 
-/** Starts the periodic rounds. */
-const repeat = Effect.fnUntraced(function* (
-  options: RetentionOptions,
-  roundWithout: (skipped: Pick<ReadonlySet<string>, "has">) => Effect.Effect<number>
-) {
-  const clock = yield* Clock.Clock
-  const undoMs = Math.min(UNDO_MS, options.checkIntervalMs)
-  /** When each topic was postponed, on the monotonic clock. Every periodic round removes the expired entries. */
-  const postponed = new Map<string, bigint>()
-  yield* supervise(
-    { name: "retention", part: "log", waits: { time: "its next round" }, restart: withBackoff },
-    Effect.gen(function* () {
-      while (true) {
-        yield* asIdle(Effect.sleep(Duration.millis(postponed.size > 0 ? undoMs : options.checkIntervalMs)))
-        const dueNanos = clock.monotonicTimeNanosUnsafe() - BigInt(undoMs) * 1_000_000n
-        for (const [topicId, atNanos] of postponed) if (atNanos <= dueNanos) postponed.delete(topicId)
-        yield* roundWithout(postponed)
-      }
-    })
-  )
-  return {
-    check: roundWithout(postponed),
-    postpone: (topicId: string): void => void postponed.set(topicId, clock.monotonicTimeNanosUnsafe())
-  }
-})
-
 const make = Effect.fnUntraced(function* (options: RetentionOptions) {
   const stores = yield* PartitionStores
   const { context } = stores
-  let retainTiered: TierRetention = () => Effect.void
-  let readHolds: Effect.Effect<Holds> | undefined = options.awaitsHolds ? undefined : Effect.succeed(() => undefined)
+  const health = yield* NodeHealth
+  const undoMs = Math.min(UNDO_MS, options.checkIntervalMs)
+  let tiers: TierRetention = { round: () => Effect.void, preview: () => Effect.void }
+  let readHolds: ReadHolds | undefined = options.awaitsHolds ? undefined : () => Effect.succeed(() => undefined)
   const keptRecords = new KeptRecords(context.wallClock)
   yield* deriveConditions(keptRecords.conditions)
-  const roundWithout = Effect.fnUntraced(function* (skipped: Pick<ReadonlySet<string>, "has">) {
+  const roundWithout = Effect.fnUntraced(function* (skipped: Spared) {
     if (readHolds === undefined) return 0
-    const holdOf = yield* readHolds
+    const holdOf = yield* readHolds()
     context.wallClock.settle()
     let moved = 0
     let seen = 0
@@ -137,7 +127,7 @@ const make = Effect.fnUntraced(function* (options: RetentionOptions) {
       seen++
       yield* pace
     }
-    yield* retainTiered((store, start, older) => {
+    yield* tiers.round((store, start, older) => {
       noteKept(store, older, start)
       if (skipped.has(store.identity.topicId)) return start
       const log = logOf(store, start, older, SEGMENTS_PER_STEP)
@@ -147,31 +137,52 @@ const make = Effect.fnUntraced(function* (options: RetentionOptions) {
     yield* Effect.annotateCurrentSpan({ "chronik.partitions": seen, "chronik.partitions_trimmed": moved })
     return moved
   }, Effect.withSpan("log retention"))
+  const preview = Effect.fnUntraced(function* (
+    settings: ReadonlyMap<PartitionStore, TopicSettings>,
+    configs?: Configs
+  ) {
+    const previews = new Map<PartitionStore, RetentionPreview>()
+    if (readHolds === undefined) return previews
+    const holdOf = yield* readHolds(configs)
+    const plan: TierPlan = (store, start, older) => {
+      const log = logOf(store, start, older, Number.POSITIVE_INFINITY)
+      const terms = { ...options, undoMs, time: expiryTimeOf(context), heldOffset: holdOf(store, start)?.offset }
+      previews.set(store, previewRetention(log, settings.get(store)!, terms))
+      return previews.get(store)!.expiredOffset
+    }
+    for (const store of settings.keys()) {
+      yield* Effect.andThen(store.rolls.updateFully(), pace)
+      if (!store.deleted) plan(store, store.logStartOffset, [])
+    }
+    const tiered = [...settings].flatMap(([store, { isTiered }]) => (isTiered ? store : []))
+    yield* tiers.preview(tiered, plan)
+    return previews
+  })
+  const announce = Effect.fnUntraced(function* (topicIds: Spared) {
+    const changed = [...stores.all()].filter((store) => topicIds.has(store.identity.topicId))
+    const previews = yield* preview(new Map(changed.map((store) => [store, store.identity.settings()])))
+    let bytes = 0
+    for (const [store, { expiredOffset }] of previews)
+      for (const segment of store.deleted ? [] : store.rolls.segments())
+        if (segment.endOffset > store.logStartOffset && segment.endOffset <= expiredOffset) bytes += segment.bytes
+    health.expiringBytes = bytes || undefined
+  })
+  const schedule = yield* scheduleRounds({ ...options, undoMs, roundWithout, announce })
   return Retention.of({
     round: roundWithout(new Set()),
     measure: Effect.asVoid(roundWithout({ has: () => true })),
+    undoMs,
+    preview,
     delegate: (tiered) => {
-      retainTiered = tiered
+      tiers = tiered
     },
     respect: (holds) => {
       readHolds = holds
     },
     keptByClock: keptRecords.keptByClock,
     watchPoints: keptRecords.watchPoints,
-    ...(yield* repeat(options, roundWithout))
+    ...schedule
   })
-})
-
-/** Returns a log's oldest segments for planning. `older` precedes the local ones, of which `filesMax` are examined. */
-const logOf = (
-  store: PartitionStore,
-  startOffset: number,
-  older: ReadonlyArray<RetentionSegment>,
-  filesMax: number
-): RetainedLog => ({
-  segments: older.concat(retentionSegments(store, store.rolls.oldest(startOffset, filesMax))),
-  startOffset,
-  endOffset: Math.min(store.listener.highWatermark(), store.logEndOffset)
 })
 
 /** Returns what retention would delete without the hold, and also without the doubt. It examines all segments. */
@@ -249,36 +260,6 @@ export const backlogBytesOf = (store: PartitionStore, tierEnd: number = store.lo
   const due = store.rolls.segments().filter(({ endOffset }) => endOffset > tierEnd && endOffset <= end)
   return due.reduce((sum, { bytes }) => sum + bytes, 0)
 }
-
-/** A file that compaction has reduced to a filler has no age of its own, and expires with the segment after it. */
-const retentionSegments = (
-  store: PartitionStore,
-  all: ReadonlyArray<LogSegment>,
-  timesOf?: (segment: LogSegment) => Partial<LogSegment>
-): ReadonlyArray<RetentionSegment> => {
-  const segments: Array<RetentionSegment> = []
-  for (const segment of all.toReversed()) {
-    const next = segments.at(-1)
-    const own = toRetentionSegment(store, timesOf === undefined ? segment : { ...segment, ...timesOf(segment) })
-    const isEmptied = segment.maxTimestamp < 0 && segment.bytes === HEADER_BYTES
-    segments.push(isEmptied && next !== undefined ? { ...own, maxTimestamp: next.maxTimestamp } : own)
-  }
-  return segments.reverse()
-}
-
-/**
- * Returns a segment's input for retention planning. Records without timestamps count as being as old as the last
- * observed change to their segment.
- */
-const toRetentionSegment = (
-  store: PartitionStore,
-  { baseOffset, endOffset, bytes, maxTimestamp, changedMillis }: LogSegment
-): RetentionSegment => ({
-  baseOffset,
-  endOffset,
-  bytes,
-  maxTimestamp: onAgeClock(store, endOffset - 1, maxTimestamp < 0 ? changedMillis : maxTimestamp)
-})
 
 export const layer = (options: RetentionOptions): Layer.Layer<Retention, never, PartitionStores | Observability> =>
   Layer.effect(Retention, make(options))

@@ -73,7 +73,7 @@ it.effect("the size of held records covers all segments, and the hold is logged 
     const health = new ProblemList()
     const world = yield* Effect.provideService(startNode, NodeHealth, health)
     const { store, settings } = yield* logOf(world, 1, [...Array(SEGMENTS_PER_STEP + 3).fill(8), 6])
-    world.retention.respect(Effect.succeed(() => ({ offset: 1, group: "workers", areOffsetsKnown: true })))
+    world.retention.respect(() => Effect.succeed(() => ({ offset: 1, group: "workers", areOffsetsKnown: true })))
     const logged: Array<string> = []
     const logger = Logger.layer([Logger.make(({ message }) => void logged.push(String(message)))])
     yield* Effect.provide(Effect.repeat(world.retention.round, { times: 2 }), logger)
@@ -92,7 +92,7 @@ it.effect("the size of held records covers all partitions of a topic", () =>
     const world = yield* Effect.provideService(startNode, NodeHealth, health)
     const { settings } = yield* logOf(world, 1, [8, 6])
     yield* logOf(world, 2, [8, 8, 6])
-    world.retention.respect(Effect.succeed(() => ({ offset: 0, group: "workers", areOffsetsKnown: true })))
+    world.retention.respect(() => Effect.succeed(() => ({ offset: 0, group: "workers", areOffsetsKnown: true })))
     yield* Effect.provide(world.retention.round, Logger.layer([]))
     expect(health.warnings).toMatchObject([{ _tag: "records-held", topic: "t", bytes: 3 * settings.segmentBytes }])
   })

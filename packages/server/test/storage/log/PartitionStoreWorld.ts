@@ -8,6 +8,7 @@ import type { TopicSettings } from "@chronik-effect/core/config/TopicSettings.ts
 import { buildBatch } from "@chronik-effect/core/record/BatchBuilder.ts"
 import * as RecordBatch from "@chronik-effect/core/record/RecordBatch.ts"
 import { compress, decompress } from "@chronik-effect/platform/compression/Compression.ts"
+import { NodeHealth } from "@chronik-effect/server/observe/NodeHealth.ts"
 import { BatchProposer } from "@chronik-effect/server/replication/BatchProposer.ts"
 import * as RetentionModule from "@chronik-effect/server/storage/cleaning/Retention.ts"
 import { Retention } from "@chronik-effect/server/storage/cleaning/Retention.ts"
@@ -72,6 +73,7 @@ export interface World {
   readonly stores: PartitionStores["Service"]
   readonly flusher: Flusher["Service"]
   readonly retention: Retention["Service"]
+  readonly health: NodeHealth["Service"]
   readonly close: Effect.Effect<void>
 }
 
@@ -129,6 +131,7 @@ export const start = (disk: Disk["Service"], options: WorldOptions = {}): Effect
       stores: Context.get(built.value, PartitionStores),
       flusher,
       retention: Context.get(built.value, Retention),
+      health: Context.get(built.value, NodeHealth),
       close: Scope.close(scope, Exit.void)
     }
   }).pipe(withAmbient)

@@ -1,0 +1,108 @@
+/** States how many records a topic will lose to a change of configs, and when. It is pure. */
+import { durationInWords } from "@chronik-effect/core/config/RetentionChange.ts"
+import { countOf } from "../engine/Logs.ts"
+import { counted, digits, type PlanEffect, present, sumOf } from "../engine/Plan.ts"
+import type { Expired, Loss } from "./Losses.ts"
+
+type Part = NonNullable<PlanEffect["when"]>[number] & { readonly count: number }
+
+/** The events that follow the change by themselves, and soon. */
+const SOON: ReadonlyArray<string> = ["change", "undo-delay", "compaction"]
+
+const between = (start: number, end: number): number => Math.max(0, end - start)
+
+/** Returns the end of the records that are gone when the undo delay ends. */
+const goneOf = ({ tierEnd, end, preview }: Expired): number =>
+  Math.max(tierEnd, Math.min(end, preview?.expiredOffset ?? 0))
+
+function partsOf({ threat, expired = [], compacted }: Loss): ReadonlyArray<Part> {
+  const { count = 0, soon = 0 } = compacted ?? {}
+  const previews = expired.flatMap(({ preview }) => preview ?? [])
+  const atOnce = { event: "change", count: sumOf(expired, ({ start, tierEnd }) => between(start, tierEnd)) }
+  const waiting = expired.filter((log) => goneOf(log) < log.end)
+  const waitingIn = (logs: ReadonlyArray<Expired>): number => sumOf(logs, (log) => log.end - goneOf(log))
+  const longest = (times: ReadonlyArray<number>): number => times.reduce((a, b) => Math.max(a, b), 0)
+  if (previews.length === 0)
+    return [atOnce, { event: "retention-check", count: waitingIn(waiting) }, { event: "segment-end", count }]
+  const trusted = waiting.filter(({ preview }) => !preview?.isInDoubt)
+  const times = trusted.map(({ preview }) => preview?.nextExpiryMs ?? -1)
+  const isTimed = threat.bytes === undefined && times.every((ms) => ms >= 0)
+  return [
+    atOnce,
+    {
+      event: "undo-delay",
+      count: sumOf(expired, (log) => goneOf(log) - log.tierEnd),
+      afterMs: longest(previews.map(({ undoMs }) => undoMs))
+    },
+    { event: "segment-expiry", count: waitingIn(trusted), ...(isTimed && { afterMs: longest(times) }) },
+    { event: "clock-trusted", count: waitingIn(waiting) - waitingIn(trusted) },
+    { event: "compaction", count: soon, afterMs: longest(previews.map(({ cleanerBackoffMs }) => cleanerBackoffMs)) },
+    { event: "segment-end", count: count - soon }
+  ]
+}
+
+const SOONER = 'To delete them sooner, use "topic delete-records".'
+
+function timeOf({ event, afterMs }: Part, { threat, expired = [] }: Loss): string {
+  const time = durationInWords(afterMs ?? 0)
+  if (event === "change") return "will be deleted at once."
+  if (event === "compaction") return `will be deleted by the next compaction, which starts within ${time}.`
+  if (event === "clock-trusted") return 'will stay while the node doubts its clock. See "cluster accept-clock".'
+  if (event === "segment-end")
+    return "will stay until a later compaction, which takes only closed segments (segment.ms, segment.bytes)."
+  if (event === "retention-check")
+    return "can be deleted from the broker's next retention check on. It deletes only whole segments, and does not report them, so the number is an upper bound."
+  if (event === "undo-delay") {
+    const open = sumOf(expired, (log) => between(Math.max(log.tierEnd, log.preview?.activeOffset ?? 0), goneOf(log)))
+    const unless =
+      open > 0
+        ? ` A new record in a partition's last segment can keep that segment (${counted(open, "record")} in all).`
+        : ""
+    return `will be deleted ${time} after the change, unless it is undone.${unless}`
+  }
+  const condition = threat.bytes === undefined ? "has expired" : "is beyond the limit"
+  const when = afterMs === undefined ? "" : `, within ${time} if it gets no more records`
+  return `will stay until the whole segment ${condition}${when}. ${SOONER}`
+}
+
+/** The effect has no count unless all records were considered. */
+export function lossEffect(loss: Loss): PlanEffect {
+  const { topic, threat, total, expired, compacted } = loss
+  const isHeld = threat.ms !== undefined && expired?.some(({ preview }) => (preview?.heldOffset ?? -1) >= 0)
+  const effect = (now: string, count?: number): PlanEffect => ({
+    kind: "records",
+    topic,
+    count,
+    total,
+    text: `From now on, topic ${topic} will delete ${threat.text}. ${now}${isHeld ? " Unfinished jobs do not expire by age." : ""}`
+  })
+  if (total === undefined) return effect("The number of such records is unknown.")
+  if (total === 0) return effect("It has no records now.", 0)
+  const records = counted(total, "record")
+  const count = countOf(expired ?? []) + (compacted?.count ?? 0)
+  if (count === 0)
+    return expired && compacted?.isComplete
+      ? effect(`That already applies to none of its ${records}.`, 0)
+      : effect(`That may apply to any of its ${records}.`)
+  const when = partsOf(loss).filter((part) => part.count > 0)
+  const isEstimate = (part: Part): boolean => threat.bytes !== undefined && !SOON.includes(part.event)
+  const subjectOf = (part: Part): string =>
+    when.length === 1 ? (count === 1 ? "It" : "They") : `${isEstimate(part) ? "About " : ""}${digits(part.count)}`
+  const times = when.map((part) => `${subjectOf(part)} ${timeOf(part, loss)}`).join(" ")
+  if (expired === undefined || !compacted?.isComplete)
+    return effect(`That applies to at least ${digits(count)} of its ${records}. ${times}`)
+  const isBound = expired.some(({ preview }) => preview === undefined) || when.some(isEstimate)
+  const amount = `${when.some(isEstimate) ? "about " : ""}${digits(count)}`
+  return {
+    ...effect(`That already applies to ${amount} of its ${records}. ${times}`, count),
+    when,
+    ...(isBound && { isBound })
+  }
+}
+
+/** Returns how many of the effects' records go without a further event, such as the end of a segment. */
+export const soonOf = (effects: ReadonlyArray<PlanEffect>): number =>
+  sumOf(
+    present(effects.flatMap(({ when = [] }) => when.map((part) => SOON.includes(part.event) && part))),
+    ({ count = 0 }) => count
+  )

@@ -1,0 +1,55 @@
+/**
+ * PreviewConfigs (private): replays a change of configs on a copy of the metadata, and asks retention and the cleaner
+ * what they would then do to this node's replicas.
+ */
+import { topicSettings } from "@chronik-effect/core/config/TopicSettings.ts"
+import { ConfigOp } from "@chronik-effect/core/metadata/Command.ts"
+import { decideAlterConfigs } from "@chronik-effect/core/metadata/DecideConfigs.ts"
+import { replay } from "@chronik-effect/core/metadata/Replay.ts"
+import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
+import {
+  PreviewConfigsApi,
+  type PreviewConfigsRequest,
+  type PreviewConfigsResponse
+} from "@chronik-effect/core/protocol/private/PreviewConfigs.ts"
+import { pace } from "@chronik-effect/platform/runtime/Slices.ts"
+import { Effect, Result } from "effect"
+import { MetadataStore } from "../../metadata/MetadataStore.ts"
+import { Partitions } from "../../replication/Partitions.ts"
+import { LogCleaner } from "../../storage/cleaning/LogCleaner.ts"
+import { Retention } from "../../storage/cleaning/Retention.ts"
+import type { Handler } from "../request/Handler.ts"
+
+export const make = Effect.gen(function* () {
+  const metadata = yield* MetadataStore
+  const partitions = yield* Partitions
+  const retention = yield* Retention
+  const cleaner = yield* LogCleaner
+  const handle = Effect.fnUntraced(function* ({ configs, replicas, ...resource }: PreviewConfigsRequest) {
+    const changes = configs.map((one) => ({ ...one, op: one.value === null ? ConfigOp.DELETE : ConfigOp.SET }))
+    const present = metadata.image()
+    const decision = decideAlterConfigs({ ...resource, changes }, present, metadata.brokerConfig())
+    if (Result.isFailure(decision))
+      return { errorCode: decision.failure.errorCode, errorMessage: decision.failure.message }
+    const { image } = replay(present, decision.success, present.offset)
+    const broker = metadata.brokerConfig().under(image.brokerConfigs)
+    const stores = replicas.map(({ topic, partition }) => partitions.find(topic, partition)?.store)
+    const settings = new Map(
+      [...Map.groupBy(stores, (store) => store && image.topicById(store.identity.topicId))].flatMap(([topic, own]) => {
+        const after = topic && topicSettings(topic, broker)
+        return after ? own.map((store) => [store!, after] as const) : []
+      })
+    )
+    const previews = yield* retention.preview(settings, { image, broker })
+    const results = yield* Effect.forEach(stores, (store) =>
+      Effect.map(pace, () => {
+        const preview = store && !store.deleted && previews.get(store)
+        return preview
+          ? { ...preview, compactedOffset: cleaner.preview(store, settings.get(store)!) }
+          : { errorCode: ErrorCode.NOT_LEADER_OR_FOLLOWER }
+      })
+    )
+    return { undoMs: retention.undoMs, cleanerBackoffMs: cleaner.backoffMs(), replicas: results }
+  })
+  return { api: PreviewConfigsApi, handle } satisfies Handler<PreviewConfigsRequest, PreviewConfigsResponse>
+})

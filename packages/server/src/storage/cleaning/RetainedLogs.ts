@@ -1,0 +1,48 @@
+/** Presents a partition's log to `core/log/Retention`, with the segments that Kafka would have rolled. */
+import type { RetainedLog, RetentionSegment } from "@chronik-effect/core/log/Retention.ts"
+import type { LogSegment } from "@chronik-effect/core/log/SegmentRolls.ts"
+import { HEADER_BYTES } from "@chronik-effect/core/record/RecordBatch.ts"
+import type { PartitionStore } from "../log/PartitionStore.ts"
+import { onAgeClock } from "./Ages.ts"
+
+/** Returns a log's oldest segments for planning. `older` precedes the local ones, of which `filesMax` are examined. */
+export const logOf = (
+  store: PartitionStore,
+  startOffset: number,
+  older: ReadonlyArray<RetentionSegment>,
+  filesMax: number
+): RetainedLog => ({
+  segments: older.concat(retentionSegments(store, store.rolls.oldest(startOffset, filesMax))),
+  startOffset,
+  endOffset: Math.min(store.listener.highWatermark(), store.logEndOffset)
+})
+
+/** A file that compaction has reduced to a filler has no age of its own, and expires with the segment after it. */
+export const retentionSegments = (
+  store: PartitionStore,
+  all: ReadonlyArray<LogSegment>,
+  timesOf?: (segment: LogSegment) => Partial<LogSegment>
+): ReadonlyArray<RetentionSegment> => {
+  const segments: Array<RetentionSegment> = []
+  for (const segment of all.toReversed()) {
+    const next = segments.at(-1)
+    const own = toRetentionSegment(store, timesOf === undefined ? segment : { ...segment, ...timesOf(segment) })
+    const isEmptied = segment.maxTimestamp < 0 && segment.bytes === HEADER_BYTES
+    segments.push(isEmptied && next !== undefined ? { ...own, maxTimestamp: next.maxTimestamp } : own)
+  }
+  return segments.reverse()
+}
+
+/**
+ * Returns a segment's input for retention planning. Records without timestamps count as being as old as the last
+ * observed change to their segment.
+ */
+const toRetentionSegment = (
+  store: PartitionStore,
+  { baseOffset, endOffset, bytes, maxTimestamp, changedMillis }: LogSegment
+): RetentionSegment => ({
+  baseOffset,
+  endOffset,
+  bytes,
+  maxTimestamp: onAgeClock(store, endOffset - 1, maxTimestamp < 0 ? changedMillis : maxTimestamp)
+})
