@@ -1,5 +1,5 @@
 /** Cryptographic randomness and keyed hashes, which nodes and users use to prove that they know a secret. */
-import { createHash, createHmac, pbkdf2, timingSafeEqual } from "node:crypto"
+import { createHash, createHmac, pbkdf2, pbkdf2Sync, timingSafeEqual } from "node:crypto"
 import { Effect } from "effect"
 import { runtime } from "../runtime/Runtime.ts"
 import { pace } from "../runtime/Slices.ts"
@@ -42,7 +42,7 @@ export const pacedMd5 = Effect.fnUntraced(function* (parts: ReadonlyArray<Uint8A
 
 const DIGEST_BYTES = { sha256: 32, sha512: 64 } as const
 
-/** Computes PBKDF2. It is deliberately slow (milliseconds), so it runs in the thread pool. */
+/** Computes PBKDF2. It is deliberately slow (milliseconds), so it runs in the thread pool, except in a simulation. */
 export const deriveKey = (
   digest: Digest,
   password: string,
@@ -50,6 +50,10 @@ export const deriveKey = (
   iterations: number
 ): Effect.Effect<Uint8Array> =>
   Effect.callback((resume) => {
+    if (!runtime.hasThreads)
+      return resume(
+        Effect.succeed(Uint8Array.from(pbkdf2Sync(password, salt, iterations, DIGEST_BYTES[digest], digest)))
+      )
     pbkdf2(password, salt, iterations, DIGEST_BYTES[digest], digest, (error, key) =>
       resume(error === null ? Effect.succeed(Uint8Array.from(key)) : Effect.die(error))
     )
