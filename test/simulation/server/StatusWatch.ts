@@ -34,8 +34,10 @@ interface Sample {
 /**
  * With this client id, a node responds to DescribeQuorum itself. Forwarding loads a module first, and no promise resolves in virtual time.
  */
+export const STATUS_CLIENT_ID = "chronik-quorum"
+
 export const statusClient = (bootstrap: string, timeoutMs: number) =>
-  makeKafkaClient({ bootstrap, timeoutMs, waitForBroker: true, clientId: "chronik-quorum" })
+  makeKafkaClient({ bootstrap, timeoutMs, waitForBroker: true, clientId: STATUS_CLIENT_ID })
 
 const keyOf = ({ topicId, partition }: Partition): string => `${topicId}/${partition}`
 
