@@ -53,6 +53,7 @@ export function checkLoss(effect: PlanEffect, account: Account): void {
   // In a bound, only the parts that wait are estimates.
   must(!isTooFew && (effect.isBound === true || gone(atLast) >= stated(isTimed)), "loses too few records in time")
   // A plan need not count the records that would expire anyway.
-  const surplus = gone(later) - stated(isPeriodic)
-  must(surplus <= 0 || surplus <= gone(ordinary()), "loses too many records")
+  const isCovered = (surplus: number): boolean => surplus <= 0 || surplus <= gone(ordinary())
+  must(isCovered(gone(later) - stated(isPeriodic)), "loses too many records")
+  must(isCovered(gone(atOnce) - stated((part) => isAtOnce(part) || part.event === "compaction")), "loses records early")
 }

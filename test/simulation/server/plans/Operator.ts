@@ -137,7 +137,7 @@ export class Operator {
     for (const node of this.nodes.filter(({ up }) => up)) {
       this.#on(
         node,
-        Retention.use(({ check }) => check)
+        Retention.use(({ round }) => round)
       )
       this.#on(
         node,
