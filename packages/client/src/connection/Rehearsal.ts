@@ -25,7 +25,8 @@ const validate = Effect.fnUntraced(function* <Req>(
   if (response === undefined || response.rejectionCode === ErrorCode.NONE) return undefined
   const rejection = brokerError(response.rejectionCode, api.name, response.rejectionErrorMessage)
   // The operation handles an error that may pass, such as a new leader, with its own retries.
-  return rejection.retriable ? yield* rejection : rejection
+  // The node validates with current metadata, so a topic that it does not know is missing.
+  return rejection.retriable && rejection.code !== ErrorCode.UNKNOWN_TOPIC_OR_PARTITION ? yield* rejection : rejection
 })
 
 /**

@@ -3,6 +3,8 @@
 import * as ConfigAdmin from "@chronik-effect/client/admin/ConfigAdmin.ts"
 import { previewConfigs } from "@chronik-effect/client/admin/ConfigPreview.ts"
 import { isChronik } from "@chronik-effect/client/admin/FeatureAdmin.ts"
+import { lookUpGroup } from "@chronik-effect/client/admin/GroupAdmin.ts"
+import { storedOffsets } from "@chronik-effect/client/admin/GroupPositions.ts"
 import { listTopics } from "@chronik-effect/client/admin/TopicAdmin.ts"
 import { type ClientError, clientError } from "@chronik-effect/client/connection/ClientError.ts"
 import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
@@ -48,12 +50,14 @@ import {
 import { CONFIG_SENTENCES, topicWarnings, valueWarnings } from "./ConfigWarnings.ts"
 import { lossEffect, soonOf } from "./LossEffects.ts"
 import { type Affected, type Loss, lookAtLosses, type Preview, threatIn } from "./Losses.ts"
+import { lookAtReleases } from "./ReleasedRecords.ts"
 import { roleWarnings } from "./TopicRoles.ts"
 
 type Change = ChangeOf<"alterConfigs">
 
 const HIDDEN = "[hidden]"
 const MIN_IN_SYNC = "min.insync.replicas"
+const OFFSET_RESET = "share.auto.offset.reset"
 const TOPICS_PER_REQUEST = 200
 
 interface Seen extends Transition {
@@ -63,6 +67,7 @@ interface Seen extends Transition {
   readonly topics: ReadonlyArray<Affected> | undefined
   readonly losses: ReadonlyArray<Loss>
   readonly readers: ReadonlyArray<Reader>
+  readonly released: ReadonlyArray<PlanEffect>
 }
 
 function isSecret(name: string): boolean {
@@ -154,6 +159,16 @@ const heirsOf = Effect.fnUntraced(function* (
       Effect.fail({ message: "The broker did not describe them." })
     )
   return heirs
+})
+
+/** A share group keeps its unfinished records by default only while it starts at the earliest offset. */
+const releasesOf = Effect.fnUntraced(function* (client: KafkaClient, groupId: string, preview: Preview, look: Look) {
+  const stored = Effect.flatMap(lookUpGroup(client, groupId), (group) =>
+    group?.type === "share" ? storedOffsets(client, { groupId, isShare: true }) : Effect.succeed([])
+  )
+  const offsets = (yield* look({ _tag: "offsets", group: groupId }, stored)) ?? []
+  const releases = offsets.map(({ topic, partition, offset }) => ({ topic, partition, from: offset }))
+  return yield* lookAtReleases(client, releases, look, preview)
 })
 
 function wordsOf(name: string, { text, isOwn }: Value): string {
@@ -282,6 +297,10 @@ export const alterConfigs: Kind<Change, Seen> = {
       lowersSizes,
       topics,
       losses,
+      released:
+        kind === "group" && values.before(OFFSET_RESET).text !== values.after(OFFSET_RESET).text
+          ? yield* releasesOf(client, name, preview, look)
+          : [],
       readers: expires ? yield* lookAtReaders(client, name, look) : []
     }
   }),
@@ -305,7 +324,8 @@ export const alterConfigs: Kind<Change, Seen> = {
           count: heirs.length,
           text: `${counted(heirs.length, "topic")} will inherit the change: ${heirs.join(", ")}.`
         },
-        ...losses.map(lossEffect)
+        ...losses.map(lossEffect),
+        ...seen.released
       ]),
       warnings: [
         ...names.flatMap((name) => valueWarnings(name, change.set?.[name]?.toString().trim(), seen)),

@@ -6,6 +6,7 @@
  */
 
 import type { LogPreview } from "@chronik-effect/client/admin/ConfigPreview.ts"
+import type { TopicPartition } from "@chronik-effect/client/admin/GroupAdmin.ts"
 import { EARLIEST_LOCAL } from "@chronik-effect/client/admin/TopicAdmin.ts"
 import { brokerError, type ClientError, clientError } from "@chronik-effect/client/connection/ClientError.ts"
 import type { KafkaClient, TopicMetadata } from "@chronik-effect/client/connection/KafkaClient.ts"
@@ -31,7 +32,9 @@ export interface Affected extends Transition {
 }
 
 /** Returns the node's preview of each log, or undefined if the brokers offer none. */
-export type Preview = (logs: ReadonlyArray<Span>) => Effect.Effect<ReadonlyArray<LogPreview> | undefined, ClientError>
+export type Preview = (
+  logs: ReadonlyArray<TopicPartition>
+) => Effect.Effect<ReadonlyArray<LogPreview> | undefined, ClientError>
 
 /** The part at the start of a log that retention or the end of the tier deletes. */
 export interface Expired extends Span {

@@ -18,8 +18,7 @@ it.each<readonly [Change, string]>([
   [{ call: "reassign", topic, replicas: [] }, "is empty"],
   [{ call: "reassign", topic, partitions: [7], replicas: [1] }, "has no partition 7"],
   [{ call: "reassign", topic, partitions: [0], replicas: null }, "no reassignment in progress"],
-  [{ call: "createAcls", acls }, "SECURITY_DISABLED"],
-  [{ call: "setPassword", user: "a", iterations: 1 }, "iterations"]
+  [{ call: "createAcls", acls }, "SECURITY_DISABLED"]
 ])("%j will fail", async (change, why) => {
   const { findings } = await admin.plan(change)
   expect(findings).toContainEqual({

@@ -131,7 +131,7 @@ export const start = (disk: Disk["Service"], options: WorldOptions = {}): Effect
       stores: Context.get(built.value, PartitionStores),
       flusher,
       retention: Context.get(built.value, Retention),
-      health: Context.get(built.value, NodeHealth),
+      health: yield* NodeHealth,
       close: Scope.close(scope, Exit.void)
     }
   }).pipe(withAmbient)
