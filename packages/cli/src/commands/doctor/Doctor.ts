@@ -86,7 +86,11 @@ const imports = (sources: ReadonlyMap<string, string>): ReadonlyArray<Finding> =
 }
 
 /** Connects to the address, because a node that has lost its controller since then no longer lists itself. */
-const disks = (client: KafkaClient, { nodeId: node, host, port }: Broker): Effect.Effect<ReadonlyArray<Finding>> =>
+const disks = (
+  client: KafkaClient,
+  { nodeId: node, host, port }: Broker,
+  { conditions }: ClusterHealth
+): Effect.Effect<ReadonlyArray<Finding>> =>
   Effect.flatMap(client.dedicated({ host, port }), (to) => to.request(DescribeLogDirsApi, { topics: null })).pipe(
     Effect.scoped,
     Effect.match({
@@ -98,8 +102,10 @@ const disks = (client: KafkaClient, { nodeId: node, host, port }: Broker): Effec
           // Kafka brokers before 3.3 do not report disk sizes.
           if (!(totalBytes > 0)) return []
           const space = { node, freeBytes: usableBytes, totalBytes, directory: logDir }
+          const reported = conditions.find((one) => one.code === "low-disk-space" && one.node === node)?.reason
+          const expiringBytes = Number(reported?.expiringBytes) || undefined
           return isLow(space)
-            ? conditionFindings([conditionOf({ _tag: "low-disk-space", ...space }, node)])
+            ? conditionFindings([conditionOf({ _tag: "low-disk-space", ...space, expiringBytes }, node)])
             : [checked("ok", { _tag: "disk-space", ...space })]
         })
     })
@@ -156,7 +162,7 @@ export async function doctor(parsed: Parsed): Promise<number> {
         ...archiveLag(cluster),
         ...conditionFindings(cluster.conditions.filter(({ code }) => !CHECKED_DIRECTLY.has(code))),
         ...imports(yield* importSources(client, yield* Admin.listTopics(client))),
-        ...(yield* Effect.forEach(reachable, (broker) => disks(client, broker))).flat(),
+        ...(yield* Effect.forEach(reachable, (broker) => disks(client, broker, cluster))).flat(),
         ...(bootstrapAddresses.some(({ host }) => LOOPBACK.test(host)) ? limits() : []),
         ...(isSet(parsed, "write") ? yield* roundTrip(client, isSet(parsed, "dry-run")) : [])
       ]

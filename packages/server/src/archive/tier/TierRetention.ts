@@ -12,7 +12,8 @@ import type { Partitions } from "../../replication/Partitions.ts"
 import type { TieredLogs, TierUnavailable } from "../../replication/TieredLogs.ts"
 import { TIER_CHANGES_MAX, tierStartOf } from "../../replication/TierStart.ts"
 import { onAgeClock } from "../../storage/cleaning/Ages.ts"
-import { hasLimits, type TierPlan, type TierRetention } from "../../storage/cleaning/Retention.ts"
+import type { TierPlan, TierRetention } from "../../storage/cleaning/RetainedLogs.ts"
+import { hasLimits } from "../../storage/cleaning/Retention.ts"
 import { isServing } from "../upload/LedLog.ts"
 
 /** The next round of all topics' retention waits this long for the store. */
@@ -154,11 +155,16 @@ export const tierRetention = (
   preview: (stores, plan) => {
     const [asked, views] = [new Set(stores), new Views(tiered, plan)]
     const logs = [...partitions.all()].filter((log) => asked.has(log.store) && isLed(log))
-    return survey(views, logs, (some) =>
-      forEachInSlices(some, (log) => {
-        if (isLed(log)) views.startOf(log)
-        views.extents.delete(log)
-      })
+    const unseen: Array<Partition["store"]> = []
+    const visit = (log: Partition): void => {
+      const lacksCatalog = log.logStartOffset < log.localStartOffset && !views.extents.has(log)
+      if (lacksCatalog || !isLed(log)) unseen.push(log.store)
+      else views.startOf(log)
+      views.extents.delete(log)
+    }
+    return Effect.as(
+      survey(views, logs, (some) => forEachInSlices(some, visit)),
+      unseen
     )
   },
   round: Effect.fnUntraced(function* (plan) {

@@ -159,18 +159,17 @@ const make = Effect.fnUntraced(function* (options: LogCleanerOptions) {
       }
     })
   )
-  const preview = (store: PartitionStore, settings: TopicSettings): number => {
-    const isCleaned = settings.compacts && options.settings().enabled && store.failure === undefined
+  return LogCleaner.of({ round, stats, ...controlsOf(cleaner) })
+})
+
+const controlsOf = (cleaner: Cleaner): Omit<LogCleaner["Service"], "round" | "stats"> => ({
+  limitTo: (limit) => (cleaner.limit = limit),
+  backoffMs: () => cleaner.options.settings().backoffMs,
+  preview: (store, settings) => {
+    const isCleaned = settings.compacts && cleaner.options.settings().enabled && store.failure === undefined
     const plan = isCleaned ? planOf(cleaner, store, store.rolls.segments(), store.logEndOffset, settings) : undefined
     return plan?.endOffset ?? 0
   }
-  return LogCleaner.of({
-    round,
-    stats,
-    preview,
-    backoffMs: () => options.settings().backoffMs,
-    limitTo: (limit) => (cleaner.limit = limit)
-  })
 })
 
 /**

@@ -1,9 +1,27 @@
 /** Presents a partition's log to `core/log/Retention`, with the segments that Kafka would have rolled. */
+
 import type { RetainedLog, RetentionSegment } from "@chronik-effect/core/log/Retention.ts"
 import type { LogSegment } from "@chronik-effect/core/log/SegmentRolls.ts"
 import { HEADER_BYTES } from "@chronik-effect/core/record/RecordBatch.ts"
+import type { Effect } from "effect"
 import type { PartitionStore } from "../log/PartitionStore.ts"
 import { onAgeClock } from "./Ages.ts"
+
+/** Returns a log's new start, given the segments before its local ones. */
+export type TierPlan = (store: PartitionStore, startOffset: number, older: ReadonlyArray<RetentionSegment>) => number
+
+export interface TierRetention {
+  /** One round for the tiered logs. */
+  readonly round: (plan: TierPlan) => Effect.Effect<void>
+  /**
+   * Shows tiered logs to `plan` as a round would, and deletes nothing. Its last call for a log has the best view. Returns the
+   * logs whose catalog could not be read.
+   */
+  readonly preview: (
+    stores: ReadonlyArray<PartitionStore>,
+    plan: TierPlan
+  ) => Effect.Effect<ReadonlyArray<PartitionStore>>
+}
 
 /** Returns a log's oldest segments for planning. `older` precedes the local ones, of which `filesMax` are examined. */
 export const logOf = (

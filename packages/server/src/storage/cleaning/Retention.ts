@@ -13,7 +13,6 @@
 import { assert, costlyAssertions } from "@chronik-effect/core/base/Assert.ts"
 import type { KeptByClock, KeptPoints } from "@chronik-effect/core/conditions/ClockConditions.ts"
 import { UNDO_MS } from "@chronik-effect/core/config/RetentionChange.ts"
-import type { TopicSettings } from "@chronik-effect/core/config/TopicSettings.ts"
 import { isInDoubt } from "@chronik-effect/core/log/ClockJumps.ts"
 import { TABLES_PER_EXPIRY } from "@chronik-effect/core/log/ProducerState.ts"
 import { planRetention, type RetentionSegment } from "@chronik-effect/core/log/Retention.ts"
@@ -28,8 +27,8 @@ import { PartitionStores } from "../log/PartitionStores.ts"
 import { ageClockMillis, expiryTimeOf } from "./Ages.ts"
 import type { Configs, Hold, ReadHolds } from "./Holds.ts"
 import { type Kept, KeptRecords } from "./KeptRecords.ts"
-import { logOf, retentionSegments } from "./RetainedLogs.ts"
-import { previewRetention, type RetentionPreview } from "./RetentionPreview.ts"
+import { logOf, retentionSegments, type TierRetention } from "./RetainedLogs.ts"
+import { localBytesOf, type Previewed, type Previews, previewLogs } from "./RetentionPreview.ts"
 import { type Spared, scheduleRounds } from "./RetentionSchedule.ts"
 
 export interface RetentionOptions {
@@ -39,16 +38,6 @@ export interface RetentionOptions {
   readonly fullCheckIntervalMs?: number | undefined
   /** Whether rounds delete nothing until `respect` is called. */
   readonly awaitsHolds?: boolean
-}
-
-/** Returns a log's new start, given the segments before its local ones. */
-export type TierPlan = (store: PartitionStore, startOffset: number, older: ReadonlyArray<RetentionSegment>) => number
-
-export interface TierRetention {
-  /** One round for the tiered logs. */
-  readonly round: (plan: TierPlan) => Effect.Effect<void>
-  /** Shows tiered logs to `plan` as a round would, and deletes nothing. Its last call for a log has the best view. */
-  readonly preview: (stores: ReadonlyArray<PartitionStore>, plan: TierPlan) => Effect.Effect<void>
 }
 
 export class Retention extends Context.Service<
@@ -67,10 +56,7 @@ export class Retention extends Context.Service<
     /** How long `postpone` spares a topic. */
     readonly undoMs: number
     /** Returns what the round after `undoMs` would do to each log under other configs. It omits a log that it cannot see. */
-    readonly preview: (
-      settings: ReadonlyMap<PartitionStore, TopicSettings>,
-      configs: Configs
-    ) => Effect.Effect<ReadonlyMap<PartitionStore, RetentionPreview>>
+    readonly preview: (settings: Previewed, configs: Configs) => Effect.Effect<Previews>
     /** Spares a topic for `undoMs`, and then runs a round for it. */
     readonly postpone: (topicId: string) => void
     /** Until this is called, tiered logs keep all their records. */
@@ -91,12 +77,26 @@ export const expireAllProducers = Effect.fnUntraced(function* ({ producers, list
   }
 })
 
+/** Applies retention step by step, until nothing is left or the topic is spared. Returns whether the log's start moved. */
+const applyFully = Effect.fnUntraced(function* (store: PartitionStore, hold: Hold | undefined, skipped: Spared) {
+  const step = (): boolean =>
+    !skipped.has(store.identity.topicId) && applyRetention(store, store.context.nowMillis(), hold)
+  let before = store.logStartOffset
+  const isMoved = step()
+  while (store.logStartOffset > before) {
+    before = store.logStartOffset
+    yield* pace
+    step()
+  }
+  return isMoved
+})
+
 const make = Effect.fnUntraced(function* (options: RetentionOptions) {
   const stores = yield* PartitionStores
   const { context } = stores
   const health = yield* NodeHealth
   const undoMs = Math.min(UNDO_MS, options.checkIntervalMs)
-  let tiers: TierRetention = { round: () => Effect.void, preview: () => Effect.void }
+  let tiers: TierRetention = { round: () => Effect.void, preview: () => Effect.succeed([]) }
   let readHolds: ReadHolds | undefined = options.awaitsHolds ? undefined : () => Effect.succeed(() => undefined)
   const keptRecords = new KeptRecords(context.wallClock)
   yield* deriveConditions(keptRecords.conditions)
@@ -115,14 +115,7 @@ const make = Effect.fnUntraced(function* (options: RetentionOptions) {
     for (const store of [...stores.all()]) {
       if (store.producers.tables.length > TABLES_PER_EXPIRY) yield* expireAllProducers(store)
       if (hasLimits(store)) yield* store.rolls.updateFully()
-      const hold = holdOf(store, store.logStartOffset)
-      let before = store.logStartOffset
-      if (!skipped.has(store.identity.topicId) && applyRetention(store, context.nowMillis(), hold)) moved++
-      while (store.logStartOffset > before) {
-        before = store.logStartOffset
-        yield* pace
-        if (!skipped.has(store.identity.topicId)) applyRetention(store, context.nowMillis(), hold)
-      }
+      if (yield* applyFully(store, holdOf(store, store.logStartOffset), skipped)) moved++
       noteKept(store, [], store.logStartOffset)
       seen++
       yield* pace
@@ -137,36 +130,16 @@ const make = Effect.fnUntraced(function* (options: RetentionOptions) {
     yield* Effect.annotateCurrentSpan({ "chronik.partitions": seen, "chronik.partitions_trimmed": moved })
     return moved
   }, Effect.withSpan("log retention"))
-  const preview = Effect.fnUntraced(function* (
-    settings: ReadonlyMap<PartitionStore, TopicSettings>,
-    configs?: Configs
-  ) {
-    const previews = new Map<PartitionStore, RetentionPreview>()
-    if (readHolds === undefined) return previews
-    const holdOf = yield* readHolds(configs)
-    const plan: TierPlan = (store, start, older) => {
-      const log = logOf(store, start, older, Number.POSITIVE_INFINITY)
-      const terms = { ...options, undoMs, time: expiryTimeOf(context), heldOffset: holdOf(store, start)?.offset }
-      previews.set(store, previewRetention(log, settings.get(store)!, terms))
-      return previews.get(store)!.expiredOffset
-    }
-    for (const store of settings.keys()) {
-      yield* Effect.andThen(store.rolls.updateFully(), pace)
-      if (!store.deleted) plan(store, store.logStartOffset, [])
-    }
-    const tiered = [...settings].flatMap(([store, { isTiered }]) => (isTiered ? store : []))
-    yield* tiers.preview(tiered, plan)
-    return previews
-  })
-  const announce = Effect.fnUntraced(function* (topicIds: Spared) {
+  const preview = (settings: Previewed, configs?: Configs): Effect.Effect<Previews> =>
+    readHolds === undefined
+      ? Effect.succeed(new Map())
+      : Effect.flatMap(readHolds(configs), (holdOf) => previewLogs(settings, { ...options, undoMs, holdOf, tiers }))
+  const announce = (topicIds: Spared): Effect.Effect<void> => {
     const changed = [...stores.all()].filter((store) => topicIds.has(store.identity.topicId))
-    const previews = yield* preview(new Map(changed.map((store) => [store, store.identity.settings()])))
-    let bytes = 0
-    for (const [store, { expiredOffset }] of previews)
-      for (const segment of store.deleted ? [] : store.rolls.segments())
-        if (segment.endOffset > store.logStartOffset && segment.endOffset <= expiredOffset) bytes += segment.bytes
-    health.expiringBytes = bytes || undefined
-  })
+    return Effect.map(preview(new Map(changed.map((store) => [store, store.identity.settings()]))), (previews) => {
+      health.expiringBytes = localBytesOf(previews) || undefined
+    })
+  }
   const schedule = yield* scheduleRounds({ ...options, undoMs, roundWithout, announce })
   return Retention.of({
     round: roundWithout(new Set()),

@@ -1,11 +1,22 @@
-/** Asks the rule of retention what it will do to a log when a change's undo delay ends, and after that. It is pure. */
+/** Asks the rule of retention what it will do to a log when a change's undo delay ends, and after that. */
+
 import { limitOf } from "@chronik-effect/core/config/RetentionChange.ts"
-import type { RetentionRules } from "@chronik-effect/core/config/TopicSettings.ts"
+import type { RetentionRules, TopicSettings } from "@chronik-effect/core/config/TopicSettings.ts"
 import { planRetention, type RetainedLog } from "@chronik-effect/core/log/Retention.ts"
 import { type ExpiryTime, NO_DOUBT } from "@chronik-effect/core/model/Expiry.ts"
 import type { PreviewConfigsResponse } from "@chronik-effect/core/protocol/private/PreviewConfigs.ts"
+import { pace } from "@chronik-effect/platform/runtime/Slices.ts"
+import { Effect } from "effect"
+import type { PartitionStore } from "../log/PartitionStore.ts"
+import { expiryTimeOf } from "./Ages.ts"
+import type { Holds } from "./Holds.ts"
+import { logOf, type TierPlan, type TierRetention } from "./RetainedLogs.ts"
 
-export type RetentionPreview = Omit<PreviewConfigsResponse["replicas"][number], "errorCode" | "compactedOffset">
+type RetentionPreview = Omit<PreviewConfigsResponse["replicas"][number], "errorCode" | "compactedOffset">
+
+/** The settings that each log would have. */
+export type Previewed = ReadonlyMap<PartitionStore, TopicSettings>
+export type Previews = ReadonlyMap<PartitionStore, RetentionPreview>
 
 interface Terms {
   readonly time: ExpiryTime
@@ -14,7 +25,7 @@ interface Terms {
   readonly heldOffset: number | undefined
 }
 
-export function previewRetention(
+function previewRetention(
   log: RetainedLog,
   rules: RetentionRules,
   { time, undoMs, checkIntervalMs, heldOffset }: Terms
@@ -34,4 +45,39 @@ export function previewRetention(
     nextExpiryMs: expires ? nextMs + checkIntervalMs : -1,
     isInDoubt: startAfter(undoMs, NO_DOUBT) > expiredOffset
   }
+}
+
+interface Sources extends Pick<Terms, "undoMs" | "checkIntervalMs"> {
+  readonly holdOf: Holds
+  readonly tiers: TierRetention
+}
+
+/** Omits a log that it cannot see as a whole. */
+export const previewLogs = Effect.fnUntraced(function* (
+  settings: Previewed,
+  { holdOf, tiers, ...delays }: Sources
+): Effect.fn.Return<Previews> {
+  const previews = new Map<PartitionStore, RetentionPreview>()
+  const plan: TierPlan = (store, start, older) => {
+    const log = logOf(store, start, older, Number.POSITIVE_INFINITY)
+    const terms = { ...delays, time: expiryTimeOf(store.context), heldOffset: holdOf(store, start)?.offset }
+    previews.set(store, previewRetention(log, settings.get(store)!, terms))
+    return previews.get(store)!.expiredOffset
+  }
+  for (const store of settings.keys()) {
+    yield* Effect.andThen(store.rolls.updateFully(), pace)
+    if (!store.deleted) plan(store, store.logStartOffset, [])
+  }
+  const tiered = [...settings].flatMap(([store, { isTiered }]) => (isTiered ? store : []))
+  for (const store of yield* tiers.preview(tiered, plan)) previews.delete(store)
+  return previews
+})
+
+/** Returns the size of the segments that leave this node's disk. */
+export function localBytesOf(previews: Previews): number {
+  let bytes = 0
+  for (const [store, { expiredOffset }] of previews)
+    for (const segment of store.deleted ? [] : store.rolls.segments())
+      if (segment.endOffset > store.logStartOffset && segment.endOffset <= expiredOffset) bytes += segment.bytes
+  return bytes
 }
