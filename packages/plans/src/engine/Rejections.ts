@@ -17,6 +17,9 @@ const SENTENCES: Sentences<RejectionReason> = {
 /** The warnings that say on any broker why a change will fail, and what to do first. */
 const EXPLAINED: ReadonlyArray<string> = ["deletion-forbidden", "active-members"]
 
+export const changeRejected = (message: string): Finding =>
+  findingOf("warning", SENTENCES, { _tag: "change-rejected", error: { message } })
+
 export function rejectionFindings(error: ClientError, warnings: ReadonlyArray<Finding>): ReadonlyArray<Finding> {
   const _tag = isForbidden(error) ? "not-permitted" : "change-rejected"
   if (_tag === "change-rejected" && warnings.some(({ reason }) => EXPLAINED.includes(reason._tag))) return []

@@ -1,12 +1,14 @@
 /** The plans for changes in a schema registry. */
 
-import { RegistryError, segmentOf } from "@chronik-effect/client/registry/RegistryCalls.ts"
+import { ifMissing, RegistryError, segmentOf } from "@chronik-effect/client/registry/RegistryCalls.ts"
 import type { RegistryClient } from "@chronik-effect/client/registry/RegistryClient.ts"
-import type { Sentences } from "@chronik-effect/core/model/Reason.ts"
+import type { Finding, Sentences } from "@chronik-effect/core/model/Reason.ts"
+import { isReadOnly } from "@chronik-effect/schemas/registry/Settings.ts"
 import * as Effect from "effect/Effect"
 import * as Schema from "effect/Schema"
 import { levelLabel } from "../engine/Checks.ts"
 import { type ChangeOf, counted, type Kind, listed, warningsFrom } from "../engine/Plan.ts"
+import { changeRejected } from "../engine/Rejections.ts"
 
 type Deletion = ChangeOf<"deleteSubject" | "deleteSchemaVersion">
 type SchemaKind<C, Seen, Result = void> = Kind<C, Seen, Result, RegistryClient, RegistryError>
@@ -15,6 +17,8 @@ interface Versions {
   readonly versions: ReadonlyArray<number> | undefined
   /** The schema id of the last of them. After a permanent deletion, a version's number is used again. */
   readonly lastId: number | undefined
+  /** Why the registry will reject the deletion. */
+  readonly obstacle: string | undefined
 }
 
 type SchemaReason =
@@ -33,6 +37,39 @@ const VERSION_NOT_FOUND = 40402
 const versionOf = (change: Deletion): number | undefined =>
   change.call === "deleteSubject" ? undefined : change.version
 
+/** The REST API cannot validate a change, so this asks the registry for what forbids one. Not every registry has modes. */
+const readOnlyObstacle = Effect.fnUntraced(function* (registry: RegistryClient, subject: string | null) {
+  const url = subject === null ? "/mode" : `/mode/${yield* segmentOf(subject)}?defaultToGlobal=true`
+  const found = yield* registry
+    .call("GET", url, Schema.Struct({ mode: Schema.String }))
+    .pipe(ifMissing(() => Effect.undefined))
+  return found && isReadOnly(found.mode) ? `The mode is ${found.mode}. Set it to READWRITE first.` : undefined
+})
+
+/** A reference from another deleted version is no obstacle. */
+const referenceObstacle = Effect.fnUntraced(function* (
+  registry: RegistryClient,
+  { subject, permanent }: Deletion,
+  versions: ReadonlyArray<number>
+) {
+  const [url, query] = [`/subjects/${yield* segmentOf(subject)}/versions`, permanent ? "?deleted=true" : ""]
+  for (const version of versions) {
+    const ids = yield* registry
+      .call("GET", `${url}/${version}/referencedby${query}`, Schema.Array(Schema.Int))
+      .pipe(ifMissing(() => Effect.succeed([])))
+    for (const id of ids) {
+      const places = yield* registry.placesOf(id).pipe(ifMissing(() => Effect.succeed([])))
+      if (places.length > 0 && places.every((one) => one.subject === subject && versions.includes(one.version)))
+        continue
+      return `The schema with id ${id} references version ${version}. Delete that schema first${permanent ? ", permanently" : ""}.`
+    }
+  }
+  return undefined
+})
+
+const rejectionsOf = (obstacle: string | undefined): ReadonlyArray<Finding> =>
+  obstacle === undefined ? [] : [changeRejected(obstacle)]
+
 const deletion: SchemaKind<Deletion, Versions, { readonly versions: ReadonlyArray<number> }> = {
   observe: Effect.fnUntraced(function* (registry, change, look) {
     const [{ subject, permanent = false }, version] = [change, versionOf(change)]
@@ -50,16 +87,25 @@ const deletion: SchemaKind<Deletion, Versions, { readonly versions: ReadonlyArra
     const versions = version === undefined ? all?.toSorted((a, b) => a - b) : [version]
     const last =
       versions && (yield* look({ _tag: "schema", subject }, registry.version(subject, versions.at(-1), permanent)))
-    return { versions, lastId: last?.id }
+    const obstacles = Effect.filterOrElse(
+      readOnlyObstacle(registry, subject),
+      (found) => found !== undefined,
+      () => referenceObstacle(registry, change, versions ?? [])
+    )
+    const obstacle = last && (yield* look({ _tag: "acceptance" }, obstacles))
+    return { versions, lastId: last?.id, obstacle }
   }),
-  decide: ({ versions, lastId }, change) => {
+  decide: ({ versions, lastId, obstacle }, change) => {
     const { subject, permanent } = change
     const which = versions ? `${counted(versions.length, "version")} (${listed(versions.map(String))})` : "all versions"
     const text = `Subject ${subject} will lose ${which}${permanent ? " permanently" : ". Existing records can still be decoded"}.`
     return {
       change,
       effects: [{ kind: "schemas", name: subject, count: versions?.length, text }],
-      warnings: warningsFrom(SENTENCES, [permanent && { _tag: "records-undecodable", subject }]),
+      warnings: [
+        ...warningsFrom(SENTENCES, [permanent && { _tag: "records-undecodable", subject }]),
+        ...rejectionsOf(obstacle)
+      ],
       basis: { [`the versions of ${subject}`]: versions?.join(), [`the schema id of ${subject}`]: lastId?.toString() }
     }
   },
@@ -75,11 +121,15 @@ const checksOf = (level: string): ReadonlyArray<string> =>
     .split("_")
     .filter((check) => check !== "NONE")
 
-type Level = { readonly compatibility: string; readonly inherited: boolean } | undefined
+type Level =
+  | { readonly compatibility: string; readonly inherited: boolean; readonly obstacle: string | undefined }
+  | undefined
 
 const setCompatibility: SchemaKind<ChangeOf<"setCompatibility">, Level> = {
-  observe: (registry, { subject }, look) =>
-    look({ _tag: "compatibility", subject }, registry.compatibility(subject ?? undefined)),
+  observe: Effect.fnUntraced(function* (registry, { subject }, look) {
+    const level = yield* look({ _tag: "compatibility", subject }, registry.compatibility(subject ?? undefined))
+    return level && { ...level, obstacle: yield* look({ _tag: "acceptance" }, readOnlyObstacle(registry, subject)) }
+  }),
   decide: (level, change) => {
     const [{ subject, compatibility: to }, from] = [change, level?.compatibility]
     const was = level && `${level.inherited ? "the default " : ""}${from}`
@@ -88,7 +138,10 @@ const setCompatibility: SchemaKind<ChangeOf<"setCompatibility">, Level> = {
     return {
       change,
       effects: from === to && !level?.inherited ? [] : [{ kind: "value", name: subject ?? undefined, from, to, text }],
-      warnings: warningsFrom(SENTENCES, [isWeaker && { _tag: "weaker-compatibility", subject, to }]),
+      warnings: [
+        ...warningsFrom(SENTENCES, [isWeaker && { _tag: "weaker-compatibility", subject, to }]),
+        ...rejectionsOf(level?.obstacle)
+      ],
       basis: { [`the ${levelLabel(subject)}`]: was }
     }
   },

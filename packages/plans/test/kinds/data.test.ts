@@ -288,6 +288,21 @@ it("deletes no schema version that it has not shown, and warns about a weaker le
   expect([(await level("FULL")).warnings, (await level("FORWARD")).warnings]).toEqual([[], [has("break consumers")]])
 })
 
+it("foresees that a schema which another one references cannot be deleted", async () => {
+  const money = { type: "record", name: "Money", fields: [] }
+  const order = { type: "record", name: "Order", fields: [{ name: "price", type: "Money" }] }
+  await admin.registerSchema({ subject: "money", schema: JSON.stringify(money) })
+  const references = [{ name: "Money", subject: "money", version: 1 }]
+  await admin.registerSchema({ subject: "order", schema: JSON.stringify(order), references })
+  const warningsOf = async (permanent: boolean) =>
+    (await admin.plan({ call: "deleteSubject", subject: "money", permanent })).warnings
+  expect(await warningsOf(false)).toEqual([has("This change will fail. The schema with id")])
+  await expect(admin.deleteSubject({ subject: "money" })).rejects.toThrow("references exist")
+  await admin.deleteSubject({ subject: "order" })
+  expect([await warningsOf(false), await warningsOf(true)]).toEqual([[], [has("decoded"), has("first, permanently")]])
+  await admin.deleteSubject({ subject: "money" })
+})
+
 describe("under faults", () => {
   const prepared = Effect.flatMap(makeKafkaClient({ bootstrap: broker.bootstrap }), (client) =>
     prepare(KINDS.alterConfigs, client, {

@@ -35,8 +35,10 @@ export const aliasOf = (state: RegistryState, subject: string): string | undefin
 
 const nameOf = (scope: Scope): string => (scope === null ? "The registry" : `Subject "${scope}"`)
 
+export const isReadOnly = (mode: string): boolean => mode.startsWith("READONLY")
+
 export const checkWritable = (state: RegistryState, scope: Scope): void => {
-  if (!modeOf(state, scope).startsWith("READONLY")) return
+  if (!isReadOnly(modeOf(state, scope))) return
   fail(Code.NOT_PERMITTED, `${nameOf(scope)} is in read-only mode. Set the mode to READWRITE first.`)
 }
 
