@@ -1,10 +1,12 @@
 /**
- * Asks questions on the terminal. A script can inherit a terminal that no person watches, so every question has a time
- * limit. The first key shows that a person is there, and lifts that limit.
+ * Asks questions on the terminal. A question waits for its answer. A script can inherit a terminal that no person
+ * watches, so a command that was not typed first needs a key as proof that a person is there.
  */
 
 import { CliFailure, usage } from "@chronik-effect/platform/terminal/CliFailure.ts"
 import { openLineEditor, stderr } from "@chronik-effect/platform/terminal/Output.ts"
+import { CLEAR_LINE } from "@chronik-effect/platform/terminal/Paint.ts"
+import { placementOnTerminal } from "../process/Placement.ts"
 
 /** The end of the input (Ctrl-D) is an empty line. */
 export type Answer =
@@ -12,15 +14,26 @@ export type Answer =
   | { readonly _tag: "Unanswered" }
   | { readonly _tag: "Interrupted" }
 
+export interface Countdown {
+  readonly seconds: number
+  /** What happens at its end, such as "The change will be made". */
+  readonly outcome: string
+}
+
 export interface Question {
-  /** How long to wait for the first key. */
-  readonly waitMs: number
+  /** Runs before the question, which is asked only if a key stops it. */
+  readonly countdown?: Countdown | undefined
+  /** How long the question itself waits for the first key. Set it only if no answer means a failure. */
+  readonly waitMs?: number | undefined
   readonly isSecret?: boolean
   readonly signal?: AbortSignal
 }
 
 /** Leaves time to look a password up. */
 const PASSWORD_SECONDS = 60
+
+const CTRL_C = "\x03"
+const CTRL_D = "\x04"
 
 export const interrupted = (): CliFailure => new CliFailure("Interrupted.", 130, { reason: { _tag: "interrupted" } })
 
@@ -39,10 +52,41 @@ async function lineTypedAhead(): Promise<string | undefined> {
   return line
 }
 
+/** Returns undefined if a key has stopped the countdown. That key is no part of the answer, but a whole line is one. */
+function countedDown({ seconds, outcome }: Countdown, signal: AbortSignal | undefined): Promise<Answer | undefined> {
+  const { stdin } = process
+  return new Promise((resolve) => {
+    let left = seconds
+    const end = (answer: Answer | undefined): void => {
+      clearInterval(timer)
+      signal?.removeEventListener("abort", onAbort)
+      stdin.off("data", onKeys).off("end", onEnd).setRawMode(false).pause()
+      stderr.print(CLEAR_LINE, "")
+      resolve(answer)
+    }
+    const onAbort = (): void => end({ _tag: "Interrupted" })
+    const onEnd = (): void => end({ _tag: "Line", text: "" })
+    const onKeys = (data: Buffer): void => {
+      const keys = data.toString()
+      const text = /^(.+)[\r\n]/.exec(keys)?.[1]
+      if (keys.includes(CTRL_C)) onAbort()
+      else if (keys.includes(CTRL_D)) onEnd()
+      else end(text === undefined ? undefined : { _tag: "Line", text })
+    }
+    const show = (): void => stderr.print(`${CLEAR_LINE}${outcome} in ${left} s unless you press a key.`, "")
+    // Counting ticks instead of reading a clock gives a suspended process its remaining time.
+    const timer = setInterval(() => (--left > 0 ? show() : end({ _tag: "Unanswered" })), 1_000)
+    signal?.addEventListener("abort", onAbort)
+    stdin.setRawMode(true).on("data", onKeys).on("end", onEnd).resume()
+    show()
+  })
+}
+
 export async function ask(prompt: string, question: Question): Promise<Answer> {
+  const { countdown, signal } = question
   const text = await lineTypedAhead()
-  if (question.signal?.aborted) return { _tag: "Interrupted" }
-  if (text === undefined) return edited(prompt, question)
+  if (signal?.aborted) return { _tag: "Interrupted" }
+  if (text === undefined) return (countdown && (await countedDown(countdown, signal))) ?? edited(prompt, question)
   stderr.print(prompt)
   return { _tag: "Line", text }
 }
@@ -55,7 +99,7 @@ function edited(prompt: string, { waitMs, isSecret = false, signal }: Question):
       answer ??= given
       editor.close()
     }
-    const timer = setTimeout(() => end({ _tag: "Unanswered" }), waitMs)
+    const timer = waitMs === undefined ? undefined : setTimeout(() => end({ _tag: "Unanswered" }), waitMs)
     const onAbort = (): void => end({ _tag: "Interrupted" })
     const onKeys = (): void => clearTimeout(timer)
     process.stdin.on("data", onKeys)
@@ -75,7 +119,8 @@ function edited(prompt: string, { waitMs, isSecret = false, signal }: Question):
 
 export async function promptPassword(prompt: string, advice: string): Promise<string> {
   if (process.stdin.isTTY !== true) throw usage(`Cannot prompt for a password without a terminal. ${advice}`)
-  const answer = await ask(`${prompt}: `, { waitMs: PASSWORD_SECONDS * 1_000, isSecret: true })
+  const waitMs = placementOnTerminal() === "typed" ? undefined : PASSWORD_SECONDS * 1_000
+  const answer = await ask(`${prompt}: `, { waitMs, isSecret: true })
   if (answer._tag === "Interrupted") throw interrupted()
   if (answer._tag === "Unanswered") throw usage(`No password was entered within ${PASSWORD_SECONDS} s. ${advice}`)
   if (answer.text === "") throw usage("No password was entered.")

@@ -1,6 +1,7 @@
 /**
  * Shows the plan of a destructive command, and asks before a likely mistake. Without a person to answer, the command
- * only warns. A script can inherit a terminal that no person watches, so the question has a time limit.
+ * only warns. A script can inherit a terminal that no person watches, so there the command counts down, and asks only
+ * after a key.
  */
 
 import type { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
@@ -22,19 +23,19 @@ export type ShownPlan = Pick<Plan, "effects" | "warnings" | "unknowns"> & Partia
 /** The member of a `Prepared` to run. After a question, time has passed, so the plan must be checked again. */
 export type Step = "apply" | "perform"
 
-const ANSWER_SECONDS = 10
+const COUNTDOWN_SECONDS = 10
 
-/** Returns whether the user has said yes, or undefined if no key was pressed in time. `otherwise` says what happens then. */
+/** Returns whether the user has said yes, or undefined if a countdown has ended. `outcome` says what happens then. */
 const agrees = Effect.fnUntraced(function* (
-  otherwise: string,
+  outcome: string,
   placement: Placement
 ): Effect.fn.Return<boolean | undefined, CliFailure> {
-  stderr.print(`${otherwise} in ${ANSWER_SECONDS} s unless you press a key.`)
-  const answer = yield* Effect.promise((signal) => ask("Continue? [y/N] ", { waitMs: ANSWER_SECONDS * 1_000, signal }))
+  const countdown = placement === "typed" ? undefined : { seconds: COUNTDOWN_SECONDS, outcome }
+  const answer = yield* Effect.promise((signal) => ask("Continue? [y/N] ", { countdown, signal }))
   if (answer._tag === "Unanswered") return undefined
   if (answer._tag === "Line") return /^y(es)?$/i.test(answer.text.trim())
   // The terminal has passed Ctrl-C on as a key. The script around this command needs the signal too.
-  if (placement === "foreground") process.kill(0, "SIGINT")
+  if (placement !== "unknown") process.kill(0, "SIGINT")
   return yield* Effect.fail(interrupted())
 })
 

@@ -1,13 +1,15 @@
 /** Destructive commands in scripts, in dry runs, and on a real pseudo-terminal. */
 import { spawn } from "node:child_process"
 import { once } from "node:events"
+import { readFileSync } from "node:fs"
 import { type Broker, startBroker } from "@chronik-effect/testkit/index.ts"
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from "vitest"
 import { LAUNCHER } from "../../../../test/support/Launcher.ts"
-import { fileWith } from "../../../plans/test/apply/Files.ts"
+import { directoryWith, fileWith } from "../../../plans/test/apply/Files.ts"
 import { commandLine, type Printed } from "../commands/CommandLine.ts"
 
 const QUESTION = "Continue? [y/N]"
+const COUNTDOWN = "in 10 s unless you press a key."
 
 let broker: Broker
 let topics = 0
@@ -31,9 +33,19 @@ const PROGRAM = `"${process.execPath}" "${LAUNCHER}"`
 
 const onTerminal = (line: string, CI = "") => scriptOnTerminal(`exec ${PROGRAM} ${line}`, CI)
 
+/** The command after it keeps a shell from replacing itself with the program. */
+const inScript = (line: string) => scriptOnTerminal(`${PROGRAM} ${line}; exit $?`)
+
+function typedInto(shell: string, line: string) {
+  const terminal = scriptOnTerminal(`HISTFILE= exec ${shell} -i`)
+  terminal.type(`${line}; exit $?\n`)
+  return terminal
+}
+
 function scriptOnTerminal(script: string, CI = "") {
-  const env = { ...process.env, CI, CHRONIK_BOOTSTRAP_SERVER: broker.bootstrap }
-  const child = spawn("script", ["-qec", script, "/dev/null"], { env })
+  const env = { ...process.env, CI, CHRONIK_BOOTSTRAP_SERVER: broker.bootstrap, SCRIPT: script }
+  // Like an SSH server, the owner of the terminal does not have the command in its own command line.
+  const child = spawn("script", ["-qec", 'eval "$SCRIPT"', "/dev/null"], { env })
   onTestFinished(() => void child.kill("SIGKILL"))
   let output = ""
   child.stdout.on("data", (data) => {
@@ -41,6 +53,8 @@ function scriptOnTerminal(script: string, CI = "") {
   })
   return {
     asked: (count = 1, question = QUESTION) => expect.poll(() => output.split(question).length - 1).toBe(count),
+    output: () => output,
+    hangUp: () => child.kill("SIGKILL"),
     type: (keys: string) => child.stdin.write(keys),
     ended: once(child, "close").then(([code]) => ({ code, output }))
   }
@@ -61,38 +75,105 @@ describe.runIf(process.platform === "linux")("on a terminal", () => {
     expect(await exists(topic)).toBe(true)
   })
 
-  it("without a key, a question ends as it would without a terminal, but a user who types has time", async () => {
-    const [typed, unattended, recreated, kept] = [
-      await busyTopic(),
-      await busyTopic(),
-      await busyTopic(),
-      await busyTopic()
-    ]
-    const typing = onTerminal(`topic delete ${typed}`)
-    await typing.asked()
-    typing.type("n")
-    // These questions begin later, so their time ends later too.
+  const NPM = "--no --offline chronik-effect"
+  it.each([
+    ["bash --norc", `${PROGRAM} WORDS`],
+    ["dash", `${PROGRAM} WORDS`],
+    ["bash --norc", `npx ${NPM} WORDS`],
+    ["dash", `npm exec ${NPM} -- WORDS`],
+    ["bash --norc", `${PROGRAM} WORDS | cat`],
+    ["bash --norc", `true | ${PROGRAM} WORDS </dev/tty`],
+    ["bash --norc", `(cd /; ${PROGRAM} WORDS; true)`],
+    ["bash --norc", `for i in 1; do timeout 600 ${PROGRAM} WORDS; done`],
+    ["bash --norc", `script -qec '${PROGRAM} WORDS' /dev/null`]
+  ])("a command that is typed into %s asks without a countdown: %s", async (shell, line) => {
+    // npm hides such an id in its own command line.
+    const topic = await busyTopic(`${topics++}-123e4567-e89b-42d3-a456-426614174000`)
+    const terminal = typedInto(shell, line.replace("WORDS", `topic delete '${topic}'`))
+    await terminal.asked()
+    terminal.type("n\r")
+    const { output } = await terminal.ended
+    expect([output.includes("Cancelled"), output.includes(COUNTDOWN), await exists(topic)]).toEqual([true, false, true])
+  })
+
+  it.each([
+    ["a file", (line: string) => `sh ${fileWith(`${line}\ntrue`)}`],
+    ["a list of commands", (line: string) => `sh -c '${line}; true'`],
+    ["a subshell", (line: string) => `bash ${fileWith(`(${line}; true); true`)}`],
+    ["a launcher with its own terminal", (line: string) => `sh ${fileWith(`script -qec 'exec ${line}' /dev/null; true`)}`],
+    ["npx", (line: string) => `sh ${fileWith(`${line.replace(PROGRAM, `npx ${NPM}`)}\ntrue`)}`],
+    ["npm run", (line: string) => `npm run --prefix ${directoryWith({ "package.json": JSON.stringify({ scripts: { x: line } }) })} x`]
+  ])("a script counts down, and asks only after a key: %s", async (_, around) => {
+    const topic = await busyTopic()
+    const terminal = typedInto("bash --norc", around(`${PROGRAM} topic delete ${topic}`))
+    await terminal.asked(1, COUNTDOWN)
+    expect(terminal.output()).not.toContain(QUESTION)
+    terminal.type("x")
+    await terminal.asked()
+    terminal.type("y\r")
+    expect(await terminal.ended).toMatchObject({ code: 0 })
+    expect(await exists(topic)).toBe(false)
+  })
+
+  it("a countdown ends as the command would without a terminal, but no question does", async () => {
+    const [typed, stopped, unattended, recreated, kept] = await Promise.all([
+      busyTopic(),
+      busyTopic(),
+      busyTopic(),
+      busyTopic(),
+      busyTopic()
+    ])
+    const waiting = [typedInto("bash --norc", `${PROGRAM} topic delete ${typed}`), inScript(`topic delete ${stopped}`)]
+    await waiting[1]!.asked(1, COUNTDOWN)
+    waiting[1]!.type("\r")
+    for (const terminal of waiting) await terminal.asked()
+    // These countdowns begin later, so any limit of the questions would end first.
     const script = scriptOnTerminal(`${PROGRAM} topic delete ${unattended} && echo FINISHED`)
-    const stale = onTerminal(`topic delete ${recreated}`)
-    const loss = onTerminal(`apply ${fileWith(`topics: { ${kept}: { configs: { retention.ms: 30 } } }`)}`)
-    await stale.asked()
+    const stale = inScript(`topic delete ${recreated}`)
+    const loss = inScript(`apply ${fileWith(`topics: { ${kept}: { configs: { retention.ms: 30 } } }`)}`)
+    await stale.asked(1, COUNTDOWN)
     await run(`topic delete ${recreated}`)
     await busyTopic(recreated)
-    expect(await script.ended).toEqual({ code: 0, output: expect.stringMatching(/made in 10 s unless.*FINISHED/s) })
+    expect(await script.ended).toEqual({ code: 0, output: expect.stringMatching(/made in 10 s.*in 1 s.*FINISHED/s) })
+    expect(script.output()).not.toContain(QUESTION)
     expect(await stale.ended).toEqual({ code: 1, output: expect.stringContaining("Make a new plan") })
     expect(await loss.ended).toEqual({ code: 1, output: expect.stringMatching(/will fail in 10 s.*add --yes/s) })
     expect((await broker.adminClient.topic({ topic: kept })).configs["retention.ms"]).not.toBe("30")
-    expect([await exists(typed), await exists(unattended), await exists(recreated)]).toEqual([true, false, true])
-    typing.type("\x7fy\r")
-    expect(await typing.ended).toMatchObject({ code: 0 })
-    expect(await exists(typed)).toBe(false)
+    expect(await Promise.all([typed, stopped, unattended, recreated].map(exists))).toEqual([true, true, false, true])
+    for (const terminal of waiting) {
+      terminal.type("n\x7fy\r")
+      expect(await terminal.ended).toMatchObject({ code: 0 })
+    }
+    expect([await exists(typed), await exists(stopped)]).toEqual([false, false])
   })
 
-  it("Ctrl-C also ends the script around the command", async () => {
-    const terminal = scriptOnTerminal(`trap "echo TRAPPED" INT; ${PROGRAM} topic delete ${await busyTopic()}`)
-    await terminal.asked()
-    terminal.type("\x03")
-    expect((await terminal.ended).output).toContain("TRAPPED")
+  it.each([
+    ["Ctrl-C", ["\x03"], /TRAPPED/],
+    ["Ctrl-C at the question", [" ", "\x03"], /TRAPPED/],
+    ["Ctrl-D", ["\x04"], /Cancelled/],
+    ["a whole line", ["n\n"], /Cancelled/]
+  ])("%s ends a countdown without the change, and restores the terminal", async (_, [first, second], ending) => {
+    const topic = await busyTopic()
+    const terminal = scriptOnTerminal(`trap "echo TRAPPED" INT; stty -g; ${PROGRAM} topic delete ${topic}; stty -g`)
+    await terminal.asked(1, COUNTDOWN)
+    terminal.type(first!)
+    if (second !== undefined) {
+      await terminal.asked()
+      terminal.type(second)
+    }
+    const { output } = await terminal.ended
+    const lines = output.trim().split("\r\n")
+    expect([output, lines.at(-1), await exists(topic)]).toEqual([expect.stringMatching(ending), lines[0], true])
+  })
+
+  it("a terminal that closes during a countdown changes nothing, even if the script ignores that", async () => {
+    const topic = await busyTopic()
+    const status = fileWith("")
+    const terminal = scriptOnTerminal(`trap "" HUP; ${PROGRAM} topic delete ${topic}; echo $? > ${status}`)
+    await terminal.asked(1, COUNTDOWN)
+    terminal.hangUp()
+    await expect.poll(() => readFileSync(status, "utf8")).toMatch(/^[1-9]/)
+    expect(await exists(topic)).toBe(true)
   })
 
   it("a Ctrl-D from before the question cancels the change", async () => {
