@@ -56,6 +56,13 @@ describe("the documentation", () => {
     expect(programs.filter((name) => !text.includes(`<!-- file: ${folder}/${name} -->`))).toEqual([])
   })
 
+  it("runs the commands of the workflow for pull requests", () => {
+    const text = read("docs/apply.md")
+    const commands = [...text.matchAll(/ run: (npx .*)/g)].map(([, command]) => command)
+    const scripts = [...text.matchAll(/^```sh\n(.*?)^```$/gms)].flatMap(([, script]) => script!.split("\n"))
+    expect([commands.length, commands.filter((command) => !scripts.includes(command!))]).toEqual([3, []])
+  })
+
   it("has every page that the code or the monitoring files point to", () => {
     const shipped = ["monitoring/alerts.yml", "monitoring/grafana.json", "Dockerfile", "deploy/chronik.service"]
     const files = [...listFiles("packages", "test"), ...shipped]

@@ -1,9 +1,10 @@
 /** Finds and reads the files that the arguments of `apply` name. */
-import { existsSync, readdirSync, realpathSync, statSync } from "node:fs"
+import { existsSync, readdirSync, readFileSync, realpathSync, statSync } from "node:fs"
 import { join } from "node:path"
 import { fileText } from "@chronik-effect/platform/input/FileText.ts"
 import { readBytes } from "@chronik-effect/platform/input/InputFiles.ts"
 import { usage } from "@chronik-effect/platform/terminal/CliFailure.ts"
+import { SECTIONS } from "./State.ts"
 
 export const STDIN = "-"
 /** The name of standard input in messages. As a path, it is in the working directory. */
@@ -13,6 +14,10 @@ const MIB_MAX = 16
 export const INPUT_BYTES_MAX = MIB_MAX * 2 ** 20
 
 const YAML_NAME = /\.(ya?ml|json)$/i
+/** A copy, a template or an encrypted form of such a file, whose content may tell nothing. */
+const DERIVED_NAME = /\.(ya?ml|json)[^a-z]/i
+/** Matches a section's key at the start of a line or in a flow mapping, also after a quote or a byte-order mark. */
+const SECTION_KEY = new RegExp(`(?:^|[{,])[^\\w\\n#{,]*(?:${SECTIONS.join("|")})["']?\\s*:`, "im")
 
 export interface InputFile {
   readonly path: string
@@ -23,7 +28,7 @@ export interface Inputs {
   /** The arguments, for messages. */
   readonly name: string
   readonly files: ReadonlyArray<InputFile>
-  /** The other files of the directories, which might hold entries too. */
+  /** The other files of the directories that might hold entries too. */
   readonly skipped: ReadonlyArray<string>
   /** The subdirectories without any entry. That is how Git leaves a submodule that was not checked out. */
   readonly empty: ReadonlyArray<string>
@@ -63,6 +68,24 @@ function namesIn(directory: string): ReadonlyArray<string> {
   }
 }
 
+/** Every entry is in a section, so only a file that names one, or that cannot be read, may have entries. */
+function mayNameSection(path: string): boolean {
+  try {
+    const stats = statSync(path)
+    if (!stats.isFile() || stats.size > INPUT_BYTES_MAX) return true
+    // Without its zeros, UTF-16 reads as ASCII.
+    return SECTION_KEY.test(readFileSync(path, "latin1").replaceAll("\0", ""))
+  } catch (error) {
+    if (!(error instanceof Error && "code" in error)) throw error
+    return true
+  }
+}
+
+function mayHoldEntries(path: string, name: string): boolean {
+  if (name.startsWith(".")) return YAML_NAME.test(name) && mayNameSection(path)
+  return !/\.md$/i.test(name) && (DERIVED_NAME.test(name) || mayNameSection(path))
+}
+
 /** Kubernetes keeps the files of a ConfigMap in hidden directories, and gives each a visible link. */
 function listDirectory(directory: string, listing: Listing): void {
   const names = namesIn(directory)
@@ -74,7 +97,7 @@ function listDirectory(directory: string, listing: Listing): void {
       if (!isHidden && isFirstVisit(path, listing)) listDirectory(path, listing)
     } else if (!isHidden && YAML_NAME.test(name)) {
       if (isFirstVisit(path, listing)) listing.paths.push(path)
-    } else if (isHidden ? YAML_NAME.test(name) : !/\.md$/i.test(name)) listing.skipped.push(path)
+    } else if (mayHoldEntries(path, name)) listing.skipped.push(path)
   }
 }
 

@@ -9,6 +9,7 @@ import { unitFindings } from "@chronik-effect/core/config/RetentionChange.ts"
 import { IMPORT_SOURCE } from "@chronik-effect/core/config/TopicConfig.ts"
 import type { QuotaEntity } from "@chronik-effect/core/metadata/ClientQuotas.ts"
 import { topicNameProblem } from "@chronik-effect/core/metadata/Decide.ts"
+import { collisionsAmong } from "@chronik-effect/core/metadata/NameCollisions.ts"
 import type { Finding } from "@chronik-effect/core/model/Reason.ts"
 import {
   type Acl,
@@ -129,11 +130,7 @@ function readTopics(yaml: YamlReader, sections: ReadonlyArray<Field>, warnings: 
     }
     const partitions = count(fields.partitions, 1_000_000)
     const replicationFactor = count(fields.replicationFactor, 2 ** 15 - 1)
-    const similar = spellings.get(name.replaceAll(".", "_"))
-    spellings.set(name.replaceAll(".", "_"), name)
-    const problem =
-      topicNameProblem(name) ??
-      (similar && `Topic ${name} collides with ${similar}, because "." and "_" count as equal`)
+    const problem = topicNameProblem(name) ?? collisions.get(name)
     if (problem !== undefined) yaml.reject(entry, `${problem}.`)
     else topics.set(name, { line, partitions, replicationFactor, configs })
   }

@@ -62,6 +62,37 @@ test("a broker rejects standard input", () => {
   expect(() => read("-")).toThrow("A broker cannot apply standard input.")
 })
 
+test.each<[string, string | Uint8Array, boolean]>([
+  ["CODEOWNERS", "# topics: ask the platform team\n/topics/ @org/kafka\n*.yaml @org/users\n", false],
+  ["team/OWNERS", "approvers:\n  - ann\n", false],
+  ["LICENSE", "You must show these terms to all users:\n", false],
+  ["README", "The topics, users and acls are in a.yaml.", false],
+  ["Makefile", "apply:\n\tchronik-effect apply .\n", false],
+  [".gitlab-ci.yml", "stages: [check]\n", false],
+  [".prettierrc.json", "{}", false],
+  [".a.yaml.swp", topic("a"), false],
+  ["diagram.png", Uint8Array.of(0x89, 0x50, 0x4e, 0x47, 0, 0xff), false],
+  ["CODEOWNERS", topic("b"), true],
+  ["b", `# The second team\r\n${topic("b")}`, true],
+  ["b.yam", `\ufeff${topic("b")}`, true],
+  ["b.txt", Buffer.from(`\ufeff${topic("b")}`, "utf16le"), true],
+  ["b.jsonnet", 'local x = 1; { "x-a": x, "acls" : [] }', true],
+  ["b.j2", "{% if prod %}\n  users:\n{% endif %}", true],
+  [".b.yml", "--- { quotas: [] }", true],
+  ["b.yaml.gz", Uint8Array.of(0x1f, 0x8b), true],
+  ["b.yml~", "", true]
+])("whether %s may have entries, and so prevents pruning", (name, content, isGap) => {
+  const directory = directoryWith({ "a.yaml": topic("a"), [name]: content })
+  const gaps = isGap ? [{ _tag: "file-skipped", path: join(directory, name) }] : []
+  expect(read(directory).gaps.map(({ reason }) => reason)).toEqual(gaps)
+})
+
+test.skipIf(process.platform === "win32")("a file that cannot be read may have entries", () => {
+  const directory = directoryWith({ "a.yaml": topic("a") })
+  symlinkSync("gone", join(directory, "team"))
+  expect(read(directory).gaps).toMatchObject([{ reason: { _tag: "file-skipped" } }])
+})
+
 test("pruning rejects a directory that may lack entries", async () => {
   await using broker = await startBroker({ topics: ["a", "b"] })
   const apply = (...words: Array<string>) => commandLine("apply", ...words, "-b", broker.bootstrap)

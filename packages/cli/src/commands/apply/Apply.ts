@@ -174,14 +174,13 @@ function confirmationNeeded(sources: SourceMap, losses: ReadonlySet<Step>): CliF
   })
 }
 
-/** Asks a person if there is one. Otherwise, a loss needs `--yes`. */
+/** Asks a person if there is one. */
 const confirmed = Effect.fnUntraced(function* (
   parsed: Parsed,
-  sources: SourceMap,
-  { plans, losses }: Decided,
-  shown: ShownPlan
+  plans: ReadonlyArray<Planned>,
+  shown: ShownPlan,
+  unconfirmed: CliFailure | undefined
 ): Run {
-  const unconfirmed = losses.size > 0 ? confirmationNeeded(sources, losses) : undefined
   if ((yield* confirm(parsed, [shown], unconfirmed)) === "apply") {
     yield* Effect.forEach(plans, ({ check }) => check, AT_ONCE)
   }
@@ -211,7 +210,7 @@ const applyFile = Effect.fnUntraced(function* (
   prune: ReadonlySet<Prunable>
 ): Run {
   const { sources } = written
-  const dryRun = isSet(parsed, "dry-run")
+  const dryRun = isSet(parsed, "dry-run") || isSet(parsed, "check")
   const { declared, steps, mistakes, conflicts, ...found } = yield* review(target, written.declared, prune)
   if (mistakes.length + conflicts.length > 0)
     return yield* Effect.fail(mistakesFailure(sources, [...mistakes, ...conflicts]))
@@ -238,26 +237,25 @@ const applyFile = Effect.fnUntraced(function* (
   if (lines.length > 0 && !dryRun) stderr.print(lines)
   // These never cause a question.
   for (const message of [...notes.map((note) => note.message), ...firstMessages(repeated)]) warn(message)
+  const unconfirmed = losses.size > 0 && !isSet(parsed, "yes") ? confirmationNeeded(sources, losses) : undefined
   if (dryRun) warnAbout([shown])
   else {
-    yield* confirmed(parsed, sources, decided, shown)
+    yield* confirmed(parsed, plans, shown, unconfirmed)
     yield* perform(target, file, { steps, prune }, plans)
   }
   if (isSet(parsed, "json")) {
     const listed = changes.map((step) => changeJson(sources, step, losses))
     const findings = withTexts([...file.gaps, ...notes, ...repeated, ...shown.findings])
-    return print(
-      JSON.stringify({ dryRun, changes: listed, extras: extrasJson(extras, declared), effects, ...findings })
-    )
-  }
-  print([
-    ...(dryRun ? lines : []),
-    summaryOf(steps, declared, dryRun),
-    ...extrasParagraphs(extras, declared).flatMap(({ heading, items }) => [
-      heading,
-      ...items.map((item) => `  ${item}`)
+    print(JSON.stringify({ dryRun, changes: listed, extras: extrasJson(extras, declared), effects, ...findings }))
+  } else {
+    const paragraphs = extrasParagraphs(extras, declared)
+    print([
+      ...(dryRun ? lines : []),
+      summaryOf(steps, declared, dryRun),
+      ...paragraphs.flatMap(({ heading, items }) => [heading, ...items.map((item) => `  ${item}`)])
     ])
-  ])
+  }
+  if (isSet(parsed, "check") && unconfirmed !== undefined) return yield* Effect.fail(unconfirmed)
 })
 
 async function readStandardInput(): Promise<Uint8Array> {
@@ -291,7 +289,7 @@ export async function apply(parsed: Parsed): Promise<number> {
   const paths = parsed.arguments
   const [path] = paths
   if (isSet(parsed, "export")) {
-    const other = ["dry-run", "prune", "prune-only", "yes", "json"].find((flag) => isGiven(parsed, flag))
+    const other = ["dry-run", "check", "prune", "prune-only", "yes", "json"].find((flag) => isGiven(parsed, flag))
     if (other !== undefined) throw usage(`--export cannot be combined with --${other}. Remove one.`)
     if (path !== undefined)
       throw usage(`--export prints the file. To save it, run: chronik-effect apply --export > ${path}`)
@@ -300,7 +298,9 @@ export async function apply(parsed: Parsed): Promise<number> {
   }
   if (path === undefined) throw usage("Name the file to apply, or print the cluster's state with --export.")
   const stdin = paths.includes(STDIN) ? await readStandardInput() : undefined
-  const file = readStateFile({ paths, stdin, env: process.env, isDryRun: isSet(parsed, "dry-run") })
+  // A check needs the passwords, as the real run does.
+  const isDryRun = isSet(parsed, "dry-run") && !isSet(parsed, "check")
+  const file = readStateFile({ paths, stdin, env: process.env, isDryRun })
   const prune = pruningOf(parsed, file)
   if (prune.size > 0) checkComplete(file)
   for (const message of firstMessages(file.gaps)) warn(message)

@@ -22,6 +22,7 @@ export const apply: Command = {
   ],
   flags: [
     { name: "dry-run", doc: "Show the changes without making them" },
+    { name: "check", doc: "Like --dry-run, but fail if a real run without a terminal would fail" },
     { name: "prune", doc: "Delete what the file does not list, in the sections that it has" },
     {
       name: "prune-only",
@@ -38,7 +39,7 @@ export const apply: Command = {
     ["Print what the cluster has, to start a file", "chronik-effect apply --export"],
     ["See what would change", "chronik-effect apply kafka.yaml --dry-run"],
     ["Make the changes", "chronik-effect apply kafka.yaml"],
-    ["Check a directory in a pull request", "chronik-effect apply kafka/ --dry-run --json"],
+    ["Check a directory in a pull request", "chronik-effect apply kafka/ --check"],
     ["See which ACLs pruning would delete", "chronik-effect apply kafka.yaml --prune-only acls --dry-run"]
   ],
   changes: "by-default",
