@@ -64,13 +64,13 @@ beforeAll(async () => {
   other = await startBroker({ topics: ["theirs"], schemaRegistry: true, adminPort: 0, remoteControl: true })
   await other.adminClient.registerSchema({ subject: ":.theirs:value", schema: '"string"' })
   adminPort = await freePort()
-  const [port, dataDir] = [await freePort(), temporaryDirectory()]
+  const [port, registryPort, dataDir] = [await freePort(), await freePort(), temporaryDirectory()]
   const flags = [
     ...["--admin-port", `${adminPort}`, "--peer", `1@127.0.0.1:${await freePort()}`],
     ...[
       "--schema-registry",
       "--schema-registry-port",
-      `${await freePort()}`,
+      `${registryPort}`,
       "--cluster-secret-file",
       join(files, "secret")
     ],
@@ -93,6 +93,10 @@ beforeAll(async () => {
     "archive sync",
     "testing fault add JoinGroup --hold"
   )
+  for (const [subject, mode] of Object.entries({ frozen: "READONLY", importing: "IMPORT" })) {
+    const request = { method: "PUT", headers: { "content-type": "application/json" }, body: JSON.stringify({ mode }) }
+    expect((await fetch(`http://127.0.0.1:${registryPort}/mode/${subject}`, request)).status).toBe(200)
+  }
   await node.end("SIGTERM")
   cpSync(dataDir, join(files, "stopped"), { recursive: true })
   cpSync(join(files, "archive"), join(files, "damaged"), { recursive: true })
@@ -211,7 +215,11 @@ const REJECTIONS: ReadonlyArray<readonly [line: string, reason: RegExp]> = [
   ["produce orders --json --file @/lines", /Line 1/],
   ["schema register shop @/incompatible.avsc", /is incompatible with subject shop/],
   ["schema register new @/invalid.avsc", /Invalid schema/],
+  ["schema register frozen @/v1.avsc", /is in read-only mode/],
+  ["schema register importing @/v1.avsc", /is in import mode/],
   ["user add bob", /already exists/],
+  ["user add carol --new-password-file @/none", /Cannot read the password file/],
+  ["user add carol --new-password-file @/none --data-dir @/stopped", /Cannot read the password file/],
   ["group redrive workers", /no dead-letter topic/],
   ["group discard workers --all", /no dead-letter topic/],
   ["transaction abort orders 0 1", /transaction/],
@@ -234,7 +242,8 @@ const REJECTIONS: ReadonlyArray<readonly [line: string, reason: RegExp]> = [
   ["testing fault add Produce", /exactly one action/],
   ["testing fault remove 9", /There is no fault 9/],
   ["testing advance soon", /must be a number of milliseconds/],
-  ["testing evict billing", /billing/]
+  ["testing evict billing", /billing/],
+  ["topic create a.b a_b", /a_b collides with topic a.b/]
 ]
 
 /** These need a running `cluster dev`. dev.test.ts has their dry runs. */

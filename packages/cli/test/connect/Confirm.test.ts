@@ -100,9 +100,16 @@ describe.runIf(process.platform === "linux")("on a terminal", () => {
     ["a file", (line: string) => `sh ${fileWith(`${line}\ntrue`)}`],
     ["a list of commands", (line: string) => `sh -c '${line}; true'`],
     ["a subshell", (line: string) => `bash ${fileWith(`(${line}; true); true`)}`],
-    ["a launcher with its own terminal", (line: string) => `sh ${fileWith(`script -qec 'exec ${line}' /dev/null; true`)}`],
+    [
+      "a launcher with its own terminal",
+      (line: string) => `sh ${fileWith(`script -qec 'exec ${line}' /dev/null; true`)}`
+    ],
     ["npx", (line: string) => `sh ${fileWith(`${line.replace(PROGRAM, `npx ${NPM}`)}\ntrue`)}`],
-    ["npm run", (line: string) => `npm run --prefix ${directoryWith({ "package.json": JSON.stringify({ scripts: { x: line } }) })} x`]
+    [
+      "npm run",
+      (line: string) =>
+        `npm run --prefix ${directoryWith({ "package.json": JSON.stringify({ scripts: { x: line } }) })} x`
+    ]
   ])("a script counts down, and asks only after a key: %s", async (_, around) => {
     const topic = await busyTopic()
     const terminal = typedInto("bash --norc", around(`${PROGRAM} topic delete ${topic}`))

@@ -23,12 +23,43 @@ const sudo = (group: number, id: number): Chain => [
 
 test.each<[string, Chain, Placement]>([
   ["docker exec -it", [[1, OWN]], "typed"],
-  ["docker exec -it with a script", [[1, "sh /clean.sh"], [1, OWN]], "inherited"],
-  ["ssh -t", [[1, "sshd: ann@pts/0"], [2, `sh -c chronik-effect ${WORDS}`], [2, OWN]], "typed"],
+  [
+    "docker exec -it with a script",
+    [
+      [1, "sh /clean.sh"],
+      [1, OWN]
+    ],
+    "inherited"
+  ],
+  [
+    "ssh -t",
+    [
+      [1, "sshd: ann@pts/0"],
+      [2, `sh -c chronik-effect ${WORDS}`],
+      [2, OWN]
+    ],
+    "typed"
+  ],
   ["sudo with a terminal of its own", [[1, "-zsh"], ...sudo(2, 2)], "typed"],
   ["sudo in a script", [[1, "-zsh"], [2, "sh deploy.sh"], ...sudo(2, 3)], "inherited"],
-  ["a target with the command's name", [[1, "-zsh"], [2, "make apply"], [2, OWN]], "inherited"],
-  ["the last of several commands", [[1, "-zsh"], [2, `sh -c date\nchronik-effect ${WORDS}`], [2, OWN]], "inherited"],
+  [
+    "a target with the command's name",
+    [
+      [1, "-zsh"],
+      [2, "make apply"],
+      [2, OWN]
+    ],
+    "inherited"
+  ],
+  [
+    "the last of several commands",
+    [
+      [1, "-zsh"],
+      [2, `sh -c date\nchronik-effect ${WORDS}`],
+      [2, OWN]
+    ],
+    "inherited"
+  ],
   ["a hidden shell", [undefined, [2, OWN]], "typed"],
   ["a hidden script", [undefined, [1, OWN]], "inherited"]
 ])("%s", (_, chain, placement) => {
@@ -36,7 +67,10 @@ test.each<[string, Chain, Placement]>([
 })
 
 test("only a job in the foreground counts as typed", () => {
-  const chain: Chain = [[1, "-bash"], [2, OWN]]
+  const chain: Chain = [
+    [1, "-bash"],
+    [2, OWN]
+  ]
   expect([2, 1, 0, -1].map((group) => placementIn(chain, group))).toEqual(["typed", "background", "unknown", "unknown"])
 })
 

@@ -40,6 +40,7 @@ const Version = Schema.Struct({ ...Body.fields, ...Place.fields, id: Schema.Int,
 const Registered = Schema.Struct({ id: Schema.Int, version: absent(Schema.Int) })
 const Verdict = Schema.Struct({ is_compatible: Schema.Boolean, messages: absent(Schema.Array(Schema.String)) })
 const Config = Schema.Struct({ compatibilityLevel: absent(Schema.String) })
+const Mode = Schema.Struct({ mode: absent(Schema.String) })
 const Numbers = Schema.Array(Schema.Int)
 
 const SUBJECT_NOT_FOUND = 40401
@@ -135,6 +136,13 @@ export class RegistryClient {
     if (messages[0] !== undefined && isInvalidSchema(messages[0]))
       return yield* new RegistryError({ kind: "rejected", message: messages[0], code: INVALID_SCHEMA })
     return { compatible: verdict.is_compatible, messages }
+  })
+
+  /** Returns the mode that applies to the subject, or that of the registry. */
+  readonly mode = Effect.fnUntraced({ self: this }, function* (subject: string | null) {
+    const url = subject === null ? "/mode" : `/mode/${yield* segmentOf(subject)}?defaultToGlobal=true`
+    const { mode } = yield* this.call("GET", url, Mode)
+    return mode ?? "READWRITE"
   })
 
   /** Returns the subject's version that has this schema, or undefined. */

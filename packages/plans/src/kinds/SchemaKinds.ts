@@ -3,7 +3,7 @@
 import { ifMissing, RegistryError, segmentOf } from "@chronik-effect/client/registry/RegistryCalls.ts"
 import type { RegistryClient } from "@chronik-effect/client/registry/RegistryClient.ts"
 import type { Finding, Sentences } from "@chronik-effect/core/model/Reason.ts"
-import { isReadOnly } from "@chronik-effect/schemas/registry/Settings.ts"
+import { readOnlyProblem } from "@chronik-effect/schemas/registry/Settings.ts"
 import * as Effect from "effect/Effect"
 import * as Schema from "effect/Schema"
 import { levelLabel } from "../engine/Checks.ts"
@@ -38,13 +38,14 @@ const versionOf = (change: Deletion): number | undefined =>
   change.call === "deleteSubject" ? undefined : change.version
 
 /** The REST API cannot validate a change, so this asks the registry for what forbids one. Not every registry has modes. */
-const readOnlyObstacle = Effect.fnUntraced(function* (registry: RegistryClient, subject: string | null) {
-  const url = subject === null ? "/mode" : `/mode/${yield* segmentOf(subject)}?defaultToGlobal=true`
-  const found = yield* registry
-    .call("GET", url, Schema.Struct({ mode: Schema.String }))
-    .pipe(ifMissing(() => Effect.undefined))
-  return found && isReadOnly(found.mode) ? `The mode is ${found.mode}. Set it to READWRITE first.` : undefined
-})
+const readOnlyObstacle = (
+  registry: RegistryClient,
+  subject: string | null
+): Effect.Effect<string | undefined, RegistryError> =>
+  registry.mode(subject).pipe(
+    Effect.map((mode) => readOnlyProblem(mode, subject)),
+    ifMissing(() => Effect.undefined)
+  )
 
 /** A reference from another deleted version is no obstacle. */
 const referenceObstacle = Effect.fnUntraced(function* (

@@ -23,7 +23,7 @@ import type { Content, JsonObject, Reference, RegistryRecord, Version } from "./
 import { Code, fail, UnparsedSchema } from "./RegistryError.ts"
 import { bytesOf, type RegistryState } from "./RegistryState.ts"
 import { checkSize, type SchemaRequest } from "./SchemaRequest.ts"
-import { checkWritable, isImporting } from "./Settings.ts"
+import { isImporting, modeOf, registrationProblem } from "./Settings.ts"
 import { referenced, sourceOf } from "./Sources.ts"
 import { checkSubject, contextOf, localName } from "./Subject.ts"
 import type { Task } from "./Task.ts"
@@ -158,11 +158,9 @@ export function* register(state: RegistryState, proposal: Proposal): Task<Regist
   const known = yield* registered(state, candidate)
   if (known !== undefined) return { version: known, records: [] }
   for (const part of PARTS) checkShape(part, proposal.request[part])
-  checkWritable(state, subject)
+  const problem = registrationProblem(modeOf(state, subject), subject)
+  if (problem !== undefined) fail(Code.NOT_PERMITTED, problem)
   checkSize(candidate.content.schema)
-  if (isImporting(state, subject)) {
-    fail(Code.NOT_PERMITTED, `Subject "${subject}" is in import mode. Give an "id", or set the mode to READWRITE.`)
-  }
   const value = { ...(yield* assigned(state, candidate)), subject, deleted: false }
   checkRoom(state, value)
   return { version: value, records: [{ type: "SCHEMA", subject, version: value.version, value }] }

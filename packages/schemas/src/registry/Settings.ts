@@ -11,6 +11,7 @@ import { type Outcome, outcome } from "./Task.ts"
 
 const LEVELS = ["NONE", ...["BACKWARD", "FORWARD", "FULL"].flatMap((level) => [level, `${level}_TRANSITIVE`])]
 const MODES = ["READWRITE", "READONLY", "READONLY_OVERRIDE", "IMPORT", "FORWARD"]
+const IMPORT_MODES = ["IMPORT", "FORWARD"]
 /** The number of subjects that may have their own config, and their own mode. */
 export const SCOPES_MAX = 500_000
 
@@ -23,8 +24,7 @@ export const modeOf = (state: RegistryState, scope: Scope): string =>
     : String(state.setting("modes", scope, "mode") ?? "READWRITE")
 
 /** Returns whether registrations bring their own ids. */
-export const isImporting = (state: RegistryState, scope: Scope): boolean =>
-  ["IMPORT", "FORWARD"].includes(modeOf(state, scope))
+export const isImporting = (state: RegistryState, scope: Scope): boolean => IMPORT_MODES.includes(modeOf(state, scope))
 
 /** Returns the subject for which this one is another name. An alias is not inherited, and is followed only once. */
 export const aliasOf = (state: RegistryState, subject: string): string | undefined => {
@@ -35,12 +35,19 @@ export const aliasOf = (state: RegistryState, subject: string): string | undefin
 
 const nameOf = (scope: Scope): string => (scope === null ? "The registry" : `Subject "${scope}"`)
 
-export const isReadOnly = (mode: string): boolean => mode.startsWith("READONLY")
+export const readOnlyProblem = (mode: string, scope: Scope): string | undefined =>
+  mode.startsWith("READONLY") ? `${nameOf(scope)} is in read-only mode. Set the mode to READWRITE first.` : undefined
 
 export const checkWritable = (state: RegistryState, scope: Scope): void => {
-  if (!isReadOnly(modeOf(state, scope))) return
-  fail(Code.NOT_PERMITTED, `${nameOf(scope)} is in read-only mode. Set the mode to READWRITE first.`)
+  const problem = readOnlyProblem(modeOf(state, scope), scope)
+  if (problem !== undefined) fail(Code.NOT_PERMITTED, problem)
 }
+
+/** Returns why a subject in this mode rejects a new version that brings no id. */
+export const registrationProblem = (mode: string, subject: string): string | undefined =>
+  IMPORT_MODES.includes(mode)
+    ? `Subject "${subject}" is in import mode. Give an "id", or set the mode to READWRITE.`
+    : readOnlyProblem(mode, subject)
 
 const choice = (code: number, name: string, choices: ReadonlyArray<string>, value: unknown): string =>
   choices.find((one) => typeof value === "string" && one === value.toUpperCase()) ??

@@ -67,5 +67,6 @@ export const cancelRetirement = Effect.fnUntraced(function* (
     return yield* reject(
       'a cluster has begun to expire it. In an hour, "archive status LOCATION" shows whether it has stayed.'
     )
-  return stateAmong(all, { id, head, notices: yield* readNotices(store, id) })
+  const notices = isDryRun ? old.notices.filter(({ kind }) => kind !== "retired") : yield* readNotices(store, id)
+  return stateAmong(all, { id, head, notices })
 })

@@ -154,6 +154,8 @@ const retirementWarnings = (all: ReadonlyArray<TimelineHistory>, id: string): Re
   return isRestored || isAttempt(old) ? [] : [`No cluster was restored with all records of timeline ${id}. ${check}`]
 }
 
+const EXPIRY = "Another cluster of this archive will delete its points, by default in 2 to 4 hours."
+
 export async function retire(parsed: Parsed): Promise<number> {
   if (!parsed.flags.has("timeline")) throw usage('Pass --timeline. "archive status LOCATION" lists the timelines.')
   if (isSet(parsed, "cancel")) return keep(parsed)
@@ -161,7 +163,7 @@ export async function retire(parsed: Parsed): Promise<number> {
     parsed,
     Effect.fnUntraced(function* (store, { timeline = "" }) {
       const before = yield* retireTimeline(store, timeline, true)
-      const text = `Timeline ${timeline} will lose its restore points, and all records that no other timeline shares.`
+      const text = `Timeline ${timeline} will lose its restore points, and all records that no other timeline shares.${isSet(parsed, "dry-run") ? ` ${EXPIRY}` : ""}`
       const effects = before === "retired" || before === "expired" ? [] : [{ kind: "records", text }]
       const warnings = retirementWarnings(yield* readHistories(store), timeline)
       const step = yield* confirm(parsed, [{ effects, warnings, unknowns: [] }])
@@ -171,25 +173,29 @@ export async function retire(parsed: Parsed): Promise<number> {
   if (state === undefined) return 0
   if (isSet(parsed, "json")) print(JSON.stringify({ timeline, state }))
   else if (state === "expired") print(`Timeline ${timeline} has already expired.`)
-  else
-    print([
-      `Timeline ${timeline} is retired. Another cluster of this archive will delete its points, by default in 2 to 4 hours.`,
-      "To undo that, repeat this command with --cancel."
-    ])
+  else print([`Timeline ${timeline} is retired. ${EXPIRY}`, "To undo that, repeat this command with --cancel."])
   return 0
 }
 
 async function keep(parsed: Parsed): Promise<number> {
   const isDryRun = isSet(parsed, "dry-run")
-  const { timeline, state } = await withArchive(parsed, (store, { timeline = "" }) =>
-    Effect.map(cancelRetirement(store, timeline, isDryRun), (state) => ({ timeline, state }))
+  const { timeline, state, wasRetired } = await withArchive(
+    parsed,
+    Effect.fnUntraced(function* (store, { timeline = "" }) {
+      const all = isDryRun ? yield* readHistories(store) : []
+      const wasRetired = all.some((one) => one.id === timeline && stateAmong(all, one) === "retired")
+      return { timeline, wasRetired, state: yield* cancelRetirement(store, timeline, isDryRun) }
+    })
   )
+  const warnings =
+    state === "replaced"
+      ? ["A restored cluster has replaced the timeline, so it still expires after archive.retention.ms."]
+      : []
   if (isDryRun) {
-    printDryRun(parsed, state === "retired" ? [`Timeline ${timeline} will no longer be retired.`] : [])
+    printDryRun(parsed, wasRetired ? [`Timeline ${timeline} will no longer be retired.`] : [], { warnings })
     return 0
   }
-  if (state === "replaced")
-    warn("A restored cluster has replaced the timeline, so it still expires after archive.retention.ms.")
+  for (const text of warnings) warn(text)
   print(isSet(parsed, "json") ? JSON.stringify({ timeline, state }) : `Timeline ${timeline} is ${state}.`)
   return 0
 }

@@ -12,9 +12,11 @@ import {
   setDesiredMembership,
   transferController
 } from "@chronik-effect/client/admin/MemberAdmin.ts"
+import { requirePermitted } from "@chronik-effect/client/admin/Permitted.ts"
 import type { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
 import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 import { SAFE_REPLICAS } from "@chronik-effect/core/metadata/Replicas.ts"
+import { Operation } from "@chronik-effect/core/security/Acl.ts"
 import { nodeRemoval } from "@chronik-effect/plans/kinds/Nodes.ts"
 import { spreadReplicas } from "@chronik-effect/plans/kinds/Replicas.ts"
 import { readInt } from "@chronik-effect/platform/input/Values.ts"
@@ -121,6 +123,7 @@ export async function removeNode(parsed: Parsed): Promise<number> {
 
 /** Makes the broker's check itself, because the request cannot be only validated. */
 const previewTransfer = Effect.fnUntraced(function* (parsed: Parsed, client: KafkaClient, node: number) {
+  yield* requirePermitted(client, "Choosing the controller", Operation.ALTER)
   const { leader, voters } = yield* describeQuorum(client)
   if (!voters.includes(node))
     return yield* Effect.fail(

@@ -5,9 +5,11 @@
 import * as ClusterAdmin from "@chronik-effect/client/admin/ClusterAdmin.ts"
 import { defaultFactors, growCluster } from "@chronik-effect/client/admin/ClusterGrowth.ts"
 import { factorProblem } from "@chronik-effect/client/admin/MemberAdmin.ts"
+import { requirePermitted } from "@chronik-effect/client/admin/Permitted.ts"
 import { findTopic } from "@chronik-effect/client/admin/TopicAdmin.ts"
 import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 import { assert } from "@chronik-effect/core/base/Assert.ts"
+import { Operation } from "@chronik-effect/core/security/Acl.ts"
 import { nodeList, plural } from "@chronik-effect/core/text/Plural.ts"
 import type { ChangeOf, Kind } from "@chronik-effect/plans/engine/Plan.ts"
 import * as Replicas from "@chronik-effect/plans/kinds/Replicas.ts"
@@ -89,18 +91,28 @@ async function grow(parsed: Parsed, factor: number): Promise<number> {
   return report(parsed, [], `${subject} have at least ${plural(factor, "replica")}. Replicas and leaders are spread.`)
 }
 
+/** A replica that only lags may catch up before the real run, but a node that is down makes that run fail. */
 async function previewElections(parsed: Parsed): Promise<number> {
-  const { partitions } = await withClient(parsed, ClusterAdmin.clusterStatus)
+  const { partitions, nodes } = await withClient(parsed, (client) =>
+    Effect.andThen(requirePermitted(client, "Electing leaders", Operation.ALTER), ClusterAdmin.clusterStatus(client))
+  )
   const effects: Array<string> = []
   const warnings: Array<string> = []
+  let code = 0
   for (const one of partitions) {
     const [preferred] = one.replicas
     if (preferred === undefined || preferred === one.leader) continue
-    if (one.inSync.includes(preferred)) effects.push(`Node ${preferred} will become the leader of ${nameOf(one)}.`)
-    else warnings.push(`Node ${preferred} cannot become the leader of ${nameOf(one)}, because it is not in sync.`)
+    const isUp = nodes.some(({ node, alive }) => node === preferred && alive)
+    if (!isUp) code = EXIT_FAILED
+    if (isUp && one.inSync.includes(preferred))
+      effects.push(`Node ${preferred} will become the leader of ${nameOf(one)}.`)
+    else
+      warnings.push(
+        `Node ${preferred} cannot become the leader of ${nameOf(one)}, because it is ${isUp ? "not in sync" : "down"}.`
+      )
   }
   printDryRun(parsed, effects, { warnings })
-  return 0
+  return code
 }
 
 export async function rebalance(parsed: Parsed): Promise<number> {

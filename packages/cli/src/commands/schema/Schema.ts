@@ -14,7 +14,9 @@ import { readChoice, readInt } from "@chronik-effect/platform/input/Values.ts"
 import { CliFailure, EXIT_FAILED, usage } from "@chronik-effect/platform/terminal/CliFailure.ts"
 import { print, stderr, type Text } from "@chronik-effect/platform/terminal/Output.ts"
 import { inferType } from "@chronik-effect/schemas/records/InferType.ts"
+import { registrationProblem } from "@chronik-effect/schemas/registry/Settings.ts"
 import * as Effect from "effect/Effect"
+import * as Result from "effect/Result"
 import type { Parsed } from "../../args/Command.ts"
 import { isSet } from "../../args/Flags.ts"
 import { runChange } from "../../connect/Confirm.ts"
@@ -106,9 +108,16 @@ const incompatibility = (subject: string, messages: ReadonlyArray<string>): Read
 const previewRegistration = Effect.fnUntraced(function* (parsed: Parsed, client: RegistryClient, body: SchemaBody) {
   const subject = parsed.arguments[0]!
   if (yield* client.lookUp(subject, body, isSet(parsed, "normalize"))) return printDryRun(parsed, [])
+  // Some registries have no modes, or show them only to administrators.
+  const mode = yield* Effect.result(client.mode(subject))
+  const problem = Result.isSuccess(mode) ? registrationProblem(mode.success, subject) : undefined
+  if (problem !== undefined) return yield* Effect.fail(new CliFailure(problem))
   const { compatible, messages } = yield* client.check(subject, body)
   if (!compatible) return yield* Effect.fail(new CliFailure(incompatibility(subject, messages)))
-  printDryRun(parsed, [`The schema will be registered as the next version of ${subject}.`])
+  const unknowns = Result.isFailure(mode)
+    ? [`It is unknown whether ${subject} is read-only. ${mode.failure.message}`]
+    : []
+  printDryRun(parsed, [`The schema will be registered as the next version of ${subject}.`], { unknowns })
 })
 
 export async function register(parsed: Parsed): Promise<number> {

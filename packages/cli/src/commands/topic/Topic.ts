@@ -12,13 +12,14 @@ import { booleanOf } from "@chronik-effect/core/config/ConfigDefinition.ts"
 import { importingMessage } from "@chronik-effect/core/config/MirrorSource.ts"
 import { TIERED } from "@chronik-effect/core/config/TierConfigs.ts"
 import { IMPORT_SOURCE } from "@chronik-effect/core/config/TopicConfig.ts"
+import { collisionsAmong } from "@chronik-effect/core/metadata/NameCollisions.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { plural } from "@chronik-effect/core/text/Plural.ts"
 import type { Prepared } from "@chronik-effect/plans/engine/Engine.ts"
 import { alterConfigs } from "@chronik-effect/plans/kinds/ConfigKind.ts"
 import { type Created, type Creation, createTopic } from "@chronik-effect/plans/kinds/TopicCreation.ts"
 import { addPartitions, deleteTopic } from "@chronik-effect/plans/kinds/TopicKinds.ts"
-import { type CliFailure, usage } from "@chronik-effect/platform/terminal/CliFailure.ts"
+import { CliFailure, usage } from "@chronik-effect/platform/terminal/CliFailure.ts"
 import { print, stderr, type Text } from "@chronik-effect/platform/terminal/Output.ts"
 import * as Effect from "effect/Effect"
 import type { Parsed } from "../../args/Command.ts"
@@ -79,6 +80,8 @@ const mayExist = (parsed: Parsed, { code }: ClientError): boolean =>
   code === ErrorCode.TOPIC_ALREADY_EXISTS && isSet(parsed, "if-not-exists")
 
 async function planCreations(parsed: Parsed, settings: Omit<Creation, "topic">): Promise<number> {
+  const [collision] = collisionsAmong(parsed.arguments).values()
+  if (collision !== undefined) throw new CliFailure(`${collision}.`)
   const planFor = (client: KafkaClient, topic: string): Effect.Effect<ShownPlan, ClientError> =>
     planOf(createTopic, client, { ...settings, topic }).pipe(
       Effect.map(({ plan }) => plan),

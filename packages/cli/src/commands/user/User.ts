@@ -53,10 +53,14 @@ async function set(parsed: Parsed, exists: boolean): Promise<number> {
   const directory = parsed.flags.get("data-dir")?.[0]
   if (directory === "") throw usage("--data-dir is empty. Set it to the broker's data directory, or omit it.")
   const isDryRun = isSet(parsed, "dry-run")
+  // A dry run reads a password file as the real run does, but asks for nothing.
+  const passwordOf = async (): Promise<string> =>
+    isDryRun && !parsed.flags.has("new-password-file") ? "" : newPassword(parsed, name)
   if (directory !== undefined) {
-    if (isDryRun)
-      printDryRun(parsed, [`A password for user ${name} will be written to ${directory}. It replaces any earlier one.`])
-    else print(await writePendingUser(directory, name, await newPassword(parsed, name), iterations))
+    const password = await passwordOf()
+    const effect = `A password for user ${name} will be written to ${directory}. It replaces any earlier one as soon as that directory's broker runs.`
+    if (isDryRun) printDryRun(parsed, [effect])
+    else print(await writePendingUser(directory, name, password, iterations))
     return 0
   }
   // Without this check, `add` would overwrite an existing user's password, and `passwd` would create a user.
@@ -68,7 +72,7 @@ async function set(parsed: Parsed, exists: boolean): Promise<number> {
         : `User ${name} already exists. Change the password with "chronik-effect user passwd ${name}".`
     )
   }
-  const password = isDryRun ? "" : await newPassword(parsed, name)
+  const password = await passwordOf()
   const change = { call: "setPassword", user: name, password, iterations } as const
   if (!exists && !isDryRun) {
     await withClient(parsed, (client) => setPassword.perform(client, change))

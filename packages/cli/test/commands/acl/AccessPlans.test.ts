@@ -57,6 +57,12 @@ it("warns about the first and the last ACL of an open resource, and about no oth
   expect((await run("root", "acl add * read --topic orders --deny")).stderr).toContain("only super users will keep")
 })
 
+it.each(["rebalance", "transfer-leadership 1"])("the dry run of cluster %s needs its permission", async (line) => {
+  await admin.createAcls({ acls: [{ ...ALTER, principal: "User:alice", operation: "describe" }] })
+  const denied = { code: 1, stderr: expect.stringContaining("CLUSTER_AUTHORIZATION_FAILED") }
+  expect(await run("alice", `cluster ${line} --dry-run`)).toMatchObject(denied)
+})
+
 it("warns users who would lock themselves out", async () => {
   const locksOut = async (user: string, line: string) =>
     (await run(user, `acl ${line} --cluster --dry-run`)).stderr.includes(`You (User:${user}) will lose "alter"`)

@@ -161,7 +161,7 @@ it("retires a timeline, but never the last one with a point", async () => {
     commandLine("archive", "retire", archive, "--timeline", id, ...flags)
   expect((await commandLine("archive", "retire", archive)).stderr).toContain("Pass --timeline")
   expect(await retire("0".repeat(16))).toMatchObject(failsWith("stderr", "the archive has only"))
-  expect((await retire(ids[1]!, "--dry-run")).stdout).toContain("will lose its restore points")
+  expect((await retire(ids[1]!, "--dry-run")).stdout).toMatch(/will lose its restore points.*in 2 to 4 hours/)
   expect(await declining("archive", "retire", archive, "--timeline", ids[1]!)).toMatchObject(
     failsWith("stderr", "was not made")
   )

@@ -98,6 +98,14 @@ it("moving replicas warns during an upgrade, if a node may run an older release"
   expect(finished).toMatchObject({ code: 1, stderr: expect.stringContaining("error: Cannot end the upgrade yet") })
 })
 
+it("the dry run of a rebalance fails as the real run does if a preferred replica is down", async () => {
+  expect(await run("cluster rebalance --dry-run")).toMatchObject({
+    code: 1,
+    stderr: expect.stringContaining("Node 3 cannot become the leader of lost-0, because it is down.")
+  })
+  expect(await run("cluster rebalance")).toMatchObject({ code: 1, stdout: expect.stringContaining("lost-0") })
+})
+
 it("reset-partition moves groups back, and names a group that it cannot move", async () => {
   expect(await json("cluster reset-partition lost -p 0")).toMatchObject({ possible: false, done: false })
   await admin.applyPlan(await admin.plan({ call: "removeNode", node: 3, fewerReplicas: true }))
