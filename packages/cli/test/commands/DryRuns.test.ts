@@ -243,7 +243,7 @@ const REJECTIONS: ReadonlyArray<readonly [line: string, reason: RegExp]> = [
   ["testing fault remove 9", /There is no fault 9/],
   ["testing advance soon", /must be a number of milliseconds/],
   ["testing evict billing", /billing/],
-  ["topic create a.b a_b", /a_b collides with topic a.b/]
+  ["topic create a.b a_b", /a_b collides with a.b/]
 ]
 
 /** These need a running `cluster dev`. dev.test.ts has their dry runs. */

@@ -4,7 +4,7 @@ import { MetadataApi } from "@chronik-effect/core/protocol/messages/03_Metadata.
 import { DescribeClusterApi } from "@chronik-effect/core/protocol/messages/60_DescribeCluster.ts"
 import { Operation, operationBits } from "@chronik-effect/core/security/Acl.ts"
 import * as Effect from "effect/Effect"
-import { brokerError, type ClientError } from "../connection/ClientError.ts"
+import type { ClientError } from "../connection/ClientError.ts"
 import type { KafkaClient } from "../connection/KafkaClient.ts"
 
 /**
@@ -33,18 +33,6 @@ export const isPermitted = (
           )
     )
     .pipe(Effect.map((bits) => bits < 0 || (bits & operationBits([operation])) !== 0))
-
-/** Fails as the broker would, for the dry run of a request that cannot be only validated. `what` names that request. */
-export const requirePermitted = (
-  client: KafkaClient,
-  what: string,
-  operation: Operation,
-  topic?: string
-): Effect.Effect<void, ClientError> =>
-  Effect.flatMap(isPermitted(client, operation, topic), (isAllowed) => {
-    const code = topic === undefined ? ErrorCode.CLUSTER_AUTHORIZATION_FAILED : ErrorCode.TOPIC_AUTHORIZATION_FAILED
-    return isAllowed ? Effect.void : Effect.fail(brokerError(code, what))
-  })
 
 /** Without a topic, it asks about the brokers' configs. */
 export const mayDescribeConfigs = (client: KafkaClient, topic?: string): Effect.Effect<boolean, ClientError> =>

@@ -22,7 +22,6 @@ import {
   ResourceType,
   WILDCARD
 } from "@chronik-effect/core/security/Acl.ts"
-import { aclProblem } from "@chronik-effect/core/security/AclRules.ts"
 import { SCRAM_MECHANISMS } from "@chronik-effect/platform/crypto/ScramKeys.ts"
 import { type Extra, extrasOf, isPruned, type States } from "./Extras.ts"
 import { isSystemTopic, lostPermission } from "./Protected.ts"
@@ -153,14 +152,7 @@ function compareUsers({ declared, present, caller }: States, out: Difference): v
 }
 
 /** A broker accepts most of these ACLs, but they would never match. */
-function matchProblem({
-  resourceType,
-  resourceName,
-  patternType,
-  principal,
-  host,
-  operation
-}: Acl): string | undefined {
+function aclProblem({ resourceType, resourceName, patternType, principal, host, operation }: Acl): string | undefined {
   if (![Operation.ALL, ...operationsOf(resourceType)].some((one) => one === operation))
     return `A ${cliNameOf(ResourceType, resourceType)} does not support ${cliNameOf(Operation, operation)}. Remove that operation.`
   if (host !== WILDCARD && isIP(host.replace(/\/\d+$/, "")) === 0)
@@ -178,7 +170,7 @@ function compareAcls({ declared, present, caller }: States, removed: ReadonlyArr
   const existing = new Set(present.acls.map(aclKey))
   const added = [...wanted].flatMap(([key, one]) => (existing.has(key) ? [] : one))
   for (const { line, value: acl } of added) {
-    const text = matchProblem(acl) ?? aclProblem(acl)?.concat(".")
+    const text = aclProblem(acl)
     if (text === undefined) out.steps.push({ kind: "createAcl", line, acl })
     else out.mistakes.push(invalidEntry(line, text))
   }

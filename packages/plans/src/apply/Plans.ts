@@ -9,6 +9,8 @@ import type { Kind, Plan } from "../engine/Plan.ts"
 import { withOneSurvey } from "../engine/Readers.ts"
 import { KINDS } from "../kinds/Kinds.ts"
 import { AT_ONCE } from "./Observe.ts"
+import type { Remark } from "./Reasons.ts"
+import { stepText } from "./Report.ts"
 import { type Declared, ofKind, prunes, type Step } from "./State.ts"
 
 export interface Planned {
@@ -28,6 +30,19 @@ const losesRecords = ({ steps, plan }: Planned): boolean =>
 /** Returns the steps that a person must confirm. */
 export const lossesOf = (steps: ReadonlyArray<Step>, plans: ReadonlyArray<Planned>): ReadonlySet<Step> =>
   new Set([...steps.filter(prunes), ...plans.filter(losesRecords).flatMap((one) => one.steps)])
+
+/** Returns the steps that a node has refused in their rehearsal. The run's own ACLs may still grant a permission. */
+export function rejectionsOf(steps: ReadonlyArray<Step>, plans: ReadonlyArray<Planned>): ReadonlyArray<Remark> {
+  const tags = ofKind(steps, "createAcl").length > 0 ? ["change-rejected"] : ["change-rejected", "not-permitted"]
+  return plans.flatMap(({ steps: own, plan }) =>
+    plan.findings.flatMap(({ reason, message }) => {
+      if (!tags.includes(reason._tag)) return []
+      // A plan for ACLs has many steps, and the node does not say which one it has refused.
+      const subject = own.length === 1 ? stepText(own[0]!) : `change ${own.length} ACLs`
+      return { line: own[0]!.line, reason, message: `Cannot ${subject}. ${message}` }
+    })
+  )
+}
 
 /** Lets a plan count on what other steps create. */
 const expecting = <C, Seen, Result>(

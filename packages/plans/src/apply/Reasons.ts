@@ -33,8 +33,7 @@ type Mistake =
   | { readonly _tag: "invalid-config-value"; readonly config: string; readonly value: string; readonly detail: string }
   | { readonly _tag: "request-failed"; readonly cause: Reason; readonly detail: string }
   | { readonly _tag: "section-unreadable"; readonly section: Section; readonly cause: Reason; readonly detail: string }
-  | { readonly _tag: "no-authorizer" | "cluster-alter-needed" | "topic-deletion-disabled" }
-  | { readonly _tag: "topic-delete-needed"; readonly topic: string }
+  | { readonly _tag: "no-authorizer" | "cluster-alter-needed" }
   | { readonly _tag: "caller-loses-permission"; readonly user: string; readonly permission: LostPermission }
 
 export type LostPermission = {
@@ -94,10 +93,6 @@ const SENTENCES: Sentences<ApplyReason> = {
     "The cluster has no authorizer, so it cannot enforce ACLs. Set authorizer.class.name, or remove them.",
   "cluster-alter-needed": () =>
     "Changing users and ACLs needs alter on the cluster. Run as a user with that permission.",
-  "topic-deletion-disabled": () =>
-    "The cluster deletes no topics, because delete.topic.enable is false. List them in the file, or prune only other sections.",
-  "topic-delete-needed": ({ topic }) =>
-    `Pruning needs delete on topic ${topic}. Run as a user with that permission, or list the topic in the file.`,
   "caller-loses-permission": ({ user, permission: { operation, resourceType, resourceName } }) =>
     `With these ACLs, your own user ${user} would lose ${operation} on ${resourceType} ${resourceName}. Allow it in the file, or run as a super user.`,
   "topic-not-comparable": ({ topic, detail }) => `Topic ${topic} cannot be compared. ${detail}.`,

@@ -1,6 +1,5 @@
 /** Compares a file with a cluster, and lets the broker validate the steps. It changes nothing. */
-import { describeConfigs } from "@chronik-effect/client/admin/ConfigAdmin.ts"
-import { isPermitted, mayDescribeConfigs } from "@chronik-effect/client/admin/Permitted.ts"
+import { isPermitted } from "@chronik-effect/client/admin/Permitted.ts"
 import type { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
 import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 import { ifOffered } from "@chronik-effect/client/connection/Refusal.ts"
@@ -12,7 +11,7 @@ import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { Operation } from "@chronik-effect/core/security/Acl.ts"
 import * as Effect from "effect/Effect"
 import { type Difference, differenceOf } from "./Difference.ts"
-import { AT_ONCE, lacksAuthorizer, observe, type Target } from "./Observe.ts"
+import { lacksAuthorizer, observe, type Target } from "./Observe.ts"
 import { type ApplyReason, type Remark, rejectionRemark, remarkOf } from "./Reasons.ts"
 import { withinNodes } from "./Replicas.ts"
 import { type Rejection, send, type Validated } from "./Requests.ts"
@@ -83,33 +82,6 @@ const accessMistakes = Effect.fnUntraced(function* (
   return [remarkOf(step.line, { _tag: "cluster-alter-needed" })]
 })
 
-const DELETING: ReadonlyArray<number> = [Operation.DELETE, Operation.ALL]
-
-/** The deletion of a topic cannot be validated either, and comes after the other changes. */
-const deletionMistakes = Effect.fnUntraced(function* (
-  client: KafkaClient,
-  steps: ReadonlyArray<Step>
-): Effect.fn.Return<ReadonlyArray<Remark>, ClientError> {
-  const topics = ofKind(steps, "deleteTopic").map(({ name }) => name)
-  if (topics.length === 0) return []
-  const broker = { kind: "broker", name: String(yield* client.anyNodeId()) } as const
-  const configs = (yield* ifOffered(mayDescribeConfigs(client)))
-    ? yield* ifOffered(describeConfigs(client, broker))
-    : []
-  if (configs?.some(({ name, value }) => name === "delete.topic.enable" && value === "false"))
-    return [remarkOf(0, { _tag: "topic-deletion-disabled" })]
-  // The run's own ACLs may grant the permission.
-  if (ofKind(steps, "createAcl").some(({ acl }) => DELETING.includes(acl.operation))) return []
-  // So does a grant of all operations on the cluster, which a broker reports only as those of a cluster.
-  if ((yield* ifOffered(isPermitted(client, Operation.CLUSTER_ACTION))) !== false) return []
-  const denied = yield* Effect.filter(
-    topics,
-    (topic) => Effect.map(isPermitted(client, Operation.DELETE, topic), (may) => !may),
-    AT_ONCE
-  )
-  return denied.map((topic) => remarkOf(0, { _tag: "topic-delete-needed", topic }))
-})
-
 export interface Review extends Difference {
   /** The state that the steps reach, which may have fewer replicas than the file. */
   readonly declared: Declared
@@ -137,6 +109,6 @@ export const review = Effect.fnUntraced(function* (
   }
   const { rejections, validated } = yield* send(client, declared, steps, true)
   mistakes.push(...(yield* mistakesOf(client, declared, rejections)))
-  mistakes.push(...(yield* accessMistakes(client, steps)), ...(yield* deletionMistakes(client, steps)))
+  mistakes.push(...(yield* accessMistakes(client, steps)))
   return { ...difference, declared, present, validated }
 })

@@ -112,10 +112,11 @@ const withoutExponent = (text: string): string =>
 
 function readTopics(yaml: YamlReader, sections: ReadonlyArray<Field>, warnings: Array<Remark>): Declared["topics"] {
   const topics = new Map<string, DeclaredTopic>()
-  const spellings = new Map<string, string>()
+  const entries = yaml.joinedEntries(sections)
+  const collisions = collisionsAmong(entries.map(({ name }) => name))
   const count = (field: Field | undefined, max: number) =>
     parsed(yaml, field, (text, name) => readInt(text, name, 1, max, "a count"))
-  for (const entry of yaml.joinedEntries(sections)) {
+  for (const entry of entries) {
     const { name, line } = entry
     const fields = yaml.fields(entry, ["partitions", "replicationFactor", "configs"])
     const configs = new Map<string, DeclaredConfig>()

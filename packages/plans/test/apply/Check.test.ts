@@ -35,7 +35,7 @@ test.each([
   ["topics: { orders: { configs: { retention.bytes: 1MB } } }", "", 1, "add --yes"],
   ["topics: { orders: { configs: { cleanup.policy: compact } } }", "", 1, "add --yes"],
   ["topics: { orders: { configs: { segment.ms: soon } } }", "", 2, "segment.ms"],
-  ["topics: { a.b: {}, a_b: {} }", "", 2, "Topic a_b collides with topic a.b"],
+  ["topics: { a.b: {}, a_b: {} }", "", 2, "Topic a_b collides with a.b"],
   ["topics: { orders: {}, empty: {} }", "--prune", 1, "delete topic other"],
   ["acls: []", "--prune-only acls", 1, "delete ACL (allow User:bob read on topic orders)"],
   ["users: { ann: { passwordEnv: NO_SUCH_PASSWORD } }", "", 2, "NO_SUCH_PASSWORD is empty or not set"],
@@ -55,7 +55,7 @@ test("a check that fails prints its report, and a dry run of that change succeed
 
 test("a cluster that deletes no topics rejects their pruning before any other change", async () => {
   await using keeper = await startBroker({ config: { "delete.topic.enable": false }, topics: ["old"] })
-  await expectBoth(keeper, "topics: { new: {} }", "--prune --yes", 2, "delete.topic.enable is false")
+  await expectBoth(keeper, "topics: { new: {} }", "--prune --yes", 2, "TOPIC_DELETION_DISABLED")
 })
 
 test("pruning needs the permission to delete, which a grant on the cluster or the file itself can give", async () => {
@@ -69,7 +69,13 @@ test("pruning needs the permission to delete, which a grant on the cluster or th
   const reads = ["a", "b"].map((name) => grant(`topic: ${name}`, "describe, describe-configs"))
   const flags = "--prune-only topics --yes"
   await expectBoth(open, `acls: [${[cluster, ...reads].join()}]`, "--yes", 0, "create ACL")
-  await expectBoth(open, "topics: { b: {}, c: {}, new: {} }", flags, 2, "Pruning needs delete on topic a")
+  await expectBoth(
+    open,
+    "topics: { b: {}, c: {}, new: {} }",
+    flags,
+    2,
+    "Cannot delete topic a. You may preview this change, but not make it."
+  )
   await expectBoth(open, `topics: { b: {}, c: {} }\nacls: [${grant("topic: a", "delete")}]`, flags, 0, "delete topic a")
   await expectBoth(open, `acls: [${grant("cluster: true", "all")}]`, "--yes", 0, "create ACL")
   await expectBoth(open, "topics: { c: {} }", flags, 0, "delete topic b")

@@ -10,7 +10,7 @@ import { exportLines } from "@chronik-effect/plans/apply/Export.ts"
 import { INPUT_BYTES_MAX, STDIN } from "@chronik-effect/plans/apply/Inputs.ts"
 import { AT_ONCE, lacksAuthorizer, observe, type Target } from "@chronik-effect/plans/apply/Observe.ts"
 import { isChange, perform } from "@chronik-effect/plans/apply/Perform.ts"
-import { lossesOf, type Planned, plansOf } from "@chronik-effect/plans/apply/Plans.ts"
+import { lossesOf, type Planned, plansOf, rejectionsOf } from "@chronik-effect/plans/apply/Plans.ts"
 import { isSystemTopic } from "@chronik-effect/plans/apply/Protected.ts"
 import { applyFinding, remarkOf } from "@chronik-effect/plans/apply/Reasons.ts"
 import { loweringWarnings, nodesMaxFor } from "@chronik-effect/plans/apply/Replicas.ts"
@@ -218,6 +218,8 @@ const applyFile = Effect.fnUntraced(function* (
   const { extras, unknowns } = yield* survey(target, declared, found.present, prune)
   const ofCreations = notAmong(file.warnings, yield* creationFindings(target.client, found.validated))
   const plans = yield* plansOf(target.client, declared, steps)
+  const rejections = rejectionsOf(steps, plans)
+  if (rejections.length > 0) return yield* Effect.fail(mistakesFailure(sources, rejections))
   // The review rejects a certain lockout. One that depends on a hidden config needs confirmation.
   const lockouts = plans.filter(({ plan }) => plan.findings.some(({ reason }) => reason._tag === "lockout"))
   const losses = new Set([...lossesOf(steps, plans), ...lockouts.flatMap((one) => one.steps)])

@@ -12,11 +12,9 @@ import {
   setDesiredMembership,
   transferController
 } from "@chronik-effect/client/admin/MemberAdmin.ts"
-import { requirePermitted } from "@chronik-effect/client/admin/Permitted.ts"
 import type { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
 import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 import { SAFE_REPLICAS } from "@chronik-effect/core/metadata/Replicas.ts"
-import { Operation } from "@chronik-effect/core/security/Acl.ts"
 import { nodeRemoval } from "@chronik-effect/plans/kinds/Nodes.ts"
 import { spreadReplicas } from "@chronik-effect/plans/kinds/Replicas.ts"
 import { readInt } from "@chronik-effect/platform/input/Values.ts"
@@ -27,6 +25,7 @@ import * as Schedule from "effect/Schedule"
 import type { Parsed } from "../../args/Command.ts"
 import { isSet } from "../../args/Flags.ts"
 import { runChange } from "../../connect/Confirm.ts"
+import { requireAccepted } from "../../connect/Rehearsed.ts"
 import { withClient } from "../../connect/WithClient.ts"
 import { printDryRun } from "../../render/dryRun.ts"
 import { describeSpread } from "./ClusterMoves.ts"
@@ -121,9 +120,9 @@ export async function removeNode(parsed: Parsed): Promise<number> {
   ])
 }
 
-/** Makes the broker's check itself, because the request cannot be only validated. */
+/** A node of an older release cannot validate the request, so this also checks the voters itself. */
 const previewTransfer = Effect.fnUntraced(function* (parsed: Parsed, client: KafkaClient, node: number) {
-  yield* requirePermitted(client, "Choosing the controller", Operation.ALTER)
+  yield* requireAccepted(transferController(client, node))
   const { leader, voters } = yield* describeQuorum(client)
   if (!voters.includes(node))
     return yield* Effect.fail(

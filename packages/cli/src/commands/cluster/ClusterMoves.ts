@@ -5,11 +5,9 @@
 import * as ClusterAdmin from "@chronik-effect/client/admin/ClusterAdmin.ts"
 import { defaultFactors, growCluster } from "@chronik-effect/client/admin/ClusterGrowth.ts"
 import { factorProblem } from "@chronik-effect/client/admin/MemberAdmin.ts"
-import { requirePermitted } from "@chronik-effect/client/admin/Permitted.ts"
 import { findTopic } from "@chronik-effect/client/admin/TopicAdmin.ts"
 import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 import { assert } from "@chronik-effect/core/base/Assert.ts"
-import { Operation } from "@chronik-effect/core/security/Acl.ts"
 import { nodeList, plural } from "@chronik-effect/core/text/Plural.ts"
 import type { ChangeOf, Kind } from "@chronik-effect/plans/engine/Plan.ts"
 import * as Replicas from "@chronik-effect/plans/kinds/Replicas.ts"
@@ -21,6 +19,7 @@ import * as Effect from "effect/Effect"
 import type { Parsed } from "../../args/Command.ts"
 import { isSet } from "../../args/Flags.ts"
 import { runChange } from "../../connect/Confirm.ts"
+import { requireAccepted } from "../../connect/Rehearsed.ts"
 import { withClient } from "../../connect/WithClient.ts"
 import { printDryRun } from "../../render/dryRun.ts"
 import { nameOf } from "../../render/problems.ts"
@@ -94,7 +93,7 @@ async function grow(parsed: Parsed, factor: number): Promise<number> {
 /** A replica that only lags may catch up before the real run, but a node that is down makes that run fail. */
 async function previewElections(parsed: Parsed): Promise<number> {
   const { partitions, nodes } = await withClient(parsed, (client) =>
-    Effect.andThen(requirePermitted(client, "Electing leaders", Operation.ALTER), ClusterAdmin.clusterStatus(client))
+    Effect.andThen(requireAccepted(ClusterAdmin.electPreferred(client)), ClusterAdmin.clusterStatus(client))
   )
   const effects: Array<string> = []
   const warnings: Array<string> = []

@@ -2,7 +2,7 @@
 
 import { nodeCount } from "@chronik-effect/client/admin/ClusterAdmin.ts"
 import { describeConfigs } from "@chronik-effect/client/admin/ConfigAdmin.ts"
-import { mayDescribeConfigs, requirePermitted } from "@chronik-effect/client/admin/Permitted.ts"
+import { isPermitted, mayDescribeConfigs } from "@chronik-effect/client/admin/Permitted.ts"
 import { replicationFactorOf } from "@chronik-effect/client/admin/ReplicationFactors.ts"
 import { createTopic, listTopics } from "@chronik-effect/client/admin/TopicAdmin.ts"
 import { brokerError, type ClientError } from "@chronik-effect/client/connection/ClientError.ts"
@@ -62,8 +62,8 @@ export const previewTopic = Effect.fnUntraced(function* (
   const [found] = (yield* client.atAny(() => client.metadata([topic]))).topics
   const code = found?.errorCode ?? ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
   if (found !== undefined && code === ErrorCode.NONE) {
-    yield* requirePermitted(client, `Producing to ${topic}`, Operation.WRITE, topic)
-    return found.partitions.length
+    if (yield* isPermitted(client, Operation.WRITE, topic)) return found.partitions.length
+    return yield* brokerError(ErrorCode.TOPIC_AUTHORIZATION_FAILED, `Producing to ${topic}`)
   }
   if (code !== ErrorCode.UNKNOWN_TOPIC_OR_PARTITION) return yield* brokerError(code, `Topic ${topic}`)
   const configs = (yield* mayDescribeConfigs(client))

@@ -63,6 +63,12 @@ it.each(["rebalance", "transfer-leadership 1"])("the dry run of cluster %s needs
   expect(await run("alice", `cluster ${line} --dry-run`)).toMatchObject(denied)
 })
 
+it("the dry run of a transfer fails on a standalone node, as the real run does", async () => {
+  const rejected = { code: 1, stderr: expect.stringContaining("it is not part of a cluster") }
+  for (const more of [["--dry-run"], []])
+    expect(await run("root", "cluster transfer-leadership 1", ...more)).toMatchObject(rejected)
+})
+
 it("warns users who would lock themselves out", async () => {
   const locksOut = async (user: string, line: string) =>
     (await run(user, `acl ${line} --cluster --dry-run`)).stderr.includes(`You (User:${user}) will lose "alter"`)

@@ -12,7 +12,6 @@ import {
   type CreateAclsResponse
 } from "@chronik-effect/core/protocol/messages/30_CreateAcls.ts"
 import { ACLS_MAX } from "@chronik-effect/core/security/Acl.ts"
-import { aclProblem } from "@chronik-effect/core/security/AclRules.ts"
 import { Effect, HashMap } from "effect"
 import { AccessControl } from "../../access/AccessControl.ts"
 import { unenforceable } from "../../access/OpenPeerPort.ts"
@@ -20,7 +19,7 @@ import { proposeSecurity } from "../../access/SecurityChanges.ts"
 import { NodeConfig } from "../../config/NodeConfig.ts"
 import { MetadataStore } from "../../metadata/MetadataStore.ts"
 import type { Handler } from "../request/Handler.ts"
-import { aclOfFields, NO_AUTHORIZER, rejectUnknown } from "./AclFields.ts"
+import { aclOfFields, aclProblem, NO_AUTHORIZER, rejectUnknown } from "./AclFields.ts"
 
 export const make = Effect.gen(function* () {
   const { authorizer } = yield* AccessControl

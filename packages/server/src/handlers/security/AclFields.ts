@@ -1,7 +1,21 @@
-/** Converts ACLs and filters between the wire format of the three ACL APIs and the authorizer's types. */
+/**
+ * Converts ACLs and filters between the wire format of the three ACL APIs and the authorizer's types, and validates
+ * them.
+ */
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { ProtocolError } from "@chronik-effect/core/protocol/codec/ProtocolError.ts"
-import type { Acl, AclFilter } from "@chronik-effect/core/security/Acl.ts"
+import {
+  type Acl,
+  type AclFilter,
+  CLUSTER_NAME,
+  nameOf,
+  Operation,
+  PatternType,
+  Permission,
+  ResourceType
+} from "@chronik-effect/core/security/Acl.ts"
+import { parsePrincipal } from "@chronik-effect/core/security/Principal.ts"
+import { Result } from "effect"
 
 /**
  * The error of the ACL APIs on a node without an authorizer. Tools treat SECURITY_DISABLED as "no ACLs to manage" and
@@ -65,3 +79,22 @@ export const filterOfFields = (fields: FilterFields): AclFilter => ({
   operation: fields.operation,
   permission: fields.permissionType
 })
+
+const isOneOf = (codes: Readonly<Record<string, number>>, code: number): boolean =>
+  Object.values(codes).includes(code) && code > ResourceType.ANY
+
+/** Returns the reason why an ACL is invalid. The checks follow Kafka's order and mostly its wording. */
+export const aclProblem = (acl: Acl): string | undefined => {
+  const { resourceType, resourceName, patternType, principal, operation, permission } = acl
+  if (resourceType === ResourceType.CLUSTER && resourceName !== CLUSTER_NAME) {
+    return `The only valid name for the CLUSTER resource is ${CLUSTER_NAME}`
+  }
+  if (resourceName === "") return "Invalid empty resource name"
+  if (!isOneOf(ResourceType, resourceType)) return `Invalid resourceType ${nameOf(ResourceType, resourceType)}`
+  if (patternType !== PatternType.LITERAL && patternType !== PatternType.PREFIXED) {
+    return `Invalid patternType ${nameOf(PatternType, patternType)}`
+  }
+  if (!isOneOf(Operation, operation)) return `Invalid operation ${nameOf(Operation, operation)}`
+  if (!isOneOf(Permission, permission)) return `Invalid permissionType ${nameOf(Permission, permission)}`
+  return Result.match(parsePrincipal(principal), { onFailure: (message) => message, onSuccess: () => undefined })
+}
