@@ -9,7 +9,7 @@ import { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 import type { Finding } from "@chronik-effect/core/model/Reason.ts"
 import { type Prepared, prepare } from "@chronik-effect/plans/engine/Engine.ts"
 import type { Kind, Plan } from "@chronik-effect/plans/engine/Plan.ts"
-import { CliFailure } from "@chronik-effect/platform/terminal/CliFailure.ts"
+import { CliFailure, EXIT_FAILED } from "@chronik-effect/platform/terminal/CliFailure.ts"
 import { hasTerminalInput, print, stderr, stdout, warn } from "@chronik-effect/platform/terminal/Output.ts"
 import * as Effect from "effect/Effect"
 import type { Parsed } from "../args/Command.ts"
@@ -64,6 +64,14 @@ export function warnAbout(plans: ReadonlyArray<ShownPlan>): void {
   for (const text of new Set(plans.flatMap(textsOf))) warn(text)
 }
 
+/** A missing permission does not count, because a user may preview a change for another to make. */
+function failIfRejected(plans: ReadonlyArray<ShownPlan>): Effect.Effect<undefined, CliFailure> {
+  const found = plans.flatMap(({ findings = [] }) => findings).find(({ reason }) => reason._tag === "change-rejected")
+  return found === undefined
+    ? Effect.undefined
+    : Effect.fail(new CliFailure("The broker would reject this change.", EXIT_FAILED, { reason: found.reason }))
+}
+
 /**
  * Prints plans, and asks once for all of them. Returns undefined in a dry run, and fails if the answer is no. With
  * `unconfirmed`, the change needs a yes or `--yes`, and fails with that error otherwise.
@@ -74,11 +82,17 @@ export const confirm = Effect.fnUntraced(function* (
   unconfirmed?: CliFailure
 ): Effect.fn.Return<Step | undefined, CliFailure> {
   const isDryRun = isSet(parsed, "dry-run")
-  if (isDryRun && isSet(parsed, "json")) return void print(plans.map((plan) => JSON.stringify(plan)))
+  if (isDryRun && isSet(parsed, "json")) {
+    print(plans.map((plan) => JSON.stringify(plan)))
+    return yield* failIfRejected(plans)
+  }
   const effects = plans.flatMap((plan) => plan.effects.map(({ text }) => text))
   if (effects.length > 0) (isDryRun ? stdout : stderr).print(effects)
   warnAbout(plans)
-  if (isDryRun) return void print(dryRunEnding(effects.length))
+  if (isDryRun) {
+    print(dryRunEnding(effects.length))
+    return yield* failIfRejected(plans)
+  }
   if (isSet(parsed, "yes")) return "perform"
   const unattended = (step: Step) => (unconfirmed === undefined ? Effect.succeed(step) : Effect.fail(unconfirmed))
   const mayAsk = !process.env.CI && stderr.isTerminal && hasTerminalInput()

@@ -223,6 +223,7 @@ const REJECTIONS: ReadonlyArray<readonly [line: string, reason: RegExp]> = [
   ["group redrive workers", /no dead-letter topic/],
   ["group discard workers --all", /no dead-letter topic/],
   ["transaction abort orders 0 1", /transaction/],
+  ["cluster reassign orders --replicas 9", /would reject this change/],
   ["cluster remove-node 1", /node/],
   ["cluster transfer-leadership 7", /must be a voter \(1\)/],
   ["cluster reset-partition orders -p 0", /orders-0/],

@@ -1,4 +1,5 @@
 /** `apply --check` ends as the real run does. */
+import { startEmbedded } from "@chronik-effect/embedded/index.ts"
 import { type Broker, startBroker } from "@chronik-effect/testkit/index.ts"
 import { afterAll, beforeAll, expect, test } from "vitest"
 import { commandLine } from "../../../cli/test/commands/CommandLine.ts"
@@ -18,7 +19,13 @@ beforeAll(async () => {
 afterAll(() => broker.close())
 
 /** Runs the check and then the real run. Neither may change anything if it fails. */
-async function expectBoth({ bootstrap }: Broker, yaml: string, flags: string, code: number, text: string) {
+async function expectBoth(
+  { bootstrap }: Pick<Broker, "bootstrap">,
+  yaml: string,
+  flags: string,
+  code: number,
+  text: string
+) {
   const directory = directoryWith({ "kafka.yaml": yaml, CODEOWNERS: "* @org/kafka\n" })
   const apply = (...words: Array<string>) => commandLine("apply", ...words.filter(Boolean), "-b", bootstrap)
   const before = await apply("--export")
@@ -53,16 +60,16 @@ test("a check that fails prints its report, and a dry run of that change succeed
   })
 })
 
+// These need a rehearsal, which a test broker does not offer to its clients.
 test("a cluster that deletes no topics rejects their pruning before any other change", async () => {
-  await using keeper = await startBroker({ config: { "delete.topic.enable": false }, topics: ["old"] })
+  await using keeper = await startEmbedded({ config: { "delete.topic.enable": false } })
+  await expectBoth(keeper, "topics: { old: {} }", "", 0, "create topic old")
   await expectBoth(keeper, "topics: { new: {} }", "--prune --yes", 2, "TOPIC_DELETION_DISABLED")
 })
 
 test("pruning needs the permission to delete, which a grant on the cluster or the file itself can give", async () => {
-  await using open = await startBroker({
-    config: { ...AUTHORIZER, "allow.everyone.if.no.acl.found": true },
-    topics: ["a", "b", "c"]
-  })
+  await using open = await startEmbedded({ config: { ...AUTHORIZER, "allow.everyone.if.no.acl.found": true } })
+  await expectBoth(open, "topics: { a: {}, b: {}, c: {} }", "", 0, "create topic a")
   const grant = (resource: string, operations: string): string =>
     `{ principal: ANONYMOUS, ${resource}, operations: [${operations}] }`
   const cluster = grant("cluster: true", "alter, describe-configs, create")
