@@ -1,5 +1,6 @@
 /** For each kind of plan, how a seed chooses a change, and what the fields of its effects state. */
 import { setGroupOffsets } from "@chronik-effect/client/admin/GroupAdmin.ts"
+import { MEMBERSHIP_CONFIG } from "@chronik-effect/core/metadata/DesiredMembership.ts"
 import { lettersGroupOf } from "@chronik-effect/core/model/LettersGroup.ts"
 import { SCHEMAS_TOPIC } from "@chronik-effect/core/model/TopicRoles.ts"
 import type { Change, ChangeOf, PlanEffect } from "@chronik-effect/plans/engine/Plan.ts"
@@ -235,7 +236,7 @@ export const CASES: { readonly [C in Call]: Case<ChangeOf<C>> } = {
     },
     check: ({ topic, count }, account, { node, fewerReplicas }) => {
       const { before, after } = account
-      account.covers(`brokerConfigs/${node}/cluster.standing`)
+      account.covers(`brokerConfigs/${node}/${MEMBERSHIP_CONFIG}`)
       if (topic === undefined) return account.deletes(`nodes/${node}`)
       const held = before
         .under(`topics/${topic}`)

@@ -2,6 +2,7 @@
 
 import type { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
 import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
+import { MEMBERSHIP_CONFIG } from "@chronik-effect/core/metadata/DesiredMembership.ts"
 import { FORMATS } from "@chronik-effect/core/metadata/Formats.ts"
 import type { MetadataImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
 import { adminErrorOf, makeInternalClient } from "@chronik-effect/server/admin/caller/InternalClient.ts"
@@ -102,14 +103,16 @@ export class Operator {
     this.pass(SPREAD_MS)
   }
 
-  /** Starts the stopped nodes, and waits until no replica moves or lags. */
+  /** Starts the stopped nodes, and waits until no node leaves, and no replica moves or lags that can still catch up. */
   settle(): void {
     for (const node of this.nodes) if (!node.up) node.start()
+    const isRetired = (node: number): boolean => this.scene.cluster.nodes[node - 1]?.retired === true
     const isCalm = (): boolean =>
       this.nodes.every(({ services }) => services !== undefined) &&
-      this.image.brokers.size === this.nodes.length &&
+      [...this.image.brokerConfigs.values()].every((configs) => configs.get(MEMBERSHIP_CONFIG) !== "leaving") &&
       partitionsOf(this.image).every(
-        ({ target, isr, replicas, leader }) => target.length === 0 && (leader < 0 || isr.length === replicas.length)
+        ({ target, isr, replicas, leader }) =>
+          replicas.some(isRetired) || (target.length === 0 && (leader < 0 || isr.length === replicas.length))
       )
     this.pass(SPREAD_MS)
     for (let waitedMs = 0; !isCalm(); waitedMs += SPREAD_MS) {
