@@ -15,9 +15,15 @@ const between = (start: number, end: number): number => Math.max(0, end - start)
 const goneOf = ({ tierEnd, end, preview }: Expired): number =>
   Math.max(tierEnd, Math.min(end, preview?.expiredOffset ?? 0))
 
-function partsOf({ threat, expired = [], compacted }: Loss): ReadonlyArray<Part> {
+/** A new compaction does not wait for the undo delay, and can merge expired segments with newer ones. */
+const mayMerge = ({ preview }: Expired): boolean =>
+  preview !== undefined && preview.compactedOffset > preview.expiredOffset
+
+function partsOf({ threat, expired: all = [], compacted }: Loss): ReadonlyArray<Part> {
   const { count = 0, soon = 0 } = compacted ?? {}
-  const previews = expired.flatMap(({ preview }) => preview ?? [])
+  const previews = all.flatMap(({ preview }) => preview ?? [])
+  const merging = threat.compacts ? all.filter(mayMerge) : []
+  const expired = threat.compacts ? all.filter((log) => !mayMerge(log)) : all
   const atOnce = { event: "change", count: sumOf(expired, ({ start, tierEnd }) => between(start, tierEnd)) }
   const waiting = expired.filter((log) => goneOf(log) < log.end)
   const waitingIn = (logs: ReadonlyArray<Expired>): number => sumOf(logs, (log) => log.end - goneOf(log))
@@ -35,6 +41,7 @@ function partsOf({ threat, expired = [], compacted }: Loss): ReadonlyArray<Part>
       afterMs: longest(previews.map(({ undoMs }) => undoMs))
     },
     { event: "segment-expiry", count: waitingIn(trusted), ...(isTimed && { afterMs: longest(times) }) },
+    { event: "retention-check", count: countOf(merging) },
     { event: "clock-trusted", count: waitingIn(waiting) - waitingIn(trusted) },
     { event: "compaction", count: soon, afterMs: longest(previews.map(({ cleanerBackoffMs }) => cleanerBackoffMs)) },
     { event: "segment-end", count: count - soon }
@@ -50,6 +57,8 @@ function timeOf({ event, afterMs }: Part, { threat, expired = [] }: Loss): strin
   if (event === "clock-trusted") return 'will stay while the node doubts its clock. See "cluster accept-clock".'
   if (event === "segment-end")
     return "will stay until a later compaction, which takes only closed segments (segment.ms, segment.bytes)."
+  if (event === "retention-check" && expired.some(mayMerge))
+    return "can be deleted from now on. Compaction may merge their segments with newer ones, so the number is an upper bound."
   if (event === "retention-check")
     return "can be deleted from the broker's next retention check on. It deletes only whole segments, and does not report them, so the number is an upper bound."
   if (event === "undo-delay") {
@@ -91,7 +100,9 @@ export function lossEffect(loss: Loss): PlanEffect {
   const times = when.map((part) => `${subjectOf(part)} ${timeOf(part, loss)}`).join(" ")
   if (expired === undefined || !compacted?.isComplete)
     return effect(`That applies to at least ${digits(count)} of its ${records}. ${times}`)
-  const isBound = expired.some(({ preview }) => preview === undefined) || when.some(isEstimate)
+  const isBound =
+    expired.some(({ preview }) => preview === undefined) ||
+    when.some((part) => isEstimate(part) || part.event === "retention-check")
   const amount = `${when.some(isEstimate) ? "about " : ""}${digits(count)}`
   return {
     ...effect(`That already applies to ${amount} of its ${records}. ${times}`, count),

@@ -167,7 +167,9 @@ const controlsOf = (cleaner: Cleaner): Omit<LogCleaner["Service"], "round" | "st
   backoffMs: () => cleaner.options.settings().backoffMs,
   preview: (store, settings) => {
     const isCleaned = settings.compacts && cleaner.options.settings().enabled && store.failure === undefined
-    const plan = isCleaned ? planOf(cleaner, store, store.rolls.segments(), store.logEndOffset, settings) : undefined
+    // The archive holds a pass back only until it has the records.
+    const unlimited = { ...cleaner, limit: () => Number.POSITIVE_INFINITY }
+    const plan = isCleaned ? planOf(unlimited, store, store.rolls.segments(), store.logEndOffset, settings) : undefined
     return plan?.endOffset ?? 0
   }
 })
