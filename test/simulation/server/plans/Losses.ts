@@ -49,9 +49,10 @@ export function checkLoss(effect: PlanEffect, account: Account): void {
     effect.count,
     stated(() => true)
   )
-  const isTooFew = gone(atOnce) < stated(isAtOnce) || gone(after) < stated(isDue) || gone(later) < stated(isPeriodic)
+  const isOnTime = gone(atOnce) >= stated(isAtOnce) && gone(after) >= stated(isDue)
   // In a bound, only the parts that wait are estimates.
-  must(!isTooFew && (effect.isBound === true || gone(atLast) >= stated(isTimed)), "loses too few records in time")
+  const endsOnTime = effect.isBound === true || (gone(later) >= stated(isPeriodic) && gone(atLast) >= stated(isTimed))
+  must(isOnTime && endsOnTime, "loses too few records in time")
   // A plan need not count the records that would expire anyway.
   const isCovered = (surplus: number): boolean => surplus <= 0 || surplus <= gone(ordinary())
   must(isCovered(gone(later) - stated(isPeriodic)), "loses too many records")

@@ -9,9 +9,11 @@ import { CASES, type Call } from "./Cases.ts"
 import { planRun } from "./PlanRun.ts"
 
 const CALLS = Object.keys(CASES) as Array<Call>
-/** The other kinds run with seed 2. */
+/** Most of these seeds have found a fault. The other kinds run with seed 2. */
 const FIXED_SEEDS: Partial<Record<Call, ReadonlyArray<number>>> = {
-  alterConfigs: [1, 2, 3, 5]
+  alterConfigs: [1, 2, 5, 17],
+  reassign: [22],
+  resetGroup: [6]
 }
 const FROM = Number(process.env.FROM ?? 100)
 const FURTHER_SEEDS = Array.from({ length: Number(process.env.SEEDS ?? 4) }, (_, i) => FROM + i)

@@ -2,7 +2,8 @@
  * Holds the plans of one kind to their word. Each round makes a plan, applies it, and lets the stated time pass. Everything
  * that the plan states must happen, and any other change must also happen in a run of the same seed without that plan.
  */
-import type { Change, ChangePlan } from "@chronik-effect/core/admin/PlanRpcs.ts"
+import type { Rejected } from "@chronik-effect/client/admin/ClusterAdmin.ts"
+import type { Change, ChangePlan, PlanEffect } from "@chronik-effect/core/admin/PlanRpcs.ts"
 import { Predicate, Result } from "effect"
 import { HOUR_MS } from "../expiry/Ledger.ts"
 import { playScene } from "../scenes/Scene.ts"
@@ -27,15 +28,15 @@ interface Run {
   readonly seed: number
 }
 
-/** Returns why the change or a part of it was rejected. */
-function apply(world: World, plan: ChangePlan, change: Change): string | undefined {
+/** Returns the error of the change, or the partitions that it has refused to move. */
+function apply(world: World, plan: ChangePlan, change: Change): string | ReadonlyArray<Rejected> {
   // A plan holds no password.
   const secret = "password" in change && { password: change.password }
   const outcome = world.attempt((admin) => admin.ApplyPlan({ ...plan, change: { ...plan.change, ...secret } }))
   if (Result.isFailure(outcome)) return outcome.failure.message
   const { result } = outcome.success
   const refused = Predicate.hasProperty(result, "refused") ? result.refused : change.call === "reassign" && result
-  return Array.isArray(refused) && refused.length > 0 ? JSON.stringify(refused) : undefined
+  return Array.isArray(refused) ? refused : []
 }
 
 function play({ call, seed }: Run, steps: (world: World) => void): void {
@@ -70,7 +71,7 @@ function wait(world: World, call: Call): Pick<Snapshots, "atOnce" | "after" | "l
 function act(world: World, call: Call) {
   const { change, before } = begin(world, call)
   const plan = Result.getOrUndefined(world.attempt((admin) => admin.Plan(change)))
-  const rejection = plan && apply(world, plan, change)
+  const rejection = plan ? apply(world, plan, change) : []
   const snapshots = wait(world, call)
   const lastMs = Math.max(
     0,
@@ -106,13 +107,15 @@ export function planRun(run: Run): ReadonlyArray<Round> {
     if (plan === undefined) return []
     let ordinary: Snapshot | undefined
     const account = new Account(plan, { ...snapshots, ordinary: () => (ordinary ??= withoutPlan(run, round)) })
-    const isApplied = rejection === undefined
+    const isApplied = rejection.length === 0
     const foresees = plan.findings!.some(({ reason }) => FAILURES.includes(reason._tag))
-    if (plan.unknowns.length === 0) account.equal(`the change fails (${rejection})`, foresees, !isApplied)
-    if (isApplied) {
-      for (const effect of plan.effects) (isLoss(effect, change) ? checkLoss : own.check)(effect, account, change)
-      checkWarnings(account)
-    }
+    if (plan.unknowns.length === 0)
+      account.equal(`the change fails (${JSON.stringify(rejection)})`, foresees, !isApplied)
+    const isRejected = ({ topic, partition }: PlanEffect): boolean =>
+      typeof rejection === "string" || rejection.some((one) => one.topic === topic && one.partition === partition)
+    for (const effect of plan.effects)
+      if (!isRejected(effect)) (isLoss(effect, change) ? checkLoss : own.check)(effect, account, change)
+    if (isApplied) checkWarnings(account)
     account.checkTheRest()
     const faults = account.faults.map(
       (fault) => `seed ${run.seed}, round ${round}, ${JSON.stringify(change)}: ${fault}`

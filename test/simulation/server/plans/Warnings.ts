@@ -6,7 +6,14 @@ import { nodesIn, type Snapshot } from "./Snapshot.ts"
 import { WAITING } from "./World.ts"
 
 /** A plan with such a warning says that the change fails. */
-export const FAILURES: ReadonlyArray<string> = ["active-members", "deletion-forbidden", "unknown-node", "not-permitted"]
+export const FAILURES: ReadonlyArray<string> = [
+  "active-members",
+  "deletion-forbidden",
+  "unknown-node",
+  "not-permitted",
+  "change-rejected",
+  "move-rejected"
+]
 
 type Reasons = ReadonlyArray<Readonly<Record<string, unknown>>>
 
