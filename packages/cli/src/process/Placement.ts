@@ -1,15 +1,14 @@
 /**
  * Finds out how this process came to its terminal.
  *
- * An interactive shell gives each command line a process group of its own, and so do `ssh -t` and `docker exec -it`,
- * while a script keeps its commands in its own group. So a command was typed if it is in the foreground, and the process
- * that started it is in another group. A process that only passes the command on, as npx and sudo do, counts as a part
- * of the command.
+ * An interactive shell gives each command line a process group of its own, while a script keeps its commands in its own
+ * group. So a command was typed if it is in the foreground, and the process that started it is in another group on the
+ * same terminal. A process that only passes the command on, as npx and sudo do, counts as a part of the command.
  */
 
 /**
  * - `typed`: a person is there.
- * - `inherited`: a program has passed its terminal on, and a person may or may not watch it.
+ * - `inherited`: a program has passed its terminal on, or made one as `ssh -t` does. A person may or may not watch it.
  * - `background`: the system stops the process if it uses the terminal.
  * - `unknown`: there is no job control, as on Windows or without a controlling terminal.
  */
@@ -63,15 +62,15 @@ export function placementOf(pid: number, words: ReadonlyArray<string>, table: Pr
   const own = table(pid)
   if (own === undefined || own.foreground <= 0) return "unknown"
   if (own.group !== own.foreground) return "background"
-  const isTyped = (id: number, { parent, group }: ProcessFacts): boolean => {
+  const isTyped = ({ parent, group, foreground }: ProcessFacts): boolean => {
     const starter = parent > 0 ? table(parent) : undefined
-    if (starter === undefined) return id === group
-    if (runsOnly(starter.commandLine, words)) return isTyped(parent, starter)
-    if (starter.group !== group) return true
+    if (starter === undefined) return false
+    if (runsOnly(starter.commandLine, words)) return isTyped(starter)
+    if (starter.group !== group) return starter.foreground === foreground
     const isSubshell = starter.parent > 0 && table(starter.parent)?.commandLine === starter.commandLine
-    return isSubshell && isTyped(parent, starter)
+    return isSubshell && isTyped(starter)
   }
-  return isTyped(pid, own) ? "typed" : "inherited"
+  return isTyped(own) ? "typed" : "inherited"
 }
 
 export const placementOnTerminal = (): Placement =>

@@ -31,7 +31,7 @@ afterAll(() => broker.close())
 
 const PROGRAM = `"${process.execPath}" "${LAUNCHER}"`
 
-const onTerminal = (line: string, CI = "") => scriptOnTerminal(`exec ${PROGRAM} ${line}`, CI)
+const onTerminal = (line: string, CI = "") => scriptOnTerminal(`set -m; ${PROGRAM} ${line}; exit $?`, CI)
 
 /** The command after it keeps a shell from replacing itself with the program. */
 const inScript = (line: string) => scriptOnTerminal(`${PROGRAM} ${line}; exit $?`)

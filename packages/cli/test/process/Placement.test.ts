@@ -11,7 +11,14 @@ type Chain = ReadonlyArray<readonly [group: number, commandLine: string] | undef
 function placementIn(chain: Chain, foreground: number = chain.at(-1)![0]): Placement {
   return placementOf(chain.length, WORDS.split(" "), (pid) => {
     const one = chain[pid - 1]
-    return one && { parent: pid - 1, group: one[0], foreground, commandLine: one[1] }
+    return (
+      one && {
+        parent: pid - 1,
+        group: one[0],
+        foreground: one[1].startsWith("sshd") ? -1 : foreground,
+        commandLine: one[1]
+      }
+    )
   })
 }
 
@@ -22,7 +29,7 @@ const sudo = (group: number, id: number): Chain => [
 ]
 
 test.each<[string, Chain, Placement]>([
-  ["docker exec -it", [[1, OWN]], "typed"],
+  ["docker exec -it", [[1, OWN]], "inherited"],
   [
     "docker exec -it with a script",
     [
@@ -38,7 +45,7 @@ test.each<[string, Chain, Placement]>([
       [2, `sh -c chronik-effect ${WORDS}`],
       [2, OWN]
     ],
-    "typed"
+    "inherited"
   ],
   ["sudo with a terminal of its own", [[1, "-zsh"], ...sudo(2, 2)], "typed"],
   ["sudo in a script", [[1, "-zsh"], [2, "sh deploy.sh"], ...sudo(2, 3)], "inherited"],
@@ -60,7 +67,7 @@ test.each<[string, Chain, Placement]>([
     ],
     "inherited"
   ],
-  ["a hidden shell", [undefined, [2, OWN]], "typed"],
+  ["a hidden shell", [undefined, [2, OWN]], "inherited"],
   ["a hidden script", [undefined, [1, OWN]], "inherited"]
 ])("%s", (_, chain, placement) => {
   expect(placementIn(chain)).toBe(placement)
