@@ -194,6 +194,8 @@ export function deletionEffects(
 
 interface RecordsSeen extends TopicSeen {
   readonly isForbidden: boolean | undefined
+  /** Whether the change leaves no record in any partition. */
+  readonly empties: boolean
   readonly offsets: Offsets
   readonly readers: ReadonlyArray<Reader>
 }
@@ -219,13 +221,18 @@ export const deleteRecords: Kind<ChangeOf<"deleteRecords">, RecordsSeen, { reado
       return yield* brokerError(ErrorCode.OFFSET_OUT_OF_RANGE, what, `Use an offset from ${log.start} to ${log.end}.`)
     }
     const isForbidden = yield* look({ _tag: "cleanup-policy", topic }, forbidsDeletion(client, topic))
-    return { metadata, logs, offsets, isForbidden, readers: yield* lookAtReaders(client, topic, look) }
+    const named = new Set(asked.map(({ partition }) => partition))
+    const emptiesNamed = logs?.every(({ start, end }, at) => start === end || offsets[at]!.offset === end)
+    const others =
+      metadata && emptiesNamed ? placesOf(metadata).filter(({ partition }) => !named.has(partition)) : undefined
+    const rest = others && (yield* look({ _tag: "records", topic }, logsOf(client, others)))
+    const empties = rest !== undefined && countOf(rest) === 0
+    return { metadata, logs, offsets, isForbidden, empties, readers: yield* lookAtReaders(client, topic, look) }
   }),
-  decide: ({ metadata, logs, offsets, isForbidden, readers }, { call, topic }) => {
+  decide: ({ metadata, logs, offsets, isForbidden, empties, readers }, { call, topic }) => {
     const effects = offsets.flatMap((one, at) => deletionEffects({ topic, ...one }, logs?.[at]?.start))
     const deleted = (logs ?? []).map((log, at) => ({ ...log, end: offsets[at]!.offset }))
-    const total = logs?.length === metadata?.partitions.length ? countOf(logs ?? []) : 0
-    const empties = total > 0 && logs?.every(({ start, end }, at) => start === end || offsets[at]!.offset === end)
+    const total = countOf(logs ?? [])
     return {
       change: { call, topic, offsets },
       effects,
@@ -233,7 +240,7 @@ export const deleteRecords: Kind<ChangeOf<"deleteRecords">, RecordsSeen, { reado
         ...(effects.length > 0 ? roleWarnings(topic) : []),
         ...warningsFrom(SENTENCES, [isForbidden && { _tag: "deletion-forbidden", topic }]),
         ...unreadWarnings(readers, deleted),
-        ...warningsFrom(SENTENCES, [empties && { _tag: "topic-emptied", topic, records: total }])
+        ...warningsFrom(SENTENCES, [empties && total > 0 && { _tag: "topic-emptied", topic, records: total }])
       ],
       basis: idFact(topic, metadata?.topicId)
     }
