@@ -35,6 +35,11 @@ export const PRIVATE_ROWS: ReadonlyArray<KafkaRow> = [
     given,
     request: ({ topic }) => ({ resourceType: 2, resourceName: topic, replicas: [{ topic, partition: 0 }] })
   }),
+  reads("PreviewConfigs", ["DESCRIBE_CONFIGS group", "DESCRIBE_CONFIGS topic", "DESCRIBE topic"], {
+    variant: "of a group",
+    given,
+    request: ({ topic, group }) => ({ resourceType: 32, resourceName: group, replicas: [{ topic, partition: 0 }] })
+  }),
   // It runs the guard of the request that it validates, and returns a denial as its result.
   reads("ValidateRequest", [], { allowed: "UNSUPPORTED_VERSION", request: () => ({ apiKey: 3 }) }),
   changes("AlterMembership", ["ALTER_CONFIGS cluster"], { request: () => ({ nodeId: 9, membership: "observer" }) })

@@ -35,7 +35,11 @@ const agrees = Effect.fnUntraced(function* (
   if (answer._tag === "Unanswered") return undefined
   if (answer._tag === "Line") return /^y(es)?$/i.test(answer.text.trim())
   // The terminal has passed Ctrl-C on as a key. The script around this command needs the signal too.
-  if (placement !== "unknown") process.kill(0, "SIGINT")
+  if (placement !== "unknown") {
+    process.kill(0, "SIGINT")
+    // Bash goes on with its script unless the signal has also ended this command.
+    process.once("exit", () => process.removeAllListeners("SIGINT").kill(process.pid, "SIGINT"))
+  }
   return yield* Effect.fail(interrupted())
 })
 
@@ -64,9 +68,11 @@ export function warnAbout(plans: ReadonlyArray<ShownPlan>): void {
   for (const text of new Set(plans.flatMap(textsOf))) warn(text)
 }
 
-/** A missing permission does not count, because a user may preview a change for another to make. */
+/** A user may preview a change for another user to make, or for a time when the group's members have stopped. */
+const REJECTIONS: ReadonlyArray<string> = ["change-rejected", "deletion-forbidden"]
+
 function failIfRejected(plans: ReadonlyArray<ShownPlan>): Effect.Effect<undefined, CliFailure> {
-  const found = plans.flatMap(({ findings = [] }) => findings).find(({ reason }) => reason._tag === "change-rejected")
+  const found = plans.flatMap(({ findings = [] }) => findings).find(({ reason }) => REJECTIONS.includes(reason._tag))
   return found === undefined
     ? Effect.undefined
     : Effect.fail(new CliFailure("The broker would reject this change.", EXIT_FAILED, { reason: found.reason }))

@@ -122,6 +122,18 @@ describe.runIf(process.platform === "linux")("on a terminal", () => {
     expect(await exists(topic)).toBe(false)
   })
 
+  it("Ctrl-C during a countdown also ends a bash script", async () => {
+    const [first, second] = [await busyTopic(), await busyTopic()]
+    const script = fileWith(`for t in ${first} ${second}; do ${PROGRAM} topic delete $t; done`)
+    const terminal = typedInto("bash --norc", `bash ${script}`)
+    await terminal.asked(1, COUNTDOWN)
+    terminal.type("\x03")
+    await terminal.asked(1, "Interrupted")
+    terminal.type("exit\n")
+    expect((await terminal.ended).output).not.toContain(`Topic ${second}`)
+    expect([await exists(first), await exists(second)]).toEqual([true, true])
+  })
+
   it("a countdown ends as the command would without a terminal, but no question does", async () => {
     const [typed, stopped, unattended, recreated, kept] = await Promise.all([
       busyTopic(),

@@ -7,7 +7,7 @@ import { brokerError, type ClientError } from "../connection/ClientError.ts"
 import type { KafkaClient } from "../connection/KafkaClient.ts"
 import { atEveryLeader, type LeaderCall, type Place } from "../connection/Leaders.ts"
 import { type ConfigResource, RESOURCE_TYPES } from "./ConfigAdmin.ts"
-import { PARTITIONS_PER_REQUEST } from "./LogOffsets.ts"
+import { PARTITIONS_PER_REQUEST, STORAGE_HINT } from "./LogOffsets.ts"
 
 export type LogPreview = PreviewConfigsResponse["replicas"][number] &
   Pick<PreviewConfigsResponse, "undoMs" | "cleanerBackoffMs">
@@ -33,7 +33,11 @@ export const previewConfigs = Effect.fnUntraced(function* (
     return response.replicas.map((one, at) =>
       one.errorCode === ErrorCode.NONE
         ? { ...one, undoMs, cleanerBackoffMs }
-        : brokerError(one.errorCode, `Previewing ${led[at]!.topic}-${led[at]!.partition}`)
+        : brokerError(
+            one.errorCode,
+            `Previewing ${led[at]!.topic}-${led[at]!.partition}`,
+            one.errorCode === ErrorCode.KAFKA_STORAGE_ERROR ? STORAGE_HINT : undefined
+          )
     )
   })
   const atBroker = Effect.forEach(chunksOf(places, PARTITIONS_PER_REQUEST), (some) =>

@@ -57,7 +57,7 @@ export const PARTITIONS_PER_REQUEST = 500
 /** Before Kafka 2.4, a partition's metadata has an outdated epoch during a reassignment, which its leader rejects. */
 const RELIABLE_EPOCHS_VERSION = 9
 
-const STORAGE_HINT = 'It cannot read its disk or its archive. Run "chronik-effect doctor".'
+export const STORAGE_HINT = 'It cannot read its disk or its archive. Run "chronik-effect doctor".'
 
 export const offsetsError = (code: number, { topic, partition }: Place): ClientError =>
   brokerError(

@@ -94,6 +94,8 @@ const When = Schema.Struct({
   ]),
   /** The part of the effect's `count`. */
   count: Schema.optional(Schema.Number),
+  /** How many of those records are in the last segment of their partition, which a new record can keep. */
+  ifIdle: Schema.optional(Schema.Number),
   /** The longest time from the change to the event, if that is known and no record is written meanwhile. */
   afterMs: Schema.optional(Schema.Number)
 })

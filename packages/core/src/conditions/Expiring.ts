@@ -8,5 +8,5 @@ export type Expiring = {
 
 export const whileExpiring = ({ expiringBytes }: Expiring): string | undefined =>
   expiringBytes
-    ? `Wait: a changed retention is deleting ${sizeText(expiringBytes)}, which takes a minute or two.`
+    ? `A changed retention is deleting ${sizeText(expiringBytes)}, which takes a minute or two. If that is too little, free more space.`
     : undefined

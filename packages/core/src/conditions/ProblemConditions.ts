@@ -54,7 +54,7 @@ const conflictSentence = (reason: ReasonOf<ProblemReason, "records-conflict">): 
 const HELD_RECORDS =
   "If a topic keeps unfinished records, delete an unused share group, or set retention.unfinished=expire on the topic. Workers, redrives and discards need free space."
 
-const FREE_SPACE = `Free space, delete a topic or lower its retention, which deletes whole segments within a minute. Writes resume automatically. ${HELD_RECORDS}`
+const FREE_SPACE = `Free space, delete a topic or lower its retention.ms, which deletes whole expired segments after a minute. Writes resume automatically. ${HELD_RECORDS}`
 
 const alerts = ["ChronikNodeProblem"]
 

@@ -48,7 +48,7 @@ import {
   type Value
 } from "./ConfigValues.ts"
 import { CONFIG_SENTENCES, topicWarnings, valueWarnings } from "./ConfigWarnings.ts"
-import { lossEffect, soonOf } from "./LossEffects.ts"
+import { dependsOnIdle, lossEffect, onFollower, soonOf } from "./LossEffects.ts"
 import { type Affected, type Loss, lookAtLosses, type Preview, threatIn } from "./Losses.ts"
 import { lookAtReleases } from "./ReleasedRecords.ts"
 import { roleWarnings } from "./TopicRoles.ts"
@@ -205,8 +205,20 @@ function ownThreatIn(values: Transition): Threat | undefined {
   return threat?.needsShareGroups ? undefined : threat
 }
 
+/** Returns the topics in which a change of one node's configs reaches a follower. */
+const followedBy = ({ topics = [] }: Seen, { kind, name }: Change): ReadonlySet<string> =>
+  new Set(
+    kind === "broker" && name !== ""
+      ? topics.flatMap(({ topic, metadata }) =>
+          metadata?.partitions.some(({ leaderId }) => leaderId !== Number(name)) ? topic : []
+        )
+      : []
+  )
+
 function lossWarnings(seen: Seen, change: Change): ReadonlyArray<Finding> {
-  const lost = seen.losses.map(lossEffect).filter(({ count }) => count !== 0)
+  const lost = [...seen.losses.map(lossEffect), ...seen.released].filter(({ count }) => count !== 0)
+  const followed = followedBy(seen, change)
+  const isCounted = lost.every(({ topic, count }) => count !== undefined && !followed.has(topic!))
   const defaults = defaultsOf(seen, change)
   const threat = defaults && ownThreatIn(defaults)
   const { after } = defaults ?? seen
@@ -219,8 +231,9 @@ function lossWarnings(seen: Seen, change: Change): ReadonlyArray<Finding> {
       lost.length > 0 && {
         _tag: "records-deleted",
         topics: lost.map(({ topic }) => topic!),
-        records: lost.every(({ count }) => count !== undefined) ? sumOf(lost, ({ count }) => count!) : null,
+        records: isCounted ? sumOf(lost, ({ count }) => count!) : null,
         soon: soonOf(lost),
+        dependsOnIdle: dependsOnIdle(lost),
         isEstimate: lost.some(({ isBound }) => isBound)
       },
       isBlind && { _tag: "record-loss-unknown" },
@@ -312,6 +325,7 @@ export const alterConfigs: Kind<Change, Seen> = {
       ...change,
       set: Object.fromEntries(sets.map(({ name }) => [name, textOf(name)]))
     })
+    const followed = followedBy(seen, change)
     const heirs = change.kind === "broker" ? topics.map(({ topic }) => topic) : []
     const values = present(names.map((name) => valueEffect(seen, change, name)))
     return {
@@ -324,7 +338,7 @@ export const alterConfigs: Kind<Change, Seen> = {
           count: heirs.length,
           text: `${counted(heirs.length, "topic")} will inherit the change: ${heirs.join(", ")}.`
         },
-        ...losses.map(lossEffect),
+        ...losses.map(lossEffect).map((one) => (followed.has(one.topic!) ? onFollower(one, change.name) : one)),
         ...seen.released
       ]),
       warnings: [

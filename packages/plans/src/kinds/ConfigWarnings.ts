@@ -34,8 +34,10 @@ type ConfigReason =
       readonly topics: ReadonlyArray<string>
       /** Null unless all records were considered. */
       readonly records: number | null
-      /** The part that is certain to go within the undo delay, or with the next compaction. */
+      /** The part that goes within the undo delay, or with the next compaction. */
       readonly soon: number
+      /** Whether a new record can keep some of those, by making their segment young again. */
+      readonly dependsOnIdle: boolean
       readonly isEstimate: boolean
     }
 
@@ -55,11 +57,11 @@ export const CONFIG_SENTENCES: Sentences<ConfigReason> = {
   "record-loss-unknown": () =>
     "It is unknown whether records will be deleted, because a present value or a default cannot be read.",
   "default-deletes-records": ({ deletes }) => `Every topic that inherits this config will delete ${deletes}.`,
-  "records-deleted": ({ topics, records, soon, isEstimate }) => {
+  "records-deleted": ({ topics, records, soon, dependsOnIdle, isEstimate }) => {
     if (records === null) return `This change can delete records of ${listed(topics)}.`
     const later = `${isEstimate ? "up to about " : ""}${counted(records - soon, soon > 0 ? "more record" : "record")}`
     if (soon === 0) return `This change lets ${later} of ${listed(topics)} be deleted later.`
-    return `This change deletes ${counted(soon, "record")} of ${listed(topics)}${records > soon ? `, and ${later} later` : ""}.`
+    return `This change deletes ${counted(soon, "record")} of ${listed(topics)}${dependsOnIdle ? " unless new records keep their segment" : ""}${records > soon ? `, and ${later} later` : ""}.`
   }
 }
 

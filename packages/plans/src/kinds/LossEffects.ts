@@ -6,8 +6,9 @@ import type { Expired, Loss } from "./Losses.ts"
 
 type Part = NonNullable<PlanEffect["when"]>[number] & { readonly count: number }
 
-/** The events that follow the change by themselves, and soon. */
-const SOON: ReadonlyArray<string> = ["change", "undo-delay", "compaction"]
+/** Whether a part follows the change by itself, and soon. */
+const isSoon = ({ event, afterMs }: Omit<Part, "count">): boolean =>
+  event === "change" || (afterMs !== undefined && (event === "undo-delay" || event === "compaction"))
 
 const between = (start: number, end: number): number => Math.max(0, end - start)
 
@@ -29,7 +30,8 @@ function partsOf({ threat, expired: all = [], compacted }: Loss): ReadonlyArray<
   const waitingIn = (logs: ReadonlyArray<Expired>): number => sumOf(logs, (log) => log.end - goneOf(log))
   const longest = (times: ReadonlyArray<number>): number => times.reduce((a, b) => Math.max(a, b), 0)
   if (previews.length === 0)
-    return [atOnce, { event: "retention-check", count: waitingIn(waiting) }, { event: "segment-end", count }]
+    return [atOnce, { event: "retention-check", count: waitingIn(waiting) }, { event: "compaction", count }]
+  const ifIdle = sumOf(expired, (log) => between(Math.max(log.tierEnd, log.preview?.activeOffset ?? 0), goneOf(log)))
   const trusted = waiting.filter(({ preview }) => !preview?.isInDoubt)
   const times = trusted.map(({ preview }) => preview?.nextExpiryMs ?? -1)
   const isTimed = threat.bytes === undefined && times.every((ms) => ms >= 0)
@@ -38,6 +40,7 @@ function partsOf({ threat, expired: all = [], compacted }: Loss): ReadonlyArray<
     {
       event: "undo-delay",
       count: sumOf(expired, (log) => goneOf(log) - log.tierEnd),
+      ...(ifIdle > 0 && { ifIdle }),
       afterMs: longest(previews.map(({ undoMs }) => undoMs))
     },
     { event: "segment-expiry", count: waitingIn(trusted), ...(isTimed && { afterMs: longest(times) }) },
@@ -50,22 +53,24 @@ function partsOf({ threat, expired: all = [], compacted }: Loss): ReadonlyArray<
 
 const SOONER = 'To delete them sooner, use "topic delete-records".'
 
-function timeOf({ event, afterMs }: Part, { threat, expired = [] }: Loss): string {
+function timeOf({ event, afterMs, count, ifIdle = 0 }: Part, { threat, expired = [] }: Loss): string {
   const time = durationInWords(afterMs ?? 0)
   if (event === "change") return "will be deleted at once."
+  if (event === "compaction" && afterMs === undefined)
+    return "can be deleted from the broker's next compaction on. It takes only closed segments, so the number is an upper bound."
   if (event === "compaction") return `will be deleted by the next compaction, which starts within ${time}.`
   if (event === "clock-trusted") return 'will stay while the node doubts its clock. See "cluster accept-clock".'
   if (event === "segment-end")
-    return "will stay until a later compaction, which takes only closed segments (segment.ms, segment.bytes)."
+    return "will stay until a later compaction, which takes only closed segments (segment.ms, segment.bytes), and keeps tombstones for delete.retention.ms."
   if (event === "retention-check" && expired.some(mayMerge))
     return "can be deleted from now on. Compaction may merge their segments with newer ones, so the number is an upper bound."
   if (event === "retention-check")
     return "can be deleted from the broker's next retention check on. It deletes only whole segments, and does not report them, so the number is an upper bound."
   if (event === "undo-delay") {
-    const open = sumOf(expired, (log) => between(Math.max(log.tierEnd, log.preview?.activeOffset ?? 0), goneOf(log)))
+    const which = ifIdle === count ? "that" : `${digits(ifIdle)} of them`
     const unless =
-      open > 0
-        ? ` A new record in a partition's last segment can keep that segment (${counted(open, "record")} in all).`
+      ifIdle > 0
+        ? ` New records can delay ${which} until the partition's last segment has closed (segment.ms) and expired.`
         : ""
     return `will be deleted ${time} after the change, unless it is undone.${unless}`
   }
@@ -91,10 +96,10 @@ export function lossEffect(loss: Loss): PlanEffect {
   const count = countOf(expired ?? []) + (compacted?.count ?? 0)
   if (count === 0)
     return expired && compacted?.isComplete
-      ? effect(`That already applies to none of its ${records}.`, 0)
+      ? effect(`That applies to none of its ${records}.`, 0)
       : effect(`That may apply to any of its ${records}.`)
   const when = partsOf(loss).filter((part) => part.count > 0)
-  const isEstimate = (part: Part): boolean => threat.bytes !== undefined && !SOON.includes(part.event)
+  const isEstimate = (part: Part): boolean => threat.bytes !== undefined && part.event === "segment-expiry"
   const subjectOf = (part: Part): string =>
     when.length === 1 ? (count === 1 ? "It" : "They") : `${isEstimate(part) ? "About " : ""}${digits(part.count)}`
   const times = when.map((part) => `${subjectOf(part)} ${timeOf(part, loss)}`).join(" ")
@@ -105,15 +110,25 @@ export function lossEffect(loss: Loss): PlanEffect {
     when.some((part) => isEstimate(part) || part.event === "retention-check")
   const amount = `${when.some(isEstimate) ? "about " : ""}${digits(count)}`
   return {
-    ...effect(`That already applies to ${amount} of its ${records}. ${times}`, count),
+    ...effect(`That applies to ${amount} of its ${records}. ${times}`, count),
     when,
     ...(isBound && { isBound })
   }
 }
 
+export const dependsOnIdle = (effects: ReadonlyArray<PlanEffect>): boolean =>
+  effects.some(({ when = [] }) => when.some(({ ifIdle }) => ifIdle !== undefined))
+
+/** The configs of one node reach only its own replicas, which need not be the ones that consumers read. */
+export const onFollower = (effect: PlanEffect, node: string): PlanEffect =>
+  effect.count === 0
+    ? effect
+    : {
+        ...effect,
+        isBound: true,
+        text: `${effect.text} That counts the replicas on node ${node}. Another leader keeps its records, but they are gone if node ${node} takes over.`
+      }
+
 /** Returns how many of the effects' records go without a further event, such as the end of a segment. */
 export const soonOf = (effects: ReadonlyArray<PlanEffect>): number =>
-  sumOf(
-    present(effects.flatMap(({ when = [] }) => when.map((part) => SOON.includes(part.event) && part))),
-    ({ count = 0 }) => count
-  )
+  sumOf(present(effects.flatMap(({ when = [] }) => when.map((part) => isSoon(part) && part))), ({ count = 0 }) => count)

@@ -103,31 +103,34 @@ const expiredOf = Effect.fnUntraced(function* (
   return logs.map((log, at) => {
     const { heldOffset = -1, expiredOffset = 0, bytes: size = sizes?.[at] ?? 0 } = previews?.[at] ?? {}
     const byAge = Math.min(old?.[at]?.end ?? 0, heldOffset < 0 ? log.end : heldOffset)
-    // The estimate takes all records of a partition to have the same size.
-    const bySize = bytes === undefined ? 0 : log.end - Math.floor(((log.end - log.start) * bytes) / Math.max(1, size))
+    const isOver = bytes !== undefined && size > bytes
+    // A node has counted the records that go soon. For those that wait, the estimate takes all to have the same size.
+    const kept = isOver && previews ? Math.floor(((log.end - log.start) * bytes) / size) : 0
+    const bySize = isOver ? log.end - kept : 0
     const tierEnd = archived?.[at]?.end ?? log.start
     const end = Math.min(log.end, Math.max(tierEnd, byAge, bySize, expiredOffset))
     return { ...log, end, tierEnd, preview: previews?.[at] }
   })
 })
 
-/** Counts, by topic, the records without a key and those with the key of a later record. */
+/** Counts, by topic, the records without a key, those with the key of a later record, and the remaining tombstones. */
 const compactedOf = Effect.fnUntraced(function* (
   client: KafkaClient,
   ranges: ReadonlyArray<Range>,
   expired: ReadonlyArray<Expired> = []
 ) {
   const passEnds = new Map(expired.map((log) => [keyOf(log), log.preview?.compactedOffset ?? 0]))
-  const keys = new Set<string>()
+  /** Whether the newest record of each key is a tombstone. */
+  const keys = new Map<string, boolean>()
   const counts = new Map<string, { count: number; soon: number }>()
   const visit = (record: ReadRecord, range: Range): void => {
     const key = record.key && `${keyOf(range)} ${record.key.join()}`
-    if (key !== null && !keys.has(key)) return void keys.add(key)
+    const isRemoved = key === null || keys.has(key)
+    const tombstones = key === null ? 0 : Number(record.value === null) - Number(keys.get(key) ?? false)
+    if (key !== null) keys.set(key, record.value === null)
     const { count = 0, soon = 0 } = counts.get(range.topic) ?? {}
-    counts.set(range.topic, {
-      count: count + 1,
-      soon: soon + Number(record.offset < (passEnds.get(keyOf(range)) ?? 0))
-    })
+    const isSoon = isRemoved && record.offset < (passEnds.get(keyOf(range)) ?? 0)
+    counts.set(range.topic, { count: count + Number(isRemoved) + tombstones, soon: soon + Number(isSoon) })
   }
   return { isComplete: yield* apart(scan(client, ranges, visit, SCAN_BYTES_MAX)), counts }
 })

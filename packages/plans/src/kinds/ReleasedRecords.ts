@@ -1,6 +1,7 @@
 /** The expired records that stay only as a share group's unfinished work, and so go when the group no longer needs them. */
 
 import { previewConfigs } from "@chronik-effect/client/admin/ConfigPreview.ts"
+import { isChronik } from "@chronik-effect/client/admin/FeatureAdmin.ts"
 import type { TopicPartition } from "@chronik-effect/client/admin/GroupAdmin.ts"
 import { mayDescribeConfigs } from "@chronik-effect/client/admin/Permitted.ts"
 import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
@@ -27,6 +28,8 @@ const releasedIn = Effect.fnUntraced(function* (
   const preview = (...edits: Array<[string, string]>) =>
     previewConfigs(client, { kind: "topic", name }, new Map(edits), releases)
   const held = yield* preview()
+  if (held === undefined && (yield* isChronik(client)))
+    return yield* Effect.fail({ message: "A node of an older release cannot tell." })
   if (!held?.some(({ heldOffset }) => heldOffset >= 0)) return 0
   const [unheld, logs] = [yield* after?.(releases) ?? preview([UNFINISHED, "expire"]), yield* logsOf(client, releases)]
   return sumOf([...releases.entries()], ([at, { from, to = Number.POSITIVE_INFINITY }]) => {

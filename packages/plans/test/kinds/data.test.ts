@@ -155,6 +155,14 @@ describe("a config change", () => {
     expect(plan.warnings).toEqual(["This change deletes 3 records of orders, and 2 more records later."])
   })
 
+  it("to compaction counts the tombstones that remain", async () => {
+    await admin.createTopic({ topic })
+    const values = { gone: ["a", null], back: [null, "b"], kept: ["c"] }
+    const records = Object.entries(values).flatMap(([key, all]) => all.map((value) => ({ key, value })))
+    await admin.produce({ topic, records })
+    expect(lossesOf(await configure({ "cleanup.policy": "compact" }))).toEqual([[topic, 3]])
+  })
+
   it("finds the default behind a reset, and depends on it", async () => {
     await fill()
     const plan = await configure({}, ["retention.ms"])
@@ -304,25 +312,48 @@ it("foresees that a schema which another one references cannot be deleted", asyn
 })
 
 describe("under faults", () => {
-  const prepared = Effect.flatMap(makeKafkaClient({ bootstrap: broker.bootstrap }), (client) =>
-    prepare(KINDS.alterConfigs, client, {
-      call: "alterConfigs",
-      kind: "topic",
-      name: topic,
-      set: { "retention.ms": "1d" }
-    })
-  )
+  const preparedWith = (passesPrivateCalls: boolean, set: Record<string, string | number> = { "retention.ms": "1d" }) =>
+    makeKafkaClient({ bootstrap: broker.bootstrap }).pipe(
+      Effect.tap((client) =>
+        client.atAny((one) => Effect.sync(() => one.passesPrivateCalls.set(one.address, passesPrivateCalls)))
+      ),
+      Effect.flatMap((client) =>
+        prepare(KINDS.alterConfigs, client, {
+          call: "alterConfigs",
+          kind: "topic",
+          name: topic,
+          set
+        })
+      )
+    )
+  const prepared = preparedWith(true)
   const retention = async () => (await admin.topic({ topic })).configs["retention.ms"]
+
+  it("skipped time counts, because the node is asked", async () => {
+    await admin.createTopic({ topic })
+    await broker.produce(topic, { value: "new" })
+    await broker.clock.advance("2 days")
+    const { plan } = await Effect.runPromise(Effect.scoped(prepared))
+    expect(plan.effects.at(-1)!.when).toEqual([{ event: "undo-delay", count: 1, ifIdle: 1, afterMs: 60_000 }])
+    expect(plan.warnings).toEqual(["This change deletes 1 record of orders unless new records keep their segment."])
+  })
 
   it("a broker that offers no preview gets a bound", async () => {
     await fill()
-    const { plan } = await Effect.runPromise(Effect.scoped(prepared))
+    const { plan } = await Effect.runPromise(Effect.scoped(preparedWith(false)))
     expect(plan.effects.at(-1)).toMatchObject({
       count: 9,
       isBound: true,
       when: [{ event: "retention-check", count: 9 }],
       text: has("upper bound")
     })
+  })
+
+  it("without a preview, the bound for a size covers records of any size", async () => {
+    await admin.createTopic({ topic })
+    await admin.produce({ topic, records: [{ value: "a" }, { value: "b" }, { value: "x".repeat(9_000) }] })
+    const { plan } = await Effect.runPromise(Effect.scoped(preparedWith(false, { "retention.bytes": 8_000 })))
+    expect(plan.effects.at(-1)).toMatchObject({ count: 3, isBound: true })
   })
 
   it("a count that never arrives is unknown, and does not block the change", async () => {

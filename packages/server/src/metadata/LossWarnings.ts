@@ -65,10 +65,10 @@ export const layerLossWarnings: Layer.Layer<never, never, MetadataStore | Retent
         return threat === undefined ? [] : [{ topic, deleted: isQuiet ? undefined : threat.text }]
       })
       for (const { name, topicId, configs } of delta.topicConfigsChanged) {
-        const phase = mirrorPhase(before.image.topicById(topicId)?.configs.get(IMPORT_SOURCE))
-        if (phase !== "mirror" || configs.get(IMPORT_SOURCE)) continue
+        const source = before.image.topicById(topicId)?.configs.get(IMPORT_SOURCE)
+        if (!source || configs.get(IMPORT_SOURCE)) continue
         retention.postpone(topicId)
-        run(Effect.logWarning(`Topic ${name} ${LEFT_MIRROR}`))
+        if (mirrorPhase(source) === "mirror") run(Effect.logWarning(`Topic ${name} ${LEFT_MIRROR}`))
       }
       if (delta.brokerConfigsChanged)
         for (const warning of kafkaOnlyWarnings(before.broker, broker)) run(Effect.logWarning(warning))

@@ -10,6 +10,7 @@ import { isSetOnBroker } from "@chronik-effect/core/config/TopicValues.ts"
 import { listGroups } from "@chronik-effect/core/group/GroupViews.ts"
 import {
   holdsOf,
+  keepsByDefault,
   type Progress,
   type Starts,
   unfinishedModeOf
@@ -94,9 +95,13 @@ export function unfinishedJobs(services: ShareServices): ReadHolds {
   const { metadata, callCoordinator } = services
   let lastKnown = new Map<string, Starts>()
   return Effect.fnUntraced(function* (previewed) {
-    const configs = (): Configs => previewed ?? { image: metadata.image(), broker: metadata.brokerConfig() }
-    const defaultIds = defaultGroupIds(configs())
-    const isKept = [...configs().image.topics()].some((topic) => unfinishedModeOf(topic) === "keep")
+    const configs = previewed ?? {
+      image: metadata.image(),
+      broker: metadata.brokerConfig(),
+      topics: [...metadata.image().topics()]
+    }
+    const defaultIds = configs.topics.some(keepsByDefault) ? defaultGroupIds(configs) : []
+    const isKept = configs.topics.some((topic) => unfinishedModeOf(topic) === "keep")
     const allIds = isKept ? yield* allGroupIds(services) : undefined
     const ids = new Set([...defaultIds, ...(allIds ?? [])])
     const current = new Map<string, Starts>()

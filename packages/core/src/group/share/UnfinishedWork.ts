@@ -49,6 +49,10 @@ type Topic = Pick<TopicImage, "name" | "topicId" | "configs">
 export const unfinishedModeOf = ({ configs }: Pick<Topic, "configs">): string =>
   configs.get(UNFINISHED)?.trim() ?? "auto"
 
+/** Returns whether `Readers.byDefault` can hold a topic's records. */
+export const keepsByDefault = (topic: Pick<Topic, "configs">): boolean =>
+  unfinishedModeOf(topic) === "auto" && !topic.configs.has("retention.ms")
+
 /** Returns a lookup of the group with the lowest `field` in a partition. */
 function lowestOf(groups: Groups, field: keyof Progress): (key: string) => Hold | undefined {
   const lowest = new Map<string, Hold>()

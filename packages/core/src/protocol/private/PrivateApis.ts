@@ -22,3 +22,5 @@ const all = [
 export type PrivateApi = (typeof all)[number]
 
 export const privateApis: ReadonlyMap<number, Api> = new Map(all.map((api) => [api.key, api]))
+
+export const previewApis: ReadonlyArray<Api> = [PreviewConfigsApi, ValidateRequestApi]

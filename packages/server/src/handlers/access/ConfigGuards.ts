@@ -101,9 +101,12 @@ const incrementalAlterConfigs = guard(IncrementalAlterConfigsApi, (request, acce
   }
 })
 
-/** A preview shows no more of a log than its configs and ListOffsets do. */
+/** A preview shows a log's offsets, size and retention, whichever resource it changes. */
 const previewConfigs = dataGuard(PreviewConfigsApi, ({ resourceType, resourceName, replicas }, access) => {
-  const isHidden = (): boolean => replicas.some(({ topic }) => !access.mayTopic(Operation.DESCRIBE, topic))
+  const isHidden = (): boolean =>
+    replicas.some(
+      ({ topic }) => !access.mayTopic(Operation.DESCRIBE, topic) || !access.mayTopic(Operation.DESCRIBE_CONFIGS, topic)
+    )
   const response =
     rejection(Operation.DESCRIBE_CONFIGS, { resourceType, resourceName }, access) ??
     (isHidden() ? failure(TOPIC_AUTHORIZATION_FAILED) : undefined)

@@ -24,9 +24,10 @@ import {
 import {
   type Announcement,
   AnnouncementApi,
-  OWN_SOFTWARE_NAME
+  OWN_SOFTWARE_NAME,
+  PREVIEWS_ONLY_NAME
 } from "@chronik-effect/core/protocol/private/Announcement.ts"
-import { privateApis } from "@chronik-effect/core/protocol/private/PrivateApis.ts"
+import { previewApis, privateApis } from "@chronik-effect/core/protocol/private/PrivateApis.ts"
 import { Effect } from "effect"
 import { NodeConfig } from "../../config/NodeConfig.ts"
 import { MetadataStore } from "../../metadata/MetadataStore.ts"
@@ -64,7 +65,10 @@ export const make = (served: ReadonlyArray<Api>, features: ReadonlyArray<Feature
     const byKey = new Map([...served, ApiVersionsApi].map((api) => [api.key, api]))
     const sorted = [...byKey.values()].sort((a, b) => a.key - b.key)
     const apiKeys = sorted.filter(({ key }) => !privateApis.has(key)).map(rangeOf)
-    const privateApiKeys = sorted.filter(({ key }) => privateApis.has(key)).map(rangeOf)
+    const announced = new Map([
+      [OWN_SOFTWARE_NAME, sorted.filter(({ key }) => privateApis.has(key)).map(rangeOf)],
+      [PREVIEWS_ONLY_NAME, previewApis.map(rangeOf)]
+    ])
 
     const handler: Handler<ApiVersionsRequest, Announcement> = {
       api: AnnouncementApi,
@@ -80,7 +84,7 @@ export const make = (served: ReadonlyArray<Api>, features: ReadonlyArray<Feature
             supportedFeatures: supported(features, context.apiVersion),
             finalizedFeaturesEpoch: store.image().offset,
             finalizedFeatures: finalized(features, store.image()),
-            privateApiKeys: request.clientSoftwareName === OWN_SOFTWARE_NAME ? privateApiKeys : undefined
+            privateApiKeys: announced.get(request.clientSoftwareName)
           }
         })
     }

@@ -34,19 +34,21 @@ export const make = Effect.gen(function* () {
     const { image } = replay(present, decision.success, present.offset)
     const broker = metadata.brokerConfig().under(image.brokerConfigs)
     const stores = replicas.map(({ topic, partition }) => partitions.find(topic, partition)?.store)
+    const byTopic = Map.groupBy(stores, (store) => store && image.topicById(store.identity.topicId))
+    const topics = [...byTopic.keys()].filter((topic) => topic !== undefined)
     const settings = new Map(
-      [...Map.groupBy(stores, (store) => store && image.topicById(store.identity.topicId))].flatMap(([topic, own]) => {
-        const after = topic && topicSettings(topic, broker)
-        return after ? own.map((store) => [store!, after] as const) : []
+      topics.flatMap((topic) => {
+        const after = topicSettings(topic, broker)
+        return byTopic.get(topic)!.map((store) => [store!, after] as const)
       })
     )
-    const previews = yield* retention.preview(settings, { image, broker })
+    const previews = yield* retention.preview(settings, { image, broker, topics })
     const results = yield* Effect.forEach(stores, (store) =>
       Effect.map(pace, () => {
         const preview = store && !store.deleted && previews.get(store)
         return preview
           ? { ...preview, compactedOffset: cleaner.preview(store, settings.get(store)!) }
-          : { errorCode: ErrorCode.NOT_LEADER_OR_FOLLOWER }
+          : { errorCode: store?.deleted === false ? ErrorCode.KAFKA_STORAGE_ERROR : ErrorCode.NOT_LEADER_OR_FOLLOWER }
       })
     )
     return { undoMs: retention.undoMs, cleanerBackoffMs: cleaner.backoffMs(), replicas: results }

@@ -1,7 +1,7 @@
 /** Lets a higher layer keep records from expiring. */
 import type { BrokerConfig } from "@chronik-effect/core/config/BrokerConfig.ts"
 import type { Hold } from "@chronik-effect/core/group/share/UnfinishedWork.ts"
-import type { MetadataImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
+import type { MetadataImage, TopicImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
 import type { Effect } from "effect"
 import type { PartitionStore } from "../log/PartitionStore.ts"
 
@@ -14,6 +14,8 @@ export type Holds = (store: PartitionStore, startOffset: number) => Hold | undef
 export interface Configs {
   readonly image: MetadataImage
   readonly broker: BrokerConfig
+  /** The topics whose holds are needed. */
+  readonly topics: ReadonlyArray<TopicImage>
 }
 
 /** Reads the holds under the present configs, or under those of a preview. */

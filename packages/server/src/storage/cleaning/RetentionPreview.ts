@@ -3,16 +3,17 @@
 import { limitOf } from "@chronik-effect/core/config/RetentionChange.ts"
 import type { RetentionRules, TopicSettings } from "@chronik-effect/core/config/TopicSettings.ts"
 import { planRetention, type RetainedLog } from "@chronik-effect/core/log/Retention.ts"
+import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { type ExpiryTime, NO_DOUBT } from "@chronik-effect/core/model/Expiry.ts"
 import type { PreviewConfigsResponse } from "@chronik-effect/core/protocol/private/PreviewConfigs.ts"
 import { pace } from "@chronik-effect/platform/runtime/Slices.ts"
 import { Effect } from "effect"
 import type { PartitionStore } from "../log/PartitionStore.ts"
 import { expiryTimeOf } from "./Ages.ts"
-import type { Holds } from "./Holds.ts"
+import type { Hold, Holds } from "./Holds.ts"
 import { logOf, type TierPlan, type TierRetention } from "./RetainedLogs.ts"
 
-type RetentionPreview = Omit<PreviewConfigsResponse["replicas"][number], "errorCode" | "compactedOffset">
+type RetentionPreview = Omit<PreviewConfigsResponse["replicas"][number], "compactedOffset">
 
 /** The settings that each log would have. */
 export type Previewed = ReadonlyMap<PartitionStore, TopicSettings>
@@ -22,16 +23,16 @@ interface Terms {
   readonly time: ExpiryTime
   readonly undoMs: number
   readonly checkIntervalMs: number
-  readonly heldOffset: number | undefined
+  readonly hold: Hold | undefined
 }
 
 function previewRetention(
   log: RetainedLog,
   rules: RetentionRules,
-  { time, undoMs, checkIntervalMs, heldOffset }: Terms
+  { time, undoMs, checkIntervalMs, hold }: Terms
 ): RetentionPreview {
   const startAfter = (ms: number, doubtedMs = time.doubtedMs): number =>
-    rules.deletes ? planRetention(log, rules, { nowMs: time.nowMs + ms, doubtedMs }, heldOffset) : log.startOffset
+    rules.deletes ? planRetention(log, rules, { nowMs: time.nowMs + ms, doubtedMs }, hold?.offset) : log.startOffset
   const expiredOffset = startAfter(undoMs)
   const next = log.segments.find(({ endOffset }) => endOffset > expiredOffset)
   const nextMs = next && next.maxTimestamp + limitOf(rules, "retentionMs") + 1 - time.nowMs
@@ -41,7 +42,9 @@ function previewRetention(
     bytes: log.segments.reduce((sum, { bytes }) => sum + bytes, 0),
     expiredOffset,
     activeOffset: Math.max(log.startOffset, log.segments.at(-1)?.baseOffset ?? 0),
-    heldOffset: heldOffset ?? -1,
+    heldOffset: hold?.offset ?? -1,
+    // Such a hold keeps everything, but only until its coordinator responds.
+    errorCode: hold?.areOffsetsKnown === false ? ErrorCode.COORDINATOR_NOT_AVAILABLE : ErrorCode.NONE,
     nextExpiryMs: expires ? nextMs + checkIntervalMs : -1,
     isInDoubt: startAfter(undoMs, NO_DOUBT) > expiredOffset
   }
@@ -60,7 +63,7 @@ export const previewLogs = Effect.fnUntraced(function* (
   const previews = new Map<PartitionStore, RetentionPreview>()
   const plan: TierPlan = (store, start, older) => {
     const log = logOf(store, start, older, Number.POSITIVE_INFINITY)
-    const terms = { ...delays, time: expiryTimeOf(store.context), heldOffset: holdOf(store, start)?.offset }
+    const terms = { ...delays, time: expiryTimeOf(store.context), hold: holdOf(store, start) }
     previews.set(store, previewRetention(log, settings.get(store)!, terms))
     return previews.get(store)!.expiredOffset
   }

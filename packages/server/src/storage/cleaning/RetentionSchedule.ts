@@ -45,7 +45,9 @@ export const scheduleRounds = Effect.fnUntraced(function* ({
     changed.closeUnsafe()
     const nowMs = monotonicMsOf(clock)
     const due = new Set([...postponed].flatMap(([topicId, endMs]) => (endMs <= nowMs ? topicId : [])))
-    for (const topicId of due) postponed.delete(topicId)
+    // A change may have been undone since it was announced.
+    if (due.size > 0) yield* announce(postponed)
+    for (const topicId of due) if (postponed.get(topicId)! <= nowMs) postponed.delete(topicId)
     const isPeriodic = nowMs >= checkDueMs()
     const isNews = !isAnnounced
     isAnnounced = true

@@ -61,7 +61,8 @@ effect("a full disk says what a shortened retention is deleting, instead of repe
     expect(message()).toContain("lower its retention")
     shorten(0)
     yield* startsAfter(1)
-    expect(message()).toMatch(/a changed retention is deleting \d+B, which takes a minute or two\.$/)
+    expect(message()).toMatch(/A changed retention is deleting \d+B, which takes a minute or two\./)
+    expect(message()).not.toContain("lower its retention")
     expect(yield* startsAfter(59)).toEqual([1, 0])
     expect(message()).toContain("is deleting")
     // That has not freed enough.
