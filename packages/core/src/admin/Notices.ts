@@ -1,6 +1,11 @@
 /** Tells the warnings that need a confirmation from the notices, which are facts that are also true of intended changes. */
 
-const NOTICES: ReadonlyArray<string> = ["group-created", "unread-records-deleted", "not-permitted"]
+const NOTICES: ReadonlyArray<string> = [
+  "group-created",
+  "unread-records-deleted",
+  "not-permitted",
+  "retention-without-delete"
+]
 
 interface Leveled {
   readonly level: string

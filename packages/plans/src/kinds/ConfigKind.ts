@@ -218,7 +218,8 @@ const followedBy = ({ topics = [] }: Seen, { kind, name }: Change): ReadonlySet<
 function lossWarnings(seen: Seen, change: Change): ReadonlyArray<Finding> {
   const lost = [...seen.losses.map(lossEffect), ...seen.released].filter(({ count }) => count !== 0)
   const followed = followedBy(seen, change)
-  const isCounted = lost.every(({ topic, count }) => count !== undefined && !followed.has(topic!))
+  const inexact = new Set([...followed, ...seen.losses.flatMap(({ topic, hasGaps }) => (hasGaps ? topic : []))])
+  const isCounted = lost.every(({ topic, count }) => count !== undefined && !inexact.has(topic!))
   const defaults = defaultsOf(seen, change)
   const threat = defaults && ownThreatIn(defaults)
   const { after } = defaults ?? seen

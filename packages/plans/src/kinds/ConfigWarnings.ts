@@ -1,6 +1,6 @@
 /** The config values that are valid, but probably not intended. It is pure. */
 
-import { booleanOf } from "@chronik-effect/core/config/ConfigDefinition.ts"
+import { booleanOf, listElements } from "@chronik-effect/core/config/ConfigDefinition.ts"
 import { DEAD_LETTER_TOPIC } from "@chronik-effect/core/config/GroupConfig.ts"
 import { LEFT_MIRROR, mirrorPhase } from "@chronik-effect/core/config/MirrorSource.ts"
 import { unitFindings } from "@chronik-effect/core/config/RetentionChange.ts"
@@ -26,6 +26,7 @@ type ConfigReason =
   | { readonly _tag: "unclean-election"; readonly config: string }
   | { readonly _tag: "dead-letters-disabled"; readonly config: string }
   | { readonly _tag: "mirror-without-cutover"; readonly topic: string }
+  | { readonly _tag: "retention-without-delete"; readonly topic: string }
   | { readonly _tag: "too-few-in-sync"; readonly topics: ReadonlyArray<string>; readonly isCapped: boolean }
   | { readonly _tag: "record-loss-unknown" }
   | { readonly _tag: "default-deletes-records"; readonly deletes: string }
@@ -54,6 +55,8 @@ export const CONFIG_SENTENCES: Sentences<ConfigReason> = {
     (isCapped
       ? ". A write never needs more replicas than its partition has, except in older versions of Apache Kafka."
       : ", so writes with acks=all can fail."),
+  "retention-without-delete": ({ topic }) =>
+    `The retention of ${topic} has no effect, because its cleanup.policy lacks "delete".`,
   "record-loss-unknown": () =>
     "It is unknown whether records will be deleted, because a present value or a default cannot be read.",
   "default-deletes-records": ({ deletes }) => `Every topic that inherits this config will delete ${deletes}.`,
@@ -85,9 +88,21 @@ const effectiveOf = (values: Values): EffectiveConfigs => ({
   isOwn: (name) => values(name).isOwn
 })
 
+function setsIdleRetention({ before, after }: Transition): boolean {
+  const policy = after("cleanup.policy").text
+  const isLimited = (name: string): boolean =>
+    after(name).text !== before(name).text && after(name).isOwn && Number(after(name).text) >= 0
+  return (
+    typeof policy === "string" &&
+    !listElements(policy).includes("delete") &&
+    ["retention.ms", "retention.bytes"].some(isLimited)
+  )
+}
+
 export const topicWarnings = (topic: string, { before, after }: Transition): ReadonlyArray<Finding> => [
   ...tierFindings(topic, effectiveOf(after), effectiveOf(before)),
   ...warningsFrom(CONFIG_SENTENCES, [
+    setsIdleRetention({ before, after }) && { _tag: "retention-without-delete", topic },
     !!mirrorPhase(before(IMPORT_SOURCE).text) && !after(IMPORT_SOURCE).text && { _tag: "mirror-without-cutover", topic }
   ])
 ]

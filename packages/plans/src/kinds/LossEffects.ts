@@ -96,7 +96,7 @@ export function lossEffect(loss: Loss): PlanEffect {
   const count = countOf(expired ?? []) + (compacted?.count ?? 0)
   if (count === 0)
     return expired && compacted?.isComplete
-      ? effect(`That applies to none of its ${records}.`, 0)
+      ? effect(`None of its ${records} will be deleted yet.`, 0)
       : effect(`That may apply to any of its ${records}.`)
   const when = partsOf(loss).filter((part) => part.count > 0)
   const isEstimate = (part: Part): boolean => threat.bytes !== undefined && part.event === "segment-expiry"
@@ -108,7 +108,7 @@ export function lossEffect(loss: Loss): PlanEffect {
   const isBound =
     expired.some(({ preview }) => preview === undefined) ||
     when.some((part) => isEstimate(part) || part.event === "retention-check")
-  const amount = `${when.some(isEstimate) ? "about " : ""}${digits(count)}`
+  const amount = `${when.some(isEstimate) ? "about " : loss.hasGaps ? "up to " : ""}${digits(count)}`
   return {
     ...effect(`That applies to ${amount} of its ${records}. ${times}`, count),
     when,

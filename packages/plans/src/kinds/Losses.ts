@@ -14,6 +14,7 @@ import { type Range, scan } from "@chronik-effect/client/jobs/Pages.ts"
 import { booleanOf } from "@chronik-effect/core/config/ConfigDefinition.ts"
 import { type LossConfigs, type Threat, threatOf } from "@chronik-effect/core/config/DataLoss.ts"
 import { TIERED } from "@chronik-effect/core/config/TierConfigs.ts"
+import { retentionRulesOf } from "@chronik-effect/core/config/TopicSettings.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { DescribeLogDirsApi } from "@chronik-effect/core/protocol/messages/35_DescribeLogDirs.ts"
 import type { ReadRecord } from "@chronik-effect/core/record/Records.ts"
@@ -55,6 +56,8 @@ export interface Loss {
   readonly topic: string
   readonly threat: Threat
   readonly total: number | undefined
+  /** Whether compaction has left offsets without a record, which the counts include. */
+  readonly hasGaps: boolean
   readonly expired: ReadonlyArray<Expired> | undefined
   readonly compacted: Compacted | undefined
 }
@@ -157,9 +160,10 @@ const lookAtThreat = Effect.fnUntraced(function* (
   const compacted = rest && (yield* look(check, compactedOf(client, rest, expired)))
   const logsBy = logs && Map.groupBy(logs, ({ topic }) => topic)
   const expiredBy = expired && Map.groupBy(expired, ({ topic }) => topic)
-  return topics.map(({ topic }) => ({
+  return topics.map(({ topic, before }) => ({
     topic,
     threat,
+    hasGaps: retentionRulesOf(lossConfigsOf(before).text).compacts,
     total: logsBy && countOf(logsBy.get(topic) ?? []),
     expired: expiredBy && (expiredBy.get(topic) ?? []),
     compacted: compacted && { count: 0, soon: 0, ...compacted.counts.get(topic), isComplete: compacted.isComplete }

@@ -174,7 +174,9 @@ describe("a config change", () => {
   it("depends on the cleanup policy that made it harmless", async () => {
     await fill(topic, { "cleanup.policy": "compact" })
     const plan = await configure({ "retention.ms": "1d" })
-    expect(lossesOf(plan)).toEqual([])
+    expect([lossesOf(plan), plan.warnings]).toEqual([[], []])
+    expect(plan.findings).toMatchObject([{ reason: { _tag: "retention-without-delete" } }])
+    expect((await configure({}, ["cleanup.policy"])).warnings).toEqual(["This change can delete records of orders."])
     expect(lossesOf(await configure({}, ["cleanup.policy"]))).toEqual([[topic, 5]])
     await admin.alterConfigs({ kind: "topic", name: topic, reset: ["cleanup.policy"] })
     await expect(admin.applyPlan(plan)).rejects.toMatchObject(stale("cleanup.policy"))
