@@ -91,7 +91,7 @@ const registry = (use: (permissions: Permissions) => unknown) =>
   })
 
 it("exactly the requests that return data are authorized again", () => {
-  const returnsData = /Describe|List|Fetch|Find|Heartbeat|Metadata|LeaderEpoch|JoinGroup|SyncGroup/
+  const returnsData = /Describe|Preview|List|Fetch|Find|Heartbeat|Metadata|LeaderEpoch|JoinGroup|SyncGroup/
   for (const guard of GUARDS.values()) expect(guard.returnsData, guard.api.name).toBe(returnsData.test(guard.api.name))
 })
 
