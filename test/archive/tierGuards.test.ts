@@ -1,8 +1,10 @@
 /** What protects offloaded records from a wrong clock, an extreme config, a freed buffer and a repaired journal. */
+import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
+import { PreviewConfigsApi } from "@chronik-effect/core/protocol/private/PreviewConfigs.ts"
 import { readPartitions, releaseReads } from "@chronik-effect/server/handlers/fetch/FetchRead.ts"
 import type { FetchTarget } from "@chronik-effect/server/handlers/fetch/FetchTargets.ts"
 import { Partitions } from "@chronik-effect/server/replication/Partitions.ts"
-import { type CachedRead, TieredLogs } from "@chronik-effect/server/replication/TieredLogs.ts"
+import { type CachedRead, TieredLogs, TierUnavailable } from "@chronik-effect/server/replication/TieredLogs.ts"
 import { Retention } from "@chronik-effect/server/storage/cleaning/Retention.ts"
 import { Context, Effect, Logger } from "effect"
 import { expect, test, vi } from "vitest"
@@ -26,6 +28,20 @@ test("a clock that jumps a year ahead expires no offloaded record, and the node 
   await Effect.runPromise(Effect.provide(Effect.andThen(round, round), logger))
   expect([node.log.logStartOffset, node.log.localStartOffset]).toEqual([0, 1])
   expect(warnings).toEqual([expect.stringContaining("The clock has jumped ahead by 365 days")])
+})
+
+test("a node previews no retention of a log whose catalog it cannot read", async () => {
+  await using node = await startTieredNode()
+  await node.write(node.topic, "a", { timestamp: Date.now() - 2 * DAY_MS }).then(node.sync)
+  const configs = [{ name: "retention.ms", value: String(DAY_MS) }]
+  const request = { resourceType: 2, resourceName: "orders", configs, replicas: [{ topic: "orders", partition: 0 }] }
+  const preview = async () => (await node.peer.call(PreviewConfigsApi, 0, request)).replicas
+  expect(await preview()).toMatchObject([{ errorCode: ErrorCode.NONE, expiredOffset: 1 }])
+  // A node keeps its catalog in memory, so a fault of the store would not do.
+  const unavailable = Effect.fail(new TierUnavailable({ message: "The archive lacks records." }))
+  const tiers = Context.get(node.services, TieredLogs)
+  vi.spyOn(tiers, "extents").mockReturnValue(unavailable)
+  expect(await preview()).toMatchObject([{ errorCode: ErrorCode.NOT_LEADER_OR_FOLLOWER }])
 })
 
 test("the largest retention.ms expires nothing, and leaves retention.bytes in effect (KAFKA-17995)", async () => {

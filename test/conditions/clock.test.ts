@@ -66,6 +66,32 @@ it("deletes nothing in a dry run, not even what has expired without a doubt", as
   expect(await site.run("consume", topic)).toBe("old\n")
 })
 
+it("says in a plan which records stay until the time is accepted", async () => {
+  await using site = new Site()
+  const { admin } = await site.start()
+  await admin.createTopic({ topic, configs: { "retention.ms": "-1" } })
+  await admin.produce({ topic, records: [{ value: "x" }] })
+  shiftClock(site, 10 * DAY_MS)
+  const plan = await admin.plan({ call: "alterConfigs", kind: "topic", name: topic, set: { "retention.ms": "5d" } })
+  expect(plan.effects.at(-1)).toMatchObject({ when: [{ event: "clock-trusted", count: 1 }] })
+})
+
+it.each([
+  ["is shorter", 5],
+  ["only ends the protection of unfinished jobs", 7]
+])("accepting the time leaves the undo minute to a retention that %s", async (_, days) => {
+  await using site = new Site()
+  const { admin } = await site.start()
+  for (const name of [topic, "other"]) {
+    await admin.createTopic({ topic: name })
+    await admin.produce({ topic: name, records: [{ value: "x" }] })
+  }
+  shiftClock(site, 10 * DAY_MS)
+  await admin.alterConfigs({ kind: "topic", name: topic, set: { "retention.ms": days * DAY_MS } })
+  expect(await admin.acceptClock()).toMatchObject({ changed: true })
+  expect([await site.run("consume", topic), await site.run("consume", "other")]).toEqual(["x\n", ""])
+})
+
 it("counts the offsets that accepting the time would delete, but not those committed after the jump", async () => {
   await using site = new Site()
   const { admin } = await site.start()

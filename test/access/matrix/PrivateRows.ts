@@ -40,6 +40,16 @@ export const PRIVATE_ROWS: ReadonlyArray<KafkaRow> = [
     given,
     request: ({ topic, group }) => ({ resourceType: 32, resourceName: group, replicas: [{ topic, partition: 0 }] })
   }),
+  reads("PreviewConfigs", ["DESCRIBE_CONFIGS topic", "DESCRIBE topic"], {
+    variant: "with a replica of a hidden topic",
+    given,
+    allowed: "TOPIC_AUTHORIZATION_FAILED",
+    request: ({ topic }) => ({
+      resourceType: 2,
+      resourceName: topic,
+      replicas: [topic, "hidden"].map((name) => ({ topic: name, partition: 0 }))
+    })
+  }),
   // It runs the guard of the request that it validates, and returns a denial as its result.
   reads("ValidateRequest", [], { allowed: "UNSUPPORTED_VERSION", request: () => ({ apiKey: 3 }) }),
   changes("AlterMembership", ["ALTER_CONFIGS cluster"], { request: () => ({ nodeId: 9, membership: "observer" }) })

@@ -6,6 +6,7 @@ import { startBroker } from "@chronik-effect/testkit/index.ts"
 import { expect, test } from "vitest"
 import { LAUNCHER } from "../../../../test/support/Launcher.ts"
 import { commandLine, type Printed } from "../../../cli/test/commands/CommandLine.ts"
+import { INPUT_BYTES_MAX } from "../../src/apply/Inputs.ts"
 import { remarkLines } from "../../src/apply/Report.ts"
 import { readStateFile } from "../../src/apply/StateFile.ts"
 import { directoryWith, fileWith } from "./Files.ts"
@@ -90,6 +91,11 @@ test.each<[string, string | Uint8Array, boolean]>([
 test.skipIf(process.platform === "win32")("a file that cannot be read may have entries", () => {
   const directory = directoryWith({ "a.yaml": topic("a") })
   symlinkSync("gone", join(directory, "team"))
+  expect(read(directory).gaps).toMatchObject([{ reason: { _tag: "file-skipped" } }])
+})
+
+test("a file that is too large to search may have entries", () => {
+  const directory = directoryWith({ "a.yaml": topic("a"), team: topic("b").padEnd(INPUT_BYTES_MAX + 1) })
   expect(read(directory).gaps).toMatchObject([{ reason: { _tag: "file-skipped" } }])
 })
 

@@ -1,20 +1,35 @@
-/** The checks of a creation, a write and a reset need no permission beyond that of the operation, and cause no denial. */
+/** Plans, and the checks of a creation, a write and a reset, need no permission beyond that of the operation, and cause no denial. */
 import { connectAdmin } from "@chronik-effect/admin/promises.ts"
-import { startBroker } from "@chronik-effect/testkit/index.ts"
+import { type KafkaClient, makeKafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
+import { waitTopicOf } from "@chronik-effect/client/jobs/JobTopics.ts"
+import { type Broker, startBroker } from "@chronik-effect/testkit/index.ts"
+import { Effect } from "effect"
 import { expect, it, vi } from "vitest"
 import { commandLine } from "../../../cli/test/commands/CommandLine.ts"
+import { prepare } from "../../src/engine/Engine.ts"
+import { KINDS } from "../../src/kinds/Kinds.ts"
 import { fileWith } from "../apply/Files.ts"
+
+const SECURED = {
+  adminPort: 0,
+  logLevel: "info",
+  users: { root: "secret", alice: "secret" },
+  config: { "authorizer.class.name": "standard", "super.users": "User:root", "audit.log.enable": true }
+} as const
+
+const describing = (resourceType: "topic" | "group", resourceName: string) =>
+  ({ principal: "User:alice", operation: "describe", resourceType, resourceName }) as const
+
+/** Works as the command line does. The admin API gives a plan only to a user who may make the change. */
+function asAlice<A, E>({ bootstrap }: Broker, use: (client: KafkaClient) => Effect.Effect<A, E>): Promise<A> {
+  const client = makeKafkaClient({ bootstrap, login: { user: "alice", password: "secret" } })
+  return Effect.runPromise(Effect.scoped(Effect.flatMap(client, use)))
+}
 
 it("checks what a user with the least permissions may see", async () => {
   const lines: Array<string> = []
   using _log = vi.spyOn(console, "error").mockImplementation((...words) => void lines.push(words.join(" ")))
-  await using broker = await startBroker({
-    adminPort: 0,
-    logLevel: "info",
-    schemaRegistry: true,
-    users: { root: "secret", alice: "secret" },
-    config: { "authorizer.class.name": "standard", "super.users": "User:root", "audit.log.enable": true }
-  })
+  await using broker = await startBroker({ ...SECURED, schemaRegistry: true })
   const allow = { principal: "User:alice", resourceName: "*" }
   await broker.adminClient.createAcls({
     acls: [
@@ -51,4 +66,39 @@ it("checks what a user with the least permissions may see", async () => {
 
   await commandLine("topic", "describe", topic, ...login)
   await expect.poll(() => denials().length).toBeGreaterThan(before)
+})
+
+it("a user who may describe a topic, but not delete it, sees that in the plan and causes no denial", async () => {
+  const lines: Array<string> = []
+  using _log = vi.spyOn(console, "error").mockImplementation((...words) => void lines.push(words.join(" ")))
+  await using broker = await startBroker({ ...SECURED, topics: ["orders"] })
+  // The plan also looks for the topic's waiting jobs.
+  await broker.adminClient.createAcls({
+    acls: ["orders", waitTopicOf("orders")].map((name) => describing("topic", name))
+  })
+  const { plan } = await asAlice(broker, (client) =>
+    prepare(KINDS.deleteTopic, client, { call: "deleteTopic", topic: "orders" })
+  )
+  expect(plan.findings.filter(({ level }) => level === "warning")).toMatchObject([
+    { reason: { _tag: "not-permitted" }, message: expect.stringContaining("TOPIC_AUTHORIZATION_FAILED") }
+  ])
+  expect(plan.warnings).toEqual([])
+  expect((await broker.adminClient.topic({ topic: "orders" })).partitions).toHaveLength(1)
+
+  // The log keeps its order, so a denial of the plan would come before this one.
+  await asAlice(broker, (client) => Effect.ignore(client.metadata(["hidden"])))
+  const denials = () => lines.filter((line) => /denied/i.test(line))
+  await expect.poll(() => denials().join()).toContain("hidden")
+  expect(denials().filter((line) => !line.includes("hidden"))).toEqual([])
+})
+
+it("the records that a share group holds are unknown to a user who may not see the topic's configs", async () => {
+  const [topic, group] = ["jobs", "workers"]
+  await using broker = await startBroker({ ...SECURED, logLevel: "none", topics: [topic] })
+  await broker.adminClient.resetGroup({ group, topics: [{ topic }], to: "earliest", share: true })
+  await broker.adminClient.createAcls({ acls: [describing("topic", topic), describing("group", group)] })
+  const { plan } = await asAlice(broker, (client) => prepare(KINDS.deleteGroup, client, { call: "deleteGroup", group }))
+  expect(plan.unknowns).toContainEqual(
+    expect.stringMatching(/expired records of jobs stay only for this group.*"describe-configs"/)
+  )
 })

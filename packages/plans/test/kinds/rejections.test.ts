@@ -1,6 +1,11 @@
 /** A plan names the rejection that its change would get, and finds it without making the change. */
+import { makeKafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
+import { rehearse } from "@chronik-effect/client/connection/Rehearsal.ts"
 import type { Change } from "@chronik-effect/core/admin/PlanRpcs.ts"
-import { startBroker } from "@chronik-effect/testkit/index.ts"
+import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
+import { DeleteRecordsApi } from "@chronik-effect/core/protocol/messages/21_DeleteRecords.ts"
+import { startBroker, startCluster } from "@chronik-effect/testkit/index.ts"
+import { Effect } from "effect"
 import { afterAll, expect, it } from "vitest"
 
 const topic = "orders"
@@ -40,4 +45,16 @@ it.each<Change>([
   expect([findings.filter(({ reason }) => reason._tag === "change-rejected"), unknowns]).toEqual([[], []])
   expect((await admin.group({ group: "billing" })).positions).toMatchObject([{ committed: 0, lag: 1 }])
   expect(await admin.users()).toEqual([])
+})
+
+it("a node that does not lead the partition neither accepts nor rejects its change", async () => {
+  await using cluster = await startCluster({ topics: [topic] })
+  const { leader } = (await cluster.adminClient.topic({ topic })).partitions[0]!
+  const request = { topics: [{ name: topic, partitions: [{ partitionIndex: 0, offset: 0 }] }] }
+  const rehearsed = Effect.flatMap(makeKafkaClient({ bootstrap: cluster.bootstrap }), (client) =>
+    client.atBroker(leader === 1 ? 2 : 1, (one) => Effect.result(rehearse(one.request(DeleteRecordsApi, request))))
+  )
+  expect(await Effect.runPromise(Effect.scoped(rehearsed))).toMatchObject({
+    failure: { code: ErrorCode.NOT_LEADER_OR_FOLLOWER }
+  })
 })
