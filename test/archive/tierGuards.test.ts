@@ -41,7 +41,7 @@ test("a node previews no retention of a log whose catalog it cannot read", async
   const unavailable = Effect.fail(new TierUnavailable({ message: "The archive lacks records." }))
   const tiers = Context.get(node.services, TieredLogs)
   vi.spyOn(tiers, "extents").mockReturnValue(unavailable)
-  expect(await preview()).toMatchObject([{ errorCode: ErrorCode.NOT_LEADER_OR_FOLLOWER }])
+  expect(await preview()).toMatchObject([{ errorCode: ErrorCode.KAFKA_STORAGE_ERROR }])
 })
 
 test("the largest retention.ms expires nothing, and leaves retention.bytes in effect (KAFKA-17995)", async () => {

@@ -48,5 +48,6 @@ export const rehearse = Effect.fnUntraced(function* (
   const ended = Effect.catch(Effect.as(gated, undefined), (error) =>
     error.retriable ? Effect.fail(error) : Effect.succeed(error)
   )
-  return yield* Effect.raceFirst(ended, Deferred.await(verdict))
+  // A trace must not show a change that was not made.
+  return yield* Effect.raceFirst(Effect.withTracerEnabled(ended, false), Deferred.await(verdict))
 })

@@ -11,9 +11,10 @@ import { EARLIEST_LOCAL } from "@chronik-effect/client/admin/TopicAdmin.ts"
 import { brokerError, type ClientError, clientError } from "@chronik-effect/client/connection/ClientError.ts"
 import type { KafkaClient, TopicMetadata } from "@chronik-effect/client/connection/KafkaClient.ts"
 import { type Range, scan } from "@chronik-effect/client/jobs/Pages.ts"
-import { booleanOf } from "@chronik-effect/core/config/ConfigDefinition.ts"
+import { booleanOf, invalidReason } from "@chronik-effect/core/config/ConfigDefinition.ts"
 import { type LossConfigs, type Threat, threatOf } from "@chronik-effect/core/config/DataLoss.ts"
 import { TIERED } from "@chronik-effect/core/config/TierConfigs.ts"
+import { TOPIC_CONFIGS } from "@chronik-effect/core/config/TopicConfig.ts"
 import { retentionRulesOf } from "@chronik-effect/core/config/TopicSettings.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { DescribeLogDirsApi } from "@chronik-effect/core/protocol/messages/35_DescribeLogDirs.ts"
@@ -63,7 +64,12 @@ export interface Loss {
 }
 
 const lossConfigsOf = (values: Values): LossConfigs => ({
-  text: (name) => values(name).text ?? UNKNOWN_LIMITS[name] ?? "",
+  text: (name) => {
+    const { text } = values(name)
+    // Only a new plan validates its change first. The broker rejects such a value later.
+    const isInvalid = name in UNKNOWN_LIMITS && invalidReason(TOPIC_CONFIGS.get(name)!, text ?? "") !== undefined
+    return (isInvalid ? undefined : text) ?? UNKNOWN_LIMITS[name] ?? ""
+  },
   hasRetentionTime: values("retention.ms").isSet
 })
 

@@ -57,11 +57,14 @@ it("warns about the first and the last ACL of an open resource, and about no oth
   expect((await run("root", "acl add * read --topic orders --deny")).stderr).toContain("only super users will keep")
 })
 
-it.each(["rebalance", "transfer-leadership 1"])("the dry run of cluster %s needs its permission", async (line) => {
-  await admin.createAcls({ acls: [{ ...ALTER, principal: "User:alice", operation: "describe" }] })
-  const denied = { code: 1, stderr: expect.stringContaining("CLUSTER_AUTHORIZATION_FAILED") }
-  expect(await run("alice", `cluster ${line} --dry-run`)).toMatchObject(denied)
-})
+it.each(["rebalance", "transfer-leadership 1"])(
+  "the dry run of cluster %s warns about a missing permission",
+  async (line) => {
+    await admin.createAcls({ acls: [{ ...ALTER, principal: "User:alice", operation: "describe" }] })
+    const denied = { code: 0, stderr: expect.stringMatching(/not make it.*CLUSTER_AUTHORIZATION_FAILED/) }
+    expect(await run("alice", `cluster ${line} --dry-run`)).toMatchObject(denied)
+  }
+)
 
 it("the dry run of a transfer fails on a standalone node, as the real run does", async () => {
   const rejected = { code: 1, stderr: expect.stringContaining("it is not part of a cluster") }
