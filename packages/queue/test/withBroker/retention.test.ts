@@ -191,7 +191,9 @@ it.each([
   await shared.produce(t.topic, { value: "2", timestamp: Date.now() - 20 * DAYS })
   const plan = await shared.adminClient.plan({ call: "alterConfigs", kind, name: kind === "topic" ? t.topic : "", set })
   const warnings = plan.warnings.join()
-  expect(Number(/deletes (\d) records? of/.exec(warnings)?.[1] ?? 0)).toBe(count)
+  // The finished job shares its segment with the unfinished one, so alone it has to wait.
+  const parts = plan.effects.flatMap(({ topic, when = [] }) => (topic === t.topic ? when : []))
+  expect(parts).toMatchObject(count === 0 ? [] : [{ count, event: count === 1 ? "segment-expiry" : "undo-delay" }])
   expect(warnings.includes(`have not read: ${t.topic} (1 record)`)).toBe(count === 2 && kind === "topic")
   await shared.adminClient.applyPlan(plan)
   expect((await t.later(t.topic))[0]!.includes("2")).toBe(count < 2)
