@@ -20,14 +20,19 @@ const LIMITS = { durationMsMax: 15_000 }
 const INDEXES: ReadonlyArray<number> = Array.from({ length: NODES }, (_, node) => node)
 
 export class Story {
-  /** The conditions that the cluster rightly has between its faults. */
-  lasting: ReadonlyArray<ConditionCode> = []
+  #lasting: ReadonlyArray<ConditionCode> = []
   readonly #site: Site
   /** The node that is upgraded first. It is never killed afterward, so that a leak has time to show. */
   #survivor: number | undefined
 
   constructor(site: Site) {
     this.#site = site
+  }
+
+  /** The conditions that the cluster rightly has between its faults. The release's nodes do not report on their groups. */
+  get lasting(): ReadonlyArray<ConditionCode> {
+    const isUpgraded = this.#site.nodes.processes.every(({ entry }) => entry === FAULTY_NODE)
+    return isUpgraded ? this.#lasting : [...this.#lasting, "groups-unchecked"]
   }
 
   plan(workloads: Plan["workloads"]): Plan {
@@ -72,7 +77,7 @@ export class Story {
     await nodes.ready()
     await untilHealthy(nodes.operator, WAIT_MS_MAX)
     // The lost cluster's timeline stays until it expires.
-    this.lasting = ["archive-old-timelines"]
+    this.#lasting = ["archive-old-timelines"]
     const report: Record<string, Totals> = {}
     for (const [name, load] of loads) {
       note(`checking ${name} in the restored cluster`)
@@ -92,7 +97,7 @@ export class Story {
       end: () => {
         node.entry = FAULTY_NODE
         node.flags = [...node.flags, "--hold-upgrade"]
-        this.lasting = ["unfinished-upgrade"]
+        this.#lasting = ["unfinished-upgrade"]
         return stop.end()
       }
     }
@@ -109,7 +114,7 @@ export class Story {
       strike: async () => {
         for (const node of nodes.processes) assert.equal(formatOf(node), RELEASE.format, "the hold has ended early")
         await this.#site.run("cluster", "finish-upgrade")
-        this.lasting = []
+        this.#lasting = []
       },
       end: () => this.#reaches(FORMATS.at(-1)!.format)
     }
