@@ -25,20 +25,21 @@ const withoutHolds = <A>(measure: () => A): A => {
   }
 }
 
-/** Offers 2,400 requests per second at random times to node 1, whose first fsync is slow. */
-const stream = (scene: Scene, producer: Producer, requests = 600) => {
+/** Offers requests at random times to the first nodes in turn, one per producer. The first fsync is slow. */
+const stream = (scene: Scene, producers: ReadonlyArray<Producer>, { requests = 600, perMs = 2.4 } = {}) => {
   const { nodes } = scene.cluster
   const syncs = () => nodes.reduce((sum, { node }) => sum + scene.cluster.disk(node).synced, 0)
   const random = new Prng(1)
   const before = syncs()
   for (const i of range(requests)) {
     if (i === 0) for (const { node } of nodes) scene.cluster.disk(node).slowDown(5)
-    if (i === 5) for (const { node } of nodes) scene.cluster.disk(node).slowDown(1)
-    producer.send(nodes.length * (i % 5))
-    scene.pass(-Math.log(1 - random.fraction()) / 2.4)
+    if (i === 5 * producers.length) for (const { node } of nodes) scene.cluster.disk(node).slowDown(1)
+    const leader = i % producers.length
+    producers[leader]!.send(nodes.length * (i % 5) + leader)
+    scene.pass(-Math.log(1 - random.fraction()) / perMs)
   }
-  scene.until("all requests have ended", () => producer.inFlight === 0)
-  const sorted = producer.latenciesMs.splice(0).sort((a, b) => a - b)
+  scene.until("all requests have ended", () => producers.every(({ inFlight }) => inFlight === 0))
+  const sorted = producers.flatMap(({ latenciesMs }) => latenciesMs.splice(0)).sort((a, b) => a - b)
   const result = { syncs: syncs() - before, medianMs: sorted[sorted.length >> 1]!, longestMs: sorted.at(-1)! }
   print({ nodes: nodes.length, requests: sorted.length, ...result })
   return result
@@ -77,8 +78,8 @@ describe.each([1, 3])("on %i nodes", (nodes) => {
   it("a streaming producer needs far fewer syncs, and its next lone requests are not delayed", () =>
     withTopic(nodes, 15, (scene) => {
       const producer = new Producer(scene, 1)
-      const prompt = withoutHolds(() => stream(scene, producer))
-      const held = stream(scene, producer)
+      const prompt = withoutHolds(() => stream(scene, [producer]))
+      const held = stream(scene, [producer])
       expect(held.syncs).toBeLessThan(0.5 * prompt.syncs)
       expect(held.medianMs).toBeLessThan(prompt.medianMs + 1)
       expect(held.longestMs).toBeLessThan(4)
@@ -102,9 +103,39 @@ describe.each([1, 3])("on %i nodes", (nodes) => {
     withTopic(nodes, 15, (scene) => {
       const producer = new Producer(scene, 1)
       for (const node of new Set([1, nodes])) {
-        const count = () => countSent(scene, { node, thinkMs: 4 }, () => stream(scene, producer, 300))
+        const count = () => countSent(scene, { node, thinkMs: 4 }, () => stream(scene, [producer], { requests: 300 }))
         expect(count() / withoutHolds(count), `node ${node}`).toBeGreaterThan(0.95)
       }
+    }))
+})
+
+describe("with a leader and a producer on each of three nodes", () => {
+  const play = (measure: (scene: Scene, producers: ReadonlyArray<Producer>) => void) =>
+    withTopic(3, 15, (scene) =>
+      measure(
+        scene,
+        range(3).map((i) => new Producer(scene, i + 1))
+      )
+    )
+
+  it.each([
+    // At this rate, no connection fills most of a window during a hold, so the rule saves nothing.
+    { perMs: 2.4, syncsMax: 1.01 },
+    { perMs: 7.2, syncsMax: 0.5 }
+  ])("$perMs requests per ms need at most $syncsMax times the syncs", ({ perMs, syncsMax }) =>
+    play((scene, producers) => {
+      const load = () => stream(scene, producers, { requests: 900, perMs })
+      const [prompt, held] = [withoutHolds(load), load()]
+      expect(held.syncs).toBeLessThanOrEqual(syncsMax * prompt.syncs)
+      expect(held.medianMs).toBeLessThan(prompt.medianMs + 1)
+      expect(held.longestMs).toBeLessThan(5)
+    })
+  )
+
+  it("a sender that waits for each response is not delayed", () =>
+    play((scene, producers) => {
+      const count = () => countSent(scene, {}, () => stream(scene, producers, { requests: 450, perMs: 7.2 }))
+      expect(count() / withoutHolds(count)).toBeGreaterThan(0.95)
     }))
 })
 
