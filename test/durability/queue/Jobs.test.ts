@@ -16,14 +16,16 @@ it("allows a redelivery until an acceptance is confirmed", () => {
   expect(() => check(["started", "returned", "accept", "started"])).toThrow("delivered after")
 })
 
-it("allows one late delivery if a node was paused during the confirmation", () => {
-  const late = (count: number, fromMs: number) => () => {
-    const events = ["started", "returned", "accept", ...Array(count).fill("started")].map((type) => ({ ...JOB, type }))
-    return checkJobs(new Map([[JOB.record, JOB.job]]), events, [], [], [{ fromMs, toMs: fromMs + 1 }])
+it("allows one late delivery if its fetch was sent before the confirmation, and a node was paused during it", () => {
+  const late = (count: number, fromMs: number, fetchSentAtMs?: number) => () => {
+    const ended = (["started", "returned", "accept"] as const).map((type) => ({ ...JOB, type }))
+    const runs = Array(count).fill({ ...JOB, type: "started", atMs: 5, fetchSentAtMs })
+    return checkJobs(new Map([[JOB.record, JOB.job]]), [...ended, ...runs], [], [], [{ fromMs, toMs: fromMs + 1 }])
   }
-  expect(late(1, 0)()).toMatchObject({ accepted: 1, deliveries: 2 })
-  expect(late(2, 0)).toThrow("delivered after")
-  for (const fromMs of [-2, 1]) expect(late(1, fromMs)).toThrow("delivered after")
+  expect(late(1, 0, -1)()).toMatchObject({ accepted: 1, deliveries: 2, lateDeliveries: 1 })
+  for (const sentAtMs of [1, undefined]) expect(late(1, 0, sentAtMs)).toThrow("delivered after")
+  expect(late(2, 0, -1)).toThrow("delivered after")
+  for (const fromMs of [-2, 1]) expect(late(1, fromMs, -1)).toThrow("delivered after")
 })
 
 it("requires a job that never succeeded to be a dead letter, after its last attempt", () => {
@@ -77,4 +79,8 @@ it("finds delayed jobs that are early, lost or repeated without a fault in their
   expect(() => checkDelayed(sent, [start, { ...start, offset: 1 }], [])).toThrow("moved twice")
   expect(() => checkDelayed(sent, [{ ...start, jobId: "b" }], [])).toThrow("changed its id")
   expect(() => checkDelayed(sent, [start, { ...start, type: "accept" }, start], [])).toThrow("ran again after")
+  const late = (fetchSentAtMs: number) => () =>
+    checkDelayed(sent, [start, { ...start, type: "accept" }, { ...start, fetchSentAtMs }], [], [{ fromMs: 0, toMs: 9 }])
+  expect(late(4)()).toMatchObject({ lateDelayedDeliveries: 1 })
+  expect(late(6)).toThrow("ran again after")
 })

@@ -17,7 +17,13 @@ const POISON: ReadonlySet<Kind> = new Set(["crashes", "hangs", "throws", "reject
 export const kindOf = (job: number): Kind =>
   (Object.keys(PERIODS) as Array<Kind>).find((kind) => job % PERIODS[kind] === 0)!
 
-export interface JobEvent {
+export interface Times {
+  readonly atMs: number
+  /** For a handler's start: when its worker sent the fetch that delivered the job. */
+  readonly fetchSentAtMs?: number
+}
+
+export interface JobEvent extends Times {
   /** A handler has started, returned or failed, or the broker has confirmed an acknowledgement. */
   readonly type: "started" | "returned" | "failed" | "accept" | "release" | "reject"
   /** `partition@offset`. */
@@ -27,7 +33,6 @@ export interface JobEvent {
   readonly pid: number
   /** Numbers the handler's calls in one process. */
   readonly call: number
-  readonly atMs: number
 }
 
 /** A time in which a node was paused. */
@@ -73,15 +78,32 @@ const retryLatenessMs = (events: ReadonlyArray<JobEvent>, copies: number): Reado
   })
 }
 
-/** A paused leader may hold one delivery that it had committed, and send it after its successor's confirmation. */
-const runsAfter = (
-  confirmedAt: number,
-  events: ReadonlyArray<JobEvent | DelayedEvent>,
-  pauses: ReadonlyArray<Pause>
-): boolean => {
-  const { atMs } = events[confirmedAt]!
-  const held = pauses.some(({ fromMs, toMs }) => fromMs <= atMs && atMs <= toMs) ? 1 : 0
-  return events.slice(confirmedAt).filter(({ type }) => type === "started").length > held
+type Event = JobEvent | DelayedEvent
+
+/** Returns a job's last confirmation, if it has arrived, and the runs after it. */
+const endOf = (events: ReadonlyArray<Event>, confirmedAt: number | undefined) => {
+  const [confirmation, ...later] = confirmedAt === undefined || confirmedAt < 0 ? [] : events.slice(confirmedAt)
+  return { confirmation, lateRuns: later.filter(({ type }) => type === "started") }
+}
+
+/** The job's record and each of its copies end once. */
+const jobEndOf = (events: ReadonlyArray<JobEvent>, copies: number) => endOf(events, distinctEnds(events)[copies])
+
+const delayedEndOf = (events: ReadonlyArray<DelayedEvent>) =>
+  endOf(
+    events,
+    events.findIndex(({ type }) => type === "accept")
+  )
+
+/**
+ * A fetch that is sent after a confirmation never gets the job. A paused leader may hold its response to one earlier
+ * fetch, and send it after its successor's confirmation.
+ */
+const isRedelivered = ({ confirmation, lateRuns }: ReturnType<typeof endOf>, pauses: ReadonlyArray<Pause>): boolean => {
+  if (confirmation === undefined || lateRuns.length === 0) return false
+  const { atMs } = confirmation
+  const wasPaused = pauses.some(({ fromMs, toMs }) => fromMs <= atMs && atMs <= toMs)
+  return !(wasPaused && lateRuns.length === 1 && lateRuns[0]!.fetchSentAtMs! <= atMs)
 }
 
 const problemOf = (
@@ -91,10 +113,7 @@ const problemOf = (
   copies: number,
   pauses: ReadonlyArray<Pause>
 ): string | undefined => {
-  // The job's record and each of its copies end once.
-  const confirmedAt = distinctEnds(events)[copies]
-  if (confirmedAt !== undefined && runsAfter(confirmedAt, events, pauses))
-    return "was delivered after its acknowledgement was confirmed"
+  if (isRedelivered(jobEndOf(events, copies), pauses)) return "was delivered after its acknowledgement was confirmed"
   if ([...events, ...letters].some((one) => one.job !== job)) return "has changed its value"
   if (retryLatenessMs(events, copies).some((ms) => ms < 0)) return "was retried early"
   // A copy has a delivery count of its own.
@@ -128,7 +147,8 @@ export const checkJobs = (
     acceptedUnconfirmed: 0,
     deadPoison: 0,
     deadOthers: 0,
-    timedRetries: 0
+    timedRetries: 0,
+    lateDeliveries: 0
   }
   for (const record of [...eventsOf.keys(), ...lettersOf.keys()])
     if (!jobs.has(record)) throw new Error(`${record} was delivered, but is not in the log`)
@@ -136,6 +156,7 @@ export const checkJobs = (
     const [own, letters] = [eventsOf.get(record) ?? [], lettersOf.get(record) ?? []]
     const copies = copiesOf.get(record)?.length ?? 0
     totals.timedRetries += retryLatenessMs(own, copies).length
+    totals.lateDeliveries += jobEndOf(own, copies).lateRuns.length
     const problem = problemOf(job, own, letters, copies, pauses)
     if (problem !== undefined)
       throw new Error(`job ${job} at ${record} ${problem}: ${JSON.stringify([...own, ...letters])}`)
@@ -151,12 +172,11 @@ export interface DelayedJob {
   readonly dueMs: number
 }
 
-export interface DelayedEvent extends DelayedJob {
+export interface DelayedEvent extends DelayedJob, Times {
   /** A handler has started, or the broker has confirmed an outcome. */
   readonly type: "started" | "accept" | "release" | "reject"
   readonly jobId: string
   readonly offset: number
-  readonly atMs: number
 }
 
 const delayedProblemOf = (
@@ -168,9 +188,7 @@ const delayedProblemOf = (
   if (first.atMs < first.dueMs) return `started ${first.dueMs - first.atMs} ms early`
   if (events.some(({ offset }) => offset !== first.offset)) return "was moved twice"
   if (events.some((event) => event.jobId !== (jobId ?? first.jobId))) return "has changed its id"
-  const confirmedAt = events.findIndex(({ type }) => type === "accept")
-  const isRepeated = confirmedAt >= 0 && runsAfter(confirmedAt, events, pauses)
-  return isRepeated ? "ran again after its acceptance was confirmed" : undefined
+  return isRedelivered(delayedEndOf(events), pauses) ? "ran again after its acceptance was confirmed" : undefined
 }
 
 /**
@@ -183,7 +201,9 @@ export const checkDelayed = (
   dead: ReadonlyArray<DelayedJob>,
   pauses: ReadonlyArray<Pause> = []
 ): Readonly<Record<string, number>> => {
+  let lateDelayedDeliveries = 0
   for (const [id, own] of Map.groupBy(events, (event) => event.id)) {
+    lateDelayedDeliveries += delayedEndOf(own).lateRuns.length
     const problem = delayedProblemOf(own, sent.get(id), pauses)
     if (problem !== undefined) throw new Error(`delayed job ${id} ${problem}: ${JSON.stringify(own)}`)
   }
@@ -195,6 +215,7 @@ export const checkDelayed = (
     delayed: sent.size,
     delayedDead: dead.length,
     delayedRepeats: starts.length + dead.length - ended.size,
+    lateDelayedDeliveries,
     latenessMsMax: starts.reduce((ms, { atMs, dueMs }) => Math.max(ms, atMs - dueMs), 0)
   }
 }

@@ -8,6 +8,7 @@ import { once } from "node:events"
 import { openSync, writeSync } from "node:fs"
 import { setTimeout as pause } from "node:timers/promises"
 import type * as Library from "@chronik-effect/queue/index.ts"
+import { watchFetches } from "./Fetches.ts"
 import {
   DELAYED_TOPIC,
   type DelayedEvent,
@@ -17,7 +18,8 @@ import {
   type JobEvent,
   kindOf,
   LOCK_MS,
-  RETRY
+  RETRY,
+  type Times
 } from "./Jobs.ts"
 
 /** A variable, because the type check must not depend on a build. */
@@ -25,12 +27,18 @@ const LIBRARY: string = "chronik-effect/queue"
 const WORK_MS_MAX = 400
 const RETRY_MS = 500
 
+const fetchSentAtMs = watchFetches()
 const { connectQueue, RejectJob }: typeof Library = await import(LIBRARY)
 const journal = openSync(process.argv[3]!, "a")
 const delayedJournal = openSync(`${process.argv[3]}-delayed`, "a")
 
 const calls = new WeakMap<object, number>()
 let callCount = 0
+
+const timesOf = (type: JobEvent["type"], value: unknown): Times => ({
+  atMs: Date.now(),
+  ...(type === "started" && { fetchSentAtMs: fetchSentAtMs(value) })
+})
 
 const report = (job: Library.Job<number | undefined>, type: JobEvent["type"]): void => {
   const { partition, offset, value, attempt } = job
@@ -42,13 +50,13 @@ const report = (job: Library.Job<number | undefined>, type: JobEvent["type"]): v
     attempt,
     pid: process.pid,
     call: calls.get(job)!,
-    atMs: Date.now()
+    ...timesOf(type, value)
   }
   writeSync(journal, `${JSON.stringify(event)}\n`)
 }
 
 const reportDelayed = ({ value, id, offset }: Library.Job<DelayedJob | undefined>, type: DelayedEvent["type"]) =>
-  writeSync(delayedJournal, `${JSON.stringify({ ...value, type, jobId: id, offset, atMs: Date.now() })}\n`)
+  writeSync(delayedJournal, `${JSON.stringify({ ...value, type, jobId: id, offset, ...timesOf(type, value) })}\n`)
 
 const handle = async (job: Library.Job<number>): Promise<void> => {
   report(job, "started")

@@ -1,6 +1,6 @@
 /**
  * Worker processes on the queue library. Some jobs throw, hang, are rejected or crash their worker. Every record must
- * end accepted or in the dead-letter topic, and none may be delivered after its acknowledgement was confirmed.
+ * end accepted or in the dead-letter topic, and no fetch may get one after its acknowledgement was confirmed.
  * No delayed job or retry may be early or lost (`queue/Jobs`).
  */
 import { rmSync } from "node:fs"
