@@ -1,10 +1,13 @@
-# Runs the steps that `.ci/run --full` adds, each in a job of its own.
+# Runs the steps that `.ci/run --full` adds every night, and those of `--weekly` on Sundays. Each has a job of its own.
 name: Full
 
 on:
   schedule:
     - cron: "17 2 * * *"
+    - cron: "17 8 * * 0"
   workflow_dispatch:
+    inputs:
+      level: { type: choice, options: [full, weekly], description: The steps to run }
   workflow_call:
 
 permissions:
@@ -31,7 +34,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        step: ${{ fromJSON(needs.list.outputs.levels).full }}
+        step: ${{ fromJSON(needs.list.outputs.levels)[inputs.level || (github.event.schedule == '17 8 * * 0' && 'weekly') || 'full'] }}
     runs-on: ubuntu-24.04
     timeout-minutes: 75
     steps:

@@ -1,4 +1,5 @@
 /** The steps of `.ci/run`. All seeds and numbers of rounds are fixed, so the same code gets the same result. */
+import { TARGETS } from "../mutants/Targets.ts"
 import { RELEASES } from "../releases/Commits.ts"
 import type { ProgramName } from "./Programs.ts"
 
@@ -83,7 +84,7 @@ export const COMMIT_LANES: ReadonlyArray<ReadonlyArray<Step>> = [
   ]
 ]
 
-/** The steps that `--full` adds. They run one at a time, and each takes at most 30 minutes on two quiet cores. */
+/** The steps that `--full` adds. They run one at a time. */
 export const FULL_STEPS: ReadonlyArray<Step> = [
   step(
     "costly-tests",
@@ -96,13 +97,6 @@ export const FULL_STEPS: ReadonlyArray<Step> = [
   step("installed-projects", "npm run installed -- --projects"),
   ...Object.entries(COSTLY_PARTS).map(([name, parts]) => release(RELEASES.at(-1)!, withFlag("--only", parts), name)),
   ...RELEASES.slice(0, -1).map((commit) => release(commit)),
-  step("mutations", `${CACHED} npm run simulate:mutations`),
-  ...inParts(3, step("server-mutations", `${CACHED} npm run simulate:mutations -- --server`)),
-  step("mutants-core", each(...["log", "share"].map((target) => `npm run mutants -- ${target}`))),
-  step(
-    "mutants-server",
-    each(...["manifest", "failed-replicas", "scrub", "guards", "schema-writer"].map((t) => `npm run mutants -- ${t}`))
-  ),
   step(
     "seeds",
     each(
@@ -181,4 +175,11 @@ export const FULL_STEPS: ReadonlyArray<Step> = [
   step("chart", "npm run test:chart", ...SANDBOX_PROGRAMS, "helm", "kubectl", "etcd", "kubernetes")
 ]
 
-export const STEPS: ReadonlyArray<Step> = [...COMMIT_LANES.flat(), ...FULL_STEPS]
+/** The steps of `--weekly`. They test the tests, so they do not gate a release. */
+export const WEEKLY_STEPS: ReadonlyArray<Step> = [
+  step("mutations", `${CACHED} npm run simulate:mutations`),
+  ...inParts(3, step("server-mutations", `${CACHED} npm run simulate:mutations -- --server`)),
+  ...Object.keys(TARGETS).map((target) => step(`mutants-${target}`, `npm run mutants -- ${target}`))
+]
+
+export const STEPS: ReadonlyArray<Step> = [...COMMIT_LANES.flat(), ...FULL_STEPS, ...WEEKLY_STEPS]

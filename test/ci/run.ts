@@ -5,18 +5,25 @@ import { join } from "node:path"
 import { isolateFromAws } from "../support/AwsIsolation.ts"
 import { addProgramsToPath, PROGRAMS, PROGRAMS_HOME } from "./Programs.ts"
 import { Runner } from "./Runner.ts"
-import { COMMIT_LANES, FULL_STEPS, STEPS, type Step } from "./Steps.ts"
+import { COMMIT_LANES, FULL_STEPS, STEPS, type Step, WEEKLY_STEPS } from "./Steps.ts"
 
-/** A step may take 30 minutes, and a host may be twice as slow. */
+/** Only a step that hangs should reach this limit. */
 const STEP_MS_MAX = 60 * 60_000
 
 const namesOf = (steps: ReadonlyArray<Step>): ReadonlyArray<string> => steps.map(({ name }) => name)
-const LEVELS = { commit: namesOf(COMMIT_LANES.flat()), full: namesOf(FULL_STEPS) }
-const USAGE = `Usage: .ci/run [--full | --list | STEP...]
+const LEVELS = { commit: namesOf(COMMIT_LANES.flat()), full: namesOf(FULL_STEPS), weekly: namesOf(WEEKLY_STEPS) }
+const USAGE = `Usage: .ci/run [--full | --weekly | --list | STEP...]
 
 Steps for every commit: ${LEVELS.commit.join(" ")}
 
-Steps that --full adds: ${LEVELS.full.join(" ")}`
+Steps that --full adds: ${LEVELS.full.join(" ")}
+
+Steps of --weekly: ${LEVELS.weekly.join(" ")}`
+const PHASES = new Map([
+  ["", [COMMIT_LANES]],
+  ["--full", [COMMIT_LANES, [FULL_STEPS]]],
+  ["--weekly", [[WEEKLY_STEPS]]]
+])
 
 function stepNamed(name: string): Step {
   const step = STEPS.find((one) => one.name === name)
@@ -31,12 +38,7 @@ if (["--list", "--help", "-h"].includes(line)) {
   console.log(line === "--list" ? JSON.stringify(LEVELS) : USAGE)
   process.exit()
 }
-const phases =
-  line === ""
-    ? [COMMIT_LANES]
-    : line === "--full"
-      ? [COMMIT_LANES, [FULL_STEPS]]
-      : [[[...new Set(args)].map(stepNamed)]]
+const phases = PHASES.get(line) ?? [[[...new Set(args)].map(stepNamed)]]
 
 addProgramsToPath()
 isolateFromAws()

@@ -1,13 +1,12 @@
-/** Every test and every test program belongs to a level: `npm test`, `.ci/run` or `.ci/run --full`. */
+/** Every test and every test program belongs to a level: `npm test`, `.ci/run`, or its `--full` or `--weekly`. */
 
-import { readFileSync } from "node:fs"
+import { readdirSync, readFileSync } from "node:fs"
 import { posix, relative, resolve, sep } from "node:path"
 import { afterAll, expect, it } from "vitest"
 import { createVitest } from "vitest/node"
 import { TEST_PROGRAMS } from "../ci/Programs.ts"
-import { COMMIT_LANES, STEPS } from "../ci/Steps.ts"
+import { COMMIT_LANES, FULL_STEPS, STEPS } from "../ci/Steps.ts"
 import { SUITES } from "../conformance/suites/suites.ts"
-import { TARGETS as MUTANT_TARGETS } from "../mutants/Targets.ts"
 import { TARGETS as PLATFORMS } from "../platforms/Targets.ts"
 import { RELEASES } from "../releases/Commits.ts"
 import { listFiles } from "./Source.ts"
@@ -48,11 +47,23 @@ it("a step runs every script of package.json", () => {
 
 it.each([
   ["conformance", SUITES.map(({ name }) => name)],
-  ["mutants", Object.keys(MUTANT_TARGETS)],
   ["test:platforms", Object.keys(PLATFORMS)]
 ])("the steps run every target of %s", (script, targets) => {
   const words = commands.match(new RegExp(`(?<=npm run ${script} -- ).*`, "g"))!.flatMap((line) => line.split(/[ ,]/))
   expect(words).toEqual(expect.arrayContaining(targets))
+})
+
+it("CONTRIBUTING.md names the steps for each package, and a change somewhere needs every long step", () => {
+  const rows = read("CONTRIBUTING.md")
+    .match(/^\| After you change .*?\n\n/ms)![0]
+    .trim()
+    .split("\n")
+    .slice(2)
+  const namesIn = (column: number) => rows.flatMap((row) => row.split("|")[column]!.match(/(?<=[ ,]`)[^`]+/g) ?? [])
+  expect(namesIn(1)).toEqual(expect.arrayContaining(readdirSync(resolve(root, "packages"))))
+  const stepsOf = (pattern: string) => FULL_STEPS.filter(({ name }) => posix.matchesGlob(name, pattern))
+  expect(namesIn(2).filter((pattern) => stepsOf(pattern).length === 0)).toEqual([])
+  expect(new Set(namesIn(2).flatMap(stepsOf))).toEqual(new Set(FULL_STEPS))
 })
 
 it("a test, a step or a tool reaches every file in the test folders", () => {
