@@ -40,7 +40,8 @@ export async function list(parsed: Parsed): Promise<number> {
   const search = parsed.arguments[0]?.toLowerCase() ?? ""
   const all = await withRegistry(parsed, (client) => client.subjects())
   const subjects = all.filter((name) => name.toLowerCase().includes(search)).sort()
-  const none = search === "" ? "There are no subjects." : `No subject contains "${search}".`
+  const none =
+    search === "" ? "There are no subjects that you may see." : `No subject that you may see contains "${search}".`
   return report(parsed, subjects, subjects.length === 0 ? none : subjects)
 }
 
