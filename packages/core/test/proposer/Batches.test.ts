@@ -76,6 +76,14 @@ describe("closing", () => {
     expect(proposer.batches.write(true)).toMatchObject({ sequence: 1, records: 2 })
   })
 
+  it("writes a full batch before the tick is over", () => {
+    const proposer = new Proposer()
+    expect(proposer.batches.held).toBeUndefined()
+    proposer.append(0)
+    proposer.open()
+    expect([proposer.batches.write(false)?.sequence, proposer.states]).toEqual([1, "1 syncing, 2 ready"])
+  })
+
   it("never holds a batch without records, or one that the replicators already have", () => {
     const proposer = new Proposer()
     proposer.open()
@@ -94,11 +102,14 @@ describe("following", () => {
     }
     proposer.batches.synced(1)
     proposer.queues[1]!.completeBelow(2)
-    expect(proposer.states).toBe("1 replicating, 2 syncing")
-    proposer.batches.synced(2)
+    proposer.append(2)
+    expect([proposer.states, proposer.batches.size]).toEqual(["1 replicating, 2 syncing, 3 open", 3])
+    proposer.queues[2]!.failAll(ErrorCode.NOT_LEADER_OR_FOLLOWER)
+    proposer.tick()
+    for (const sequence of [2, 3]) proposer.batches.synced(sequence)
     expect(proposer.states).toBe("1 replicating")
     proposer.queues[0]!.completeBelow(1)
-    expect([proposer.states, proposer.results.size]).toEqual(["", 2])
+    expect([proposer.states, proposer.results.size]).toEqual(["", 3])
   })
 
   it("lets a partition without a quorum keep only its own batch, until the leadership is lost", () => {

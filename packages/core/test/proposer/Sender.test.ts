@@ -53,7 +53,7 @@ it("a few overlapping requests are no stream", () => {
 
 it("a streaming sender lets batches wait until its window is full", () => {
   const sender = known()
-  expect(round(sender, [400, 800, 1_200, 1_600])).toBe("---+")
+  expect(round(sender, [600, 800, 1_200, 1_600])).toBe("---+")
   expect(round(sender, [2_000, 2_400, 2_800, 3_200, 3_600, 4_000])).toBe("++++--")
   expect(round(sender, [4_400, 4_800, 5_200], WINDOW_BYTES / 2)).toBe("+--")
 })

@@ -50,6 +50,21 @@ describe("WaiterQueue", () => {
     ])
   })
 
+  it("gives the error of a commit to the appends below it, duplicates included, and not to later ones", () => {
+    const told = new Told()
+    const { queue } = told
+    queue.push(told.append(1))
+    queue.pushDuplicate(told.append(1))
+    queue.push(told.append(2))
+    queue.completeBelow(1, ErrorCode.NOT_ENOUGH_REPLICAS_AFTER_APPEND)
+    queue.completeBelow(2)
+    expect(told.calls).toEqual([
+      [1, ErrorCode.NOT_ENOUGH_REPLICAS_AFTER_APPEND],
+      [1, ErrorCode.NOT_ENOUGH_REPLICAS_AFTER_APPEND],
+      [2, ErrorCode.NONE]
+    ])
+  })
+
   it("fails all that wait, once", () => {
     const told = new Told()
     const { queue } = told
@@ -74,6 +89,15 @@ describe("WaiterQueue", () => {
     expect(told.calls).toEqual([[7, ErrorCode.NOT_LEADER_OR_FOLLOWER]])
     queue.completeBelow(8)
     expect(told.calls.at(-1)).toEqual([8, ErrorCode.NONE])
+  })
+
+  it("can be failed again by a waiter that is being failed", () => {
+    const told = new Told()
+    const { queue } = told
+    queue.push(told.append(1, () => void queue.failAll(ErrorCode.KAFKA_STORAGE_ERROR)))
+    queue.push(told.append(2))
+    queue.failAll(ErrorCode.NOT_LEADER_OR_FOLLOWER)
+    expect(told.calls).toEqual([[2, ErrorCode.KAFKA_STORAGE_ERROR]])
   })
 
   it("keeps its order while its ring grows and wraps", () => {

@@ -1,10 +1,12 @@
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
+import { FiberRegistry, Fibers } from "@chronik-effect/server/observe/Fibers.ts"
 import * as BatchProposerModule from "@chronik-effect/server/replication/BatchProposer.ts"
-import { BatchProposer } from "@chronik-effect/server/replication/BatchProposer.ts"
+import { BatchProposer, type QuorumMessage } from "@chronik-effect/server/replication/BatchProposer.ts"
 import { WalEvents, WalFailed } from "@chronik-effect/server/storage/wal/Wal.ts"
-import { Context, Effect, Layer } from "effect"
+import { Context, Effect, Layer, Logger } from "effect"
 import { describe, expect, it } from "vitest"
 import { SimulatedDisk } from "../../../../test/durability/SimulatedDisk.ts"
+import { monotonicMicros } from "../../src/io/process/EventLoopTick.ts"
 import { batchOf, Responses, run, startNode, turns, until } from "./PartitionHarness.ts"
 
 /** Starts the batch proposer on a stand-in for the WAL, whose blocks are durable when the test says so. */
@@ -150,6 +152,157 @@ describe("BatchProposer", () => {
       })
     )
   )
+
+  it("writes a held batch when its time is up, and proposes it only then", () =>
+    run(
+      Effect.gen(function* () {
+        const { proposer, events } = yield* services
+        const rounds: Array<string> = []
+        const afterRound = (isHeld: boolean) => rounds.push(`${proposer.batches.oldestUnsynced?.state} ${isHeld}`)
+        proposer.join({ receive: () => {}, afterRound })
+        events.opened(1)
+        events.reserved()
+        proposer.batches.follow(true)
+        yield* until("the write", () => rounds.length === 2, Number.POSITIVE_INFINITY)
+        expect(rounds).toEqual(["open true", "syncing false"])
+      })
+    ))
+
+  it("writes a batch that has waited for the disk as soon as an fsync ends", () =>
+    run(
+      Effect.gen(function* () {
+        const { proposer, events, writer, write, commit } = yield* services
+        yield* write(1)
+        writer.canWrite = false
+        events.opened(2)
+        yield* turns(5)
+        const states = () => Array.from(proposer.batches.inFlight(), ({ state }) => state).join()
+        expect(states()).toBe("syncing,ready")
+        writer.canWrite = true
+        commit([], [])
+        // The rest of the tick may still add records.
+        expect(states()).toBe("ready")
+        yield* until("the write", () => states() === "syncing")
+        expect(proposer.times).toMatchObject({ writtenMicros: 10, durableMicros: 20 })
+      })
+    ))
+
+  it("does not let news of a single partition wait for the end of the tick, unless other messages are waiting", () =>
+    run(
+      Effect.gen(function* () {
+        const { proposer, write, commit } = yield* services
+        yield* write(3)
+        let received = 0
+        for (const logId of [0, 1]) proposer.register(logId, noting("", []))
+        const tell = proposer.join({ receive: () => received++, afterRound: () => {} })
+        const acknowledge = (entries: number) =>
+          tell({ _tag: "ProposalAcknowledgement", first: 4, end: 4 + entries } as QuorumMessage)
+        const isAtOnce = Effect.fnUntraced(function* (send: () => void) {
+          yield* turns(5)
+          const before = received
+          send()
+          return received > before
+        })
+        const lone = [() => commit([1], [1]), () => acknowledge(1)]
+        const others = [() => commit([0], [1]), () => acknowledge(2), () => [tell({ _tag: "Wake" }), acknowledge(1)]]
+        expect(yield* Effect.forEach([...lone, ...others], isAtOnce)).toEqual([true, true, false, false, false])
+      })
+    ))
+
+  it("tells `fibers` what its oldest batches are waiting for", () =>
+    run(
+      Effect.gen(function* () {
+        const { proposer, events, writer, write, commit } = yield* services
+        const view = Effect.map(Effect.andThen(turns(5), Fibers), (all) => all.list({ limit: 1 }).fibers[0])
+        expect(yield* view).toMatchObject({ name: "batch proposer", activity: "idle" })
+        const writing = write(1)
+        events.reserved()
+        proposer.batches.follow(false)
+        yield* writing
+        commit([], [])
+        const first = "batch 1 waits for a quorum with 1 append"
+        expect(yield* view).toMatchObject({ activity: "busy", waitsFor: first, sinceMs: 0 })
+        yield* write(1)
+        writer.canWrite = false
+        const listed = `${first}, batch 2 waits for its fsync, batch 3 waits for the disk`
+        for (const [i, rest] of ["", ", and 1 more is in flight", ", and 2 more are in flight"].entries()) {
+          events.opened(3 + i)
+          expect((yield* view)?.waitsFor).toBe(listed + rest)
+        }
+      }).pipe(Effect.provideService(Fibers, new FiberRegistry()))
+    ))
+
+  it("counts as stuck if its oldest batch has waited for the disk for a minute", () =>
+    run(
+      Effect.gen(function* () {
+        const { proposer, events } = yield* services
+        const activity = Effect.map(Fibers, (all) => all.list({ limit: 1 }).fibers[0]?.activity)
+        events.opened(1)
+        yield* turns(5)
+        Object.assign(proposer.batches.oldestUnsynced!, { openedMicros: monotonicMicros() + 60_000_000 })
+        expect(yield* activity).toBe("busy")
+        Object.assign(proposer.batches.oldestUnsynced!, { openedMicros: monotonicMicros() - 60_000_000 })
+        expect(yield* activity).toBe("stuck")
+      }).pipe(Effect.provideService(Fibers, new FiberRegistry()))
+    ))
+
+  it("takes messages and a failure before the WAL has started, and logs an owner's defect", () =>
+    run(
+      Effect.gen(function* () {
+        const logged: Array<unknown> = []
+        const logger = Logger.layer([Logger.make(({ message }) => logged.push(message))])
+        const built = yield* Effect.provide(Layer.build(BatchProposerModule.layer), logger)
+        const proposer = Context.get(built, BatchProposer)
+        let rounds = 0
+        proposer.join({ receive: () => {}, afterRound: () => rounds++ })({ _tag: "Wake" })
+        yield* until("the round", () => rounds === 1)
+        proposer.register(1, {
+          durable: () => {},
+          failed: () => {
+            throw new Error("planted")
+          }
+        })
+        Context.get(built, WalEvents).failed(new WalFailed({ reason: "EIO" }))
+        expect([(yield* proposer.failure).reason, String(logged)]).toEqual(["EIO", expect.stringContaining("planted")])
+      })
+    ))
+
+  it("does not take a message after its shutdown for a failure", () =>
+    run(
+      Effect.gen(function* () {
+        const { proposer, failures } = yield* Effect.scoped(services)
+        proposer.join({ receive: () => {}, afterRound: () => {} })({ _tag: "Wake" })
+        expect(failures).toEqual([])
+      })
+    ))
+
+  it("fails the WAL instead of losing a message if its mailbox overflows", () =>
+    run(
+      Effect.gen(function* () {
+        const { proposer, failures } = yield* services
+        const flood = () => Array.from({ length: 10_000 }, () => tell({ _tag: "Tick" }))
+        const tell = proposer.join({ receive: ({ _tag }) => _tag === "Wake" && flood(), afterRound: () => {} })
+        tell({ _tag: "Wake" })
+        yield* until("the failure", () => failures.length > 0)
+        expect(failures).toEqual([expect.stringContaining("overflowed")])
+      })
+    ))
+
+  it("reports each log's last offset in a group commit, and also the one before a truncation", () =>
+    run(
+      Effect.gen(function* () {
+        const { proposer, events, write, commit } = yield* services
+        yield* write(1)
+        const told: Array<string> = []
+        proposer.register(1, noting("a", told))
+        proposer.register(2, noting("b", told))
+        proposer.onSealed((sequence) => told.push(`sealed ${sequence}`))
+        commit([1, 1, 1, 1, 2, 1], [5, 9, 9, 7, 8, 0])
+        events.sealed(1)
+        expect(told).toEqual(["a 9", "a 7", "b 8", "sealed 1"])
+        expect(proposer.stats).toEqual({ proposals: 1, frames: 6 })
+      })
+    ))
 
   it("copies what it cannot process immediately", () =>
     run(

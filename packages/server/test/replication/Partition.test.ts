@@ -16,7 +16,6 @@ import { PartitionState } from "@chronik-effect/server/replication/PartitionStat
 import { Deferred, Effect, Exit, Fiber } from "effect"
 import { describe, expect, it, vi } from "vitest"
 import { SimulatedDisk } from "../../../../test/durability/SimulatedDisk.ts"
-import * as DiskMemory from "../../src/io/disk/DiskMemory.ts"
 import { append, makeBatch, openStream, SETTINGS, start as startStorage } from "../storage/log/PartitionStoreWorld.ts"
 import { batchOf, Responses, readOffsets, run, startNode, turns, until } from "./PartitionHarness.ts"
 
@@ -95,10 +94,16 @@ describe("Partition", () => {
       })
     ))
 
-  it("returns the original's log append time to a retry, even from a cold file", () =>
+  it.each([
+    ["warm", true, 1234],
+    ["cold", true, 1234],
+    ["warm", false, -1],
+    ["cold", false, -1]
+  ])("accepts a retry of a batch in a %s file (readable: %s), with the log append time %i", (kind, isReadable, time) =>
     run(
       Effect.gen(function* () {
-        const world = yield* startStorage(DiskMemory.make(), { warmBytes: 0 })
+        const disk = new SimulatedDisk(1)
+        const world = yield* startStorage(disk.service, kind === "cold" ? { warmBytes: 0 } : {})
         const store = openStream(world, 1)
         const original = () =>
           makeBatch({ records: 1, bytes: 50, timestamp: 1234, producer: { id: 9, epoch: 0, sequence: 0 } })
@@ -106,7 +111,8 @@ describe("Partition", () => {
         world.flusher.start()
         yield* world.wal.awaitDurable
         yield* world.flusher.flushNow(store)
-        expect(store.read(0, 1, 1, true).cold).toBeDefined()
+        if (kind === "cold") expect(store.read(0, 1, 1, true).cold).toBeDefined()
+        if (!isReadable) disk.reject = (operation) => (operation === "read" ? "EIO" : undefined)
         const settings: TopicSettings = { ...SETTINGS, timestampType: "LogAppendTime" }
         const config = { leaderEpoch: 0, replicas: 1, inSyncReplicas: 1, settings }
         const state = new PartitionState(store, config, { ...world, nowMillis: () => 1_000 })
@@ -121,10 +127,12 @@ describe("Partition", () => {
         const retry = original()
         partition.append(new Append(waiter, undefined, retry, 0, retry.length, -1))
         const [{ baseOffset, storedTime }, errorCode] = yield* Deferred.await(responded)
-        expect([errorCode, baseOffset, storedTime]).toEqual([ErrorCode.NONE, 0, 1234])
+        expect([errorCode, baseOffset, storedTime]).toEqual([ErrorCode.NONE, 0, time])
+        expect(world.stores.context.buffers.leasedBytes).toBe(0)
         yield* world.close
       })
-    ))
+    )
+  )
 
   it("lets a duplicate wait for the original's sync, and responds with the original's offset", () =>
     run(

@@ -29,13 +29,14 @@ const oneRecord = () => {
   return [{ name: TOPIC, partitionData: [{ index: 0, records: builder.finish({}) }] }]
 }
 
-const mustRespond = (scene: Scene, node: number, acks: number, expected: ErrorCode, timeoutMs = 100): void => {
-  const topicData = oneRecord()
-  const { responses } = scene.finish(
-    "a write",
-    Effect.flatMap(scene.connection(node), (to) => to.requestIn(ProduceApi, 9, { acks, timeoutMs, topicData }))
+const write = (scene: Scene, node: number, acks: number, timeoutMs: number) =>
+  scene.connection(node).pipe(
+    Effect.flatMap((to) => to.requestIn(ProduceApi, 9, { acks, timeoutMs, topicData: oneRecord() })),
+    Effect.map(({ responses }) => responses[0]!.partitionResponses[0]!.errorCode)
   )
-  const { errorCode } = responses[0]!.partitionResponses[0]!
+
+const mustRespond = (scene: Scene, node: number, acks: number, expected: ErrorCode, timeoutMs = 100): void => {
+  const errorCode = scene.finish("a write", write(scene, node, acks, timeoutMs))
   scene.must(`acks=${acks} gets ${errorName(expected)}, not ${errorName(errorCode)}`, errorCode === expected)
 }
 
@@ -113,9 +114,32 @@ const parked = (scene: Scene): void => {
   scene.must("only the second record is stored", partition.logEndOffset === 1)
 }
 
+/** The leader commits alone once the lost replica no longer counts. */
+const lostDuringAppend = (scene: Scene): void => {
+  const [leader, follower] = scene.othersThan(scene.controller) as [number, number]
+  const topic = { name: TOPIC, assignments: [[leader, follower]], configs: new Map([["min.insync.replicas", "2"]]) }
+  scene.ask("the topic", (kafka) => createTopic(kafka, topic))
+  mustRespond(scene, leader, -1, ErrorCode.NONE, SESSION_MS)
+  scene.pass(SESSION_MS)
+  scene.part(leader, [follower])
+  const writing = scene.start(write(scene, leader, -1, 20 * SESSION_MS))
+  scene.until("the leader has the record", () => scene.partition(leader, TOPIC)!.logEndOffset === 2)
+  const lost = scene.cluster.node(follower)
+  lost.crash("killed")
+  lost.wipe()
+  scene.part(leader, [follower], false)
+  lost.start()
+  const errorCode = scene.finish("the response", scene.ended("the write", writing))
+  scene.must(
+    `acks=all gets NOT_ENOUGH_REPLICAS_AFTER_APPEND, not ${errorName(errorCode)}`,
+    errorCode === ErrorCode.NOT_ENOUGH_REPLICAS_AFTER_APPEND
+  )
+}
+
 export const MAJORITY_SCENES: ReadonlyArray<Play> = [
   { name: "two replicas reject writes while one of them is fenced", play: silentFollower },
   { name: "three replicas reject writes as soon as two of them have exited", play: twoKilled },
   { name: "two replicas reject writes once the follower has lagged for too long", play: unreachableFollower },
+  { name: "acks=all fails after the append if a needed replica loses its disk meanwhile", play: lostDuringAppend },
   { name: "a paused append is dropped if its request times out", play: parked }
 ].map((scene) => ({ ...scene, nodes: 3, broker: BROKER }))
