@@ -16,7 +16,8 @@ const UNIT = [
   "packages/queue/test/{mover,sender,worker}/*.test.ts",
   "packages/testkit/test/rules/*.test.ts",
   "packages/platform/test/terminal/*.test.ts",
-  "packages/server/test/{actor,cluster,coordinator,handlers,metadata,quota,registry,replication,storage}/**/*.test.ts",
+  "packages/server/test/archive/timeline/*.test.ts",
+  "packages/server/test/{actor,cluster,coordinator,handlers,metadata,quota,registry,replication,share,storage}/**/*.test.ts",
   "packages/cli/test/{args,render,commands/run,settings}/**/*.test.ts",
   "test/{manual,tidy}/**/*.test.ts"
 ]

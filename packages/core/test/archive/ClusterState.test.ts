@@ -1,7 +1,15 @@
 import { expect, it } from "vitest"
 import { Catalog } from "../../src/archive/Catalog.ts"
 import { clusterStateOf } from "../../src/archive/ClusterState.ts"
-import { finalCommands, restoredConfigs, restoredFactor, storableTopic } from "../../src/archive/StateCommands.ts"
+import {
+  archivedFormat,
+  defaultsCommand,
+  discardCommands,
+  finalCommands,
+  restoredConfigs,
+  restoredFactor,
+  storableTopic
+} from "../../src/archive/StateCommands.ts"
 import { defaultBrokerConfig } from "../../src/config/BrokerConfig.ts"
 import { type Command, ConfigOp, ConfigResource } from "../../src/metadata/Command.ts"
 import { emptyImage, type MetadataImage } from "../../src/metadata/MetadataImage.ts"
@@ -63,6 +71,54 @@ it("keeps a password that was set before the restore", () => {
   expect(["ann", "__proto__"].map((name) => after.scramCredentials(name, 1)?.storedKey[0])).toEqual([2, 1])
 })
 
+it("gives a new cluster the whole archived state", () => {
+  const acl = {
+    resourceType: 2,
+    patternType: 3,
+    resourceName: "t",
+    principal: "User:ann",
+    host: "*",
+    operation: 3,
+    permission: 3
+  }
+  const archived = {
+    ...state,
+    groupConfigs: [{ name: "g", configs: { "share.auto.offset.reset": "earliest" } }],
+    clientMetrics: [{ name: "m", configs: { "interval.ms": "1000" } }],
+    acls: [acl],
+    quotas: [{ entity: [["user", "ann"] as const], values: { producer_byte_rate: 5 } }],
+    features: { "share.version": 1 }
+  }
+  expect(clusterStateOf(imageOf(finalCommands(archived, emptyImage("c"))), broker)).toEqual({ ...archived, topics: [] })
+})
+
+it("sets no connection limit before the topics, and a discarded restore leaves only what it cannot have set", () => {
+  const configsOf = (image: MetadataImage) => [...(image.brokerConfigs.get("")?.keys() ?? [])].sort()
+  expect(configsOf(imageOf([defaultsCommand(state)]))).toEqual(["log.roll.ms"])
+  const begun = imageOf(COMMANDS)
+  const discarded = imageOf(discardCommands(begun), begun)
+  expect([[...discarded.topics()], configsOf(discarded)]).toEqual([
+    [],
+    ["cluster.replicas", "my.secret", "ssl.key.password"]
+  ])
+  expect(configsOf(imageOf(discardCommands(emptyImage("c"))))).toEqual([])
+})
+
+it.each([
+  [{}, undefined, 0],
+  [{}, { retentionMs: 1, lagMaxMs: 1 }, 16],
+  [{ dataFormat: 20 }, undefined, 20],
+  [{ topics: [{ ...topic, configs: { "retention.unfinished": "keep" } }] }, undefined, 19]
+])("knows from %j and the terms %j that the cluster had format %i", (fields, terms, format) => {
+  const catalog = new Catalog()
+  catalog.apply({ name: "", state: { ...state, ...fields }, packsFrom: 0, logs: [], ...(terms && { terms }) })
+  expect(archivedFormat(catalog)).toBe(format)
+})
+
+it("restores one replica on a standalone node", () => {
+  expect(restoredFactor({ ...state, nodes: 5 }, topic, defaultBrokerConfig("standalone"))).toBe(1)
+})
+
 it.each([
   [1, 1, 3],
   [1, 3, 1],
@@ -71,18 +127,14 @@ it.each([
   expect(restoredFactor({ ...state, nodes }, { ...topic, replicationFactor }, broker)).toBe(expected)
 })
 
-it.each([
-  [{ nowMs: 900, ageMs: 500, isChosen: true }, "1000", /^$/],
-  [{ nowMs: 1010, ageMs: 20, isChosen: false }, "1000", /Retention will delete them/],
-  [{ nowMs: 1010, ageMs: 20, isChosen: true }, "2020", /topic alter t --config retention.ms=1000/],
-  [{ nowMs: 9000, ageMs: 8500, isChosen: false }, "10500", /now has retention.ms=10500/]
-])("gives a topic at %o retention.ms=%s", (age, retention, message) => {
+/** Returns a catalog whose only record has this timestamp. */
+const catalogAt = (maxTimestamp: number): Catalog => {
   const catalog = new Catalog()
   const extent = {
     baseOffset: 0,
     endOffset: 1,
     epoch: 0,
-    maxTimestamp: 0,
+    maxTimestamp,
     pack: "",
     packBytes: 1,
     position: 0,
@@ -95,7 +147,28 @@ it.each([
     packsFrom: 0,
     logs: [{ topicId: "id", partition: 0, startOffset: 0, extents: [extent] }]
   })
-  const { configs, warning = "" } = restoredConfigs(catalog, topic, broker, age)
+  return catalog
+}
+
+it.each([
+  [{ "retention.ms": "1000" }, 1_000, /^$/],
+  [{ "retention.ms": "1000" }, -1, /^$/],
+  [{ "retention.ms": "-1" }, 0, /^$/],
+  [{ "retention.ms": "1000", "cleanup.policy": "compact" }, 0, /^$/],
+  [{ "retention.ms": "0" }, 0, /now has retention.ms=0/],
+  [{ "retention.ms": "1000", "retention.unfinished": " keep" }, 0, /delete those that are finished/]
+])("warns a topic with %o and a record of time %i only if that record is due", (configs, timeMs, message) => {
+  const age = { nowMs: 2_000, ageMs: 0, isChosen: false }
+  expect(restoredConfigs(catalogAt(timeMs), { ...topic, configs }, broker, age).warning ?? "").toMatch(message)
+})
+
+it.each([
+  [{ nowMs: 900, ageMs: 500, isChosen: true }, "1000", /^$/],
+  [{ nowMs: 1010, ageMs: 20, isChosen: false }, "1000", /Retention will delete them/],
+  [{ nowMs: 1010, ageMs: 20, isChosen: true }, "2020", /topic alter t --config retention.ms=1000/],
+  [{ nowMs: 9000, ageMs: 8500, isChosen: false }, "10500", /now has retention.ms=10500/]
+])("gives a topic at %o retention.ms=%s", (age, retention, message) => {
+  const { configs, warning = "" } = restoredConfigs(catalogAt(0), topic, broker, age)
   expect(configs).toEqual({ "retention.ms": retention })
   expect(warning).toMatch(message)
 })

@@ -1,6 +1,6 @@
 import { describe, expect, it } from "vitest"
 import { type EntryName, formatEntryName } from "../../src/archive/Names.ts"
-import { competitorsOf, type Member, mayRepeat, successionOf } from "../../src/archive/Succession.ts"
+import { competitorsOf, isAttemptFrom, type Member, mayRepeat, successionOf } from "../../src/archive/Succession.ts"
 import { NO_WRITE } from "../../src/archive/Writes.ts"
 
 const pointAt = (sequence: number): EntryName => ({
@@ -52,10 +52,15 @@ interface Life {
   /** The time of the first entry, if the cluster has found later times in the archive than its own. */
   readonly firstMs?: number
   readonly hasExpired?: true
+  /** Replaces facts. Those of an older format are undefined. */
+  readonly facts?: { readonly [Fact in keyof Member]?: Member[Fact] | undefined }
 }
 
 /** An entry's number is its true time. */
 const archiveOf = (lives: Readonly<Record<string, Life>>): ReadonlyArray<Member> =>
+  membersOf(lives).map((one) => ({ ...one, ...lives[one.id]!.facts }) as Member)
+
+const membersOf = (lives: Readonly<Record<string, Life>>): ReadonlyArray<Member> =>
   Object.entries(lives).map(([id, { times, from, origin = "restore", skewMs = 0, firstMs, hasExpired }]): Member => {
     const [first, lastWrite, head] = times.map((ms) => ({ ...pointAt(ms), timeMs: ms && ms + skewMs }))
     const entries = {
@@ -145,6 +150,138 @@ describe("production is not displaced by", () => {
   ])("%s", expectOrder)
 })
 
+const retired = (life: Life): Life => ({
+  ...life,
+  facts: { notices: [{ kind: "retired", sequence: life.times[2], timeMs: 0, by: "0" }] }
+})
+const gone = (life: Life): Life => ({ ...life, hasExpired: true })
+
+describe("with timelines that are gone or have no point:", () => {
+  const conflict: Life = { ...unwritten, origin: "conflict" }
+  const pointless = (life: Life): Life => ({ ...life, facts: { newest: undefined, lastWrite: undefined } })
+  const ofUnwritten: Life = {
+    times: [40, 0, 40],
+    from: ["b", 30],
+    facts: { start: { point: formatEntryName(pointAt(30)), parentHead: 30, isComplete: true, isParentUnwritten: true } }
+  }
+  it.each<Case>([
+    ["an empty archive has no production", {}, ""],
+    ["neither has one whose timelines are all gone", { p: gone(p), a: gone(early) }, ""],
+    ["a new cluster without writes is a rival", { p, q: { times: [20, 0, 21] } }, "or pq"],
+    [
+      "a writer that is gone with all its descendants is none",
+      { p: gone(p), a: gone(early), q: { times: [40, 41, 41] } },
+      "q"
+    ],
+    [
+      "a restore whose writes are unknown has some",
+      { p, a: early, b: { ...unwritten, facts: { lastWrite: undefined } } },
+      "bap"
+    ],
+    [
+      "a newer attempt without a point hides no other",
+      { p, b: unwritten, c: pointless({ ...unwritten, times: [40, 0, 40] }) },
+      "bp"
+    ],
+    [
+      "an expired timeline had writes if one of its restores saw them",
+      { p, a: early, b: gone(unwritten), c: ofUnwritten, d: { times: [50, 0, 50], from: ["b", 30] } },
+      "dap"
+    ],
+    [
+      "the writes of an expired timeline came before its attempt began",
+      { p: gone(p), b: unwritten, q: { times: [40, 41, 41], facts: { origin: "restore" } } },
+      "qb"
+    ],
+    ["a timeline that names itself as its parent", { p: { ...p, facts: { parent: "p" } }, a: early }, "ap"],
+    ["a retired timeline is no rival", { p: { times: [1, 40, 40] }, a: retired(early) }, "p"],
+    ["an abandoned restore does not stand in", { p, b: pointless(unwritten) }, "p"],
+    ["a lost entry may have been a point", { p, a: { ...early, facts: { newest: undefined, missing: 2 } } }, "ap"],
+    ["a conflict without writes may be the original", { p: { times: [1, 10, 50] }, b: conflict }, "or pb"],
+    ["so may one without a point", { p: { times: [1, 10, 50] }, b: pointless(conflict) }, "or pb"],
+    ["but not once it is retired", { p: { times: [1, 10, 50] }, b: retired(conflict) }, "p"],
+    ["the restore of an expired attempt is an attempt", { p, a: early, b: gone(unwritten), c: ofUnwritten }, "acp"],
+    [
+      "a first attempt stands in with its own restore",
+      { p: retired(p), b: { ...unwritten, facts: { parent: "gone" } }, c: ofUnwritten },
+      "cb"
+    ],
+    [
+      "an expired writer lives on in its best attempt",
+      { p: gone(p), a: { ...unwritten, times: [20, 0, 20] }, b: { ...unwritten, from: ["p", 5] } },
+      "a"
+    ],
+    ["a recovery takes over although it is stale", { p, b: { ...early, origin: "recovery" } }, "bp"],
+    [
+      "a restore that began with a write of its sibling is its rival",
+      { p, a: { ...early, times: [20, 30, 30] }, b: second },
+      "or ab"
+    ],
+    [
+      "rivals that a third has superseded are not offered",
+      { p, a: { ...early, times: [20, 35, 35] }, b: second, c: { times: [33, 34, 34], from: ["b", 31] } },
+      "or ac"
+    ]
+  ])("%s", expectOrder)
+})
+
+describe("timelines of older formats:", () => {
+  const format3 = (life: Life, succeeds?: number): Life => ({
+    ...life,
+    facts: {
+      start: undefined,
+      lastWrite: undefined,
+      succeeds,
+      base: life.from && formatEntryName(pointAt(life.from[1]))
+    }
+  })
+  const format2 = (life: Life): Life => ({
+    ...life,
+    facts: { start: undefined, lastWrite: undefined, origin: undefined }
+  })
+  const copyAt = (pointMs: number, origin: Life["origin"] = "copy"): Life =>
+    format3({ ...second, from: ["p", pointMs], origin })
+  it.each<Case>([
+    ["every point is a write", { p: format3(p), b: format3(unwritten, 10) }, "bp"],
+    [
+      "also one of the parent after the restore",
+      { p: format3({ times: [1, 10, 11] }), a: format3(early, 10) },
+      "or pa"
+    ],
+    ["without entry numbers, times decide", { p: format2({ times: [1, 10, 20] }), a: format2(early) }, "ap"],
+    ["also for a parent that has gone on", { p: format2({ times: [1, 10, 21] }), a: format2(early) }, "or pa"],
+    ["a timeline with a parent is a restore", { p: format2(p), a: format2(early), b: format2(second) }, "bap"],
+    ["one without a parent is not", { p: format2(p), q: format2({ times: [20, 21, 21] }) }, "or pq"],
+    ["a timeline outlives its expired parent", { p: gone(p), b: format3(second, 10) }, "b"],
+    [
+      "a copy without a base does not take over",
+      { p, b: { ...second, origin: "copy", facts: { start: undefined } } },
+      "or pb"
+    ],
+    ["a copy of the newest point takes over", { p: format3(p), b: copyAt(10) }, "bp"],
+    ["a copy of an earlier point does not", { p: format3(p), b: copyAt(9) }, "or pb"],
+    ["neither does a conflict", { p: format3(p), b: copyAt(10, "conflict") }, "or pb"]
+  ])("%s", expectOrder)
+})
+
+it("a restore from another archive supersedes what was there, and is an attempt of its source until it is written", () => {
+  const restore = { timeline: "elsewhere", ends: 0, isNamed: false }
+  const facts = { start: { point: "", parentHead: 0, isComplete: false, restore } }
+  expectOrder("", { p, b: { times: [30, 31, 31], facts } }, "bp")
+  const all = archiveOf({ p, a: unwritten, b: { times: [30, 31, 31], facts }, c: { times: [40, 0, 40], facts } })
+  expect(all.map((one) => isAttemptFrom(one, "elsewhere"))).toEqual([false, false, false, true])
+  expect(isAttemptFrom(all[3]!, "p")).toBe(false)
+})
+
+it("a timeline's competitors are those of the writer that it stands in for, or else the open ones", () => {
+  const ids = (lives: Record<string, Life>, id: string) => competitorsOf(archiveOf(lives), id).map((one) => one.id)
+  const q: Life = { times: [2, 3, 3] }
+  expect(ids({ p, a: early, b: unwritten, c: { times: [40, 0, 40], from: ["a", 22] } }, "a")).toEqual([])
+  expect(ids({ p: { times: [1, 25, 25] }, a: early, c: { times: [40, 0, 40], from: ["a", 22] } }, "c")).toEqual(["p"])
+  expect(ids({ p, a: early, b: unwritten }, "p")).toEqual(["a"])
+  expect(ids({ q, p, a: early, b: { ...unwritten, from: ["p", 7] } }, "b")).toEqual(["a"])
+})
+
 it.each<[string, Record<string, Life>, readonly [string, string]]>([
   ["a parent and its child", { p: { times: [1, 25, 25] }, a: early }, ["p", "a"]],
   ["siblings", { p, a: { ...early, times: [20, 35, 35] }, b: second }, ["a", "b"]],
@@ -168,4 +305,24 @@ it("a restore repeats an earlier one only if it names the same timeline, or if n
     return mayRepeat({ ...one, start }, { atMs: undefined, isNamed, timeline, point: start.point! })
   }
   expect([repeats(true, "p"), repeats(true, "q"), repeats(false, "q")]).toEqual([true, false, true])
+})
+
+const POINT = formatEntryName(pointAt(5))
+const stored = (settings: object) => ({ start: { restore: { timeline: "p", isNamed: false, ...settings } } })
+
+it.each<[string, object, number | undefined, boolean]>([
+  ["the same time", stored({ atMs: 7 }), 7, true],
+  ["another time", stored({ atMs: 7 }), undefined, false],
+  ["a named timeline", stored({ isNamed: true }), undefined, false],
+  ["unknown settings, because it is unreadable", { isUnreadable: true }, 7, true],
+  ["an older format and the same parent", { parent: "p", base: "other" }, undefined, true],
+  ["an older format and another parent", { parent: "q" }, undefined, false],
+  ["an older format and the chosen point", { parent: "p", base: POINT }, 7, true],
+  ["an older format and another point", { parent: "p", base: "other" }, 7, false],
+  ["an older format and an unknown point", { parent: "p" }, 7, true],
+  ["a repair as its origin", { parent: "p", origin: "repair" }, undefined, false],
+  ["a copy as its origin", { parent: "p", origin: "copy" }, undefined, false]
+])("a restore may repeat a timeline with %s", (_, facts, atMs, expected) => {
+  const one = { ...archiveOf({ p })[0]!, ...facts }
+  expect(mayRepeat(one, { atMs, isNamed: false, timeline: "p", point: POINT })).toBe(expected)
 })
