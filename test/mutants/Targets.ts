@@ -35,6 +35,49 @@ export const TARGETS: Readonly<Record<string, Target>> = {
       "test/registry/security.test.ts"
     ]
   },
+  proposer: {
+    sources: [
+      "packages/core/src/proposer/*.ts",
+      "packages/server/src/replication/{Append,Appender,BatchProposer,LocalCommit,PartitionState}.ts"
+    ],
+    tests: [
+      "packages/core/test/proposer/*.test.ts",
+      "packages/server/test/replication/{Appender,BatchProposer,Partition,Pause}.test.ts"
+    ]
+  },
+  timelines: {
+    sources: [
+      "packages/core/src/archive/{Expiry,StateCommands,Succession,Writes}.ts",
+      "packages/server/src/archive/timeline/Start.ts"
+    ],
+    tests: [
+      "packages/core/test/archive/{ClusterState,Expiry,Succession,Writes}.test.ts",
+      "packages/server/test/archive/timeline/Start.test.ts"
+    ]
+  },
+  retention: {
+    sources: [
+      "packages/core/src/{config/DataLoss,model/Expiry}.ts",
+      "packages/server/src/share/UnfinishedJobs.ts",
+      "packages/server/src/storage/cleaning/{RetainedLogs,RetentionPreview,RetentionSchedule}.ts"
+    ],
+    tests: [
+      "packages/core/test/{config/DataLoss,model/Expiry}.test.ts",
+      "packages/server/test/{share/UnfinishedJobs,storage/cleaning/Retention*,storage/log/Ages}.test.ts"
+    ]
+  },
+  placement: {
+    sources: ["packages/core/src/metadata/{DirectoryChange,NameCollisions,ReplicationFactor}.ts"],
+    tests: ["packages/core/test/metadata/{DirectoryChange,NameCollisions,ReplicationFactor}.test.ts"]
+  },
+  "topic-watch": {
+    sources: ["packages/core/src/group/consumer/TopicWatch.ts"],
+    tests: ["packages/core/test/group/consumer/{ConsumerScenarios,TopicWatch}.test.ts"]
+  },
+  "bulk-reads": {
+    sources: ["packages/server/src/storage/log/BulkReader.ts"],
+    tests: ["packages/server/test/storage/log/BulkReader.test.ts"]
+  },
   "schema-writer": {
     sources: ["packages/server/src/registry/SchemaWriter.ts"],
     tests: ["packages/server/test/registry/*.test.ts", "test/registry/standalone.test.ts"]

@@ -1,7 +1,14 @@
 import { checkAdmission } from "@chronik-effect/core/metadata/Admission.ts"
 import type { Command, RegisterNode } from "@chronik-effect/core/metadata/Command.ts"
 import { membershipCommand } from "@chronik-effect/core/metadata/DesiredMembership.ts"
-import { claimDetails, reviewDirectory, withFormerDirectories } from "@chronik-effect/core/metadata/DirectoryChange.ts"
+import {
+  awaitingFormerDirectory,
+  claimDetails,
+  claimOf,
+  historyOf,
+  reviewDirectory,
+  withFormerDirectories
+} from "@chronik-effect/core/metadata/DirectoryChange.ts"
 import { emptyImage, type MetadataImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
 import { rebuildState } from "@chronik-effect/core/metadata/Rebuild.ts"
 import { replay } from "@chronik-effect/core/metadata/Replay.ts"
@@ -79,18 +86,30 @@ it("does not count a learner, or the partner in a set of two that is not confirm
   const counted = after(copying, change(1, []))
   expect(counted.topic("t")!.partitions[0]!.adding).toEqual([])
   expect(review(counted)).toEqual(lastCopy("t:0"))
+  const three = { ...op, replicas: [1, 2, 3], target: [1, 2, 3] }
+  const grown = after(
+    NODES,
+    topic("t", [1, 2]),
+    { _tag: "PartitionOps", ops: [{ ...three, expectedConfigVersion: 0, adding: [3] }] },
+    { _tag: "PartitionOps", ops: [{ ...three, expectedConfigVersion: 1, adding: [] }] }
+  )
+  expect(review(grown), "a majority needs no confirmation").toBeUndefined()
 })
 
 it("needs every partition to be named, and prints a flag that does", () => {
-  const image = after(NODES, topic("a", [1], 2), topic("b", [1]), topic("safe", [1, 2, 3]))
+  const image = after(NODES, topic("b", [1]), topic("a", [1], 2), topic("safe", [1, 2, 3]))
   expect(review(image, { acceptedLoss: ["a:0", "b"] })).toEqual(lastCopy("a:0,a:1,b:0"))
   for (const acceptedLoss of [
     ["a", "b:0"],
     ["a:0", "a:1", "b:0"]
   ])
     expect(review(image, { acceptedLoss })).toBeUndefined()
-  expect(review(after(image, topic("many", [1], 20)))).toMatchObject({
-    reason: expect.stringMatching(/--accept-data-loss a,b,many$/)
+  expect(review(after(NODES, ...["logs", "audit", "orders", "jobs"].map((name) => topic(name, [1]))))).toEqual(
+    lastCopy("audit:0,jobs:0,logs:0,orders:0")
+  )
+  expect(review(after(image, topic("many", [1], 7)))).toEqual(unsafe("many:6"))
+  expect(review(after(image, topic("many", [1], 8)))).toMatchObject({
+    reason: expect.stringMatching(/ --accept-data-loss a,b,many$/)
   })
 })
 
@@ -117,6 +136,10 @@ it("protects no ephemeral directory, and lets none replace a durable one", () =>
   expect(review(on(false), { isEphemeral: true })).toEqual(lastCopy("t:0"))
   const ofEarlierRelease = after(NODES, topic("t", [1]))
   expect(review(ofEarlierRelease, { isEphemeral: true })).toBeUndefined()
+  for (const isEphemeral of [false, true]) {
+    const claim = { ...CLAIM, isEphemeral }
+    expect(claimOf({ ...registration(1, "new", 100), ...claimDetails(claim) })).toEqual(claim)
+  }
 })
 
 it("takes back the original and the latest directory after many empty ones", () => {
@@ -132,7 +155,7 @@ it("takes back the original and the latest directory after many empty ones", () 
 it("takes back a directory that an earlier release has replaced, if its replica still counts", () => {
   const before = after(NODES, topic("t", [1]))
   const { image } = replay(before, registration(1, "new", 6), before.offset)
-  expect(review(image, ORIGINAL)).toBeUndefined()
+  expect(review(after(image, topic("later", [1, 2])), ORIGINAL)).toBeUndefined()
 })
 
 it("does not take the directory that a node leaves for a copy of a returning one's records", () => {
@@ -190,4 +213,71 @@ it("does not say that a returning directory has records of an only replica that 
   const objection = review(after(NODES, registration(1, "new", 6), topic("t", [1])), ORIGINAL)
   expect(objection).toEqual(lastCopy("t:0"))
   expect(objection).not.toEqual(unsafe("its old records"))
+})
+
+const ON_ORIGINAL = { node: 1, directoryId: "d1" }
+const logIdOf = (image: MetadataImage, name: string): number => image.topic(name)!.partitions[0]!.logId
+
+it("a directory learns from its metadata when it registered, and which last copies it has", () => {
+  const image = after(NODES, topic("only", [1]), topic("other", [2]), topic("safe", [1, 2, 3]))
+  const history = { registeredAs: start(5), lastCopies: [logIdOf(image, "only")] }
+  expect(historyOf(image, ON_ORIGINAL)).toEqual(history)
+  expect(historyOf(after(image, registration(1, "new", 6)), ON_ORIGINAL)).toEqual(history)
+  for (const node of [2, 9])
+    expect(historyOf(image, { ...ON_ORIGINAL, node })).toEqual({ registeredAs: null, lastCopies: [] })
+})
+
+it("a partition waits for a former directory only if no other replica has its records", () => {
+  const before = after(NODES, topic("only", [1]), topic("other", [2]), topic("safe", [1, 2, 3]))
+  const image = after(before, registration(1, "new", 6), topic("later", [1]))
+  expect(awaitingFormerDirectory(image, { node: 1, directoryId: "new" })).toMatchObject([{ topic: "only" }])
+})
+
+it("lets a node restart on its directory, a new node join, and a removed one learn of its removal", () => {
+  const image = after(NODES, topic("t", [1]))
+  expect(review(image, { ...ORIGINAL, incarnation: start(1) })).toBeUndefined()
+  expect(reviewDirectory(image, 9, CLAIM)).toBeUndefined()
+  const used = { ...CLAIM, ...ORIGINAL }
+  expect(reviewDirectory(image, 9, used)).toBeUndefined()
+  expect(reviewDirectory(image, 9, used, true)).toEqual(unsafe("no record of it"))
+  expect(reviewDirectory(after(image, membershipCommand(9, "gone")), 9, used, true)).toBeUndefined()
+  expect(review(after(image, membershipCommand(1, "gone")))).toEqual(lastCopy("t:0"))
+})
+
+it("protects a last copy that the cluster has given up, and no log that the node never had", () => {
+  const down: Command = { _tag: "FenceNode", nodeId: 2, incarnation: start(5), fenced: true }
+  const image = after(NODES, registration(1, "new", 6), topic("t", [2]), down)
+  expect(review(image, ORIGINAL)).toBeUndefined()
+  const removed = { ...CLAIM, ...ORIGINAL, lastCopies: [logIdOf(image, "t")] }
+  expect(reviewDirectory(image, 9, removed)).toEqual(unsafe("would delete its old records of t:0,"))
+})
+
+it("asks for one risk at a time, repeats the accepted ones, and names each risk that the flag would accept", () => {
+  const down: Command = { _tag: "FenceNode", nodeId: 3, incarnation: start(5), fenced: true }
+  const image = after(NODES, topic("old", [1]), registration(1, "new", 6), topic("new", [1]))
+  const outdated = { ...ORIGINAL, registeredAs: start(4) }
+  const reasonOf = (claim: object, one = image) => (review(one, claim) as { reason: string }).reason
+  expect(reasonOf(outdated)).toMatch(/^Node 1 last ran .* --accept-data-loss new:0$/)
+  expect(reasonOf({ ...outdated, acceptedLoss: ["new"] })).toMatch(
+    /^It is an outdated .* --accept-data-loss new:0,old:0$/
+  )
+  const both = after(image, topic("pair", [1, 2]), topic("waiting", [1, 3]), registration(2, "x", 6), down)
+  expect(reasonOf(ORIGINAL, both)).toMatch(
+    /^The node would delete its old records of pair:0, .* another risk\. Node 1 last ran/
+  )
+})
+
+it("lists each former directory once, with its last copies, and never the present one", () => {
+  const image = after(NODES, topic("t", [1]), registration(1, "new", 6), registration(1, "new", 7))
+  const formerOf = (one: MetadataImage) => one.brokers.get(1)!.formerDirectories
+  expect(formerOf(NODES) ?? []).toEqual([])
+  expect(formerOf(image)).toMatchObject([{ directoryId: "d1", lastCopies: [logIdOf(image, "t")] }])
+  expect(formerOf(after(image, registration(1, "d1", 8)))).toMatchObject([{ directoryId: "new", lastCopies: [] }])
+})
+
+it("keeps the first and the latest directory even if all others have last copies", () => {
+  const used = Array.from({ length: 7 }, (_, i) => [registration(1, `used${i}`, 6 + i), topic(`t${i}`, [1])])
+  const image = after(NODES, ...used.flat(), registration(1, "empty", 20), registration(1, "last", 21))
+  const ids = image.brokers.get(1)!.formerDirectories!.map(({ directoryId }) => directoryId)
+  expect([ids.length, ids[0], ids.at(-1)]).toEqual([8, "d1", "empty"])
 })

@@ -140,6 +140,21 @@ describe("a group that has always been classic", () => {
     expect(start(`${CLASSIC} user-data=yes`)("topics t=4, restart, classic-beat y")).toBe(STAYS)
   })
 
+  it.each([
+    [
+      "a member has no assignment",
+      "classic-join s version=3, classic-join y version=3, classic-join s, classic-sync s assign=s=>t:0"
+    ],
+    ["it has another protocol type", "classic-join y version=3 type=connect, classic-sync y assign=y=>t:0"],
+    ["a subscription is unreadable", "classic-join y version=3 garbage=yes, classic-sync y assign=y=>t:0"]
+  ])("leaves the topics to its leader after a load, if %s", (_, steps) => {
+    expect(start(`topics t=2, ${steps}`)("restart, classic-beat y")).toBe(STAYS)
+  })
+
+  it("rebalances after a load, if a negative partition takes the place of a real one", () => {
+    expect(start(CLASSIC.replace("t:1", "t:-1"))("restart, classic-beat y")).toBe(REJOINS)
+  })
+
   it("rebalances only once after a load, if its assignor leaves out a partition", () => {
     const run = start(`topics t=3, ${CLASSIC.replace("topics t=2, ", "")}`)
     expect(run("restart, classic-beat y")).toBe(REJOINS)

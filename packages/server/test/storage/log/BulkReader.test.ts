@@ -1,7 +1,9 @@
 import { Prng } from "@chronik-effect/core/base/Prng.ts"
-import { readBulk } from "@chronik-effect/server/storage/log/BulkReader.ts"
+import { fillerBatch } from "@chronik-effect/core/log/CleanBatch.ts"
+import { type BulkRead, readBulk } from "@chronik-effect/server/storage/log/BulkReader.ts"
 import { expect, it } from "@effect/vitest"
 import { Effect } from "effect"
+import { vi } from "vitest"
 import { SimulatedDisk } from "../../../../../test/durability/SimulatedDisk.ts"
 import {
   appendWaiting,
@@ -119,5 +121,77 @@ it.live("with log.verify.recent.reads, there is no run with recent records that 
     const { disk, model, read, positionOf, file } = yield* filledWith({ verifiesRecent: true })
     disk.damage(file.logPath, positionOf(11) - 1, 1)
     expect(yield* read(0, model.end)).toBeUndefined()
+  })
+)
+
+/** One file has 20 batches of two records and about 1 KB each, and ends with a batch without records. */
+const small = Effect.fnUntraced(function* (indexIntervalBytes: number) {
+  const disk = new SimulatedDisk(1)
+  const world = yield* Effect.acquireRelease(start(disk.service), ({ close }) => close)
+  const store = openStream(world, 1, { ...SETTINGS, indexIntervalBytes })
+  const batches = Array.from({ length: 20 }, () => makeBatch({ records: 2, bytes: 1_000 }))
+  for (const batch of [...batches, fillerBatch(40, 41, 0)]) yield* appendWaiting(world, store, batch)
+  world.flusher.start()
+  yield* Effect.andThen(world.wal.awaitDurable, world.flusher.flushNow(store))
+  const file = store.segments.files[0]!
+  const reads = vi.spyOn(file.context.handles, "inPool")
+  const read = (offset: number, plan: Partial<BulkRead> = {}) => {
+    reads.mockClear()
+    return readBulk(store, {
+      offset,
+      endOffset: 99,
+      into: new Uint8Array(30_000),
+      bytesMin: 0,
+      verifiesAll: true,
+      ...plan
+    })
+  }
+  return { disk, store, file, read, reads, size: batches[0]!.length }
+})
+const NO_INDEX = 1_000_000
+
+it.live.each([NO_INDEX, 2_500])(
+  "a run starts at each batch, and nowhere else, with index.interval.bytes=%i",
+  (interval) =>
+    Effect.gen(function* () {
+      const { store, read } = yield* small(interval)
+      for (let offset = 40; offset >= 0; offset--) {
+        const run = offset % 2 === 1 ? undefined : expect.objectContaining({ nextOffset: 41, hasRecords: offset < 40 })
+        expect(yield* read(offset), `offset ${offset}`).toEqual(run)
+      }
+      store.startAt(4)
+      expect([yield* read(2), (yield* read(4, { endOffset: 9 }))?.nextOffset]).toEqual([undefined, 8])
+    })
+)
+
+it.live("the search for the first batch gives up at once if it passes the offset, meets damage or has no room", () =>
+  Effect.gen(function* () {
+    const { disk, file, read, reads, size } = yield* small(NO_INDEX)
+    expect([yield* read(1), reads.mock.calls.length]).toEqual([undefined, 1])
+    expect([yield* read(2, { into: new Uint8Array(10) }), reads.mock.calls.length]).toEqual([undefined, 1])
+    disk.damage(file.logPath, size + 7, 0x10)
+    expect([yield* read(6), reads.mock.calls.length]).toEqual([undefined, 1])
+  })
+)
+
+it.live("a run does not start at an indexed batch whose damaged base offset is the requested one", () =>
+  Effect.gen(function* () {
+    const { disk, file, read, size } = yield* small(2_500)
+    const { position } = file.scanStart(30)
+    disk.damage(file.logPath, position + 7, ((2 * position) / size) ^ 30)
+    expect([position < 15 * size, yield* read(30)]).toEqual([true, undefined])
+  })
+)
+
+it.live("a short run is left to an ordinary read, and a run reads little beyond its end", () =>
+  Effect.gen(function* () {
+    const { file, read, reads, size } = yield* small(2_500)
+    const lookups = vi.spyOn(file, "scanStart")
+    expect([yield* read(0, { bytesMin: file.size + 1 }), lookups.mock.calls]).toEqual([undefined, []])
+    expect((yield* read(0, { bytesMin: file.size }))?.bytes).toBe(file.size)
+    expect([yield* read(30, { bytesMin: 10 * size }), reads.mock.calls]).toEqual([undefined, []])
+    const into = new Uint8Array(30_000)
+    expect((yield* read(20, { endOffset: 22, into }))?.bytes).toBe(size)
+    expect(into.findLastIndex((byte) => byte !== 0)).toBeLessThan(8 * 1024)
   })
 )
