@@ -12,12 +12,16 @@ import ClosingLine from "./test/support/closingLine.ts"
 /** Tests that open no socket, start no process and change no global state. */
 const UNIT = [
   "packages/{core,schemas}/test/**/*.test.ts",
-  "packages/client/test/{jobs,letters}/*.test.ts",
+  "packages/client/test/{health,jobs,letters,produce,share}/*.test.ts",
+  "packages/client/test/admin/{AskingFirst,GroupPositions,GroupStates,LogOffsets,MemberAdmin,Visibility}.test.ts",
+  "packages/client/test/connection/{FrameAssembler,retrying}.test.ts",
+  "packages/plans/test/kinds/{CopiedOffsets,LossEffects,Losses,ReleasedRecords,restores}.test.ts",
   "packages/queue/test/{mover,sender,worker}/*.test.ts",
   "packages/testkit/test/rules/*.test.ts",
+  "packages/transfer/test/import/{DiskSpace,Holdings,Omissions}.test.ts",
   "packages/platform/test/terminal/*.test.ts",
   "packages/server/test/archive/timeline/*.test.ts",
-  "packages/server/test/{actor,cluster,coordinator,handlers,metadata,quota,registry,replication,share,storage}/**/*.test.ts",
+  "packages/server/test/{actor,cluster,coordinator,handlers,metadata,progress,quota,registry,replication,share,storage}/**/*.test.ts",
   "packages/cli/test/{args,render,commands/run,settings}/**/*.test.ts",
   "test/{manual,tidy}/**/*.test.ts"
 ]

@@ -1,6 +1,7 @@
 import type { ArchiveStatus } from "@chronik-effect/core/archive/Status.ts"
+import type { HealthItem } from "@chronik-effect/core/node/HealthReport.ts"
 import { expect, it } from "vitest"
-import { archiveConditions, archiveHealth } from "../../src/health/ArchiveHealth.ts"
+import { archiveConditions, archiveHealth, isBehind, warningsOf } from "../../src/health/ArchiveHealth.ts"
 
 const well: ArchiveStatus = {
   location: "s3://a",
@@ -63,4 +64,83 @@ it("warns of an archive that has never been complete, which is no problem", () =
   const first = { ...well, lagMs: null }
   expect(conditionsOf(first)).toMatchObject([{ code: "archive-incomplete", severity: "warning" }])
   expect(problemsOf(first)).toBe("")
+})
+
+const UNREADABLE = { kind: "unreadable", message: "Unreadable." }
+const SWEEP = { kind: "sweep", message: "No sweep." }
+
+it("has a problem for each node that cannot read the archive, whether or not it is the controller", () => {
+  const blind = { ...well, warnings: [UNREADABLE] }
+  expect(problemsOf(blind, well, { ...well })).toBe("Unreadable.")
+  expect(problemsOf(well, blind, { ...well })).toBe("Unreadable.")
+  expect(problemsOf({ ...blind }, blind)).toBe("Unreadable.,Unreadable.")
+})
+
+it("takes all other warnings only from the controller, or from another node if the controller has no status", () => {
+  const damaged = { ...well, warnings: [{ kind: "damage", message: "Damaged." }] }
+  expect(problemsOf({ ...damaged }, damaged)).toBe("Damaged.")
+  expect(problemsOf(null, null, damaged)).toMatch(/,Damaged\.$/)
+})
+
+it.each([
+  ["location", { location: "s3://b" }],
+  ["terms", { lagMaxMs: 20 }],
+  ["terms", { retentionMs: 20 }],
+  ["read-only", { warnings: [{ kind: "read-only", message: "" }, SWEEP] }]
+])("says that a node differs in the setting %s", (setting, change) => {
+  const reports = new Map(
+    [well, { ...well, ...change }].map((status, node) => [node, [{ item: "archive", status }] as const])
+  )
+  expect(archiveConditions(reports, 0)).toMatchObject([
+    { reason: { _tag: "archive-settings-differ", node: 1, setting } }
+  ])
+})
+
+it.each<[string, Partial<ArchiveStatus>, ReadonlyArray<string>, boolean]>([
+  ["on time", {}, [], false],
+  ["late", { lagMs: 11 }, ["archive-behind"], true],
+  ["failing", { problem: "Denied." }, ["archive-failing"], true],
+  ["failing from the start", { lagMs: null, problem: "Denied." }, ["archive-failing"], true],
+  ["read-only", { lagMs: null, warnings: [{ kind: "read-only", message: "" }] }, ["archive-read-only"], false],
+  ["not swept, and late", { lagMs: 11, warnings: [SWEEP] }, ["archive-behind", "archive-upkeep-failing"], true],
+  ["of a newer node", { warnings: [{ kind: "locked", message: "" }] }, ["archive-locked"], false]
+])("an archive that is %s", (_, change, codes, behind) => {
+  expect(conditionsOf({ ...well, ...change }).map(({ code }) => code)).toEqual(codes)
+  expect(isBehind({ ...well, ...change })).toBe(behind)
+})
+
+it("does not repeat a problem among the warnings", () => {
+  expect(warningsOf({ ...well, warnings: [UNREADABLE, SWEEP] })).toEqual(["No sweep."])
+  expect([warningsOf(well), warningsOf(null)]).toEqual([[], []])
+})
+
+it.each([
+  [
+    "a read has failed",
+    10,
+    { backlogBytes: 0, readFailure: "Gone." },
+    [{ _tag: "tiered-reads-failing", node: 2, cause: "Gone." }]
+  ],
+  [
+    "a backlog waits for a late archive",
+    11,
+    { backlogBytes: 1, readFailure: null },
+    [{ _tag: "offload-behind", node: 2, bytes: 1 }]
+  ],
+  ["nothing waits for a late archive", 11, { backlogBytes: 0, readFailure: null }, []],
+  ["a backlog is on a disk of unknown size", 10, { backlogBytes: 1e12, readFailure: null }, []]
+])("the tier of a node other than the controller, if %s", (_, lagMs, tiers, reasons) => {
+  const status = { ...well, lagMs }
+  const reports = new Map<number, ReadonlyArray<HealthItem>>([
+    [1, [{ item: "archive", status }]],
+    [
+      2,
+      [
+        { item: "session", timeoutMs: 1, extensionMs: 0 },
+        { item: "archive", status, tiers }
+      ]
+    ]
+  ])
+  const ofTier = archiveConditions(reports, 1).filter(({ code }) => code !== "archive-behind")
+  expect(ofTier.map(({ reason }) => reason)).toEqual(reasons)
 })

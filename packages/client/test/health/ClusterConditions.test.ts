@@ -3,8 +3,17 @@ import { CONDITIONS, conditionOf } from "@chronik-effect/core/conditions/Conditi
 import { countOf, shortened } from "@chronik-effect/core/conditions/Lists.ts"
 import type { HealthItem } from "@chronik-effect/core/node/HealthReport.ts"
 import { expect, it } from "vitest"
-import { type ClusterState, checkPartitions, clusterConditions } from "../../src/health/ClusterConditions.ts"
+import type { PartitionStatus } from "../../src/admin/ClusterAdmin.ts"
+import {
+  type ClusterState,
+  checkPartitions,
+  clusterConditions,
+  underReplicated,
+  withFewReplicas
+} from "../../src/health/ClusterConditions.ts"
 import { clusterWarnings } from "../../src/health/ClusterWarnings.ts"
+import { fewReplicasFindings } from "../../src/health/FewReplicas.ts"
+import { upgradeOf } from "../../src/health/UpgradeHealth.ts"
 
 const STATE: ClusterState = {
   controller: 1,
@@ -118,7 +127,7 @@ it.each([
   const status = { location: "a", lagMs: 1, lagMaxMs: 10, retentionMs: 1, problem: null }
   const disk = { item: "disk", usedBytes: 1, freeBytes: 1_000, totalBytes: 2_000 }
   const archive = { item: "archive", status, tiers: { backlogBytes, readFailure: null } }
-  expect(conditionsOf(disk, archive).map(({ code }) => code)).toEqual(codes)
+  expect(conditionsOf(archive, disk).map(({ code }) => code)).toEqual(codes)
 })
 
 it("a replica is behind if the leader reports it, or if it is out of sync and not being removed", () => {
@@ -139,4 +148,117 @@ it("a replica is behind if the leader reports it, or if it is out of sync and no
     [2, [reportOf(3)]]
   ])
   expect(atOnce(checkPartitions(state, reports)).trouble).toMatchObject([{ behind: [4, 3] }])
+})
+
+/** Of the nodes 0 to 4, the last one is down. */
+const NODES = [0, 1, 2, 3, 4].map((node) => ({ node, host: "a", port: node, alive: node < 4 }))
+const WHOLE: PartitionStatus = { topic: "t", partition: 0, leader: 0, replicas: [0, 1, 2], inSync: [0, 1, 2] }
+
+const stateOf = (...changes: ReadonlyArray<Partial<PartitionStatus>>): ClusterState => ({
+  ...STATE,
+  nodes: NODES,
+  partitions: changes.map((change, partition) => ({ ...WHOLE, partition, ...change }))
+})
+const reasonsOf = (state: ClusterState, ...items: ReadonlyArray<HealthItem>) =>
+  clusterConditions(state, new Map([[0, items]]), []).flatMap(({ code, reason }) => (code === "down" ? [] : reason))
+const inTopic = (_tag: string, partitions: number, nodes: ReadonlyArray<number>, topic = "t") => ({
+  _tag,
+  topic,
+  partitions,
+  nodes
+})
+const REJECTS: HealthItem = { item: "partition", topic: "t", partition: 0, rejectsWrites: true, behind: [] }
+
+it.each<[string, ClusterState, ReadonlyArray<HealthItem>, ReadonlyArray<object>]>([
+  ["all replicas are in sync", stateOf({}), [], []],
+  ["the leader reports no trouble", stateOf({}), [{ ...REJECTS, rejectsWrites: false }], []],
+  [
+    "a replica of a leaderless partition is down",
+    stateOf({ leader: -1, replicas: [0, 1, 4] }),
+    [],
+    [inTopic("leaderless", 1, [4])]
+  ],
+  ["no replica of a leaderless partition is down", stateOf({ leader: -1 }), [], [inTopic("leaderless", 1, [0, 1, 2])]],
+  ["the leader rejects writes by itself", stateOf({}), [REJECTS], [inTopic("rejecting-writes", 1, [0])]],
+  ["the leader lacks followers", stateOf({ inSync: [0] }), [REJECTS], [inTopic("rejecting-writes", 1, [1, 2])]],
+  ["two partitions lag", stateOf({ inSync: [0, 1] }, { inSync: [0, 2] }), [], [inTopic("under-replicated", 2, [1, 2])]],
+  [
+    "a topic has several kinds of trouble",
+    stateOf({}, { inSync: [0, 1] }, { topic: "u", inSync: [0, 1] }),
+    [REJECTS],
+    [inTopic("rejecting-writes", 1, [0]), inTopic("under-replicated", 1, [2], "u")]
+  ]
+])("a topic's condition names the nodes at fault if %s", (_, state, items, reasons) => {
+  expect(reasonsOf(state, ...items)).toEqual(reasons)
+})
+
+it("during a move, a replica that the leader reports as lagging does not count although it is in sync", () => {
+  const state = { ...stateOf({ replicas: [0, 1, 2, 3] }), moves: [{ ...WHOLE, adding: [3], removing: [] }] }
+  expect(reasonsOf(state, { ...REJECTS, rejectsWrites: false, behind: [1] })).toEqual([
+    inTopic("under-replicated", 1, [1, 3])
+  ])
+})
+
+it.each([
+  ["a factor that is being raised from 1", 0, [0, 1, 2], [0], [1, 2], [], [[0]]],
+  ["the same, once a copy is complete", 0, [0, 1, 2], [0, 1], [1, 2], [], [[0, 1]]],
+  ["the same, without a leader", -1, [0, 1, 2], [0, 1], [1, 2], [], [[0]]],
+  ["the same, once all copies are complete", 0, [0, 1, 2], [0, 1, 2], [1, 2], [], []],
+  ["a factor that is being lowered to 2", 0, [0, 1, 2], [0], [], [2], [[0, 1]]],
+  ["the same, while the replica is still in sync", 0, [0, 1, 2], [0, 1, 2], [], [2], []],
+  ["a move of three replicas", 0, [0, 1, 3, 2], [0, 1], [3], [2], []]
+])("the replicas that would save the records of %s", (_, leader, replicas, inSync, adding, removing, fragile) => {
+  const state = { ...stateOf({ leader, replicas, inSync }), moves: [{ ...WHOLE, adding, removing }] }
+  expect(withFewReplicas(state).map((one) => one.replicas)).toEqual(fragile)
+})
+
+it("lists the topics with few replicas once per number of replicas", () => {
+  const on = (topic: string, ...replicas: Array<number>) => ({ topic, replicas })
+  expect(reasonsOf(stateOf(on("b", 0), on("c", 0, 1), on("a", 0), on("b", 0), {}))).toEqual([
+    { _tag: "few-replicas", topics: ["a", "b"], replicas: 1, nodes: 5 },
+    { _tag: "few-replicas", topics: ["c"], replicas: 2, nodes: 5 }
+  ])
+})
+
+it("warns of a new topic with few replicas, unless the node is alone or the number is unknown", () => {
+  const reason = { _tag: "few-replicas", topics: ["t"], replicas: 2, nodes: 2 } as const
+  expect(fewReplicasFindings("t", 2, 2)).toEqual([{ level: "warning", reason, message: conditionOf(reason).message }])
+  expect([fewReplicasFindings("t", 3, 3), fewReplicasFindings("t", 1, 1), fewReplicasFindings("t", 0, 3)]).toEqual([
+    [],
+    [],
+    []
+  ])
+})
+
+it("finds the live nodes that share an address", () => {
+  const nodes = NODES.map((node) => ({ ...node, port: Math.min(node.port, 2) }))
+  expect(reasonsOf({ ...STATE, nodes })).toEqual([{ _tag: "shared-address", address: "a:2", nodes: [2, 3] }])
+})
+
+it.each([
+  [9, 100, [{ node: 1, reason: { _tag: "low-disk-space", node: 1, freeBytes: 9, expiringBytes: 5 } }]],
+  [10, 100, []],
+  [null, 100, []]
+])("a disk with %s of %s bytes free", (freeBytes, totalBytes, conditions) => {
+  expect(conditionsOf({ item: "disk", usedBytes: 1, freeBytes, totalBytes, expiringBytes: 5 })).toMatchObject(
+    conditions
+  )
+})
+
+it("an upgrade waits for a member that has not registered, is fenced or lacks space", () => {
+  const release = { version: "1.0.0", format: 18, directoryFormat: 17, holdsUpgrade: false }
+  const item = { item: "release" as const, release, lacksSpace: false, clusterFormat: 17, members: [0, 1, 2, 3, 4, 10] }
+  const reports = new Map(NODES.map(({ node }) => [node, [{ ...item, lacksSpace: node === 2 }]]))
+  expect(upgradeOf(NODES, reports)).toMatchObject({ state: "in-progress", older: [], unknown: [2, 4, 10] })
+  expect(upgradeOf(NODES, reports.set(1, [{ ...item, clusterFormat: 18 }]))).toMatchObject({ state: "none" })
+})
+
+it("a partition that rejects writes with all its replicas in sync is not under-replicated", () => {
+  expect(underReplicated([{ ...WHOLE, rejectsWrites: true, behind: [] }], null)).toEqual([])
+})
+
+it("takes no other item for the report of a partition or of a session", () => {
+  const failed = { item: "problem", kind: "replica-failed", topic: "t", partition: 0, message: "" } as const
+  const session = { item: "session", timeoutMs: 1, extensionMs: 0 } as const
+  expect(reasonsOf(stateOf({}), failed, session).map(({ _tag }) => _tag)).toEqual(["replica-failed"])
 })
