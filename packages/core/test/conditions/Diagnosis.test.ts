@@ -72,3 +72,54 @@ it("an effect whose cause is not in the list is shown in full", () => {
   const [, effect] = withCauses([down(3), lagging("a", 3)])
   expect(linesOf([effect!])).toEqual([effect!.message])
 })
+
+it("a group belongs to no node, so a cause on any node explains it, but only in the cause's topic", () => {
+  const state = { _tag: "unknown", cause: "no-leader" } as const
+  const unknown = (topic: string) =>
+    conditionOf({ _tag: "group-lag-unknown", group: "g", topic, partition: 0, partitions: 1, state })
+  const lost = conditionOf({ _tag: "leaderless", topic: "a", partitions: 1, nodes: [3] })
+  const unchecked = (node?: number) => conditionOf({ _tag: "groups-unchecked", cause: "" }, node)
+  expect(causes(lost, unknown("a"), unknown("b"))).toEqual([undefined, "leaderless", undefined])
+  expect(causes(down(3), unchecked(), unchecked(2), lagging("a"))).toEqual([undefined, "down", undefined, undefined])
+})
+
+it("a condition that nothing explains stays as it is", () => {
+  const { node: _, ...newer } = { ...down(1), code: "new" }
+  const stuck = { ...newer, code: "group-stuck" }
+  expect(withCauses([newer, stuck])).toStrictEqual([newer, stuck])
+})
+
+it("a node's problem names its partition, and further cases are named by their partitions or nodes", () => {
+  const of = (code: string, node: number, place = {}) => ({
+    ...down(node),
+    code,
+    reason: { _tag: code, ...place },
+    message: `Cause ${node}.`
+  })
+  const nodes = [1, 2, 3, 4, 5, 6, 7]
+  const failed = linesOf(nodes.map((partition) => of("replica-failed", 1, { topic: "t", partition })))
+  expect([failed[0], failed[5]]).toEqual([
+    "Node 1, replica-failed on t-1: Cause 1.",
+    "2 more cases like this: t-6, t-7."
+  ])
+  const silent = linesOf(nodes.map((node) => of("unreachable", node)))
+  expect([silent[0], silent[5]]).toEqual(["Node 1, unreachable: Cause 1.", "2 more cases like this: node 6, node 7."])
+})
+
+it("shares only the advice that every cause has", () => {
+  const saying = (...messages: ReadonlyArray<string>) =>
+    linesOf(messages.map((message) => ({ ...conditionOf({ _tag: "no-quorum" }), message })))
+  expect(saying("One. Wait. Look. Retry.", "Two. Stop. Look. Retry.")).toEqual([
+    "One. Wait.",
+    "Two. Stop.",
+    "Look. Retry."
+  ])
+  expect(saying("One. Wait.", "Two. Stop.")).toEqual(["One. Wait.", "Two. Stop."])
+})
+
+it("advises waiting for a changed retention only while that is deleting something", () => {
+  const low = (expiringBytes?: number) =>
+    conditionOf({ _tag: "low-disk-space", node: 1, freeBytes: 1, totalBytes: 100, expiringBytes }).remedy
+  expect(low(0)).toBe(low())
+  expect(low(2_048)).toMatch(/deleting 2(\.0)? ?Ki?B/)
+})

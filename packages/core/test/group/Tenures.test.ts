@@ -26,3 +26,59 @@ it("keeps fewer departed groups if their ids are long", () => {
   for (let i = 0; i < 100; i++) for (const count of [1, 0]) tenures.observe(`${i}`.padEnd(32_000), assigned(count), 0)
   expect([...tenures.departedIds()]).toHaveLength(19)
 })
+
+const T0 = 1e9
+const HOUR_MS = 3_600_000
+const tenureOf = (tenures: Tenures, partition = 0) => tenures.of("g")?.get("t")?.get(partition)
+
+it("ends only the tenures that an assignment lacks, and keeps the time and the cause of their end", () => {
+  const tenures = new Tenures()
+  tenures.observe("g", assigned(3), T0)
+  tenures.noteTimeout("g")
+  tenures.observe("g", assigned(2), T0 + 1)
+  tenures.observe("g", assigned(1), T0 + 2)
+  expect([0, 1, 2].map((partition) => tenureOf(tenures, partition))).toEqual([
+    { assignedMs: T0, isInherited: false },
+    { assignedMs: T0, isInherited: false, leftMs: T0 + 2, hasTimedOut: false },
+    { assignedMs: T0, isInherited: false, leftMs: T0 + 1, hasTimedOut: true }
+  ])
+})
+
+it.each([
+  [899_999, T0],
+  [900_000, T0 + 900_000]
+])("a crash loop with a gap of %i ms continues a tenure or not", (gapMs, assignedMs) => {
+  const tenures = new Tenures()
+  for (const count of [1, 0]) tenures.observe("g", assigned(count), T0)
+  tenures.observe("g", assigned(1), T0 + gapMs)
+  expect(tenureOf(tenures)?.assignedMs).toBe(assignedMs)
+})
+
+it.each([
+  [26 * HOUR_MS, true],
+  [26 * HOUR_MS + 1, false]
+])("%i ms after a departure, a group and a topic are kept or not", (afterMs, isKept) => {
+  const tenures = new Tenures()
+  for (const group of ["g", "gone"]) tenures.observe(group, assigned(1), T0)
+  const other = new Map([["u", new Set([0])]])
+  tenures.observe("g", other, T0)
+  tenures.observe("gone", assigned(0), T0)
+  // A repeated empty assignment does not make the departure younger.
+  tenures.observe("gone", assigned(0), T0 + HOUR_MS)
+  tenures.observe("g", assigned(0), T0 + afterMs)
+  expect([tenures.of("g")!.has("t"), tenures.of("gone") !== undefined]).toEqual([isKept, isKept])
+})
+
+it("remembers nothing of a group that never had a partition", () => {
+  const tenures = new Tenures()
+  tenures.observe("g", assigned(0), T0)
+  expect([tenures.of("g"), [...tenures.departedIds()]]).toEqual([undefined, []])
+})
+
+it("forgets a partition only once its member has left", () => {
+  const tenures = new Tenures()
+  for (const count of [2, 1]) tenures.observe("g", assigned(count), T0)
+  for (const group of ["g", "other"])
+    for (const topic of "tu") for (const partition of [0, 1, 2]) tenures.forgetPartition(group, topic, partition)
+  expect([...tenures.of("g")!.get("t")!.keys()]).toEqual([0])
+})

@@ -1,4 +1,4 @@
-import { summarizeStates } from "@chronik-effect/core/model/GroupCauses.ts"
+import { repeatsState, summarizeStates } from "@chronik-effect/core/model/GroupCauses.ts"
 import type { PartitionState } from "@chronik-effect/core/model/PartitionState.ts"
 import { diagnosisOf, STATES } from "@chronik-effect/core/model/StateTexts.ts"
 import { expect, it } from "vitest"
@@ -39,4 +39,14 @@ it("does not put a remedy under the partitions that need none", () => {
     { causes: [expect.stringMatching(/^t-1: /)], remedy: STATES["no-commit"].remedy },
     { causes: [expect.stringMatching(/^t-0: /)], remedy: undefined }
   ])
+})
+
+it("adds up the most that the lag can be without commits, and so replaces the findings about an unknown lag", () => {
+  const diagnosis = diagnosisOf({ _tag: "no-commit" })
+  const causesOf = (...bounds: ReadonlyArray<number | undefined>) =>
+    summarizeStates(bounds.map((lagMax, partition) => ({ topic: "t", partition, lagMax, diagnosis })))[0]!.causes
+  expect(causesOf(3, undefined, 4)).toEqual([expect.stringContaining("at most 7 records")])
+  expect(causesOf(undefined)).toEqual([`t-0: ${diagnosis.message}`])
+  const findings = ["lag-from-log-start", "lag-unknown", "lag-topics-hidden"].map((_tag) => ({ reason: { _tag } }))
+  expect(findings.map(repeatsState)).toEqual([true, true, false])
 })

@@ -130,9 +130,97 @@ it.each<[string, Change, object]>([
     "a log that was just opened",
     { history: { startMs: ago(2), nextMs: ago(2) } },
     { _tag: "unknown", cause: "just-loaded" }
+  ],
+  [
+    "a record in a group that was loaded long ago",
+    { ...held(60, undefined, { isInherited: true }), history: { nextMs: ago(4) } },
+    advancing("keeping-up", 4)
+  ],
+  ["a pause of ten seconds", { moves: { lastMs: ago(10) } }, { _tag: "not-advancing", ...since(10) }],
+  [
+    "such a pause without a history",
+    { moves: { lastMs: ago(10) }, log: { history: undefined } },
+    { _tag: "unknown", cause: "no-history" }
+  ],
+  [
+    "a share group that has not moved since it was loaded",
+    { moves: undefined, ...held(2) },
+    advancing("unmeasured", 600)
+  ],
+  [
+    "the same without a member",
+    { moves: undefined, ...held(2 * DAY, DAY) },
+    { _tag: "no-member", wasService: true, ...since(600) }
+  ],
+  ["a reset", { moves: { lastMs: NOW }, hasMember: false, tenure: undefined }, { _tag: "no-member", ...since(0) }],
+  ["a commit as its member timed out", held(3_600, 60, silent), { _tag: "no-member", ...silent, ...since(60) }],
+  [
+    "a departure after four minutes without progress",
+    { moves: { lastMs: ago(300) }, ...held(3_600, 60) },
+    { _tag: "no-member", hasHung: true, ...since(300) }
+  ],
+  ["a service that committed as it stopped", held(2 * DAY, 60), { _tag: "no-member", wasService: true, ...since(60) }],
+  [
+    "two moves at one time",
+    { moves: { lastMs: NOW, earlier: { offset: 0, atMs: NOW } } },
+    advancing("unmeasured", 600)
+  ],
+  [
+    "producers that have stopped",
+    { moves: { lastMs: NOW, earlier: { offset: 5, atMs: ago(20) } }, history: { earlierEnd: 50, lastMs: ago(10) } },
+    { ...advancing("catching-up", 600), catchUpMs: 360_000 }
+  ],
+  [
+    "producers that are as fast",
+    { ...moving, history: { earlierEnd: 90, nextMs: ago(10), lastMs: NOW } },
+    advancing("falling-behind", 10)
+  ],
+  [
+    "a small backlog beside slower producers",
+    { ...moving, history: { earlierEnd: 95, nextMs: ago(9), lastMs: NOW } },
+    advancing("keeping-up", 9)
+  ],
+  [
+    "a burst that drains",
+    { ...moving, history: { nextMs: ago(9) } },
+    { ...advancing("catching-up", 9), catchUpMs: 90_000 }
+  ],
+  [
+    "a transaction without a history or a producer",
+    { log: { stable: 10, history: undefined } },
+    { _tag: "blocked", offset: 10 }
+  ],
+  ["no commit and no history", { ...fresh(), log: { history: undefined } }, { _tag: "no-commit" }],
+  ["no commit and no tenure", { ...fresh({ next: 90 }), hasMember: false, tenure: undefined }, { _tag: "no-member" }],
+  ["no commit in a rebalance", { ...fresh({ next: 90 }), isRebalancing: true }, { _tag: "rebalancing", ...since(600) }],
+  [
+    "a record without a commit, and then an open transaction",
+    { ...fresh({ next: 5 }), ...open },
+    { _tag: "no-commit", ...since(600) }
+  ],
+  [
+    "nobody at the end of a log that starts with an open transaction",
+    { ...unfetched(), log: { start: 10, ...open.log } },
+    blocked
+  ],
+  ["nobody at the end of a leader for ten seconds", unfetched(10), { _tag: "no-commit", ...since(10) }],
+  [
+    "nobody at the end, and a departure",
+    { ...unfetched(), ...held(3_600, 30) },
+    { _tag: "no-member", hasHung: true, ...since(3_600) }
+  ],
+  [
+    "a fetch at the end as the member joined",
+    fresh({ fetches: { startMs: 1, atEndMs: ago(3_600.5) } }),
+    { _tag: "no-commit" }
+  ],
+  [
+    "nobody at the end since the group was loaded",
+    { ...unfetched(), ...held(60, undefined, { isInherited: true }) },
+    { _tag: "no-commit", ...since(60) }
   ]
 ])("%s", (_, change, state) => {
-  expect(partitionState(factsOf(change))).toEqual(state)
+  expect(partitionState(factsOf(change))).toStrictEqual(state)
 })
 
 it("no leader", () => {

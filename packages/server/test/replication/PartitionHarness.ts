@@ -35,7 +35,8 @@ export interface Node {
 
 export const startNode = (
   disk: SimulatedDisk,
-  options: Partial<WalOptions> = {}
+  options: Partial<WalOptions> = {},
+  nowMillis: () => number = () => 1_000
 ): Effect.Effect<Node, unknown, Scope.Scope> =>
   Effect.gen(function* () {
     const layers = PartitionStoresModule.layer({ dataDir: "/data", decompress }).pipe(
@@ -64,7 +65,7 @@ export const startNode = (
       return new PartitionState(
         store,
         { leaderEpoch, replicas: 1, inSyncReplicas: 1, settings: SETTINGS },
-        { wal, batches: proposer.batches, nowMillis: () => 1_000 }
+        { wal, batches: proposer.batches, nowMillis }
       )
     }
     const add = (state: PartitionState, commit: CommitPath = new LocalCommit(state)) => {

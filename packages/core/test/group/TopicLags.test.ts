@@ -1,0 +1,121 @@
+import { describe, expect, it } from "vitest"
+import type { GroupStanding, Standing } from "../../src/group/GroupStandings.ts"
+import { judge, type StatePosition, TopicLag } from "../../src/group/TopicLags.ts"
+import type { LagPosition } from "../../src/model/Lag.ts"
+import type { LogFacts, PartitionState } from "../../src/model/PartitionState.ts"
+
+const NOW = 1e9
+const MINUTE_MS = 60_000
+const PLACE = { topic: "t", partition: 0 }
+const GROUP: GroupStanding = { groupId: "g", groupState: "Stable", groupType: "classic", members: 1, standings: [] }
+const HISTORY = { startMs: 1, earlierEnd: 10, next: 10, nextMs: 2, stableMs: 2, lastMs: 2 }
+const LOG: LogFacts = { start: 0, stable: 100, end: 100, history: HISTORY }
+
+const standingOf = (change: Partial<Standing> = {}): Standing => ({
+  ...PLACE,
+  committed: 10,
+  committedAtMs: 0,
+  hasMember: true,
+  moves: undefined,
+  tenure: undefined,
+  ...change
+})
+const judged = (change: Partial<Standing>, found: LogFacts | undefined, group = GROUP, position?: LagPosition) =>
+  judge(group, standingOf(change), { found, nowMs: NOW, position })
+const left = (minutes: number) => ({
+  committed: undefined,
+  hasMember: false,
+  tenure: { assignedMs: 1, isInherited: false, leftMs: NOW - minutes * MINUTE_MS }
+})
+
+describe("a consumer group's position", () => {
+  it.each<[string, Partial<Standing>, LogFacts | undefined, object]>([
+    ["with a log", {}, LOG, { committed: 10, end: 100, lag: 90, deleted: 0, state: { _tag: "not-advancing" } }],
+    ["without a leader", {}, undefined, { end: undefined, lag: undefined, state: { _tag: "unknown" } }],
+    [
+      "without a member",
+      { hasMember: false },
+      { ...LOG, history: undefined },
+      { lag: 90, state: { _tag: "no-member" } }
+    ],
+    ["without a commit", { committed: undefined }, LOG, { lag: undefined, lagMax: 100, state: { _tag: "no-commit" } }],
+    ["below the log's start", { committed: 5 }, { ...LOG, start: 30 }, { lag: 70, deleted: 20 }],
+    ["of a member that left records unread", left(74), LOG, { state: { _tag: "no-member", hasHung: true } }]
+  ])("%s", (_, change, log, position) => {
+    expect(judged(change, log)).toMatchObject({ ...PLACE, ...position })
+  })
+
+  it("ends without a commit if its member has missed nothing, or left 75 minutes ago", () => {
+    expect(judged(left(1), { ...LOG, history: { ...HISTORY, next: 100 } })).toBeUndefined()
+    expect(judged(left(75), LOG)).toBeUndefined()
+  })
+
+  it("remembers when the first unread record arrived, until the group commits", () => {
+    const tenure: Standing["tenure"] = { assignedMs: 1, isInherited: false }
+    judged({ committed: undefined, tenure }, LOG)
+    const restarted = { ...LOG, history: { ...HISTORY, nextMs: NOW } }
+    expect(judged({ committed: undefined, tenure }, restarted)!.state).toMatchObject({ sinceMs: 2 })
+    judged({ tenure }, LOG)
+    expect(tenure.unreadMs).toBeUndefined()
+  })
+})
+
+describe("a share group's position", () => {
+  const OPEN = { ...LOG, stable: 10 }
+
+  it.each<[string, boolean, LogFacts | undefined, number | undefined, string]>([
+    ["has finished the records above its start offset", true, LOG, 0, "caught-up"],
+    ["has unfinished records", true, LOG, 5, "not-advancing"],
+    ["has an unknown lag", true, LOG, undefined, "not-advancing"],
+    ["waits for a transaction", true, OPEN, 0, "blocked"],
+    ["reads past a transaction", false, OPEN, 5, "not-advancing"],
+    ["has no leader", false, undefined, 0, "unknown"]
+  ])("%s", (_, readsCommitted, log, lag, _tag) => {
+    const group = { ...GROUP, share: { counts: new Map(), readsCommitted } }
+    const position = lag === undefined ? undefined : { ...PLACE, committed: 9, end: 100, lag }
+    expect(judged({}, log, group, position)).toMatchObject({ committed: 10, end: position?.end, lag, state: { _tag } })
+  })
+})
+
+describe("the sums of a topic", () => {
+  const sumOf = (...positions: ReadonlyArray<Partial<StatePosition>>): TopicLag => {
+    const sums = new TopicLag("g", "t")
+    for (const [partition, change] of positions.entries())
+      sums.add(
+        { topic: "t", partition, committed: 0, end: 0, lag: 0, state: { _tag: "caught-up" }, ...change },
+        9 - partition
+      )
+    return sums
+  }
+
+  it("count an unknown lag separately, and never as 0", () => {
+    const unknown = { committed: undefined, lag: undefined, state: { _tag: "no-commit" } } as const
+    expect(sumOf(unknown)).toMatchObject({ lag: undefined, unknown: 1, causes: [] })
+    expect(sumOf({ committed: 4, lag: 3, deleted: 1 }, unknown, { lag: 4, deleted: 2 })).toMatchObject({
+      lag: 7,
+      unknown: 1,
+      deleted: 3,
+      committedAtMs: 9,
+      offsets: [4, -1, 0].map((offset, partition) => ({ partition, offset })),
+      states: { "caught-up": 2, "no-commit": 1 }
+    })
+  })
+
+  it("have each cause once, with the first partition in which it has lasted longest", () => {
+    const stuck = (minutes: number): PartitionState => ({ _tag: "not-advancing", forMs: minutes * MINUTE_MS })
+    const states = [stuck(1), stuck(3), { _tag: "unknown", cause: "no-leader" } as const, stuck(3), stuck(2)]
+    const place = { group: "g", topic: "t" }
+    expect(sumOf(...states.map((state) => ({ state }))).causes).toEqual([
+      { reason: { _tag: "group-stuck", ...place, partition: 1, partitions: 4, state: stuck(3) }, forMs: 3 * MINUTE_MS },
+      { reason: { _tag: "group-lag-unknown", ...place, partition: 2, partitions: 1, state: states[2] }, forMs: 0 }
+    ])
+  })
+
+  it.each([
+    [5_000, 0],
+    [5_001, 1]
+  ])("with 5,000 and %i records of lag, have %i causes of falling behind", (lag, count) => {
+    const state = { _tag: "advancing", trend: "falling-behind" } as const
+    expect(sumOf({ lag: 5_000 }, { lag, state }).causes).toHaveLength(count)
+  })
+})
