@@ -59,9 +59,8 @@ const lower = (a: Offsets, b: Offsets): Offsets => a.map((offset, partition) => 
 export const commonEnds = (a: Holding, b: Holding): Omit<Origin, "key"> | undefined => {
   for (const ours of a.origins) {
     const theirs = b.origins.find(({ key }) => key === ours.key)
-    if (theirs === undefined) continue
-    const ends = lower(ours.ends, theirs.ends)
-    return { ends, isExact: [ours, theirs].some((one) => one.isExact && sumOf(one.ends) === sumOf(ends)) }
+    // An inexact end is only an upper bound, so the real one may be below the other topic's too.
+    if (theirs !== undefined) return { ends: lower(ours.ends, theirs.ends), isExact: ours.isExact && theirs.isExact }
   }
   return undefined
 }
