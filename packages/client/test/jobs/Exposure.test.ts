@@ -68,3 +68,24 @@ it.each([
 it("takes no topic without companions for a queue", () => {
   expect(find([reads("web", "queue.*")], false, [])).toEqual([])
 })
+
+it("takes a topic that only an ACL names for one that exists, and names the ACL that opens the copy", () => {
+  const acls = [
+    reads("hr", "hr.jobs"),
+    reads("hr", WAIT),
+    reads("*", "queue.*"),
+    { ...reads("", "queue.*"), principal: "no type" }
+  ]
+  expect(exposuresOf({ topics: [], subscriptions: [] }, acls, { superUsers: new Set(), allowUnlisted: false })).toEqual(
+    [
+      {
+        principal: "User:*",
+        topic: "hr.jobs",
+        copy: WAIT,
+        operation: "read",
+        isDenied: false,
+        acl: { principal: "User:*", pattern: "queue.*" }
+      }
+    ]
+  )
+})
