@@ -81,5 +81,49 @@ export const TARGETS: Readonly<Record<string, Target>> = {
   "schema-writer": {
     sources: ["packages/server/src/registry/SchemaWriter.ts"],
     tests: ["packages/server/test/registry/*.test.ts", "test/registry/standalone.test.ts"]
+  },
+  health: {
+    sources: ["packages/client/src/health/*.ts"],
+    tests: ["packages/client/test/health/*.test.ts"]
+  },
+  "group-states": {
+    sources: [
+      "packages/core/src/{model/{PartitionState,GroupCauses},conditions/{Causes,Diagnosis,Expiring}}.ts",
+      "packages/core/src/group/{GroupStandings,TopicLags,state/{Moves,Tenures}}.ts",
+      "packages/client/src/admin/GroupStates.ts"
+    ],
+    tests: [
+      "packages/core/test/{model/{PartitionState,GroupCauses},conditions/*}.test.ts",
+      "packages/core/test/group/{GroupStandings,TopicLags,Moves,Tenures}.test.ts",
+      "packages/client/test/admin/GroupStates.test.ts"
+    ]
+  },
+  "group-survey": {
+    sources: ["packages/server/src/progress/*.ts"],
+    tests: ["packages/server/test/progress/*.test.ts"]
+  },
+  losses: {
+    sources: [
+      "packages/client/src/{admin/LogOffsets,produce/Withdrawals}.ts",
+      "packages/plans/src/kinds/{Losses,LossEffects,ReleasedRecords,CopiedOffsets}.ts"
+    ],
+    tests: [
+      "packages/client/test/{admin/LogOffsets,produce/Withdrawals}.test.ts",
+      "packages/plans/test/kinds/{Losses,LossEffects,ReleasedRecords,CopiedOffsets}.test.ts"
+    ]
+  },
+  omissions: {
+    sources: ["packages/transfer/src/import/{Holdings,Omissions}.ts"],
+    tests: ["packages/transfer/test/import/{Holdings,Omissions}.test.ts"]
+  },
+  access: {
+    sources: [
+      "packages/client/src/{jobs/{Tasks,Exposure},admin/{Visibility,AskingFirst}}.ts",
+      "packages/core/src/{security/FilteredLists,admin/Needs,text/Command}.ts"
+    ],
+    tests: [
+      "packages/client/test/{jobs/{Tasks,Exposure},admin/{Visibility,AskingFirst}}.test.ts",
+      "packages/core/test/{security/FilteredLists,admin/Needs,text/Command}.test.ts"
+    ]
   }
 }
