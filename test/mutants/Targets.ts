@@ -45,6 +45,10 @@ export const TARGETS: Readonly<Record<string, Target>> = {
       "packages/server/test/replication/{Appender,BatchProposer,Partition,Pause}.test.ts"
     ]
   },
+  "commit-path": {
+    sources: ["packages/server/src/replication/PartitionReplica.ts"],
+    tests: ["packages/server/test/replication/{Appender,CommitPath,PartitionReplica,Pause}.test.ts"]
+  },
   timelines: {
     sources: [
       "packages/core/src/archive/{Expiry,StateCommands,Succession,Writes}.ts",

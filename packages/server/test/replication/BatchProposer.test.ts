@@ -31,9 +31,9 @@ const services = Effect.gen(function* () {
     for (let i = 0; i < blocks; i++) events.opened(++opened)
     return until("the blocks are written", () => written === opened)
   }
-  const commit = (logIds: Array<number>, endOffsets: Array<number>): void => {
+  const commit = (logIds: Array<number>, endOffsets: Array<number>, count = logIds.length): void => {
     const times = { writtenAtMicros: 10, durableAtMicros: 20 }
-    events.committed({ sequence: ++durable, count: logIds.length, logIds, endOffsets, endAddress: 0, ...times })
+    events.committed({ sequence: ++durable, count, logIds, endOffsets, endAddress: 0, ...times })
   }
   return { proposer, events, writer, failures, write, commit }
 })
@@ -297,7 +297,8 @@ describe("BatchProposer", () => {
         proposer.register(1, noting("a", told))
         proposer.register(2, noting("b", told))
         proposer.onSealed((sequence) => told.push(`sealed ${sequence}`))
-        commit([1, 1, 1, 1, 2, 1], [5, 9, 9, 7, 8, 0])
+        // The committer's arrays may end with the records of an earlier commit.
+        commit([1, 1, 1, 1, 2, 1, 2], [5, 9, 9, 7, 8, 0, 99], 6)
         events.sealed(1)
         expect(told).toEqual(["a 9", "a 7", "b 8", "sealed 1"])
         expect(proposer.stats).toEqual({ proposals: 1, frames: 6 })

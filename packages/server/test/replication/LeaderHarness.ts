@@ -60,7 +60,14 @@ export const assignment: Assignment = {
 export const lead = (waitMsMax: number) =>
   Effect.gen(function* () {
     const node = yield* startNode(new SimulatedDisk(1))
-    const world = { cutOff: false, doubted: false, waiting: new Waiting(), responses: new Responses() }
+    const world = {
+      cutOff: false,
+      doubted: false,
+      needsFullReplicas: false,
+      roles: [] as Array<string>,
+      waiting: new Waiting(),
+      responses: new Responses()
+    }
     const writes = new ReplicaWrites(node.wal, yield* Queue.unbounded<void>(), nothing)
     const state = node.state(1)
     const hostedReplicas: HostedReplicas<Uint8Array, PartitionReplica> = new HostedReplicas(
@@ -85,7 +92,7 @@ export const lead = (waitMsMax: number) =>
       awaitDeletion: () => Effect.void
     }
     const parts: ReplicaParts = {
-      needsFullReplicas: () => false,
+      needsFullReplicas: () => world.needsFullReplicas,
       node: {
         hostedReplicas,
         controller,
@@ -98,9 +105,9 @@ export const lead = (waitMsMax: number) =>
       history: new CatchUpThrottle(),
       recorder: new Recorder(),
       fork: Effect.runFork,
-      tookOver: nothing,
-      deposed: nothing,
-      drop: nothing
+      tookOver: () => world.roles.push("took over"),
+      deposed: () => world.roles.push("deposed"),
+      drop: (_, at) => world.roles.push(`dropped at ${at}`)
     }
     const shell = new PartitionReplica(state, parts, (commit) => node.add(state, commit))
     const { partition } = shell
@@ -111,5 +118,16 @@ export const lead = (waitMsMax: number) =>
     hostedReplicas.restored(IMAGE)
     hostedReplicas.pump()
     const send = (sender: string) => world.responses.send(partition, sender, batchOf(1))
-    return { ...world, world, partition, writes, shell, deliver, send }
+    return {
+      ...world,
+      world,
+      parts,
+      state,
+      hosted: hostedReplicas.get(TOPIC_ID, 0)!,
+      partition,
+      writes,
+      shell,
+      deliver,
+      send
+    }
   })
