@@ -42,7 +42,7 @@ export const TARGETS: Readonly<Record<string, Target>> = {
     ],
     tests: [
       "packages/core/test/proposer/*.test.ts",
-      "packages/server/test/replication/{Appender,BatchProposer,Partition,Pause}.test.ts"
+      "packages/server/test/replication/{Appender,BatchProposer,CommitPath,Partition,Pause}.test.ts"
     ]
   },
   "commit-path": {

@@ -178,6 +178,7 @@ it.each([
   [{}, "500"],
   [{ "local.retention.ms": "700" }, "700"],
   [{ "retention.ms": "400" }, "-2"],
+  [{ "local.retention.ms": "604800001" }, "-2"],
   [{ "remote.log.copy.disable": "true" }, "-2"]
 ])("gives a topic with %o the local retention %s, if the archived default was 500", (own, expected) => {
   const catalog = new Catalog()

@@ -211,6 +211,21 @@ describe("with timelines that are gone or have no point:", () => {
       { p: gone(p), a: { ...unwritten, times: [20, 0, 20] }, b: { ...unwritten, from: ["p", 5] } },
       "a"
     ],
+    [
+      "a shared ancestor whose clock was ahead decides nothing between its restores",
+      {
+        p,
+        a: { ...early, skewMs: 100 },
+        b: { times: [30, 45, 45], from: ["a", 22] },
+        c: { times: [40, 46, 46], from: ["a", 22] }
+      },
+      "or bc"
+    ],
+    [
+      "all are offered if the only open one has not superseded them all",
+      { p: { ...p, skewMs: 100 }, a: early, q: { times: [40, 41, 41], facts: { origin: "restore" } } },
+      "or paq"
+    ],
     ["a recovery takes over although it is stale", { p, b: { ...early, origin: "recovery" } }, "bp"],
     [
       "a restore that began with a write of its sibling is its rival",

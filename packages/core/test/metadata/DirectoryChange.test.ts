@@ -104,9 +104,9 @@ it("needs every partition to be named, and prints a flag that does", () => {
     ["a:0", "a:1", "b:0"]
   ])
     expect(review(image, { acceptedLoss })).toBeUndefined()
-  expect(review(after(NODES, ...["logs", "audit", "orders", "jobs"].map((name) => topic(name, [1]))))).toEqual(
-    lastCopy("audit:0,jobs:0,logs:0,orders:0")
-  )
+  expect(
+    review(after(NODES, ...["mail", "logs", "audit", "orders", "cart", "jobs"].map((name) => topic(name, [1]))))
+  ).toEqual(lastCopy("audit:0,cart:0,jobs:0,logs:0,mail:0,orders:0"))
   expect(review(after(image, topic("many", [1], 7)))).toEqual(unsafe("many:6"))
   expect(review(after(image, topic("many", [1], 8)))).toMatchObject({
     reason: expect.stringMatching(/ --accept-data-loss a,b,many$/)

@@ -188,9 +188,9 @@ describe("DeleteRecords", () => {
     run(
       Effect.gen(function* () {
         const { partition, assign } = yield* serving
-        assign(PAIR)
+        assign({ ...PAIR, epoch: 1 })
         expect(yield* partition.deleteRecords(0)).toBe(0)
-        assign({ configVersion: 2 })
+        assign({ epoch: 1, configVersion: 2 })
         expect(yield* Effect.forEach([2, 2, 1], (offset) => partition.deleteRecords(offset))).toEqual([2, 2, 2])
       })
     ))

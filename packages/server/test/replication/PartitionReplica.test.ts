@@ -228,7 +228,7 @@ describe("a replica's log", () => {
           append(openStream(world, 1), buildBatch([{ value: new Uint8Array(1) }], producer))
           const { replica } = yield* replicaOn(world)
           replica.attach({ replica: { watermarks: new Watermarks(0, 1, 1) } } as Parameters<typeof replica.attach>[0])
-          expect(replica.partition).toMatchObject({ highWatermark: 1, lastStableOffset: 0 })
+          expect(replica.partition).toMatchObject({ highWatermark: 1, lastStableOffset: 0, isEpochCommitted: false })
           yield* world.close
         })
       )
