@@ -96,9 +96,9 @@ export const checkChain = (
   try {
     for (const message of [own.isServer ? clientHello() : serverHello(leaf), certificateMessage(chain)])
       for (const record of recordsOf(message)) wire.emit("data", record)
-    const verdict = verifierOf(socket)?.verifyError()
-    // OpenSSL sets the peer's certificate only after it has verified the chain.
-    return socket.getPeerCertificate()?.raw?.equals(leaf.raw) ? verdict : undefined
+    // OpenSSL sets the peer's certificate only after it has verified the chain. Without one, `verifyError` reads the
+    // cipher, and crashes the process if none was agreed.
+    return socket.getPeerCertificate()?.raw?.equals(leaf.raw) ? verifierOf(socket)?.verifyError() : undefined
   } finally {
     socket.destroy()
   }

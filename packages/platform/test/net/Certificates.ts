@@ -1,0 +1,31 @@
+/** Certificates that are issued while this module loads, so that a run of mutants pays for them once. */
+import { isPresent, PROGRAMS } from "../../../../test/ci/Programs.ts"
+import { authority, chained, distrusted, type Issued, leaf } from "../../../../test/security/Issuer.ts"
+
+function issueAll() {
+  const [old, renewed, a, b] = [authority("ca"), authority("ca"), authority("a"), authority("b")]
+  const team = authority("team", { by: renewed })
+  const unit = authority("unit", { by: team })
+  const expired = authority("ca", { isExpired: true })
+  return {
+    ...{ old, renewed, team, unit, expired },
+    distrustedTeam: distrusted(team),
+    aByB: authority("a", { by: b, keyOf: a }),
+    bByA: authority("b", { by: a, keyOf: b }),
+    ann: leaf("ann", { by: renewed }),
+    bob: leaf("bob", { by: old }),
+    rsa: leaf("rsa", { by: renewed, algorithm: "rsa" }),
+    late: leaf("late", { by: expired }),
+    member: chained(leaf("member", { by: team }), team),
+    large: leaf("large", { by: renewed, extensions: [`nsComment=${"x".repeat(20_000)}`] }),
+    signer: leaf("signer", { by: renewed, extensions: ["extendedKeyUsage=codeSigning"] }),
+    clientOnly: leaf("client", { by: renewed, extensions: ["extendedKeyUsage=clientAuth"] })
+  } satisfies Record<string, Issued>
+}
+
+export type Name = keyof ReturnType<typeof issueAll>
+
+const ALL = isPresent(PROGRAMS.openssl) ? issueAll() : undefined
+
+/** For tests with the tag `openssl`. */
+export const issued = (name: Name): Issued => ALL![name]
