@@ -129,5 +129,9 @@ export const TARGETS: Readonly<Record<string, Target>> = {
       "packages/client/test/{jobs/{Tasks,Exposure},admin/{Visibility,AskingFirst}}.test.ts",
       "packages/core/test/{security/FilteredLists,admin/Needs,text/Command}.test.ts"
     ]
+  },
+  trust: {
+    sources: ["packages/platform/src/net/{TrustStore,ChainCheck}.ts"],
+    tests: ["packages/platform/test/net/TrustStore.test.ts"]
   }
 }

@@ -15,6 +15,7 @@ function issueAll() {
     ann: leaf("ann", { by: renewed }),
     bob: leaf("bob", { by: old }),
     rsa: leaf("rsa", { by: renewed, algorithm: "rsa" }),
+    pss: leaf("pss", { by: renewed, algorithm: "pss" }),
     late: leaf("late", { by: expired }),
     member: chained(leaf("member", { by: team }), team),
     large: leaf("large", { by: renewed, extensions: [`nsComment=${"x".repeat(20_000)}`] }),

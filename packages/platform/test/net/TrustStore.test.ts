@@ -58,6 +58,7 @@ describe("the rule of trust", { tags: ["openssl"] }, () => {
   it.each<[Name, ReadonlyArray<Name>, string]>([
     ["ann", ["old", "renewed"], TRUSTED],
     ["rsa", ["old", "renewed"], TRUSTED],
+    ["pss", ["old", "renewed"], TRUSTED],
     ["large", ["old", "renewed"], TRUSTED],
     ["member", ["old", "renewed"], TRUSTED],
     ["member", ["team"], TRUSTED],
@@ -87,6 +88,12 @@ describe("the rule of trust", { tags: ["openssl"] }, () => {
     expect(await asServer("bob", pemOf("old"), expect.unreachable)).toEqual([TRUSTED, true])
     const corrupt = () => trustStoreOf("-----BEGIN CERTIFICATE-----\nAAAA\n-----END CERTIFICATE-----")
     expect(await asServer("ann", pemOf("old"), corrupt)).toEqual([FORGED, true])
+  })
+
+  it("keeps OpenSSL's verdict for a resumed session, which has no chain to check", async () => {
+    const spy = vi.spyOn(TLSSocket.prototype, "isSessionReused").mockReturnValue(true)
+    onTestFinished(() => spy.mockRestore())
+    expect(await asServer("ann", pemOf("old", "renewed"))).toEqual([FORGED, true])
   })
 
   it("trusts no client without a certificate", async () => {
