@@ -1,9 +1,9 @@
 /** Deletes a group with the retries that it has finished, which a new group of the same name would run again. */
 
+import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { RETRY_PREFIX } from "@chronik-effect/core/model/TopicRoles.ts"
 import type { ReadRecord } from "@chronik-effect/core/record/Records.ts"
 import * as Effect from "effect/Effect"
-import type * as Exit from "effect/Exit"
 import { describeConfigs } from "../admin/ConfigAdmin.ts"
 import { deleteGroup } from "../admin/GroupAdmin.ts"
 import { shareOffsets } from "../admin/ShareGroupAdmin.ts"
@@ -40,33 +40,37 @@ const spareOriginals = Effect.fnUntraced(function* (
     yield* clientError("unsupported", `Topic ${topic} is too large to check whether its dead letters need them.`)
 })
 
-/** Returns the offset below which each retry topic goes with the group. Nothing goes if `checked` has failed. */
+const lacksShareGroups = ({ kind, code }: ClientError): boolean =>
+  kind === "unsupported" || code === ErrorCode.UNSUPPORTED_VERSION
+
+/** Returns the offset below which each retry topic goes with the group. */
 export const finishedRetries = Effect.fnUntraced(function* (
   client: KafkaClient,
   group: string
-): Effect.fn.Return<{ readonly ends: ReadonlyMap<string, number>; readonly checked: Exit.Exit<void, ClientError> }> {
-  // A broker without share groups rejects this request. The deletion reports any other problem.
-  const offsets = yield* Effect.orElseSucceed(shareOffsets(client, group), () => [])
+): Effect.fn.Return<ReadonlyMap<string, number>, ClientError> {
+  const offsets = yield* Effect.catchIf(shareOffsets(client, group), lacksShareGroups, () => Effect.succeed([]))
   const own = new Set(
     offsets.flatMap(({ topic }) => [topic, jobTopicOf(group, topic)]).map((topic) => retryTopicOf(group, topic))
   )
   const finished = offsets.filter((one) => one.partition === 0 && one.offset > 0 && own.has(one.topic))
   const ends = new Map(finished.map(({ topic, offset }) => [topic, offset]))
-  const checked = yield* Effect.exit(ends.size > 0 ? spareOriginals(client, group, ends) : Effect.void)
-  return { ends, checked }
+  if (ends.size > 0) yield* spareOriginals(client, group, ends)
+  return ends
 })
 
-/** Deletes a group of any type. Returns a warning if finished retries remain. */
+/** Deletes a group of any type. Returns a warning if finished retries may remain. */
 export const deleteGroupAndRetries = Effect.fnUntraced(function* (
   client: KafkaClient,
   group: string
 ): Effect.fn.Return<string | undefined, ClientError> {
-  const { ends, checked } = yield* finishedRetries(client, group)
+  const finished = yield* Effect.exit(finishedRetries(client, group))
   yield* deleteGroup(client, group)
-  const deletions = Effect.forEach(ends, ([topic, end]) => deleteRecords(client, topic, 0, end))
-  return yield* Effect.match(Effect.andThen(checked, deletions), {
+  const deletions = Effect.flatMap(finished, (ends) =>
+    Effect.forEach(ends, ([topic, end]) => deleteRecords(client, topic, 0, end))
+  )
+  return yield* Effect.match(deletions, {
     onSuccess: () => undefined,
     onFailure: ({ message }) =>
-      `The finished retries in ${[...ends.keys()].join(", ")} remain, and may run if a worker uses this group ID again. ${message}`
+      `Any finished retries of group ${group} remain, and may run if a worker uses this group ID again. ${message}`
   })
 })

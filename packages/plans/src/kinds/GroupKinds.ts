@@ -110,8 +110,7 @@ export const deleteGroup: Kind<ChangeOf<"deleteGroup">, Seen, { readonly warning
     const seen = yield* lookAtOffsets(client, group, () => true, look)
     yield* look({ _tag: "other-offsets", group }, requireWhole(client, "topics"))
     if (seen.state.type !== "share") return seen
-    const finished = Effect.flatMap(finishedRetries(client, group), ({ ends, checked }) => Effect.as(checked, ends))
-    const ends = yield* look({ _tag: "group-jobs", group }, finished)
+    const ends = yield* look({ _tag: "group-jobs", group }, finishedRetries(client, group))
     const retries = [...(ends ?? [])].flatMap(([topic, offset]) =>
       deletionEffects({ topic, partition: 0, offset }, seen.logs?.find((log) => log.topic === topic)?.start)
     )
