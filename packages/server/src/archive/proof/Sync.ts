@@ -17,12 +17,14 @@ const STALLED_ROUNDS_MAX = 3
 type SyncReason =
   | { readonly _tag: "round-incomplete"; readonly cause: string }
   | { readonly _tag: "node-cannot-read"; readonly cause: string }
+  | { readonly _tag: "node-unchecked"; readonly node: number; readonly cause: string }
   | { readonly _tag: "warning-stands"; readonly cause: string }
   | { readonly _tag: "repairs-stalled"; readonly location: string; readonly damage: string | undefined }
 
 const SENTENCES: Sentences<SyncReason> = {
   "round-incomplete": ({ cause }) => cause,
   "node-cannot-read": ({ cause }) => cause,
+  "node-unchecked": ({ node, cause }) => `Cannot check that node ${node} can read the archive: ${cause}. Try again.`,
   "warning-stands": ({ cause }) => cause,
   "repairs-stalled": ({ location, damage = "" }) =>
     `${location} keeps losing objects, or they cannot be replaced. Check that no lifecycle rule or other program deletes them. ${damage}`.trim()
@@ -61,16 +63,16 @@ const probeNodes = Effect.fnUntraced(function* (
   { nodeId, metadata, call }: SyncParts,
   { timeline }: JournalWriter
 ): Effect.fn.Return<void, NotSynced> {
-  const live = metadata.image().liveBrokers()
-  const nodes = new Set([nodeId, ...live.map((one) => one.nodeId)])
-  const probe = (node: number) =>
-    Effect.matchEffect(call(node, "ArchiveUpload", { timeline: timeline.id, sequence: 0, budgetMs: 0, ranges: [] }), {
-      onSuccess: ({ problem }) => Effect.succeed(problem),
-      onFailure: ({ message }) => Effect.as(Effect.logDebug(`Node ${node} is not probed: ${message}.`), null)
+  const live = (): ReadonlyArray<number> => Array.from(metadata.image().liveBrokers(), (one) => one.nodeId)
+  const probe = (node: number): Effect.Effect<SyncReason | undefined> =>
+    Effect.match(call(node, "ArchiveUpload", { timeline: timeline.id, sequence: 0, budgetMs: 0, ranges: [] }), {
+      onSuccess: ({ problem }) => (problem === null ? undefined : { _tag: "node-cannot-read", cause: problem }),
+      onFailure: ({ reason, message: cause }) =>
+        reason !== "unsupported" && live().includes(node) ? { _tag: "node-unchecked", node, cause } : undefined
     })
-  const problems = yield* Effect.forEach(nodes, probe, { concurrency: "unbounded" })
-  const cause = problems.find((one) => one !== null)
-  if (cause !== undefined) return yield* new NotSynced({ reason: { _tag: "node-cannot-read", cause } })
+  const reasons = yield* Effect.forEach(new Set([nodeId, ...live()]), probe, { concurrency: "unbounded" })
+  const reason = reasons.find((one) => one !== undefined)
+  if (reason !== undefined) return yield* new NotSynced({ reason })
 })
 
 /** Ends a sync that has nothing left to repair. `reported` has the warnings that the nodes know from the last round. */
