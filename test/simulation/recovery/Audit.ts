@@ -33,6 +33,14 @@ function frozen(shell: Shell): MemoryStore {
   return store
 }
 
+/** Returns the values that a restore would get, or why it would fail. */
+export function valuesAt(shell: Shell, timeline: string, atMs?: number): ReadonlyArray<string> | string {
+  const exit = shell.runProgram(recordsAt(frozen(shell), timeline, atMs))
+  return Exit.isSuccess(exit)
+    ? exit.value.map((value) => Buffer.from(value ?? []).toString())
+    : Cause.pretty(exit.cause)
+}
+
 export function pointAt(shell: Shell, request: PointRequest): ChosenPoint {
   const exit = shell.runProgram(choosePoint(frozen(shell), request))
   if (Exit.isFailure(exit)) throw new Violation("advice-fails", String(Cause.squash(exit.cause)))

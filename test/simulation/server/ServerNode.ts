@@ -119,6 +119,7 @@ export class ServerNode {
   /** The release of the next start. */
   release: Release = Release.defaultValue()
   archiveTuning: Tuning = Tuning.defaultValue()
+  raftTiming: ClusterTiming["raft"] = ClusterTiming.defaultValue().raft
   /** The amount by which the host's wall clock is off at the next start. */
   wallOffsetMs = 0
   /** Otherwise each start adds up to 17 minutes to that amount. */
@@ -210,7 +211,8 @@ export class ServerNode {
         `${logLevel}: ${Array.isArray(message) ? message.join(" ") : message}`.replace(/\n\s+at .*/g, "")
       )
     })
-    const timing = { ...ClusterTiming.defaultValue(), replicas: { loadBatchesMin: kernel.options.loadBatchesMin } }
+    const replicas = { loadBatchesMin: kernel.options.loadBatchesMin }
+    const timing = { ...ClusterTiming.defaultValue(), raft: this.raftTiming, replicas }
     const layerOf = (
       config: NodeConfigShape
     ): Layer.Layer<Exclude<Services, NodeConfig>, unknown, NodeConfig | LogLevels> =>
