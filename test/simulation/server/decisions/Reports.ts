@@ -3,7 +3,7 @@ import type { Finding } from "../../../../packages/cli/src/commands/doctor/Findi
 import type { Result } from "../../recovery/Shell.ts"
 import type { Decision, Verdict } from "./Sweep.ts"
 
-const ADMISSION = /^error:|could not|unknown|cannot (be|check)|did not respond/i
+const ADMISSION = /^error:|is at least|could not|unknown|cannot (be|check)|did not respond/i
 const DURATION = /[\d.,]+ ?(ms|s|min|h|seconds?|minutes?|hours?)\b/g
 
 const compare = (said: ReadonlyArray<string>, clean: ReadonlyArray<string>, admits: boolean): Verdict => {
