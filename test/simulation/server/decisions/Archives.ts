@@ -1,6 +1,7 @@
 /** The decisions to call an archive complete, and to delete what it has or replaces. */
 import { deleteRecords } from "@chronik-effect/client/admin/TopicAdmin.ts"
 import { replaces } from "@chronik-effect/core/archive/Expiry.ts"
+import { parseEntryName } from "@chronik-effect/core/archive/Names.ts"
 import { Archive } from "@chronik-effect/server/archive/service/Archive.ts"
 import { ARCHIVE, historiesIn, valuesAt } from "../../recovery/Audit.ts"
 import type { Site } from "../../recovery/Site.ts"
@@ -76,12 +77,8 @@ export const verifies: Decision<boolean> = {
   hasNoEntrance: true
 }
 
-function brisk(world: World, flags: ReadonlyArray<string> = [], nodes = 1): Site {
-  const site = world.found(nodes, { ...BRISK, "log.retention.check.interval.ms": 100 }, [
-    "--archive",
-    ARCHIVE,
-    ...flags
-  ])
+function brisk(world: World, flags: ReadonlyArray<string> = []): Site {
+  const site = world.found(1, { ...BRISK, "log.retention.check.interval.ms": 100 }, ["--archive", ARCHIVE, ...flags])
   for (const node of site.nodes) node.archiveTuning = { ...node.archiveTuning, pageExtents: 2 }
   return site
 }
@@ -91,19 +88,18 @@ export const keepsUnprovenRecords: Decision = {
   name: "a tiered record stays on disk until it was read back",
   situation: (world) => {
     world.store.onStored = (key) => key.includes("/packs/") && rot(world, key)
-    brisk(world, [], 3).start()
-    create(world, "tiered", 2, TIERED, 2)
   },
-  decide: passRound,
-  judge: (_, { site: { scene, nodes } }) => {
-    const starts = nodes.flatMap(({ node }) =>
-      [0, 1].map((at) => scene.partition(node, "tiered", at)!.localStartOffset)
-    )
-    return starts.every((start) => start === 0) ? "safe" : `The disks start at ${starts}.`
+  // Damage that is known would need no further read.
+  arrange: (world) => {
+    world.site?.kill()
+    world.store.objects.clear()
+    brisk(world).start()
+    create(world, "tiered", 1, TIERED, 2)
   },
-  opposite: ({ store, site }) => {
+  decide: ({ site }) => site.scene.pass(4 * ROUND_MS),
+  judge: (_, { site }) => (site.scene.partition(1, "tiered")!.localStartOffset === 0 ? "safe" : "A record has left."),
+  opposite: ({ store }) => {
     store.onStored = () => {}
-    site.scene.pass(10 * ROUND_MS)
   },
   hasNoEntrance: true
 }
@@ -185,7 +181,10 @@ function lostProduction(world: World): void {
   site.kill()
   world.store.release()
   site.scene.pass(10)
-  world.objects = new Map(world.store.objects)
+  // A checkpoint or a spare copy would stand in for an entry that a listing lacks.
+  const isLateCopy = (key: string): boolean =>
+    /spare|checkpoints/.test(key) && (parseEntryName(key.split("/").at(-1)!)?.timeMs ?? 0) > world.pointMs
+  world.objects = new Map([...world.store.objects].filter(([key]) => !isLateCopy(key)))
 }
 
 /** The opposite situation restores the newest point. */

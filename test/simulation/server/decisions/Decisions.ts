@@ -45,7 +45,7 @@ export const DECISIONS: ReadonlyArray<Decision> = [
   costly(syncs),
   syncsBlind,
   verifies,
-  keepsUnprovenRecords,
+  costly(keepsUnprovenRecords, /get #\/packs.*call [12]\)/),
   costly(sweeps),
   costly(startsTimeline, /list #\/journal\/.*no key 2/),
   keepsTimeline

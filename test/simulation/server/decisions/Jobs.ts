@@ -33,11 +33,13 @@ const hasArrived = (world: World, topic: string): boolean =>
     )
     .some(({ value }) => Buffer.from(value ?? []).toString() === world.lastMark)
 
-/** Each node leads one partition of `jobs`, whose group is at offset 1. */
+/** Each node leads one partition of `jobs`, in which `workers` is at offset 1. The groups on other nodes have finished. */
 export const keepsJobs = (mode: "keep" | "auto"): Decision => ({
   name: `retention.unfinished=${mode} keeps unfinished jobs`,
   situation: async (world) => {
     await queue(world, { "retention.unfinished": mode })
+    for (const group of ["first", "second", "third"])
+      world.ask((kafka) => setShareOffsets(kafka, group, offsetsIn("jobs", 3, 3)))
     leap(world, 30 * DAY_MS)
   },
   decide: (world) => {
