@@ -47,6 +47,6 @@ export const DECISIONS: ReadonlyArray<Decision> = [
   verifies,
   costly(keepsUnprovenRecords, /get #\/packs.*call [12]\)/),
   costly(sweeps),
-  costly(startsTimeline, /list #\/journal\/.*no key 2/),
+  costly(startsTimeline, /list #\/journal\/.*no first key/),
   keepsTimeline
 ]
