@@ -4,6 +4,7 @@
  */
 import { existsSync, writeFileSync } from "node:fs"
 import { join, resolve } from "node:path"
+import { setTimeout as pause } from "node:timers/promises"
 import { createTopic, deleteTopic } from "@chronik-effect/client/admin/TopicAdmin.ts"
 import { makeProducer } from "@chronik-effect/client/produce/Produce.ts"
 import { Effect } from "effect"
@@ -21,6 +22,7 @@ const BALLAST_RECORD = new Uint8Array(200_000)
 /** More than the largest write-ahead log, which has 1 GiB. */
 const BALLAST_RECORDS_MAX = 6_000
 const WAIT_MS_MAX = 60_000
+const LOOK_MS = 250
 
 const inject = async (node: BrokerProcess, fault: Readonly<Record<string, string>>): Promise<void> => {
   const order = join(node.dataDir, "fault.json")
@@ -53,18 +55,11 @@ export const stallDisk = async (node: BrokerProcess): Promise<void> => {
   await Promise.all([logged(node, "disk-stalled"), setDisk(node, "stalled")])
 }
 
-/**
- * Fills the disk, and resolves when the node has reported it. A topic that only this node holds uses up the space that
- * its WAL had preallocated.
- */
-export const fillDisk = async ({ operator, processes }: Nodes, index: number): Promise<void> => {
-  const node = processes[index]!
-  await untilHealthy(operator, WAIT_MS_MAX)
-  await ask(operator, (client) => createTopic(client, { name: BALLAST, partitions: NODES, replicationFactor: 1 }))
-  await setDisk(node, "full")
+/** Writes to the partition that only this node holds, until the node reports a full disk. */
+const writeBallast = ({ operator, processes }: Nodes, index: number): Promise<unknown> => {
   let written = 0
-  const noticed = logged(node, "disk-full", () => written)
-  await ask(operator, (client) =>
+  const noticed = logged(processes[index]!, "disk-full", () => written)
+  return ask(operator, (client) =>
     Effect.gen(function* () {
       const { partitions } = yield* client.topic(BALLAST)
       const partition = partitions.findIndex(({ leaderId }) => leaderId === index + 1)
@@ -79,7 +74,29 @@ export const fillDisk = async ({ operator, processes }: Nodes, index: number): P
   )
 }
 
-export const freeDisk = async ({ operator, processes }: Nodes, index: number): Promise<void> => {
-  await ask(operator, (client) => deleteTopic(client, BALLAST))
-  await setDisk(processes[index]!, "healthy")
+const hasRecovered = ({ output }: BrokerProcess): boolean =>
+  output.startsWith("disk-full: resolved", output.lastIndexOf("disk-full"))
+
+/**
+ * Fills the disk, and resolves when the node has reported it, with the function that frees it. A topic that only this
+ * node holds uses up the space that its WAL had preallocated. If the node finds more space, the topic takes that too.
+ */
+export const fillDisk = async (nodes: Nodes, index: number): Promise<() => Promise<void>> => {
+  const { operator, processes } = nodes
+  const node = processes[index]!
+  await untilHealthy(operator, WAIT_MS_MAX)
+  await ask(operator, (client) => createTopic(client, { name: BALLAST, partitions: NODES, replicationFactor: 1 }))
+  await setDisk(node, "full")
+  await writeBallast(nodes, index)
+  let isOver = false
+  const keepFull = async (): Promise<void> => {
+    for (; !isOver; await pause(LOOK_MS)) if (hasRecovered(node)) await writeBallast(nodes, index)
+  }
+  const keeping = keepFull()
+  return async () => {
+    isOver = true
+    await keeping
+    await ask(operator, (client) => deleteTopic(client, BALLAST))
+    await setDisk(node, "healthy")
+  }
 }

@@ -5,7 +5,7 @@ import type { Prng } from "@chronik-effect/core/base/Prng.ts"
 import type { ConditionCode } from "@chronik-effect/core/conditions/Conditions.ts"
 import { withinMs } from "../../support/Until.ts"
 import { deleteFile, flipBit } from "./Damage.ts"
-import { fillDisk, freeDisk, setDisk, stallDisk } from "./DiskFaults.ts"
+import { fillDisk, setDisk, stallDisk } from "./DiskFaults.ts"
 import { NODES, type Nodes } from "./Nodes.ts"
 import { laggingReassignment } from "./Reassignments.ts"
 import { restore } from "./Restore.ts"
@@ -149,16 +149,21 @@ const slowLinks: Make = (nodes, node, random, limits) => {
   }
 }
 
-const fullDisk: Make = (nodes, node, random, limits) => ({
-  kind: "disk full",
-  condition: "disk-full",
-  text: `the disk of ${name(node)} is full`,
-  durationMs: stands(random, limits),
-  wipes: false,
-  isAlone: true,
-  strike: () => fillDisk(nodes, node),
-  end: () => freeDisk(nodes, node)
-})
+const fullDisk: Make = (nodes, node, random, limits) => {
+  let free: () => Promise<void>
+  return {
+    kind: "disk full",
+    condition: "disk-full",
+    text: `the disk of ${name(node)} is full`,
+    durationMs: stands(random, limits),
+    wipes: false,
+    isAlone: true,
+    strike: async () => {
+      free = await fillDisk(nodes, node)
+    },
+    end: () => free()
+  }
+}
 
 const stalledDisk: Make = (nodes, node, random, limits) => ({
   kind: "disk stalled",
