@@ -56,18 +56,20 @@ export const assignment: Assignment = {
   mayLead: true
 }
 
+const makeWorld = () => ({
+  cutOff: false,
+  doubted: false,
+  needsFullReplicas: false,
+  roles: [] as Array<string>,
+  waiting: new Waiting(),
+  responses: new Responses()
+})
+
 /** A leader that is the whole quorum. The test controls its contact with the controller. */
 export const lead = (waitMsMax: number) =>
   Effect.gen(function* () {
     const node = yield* startNode(new SimulatedDisk(1))
-    const world = {
-      cutOff: false,
-      doubted: false,
-      needsFullReplicas: false,
-      roles: [] as Array<string>,
-      waiting: new Waiting(),
-      responses: new Responses()
-    }
+    const world = makeWorld()
     const writes = new ReplicaWrites(node.wal, yield* Queue.unbounded<void>(), nothing)
     const state = node.state(1)
     const hostedReplicas: HostedReplicas<Uint8Array, PartitionReplica> = new HostedReplicas(
