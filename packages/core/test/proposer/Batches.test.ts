@@ -41,6 +41,7 @@ class Proposer {
 describe("closing", () => {
   it("closes a batch at the end of the tick, and not before", () => {
     const proposer = new Proposer()
+    expect(proposer.tick()).toBeUndefined()
     proposer.append(0)
     expect([proposer.batches.write(false), proposer.states]).toEqual([undefined, "1 open"])
     expect([proposer.tick(), proposer.states]).toEqual([1, "1 syncing"])

@@ -86,7 +86,7 @@ it("accepts only the importer's batches in a topic that is being imported, and l
       const { partition, configure } = yield* standalone
       yield* beginTransaction(partition)
       configure({ importSource: "mirror" })
-      const rejected = { result: "INVALID_TOPIC_EXCEPTION", append: { importSource: "mirror" } }
+      const rejected = { result: "INVALID_TOPIC_EXCEPTION", append: { importSource: "mirror", baseOffset: -1 } }
       expect(yield* send(partition, batchOf(1))).toMatchObject(rejected)
       expect(yield* resultOf(partition, batchOf(1), { importSource: "mirror" })).toBe("NONE")
       expect([partition.lastStableOffset, partition.logEndOffset]).toEqual([0, 2])
@@ -151,11 +151,39 @@ it.each([
       yield* send(partition, numbered(0))
       expect(yield* send(partition, numbered(0))).toMatchObject({
         result: "NONE",
-        append: { baseOffset: 0, storedTime }
+        append: { baseOffset: 0, address: -1, storedTime }
       })
     })
   )
 )
+
+it.each([
+  ["finds nothing", () => ({ slices: [], leases: [] }), "NONE"],
+  ["has a defect", () => undefined, "UNKNOWN_SERVER_ERROR"]
+])("a retry gets no stored time if the read of its batch %s", (_, read, result) =>
+  run(
+    Effect.gen(function* () {
+      const { partition, configure } = yield* standalone
+      configure({ timestampType: "LogAppendTime" })
+      yield* send(partition, numbered(0))
+      vi.spyOn(partition.store.index, "indexOfExact").mockReturnValue(-1)
+      vi.spyOn(partition.store, "read").mockImplementation(read as never)
+      expect(yield* send(partition, numbered(0))).toMatchObject({ result, append: { storedTime: -1 } })
+    })
+  )
+)
+
+it("hides a new transaction from read_committed consumers before the partition hears of its commit", () =>
+  run(
+    Effect.gen(function* () {
+      const { partition, state } = yield* standalone
+      vi.spyOn(state, "committed").mockReturnValue()
+      const verification = yield* partition.startVerification({ _tag: "Verify", producerId: 7 })
+      yield* Effect.forkChild(send(partition, inTransaction(), { verification }))
+      yield* until("the commit", () => partition.highWatermark === 1)
+      expect(partition.lastStableOffset).toBe(0)
+    })
+  ))
 
 it("gives a waiter one result, although a defect rejects its append again", () => {
   const results: Array<ErrorCode> = []
@@ -260,6 +288,7 @@ describe("a leader whose only follower has not acknowledged an append", () => {
     deliver({ _tag: "Assign", assignment: pair })
     yield* until("the local disk has the records", () => responses.told.length > 0)
     expect(responses.told.splice(0)).toEqual(["one: at 1"])
+    expect(responses.copied, "a waiting retry holds no memory").toBe(3)
     return { ...leader, pair }
   })
 

@@ -1,10 +1,12 @@
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
+import { installRuntime, runtime } from "@chronik-effect/platform/runtime/Runtime.ts"
 import { FiberRegistry, Fibers } from "@chronik-effect/server/observe/Fibers.ts"
+import { FlightRecorder } from "@chronik-effect/server/observe/Recorder.ts"
 import * as BatchProposerModule from "@chronik-effect/server/replication/BatchProposer.ts"
 import { BatchProposer, type QuorumMessage } from "@chronik-effect/server/replication/BatchProposer.ts"
 import { WalEvents, WalFailed } from "@chronik-effect/server/storage/wal/Wal.ts"
 import { Context, Effect, Layer, Logger } from "effect"
-import { describe, expect, it } from "vitest"
+import { describe, expect, it, onTestFinished, vi } from "vitest"
 import { SimulatedDisk } from "../../../../test/durability/SimulatedDisk.ts"
 import { monotonicMicros } from "../../src/io/process/EventLoopTick.ts"
 import { batchOf, Responses, run, startNode, turns, until } from "./PartitionHarness.ts"
@@ -168,6 +170,31 @@ describe("BatchProposer", () => {
       })
     ))
 
+  it.each(["a record without a request", "a failure"])("keeps a hold and its timer until %s ends them", (end) =>
+    run(
+      Effect.gen(function* () {
+        const { proposer, events } = yield* services
+        const cancel = vi.fn()
+        const afterMillis = vi.fn(() => cancel)
+        const before = installRuntime({ ...runtime, afterMillis })
+        onTestFinished(() => void installRuntime(before))
+        const tell = proposer.join({ receive: () => {}, afterRound: () => {} })
+        const after = (change: () => void) => {
+          change()
+          return Effect.map(turns(5), () => [proposer.batches.oldestUnsynced?.state, cancel.mock.calls.length])
+        }
+        events.opened(1)
+        events.reserved()
+        expect(yield* after(() => proposer.batches.follow(true))).toEqual(["open", 0])
+        expect(yield* after(() => tell({ _tag: "Wake" }))).toEqual(["open", 0])
+        if (end === "a failure")
+          expect(yield* after(() => events.failed(new WalFailed({ reason: "EIO" })))).toEqual(["open", 1])
+        else expect(yield* after(() => events.reserved())).toEqual(["syncing", 1])
+        expect(afterMillis).toHaveBeenCalledOnce()
+      })
+    )
+  )
+
   it("writes a batch that has waited for the disk as soon as an fsync ends", () =>
     run(
       Effect.gen(function* () {
@@ -179,7 +206,9 @@ describe("BatchProposer", () => {
         const states = () => Array.from(proposer.batches.inFlight(), ({ state }) => state).join()
         expect(states()).toBe("syncing,ready")
         writer.canWrite = true
+        const recorded = vi.spyOn(yield* FlightRecorder, "committed")
         commit([], [])
+        expect(recorded.mock.calls).toEqual([[0, 10, 20]])
         // The rest of the tick may still add records.
         expect(states()).toBe("ready")
         yield* until("the write", () => states() === "syncing")
@@ -214,7 +243,7 @@ describe("BatchProposer", () => {
       Effect.gen(function* () {
         const { proposer, events, writer, write, commit } = yield* services
         const view = Effect.map(Effect.andThen(turns(5), Fibers), (all) => all.list({ limit: 1 }).fibers[0])
-        expect(yield* view).toMatchObject({ name: "batch proposer", activity: "idle" })
+        expect(yield* view).toMatchObject({ name: "batch proposer", part: "partitions", activity: "idle" })
         const writing = write(1)
         events.reserved()
         proposer.batches.follow(false)

@@ -1,6 +1,7 @@
 /** What the commit path of a replicated partition admits, and what it tells those who wait on it. */
 import type { Tier } from "@chronik-effect/core/metadata/Tiers.ts"
 import { ErrorCode, errorName } from "@chronik-effect/core/model/ErrorCode.ts"
+import { buildBatch } from "@chronik-effect/core/record/BatchBuilder.ts"
 import type { Assignment } from "@chronik-effect/core/replication/Assignment.ts"
 import { Append, DeferredAppend } from "@chronik-effect/server/replication/Append.ts"
 import type { ReplicaSignal } from "@chronik-effect/server/replication/CommitPath.ts"
@@ -8,6 +9,7 @@ import { LocalCommit } from "@chronik-effect/server/replication/LocalCommit.ts"
 import { WalFailed } from "@chronik-effect/server/storage/wal/Wal.ts"
 import { Effect, Exit, Fiber } from "effect"
 import { describe, expect, it, vi } from "vitest"
+import { monotonicMicros } from "../../src/io/process/EventLoopTick.ts"
 import { assignment, LONG_MS, lead, OTHER, SELF } from "./LeaderHarness.ts"
 import { batchOf, run, turns, until } from "./PartitionHarness.ts"
 
@@ -121,7 +123,7 @@ it.each<[Situation, number]>([
 it("names the replicas that an append is waiting for, and no learner", () =>
   run(
     Effect.gen(function* () {
-      const { partition, hosted, assign } = yield* serving
+      const { partition, shell, hosted, assign } = yield* serving
       const [all, one] = [appendOf(-1), appendOf(1)]
       partition.append(all)
       assign({ configVersion: 1, counted: [SELF, OTHER, THIRD] })
@@ -138,6 +140,8 @@ it("names the replicas that an append is waiting for, and no learner", () =>
       expect(waitWith({})).toEqual([[2, 3], "nodes 2 and 3 have not acknowledged offset 3"])
       expect(waitWith({ 2: 4, 3: 3 })).toEqual([[3], "node 3 has not acknowledged offset 3"])
       expect(waitWith({ 2: 4, 3: 4 })).toEqual([[], "offset 3 is not committed yet"])
+      hosted.partitionImage = undefined
+      expect([partition.waitOf(all).nodes, shell.isLearner(4)]).toEqual([[], false])
     })
   ))
 
@@ -162,6 +166,33 @@ it("reports each change of its role once, wakes the readers, and forgets what on
       expect([partition.leaderEpoch, partition.isEpochCommitted, wakeUps.mock.calls.length]).toEqual([4, false, 2])
       yield* until("the new epoch is committed", () => partition.isEpochCommitted)
       expect([world.roles, wakeUps.mock.calls.length]).toEqual([["took over", "deposed", "took over"], 3])
+    })
+  ))
+
+it("takes over with the transactions that it has replicated, keeps a newer epoch, and times the takeover", () =>
+  run(
+    Effect.gen(function* () {
+      const { partition, shell, parts } = yield* serving
+      const open = buildBatch([{}], { producerId: 7, producerEpoch: 0, baseSequence: 0, transactional: true })
+      partition.store.producers.appended(open, 0, 1, 0)
+      partition.actor.signal({ _tag: "Configure", config: { leaderEpoch: 9 } })
+      const tookOver = vi.spyOn(parts, "tookOver")
+      const beforeMicros = monotonicMicros()
+      shell.leads(5)
+      shell.epochCommitted()
+      expect([partition.lastStableOffset, partition.leaderEpoch]).toEqual([1, 9])
+      expect(tookOver.mock.calls[0]![1]).toBeLessThanOrEqual(monotonicMicros() - beforeMicros)
+    })
+  ))
+
+it("gives a follower that it resets the producers of the deleted records", () =>
+  run(
+    Effect.gen(function* () {
+      const { partition, shell } = yield* serving
+      yield* partition.appendBatch(appendOf(-1).bytes)
+      expect(shell.startState()).toBeUndefined()
+      yield* partition.deleteRecords(4)
+      expect(shell.startState()).toEqual(partition.store.producers.copyAt(4).encode())
     })
   ))
 

@@ -319,6 +319,8 @@ describe("a replica's log", () => {
       (replica, _told, leased) =>
         Effect.gen(function* () {
           yield* until("the read is under way", () => leased() > 0)
+          replica.attach({ replica: { watermarks: new Watermarks(0, 5, 5) } } as Parameters<typeof replica.attach>[0])
+          expect([replica.isReading(2), replica.isReading(3)]).toEqual([true, false])
           end(replica)
           yield* turns(50)
           expect(leased()).toBe(0)
