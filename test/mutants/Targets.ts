@@ -70,6 +70,13 @@ export const TARGETS: Readonly<Record<string, Target>> = {
       "packages/server/test/{share/UnfinishedJobs,storage/cleaning/Retention*,storage/log/Ages}.test.ts"
     ]
   },
+  "retention-rounds": {
+    sources: ["packages/server/src/{storage/cleaning/Retention,archive/tier/TierRetention}.ts"],
+    tests: [
+      "packages/server/test/storage/{cleaning/{ManySegments,Retention*},log/Ages}.test.ts",
+      "packages/server/test/archive/tier/TierRetention.test.ts"
+    ]
+  },
   placement: {
     sources: ["packages/core/src/metadata/{DirectoryChange,NameCollisions,ReplicationFactor}.ts"],
     tests: ["packages/core/test/metadata/{DirectoryChange,NameCollisions,ReplicationFactor}.test.ts"]
