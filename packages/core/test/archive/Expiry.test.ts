@@ -3,6 +3,7 @@ import {
   holdsAll,
   isGivenUp,
   keptForMs,
+  lineage,
   mustObject,
   nextNotice,
   type Observer,
@@ -45,6 +46,7 @@ it("a later cluster does not replace an ancestor whose successor's entries canno
   const all = [timelineOf("first", "gone"), timelineOf("second", "first"), timelineOf("third", "second")]
   const keptMs = all.slice(0, 2).map((old) => keptForMs(all, { timeline: "third", terms }, old))
   expect(keptMs).toEqual([undefined, 60_000])
+  expect(lineage(all, "third")).toEqual(all.toReversed())
 })
 
 const head = parseEntryName(base)!

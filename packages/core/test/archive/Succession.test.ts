@@ -1,6 +1,13 @@
 import { describe, expect, it } from "vitest"
 import { type EntryName, formatEntryName } from "../../src/archive/Names.ts"
-import { competitorsOf, isAttemptFrom, type Member, mayRepeat, successionOf } from "../../src/archive/Succession.ts"
+import {
+  competitorsOf,
+  hasOutlived,
+  isAttemptFrom,
+  type Member,
+  mayRepeat,
+  successionOf
+} from "../../src/archive/Succession.ts"
 import { NO_WRITE } from "../../src/archive/Writes.ts"
 
 const pointAt = (sequence: number): EntryName => ({
@@ -199,6 +206,11 @@ describe("with timelines that are gone or have no point:", () => {
     ["a lost entry may have been a point", { p, a: { ...early, facts: { newest: undefined, missing: 2 } } }, "ap"],
     ["a conflict without writes may be the original", { p: { times: [1, 10, 50] }, b: conflict }, "or pb"],
     ["so may one without a point", { p: { times: [1, 10, 50] }, b: pointless(conflict) }, "or pb"],
+    [
+      "even beside a later restore",
+      { p, b: pointless(conflict), c: { times: [40, 41, 41], from: ["p", 10] } },
+      "or bc"
+    ],
     ["but not once it is retired", { p: { times: [1, 10, 50] }, b: retired(conflict) }, "p"],
     ["the restore of an expired attempt is an attempt", { p, a: early, b: gone(unwritten), c: ofUnwritten }, "acp"],
     [
@@ -225,6 +237,21 @@ describe("with timelines that are gone or have no point:", () => {
       "all are offered if the only open one has not superseded them all",
       { p: { ...p, skewMs: 100 }, a: early, q: { times: [40, 41, 41], facts: { origin: "restore" } } },
       "or paq"
+    ],
+    [
+      "an attempt whose point is unknown does not stand in",
+      {
+        p: gone(p),
+        a: { ...early, times: [20, 0, 20] },
+        b: { ...gone(unwritten), facts: { start: undefined } },
+        c: ofUnwritten
+      },
+      "a"
+    ],
+    [
+      "a restore whose start is unknown is a rival",
+      { p, a: early, b: { ...second, facts: { first: undefined } } },
+      "or ab"
     ],
     ["a recovery takes over although it is stale", { p, b: { ...early, origin: "recovery" } }, "bp"],
     [
@@ -265,6 +292,16 @@ describe("timelines of older formats:", () => {
     ],
     ["without entry numbers, times decide", { p: format2({ times: [1, 10, 20] }), a: format2(early) }, "ap"],
     ["also for a parent that has gone on", { p: format2({ times: [1, 10, 21] }), a: format2(early) }, "or pa"],
+    [
+      "or that has outlived the start of its expired child's restore",
+      { p: format2({ times: [1, 10, 40] }), a: format2(gone(early)), b: format2({ ...second, from: ["a", 22] }) },
+      "or pb"
+    ],
+    [
+      "a copy does not tell when its expired parent began",
+      { p, a: early, b: gone(second), c: format3({ times: [40, 41, 41], from: ["b", 31], origin: "copy" }) },
+      "or ac"
+    ],
     ["a timeline with a parent is a restore", { p: format2(p), a: format2(early), b: format2(second) }, "bap"],
     ["one without a parent is not", { p: format2(p), q: format2({ times: [20, 21, 21] }) }, "or pq"],
     ["a timeline outlives its expired parent", { p: gone(p), b: format3(second, 10) }, "b"],
@@ -277,6 +314,11 @@ describe("timelines of older formats:", () => {
     ["a copy of an earlier point does not", { p: format3(p), b: copyAt(9) }, "or pb"],
     ["neither does a conflict", { p: format3(p), b: copyAt(10, "conflict") }, "or pb"]
   ])("%s", expectOrder)
+})
+
+it.each([{}, { start: undefined }])("a parent without entries has not outlived a child with %j", (facts) => {
+  const [parent, child] = archiveOf({ p: gone(p), a: { ...early, facts } })
+  expect(hasOutlived(parent!, child!)).toBe(false)
 })
 
 it("a restore from another archive supersedes what was there, and is an attempt of its source until it is written", () => {
