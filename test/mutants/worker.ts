@@ -87,7 +87,7 @@ registerHooks({
     return source === undefined ? nextLoad(url, context) : { format: "module", source, shortCircuit: true }
   }
 })
-const { expect } = await import("vitest")
+const { expect, vi } = await import("vitest")
 const { startTests } = await import("vitest/internal/browser")
 for (const path of Object.keys(setup.sources)) await import(path)
 
@@ -135,6 +135,8 @@ process.on("message", async (request: Run) => {
   const files = await startTests([resolve(run.file)], runner as never)
   files.forEach(noteFailure)
   mutants.active = -1
+  // Vitest does the same after each file. A spy on a shared object would otherwise reach other files.
+  vi.restoreAllMocks()
   if (run.measures === true) flushCompileCache()
   process.send!(outcome)
 })

@@ -200,6 +200,7 @@ describe("the report of any node", () => {
   it("has the archive's status and the number of nodes, if the node states them", () => {
     expect(read(items)).toEqual([STATUS, 1])
     expect(read([DISK])).toEqual([undefined, undefined])
+    expect(read({ results: [{ configs: [{ name: HEALTH_KEY, value: null }] }] })).toEqual([undefined, undefined])
   })
 
   it("is empty without the permission, but an error is not taken for an empty report", () => {
