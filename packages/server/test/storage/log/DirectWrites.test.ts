@@ -201,4 +201,39 @@ describe("a large batch", () => {
         yield* world.close
       })
     ))
+
+  it.each([
+    ["file", "datasync"],
+    ["directory", "syncDirectory"]
+  ])("is never reported as durable if the sync of its %s fails", (_, sync) =>
+    run(
+      Effect.gen(function* () {
+        const disk = new SimulatedDisk(1)
+        const world = yield* start(disk.service, OPTIONS)
+        const store = openStream(world, 1)
+        disk.reject = (operation, path) =>
+          operation === sync && path.startsWith(store.segments.directory) ? "EIO" : undefined
+        append(store, makeBatch(LARGE))
+        expect(store.index.size).toBe(0)
+        expect((yield* Effect.flip(world.wal.awaitDurable)).message).toContain("EIO")
+        yield* world.close
+      })
+    )
+  )
+
+  it("is durable only after its directory was synced, even if descriptors are short at first", () =>
+    run(
+      Effect.gen(function* () {
+        const disk = new SimulatedDisk(1)
+        const world = yield* start(disk.service, OPTIONS)
+        const store = openStream(world, 1)
+        let attempts = 0
+        disk.reject = (operation, path) =>
+          operation === "syncDirectory" && path === store.segments.directory && ++attempts === 1 ? "EMFILE" : undefined
+        append(store, makeBatch(LARGE))
+        yield* world.wal.awaitDurable
+        expect(attempts).toBe(2)
+        yield* world.close
+      })
+    ))
 })
