@@ -21,7 +21,7 @@ const UNIT = [
   "packages/transfer/test/import/{DiskSpace,Holdings,Omissions}.test.ts",
   "packages/platform/test/terminal/*.test.ts",
   "packages/server/test/archive/{timeline/*,tier/TierRetention}.test.ts",
-  "packages/server/test/{actor,cluster,coordinator,handlers,metadata,progress,quota,registry,replication,share,storage}/**/*.test.ts",
+  "packages/server/test/{actor,cluster,coordinator,handlers,metadata,progress,quota,registry,replication,restore,share,storage}/**/*.test.ts",
   "packages/cli/test/{args,render,commands/run,settings}/**/*.test.ts",
   "test/{manual,tidy}/**/*.test.ts"
 ]
