@@ -184,7 +184,7 @@ describe("a large batch", () => {
       })
     ))
 
-  it("goes through the log when its files reject it", () =>
+  it("goes through the log when its files reject it, and leaves no file behind", () =>
     run(
       Effect.gen(function* () {
         const disk = new SimulatedDisk(1)
@@ -197,6 +197,7 @@ describe("a large batch", () => {
           yield* world.wal.awaitDurable
         }
         expect(store.index.size).toBe(4)
+        expect(disk.service.list(store.segments.directory).filter((name) => name.endsWith(".log"))).toEqual([])
         expect(Buffer.compare(yield* readAll(store, 0, model.end, 1e6), model.from(0))).toBe(0)
         yield* world.close
       })
