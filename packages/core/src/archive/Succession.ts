@@ -107,7 +107,7 @@ const isCopy = ({ origin }: Member): boolean => isFork(origin) && origin !== "re
 /** Returns whether the copy began with all of its parent's records. Before format 4, it has stored only its base. */
 const isWholeCopy = (copy: Member, parent: Member): boolean =>
   copy.start === undefined && copy.origin !== "conflict"
-    ? (parent.newest?.sequence ?? 0) <= (parseEntryName(copy.base ?? "")?.sequence ?? 0)
+    ? (parent.newest?.sequence ?? Number.POSITIVE_INFINITY) <= (parseEntryName(copy.base ?? "")?.sequence ?? 0)
     : holdsAll(copy)
 
 /** Returns whether `child` has taken over from the writer. Entry numbers decide, because two clocks may differ. */

@@ -312,6 +312,7 @@ describe("timelines of older formats:", () => {
     ],
     ["a copy of the newest point takes over", { p: format3(p), b: copyAt(10) }, "bp"],
     ["a copy of an earlier point does not", { p: format3(p), b: copyAt(9) }, "or pb"],
+    ["nor one whose parent's points have expired", { p: gone(p), a: unwritten, b: copyAt(9) }, "or ab"],
     ["neither does a conflict", { p: format3(p), b: copyAt(10, "conflict") }, "or pb"]
   ])("%s", expectOrder)
 })
