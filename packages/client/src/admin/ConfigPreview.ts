@@ -30,15 +30,13 @@ export const previewConfigs = Effect.fnUntraced(function* (
     if (response === undefined) return led.map(() => null)
     const { errorCode, errorMessage, undoMs, cleanerBackoffMs } = response
     if (errorCode !== ErrorCode.NONE) return yield* brokerError(errorCode, "Previewing the change", errorMessage)
-    return response.replicas.map((one, at) =>
-      one.errorCode === ErrorCode.NONE
-        ? { ...one, undoMs, cleanerBackoffMs }
-        : brokerError(
-            one.errorCode,
-            `Previewing ${led[at]!.topic}-${led[at]!.partition}`,
-            one.errorCode === ErrorCode.KAFKA_STORAGE_ERROR ? STORAGE_HINT : undefined
-          )
-    )
+    return led.map(({ topic, partition }, at) => {
+      const row = response.replicas[at]
+      if (row?.errorCode === ErrorCode.NONE) return { ...row, undoMs, cleanerBackoffMs }
+      const code = row?.errorCode ?? ErrorCode.UNKNOWN_SERVER_ERROR
+      const hint = code === ErrorCode.KAFKA_STORAGE_ERROR ? STORAGE_HINT : undefined
+      return brokerError(code, `Previewing ${topic}-${partition}`, hint)
+    })
   })
   const atBroker = Effect.forEach(chunksOf(places, PARTITIONS_PER_REQUEST), (some) =>
     client.atBroker(Number(resourceName), (connection) => call(connection, some))
