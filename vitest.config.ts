@@ -13,14 +13,14 @@ import ClosingLine from "./test/support/closingLine.ts"
 const UNIT = [
   "packages/{core,schemas}/test/**/*.test.ts",
   "packages/client/test/{health,jobs,letters,produce,share}/*.test.ts",
-  "packages/client/test/admin/{AskingFirst,GroupPositions,GroupStates,LogOffsets,MemberAdmin,Visibility}.test.ts",
+  "packages/client/test/admin/{AskingFirst,ConfigPreview,GroupPositions,GroupStates,LogOffsets,MemberAdmin,Visibility}.test.ts",
   "packages/client/test/connection/{FrameAssembler,retrying}.test.ts",
   "packages/plans/test/kinds/{CopiedOffsets,LossEffects,Losses,ReleasedRecords,restores}.test.ts",
   "packages/queue/test/{mover,sender,worker}/*.test.ts",
   "packages/testkit/test/rules/*.test.ts",
   "packages/transfer/test/import/{DiskSpace,Holdings,Omissions}.test.ts",
   "packages/platform/test/terminal/*.test.ts",
-  "packages/server/test/archive/{timeline/*,tier/TierRetention}.test.ts",
+  "packages/server/test/archive/{{timeline,upload}/*,tier/TierRetention}.test.ts",
   "packages/server/test/{actor,cluster,coordinator,handlers,metadata,progress,quota,registry,replication,restore,share,storage}/**/*.test.ts",
   "packages/cli/test/{args,render,commands/run,settings}/**/*.test.ts",
   "test/{manual,tidy}/**/*.test.ts"

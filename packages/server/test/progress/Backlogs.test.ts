@@ -1,11 +1,14 @@
+import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { buildBatch } from "@chronik-effect/core/record/BatchBuilder.ts"
 import { buildMarkerBatch } from "@chronik-effect/core/record/ControlRecord.ts"
 import { Effect } from "effect"
 import { TestClock } from "effect/testing"
 import { expect, it, vi } from "vitest"
 import { SimulatedDisk } from "../../../../test/durability/SimulatedDisk.ts"
+import * as DescribeBacklogs from "../../src/handlers/groups/DescribeBacklogs.ts"
 import { type BacklogQuery, backlogIn, searchBacklogs } from "../../src/progress/Backlogs.ts"
 import type { Partition } from "../../src/replication/Partition.ts"
+import { Partitions } from "../../src/replication/Partitions.ts"
 import { run, startNode } from "../replication/PartitionHarness.ts"
 
 const NOW_MS = 99_000
@@ -141,4 +144,15 @@ it("reads a cold segment through the store, releases each read, and leaves a log
     vi.spyOn(log, "localStartOffset", "get").mockReturnValue(1)
     yield* searchBacklogs([at(0), at(2)].map((query) => [log, query] as const))
     expect([nextIn(log, at(0)), nextIn(log, at(2)), release.mock.calls.length]).toEqual([0, 2, 1])
+  }))
+
+it("tells another node the facts by that node's clock, and none while the end of the log may be stale", () =>
+  withLog("rr", function* (log) {
+    const serving = (_: string, partition: number) => (partition === 1 ? log : ErrorCode.NOT_LEADER_OR_FOLLOWER)
+    const { handle } = yield* Effect.provideService(DescribeBacklogs.make, Partitions, { serving } as never)
+    const ask = () => handle({ nowMs: 500, backlogs: [at(1), at(1, { partition: 2 })] } as never)
+    const moved = { errorCode: ErrorCode.NOT_LEADER_OR_FOLLOWER }
+    expect((yield* ask()).backlogs).toMatchObject([{ end: 2, next: 1, nextMs: 3_500 }, moved])
+    vi.spyOn(log, "isEpochCommitted", "get").mockReturnValue(false)
+    expect((yield* ask()).backlogs).toEqual([{ errorCode: ErrorCode.OFFSET_NOT_AVAILABLE }, moved])
   }))
