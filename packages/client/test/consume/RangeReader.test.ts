@@ -29,6 +29,7 @@ type Fault = (typeof PASSING)[number] | "deleted" | "truncated" | "created again
 class Model {
   batches: Array<Uint8Array> = []
   configs: Record<string, string> = {}
+  configsError: number = ErrorCode.NONE
   topicId = RANGE.topicId
   start = 0
   end = END + 4
@@ -75,7 +76,7 @@ class Model {
         return reply({ topics: [{ name: "t", partitions: [{ offset: isLatest ? this.end : this.start }] }] })
       }
       const configs = Object.entries(this.configs).map(([name, value]) => ({ name, value }))
-      if (apiKey === DescribeConfigsApi.key) return reply({ results: [{ configs }] })
+      if (apiKey === DescribeConfigsApi.key) return reply({ results: [{ errorCode: this.configsError, configs }] })
       const brokers = [{ nodeId: 1, host: "127.0.0.1", port: socket.localPort }]
       reply({ brokers, controllerId: 1, topics: [{ name: "t", topicId: this.topicId, partitions: [{ leaderId: 1 }] }] })
     })
@@ -160,6 +161,12 @@ it("passes over a gap at the end of a compacted topic only on request", async ()
   const read = (skipsGap: boolean) => model.run((client) => readNext(client, RANGE, { maxBytes: 1, skipsGap }))
   expect(await read(true)).toMatchObject({ batches: [], nextOffset: END })
   expect(await read(false)).toContain("write another record")
+})
+
+it("passes over no gap if it cannot read the topic's configs", async () => {
+  const model = Object.assign(new Model(), { configs: COMPACTED, configsError: ErrorCode.UNKNOWN_SERVER_ERROR })
+  const read = await model.run((client) => readNext(client, RANGE, { maxBytes: 1, skipsGap: true }))
+  expect(read).toContain("archive may be slow")
 })
 
 it("reports each throttle time, and outlasts the client's timeout", async () => {
