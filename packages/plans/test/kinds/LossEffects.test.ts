@@ -52,6 +52,12 @@ it.each<[string, ReadonlyArray<Expired> | undefined, Partial<Loss>, number | und
   })
 })
 
+it("is only a bound if a single partition has no preview", () => {
+  const [known, unknown] = [logOf({ expiredOffset: 40 }), logOf(undefined, { partition: 1, end: 10 })]
+  expect(effectOf([known])).not.toHaveProperty("isBound")
+  expect(effectOf([known, unknown])).toMatchObject({ count: 30, isBound: true })
+})
+
 interface Expected {
   readonly when: ReadonlyArray<{
     readonly event: string

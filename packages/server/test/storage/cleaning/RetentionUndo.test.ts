@@ -71,3 +71,13 @@ effect("a full disk says what a shortened retention is deleting, instead of repe
     yield* world.close
   })
 )
+
+effect("a node announces the bytes that a shortened retention is about to free, and no others", () =>
+  Effect.gen(function* () {
+    const { world, startsAfter, shorten } = yield* twoTopics
+    shorten(0)
+    yield* startsAfter(1)
+    expect(world.health.expiringBytes).toBe(makeBatch({ records: 1, bytes: 10 }).length)
+    yield* world.close
+  })
+)
