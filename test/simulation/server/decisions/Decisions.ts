@@ -6,7 +6,8 @@ import { archived, blindFollower, nodeDown, queue, shop, stuckGroups, transactio
 import type { Decision } from "./Sweep.ts"
 import { acknowledges } from "./Writes.ts"
 
-const LAGS = /^\S+ \d+ \d+ \d+ \d+|\d+ delayed or retrying jobs/
+/** A share group's lag comes from its coordinator, so the end before it may be unknown. */
+const SHARE_LAGS = /^(\S+ \d+ \d+) (?:\d+|-)( \d+)|\d+ delayed or retrying jobs/
 
 /** Chooses the faults that a decision with costly runs gets for every commit. */
 const costly = (decision: Decision, quick = /error$/): Decision => ({ ...decision, quick })
@@ -16,9 +17,9 @@ export const DECISIONS: ReadonlyArray<Decision> = [
   diagnoses(stuckGroups, "group-stuck", "unread-records-deleted"),
   diagnoses(nodeDown, "down", "under-replicated"),
   shows("cluster status", nodeDown, /Node \d, down|\d+ under-replicated/),
-  shows("group describe billing", shop, LAGS),
-  costly(shows("group describe workers", queue, LAGS)),
-  costly(shows("group jobs workers", queue, /\d+ (waiting|dead) jobs/)),
+  shows("group describe billing", shop, /^\S+ \d+ \d+ \d+ \d+/),
+  costly(shows("group describe workers", queue, SHARE_LAGS)),
+  costly(shows("group jobs workers", queue, /\d+ (?:waiting|dead) jobs/)),
   shows("transaction find-hanging --older-than 1", transaction("hangs"), /orders/),
   warns("topic delete orders --dry-run", archived, /have not read: billing/),
   warns("topic delete jobs --dry-run", queue, /3 delayed or retrying jobs/),

@@ -34,9 +34,14 @@ const report = (
 export const warns = (line: string, situation: Decision["situation"], warning: RegExp): Decision<Result> =>
   report(line, situation, warning, linesOf)
 
-/** A command of whose output only the matches of `facts` count. */
+/** A command of whose output only the matches of `facts` count. An alternative with groups counts only by those. */
 export const shows = (line: string, situation: Decision["situation"], facts: RegExp): Decision<Result> =>
-  report(line, situation, facts, (result) => linesOf(result).flatMap((one) => facts.exec(one)?.[0] ?? []))
+  report(line, situation, facts, (result) =>
+    linesOf(result).flatMap((one) => {
+      const match = facts.exec(one)
+      return match === null ? [] : match.slice(1).join("") || match[0]
+    })
+  )
 
 const findingsOf = ({ stdout }: Result): ReadonlyArray<Finding> => JSON.parse(stdout || "[]")
 const troubleIn = (result: Result): ReadonlyArray<string> =>
