@@ -45,14 +45,15 @@ exitOnSignals()
 
 // These modules read TEST_LAUNCHER when they load.
 const { temporaryDirectory } = await import("../support/BrokerProcess.ts")
+const folder = temporaryDirectory()
+// `DevCluster.ts` copies the environment when it loads, and the clock must be in it.
+const clock = new Clock(folder)
 const { commandLine } = await import("../support/DevCluster.ts")
 const { Applications, SICK_GROUPS } = await import("./Applications.ts")
 const { SITES } = await import("./Sites.ts")
 
 const startSite = SITES[positionals[0] ?? ""]
 assert(startSite !== undefined, `Name one of: ${Object.keys(SITES).join(", ")}.`)
-const folder = temporaryDirectory()
-const clock = new Clock(folder)
 const series = new Series(join(checkout, "monitoring/alerts.yml"), clock.startMs)
 const site = await startSite()
 const applications = new Applications(site.bootstrap, clock)
