@@ -35,6 +35,7 @@ function logOf(change: Partial<typeof LED> = {}): Log {
     rolls: { oldest: () => fields.bases.map((baseOffset) => ({ baseOffset })) }
   }
   const leadership = { epoch: 4, leaderEpoch: 4, isEpochCommitted: true, closedWith: ErrorCode.NONE }
+  // The cast lets a test set states that a real partition reaches only in a cluster with an archive.
   return Object.assign(fields, leadership, { name: "t", topicId: "id", settings, store }) as unknown as Log
 }
 

@@ -28,6 +28,7 @@ const read = Effect.fnUntraced(function* (meanwhile: Partial<typeof LEADER>, err
   }
   const range = { leaderEpoch: 4, baseOffset: 0, endOffset: BATCHES } as UploadRange
   let isUsed = false
+  // The store is real. The leadership is a plain object, so that it can change in the middle of the read.
   const obstacle = yield* readRange(log as unknown as Partition, range, new Uint8Array(1 << 20), () => {
     isUsed = true
   })
