@@ -379,3 +379,26 @@ test("the warning of a lost pack outlasts a restart, until the earlier points ha
   await using node = await startNode(site.store, {}, site.disk)
   expect(await warningsOf(node)).toBe("")
 })
+
+test("a write in a cluster's first round follows a restore whose clock was ahead", async () => {
+  await using site = await setUp()
+  await site.production.stop()
+  const disk = newDisk()
+  await using first = await startNode(site.store, {}, disk, { restore: { from: site.store.location } })
+  await write(first, "c").then(first.stop)
+  const { now } = Date
+  const clock = vi.spyOn(Date, "now").mockImplementation(() => now() + 600_000)
+  onTestFinished(() => clock.mockRestore())
+  await using fast = await site.restore({ timeline: site.id })
+  await write(fast, "x").then(fast.stop)
+  clock.mockRestore()
+  expect(await site.records()).toBe("abx")
+  site.store.fault = () => storeFailure("unavailable")
+  await using returned = await startNode(site.store, {}, disk)
+  await returned.write(ordersOf(returned), "d")
+  site.store.fault = undefined
+  const { timeline } = await returned.sync()
+  await expect(site.records()).rejects.toMatchObject({
+    reason: { _tag: "timeline-ambiguous", timelines: [timeline, fast.id] }
+  })
+})

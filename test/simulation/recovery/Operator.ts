@@ -102,6 +102,8 @@ export class Operator {
         return this.#lookBack()
       case "fast-clock":
         return this.#replaceAfterFastClock()
+      case "fast-rival":
+        return this.#startFastRival()
       case "consume":
         return this.#consume()
       case "retire":
@@ -241,6 +243,18 @@ export class Operator {
     const launch = { role: "production", flags: archiveFlags(), nodes: 1 } as const
     this.#production = (await this.#restore(launch, { timeline: old.history.timeline }))!
     this.#previous = old
+    await this.#write(this.#production, this.#random.pick(TOPICS))
+  }
+
+  /** A test cluster whose clock is ahead restores the replaced cluster, and takes a write. Production goes on. */
+  async #startFastRival(): Promise<void> {
+    const previous = this.#intactPrevious
+    if (previous === undefined) return
+    const launch = { role: "staging", flags: archiveFlags(), nodes: 1, skewMs: SKEW_MS } as const
+    const rival = (await this.#restore(launch, { timeline: previous.history.timeline }))!
+    await this.#write(rival, this.#random.pick(TOPICS))
+    this.#estate.stop(rival)
+    this.#pass(REVIEW_MS)
     await this.#write(this.#production, this.#random.pick(TOPICS))
   }
 

@@ -18,6 +18,7 @@ const WEIGHTS = [
   ["stale-copy", 1],
   ["look-back", 1],
   ["fast-clock", 1],
+  ["fast-rival", 1],
   ["consume", 1],
   ["retire", 1],
   ["doctor", 2],
@@ -65,6 +66,12 @@ export const REGRESSIONS: ReadonlyArray<string> = [
   "restore:26,write:1,look-back:2,restore:26",
   "fast-clock:1,write:1,restore:26",
   "fast-clock:1,wait:1,restore:26",
+  // After that attempt, the writes of a cluster that had moved or returned seemed older than an earlier restore.
+  "fast-clock:449,restore-at:524,move:485,clients:646,restore-same:448",
+  "fast-clock:449,restore-at:524,move:485,write:1,retire:1,retire:2,restore:26",
+  "fast-clock:449,restore-at:524,write:1,go-back:1,write:1,restore:26",
+  // So did those of a cluster that ran all along.
+  "restore:26,write:1,fast-rival:1,restore:26",
   // After a fault of the store, a restore sent another document than in its first try.
   "abandon:455,move:583,overlap:133,retire:537,delete:538,restore-at:218,overlap:216,move:454,fast-clock:39,flaky-store:289,rehearse:388",
   // The old cluster was still running, without clients.

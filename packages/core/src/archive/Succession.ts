@@ -125,6 +125,17 @@ const begunByMs = ({ first, lastWrite }: Member, child: Member | undefined): num
 
 const endedByMs = (branch: Branch<Member>): number => lastWriteIn(branch)?.timeMs ?? Number.POSITIVE_INFINITY
 
+/** Returns the time by which the last restore among `some` had begun. They are part of the lineage `path`. */
+const lastRestoreMs = (some: ReadonlyArray<Member>, path: ReadonlyArray<Member>): number =>
+  Math.max(0, ...some.filter(isRestore).map((one) => begunByMs(one, path[path.indexOf(one) - 1])))
+
+/** Returns the least time of a write that `own` takes from now on. With it, no restore in `all` seems to come later. */
+export const writeFloorMs = (all: ReadonlyArray<Member>, own: Timeline): number => {
+  const shared = new Set(lineageOf(own, all).map(({ id }) => id))
+  const isOther = ({ id }: Member): boolean => !shared.has(id)
+  return Math.max(0, ...all.map((one) => lineageOf(one, all)).map((path) => lastRestoreMs(path.filter(isOther), path)))
+}
+
 /** Returns whether `a` has taken over from `b`, or goes back to a restore that began after the last write of `b`. */
 const supersedes = (a: Branch<Member>, b: Branch<Member>, all: ReadonlyArray<Member>): boolean => {
   const shared = lineageOf(b.writer, all)
@@ -132,9 +143,8 @@ const supersedes = (a: Branch<Member>, b: Branch<Member>, all: ReadonlyArray<Mem
   const own = lineageOf(a.writer, all).filter((one) => !shared.includes(one))
   const child = own.find(({ parent }) => parent === b.writer.id)
   if (child !== undefined && hasTakenOver(child, b, (child.first ?? a.writer.first)?.timeMs)) return true
-  return own.some(
-    (one) => one !== child && isRestore(one) && begunByMs(one, path[path.indexOf(one) - 1]) > endedByMs(b)
-  )
+  const others = own.filter((one) => one !== child)
+  return lastRestoreMs(others, path) > endedByMs(b)
 }
 
 export interface Succession<A> {

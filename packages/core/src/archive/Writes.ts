@@ -41,7 +41,7 @@ export interface NextEntry {
   readonly hasPoint: boolean
   readonly before: Catalog
   readonly after: Contents
-  /** The least time of the timeline's writes. Only its first entry needs it. */
+  /** The least time of a write in this entry. The first entry stores it even without one. */
   readonly floorMs?: number
   /** The logs that may differ between the two. */
   readonly changed: ReadonlyArray<LogName>
@@ -63,7 +63,7 @@ export const lastWriteOf = ({
 }: NextEntry): LastWrite => {
   const known = name.sequence === 1 ? { ...NO_WRITE, timeMs: floorMs } : before.lastWrite
   // The time never falls, so the order of two timelines outlasts the entries that showed it.
-  const own = { sequence: name.sequence, timeMs: Math.max(name.timeMs, known?.timeMs ?? 0) }
+  const own = { sequence: name.sequence, timeMs: Math.max(name.timeMs, known?.timeMs ?? 0, floorMs) }
   const previous = known ?? own
   assert(previous.sequence <= own.sequence, "a write must not follow the entry that names it")
   const restore = timeline.start?.restore

@@ -6,7 +6,8 @@ import {
   isAttemptFrom,
   type Member,
   mayRepeat,
-  successionOf
+  successionOf,
+  writeFloorMs
 } from "../../src/archive/Succession.ts"
 import { NO_WRITE } from "../../src/archive/Writes.ts"
 
@@ -162,6 +163,28 @@ const retired = (life: Life): Life => ({
   facts: { notices: [{ kind: "retired", sequence: life.times[2], timeMs: 0, by: "0" }] }
 })
 const gone = (life: Life): Life => ({ ...life, hasExpired: true })
+
+describe("a write follows the restores that its cluster has seen:", () => {
+  const fast: Life = { ...early, skewMs: 100 }
+  const moved: Life = { times: [40, 41, 41], from: ["b", 31], origin: "move" }
+  it.each<[string, Record<string, Life>, string, number]>([
+    ["there is none beside a new cluster", { p, q: { times: [20, 21, 21], skewMs: 100 } }, "p", 0],
+    ["nor beside a copy", { p, a: { ...fast, origin: "copy" } }, "p", 0],
+    ["its own lineage does not count", { p, a: fast, b: { ...second, from: ["a", 22] } }, "b", 0],
+    ["a sibling does", { p, a: fast, b: second }, "b", 120],
+    ["so does one that has no writes yet", { p, a: early, b: { ...unwritten, skewMs: 100 } }, "a", 130],
+    ["and one that is gone, by the point of its successor", { p, a: early, b: gone(second), m: moved }, "a", 310]
+  ])("%s", (_, lives, id, floorMs) => {
+    const all = archiveOf(lives)
+    expect(writeFloorMs(all, all.find((one) => one.id === id)!)).toBe(floorMs)
+  })
+
+  it("so a moved cluster is not superseded by the restore that its parent has superseded", () => {
+    const lives = { p, a: { ...early, firstMs: 120 }, b: { ...second, firstMs: 121 } }
+    const timeMs = writeFloorMs(archiveOf(lives), { id: "m", clusterId: "b", parent: "b" })
+    expectOrder("", { ...lives, m: { ...moved, facts: { lastWrite: { sequence: 41, timeMs } } } }, "mbap")
+  })
+})
 
 describe("with timelines that are gone or have no point:", () => {
   const conflict: Life = { ...unwritten, origin: "conflict" }

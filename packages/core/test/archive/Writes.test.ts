@@ -89,6 +89,8 @@ it.each<[string, Partial<NextEntry>, object]>([
     { before: withLastWrite({ sequence: 1, timeMs: 99 }), after: catalogOf(6) },
     { ...OWN, timeMs: 99 }
   ],
+  ["a clock that is behind another cluster's", { after: catalogOf(6), floorMs: 99 }, { ...OWN, timeMs: 99 }],
+  ["such a clock, but no new record", { floorMs: 99 }, EARLIER],
   [
     "no parent, whatever it has inherited",
     { name: { ...OWN, sequence: 1, kind: "point" }, floorMs: 7 },

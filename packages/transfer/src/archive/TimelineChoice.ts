@@ -102,7 +102,9 @@ const holdingOf = Effect.fnUntraced(function* (
   const holds = `Timeline ${id} has ${topicsText(catalog)}`
   const deleted = deletionsText(catalog, oldest)
   if (lastWrite === undefined) return `${holds}.${deleted}`
-  const writes = lastWrite.sequence === 0 ? "took no writes" : `took its last write at ${timeText(lastWrite.timeMs)}`
+  // The stored time may follow another cluster's clock.
+  const writeMs = Math.min(lastWrite.timeMs, newest.timeMs)
+  const writes = lastWrite.sequence === 0 ? "took no writes" : `took its last write at ${timeText(writeMs)}`
   return `${holds}, and ${writes}.${deleted}`
 })
 

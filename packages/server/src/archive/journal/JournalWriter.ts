@@ -98,11 +98,10 @@ export class JournalWriter {
   hasSpares: boolean
   /** Whether others would take this timeline for replaced or retired, until a later entry shows that it is in use. */
   seemsReplaced = false
-  /** The least time of the first entry. A restore must not seem older than the timelines that it has found. */
-  firstMsMin = 0
   readonly #parts: JournalParts
   /** Whether an earlier archiver or a failed write may have left an entry with the next sequence number. */
   #mayHaveRival: boolean
+  #floorMs = 0
 
   constructor(parts: JournalParts, timeline: Timeline, ownership: Ownership, { catalog, checkpoint }: LoadedCatalog) {
     assert(ownership.timeline === timeline.id, "an archiver writes only to a timeline that its cluster owns")
@@ -160,6 +159,11 @@ export class JournalWriter {
     })
   }
 
+  /** From now on, no write and no start of a restore gets an earlier time, whatever this cluster's clock says. */
+  followTime(ms: number): void {
+    this.#floorMs = Math.max(this.#floorMs, ms)
+  }
+
   hasState(state: ClusterState): boolean {
     const { catalog } = this
     return !catalog.isEmpty && Equal.equals(catalog.state, state)
@@ -210,8 +214,8 @@ export class JournalWriter {
     { kind, timeMs: nowMs, state, completeMs, isWhole }: NewEntry
   ): Effect.fn.Return<void, JournalError> {
     // A point always has the time of this cluster's clock.
-    const isEarly = this.head === undefined && nowMs < this.firstMsMin
-    const timeMs = isEarly && kind === "progress" ? this.firstMsMin : nowMs
+    const isEarly = this.head === undefined && this.timeline.origin === "restore" && nowMs < this.#floorMs
+    const timeMs = isEarly && kind === "progress" ? this.#floorMs : nowMs
     // A reader could tell two points with one number apart only by their times, and clocks differ.
     if ((this.#mayHaveRival || isEarly) && kind !== "progress") yield* this.append({ kind: "progress", timeMs, state })
     const { store, metadata } = this.#parts
@@ -260,7 +264,7 @@ export class JournalWriter {
     const { timeline, catalog: before, draft, hasSkipped } = this
     const after: Contents = { state, log: (log) => draft.log(log) }
     const hasPoint = this.ownership.completeMs !== undefined
-    const lastWrite = lastWriteOf({ timeline, name, hasPoint, before, after, changed, floorMs: this.firstMsMin })
+    const lastWrite = lastWriteOf({ timeline, name, hasPoint, before, after, changed, floorMs: this.#floorMs })
     return { lastWrite, ...(hasSkipped && { hasSkipped }) }
   }
 

@@ -63,7 +63,7 @@ export const claimTimeline = Effect.fnUntraced(function* (
   yield* writeTimeline(store, yield* formatToWrite(parts), timeline)
   yield* Effect.logInfo(`Started timeline ${id} in the archive ${store.location}.`)
   const journal = new JournalWriter(parts, timeline, ownership, { catalog: new Catalog(), checkpoint: undefined })
-  journal.firstMsMin = firstMsMin
+  journal.followTime(firstMsMin)
   return journal
 })
 

@@ -11,14 +11,14 @@ import {
   type OwnJournal,
   planOpening
 } from "@chronik-effect/core/archive/OpeningPlan.ts"
-import { isAttemptFrom, mayHavePoint } from "@chronik-effect/core/archive/Succession.ts"
+import { isAttemptFrom, type Member, mayHavePoint, writeFloorMs } from "@chronik-effect/core/archive/Succession.ts"
 import { assert } from "@chronik-effect/core/base/Assert.ts"
 import type { MetadataImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
 import { sourceTimeline } from "@chronik-effect/core/metadata/RestoreVariables.ts"
 import { tiersOf } from "@chronik-effect/core/metadata/Tiers.ts"
 import { ArchiveError, isDamage } from "@chronik-effect/transfer/archive/Documents.ts"
 import { listEntries, readTimelines } from "@chronik-effect/transfer/archive/Journal.ts"
-import { readHistories } from "@chronik-effect/transfer/archive/TimelineChoice.ts"
+import { readHistories, withoutRetired } from "@chronik-effect/transfer/archive/TimelineChoice.ts"
 import { type FoundTimeline, withUnlisted } from "@chronik-effect/transfer/archive/TimelineDocuments.ts"
 import { retireAdvice } from "@chronik-effect/transfer/archive/TimelineFacts.ts"
 import { isUrl } from "@chronik-effect/transfer/objects/Location.ts"
@@ -199,6 +199,12 @@ const obstacleOf = (
   return new ArchiveError({ _tag, location })
 }
 
+/** Another cluster's unreadable timeline must not stop this one's archive. */
+const readOthers = (store: JournalParts["store"]): Effect.Effect<ReadonlyArray<Member>, StoreError> =>
+  Effect.catchTag(Effect.map(readHistories(store), withoutRetired), "ArchiveError", ({ message }) =>
+    Effect.as(Effect.logWarning(`The other timelines could not be read. ${message}`), [])
+  )
+
 /** Makes this node the cluster's archiver. No earlier archiver can commit an entry afterward. */
 export const openJournal = Effect.fn("Journal.open")(function* (
   parts: JournalParts,
@@ -218,19 +224,22 @@ export const openJournal = Effect.fn("Journal.open")(function* (
     : { _tag: "None", hasTiers, store: yield* describeStore(parts, image, timelines) }
   const plan = planOpening(found)
   if (plan._tag !== "Continue") yield* confirmSince(metadata, image)
-  switch (plan._tag) {
-    case "Wait":
-    case "Reject":
-      return yield* obstacleOf(plan, store.location, image)
-    case "Continue":
-      assert(own !== undefined, "a cluster can continue only its own timeline")
-      return yield* (hasTiers ? resumeTiers : resumeOrReplace)(parts, image, own)
-    case "Fork":
-      assert(own !== undefined && found._tag === "Own", "a cluster can leave only its own timeline")
-      return yield* forkJournal(parts, image, own.before, plan.origin, found.wasRecovered ? partitions : undefined)
-    case "Create":
-      if (own === undefined) return yield* createFirst(parts, image, timelines)
-      yield* Effect.logWarning(`${CAUSES.copy} While the upgrade is held, everything is uploaded again.`)
-      return yield* create(parts, image, { _tag: "Fork", left: own.before, origin: "copy", inherits: false })
-  }
+  if (plan._tag === "Wait" || plan._tag === "Reject") return yield* obstacleOf(plan, store.location, image)
+  const others = timelines.some(({ id }) => id !== own?.timeline.id) ? yield* readOthers(store) : []
+  const journal = yield* Effect.gen(function* () {
+    switch (plan._tag) {
+      case "Continue":
+        assert(own !== undefined, "a cluster can continue only its own timeline")
+        return yield* (hasTiers ? resumeTiers : resumeOrReplace)(parts, image, own)
+      case "Fork":
+        assert(own !== undefined && found._tag === "Own", "a cluster can leave only its own timeline")
+        return yield* forkJournal(parts, image, own.before, plan.origin, found.wasRecovered ? partitions : undefined)
+      case "Create":
+        if (own === undefined) return yield* createFirst(parts, image, timelines)
+        yield* Effect.logWarning(`${CAUSES.copy} While the upgrade is held, everything is uploaded again.`)
+        return yield* create(parts, image, { _tag: "Fork", left: own.before, origin: "copy", inherits: false })
+    }
+  })
+  journal.followTime(writeFloorMs(others, journal.timeline))
+  return journal
 })

@@ -16,7 +16,7 @@ import {
   type TimelineFacts
 } from "@chronik-effect/core/archive/Expiry.ts"
 import { isFork } from "@chronik-effect/core/archive/OpeningPlan.ts"
-import { competitorsOf, isAttempt, successionOf } from "@chronik-effect/core/archive/Succession.ts"
+import { competitorsOf, isAttempt, successionOf, writeFloorMs } from "@chronik-effect/core/archive/Succession.ts"
 import { type KeptContents, type OldTimeline, sampleOf } from "@chronik-effect/core/conditions/ArchiveConditions.ts"
 import { localCommand } from "@chronik-effect/platform/terminal/LocalCommand.ts"
 import { ArchiveError } from "@chronik-effect/transfer/archive/Documents.ts"
@@ -69,13 +69,16 @@ export const expiredTimeline = ({ location }: ObjectStore, id: string): ArchiveE
 /** An operator must learn before a restore that it would ask, or would use another cluster's records. */
 const reviewSuccession = Effect.fnUntraced(function* (
   store: ObjectStore,
-  { timeline: { id: timeline }, warnings }: JournalWriter,
+  journal: JournalWriter,
   all: ReadonlyArray<TimelineFacts>,
   children: ReadonlyArray<TimelineFacts>
 ): Effect.fn.Return<void, JournalError> {
+  const { warnings } = journal
+  const timeline = journal.timeline.id
   const isSettled = (one: TimelineFacts): boolean =>
     one.id === timeline || isGivenUp(one) || lineage(all, timeline).some(({ document }) => replaces(document, one))
   const histories = all.every(isSettled) ? [] : withoutRetired(yield* readHistories(store))
+  journal.followTime(writeFloorMs(histories, journal.timeline))
   const competitors = competitorsOf(histories, timeline)
   const others = all.filter((one) => children.includes(one) || competitors.some(({ id }) => id === one.id))
   const shellLocation = localCommand("", store.location)
