@@ -25,8 +25,14 @@ const MEMBERS = 2
 /** The client waits as long for a paused node as for a busy one. After this time, a user would try another node. */
 const SEND_MS_MAX = 3_000
 
+const timeText = (): string => new Date().toISOString()
+
 export class Clients {
   readonly #acknowledged = Array.from({ length: CLIENTS_PARTITIONS }, (_, i) => new Receipts(CLIENTS_TOPIC, i))
+  /** By partition, what its producer did last. A group that reads nothing may have had nothing to read. */
+  readonly #news: Array<{ acknowledged?: string; failed?: string; closed?: string }> = this.#acknowledged.map(
+    () => ({})
+  )
   readonly #cluster: Cluster
   readonly #groups: Groups
   /** The pause between two records of a producer. */
@@ -58,7 +64,11 @@ export class Clients {
 
   /** Resolves when each group has read and committed new records from each partition. */
   flows(deadlineMs: number): Promise<void> {
-    return this.#groups.flows(deadlineMs)
+    return this.#groups.flows(deadlineMs).catch((cause: unknown) => {
+      throw new Error(`The groups have stopped. At ${timeText()}, the producers had ${JSON.stringify(this.#news)}`, {
+        cause
+      })
+    })
   }
 
   checkCommits(): Promise<void> {
@@ -87,6 +97,7 @@ export class Clients {
   async #produce(partition: number, stopped: AbortSignal): Promise<void> {
     const bootstraps = this.#cluster.bootstrap.split(",")
     const patience = patienceOf(this.#cluster.login)
+    const news = this.#news[partition]!
     for (let sent = 0, life = 0; !stopped.aborted; life++) {
       const producer = new Producer({
         clientId: `producer-${partition}`,
@@ -110,13 +121,16 @@ export class Clients {
           const at = result.offsets?.[0]
           if (at === undefined) throw new Error("an acknowledgment without an offset")
           this.#acknowledged[partition]!.add(Number(at.offset), value)
+          news.acknowledged = timeText()
           await new Promise((next) => setTimeout(next, this.#paceMs))
         }
-      } catch {
+      } catch (failure) {
         // The client gave up, so the record may or may not be in the log. A new producer continues with the next
         // record.
+        news.failed = `${timeText()} ${String(failure)}`
       } finally {
         await producer.close(true).catch(() => undefined)
+        news.closed = timeText()
       }
     }
   }
