@@ -1,5 +1,5 @@
 /**
- * Measures which share of Stryker's mutants the tests of a target kill, and lists the survivors. It fails below 90 %.
+ * Measures which share of Stryker's mutants the tests of a target kill, and lists the unexplained survivors. It fails below 90 %.
  *
  *   npm run mutants -- TARGET [--file REGEX] [--tests GLOB] [--survivors] [--sample N] [--budget-ms 500]
  *
@@ -126,13 +126,19 @@ do {
   budgetMs *= 2
 } while (!isEnough() && [...survivors.values()].some((untried) => untried.length > 0))
 
-for (const [file, ofFile] of Map.groupBy(survivors.keys(), (mutant) => mutant.file)) {
+/** A change to a mutant's line gives it a new label, and so ends its explanation. */
+const labelOf = ({ key }: Mutant): string => `#${crc32(key).toString(16).padStart(8, "0")}`
+const explainedPath = `test/mutants/explained/${positionals[0]}.txt`
+const explanations = existsSync(explainedPath) ? readFileSync(explainedPath, "utf8") : ""
+const unexplained = [...survivors.keys()].filter((mutant) => !explanations.includes(labelOf(mutant)))
+for (const [file, ofFile] of Map.groupBy(unexplained, (mutant) => mutant.file)) {
   console.log(file)
   for (const one of ofFile)
-    console.log(`  ${reaching(one).length === 0 ? "not reached" : "survived"} ${one.description}`)
+    console.log(`  ${reaching(one).length === 0 ? "not reached" : "survived"} ${labelOf(one)} ${one.description}`)
 }
 const killed = total - survivors.size
 console.log(`${positionals[0]}: ${killed} of ${total} mutants killed (${((100 * killed) / total).toFixed(1)} %)`)
+console.log(`${survivors.size - unexplained.length} of ${survivors.size} survivors are explained in ${explainedPath}.`)
 if (!isEnough()) {
   console.error(`The tests must kill ${100 * KILLED_SHARE_MIN} % of the mutants. Add tests for the survivors above.`)
   process.exitCode = 1
