@@ -174,9 +174,10 @@ export class Estate {
   /** Records a change that `action` makes, once the archive has it. The action returns undefined if it changes nothing. */
   async change(cluster: Cluster, isWrite: boolean, action: () => Promise<Topics | undefined>): Promise<void> {
     const { site, history } = cluster
-    const beganMs = this.#shell.nowMs
+    const startMs = this.#shell.nowMs
     const topics = await action()
     if (topics === undefined) return
+    const beganMs = Math.max(startMs, this.#beforeDeletionMs(history, topics) + 1)
     must("timeline-changed", site.sync() === history.timeline, `The cluster has left timeline ${history.timeline}.`)
     site.scene.pass(GAP_MS)
     history.changes.push({ by: history, beganMs, archivedMs: this.#shell.nowMs, topics, isWrite })
@@ -184,6 +185,14 @@ export class Estate {
     history.retiredMs = NEVER
     this.#shell.say(`${history.timeline} has ${textOf(topics)}`)
     site.scene.pass(GAP_MS)
+  }
+
+  /** A command looks at a topic before it deletes it. Returns the time of the newest point, if that still has the topic. */
+  #beforeDeletionMs({ timeline, changes }: History, topics: Topics): number {
+    const deleted = [...topicsAfter(changes).keys()].find((name) => !topics.has(name))
+    if (deleted === undefined || this.ledger.find(timeline) === undefined) return 0
+    const { name, catalog } = pointAt(this.#shell, { timeline })
+    return catalog.state.topics.some((one) => one.name === deleted) ? name.timeMs : 0
   }
 
   #enter(
