@@ -199,7 +199,8 @@ it.each([
   [{ [MODE]: "keep", "retention.ms": "7" }, { "retention.ms": "-1" }, `--set ${MODE}=keep --set retention.ms=7"`],
   [{ [MODE]: " keep ", "segment.ms": "5" }, { "retention.ms": "-1", "segment.ms": "5" }, "so it gets retention.ms=-1"],
   [{ [MODE]: "expire", "retention.ms": "7" }, { "retention.ms": "7" }, `--set ${MODE}=expire"`],
-  [{ [MODE]: "auto" }, {}, `--set ${MODE}=auto"`]
+  [{ [MODE]: "auto" }, {}, `--set ${MODE}=auto"`],
+  [{ [MODE]: "auto" }, {}, "in data format 18. When"]
 ])("restores a topic with %o as %o below format 19, and unchanged from then on", (configs, stored, advice) => {
   const archived = { ...topic, configs }
   expect(storableTopic(archived, emptyImage("c").with({ format: 18 }))).toEqual({

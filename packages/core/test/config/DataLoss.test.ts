@@ -30,6 +30,11 @@ it.each<readonly [before: Configs, after: Configs, threat: object | undefined]>(
   [{}, KEEP, undefined],
   [{}, { ...EXPIRE, "retention.bytes": "5" }, { bytes: 5, ms: 604_800_000, needsShareGroups: false }],
   [{ "remote.storage.enable": "true" }, {}, { losesTier: true, ms: undefined }],
+  [
+    { "remote.storage.enable": "true" },
+    { "retention.ms": "1000" },
+    { text: "records older than 1 second, and the records that have left its disks" }
+  ],
   [MIRROR, { ...MIRROR, "retention.ms": "1000" }, undefined],
   [MIRROR, { ...MIRROR, "cleanup.policy": "compact" }, { compacts: true }],
   [MIRROR, {}, { text: "records older than 7 days" }]

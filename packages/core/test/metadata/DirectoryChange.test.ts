@@ -281,3 +281,11 @@ it("keeps the first and the latest directory even if all others have last copies
   const ids = image.brokers.get(1)!.formerDirectories!.map(({ directoryId }) => directoryId)
   expect([ids.length, ids[0], ids.at(-1)]).toEqual([8, "d1", "empty"])
 })
+
+it("accepts a loss for one registration only, and never without the flag", () => {
+  const accepting = { ...registration(1, "new", 6), ...claimDetails({ ...CLAIM, acceptedLoss: ["t"] }) }
+  expect(accepting).toMatchObject({ directoryKind: "durable", acceptedLoss: ["t"] })
+  expect(withFormerDirectories(NODES, accepting).acceptedLoss).toEqual([])
+  expect(withFormerDirectories(emptyImage("c"), accepting)).toMatchObject({ acceptedLoss: [], formerDirectories: [] })
+  expect(claimOf(registration(1, "new", 6)).acceptedLoss).toEqual([])
+})

@@ -65,6 +65,16 @@ it("drops a batch whose request has timed out, and lets no later batch overtake 
     })
   ))
 
+it("counts the bytes of a batch, and not those of its request", () =>
+  run(
+    Effect.gen(function* () {
+      const { partition } = yield* standalone
+      const batch = batchOf(1)
+      yield* send(partition, Buffer.concat([new Uint8Array(9), batch]), { start: 9 })
+      expect(partition.appendedBytes).toBe(batch.length)
+    })
+  ))
+
 it("waits for a rejected batch only for a while, and does not let that hide another error", () =>
   run(
     Effect.gen(function* () {

@@ -245,6 +245,18 @@ describe("a coordinator", () => {
     })
   )
 
+  it.effect("that does not know the offsets topic yet does not claim to have no groups", () => {
+    const node = new MemoryNode()
+    const servingById = () => ErrorCode.UNKNOWN_TOPIC_ID
+    // The listing uses no other service.
+    const services = { metadata: node.metadata(), partitions: { servingById } } as unknown as ShareServices
+    return withGroups(node, (_, coordinator) =>
+      Effect.map(listShareGroups(services, coordinator, [0]), (reply) =>
+        expect(reply).toEqual({ errorCode: ErrorCode.NOT_COORDINATOR, partitions: [] })
+      )
+    )
+  })
+
   it.effect.each([
     ["is still loading", { isEpochCommitted: false }, ErrorCode.COORDINATOR_LOAD_IN_PROGRESS],
     ["no longer leads", { leads: false }, ErrorCode.NOT_COORDINATOR]

@@ -61,6 +61,7 @@ it.effect.each<readonly [string, Partial<TopicSettings>, Setting, object]>([
   ["a segment that expires during the delay", { retentionMs: 9_099 }, {}, { expiredOffset: 1, nextExpiryMs: 1_107 }],
   ["a limit that all segments exceed", { retentionMs: 0 }, {}, { expiredOffset: 3 }],
   ["a time that is never reached", { retentionMs: 2 ** 63 }, {}, {}],
+  ["a time that a response cannot carry", { retentionMs: 2 ** 53 + 20_002 }, {}, {}],
   ["a size limit", { retentionBytes: BYTES }, {}, { expiredOffset: 2 }],
   ["a policy without deletion", { retentionMs: 0, deletes: false }, {}, {}],
   ["a hold", { retentionMs: 0 }, { hold: HOLD }, { expiredOffset: 1, heldOffset: 1 }],
@@ -107,6 +108,16 @@ it.effect("includes a log's tier, and omits the log if its tier cannot be read",
     expect([yield* bytesWith(true, readable), planned]).toEqual([[2, BYTES], [2]])
     expect(yield* bytesWith(true, Effect.succeed)).toEqual([undefined, 0])
     expect(yield* bytesWith(false, Effect.succeed)).toEqual([2, BYTES])
+  })
+)
+
+it.effect("does not announce a file that is already below the log start", () =>
+  Effect.gen(function* () {
+    const { store } = yield* threeSegments
+    const all = store.rolls.segments()
+    store.startAt(1)
+    vi.spyOn(store.rolls, "segments").mockReturnValue(all)
+    expect(localBytesOf(new Map([[store, { ...NOTHING, expiredOffset: 2 }]]))).toBe(BYTES)
   })
 )
 

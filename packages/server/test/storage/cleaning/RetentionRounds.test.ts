@@ -95,6 +95,16 @@ it.effect.each<[string, Partial<TopicSettings>, typeof HOLD | undefined, number,
   })
 )
 
+it.effect("a round ends a doubt that the peers have cleared up, before it judges a log", () =>
+  Effect.gen(function* () {
+    const { retention, store } = yield* threeSegments({ retentionMs: 0 })
+    const doubting = doubt(store, 20_000)
+    vi.spyOn(store.context.wallClock, "settle").mockImplementation(() => doubting.mockRestore())
+    yield* retention.round
+    expect(store.logStartOffset).toBe(3)
+  })
+)
+
 it.effect("a round takes a snapshot of the producers' ages, and at once if a deletion waits for one", () =>
   Effect.gen(function* () {
     const { retention, store } = yield* threeSegments({})

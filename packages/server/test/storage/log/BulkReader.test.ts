@@ -174,6 +174,14 @@ it.live("the search for the first batch gives up at once if it passes the offset
   })
 )
 
+it.live("the search for the first batch goes on if a read ends with a header, or inside one", () =>
+  Effect.gen(function* () {
+    const { read, size } = yield* small(NO_INDEX)
+    for (const room of [fillerBatch(40, 41, 0).length, size + 10])
+      expect((yield* read(40, { into: new Uint8Array(room) }))?.nextOffset).toBe(41)
+  })
+)
+
 it.live("a run does not start at an indexed batch whose damaged base offset is the requested one", () =>
   Effect.gen(function* () {
     const { disk, file, read, size } = yield* small(2_500)
