@@ -40,6 +40,8 @@ it.each<[Api, object, string]>([
     "describe-configs topic t"
   ],
   [DescribeProducersApi, { topics: [{ name: "t" }] }, "read topic t"],
+  [DescribeConfigsApi, { resources: [{ resourceType: RESOURCE_TYPES.topic }] }, "describe-configs topic "],
+  [DescribeProducersApi, { topics: [{}] }, "read topic "],
   [DescribeAclsApi, {}, "describe cluster kafka-cluster"],
   [DescribeLogDirsApi, {}, "describe cluster kafka-cluster"],
   [DescribeUserScramCredentialsApi, {}, "describe cluster kafka-cluster"],
@@ -69,6 +71,9 @@ it("returns the brokers beside a hidden topic, and never names that topic in a M
     name: "t",
     errorCode: ErrorCode.TOPIC_AUTHORIZATION_FAILED,
     partitions: [],
+    replicaCounts: [],
+    isInternal: false,
+    hasJobRetention: false,
     topicAuthorizedOperations: -1
   }
   expect(result).toMatchObject({ brokers: BROKERS, topics: [hidden] })

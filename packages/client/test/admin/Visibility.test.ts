@@ -10,7 +10,7 @@ import { userPrincipal } from "@chronik-effect/core/security/Principal.ts"
 import { Effect } from "effect"
 import { describe, expect, it } from "vitest"
 import { seesWhole, type Visibility, visibilityOf } from "../../src/admin/Visibility.ts"
-import { BROKERS, type Handler, on, play } from "../MemoryCluster.ts"
+import { BROKERS, type Handler, on, play, requestsOf } from "../MemoryCluster.ts"
 
 const ANN = { principal: userPrincipal("ann") }
 const ORDINARY = operationBits([Operation.DESCRIBE])
@@ -45,6 +45,7 @@ it.each<[string, List, ReadonlyArray<Handler>, Visibility]>([
   ["no permission on the cluster", "topics", [granting(0), listing(EVERYTHING)], "filtered"],
   ["that permission", "group-ids", [granting(ORDINARY)], "whole"],
   ["no report of permissions", "group-ids", [granting(-1)], "unknown"],
+  ["Kafka's value for no report", "group-ids", [granting(-(2 ** 31))], "unknown"],
   ["no way to ask for them", "group-ids", [], "unknown"],
   ["no authorizer", "topics", [granting(ORDINARY), failing(ErrorCode.SECURITY_DISABLED)], "whole"],
   ["hidden ACLs", "topics", [granting(ORDINARY), failing(ErrorCode.CLUSTER_AUTHORIZATION_FAILED)], "unknown"],
@@ -78,6 +79,13 @@ it.each([8, 9, 10])("reads the permissions from Metadata in version %i", (versio
 it("fails if a broker does not respond, instead of guessing", () => {
   const silent = on(DescribeAclsApi, () => "silent")
   expect(() => visibility("topics", granting(ORDINARY), silent)).toThrow(expect.objectContaining({ kind: "timeout" }))
+})
+
+it("asks only about subjects if a possible super user lists them", () => {
+  const handlers = [granting(MAYBE_SUPER), listing(["/subjects/a", Permission.DENY], ["a", Permission.DENY])]
+  const played = play(handlers, (client) => visibilityOf(client, "subjects"), { caller: ANN })
+  const names = requestsOf(played, MetadataApi).flatMap(({ topics }) => topics!.map(({ name }) => name))
+  expect(names).toEqual(["/subjects/<other>", "/subjects/a"])
 })
 
 describe.each<[List, (hidden: string) => Handler]>([

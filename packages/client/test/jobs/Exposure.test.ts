@@ -60,9 +60,20 @@ it.each([
   ["reads its own letters there", [reads("web", "dlq.mail"), reads("web", "web.jobs")], ["User:web dlq.mail"]],
   ["only writes there", [reads("web", "dlq.mail", { operation: "write" }), reads("web", "web.jobs")], []],
   ["may read both topics", ["dlq.mail", "web.jobs", "hr.jobs"].map((name) => reads("web", name)), []],
-  ["reads only letters", [reads("web", "dlq.mail")], []]
+  ["reads only letters", [reads("web", "dlq.mail")], []],
+  [
+    "reads there only what everyone may read",
+    [reads("*", "dlq.mail"), reads("web", "web.jobs"), reads("web", waitTopicOf("web.jobs"))],
+    []
+  ]
 ])("two topics share a dead-letter topic, and a user %s", (_, acls, found) => {
   expect(find(acls, false, ["web.jobs", RETRY, retryTopicOf("mail", "web.jobs"), "dlq.mail"])).toEqual(found)
+})
+
+it("finds the retry topic that a group's first retry will create", () => {
+  const queues = { topics: ["hr.jobs", WAIT], subscriptions: [{ group: "mail", topic: "hr.jobs" }] }
+  const found = exposuresOf(queues, [reads("web", "queue.retry.*")], { superUsers: new Set(), allowUnlisted: false })
+  expect(found).toMatchObject([{ copy: RETRY }])
 })
 
 it("takes no topic without companions for a queue", () => {
