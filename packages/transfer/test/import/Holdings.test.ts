@@ -213,6 +213,12 @@ it.each<[string, Parameters<typeof sketched>[0], string, ReadonlyArray<string>]>
     []
   ],
   [
+    "an expired point after which the parent has deleted the topic at once",
+    { a: SOURCE, b: { from: "a3", oldest: 2, points: ["t2=0-9", ""] }, c: { from: "b1", points: ["t3=0-9"] } },
+    "c1",
+    []
+  ],
+  [
     "a repair of a timeline that is gone",
     { b: { from: "a1", origin: "repair", points: ["t1=0-2", "t1=0-3"] } },
     "b1",

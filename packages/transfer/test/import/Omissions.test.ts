@@ -1,3 +1,4 @@
+import { formatEntryName, keyOf } from "@chronik-effect/core/archive/Names.ts"
 import { Effect } from "effect"
 import { expect, it } from "vitest"
 import { choosePoint } from "../../src/archive/Points.ts"
@@ -216,9 +217,34 @@ it.each<[string, Timelines, Request, ReadonlyArray<string>]>([
     { a: { points: ["t=0-0", "t=0-4", "!t=2-4"], damaged: [2] } },
     ["a3"],
     ["earlier-records?"]
+  ],
+  [
+    "two deletions, if the point before them cannot be read",
+    { a: { points: ["t=0-0 u=0-0", "t=0-4 u=0-4", "!t=2-4 u=2-4"], damaged: [2] } },
+    ["a3"],
+    ["earlier-records?"]
+  ],
+  [
+    "a deletion after a checkpoint, if an earlier point cannot be read",
+    { a: { points: ["t=0-1", "t=0-1", "t=0-1", "!t=0-4", "t=2-4"], damaged: [3] } },
+    ["a5"],
+    ["deleted-records t 2/2 a4"]
+  ],
+  [
+    "the last point of a topic, which has deleted records",
+    { a: ["t=0-4", "t=0-4", "t=0-4", "t=0-4", "t=2-4", ""] },
+    ["a5"],
+    ["deleted-records t 2/2 a4"]
   ]
 ])("the restore of %s", async (_, timelines, request, expected) => {
   expect((await restore(timelines, ...request)).lines).toEqual(expected)
+})
+
+it("does not take the entry of a writer that has lost its place for a topic's last point", async () => {
+  const store = await Effect.runPromise(sketched({ a: ["", "t=0-2", ""] }))
+  const rival = formatEntryName({ sequence: 2, timeMs: 10_001, kind: "point", writer: "b", id: "b", parent: "1" })
+  store.objects.set(keyOf("000000000000000a", "journal", rival), new Uint8Array(1))
+  expect((await Effect.runPromise(restoring(store, "a3"))).lines).toEqual(["absent-topic t 2 a2"])
 })
 
 it("advises a new name only if the name is taken, and a timeline only if the time would choose another", async () => {
@@ -252,14 +278,30 @@ it("fails if the store is unavailable for any one request, instead of listing le
   }
 })
 
+const NAMES = [..."abcdefghijklmnopqrstuvwxyz", ..."ABCDEFGHIJKLMN"]
+
+/** Restores the newest point of one timeline, and counts the listings. */
+async function restoreLast(points: ReadonlyArray<string>, named?: ReadonlyArray<string>) {
+  const store = await Effect.runPromise(sketched({ a: points }))
+  store.requests.length = 0
+  const { lines } = await Effect.runPromise(restoring(store, `a${points.length}`, "cluster", named))
+  return { lines, listings: store.requests.filter(({ operation }) => operation === "list").length }
+}
+
+it("lists nothing for the deleted topics whose last points it does not read", async () => {
+  const listingsFor = async (more: number) =>
+    (await restoreLast(NAMES.slice(0, OPTIONAL_CATALOGS_MAX + more).map((name) => `!${name}=0-1`))).listings
+  expect(await listingsFor(3)).toBe(await listingsFor(1))
+})
+
 it("reads a bounded number of points for deleted records, and says that it has stopped", async () => {
-  const names = [..."abcdefghijklmnopqrstuvwxyz", ..."ABCDEFGHIJKLMN"]
   // Each topic has its only record at one point.
-  const pointOf = (at: number) => names.map((name, own) => `${name}=${own < at ? 1 : 0}-${own <= at ? 1 : 0}`).join(" ")
-  const points = Array.from({ length: names.length + 1 }, (_, at) => `!${pointOf(at)}`)
-  const { lines } = await restore({ a: points }, `a${points.length}`)
+  const pointOf = (at: number) => NAMES.map((name, own) => `${name}=${own < at ? 1 : 0}-${own <= at ? 1 : 0}`).join(" ")
+  const points = Array.from({ length: NAMES.length + 1 }, (_, at) => `!${pointOf(at)}`)
+  const { lines, listings } = await restoreLast(points)
   expect(lines.slice(0, 2)).toEqual(["deleted-records a 1/1 a1", "deleted-records b 1/1 a2"])
   expect(lines.at(-1)).toBe("earlier-records?")
+  expect((await restoreLast(points, NAMES.slice(0, -2))).listings).toBe(listings)
 })
 
 it("names a timeline in its flags unless the operator has named that one", () => {
@@ -267,15 +309,18 @@ it("names a timeline in its flags unless the operator has named that one", () =>
   expect(["a", "b"].map((named) => flagsFor([], place, named)["--timeline"])).toEqual([false, "a"])
 })
 
-it("needs no more requests for many topics that have changed together than for one", async () => {
-  const requestsFor = async (names: string) => {
-    const pointOf = (range: string) => [...names].map((name) => `${name}=${range}`).join(" ")
-    const ranges = ["0-9", "0-9", "0-9", "0-9", "5-9", "5-9", "5-9", "5-9"]
-    const store = await Effect.runPromise(sketched({ a: [...ranges.map(pointOf), ""] }))
-    store.requests.length = 0
-    const { lines } = await Effect.runPromise(restoring(store, "a9"))
-    expect(lines).toContain(`deleted-records ${names.at(-1)} 5/5 a4`)
-    return store.requests.length
+it.each([2, 4])(
+  "needs no more requests for many topics that have changed after point %i than for one",
+  async (last) => {
+    const requestsFor = async (names: string) => {
+      const pointOf = (range: string) => [...names].map((name) => `${name}=${range}`).join(" ")
+      const ranges = Array.from({ length: 8 }, (_, at) => (at < last ? "0-9" : "5-9"))
+      const store = await Effect.runPromise(sketched({ a: [...ranges.map(pointOf), ""] }))
+      store.requests.length = 0
+      const { lines } = await Effect.runPromise(restoring(store, "a9"))
+      expect(lines).toContain(`deleted-records ${names.at(-1)} 5/5 a${last}`)
+      return store.requests.length
+    }
+    expect(await requestsFor("tuv")).toBe(await requestsFor("t"))
   }
-  expect(await requestsFor("tuv")).toBe(await requestsFor("t"))
-})
+)
