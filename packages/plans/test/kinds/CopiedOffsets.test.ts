@@ -64,6 +64,7 @@ it("copies a share group's start offsets, without those of its own retries", () 
 
 it("fails instead of copying nothing, or only the offsets that could be read", () => {
   expect(() => copy(sharing())).toThrow(/no offsets to copy\.$/)
+  expect(() => copy(sharing())).toThrow(expect.objectContaining({ kind: "unsupported" }))
   expect(() => copy(consumers(0), [{ topic: "t", partitions: [1] }])).toThrow("in t-1")
   expect(() => copy(consumers(0), [{ topic: "t", partitions: [0, 2] }])).toThrow("no partition 2")
   const code = ErrorCode.TOPIC_AUTHORIZATION_FAILED

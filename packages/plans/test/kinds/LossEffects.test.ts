@@ -129,6 +129,12 @@ it.each<[string, ReadonlyArray<Expired>, Partial<Loss>, Expected]>([
     { when: [expiry(60)], soon: 0, says: /has expired\. To delete/ }
   ],
   [
+    "a partition without a preview, which has no time",
+    [logOf({ nextExpiryMs: 5 }), logOf()],
+    {},
+    { when: [expiry(60)], soon: 0, isBound: true, says: /has expired\. To delete/ }
+  ],
+  [
     "a size",
     [logOf({ expiredOffset: 20, nextExpiryMs: 5 })],
     { threat: BY_SIZE },

@@ -45,6 +45,7 @@ interface Scene {
 
 function lossesOf(change: Configs, { before = {}, preview, handlers = [], topics = { t: {} } }: Scene = {}) {
   const unknowns: Array<object> = []
+  const errors: Array<object> = []
   const previews: Preview = (logs) =>
     preview === "fails"
       ? Effect.fail(clientError("timeout", "Late."))
@@ -61,10 +62,10 @@ function lossesOf(change: Configs, { before = {}, preview, handlers = [], topics
         before: valuesOf(before),
         after: valuesOf({ ...before, ...change, ...own })
       }))
-      return lookAtLosses({ client, preview: previews, look: lookInto(unknowns) }, affected)
+      return lookAtLosses({ client, preview: previews, look: lookInto(unknowns, errors) }, affected)
     })
   )
-  return { losses: result, loss: result[0]!, unknowns, asked: asked.map(({ api }) => api) }
+  return { losses: result, loss: result[0]!, unknowns, errors, asked: asked.map(({ api }) => api) }
 }
 
 const sizes = (sizeAt: (node: number) => number | "denied" | "absent"): Handler =>
@@ -145,11 +146,15 @@ it.each<[string, Configs, Scene, number | undefined]>([
   expect(lossesOf(change, scene)).toMatchObject({ loss: { total, expired: undefined }, unknowns: UNCHECKED })
 })
 
-it("knows nothing of a topic that it may not describe", () => {
-  expect(lossesOf(COMPACT, { topics: { hidden: {} } }).loss).toMatchObject({
-    total: undefined,
-    expired: undefined,
-    compacted: undefined
+it("says that the brokers cannot report the size of a tiered topic", () => {
+  const { errors } = lossesOf(BY_SIZE, { handlers: [sizes(() => 1)], before: TIERED })
+  expect(errors).toMatchObject([{ kind: "unsupported" }])
+})
+
+it("knows nothing of a topic that it may not describe, and makes no check for it", () => {
+  expect(lossesOf(COMPACT, { topics: { hidden: {} } })).toMatchObject({
+    loss: { total: undefined, expired: undefined, compacted: undefined },
+    unknowns: []
   })
 })
 
@@ -250,7 +255,7 @@ describe("the end of the protection of unfinished records", () => {
         groups: [{ topics: [{ topicName: "t", partitions: [{ startOffset: groups[group!.groupId]! }] }] }]
       }))
     ]
-    const { result } = play(handlers, (client) =>
+    const { result, asked } = play(handlers, (client) =>
       Effect.flatMap(client.placement("t"), (metadata) =>
         lookAtLosses({ client, preview: () => Effect.undefined, look: lookInto(unknowns) }, [
           { topic: "t", metadata, before, after }
@@ -258,6 +263,7 @@ describe("the end of the protection of unfinished records", () => {
       )
     )
     expect(unknowns).toEqual([])
+    expect(asked.some(({ api }) => api === ListGroupsApi.name)).toBe(young > LOG.start)
     return result.length
   }
 

@@ -26,12 +26,13 @@ const holding = (heldOffset: number, expiredOffset = 0, errorCode = 0): Handler 
   })
 
 function released(handlers: ReadonlyArray<Handler>, release: Partial<Release> = {}, after?: Preview) {
+  const errors: Array<object> = []
   const unknowns: Array<object> = []
   const releases = [0, 1].map((partition) => ({ topic: "t", partition, from: 20, ...release }))
   const cluster = [withTopics({ t: ledBy(1, 2) }), offsetsIn(() => LOG), ...handlers]
   return {
-    effects: play(cluster, (client) => lookAtReleases(client, releases, lookInto(unknowns), after)).result,
-    unknowns
+    effects: play(cluster, (client) => lookAtReleases(client, releases, lookInto(unknowns, errors), after)).result,
+    unknowns: unknowns.map((check, at) => ({ check, error: errors[at] }))
   }
 }
 
@@ -64,10 +65,19 @@ it.each<[string, Handler, Partial<Release>]>([
   expect(released([node], release)).toEqual({ effects: [], unknowns: [] })
 })
 
-it.each<[string, ReadonlyArray<Handler>]>([
-  ["the user may not describe the configs", [holding(20), on(DescribePermissionApi, () => ({ isPermitted: false }))]],
-  ["the node is of an older release", []],
-  ["the second preview fails", [holding(20, 0, ErrorCode.INVALID_REQUEST)]],
+const unknownFor = (words: string) => ({
+  effects: [],
+  unknowns: [{ check: { _tag: "held-records", topic: "t" }, error: { message: expect.stringContaining(words) } }]
+})
+
+it.each<[string, ReadonlyArray<Handler>, string]>([
+  [
+    "the user may not describe the configs",
+    [holding(20), on(DescribePermissionApi, () => ({ isPermitted: false }))],
+    "describe-configs"
+  ],
+  ["the node is of an older release", [], "older release"],
+  ["the second preview fails", [holding(20, 0, ErrorCode.INVALID_REQUEST)], "INVALID_REQUEST"],
   [
     "the offsets are denied",
     [
@@ -76,8 +86,9 @@ it.each<[string, ReadonlyArray<Handler>]>([
         () => LOG,
         () => true
       )
-    ]
+    ],
+    "TOPIC_AUTHORIZATION_FAILED"
   ]
-])("the check is unknown if %s", (_, handlers) => {
-  expect(released(handlers)).toEqual({ effects: [], unknowns: [{ _tag: "held-records", topic: "t" }] })
+])("the check is unknown if %s", (_, handlers, words) => {
+  expect(released(handlers)).toMatchObject(unknownFor(words))
 })

@@ -42,6 +42,12 @@ export const previewOf = (change: Partial<LogPreview> = {}): LogPreview => ({
 })
 
 export const lookInto =
-  (unknowns: Array<object>): Look =>
+  (unknowns: Array<object>, errors: Array<object> = []): Look =>
   (check, observation) =>
-    Effect.catch(observation, () => Effect.sync(() => void unknowns.push(check)))
+    Effect.catch(observation, (error) =>
+      Effect.sync(() => {
+        unknowns.push(check)
+        errors.push(error)
+        return undefined
+      })
+    )
