@@ -7,6 +7,9 @@ function issueAll() {
   const team = authority("team", { by: renewed })
   const unit = authority("unit", { by: team })
   const expired = authority("ca", { isExpired: true })
+  /** Intermediate CAs, of which each has signed the one before it. */
+  const line = [unit, team]
+  while (line.length < 10) line.unshift(authority(`level${line.length}`, { by: line[0]! }))
   return {
     ...{ old, renewed, team, unit, expired },
     distrustedTeam: distrusted(team),
@@ -18,6 +21,8 @@ function issueAll() {
     pss: leaf("pss", { by: renewed, algorithm: "pss" }),
     late: leaf("late", { by: expired }),
     member: chained(leaf("member", { by: team }), team),
+    tenLinks: chained(leaf("ten", { by: line[1]! }), ...line.slice(1)),
+    elevenLinks: chained(leaf("eleven", { by: line[0]! }), ...line),
     large: leaf("large", { by: renewed, extensions: [`nsComment=${"x".repeat(20_000)}`] }),
     signer: leaf("signer", { by: renewed, extensions: ["extendedKeyUsage=codeSigning"] }),
     clientOnly: leaf("client", { by: renewed, extensions: ["extendedKeyUsage=clientAuth"] })

@@ -1,8 +1,9 @@
 /** The rule of trust, with handshakes in memory. `test/security/trustStore.test.ts` tries it at every port. */
 import { X509Certificate } from "node:crypto"
-import { once } from "node:events"
+import { EventEmitter, once } from "node:events"
 import { duplexPair } from "node:stream"
 import tls, { TLSSocket } from "node:tls"
+import { AssertionError } from "@chronik-effect/core/base/Assert.ts"
 import { anchorsOf } from "@chronik-effect/server/io/tls/Pem.ts"
 import { describe, expect, it, onTestFinished, vi } from "vitest"
 import { checkChain, verifierOf } from "../../src/net/ChainCheck.ts"
@@ -62,6 +63,8 @@ describe("the rule of trust", { tags: ["openssl"] }, () => {
     ["large", ["old", "renewed"], TRUSTED],
     ["member", ["old", "renewed"], TRUSTED],
     ["member", ["team"], TRUSTED],
+    ["tenLinks", ["old", "renewed"], TRUSTED],
+    ["elevenLinks", ["old", "renewed"], FORGED],
     ["ann", ["old", "ann"], TRUSTED],
     ["ann", ["old", "renewed", "distrustedTeam"], TRUSTED],
     ["ann", ["old", "bob"], FORGED],
@@ -88,6 +91,13 @@ describe("the rule of trust", { tags: ["openssl"] }, () => {
     expect(await asServer("bob", pemOf("old"), expect.unreachable)).toEqual([TRUSTED, true])
     const corrupt = () => trustStoreOf("-----BEGIN CERTIFICATE-----\nAAAA\n-----END CERTIFICATE-----")
     expect(await asServer("ann", pemOf("old"), corrupt)).toEqual([FORGED, true])
+  })
+
+  it("does not take a failed assertion for an unreadable store", async () => {
+    const broken = () => {
+      throw new AssertionError("a bug")
+    }
+    await expect(asServer("ann", pemOf("old"), broken)).rejects.toThrow("a bug")
   })
 
   it("keeps OpenSSL's verdict for a resumed session, which has no chain to check", async () => {
@@ -132,7 +142,7 @@ describe("the rule of trust", { tags: ["openssl"] }, () => {
     }
     const spy = vi.spyOn(tls, "getCACertificates").mockImplementation((kind) => lists[kind!]!)
     onTestFinished(() => spy.mockRestore())
-    const authorities = pemOf("old")
+    const authorities = pemOf("old").trimEnd()
     expect(await asClient("ann", { authorities })).toContain(FORGED)
     expect(await asClient("ann", { authorities, keepsDefaults: true })).toContain(TRUSTED)
     expect(await asClient("late", { authorities, keepsDefaults: true })).toContain(FORGED)
@@ -149,5 +159,16 @@ describe("the rule of trust", { tags: ["openssl"] }, () => {
     ])
       expect(checkChain([parsed("ann")], pemOf("renewed"), own)).toBeUndefined()
     expect([{}, { _handle: {} }].map((socket) => verifierOf(socket as TLSSocket))).toEqual([undefined, undefined])
+    const hiding = trustAsClient(new EventEmitter() as TLSSocket, {})
+    expect(() => hiding.emit("secure")).not.toThrow()
+  })
+
+  it("closes the socket of a check, and handles its errors", () => {
+    const spy = vi.spyOn(tls, "connect")
+    onTestFinished(() => spy.mockRestore())
+    expect(checkChain([parsed("ann")], pemOf("renewed"), { isServer: false })).toBeNull()
+    const socket: TLSSocket = spy.mock.results[0]!.value
+    expect(socket.destroyed).toBe(true)
+    expect(() => socket.emit("error", new Error("The handshake has failed."))).not.toThrow()
   })
 })
