@@ -56,7 +56,7 @@ it("passes on a newer node's codes with their own texts, and ignores its other i
   const items = [
     { item: "problem", kind: "melted", message: "Melted." },
     { item: "warning", ...newer },
-    { item: "fan" }
+    { item: "memory", freeBytes: 0, totalBytes: 100 }
   ]
   expect(conditionsOf(...items)).toMatchObject([
     { code: "melted", severity: "problem" },
@@ -108,6 +108,7 @@ it.each([
   ["a planned move", [1, 2, 4, 3], [1, 2, 3], [4], [3], false],
   ["a raised replication factor", [1, 2, 3, 4], [1, 2, 3], [4], [], false],
   ["a move whose new copy has replaced one that is down", [1, 2, 4, 5, 3], [1, 2, 4], [4, 5], [3], false],
+  ["a lowered replication factor, while a remaining replica lags", [1, 2, 3, 4], [1, 2, 4], [], [4], true],
   ["a move away from a node that is down", [1, 2, 4, 3], [1, 2], [4], [3], true],
   ["a move during which a remaining replica lags", [1, 2, 4, 3], [1, 3], [4], [3], true]
 ])("%s: under-replicated or not", (_, replicas, inSync, adding, removing, isUnder) => {

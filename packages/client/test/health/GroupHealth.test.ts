@@ -1,4 +1,5 @@
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
+import { MetadataApi } from "@chronik-effect/core/protocol/messages/03_Metadata.ts"
 import { DescribeTransactionsApi } from "@chronik-effect/core/protocol/messages/65_DescribeTransactions.ts"
 import { ListTransactionsApi } from "@chronik-effect/core/protocol/messages/66_ListTransactions.ts"
 import {
@@ -7,7 +8,7 @@ import {
 } from "@chronik-effect/core/protocol/private/DescribeGroupStates.ts"
 import { describe, expect, it } from "vitest"
 import { groupHealth } from "../../src/health/GroupHealth.ts"
-import { type Handler, on, play, type Reply } from "../MemoryCluster.ts"
+import { type Handler, on, play, type Reply, requestsOf } from "../MemoryCluster.ts"
 
 type Response = Reply<DescribeGroupStatesResponse>
 
@@ -24,8 +25,10 @@ const listing = (...causes: ReadonlyArray<object>) => ({ items: causes.map((one)
 const check = (responses: Record<number, Response>, ...more: ReadonlyArray<Handler>) =>
   play([on(DescribeGroupStatesApi, (_, node) => responses[node] ?? {}), ...more], groupHealth)
 
-it("finds nothing if no node reports a cause", () => {
-  expect(check({}).result).toEqual({ conditions: [], notes: [] })
+it("finds nothing if no node reports a cause, and asks about no topic", () => {
+  const played = check({})
+  expect(played.result).toEqual({ conditions: [], notes: [] })
+  expect(requestsOf(played, MetadataApi)).toMatchObject([{ topics: [] }])
 })
 
 it("lists the conditions of all nodes, the oldest first, and a cause below its limit only as a note", () => {
