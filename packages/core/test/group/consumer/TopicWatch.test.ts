@@ -75,6 +75,17 @@ describe.each([
     expect(start(steps)("topics other=1, classic-beat y")).toBe(STAYS)
   })
 
+  it("looks at the topics again only after a change was announced", () => {
+    expect(start(`${steps}, classic-beat y`)("topics unannounced t=4, classic-beat y")).toBe(STAYS)
+  })
+
+  it("does not prolong its rebalance if a topic changes again", () => {
+    const waiting = "tick +9000, classic-beat y, classic-beat s"
+    const run = start(`${steps}, topics t=3, classic-beat y, ${waiting}, topics t=4`)
+    run(`classic-join y topics=later,t, ${"tick +9000, classic-beat s, ".repeat(5)}describe-classic`)
+    expect(run("tick +6000")).toContain("y classic-join: generation=3")
+  })
+
   it("leaves the topics to its leader after the first rebalance", () => {
     const run = start(`${steps}, topics t=3, classic-beat y`)
     expect(run(REBALANCE)).toContain("y classic-join: generation=3 member=y-2 leader=y-2")
