@@ -1,6 +1,7 @@
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import type { LagPosition } from "@chronik-effect/core/model/Lag.ts"
 import { ListOffsetsApi } from "@chronik-effect/core/protocol/messages/02_ListOffsets.ts"
+import { FindCoordinatorApi } from "@chronik-effect/core/protocol/messages/10_FindCoordinator.ts"
 import { DescribeProducersApi } from "@chronik-effect/core/protocol/messages/61_DescribeProducers.ts"
 import { DescribeTransactionsApi } from "@chronik-effect/core/protocol/messages/65_DescribeTransactions.ts"
 import { ListTransactionsApi } from "@chronik-effect/core/protocol/messages/66_ListTransactions.ts"
@@ -9,7 +10,7 @@ import { describe, expect, it } from "vitest"
 import type { DescribedGroup } from "../../src/admin/GroupAdmin.ts"
 import { statesOfGroups, withStates } from "../../src/admin/GroupStates.ts"
 import { EARLIEST } from "../../src/admin/LogOffsets.ts"
-import { type Handler, ledBy, NOW_MS, on, play, requestsOf, withTopics } from "../MemoryCluster.ts"
+import { BROKERS, type Handler, ledBy, NOW_MS, on, play, requestsOf, withTopics } from "../MemoryCluster.ts"
 
 const at = (partition: number, change: Partial<LagPosition> = {}): LagPosition => ({
   topic: "t",
@@ -89,7 +90,10 @@ describe("with a coordinator that tells the states", () => {
   it("fails if the coordinator returns an error", () => {
     const denying = on(DescribeGroupStatesApi, () => ({ errorCode: ErrorCode.GROUP_AUTHORIZATION_FAILED }))
     expect(() => diagnose([denying], [at(0)])).toThrow(
-      expect.objectContaining({ code: ErrorCode.GROUP_AUTHORIZATION_FAILED })
+      expect.objectContaining({
+        code: ErrorCode.GROUP_AUTHORIZATION_FAILED,
+        message: expect.stringMatching(/^Group g:/)
+      })
     )
   })
 
@@ -102,6 +106,17 @@ describe("with a coordinator that tells the states", () => {
     expect(result.get("g")).toMatchObject([{ ...at(0), diagnosis: { reason: stuck } }])
     expect([[...result.values()].flat().length, seconds]).toEqual([1, 2])
   })
+
+  it("gets the states of a group although an earlier group's coordinator is silent", () => {
+    const finding = on(FindCoordinatorApi, ({ coordinatorKeys: [key] }) => ({
+      coordinators: [{ key: key!, ...BROKERS[key === "g" ? 0 : 1]! }]
+    }))
+    const coordinator = on(DescribeGroupStatesApi, (_, node) =>
+      node === 1 ? itemsOf({ ...at(0), state: stuck }) : "silent"
+    )
+    const { result } = play([finding, coordinator], (client) => statesOfGroups(client, ["late", "g"]))
+    expect(result.get("g")).toMatchObject([at(0)])
+  })
 })
 
 describe("with Apache Kafka", () => {
@@ -112,6 +127,8 @@ describe("with Apache Kafka", () => {
       NO_LEADER
     ])
     expect(statesOf(diagnose([logs(100)], [at(0)], { state: "Reconciling" }))).toEqual([{ _tag: "rebalancing" }])
+    const finished = at(0, { committed: 100, lag: 0 })
+    expect(statesOf(diagnose([], [finished], { type: "share" }))).toEqual([{ _tag: "caught-up" }])
   })
 
   it("reads no log for a partition that is caught up, or whose end is unknown", () => {

@@ -73,6 +73,17 @@ it("an effect whose cause is not in the list is shown in full", () => {
   expect(linesOf([effect!])).toEqual([effect!.message])
 })
 
+it("an effect is shown in full if the code of its cause belongs only to another effect", () => {
+  const lost = conditionOf({ _tag: "leaderless", topic: "a", partitions: 1, nodes: [3] })
+  const effect = { ...lagging("b", 2), causedBy: "leaderless" }
+  expect(linesOf([...withCauses([down(3), lost]), effect]).at(-1)).toBe(effect.message)
+})
+
+it("only counts further cases that have no name", () => {
+  const nameless = [..."ABCDEFG"].map((message) => ({ ...conditionOf({ _tag: "no-quorum" }), message }))
+  expect(linesOf(nameless).at(-1)).toBe("2 more cases like this.")
+})
+
 it("a group belongs to no node, so a cause on any node explains it, but only in the cause's topic", () => {
   const state = { _tag: "unknown", cause: "no-leader" } as const
   const unknown = (topic: string) =>

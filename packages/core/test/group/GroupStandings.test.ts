@@ -163,4 +163,6 @@ it("a share group that was just loaded has neither moves nor tenures", () => {
   machine.shares.groups.get("g")!.moves.clear()
   machine.tenures.forget("g")
   expect(groupStanding(machine, "g")!.standings[0]).toMatchObject({ committed: 4, moves: undefined, tenure: undefined })
+  machine.tenures.observe("g", new Map([["u", new Set([0])]]), 1)
+  expect(groupStanding(machine, "g")!.standings[0]).toMatchObject({ topic: "t", tenure: undefined })
 })

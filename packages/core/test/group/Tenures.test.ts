@@ -17,7 +17,7 @@ it.each([
 
 it("forgets the groups that left first", () => {
   const tenures = new Tenures()
-  for (const group of "abc") for (const count of [2_000, 0]) tenures.observe(group, assigned(count), 0)
+  for (const group of "abc") for (const count of [2_500, 0]) tenures.observe(group, assigned(count), 0)
   expect([[...tenures.departedIds()], tenures.of("a")]).toEqual([["b", "c"], undefined])
 })
 

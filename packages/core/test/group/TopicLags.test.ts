@@ -39,6 +39,12 @@ describe("a consumer group's position", () => {
       { lag: 90, state: { _tag: "no-member" } }
     ],
     ["without a commit", { committed: undefined }, LOG, { lag: undefined, lagMax: 100, state: { _tag: "no-commit" } }],
+    [
+      "without a commit or a leader",
+      { committed: undefined, tenure: { assignedMs: 1, isInherited: false } },
+      undefined,
+      { state: { _tag: "unknown" } }
+    ],
     ["below the log's start", { committed: 5 }, { ...LOG, start: 30 }, { lag: 70, deleted: 20 }],
     ["of a member that left records unread", left(74), LOG, { state: { _tag: "no-member", hasHung: true } }]
   ])("%s", (_, change, log, position) => {
