@@ -1,6 +1,7 @@
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { buildBatch } from "@chronik-effect/core/record/BatchBuilder.ts"
 import { buildMarkerBatch } from "@chronik-effect/core/record/ControlRecord.ts"
+import { RECORDS_COUNT_AT } from "@chronik-effect/core/record/RecordBatch.ts"
 import { Effect } from "effect"
 import { TestClock } from "effect/testing"
 import { expect, it, vi } from "vitest"
@@ -83,6 +84,8 @@ it("counts from the end at an earlier time for a group without a commit, and nev
     const [early, late] = [at(-1, { earlierMs: 2_000, searches: false }), at(-1, { earlierMs: 4_000 })]
     yield* searchBacklogs([[log, late]])
     expect([nextIn(log, early), nextIn(log, late), nextIn(log, { ...early, offset: 0 })]).toEqual([1, 5, 0])
+    yield* searchBacklogs([[log, { ...late, offset: 0 }]])
+    expect(nextIn(log, { ...late, offset: 0 })).toBe(0)
     vi.spyOn(log, "copiedEnd", "get").mockReturnValue(2)
     expect([-1, 0].map((offset) => backlogIn(log, { ...early, offset }, NOW_MS).history!.earlierEnd)).toEqual([2, 1])
   }))
@@ -117,12 +120,58 @@ it("leaves the next record unknown after a failed read, and goes on with the oth
     expect(nextIn(log, at(0))).toBe(2)
   }))
 
+it("does not pass a marker that is not yet replicated", () =>
+  withLog("tac", function* (log) {
+    for (const end of ["highWatermark", "lastStableOffset"] as const) vi.spyOn(log, end, "get").mockReturnValue(2)
+    yield* searchBacklogs([[log, at(0)]])
+    expect(nextIn(log, at(0))).toBe(2)
+  }))
+
+it.each([
+  ["passes a batch that compaction has emptied", 1, 2],
+  ["ends at a read that makes no progress", 0, 0]
+])("a search %s", (_, nextOffset, next) =>
+  withLog("tcr", function* (log) {
+    const emptied = buildBatch(RECORDS).fill(0, RECORDS_COUNT_AT, RECORDS_COUNT_AT + 4)
+    const read = { ...log.read(0, 3, 1, true), slices: [emptied], nextOffset, leases: [] }
+    vi.spyOn(log, "read").mockReturnValueOnce(read)
+    yield* searchBacklogs([[log, at(0)]])
+    expect(nextIn(log, at(0))).toBe(next)
+  })
+)
+
+it("a slow read does not end a search that another survey has continued", () =>
+  withLog("tatar", function* (log) {
+    const search = searchBacklogs([[log, at(0)]])
+    const nothing = { ...log.read(0, 5, 1, true), slices: [], nextOffset: 0, leases: [] }
+    const stable = vi.spyOn(log, "lastStableOffset", "get").mockReturnValue(2)
+    vi.spyOn(log, "read").mockReturnValueOnce({ ...nothing, cold: {} as never })
+    vi.spyOn(log.store, "readCold").mockReturnValueOnce(Effect.as(search, nothing))
+    yield* search
+    stable.mockRestore()
+    yield* search
+    expect(nextIn(log, at(0))).toBe(4)
+  }))
+
+it("reads at most 2,000 batches per call, and continues with the next call", () =>
+  withLog("ta", function* (log) {
+    const nothing = { ...log.read(0, 2, 1, true), slices: [], leases: [] }
+    for (const end of ["highWatermark", "lastStableOffset"] as const) vi.spyOn(log, end, "get").mockReturnValue(2_010)
+    const { mock } = vi.spyOn(log, "read").mockImplementation((from) => ({ ...nothing, nextOffset: from + 1 }))
+    yield* searchBacklogs([[log, at(2)]])
+    expect([nextIn(log, at(2)), mock.calls.length]).toEqual([undefined, 2_000])
+    yield* searchBacklogs([[log, at(2)]])
+    expect(nextIn(log, at(2))).toBe(2_010)
+  }))
+
 it("remembers only the 256 searches that were used last", () =>
   withLog("tcrr", function* (log) {
     yield* searchBacklogs([at(2), at(3)].map((query) => [log, query] as const))
     vi.spyOn(log, "highWatermark", "get").mockReturnValue(1_000)
     nextIn(log, at(2))
     for (let offset = 10; offset < 265; offset++) nextIn(log, at(offset))
+    // An offset at the end of the log takes no place.
+    nextIn(log, at(1_000))
     expect([nextIn(log, at(2)), nextIn(log, at(3))]).toEqual([2, undefined])
   }))
 

@@ -7,6 +7,7 @@ import type { Connect } from "@chronik-effect/platform/net/NetClient.ts"
 import { describe, expect, it } from "@effect/vitest"
 import { Effect } from "effect"
 import { TestClock } from "effect/testing"
+import { vi } from "vitest"
 import { type Asked, NOW_MS, on, play, requestsOf, transportOf } from "../../../client/test/MemoryCluster.ts"
 import { MetadataStore } from "../../src/metadata/MetadataStore.ts"
 import { type Depth, makeGroupSurvey } from "../../src/progress/GroupSurvey.ts"
@@ -18,6 +19,7 @@ import { imageOf, layerPeers, type Placement } from "./SurveyedNode.ts"
 const PLACEMENTS = {
   led: [1, 1],
   followed: [2, 1, 2],
+  "led by node 0": [0, 0, 1],
   lagging: [2, 2],
   leaderless: [-1, 1],
   failing: [3, 3],
@@ -92,6 +94,7 @@ describe("a consumer group", () => {
     ["led", "local", 6, "not-advancing"],
     ["led", "exact", 6, "not-advancing"],
     ["followed", "local", 6, "not-advancing"],
+    ["led by node 0", "local", 6, "not-advancing"],
     ["followed", "full", 6, "not-advancing"],
     ["followed", "exact", 16, "not-advancing"],
     ["lagging", "local", undefined, "unknown"],
@@ -158,6 +161,15 @@ describe("a consumer group", () => {
       const groups = [groupOf("g", { committed: undefined })]
       const { topic } = yield* surveyed({ kinds: ["failing"], groups, depth: "full" })
       expect(topic!.sums).toMatchObject({ lag: undefined, states: { unknown: 1 } })
+    })
+  )
+
+  it.effect("sends at most 20,000 queries, and takes the offsets for the other positions from those", () =>
+    Effect.gen(function* () {
+      const group = groupOf("g", {})
+      const groups = [{ ...group, standings: Array(20_001).fill(group.standings[0]) }]
+      const { topic, queries } = yield* surveyed({ kinds: ["lagging"], groups, depth: "full" })
+      expect([queries.length, topic!.sums.unknown, topic!.sums.lag]).toEqual([20_000, 0, 16 * 20_001])
     })
   )
 
@@ -234,6 +246,14 @@ describe("a share group", () => {
       [expect.anything()]
     ])
   })
+
+  it.effect("is read once, and has no positions if its leaders fail", () =>
+    Effect.gen(function* () {
+      const read = vi.fn(progress)
+      const scene = { kinds: ["led"], groups: [shareOf("failing")], depth: "exact", progress: read } as const
+      expect([(yield* surveyed(scene)).positions, read.mock.calls.length]).toEqual([[], 1])
+    })
+  )
 
   it("with members comes before abandoned ones that use up the time", () => {
     const abandoned = Array.from({ length: 64 }, (_, i) => shareOf(`slow${i}`, 0))

@@ -13,7 +13,7 @@ export type Placement = readonly [leader: number, ...isr: ReadonlyArray<number>]
 export function imageOf(topics: Readonly<Record<string, ReadonlyArray<Placement>>>): MetadataImage {
   const creations = Object.entries(topics).map(([name, placements], at) => ({
     ...creation(name, at + 1),
-    partitions: placements.map(([leader, ...isr]) => ({ replicas: [1, 2, 3], isr, leader }))
+    partitions: placements.map(([leader, ...isr]) => ({ replicas: [...new Set([1, 2, 3, ...isr])], isr, leader }))
   }))
   return [...[1, 2, 3].map((node) => registration(node)), ...creations].reduce(
     (image, command) => replay(image, command, image.offset).image,
