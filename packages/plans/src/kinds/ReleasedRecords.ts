@@ -17,6 +17,8 @@ export interface Release extends TopicPartition {
   readonly to?: number
 }
 
+const OLDER_NODE = { message: "A node of an older release cannot tell." }
+
 const releasedIn = Effect.fnUntraced(function* (
   client: KafkaClient,
   name: string,
@@ -28,15 +30,15 @@ const releasedIn = Effect.fnUntraced(function* (
   const preview = (...edits: Array<[string, string]>) =>
     previewConfigs(client, { kind: "topic", name }, new Map(edits), releases)
   const held = yield* preview()
-  if (held === undefined && (yield* isChronik(client)))
-    return yield* Effect.fail({ message: "A node of an older release cannot tell." })
+  if (held === undefined && (yield* isChronik(client))) return yield* Effect.fail(OLDER_NODE)
   if (!held?.some(({ heldOffset }) => heldOffset >= 0)) return 0
   const [unheld, logs] = [yield* after?.(releases) ?? preview([UNFINISHED, "expire"]), yield* logsOf(client, releases)]
+  if (unheld === undefined) return yield* Effect.fail(OLDER_NODE)
   return sumOf([...releases.entries()], ([at, { from, to = Number.POSITIVE_INFINITY }]) => {
     const { heldOffset, expiredOffset } = held[at]!
     // A slower group keeps the records too.
     if (heldOffset < from) return 0
-    return Math.max(0, Math.min(to, unheld?.[at]?.expiredOffset ?? 0) - Math.max(expiredOffset, logs[at]!.start))
+    return Math.max(0, Math.min(to, unheld[at]!.expiredOffset) - Math.max(expiredOffset, logs[at]!.start))
   })
 })
 

@@ -92,3 +92,7 @@ it.each<[string, ReadonlyArray<Handler>, string]>([
 ])("the check is unknown if %s", (_, handlers, words) => {
   expect(released(handlers)).toMatchObject(unknownFor(words))
 })
+
+it("the check is unknown if a node of an older release becomes a leader between the two previews", () => {
+  expect(released([holding(20)], {}, () => Effect.undefined)).toMatchObject(unknownFor("older release"))
+})
