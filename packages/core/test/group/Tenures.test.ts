@@ -71,8 +71,17 @@ it.each([
 
 it("remembers nothing of a group that never had a partition", () => {
   const tenures = new Tenures()
+  tenures.noteTimeout("g")
   tenures.observe("g", assigned(0), T0)
   expect([tenures.of("g"), [...tenures.departedIds()]]).toEqual([undefined, []])
+})
+
+it("a timeout of a member without partitions does not count for a later tenure", () => {
+  const tenures = new Tenures()
+  for (const count of [1, 0]) tenures.observe("g", assigned(count), T0)
+  tenures.noteTimeout("g")
+  for (const count of [0, 1, 0]) tenures.observe("g", assigned(count), T0 + 1)
+  expect(tenureOf(tenures)).toMatchObject({ leftMs: T0 + 1, hasTimedOut: false })
 })
 
 it("forgets a partition only once its member has left", () => {

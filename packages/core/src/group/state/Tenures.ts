@@ -24,7 +24,7 @@ export class Tenures {
   readonly #departed = new Map<string, { readonly leftMs: number; readonly size: number }>()
   #departedSize = 0
   /** The groups that have lost a member to a timeout since their last assignment. */
-  readonly #timedOut = new Set<string>()
+  readonly #timedOut = new WeakSet<ByTopic>()
 
   of(groupId: string): ReadonlyMap<string, ReadonlyMap<number, KeptTenure>> | undefined {
     return this.#groups.get(groupId)
@@ -36,7 +36,8 @@ export class Tenures {
 
   /** The tenures that the group's next assignment ends will count as timed out. */
   noteTimeout(groupId: string): void {
-    if (this.#groups.has(groupId) && !this.#departed.has(groupId)) this.#timedOut.add(groupId)
+    const topics = this.#groups.get(groupId)
+    if (topics !== undefined) this.#timedOut.add(topics)
   }
 
   /** Takes a group's whole assignment. */
@@ -49,7 +50,7 @@ export class Tenures {
     if (assigned.size === 0 && (this.#departed.has(groupId) || !this.#groups.has(groupId))) return
     const topics: ByTopic = this.#groups.get(groupId) ?? new Map()
     this.#groups.set(groupId, topics)
-    const hasTimedOut = this.#timedOut.delete(groupId)
+    const hasTimedOut = this.#timedOut.delete(topics)
     let size = Math.floor(groupId.length / ID_LENGTH_PER_ENTRY)
     for (const [topic, tenures] of topics) {
       for (const [partition, tenure] of tenures) {
@@ -82,7 +83,6 @@ export class Tenures {
 
   forget(groupId: string): void {
     this.#groups.delete(groupId)
-    this.#timedOut.delete(groupId)
     this.#undepart(groupId)
   }
 
