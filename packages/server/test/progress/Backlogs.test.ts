@@ -131,7 +131,7 @@ it.each([
   ["passes a batch that compaction has emptied", 1, 2],
   ["ends at a read that makes no progress", 0, 0]
 ])("a search %s", (_, nextOffset, next) =>
-  withLog("tcr", function* (log) {
+  withLog("tar", function* (log) {
     const emptied = buildBatch(RECORDS).fill(0, RECORDS_COUNT_AT, RECORDS_COUNT_AT + 4)
     const read = { ...log.read(0, 3, 1, true), slices: [emptied], nextOffset, leases: [] }
     vi.spyOn(log, "read").mockReturnValueOnce(read)

@@ -284,7 +284,7 @@ const NAMES = [..."abcdefghijklmnopqrstuvwxyz", ..."ABCDEFGHIJKLMN"]
 async function restoreLast(points: ReadonlyArray<string>, named?: ReadonlyArray<string>) {
   const store = await Effect.runPromise(sketched({ a: points }))
   store.requests.length = 0
-  const { lines } = await Effect.runPromise(restoring(store, `a${points.length}`, "cluster", named))
+  const { lines } = await Effect.runPromise(restoring(store, `a${points.length}`, named && "named", named))
   return { lines, listings: store.requests.filter(({ operation }) => operation === "list").length }
 }
 
