@@ -201,8 +201,11 @@ const obstacleOf = (
 
 /** Another cluster's unreadable timeline must not stop this one's archive. */
 const readOthers = (store: JournalParts["store"]): Effect.Effect<ReadonlyArray<Member>, StoreError> =>
-  Effect.catchTag(Effect.map(readHistories(store), withoutRetired), "ArchiveError", ({ message }) =>
-    Effect.as(Effect.logWarning(`The other timelines could not be read. ${message}`), [])
+  readHistories(store).pipe(
+    Effect.map(withoutRetired),
+    Effect.catchTag("ArchiveError", ({ message }) =>
+      Effect.as(Effect.logWarning(`The other timelines could not be read. ${message}`), [])
+    )
   )
 
 /** Makes this node the cluster's archiver. No earlier archiver can commit an entry afterward. */
