@@ -159,6 +159,13 @@ export class Ledger {
     )
   }
 
+  /** Whether `change` was its cluster's last, and a successor is retired. Nothing then shows when that one began. */
+  precedesRetired(change: Change): boolean {
+    const descends = ({ parent }: History): boolean =>
+      parent === change.by || (parent !== undefined && descends(parent))
+    return change === change.by.changes.at(-1) && this.histories.some((one) => one.retiredMs !== NEVER && descends(one))
+  }
+
   /** Returns the timelines whose stopped cluster was restored with all its changes, by this cluster or an ancestor. */
   fullyRestoredBy(history: History): ReadonlyArray<History> {
     const { parent, origin, startedMs, changes, retiredMs } = history

@@ -328,7 +328,8 @@ export class Operator {
     if (demandsTimeline(error)) return must("needless-question", ledger.hasRivals(msOf(at)), error)
     if (timeline !== undefined) return
     const change = this.#retained.find(({ archivedMs }) => timeOf(archivedMs) === at)
-    must("needless-rejection", at !== undefined && (change === undefined || ledger.isOvertaken(change)), error)
+    const isOwed = change !== undefined && !ledger.isOvertaken(change) && !ledger.precedesRetired(change)
+    must("needless-rejection", at !== undefined && !isOwed, error)
   }
 
   /** Returns the flags of the next try. Without advice, the operator asks for the newest point. */

@@ -76,6 +76,8 @@ export const REGRESSIONS: ReadonlyArray<string> = [
   "abandon:455,move:583,overlap:133,retire:537,delete:538,restore-at:218,overlap:216,move:454,fast-clock:39,flaky-store:289,rehearse:388",
   // The ledger took a point from just before a deletion for one after it.
   "stale-copy:950,delete:964,restore-at:968",
+  // The ledger demanded a point for a time at which a retired cluster may have been production.
+  "restore:852,wait:256,abandon:961,retire:903,abandon:604,restore-at:926",
   // The old cluster was still running, without clients.
   "overlap:1,restore:26",
   // The plan hid a topic that only a rehearsal still had, and took a recreated topic for its predecessor.
