@@ -402,3 +402,15 @@ test("a write in a cluster's first round follows a restore whose clock was ahead
     reason: { _tag: "timeline-ambiguous", timelines: [timeline, fast.id] }
   })
 })
+
+test("a cluster opens its journal although it cannot read another timeline", async () => {
+  await using site = await setUp()
+  await using other = await site.restore()
+  await other.stop()
+  for (const key of keysIn(site.store, `${other.id}/journal`)) {
+    const entry = JSON.parse(String(gunzipSync(site.store.objects.get(key)!)))
+    site.store.objects.set(key, gzipSync(JSON.stringify({ ...entry, format: 99 })))
+  }
+  await expect(run(readHistories(site.store))).rejects.toThrow("format 99")
+  expect((await site.production.takeOver()).timeline.id).toBe(site.id)
+})
