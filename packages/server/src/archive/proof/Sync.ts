@@ -58,7 +58,7 @@ const completeRound = Effect.fnUntraced(function* (
   return parts.journal() ?? (yield* new Unconfirmed())
 })
 
-/** A node that is down reads nothing, and the round has shown that no partition waits for it. */
+/** A node that is down, or declines the call because it runs no archive, reads nothing. The round has shown that no partition waits for it. */
 const probeNodes = Effect.fnUntraced(function* (
   { nodeId, metadata, call }: SyncParts,
   { timeline }: JournalWriter
@@ -68,7 +68,9 @@ const probeNodes = Effect.fnUntraced(function* (
     Effect.match(call(node, "ArchiveUpload", { timeline: timeline.id, sequence: 0, budgetMs: 0, ranges: [] }), {
       onSuccess: ({ problem }) => (problem === null ? undefined : { _tag: "node-cannot-read", cause: problem }),
       onFailure: ({ reason, message: cause }) =>
-        reason !== "unsupported" && live().includes(node) ? { _tag: "node-unchecked", node, cause } : undefined
+        reason !== "unsupported" && reason !== "rejected" && live().includes(node)
+          ? { _tag: "node-unchecked", node, cause }
+          : undefined
     })
   const reasons = yield* Effect.forEach(new Set([nodeId, ...live()]), probe, { concurrency: "unbounded" })
   const reason = reasons.find((one) => one !== undefined)
