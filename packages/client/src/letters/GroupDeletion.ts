@@ -68,9 +68,10 @@ export const deleteGroupAndRetries = Effect.fnUntraced(function* (
   const deletions = Effect.flatMap(finished, (ends) =>
     Effect.forEach(ends, ([topic, end]) => deleteRecords(client, topic, 0, end))
   )
+  const which = finished._tag === "Success" ? `in ${[...finished.value.keys()].join(", ")}` : `of group ${group}`
   return yield* Effect.match(deletions, {
     onSuccess: () => undefined,
     onFailure: ({ message }) =>
-      `Any finished retries of group ${group} remain, and may run if a worker uses this group ID again. ${message}`
+      `Any finished retries ${which} remain, and may run if a worker uses this group ID again. ${message}`
   })
 })

@@ -63,6 +63,13 @@ it("keeps them if the dead letters are too large to check", () => {
   expect(remove(shareOffsets(ErrorCode.NONE), ...letters(65))).toEqual({ warning, deleted: [] })
 })
 
+it("names the topics whose finished retries it could not delete", () => {
+  const denied = on(DeleteRecordsApi, () => ({
+    topics: [{ partitions: [{ errorCode: ErrorCode.TOPIC_AUTHORIZATION_FAILED }] }]
+  }))
+  expect(remove(shareOffsets(ErrorCode.NONE), ...letters(1), denied).warning).toContain(`retries in ${RETRIES} remain`)
+})
+
 it("warns if it cannot read the group's offsets", () => {
   const warning = expect.stringContaining("retries of group workers remain")
   expect(remove(shareOffsets(ErrorCode.UNKNOWN_SERVER_ERROR))).toEqual({ warning, deleted: [] })
