@@ -9,6 +9,8 @@ import { Effect } from "effect"
 import { TestClock } from "effect/testing"
 import { vi } from "vitest"
 import { type Asked, NOW_MS, on, play, requestsOf, transportOf } from "../../../client/test/MemoryCluster.ts"
+import { GroupCoordinator } from "../../src/coordinator/GroupCoordinator.ts"
+import * as DescribeGroupStates from "../../src/handlers/groups/DescribeGroupStates.ts"
 import { MetadataStore } from "../../src/metadata/MetadataStore.ts"
 import { type Depth, makeGroupSurvey } from "../../src/progress/GroupSurvey.ts"
 import { Partitions } from "../../src/replication/Partitions.ts"
@@ -70,15 +72,22 @@ interface Scene {
   readonly progress?: ShareGroups["Service"]["progress"]
 }
 
-const surveyOf = ({ kinds, groups, depth, progress }: Scene, connect: Connect) => {
+const onNode = <A, E, R>(work: Effect.Effect<A, E, R>, { kinds, progress }: Scene, connect: Connect) => {
   const [image, logs] = [imageOf({ t: kinds.map((kind) => PLACEMENTS[kind]) }), kinds.map(logOf)]
-  return Effect.flatMap(makeGroupSurvey, (survey) => survey(groups, depth)).pipe(
+  return work.pipe(
     Effect.provideService(MetadataStore, { image: () => image } as MetadataStore["Service"]),
     Effect.provideService(Partitions, { find: (_: string, partition: number) => logs[partition] } as never),
     Effect.provideService(ShareGroups, { progress } as ShareGroups["Service"]),
     Effect.provide(layerPeers(connect))
   )
 }
+
+const surveyOf = (scene: Scene, connect: Connect) =>
+  onNode(
+    Effect.flatMap(makeGroupSurvey, (survey) => survey(scene.groups, scene.depth)),
+    scene,
+    connect
+  )
 
 /** The clock stands still, so no leader is too slow. */
 const surveyed = Effect.fnUntraced(function* (scene: Scene) {
@@ -254,6 +263,23 @@ describe("a share group", () => {
       expect([(yield* surveyed(scene)).positions, read.mock.calls.length]).toEqual([[], 1])
     })
   )
+
+  it.each([
+    ["reset", false],
+    ["failing", true]
+  ])("that is %s gives the report on all groups isPartial=%s", (groupId, isPartial) => {
+    const groups = [shareOf(groupId)]
+    const report = Effect.flatMap(
+      DescribeGroupStates.make,
+      ({ handle }): Effect.Effect<unknown> => handle({ groupId: null })
+    ).pipe(
+      Effect.provideService(GroupCoordinator, { standings: Effect.succeed({ groups, isPartial: false }) } as never)
+    )
+    const { result } = play([], (_, connect) =>
+      onNode(report, { kinds: ["led"], groups, depth: "full", progress }, connect)
+    )
+    expect(result).toMatchObject({ isPartial })
+  })
 
   it("with members comes before abandoned ones that use up the time", () => {
     const abandoned = Array.from({ length: 64 }, (_, i) => shareOf(`slow${i}`, 0))

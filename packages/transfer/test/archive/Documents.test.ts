@@ -1,7 +1,7 @@
 /** Callers rewrite, skip or sweep what is damaged. A document that is merely too new, or was not read, must stop them. */
 import { Effect, Schema } from "effect"
 import { describe, expect, it } from "vitest"
-import { getDocument, ifIntact, putDocument } from "../../src/archive/Documents.ts"
+import { damaged, getDocument, ifIntact, orSpare, putDocument } from "../../src/archive/Documents.ts"
 import { Problems } from "../../src/archive/Problems.ts"
 import { MemoryStore, storeFailure } from "../objects/MemoryStore.ts"
 
@@ -32,4 +32,9 @@ describe.each<[string, typeof ifIntact]>([
     const fault = () => storeFailure("rejected")
     await expect(read((store) => Object.assign(store, { fault }))).rejects.toMatchObject({ reason: "rejected" })
   })
+})
+
+it("a corrupt document whose spare was not read is no damage", async () => {
+  const read = orSpare(Effect.fail(damaged(new MemoryStore(), KEY, "is truncated")), storeFailure("unavailable"))
+  await expect(Effect.runPromise(ifIntact(read))).rejects.toMatchObject({ reason: "unavailable" })
 })

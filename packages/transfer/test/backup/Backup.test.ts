@@ -29,7 +29,9 @@ import { Writer } from "../../../../test/simulation/server/scenes/Writer.ts"
 import { TerminalProgress } from "../../../cli/src/render/TerminalProgress.ts"
 import { commandLine } from "../../../cli/test/commands/CommandLine.ts"
 import { writePartition } from "../../src/backup/RestoreRecords.ts"
+import { performSteps } from "../../src/backup/RestoreSteps.ts"
 import { completeManifest, verifyTopics } from "../../src/backup/Verify.ts"
+import { TransferError } from "../../src/errors/TransferError.ts"
 import { sendError } from "../objects/Endpoint.ts"
 import { type S3Server, startS3Server } from "../objects/S3Server.ts"
 
@@ -260,6 +262,28 @@ describe("backup and restore", () => {
     expect(await retentions()).toEqual(["-1", "-1"])
     expect(await restore("first-jobs")).toMatchObject({ code: 0 })
     expect(await retentions()).toEqual(["3600000", "3600000"])
+  })
+
+  it("finish no topic if the configs of a share group are rejected", async () => {
+    const reason = { _tag: "group-configs-rejected", group: "workers", detail: "" } as const
+    const groups = {
+      count: 1,
+      topics: new Set<string>(),
+      commit: Effect.void,
+      configure: Effect.fail(new TransferError(reason))
+    }
+    const finish = Effect.die("Retention has started.")
+    const steps = {
+      topics: [],
+      total: 0,
+      prepare: () => Effect.void,
+      groups,
+      copy: Effect.void,
+      isReadable: true,
+      finish
+    }
+    const restoring = on(target, (client) => performSteps(client, steps, { start: () => {} } as never))
+    await expect(restoring).rejects.toMatchObject({ reason })
   })
 
   it.each(["has left", "still runs"])("undo or report a reset by an early consumer that %s", async (fate) => {
