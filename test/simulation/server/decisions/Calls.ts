@@ -5,7 +5,7 @@ import { here } from "../SimProcess.ts"
 export type Channel = "kafka" | "peer" | "store" | "disk"
 
 /** An `error` strikes once, so that no later failure hides a swallowed one. The other ways also strike every retry. */
-export type Way = "error" | "silence" | `partial: ${string}`
+export type Way = "error" | "silence" | "no connection" | `partial: ${string}`
 
 export interface Call {
   /** The caller, the callee, the operation and its subject. It has no id that changes between runs. */

@@ -14,7 +14,9 @@ const LAST_KEYS = 3
 
 export function tapPeers(): void {
   const { run: serve } = Handlers.prototype
-  const lost = Effect.fail(new PeerUnavailable({ reason: "lost", message: "the sweep has failed the call" }))
+  const failure = (reason: PeerUnavailable["reason"]) =>
+    Effect.fail(new PeerUnavailable({ reason, message: "the sweep has failed the call" }))
+  const lost = failure("lost")
   const loading = Effect.succeed({ errorCode: ErrorCode.COORDINATOR_LOAD_IN_PROGRESS, partitions: [] } as never)
   Handlers.prototype.run = function (from, tag, payload, parent) {
     return Effect.suspend(() => {
@@ -23,9 +25,11 @@ export function tapPeers(): void {
       const way = run?.meet("peer", name, [
         "error",
         "silence",
+        "no connection",
         ...(tag === "Share" ? ["partial: loading" as const] : [])
       ])
       if (way === undefined) return serve.bind(this)(from, tag, payload, parent)
+      if (way === "no connection") return failure("unreachable")
       return way === "error" ? lost : way === "silence" ? Effect.andThen(run!.ended, lost) : loading
     })
   }

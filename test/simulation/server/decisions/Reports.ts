@@ -57,6 +57,8 @@ export const diagnoses = (situation: Decision["situation"], ...codes: ReadonlyAr
   judge: (result, _, clean) => {
     const lacking = codes.find((code) => !findingsOf(clean).some(({ reason }) => reason._tag === code))
     if (lacking !== undefined) return `It does not find ${lacking}.`
+    const hasProblem = result.stdout === "" || findingsOf(result).some(({ level }) => level === "problem")
+    if (result.isSuccess === hasProblem) return "Its exit code contradicts its findings."
     const isGap = ({ severity, reason }: Finding): boolean => severity === "unknown" || reason._tag === "check-failed"
     return compare(troubleIn(result), troubleIn(clean), result.stdout === "" || findingsOf(result).some(isGap))
   }
