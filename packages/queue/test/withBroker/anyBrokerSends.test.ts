@@ -83,8 +83,10 @@ it("a random default that an Effect schema omits is stored", async () => {
   expect(t.started[0]!.value).toEqual({ key: expect.stringMatching(UUID) })
 })
 
-it("says that a valid name collides with that of another topic", async () => {
+it("rejects a valid name that collides with that of another topic", async () => {
   const { queue, topic } = await setUp(broker)
   await queue.send(`${topic}.created`, 1)
-  await expect(queue.send(`${topic}_created`, 1)).rejects.toThrow('whose name differs only in "." and "_"')
+  // Apache Kafka creates a topic in the background, and names the collision only to an explicit creation.
+  const advice = process.env.QUEUE_TEST_BROKERS ? "Create the topic first" : 'whose name differs only in "." and "_"'
+  await expect(queue.send(`${topic}_created`, 1)).rejects.toThrow(advice)
 })
