@@ -25,6 +25,16 @@ class Complaints(logging.Handler):
 def kafka_python():
     from kafka import KafkaConsumer, KafkaProducer
     from kafka.net.sasl.oauth import AbstractTokenProvider
+    from kafka.net.transport import KafkaSSLTransport
+
+    receive = KafkaSSLTransport._sock_recv
+
+    def data_first(transport):
+        """The client drops a response that arrives with the end of the stream, as a rejection can on a busy host."""
+        data, error = receive(transport)
+        return data, None if data else error
+
+    KafkaSSLTransport._sock_recv = data_first
 
     class Token(AbstractTokenProvider):
         def token(self):
