@@ -6,6 +6,7 @@ import { setTimeout as pause } from "node:timers/promises"
 import { type Command, type Step, stepsOf } from "./Page.ts"
 import { portsFor, replacePorts } from "./PagePorts.ts"
 import { LIMIT_MS, makeProject } from "./Project.ts"
+import { asReleased, corrected } from "./ReleasedPages.ts"
 import { difference } from "./Shape.ts"
 import { type Job, Shell } from "./Shell.ts"
 
@@ -133,23 +134,6 @@ async function runStep(run: Run, step: Step): Promise<void> {
       return (step.markers.has("background") ? runBackground : runForeground)(run, step, await scriptOf(run, step))
   }
 }
-
-/** `group describe` has gained the column STATE, at the end of the two tables that have LAG-TIME. */
-const withLaterColumn = (text: string): string =>
-  text.replace(/^TOPIC .* LAG-TIME(\n.+)*/m, (table) => table.replace(/$/gm, " ..."))
-
-/** A later release may add lines after the output that a page waits for. */
-function asReleased(step: Step): Step {
-  if (step.kind !== "command" || step.output === undefined || step.markers.has("background")) return step
-  const output = step.markers.has("eventually")
-    ? { ...step.output, text: `${withLaterColumn(step.output.text)}\n...` }
-    : undefined
-  return { ...step, output }
-}
-
-/** Corrects a result that the guides of 7bacb438 wait for: an empty partition without a commit has no lag. */
-const corrected = (page: string): string =>
-  page.replace(/^(orders +1 +- +0 +)-( +kafkajs.* )-$/m, (_, start, member) => `${start}0${member}0s`)
 
 export async function runPage(page: string, options: Options): Promise<Counts> {
   const written = readFileSync(page, "utf8")
