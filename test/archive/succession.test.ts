@@ -414,3 +414,12 @@ test("a cluster opens its journal although it cannot read another timeline", asy
   await expect(run(readHistories(site.store))).rejects.toThrow("format 99")
   expect((await site.production.takeOver()).timeline.id).toBe(site.id)
 })
+
+test("a cluster opens its journal although the store denies the entries of another timeline", async () => {
+  await using site = await setUp()
+  await using other = await site.restore()
+  await other.stop()
+  site.store.fault = ({ operation, key }, perform) =>
+    operation === "get" && key.includes(`${other.id}/journal`) ? storeFailure("rejected") : perform
+  expect((await site.production.takeOver()).timeline.id).toBe(site.id)
+})

@@ -199,12 +199,14 @@ const obstacleOf = (
   return new ArchiveError({ _tag, location })
 }
 
-/** Another cluster's unreadable timeline must not stop this one's archive. */
+/** Another cluster's unreadable timeline must not stop this one's archive. Only an outage is worth a retry. */
 const readOthers = (store: JournalParts["store"]): Effect.Effect<ReadonlyArray<Member>, StoreError> =>
   readHistories(store).pipe(
     Effect.map(withoutRetired),
-    Effect.catchTag("ArchiveError", ({ message }) =>
-      Effect.as(Effect.logWarning(`The other timelines could not be read. ${message}`), [])
+    Effect.catch((error) =>
+      error._tag === "StoreError" && error.reason === "unavailable"
+        ? Effect.fail(error)
+        : Effect.as(Effect.logWarning(`The other timelines could not be read. ${error.message}`), [])
     )
   )
 

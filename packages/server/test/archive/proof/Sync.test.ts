@@ -8,7 +8,7 @@ import { imageOf } from "../../progress/SurveyedNode.ts"
 function sync(reason: PeerUnavailable["reason"]): Promise<void> {
   const journal = { timeline: {}, warnings: { all: [] }, lost: { entries: false }, findings: { repairable: [] } }
   const failure = Effect.fail(new PeerUnavailable({ reason, message: reason }))
-  // Without a head, the audit needs no store.
+  // The cast omits the store, which the audit of a journal without a head does not use.
   const parts = {
     nodeId: 1,
     metadata: { image: () => imageOf({}) },
