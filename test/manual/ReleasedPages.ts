@@ -3,7 +3,7 @@ import type { Step } from "./Page.ts"
 
 /** `group describe` has gained the column STATE, at the end of the two tables that have LAG-TIME. */
 const withLaterColumn = (text: string): string =>
-  text.replace(/^TOPIC .* LAG-TIME(\n.+)*/m, (table) => table.replace(/$/gm, " ..."))
+  text.replace(/^TOPIC .* LAG-TIME$(\n.+)*/m, (table) => table.replace(/$/gm, " ..."))
 
 /** A later release may add lines after the output that a page waits for. */
 export function asReleased(step: Step): Step {
