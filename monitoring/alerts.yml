@@ -566,6 +566,15 @@ groups:
           summary: Cluster {{ $labels.cluster }} has the condition session-extended
           description: A node was recently silent but had not failed, so the controller now waits longer before a failover. The timeout recovers by itself. If the condition stays, look for an overloaded host.
       - alert: ChronikCondition
+        expr: max by (cluster) (chronik_conditions{code="share-coordinator-unreachable"} * on (job, instance) group_left (cluster) chronik_node_info) > 0
+        for: 15m
+        labels:
+          severity: warning
+          code: share-coordinator-unreachable
+        annotations:
+          summary: Cluster {{ $labels.cluster }} has the condition share-coordinator-unreachable
+          description: The node cannot reach a share group's coordinator, so the partitions that it leads deliver no records to that group. The group's other partitions continue. Repair the connection between the two nodes, as for peer-unreachable. If that takes time, stop one of the two nodes, and the others take over its roles. No record loses a delivery attempt.
+      - alert: ChronikCondition
         expr: max by (cluster) (chronik_conditions{code="shared-address"} * on (job, instance) group_left (cluster) chronik_node_info) > 0
         for: 15m
         labels:

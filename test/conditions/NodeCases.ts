@@ -16,6 +16,8 @@ import { syncBuiltinESMExports } from "node:module"
 import type { AddressInfo } from "node:net"
 import { join } from "node:path"
 import type { Worker } from "node:worker_threads"
+import { electPreferred, reassign } from "@chronik-effect/client/admin/ClusterAdmin.ts"
+import { makeKafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 import type { NodeReason } from "@chronik-effect/core/conditions/NodeConditions.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { OffsetCommitApi } from "@chronik-effect/core/protocol/messages/08_OffsetCommit.ts"
@@ -25,6 +27,7 @@ import { Addresses, type ClientSocket, type Connect, ConnectFailed } from "@chro
 import { supervise } from "@chronik-effect/server/actor/Supervisor.ts"
 import { defaultNodeConfig } from "@chronik-effect/server/config/NodeConfig.ts"
 import { monotonicMicros } from "@chronik-effect/server/io/process/EventLoopTick.ts"
+import { MetadataStore } from "@chronik-effect/server/metadata/MetadataStore.ts"
 import { Fibers } from "@chronik-effect/server/observe/Fibers.ts"
 import { Context, Effect, Exit, Layer, References, Schedule, Scope } from "effect"
 import { exportJWK, generateKeyPair, SignJWT } from "jose"
@@ -223,6 +226,30 @@ export const NODE_CASES: Cases<NodeReason> = {
       reason: { group: "g", topic: "dlq.jobs" },
       remedy: () => site.run("topic", "create", "dlq.jobs", "--config", "errors.deadletterqueue.group.enable=true")
     }
+  },
+  "share-coordinator-unreachable": async (site) => {
+    const firewall = makeFirewall()
+    await site.startCluster(3, (id) => ({ ...firewall.optionsOf(id), config: { "offsets.topic.num.partitions": 1 } }))
+    const { controller } = await site.node().admin.cluster()
+    const [leader, coordinator] = site.peers!.filter(({ node }) => node !== controller)
+    const { port } = site.node(leader!.node)
+    const peer = await connect(port)
+    const topic = await createTopic(peer, "jobs")
+    await subscribe(peer, topic)
+    const { image } = Context.get(site.node(leader!.node).services, MetadataStore)
+    const moveTo = (name: string, node: number) =>
+      Effect.gen(function* () {
+        const kafka = yield* makeKafkaClient({ bootstrap: site.bootstrap })
+        yield* reassign(kafka, name, [0], [node, ...[1, 2, 3].filter((other) => other !== node)])
+        while (image().topic(name)?.partitions[0]?.leader !== node) yield* electPreferred(kafka)
+      })
+    await Effect.runPromise(
+      Effect.scoped(Effect.all([moveTo("jobs", leader!.node), moveTo(OFFSETS, coordinator!.node)]))
+    )
+    firewall.block(leader!.node, coordinator!.port)
+    const member = await memberAt(port, topic)
+    await expect.poll(() => member.fetch()).toBe("REPLICA_NOT_AVAILABLE")
+    return { reason: { group: "g", coordinator: coordinator!.node, partitions: ["jobs-0"] }, remedy: firewall.open }
   },
   "collector-failing": async (site) => {
     let status = 401

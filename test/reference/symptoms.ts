@@ -70,6 +70,7 @@ export const SYMPTOMS: ReadonlyArray<Symptom> = [
       "group-gone": NOTHING,
       "group-blocked": NOTHING,
       "group-lag-unknown": "[Lag](monitoring.md#lag-as-time)",
+      "share-coordinator-unreachable": "[A cut link](failures.md#a-cut-link-between-two-nodes)",
       "dead-letters-blocked": LETTERS,
       "dead-letters-pending": LETTERS,
       "coordinator-topic-rejected": "[Configure the broker](getting-started.md#configure-the-broker)",

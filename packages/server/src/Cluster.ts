@@ -102,7 +102,12 @@ const layerPeers = (config: NodeConfigShape, peers: ReadonlyArray<PeerSetting>) 
   const Calls = layerPeerRpc(sessionMs)
   const Reachable = Layer.effect(
     ClusterPeers,
-    Effect.all({ rpc: PeerRpc, tunnels: PeerTunnels, extension: CurrentExtension })
+    Effect.all({
+      rpc: PeerRpc,
+      tunnels: PeerTunnels,
+      outages: Effect.map(Peers, ({ outages }) => outages),
+      extension: CurrentExtension
+    })
   )
   return Layer.merge(Connecting, Reachable).pipe(
     Layer.provideMerge(dev === undefined ? Calls : Layer.provide(layerPartitionedCalls(dev.isPartitioned), Calls)),

@@ -48,6 +48,13 @@ export type NodeReason =
   /** With one partition, the fault is the cleanup policy. */
   | { readonly _tag: "schema-topic-unsafe"; readonly topic: string; readonly partitions: number }
   | { readonly _tag: "dead-letters-blocked"; readonly group: string; readonly topic: string; readonly cause: string }
+  /** Each of the `partitions` has the form `topic-0`. */
+  | {
+      readonly _tag: "share-coordinator-unreachable"
+      readonly group: string
+      readonly coordinator: number
+      readonly partitions: ReadonlyArray<string>
+    }
   | {
       readonly _tag: "collector-failing"
       readonly url: string
@@ -181,6 +188,15 @@ export const NODE_CONDITIONS: Rows<NodeReason> = {
     sentence: ({ group, topic, cause }) =>
       `The dead letters of share group ${printable(shortened(group))} are waiting for the topic ${topic}. ${cause} A partition with ${DEAD_LETTERS_MAX} of them delivers no new records.`,
     alerts: ["ChronikDeadLettersPending"]
+  },
+  "share-coordinator-unreachable": {
+    severity: "warning",
+    summary:
+      "The node cannot reach a share group's coordinator, so the partitions that it leads deliver no records to that group. The group's other partitions continue.",
+    remedy:
+      "Repair the connection between the two nodes, as for peer-unreachable. If that takes time, stop one of the two nodes, and the others take over its roles. No record loses a delivery attempt.",
+    sentence: ({ group, coordinator, partitions }) =>
+      `Share group ${printable(shortened(group))} has stopped in ${partitions.join(", ")}, because this node cannot reach the group's coordinator, node ${coordinator}. Check the network between the two nodes, or stop one of them.`
   },
   "collector-failing": {
     severity: "warning",

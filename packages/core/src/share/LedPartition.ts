@@ -10,7 +10,7 @@ import { ErrorCode } from "../model/ErrorCode.ts"
 import { encodeDeliveryState } from "./DeliveryState.ts"
 import type { ShareLog } from "./ShareLog.ts"
 import type { SharePartition } from "./SharePartition.ts"
-import type { ShareError } from "./ShareRequest.ts"
+import { type ShareError, STOPPED } from "./ShareRequest.ts"
 import type { ShareStatistics } from "./ShareStatistics.ts"
 import type { SharePartitionId, WriteShareState } from "./StateCommands.ts"
 
@@ -55,6 +55,10 @@ export class LedPartition<Log extends ShareLog = ShareLog> implements ShareParti
   }
   get needsWrite(): boolean {
     return this.#records !== undefined && (this.#records.isChanged || this.#needsCheck)
+  }
+  /** The error of every request while the coordinator is out of reach. */
+  get stopError(): ShareError | undefined {
+    return this.claimError?.errorCode === STOPPED ? this.claimError : undefined
   }
   /** Whether nothing is lost or delayed if the partition is unloaded. */
   get isIdle(): boolean {

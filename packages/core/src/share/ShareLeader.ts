@@ -123,7 +123,7 @@ export class ShareLeader<Log extends ShareLog> {
     const led = this.#open(request, partition, keyOf(partition))
     if (!(led instanceof LedPartition)) return led
     if (ranges.length === 0) return undefined
-    if (led.records === undefined) return LOCKS_LOST
+    if (led.records === undefined) return led.stopError ?? LOCKS_LOST
     const error = led.records.acknowledge(request.memberId, ranges, now)
     if (error !== undefined || ranges.every(({ type }) => type === AcknowledgeType.RENEW)) return error
     response.holdForCommit(led, (failure) => {

@@ -1,5 +1,5 @@
 /** A ShareFetch or ShareAcknowledge request and its result, as the leader's state machine sees them. */
-import type { ErrorCode } from "../model/ErrorCode.ts"
+import { ErrorCode } from "../model/ErrorCode.ts"
 import type { AcknowledgementBatch } from "./Acknowledgements.ts"
 import type { DeliveredRange } from "./DeliveryState.ts"
 import type { SharePartitionId } from "./StateCommands.ts"
@@ -36,6 +36,20 @@ export interface ShareError {
   readonly errorCode: ErrorCode
   readonly message?: string
 }
+
+/** A coordinator that the cluster lists as running, but to which the partition's leader has lost its connection. */
+export interface CoordinatorOutage {
+  readonly leader: number
+  readonly coordinator: number
+}
+
+/** Java's share consumer throws on a coordinator's error codes, but retries this one. */
+export const STOPPED: ErrorCode = ErrorCode.REPLICA_NOT_AVAILABLE
+
+export const stoppedBy = ({ leader, coordinator }: CoordinatorOutage): ShareError => ({
+  errorCode: STOPPED,
+  message: `The partition's leader, node ${leader}, cannot reach the group's coordinator, node ${coordinator}. The partition delivers no records to the group until it can. Check the network between the two nodes.`
+})
 
 export interface PartitionResult extends SharePartitionId {
   fetchError: ShareError | undefined

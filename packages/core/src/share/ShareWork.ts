@@ -7,7 +7,7 @@ import type { DeadRange, DeliveryState } from "./DeliveryState.ts"
 import { type LedPartition, NOT_LEADER } from "./LedPartition.ts"
 import type { ShareLog } from "./ShareLog.ts"
 import { SharePartition } from "./SharePartition.ts"
-import type { ShareError } from "./ShareRequest.ts"
+import { type CoordinatorOutage, type ShareError, stoppedBy } from "./ShareRequest.ts"
 import type { ShareStatistics } from "./ShareStatistics.ts"
 import type { WriteShareState } from "./StateCommands.ts"
 
@@ -46,9 +46,12 @@ export interface Claim {
   readonly state: DeliveryState
 }
 
+/** `outage` explains the results that are COORDINATOR_NOT_AVAILABLE. */
+type Explained = { readonly outage?: CoordinatorOutage | undefined }
+
 export type WorkResult<Log extends ShareLog> =
-  | (ClaimWork<Log> & { readonly claims: ReadonlyArray<Claim | ErrorCode> })
-  | (WriteWork<Log> & { readonly errorCodes: ReadonlyArray<ErrorCode> })
+  | (ClaimWork<Log> & Explained & { readonly claims: ReadonlyArray<Claim | ErrorCode> })
+  | (WriteWork<Log> & Explained & { readonly errorCodes: ReadonlyArray<ErrorCode> })
   /** `count` is how many of the first records were written. */
   | (DeadLetterWork<Log> & { readonly count: number })
 
@@ -111,10 +114,10 @@ export class WorkPlanner<Log extends ShareLog> {
     this.inProgress.delete(result._tag)
     if (result._tag === "Claim") {
       assert(result.claims.length === result.partitions.length, "each claim must have a result")
-      for (const [at, led] of result.partitions.entries()) this.#claimed(led, result.claims[at]!, now)
+      for (const [at, led] of result.partitions.entries()) this.#claimed(led, result.claims[at]!, result, now)
     } else if (result._tag === "Write") {
       assert(result.errorCodes.length === result.partitions.length, "each write must have a result")
-      for (const [at, led] of result.partitions.entries()) led.endWrite(writeError(result.errorCodes[at]!))
+      for (const [at, led] of result.partitions.entries()) led.endWrite(writeError(result.errorCodes[at]!, result))
     } else {
       const { led, records, start, count } = result
       led.deadLettersAt = count === 0 ? now + SLOW_RETRY_MS : now
@@ -124,20 +127,23 @@ export class WorkPlanner<Log extends ShareLog> {
     }
   }
 
-  #claimed(led: LedPartition<Log>, claim: Claim | ErrorCode, now: number): void {
+  #claimed(led: LedPartition<Log>, claim: Claim | ErrorCode, explained: Explained, now: number): void {
     if (!led.log.isCurrent) return
     if (typeof claim !== "number") {
       const records = new SharePartition(claim.state, this.#settings, this.#statistics)
       if (this.#storesAttempts()) records.finishExhausted()
       return led.load(records, claim.owner, claim.sequence)
     }
-    led.claimError = claimError(claim)
+    led.claimError = outageError(claim, explained) ?? claimError(claim)
     led.claimAt = now + (led.claimError.errorCode === ErrorCode.NONE ? RETRY_MS : SLOW_RETRY_MS)
   }
 }
 
+const outageError = (errorCode: ErrorCode, { outage }: Explained): ShareError | undefined =>
+  errorCode === ErrorCode.COORDINATOR_NOT_AVAILABLE && outage !== undefined ? stoppedBy(outage) : undefined
+
 /**
- * Returns what a fetch reports after a failed claim. An unavailable coordinator just looks like an empty partition,
+ * Returns what a fetch reports after a failed claim. A coordinator that is failing over just looks like an empty partition,
  * because Java's client throws on most error codes.
  */
 const claimError = (errorCode: ErrorCode): ShareError => {
@@ -155,12 +161,14 @@ const claimError = (errorCode: ErrorCode): ShareError => {
   }
 }
 
-const writeError = (errorCode: ErrorCode): ShareError | undefined => {
+const writeError = (errorCode: ErrorCode, explained: Explained): ShareError | undefined => {
   if (errorCode === ErrorCode.NONE) return undefined
   if (errorCode === ErrorCode.FENCED_STATE_EPOCH)
     return { ...NOT_LEADER, message: "The partition has a new leader, or the group's offsets were reset or deleted." }
-  return {
-    errorCode: ErrorCode.REQUEST_TIMED_OUT,
-    message: `The group's coordinator did not confirm the write (${errorName(errorCode)}). The records may be delivered again.`
-  }
+  return (
+    outageError(errorCode, explained) ?? {
+      errorCode: ErrorCode.REQUEST_TIMED_OUT,
+      message: `The group's coordinator did not confirm the write (${errorName(errorCode)}). The records may be delivered again.`
+    }
+  )
 }

@@ -7,11 +7,13 @@ import { Acquisition } from "./Acquisition.ts"
 import { availableBytes, deliver } from "./Delivery.ts"
 import { LedPartition, NOT_LEADER } from "./LedPartition.ts"
 import type { PendingResponse } from "./PendingResponse.ts"
-import type { FetchOptions, ShareError, ShareRequest } from "./ShareRequest.ts"
+import { type FetchOptions, type ShareError, type ShareRequest, STOPPED } from "./ShareRequest.ts"
 import type { SessionPartition, ShareSession } from "./ShareSessions.ts"
 
 /** How long a fetch may exceed its wait while a partition is being claimed or read from disk. */
 const LOADING_WAIT_MS = 2_000
+/** How long a fetch waits if its member already knows that a partition has stopped. Java's client repeats it at once. */
+const STOPPED_WAIT_MS = 250
 /** The bytes of a group's responses that may wait for a commit. Further fetches acquire records after that commit. */
 const HELD_BYTES_MAX = 32 * 1024 * 1024
 /** How soon a fetch tries again if the node has no memory for its response. */
@@ -46,7 +48,8 @@ export class WaitingFetch {
   readonly #session: ShareSession
   readonly #targets: ReadonlyArray<FetchTarget>
   readonly #response: PendingResponse
-  readonly #deadline: number
+  readonly #startedAt: number
+  #deadline: number
   #bytes = 0
   #records = 0
   #isAlone = false
@@ -67,6 +70,7 @@ export class WaitingFetch {
     this.#session = session
     this.#targets = targets
     this.#response = response
+    this.#startedAt = now
     this.#deadline = now + this.#options.maxWaitMs
     this.dueAt = now
   }
@@ -76,6 +80,10 @@ export class WaitingFetch {
     const { maxRecords, maxBytes } = this.#options
     const { readsCommitted } = this.#context.settings()
     if (maxRecords <= 0 || maxBytes <= 0) return true
+    for (const { entry, source } of this.#targets) {
+      if (!(source instanceof LedPartition) || source.stopError === undefined) continue
+      this.#deadline = Math.min(this.#deadline, this.#startedAt + (entry.reported === STOPPED ? STOPPED_WAIT_MS : 0))
+    }
     const isOverdue = now >= this.#deadline
     const { heldBytes, roomBytes } = this.#context
     const hasRoom = heldBytes < roomBytes()
@@ -148,6 +156,7 @@ export class WaitingFetch {
     this.#response.holdForCommit(led, (error) => {
       context.heldBytes -= delivery.bytes
       assert(context.heldBytes >= 0, "held bytes must be released only once")
+      if (error?.errorCode === STOPPED) result.fetchError = error
       if (error !== undefined) return
       // A commit can take seconds, so the permission is checked once more.
       const mayRead = this.#request.mayRead(led.topicId)

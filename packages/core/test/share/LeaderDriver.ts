@@ -4,7 +4,7 @@ import { ErrorCode, errorName } from "../../src/model/ErrorCode.ts"
 import { type DeliveryState, decodeDeliveryState, sizeOf, stateStartingAt } from "../../src/share/DeliveryState.ts"
 import { ShareLeader } from "../../src/share/ShareLeader.ts"
 import type { LogBatch, ShareLog } from "../../src/share/ShareLog.ts"
-import type { FetchOptions, ShareRequest, ShareResult } from "../../src/share/ShareRequest.ts"
+import type { CoordinatorOutage, FetchOptions, ShareRequest, ShareResult } from "../../src/share/ShareRequest.ts"
 import { ShareStatistics } from "../../src/share/ShareStatistics.ts"
 import type { ShareWork } from "../../src/share/ShareWork.ts"
 
@@ -122,6 +122,7 @@ export class LeaderDriver {
   leader!: ShareLeader<MemoryLog>
   writeError: ErrorCode = ErrorCode.NONE
   claimError: ErrorCode | undefined
+  outage: CoordinatorOutage | undefined
   /** How many dead letters the topic still takes. */
   deadLetterRoom = Number.POSITIVE_INFINITY
   /** The work that was started, such as `Claim 0,1` with its partitions. */
@@ -176,7 +177,10 @@ export class LeaderDriver {
       }
       const at = this.#work.findIndex(({ _tag }) => !this.held.has(_tag))
       if (at < 0) return
-      this.leader.completed(this.#perform(this.#work.splice(at, 1)[0]!), this.now)
+      this.leader.completed(
+        { ...this.#perform(this.#work.splice(at, 1)[0]!), ...(this.outage && { outage: this.outage }) },
+        this.now
+      )
     }
   }
 

@@ -2,7 +2,7 @@ import { describe, expect, test } from "vitest"
 import { ErrorCode } from "../../src/model/ErrorCode.ts"
 import { AcknowledgeType } from "../../src/share/Acknowledgements.ts"
 import { stateStartingAt } from "../../src/share/DeliveryState.ts"
-import { setUp } from "./LeaderDriver.ts"
+import { setUp, WAIT } from "./LeaderDriver.ts"
 
 const { ACCEPT, REJECT } = AcknowledgeType
 
@@ -77,6 +77,33 @@ describe("a claim", () => {
     other.isReady = true
     driver.run(100)
     expect(driver.started).toEqual(["Claim 0", "Claim 1,0"])
+  })
+})
+
+describe("a coordinator that is out of reach", () => {
+  test("fails the waiting delivery and later requests with an error that names it, and costs no attempt", () => {
+    const { driver, a, b } = setUp([2])
+    a.take(1)
+    driver.held.add("Write")
+    const waiting = b.take(1)
+    driver.outage = { leader: 1, coordinator: 3 }
+    driver.writeError = driver.claimError = ErrorCode.COORDINATOR_NOT_AVAILABLE
+    driver.resume()
+    const responses = [waiting, a.ack([0, 0, ACCEPT]), a.fetch(WAIT)]
+    for (const { result } of responses) {
+      const { fetchError, acknowledgeError } = result!.partitions[0]!
+      expect(fetchError ?? acknowledgeError).toEqual({
+        errorCode: ErrorCode.REPLICA_NOT_AVAILABLE,
+        message: expect.stringContaining("node 1, cannot reach the group's coordinator, node 3")
+      })
+    }
+    const repeated = a.fetch(WAIT)
+    expect([repeated.text, driver.leader.nextDeadline]).toEqual(["waiting", 250])
+    driver.run(250)
+    expect(repeated.text).toBe("REPLICA_NOT_AVAILABLE")
+    driver.outage = driver.claimError = undefined
+    driver.run(1_000)
+    expect(a.fetch().text).toBe("0-1#1")
   })
 })
 

@@ -5,7 +5,7 @@
 import type { CallTag, ErrorOf, PayloadOf, SuccessOf } from "@chronik-effect/core/peer/RequestRpcs.ts"
 import { Context, type Effect, Layer, type Scope } from "effect"
 import type { Observability } from "../observe/Observability.ts"
-import type { PeerTunnels } from "./Peers.ts"
+import type { Peers, PeerTunnels } from "./Peers.ts"
 
 /** The initial timeout of a call that waits for a commit. It is longer than a typical disk stall. */
 export const REQUEST_TIMEOUT_MS = 2_000
@@ -36,6 +36,7 @@ export class ClusterPeers extends Context.Service<
   | {
       readonly rpc: PeerRpc["Service"]
       readonly tunnels: PeerTunnels["Service"]
+      readonly outages: Peers["Service"]["outages"]
       /** The current extension of the session timeout. */
       readonly extension: { readonly ms: number }
     }

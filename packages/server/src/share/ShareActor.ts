@@ -133,6 +133,17 @@ export class ShareActor {
     return undefined
   }
 
+  /** Returns the partitions that have stopped, if the group's coordinator is out of reach. */
+  stoppage(): NodeReason | undefined {
+    const outage = this.#services.outageOf(this.#groupId)
+    if (outage === undefined || this.leader.partitions.size === 0) return undefined
+    const partitions = Array.from(
+      this.leader.partitions.values(),
+      ({ log, partition }) => `${log.topic}-${partition}`
+    ).sort()
+    return { _tag: "share-coordinator-unreachable", group: this.#groupId, coordinator: outage.coordinator, partitions }
+  }
+
   settingsChanged(): void {
     this.#settings = this.#currentSettings()
     this.wake()
@@ -186,9 +197,17 @@ export class ShareActor {
     const [services, groupId, settings] = [this.#services, this.#groupId, this.#settings]
     switch (work._tag) {
       case "Claim":
-        return Effect.map(claimStates(services, groupId, settings, work.partitions), (claims) => ({ ...work, claims }))
+        return Effect.map(claimStates(services, groupId, settings, work.partitions), (claims) => ({
+          ...work,
+          claims,
+          outage: services.outageOf(groupId)
+        }))
       case "Write":
-        return Effect.map(writeStates(services, groupId, work.states), (errorCodes) => ({ ...work, errorCodes }))
+        return Effect.map(writeStates(services, groupId, work.states), (errorCodes) => ({
+          ...work,
+          errorCodes,
+          outage: services.outageOf(groupId)
+        }))
       case "DeadLetters":
         return writeDeadLetters(services, groupId, settings, work).pipe(
           Effect.tap(() => Effect.sync(() => this.#blocked.delete(work.led))),

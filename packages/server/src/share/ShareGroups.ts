@@ -17,7 +17,7 @@ import { WallClock } from "../actor/WallClock.ts"
 import { NodeConfig } from "../config/NodeConfig.ts"
 import { GroupCoordinator, periodically } from "../coordinator/GroupCoordinator.ts"
 import { MetadataStore } from "../metadata/MetadataStore.ts"
-import { deriveConditions } from "../observe/NodeHealth.ts"
+import { deriveConditions, NodeHealth } from "../observe/NodeHealth.ts"
 import type { Observability } from "../observe/Observability.ts"
 import { ClusterPeers, REQUEST_TIMEOUT_MS } from "../peer/PeerRpc.ts"
 import { Partitions } from "../replication/Partitions.ts"
@@ -97,6 +97,11 @@ const make = Effect.gen(function* () {
     })
   )
   yield* deriveConditions(() => [...actors.values()].flatMap((actor) => actor.condition() ?? []))
+  const health = yield* NodeHealth
+  // Without a controller, this node cannot tell whether it still leads its partitions.
+  yield* deriveConditions(() =>
+    health.has("no-controller") ? [] : [...actors.values()].flatMap((actor) => actor.stoppage() ?? [])
+  )
   yield* watchDeletions(services)
   const retention = yield* Retention
   retention.respect(unfinishedJobs(services))
@@ -150,7 +155,9 @@ const makeServices = Effect.fnUntraced(function* (actors: ReadonlyMap<string, Sh
   const { nodeId, isEmbedded = false, durability } = yield* NodeConfig
   const partitions = yield* Partitions
   const coordinator = yield* GroupCoordinator
-  const peers = (yield* ClusterPeers)?.rpc
+  const metadata = yield* MetadataStore
+  const cluster = yield* ClusterPeers
+  const peers = cluster?.rpc
   const clock = yield* Effect.clockWith(Effect.succeed)
   const now = (): number => Number(clock.monotonicTimeNanosUnsafe()) / 1e6
 
@@ -174,7 +181,7 @@ const makeServices = Effect.fnUntraced(function* (actors: ReadonlyMap<string, Sh
   if (peers !== undefined) yield* peers.serve("Share", ({ request }) => serve(request))
 
   const services: ShareServices = {
-    metadata: yield* MetadataStore,
+    metadata,
     partitions,
     tiers: yield* TieredLogs,
     deadlines: yield* Deadlines,
@@ -191,7 +198,18 @@ const makeServices = Effect.fnUntraced(function* (actors: ReadonlyMap<string, Sh
     warnOfDeletion: deletionWarner(now),
     uuid: coordinator.kafkaUuid,
     call,
-    callCoordinator: (command) => call(coordinator.leaderOf(command.groupId), command)
+    callCoordinator: (command) => call(coordinator.leaderOf(command.groupId), command),
+    outageOf: (groupId) => {
+      const node = coordinator.leaderOf(groupId)
+      const isLost = cluster?.outages().some(({ peer }) => peer === node) === true
+      const isRunning =
+        isLost &&
+        metadata
+          .image()
+          .liveBrokers()
+          .some((broker) => broker.nodeId === node)
+      return isRunning ? { leader: nodeId, coordinator: node } : undefined
+    }
   }
   return services
 })

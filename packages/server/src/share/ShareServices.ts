@@ -1,5 +1,6 @@
 /** The parts of a node that the actors of its share groups use. */
 import type { ShareCall, ShareReply } from "@chronik-effect/core/peer/PeerMessage.ts"
+import type { CoordinatorOutage } from "@chronik-effect/core/share/ShareRequest.ts"
 import type { ShareStatistics } from "@chronik-effect/core/share/ShareStatistics.ts"
 import type { ShareStateCommand } from "@chronik-effect/core/share/StateCommands.ts"
 import type { Effect, Semaphore } from "effect"
@@ -35,4 +36,6 @@ export interface ShareServices {
   /** Calls a node, which may be this one. If it does not respond in time, the reply is COORDINATOR_NOT_AVAILABLE. */
   readonly call: (node: number, call: ShareCall) => Effect.Effect<ShareReply>
   readonly callCoordinator: (command: ShareStateCommand) => Effect.Effect<ShareReply>
+  /** Returns undefined during a failover, because the cluster fences a failed node before its link counts as lost. */
+  readonly outageOf: (groupId: string) => CoordinatorOutage | undefined
 }

@@ -29,7 +29,7 @@ const STATE_OVERHEAD_BYTES = 64
 
 type States = WriteShareState["partitions"]
 
-/** Returns one error code per state. */
+/** Returns one error code per state. It does not wait for a coordinator that is known to be out of reach. */
 export const writeStates: (
   services: ShareServices,
   groupId: string,
@@ -45,7 +45,7 @@ export const writeStates: (
     const reply = yield* services.callCoordinator({ _tag: "WriteShareState", groupId, partitions })
     if (reply.partitions.length === partitions.length)
       errorCodes.push(...reply.partitions.map(({ errorCode }) => errorCode))
-    else if (services.now() < deadline) yield* Effect.sleep(RETRY_MS)
+    else if (services.now() < deadline && services.outageOf(groupId) === undefined) yield* Effect.sleep(RETRY_MS)
     else return states.map((_, at) => errorCodes[at] ?? (reply.errorCode || ErrorCode.UNKNOWN_SERVER_ERROR))
   }
   assert(errorCodes.length === states.length, "a write must have one result per state")

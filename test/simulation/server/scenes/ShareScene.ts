@@ -63,6 +63,15 @@ export class SceneWorker {
     return this
   }
 
+  mustBeFirstAttempts(): this {
+    const counts = this.#session.held.map(({ count }) => count)
+    this.#scene.must(
+      `the delivery counts are [${counts}]`,
+      counts.every((count) => count === 1)
+    )
+    return this
+  }
+
   /** Fetches as many records as there are offsets, and must get exactly these. */
   acquires(...offsets: ReadonlyArray<number>): this {
     this.sendFetch(offsets.length)()

@@ -1,7 +1,9 @@
 /** Scenarios for share groups while leaders and coordinators change. `ShareHistory` checks every response too. */
+import { clusterHealth } from "@chronik-effect/client/health/ClusterHealth.ts"
+import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { AlterShareGroupOffsetsApi } from "@chronik-effect/core/protocol/messages/91_AlterShareGroupOffsets.ts"
 import { readDeadLetters } from "../clients/ShareAudit.ts"
-import { LOCK_MS, SHARE_BROKER, SHARE_GROUP } from "../clients/ShareWorld.ts"
+import { DELIVERIES_MAX, LOCK_MS, SHARE_BROKER, SHARE_GROUP } from "../clients/ShareWorld.ts"
 import type { Play, Scene } from "./Scene.ts"
 import { JOBS, RECORDS, ShareScene } from "./ShareScene.ts"
 
@@ -77,6 +79,41 @@ const unreplicated = (scene: Scene): void => {
   group.audit()
 }
 
+/** Both nodes keep their roles, because both still reach the controller. */
+const cutLink = (scene: Scene): void => {
+  const group = new ShareScene(scene)
+  const { leader, coordinator } = group
+  const stoppages = (): ReadonlyArray<string> =>
+    scene
+      .ask("the conditions", clusterHealth)
+      .conditions.filter(({ code }) => code === "share-coordinator-unreachable")
+      .map(({ node, reason }) => `${node} ${reason.group} ${reason.coordinator} ${reason.partitions}`)
+  const failsWithin = (ms: number, send: () => () => ReadonlyArray<number>): void => {
+    const startMs = scene.kernel.nowMs()
+    const errors = send()()
+    const tookMs = scene.kernel.nowMs() - startMs
+    scene.must(`a request gets [${errors}]`, errors.join() === `${ErrorCode.REPLICA_NOT_AVAILABLE}`)
+    scene.must(`a request fails only after ${tookMs} ms`, tookMs <= ms)
+  }
+  const [early, late] = [group.workerAt(leader).acquires(0, 1), group.workerAt(leader).acquires(2)]
+  scene.part(leader, [coordinator])
+  scene.pass(3_000)
+  // The leader takes about seven seconds to tell a cut link from a failover.
+  failsWithin(4_500, () => early.sendFetch(RECORDS))
+  failsWithin(SETTLE_MS, () => late.send("release"))
+  failsWithin(SETTLE_MS, () => group.workerAt(leader).sendFetch(RECORDS))
+  for (let i = 0; i < 2 * DELIVERIES_MAX; i++) failsWithin(2 * SETTLE_MS, () => early.sendFetch(RECORDS))
+  scene.must(
+    `the leader reports [${stoppages()}]`,
+    stoppages().join() === `${leader} ${SHARE_GROUP} ${coordinator} ${JOBS}-0`
+  )
+  scene.part(leader, [coordinator], false)
+  scene.pass(3_000)
+  scene.must("the leader still reports the group", stoppages().length === 0)
+  group.workerAt(leader).acquires(0, 1, 2, 3, 4, 5).mustBeFirstAttempts().acknowledges("accept")
+  group.audit()
+}
+
 const deadLettersWait = (scene: Scene): void => {
   const group = new ShareScene(scene)
   group.workerAt(group.leader).acquires(0).acknowledges("accept").acquires(1, 2).acknowledges("reject")
@@ -123,6 +160,7 @@ export const SHARE_SCENES: ReadonlyArray<Play> = [
   { name: "an acknowledgement moves on from a paused coordinator", play: coordinatorReturns(pause) },
   { name: "an acknowledgement moves on from an isolated coordinator", play: coordinatorReturns(isolation) },
   { name: "an acknowledgement that no other node has is not confirmed", play: unreplicated },
+  { name: "a share leader that cannot reach the coordinator says so, and uses no attempt", play: cutLink },
   { name: "dead letters wait for their topic across restarts", play: deadLettersWait },
   { name: "an offset reset fences the share leader", play: reset },
   { name: "a lock passes to the next member unless it is renewed", play: expiry, broker: SHARE_BROKER }
