@@ -117,7 +117,7 @@ it(
     const signals = tagsOf<PartitionSignal>({
       ...{ Synced: 0, Configure: 0, Retain: 0, ExpireProducers: 0, BatchRejected: 0, AbandonVerification: 0, Write: 0 },
       ...{ Frame: 0, Assign: 0, Promise: 0, Transfer: 0, Disconnected: 0, Recovered: 0, Send: 0, Tick: 0, Event: 0 },
-      ...{ Exited: 0, ProposalEntry: 0, ProducerAges: 0, EntryAcknowledged: 0, ...RESPONSES }
+      ...{ Exited: 0, ProposalEntry: 0, ProducerAges: 0, ReviewStanding: 0, EntryAcknowledged: 0, ...RESPONSES }
     })
     const inputs = [...messages.map((message) => ({ message })), ...signals.map((signal) => ({ signal }))]
     create(scene, "healthy")

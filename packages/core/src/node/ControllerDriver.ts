@@ -136,7 +136,11 @@ export class ControllerDriver {
    * requests (rule 25).
    */
   get lostController(): boolean {
-    return this.#contact.isLost(this.#host.nowMs(), this.#ports.image().offset) || this.cannotFollow
+    return !this.hasSession || this.cannotFollow
+  }
+
+  get hasSession(): boolean {
+    return !this.#contact.isLost(this.#host.nowMs(), this.#ports.image().offset)
   }
 
   /** Whether a full or stalled disk keeps this node's metadata out of date. */

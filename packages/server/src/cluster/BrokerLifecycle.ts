@@ -106,7 +106,9 @@ const listen = Effect.fnUntraced(function* (
     actor.signal({ _tag: "Applied", delta, image, whole })
   )
   const stopWatchingDisk = health.listen(({ kind }) => {
-    if (WRITE_PROBLEMS.includes(kind)) actor.tell({ _tag: "DiskChanged" })
+    if (!WRITE_PROBLEMS.includes(kind)) return
+    actor.tell({ _tag: "DiskChanged" })
+    replication.reviewStandings()
   })
   yield* Effect.addFinalizer(() =>
     Effect.sync(() => {
@@ -122,6 +124,7 @@ const listen = Effect.fnUntraced(function* (
       if (driver.hasReplicaWork) controller.requestRound()
     },
     isIsolated: () => controller.hasFailed || driver.lostController,
+    contact: () => health.contact,
     mayBeDeposed: () => controller.hasFailed || driver.doubtsLeadership,
     awaitLeaders: (topicId) => awaitNodes(controller, START, (reply) => ({ _tag: "AwaitLeaders", topicId, reply })),
     awaitDeletion: (topics) => awaitNodes(controller, STOP, (reply) => ({ _tag: "AwaitDeletion", topics, reply }))

@@ -19,6 +19,7 @@
  * would not know what the old one had been told. From the defect on, the node rejects writes and sends no heartbeats,
  * and all waiting requests end. The other nodes then move its leaderships.
  */
+
 import type { Prng } from "@chronik-effect/core/base/Prng.ts"
 import type { BrokerConfig } from "@chronik-effect/core/config/BrokerConfig.ts"
 import type { MetadataDelta } from "@chronik-effect/core/metadata/MetadataDelta.ts"
@@ -31,6 +32,7 @@ import {
   type ProposalCallback
 } from "@chronik-effect/core/node/ControllerDriver.ts"
 import type { PromiseReply } from "@chronik-effect/core/node/HostedReplica.ts"
+import { ContactWatch } from "@chronik-effect/core/node/Standing.ts"
 import type { OnServing } from "@chronik-effect/core/node/TopicWatch.ts"
 import type { AdminRequest, ControlMessage } from "@chronik-effect/core/peer/PeerMessage.ts"
 import { Cause, Data, Deferred, Effect, Schedule, type Tracer } from "effect"
@@ -155,6 +157,7 @@ export class Controller implements Behavior<ControllerInput, ControllerInput | A
   readonly #elections: PartitionElections
   readonly #requestSpans: AdminRequestSpans
   readonly #sessionMs: number
+  readonly #contactWatch: ContactWatch
   /** The requests that the driver has accepted and not responded to, with their arrival times. */
   readonly #accepted = new Map<Extract<ControllerInput, { readonly _tag: "Request" }> | TopicWait, number>()
   /** Since when this node has been waiting for the controller to confirm it, or to let it stop. */
@@ -180,6 +183,7 @@ export class Controller implements Behavior<ControllerInput, ControllerInput | A
     const settings = controllerSettingsOf(parts.broker, metadata.brokerConfig, host.incarnation, parts.timing)
     this.#parts = parts
     this.#sessionMs = settings.driver.sessionMs
+    this.#contactWatch = new ContactWatch(this.#sessionMs)
     this.#elections = new PartitionElections(parts.spans)
     this.#requestSpans = new AdminRequestSpans(parts.spans)
     const send = (to: number, message: ControlMessage): void => {
@@ -379,8 +383,8 @@ export class Controller implements Behavior<ControllerInput, ControllerInput | A
     const membershipMs = driver.standby.holdsBack(host.nowMs()) ? Number.POSITIVE_INFINITY : participants.nextDeadline()
     this.#alarm.set(Math.min(driver.nextDeadline(), membershipMs, disk.nextDeadline()))
     if (!driver.standby.hasFailed) health.clear({ kind: "controller-failed" })
-    replication.onControllerContact()
     this.#reportContact()
+    replication.onControllerContact()
     this.#publishExtension()
     if (driver.lostController || this.#isLeaving) this.#unconfirmedSinceMicros ??= monotonicMicros()
     else this.#unconfirmedSinceMicros = undefined
@@ -413,7 +417,7 @@ export class Controller implements Behavior<ControllerInput, ControllerInput | A
    */
   #reportContact(): void {
     const { driver } = this
-    const { health, host } = this.#parts
+    const { health, host, replication } = this.#parts
     if (driver.registered) this.#contactDueMs = Math.min(this.#contactDueMs, host.nowMs() + this.#sessionMs)
     if (!driver.lostController) {
       this.#contactDueMs = 0
@@ -421,6 +425,10 @@ export class Controller implements Behavior<ControllerInput, ControllerInput | A
     } else if (driver.cannotFollow) health.raise({ _tag: "no-controller", state: "cannot-follow" })
     else if (!driver.wantsToStop && host.nowMs() >= this.#contactDueMs)
       health.raise({ _tag: "no-controller", state: "no-contact" })
+    const contact = this.#contactWatch.observe(host.nowMs(), driver)
+    if (contact === health.contact) return
+    health.contact = contact
+    replication.reviewStandings()
   }
 
   #publishExtension(): void {

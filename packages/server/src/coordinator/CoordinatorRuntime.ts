@@ -85,8 +85,10 @@ export const makeCoordinatorRuntime = Effect.fnUntraced(function* <Machine, Comm
   yield* watchRestore(() => hostedShards.startAll())
   const unsubscribe = metadata.subscribe((delta) => hostedShards.applied(delta))
   const unfollow = partitions.onLeadership((partition) => hostedShards.leadershipMoved(partition))
+  const unwatch = partitions.onStuck((partition) => hostedShards.stuck(partition))
   yield* Effect.addFinalizer(() =>
     Effect.sync(() => {
+      unwatch()
       unsubscribe()
       unfollow()
       hostedShards.closeAll(ErrorCode.COORDINATOR_NOT_AVAILABLE)
@@ -211,6 +213,8 @@ class HostedShards<Machine, Command, Record, Response> {
       this.#needsReload.add(number)
       return ErrorCode.NOT_COORDINATOR
     }
+    // The shard is waiting for a write, and every request would wait behind it.
+    if (partition?.standing === "blocked" && !partition.isFullyCommitted) return ErrorCode.COORDINATOR_NOT_AVAILABLE
     // Do not start a new shard until the whole log is committed. The previous shard's writes may still be queued or
     // replicating, and a shard that loaded now would miss them.
     if (partition?.isFullyCommitted === false && (!this.#shards.has(number) || this.#needsReload.has(number)))
@@ -250,6 +254,14 @@ class HostedShards<Machine, Command, Record, Response> {
     if (partition.topic !== this.#topic || image?.topicId !== partition.topicId) return
     this.#close(partition.partition, ErrorCode.NOT_COORDINATOR)
     this.#startIfUsed(image, partition.partition)
+  }
+
+  /** Fails the waiting requests with the error that a new request would get, if any. */
+  stuck({ topic, partition }: Partition): void {
+    const hosted = topic === this.#topic ? this.#shards.get(partition) : undefined
+    if (hosted === undefined || hosted.shard.waiting === 0) return
+    const found = this.shardAt(partition)
+    if (typeof found === "number") hosted.shard.rejectWaiting(found)
   }
 
   closeAll(errorCode: ErrorCode): void {

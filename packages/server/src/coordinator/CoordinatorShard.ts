@@ -396,6 +396,11 @@ export class CoordinatorShard<Machine, Command, Record, Response> {
     this.#sweeps = new Sweeps()
     this.#scans = []
     this.#asks.clear()
+    this.rejectWaiting(errorCode)
+  }
+
+  /** Fails the waiting requests. As after a client's timeout, a command that was already decided still takes effect. */
+  rejectWaiting(errorCode: ErrorCode): void {
     const calls = [...this.#calls]
     this.#calls.clear()
     for (const call of calls) call.reject(errorCode)

@@ -3,7 +3,12 @@
  *
  * A node that has lost contact with the controller cannot know whether it still leads any partition. It reports itself
  * as fenced and reports no controller, so that clients switch to the other brokers.
+ *
+ * That is not enough for a client of the old protocol versions. KafkaJS discards a response that lacks a leader or a
+ * coordinator, with its list of brokers, and asks the same node again. A node whose metadata is stale therefore *refers*
+ * such a client to another node, which either serves it or tells it who does.
  */
+import { hasStaleMetadata } from "@chronik-effect/core/node/Standing.ts"
 import { Context, Effect, Layer } from "effect"
 import { NodeConfig } from "../config/NodeConfig.ts"
 import { NodeHealth } from "../observe/NodeHealth.ts"
@@ -19,6 +24,8 @@ export interface ClientView {
   readonly recent: ReadonlyArray<BrokerView>
   /** -1 if there is none. */
   readonly controllerId: number
+  /** The other live brokers if this node's metadata is stale. Otherwise empty, because they would know no more. */
+  readonly referrals: ReadonlyArray<BrokerView>
 }
 
 export interface Failovers {
@@ -52,6 +59,7 @@ export const makeClientView: Effect.Effect<
     )
     const live = all.filter(({ fenced }) => !fenced)
     const recent = all.filter((broker) => !broker.fenced || isJustLost(broker.nodeId))
-    return { all, live, recent, controllerId: isCutOff ? -1 : controllerId(nodeId, live) }
+    const referrals = isCutOff && hasStaleMetadata(health.contact) ? live : []
+    return { all, live, recent, controllerId: isCutOff ? -1 : controllerId(nodeId, live), referrals }
   }
 })

@@ -19,6 +19,7 @@ import type { BrokerConfig } from "@chronik-effect/core/config/BrokerConfig.ts"
 import type { Command } from "@chronik-effect/core/metadata/Command.ts"
 import { type CommandResult, emptyImage, type MetadataImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
 import { decodeSnapshot, encodingSnapshot } from "@chronik-effect/core/metadata/Snapshot.ts"
+import { hasStaleMetadata } from "@chronik-effect/core/node/Standing.ts"
 import { inSlices } from "@chronik-effect/platform/runtime/Slices.ts"
 import { Context, Deferred, Effect, Layer, Queue, Semaphore } from "effect"
 import { Actor } from "../actor/Actor.ts"
@@ -30,6 +31,7 @@ import type { DiskError } from "../io/disk/Disk.ts"
 import { RegistryPort } from "../network/RegistryPort.ts"
 import { type MeasureSet, Measures } from "../observe/Measures.ts"
 import { beginChange, type MetadataChange } from "../observe/MetadataHistory.ts"
+import { NodeHealth } from "../observe/NodeHealth.ts"
 import type { Observability } from "../observe/Observability.ts"
 import { Dependency, FlightRecorder } from "../observe/Recorder.ts"
 import { type Holder, RequestStages } from "../observe/RequestStages.ts"
@@ -44,7 +46,7 @@ import { MetadataLog } from "./MetadataLog.ts"
 import {
   applyEntry,
   describe,
-  type MetadataError,
+  MetadataError,
   type MetadataListener,
   PROPOSE_TIMEOUT_MS,
   State
@@ -110,6 +112,13 @@ export class MetadataStore extends Context.Service<
     Layer.effect(MetadataStore, make(options))
 }
 
+const noController = (outcome: string): Effect.Effect<never, MetadataError> =>
+  Effect.failSync(
+    () => new MetadataError({ reason: "not-leader", message: `This node cannot follow the controller. ${outcome}` })
+  )
+const NO_CONTROLLER = noController("Nothing was changed. Ask another node.")
+const LOST_CONTROLLER = noController("The change may still take effect. Check it on another node.")
+
 const make = Effect.fnUntraced(function* ({ clusterId, listeners, host }: MetadataStoreOptions) {
   const log = yield* MetadataLog
   const config = staticBrokerConfig(yield* NodeConfig, listeners, (yield* RegistryPort)?.url)
@@ -125,6 +134,7 @@ const make = Effect.fnUntraced(function* ({ clusterId, listeners, host }: Metada
   yield* Effect.addFinalizer(() => Effect.sync(() => store.stop("the node is stopping")))
   const shared = host === undefined || log.shared === undefined ? undefined : sharedStoreOf(store, log.shared, host)
   const snapshot = yield* makeSnapshots(state, log, snapshotDue)
+  const health = yield* NodeHealth
   const creations = new Creations()
   const timeout = new GrowingTimeout(PROPOSE_TIMEOUT_MS)
   // Without a leader, more time would only delay the error.
@@ -132,10 +142,17 @@ const make = Effect.fnUntraced(function* ({ clusterId, listeners, host }: Metada
   const propose = (command: Command, givenMs: number | undefined, change: MetadataChange) =>
     Effect.suspend(() => {
       const timeoutMs = givenMs ?? (hasLeader() ? timeout.ms : PROPOSE_TIMEOUT_MS)
-      return Effect.tapError((shared ?? store).propose(command, timeoutMs, change), ({ reason }) => {
+      const proposed = Effect.tapError((shared ?? store).propose(command, timeoutMs, change), ({ reason }) => {
         if (reason === "timeout" && givenMs === undefined && hasLeader()) timeout.expired(timeoutMs)
         return Effect.void
       })
+      const isLong = givenMs !== undefined && givenMs > PROPOSE_TIMEOUT_MS && Number.isFinite(givenMs)
+      if (shared === undefined || !isLong) return proposed
+      // Otherwise a client would wait for its whole timeout, and then ask the same node again.
+      if (!hasStaleMetadata(health.contact))
+        return Effect.raceFirst(proposed, Effect.andThen(health.untilStale, LOST_CONTROLLER))
+      // A fenced node has no session, but can still forward a command.
+      return health.contact === "cut-off" && hasLeader() ? proposed : NO_CONTROLLER
     })
   return MetadataStore.of({
     propose: (command, timeoutMs) =>

@@ -4,12 +4,14 @@
  *
  * The list is in memory. A component whose condition outlasts a restart raises it again at startup.
  */
+
 import { rethrowAssertion } from "@chronik-effect/core/base/Assert.ts"
 import { type ConditionCode, type ConditionReason, conditionOf } from "@chronik-effect/core/conditions/Conditions.ts"
 import type { ProblemReason } from "@chronik-effect/core/conditions/ProblemConditions.ts"
 import { isProblemKind, type Problem, type ProblemKind, WRITE_PROBLEMS } from "@chronik-effect/core/model/Problem.ts"
 import type { Reason, ReasonOf } from "@chronik-effect/core/model/Reason.ts"
-import { Context, Effect, type Scope } from "effect"
+import { type Contact, hasStaleMetadata } from "@chronik-effect/core/node/Standing.ts"
+import { Context, Effect, Latch, type Scope } from "effect"
 
 export type ProblemListener = (problem: Problem, change: "reported" | "cleared") => void
 
@@ -59,8 +61,23 @@ export class ProblemList {
   readonly #listeners = new Set<ProblemListener>()
   /** Whether a cluster node has yet to catch up after its start (`core/node/CatchUp`). Once false, it stays false. */
   isCatchingUp = false
+  #contact: Contact = "kept"
+  readonly #stale = Latch.makeUnsafe(false)
+  /** Completes while the node `hasStaleMetadata`. */
+  readonly untilStale: Effect.Effect<void> = this.#stale.await
   #expiringBytes: number | undefined
   #full: ReasonOf<ProblemReason, "disk-full"> | undefined
+
+  /** As of the controller actor's latest round. A standalone node is its own controller. */
+  get contact(): Contact {
+    return this.#contact
+  }
+
+  set contact(contact: Contact) {
+    this.#contact = contact
+    if (hasStaleMetadata(contact)) this.#stale.openUnsafe()
+    else this.#stale.closeUnsafe()
+  }
 
   /** What the recent changes of retention will delete from the disk. The conditions about disk space show it. */
   get expiringBytes(): number | undefined {

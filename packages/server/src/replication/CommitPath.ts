@@ -4,8 +4,10 @@
  *
  * Only the partition's actor calls the methods that change state.
  */
+
 import type { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import type { ReplicaInput } from "@chronik-effect/core/node/HostedReplica.ts"
+import type { Standing } from "@chronik-effect/core/node/Standing.ts"
 import type { Deferred, Effect } from "effect"
 import type { Restart } from "../actor/Supervisor.ts"
 import type { Append, AppendFailed, AppendWait, QueueReason } from "./Append.ts"
@@ -15,18 +17,16 @@ import type { QueuedWrite } from "./ReplicaWriter.ts"
 export type DeletionReply = Deferred.Deferred<number, AppendFailed>
 
 /** The signals that only a replicated partition receives. */
-export type ReplicaSignal = ReplicaInput<Uint8Array> | QueuedWrite
+export type ReplicaSignal = ReplicaInput<Uint8Array> | QueuedWrite | { readonly _tag: "ReviewStanding" }
 
 export interface CommitPath {
   /** What happens to the partition's actor after a defect. */
   readonly restart: Restart
   /** Whether this node is the leader. Only the leader accepts records. */
   readonly isLeader: boolean
-  /**
-   * Whether this node is a follower that can serve committed records (KIP-392). False while it is isolated from the
-   * cluster, because its readers would wait for records that other replicas have long had.
-   */
+  /** Whether this node is a follower, which may serve committed records too (KIP-392). */
   readonly isFollower: boolean
+  readonly standing: Standing
   /** The latest leader epoch known on this node, regardless of which node leads. */
   readonly epoch: number
   /** The epoch that a new batch is written in. */

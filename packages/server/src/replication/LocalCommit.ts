@@ -12,6 +12,8 @@ export class LocalCommit implements CommitPath {
   readonly restart = "never"
   readonly isLeader = true
   readonly isFollower = false
+  /** Clients have no other node to go to, so their writes wait for a stalled disk. */
+  readonly standing = "leading"
   readonly isEpochCommitted = true
   readonly isIsolated = false
   readonly mayBeDeposed = false

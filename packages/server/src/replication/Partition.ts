@@ -21,6 +21,7 @@ import type { Arrivals } from "@chronik-effect/core/log/Arrivals.ts"
 import { hasRecords, type Tier } from "@chronik-effect/core/metadata/Tiers.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { failureFromDefect } from "@chronik-effect/core/node/ReplicaFailure.ts"
+import { knowsEnd, type Standing } from "@chronik-effect/core/node/Standing.ts"
 import type { ReadableBytes } from "@chronik-effect/core/purgatory/ByteWait.ts"
 import { HEADER_BYTES } from "@chronik-effect/core/record/RecordBatch.ts"
 import { Cause, Deferred, Effect, Exit } from "effect"
@@ -145,6 +146,7 @@ class PartitionBehavior implements Behavior<PartitionMessage, PartitionSignal> {
       case "Configure":
         if ((signal.config.leaderEpoch ?? -1) > state.config.leaderEpoch) state.epochStartMs = state.nowMillis()
         state.config = { ...state.config, ...signal.config }
+        if (signal.config.inSyncReplicas !== undefined) this.#commit.onSignal?.({ _tag: "ReviewStanding" }, nowMicros)
         // A new leader epoch may end a fetch. New settings do not.
         return signal.config.leaderEpoch === undefined ? undefined : state.wakeReaders()
       case "Retain":
@@ -292,6 +294,13 @@ export class Partition {
   get follows(): boolean {
     return this.#commit.isFollower
   }
+  get standing(): Standing {
+    return this.#commit.standing
+  }
+  /** Whether this node leads, and has no reason to think that another one has taken over. */
+  get serves(): boolean {
+    return this.leads && knowsEnd(this.standing)
+  }
   get epoch(): number {
     return this.#commit.epoch
   }
@@ -300,6 +309,10 @@ export class Partition {
   }
   get isIsolated(): boolean {
     return this.#commit.isIsolated
+  }
+  /** Whether another node may have become the leader, and have longer logs than this one. */
+  get mayBeDeposed(): boolean {
+    return this.replicas > 1 && this.#commit.mayBeDeposed
   }
   get lacksReplicas(): boolean {
     return this.#commit.lacksReplicas

@@ -86,6 +86,7 @@ export class PartitionRegistry {
   readonly byName = new Map<string, HostedTopic>()
   readonly byId = new Map<string, HostedTopic>()
   readonly leadershipListeners = new Set<(partition: Partition) => void>()
+  readonly stuckListeners = new Set<(partition: Partition) => void>()
   /** The number of partitions opened since startup. */
   created = 0
   /** Waiters for topics that are in the metadata image but not here yet, by topic id. */

@@ -5,10 +5,19 @@
  * It is also the state machine's shell. `deliver` turns each input from `HostedReplicas` into a signal, so the state
  * machine runs only inside the actor. `ReplicaWriter` applies its writes, and `FollowerReads` reads for its followers.
  */
+
 import { assert } from "@chronik-effect/core/base/Assert.ts"
+import type { PartitionImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import type { HostedReplica, LogRead, ReplicaInput, ReplicaShell } from "@chronik-effect/core/node/HostedReplica.ts"
 import type { ReplicaFailure } from "@chronik-effect/core/node/ReplicaFailure.ts"
+import {
+  type Contact,
+  knowsEnd,
+  type Standing,
+  type StandingFacts,
+  standingOf
+} from "@chronik-effect/core/node/Standing.ts"
 import type { AppendRequest } from "@chronik-effect/core/replication/AppendRequest.ts"
 import type { Discard, ReplicaWrite, SaveState } from "@chronik-effect/core/replication/Output.ts"
 import type { SendPlan } from "@chronik-effect/core/replication/SendPlan.ts"
@@ -37,9 +46,15 @@ export interface ReplicaParts extends WriterParts, ReadParts {
   readonly saved?: SavedRecords
   /** Returns whether the partition can commit only if replicas with a full disk take part. */
   readonly needsFullReplicas: (topicId: string, partition: number) => boolean
+  /** Returns whether the partition's other replicas are a healthy majority. */
+  readonly isWritableElsewhere: (topicId: string, partition: number) => boolean
+  /** Returns whether a follower is in sync and connected to its leader, or has no leader that could get ahead of it. */
+  readonly keepsUp: (partition: PartitionImage) => boolean
   /** Called when this node has committed its epoch as the leader, with the duration of the takeover. */
   readonly tookOver: (partition: Partition, takeoverMicros: number) => void
   readonly deposed: (partition: Partition) => void
+  /** Called when the leader of an internal partition is `blocked` or `cut-off`. */
+  readonly stuck: (partition: Partition) => void
   readonly drop: (partition: Partition, at: number) => void
 }
 
@@ -50,7 +65,7 @@ const REJECTIONS = {
   "no-majority": ErrorCode.NOT_ENOUGH_REPLICAS
 } as const
 
-export class PartitionReplica implements CommitPath, ReplicaShell<Uint8Array>, ReadingReplica {
+export class PartitionReplica implements CommitPath, ReplicaShell<Uint8Array>, ReadingReplica, StandingFacts {
   /** A broken replica must keep following the metadata, so that it can be reported and replaced. */
   readonly restart = withBackoff
   readonly partition: Partition
@@ -89,7 +104,10 @@ export class PartitionReplica implements CommitPath, ReplicaShell<Uint8Array>, R
     return this.#hosted.replica.role === "leader"
   }
   get isFollower(): boolean {
-    return this.#hosted.replica.role === "follower" && !this.isIsolated
+    return this.#hosted.replica.role === "follower"
+  }
+  get standing(): Standing {
+    return standingOf(this)
   }
   get epoch(): number {
     return Math.max(this.#state.config.leaderEpoch, this.appendEpoch)
@@ -109,6 +127,28 @@ export class PartitionReplica implements CommitPath, ReplicaShell<Uint8Array>, R
   }
   get heldByAll(): number {
     return this.#hosted.replica.heldByAll
+  }
+
+  // --- StandingFacts
+
+  get contact(): Contact {
+    return this.#parts.node.controller.contact()
+  }
+  get isOnlyReplica(): boolean {
+    return this.#state.config.replicas === 1
+  }
+  get hasQuorum(): boolean {
+    const { topicId, partition, internal } = this.partition
+    if (this.#state.wal.problem() === "stalled" && !this.#parts.isWritableElsewhere(topicId, partition)) return false
+    const reason = this.#hosted.replica.rejection(true)
+    if (reason !== "not-enough-replicas" && reason !== "no-majority") return true
+    // Full replicas still store the records that free their space.
+    return internal && this.#parts.needsFullReplicas(topicId, partition)
+  }
+  get receivesRecords(): boolean {
+    const { replica, partitionImage } = this.#hosted
+    if (replica.stopped || this.#state.wal.problem() !== undefined) return false
+    return partitionImage !== undefined && this.#parts.keepsUp(partitionImage)
   }
 
   matchOffsetOf(node: number): number {
@@ -139,7 +179,8 @@ export class PartitionReplica implements CommitPath, ReplicaShell<Uint8Array>, R
     const isHealthy = usesReserves || this.#state.wal.problem() === undefined
     const isIsolated = reason === undefined && this.isIsolated
     // The append waits if it may be accepted shortly. See `Pause`.
-    if (reason !== "parked" && !(isIsolated && isHealthy)) this.#pause.end()
+    const mayPause = reason === "parked" || (isIsolated && isHealthy)
+    if (!mayPause || this.contact === "cut-off") this.#pause.end()
     else if (!isInternal && this.#pause.mayWait()) return isIsolated ? "no-controller" : "leadership-transfer"
     if (reason === "not-leader") return ErrorCode.NOT_LEADER_OR_FOLLOWER
     // An append must not overtake the state machine's writes that are waiting for space.
@@ -148,7 +189,8 @@ export class PartitionReplica implements CommitPath, ReplicaShell<Uint8Array>, R
     this.#state.noteRejected(bytes, start)
     if (!isHealthy) return ErrorCode.KAFKA_STORAGE_ERROR
     // The missing majority may have elected another leader, and only this error makes clients look for it.
-    if (reason === undefined || (reason === "no-majority" && this.isIsolated)) return ErrorCode.NOT_LEADER_OR_FOLLOWER
+    if (reason === undefined || (reason === "no-majority" && this.isIsolated) || this.standing === "cut-off")
+      return ErrorCode.NOT_LEADER_OR_FOLLOWER
     return REJECTIONS[reason]
   }
 
@@ -226,9 +268,27 @@ export class PartitionReplica implements CommitPath, ReplicaShell<Uint8Array>, R
 
   onSignal(signal: ReplicaSignal, nowMicros: number): void {
     if (signal._tag === "Write") return this.#writer.run(signal)
+    if (signal._tag === "ReviewStanding") return this.#reviewStanding()
     if (signal._tag === "EntryAcknowledged") this.#record(signal.from.node, signal.entry.endOffset, nowMicros)
     else if (signal._tag === "Acknowledgement") this.#record(signal.from.node, signal.verified.offset, nowMicros)
     this.#parts.node.hostedReplicas.step(this.#hosted, signal, this.#parts.msAt(nowMicros))
+  }
+
+  /** Ends the requests that this replica's standing no longer lets it hold. */
+  #reviewStanding(): void {
+    const { standing } = this
+    if (this.contact === "cut-off") this.#pause.wake()
+    if (!knowsEnd(standing)) this.#state.wakeReaders()
+    if (standing !== "blocked" && standing !== "cut-off") return
+    // The batches stay in the log, and may still commit. A coordinator must then replay them, so it keeps waiting for
+    // its own, and fails its clients' requests instead.
+    if (this.partition.internal) return this.#parts.stuck(this.partition)
+    const errorCode =
+      standing === "blocked" ? ErrorCode.NOT_ENOUGH_REPLICAS_AFTER_APPEND : ErrorCode.NOT_LEADER_OR_FOLLOWER
+    this.#state.waiters.failAll(errorCode)
+    if (this.#state.wal.problem() === "stalled") this.#state.localWaiters.failAll(errorCode)
+    // A deletion needs only a majority, which full replicas can be part of.
+    if (standing === "cut-off") this.#failDeletions(errorCode)
   }
 
   /** Stores an acknowledgement in the flight recorder, before the state machine can respond to a client. */
@@ -325,6 +385,8 @@ export class PartitionReplica implements CommitPath, ReplicaShell<Uint8Array>, R
     const { lacksReplicas } = this.#hosted.replica
     const { inSyncReplicas, replicas } = this.#state.config
     this.#state.committed(offset, lacksReplicas ? ErrorCode.NOT_ENOUGH_REPLICAS_AFTER_APPEND : ErrorCode.NONE)
+    // Followers can commit a record before the local disk has it, and a commit satisfies every acks level.
+    if (this.#state.localWaiters.size > 0) this.#state.localWaiters.completeBelow(offset)
     if (inSyncReplicas < replicas) this.#writer.persistHighWatermark()
   }
 

@@ -46,7 +46,7 @@ export class PartitionState {
   readonly expectedRetries = new ExpectedRetries()
   /** The appends that wait for the high watermark. */
   readonly waiters: WaiterQueue<Append>
-  /** The acks=1 appends of a replicated partition, which wait only for this node's disk. */
+  /** The acks=1 appends of a replicated partition, which wait for this node's disk or the commit, whichever is first. */
   readonly localWaiters: WaiterQueue<Append>
   config: PartitionConfig
   /** In a cluster, the replica state machine's watermarks replace the initial ones. */

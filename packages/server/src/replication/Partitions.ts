@@ -32,11 +32,17 @@ export class Partitions extends Context.Service<
     readonly findById: (topicId: string, partition: number) => Partition | undefined
     /**
      * Returns the partition if this node leads it. Otherwise returns an error code: the partition has another leader,
-     * or is unknown.
+     * may have one because this node is cut off, or is unknown.
      */
     readonly serving: (topic: string, partition: number) => Partition | ErrorCode
     readonly servingById: (topicId: string, partition: number) => Partition | ErrorCode
-    /** Like `serving`, but for readers of committed records, which may also fetch from a follower. */
+    /**
+     * Like `serving`, but also returns a leader that is cut off. It rejects a producer's batch itself, so that it can keep
+     * later batches from overtaking the retry.
+     */
+    readonly leading: (topic: string, partition: number) => Partition | ErrorCode
+    readonly leadingById: (topicId: string, partition: number) => Partition | ErrorCode
+    /** Returns any leader or follower, for readers of committed records. Its `standing` says what it may tell them. */
     readonly readable: (topic: string, partition: number) => Partition | ErrorCode
     readonly readableById: (topicId: string, partition: number) => Partition | ErrorCode
     /**
@@ -45,6 +51,8 @@ export class Partitions extends Context.Service<
      * Returns a function that unsubscribes.
      */
     readonly onLeadership: (listener: (partition: Partition) => void) => () => void
+    /** Like `onLeadership`, for an internal partition whose leader cannot commit, so that its writes may wait for long. */
+    readonly onStuck: (listener: (partition: Partition) => void) => () => void
     readonly knows: (topic: string) => boolean
     readonly knowsId: (topicId: string) => boolean
     /** Undefined on a standalone node. */
@@ -57,33 +65,45 @@ export class Partitions extends Context.Service<
   }
 >()("chronik/Partitions") {}
 
-const servingOf = (
-  topic: HostedTopic | undefined,
-  number: number,
-  unknown: ErrorCode,
-  orFollower = false
-): Partition | ErrorCode => {
-  if (topic === undefined) return unknown
-  const partition = topic.partitions[number]
-  if (partition?.leads === true || (orFollower && partition?.follows === true)) return partition
-  const exists = Number.isInteger(number) && number >= 0 && number < topic.count
-  return exists ? ErrorCode.NOT_LEADER_OR_FOLLOWER : ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
-}
+const lookupIn =
+  (topics: ReadonlyMap<string, HostedTopic>, unknown: ErrorCode) =>
+  (accepts: (partition: Partition) => boolean) =>
+  (key: string, number: number): Partition | ErrorCode => {
+    const topic = topics.get(key)
+    if (topic === undefined) return unknown
+    const partition = topic.partitions[number]
+    if (partition !== undefined && accepts(partition)) return partition
+    const exists = Number.isInteger(number) && number >= 0 && number < topic.count
+    return exists ? ErrorCode.NOT_LEADER_OR_FOLLOWER : ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
+  }
+
+const serves = (partition: Partition): boolean => partition.serves
+const leads = (partition: Partition): boolean => partition.leads
+const hasRole = (partition: Partition): boolean => partition.leads || partition.follows
+
+const subscriptionTo =
+  <Listener>(listeners: Set<Listener>) =>
+  (listener: Listener): (() => void) => {
+    listeners.add(listener)
+    return () => void listeners.delete(listener)
+  }
 
 export const serviceOf = (registry: PartitionRegistry, replication: Replication | undefined): Partitions["Service"] => {
-  const { byName, byId, leadershipListeners } = registry
+  const { byName, byId } = registry
+  const named = lookupIn(byName, ErrorCode.UNKNOWN_TOPIC_OR_PARTITION)
+  const identified = lookupIn(byId, ErrorCode.UNKNOWN_TOPIC_ID)
   return {
     find: (topic, partition) => byName.get(topic)?.partitions[partition],
     findById: (topicId, partition) => byId.get(topicId)?.partitions[partition],
-    serving: (topic, partition) => servingOf(byName.get(topic), partition, ErrorCode.UNKNOWN_TOPIC_OR_PARTITION),
-    servingById: (topicId, partition) => servingOf(byId.get(topicId), partition, ErrorCode.UNKNOWN_TOPIC_ID),
-    readable: (topic, partition) => servingOf(byName.get(topic), partition, ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, true),
-    readableById: (topicId, partition) => servingOf(byId.get(topicId), partition, ErrorCode.UNKNOWN_TOPIC_ID, true),
+    serving: named(serves),
+    servingById: identified(serves),
+    leading: named(leads),
+    leadingById: identified(leads),
+    readable: named(hasRole),
+    readableById: identified(hasRole),
     replication,
-    onLeadership: (listener) => {
-      leadershipListeners.add(listener)
-      return () => void leadershipListeners.delete(listener)
-    },
+    onLeadership: subscriptionTo(registry.leadershipListeners),
+    onStuck: subscriptionTo(registry.stuckListeners),
     knows: (topic) => byName.has(topic),
     knowsId: (topicId) => byId.has(topicId),
     awaitServing: (topicId) =>

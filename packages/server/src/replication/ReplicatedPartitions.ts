@@ -7,6 +7,7 @@ import { reassignmentBytesPerSecond } from "@chronik-effect/core/config/Reassign
 import { topicSettings } from "@chronik-effect/core/config/TopicSettings.ts"
 import { intakeShare } from "@chronik-effect/core/metadata/IntakeShare.ts"
 import type { MetadataImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
+import { NO_NODE } from "@chronik-effect/core/metadata/ReassignmentState.ts"
 import { isTiered } from "@chronik-effect/core/metadata/Tiers.ts"
 import { isWritableWithout, needsFullReplicas } from "@chronik-effect/core/metadata/UnhealthyNodes.ts"
 import { OFFSETS_TOPIC } from "@chronik-effect/core/model/TopicRoles.ts"
@@ -70,7 +71,7 @@ const portsOf = (registry: PartitionRegistry, parts: () => ReplicaParts): Replic
 })
 
 /** What the registry does when a replica gains or loses its leadership, or leaves this node. */
-const eventsOf = (registry: PartitionRegistry): Pick<ReplicaParts, "tookOver" | "deposed" | "drop"> => {
+const eventsOf = (registry: PartitionRegistry): Pick<ReplicaParts, "tookOver" | "deposed" | "stuck" | "drop"> => {
   const { measures, steps, stores } = registry.parts
   const announce = (partition: Partition): void => {
     for (const listener of registry.leadershipListeners) listener(partition)
@@ -84,6 +85,9 @@ const eventsOf = (registry: PartitionRegistry): Pick<ReplicaParts, "tookOver" | 
     deposed: (partition) => {
       steps.deposed(partition)
       announce(partition)
+    },
+    stuck: (partition) => {
+      for (const listener of registry.stuckListeners) listener(partition)
     },
     drop: (partition, at) => {
       if (!registry.remove(partition)) stores.drop(partition.store, at)
@@ -106,6 +110,21 @@ const fullReplicasCheck =
     if (topic === undefined || partition === undefined) return false
     return needsFullReplicas(image.brokers, partition, topicSettings(topic, metadata.brokerConfig()).minInsyncReplicas)
   }
+
+/** What a replica's `Standing` needs to know about the other nodes. */
+const otherNodesOf = (
+  self: number,
+  metadata: MetadataStore["Service"],
+  peers: Peers["Service"]
+): Pick<ReplicaParts, "isWritableElsewhere" | "keepsUp"> => ({
+  isWritableElsewhere: (topicId, index) => {
+    const image = metadata.image()
+    const partition = image.topicById(topicId)?.partitions[index]
+    return partition !== undefined && isWritableWithout(image.brokers, partition, (node) => node === self)
+  },
+  keepsUp: ({ leader, isr }) =>
+    leader === NO_NODE || leader === self || (isr.includes(self) && peers.isConnected(leader))
+})
 
 /**
  * Selects the commits for which a full follower uses its reserve. A tiered log frees space only through a leader that has
@@ -130,6 +149,7 @@ const make = Effect.fnUntraced(function* (host: ReplicationHost) {
   const watermarks = broker.text("replica.selector.class") ? {} : UNREAD_FOLLOWERS
   const recorder = yield* FlightRecorder
   const { msAt, replicas } = yield* ClusterTiming
+  const peers = yield* Peers
   const history = new CatchUpThrottle()
   const writes = new ReplicaWrites(wal, yield* Queue.unbounded<void>(), () => replication.wake())
   const noteCopy = yield* startProducerAges((topicId, index) => registry.byId.get(topicId)?.partitions[index])
@@ -145,13 +165,14 @@ const make = Effect.fnUntraced(function* (host: ReplicationHost) {
   )
   const replication: Replication = new Replication({
     host,
-    peers: yield* Peers,
+    peers,
     proposer,
     spawn,
     frames,
     recorder,
     options: { ...defaultReplicaOptions, firstProbeDelayMs, ...watermarks, ...replicas, lagTimeMaxMs },
     image: metadata.image(),
+    partitions: () => registry.all(),
     warn: (message) => fork(Effect.logWarning(message)),
     report: (message) => fork(Effect.logError(message)),
     ports: portsOf(registry, () => parts)
@@ -169,6 +190,7 @@ const make = Effect.fnUntraced(function* (host: ReplicationHost) {
     needsFullReplicas: fullReplicasCheck(metadata),
     saved: yield* makeSavedRecords(stores.context, writes, frames),
     throttle: yield* makeThrottle(host),
+    ...otherNodesOf(host.node, metadata, peers),
     ...eventsOf(registry)
   }
   yield* writes.run

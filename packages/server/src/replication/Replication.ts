@@ -14,6 +14,7 @@ import type { MetadataImage, TopicImage } from "@chronik-effect/core/metadata/Me
 import { appendProblem } from "@chronik-effect/core/node/AppendCheck.ts"
 import { HostedReplicas, type HostedReplicasPorts } from "@chronik-effect/core/node/HostedReplicas.ts"
 import type { NodeHost } from "@chronik-effect/core/node/NodeHost.ts"
+import type { Contact } from "@chronik-effect/core/node/Standing.ts"
 import { ownedAppendRequest } from "@chronik-effect/core/peer/ReplicaCodec.ts"
 import type { AppendRequest } from "@chronik-effect/core/replication/AppendRequest.ts"
 import type { ReplicaOptions } from "@chronik-effect/core/replication/Assignment.ts"
@@ -26,6 +27,7 @@ import type { Recorder } from "../observe/Recorder.ts"
 import type { Peers } from "../peer/Peers.ts"
 import type { AppendQueue } from "./AppendQueue.ts"
 import type { BatchProposer, ProposerMessage, QuorumMessage } from "./BatchProposer.ts"
+import type { Partition } from "./Partition.ts"
 import type { PartitionReplica } from "./PartitionReplica.ts"
 import { type Pause, wakeAll } from "./Pause.ts"
 import { Replicator, type ReplicatorMessage } from "./Replicator.ts"
@@ -49,6 +51,8 @@ export interface ControllerLink {
    * its state machines (rule 25).
    */
   readonly isIsolated: () => boolean
+  /** For what clients are told. Unlike `isIsolated`, it changes only between two rounds of the controller actor. */
+  readonly contact: () => Contact
   /** Whether other nodes may already lead this node's partitions, although it is not considered isolated yet. */
   readonly mayBeDeposed: () => boolean
   /** Completes when all partitions of the topic are served by their leaders, on any node (rule 24). */
@@ -61,6 +65,7 @@ export interface ControllerLink {
 const NOT_STARTED: ControllerLink = {
   reportsChanged: () => {},
   isIsolated: () => false,
+  contact: () => "kept",
   mayBeDeposed: () => false,
   awaitLeaders: () => Effect.void,
   awaitDeletion: () => Effect.void
@@ -75,6 +80,7 @@ export interface ReplicationParts {
   readonly recorder: Recorder
   readonly options: ReplicaOptions
   readonly image: MetadataImage
+  readonly partitions: () => Iterable<Partition>
   readonly warn: (message: string) => void
   readonly report: (message: string) => void
   readonly ports: Omit<HostedReplicasPorts<Uint8Array, PartitionReplica>, "send" | "reaches" | "replicate">
@@ -84,6 +90,7 @@ export interface ReplicationParts {
 const PROPOSALS_REVISION = 1
 
 const WAKE = { _tag: "Wake" } as const
+const REVIEW = { _tag: "ReviewStanding" } as const
 
 export class Replication {
   readonly hostedReplicas: HostedReplicas<Uint8Array, PartitionReplica>
@@ -156,6 +163,7 @@ export class Replication {
   disconnected(peer: number): void {
     this.#peersWithDamage.delete(peer)
     this.#tell({ _tag: "Disconnected", peer })
+    this.reviewStandings()
   }
 
   exited(peer: number): void {
@@ -170,13 +178,21 @@ export class Replication {
     if (delta === undefined) hostedReplicas.restored(image)
     else hostedReplicas.applied(image, delta)
     hostedReplicas.handleEvents()
-    if (delta?.brokersChanged !== false) this.#updateReplicators(image)
+    if (delta?.brokersChanged !== false) {
+      this.#updateReplicators(image)
+      this.reviewStandings()
+    }
     this.wake()
   }
 
   /** Lets the batch proposer process the state machines' outputs in this tick. Call it after giving them input. */
   wake(): void {
     if (!this.#isRoundDue) this.#tell(WAKE)
+  }
+
+  /** Ends the requests that wait in vain. Call it after a change to the node that can lower a replica's `Standing`. */
+  reviewStandings(): void {
+    for (const { actor } of this.#parts.partitions()) actor.signal(REVIEW)
   }
 
   /** Called on contact with the controller. Resumes the appends that were waiting for it. */

@@ -59,7 +59,7 @@ export class PartitionLog implements ShareLog {
 
   get isCurrent(): boolean {
     const { source } = this
-    return source.leads && source.epoch === this.leaderEpoch && source.closedWith === ErrorCode.NONE
+    return source.serves && source.epoch === this.leaderEpoch && source.closedWith === ErrorCode.NONE
   }
   get isReady(): boolean {
     return this.source.isEpochCommitted && !this.source.settings.isRestoring

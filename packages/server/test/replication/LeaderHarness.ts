@@ -1,8 +1,10 @@
 /** The leader of a replicated partition, with its real state machine and log, and without peers. Tests only. */
+
 import type { Command } from "@chronik-effect/core/metadata/Command.ts"
 import { emptyImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
 import { replay } from "@chronik-effect/core/metadata/Replay.ts"
 import { HostedReplicas } from "@chronik-effect/core/node/HostedReplicas.ts"
+import type { Contact } from "@chronik-effect/core/node/Standing.ts"
 import { type Assignment, defaultReplicaOptions } from "@chronik-effect/core/replication/Assignment.ts"
 import { Recorder } from "@chronik-effect/server/observe/Recorder.ts"
 import { CatchUpThrottle } from "@chronik-effect/server/replication/CatchUpThrottle.ts"
@@ -59,6 +61,9 @@ export const assignment: Assignment = {
 const makeWorld = () => ({
   cutOff: false,
   doubted: false,
+  contact: "kept" as Contact,
+  keepsUp: true,
+  isWritableElsewhere: false,
   needsFullReplicas: false,
   roles: [] as Array<string>,
   waiting: new Waiting(),
@@ -89,12 +94,16 @@ export const lead = (waitMsMax: number) =>
     const controller = {
       reportsChanged: nothing,
       isIsolated: () => world.cutOff,
+      contact: () => world.contact,
       mayBeDeposed: () => world.doubted,
       awaitLeaders: () => Effect.void,
       awaitDeletion: () => Effect.void
     }
     const parts: ReplicaParts = {
       needsFullReplicas: () => world.needsFullReplicas,
+      isWritableElsewhere: () => world.isWritableElsewhere,
+      keepsUp: () => world.keepsUp,
+      stuck: () => world.roles.push("stuck"),
       node: {
         hostedReplicas,
         controller,

@@ -45,6 +45,9 @@ const replicaOn = (world: World, readable: () => void = () => {}) =>
     yield* writes.run
     const parts: ReplicaParts = {
       needsFullReplicas: () => false,
+      isWritableElsewhere: () => false,
+      keepsUp: () => true,
+      stuck: () => {},
       node: { pauses: new Set() } as ReplicaParts["node"],
       pauseMsMax: 0,
       msAt: (micros: number) => micros / 1000,

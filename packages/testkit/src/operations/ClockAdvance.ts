@@ -119,7 +119,12 @@ const finishRequests = Effect.fnUntraced(function* (harness: Harness) {
   }
   // Each replica compacts for itself, and only up to the high watermark that it knows.
   for (const follower of replicas.filter(isCompacted)) {
-    yield* awaitCommitted(harness, follower, committed.get(logKey(follower)) ?? 0, () => follower.follows)
+    yield* awaitCommitted(
+      harness,
+      follower,
+      committed.get(logKey(follower)) ?? 0,
+      () => follower.follows && !follower.isIsolated
+    )
   }
 })
 

@@ -51,6 +51,7 @@ import { TieredLogs } from "../../replication/TieredLogs.ts"
 import { BUFFERS_KEPT } from "../../storage/segment/SegmentFileBuffers.ts"
 import { Wal } from "../../storage/wal/Wal.ts"
 import { makeRecordAccess } from "../access/RecordAccess.ts"
+import { makeCurrentLeaders } from "../request/CurrentLeaders.ts"
 import type { HotHandler } from "../request/Handler.ts"
 import { makeCatchUp } from "../request/MetadataCatchUp.ts"
 import { bodyOf } from "../request/RequestBody.ts"
@@ -97,7 +98,8 @@ const SESSION_SLOTS = "max.incremental.fetch.session.cache.slots"
 
 export const make = Effect.gen(function* () {
   const clock = yield* Effect.clockWith(Effect.succeed)
-  const { broker, archive } = yield* NodeConfig
+  const config = yield* NodeConfig
+  const { broker, archive } = config
   const context = yield* Effect.context<Scope.Scope>()
   const random = new Prng(clock.currentTimeMillisUnsafe())
   const sessions = new FetchSessions(broker.integer(SESSION_SLOTS), SESSION_EVICTION_MS, () => random.uint32() >>> 1)
@@ -123,8 +125,9 @@ export const make = Effect.gen(function* () {
     measures: yield* Measures,
     recorder: yield* FlightRecorder,
     image,
+    leadersFor: yield* makeCurrentLeaders,
     access: yield* makeRecordAccess,
-    closestIn: closestReplicas(broker, image),
+    closestIn: closestReplicas(config, image),
     responseBytesMax: Math.min(broker.integer("fetch.max.bytes"), RESPONSE_BYTES_MAX),
     runFork: (effect) => void Effect.runForkWith(context)(Effect.forkScoped(effect))
   }

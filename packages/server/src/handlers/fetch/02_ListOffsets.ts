@@ -197,8 +197,13 @@ const listOne = (
   const end = isolationLevel === READ_COMMITTED ? partition.lastStableOffset : partition.highWatermark
   const nothing = found(partition, -1, -1, -1)
   // A new leader does not yet know how far the previous leaders had committed (KIP-207).
-  const notAvailable = rejected(requested.partitionIndex, ErrorCode.OFFSET_NOT_AVAILABLE)
-  const isEndKnown = partition.isEpochCommitted || isDebugging
+  // One that is cut off does not know how far its successor has.
+  const { serves } = partition
+  const notAvailable = rejected(
+    requested.partitionIndex,
+    serves ? ErrorCode.OFFSET_NOT_AVAILABLE : ErrorCode.NOT_LEADER_OR_FOLLOWER
+  )
+  const isEndKnown = (serves && partition.isEpochCommitted) || isDebugging
   const tier = hasRecords(partition.tier) ? partition.tier : undefined
   switch (timestamp) {
     case LATEST:

@@ -36,7 +36,7 @@ export const make = Effect.gen(function* () {
     if (partition.leads && partition.settings.isRestoring) return rejected(ErrorCode.OFFSET_NOT_AVAILABLE)
     const stale = leaderEpochError(requested.currentLeaderEpoch, partition.epoch)
     if (stale !== ErrorCode.NONE) return rejected(stale)
-    if (!partition.leads) return rejected(ErrorCode.NOT_LEADER_OR_FOLLOWER)
+    if (!partition.serves) return rejected(ErrorCode.NOT_LEADER_OR_FOLLOWER)
     const found = endOfEpoch(partition, requested.leaderEpoch)
     return {
       partition: requested.partition,

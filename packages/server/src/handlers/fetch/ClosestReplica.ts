@@ -5,35 +5,48 @@
  * As in Kafka, `replica.selector.class` enables this. It takes Kafka's class name, so that existing configurations
  * work. No other selector is supported.
  */
-import type { BrokerConfig } from "@chronik-effect/core/config/BrokerConfig.ts"
 import type { MetadataImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
+import type { NodeConfig } from "../../config/NodeConfig.ts"
 import type { Partition } from "../../replication/Partition.ts"
 
 const BY_RACK = "org.apache.kafka.common.replica.RackAwareReplicaSelector"
 
-/** Returns the node to read from instead of this one, or -1. A follower asks only for offsets below its local start. */
+/** Returns the node to read from instead of this one, or -1. A follower asks only if it cannot serve the offset. */
 type Closest = (partition: Partition, offset: number) => number
 
 const leader: Closest = () => -1
 
 /** Returns a function that creates the selector for a client's rack. */
-export const closestReplicas = (broker: BrokerConfig, image: () => MetadataImage): ((rack: string) => Closest) => {
+export const closestReplicas = (
+  { broker, nodeId }: NodeConfig["Service"],
+  image: () => MetadataImage
+): ((rack: string) => Closest) => {
   if (broker.text("replica.selector.class") !== BY_RACK) return () => leader
-  return (rack) => (rack === "" ? leader : (partition, offset) => closest(image(), partition, offset, rack))
+  return (rack) => {
+    if (rack === "") return leader
+    return (partition, offset) => {
+      const node = closest(image(), partition, offset, rack)
+      // The metadata of a leader that has resigned may still name it.
+      return node === nodeId ? -1 : node
+    }
+  }
 }
 
 const closest = (image: MetadataImage, partition: Partition, offset: number, rack: string): number => {
   const described = image.topicById(partition.topicId)?.partitions[partition.partition]
   if (described === undefined) return -1
-  if (offset < partition.localStartOffset) return partition.leads ? -1 : described.leader
+  if (!partition.leads) return described.leader
+  if (offset < partition.localStartOffset) return -1
   const isInRack = (node: number) => image.brokers.get(node)?.rack === rack
   if (isInRack(described.leader)) return -1
+  // A follower that lacks a committed record at the offset may have stopped receiving records.
+  const endMin = offset < partition.highWatermark ? offset + 1 : offset
   let node = -1
   let bestEndOffset = -1
   for (const replica of described.isr) {
     const broker = image.brokers.get(replica)
     const end = partition.matchOffsetOf(replica)
-    if (broker?.fenced !== false || !isInRack(replica) || end < offset || end <= bestEndOffset) continue
+    if (broker?.fenced !== false || !isInRack(replica) || end < endMin || end <= bestEndOffset) continue
     node = replica
     bestEndOffset = end
   }

@@ -4,7 +4,9 @@
  * A result holds leases, which keep the buffers with its records from being reused until the records are sent or
  * released. Reading changes no log, and does not decide whether the fetch waits.
  */
+
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
+import { knowsEnd } from "@chronik-effect/core/node/Standing.ts"
 import type { ReadableBytes } from "@chronik-effect/core/purgatory/ByteWait.ts"
 import { Cause, type Effect } from "effect"
 import type { Partition } from "../../replication/Partition.ts"
@@ -134,6 +136,10 @@ export const readPartition = (
   const { closest } = options
   const partition = partitionOf(options, target)
   if (typeof partition === "number") return failed(target, undefined, partition)
+  const readable = options.committedOnly ? partition.lastStableOffset : partition.highWatermark
+  // This comes first, because a stale replica would take an offset from a newer leader for one that is out of range.
+  if (!knowsEnd(partition.standing) && (!partition.leads || target.fetchOffset >= readable))
+    return sendAway(options, target, partition)
   if (partition.settings.isRestoring) return notImported(target)
   const errorCode = rejection(target, partition, closest !== undefined)
   if (!partition.leads && options.hasArchive && target.fetchOffset < partition.localStartOffset) {
@@ -142,7 +148,6 @@ export const readPartition = (
       return toLeader(options, target, partition)
   }
   if (errorCode !== ErrorCode.NONE) return failed(target, partition, errorCode)
-  const readable = options.committedOnly ? partition.lastStableOffset : partition.highWatermark
   if (target.fetchOffset >= readable) partition.noteEndFetched()
   const preferredReplica = closest !== undefined && partition.leads ? closest(partition, target.fetchOffset) : -1
   if (preferredReplica !== -1) {
@@ -191,6 +196,16 @@ const toLeader = ({ closest }: ReadOptions, target: FetchTarget, partition: Part
     : { ...found(target, partition, undefined, undefined, Number.POSITIVE_INFINITY), preferredReplica }
 }
 
+/**
+ * Sends the consumer of a replica that is behind or cut off to another node. A referral to the leader waits like an empty
+ * response, because the leader may refer the consumer back until it has noticed the fault too.
+ */
+const sendAway = (options: ReadOptions, target: FetchTarget, partition: Partition): PartitionRead => {
+  if (partition.leads) return failed(target, partition, ErrorCode.NOT_LEADER_OR_FOLLOWER)
+  const referral = toLeader(options, target, partition)
+  return referral.errorCode === ErrorCode.NONE ? { ...referral, countedBytes: 0 } : referral
+}
+
 /** Returns an offset in the local log instead if the rest of the tier has only empty batches. */
 const readTier = (
   { tiered }: ReadOptions,
@@ -217,10 +232,12 @@ export const partitionOf = ({ partitions, byId }: ReadOptions, target: FetchTarg
 
 /**
  * Returns the error for an offset beyond the log end. A follower returns OFFSET_NOT_AVAILABLE, because it may just be
- * lagging, and OFFSET_OUT_OF_RANGE would make the client reset its position.
+ * lagging, and OFFSET_OUT_OF_RANGE would make the client reset its position. So may a leader that has been replaced.
  */
-const beyondEnd = (partition: Partition): ErrorCode =>
-  partition.leads ? ErrorCode.OFFSET_OUT_OF_RANGE : ErrorCode.OFFSET_NOT_AVAILABLE
+const beyondEnd = (partition: Partition): ErrorCode => {
+  if (!partition.leads) return ErrorCode.OFFSET_NOT_AVAILABLE
+  return partition.mayBeDeposed ? ErrorCode.NOT_LEADER_OR_FOLLOWER : ErrorCode.OFFSET_OUT_OF_RANGE
+}
 
 /** Returns the error that prevents the read, or NONE. */
 const rejection = (target: FetchTarget, partition: Partition, followersServe: boolean): ErrorCode => {

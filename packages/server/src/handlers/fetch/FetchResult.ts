@@ -121,7 +121,7 @@ class TopicResponses {
 
 /**
  * Makes the target idle if its consumer has read everything and knows all offsets. Returns whether it did. A follower's
- * target stays active, because a follower stops serving without an event when it loses the controller.
+ * target stays active, because a follower that fails has no event for its readers.
  */
 export const makeIdle = (found: PartitionRead, context: FetchContext, committedOnly: boolean): boolean => {
   const { target, partition } = found

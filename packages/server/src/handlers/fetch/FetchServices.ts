@@ -1,4 +1,5 @@
 /** What all fetches of a node share. */
+
 import type { MetadataImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
 import type { WorkBudget } from "@chronik-effect/core/quota/WorkBudget.ts"
 import type { Effect, Semaphore } from "effect"
@@ -11,6 +12,7 @@ import type { ClientQuotas } from "../../quota/ClientQuotas.ts"
 import type { Partitions } from "../../replication/Partitions.ts"
 import type { TieredLogs } from "../../replication/TieredLogs.ts"
 import type { RecordAccess } from "../access/RecordAccess.ts"
+import type { CurrentLeaders } from "../request/CurrentLeaders.ts"
 import type { CatchUp } from "../request/MetadataCatchUp.ts"
 import type { closestReplicas } from "./ClosestReplica.ts"
 import type { FetchSessions } from "./FetchSessions.ts"
@@ -32,6 +34,7 @@ export interface FetchServices {
   readonly sessions: FetchSessions
   readonly responseBytesMax: number
   readonly image: () => MetadataImage
+  readonly leadersFor: (listener: string) => CurrentLeaders
   readonly closestIn: ReturnType<typeof closestReplicas>
   readonly measures: MeasureSet
   readonly recorder: Recorder

@@ -14,7 +14,6 @@ import { METRICS_CLIENT_ID } from "../../observe/Measures.ts"
 import { type Handling, METADATA_CATCH_UP, type PartitionName, type PastWait, type Wait } from "../../observe/Waits.ts"
 import type { Partition } from "../../replication/Partition.ts"
 import { readAccessCheck } from "../access/RecordAccess.ts"
-import { CurrentLeaders } from "../request/CurrentLeaders.ts"
 import { isUnknownTopic } from "../request/MetadataCatchUp.ts"
 import type { FetchContext } from "./FetchContext.ts"
 import {
@@ -446,7 +445,7 @@ export class PendingFetch implements EndOfTickTask, Handling {
     const request = this.#request
     const leaders =
       request.apiVersion >= LEADERS_FROM && reads.some(isLedElsewhere)
-        ? new CurrentLeaders(this.#services.image(), request.connection.listener)
+        ? this.#services.leadersFor(request.connection.listener)
         : undefined
     const isConsumer = request.clientId !== METRICS_CLIENT_ID || request.connection.principal.type !== NODE
     const { responses, leases, spans, bytes, errorCode } = buildFetchResult(

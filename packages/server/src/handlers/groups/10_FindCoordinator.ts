@@ -9,6 +9,8 @@
  * TRANSACTION_ABORTABLE; v6 share groups (KIP-932). As in Kafka, the message of a successful response is "NONE" before
  * v4 and empty from v4 on.
  *
+ * Before v3, a node with stale metadata names another node in place of an unknown coordinator (`ClientView`).
+ *
  * There is no separate share coordinator. A share partition's key gets the coordinator of its group, which has its state.
  */
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
@@ -21,8 +23,10 @@ import { Effect } from "effect"
 import { type CoordinatorLocation, GroupCoordinator } from "../../coordinator/GroupCoordinator.ts"
 import { TransactionCoordinator } from "../../coordinator/TransactionCoordinator.ts"
 import { makeClientView } from "../../metadata/ClientView.ts"
+import type { BrokerView } from "../../metadata/ClusterView.ts"
 import type { Handler } from "../request/Handler.ts"
 
+const FLEXIBLE_FROM = 3
 const BATCHED_FROM = 4
 const GROUP_KEY = 0
 const TRANSACTION_KEY = 1
@@ -47,11 +51,13 @@ export const make = Effect.gen(function* () {
   const transactions = yield* TransactionCoordinator
   const viewFor = yield* makeClientView
 
-  const find = (key: string, keyType: number, listener: string): Effect.Effect<Found> => {
+  const find = (key: string, keyType: number, listener: string, mayRefer = false): Effect.Effect<Found> => {
     if (keyType !== GROUP_KEY && keyType !== TRANSACTION_KEY) return Effect.succeed(notServed(keyType))
     const located = keyType === GROUP_KEY ? groups.find(key, listener) : transactions.find(key, listener)
     return Effect.map(located, (found) => {
-      const location = viewFor(listener).live.some(({ nodeId }) => nodeId === found.nodeId) ? found : NOT_AVAILABLE
+      const { live, referrals } = viewFor(listener)
+      const otherwise = mayRefer && referrals.length > 0 ? locationOf(referrals[0]!) : NOT_AVAILABLE
+      const location = live.some(({ nodeId }) => nodeId === found.nodeId) ? found : otherwise
       return { ...location, errorMessage: messageOf(location.errorCode) }
     })
   }
@@ -67,7 +73,7 @@ export const make = Effect.gen(function* () {
     api: FindCoordinatorApi,
     handle: (request, { apiVersion, listener }) => {
       if (apiVersion < BATCHED_FROM) {
-        return Effect.map(find(request.key, request.keyType, listener), (found) => ({
+        return Effect.map(find(request.key, request.keyType, listener, apiVersion < FLEXIBLE_FROM), (found) => ({
           throttleTimeMs: 0,
           ...found,
           errorMessage: found.errorCode === ErrorCode.NONE ? "NONE" : found.errorMessage
@@ -86,6 +92,13 @@ export const make = Effect.gen(function* () {
     }
   }
   return handler
+})
+
+const locationOf = ({ nodeId, endpoint: { host, port } }: BrokerView): CoordinatorLocation => ({
+  errorCode: ErrorCode.NONE,
+  nodeId,
+  host,
+  port
 })
 
 const messageOf = (errorCode: ErrorCode): string =>

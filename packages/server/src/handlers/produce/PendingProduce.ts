@@ -28,7 +28,6 @@ import { METADATA_CATCH_UP } from "../../observe/Waits.ts"
 import { Append, type AppendWaiter } from "../../replication/Append.ts"
 import type { Partition } from "../../replication/Partition.ts"
 import { type TopicAccessCheck, writeAccessCheck } from "../access/RecordAccess.ts"
-import { CurrentLeaders } from "../request/CurrentLeaders.ts"
 import { isUnknownTopic } from "../request/MetadataCatchUp.ts"
 import {
   acceptBatch,
@@ -173,8 +172,8 @@ export class PendingProduce implements AppendWaiter, DecompressionBudget {
   #find(name: string, topicId: string, index: number): Partition | ErrorCode {
     const { partitions } = this.#services
     return this.#request.apiVersion >= IDS_FROM
-      ? partitions.servingById(topicId, index)
-      : partitions.serving(name, index)
+      ? partitions.leadingById(topicId, index)
+      : partitions.leading(name, index)
   }
 
   #start(body: ProduceRequest): void {
@@ -450,7 +449,7 @@ export class PendingProduce implements AppendWaiter, DecompressionBudget {
     const isMisdirected = ({ errorCode }: PartitionResponse) => errorCode === ErrorCode.NOT_LEADER_OR_FOLLOWER
     if (this.#request.apiVersion < LEADERS_FROM) return undefined
     if (!this.#topics.some(({ partitionResponses }) => partitionResponses.some(isMisdirected))) return undefined
-    return addLeaders(this.#topics, new CurrentLeaders(this.#services.image(), this.#request.connection.listener))
+    return addLeaders(this.#topics, this.#services.leadersFor(this.#request.connection.listener))
   }
 
   #rejectBatch(response: PartitionResponse, rejected: RejectedBatch): void {

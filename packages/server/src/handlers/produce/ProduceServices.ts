@@ -21,6 +21,7 @@ import { ClientQuotas } from "../../quota/ClientQuotas.ts"
 import { BatchProposer } from "../../replication/BatchProposer.ts"
 import { Partitions } from "../../replication/Partitions.ts"
 import { makeRecordAccess, type RecordAccess } from "../access/RecordAccess.ts"
+import { type CurrentLeaders, makeCurrentLeaders } from "../request/CurrentLeaders.ts"
 import { type CatchUp, makeCatchUp } from "../request/MetadataCatchUp.ts"
 import { type ExpiryCheck, makeExpiryCheck } from "./ExpiredOnArrival.ts"
 
@@ -38,6 +39,7 @@ export interface ProduceServices {
   readonly measures: MeasureSet
   readonly quotas: ClientQuotas["Service"]
   readonly image: () => MetadataImage
+  readonly leadersFor: (listener: string) => CurrentLeaders
   readonly nowMillis: () => number
   readonly catchUp: CatchUp
   readonly checkExpiry: ExpiryCheck
@@ -65,6 +67,7 @@ export const makeProduceServices = Effect.gen(function* () {
     measures: yield* Measures,
     quotas: yield* ClientQuotas,
     image: (yield* MetadataStore).image,
+    leadersFor: yield* makeCurrentLeaders,
     nowMillis: (yield* WallClock).stampMs,
     catchUp: yield* makeCatchUp,
     checkExpiry: yield* makeExpiryCheck,

@@ -30,7 +30,7 @@ import { ClientQuotas } from "../../quota/ClientQuotas.ts"
 import { Partitions } from "../../replication/Partitions.ts"
 import { ShareGroups } from "../../share/ShareGroups.ts"
 import { makeRecordAccess, shareAccessCheck } from "../access/RecordAccess.ts"
-import { CurrentLeaders } from "../request/CurrentLeaders.ts"
+import { makeCurrentLeaders } from "../request/CurrentLeaders.ts"
 import type { HotHandler } from "../request/Handler.ts"
 import { bodyOf } from "../request/RequestBody.ts"
 
@@ -151,14 +151,14 @@ const makeResponder = Effect.fnUntraced(function* <Res extends ShareAcknowledgeR
   api,
   partitionOf
 }: Pick<ShareApi<unknown, Res>, "api" | "partitionOf">) {
-  const { image } = yield* MetadataStore
+  const leadersFor = yield* makeCurrentLeaders
   const { findById } = yield* Partitions
   const quotas = yield* ClientQuotas
   const measures = yield* Measures
   const recorder = yield* FlightRecorder
   return (request: Request, { error, lockDurationMs, partitions }: ShareResult, polledMicros: number): void => {
     const topics = new Map<string, { topicId: string; partitions: Array<PartitionResponse<Res>> }>()
-    const leaders = new CurrentLeaders(image(), request.connection.listener)
+    const leaders = leadersFor(request.connection.listener)
     let errorCode = error?.errorCode ?? ErrorCode.NONE
     let bytes = 0
     let logId = -1

@@ -11,6 +11,7 @@
  * - A topic without a name gets INVALID_REQUEST. Kafka fails the whole request, including the broker list.
  * - Kafka returns UNKNOWN_TOPIC_OR_PARTITION to the request that auto-creates a topic, and lets the client retry. This
  *   handler waits up to 2 s for the new partitions to start serving, and returns a retriable error only after that.
+ * - Before v7, a node with stale metadata names another node in place of an unknown leader (`ClientView`).
  *
  * Concurrent creations of the same name share one command. A request creates no more partitions than a CreateTopics
  * request may. Topics beyond that limit get UNKNOWN_TOPIC_OR_PARTITION, and the client retries.
@@ -54,6 +55,8 @@ type Found =
   | { readonly topic: undefined; readonly name: string | null; readonly topicId: string; readonly errorCode: ErrorCode }
 
 const LISTENER_NOT_FOUND_FROM = 6
+/** A client that knows leader epochs keeps a response that lacks a leader, and asks the brokers in it. */
+const EPOCHS_FROM = 7
 /** The maximum number of concurrent topic creations per request. */
 const CREATIONS_AT_ONCE = 256
 
@@ -164,18 +167,31 @@ const responseTo = (
   const brokers = (request.topics?.length ?? 0) > 0 ? view.recent : view.live
   const hidden = apiVersion >= LISTENER_NOT_FOUND_FROM ? brokersWithout(image, listener) : undefined
   const operations = request.includeTopicAuthorizedOperations ? TOPIC_OPERATIONS : OPERATIONS_NOT_REQUESTED
+  const topics = found.map((one) => responseOf(one, live, hidden, operations, request))
   return {
     throttleTimeMs: 0,
     brokers: brokers.map(({ nodeId, endpoint, rack }) => ({ nodeId, host: endpoint.host, port: endpoint.port, rack })),
     clusterId: image.clusterId,
     controllerId: view.controllerId,
-    topics: found.map((one) => responseOf(one, live, hidden, operations, request)),
+    topics: apiVersion < EPOCHS_FROM && view.referrals.length > 0 ? topics.map(withReferrals(view)) : topics,
     clusterAuthorizedOperations: request.includeClusterAuthorizedOperations
       ? CLUSTER_OPERATIONS
       : OPERATIONS_NOT_REQUESTED,
     errorCode: ErrorCode.NONE
   }
 }
+
+/** Names another node in place of each unknown leader. An in-sync replica is the most likely successor. */
+const withReferrals =
+  ({ referrals }: ClientView) =>
+  (topic: TopicResponse): TopicResponse => ({
+    ...topic,
+    partitions: topic.partitions.map((partition) => {
+      if (partition.errorCode !== ErrorCode.LEADER_NOT_AVAILABLE) return partition
+      const replica = partition.isrNodes.find((node) => referrals.some(({ nodeId }) => nodeId === node))
+      return { ...partition, errorCode: ErrorCode.NONE, leaderId: replica ?? referrals[0]!.nodeId }
+    })
+  })
 
 /**
  * Returns a function that creates a topic, once for all concurrent callers. That function returns the error code to use
