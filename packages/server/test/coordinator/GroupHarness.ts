@@ -156,6 +156,7 @@ export class MemoryNode {
       serving: (topic: string, partition: number) =>
         this.hosted.get(topic)?.[partition] ?? ErrorCode.UNKNOWN_TOPIC_OR_PARTITION,
       onLeadership: () => () => {},
+      onStuck: () => () => {},
       knows: (topic: string) => this.hosted.has(topic),
       awaitServing: () => Effect.void
     }) as unknown as Partitions["Service"]

@@ -36,6 +36,8 @@ interface Situation {
   readonly lacks?: "not-enough-replicas" | "no-majority" | "parked" | "not-leader"
   readonly acks?: number
   readonly isCutOff?: true
+  /** Whether the node has been without the controller for a further session. */
+  readonly isLasting?: true
   readonly disk?: "full" | "stalled"
   readonly hasQueuedWrites?: true
   readonly append?: Partial<Append>
@@ -53,8 +55,10 @@ const inSituation = Effect.fnUntraced(function* ({ lacks, disk, ...situation }: 
   vi.spyOn(leader.state.wal, "problem").mockReturnValue(disk)
   Object.assign(leader.world, {
     cutOff: situation.isCutOff === true,
+    contact: situation.isLasting ? "cut-off" : situation.isCutOff ? "lost" : "kept",
     needsFullReplicas: situation.needsFullReplicas === true
   })
+  leader.state.config = { ...leader.state.config, replicas: 3 }
   if (situation.hasQueuedWrites) leader.writes.put(() => false)
   return leader
 })
@@ -71,6 +75,8 @@ it.each<[Situation, string]>([
   [{ lacks: "parked", append: { isInternal: true } }, "NOT_LEADER_OR_FOLLOWER"],
   [{ lacks: "not-leader", disk: "full" }, "NOT_LEADER_OR_FOLLOWER"],
   [{ isCutOff: true }, "no-controller"],
+  [{ isCutOff: true, isLasting: true }, "NOT_LEADER_OR_FOLLOWER"],
+  [{ lacks: "not-enough-replicas", isCutOff: true, isLasting: true }, "NOT_LEADER_OR_FOLLOWER"],
   [{ isCutOff: true, disk: "stalled" }, "KAFKA_STORAGE_ERROR"],
   [{ hasQueuedWrites: true }, "wal-space"],
   [{ disk: "full", needsFullReplicas: true }, "KAFKA_STORAGE_ERROR"],
@@ -99,6 +105,27 @@ it.each<[Situation, boolean]>([
 ])("a partition in the situation %j reports a lack of replicas: %s", (situation, expected) =>
   run(Effect.map(inSituation(situation), ({ partition }) => expect(partition.lacksReplicas).toBe(expected)))
 )
+
+it.each<[Situation, string]>([
+  [{}, "leading"],
+  [{ lacks: "parked" }, "leading"],
+  [{ disk: "full" }, "leading"],
+  [{ isCutOff: true }, "leading"],
+  [{ isCutOff: true, isLasting: true }, "cut-off"],
+  [{ disk: "stalled" }, "blocked"],
+  [{ lacks: "not-enough-replicas" }, "blocked"],
+  [{ lacks: "no-majority", needsFullReplicas: true }, "blocked"]
+])("a leader in the situation %j is %s", (situation, expected) =>
+  run(Effect.map(inSituation(situation), ({ partition }) => expect(partition.standing).toBe(expected)))
+)
+
+it("a leader with a stalled disk keeps the writes that its followers can commit", () =>
+  run(
+    Effect.map(inSituation({ disk: "stalled" }), ({ partition, world }) => {
+      world.isWritableElsewhere = true
+      expect(partition.standing).toBe("leading")
+    })
+  ))
 
 it.each<[Situation, number]>([
   [{ lacks: "not-enough-replicas", acks: 1 }, 1],
@@ -157,8 +184,10 @@ it("reports each change of its role once, wakes the readers, and forgets what on
       expect(partition).toMatchObject({ leads: false, follows: true, epoch: 1, isEpochCommitted: false })
       expect([state.expectedRetries.size, wakeUps.mock.calls.length > 0]).toEqual([0, true])
       expect(yield* partition.startVerification({ _tag: "Verify", producerId: 7 })).not.toBe(verification)
-      world.cutOff = true
-      expect(partition.follows, "an isolated follower may be far behind").toBe(false)
+      expect(partition.standing).toBe("following")
+      world.contact = "lost"
+      expect(partition.standing, "an isolated follower may be far behind").toBe("behind")
+      world.contact = "kept"
       assign({ ...DEPOSED, epoch: 2, leader: SELF })
       assign({ ...DEPOSED, epoch: 3 })
       wakeUps.mockClear()

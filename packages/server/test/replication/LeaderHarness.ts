@@ -70,6 +70,15 @@ const makeWorld = () => ({
   responses: new Responses()
 })
 
+const controllerIn = (world: ReturnType<typeof makeWorld>) => ({
+  reportsChanged: nothing,
+  isIsolated: () => world.cutOff,
+  contact: () => world.contact,
+  mayBeDeposed: () => world.doubted,
+  awaitLeaders: () => Effect.void,
+  awaitDeletion: () => Effect.void
+})
+
 /** A leader that is the whole quorum. The test controls its contact with the controller. */
 export const lead = (waitMsMax: number) =>
   Effect.gen(function* () {
@@ -91,14 +100,6 @@ export const lead = (waitMsMax: number) =>
       },
       IMAGE
     )
-    const controller = {
-      reportsChanged: nothing,
-      isIsolated: () => world.cutOff,
-      contact: () => world.contact,
-      mayBeDeposed: () => world.doubted,
-      awaitLeaders: () => Effect.void,
-      awaitDeletion: () => Effect.void
-    }
     const parts: ReplicaParts = {
       needsFullReplicas: () => world.needsFullReplicas,
       isWritableElsewhere: () => world.isWritableElsewhere,
@@ -106,7 +107,7 @@ export const lead = (waitMsMax: number) =>
       stuck: () => world.roles.push("stuck"),
       node: {
         hostedReplicas,
-        controller,
+        controller: controllerIn(world),
         pauses: world.waiting,
         wake: () => afterCallback(() => hostedReplicas.pump())
       },

@@ -50,6 +50,7 @@ import { SLICE_SCENES } from "./slices.ts"
 import { SLOW_HOST_SCENES } from "./slowHosts.ts"
 import { SNAPSHOT_SCENES } from "./snapshots.ts"
 import { STALE_DIRECTORY_SCENES } from "./staleDirectories.ts"
+import { STANDING_SCENES } from "./standings.ts"
 import { STATUS_SCENES } from "./status.ts"
 import { THIN_LINK_SCENES } from "./thinLinks.ts"
 import { TIER_REPAIR_SCENES } from "./tierRepairs.ts"
@@ -110,7 +111,8 @@ export const SCENES: ReadonlyArray<Play> = [
   ...ROT_SCENES,
   ...TIER_SCENES,
   ...EXPIRY_SCENES,
-  ...CLOCK_STEP_SCENES
+  ...CLOCK_STEP_SCENES,
+  ...STANDING_SCENES
 ]
 
 export const runSimulation: RunSimulation = (seed, _options, { trace }) => {

@@ -23,6 +23,8 @@ import { callerOf } from "../Caller.ts"
 const partition = {
   partition: 0,
   leads: true,
+  serves: true,
+  standing: "leading",
   isEpochCommitted: false,
   closedWith: ErrorCode.NONE,
   epoch: 6,
@@ -142,7 +144,7 @@ it("its follower does not report the local start as the start of a tiered log", 
 })
 
 it.effect("its follower checks the epoch before the leadership, and lists offsets only for a debugging client", () => {
-  const follower = { ...partition, leads: false }
+  const follower = { ...partition, leads: false, serves: false, standing: "following" }
   return Effect.gen(function* () {
     const { NONE, NOT_LEADER_OR_FOLLOWER, FENCED_LEADER_EPOCH, UNKNOWN_LEADER_EPOCH } = ErrorCode
     const epochs = [5, 7, 6, -1].map((currentLeaderEpoch) => ({ partition: 0, currentLeaderEpoch, leaderEpoch: 5 }))
