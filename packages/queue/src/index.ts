@@ -94,8 +94,6 @@ export type {
   WorkOptions
 } from "./api/Types.ts"
 
-const PASS_OVER_MS = 2_000
-
 const run = <A>(effect: Effect.Effect<A, ClientError | QueueError>): Promise<A> =>
   Effect.runPromise(Effect.mapError(effect, queueErrorOf))
 
@@ -126,7 +124,6 @@ const clientOptionsOf = ({ brokers, clientId, requestTimeoutMs, tls, sasl }: Con
   clientId: clientId ?? "chronik-effect-queue",
   // Requests carry their timeout in 32 bits.
   timeoutMs: requestTimeoutMs && Math.min(requestTimeoutMs, TIMER_MS_MAX),
-  passOverMs: PASS_OVER_MS,
   advice: {
     addTls: 'set the option "tls"',
     removeTls: 'remove the option "tls"',

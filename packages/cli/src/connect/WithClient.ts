@@ -24,7 +24,6 @@ import { explainUnknownTopic } from "./UnknownTopic.ts"
 
 const DEFAULT_BOOTSTRAP = "127.0.0.1:9092"
 const DEFAULT_TIMEOUT_SECONDS = "30"
-const SKIP_BROKER_AFTER_MS = 2_000
 
 /** An empty variable counts as unset. */
 const givenBootstrap = (parsed: Parsed): string | undefined =>
@@ -56,7 +55,6 @@ export async function clientOptionsOf(
     clientId: "chronik-effect-cli",
     waitForBroker: true,
     advice: settingAdvice(prefix),
-    passOverMs: SKIP_BROKER_AFTER_MS,
     onWaiting: (error) =>
       stderr.print(`Waiting up to ${timeoutMs / 1_000} s (--timeout): ${withFlagAdvice(error, prefix)}`),
     ...access

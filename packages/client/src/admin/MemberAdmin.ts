@@ -27,7 +27,7 @@ export const setDesiredMembership = (
   membership: DesiredMembership,
   validateOnly = false
 ): Effect.Effect<void, ClientError> =>
-  client.atAny((connection) =>
+  client.changeAtAny((connection) =>
     Effect.gen(function* () {
       const request = { nodeId: node, membership, validateOnly }
       const { errorCode, errorMessage } = yield* PrivateCalls.alterMembership(connection, request)

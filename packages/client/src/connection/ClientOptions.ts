@@ -29,17 +29,13 @@ export interface KafkaClientOptions {
   readonly timeoutMs?: number | undefined
   /** Whether to wait for a broker that is not up yet, for example in a script that has just started it. */
   readonly waitForBroker?: boolean | undefined
-  /**
-   * For calls that any broker can serve: a broker that does not respond within this time is skipped, and is tried last.
-   * Default: each broker gets `timeoutMs`.
-   */
+  /** A call that any broker can serve also tries the next one if a broker is silent for this long. Default: `SILENT_MS`. */
   readonly passOverMs?: number | undefined
   /**
-   * A broker that has owed a response and sent nothing for this long is silent. `atResponding` leaves it out, and a call that any broker
-   * can serve is repeated at another one, as is a call at the controller. All such calls of this client must
-   * therefore be reads. Default: never.
+   * For a client that only reads, and can use partial results: `unlessSilent` and `atResponding` leave out a broker that is
+   * silent for this long, even if the cluster has not replaced it. Default: never.
    */
-  readonly silentAfterMs?: number | undefined
+  readonly leaveOutAfterMs?: number | undefined
   /** Maps a broker's advertised address to the address to connect to, for callers that know a better route. */
   readonly reach?: ((broker: BrokerAddress) => BrokerAddress) | undefined
   readonly login?: ConnectionOptions["login"]
@@ -59,6 +55,10 @@ export interface BrokerAddress {
   readonly host: string
   readonly port: number
 }
+
+export type Address = Pick<BrokerAddress, "host" | "port">
+
+export const keyOf = ({ host, port }: Address): string => `${host}:${port}`
 
 const DEFAULT_PORT = 9092
 

@@ -4,7 +4,7 @@
  *
  * Nothing is retried here: a broken connection fails all pending requests, and the caller decides whether to reconnect.
  * A request timeout closes the connection, because later responses could no longer be matched by their order. One fiber
- * per connection watches the oldest request, so a request needs no timer of its own.
+ * per connection watches the oldest request, so a request needs no timer of its own. It also applies `Silence.ts`.
  *
  * **Bytes** The records in a decoded response are views of its frame. Frames are not reused, so callers may keep the
  * views. With `reuseFrames`, they are valid only until the next request.
@@ -47,6 +47,7 @@ import type { ClientLogin } from "./ClientLogin.ts"
 import { ConnectionWatch } from "./ConnectionWatch.ts"
 import { FrameAssembler } from "./FrameAssembler.ts"
 import { logIn, type Reauthentication } from "./Reauthentication.ts"
+import { ASK_AGAIN_MS, CurrentRole, type Role, SILENT_MS, type Verdict } from "./Silence.ts"
 
 export interface ConnectionOptions {
   readonly host: string
@@ -54,8 +55,8 @@ export interface ConnectionOptions {
   readonly clientId: string
   /** The timeout for connecting, and for each response in addition to the wait that the request asks of the broker. */
   readonly timeoutMs: number
-  /** A timeout for connecting and for the first response, if it should be shorter than `timeoutMs`. */
-  readonly openMs?: number | undefined
+  /** Asks the cluster about the broker while it is silent. Default: requests wait for their timeout. */
+  readonly askAbout?: ((roles: ReadonlyArray<Role>) => Effect.Effect<Verdict>) | undefined
   readonly maxFrameBytes?: number | undefined
   /**
    * Whether to reuse response buffers, which are then valid only until the next request. For callers that read a lot
@@ -67,7 +68,7 @@ export interface ConnectionOptions {
   readonly tls?: ClientTls | undefined
   readonly connect?: Connect | undefined
   /** Called when the port has responded as a broker, before any login. */
-  readonly onNegotiated?: (() => void) | undefined
+  readonly onNegotiated?: ((connection: Connection) => void) | undefined
   /** Whether private calls get through to each address that has been tried. A client's connections share it. */
   readonly passesPrivateCalls?: Map<string, boolean>
 }
@@ -80,10 +81,16 @@ export interface ResponseHandler {
    */
   readonly received: (bytes: Uint8Array, start: number, end: number) => void
   readonly failed: (error: ClientError) => void
+  readonly role?: Role | undefined
+  /** Whether the request is meant to wait. Otherwise its wait is only a limit, and its response is due at once. */
+  readonly isLongPoll?: boolean
 }
 
+/** Stands in for a request that has failed early. Its response must still be read, to match the later ones. */
+const GIVEN_UP: ResponseHandler = { received: () => {}, failed: () => {} }
+
 interface Pending {
-  readonly response: ResponseHandler
+  response: ResponseHandler
   readonly correlationId: number
   readonly dueMs: number
   readonly deadlineMs: number
@@ -132,6 +139,7 @@ export class Connection {
   /** Set if the SASL session expires. */
   reauthentication: Reauthentication | undefined
   private readonly timeoutMs: number
+  private readonly askAbout: ConnectionOptions["askAbout"]
   private readonly clock: Clock.Clock
   /** The ends of the list of requests that wait for their responses. */
   private oldest: Pending | undefined
@@ -149,6 +157,7 @@ export class Connection {
     this.address = `${options.host}:${options.port}`
     this.clientId = options.clientId
     this.timeoutMs = options.timeoutMs
+    this.askAbout = options.askAbout
     this.passesPrivateCalls = options.passesPrivateCalls ?? new Map()
     this.clock = clock
   }
@@ -167,6 +176,14 @@ export class Connection {
   /** Whether a request is waiting for its response. A long poll counts only if it has taken much longer than it asked. */
   get isWaiting(): boolean {
     return (this.dueMs ?? Number.POSITIVE_INFINITY) <= monotonicMsOf(this.clock)
+  }
+
+  /** The roles of the requests that wait for their responses. */
+  get roles(): ReadonlyArray<Role> {
+    const roles = new Set<Role>()
+    for (let entry = this.oldest; entry !== undefined; entry = entry.next)
+      if (entry.response.role?.address === this.address) roles.add(entry.response.role)
+    return [...roles]
   }
 
   get isOpen(): boolean {
@@ -232,7 +249,8 @@ export class Connection {
     }
     const nowMs = monotonicMsOf(this.clock)
     const deadlineMs = nowMs + waitMs + this.timeoutMs
-    const entry: Pending = { response, correlationId, dueMs: nowMs + 1.25 * waitMs, deadlineMs, next: undefined }
+    const dueMs = response.isLongPoll === true ? nowMs + 1.25 * waitMs : nowMs
+    const entry: Pending = { response, correlationId, dueMs, deadlineMs, next: undefined }
     if (this.newest === undefined) this.oldest = entry
     else this.newest.next = entry
     this.newest = entry
@@ -323,7 +341,7 @@ export class Connection {
     return Effect.withFiber(
       (fiber) =>
         (fiber.getRef(RequestGate)?.(this, api, version, value) as Effect.Effect<Res, ClientError> | undefined) ??
-        this.send(api, version, value, waitMs)
+        this.send(api, version, value, { waitMs, role: fiber.getRef(CurrentRole) })
     )
   }
 
@@ -331,14 +349,16 @@ export class Connection {
     api: Api<Req, Res>,
     version: number,
     value: Partially<Req>,
-    waitMs: number
+    { waitMs, role }: { readonly waitMs: number; readonly role: Role | undefined }
   ): Effect.Effect<Res, ClientError> {
     return Effect.callback((resume) => {
       const correlationId = this.allocateCorrelationId()
       const parts = encodeRequestFrame(api, version, correlationId, this.clientId, value)
       const handler: ResponseHandler = {
         received: (bytes, start, end) => resume(this.decoded(api, version, bytes, start, end)),
-        failed: (error) => resume(Effect.fail(error))
+        failed: (error) => resume(Effect.fail(error)),
+        role,
+        isLongPoll: api.name.endsWith("Fetch")
       }
       const isSasl = api.key === SaslHandshakeApi.key || api.key === SaslAuthenticateApi.key
       if (isSasl || this.reauthentication === undefined) return this.write(parts, correlationId, waitMs, handler)
@@ -392,10 +412,40 @@ export class Connection {
       const leftMs = oldest.deadlineMs - monotonicMsOf(this.clock)
       const isDownloading = this.recentBytes >= PROGRESS_BYTES
       this.recentBytes = 0
-      if (leftMs > 0 || isDownloading) yield* Effect.sleep(leftMs > 0 ? leftMs : this.timeoutMs)
+      if (leftMs > 0 || isDownloading) yield* this.watchSilence(leftMs > 0 ? leftMs : this.timeoutMs)
       else this.close(timeoutError(this))
     }
   })
+
+  /** Asks about the broker whenever it is silent. Ends after `ms`, or if it finds the connection idle. */
+  private watchSilence(ms: number): Effect.Effect<void> {
+    const { askAbout } = this
+    if (askAbout === undefined) return Effect.sleep(ms)
+    const endMs = monotonicMsOf(this.clock) + ms
+    const leftMs = (): number => endMs - monotonicMsOf(this.clock)
+    return Effect.gen({ self: this }, function* () {
+      while (this.oldest !== undefined && leftMs() > 0) {
+        const quietMs = SILENT_MS - this.silentMs
+        yield* Effect.sleep(Math.min(leftMs(), quietMs > 0 ? quietMs : ASK_AGAIN_MS))
+        if (this.silentMs < SILENT_MS || leftMs() <= 0) continue
+        const verdict = yield* Effect.timeoutOption(askAbout(this.roles), leftMs())
+        // The broker may have responded meanwhile.
+        if (verdict._tag === "Some" && this.silentMs >= SILENT_MS) this.giveUp(verdict.value)
+      }
+    })
+  }
+
+  private giveUp(verdict: Verdict): void {
+    if (verdict._tag === "Unlisted") return this.close(timeoutError(this))
+    const lost = new Set<Role | undefined>(verdict.lost)
+    const handlers: Array<ResponseHandler> = []
+    for (let entry = this.oldest; entry !== undefined; entry = entry.next) {
+      if (!lost.has(entry.response.role)) continue
+      handlers.push(entry.response)
+      entry.response = GIVEN_UP
+    }
+    for (const { failed } of handlers) failed(timeoutError(this))
+  }
 }
 
 /** Connects and negotiates versions. The connection is closed with the scope. */
@@ -422,9 +472,8 @@ export const connect = Effect.fnUntraced(function* (
   }
   const closed = (detail: string) =>
     connection.close(errorFor({ _tag: "connection-closed", address: connection.address, detail }))
-  const openMs = Math.min(options.openMs ?? options.timeoutMs, options.timeoutMs)
   yield* Effect.acquireRelease(
-    (options.connect ?? connectSocket)({ ...options, timeoutMs: openMs }, { data, closed }).pipe(
+    (options.connect ?? connectSocket)(options, { data, closed }).pipe(
       // Attach it here, because a caller that was interrupted meanwhile runs nothing but the release.
       Effect.map((socket) => connection.attach(socket)),
       Effect.mapError(connectError)
@@ -433,17 +482,10 @@ export const connect = Effect.fnUntraced(function* (
     { interruptible: options.connect === undefined }
   )
   yield* (yield* ConnectionWatch)(connection)
-  const giveUp = () => {
-    const error = timeoutError(connection)
-    connection.close(error)
-    return Effect.fail(error)
-  }
-  const { apiKeys, privateApiKeys } = yield* openMs < options.timeoutMs
-    ? Effect.timeoutOrElse(negotiate(connection), { duration: openMs, orElse: giveUp })
-    : negotiate(connection)
+  const { apiKeys, privateApiKeys } = yield* negotiate(connection)
   connection.offered = boundsByKey(apiKeys)
   connection.offeredPrivately = boundsByKey(privateApiKeys)
-  options.onNegotiated?.()
+  options.onNegotiated?.(connection)
   if (options.login !== undefined) yield* logIn(connection, options.login, options.timeoutMs)
   return connection
 })

@@ -1,6 +1,6 @@
 /**
  * A small Kafka client for any Kafka-compatible cluster. It discovers brokers and leaders, keeps one connection to each
- * broker, and retries after a leader change or a lost connection.
+ * broker, and retries after a leader change or a lost connection. `Silence.ts` has its rule for a silent broker.
  *
  * A caller that needs its own connection, such as a benchmark worker or a long-polling consumer, opens one with
  * `dedicated`. The client deliberately has no group membership and no transactions. It fetches metadata on demand,
@@ -8,28 +8,47 @@
  */
 
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
-import { MetadataApi, type MetadataResponse } from "@chronik-effect/core/protocol/messages/03_Metadata.ts"
+import type { Partially } from "@chronik-effect/core/protocol/codec/Message.ts"
+import {
+  MetadataApi,
+  type MetadataRequest,
+  type MetadataResponse
+} from "@chronik-effect/core/protocol/messages/03_Metadata.ts"
 import { FindCoordinatorApi } from "@chronik-effect/core/protocol/messages/10_FindCoordinator.ts"
 import { onGroup, onTopic, onTransaction } from "@chronik-effect/core/security/Denial.ts"
 import { principalText } from "@chronik-effect/core/security/Principal.ts"
 import * as Context from "effect/Context"
 import * as Effect from "effect/Effect"
 import * as Exit from "effect/Exit"
+import { memoize } from "effect/Function"
 import * as Scope from "effect/Scope"
+import { BrokerOrder } from "./BrokerOrder.ts"
+import { brokerError, ClientError, clientError, errorFor, lacksOf, notRetriable, withLacks } from "./ClientError.ts"
 import {
-  brokerError,
-  type ClientError,
-  clientError,
-  errorFor,
-  lacksOf,
-  notRetriable,
-  withLacks
-} from "./ClientError.ts"
-import { type BrokerAddress, type Caller, callerOf, type KafkaClientOptions, parseBootstrap } from "./ClientOptions.ts"
+  type Address,
+  type BrokerAddress,
+  type Caller,
+  callerOf,
+  type KafkaClientOptions,
+  keyOf,
+  parseBootstrap
+} from "./ClientOptions.ts"
 import { type Connection, type ConnectionOptions, connect } from "./Connection.ts"
 import { type Failures, FirstContact } from "./FirstContact.ts"
 import { retrying } from "./Retry.ts"
 import { SharedConnection } from "./SharedConnection.ts"
+import {
+  ASK_AGAIN_MS,
+  asLeader,
+  CurrentRole,
+  inRole,
+  KEEP_WAITING,
+  type Led,
+  type Role,
+  SILENT_MS,
+  type Verdict,
+  verdictOn
+} from "./Silence.ts"
 
 export interface Responses<A> {
   readonly results: ReadonlyArray<A>
@@ -42,9 +61,23 @@ export type TopicMetadata = MetadataResponse["topics"][number]
 export type PartitionMetadata = TopicMetadata["partitions"][number]
 export type Placements = Pick<MetadataResponse, "brokers" | "topics">
 
-type Address = Pick<BrokerAddress, "host" | "port">
+/** One broker's metadata. It is outdated if the broker has no controller, or names a leader that the client knows is deposed. */
+interface View {
+  readonly connection: Connection
+  readonly response: MetadataResponse
+  readonly isOutdated: boolean
+}
 
-const keyOf = ({ host, port }: Address): string => `${host}:${port}`
+/** Many calls may share one response, so it is indexed only once. */
+export const topicsOf = memoize(({ topics }: Placements) => new Map(topics.map((topic) => [topic.name, topic])))
+const partitionsOf = memoize(
+  ({ partitions }: TopicMetadata) => new Map(partitions.map((one) => [one.partitionIndex, one]))
+)
+
+export function partitionIn(metadata: Placements, { topic, partition }: Led): PartitionMetadata | undefined {
+  const found = topicsOf(metadata).get(topic)
+  return found && partitionsOf(found).get(partition)
+}
 
 const DEFAULT_TIMEOUT_MS = 30_000
 
@@ -61,18 +94,9 @@ export class KafkaClient {
   principal: string | undefined
   private readonly bootstrap: ReadonlyArray<{ host: string; port: number }>
   private readonly waitForBroker: boolean
-  private readonly passOverMs: number | undefined
-  private readonly silentAfterMs: number | undefined
-  /**
-   * Addresses that timed out. They are tried last until they respond again, because each attempt to reach a frozen
-   * process or a dead host takes a full timeout.
-   */
-  private readonly unresponsive = new Set<string>()
-  /**
-   * Addresses of brokers that reported no controller. They are disconnected from the cluster, so other brokers are
-   * tried first.
-   */
-  private readonly partitioned = new Set<string>()
+  private readonly passOverMs: number
+  private readonly leaveOutAfterMs: number | undefined
+  private readonly order: BrokerOrder
   /** Returns the address at which this client connects to a broker. */
   readonly reach: (broker: BrokerAddress) => BrokerAddress
   private readonly onWaiting: ((error: ClientError) => void) | undefined
@@ -88,11 +112,8 @@ export class KafkaClient {
   private listed: Placements["brokers"] = []
   private controllerId = -1
   private notified = false
-  /**
-   * The number of failed attempts. It rotates the order of the brokers, so that a retry goes to another broker: a
-   * broker that is cut off from the cluster still responds, but with stale metadata.
-   */
-  private failures = 0
+  /** The address of the broker that got the last call that any broker can serve. */
+  private lastAsked: string | undefined
   private readonly topics = new Map<string, TopicMetadata>()
 
   constructor(
@@ -115,8 +136,9 @@ export class KafkaClient {
     this.transport = { login, tls: options.tls, connect: options.connect, passesPrivateCalls: new Map() }
     this.firstContact = options.connect === undefined ? new FirstContact(options, bootstrap) : undefined
     this.waitForBroker = options.waitForBroker ?? false
-    this.passOverMs = options.passOverMs
-    this.silentAfterMs = options.silentAfterMs
+    this.passOverMs = options.passOverMs ?? SILENT_MS
+    this.leaveOutAfterMs = options.leaveOutAfterMs
+    this.order = new BrokerOrder(bootstrap, (address) => this.shared(address).silentMs >= this.passOverMs / 4)
     this.reach = options.reach ?? ((broker) => broker)
     this.onWaiting = (error) => {
       if (this.notified) return
@@ -128,10 +150,15 @@ export class KafkaClient {
 
   retry<A>(attempt: (tries: number) => Effect.Effect<A, ClientError>): Effect.Effect<A, ClientError> {
     const next = (tries: number) => {
-      if (tries > 0) this.failures++
+      if (tries > 0) this.askAnother()
       return attempt(tries)
     }
     return Effect.mapError(retrying(this.timeoutMs, next, this.onWaiting), this.withPrincipal)
+  }
+
+  /** Turns to another broker for metadata and coordinators. One that is cut off still responds, but with stale ones. */
+  askAnother(): void {
+    if (this.lastAsked !== undefined) this.order.passOver(this.lastAsked)
   }
 
   /** Makes a denial name this client's principal. */
@@ -143,7 +170,10 @@ export class KafkaClient {
    * setup mistake, so the error explains it.
    */
   advertised(broker: BrokerAddress): Effect.Effect<Connection, ClientError> {
-    const connection = ConnectionPurpose.use((purpose) => this.shared(broker, purpose).get())
+    const connection = ConnectionPurpose.use((purpose) => {
+      const shared = this.shared(broker, purpose)
+      return shared.ready === undefined ? this.unlessReplaced(broker, shared.get()) : Effect.succeed(shared.ready)
+    })
     return Effect.mapError(connection, (error) =>
       // Keep the original error if the advertised address is not the cause: the caller supplied its own transport
       // (`connect`), or the address is also in the bootstrap list.
@@ -159,104 +189,168 @@ export class KafkaClient {
   /** Opens a dedicated connection, which is closed with the caller's scope. */
   dedicated(
     address: { readonly host: string; readonly port: number },
-    options: Pick<ConnectionOptions, "reuseFrames" | "openMs" | "onNegotiated"> = {}
+    options: Pick<ConnectionOptions, "reuseFrames" | "onNegotiated"> = {}
   ): Effect.Effect<Connection, ClientError, Scope.Scope> {
     const { host, port } = address
-    return connect({ host, port, clientId: this.clientId, timeoutMs: this.timeoutMs, ...this.transport, ...options })
+    const { clientId, timeoutMs } = this
+    const askAbout = (roles: ReadonlyArray<Role>) => this.askAbout(keyOf(address), roles)
+    const opening = connect({ host, port, clientId, timeoutMs, askAbout, ...this.transport, ...options })
+    return this.unlessReplaced(address, opening)
+  }
+
+  /** Applies the rule for a silent broker to an attempt to connect. */
+  private unlessReplaced<R>(
+    broker: Address,
+    opening: Effect.Effect<Connection, ClientError, R>
+  ): Effect.Effect<Connection, ClientError, R> {
+    return CurrentRole.use((role) => {
+      const address = keyOf(broker)
+      const replaced: Effect.Effect<never, ClientError> = Effect.flatMap(
+        this.askAbout(address, role?.address === address ? [role] : []),
+        (verdict) =>
+          verdict._tag === "Unlisted" || verdict.lost.length > 0
+            ? errorFor({ _tag: "broker-timeout", address })
+            : Effect.delay(replaced, ASK_AGAIN_MS)
+      )
+      return Effect.raceFirst(opening, Effect.delay(replaced, SILENT_MS))
+    })
+  }
+
+  /** Asks another broker whether the cluster has replaced a silent one. Without a current answer, it has not. */
+  private askAbout(address: string, roles: ReadonlyArray<Role>): Effect.Effect<Verdict> {
+    return Effect.gen({ self: this }, function* () {
+      const isReplaceable = this.order.wasListed(address) || roles.some(({ _tag }) => _tag !== "Any")
+      if (!isReplaceable || this.order.next([address]).length === 0) return KEEP_WAITING
+      const names = new Set(
+        roles.flatMap((role) => (role._tag === "Leader" ? role.places() : [])).map(({ topic }) => topic)
+      )
+      const request = { topics: Array.from(names, (name) => ({ name })), allowAutoTopicCreation: false }
+      const { connection, response, isOutdated } = yield* this.viewOf(request, [address])
+      if (isOutdated) return KEEP_WAITING
+      this.cache(response)
+      const coordinators = new Map<Role, string>()
+      for (const role of roles) {
+        if (role._tag !== "Coordinator") continue
+        const found = yield* Effect.result(findCoordinator(connection, role.key, role.of))
+        if (found._tag === "Success") coordinators.set(role, keyOf(this.reach(found.success)))
+      }
+      const listed = new Map(response.brokers.map((broker) => [broker.nodeId, keyOf(this.reach(broker))]))
+      return verdictOn(address, roles, {
+        hasUnlisted: (one) => this.order.wasListed(one) && ![...listed.values()].includes(one),
+        leaderOf: (place) => listed.get(partitionIn(response, place)?.leaderId ?? -1),
+        coordinators
+      })
+      // The request to the silent broker reports its own timeout.
+    }).pipe(Effect.orElseSucceed(() => KEEP_WAITING))
   }
 
   private shared(address: Address, purpose = ""): SharedConnection {
     const key = `${keyOf(address)} ${purpose}`
     const shared =
-      this.connections.get(key) ?? new SharedConnection((openMs) => this.openShared(address, openMs), this.scope)
+      this.connections.get(key) ??
+      new SharedConnection((negotiated) => this.openShared(address, negotiated), this.scope)
     this.connections.set(key, shared)
     return shared
   }
 
   private openShared(
     address: Address,
-    openMs: number | undefined
+    negotiated: (connection: Connection) => void
   ): Effect.Effect<Connection, ClientError, Scope.Scope> {
-    const checked = Effect.tap(
-      this.dedicated(address, { openMs, onNegotiated: this.firstContact?.onNegotiated }),
-      (connection) => this.firstContact?.checkLogin(connection) ?? Effect.void
+    const onNegotiated = (connection: Connection): void => {
+      this.firstContact?.onNegotiated()
+      negotiated(connection)
+    }
+    return this.dedicated(address, { onNegotiated }).pipe(
+      Effect.tap((connection) => this.firstContact?.checkLogin(connection) ?? Effect.void),
+      Effect.tap(() =>
+        Effect.sync(() => {
+          this.hasConnected = true
+        })
+      ),
+      // The connection serves other callers too.
+      Effect.provideService(CurrentRole, undefined)
     )
-    return Effect.tap(checked, () => {
-      this.hasConnected = true
-      this.unresponsive.delete(keyOf(address))
-      return Effect.void
-    })
   }
 
   /**
-   * A connection to any broker that responds. It tries known brokers first, then the bootstrap list, and starts at a
-   * different broker after each failure. The error is not retriable if no broker has ever responded.
+   * A connection to any broker that responds, in the order of `BrokerOrder`. The error is not retriable if no broker has
+   * ever responded.
    */
-  readonly any: Effect.Effect<Connection, ClientError> = Effect.suspend(() => {
-    const failures: Failures = new Map()
-    const attempt = this.tryEach(failures)
-    return Effect.mapError(this.firstContact?.explain(attempt, failures) ?? attempt, (error) =>
-      // If the client has never connected, the address is probably wrong, and retrying does not help.
-      this.waitForBroker || (this.hasConnected && error.reason._tag !== "login-required") ? error : notRetriable(error)
-    )
-  })
+  readonly any: Effect.Effect<Connection, ClientError> = this.anyBut([])
 
-  private tryEach(failures: Failures): Effect.Effect<Connection, ClientError> {
-    return Effect.gen({ self: this }, function* () {
-      let last = clientError("connect", "There is no broker to connect to.")
-      const addresses = [...this.brokers.values(), ...this.bootstrap]
-      const openMs = addresses.length > 1 ? this.passOverMs : undefined
-      const rotated = addresses.map((_, i) => addresses[(i + this.failures) % addresses.length]!)
-      const isLate = (address: Address) => this.shared(address).silentMs >= (this.silentAfterMs ?? Infinity) / 4
-      const rank = (address: Address) => (isLate(address) ? 2 : Number(this.partitioned.has(keyOf(address))))
-      for (const address of rotated.sort((a, b) => rank(a) - rank(b))) {
-        if (this.unresponsive.has(keyOf(address))) continue
-        const attempt = yield* Effect.result(this.shared(address).get(openMs))
-        if (attempt._tag === "Success") return attempt.success
-        last = attempt.failure
-        failures.set(keyOf(address), last)
-        // A token callback that has failed would fail for the other brokers too.
-        if (last.kind === "login" && last.retriable) break
-        if (openMs !== undefined && last.kind === "timeout") this.unresponsive.add(keyOf(address))
-      }
-      for (const [key, address] of new Map(addresses.map((one) => [keyOf(one), one]))) {
-        if (!this.unresponsive.has(key)) continue
-        const attempt = yield* Effect.result(this.shared(address).get())
-        if (attempt._tag === "Success") return attempt.success
-        last = attempt.failure
-        failures.set(keyOf(address), last)
-      }
-      return yield* last
+  private anyBut(except: ReadonlyArray<string>): Effect.Effect<Connection, ClientError> {
+    return Effect.suspend(() => {
+      const failures: Failures = new Map()
+      const attempt = Effect.map(this.tryEach(this.order.next(except), failures), (connection) => {
+        this.lastAsked = connection.address
+        return connection
+      })
+      return Effect.mapError(this.firstContact?.explain(attempt, failures) ?? attempt, (error) =>
+        // If the client has never connected, the address is probably wrong, and retrying does not help.
+        this.waitForBroker || (this.hasConnected && error.reason._tag !== "login-required")
+          ? error
+          : notRetriable(error)
+      )
     })
   }
 
-  /** Runs a call at `any`. If a SASL listener may have closed the connection, the next connection finds that out. */
-  private callAtAny<A>(call: Call<A>): Effect.Effect<A, ClientError> {
-    return Effect.flatMap(this.any, (connection) =>
-      Effect.catch(call(connection), (error) =>
-        this.firstContact?.suspectsLoginAfter(error)
-          ? Effect.flatMap(Effect.result(this.any), (again) =>
-              again._tag === "Failure" && again.failure.kind === "login" ? again.failure : error
-            )
-          : error
+  /** Moves on if an address fails or is silent. A silent one can still be the first to respond. */
+  private tryEach(
+    [address, ...rest]: ReadonlyArray<Address>,
+    failures: Failures
+  ): Effect.Effect<Connection, ClientError> {
+    return Effect.gen({ self: this }, function* () {
+      if (address === undefined) return yield* clientError("connect", "There is no broker to connect to.")
+      const shared = this.shared(address)
+      if (shared.ready !== undefined) return shared.ready
+      const attempt = Effect.tapError(shared.get(), (error) => Effect.sync(() => failures.set(keyOf(address), error)))
+      if (rest.length === 0) return yield* attempt
+      const first = yield* Effect.raceFirst(
+        Effect.result(attempt),
+        Effect.as(shared.silentFor(this.passOverMs), undefined)
       )
+      if (first?._tag === "Success") return first.success
+      // A token callback that has failed would fail for the other brokers too.
+      if (first?.failure.kind === "login" && first.failure.retriable) return yield* first.failure
+      this.order.passOver(keyOf(address))
+      const others = this.tryEach(rest, failures)
+      if (first !== undefined) return yield* others
+      // The silent broker would reject the same credentials.
+      const orRejection = Effect.catchIf(others, ({ kind }: ClientError) => kind === "login", Effect.succeed)
+      const found = yield* Effect.race(attempt, orRejection)
+      return found instanceof ClientError ? yield* found : found
+    })
+  }
+
+  /** If a SASL listener may have closed the connection of a call, the next connection finds that out. */
+  private explainingClose<A>(call: Effect.Effect<A, ClientError>): Effect.Effect<A, ClientError> {
+    return Effect.catch(call, (error) =>
+      this.firstContact?.suspectsLoginAfter(error)
+        ? Effect.flatMap(Effect.result(this.any), (again) =>
+            again._tag === "Failure" && again.failure.kind === "login" ? again.failure : error
+          )
+        : error
     )
   }
 
-  /** Runs a call once at `any`. While that takes long, it also tries each other broker that `any` turns to. */
-  private onceAtAny<A>(call: Call<A>): Effect.Effect<A, ClientError> {
-    const { silentAfterMs } = this
-    if (silentAfterMs === undefined) return this.callAtAny(call)
-    return Effect.suspend(() => {
-      const asked = new Set<Connection>()
-      const ask: Call<A> = (connection) => {
-        if (asked.has(connection)) return Effect.never
-        asked.add(connection)
-        return call(connection)
-      }
-      const attempts = (): Effect.Effect<A, ClientError> =>
-        Effect.raceFirst(this.callAtAny(ask), Effect.delay(Effect.suspend(attempts), silentAfterMs / 2))
-      return attempts()
+  /** Runs a read once at `any`. While that broker is silent, it also runs at the next one, and the first response counts. */
+  private onceAtAny<A>(call: Call<A>, except: ReadonlyArray<string> = []): Effect.Effect<A, ClientError> {
+    return Effect.flatMap(this.anyBut(except), (connection) => {
+      const role: Role = { _tag: "Any", address: connection.address }
+      const asked = [...except, connection.address]
+      const own = this.explainingClose(inRole(role, call(connection)))
+      if (this.order.next(asked).length === 0) return own
+      const elsewhere: Effect.Effect<A, ClientError> = Effect.flatMap(Effect.sleep(this.passOverMs / 4), () =>
+        // A call that waits for something else, such as a call inside it, may not be a read.
+        connection.silentMs < this.passOverMs || !connection.roles.includes(role)
+          ? elsewhere
+          : Effect.catch(this.onceAtAny(call, asked), (error) => {
+              if (error.kind === "broker") return error
+              return error.retriable ? Effect.delay(elsewhere, ASK_AGAIN_MS) : Effect.never
+            })
+      )
+      return Effect.raceFirst(own, elsewhere)
     })
   }
 
@@ -269,23 +363,45 @@ export class KafkaClient {
     allowAutoTopicCreation = false,
     createsJobTopics = false
   ): Effect.Effect<MetadataResponse, ClientError> {
-    return Effect.gen({ self: this }, function* () {
-      const topics = names === null ? null : names.map((name) => ({ name }))
-      const request = { topics, allowAutoTopicCreation, createsJobTopics, includeReplicaCounts: true }
-      const { connection, response } = yield* this.onceAtAny((connection) =>
-        Effect.map(connection.request(MetadataApi, request), (response) => ({ connection, response }))
-      )
-      if (response.errorCode !== ErrorCode.NONE) return yield* brokerError(response.errorCode, "Metadata")
+    const topics = names === null ? null : names.map((name) => ({ name }))
+    return Effect.map(this.viewOf({ topics, allowAutoTopicCreation, createsJobTopics }, []), ({ response }) => {
       this.cache(response)
-      if (response.controllerId >= 0) this.partitioned.delete(connection.address)
-      if (response.controllerId >= 0 || this.partitioned.has(connection.address)) return response
-      this.partitioned.add(connection.address)
-      return yield* this.metadata(names, allowAutoTopicCreation, createsJobTopics)
+      return response
     })
+  }
+
+  /** Returns an outdated view only if no other broker has a current one at hand. */
+  private viewOf(request: Partially<MetadataRequest>, except: ReadonlyArray<string>): Effect.Effect<View, ClientError> {
+    return Effect.gen({ self: this }, function* () {
+      const ask = (connection: Connection) =>
+        Effect.map(connection.request(MetadataApi, { ...request, includeReplicaCounts: true }), (response) => ({
+          connection,
+          response
+        }))
+      const { connection, response } = yield* this.onceAtAny(ask, except)
+      if (response.errorCode !== ErrorCode.NONE) return yield* brokerError(response.errorCode, "Metadata")
+      const isOutdated = response.controllerId < 0 || response.topics.some(this.isBehindCache)
+      const view = { connection, response, isOutdated }
+      if (!isOutdated) return view
+      this.firstContact = undefined
+      if (this.brokers.size === 0) this.order.list(response.brokers.map(this.reach))
+      this.order.passOver(connection.address)
+      const skipped = [...except, connection.address, ...this.order.late]
+      if (this.order.next(skipped).length === 0) return view
+      const other = yield* Effect.option(Effect.timeout(this.viewOf(request, skipped), 2 * this.passOverMs))
+      return other._tag === "Some" ? other.value : view
+    })
+  }
+
+  private readonly isBehindCache = ({ name, topicId, partitions }: TopicMetadata): boolean => {
+    const known = name === null ? undefined : this.topics.get(name)
+    if (known?.topicId !== topicId) return false
+    return partitions.some((one) => one.leaderEpoch < (partitionsOf(known).get(one.partitionIndex)?.leaderEpoch ?? -1))
   }
 
   private cache(response: MetadataResponse): void {
     this.brokers = new Map(response.brokers.map((broker) => [broker.nodeId, this.reach(broker)]))
+    this.order.list([...this.brokers.values()])
     this.listed = response.brokers
     this.firstContact = undefined
     this.controllerId = response.controllerId
@@ -358,8 +474,9 @@ export class KafkaClient {
   ): Effect.Effect<A, ClientError> {
     return this.retry((tries) =>
       this.leaderAddress(name, partition, tries > 0).pipe(
-        Effect.flatMap((address) => this.advertised(address)),
-        Effect.flatMap(call),
+        Effect.flatMap((leader) =>
+          inRole(asLeader(keyOf(leader), [{ topic: name, partition }]), Effect.flatMap(this.advertised(leader), call))
+        ),
         Effect.mapError((error) => (isWanted() ? error : notRetriable(error)))
       )
     )
@@ -371,9 +488,10 @@ export class KafkaClient {
       Effect.gen({ self: this }, function* () {
         yield* this.metadata([])
         const broker = this.brokers.get(this.controllerId)
-        if (broker === undefined) return yield* this.onceAtAny(call)
+        const isRead = this.leaveOutAfterMs !== undefined
+        if (broker === undefined) return yield* isRead ? this.onceAtAny(call) : Effect.flatMap(this.any, call)
         return yield* Effect.catch(this.unlessSilent(broker, call), (error) =>
-          this.silentAfterMs !== undefined && error.retriable ? this.onceAtAny(call) : Effect.fail(error)
+          isRead && error.retriable ? this.onceAtAny(call) : Effect.fail(error)
         )
       })
     )
@@ -389,9 +507,13 @@ export class KafkaClient {
     of: "group" | "transaction" = "group"
   ): Effect.Effect<A, ClientError> {
     return this.retry(() =>
-      this.onceAtAny((connection) => findCoordinator(connection, key, of)).pipe(
-        Effect.flatMap((address) => this.advertised(this.reach(address))),
-        Effect.flatMap(call)
+      Effect.flatMap(
+        this.onceAtAny((connection) => findCoordinator(connection, key, of)),
+        (found) => {
+          const broker = this.reach(found)
+          const role: Role = { _tag: "Coordinator", address: keyOf(broker), key, of }
+          return inRole(role, Effect.flatMap(this.advertised(broker), call))
+        }
       )
     )
   }
@@ -438,20 +560,17 @@ export class KafkaClient {
     )
   }
 
-  /** Runs a call once at a broker, and fails as soon as that broker is silent, unless it is the only one. */
+  /** Runs a call once at a broker. With `leaveOutAfterMs`, it fails once that broker is silent, unless it is the only one. */
   unlessSilent<A>(broker: BrokerAddress, call: Call<A>): Effect.Effect<A, ClientError> {
-    return Effect.gen({ self: this }, function* () {
-      const [{ silentAfterMs }, shared] = [this, this.shared(broker, yield* ConnectionPurpose)]
+    return ConnectionPurpose.use((purpose) => {
+      const { leaveOutAfterMs } = this
       const work = Effect.flatMap(this.advertised(broker), call)
-      if (silentAfterMs === undefined || this.brokers.size < 2) return yield* work
-      // This attempt outlives the call, so that later calls fail at once until the broker is back.
-      if (!shared.isOpening) yield* Effect.forkIn(shared.get(), this.scope, { startImmediately: true })
+      if (leaveOutAfterMs === undefined || this.brokers.size < 2) return work
+      const shared = this.shared(broker, purpose)
       const error = errorFor({ _tag: "broker-timeout", address: keyOf(broker) })
-      const silence: Effect.Effect<never, ClientError> = Effect.suspend(() => {
-        const leftMs = silentAfterMs - shared.silentMs
-        return leftMs > 0 ? Effect.delay(silence, leftMs) : Effect.fail(error)
-      })
-      return yield* Effect.raceFirst(silence, work)
+      // Later calls fail at once, until an attempt to connect finds that the broker is back.
+      const silence = Effect.andThen(shared.silentFor(leaveOutAfterMs), Effect.fail(error))
+      return Effect.andThen(shared.start, Effect.raceFirst(silence, work))
     })
   }
 
@@ -473,9 +592,14 @@ export class KafkaClient {
     })
   }
 
-  /** Runs a call at any broker. */
+  /** Runs a call at any broker. What it sends on its connection must be a read, because two brokers may get it. */
   atAny<A>(call: (connection: Connection) => Effect.Effect<A, ClientError>): Effect.Effect<A, ClientError> {
     return this.retry(() => this.onceAtAny(call))
+  }
+
+  /** Runs a change at any broker, and at one at a time. */
+  changeAtAny<A>(call: Call<A>): Effect.Effect<A, ClientError> {
+    return this.retry(() => Effect.flatMap(this.any, (connection) => this.explainingClose(call(connection))))
   }
 }
 

@@ -4,11 +4,11 @@ import { onTopic } from "@chronik-effect/core/security/Denial.ts"
 import { forEachInSlices, pace } from "@chronik-effect/platform/runtime/Slices.ts"
 import { chunksOf } from "effect/Array"
 import * as Effect from "effect/Effect"
-import { memoize } from "effect/Function"
 import { brokerError, ClientError, errorFor } from "./ClientError.ts"
-import type { BrokerAddress } from "./ClientOptions.ts"
+import { type BrokerAddress, keyOf } from "./ClientOptions.ts"
 import type { Connection } from "./Connection.ts"
-import { type KafkaClient, noLeader, type PartitionMetadata, type Placements } from "./KafkaClient.ts"
+import { type KafkaClient, noLeader, type Placements, partitionIn, topicsOf } from "./KafkaClient.ts"
+import { asLeader, inRole } from "./Silence.ts"
 
 export interface Place {
   readonly topic: string
@@ -32,17 +32,6 @@ export interface LeaderOptions {
   readonly timeoutMs?: number
   /** Whether to wait for a broker that the client regards as silent. Default: `"skip"`. */
   readonly silent?: "await" | "skip"
-}
-
-/** Many calls may share one response, so it is indexed only once. */
-const topicsOf = memoize(({ topics }: Placements) => new Map(topics.map((topic) => [topic.name, topic])))
-const partitionsOf = memoize(
-  ({ partitions }: Placements["topics"][number]) => new Map(partitions.map((one) => [one.partitionIndex, one]))
-)
-
-export function partitionIn(metadata: Placements, { topic, partition }: Place): PartitionMetadata | undefined {
-  const found = topicsOf(metadata).get(topic)
-  return found && partitionsOf(found).get(partition)
 }
 
 /** Returns the error for a partition that the metadata does not list. */
@@ -77,9 +66,11 @@ export const atLeadersIn = Effect.fnUntraced(function* <A>(
         for (const [index, result] of (yield* call(connection, batch)).entries()) results[batch[index]!.at] = result
       }
     })
-    const asked =
+    const asked = inRole(
+      asLeader(keyOf(address), led),
       silent === "skip" ? client.unlessSilent(address, calls) : Effect.flatMap(client.advertised(address), calls)
-    const orElse = () => Effect.fail(errorFor({ _tag: "broker-timeout", address: `${address.host}:${address.port}` }))
+    )
+    const orElse = () => Effect.fail(errorFor({ _tag: "broker-timeout", address: keyOf(address) }))
     const limited = timeoutMs === undefined ? asked : Effect.timeoutOrElse(asked, { duration: timeoutMs, orElse })
     return Effect.catch(limited, (error) => forEachInSlices(led, ({ at }) => (results[at] ??= error)))
   }

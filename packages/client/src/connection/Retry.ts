@@ -10,6 +10,9 @@ const RETRY_FIRST_MS = 20
 const RETRY_MS_MAX = 500
 const NOTIFY_AFTER_MS = 1_000
 
+/** The pause of a loop that never gives up. */
+export const backoffMs = (failures: number): number => Math.min(50 * 2 ** failures, 2_000)
+
 /** Ends retries before the timeout, for a caller that has other work and tries again later. */
 export const RetryMsMax: Context.Reference<number> = Context.Reference("chronik/client/RetryMsMax", {
   defaultValue: () => Number.POSITIVE_INFINITY

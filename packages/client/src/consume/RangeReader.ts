@@ -123,6 +123,7 @@ export const readRound = Effect.fnUntraced(function* (
     concurrency: "unbounded"
   })
   const failed = ranges.filter((range) => reads.get(range) instanceof ClientError)
+  if (failed.length > 0) client.askAnother()
   for (const [topic, topicId] of new Map(failed.map((range) => [range.topic, range.topicId])))
     if ((yield* client.atAny(() => client.placement(topic, true))).topicId !== topicId)
       return yield* notRetriable(brokerError(ErrorCode.UNKNOWN_TOPIC_ID, `Topic ${topic}`, "it was deleted."))

@@ -1,6 +1,7 @@
 /**
- * An idempotent producer that takes single records. Each topic is sent in rounds: the records that arrive during one
- * round form the batches of the next, so no record waits for a timer.
+ * An idempotent producer that takes single records. It assigns a topic's records to partitions in the order of the calls.
+ * Each partition is then sent in rounds of its own: the records that arrive during one round form the batches of the
+ * next, so no record waits for a timer, or for another partition.
  *
  * A withdrawn record is left out of every batch that the broker cannot have yet. If a batch may be stored, a retry must
  * repeat it unchanged. It is retried while any of its records is wanted, and otherwise given up with its producer id.
@@ -17,10 +18,12 @@ import * as Clock from "effect/Clock"
 import * as Deferred from "effect/Deferred"
 import * as Effect from "effect/Effect"
 import * as Exit from "effect/Exit"
+import * as Fiber from "effect/Fiber"
 import type * as Scope from "effect/Scope"
 import { creatingOnDemand, needing } from "../admin/Denials.ts"
 import { brokerError, type ClientError, clientError, notRetriable } from "../connection/ClientError.ts"
 import type { KafkaClient, TopicMetadata } from "../connection/KafkaClient.ts"
+import { SILENT_MS } from "../connection/Silence.ts"
 import { makeProducer, type Producer } from "./Produce.ts"
 import { NextRound, WITHDRAWN, type Withdrawable, Withdrawals } from "./Withdrawals.ts"
 
@@ -64,11 +67,21 @@ class Slot implements Withdrawable {
   }
 }
 
+/** A partition that is being sent. It has one round in flight, which keeps its records in order. */
+interface Lane {
+  readonly waiting: NextRound<Slot>
+  topicId: string
+  /** When the batch in flight, or the one before it, was sent. */
+  sentAtMs: number
+  fiber?: Fiber.Fiber<void>
+}
+
 /** Batches are small because a share fetch gets the whole batch, even for one record. */
 const BATCH_BYTES_MAX = 32 * 1024
 /** For a caller that names the partition, as in a wait topic, which is read in order. */
 const ORDERED_BATCH_BYTES_MAX = 128 * 1024
 const RECORD_BYTES_MAX = 64 * 1024 * 1024
+const AT_ONCE = { startImmediately: true }
 const RECORD_OVERHEAD_BYTES = 64
 const SLOW_SEND_MS = 250
 const METADATA_AGE_MS_MAX = 30_000
@@ -141,8 +154,10 @@ export class BatchingProducer {
   readonly withdrawals: Withdrawals = new Withdrawals()
   readonly #client: KafkaClient
   readonly #scope: Scope.Scope
-  /** The next round of each topic that is being sent. */
+  /** The records that wait for their topic's metadata. */
   readonly #rounds = new Map<string, NextRound<Slot>>()
+  /** By topic and partition. */
+  readonly #lanes = new Map<string, Map<number, Lane>>()
   readonly #topics = new Map<string, { refreshAtMs: number; turn: number; topicId?: string }>()
   readonly #beforeFirstWrite: BeforeFirstWrite | undefined
   #current: Producer | undefined
@@ -204,7 +219,7 @@ export class BatchingProducer {
     return Effect.gen({ self: this }, function* () {
       while (!waiting.isEmpty) {
         const round = waiting.take()
-        if (round.length > 0) yield* orFail(round, this.#sendRound(topic, round))
+        if (round.length > 0) yield* orFail(round, this.#assign(topic, round))
       }
       this.#rounds.delete(topic)
     })
@@ -215,7 +230,8 @@ export class BatchingProducer {
     return this.#current
   })
 
-  #sendRound(topic: string, round: ReadonlyArray<Slot>): Effect.Effect<void, ClientError> {
+  /** Passes records to the lanes of their partitions. `isReturned` is true for those from the lane of a deleted topic. */
+  #assign(topic: string, round: ReadonlyArray<Slot>, isReturned = false): Effect.Effect<void, ClientError> {
     return Effect.gen({ self: this }, function* () {
       const client = this.#client
       const nowMs = yield* monotonicMs
@@ -233,7 +249,13 @@ export class BatchingProducer {
       this.#topics.set(topic, state)
       // Request one producer id, instead of one per partition.
       yield* writing(this.#producer)
-      const led = partitions.filter(({ leaderId }) => leaderId >= 0)
+      // Records that are about to return from a deleted topic's partition are older than these.
+      for (const [partition, lane] of isReturned ? [] : [...(this.#lanes.get(topic) ?? [])])
+        if (lane.topicId !== topicId && partition >= partitions.length && lane.fiber) yield* Fiber.await(lane.fiber)
+      const lanes = this.#lanes.get(topic)
+      const withLeader = partitions.filter(({ leaderId }) => leaderId >= 0)
+      const moving = withLeader.filter((one) => nowMs < (lanes?.get(one.partitionIndex)?.sentAtMs ?? nowMs) + SILENT_MS)
+      const led = moving.length > 0 ? moving : withLeader
       const batches = Map.groupBy(wantedOf(round), ({ pending }) => {
         const { key, partition } = pending!
         if (partition !== undefined) return partition
@@ -241,13 +263,28 @@ export class BatchingProducer {
           ? (led[state.turn++ % led.length]?.partitionIndex ?? 0)
           : partitionOfKey(key, partitions.length)
       })
-      yield* Effect.forEach(
-        batches,
-        ([partition, batch]) => orFail(batch, this.#sendWatched(topic, topicId, partition, batch)),
-        {
-          concurrency: "unbounded"
-        }
-      )
+      for (const [partition, batch] of batches) {
+        const ofTopic = this.#lanes.get(topic) ?? new Map<number, Lane>()
+        const known = ofTopic.get(partition)
+        const lane = known ?? { waiting: new NextRound(wantedOf), topicId, sentAtMs: nowMs }
+        this.#lanes.set(topic, ofTopic.set(partition, lane))
+        lane.topicId = topicId
+        for (const slot of batch) lane.waiting.add(slot)
+        if (known === undefined)
+          lane.fiber = yield* Effect.forkIn(this.#sendLane(topic, partition, lane), this.#scope, AT_ONCE)
+      }
+    })
+  }
+
+  #sendLane(topic: string, partition: number, lane: Lane): Effect.Effect<void> {
+    return Effect.gen({ self: this }, function* () {
+      while (!lane.waiting.isEmpty) {
+        const round = lane.waiting.take()
+        if (round.length > 0) yield* orFail(round, this.#sendWatched(topic, lane.topicId, partition, round))
+      }
+      const lanes = this.#lanes.get(topic)!
+      lanes.delete(partition)
+      if (lanes.size === 0) this.#lanes.delete(topic)
     })
   }
 
@@ -275,7 +312,7 @@ export class BatchingProducer {
     )
     return Effect.flatMap(
       Effect.raceFirst(Effect.as(this.#sendBatch(topic, partition, batch), false), isGone),
-      (gone) => (gone ? this.#sendRound(topic, wantedOf(batch)) : Effect.void)
+      (gone) => (gone ? this.#assign(topic, wantedOf(batch), true) : Effect.void)
     )
   }
 
@@ -299,6 +336,7 @@ export class BatchingProducer {
       if (batch.length > 1 && batch.reduce((sum, { pending }) => sum + pending!.bytes, 0) > bytesMax)
         return yield* inHalves()
       const timestamp = yield* Clock.currentTimeMillis
+      this.#lanes.get(topic)!.get(partition)!.sentAtMs = yield* monotonicMs
       const producer = yield* this.#producer
       const take = () => {
         batch = wantedOf(batch)

@@ -23,6 +23,7 @@ import * as Semaphore from "effect/Semaphore"
 import { brokerError, ClientError, clientError } from "../connection/ClientError.ts"
 import type { Connection } from "../connection/Connection.ts"
 import type { KafkaClient } from "../connection/KafkaClient.ts"
+import { CurrentRole, type Role } from "../connection/Silence.ts"
 import { WITHDRAWN } from "./Withdrawals.ts"
 
 export type Acks = -1 | 0 | 1
@@ -73,7 +74,12 @@ export class ProduceLane {
    * Sends one batch, and calls exactly one of the callbacks. With acks=0 it calls back at once, before the broker has
    * seen the batch.
    */
-  send(batch: Uint8Array, appended: (response: Appended) => void, failed: (error: ClientError) => void): void {
+  send(
+    batch: Uint8Array,
+    appended: (response: Appended) => void,
+    failed: (error: ClientError) => void,
+    role?: Role
+  ): void {
     const { connection, target } = this
     const correlationId = connection.allocateCorrelationId()
     const parts = this.encode(batch, correlationId)
@@ -92,21 +98,21 @@ export class ProduceLane {
         if (response instanceof ClientError) failed(response)
         else appended(response)
       },
-      failed
+      failed,
+      role
     })
   }
 
   /** Like `send`, but as an Effect. A function is called in the same step as the write, and may withdraw the batch. */
   produce(batch: Uint8Array | (() => Uint8Array | undefined)): Effect.Effect<Appended, ClientError> {
-    return Effect.callback((resume) => {
-      const bytes = typeof batch === "function" ? batch() : batch
-      if (bytes === undefined) return resume(Effect.fail(WITHDRAWN))
-      this.send(
-        bytes,
-        (response) => resume(Effect.succeed(response)),
-        (error) => resume(Effect.fail(error))
-      )
-    })
+    return CurrentRole.use((role) =>
+      Effect.callback((resume) => {
+        const bytes = typeof batch === "function" ? batch() : batch
+        if (bytes === undefined) return resume(Effect.fail(WITHDRAWN))
+        const failed = (error: ClientError): void => resume(Effect.fail(error))
+        this.send(bytes, (response) => resume(Effect.succeed(response)), failed, role)
+      })
+    )
   }
 
   /** A request refers to its batch. If the caller has refilled the same buffer, only the correlation id has to change. */

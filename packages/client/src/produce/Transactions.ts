@@ -23,9 +23,11 @@ import { askingFirst } from "../admin/AskingFirst.ts"
 import { listFeatures } from "../admin/FeatureAdmin.ts"
 import { isKnownToLack } from "../admin/Permitted.ts"
 import { brokerError, type ClientError, lacksOf, withLacks } from "../connection/ClientError.ts"
+import { keyOf } from "../connection/ClientOptions.ts"
 import type { Connection } from "../connection/Connection.ts"
 import type { KafkaClient } from "../connection/KafkaClient.ts"
 import { RetryMsMax } from "../connection/Retry.ts"
+import { asLeader, inRole, type Role } from "../connection/Silence.ts"
 import type { Appended, ProducerIdentity } from "./Produce.ts"
 
 /** The first versions of the new protocol. Unlike later ones, they identify a topic by its name. */
@@ -176,12 +178,14 @@ export class Transactions {
     return client.retry((tries) =>
       Effect.gen({ self: this }, function* () {
         if (tries > 0) yield* client.metadata([...new Set(lanes.map(({ topic }) => topic))])
-        const connections = yield* Effect.forEach(lanes, ({ topic, partition }) =>
-          Effect.flatMap(client.leaderAddress(topic, partition), (leader) => client.advertised(leader))
-        )
+        const leaders = yield* Effect.forEach(lanes, ({ topic, partition }) => client.leaderAddress(topic, partition))
         yield* Effect.forEach(
-          Map.groupBy(lanes, (_, at) => connections[at]!),
-          ([connection, led]) => this.#drain(connection, led, writing),
+          Map.groupBy(lanes, (_, at) => leaders[at]!),
+          ([leader, led]) =>
+            inRole(
+              asLeader(keyOf(leader), led),
+              Effect.flatMap(client.advertised(leader), (connection) => this.#drain(connection, led, writing))
+            ),
           { concurrency: "unbounded" }
         )
       })
@@ -295,7 +299,9 @@ export class Transactions {
     return Effect.suspend(() => {
       const lookUp = () => this.#client.atCoordinator(key, remembering, of)
       const known = this.#coordinators.get(of)
-      return known?.isOpen ? Effect.catchIf(call(known), ({ retriable }) => retriable, lookUp) : lookUp()
+      if (known?.isOpen !== true) return lookUp()
+      const role: Role = { _tag: "Coordinator", address: known.address, key, of }
+      return Effect.catchIf(inRole(role, call(known)), ({ retriable }) => retriable, lookUp)
     })
   }
 }

@@ -3,7 +3,8 @@
  *
  * A fetch reserves its records before it is sent. Asking every leader for the whole demand would acquire too many, and
  * releasing the surplus would count as a failed delivery. The sessions therefore take turns, and a leader without
- * records reserves only one.
+ * records reserves only one. The reservation of a silent leader can be reclaimed. If its records arrive after all, the
+ * demand is negative until the caller has worked them off.
  *
  * A leader takes turns by partition, so a side topic with one partition would starve beside a main topic with many. During
  * a backlog, it gets extra turns until it has had as many records as the main topic.
@@ -53,6 +54,7 @@ export class Demand {
   readonly #line = new Set<Fetcher>()
   readonly #lastTurns = new Map<Fetcher, number>()
   readonly #wake: () => void
+  readonly #reclaimed = new WeakSet<Reservation>()
   #turns = 0
   #free = 0
   /** How many records the side topic is behind. */
@@ -103,9 +105,16 @@ export class Demand {
       : this.#grant(fetcher, { maxRecords, maxWaitMs: 0 })
   }
 
+  /** Gives the records of a fetch in flight to the other sessions. It must still be settled. */
+  reclaim(reservation: Reservation): void {
+    if (this.#reclaimed.has(reservation)) return
+    this.#reclaimed.add(reservation)
+    this.add(reservation.maxRecords)
+  }
+
   /** Takes back what a fetch has not acquired. */
-  settle(fetcher: Fetcher, { maxRecords }: Reservation, { main, side, hasOnlyGaps }: Acquired, nowMs: number): void {
-    const unused = maxRecords - main - side
+  settle(fetcher: Fetcher, reservation: Reservation, { main, side, hasOnlyGaps }: Acquired, nowMs: number): void {
+    const unused = reservation.maxRecords - main - side
     if (unused > 0 && side === 0 && !hasOnlyGaps && fetcher.hasSideTopic) {
       this.#owed = 0
       this.#sideRestEndMs = nowMs + SIDE_REST_MS
@@ -113,7 +122,7 @@ export class Demand {
       // The side topic's own backlog must not count against it later.
       this.#owed = Math.max(this.#owed + main - side, -side)
     }
-    this.add(unused)
+    this.add(this.#reclaimed.has(reservation) ? -main - side : unused)
   }
 
   /** Returns whether a session must wait for records without a reservation, which another leader may need meanwhile. */

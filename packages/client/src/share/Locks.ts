@@ -32,8 +32,15 @@ export interface Delivery {
   readonly lost: Effect.Effect<never, ClientError>
   /** Sets the one function to call if the lock is lost. Unlike `lost`, it needs no fiber. */
   readonly onLost: (listener: (error: ClientError) => void) => void
-  /** Completes when the leader has confirmed the acknowledgement. Only the first outcome counts. */
-  readonly acknowledge: (outcome: Outcome, standsFor?: StandsFor) => Effect.Effect<void, ClientError>
+  /**
+   * Completes when the leader has confirmed the acknowledgement. Only the first outcome counts. `onSilent` is called once
+   * if the leader is silent meanwhile.
+   */
+  readonly acknowledge: (
+    outcome: Outcome,
+    standsFor?: StandsFor,
+    onSilent?: () => void
+  ) => Effect.Effect<void, ClientError>
 }
 
 /** The lock of one record, or of a range of offsets without readable records. */
@@ -47,6 +54,7 @@ export interface Lock extends SharePartitionId {
   standsFor: number
   lostBy?: ClientError
   onLost?: (error: ClientError) => void
+  onSilent?: (() => void) | undefined
   lockedAtMs: number
   /** Whether it was part of a request that failed because one of its locks was lost. */
   isSuspect: boolean
@@ -167,8 +175,9 @@ export class Locks {
 
   #deliveryOf(topic: string, lock: Lock, record: ReadRecord, deliveryCount: number): Delivery {
     const ended = Deferred.await(lock.ended)
-    const acknowledge = (outcome: Outcome, standsFor?: StandsFor) =>
+    const acknowledge = (outcome: Outcome, standsFor?: StandsFor, onSilent?: () => void) =>
       Effect.suspend(() => {
+        lock.onSilent = onSilent
         if (lock.type === "renew")
           Object.assign(lock, { type: outcome, standsFor: standsFor ? STANDS_FOR[standsFor] : 0 })
         this.#wake()
@@ -209,6 +218,15 @@ export class Locks {
       if (lock.isSuspect) continue
       if (error === undefined && type === "renew") lock.lockedAtMs = sentAtMs
       else this.#end(lock, error)
+    }
+  }
+
+  /** Tells those who wait for a confirmation that the leader is silent. */
+  noteSilence(): void {
+    for (const lock of [...this.#locks.values()]) {
+      const { onSilent } = lock
+      lock.onSilent = undefined
+      onSilent?.()
     }
   }
 

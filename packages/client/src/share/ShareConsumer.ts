@@ -20,10 +20,11 @@ import * as Scope from "effect/Scope"
 import type { ClientError } from "../connection/ClientError.ts"
 import type { BrokerAddress } from "../connection/ClientOptions.ts"
 import type { KafkaClient } from "../connection/KafkaClient.ts"
+import { backoffMs } from "../connection/Retry.ts"
 import { Demand } from "./Demand.ts"
 import type { Delivery } from "./Locks.ts"
 import { CLOSE_MS_MAX, joinShareGroup, shareVersionOf } from "./ShareMember.ts"
-import { backoffMs, isSame, recover, type SessionOwner, ShareSession } from "./ShareSession.ts"
+import { isSame, recover, type SessionOwner, ShareSession } from "./ShareSession.ts"
 
 export type { Delivery, Outcome } from "./Locks.ts"
 
@@ -34,6 +35,8 @@ export interface ShareConsumerOptions {
   readonly renew?: boolean | undefined
   /** Whether the caller requests another record for each one that it accepts. One request can then do both. */
   readonly replacesAccepted?: boolean | undefined
+  /** Whether a slow leader may deliver more than was requested. The other leaders then do not wait for a silent one. */
+  readonly takesSurplus?: boolean | undefined
   /** Whether the caller keeps the client's metadata of the topics fresh. Otherwise, each heartbeat requests it. */
   readonly hasFreshMetadata?: boolean | undefined
   /** Sees the records of each fetch before the next fetch can start, and before `take` returns them. */
@@ -66,6 +69,7 @@ class Consumer implements ShareConsumer, SessionOwner {
   readonly topic: string
   readonly renews: boolean
   readonly replacesAccepted: boolean
+  readonly takesSurplus: boolean
   readonly nowMs: () => number
   readonly take: ShareConsumer["take"]
   readonly demand = new Demand(() => this.wake())
@@ -85,6 +89,8 @@ class Consumer implements ShareConsumer, SessionOwner {
   #assignment: ReadonlyArray<SharePartitionId> = []
   #changed = Deferred.makeUnsafe<void>()
   #needsMetadata = true
+  /** Whether the last lookup has led to an error, or has left a partition without a leader. */
+  #isDoubted = false
   #isFetching = true
   #isRouted = false
   #wasDrained = false
@@ -100,6 +106,7 @@ class Consumer implements ShareConsumer, SessionOwner {
     this.topic = options.topic
     this.renews = options.renew ?? true
     this.replacesAccepted = options.replacesAccepted ?? false
+    this.takesSurplus = options.takesSurplus ?? false
     const startNanos = clock.monotonicTimeNanosUnsafe()
     this.nowMs = () => Number((clock.monotonicTimeNanosUnsafe() - startNanos) / 1_000_000n)
     this.take = Queue.take(ready)
@@ -162,12 +169,18 @@ class Consumer implements ShareConsumer, SessionOwner {
     this.#wasDrained = isDrained
   }
 
-  readonly failed = (error: ClientError, at?: SharePartitionId): void => {
-    this.#needsMetadata = true
-    this.#stale.openUnsafe()
+  readonly failed = (error: ClientError, at?: SharePartitionId): boolean => {
+    this.reroute()
     // The group may not have initialized a new partition yet. Its assignee reports any error that lasts.
-    if (at !== undefined && !this.#assignment.some((assigned) => isSame(assigned, at))) return
+    if (at !== undefined && !this.#assignment.some((assigned) => isSame(assigned, at))) return false
     if (error.code !== ErrorCode.NOT_LEADER_OR_FOLLOWER) this.#onError(error)
+    return true
+  }
+
+  readonly reroute = (): void => {
+    this.#needsMetadata = true
+    this.#isDoubted = true
+    this.#stale.openUnsafe()
   }
 
   /** Gives each partition to the session at its leader, and keeps trying while one has no leader. */
@@ -185,7 +198,9 @@ class Consumer implements ShareConsumer, SessionOwner {
     const { client } = this
     const all: Array<SharePartitionId & { readonly topic: string }> = []
     const isCached = this.#hasFreshMetadata && this.#isRouted && !this.#needsMetadata
+    if (this.#isDoubted) client.askAnother()
     this.#needsMetadata = false
+    this.#isDoubted = false
     if (!isCached) yield* client.atAny(() => client.metadata([...this.topics]))
     for (const topic of this.topics) {
       const isGone = ({ code }: ClientError): boolean =>
@@ -205,6 +220,7 @@ class Consumer implements ShareConsumer, SessionOwner {
     for (const { topic, topicId, partition } of isAssigned ? all : []) {
       const leader = yield* Effect.result(client.leaderAddress(topic, partition))
       if (leader._tag === "Success") led.push({ topicId, partition, leader: leader.success })
+      else this.#isDoubted = true
     }
     for (const { leader } of led) {
       if (this.#sessions.has(leader.nodeId)) continue

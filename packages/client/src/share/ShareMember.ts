@@ -13,7 +13,9 @@ import { listFeatures } from "../admin/FeatureAdmin.ts"
 import { brokerError, type ClientError, clientError } from "../connection/ClientError.ts"
 import type { Connection } from "../connection/Connection.ts"
 import type { KafkaClient } from "../connection/KafkaClient.ts"
-import { backoffMs, recover, type SessionOwner } from "./ShareSession.ts"
+import { backoffMs } from "../connection/Retry.ts"
+import { inRole } from "../connection/Silence.ts"
+import { recover, type SessionOwner } from "./ShareSession.ts"
 
 const LEAVE_EPOCH = -1
 /** How long closing waits for the leaders, and then for the coordinator. Their own timeouts clean up otherwise. */
@@ -64,7 +66,7 @@ const atOwnConnection = Effect.fnUntraced(function* (
   return Effect.suspend(() =>
     own?.isOpen === true
       ? Effect.catchIf(
-          call(own),
+          inRole({ _tag: "Coordinator", address: own.address, key: group, of: "group" }, call(own)),
           ({ retriable }) => retriable,
           () => afterLookup
         )

@@ -15,12 +15,15 @@ import type { SharePartitionId } from "@chronik-effect/core/share/StateCommands.
 import * as Cause from "effect/Cause"
 import * as Effect from "effect/Effect"
 import { brokerError, type ClientError, clientError } from "../connection/ClientError.ts"
-import type { BrokerAddress } from "../connection/ClientOptions.ts"
+import { type BrokerAddress, keyOf } from "../connection/ClientOptions.ts"
 import type { Connection } from "../connection/Connection.ts"
 import type { KafkaClient } from "../connection/KafkaClient.ts"
+import { backoffMs } from "../connection/Retry.ts"
+import { inRole, type Role, SILENT_MS } from "../connection/Silence.ts"
 import { type AppendWatch, watchAppends } from "./AppendWatch.ts"
 import { type Acquired, type Demand, type Fetcher, type Reservation, SHORT_WAIT_MS } from "./Demand.ts"
 import { type Acknowledgement, batchesOf, type Delivery, Locks } from "./Locks.ts"
+import { StoppedPartitions } from "./StoppedPartitions.ts"
 
 /** What the sessions of one consumer share. */
 export interface SessionOwner {
@@ -34,11 +37,14 @@ export interface SessionOwner {
   readonly wake: () => void
   readonly renews: boolean
   readonly replacesAccepted: boolean
+  readonly takesSurplus: boolean
   readonly isClosing: boolean
   readonly nowMs: () => number
   readonly fetched: (deliveries: ReadonlyArray<Delivery>) => void
-  /** Reports an error, and looks up the leaders again. */
-  readonly failed: (error: ClientError, at?: SharePartitionId) => void
+  /** Looks up the leaders again. */
+  readonly reroute: () => void
+  /** Reports an error, and looks up the leaders again. Returns false if the report is another member's task. */
+  readonly failed: (error: ClientError, at?: SharePartitionId) => boolean
 }
 
 interface Result {
@@ -54,8 +60,6 @@ const QUIET_AFTER_MS = 1_000
 /** A watch and the share fetch after it stay below one request per second. */
 const WATCH_MS = 2_400
 const FETCH_BYTES_MAX = 16 * 1024 * 1024
-
-export const backoffMs = (failures: number): number => Math.min(50 * 2 ** failures, 2_000)
 
 /** Passes a failure or a defect to `report`, so that neither ends one of the consumer's loops. */
 export const recover =
@@ -87,6 +91,7 @@ export class ShareSession implements Fetcher {
   hasSideTopic = false
   readonly #owner: SessionOwner
   readonly #locks: Locks
+  readonly #stopped = new StoppedPartitions()
   #address: BrokerAddress
   #assigned: ReadonlyArray<SharePartitionId> = []
   /** The partitions that the leader has in this session. */
@@ -95,8 +100,8 @@ export class ShareSession implements Fetcher {
   #lastPartition = -1
   #activeAtMs = 0
   #watch: AppendWatch | undefined
-  /** The connection of the fetch in flight. */
-  #fetching: Connection | undefined
+  /** The fetch in flight. */
+  #fetching: { readonly connection: Connection; readonly reservation: Reservation } | undefined
   #epoch = 0
   #fullFetches = 0
   #failures = 0
@@ -118,8 +123,13 @@ export class ShareSession implements Fetcher {
 
   /** Whether the leader has nothing to deliver. Kafka's first responses can be empty while it loads a partition. */
   get isDrained(): boolean {
-    return this.#assigned.length === 0 || (this.emptyFetches >= 3 && this.#failures === 0)
+    return (
+      this.#assigned.length === 0 ||
+      (this.emptyFetches >= 3 && this.#failures === 0 && !this.#assigned.some(this.#isStopped))
+    )
   }
+
+  readonly #isStopped = (at: SharePartitionId): boolean => this.#stopped.retryAtMs(at) !== undefined
 
   get isQuiet(): boolean {
     const hasRested = this.fetchedAtMs >= this.#activeAtMs + QUIET_AFTER_MS
@@ -158,7 +168,7 @@ export class ShareSession implements Fetcher {
   readonly endFetch: Effect.Effect<unknown> = Effect.suspend(() => {
     if (this.#fetching === undefined || this.holdsRecords) return Effect.void
     // If the session has failed, its own requests report that.
-    return Effect.result(this.#fetching.request(ShareAcknowledgeApi, this.#nextHeader()))
+    return Effect.result(this.#fetching.connection.request(ShareAcknowledgeApi, this.#nextHeader()))
   })
 
   /** Keeps a session open whenever it is needed, until the consumer closes. */
@@ -170,8 +180,11 @@ export class ShareSession implements Fetcher {
         yield* this.#waitFor(owner.changed, nowMs, this.#retryAtMs)
         continue
       }
-      yield* owner.client.dedicated(this.#address).pipe(
-        Effect.flatMap((connection) => Effect.raceAllFirst([this.#serve(connection), connection.closed, this.#expire])),
+      const role: Role = { _tag: "Leader", address: keyOf(this.#address), places: this.#places }
+      const session = Effect.flatMap(owner.client.dedicated(this.#address), (connection) =>
+        Effect.raceAllFirst([this.#serve(connection), connection.closed, this.#attend(connection)])
+      )
+      yield* inRole(role, session).pipe(
         Effect.scoped,
         recover((error) => {
           this.#locks.lose(error)
@@ -183,15 +196,31 @@ export class ShareSession implements Fetcher {
     }
   })
 
-  /** Ends expired locks, also while a request hangs. */
-  readonly #expire: Effect.Effect<never> = Effect.forever(
-    Effect.suspend(() => {
-      const nowMs = this.#owner.nowMs()
-      this.#locks.expire(nowMs)
-      // No lock is shorter than a second, so a lock that starts during this sleep outlasts it.
-      return Effect.sleep(Math.min(this.#locks.oldestMs + this.#locks.durationMs - nowMs, 1_000))
-    })
-  )
+  /** Giving up the session loses all of its locks, so it lasts while the leader keeps any of these partitions. */
+  readonly #places = () =>
+    [...this.#assigned, ...this.#registered].map(({ topicId, partition }) => ({
+      topic: this.#owner.topicNames.get(topicId)!,
+      partition
+    }))
+
+  /** Ends expired locks, also while a request hangs, and frees what a silent leader keeps from the others. */
+  #attend(connection: Connection): Effect.Effect<never> {
+    const owner = this.#owner
+    return Effect.forever(
+      Effect.suspend(() => {
+        const nowMs = owner.nowMs()
+        this.#locks.expire(nowMs)
+        if (connection.silentMs >= SILENT_MS) {
+          // Some of its partitions may have moved.
+          owner.reroute()
+          if (owner.takesSurplus && this.#fetching !== undefined) owner.demand.reclaim(this.#fetching.reservation)
+          if (owner.takesSurplus) this.#locks.noteSilence()
+        }
+        // No lock is shorter than a second, so a lock that starts during this sleep outlasts it.
+        return Effect.sleep(Math.min(this.#locks.oldestMs + this.#locks.durationMs - nowMs, 1_000))
+      })
+    )
+  }
 
   #reset(): void {
     this.#locks.lose(clientError("closed", "The consumer closed before the broker responded."))
@@ -280,6 +309,16 @@ export class ShareSession implements Fetcher {
     return [...this.#assigned.slice(next), ...this.#assigned.slice(0, next)]
   }
 
+  /** If all partitions rest, the session has backed off instead. */
+  #withoutResting(all: ReadonlyArray<SharePartitionId>, accepts: ReadonlyArray<Acknowledgement>): typeof all {
+    if (this.#stopped.isEmpty) return all
+    const nowMs = this.#owner.nowMs()
+    const due = all.filter(
+      (at) => nowMs >= (this.#stopped.retryAtMs(at) ?? 0) || accepts.some((one) => isSame(one, at))
+    )
+    return due.length > 0 ? due : all
+  }
+
   #reserve(nowMs: number): Reservation | undefined {
     const { demand } = this.#owner
     if (this.#canFetch(nowMs) && !this.#locks.hasSuspects) {
@@ -306,9 +345,9 @@ export class ShareSession implements Fetcher {
     return { ...this.#owner.member, shareSessionEpoch }
   }
 
-  #errorOf(action: string, result?: Result): ClientError | undefined {
+  #errorOf(action: string, result?: Result, subject: string = this.#owner.topic): ClientError | undefined {
     if (result?.errorCode === ErrorCode.NONE) return undefined
-    const what = `${action} records of ${this.#owner.topic} in group ${this.#owner.member.groupId}`
+    const what = `${action} records of ${subject} in group ${this.#owner.member.groupId}`
     if (result === undefined) return clientError("protocol", `${what}: the response lacks a partition.`)
     return brokerError(result.errorCode, what, result.errorMessage, [
       onGroup("READ", this.#owner.member.groupId),
@@ -353,7 +392,7 @@ export class ShareSession implements Fetcher {
     accepts: ReadonlyArray<Acknowledgement>
   ): Effect.Effect<void, ClientError> {
     const { maxRecords, maxWaitMs, isSideTurn } = reservation
-    const partitions = this.#partitionsFor(reservation)
+    const partitions = this.#withoutResting(this.#partitionsFor(reservation), accepts)
     const forgotten = this.#registered.filter((one) => !partitions.some((other) => isSame(one, other)))
     this.#registered = partitions
     const request = {
@@ -371,7 +410,7 @@ export class ShareSession implements Fetcher {
       forgottenTopicsData: byTopic(forgotten, (index) => index)
     }
     let acquired: Acquired = { main: 0, side: 0 }
-    this.#fetching = connection
+    this.#fetching = { connection, reservation }
     const end = () => {
       this.#fetching = undefined
       this.#owner.demand.settle(this, reservation, acquired, this.#owner.nowMs())
@@ -392,31 +431,44 @@ export class ShareSession implements Fetcher {
     )
   }
 
+  /** Reports a partition's error once per stop. An unreadable batch is reported each time, because it costs an attempt. */
+  #stop(at: SharePartitionId, error: ClientError): void {
+    const reported = this.#stopped.failed(at, this.fetchedAtMs)
+    if (error.kind !== "broker") this.#owner.failed(error)
+    else if (reported.has(error.code)) this.#owner.reroute()
+    else if (this.#owner.failed(error, at)) reported.add(error.code)
+  }
+
   /** Hands the acquired records to the consumer, and returns their number. */
   #receive({ responses, acquisitionLockTimeoutMs }: ShareFetchResponse, { isSideTurn }: Reservation): Acquired {
     this.fetchedAtMs = this.#owner.nowMs()
     if (acquisitionLockTimeoutMs > 0) this.#locks.durationMs = acquisitionLockTimeoutMs
     const deliveries: Array<Delivery> = []
-    let hasFailed = false
+    const failed: Array<SharePartitionId> = []
     let isEmpty = true
     for (const { topicId, partitions } of responses) {
       const named = { topicId, topic: this.#owner.topicNames.get(topicId)! }
       for (const fetched of partitions) {
         const at = { topicId, partition: fetched.partitionIndex }
         const error =
-          this.#errorOf("Fetching", fetched) ?? this.#locks.acquire(named, fetched, this.fetchedAtMs, deliveries)
+          this.#errorOf("Fetching", fetched, `${named.topic}-${at.partition}`) ??
+          this.#locks.acquire(named, fetched, this.fetchedAtMs, deliveries)
         if (error?.code === ErrorCode.NOT_LEADER_OR_FOLLOWER) {
           this.#locks.lose(error, (lock) => isSame(lock, at))
         }
-        if (error !== undefined) this.#owner.failed(error, error.kind === "broker" ? at : undefined)
-        hasFailed ||= error !== undefined
+        if (error !== undefined) {
+          failed.push(at)
+          this.#stop(at, error)
+        } else if (fetched.acquiredRecords.length > 0) this.#stopped.succeeded(at, this.fetchedAtMs, true)
         isEmpty &&= fetched.acquiredRecords.length === 0
       }
     }
+    // A response leaves out the partitions that have nothing to report.
+    for (const at of this.#stopped.isEmpty ? [] : this.#registered)
+      if (!failed.some((one) => isSame(one, at))) this.#stopped.succeeded(at, this.fetchedAtMs, false)
     this.emptyFetches = isEmpty ? this.emptyFetches + Number(!isSideTurn) : 0
     if (!isEmpty) this.#markActive()
-    // A side topic that fails must not slow down the main topic.
-    if (hasFailed && deliveries.length === 0 && !isSideTurn) this.#backOff()
+    if (failed.length > 0 && deliveries.length === 0 && this.#assigned.every(this.#isStopped)) this.#backOff()
     else this.#failures = 0
     this.#owner.fetched(deliveries)
     const main = deliveries.filter(({ topic }) => topic === this.#owner.topic)

@@ -5,6 +5,7 @@ import { isChronik } from "@chronik-effect/client/admin/FeatureAdmin.ts"
 import { ifAllowed, ifPermitted, isForbidden } from "@chronik-effect/client/admin/Permitted.ts"
 import { type ClientError, clientError } from "@chronik-effect/client/connection/ClientError.ts"
 import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
+import { backoffMs } from "@chronik-effect/client/connection/Retry.ts"
 import { deadLetterTopicOf, VALID_NAME } from "@chronik-effect/client/jobs/JobTopics.ts"
 import { type KeptTopic, keepUnfinished } from "@chronik-effect/client/jobs/KeptJobs.ts"
 import {
@@ -15,7 +16,7 @@ import {
   unmetNeeds
 } from "@chronik-effect/client/jobs/TopicSetup.ts"
 import { shareVersionOf } from "@chronik-effect/client/share/ShareMember.ts"
-import { backoffMs, recover } from "@chronik-effect/client/share/ShareSession.ts"
+import { recover } from "@chronik-effect/client/share/ShareSession.ts"
 import { DEAD_LETTER_PREFIX } from "@chronik-effect/core/model/TopicRoles.ts"
 import { onCluster, onTopic } from "@chronik-effect/core/security/Denial.ts"
 import * as Effect from "effect/Effect"

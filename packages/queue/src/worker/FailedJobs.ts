@@ -1,12 +1,12 @@
 /** Carries out the steps of a failed job's `Fate`. The worker keeps the job's lock meanwhile. */
 
 import type { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
+import { backoffMs } from "@chronik-effect/client/connection/Retry.ts"
 import { type Content, type History, header, withHistory, withStack } from "@chronik-effect/client/jobs/JobHeaders.ts"
 import { whenKept } from "@chronik-effect/client/jobs/KeptJobs.ts"
 import { growLike, roomForHeaders } from "@chronik-effect/client/jobs/TopicSetup.ts"
 import type { Stored } from "@chronik-effect/client/produce/BatchingProducer.ts"
 import type { Delivery } from "@chronik-effect/client/share/ShareConsumer.ts"
-import { backoffMs } from "@chronik-effect/client/share/ShareSession.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { DEAD_LETTER_HEADER_PREFIX, DEAD_LETTER_MESSAGES } from "@chronik-effect/core/share/DeadLetterBatch.ts"
 import { endSentence } from "@chronik-effect/core/text/Sentence.ts"

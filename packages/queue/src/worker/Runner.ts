@@ -237,7 +237,11 @@ export class Runner<T> {
     }
     if (heldFailures.hasSubscribers)
       this.#publish(job, last.type === "accept" ? undefined : held && { ...held, isDead: last.isDead })
-    if (yield* Effect.isFailure(delivery.acknowledge(last.type, last.standsFor))) return
+    const onSilent = (): void => {
+      this.#scheduler.unconfirmed(delivery, sizeOf(record))
+      this.advance()
+    }
+    if (yield* Effect.isFailure(delivery.acknowledge(last.type, last.standsFor, onSilent))) return
     if (onAcknowledged) callHook("onAcknowledged", () => onAcknowledged(job, last.outcome))
     if (error === undefined) return
     if (last.isDead) this.#reportDeath(job, error)

@@ -2,7 +2,8 @@
  * The state machine that decides how many jobs a worker acquires, and when each of them starts.
  *
  * The shell reports each event, and then carries out what `advance` returns. A job occupies a slot from its start until
- * its outcome is confirmed, unless it is held: it has failed, and waits for its next attempt with its lock.
+ * its outcome is confirmed, unless it is held: it has failed, and waits for its next attempt with its lock, or its leader
+ * is silent.
  */
 import { assert } from "@chronik-effect/core/base/Assert.ts"
 
@@ -114,6 +115,11 @@ export class Scheduler<A extends Arrival> {
     this.#blocked.set(job, bytes)
     this.#unhandled.delete(job)
     this.#isolated.delete(job)
+  }
+
+  /** The job's handler has ended, but a silent leader has not confirmed the outcome. */
+  unconfirmed(job: A, bytes: number): void {
+    if (this.#running.has(job)) this.waits(job, bytes)
   }
 
   /** The shell is about to release the job for another attempt. */

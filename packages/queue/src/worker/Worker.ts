@@ -136,6 +136,8 @@ export class JobWorker<T> {
         topic,
         renew: rules.renew,
         replacesAccepted: !isPulled,
+        // A job that waits for a slot would use an attempt if its lock expired, or if no pull followed.
+        takesSurplus: rules.renew && !isPulled,
         hasFreshMetadata: true,
         onAcquired: (deliveries) => this.#runner?.arrived(deliveries),
         onRecreated,

@@ -18,7 +18,7 @@ const LOCAL_HOST = "this-node.invalid"
 
 /** Returns this node's address, and an effect that creates a client whose connections close with the scope. */
 export const inProcessClients = Effect.fnUntraced(function* (
-  options: Pick<KafkaClientOptions, "clientId" | "timeoutMs" | "passOverMs" | "caller">,
+  options: Pick<KafkaClientOptions, "clientId" | "timeoutMs" | "caller">,
   user?: Requester
 ) {
   const { nodeId } = yield* NodeConfig

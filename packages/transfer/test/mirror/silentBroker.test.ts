@@ -46,7 +46,7 @@ const setUp = async (suffix: string) => {
   const scope = Scope.makeUnsafe()
   onTestFinished(() => run(Scope.close(scope, Exit.void)))
   const open = async (selected = suffix) => {
-    const options = { bootstrap: cluster.bootstrap, timeoutMs: 3_600_000, silentAfterMs: 1_000, connect }
+    const options = { bootstrap: cluster.bootstrap, timeoutMs: 3_600_000, leaveOutAfterMs: 1_000, connect }
     return narrowed(pair, selected).open({ source: await run(Scope.provide(makeKafkaClient(options), scope)) })
   }
   const heal = () => {

@@ -99,12 +99,12 @@ export async function withClusters<A>(
   const to = await clientOptionsOf(parsed, bootstrapOf(parsed))
   // A closed pipe must not end a cutover halfway.
   stderr.onError(() => {})
-  const silentAfterMs = Math.max(SILENCE.msMin, SILENCE.partOfTimeout * timeoutOf(parsed))
+  const leaveOutAfterMs = Math.max(SILENCE.msMin, SILENCE.partOfTimeout * timeoutOf(parsed))
   const reached = new Set<Side>()
   const onWaiting = (error: ClientError): void => inform(`Retrying. ${withAdvice(error, reached)}`)
   const run = Effect.flatMap(Effect.scope, (scope) =>
     program(
-      namedClient("source", { ...from, onWaiting, silentAfterMs }, scope, reached),
+      namedClient("source", { ...from, onWaiting, leaveOutAfterMs }, scope, reached),
       namedClient("target", { ...to, onWaiting }, scope, reached)
     )
   )

@@ -17,7 +17,6 @@ import { ADMIN_CLIENT_ID } from "../../access/Audit.ts"
 import { inProcessClients } from "../../security/InProcessClient.ts"
 
 const TIMEOUT_MS = 15_000
-const SKIP_BROKER_AFTER_MS = 2_000
 
 const UNKNOWN: ReadonlySet<number> = new Set([
   ErrorCode.UNKNOWN_TOPIC_OR_PARTITION,
@@ -49,7 +48,7 @@ export interface InternalClient {
 
 /** Creates a user's client, or the node's. It connects on the first call, and its connections close with the scope. */
 export const makeInternalClient = Effect.fnUntraced(function* (user?: Requester, caller: Requester | undefined = user) {
-  const options = { clientId: ADMIN_CLIENT_ID, timeoutMs: TIMEOUT_MS, passOverMs: SKIP_BROKER_AFTER_MS, caller }
+  const options = { clientId: ADMIN_CLIENT_ID, timeoutMs: TIMEOUT_MS, caller }
   const { thisNode, make: dedicated } = yield* inProcessClients(options, user)
   const client = yield* dedicated
   const onResource = <A>(call: Call<A>) => Effect.mapError(call(client), adminErrorOf)

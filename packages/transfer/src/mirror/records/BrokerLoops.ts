@@ -1,7 +1,7 @@
 /** Gives each partition to the loop of its leader in the source. No partition is in two running loops. */
 import type { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
 import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
-import { partitionIn } from "@chronik-effect/client/connection/Leaders.ts"
+import { partitionIn } from "@chronik-effect/client/connection/KafkaClient.ts"
 import * as Effect from "effect/Effect"
 import * as FiberMap from "effect/FiberMap"
 import type { Mirror } from "../state/Mirror.ts"
