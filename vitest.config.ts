@@ -14,7 +14,7 @@ const UNIT = [
   "packages/{core,schemas}/test/**/*.test.ts",
   "packages/client/test/{health,jobs,letters,produce,share}/*.test.ts",
   "packages/client/test/admin/{AskingFirst,ConfigPreview,GroupPositions,GroupStates,LogOffsets,MemberAdmin,Visibility}.test.ts",
-  "packages/client/test/connection/{FrameAssembler,retrying}.test.ts",
+  "packages/client/test/connection/{FrameAssembler,Silence,retrying}.test.ts",
   "packages/plans/test/{engine/*,kinds/{CopiedOffsets,LossEffects,Losses,ReleasedRecords,restores}}.test.ts",
   "packages/queue/test/{mover,sender,worker}/*.test.ts",
   "packages/testkit/test/rules/*.test.ts",

@@ -75,7 +75,7 @@ export interface Asked {
 export function transportOf(
   handlers: ReadonlyArray<Handler>,
   asked: Array<Asked>,
-  later: (deliver: () => void) => void
+  later: (deliver: () => void, node: number) => void
 ): Connect {
   const features = handlers.findLast(({ api }) => api.key === AnnouncementApi.key)?.respond({} as never, 0) as
     | object
@@ -104,7 +104,7 @@ export function transportOf(
       isSilent ||= response === "silent"
       if (isSilent) return
       const bytes = Buffer.concat(encodeResponseFrame(api, version, correlationId, response))
-      later(() => data(bytes))
+      later(() => data(bytes), node)
     }
     return Effect.succeed({ write, bufferedBytes: () => 0, close: () => {} })
   }
@@ -127,19 +127,33 @@ function clockOf(loop: EventLoop): Clock.Clock {
 export interface Played<A> {
   readonly result: A
   readonly asked: ReadonlyArray<Asked>
+  /** The node of each connection that the client has opened. */
+  readonly connections: ReadonlyArray<number>
   /** The virtual time that the call took, rounded down. */
   readonly seconds: number
+}
+
+interface PlayOptions extends Partial<KafkaClientOptions> {
+  /** How long a node takes for its next response. With `Infinity`, it is frozen. */
+  readonly delayMsOf?: (node: number) => number
 }
 
 /** Throws the call's error. The brokers offer only the APIs that have a handler, and an API's last handler counts. */
 export function play<A>(
   handlers: ReadonlyArray<Handler>,
   call: (client: KafkaClient, connect: Connect) => Effect.Effect<A, unknown, Scope.Scope>,
-  options: Partial<KafkaClientOptions> = {}
+  { delayMsOf = () => 0, ...options }: PlayOptions = {}
 ): Played<A> {
   const loop = new EventLoop()
   const asked: Array<Asked> = []
-  const connect = transportOf(handlers, asked, (deliver) => loop.after(0, deliver))
+  const connections: Array<number> = []
+  const transport = transportOf(handlers, asked, (deliver, node) => {
+    if (Number.isFinite(delayMsOf(node))) loop.after(1_000 * delayMsOf(node), deliver)
+  })
+  const connect: Connect = (to, socketHandlers) => {
+    connections.push(to.port)
+    return transport(to, socketHandlers)
+  }
   const run = Effect.flatMap(makeKafkaClient({ bootstrap: "node:1", connect, ...options }), (client) =>
     call(client, connect)
   )
@@ -149,7 +163,7 @@ export function play<A>(
     while (fiber.pollUnsafe() === undefined && loop.nowMicros < END_MICROS) loop.turn(END_MICROS)
     const exit = fiber.pollUnsafe() ?? Exit.die(new Error("The call did not end within ten virtual minutes."))
     if (Exit.isFailure(exit)) throw Cause.squash(exit.cause)
-    return { result: exit.value, asked, seconds: Math.floor(loop.nowMicros / 1_000_000) }
+    return { result: exit.value, asked, connections, seconds: Math.floor(loop.nowMicros / 1_000_000) }
   })
 }
 

@@ -574,6 +574,11 @@ export class KafkaClient {
     })
   }
 
+  /** Completes once a broker is silent on the connection that calls without a purpose share. */
+  untilSilent(broker: BrokerAddress): Effect.Effect<void> {
+    return this.shared(broker).silentFor(SILENT_MS)
+  }
+
   /** Runs a call once at all brokers concurrently. A silent broker and a retriable error affect no other result. */
   atResponding<A>(call: Call<A>): Effect.Effect<Responses<A>, ClientError> {
     return Effect.gen({ self: this }, function* () {

@@ -22,6 +22,7 @@ import { CliFailure, EXIT_FAILED, usage } from "@chronik-effect/platform/termina
 import { stderr, warn } from "@chronik-effect/platform/terminal/Output.ts"
 import { hasFramedPart } from "@chronik-effect/schemas/records/FramedParts.ts"
 import * as Effect from "effect/Effect"
+import * as Fiber from "effect/Fiber"
 import type { Parsed } from "../../args/Command.ts"
 import { isSet, warnIfOverridden } from "../../args/Flags.ts"
 import type { RegistrySettings } from "../../connect/RegistrySettings.ts"
@@ -59,6 +60,8 @@ interface ConsumeState {
   readonly ends: ReadonlyMap<number, number> | undefined
   /** When to warn about each partition that returns none of its records. Infinity after the warning. */
   readonly stalls: Map<number, number>
+  /** With `--follow`: the reads that continue while the other partitions take their turns. */
+  readonly reads: Map<number, { readonly from: number; readonly fiber: Fiber.Fiber<Read, ClientError> }>
   remaining: number
 }
 
@@ -116,6 +119,27 @@ const readSome = Effect.fnUntraced(function* (
   return read
 })
 
+/** Like `readSome`, but returns undefined while the partition has a silent leader or none. A later call gets the result. */
+const readUnlessStuck = Effect.fnUntraced(function* (
+  state: ConsumeState,
+  range: Omit<Range, "topicId">,
+  maxWaitMs: number
+): Effect.fn.Return<Read | undefined, ClientError> {
+  const { client, reads } = state
+  const { topic, partition, from } = range
+  const known = reads.get(partition)
+  const fiber = known?.from === from ? known.fiber : yield* Effect.forkIn(readSome(state, range, maxWaitMs), client.scope)
+  reads.set(partition, { from, fiber })
+  const stuck = client.leaderAddress(topic, partition).pipe(
+    // The read reports a lasting error.
+    Effect.matchEffect({ onSuccess: (leader) => client.untilSilent(leader), onFailure: () => Effect.void }),
+    Effect.andThen(Effect.sleep(maxWaitMs))
+  )
+  const read = yield* Effect.raceFirst(Fiber.join(fiber), Effect.as(stuck, undefined))
+  if (read !== undefined) reads.delete(partition)
+  return read
+})
+
 /** Fetches from one partition and prints the records. Returns whether there were any. */
 const fetchPartition = (
   state: ConsumeState,
@@ -126,7 +150,8 @@ const fetchPartition = (
     const { topic, positions, ends } = state
     const from = positions.get(partition)!
     const range = { topic, partition, from, end: ends?.get(partition) ?? Number.POSITIVE_INFINITY }
-    const read = yield* readSome(state, range, maxWaitMs)
+    const read = yield* (ends === undefined ? readUnlessStuck : readSome)(state, range, maxWaitMs)
+    if (read === undefined) return false
     if (read.state === "deleted") {
       const detail = `Offsets ${from} to ${read.nextOffset - 1} were deleted before they were read, by retention or on request`
       return yield* brokerError(ErrorCode.OFFSET_OUT_OF_RANGE, `Fetching ${topic}-${partition} at ${from}`, detail)
@@ -381,6 +406,7 @@ export async function consume(parsed: Parsed): Promise<number> {
           decoding: yield* Effect.cached(decodingOf(parsed, client, registry)),
           positions: new Map(),
           stalls: new Map(),
+          reads: new Map(),
           ends: follow ? undefined : ends,
           remaining
         }
