@@ -15,6 +15,7 @@ const REFERENCES: Readonly<Record<string, string>> = {
   CodecPool: "setting: the process's codec threads, which hold no state of a node",
   ConnectionPurpose: "per fiber: which connection a call shares",
   ConnectionWatch: "setting: a plain fiber for every client outside a node",
+  CurrentRole: "per fiber: why a call goes to its broker",
   FetchWaitMs: "setting: the wait that the client asked for, unless the test kit shortens it",
   GroupsMax: "per fiber: the limit of one survey of readers",
   Owner: "per fiber: the queue worker to which the fiber belongs",

@@ -12,6 +12,7 @@ import { MetadataApi, type MetadataResponse } from "@chronik-effect/core/protoco
 import { FindCoordinatorApi } from "@chronik-effect/core/protocol/messages/10_FindCoordinator.ts"
 import { AnnouncementApi } from "@chronik-effect/core/protocol/private/Announcement.ts"
 import type { Connect } from "@chronik-effect/platform/net/NetClient.ts"
+import { runtime } from "@chronik-effect/platform/runtime/Runtime.ts"
 import { Cause, Clock, Effect, Exit, type Scope } from "effect"
 import { EventLoop } from "../../../test/simulation/storage/EventLoop.ts"
 import type { KafkaClientOptions } from "../src/connection/ClientOptions.ts"
@@ -148,7 +149,9 @@ export function play<A>(
   const asked: Array<Asked> = []
   const connections: Array<number> = []
   const transport = transportOf(handlers, asked, (deliver, node) => {
-    if (Number.isFinite(delayMsOf(node))) loop.after(1_000 * delayMsOf(node), deliver)
+    const delayMs = delayMsOf(node)
+    if (delayMs === 0) loop.after(0, deliver)
+    else if (Number.isFinite(delayMs)) runtime.afterMillis(delayMs, deliver)
   })
   const connect: Connect = (to, socketHandlers) => {
     connections.push(to.port)

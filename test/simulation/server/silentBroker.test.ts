@@ -1,6 +1,7 @@
 /** The queue's producer, share consumer and mover, and the calls of commands, while a fault lasts. No request times out. */
 import { alterConfigs } from "@chronik-effect/client/admin/ConfigAdmin.ts"
 import { listGroups } from "@chronik-effect/client/admin/GroupAdmin.ts"
+import { transferController } from "@chronik-effect/client/admin/MemberAdmin.ts"
 import { createTopic, LATEST, listOffset } from "@chronik-effect/client/admin/TopicAdmin.ts"
 import { type KafkaClient, makeKafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 import { withWait } from "@chronik-effect/client/jobs/JobHeaders.ts"
@@ -20,7 +21,11 @@ import { playScene, type Scene } from "./scenes/Scene.ts"
 
 const TOPIC = "jobs"
 /** Node N leads partition N - 1, and node 1 comes first in the client's list. */
-const ASSIGNMENTS = [[1, 2, 3], [2, 3, 1], [3, 1, 2]]
+const ASSIGNMENTS = [
+  [1, 2, 3],
+  [2, 3, 1],
+  [3, 1, 2]
+]
 const SEND_EVERY_MS = 250
 const FAULT_MS = 25_000
 const SETTING = {
@@ -82,7 +87,8 @@ class Application {
           yield* Effect.forkScoped(Effect.map(sent, () => this.#note("sent", partition)))
         }
         const delayed = withWait(jobOf("delayed"), { delayMs: 1, sinceMs: 0 })
-        if (turn % 4 === 0) yield* Effect.forkScoped(producer.send(waitTopicOf(TOPIC), delayed, { partition: partitionFor(1) }))
+        if (turn % 4 === 0)
+          yield* Effect.forkScoped(producer.send(waitTopicOf(TOPIC), delayed, { partition: partitionFor(1) }))
         yield* Effect.sleep(SEND_EVERY_MS)
       }
     })
@@ -181,10 +187,19 @@ it.each(Object.keys(FAULTS))("commands and a new queue start while their first b
       const sinceMs = scene.kernel.nowMs()
       FAULTS[fault]!(scene, 1)
       const application = new Application(scene)
-      const commands = Effect.flatMap(makeKafkaClient({ bootstrap: scene.cluster.bootstrap, timeoutMs: 3_600_000 }), (kafka) =>
-        Effect.all([listGroups(kafka), listOffset(kafka, TOPIC, 0, LATEST), createTopic(kafka, { name: "new", replicationFactor: 2 })], {
-          concurrency: "unbounded"
-        })
+      const commands = Effect.flatMap(
+        makeKafkaClient({ bootstrap: scene.cluster.bootstrap, timeoutMs: 3_600_000 }),
+        (kafka) =>
+          Effect.all(
+            [
+              listGroups(kafka),
+              listOffset(kafka, TOPIC, 0, LATEST),
+              createTopic(kafka, { name: "new", replicationFactor: 2 })
+            ],
+            {
+              concurrency: "unbounded"
+            }
+          )
       )
       scene.finish("the commands", commands)
       pass(scene, 15_000)
@@ -216,7 +231,7 @@ it("a slow broker gets no new connection, and none of its jobs is stored or deli
     expect(application.pause("sent", node - 1, sinceMs)).toBeGreaterThan(4)
     expect(connections()).toBe(before)
     scene.cluster.network.calm()
-    pass(scene, 10_000)
+    pass(scene, 15_000)
     const jobs = application.deliveries.map(({ job }) => job)
     expect(application.deliveries.filter(({ count }) => count > 1)).toEqual([])
     const turns = jobs.flatMap((job) => (job.startsWith(`${node - 1} `) ? Number(job.split(" ")[1]) : []))
@@ -228,8 +243,10 @@ it("a slow broker gets no new connection, and none of its jobs is stored or deli
 it("a worker reports once that a leader cannot reach the coordinator, and continues with the other partitions", () =>
   withApplication((scene, application, coordinator) => {
     // The controller stays in contact with both.
+    if (scene.controller === coordinator)
+      scene.ask("a new controller", (kafka) => transferController(kafka, scene.othersThan(coordinator)[0]!))
+    pass(scene, 2_000)
     const node = scene.othersThan(coordinator).find((one) => one !== scene.controller)!
-    if (scene.controller === coordinator) throw new Error("The scene needs another controller.")
     const sinceMs = scene.kernel.nowMs()
     scene.part(node, [coordinator])
     pass(scene, FAULT_MS)

@@ -50,7 +50,9 @@ class World {
         return { brokers, controllerId, topics: [{ name: "t", partitions }] }
       }),
       on(FindCoordinatorApi, (_, node) => ({
-        coordinators: [BROKERS[this.#viewAt(node).coordinator - 1] ?? { errorCode: ErrorCode.COORDINATOR_NOT_AVAILABLE }]
+        coordinators: [
+          BROKERS[this.#viewAt(node).coordinator - 1] ?? { errorCode: ErrorCode.COORDINATOR_NOT_AVAILABLE }
+        ]
       })),
       on(InitProducerIdApi, () => ({ producerId: 1 })),
       on(JoinGroupApi, (_, node) => ({ generationId: node })),
@@ -222,13 +224,28 @@ it("sends to other partitions beside a silent leader, and repeats its batch unch
       yield* world.change(4_500, { listed: [2, 3], leaders: [2, 2, 3] })
       const send = ([atMs, partition]: [number, number?]) =>
         Effect.andThen(Effect.delay(producer.send("t", { ...RECORD, timestamp: atMs }, { partition }), atMs), second)
-      const sends: Array<[number, number?]> = [[0, 0], [0, 1], [100, 2], [200, 0], [1_000, 2], [3_000], [3_001], [3_002]]
+      const sends: Array<[number, number?]> = [
+        [0, 0],
+        [0, 1],
+        [100, 2],
+        [200, 0],
+        [1_000, 2],
+        [3_000],
+        [3_001],
+        [3_002]
+      ]
       return yield* Effect.forEach(sends, send, { concurrency: "unbounded" })
     })
   )
   expect(played.result).toEqual([5, 5, 0, 5, 1, 3, 3, 3])
   const batches = requestsOf(played, ProduceApi)
     .map(({ topicData }) => topicData[0]!.partitionData[0]!)
-    .flatMap(({ index, records }) => (index === 0 ? [[Batch.baseSequence(records!, 0), Batch.maxTimestamp(records!, 0)]] : []))
-  expect(batches).toEqual([[0, 0], [0, 0], [1, 200]])
+    .flatMap(({ index, records }) =>
+      index === 0 ? [[Batch.baseSequence(records!, 0), Batch.maxTimestamp(records!, 0)]] : []
+    )
+  expect(batches).toEqual([
+    [0, 0],
+    [0, 0],
+    [1, 200]
+  ])
 })

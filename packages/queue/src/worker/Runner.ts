@@ -176,6 +176,11 @@ export class Runner<T> {
     onError(new QueueError("CONFIG", message))
   }
 
+  #freeSlot(delivery: Delivery): void {
+    this.#scheduler.unconfirmed(delivery, sizeOf(delivery.record))
+    this.advance()
+  }
+
   /** A method, because V8 is slow to run a generator function that was created for one call. */
   *#process(delivery: Delivery): Effect.fn.Return<void, ClientError> {
     const { onAcknowledged } = this.#options
@@ -237,10 +242,7 @@ export class Runner<T> {
     }
     if (heldFailures.hasSubscribers)
       this.#publish(job, last.type === "accept" ? undefined : held && { ...held, isDead: last.isDead })
-    const onSilent = (): void => {
-      this.#scheduler.unconfirmed(delivery, sizeOf(record))
-      this.advance()
-    }
+    const onSilent = (): void => this.#freeSlot(delivery)
     if (yield* Effect.isFailure(delivery.acknowledge(last.type, last.standsFor, onSilent))) return
     if (onAcknowledged) callHook("onAcknowledged", () => onAcknowledged(job, last.outcome))
     if (error === undefined) return

@@ -128,7 +128,8 @@ const readUnlessStuck = Effect.fnUntraced(function* (
   const { client, reads } = state
   const { topic, partition, from } = range
   const known = reads.get(partition)
-  const fiber = known?.from === from ? known.fiber : yield* Effect.forkIn(readSome(state, range, maxWaitMs), client.scope)
+  const fiber =
+    known?.from === from ? known.fiber : yield* Effect.forkIn(readSome(state, range, maxWaitMs), client.scope)
   reads.set(partition, { from, fiber })
   const stuck = client.leaderAddress(topic, partition).pipe(
     // The read reports a lasting error.
