@@ -108,6 +108,7 @@ export const FULL_STEPS: ReadonlyArray<Step> = [
       "npm run simulate:server -- --runs 30 --from 5000 --set aged=true",
       "npm run simulate:server -- --runs 50 --from 7000 --set catchesUp=true",
       "npm run simulate:server -- --runs 30 --from 8000 --set timedFaults=10 --set operatorFaults=false",
+      "npm run simulate:server -- --runs 100 --from 9000 --set lasting=true",
       "npm run simulate:storage -- --seed 2000 --seeds 500",
       "SEEDS=50 npm run test:all -- firstBatches"
     )

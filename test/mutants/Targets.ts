@@ -46,8 +46,14 @@ export const TARGETS: Readonly<Record<string, Target>> = {
     ]
   },
   "commit-path": {
-    sources: ["packages/server/src/replication/PartitionReplica.ts"],
-    tests: ["packages/server/test/replication/{Appender,CommitPath,PartitionReplica,Pause}.test.ts"]
+    sources: [
+      "packages/core/src/node/Standing.ts",
+      "packages/server/src/replication/{PartitionReplica,ReplicaFacts}.ts"
+    ],
+    tests: [
+      "packages/core/test/node/Standing.test.ts",
+      "packages/server/test/replication/{Appender,CommitPath,PartitionReplica,Pause,Standing}.test.ts"
+    ]
   },
   timelines: {
     sources: [

@@ -166,7 +166,7 @@ const drawNetwork = (from: Sources) => ({
   tailMs: from.pick("tailMs", [50, 200, 800]),
   linkBytesPerMs: from.some("linkBytesPerMs", 0.15, 100, 2_000),
   catchesUp: false,
-  lastingFault: 0,
+  lasting: false,
   lossChance: from.some("lossChance", 0.4, 0.001, 0.1),
   duplicateChance: from.some("duplicateChance", 0.4, 0.001, 0.1),
   reorderChance: from.some("reorderChance", 0.4, 0.01, 0.5),

@@ -120,8 +120,8 @@ export interface Options {
   readonly linkBytesPerMs: number
   /** A server run is a `CatchUpRun`. No seed draws this. */
   readonly catchesUp: boolean
-  /** A server run is a `LastingRun` with this one of its faults, counted from 1. -1 lets the seed choose. No seed draws this. */
-  readonly lastingFault: number
+  /** A server run is a `LastingRun`. No seed draws this. */
+  readonly lasting: boolean
   readonly duplicateChance: number
   /** The chance that a message may overtake earlier ones. With 0, each link and lane is FIFO. */
   readonly reorderChance: number

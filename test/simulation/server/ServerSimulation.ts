@@ -80,7 +80,7 @@ const REMOVAL_MS = 3_000
 /** Returns the kind of run that the options ask for, and the options that it runs with. */
 const kindOf = (options: Options): readonly [new (kernel: Kernel) => { play(): void }, Options] => {
   if (options.forks) return [ForkRun, { ...options, ...FORK_OPTIONS }]
-  if (options.lastingFault !== 0) return [LastingRun, lastingOptions(options)]
+  if (options.lasting) return [LastingRun, lastingOptions(options)]
   if (options.catchesUp) return [CatchUpRun, catchUpOptions(options)]
   if (options.operatorFaults && !options.archives) return [OperatorRun, operatorOptions(options)]
   if (options.timedFaults > 0 && !options.archives) return [TimedRun, timedOptions(options)]

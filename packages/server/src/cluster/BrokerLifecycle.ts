@@ -124,7 +124,6 @@ const listen = Effect.fnUntraced(function* (
       if (driver.hasReplicaWork) controller.requestRound()
     },
     isIsolated: () => controller.hasFailed || driver.lostController,
-    contact: () => health.contact,
     mayBeDeposed: () => controller.hasFailed || driver.doubtsLeadership,
     awaitLeaders: (topicId) => awaitNodes(controller, START, (reply) => ({ _tag: "AwaitLeaders", topicId, reply })),
     awaitDeletion: (topics) => awaitNodes(controller, STOP, (reply) => ({ _tag: "AwaitDeletion", topics, reply }))

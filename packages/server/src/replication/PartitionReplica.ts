@@ -7,17 +7,10 @@
  */
 
 import { assert } from "@chronik-effect/core/base/Assert.ts"
-import type { PartitionImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import type { HostedReplica, LogRead, ReplicaInput, ReplicaShell } from "@chronik-effect/core/node/HostedReplica.ts"
 import type { ReplicaFailure } from "@chronik-effect/core/node/ReplicaFailure.ts"
-import {
-  type Contact,
-  knowsEnd,
-  type Standing,
-  type StandingFacts,
-  standingOf
-} from "@chronik-effect/core/node/Standing.ts"
+import { knowsEnd, type Standing, standingOf } from "@chronik-effect/core/node/Standing.ts"
 import type { AppendRequest } from "@chronik-effect/core/replication/AppendRequest.ts"
 import type { Discard, ReplicaWrite, SaveState } from "@chronik-effect/core/replication/Output.ts"
 import type { SendPlan } from "@chronik-effect/core/replication/SendPlan.ts"
@@ -31,6 +24,7 @@ import { FollowerReads, type ReadingReplica, type ReadParts } from "./FollowerRe
 import type { Partition } from "./Partition.ts"
 import type { PartitionState } from "./PartitionState.ts"
 import { Pause } from "./Pause.ts"
+import { type ClusterFacts, ReplicaFacts } from "./ReplicaFacts.ts"
 import type { Replication } from "./Replication.ts"
 import { ReplicaWriter, type WriterParts } from "./ReplicaWriter.ts"
 import type { SavedRecords } from "./SavedRecords.ts"
@@ -46,10 +40,7 @@ export interface ReplicaParts extends WriterParts, ReadParts {
   readonly saved?: SavedRecords
   /** Returns whether the partition can commit only if replicas with a full disk take part. */
   readonly needsFullReplicas: (topicId: string, partition: number) => boolean
-  /** Returns whether the partition's other replicas are a healthy majority. */
-  readonly isWritableElsewhere: (topicId: string, partition: number) => boolean
-  /** Returns whether a follower is in sync and connected to its leader, or has no leader that could get ahead of it. */
-  readonly keepsUp: (partition: PartitionImage) => boolean
+  readonly cluster: ClusterFacts
   /** Called when this node has committed its epoch as the leader, with the duration of the takeover. */
   readonly tookOver: (partition: Partition, takeoverMicros: number) => void
   readonly deposed: (partition: Partition) => void
@@ -65,7 +56,7 @@ const REJECTIONS = {
   "no-majority": ErrorCode.NOT_ENOUGH_REPLICAS
 } as const
 
-export class PartitionReplica implements CommitPath, ReplicaShell<Uint8Array>, ReadingReplica, StandingFacts {
+export class PartitionReplica implements CommitPath, ReplicaShell<Uint8Array>, ReadingReplica {
   /** A broken replica must keep following the metadata, so that it can be reported and replaced. */
   readonly restart = withBackoff
   readonly partition: Partition
@@ -78,6 +69,7 @@ export class PartitionReplica implements CommitPath, ReplicaShell<Uint8Array>, R
   readonly #pause: Pause
   /** Set by `attach`. The state machine is created after its shell, from the log that the shell has recovered. */
   #hosted!: Hosted
+  #facts!: ReplicaFacts
   /** The DeleteRecords requests that are waiting for a majority to advance the log start offset. */
   #deletions: Array<{ readonly offset: number; readonly reply: DeletionReply }> = []
   #electedMicros = 0
@@ -93,7 +85,10 @@ export class PartitionReplica implements CommitPath, ReplicaShell<Uint8Array>, R
   }
 
   attach(hosted: Hosted): void {
+    const { internal, topicId, partition } = this.partition
+    const commitsWithReserves = (): boolean => internal && this.#parts.needsFullReplicas(topicId, partition)
     this.#hosted = hosted
+    this.#facts = new ReplicaFacts(hosted, this.#state, this.#parts.cluster, commitsWithReserves)
     this.#state.watermarks = hosted.replica.watermarks
     this.#state.updateLastStableOffset()
   }
@@ -107,7 +102,7 @@ export class PartitionReplica implements CommitPath, ReplicaShell<Uint8Array>, R
     return this.#hosted.replica.role === "follower"
   }
   get standing(): Standing {
-    return standingOf(this)
+    return standingOf(this.#facts)
   }
   get epoch(): number {
     return Math.max(this.#state.config.leaderEpoch, this.appendEpoch)
@@ -127,28 +122,6 @@ export class PartitionReplica implements CommitPath, ReplicaShell<Uint8Array>, R
   }
   get heldByAll(): number {
     return this.#hosted.replica.heldByAll
-  }
-
-  // --- StandingFacts
-
-  get contact(): Contact {
-    return this.#parts.node.controller.contact()
-  }
-  get isOnlyReplica(): boolean {
-    return this.#state.config.replicas === 1
-  }
-  get hasQuorum(): boolean {
-    const { topicId, partition, internal } = this.partition
-    if (this.#state.wal.problem() === "stalled" && !this.#parts.isWritableElsewhere(topicId, partition)) return false
-    const reason = this.#hosted.replica.rejection(true)
-    if (reason !== "not-enough-replicas" && reason !== "no-majority") return true
-    // Full replicas still store the records that free their space.
-    return internal && this.#parts.needsFullReplicas(topicId, partition)
-  }
-  get receivesRecords(): boolean {
-    const { replica, partitionImage } = this.#hosted
-    if (replica.stopped || this.#state.wal.problem() !== undefined) return false
-    return partitionImage !== undefined && this.#parts.keepsUp(partitionImage)
   }
 
   matchOffsetOf(node: number): number {
@@ -180,7 +153,7 @@ export class PartitionReplica implements CommitPath, ReplicaShell<Uint8Array>, R
     const isIsolated = reason === undefined && this.isIsolated
     // The append waits if it may be accepted shortly. See `Pause`.
     const mayPause = reason === "parked" || (isIsolated && isHealthy)
-    if (!mayPause || this.contact === "cut-off") this.#pause.end()
+    if (!mayPause || this.#facts.contact === "cut-off") this.#pause.end()
     else if (!isInternal && this.#pause.mayWait()) return isIsolated ? "no-controller" : "leadership-transfer"
     if (reason === "not-leader") return ErrorCode.NOT_LEADER_OR_FOLLOWER
     // An append must not overtake the state machine's writes that are waiting for space.
@@ -277,7 +250,7 @@ export class PartitionReplica implements CommitPath, ReplicaShell<Uint8Array>, R
   /** Ends the requests that this replica's standing no longer lets it hold. */
   #reviewStanding(): void {
     const { standing } = this
-    if (this.contact === "cut-off") this.#pause.wake()
+    if (this.#facts.contact === "cut-off") this.#pause.wake()
     if (!knowsEnd(standing)) this.#state.wakeReaders()
     if (standing !== "blocked" && standing !== "cut-off") return
     // The batches stay in the log, and may still commit. A coordinator must then replay them, so it keeps waiting for

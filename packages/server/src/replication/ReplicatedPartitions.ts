@@ -7,7 +7,6 @@ import { reassignmentBytesPerSecond } from "@chronik-effect/core/config/Reassign
 import { topicSettings } from "@chronik-effect/core/config/TopicSettings.ts"
 import { intakeShare } from "@chronik-effect/core/metadata/IntakeShare.ts"
 import type { MetadataImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
-import { NO_NODE } from "@chronik-effect/core/metadata/ReassignmentState.ts"
 import { isTiered } from "@chronik-effect/core/metadata/Tiers.ts"
 import { isWritableWithout, needsFullReplicas } from "@chronik-effect/core/metadata/UnhealthyNodes.ts"
 import { OFFSETS_TOPIC } from "@chronik-effect/core/model/TopicRoles.ts"
@@ -17,6 +16,7 @@ import { Effect, Layer, Queue } from "effect"
 import { ClusterTiming } from "../actor/ClusterTiming.ts"
 import type { LogLevels } from "../config/LogLevels.ts"
 import { MetadataStore } from "../metadata/MetadataStore.ts"
+import { NodeHealth } from "../observe/NodeHealth.ts"
 import type { Observability } from "../observe/Observability.ts"
 import { FlightRecorder } from "../observe/Recorder.ts"
 import type { PeerRpc } from "../peer/PeerRpc.ts"
@@ -111,21 +111,6 @@ const fullReplicasCheck =
     return needsFullReplicas(image.brokers, partition, topicSettings(topic, metadata.brokerConfig()).minInsyncReplicas)
   }
 
-/** What a replica's `Standing` needs to know about the other nodes. */
-const otherNodesOf = (
-  self: number,
-  metadata: MetadataStore["Service"],
-  peers: Peers["Service"]
-): Pick<ReplicaParts, "isWritableElsewhere" | "keepsUp"> => ({
-  isWritableElsewhere: (topicId, index) => {
-    const image = metadata.image()
-    const partition = image.topicById(topicId)?.partitions[index]
-    return partition !== undefined && isWritableWithout(image.brokers, partition, (node) => node === self)
-  },
-  keepsUp: ({ leader, isr }) =>
-    leader === NO_NODE || leader === self || (isr.includes(self) && peers.isConnected(leader))
-})
-
 /**
  * Selects the commits for which a full follower uses its reserve. A tiered log frees space only through a leader that has
  * committed its epoch. A group's leader admits only essential batches once it needs full followers, but a batch that it
@@ -150,6 +135,7 @@ const make = Effect.fnUntraced(function* (host: ReplicationHost) {
   const recorder = yield* FlightRecorder
   const { msAt, replicas } = yield* ClusterTiming
   const peers = yield* Peers
+  const health = yield* NodeHealth
   const history = new CatchUpThrottle()
   const writes = new ReplicaWrites(wal, yield* Queue.unbounded<void>(), () => replication.wake())
   const noteCopy = yield* startProducerAges((topicId, index) => registry.byId.get(topicId)?.partitions[index])
@@ -190,7 +176,7 @@ const make = Effect.fnUntraced(function* (host: ReplicationHost) {
     needsFullReplicas: fullReplicasCheck(metadata),
     saved: yield* makeSavedRecords(stores.context, writes, frames),
     throttle: yield* makeThrottle(host),
-    ...otherNodesOf(host.node, metadata, peers),
+    cluster: { contact: () => health.contact, brokers: () => metadata.image().brokers, isConnected: peers.isConnected },
     ...eventsOf(registry)
   }
   yield* writes.run

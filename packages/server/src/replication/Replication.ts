@@ -14,7 +14,6 @@ import type { MetadataImage, TopicImage } from "@chronik-effect/core/metadata/Me
 import { appendProblem } from "@chronik-effect/core/node/AppendCheck.ts"
 import { HostedReplicas, type HostedReplicasPorts } from "@chronik-effect/core/node/HostedReplicas.ts"
 import type { NodeHost } from "@chronik-effect/core/node/NodeHost.ts"
-import type { Contact } from "@chronik-effect/core/node/Standing.ts"
 import { ownedAppendRequest } from "@chronik-effect/core/peer/ReplicaCodec.ts"
 import type { AppendRequest } from "@chronik-effect/core/replication/AppendRequest.ts"
 import type { ReplicaOptions } from "@chronik-effect/core/replication/Assignment.ts"
@@ -51,8 +50,6 @@ export interface ControllerLink {
    * its state machines (rule 25).
    */
   readonly isIsolated: () => boolean
-  /** For what clients are told. Unlike `isIsolated`, it changes only between two rounds of the controller actor. */
-  readonly contact: () => Contact
   /** Whether other nodes may already lead this node's partitions, although it is not considered isolated yet. */
   readonly mayBeDeposed: () => boolean
   /** Completes when all partitions of the topic are served by their leaders, on any node (rule 24). */
@@ -65,7 +62,6 @@ export interface ControllerLink {
 const NOT_STARTED: ControllerLink = {
   reportsChanged: () => {},
   isIsolated: () => false,
-  contact: () => "kept",
   mayBeDeposed: () => false,
   awaitLeaders: () => Effect.void,
   awaitDeletion: () => Effect.void

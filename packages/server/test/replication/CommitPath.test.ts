@@ -119,14 +119,6 @@ it.each<[Situation, string]>([
   run(Effect.map(inSituation(situation), ({ partition }) => expect(partition.standing).toBe(expected)))
 )
 
-it("a leader with a stalled disk keeps the writes that its followers can commit", () =>
-  run(
-    Effect.map(inSituation({ disk: "stalled" }), ({ partition, world }) => {
-      world.isWritableElsewhere = true
-      expect(partition.standing).toBe("leading")
-    })
-  ))
-
 it.each<[Situation, number]>([
   [{ lacks: "not-enough-replicas", acks: 1 }, 1],
   [{ lacks: "no-majority", acks: 0 }, 0],

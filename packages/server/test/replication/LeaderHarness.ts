@@ -62,8 +62,8 @@ const makeWorld = () => ({
   cutOff: false,
   doubted: false,
   contact: "kept" as Contact,
-  keepsUp: true,
-  isWritableElsewhere: false,
+  brokers: IMAGE.brokers,
+  isConnected: true,
   needsFullReplicas: false,
   roles: [] as Array<string>,
   waiting: new Waiting(),
@@ -73,7 +73,6 @@ const makeWorld = () => ({
 const controllerIn = (world: ReturnType<typeof makeWorld>) => ({
   reportsChanged: nothing,
   isIsolated: () => world.cutOff,
-  contact: () => world.contact,
   mayBeDeposed: () => world.doubted,
   awaitLeaders: () => Effect.void,
   awaitDeletion: () => Effect.void
@@ -102,8 +101,7 @@ export const lead = (waitMsMax: number) =>
     )
     const parts: ReplicaParts = {
       needsFullReplicas: () => world.needsFullReplicas,
-      isWritableElsewhere: () => world.isWritableElsewhere,
-      keepsUp: () => world.keepsUp,
+      cluster: { contact: () => world.contact, brokers: () => world.brokers, isConnected: () => world.isConnected },
       stuck: () => world.roles.push("stuck"),
       node: {
         hostedReplicas,

@@ -45,8 +45,7 @@ const replicaOn = (world: World, readable: () => void = () => {}) =>
     yield* writes.run
     const parts: ReplicaParts = {
       needsFullReplicas: () => false,
-      isWritableElsewhere: () => false,
-      keepsUp: () => true,
+      cluster: { contact: () => "kept", brokers: () => new Map(), isConnected: () => true },
       stuck: () => {},
       node: { pauses: new Set() } as ReplicaParts["node"],
       pauseMsMax: 0,

@@ -5,9 +5,12 @@ import { renderFailure } from "../../hunt/Summary.ts"
 import { runSimulation } from "../ServerSimulation.ts"
 import { FAULTS } from "./LastingRun.ts"
 
-it.each(FAULTS.map(({ name }, i) => [name, i + 1] as const))("clients continue beside one node: %s", (name, fault) => {
-  const sets = [`lastingFault=${fault}`, "voters=3"]
-  const result = runJob(runSimulation, { seed: 1, sets })
-  expect(result.ok ? "" : renderFailure(result, sets, "simulate:server")).toBe("")
-  expect(result.coverage[`lasting.${name}`]).toBe(1)
-})
+it.each(FAULTS.map(({ name }, i) => [name, FAULTS.length + i] as const))(
+  "clients continue beside one node: %s",
+  (name, seed) => {
+    const sets = ["lasting=true", "voters=3"]
+    const result = runJob(runSimulation, { seed, sets })
+    expect(result.ok ? "" : renderFailure(result, sets, "simulate:server")).toBe("")
+    expect(result.coverage[`lasting.${name}`]).toBe(1)
+  }
+)

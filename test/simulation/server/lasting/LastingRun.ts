@@ -106,7 +106,8 @@ export class LastingRun {
     this.#site.cluster.onExit = (node, reason) =>
       this.#site.fail(new Violation("node-ended", `node ${node} exits: ${reason}`))
     this.#random = kernel.stream("lasting fault")
-    this.#fault = FAULTS[kernel.options.lastingFault - 1] ?? this.#random.pick(FAULTS)
+    // Consecutive seeds cover all faults.
+    this.#fault = FAULTS[kernel.seed % FAULTS.length]!
     this.#nodes = this.#site.cluster.nodes.map(({ node }) => node)
   }
 

@@ -41,6 +41,7 @@ export class PlainClient {
   readonly #connections = new Map<number, Connection>()
   /** The first one is asked for metadata. */
   #brokers: ReadonlyArray<number>
+  #lastFailed = -1
 
   constructor({ generation, bootstrap, timeoutMs, random }: PlainOptions) {
     this.isOld = generation === "old"
@@ -59,6 +60,7 @@ export class PlainClient {
     })
     return Effect.tapError(Effect.flatMap(open, call), () =>
       Effect.sync(() => {
+        this.#lastFailed = node
         this.#brokers = this.#brokers.toSorted((a, b) => Number(a === node) - Number(b === node))
       })
     )
@@ -88,10 +90,11 @@ export class PlainClient {
     metadata === undefined || metadata.controllerId < 0 ? undefined : { node: metadata.controllerId, epoch: -1 }
   )
 
-  /** A new client refreshes its metadata if there is no coordinator. An old one picks any node, and waits there. */
+  /** A new client refreshes its metadata if there is no coordinator. An old one picks any node that has not just failed, and waits there. */
   coordinatorOf(key: string, keyType: number): Step<Target | undefined> {
     return Effect.gen({ self: this }, function* (this: PlainClient) {
-      const node = this.isOld ? this.#random.pick(this.#brokers) : this.#brokers[0]!
+      const reachable = this.#brokers.filter((id) => id !== this.#lastFailed)
+      const node = this.isOld ? this.#random.pick(reachable) : this.#brokers[0]!
       while (true) {
         const found = yield* this.at(node, (one) =>
           one.requestIn(FindCoordinatorApi, this.isOld ? 2 : 3, { key, keyType })
