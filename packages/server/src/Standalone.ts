@@ -8,7 +8,9 @@ import type { Command } from "@chronik-effect/core/metadata/Command.ts"
 import { decideElectionsAfterRestart } from "@chronik-effect/core/metadata/Decide.ts"
 import { incarnationOf } from "@chronik-effect/core/metadata/Incarnation.ts"
 import { COMMAND_LEVEL } from "@chronik-effect/core/metadata/KnownCommands.ts"
+import type { PartitionImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
 import { Cause, Context, Data, Effect, Exit, Layer, Random, Scope } from "effect"
+import { settleClusterId } from "./cluster/FormerMember.ts"
 import { layerLogging } from "./config/Logging.ts"
 import { NodeConfig, type NodeConfigShape } from "./config/NodeConfig.ts"
 import type { NodeConfigValues } from "./config/NodeSettings.ts"
@@ -67,11 +69,12 @@ const Registration = Layer.effectDiscard(
       rack: config.broker.text("broker.rack") ?? null
     })
     if (registered._tag === "Rejected") return yield* new RegistrationRejected({ reason: registered.message })
-    if (config.durability === "unsafe-no-fsync" && !(yield* Wal).recovered.cleanStop) {
-      // Start a new leader epoch, so that clients can detect a truncated log. Without fsync, the crash may have lost
-      // acknowledged records.
-      yield* Effect.forEach(decideElectionsAfterRestart(metadata.image(), config.nodeId), propose)
-    }
+    // Without fsync, a crash may have lost acknowledged records. A new leader epoch lets clients detect that.
+    const mayHaveLost = config.durability === "unsafe-no-fsync" && !(yield* Wal).recovered.cleanStop
+    // A node that stops as a cluster member leaves its in-sync sets, and no controller will add it again.
+    const needsElection = ({ leader, isr }: PartitionImage): boolean =>
+      mayHaveLost || leader !== config.nodeId || !isr.includes(config.nodeId)
+    yield* Effect.forEach(decideElectionsAfterRestart(metadata.image(), config.nodeId, needsElection), propose)
     yield* startFlushing
   })
 )
@@ -80,9 +83,10 @@ const Registration = Layer.effectDiscard(
 const layerMetadata = (directory: string) =>
   Layer.unwrap(
     Effect.gen(function* () {
-      const { clusterId, nodeId, directoryId, directoryFormat } = yield* NodeIdentity
+      const { nodeId, directoryId, directoryFormat } = yield* NodeIdentity
       const { listeners } = yield* KafkaPort
-      return MetadataStore.layer({ clusterId, listeners }).pipe(
+      const store = Effect.map(settleClusterId(directory), (clusterId) => MetadataStore.layer({ clusterId, listeners }))
+      return Layer.unwrap(store).pipe(
         Layer.provideMerge(
           MetadataLog.layerSingle({
             directory: `${directory}/metadata`,

@@ -18,7 +18,7 @@ import { configFormatProblem, isTooNew } from "./ConfigFormats.ts"
 import { withCoordinatorSettings } from "./CoordinatorTopics.ts"
 import { isLeaving } from "./DesiredMembership.ts"
 import { importConfigProblem } from "./ImportSupport.ts"
-import type { BrokerImage, MetadataImage, TopicImage } from "./MetadataImage.ts"
+import type { BrokerImage, MetadataImage, PartitionImage, TopicImage } from "./MetadataImage.ts"
 import { place } from "./Placement.ts"
 import { validationProblem } from "./RegistryNodes.ts"
 import { replicationFactorOf } from "./ReplicationFactor.ts"
@@ -352,16 +352,20 @@ const OPS_PER_COMMAND_MAX = 10_000
 
 /**
  * Returns commands that re-elect a restarted node in a new epoch, for each partition whose only replica is on that
- * node. A restarted node must never keep leading in an epoch from before its restart.
+ * node and that `needsElection` selects. The election also puts the replica in sync.
  */
-export const decideElectionsAfterRestart = (image: MetadataImage, nodeId: number): ReadonlyArray<PartitionOps> => {
+export const decideElectionsAfterRestart = (
+  image: MetadataImage,
+  nodeId: number,
+  needsElection: (partition: PartitionImage) => boolean
+): ReadonlyArray<PartitionOps> => {
   const broker = image.brokers.get(nodeId)
   const registeredAt = broker?.registeredAt ?? 0
   const ops: Array<PartitionOp> = []
   for (const topic of image.topics()) {
     for (const partition of topic.partitions) {
       const isOnlyReplica = partition.replicas.length === 1 && partition.replicas[0] === nodeId
-      if (!isOnlyReplica || partition.electedAt > registeredAt) continue
+      if (!isOnlyReplica || partition.electedAt > registeredAt || !needsElection(partition)) continue
       ops.push({
         topicId: topic.topicId,
         partition: partition.partition,

@@ -413,12 +413,13 @@ describe("elections after a restart", () => {
     const made = decide({})
     if (Result.isFailure(made)) throw new Error(made.failure.message)
     let image = replay(one, made.success, one.offset).image
-    expect(decideElectionsAfterRestart(image, 1)).toEqual([])
+    expect(decideElectionsAfterRestart(image, 1, () => true)).toEqual([])
     image = replay(image, { ...register(1), incarnation: 2 } as Command, image.offset).image
-    const elections = decideElectionsAfterRestart(image, 1)
+    expect(decideElectionsAfterRestart(image, 1, () => false)).toEqual([])
+    const elections = decideElectionsAfterRestart(image, 1, () => true)
     expect(elections.flatMap((command) => command.ops)).toHaveLength(1)
     image = replay(image, elections[0]!, image.offset).image
     expect(image.topic("t")!.partitions[0]).toMatchObject({ leader: 1, leaderEpoch: 1 })
-    expect(decideElectionsAfterRestart(image, 1)).toEqual([])
+    expect(decideElectionsAfterRestart(image, 1, () => true)).toEqual([])
   })
 })

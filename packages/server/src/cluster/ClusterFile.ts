@@ -9,24 +9,39 @@
  * - `refused: true`: the directory is an outdated copy of another directory of this node. The flag is permanent.
  *   Otherwise the next start from this directory would look like the newest run of the node.
  * - `removed: true`: an operator has removed the node. This flag is permanent too.
- * - `recovering: true`: `cluster recover` is changing the directory (`Recovery`). Only that command replaces
+ * - `recovering: true`: `cluster recover` is changing the directory (`Recovery`). That command replaces
  *   `clusterId`.
  */
+import { isText, listOf, oneOf, optional, structOf } from "@chronik-effect/core/base/Shape.ts"
+import { jsonOf } from "@chronik-effect/core/metadata/Variable.ts"
+import type { Member } from "@chronik-effect/core/raft/Entry.ts"
 import { command } from "@chronik-effect/core/text/Command.ts"
-import { Data, Effect, Schema } from "effect"
+import { Data, Effect } from "effect"
 import { Disk, DiskError, readWhole, writeWhole } from "../io/disk/Disk.ts"
 import { SALVAGE_REPORT } from "../storage/directory/Entries.ts"
 
 const CLUSTER_FILE = "cluster.json"
 
-const ClusterFileSchema = Schema.Struct({
-  clusterId: Schema.String,
-  voters: Schema.Array(Schema.Struct({ node: Schema.Int, directoryId: Schema.String })),
-  refused: Schema.optionalKey(Schema.Boolean),
-  removed: Schema.optionalKey(Schema.Boolean),
-  recovering: Schema.optionalKey(Schema.Boolean)
-})
-export type ClusterFile = typeof ClusterFileSchema.Type
+export interface ClusterFile {
+  readonly clusterId: string
+  readonly voters: ReadonlyArray<Member>
+  readonly refused?: boolean
+  readonly removed?: boolean
+  readonly recovering?: boolean
+}
+
+const isFlag = optional(oneOf(true, false))
+const isNodeId = (value: unknown): value is number => Number.isSafeInteger(value)
+/** A standalone node reads the file too, and must start without loading `Schema`. */
+const CODEC = jsonOf(
+  structOf<ClusterFile>({
+    clusterId: isText,
+    voters: listOf(structOf<Member>({ node: isNodeId, directoryId: isText })),
+    refused: isFlag,
+    removed: isFlag,
+    recovering: isFlag
+  })
+)
 
 export class ClusterFileRejected extends Data.TaggedError("ClusterFileRefused")<{
   readonly path: string
@@ -86,10 +101,7 @@ export const loadClusterFile: (
   const path = disk.join(directory, CLUSTER_FILE)
   if (!(yield* attempt(() => disk.exists(path)))) return undefined
   const text = new TextDecoder().decode(yield* attempt(() => readWhole(disk, path)))
-  return yield* Effect.try({
-    try: () => Schema.decodeUnknownSync(ClusterFileSchema)(JSON.parse(text)),
-    catch: () => new ClusterFileRejected({ path })
-  })
+  return CODEC.decode(text) ?? (yield* new ClusterFileRejected({ path }))
 })
 
 /** Reads the file at startup. Fails if one of its flags prevents the node from starting. */

@@ -119,20 +119,26 @@ export const writeNodeFile = (directory: string, file: NodeFile): Effect.Effect<
 /** Returns the format from which the next migration step starts. It is at least `FORMAT_BASE` if no step is left. */
 export const reachedFormat = (file: NodeFile): number => file.upgradingFrom ?? file.format
 
-/**
- * Makes the releases before `format` reject the directory, and records that the migration steps below `reached` are
- * done. The migration and the metadata log both call this, so it reads and writes the file without suspending.
- */
-export const markFormat = (directory: string, format: number, reached?: number): Effect.Effect<void, DiskError, Disk> =>
+/** Changes the file of a running node. It has several writers, so this reads and writes it without suspending. */
+export const editNodeFile = (
+  directory: string,
+  edit: (file: NodeFile) => NodeFile
+): Effect.Effect<void, DiskError, Disk> =>
   Effect.flatMap(Disk, (disk) =>
     tryDisk(() => {
       const file: unknown = JSON.parse(new TextDecoder().decode(readWhole(disk, disk.join(directory, NODE_FILE))))
       assert(isNodeFile(file), "node.json must stay valid while its node runs")
-      const from = reached ?? reachedFormat(file)
-      const upgradingFrom = from < FORMAT_BASE ? from : undefined
-      write(disk, directory, { ...file, format: Math.max(file.format, format), upgradingFrom })
+      write(disk, directory, edit(file))
     })
   )
+
+/** Makes the releases before `format` reject the directory, and records that the migration steps below `reached` are done. */
+export const markFormat = (directory: string, format: number, reached?: number): Effect.Effect<void, DiskError, Disk> =>
+  editNodeFile(directory, (file) => {
+    const from = reached ?? reachedFormat(file)
+    const upgradingFrom = from < FORMAT_BASE ? from : undefined
+    return { ...file, format: Math.max(file.format, format), upgradingFrom }
+  })
 
 /**
  * Gives the directory a new identity, as if the node had a new disk. The incarnation never decreases, so later startups
