@@ -6,7 +6,9 @@
  */
 
 import { peersUseTls } from "@chronik-effect/core/config/PeerTls.ts"
+import { startsOf } from "@chronik-effect/core/metadata/Incarnation.ts"
 import { sharedAddresses } from "@chronik-effect/core/metadata/SharedAddresses.ts"
+import { STARTS_PER_MOVE } from "@chronik-effect/core/node/AddressChange.ts"
 import { campaignsFirst } from "@chronik-effect/core/raft/Bootstrap.ts"
 import { nodePrincipal } from "@chronik-effect/core/security/Principal.ts"
 import { Deferred, Effect, Exit, Layer, Scope } from "effect"
@@ -29,6 +31,7 @@ import {
   errorFor,
   errorForRefusal,
   markDirectory,
+  NodeMoved,
   warnAboutReplacement
 } from "./cluster/DirectoryReview.ts"
 import { layerFailovers } from "./cluster/Failovers.ts"
@@ -276,6 +279,7 @@ const layerRegistration = (config: NodeConfigShape, lifecycle: Lifecycle, hasRep
         )
       ])
       if (startError !== undefined) return yield* startError
+      if (node.hasMoved) return yield* new NodeMoved({ starts: startsOf(node.claim.incarnation) + STARTS_PER_MOVE })
       yield* checkStoredAcls(config)
       lifecycle.leave = node.leave
       yield* warnAboutSharedAddresses(config)
@@ -332,8 +336,8 @@ const buildRetryable = <A, E, R>(layer: Layer.Layer<A, E, R>) =>
   )
 
 /**
- * A cluster node with the given configuration. The node starts over if its directory replaces another and needs a higher
- * start count. If it finds its files damaged, it abandons them and starts a second time.
+ * A cluster node with the given configuration. The node starts over if it needs a higher start count, because it has moved
+ * or its directory replaces another. If it finds its files damaged, it abandons them and starts a second time.
  */
 export const layerClusterNode = (
   config: NodeConfigShape,
@@ -342,8 +346,8 @@ export const layerClusterNode = (
 ) => {
   const peers = config.peers ?? []
   const directory = directoryOf(config)
-  const startAfter = (startsMin: number | undefined) => {
-    const Registration = layerRegistration(config, lifecycle, startsMin !== undefined)
+  const startAfter = (startsMin: number | undefined, hasReplaced: boolean) => {
+    const Registration = layerRegistration(config, lifecycle, hasReplaced)
     const rejected = Deferred.await(lifecycle.rejected)
     const parts = { Metadata: layerMetadata(config, peers), Replicas, Registration, PeerServices, rejected }
     return buildRetryable(
@@ -351,11 +355,13 @@ export const layerClusterNode = (
     )
   }
   // A registration of the previous directory can commit late, and raise the start count a second time.
-  const startFrom = (startsMin: number | undefined): ReturnType<typeof startAfter> =>
-    Effect.catch(startAfter(startsMin), (error) =>
-      error instanceof DirectoryReplaced && error.starts !== startsMin ? startFrom(error.starts) : Effect.fail(error)
-    )
-  const start = startFrom(undefined)
+  const startFrom = (startsMin: number | undefined, hasReplaced: boolean): ReturnType<typeof startAfter> =>
+    Effect.catch(startAfter(startsMin, hasReplaced), (error) => {
+      if (error instanceof NodeMoved) return startFrom(error.starts, hasReplaced)
+      const mustRise = error instanceof DirectoryReplaced && error.starts !== startsMin
+      return mustRise ? startFrom(error.starts, true) : Effect.fail(error)
+    })
+  const start = startFrom(undefined, false)
   const PeerAccess = layerPeers(config, peers).pipe(
     Layer.provideMerge(layerClock(config, platform)),
     Layer.provideMerge(layerIdentity(config, platform)),

@@ -83,6 +83,13 @@ export const survivesWithout = (
 const lastCopiesOn = (image: MetadataImage, replica: ReplicaId): ReadonlyArray<NamedPartition> =>
   partitionsWhere(image, (partition) => counts(partition, replica) && !survivesWithout(image, partition, replica.node))
 
+/** Returns the partitions whose other in-sync replicas may lack records that this directory has acknowledged. */
+export const partitionsRelyingOn = (image: MetadataImage, replica: ReplicaId): ReadonlyArray<NamedPartition> =>
+  partitionsWhere(
+    image,
+    (one) => counts(one, replica) && !survivesWithout(image, one, replica.node, ({ node }) => one.isr.includes(node))
+  )
+
 /** Returns what a directory knows about itself. `image` is the result of its whole metadata log. */
 export const historyOf = (
   image: MetadataImage,

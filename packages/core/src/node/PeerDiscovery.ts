@@ -10,19 +10,42 @@
  * The controller also reviews a caller's data directory (`metadata/DirectoryChange`). A changed directory joins the
  * metadata quorum only if there is no objection, so a rejected directory replaces no voter and receives no metadata.
  *
- * An address that this node was started with takes precedence over addresses learned from others.
+ * An address that this node was started with takes precedence over addresses learned from others. A `Knock` also
+ * announces its caller's address, which replaces any other if `AddressChange` allows that.
  */
 
 import { desiredMembershipOf } from "../metadata/DesiredMembership.ts"
 import { type DirectoryClaim, type Objection, reviewDirectory } from "../metadata/DirectoryChange.ts"
-import type { MetadataImage } from "../metadata/MetadataImage.ts"
+import type { BrokerImage, MetadataImage } from "../metadata/MetadataImage.ts"
 import type { ControllerMessage, PeerAddress } from "../peer/PeerMessage.ts"
+import { type AddressView, type Announcement, isSameAddress, MOVE_MS, reviewAddress } from "./AddressChange.ts"
 import type { NodeHost } from "./NodeHost.ts"
 
 export type DiscoveryMessage = Extract<ControllerMessage, { readonly _tag: "Knock" | "Acquainted" }>
 
+type Knock = Extract<DiscoveryMessage, { readonly _tag: "Knock" }>
+
+/** What this node's connections show about its peers. */
+export interface PeerContacts {
+  /** Returns the incarnation of the process that this node is connected to. */
+  readonly reached: (node: number) => number | undefined
+  /** Whether that process has not connected to this node. */
+  readonly isOneWay: (node: number) => boolean
+  /** Whether no process of the node is at the address that this node uses. */
+  readonly isVacant: (node: number) => boolean
+  /** Whether the process has run at the same time as the one at the node's address. */
+  readonly isDuplicate: (node: number, incarnation: number) => boolean
+}
+
 export interface DiscoveryPorts {
   readonly image: () => MetadataImage
+  /** Returns the node's newest registration, even if this node has only stored it, and not applied it yet. */
+  readonly registration: (node: number) => BrokerImage | undefined
+  readonly voters: () => ReadonlyArray<number>
+  readonly contacts: PeerContacts
+  readonly lastRun: NonNullable<Knock["lastRun"]>
+  /** Called when this node follows a peer to a new address, and once per reason for which it does not. */
+  readonly onNewAddress: (address: PeerAddress, objection: string | undefined) => void
   /** Returns whether this node is the controller and has applied everything that earlier controllers committed. */
   readonly isController: () => boolean
   readonly leader: () => { readonly node: number } | undefined
@@ -54,6 +77,19 @@ interface Caller {
   isUnsafe: boolean
   /** `none` if the caller itself has sent a `Knock` without a claim, and so runs an older release. */
   readonly claim: DirectoryClaim | "none" | undefined
+  /** Since when the caller's known address has been vacant, counted from its first `Knock`. */
+  vacantSinceMs?: number | undefined
+  /** Since when no third node has been the controller, although all voters were in contact. */
+  unledSinceMs?: number | undefined
+  /** The last two verdicts on the caller's address. Two processes may call in turn. */
+  reports: ReadonlyArray<string>
+}
+
+/** Replaces all other addresses of a node. It lasts for good once the node was reached there. */
+interface Move {
+  /** Undefined while an outdated copy is at the address that this node would use. */
+  readonly address: PeerAddress | undefined
+  untilMs: number
 }
 
 /** The interval between `Knock` messages. */
@@ -64,10 +100,13 @@ const CALLER_EXPIRY_MS = 5_000
 const UNKNOWN_PEERS_MAX = 64
 
 export class PeerDiscovery {
+  /** Whether this node has started at another peer address than the one in its last registration. */
+  readonly hasMoved: boolean
   readonly #host: NodeHost
   readonly #configured: ReadonlyArray<PeerAddress>
   readonly #ports: DiscoveryPorts
   readonly #callers = new Map<number, Caller>()
+  readonly #moves = new Map<number, Move>()
   /** Addresses learned from other nodes, used until this node has joined. */
   #learned: ReadonlyArray<PeerAddress> = []
   /** The peers as of the last refresh. */
@@ -81,6 +120,8 @@ export class PeerDiscovery {
     this.#configured = configured
     this.#ports = ports
     this.#dueMs = host.nowMs()
+    const former = ports.registration(host.node)?.peerAddress
+    this.hasMoved = former !== undefined && this.own !== undefined && !isSameAddress(former, this.own)
   }
 
   get own(): PeerAddress | undefined {
@@ -95,7 +136,10 @@ export class PeerDiscovery {
   others(): ReadonlyArray<PeerAddress> {
     const found = new Map<number, PeerAddress>()
     for (const address of this.#learned) found.set(address.node, address)
-    for (const { address } of this.#callers.values()) found.set(address.node, address)
+    for (const [node, { address }] of this.#callers) {
+      const stored = this.#ports.registration(node)?.peerAddress
+      found.set(node, stored === undefined ? address : { node, ...stored })
+    }
     for (const { nodeId: node, peerAddress } of this.#ports.image().brokers.values()) {
       if (peerAddress !== undefined) found.set(node, { node, ...peerAddress })
     }
@@ -112,6 +156,10 @@ export class PeerDiscovery {
     // leader.
     for (const address of this.#previousPeers) {
       if (!found.has(address.node) && this.#ports.participates(address.node)) found.set(address.node, address)
+    }
+    for (const [node, { address }] of this.#moves) {
+      if (address === undefined) found.delete(node)
+      else if (found.has(node)) found.set(node, address)
     }
     found.delete(this.#host.node)
     return [...found.values()].sort((a, b) => a.node - b.node)
@@ -136,12 +184,22 @@ export class PeerDiscovery {
       return
     }
     const { caller } = message
+    if (message.claim !== undefined && this.#isDuplicate(caller.node, message.claim)) return
     const before = this.#callers.get(caller.node)
     const untilMs = this.#host.nowMs() + CALLER_EXPIRY_MS
     const claim = message.claim ?? (from === caller.node ? "none" : before?.claim)
-    const entry: Caller = { address: caller, untilMs, isUnknown: false, isUnsafe: before?.isUnsafe === true, claim }
+    const entry: Caller = {
+      reports: [],
+      ...before,
+      address: caller,
+      untilMs,
+      isUnknown: false,
+      isUnsafe: before?.isUnsafe === true,
+      claim
+    }
     if (this.#callers.size < UNKNOWN_PEERS_MAX || before !== undefined) {
       this.#callers.set(caller.node, entry)
+      this.#reviewAddress(entry, message)
       this.refresh()
     }
     const { own } = this
@@ -156,7 +214,65 @@ export class PeerDiscovery {
     this.#host.send(caller.node, { _tag: "Acquainted", peers, verdict, ...review })
     const leader = this.#ports.leader()?.node
     // Forward only a message that came directly from the caller, so that it is forwarded once at most.
-    if (from === caller.node && leader !== undefined && leader !== this.#host.node) this.#host.send(leader, message)
+    if (from !== caller.node || leader === undefined || leader === this.#host.node || leader === from) return
+    this.#host.send(leader, this.#isListed(caller) ? { ...message, isVouchedFor: true } : message)
+  }
+
+  #isDuplicate(node: number, { incarnation }: DirectoryClaim): boolean {
+    const { contacts, registration } = this.#ports
+    return contacts.isDuplicate(node, incarnation) && registration(node)?.incarnation !== incarnation
+  }
+
+  #isListed(address: PeerAddress): boolean {
+    return this.#configured.some((peer) => peer.node === address.node && isSameAddress(peer, address))
+  }
+
+  #reviewAddress(caller: Caller, { claim, lastRun, isVouchedFor = false }: Knock): void {
+    const { address } = caller
+    const { node } = address
+    const { contacts, onNewAddress } = this.#ports
+    if (claim === undefined) return
+    const announcement: Announcement = {
+      address,
+      claim,
+      lastRun,
+      isVouchedFor: isVouchedFor || this.#isListed(address)
+    }
+    const verdict = reviewAddress(announcement, this.#observe(caller))
+    if (verdict._tag === "Wait") return
+    const { untilMs } = caller
+    if (verdict._tag === "Follow") {
+      if (this.others().some((used) => used.node === node && isSameAddress(used, address))) return
+      this.#moves.set(node, { address, untilMs })
+      caller.vacantSinceMs = undefined
+    } else if (verdict._tag === "Outdated") {
+      const isShunned = this.#moves.has(node) && this.#moves.get(node)!.address === undefined
+      if (isShunned || contacts.reached(node) === claim.incarnation)
+        this.#moves.set(node, { address: undefined, untilMs })
+    }
+    const report = JSON.stringify([address, verdict])
+    if (!caller.reports.includes(report)) onNewAddress(address, verdict._tag === "Follow" ? undefined : verdict.reason)
+    caller.reports = [report, ...caller.reports.filter((other) => other !== report).slice(0, 1)]
+  }
+
+  /** Updates the caller's times, and returns what this node knows about it. */
+  #observe(caller: Caller): AddressView {
+    const { node } = caller.address
+    const nowMs = this.#host.nowMs()
+    const { image, registration, participates, contacts, voters, leader, isController } = this.#ports
+    const isInContact = (voter: number): boolean =>
+      voter === this.#host.node || this.#callers.has(voter) || contacts.reached(voter) !== undefined
+    const isUnled = (leader()?.node ?? node) === node && voters().every(isInContact)
+    caller.unledSinceMs = isUnled ? (caller.unledSinceMs ?? nowMs) : undefined
+    caller.vacantSinceMs = contacts.isVacant(node) ? (caller.vacantSinceMs ?? nowMs) : undefined
+    const actsAsController = nowMs - (caller.unledSinceMs ?? nowMs) >= MOVE_MS
+    return {
+      image: image(),
+      registered: registration(node),
+      participates: participates(node),
+      role: isController() ? "controller" : actsAsController ? "acting controller" : "member",
+      vacantMs: caller.vacantSinceMs === undefined ? undefined : nowMs - caller.vacantSinceMs
+    }
   }
 
   #review(caller: Caller, claim: DirectoryClaim): Objection | undefined {
@@ -210,14 +326,28 @@ export class PeerDiscovery {
     if (nowMs < this.#dueMs) return
     this.#dueMs = nowMs + INTRODUCTION_MS
     for (const [node, { untilMs }] of this.#callers) if (untilMs <= nowMs) this.#callers.delete(node)
+    const { contacts } = this.#ports
+    for (const [node, move] of this.#moves) {
+      if (move.address !== undefined && contacts.reached(node) !== undefined) move.untilMs = Number.POSITIVE_INFINITY
+      if (move.untilMs <= nowMs) this.#moves.delete(node)
+    }
     this.refresh()
     const { own } = this
     const claim = this.#currentClaim()
     const hasJoined = this.#ports.leader() !== undefined && this.#ports.participates(this.#host.node)
     const { directoryId } = this.#ports.image().brokers.get(this.#host.node) ?? claim
     if (hasJoined) this.#learned = []
-    if (own === undefined || (hasJoined && directoryId === claim.directoryId)) return
-    for (const { node } of this.others()) this.#host.send(node, { _tag: "Knock", caller: own, claim })
+    if (own === undefined) return
+    const isSettled = hasJoined && directoryId === claim.directoryId
+    const knock: Knock = {
+      _tag: "Knock",
+      caller: own,
+      claim,
+      // A copy that is meant to run alone lists only itself, and must not take the place of its original.
+      ...(this.#configured.length > 1 ? { lastRun: this.#ports.lastRun } : {}),
+      ...(this.#ports.isController() && this.#ports.voters().length > 1 ? { isVouchedFor: true } : {})
+    }
+    for (const { node } of this.others()) if (!isSettled || contacts.isOneWay(node)) this.#host.send(node, knock)
   }
 
   nextDeadline(): number {

@@ -103,10 +103,19 @@ export type ControllerMessage =
   /** Tells the node that created a topic that the sender leads its partitions of it. Needs revision 1. */
   | { readonly _tag: "TopicStarted"; readonly topicId: string }
   /**
-   * Sent to all reachable peers by a node without a cluster, without a leader or with a changed directory. Receivers
-   * forward it to the controller. Older releases neither send nor forward `claim`.
+   * Sent to all reachable peers by a node without a cluster, without a leader or with a changed directory, and by any
+   * node to a peer that does not connect in return. Receivers forward it to the controller. Older releases neither send
+   * nor forward the optional fields.
    */
-  | { readonly _tag: "Knock"; readonly caller: PeerAddress; readonly claim?: DirectoryClaim }
+  | {
+      readonly _tag: "Knock"
+      readonly caller: PeerAddress
+      readonly claim?: DirectoryClaim
+      /** How the caller's previous run ended. With this field, it asks to be followed to a new address. */
+      readonly lastRun?: "stopped" | "crashed"
+      /** Set by a caller that other voters have made the controller, or by a forwarder whose `--peer` has the address. */
+      readonly isVouchedFor?: boolean
+    }
   /** The response to `Knock`. The controller sets `verdict` if it rejects the node. */
   | {
       readonly _tag: "Acquainted"

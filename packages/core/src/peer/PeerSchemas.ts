@@ -240,7 +240,13 @@ export const ControlMessageSchema = Union([
   Struct({ _tag: Schema.tag("AskServing"), id: Int, topicId: Text, epoch: Int, metadataOffset: Int }),
   Struct({ _tag: Schema.tag("Serving"), id: Int, epoch: Int }),
   Struct({ _tag: Schema.tag("TopicStarted"), topicId: Text }),
-  Struct({ _tag: Schema.tag("Knock"), caller: Address, claim: Schema.optionalKey(DirectoryClaim) }),
+  Struct({
+    _tag: Schema.tag("Knock"),
+    caller: Address,
+    claim: Schema.optionalKey(DirectoryClaim),
+    lastRun: Schema.optionalKey(Schema.Literals(["stopped", "crashed"])),
+    isVouchedFor: Schema.optionalKey(Flag)
+  }),
   Struct({
     _tag: Schema.tag("Acquainted"),
     peers: List(Address),

@@ -70,6 +70,11 @@ class House {
     const nothing = emptyImage("cluster")
     this.acquaintance = new PeerDiscovery(host, [node, ...peers].map(address), {
       image: () => (isMember ? street.image : nothing),
+      registration: (other) => (isMember ? street.image.brokers.get(other) : undefined),
+      voters: () => (isMember ? [...street.image.brokers.keys()] : []),
+      contacts: { reached: () => 1, isOneWay: () => false, isVacant: () => false, isDuplicate: () => false },
+      lastRun: "stopped",
+      onNewAddress: ({ node: other }) => void this.strangers.push(other),
       isController: () => isMember && street.leader === node,
       leader: () => (isMember && street.leader !== undefined ? { node: street.leader } : undefined),
       participates: (other) => isMember && (street.image.brokers.has(other) || street.remaining === other),

@@ -56,6 +56,8 @@ export class BrokerLifecycle extends Context.Service<
     readonly leave: (timeoutMs: number) => Effect.Effect<void>
     readonly request: (request: AdminRequest) => Effect.Effect<ErrorCode>
     readonly claim: DirectoryClaim
+    /** See `PeerDiscovery.hasMoved`. */
+    readonly hasMoved: boolean
     /**
      * Completes when the cluster rejects this process, which must then stop. The result is undefined if the cluster
      * knows a newer incarnation, and has given no other reason.
@@ -210,6 +212,7 @@ const make = Effect.fnUntraced(function* () {
   return BrokerLifecycle.of({
     registered: Deferred.await(controller.registered),
     claim,
+    hasMoved: participants.discovery.hasMoved,
     refused: Effect.raceFirst(
       participants.objection,
       Effect.map(Deferred.await(controller.refused), () => (controller.driver.isReplaced ? REPLACED : undefined))

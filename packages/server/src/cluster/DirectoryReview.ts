@@ -46,6 +46,9 @@ export class DirectoryReplaced extends Data.TaggedError("DirectoryReplaced")<{
   }
 }
 
+/** The node has registered a new peer address, and starts over with a start count above `starts`. */
+export class NodeMoved extends Data.TaggedError("NodeMoved")<{ readonly starts: number }> {}
+
 /** How long a rejected node tries to read the current metadata. An outdated copy never gets it. */
 const CURRENT_MS = 1_000
 

@@ -10,7 +10,8 @@
 import type { DirectoryClaim, Objection } from "@chronik-effect/core/metadata/DirectoryChange.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import type { QuorumRequest } from "@chronik-effect/core/node/ControllerDriver.ts"
-import { PeerDiscovery } from "@chronik-effect/core/node/PeerDiscovery.ts"
+import { replayAll } from "@chronik-effect/core/node/KnownHistory.ts"
+import { type DiscoveryPorts, PeerDiscovery } from "@chronik-effect/core/node/PeerDiscovery.ts"
 import { desiredRole, nextVoterChange } from "@chronik-effect/core/node/VoterPlan.ts"
 import type { Member } from "@chronik-effect/core/raft/Entry.ts"
 import { containsMember } from "@chronik-effect/core/raft/Membership.ts"
@@ -21,7 +22,8 @@ import { MetadataLog } from "../metadata/MetadataLog.ts"
 import { MetadataStore } from "../metadata/MetadataStore.ts"
 import type { SharedStore } from "../metadata/SharedStore.ts"
 import { PeerSwitch } from "../peer/PeerSwitch.ts"
-import { Peers } from "../peer/Peers.ts"
+import { type PeerAddress, Peers } from "../peer/Peers.ts"
+import { Wal } from "../storage/wal/Wal.ts"
 import { ClusterHost } from "./ClusterHost.ts"
 
 export interface Participants {
@@ -40,6 +42,24 @@ const CHECK_MS = 200
 /** The interval between attempts to transfer leadership. */
 const TRANSFER_MS = 2_000
 
+/** Returns what discovery needs to decide about a peer's new address. */
+const makeAddressPorts = Effect.fnUntraced(function* ({ log }: SharedStore) {
+  const { image } = yield* MetadataStore
+  const { isConnected, isVacant, isDuplicate } = yield* Peers
+  const { identities, senders } = yield* PeerSwitch
+  const run = Effect.runForkWith(yield* Effect.context<never>())
+  const { offset: storedOffset, brokers: stored } = replayAll(image(), log.entryAt)
+  const reached = (node: number) => (isConnected(node) ? identities.get(node)?.incarnation : undefined)
+  const isOneWay = (node: number) => reached(node) !== undefined && reached(node) !== senders.get(node)?.incarnation
+  return {
+    registration: (node) => (image().offset < storedOffset ? stored : image().brokers).get(node),
+    voters: () => log.configuration().voters.map(({ node }) => node),
+    contacts: { reached, isOneWay, isVacant, isDuplicate },
+    lastRun: (yield* Wal).recovered.cleanStop ? "stopped" : "crashed",
+    onNewAddress: (address, objection) => void run(Effect.logWarning(newAddressMessage(address, objection)))
+  } satisfies Partial<DiscoveryPorts>
+})
+
 export const makeParticipants = Effect.fnUntraced(function* (shared: SharedStore, claim: DirectoryClaim) {
   const host = yield* ClusterHost
   const metadata = yield* MetadataStore
@@ -52,8 +72,10 @@ export const makeParticipants = Effect.fnUntraced(function* (shared: SharedStore
   let hasLogged = false
   const { log } = shared
   const { quorum } = yield* MetadataLog
+  const addressPorts = yield* makeAddressPorts(shared)
   const discovery = new PeerDiscovery(host, peers, {
     image: metadata.image,
+    ...addressPorts,
     isController: () => log.leadsAndCommittedBelow(metadata.image().offset),
     leader: log.leader,
     participates: (node, directoryId) => {
@@ -107,6 +129,13 @@ export const makeParticipants = Effect.fnUntraced(function* (shared: SharedStore
   const ends = { removed: Deferred.await(removed), objection: Deferred.await(objection) }
   return { discovery, ...ends, tick, nextDeadline: () => dueMs } satisfies Participants
 })
+
+const newAddressMessage = ({ node, host, port }: PeerAddress, objection: string | undefined): string =>
+  objection === undefined
+    ? `Node ${node} has moved, so this node now connects to it at ${host}:${port}. Update any --peer list that has its former address.`
+    : `A process at ${host}:${port} claims to be node ${node}, but this node does not follow it there. ${objection} If it ` +
+      "is a clone, stop it. If it is the only one that runs on the node's newest data, put its address in the other " +
+      "nodes' --peer lists, and restart them."
 
 const notMemberMessage = (node: number): string =>
   `Node ${node} is not a member of the cluster yet. To add it, run "${command("chronik-effect cluster add-node", node)}".`

@@ -177,6 +177,11 @@ export class PeerLink implements EndOfTickTask {
     return closedMs < this.#silenceMsMax() ? undefined : { _tag: "peer-unreachable", ...fields }
   }
 
+  /** Whether the last attempt found no process of the peer. A frozen process still accepts connections. */
+  get isVacant(): boolean {
+    return this.#lastEnd !== undefined && this.#lastEnd._tag !== "no-handshake" && this.#lastEnd._tag !== "silent"
+  }
+
   #silenceMsMax(): number {
     return Math.max(SILENCE_MS_MIN, this.#parts.sessionMs())
   }

@@ -251,19 +251,23 @@ class PeerLinks {
 
   /**
    * Returns an error message if a node with the same id but another directory is already connected. The first node
-   * stays, so that a mistyped node id cannot push a node and its data out of the cluster.
+   * stays unless the other is at the node's address, so that a mistyped node id cannot keep a node out of its cluster.
    *
    * A copy of a directory looks like a restart at first. But if a displaced process connects again, two are running.
    * The one at the node's address stays, or they would close each other's connections forever.
    */
   duplicateIdError({ node, directoryId, incarnation }: PeerIdentity): string | undefined {
-    const reached = this.#reachedIncarnation(node) ?? incarnation
-    if (incarnation !== undefined && incarnation !== reached && incarnation === this.#displaced.get(node)) {
+    if (
+      incarnation !== undefined &&
+      this.#reachedIncarnation(node) !== undefined &&
+      this.isDuplicate(node, incarnation)
+    ) {
       return (
         `Two processes run as node ${node}, for example on a cloned host. The cluster uses the one at the address ` +
-        "in its --peer lists. Stop the other one. A new node needs its own --node-id and a new data directory."
+        "that it knows. Stop the other one. A new node needs its own --node-id and a new data directory."
       )
     }
+    if (incarnation !== undefined && incarnation === this.#reachedIncarnation(node)) return undefined
     for (const { peer, isTunnel } of this.accepted) {
       if (isTunnel || peer?.node !== node || peer.directoryId === directoryId) continue
       return (
@@ -274,15 +278,20 @@ class PeerLinks {
     return undefined
   }
 
+  isDuplicate(peer: number, incarnation: number): boolean {
+    return incarnation === this.#displaced.get(peer) && incarnation !== this.#reachedIncarnation(peer)
+  }
+
   /**
    * Closes a peer's older connection of the same kind, so that a restarted peer does not have to wait for the old
    * connection to time out.
    */
   replace(peer: number, kind: ConnectionKind, by: InboundPeer): void {
     const reached = this.#reachedIncarnation(peer)
+    const isReached = reached !== undefined && by.peer?.incarnation === reached
     for (const other of this.accepted) {
       if (other === by || other.peer?.node !== peer || other.kind !== kind) continue
-      if (reached !== undefined && other.peer.incarnation !== reached) this.#displaced.set(peer, other.peer.incarnation)
+      if (isReached && other.peer.incarnation !== reached) this.#displaced.set(peer, other.peer.incarnation)
       other.close()
     }
   }
@@ -445,6 +454,8 @@ const peersOf = (links: PeerLinks, port: number): Peers["Service"] => ({
     [...links.outbound.values()].flatMap(({ calls, replicas }) => calls.condition() ?? replicas.condition() ?? []),
   revisionOf: (to) => links.revisionOf(to),
   hasExited: (to) => links.hasExited(to),
+  isVacant: (to) => links.outbound.get(to)?.calls.isVacant ?? true,
+  isDuplicate: (peer, incarnation) => links.isDuplicate(peer, incarnation),
   handle: (handler) => {
     links.handler = handler
     for (const { identities } of links.outbound.values())

@@ -134,6 +134,10 @@ export class Peers extends Context.Service<
     readonly revisionOf: (to: number) => number
     /** Whether the peer's process is still known to have exited (see `exited`). */
     readonly hasExited: (to: number) => boolean
+    /** Whether no process of the peer was found at the address that `reach` has set, or none is set. */
+    readonly isVacant: (to: number) => boolean
+    /** Whether this process of the peer has run at the same time as another one, which was at the peer's address. */
+    readonly isDuplicate: (peer: number, incarnation: number) => boolean
     /**
      * Sets the receiver of all messages. Earlier messages are lost, as on a broken connection. Called once, at startup.
      */
