@@ -34,7 +34,7 @@ import type { LogCleaner } from "@chronik-effect/server/storage/cleaning/LogClea
 import type { Retention } from "@chronik-effect/server/storage/cleaning/Retention.ts"
 import type { Flusher } from "@chronik-effect/server/storage/flush/Flusher.ts"
 import type { Wal } from "@chronik-effect/server/storage/wal/Wal.ts"
-import { Cause, Context, Deferred, Effect, Exit, type Fiber, Layer, Logger, Scope } from "effect"
+import { Cause, Context, Deferred, Effect, Exit, Fiber, Layer, Logger, Scope } from "effect"
 import { type Loss, SimulatedDisk } from "../../durability/SimulatedDisk.ts"
 import type { Kernel } from "../kernel/Kernel.ts"
 import type { MachineDisk } from "./MachineDisk.ts"
@@ -105,6 +105,8 @@ export class ServerNode {
   /** Whether the disk was replaced by a snapshot. */
   restored = false
   readonly warnings = new Set<string>()
+  /** The lines that were logged at the level INFO. */
+  readonly notes = new Set<string>()
   /** The logged warnings that a data directory went back in time, across restarts. */
   readonly suspicions: Array<string> = []
   /** Settings for the next start, which override the usual ones. */
@@ -128,6 +130,7 @@ export class ServerNode {
   readonly #random: Prng
   #scope: Scope.Closeable | undefined
   #life: Lifecycle | undefined
+  #start: Fiber.Fiber<Context.Context<Services>, unknown> | undefined
   #watch: Fiber.Fiber<string> | undefined
 
   constructor(parts: NodeParts) {
@@ -162,8 +165,9 @@ export class ServerNode {
     kernel.trace(this.node, () => `starts, incarnation ${this.lives}`)
     process.call(() => {
       const built = Layer.build(this.#layer(life)).pipe(Scope.provide(scope))
-      this.#parts.network.run(process, built).addObserver((exit) => {
-        if (!process.alive) return
+      this.#start = this.#parts.network.run(process, built)
+      this.#start.addObserver((exit) => {
+        if (!process.alive || this.#start === undefined) return
         if (Exit.isFailure(exit)) return this.#ended(`did not start: ${Cause.pretty(exit.cause)}`)
         kernel.trace(this.node, () => "serves")
         this.services = exit.value
@@ -201,6 +205,7 @@ export class ServerNode {
     }
     const lines = Logger.make<unknown, void>(({ logLevel, message }) => {
       if (String(message).includes("restored from a snapshot")) this.suspicions.push(String(message))
+      if (logLevel === "Info") this.notes.add(String(message))
       if (logLevel === "Warn") this.warnings.add(String(message))
       if (logLevel === "Error") {
         this.errors.push(String(message))
@@ -216,7 +221,7 @@ export class ServerNode {
     const layerOf = (
       config: NodeConfigShape
     ): Layer.Layer<Exclude<Services, NodeConfig>, unknown, NodeConfig | LogLevels> =>
-      peers === undefined ? layerStandaloneNode(config, ground) : layerClusterNode(config, life, ground)
+      config.peers === undefined ? layerStandaloneNode(config, ground) : layerClusterNode(config, life, ground)
     return Layer.unwrap(Effect.map(NodeConfig, layerOf)).pipe(
       Layer.provideMerge(NodeConfig.layer(values)),
       Layer.provide(Layer.succeedContext(Context.add(Context.make(ClusterTiming, timing), Tuning, this.archiveTuning))),
@@ -267,8 +272,10 @@ export class ServerNode {
     const process = this.process!
     const scope = this.#scope!
     process.call(() => {
-      this.#watch!.interruptUnsafe()
-      const leave = this.#life!.leave(1_000)
+      this.#watch?.interruptUnsafe()
+      const start = this.services === undefined ? this.#start : undefined
+      this.#start = undefined
+      const leave = start === undefined ? this.#life!.leave(1_000) : Fiber.interrupt(start)
       this.#parts.network.run(process, Effect.andThen(leave, Scope.close(scope, Exit.void))).addObserver(() => {
         const look = (): void => {
           if (process.diskCalls === 0) return stopped(this.#left(process))

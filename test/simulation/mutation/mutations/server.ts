@@ -4,6 +4,7 @@
  */
 
 import type { Mutation } from "../Mutation.ts"
+import { ADDRESS_MUTATIONS } from "./addresses.ts"
 import { ADOPTION_MUTATIONS } from "./adoptions.ts"
 import { SERVER_AGE_MUTATIONS } from "./age.ts"
 import { AGE_MUTATIONS } from "./ages.ts"
@@ -325,6 +326,7 @@ export const SERVER_MUTATIONS: ReadonlyArray<Mutation> = [
   ...DAMAGED_DIRECTORY_MUTATIONS,
   ...DISK_MUTATIONS,
   ...OPERATOR_MUTATIONS,
+  ...ADDRESS_MUTATIONS,
   ...SHARE_MUTATIONS,
   ...MOVER_MUTATIONS,
   ...SLICE_MUTATIONS,

@@ -4,9 +4,11 @@ import { alterConfigs } from "@chronik-effect/client/admin/ConfigAdmin.ts"
 import { createTopic } from "@chronik-effect/client/admin/TopicAdmin.ts"
 import { makeProducer } from "@chronik-effect/client/produce/Produce.ts"
 import { LEADER_THROTTLED_RATE } from "@chronik-effect/core/config/ReassignmentThrottle.ts"
+import { MetadataStore } from "@chronik-effect/server/metadata/MetadataStore.ts"
 import { NodeHealth } from "@chronik-effect/server/observe/NodeHealth.ts"
 import { Context, Effect } from "effect"
 import type { SimulatedDisk } from "../../../durability/SimulatedDisk.ts"
+import type { ServerNode } from "../ServerNode.ts"
 import { imageAt } from "../ServerWiping.ts"
 import { EPOCH_MS } from "../SimProcess.ts"
 import type { Scene } from "./Scene.ts"
@@ -55,6 +57,23 @@ export class Volumes {
     const node = this.#scene.cluster.node(id)
     if (node.up) node.crash("killed")
     return node.disk
+  }
+
+  /** Stops the node gracefully. */
+  shutDown(which: number | ServerNode): void {
+    const node = typeof which === "number" ? this.#scene.cluster.node(which) : which
+    let hasStopped = false
+    node.stop(() => {
+      hasStopped = true
+    })
+    this.#scene.until(`node ${node.node} stops`, () => hasStopped)
+    node.crash("killed")
+  }
+
+  saveSnapshot(id: number): void {
+    const { process, services } = this.#scene.cluster.node(id)
+    const saving = Context.get(services!, MetadataStore).releaseSegment({ endAddress: Number.MAX_SAFE_INTEGER })
+    this.#scene.ended("the snapshot", this.#scene.start(saving, this.#scene.cluster.clientIn(process!)))
   }
 
   /** Restarts the node on a volume, and returns the volume that it had. */

@@ -8,6 +8,7 @@ import { TIMELINE_SCENES } from "../../timelines/scenes.ts"
 import { CLOCK_STEP_SCENES } from "../expiry/ClockSteps.ts"
 import { EXPIRY_SCENES } from "../expiry/ExpiryRun.ts"
 import { MOVER_SCENES } from "../mover/MoverRun.ts"
+import { ADDRESS_SCENES } from "./addresses.ts"
 import { ADOPTION_SCENES } from "./adoptions.ts"
 import { AGE_SCENES } from "./ages.ts"
 import { ARCHIVE_SCENES } from "./archives.ts"
@@ -29,6 +30,7 @@ import { FORK_SCENES } from "./forks.ts"
 import { GROUP_SCENES } from "./groups.ts"
 import { INCARNATION_SCENES } from "./incarnations.ts"
 import { JOURNAL_SCENES } from "./journal.ts"
+import { LAST_NODE_SCENES } from "./lastNodes.ts"
 import { LATE_PARTITION_SCENES } from "./latePartitions.ts"
 import { MAJORITY_SCENES } from "./majorities.ts"
 import { MEMBER_SESSION_SCENES } from "./memberSessions.ts"
@@ -96,6 +98,8 @@ export const SCENES: ReadonlyArray<Play> = [
   ...SHARE_SCENES,
   ...MOVER_SCENES,
   ...CHANGED_DIRECTORY_SCENES,
+  ...ADDRESS_SCENES,
+  ...LAST_NODE_SCENES,
   ...CATCH_UP_SCENES,
   ...THIN_LINK_SCENES,
   ...AGE_SCENES,
