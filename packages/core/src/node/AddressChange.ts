@@ -1,6 +1,6 @@
 /**
  * Decides whether to connect to a node at the address that it announces, in place of the address that is known for it
- * (rule 48).
+ * (rule 49).
  *
  * A copy of a data directory has the identity of its original, and a copy from the node's last run also passes for a
  * restart (rule 18). Once it has registered, the original is rejected for good. So an announcement alone is never enough:

@@ -9,7 +9,7 @@ const STALE_NODE = "the copy of a stopped node forms no majority with a node tha
 const LEFT_BEHIND = "a directory that a move left behind does not return through an old --peer list"
 const ALONE = "the last node of a cluster runs with and without peers"
 
-const mutation = mutationsOf("rule 48")
+const mutation = mutationsOf("rule 49")
 const standalone = mutationsOf("a standalone node")
 
 export const ADDRESS_MUTATIONS: ReadonlyArray<Mutation> = [

@@ -1,4 +1,4 @@
-/** Scenarios in which a node's directory, or a copy of it, starts at another peer address (rule 48). */
+/** Scenarios in which a node's directory, or a copy of it, starts at another peer address (rule 49). */
 import { transferController } from "@chronik-effect/client/admin/MemberAdmin.ts"
 import { MOVE_AFTER_CRASH_MS } from "@chronik-effect/core/node/AddressChange.ts"
 import type { PeerSetting } from "@chronik-effect/server/config/NodeSettings.ts"
