@@ -26,7 +26,7 @@ export const ADDRESS_MUTATIONS: ReadonlyArray<Mutation> = [
     REVIEW,
     'if (role !== "controller") return',
     'if (role !== "controller") return FOLLOW ??',
-    "a clone forms no majority with a lagging node"
+    "a majority that moves after a crash needs an operator's list"
   ),
   mutation(
     "another directory is followed",

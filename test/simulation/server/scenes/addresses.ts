@@ -110,6 +110,17 @@ const allMove = (end: "shutDown" | "stop", firstList: ReadonlyArray<number>) => 
   mustBeWhole(scene, volumes)
 }
 
+const majorityMovesAfterCrash = (scene: Scene): void => {
+  const volumes = prepare(scene, ALL)
+  for (const id of ALL) volumes.stop(id)
+  scene.cluster.node(1).start()
+  for (const id of [2, 3]) startWith(scene, id, [moved(id), at(1)])
+  mustLog(scene, scene.cluster.node(1), "the cluster has no controller without it")
+  volumes.stop(1)
+  startWith(scene, 1, [at(1), moved(2), moved(3)])
+  mustBeWhole(scene, volumes)
+}
+
 /** The original stays away for longer than any wait, and must find its place free. */
 const mustKeepPlace = (scene: Scene, volumes: Volumes, copy: ServerNode): void => {
   const original = scene.cluster.node(3)
@@ -236,6 +247,7 @@ const plays: Readonly<Record<string, Play["play"]>> = {
   "a node that has crashed is followed once no partition relies on it": movesAfterCrash,
   "all nodes move after a power failure, and one lists the others": allMove("stop", ALL),
   "all nodes move after a stop, and none lists all": allMove("shutDown", [1]),
+  "a majority that moves after a crash needs an operator's list": majorityMovesAfterCrash,
   "a clone that has run beside its original does not replace it later": cloneBesideOriginal,
   "a clone does not replace a frozen node": cloneOfFrozenNode,
   "a clone does not replace the only replica during an outage": cloneDuringOutage(false),
