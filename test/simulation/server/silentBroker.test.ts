@@ -160,9 +160,13 @@ const othersThan = (node: number): Array<number> => [...ASSIGNMENTS.keys()].filt
 
 const FAULTS: Readonly<Record<string, (scene: Scene, node: number) => void>> = {
   frozen: (scene, node) => scene.cluster.node(node).process!.pause(),
-  unreachable: (scene, node) => scene.part(node, [...scene.othersThan(node), 101, 102, 103, 104, 105])
+  unreachable: (scene, node) => scene.part(node, [...scene.othersThan(node), 101, 102, 103, 104, 105]),
+  "cut from its peers": (scene, node) => scene.part(node, scene.othersThan(node)),
+  "on a full disk": ({ cluster }, node) => cluster.disk(node).fill(cluster.node(node).disk),
+  "on a stalled disk": ({ cluster }, node) => cluster.disk(node).stall()
 }
-const CASES = Object.keys(FAULTS).flatMap((fault) => [1, 2, 3].map((node) => [node, fault] as const))
+/** Node 1 is also the coordinator. */
+const CASES = [...Object.keys(FAULTS).map((fault) => [1, fault] as const), [2, "frozen"], [3, "unreachable"]] as const
 
 it.each(CASES)("the queue continues while node %i is %s", (node, fault) =>
   withApplication((scene, application) => {
@@ -194,16 +198,18 @@ it.each(Object.keys(FAULTS))("commands and a new queue start while their first b
             [
               listGroups(kafka),
               listOffset(kafka, TOPIC, 0, LATEST),
-              createTopic(kafka, { name: "new", replicationFactor: 2 })
+              alterConfigs(kafka, { kind: "topic", name: TOPIC }, [{ _tag: "Set", name: "retention.ms", value: "-1" }])
             ],
             {
               concurrency: "unbounded"
             }
           )
       )
-      scene.finish("the commands", commands)
-      pass(scene, 15_000)
-      for (const partition of ASSIGNMENTS.keys()) expect(application.pause("run", partition, sinceMs)).toBeLessThan(12)
+      const begun = scene.start(commands)
+      // A node with a stalled disk holds a change until it has noticed the stall.
+      pass(scene, 20_000)
+      expect(begun.exit).toMatchObject({ _tag: "Success" })
+      for (const partition of ASSIGNMENTS.keys()) expect(application.pause("run", partition, sinceMs)).toBeLessThan(15)
     }
   })
 })

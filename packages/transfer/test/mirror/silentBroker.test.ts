@@ -143,3 +143,22 @@ it("copies the other groups while one has no coordinator", async () => {
   await expectFollowed(healthy)
   await again.reported(/COORDINATOR_NOT_AVAILABLE/)
 })
+
+it("continues at the next leader of a frozen broker, in the source and in the target", async () => {
+  await using frozen = await startCluster({ nodes: 3 })
+  const scope = Scope.makeUnsafe()
+  onTestFinished(() => run(Scope.close(scope, Exit.void)))
+  const connect = () =>
+    run(Scope.provide(makeKafkaClient({ bootstrap: frozen.bootstrap, timeoutMs: 3_600_000 }), scope))
+  await run(createTopic(await connect(), { name: "from-h", assignments: [[1, 2, 3]] }))
+  await run(createTopic(admin, { name: "to-i", partitions: 3, replicationFactor: 3 }))
+  await using from = startMirror(await narrowed(pair, "-h").open({ source: await connect() }))
+  await using to = startMirror(await narrowed(pair, "-i").open({ source: admin, target: await connect() }))
+  await Promise.all([from.caughtUp(), to.caughtUp()])
+  await frozen.pause(1)
+  await frozen.produce("from-h", { value: "v" })
+  for (const partition of [0, 1, 2]) await cluster.produce("to-i", { value: "v", partition })
+  await expect.poll(() => pair.target.topic("from-h").records()).toHaveLength(1)
+  await expect.poll(() => frozen.topic("to-i").records()).toHaveLength(3)
+  await Promise.all([from.caughtUp(), to.caughtUp()])
+})
