@@ -19,6 +19,8 @@ const REBALANCE_MS = 4_000
 const HEARTBEAT_MS = 200
 const WAIT_MS = 200
 const REQUEST_MS = 5_000
+/** The request timeout with `leavesSilentNodes`. */
+const SILENCE_MS = 1_500
 const COMMIT_EVERY_MS = 20
 const LOG_LINES_MAX = 400
 const RESTART_MS = 50
@@ -44,6 +46,8 @@ export interface MemberParts extends Cluster {
   readonly groupId: string
   readonly topic: string
   readonly events: MemberEvents
+  /** Whether to replace the consumer after a request timeout, as the manual advises. Otherwise it stays with a node that is paused or down. */
+  readonly leavesSilentNodes?: boolean | undefined
 }
 
 export interface GroupMember {
@@ -69,13 +73,33 @@ class Log {
   }
 }
 
+const requestMsOf = ({ login, leavesSilentNodes }: MemberParts): number =>
+  patienceOf(login) * (leavesSilentNodes ? SILENCE_MS : REQUEST_MS)
+
+/** Runs one consumer after another. Both clients keep asking the first node of their list, so the list may rotate. */
+async function keepLiving(
+  parts: MemberParts,
+  live: (parts: MemberParts) => Promise<void>,
+  isStopped: () => boolean
+): Promise<void> {
+  const addresses = parts.bootstrap.split(",")
+  while (!isStopped()) {
+    await live({ ...parts, bootstrap: addresses.join() })
+    if (parts.leavesSilentNodes) addresses.push(addresses.shift()!)
+    if (!isStopped()) await new Promise((next) => setTimeout(next, RESTART_MS))
+  }
+}
+
 export const kafkaJsMember = (parts: MemberParts): GroupMember => {
   const { name, groupId } = parts
   const log = new Log()
   const stopping = Promise.withResolvers<void>()
   let stopped = false
-  const live = async (): Promise<void> => {
+  const live = async (parts: MemberParts): Promise<void> => {
     const consumer = kafkaJsConsumer(parts, log)
+    const timedOut = new Promise<void>((resolve) => {
+      if (parts.leavesSilentNodes) consumer.on(consumer.events.REQUEST_TIMEOUT, () => resolve())
+    })
     const crashed = new Promise<void>((resolve) => {
       consumer.on(consumer.events.CRASH, ({ payload }) => {
         log.note(`crash ${payload.error.message}, ${payload.restart ? "restarting" : "not restarting"}`)
@@ -83,23 +107,21 @@ export const kafkaJsMember = (parts: MemberParts): GroupMember => {
         if (!payload.restart) resolve()
       })
     })
-    try {
-      // A consumer that is disconnected before it has run would start afterward.
-      await startKafkaJs(consumer, parts)
-      await Promise.race([crashed, stopping.promise])
-    } catch (failure) {
-      log.note(`start failed: ${String(failure)}`)
+    const use = async (): Promise<void> => {
+      try {
+        // A consumer that is disconnected before it has run would start afterward.
+        await startKafkaJs(consumer, parts)
+        await Promise.race([crashed, timedOut, stopping.promise])
+      } catch (failure) {
+        log.note(`start failed: ${String(failure)}`)
+      }
+      log.note("---- disconnect")
+      await consumer.disconnect()
+      log.note("---- disconnected")
     }
-    log.note("---- disconnect")
-    await consumer.disconnect()
-    log.note("---- disconnected")
+    await Promise.race([use(), timedOut])
   }
-  const running = (async () => {
-    while (!stopped) {
-      await live()
-      if (!stopped) await new Promise((next) => setTimeout(next, RESTART_MS))
-    }
-  })()
+  const running = keepLiving(parts, live, () => stopped)
   return {
     name,
     groupId,
@@ -113,16 +135,18 @@ export const kafkaJsMember = (parts: MemberParts): GroupMember => {
   }
 }
 
-const kafkaJsConsumer = ({ name, bootstrap, login, groupId }: MemberParts, log: Log) => {
+const kafkaJsConsumer = (parts: MemberParts, log: Log) => {
+  const { name, bootstrap, login, groupId } = parts
   const patience = patienceOf(login)
   const endSpin = kafkaJsSpinGuard()
-  const retry = { initialRetryTime: 20, maxRetryTime: 200, retries: 50 }
+  // Only a consumer that has used up its retries looks for another coordinator than one that is down.
+  const retry = { initialRetryTime: 20, maxRetryTime: 200, retries: parts.leavesSilentNodes ? 5 : 50 }
   const kafka = new Kafka({
     clientId: name,
     brokers: bootstrap.split(","),
     ...kafkaJsOptions(login),
     connectionTimeout: patience * 1_000,
-    requestTimeout: patience * REQUEST_MS,
+    requestTimeout: requestMsOf(parts),
     retry,
     logLevel: logLevel.DEBUG,
     logCreator:
@@ -175,7 +199,7 @@ export const platformaticMember = (parts: MemberParts): GroupMember => {
   const log = new Log()
   let stopped = false
   let end = async (): Promise<void> => {}
-  const live = async (): Promise<void> => {
+  const live = async (parts: MemberParts): Promise<void> => {
     const consumer = platformaticConsumer(parts, log)
     try {
       const stream = await consumer.consume({
@@ -201,16 +225,14 @@ export const platformaticMember = (parts: MemberParts): GroupMember => {
       )
     } finally {
       log.note("---- close")
-      await consumer.close(true).catch((failure: unknown) => log.note(`close failed: ${String(failure)}`))
-      log.note("---- closed")
+      const closed = consumer.close(true).then(
+        () => log.note("---- closed"),
+        (failure: unknown) => log.note(`close failed: ${String(failure)}`)
+      )
+      if (stopped || !parts.leavesSilentNodes) await closed
     }
   }
-  const running = (async () => {
-    while (!stopped) {
-      await live()
-      if (!stopped) await new Promise((next) => setTimeout(next, RESTART_MS))
-    }
-  })()
+  const running = keepLiving(parts, live, () => stopped)
   return {
     name,
     groupId,
@@ -243,18 +265,19 @@ const consumeAll = async ({ groupId, events }: MemberParts, consumer: Consumer, 
   }
 }
 
-const platformaticConsumer = ({ name, bootstrap, login, groupId }: MemberParts, log: Log) => {
+const platformaticConsumer = (parts: MemberParts, log: Log) => {
+  const { name, bootstrap, login, groupId } = parts
   const patience = patienceOf(login)
   const consumer = new Consumer({
     clientId: name,
     bootstrapBrokers: bootstrap.split(","),
     ...saslOptions(login),
     groupId,
-    retries: 3,
+    retries: parts.leavesSilentNodes ? 0 : 3,
     retryDelay: 50,
     connectTimeout: patience * 1_000,
-    timeout: patience * REQUEST_MS,
-    requestTimeout: patience * REQUEST_MS,
+    timeout: requestMsOf(parts),
+    requestTimeout: requestMsOf(parts),
     sessionTimeout: patience * SESSION_MS,
     rebalanceTimeout: patience * REBALANCE_MS,
     heartbeatInterval: patience * HEARTBEAT_MS

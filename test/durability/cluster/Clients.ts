@@ -38,10 +38,10 @@ export class Clients {
   /** The pause between two records of a producer. */
   readonly #paceMs: number
 
-  constructor(contact: Contact, paceMs = 20) {
+  constructor(contact: Contact, paceMs = 20, leavesSilentNodes = false) {
     this.#paceMs = paceMs
     this.#cluster = clusterOf(contact)
-    this.#groups = new Groups(this.#cluster)
+    this.#groups = new Groups(this.#cluster, leavesSilentNodes)
   }
 
   get acknowledged(): number {
@@ -144,15 +144,24 @@ class Groups implements MemberEvents {
   /** By group and partition. */
   readonly #committedMs = new Map<string, number>()
   #members: ReadonlyArray<GroupMember> = []
+  readonly #leavesSilentNodes: boolean
 
-  constructor(cluster: Cluster) {
+  constructor(cluster: Cluster, leavesSilentNodes: boolean) {
+    this.#leavesSilentNodes = leavesSilentNodes
     this.#cluster = cluster
   }
 
   join(): void {
     this.#members = Object.entries(GROUPS).flatMap(([groupId, member]) =>
       Array.from({ length: MEMBERS }, (_, i) =>
-        member({ name: `${groupId}-${i}`, ...this.#cluster, groupId, topic: CLIENTS_TOPIC, events: this })
+        member({
+          name: `${groupId}-${i}`,
+          ...this.#cluster,
+          groupId,
+          topic: CLIENTS_TOPIC,
+          events: this,
+          leavesSilentNodes: this.#leavesSilentNodes
+        })
       )
     )
   }

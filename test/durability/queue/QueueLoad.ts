@@ -78,6 +78,17 @@ export class QueueLoad {
     return eventually("an accepted job", hasAccepted, LOOK_MS)
   }
 
+  /** Waits until each partition has had a job accepted that was sent after this call. */
+  flowsEverywhere(): Promise<void> {
+    const { journal } = this.#book
+    const lastJob = this.#lastJob
+    const partitions = (): ReadonlyArray<string> =>
+      journal
+        .read()
+        .flatMap(({ type, job, record }) => (type === "accept" && job > lastJob ? record.split("@")[0]! : []))
+    return eventually("a new job from each partition", () => new Set(partitions()).size === JOBS_PARTITIONS, LOOK_MS)
+  }
+
   /** Forgetting also discards the dead letters, which retention would keep. They stay readable until they expire. */
   async audit(): Promise<Forget> {
     const forget = await this.#book.audit(this.#nextDelayedId)

@@ -10,7 +10,7 @@ import { leaderOf, makeTopic } from "../cluster/Cluster.ts"
 import { type Fault, killNodes } from "../cluster/Faults.ts"
 import { DELAYED_TOPIC, JOBS_GROUP, JOBS_TOPIC, LOCK_MS } from "../queue/Jobs.ts"
 import { JOBS_PARTITIONS, QueueLoad } from "../queue/QueueLoad.ts"
-import { type Totals, WAIT_MS_MAX, type Workload } from "./Workload.ts"
+import { hasMajority, type Totals, WAIT_MS_MAX, type Workload } from "./Workload.ts"
 
 const OFFSETS_PARTITIONS = 3
 const FULL = { workers: 20, perKill: 3, perSecond: 50, calmMsMax: 6_000, delayed: 5_000, spanMs: 60_000 }
@@ -30,7 +30,7 @@ export const queue: Workload<"killWorkers" | "killJobsLeader" | "killCoordinator
     "offsets.topic.segment.bytes=1048576"
   ],
   faults: ["killWorkers", "killJobsLeader", "killCoordinator", "killAll"],
-  async start({ nodes, random, faults, light, slowdown = 1, delayed, rememberMs, stopped, note, watch }) {
+  async start({ nodes, random, faults, light, slowdown = 1, delayed, rememberMs, stopped, note, watch, ...run }) {
     const { perKill, calmMsMax, ...usual } = light ? LIGHT : FULL
     const size = {
       ...usual,
@@ -70,9 +70,10 @@ export const queue: Workload<"killWorkers" | "killJobsLeader" | "killCoordinator
         })
       },
       beforeFault: () => pause(random.below(calmMsMax)).then(() => load.flows()),
-      duringFault() {
+      async duringFault(round) {
         struckAtMs = Date.now()
-        return checkLogs()
+        await checkLogs()
+        if (run.checksGroupsDuringFaults && hasMajority(round)) await load.flowsEverywhere()
       },
       afterFault(round) {
         if (round.faults.some(({ kind }) => kind === "SIGSTOP")) load.notePause(struckAtMs)

@@ -17,7 +17,17 @@ import { TOPIC } from "../cluster/Reassignments.ts"
 import { type Forget, forgetAll } from "../cluster/Receipts.ts"
 import { verify } from "../cluster/Verify.ts"
 import type { Writer } from "../cluster/Writer.ts"
-import { fitWriter, type Load, type Round, type Run, type Totals, WAIT_MS_MAX, type Workload } from "./Workload.ts"
+import {
+  fitWriter,
+  hasMajority,
+  hitBy,
+  type Load,
+  type Round,
+  type Run,
+  type Totals,
+  WAIT_MS_MAX,
+  type Workload
+} from "./Workload.ts"
 
 /** The pauses between two requests. */
 const PACE_MS = { full: { writers: 5, clients: 20 }, light: { writers: 80, clients: 250 } }
@@ -31,10 +41,7 @@ const GROUPS_MS_MAX = 60_000
 /** A transaction is abandoned before one in this many faults. */
 const ABANDON_EVERY_ROUNDS = 8
 
-const hitBy = ({ faults }: Round): ReadonlySet<number> => new Set(faults.flatMap(({ hit }) => hit))
 const kindOf = ({ faults }: Round): string => faults.map(({ kind }) => kind).join(" + ")
-/** One cut link hits two nodes, but leaves a majority. */
-const hasMajority = (round: Round): boolean => hitBy(round).size <= (round.faults.length === 1 ? 2 : 1)
 
 class RecordLoad implements Load {
   readonly #outages = new Outages()
@@ -53,7 +60,7 @@ class RecordLoad implements Load {
     const seed = run.random.uint32()
     this.#run = run
     this.#writers = writers
-    this.#clients = new Clients(application, paceMs)
+    this.#clients = new Clients(application, paceMs, run.checksGroupsDuringFaults)
     this.#bank = new Bank({ ...application, input: CLIENTS_TOPIC, inputs: CLIENTS_PARTITIONS, seed, paceMs })
     this.#running = run.watch(Promise.all([...writers, this.#clients, this.#bank].map((one) => one.run(run.stopped))))
   }
@@ -76,6 +83,7 @@ class RecordLoad implements Load {
     if (!hasMajority(round)) return
     await this.#flows()
     await pause(Math.max(...round.faults.map(({ durationMs }) => durationMs)))
+    if (this.#run.checksGroupsDuringFaults) await this.#groupsContinue()
     this.#count(kindOf(round), hitBy(round))
     this.#mark()
   }
@@ -114,6 +122,14 @@ class RecordLoad implements Load {
       transactions: this.#bank.committed,
       leaderChangesInCalm: this.#leaderChangesInCalm
     }
+  }
+
+  /** The first commits may be for records from before the fault. */
+  async #groupsContinue(): Promise<void> {
+    const sinceMs = performance.now()
+    await this.#clients.flows(GROUPS_MS_MAX)
+    await this.#clients.flows(GROUPS_MS_MAX)
+    this.#run.note(`the groups continue during the fault, after ${Math.round(performance.now() - sinceMs)} ms`)
   }
 
   #mark(): void {

@@ -21,6 +21,8 @@ export interface LoadOptions {
   readonly largeEvery?: number | undefined
   /** The time in which `groups` must consume again after a restart. */
   readonly recoveryMsMax?: number | undefined
+  /** Whether the groups of `records` and `queue` must continue during each fault that leaves a majority. */
+  readonly checksGroupsDuringFaults?: boolean | undefined
   /** The size that the writers of `records` and `tiered` add to each record. */
   readonly paddingBytes?: number | undefined
   /**
@@ -55,6 +57,10 @@ export interface Round {
   readonly number: number
   readonly faults: ReadonlyArray<Fault>
 }
+
+export const hitBy = ({ faults }: Round): ReadonlySet<number> => new Set(faults.flatMap(({ hit }) => hit))
+/** One cut link hits two nodes, but leaves a majority. */
+export const hasMajority = (round: Round): boolean => hitBy(round).size <= (round.faults.length === 1 ? 2 : 1)
 
 export type Totals = Readonly<Record<string, number>>
 

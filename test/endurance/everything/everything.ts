@@ -2,6 +2,7 @@
  * Runs all features at once on three nodes: TLS, users and ACLs from `apply`, the schema registry, transactions,
  * compaction, a queue with delays, and a tiered topic in SeaweedFS. `Story` has the faults, and the workloads of
  * `test/durability` check every acknowledged record and job after each round, and again after the restore.
+ * The groups and the queue must also continue in every partition while each fault lasts.
  *
  *   npm run everything -- [--seed 1] [--rounds 8 | --minutes 120] [--retention-seconds 600]
  *
@@ -25,7 +26,7 @@ import { OPENING, RELEASE, Story } from "./Story.ts"
 import { growing, levelsOf, type Sample, sampler } from "./Usage.ts"
 
 const WORKLOADS = { records, queue, schemas, tiered, compacted }
-const LOAD = { light: true, slowdown: 4, partitions: 3, paddingBytes: 4_000 }
+const LOAD = { light: true, slowdown: 4, partitions: 3, paddingBytes: 4_000, checksGroupsDuringFaults: true }
 
 const text = { type: "string" } as const
 const { values } = parseArgs({ options: { seed: text, rounds: text, minutes: text, "retention-seconds": text } })
