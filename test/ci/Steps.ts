@@ -126,6 +126,7 @@ export const FULL_STEPS: ReadonlyArray<Step> = [
       "npm run kill:queue -- --seed 1 --rounds 10"
     )
   ),
+  step("pauses", "npm run pauses", "root", "iproute2", "java", "python"),
   step("everything", "npm run everything -- --seed 1 --rounds 40", "seaweedfs"),
   ...["cluster", "standalone", "dev"].map((site) =>
     step(`zoo-${site}`, `node --no-warnings test/zoo/zoo.ts ${site}`, "java", "kcat", "promtool")

@@ -4,6 +4,7 @@
  *
  * - `{ "loop": "blocked" }`: the event loop is blocked until the file `unblock` appears in the data directory.
  * - `{ "disk": "stalled" }`: no fdatasync returns until the next fault file.
+ * - `{ "disk": "slow" }`: each fdatasync takes a second longer until the next fault file.
  * - `{ "disk": "full" }`: no file can grow until the next fault file.
  */
 import fs from "node:fs"
@@ -22,6 +23,7 @@ const stalled = []
 const { fdatasync, statfsSync, write, writeSync } = fs
 fs.fdatasync = (descriptor, done) => {
   if (disk === "stalled") stalled.push(() => fdatasync(descriptor, done))
+  else if (disk === "slow") setTimeout(fdatasync, 1_000, descriptor, done)
   else fdatasync(descriptor, done)
 }
 

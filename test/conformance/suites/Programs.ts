@@ -4,6 +4,7 @@
 import { type ChildProcess, type SpawnOptions, spawn, spawnSync } from "node:child_process"
 import { once } from "node:events"
 import { mkdirSync } from "node:fs"
+import { homedir } from "node:os"
 import { join } from "node:path"
 
 export interface RunOptions {
@@ -173,3 +174,7 @@ export const must = async (command: string, args: ReadonlyArray<string>, options
   if (finished.timedOut || finished.code !== 0) throw new Error(describeFailure(finished))
   return finished.stdout
 }
+
+/** Returns the directory for tools, downloads and builds. */
+export const conformanceCache = (): string =>
+  folder(process.env.CHRONIK_CONFORMANCE ?? join(homedir(), ".cache", "chronik-conformance"))

@@ -9,13 +9,11 @@
  * Tools, downloads and builds are kept in the directory
  * CHRONIK_CONFORMANCE (default ~/.cache/chronik-conformance). The exit code is 1 if a required case fails.
  */
-import { homedir } from "node:os"
-import { join } from "node:path"
 import { parseArgs } from "node:util"
 import { inPart } from "../../ci/Part.ts"
 import { maySkip } from "../../ci/Programs.ts"
 import { externalBroker, ownBrokers } from "./Brokers.ts"
-import { folder } from "./Programs.ts"
+import { conformanceCache } from "./Programs.ts"
 import { type Report, summary } from "./Report.ts"
 import { type Case, type Context, type Suite, since } from "./Suite.ts"
 import { SUITES } from "./suites.ts"
@@ -88,7 +86,7 @@ const main = async (): Promise<number> => {
     return 0
   }
   const context: Context = {
-    cache: folder(process.env.CHRONIK_CONFORMANCE ?? join(homedir(), ".cache", "chronik-conformance")),
+    cache: conformanceCache(),
     withBroker: bootstrap === undefined ? ownBrokers(nodes) : externalBroker(bootstrap),
     jobs,
     isInPart: inPart(part),

@@ -1,5 +1,5 @@
 /**
- * Fills or stalls the disk of a running node without root: `test/insight/FaultyNode.js` patches `node:fs` in its
+ * Fills, slows or stalls the disk of a running node without root: `test/insight/FaultyNode.js` patches `node:fs` in its
  * process.
  */
 import { existsSync, writeFileSync } from "node:fs"
@@ -31,7 +31,7 @@ const inject = async (node: BrokerProcess, fault: Readonly<Record<string, string
   await eventually(`injecting ${JSON.stringify(fault)}`, () => !existsSync(order))
 }
 
-export const setDisk = (node: BrokerProcess, disk: "full" | "stalled" | "healthy"): Promise<void> =>
+export const setDisk = (node: BrokerProcess, disk: "full" | "slow" | "stalled" | "healthy"): Promise<void> =>
   inject(node, { disk })
 
 /** Blocks the node's event loop until the returned function is called. */

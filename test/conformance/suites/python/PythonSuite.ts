@@ -46,9 +46,11 @@ const CLIENTS: ReadonlyArray<Client> = [
 
 const SECONDS_MAX = 600
 
-const environmentOf = (context: Context, client: Client): string => join(context.cache, "python", client.environment)
+type Place = Pick<Context, "cache" | "say">
 
-const prepare = async (context: Context, client: Client): Promise<string | undefined> => {
+const environmentOf = (context: Place, client: Client): string => join(context.cache, "python", client.environment)
+
+const prepare = async (context: Place, client: Client): Promise<string | undefined> => {
   if (!installed("python3", "-m", "venv", "-h"))
     return "Python 3 with venv is not installed (Debian package python3-venv)."
   const environment = environmentOf(context, client)
@@ -71,7 +73,7 @@ const prepare = async (context: Context, client: Client): Promise<string | undef
  * Returns the interpreter of a client's environment, and creates the environment if necessary. Throws if it
  * cannot.
  */
-export const pythonOf = async (context: Context, environment: string): Promise<string> => {
+export const pythonOf = async (context: Place, environment: string): Promise<string> => {
   const client = CLIENTS.find((one) => one.environment === environment)!
   const missing = await prepare(context, client)
   if (missing !== undefined) throw missingProgram(missing)
