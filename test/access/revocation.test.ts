@@ -17,7 +17,7 @@ const duringFailover: Array<() => Promise<unknown>> = []
 
 beforeAll(async () => {
   const settled = Effect.promise(async () => void (await duringFailover.shift()?.()))
-  node = await startSecuredNode(Context.make(Failovers, { settled, isJustLost: () => false }))
+  node = await startSecuredNode(Context.make(Failovers, { settled, isConnected: () => false, isJustLost: () => false }))
 })
 afterAll(() => node.close())
 

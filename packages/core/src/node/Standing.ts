@@ -23,6 +23,10 @@ export type Contact = "kept" | "lost" | "cut-off" | "cannot-follow"
 /** Whether the other nodes have newer metadata than this one, and will keep that lead. */
 export const hasStaleMetadata = (contact: Contact): boolean => contact === "cut-off" || contact === "cannot-follow"
 
+/** Whether a node may accept a change to the metadata. A fenced node has no session, but can still forward one. */
+export const acceptsChanges = (contact: Contact, knowsController: boolean): boolean =>
+  !hasStaleMetadata(contact) || (contact === "cut-off" && knowsController)
+
 /**
  * Derives the `Contact` from what the node observes. The further session timeout starts when the node notices the loss,
  * so a process that was paused does not send its clients away before it has tried to reach the controller.
@@ -64,7 +68,7 @@ export interface StandingFacts {
   readonly isOnlyReplica: boolean
   /** On a leader: whether enough replicas can store records for a commit. */
   readonly hasQuorum: boolean
-  /** On a follower: whether its disk works, it is in sync, and it is connected to its leader. */
+  /** On a follower: whether its disk works, it is in sync, and it has not lost its leader. */
   readonly receivesRecords: boolean
 }
 

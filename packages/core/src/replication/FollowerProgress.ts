@@ -98,7 +98,7 @@ export class FollowerProgress {
   inSync: boolean
   /** Whether the follower is out of sync, and has been behind for `lagTimeMaxMs` while this leader tracked it. */
   lags = false
-  /** Whether the follower's process has exited, and has neither responded nor registered since. */
+  /** Whether the follower's process has exited or is out of reach, and has neither responded nor registered since. */
   hasExited = false
   readonly createdMs: number
   /** Whether this learner was reported as caught up. */

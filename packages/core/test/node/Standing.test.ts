@@ -1,4 +1,5 @@
 import {
+  acceptsChanges,
   type Contact,
   ContactWatch,
   hasStaleMetadata,
@@ -54,4 +55,6 @@ it("a node is cut off one session after it has noticed the loss, however late th
 it("the metadata counts as stale only if the other nodes keep their lead", () => {
   const all: ReadonlyArray<Contact> = ["kept", "lost", "cut-off", "cannot-follow"]
   expect(all.filter(hasStaleMetadata)).toEqual(["cut-off", "cannot-follow"])
+  expect(all.filter((contact) => acceptsChanges(contact, true))).toEqual(["kept", "lost", "cut-off"])
+  expect(all.filter((contact) => acceptsChanges(contact, false))).toEqual(["kept", "lost"])
 })

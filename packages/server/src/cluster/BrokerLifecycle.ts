@@ -14,6 +14,7 @@ import { COMMAND_LEVEL } from "@chronik-effect/core/metadata/KnownCommands.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { WRITE_PROBLEMS } from "@chronik-effect/core/model/Problem.ts"
 import type { NodeDescription } from "@chronik-effect/core/model/Registration.ts"
+import { acceptsChanges } from "@chronik-effect/core/node/Standing.ts"
 import type { AdminRequest, PeerAddress } from "@chronik-effect/core/peer/PeerMessage.ts"
 import { Context, Deferred, Effect, Layer, Random } from "effect"
 import { Actor } from "../actor/Actor.ts"
@@ -163,6 +164,17 @@ const describeNode = Effect.fnUntraced(function* (own: PeerAddress | undefined, 
   } satisfies NodeDescription
 })
 
+const submit = (
+  { actor }: Controller,
+  { health, shared }: ControllerParts,
+  request: AdminRequest
+): Effect.Effect<ErrorCode> =>
+  Effect.flatMap(currentParent, (parent) =>
+    acceptsChanges(health.contact, shared.log.leader() !== undefined)
+      ? actor.ask<ErrorCode>((reply) => ({ _tag: "Request", request, reply, parent }))
+      : Effect.succeed(ErrorCode.NOT_CONTROLLER)
+  )
+
 /** Adds a listener to those that the controller calls after each round. */
 const watch = (controller: Controller, listener: () => void): void => {
   const earlier = controller.onRound
@@ -231,9 +243,7 @@ const make = Effect.fnUntraced(function* () {
       ),
     request: (request) =>
       awaitingController(
-        Effect.flatMap(currentParent, (parent) =>
-          actor.ask<ErrorCode>((reply) => ({ _tag: "Request", request, reply, parent }))
-        ),
+        submit(controller, parts, request),
         // The response to an election only confirms that it has begun.
         (errorCode) =>
           errorCode === ErrorCode.NONE && request._tag !== "ElectPreferred" && request._tag !== "ElectUnclean",

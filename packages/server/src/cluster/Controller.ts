@@ -384,7 +384,7 @@ export class Controller implements Behavior<ControllerInput, ControllerInput | A
     this.#alarm.set(Math.min(driver.nextDeadline(), membershipMs, disk.nextDeadline()))
     if (!driver.standby.hasFailed) health.clear({ kind: "controller-failed" })
     this.#reportContact()
-    replication.onControllerContact()
+    replication.afterControllerRound()
     this.#publishExtension()
     if (driver.lostController || this.#isLeaving) this.#unconfirmedSinceMicros ??= monotonicMicros()
     else this.#unconfirmedSinceMicros = undefined

@@ -88,7 +88,11 @@ const make = Effect.gen(function* () {
     })
   )
   for (const topic of ["connected", "disconnected"] as const) yield* incoming.subscribe(topic, { tell: onChange })
-  return { settled: settled.await, isJustLost: (node: number) => lost.isJustLost(host.nowMs(), node) }
+  return {
+    settled: settled.await,
+    isJustLost: (node: number) => lost.isJustLost(host.nowMs(), node),
+    isConnected: peers.isConnected
+  }
 })
 
 export const layerFailovers: Layer.Layer<Failovers, never, MetadataStore | ClusterHost | Peers | PeerSwitch> =

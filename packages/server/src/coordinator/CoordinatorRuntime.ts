@@ -60,6 +60,8 @@ export interface CoordinatorRuntime<Machine, Command, Record, Response> {
   readonly shardAt: (partition: number) => CoordinatorShard<Machine, Command, Record, Response> | ErrorCode
   /** Returns the existing shards, in partition order. */
   readonly shards: () => ReadonlyArray<CoordinatorShard<Machine, Command, Record, Response>>
+  /** Like `shards`, for a request that reads them all. It fails if one of them may be stale, or would hold it. */
+  readonly servingShards: () => ReadonlyArray<CoordinatorShard<Machine, Command, Record, Response>> | ErrorCode
   /** Returns the node that leads the key's partition, or -1 if there is no leader or the topic does not exist. */
   readonly leaderOf: (key: string) => number
 }
@@ -117,6 +119,7 @@ export const makeCoordinatorRuntime = Effect.fnUntraced(function* <Machine, Comm
     shardOf: (key) => hostedShards.shardOf(key),
     shardAt: (partition) => hostedShards.shardAt(partition),
     shards: () => hostedShards.shards(),
+    servingShards: () => (hostedShards.hasStuckShard ? ErrorCode.COORDINATOR_NOT_AVAILABLE : hostedShards.shards()),
     leaderOf: (key) => hostedShards.leaderOf(key)
   }
   return runtime
@@ -157,6 +160,10 @@ const ensureTopic = Effect.fnUntraced(function* (
   yield* partitions.awaitServing(image.topicId)
   return ErrorCode.NONE as ErrorCode
 })
+
+/** Returns whether a shard may have been replaced, or waits for a write that every request would have to wait behind. */
+const isStuck = ({ standing, isFullyCommitted }: Partition): boolean =>
+  standing === "cut-off" || (standing === "blocked" && !isFullyCommitted)
 
 class HostedShards<Machine, Command, Record, Response> {
   readonly #topic: string
@@ -213,8 +220,7 @@ class HostedShards<Machine, Command, Record, Response> {
       this.#needsReload.add(number)
       return ErrorCode.NOT_COORDINATOR
     }
-    // The shard is waiting for a write, and every request would wait behind it.
-    if (partition?.standing === "blocked" && !partition.isFullyCommitted) return ErrorCode.COORDINATOR_NOT_AVAILABLE
+    if (partition !== undefined && isStuck(partition)) return ErrorCode.COORDINATOR_NOT_AVAILABLE
     // Do not start a new shard until the whole log is committed. The previous shard's writes may still be queued or
     // replicating, and a shard that loaded now would miss them.
     if (partition?.isFullyCommitted === false && (!this.#shards.has(number) || this.#needsReload.has(number)))
@@ -227,6 +233,10 @@ class HostedShards<Machine, Command, Record, Response> {
 
   shards(): ReadonlyArray<CoordinatorShard<Machine, Command, Record, Response>> {
     return [...this.#shards].sort(([a], [b]) => a - b).map(([, { shard }]) => shard)
+  }
+
+  get hasStuckShard(): boolean {
+    return [...this.#shards.values()].some(({ partition }) => isStuck(partition))
   }
 
   /** Starts the shards of all non-empty partitions, so that their sessions can time out and their groups are listed. */

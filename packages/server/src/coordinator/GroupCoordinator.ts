@@ -263,7 +263,7 @@ const make = Effect.gen(function* () {
     describeConsumer: (groupId) => read(groupId, (machine) => describeConsumerGroup(machine, groupId)),
     describeShare: (groupId) => read(groupId, (machine) => describeShareGroup(machine.shares, groupId)),
     leaderOf: runtime.leaderOf,
-    list: (states, types) => Effect.suspend(() => listAll(runtime.shards(), states, types)),
+    list: (states, types) => Effect.suspend(() => listAll(runtime.servingShards(), states, types)),
     standing: (groupId) => read(groupId, (machine) => groupStanding(machine, groupId)),
     standings: Effect.suspend(() => standingsIn(runtime.shards())),
     fetchOffsets: (groupId, topics, requireStable, reader = NO_MEMBER) =>
@@ -297,10 +297,11 @@ const endTransaction = (
 }
 
 const listAll = Effect.fnUntraced(function* (
-  shards: ReadonlyArray<Shard>,
+  shards: ReadonlyArray<Shard> | ErrorCode,
   states: ReadonlyArray<string>,
   types: ReadonlyArray<string>
 ) {
+  if (typeof shards === "number") return readError(shards)
   const groups: Array<GroupListing> = []
   let errorCode: ErrorCode = ErrorCode.NONE
   for (const shard of shards) {

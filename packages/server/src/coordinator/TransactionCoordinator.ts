@@ -262,8 +262,10 @@ const make = Effect.gen(function* () {
 })
 
 const listAll = Effect.fnUntraced(function* (runtime: Runtime, filter: TransactionFilter, now: () => number) {
+  const shards = runtime.servingShards()
+  if (typeof shards === "number") return { errorCode: shards }
   const all: Array<TransactionListing> = []
-  for (const shard of runtime.shards()) {
+  for (const shard of shards) {
     const listed = yield* shard.scan((machine) => listTransactions(machine, filter, now()))
     // Fail the whole request, because a partial list would look as if ids had expired.
     if (typeof listed === "number") return { errorCode: listed }

@@ -24,7 +24,7 @@ export interface ClientView {
   readonly recent: ReadonlyArray<BrokerView>
   /** -1 if there is none. */
   readonly controllerId: number
-  /** The other live brokers if this node's metadata is stale. Otherwise empty, because they would know no more. */
+  /** The brokers to refer clients to if this node's metadata is stale. Otherwise empty, because they would know no more. */
   readonly referrals: ReadonlyArray<BrokerView>
 }
 
@@ -33,6 +33,7 @@ export interface Failovers {
   readonly settled: Effect.Effect<void>
   /** Returns whether the connection to a node broke within the last second. */
   readonly isJustLost: (node: number) => boolean
+  readonly isConnected: (node: number) => boolean
 }
 
 /** Provided by `cluster/Failovers.ts`. A standalone node has no failovers. */
@@ -40,7 +41,8 @@ export const Failovers: Context.Service<Failovers, Failovers> = Context.Service(
 
 export const layerNoFailovers: Layer.Layer<Failovers> = Layer.succeed(Failovers, {
   settled: Effect.void,
-  isJustLost: () => false
+  isJustLost: () => false,
+  isConnected: () => false
 })
 
 export const makeClientView: Effect.Effect<
@@ -51,7 +53,7 @@ export const makeClientView: Effect.Effect<
   const store = yield* MetadataStore
   const { nodeId } = yield* NodeConfig
   const health = yield* NodeHealth
-  const { isJustLost } = yield* Failovers
+  const { isJustLost, isConnected } = yield* Failovers
   return (listener) => {
     const isCutOff = health.has("no-controller")
     const all = allBrokerViews(store.image(), listener).map((broker) =>
@@ -59,7 +61,9 @@ export const makeClientView: Effect.Effect<
     )
     const live = all.filter(({ fenced }) => !fenced)
     const recent = all.filter((broker) => !broker.fenced || isJustLost(broker.nodeId))
-    const referrals = isCutOff && hasStaleMetadata(health.contact) ? live : []
+    // The nodes that one without a session can reach may be cut off with it, and would refer the client back.
+    const beyond = health.contact === "cut-off" ? live.filter((broker) => !isConnected(broker.nodeId)) : []
+    const referrals = !isCutOff || !hasStaleMetadata(health.contact) ? [] : beyond.length > 0 ? beyond : live
     return { all, live, recent, controllerId: isCutOff ? -1 : controllerId(nodeId, live), referrals }
   }
 })

@@ -19,7 +19,7 @@ import type { BrokerConfig } from "@chronik-effect/core/config/BrokerConfig.ts"
 import type { Command } from "@chronik-effect/core/metadata/Command.ts"
 import { type CommandResult, emptyImage, type MetadataImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
 import { decodeSnapshot, encodingSnapshot } from "@chronik-effect/core/metadata/Snapshot.ts"
-import { hasStaleMetadata } from "@chronik-effect/core/node/Standing.ts"
+import { acceptsChanges, hasStaleMetadata } from "@chronik-effect/core/node/Standing.ts"
 import { inSlices } from "@chronik-effect/platform/runtime/Slices.ts"
 import { Context, Deferred, Effect, Layer, Queue, Semaphore } from "effect"
 import { Actor } from "../actor/Actor.ts"
@@ -112,12 +112,20 @@ export class MetadataStore extends Context.Service<
     Layer.effect(MetadataStore, make(options))
 }
 
-const noController = (outcome: string): Effect.Effect<never, MetadataError> =>
-  Effect.failSync(
-    () => new MetadataError({ reason: "not-leader", message: `This node cannot follow the controller. ${outcome}` })
-  )
-const NO_CONTROLLER = noController("Nothing was changed. Ask another node.")
-const LOST_CONTROLLER = noController("The change may still take effect. Check it on another node.")
+const NO_CONTROLLER = Effect.failSync(
+  () =>
+    new MetadataError({
+      reason: "not-leader",
+      message: "This node cannot follow the controller, so nothing was changed. Ask another node."
+    })
+)
+const LOST_CONTROLLER = Effect.failSync(
+  () =>
+    new MetadataError({
+      reason: "timeout",
+      message: "This node has lost the controller. The change may still take effect, so check it on another node."
+    })
+)
 
 const make = Effect.fnUntraced(function* ({ clusterId, listeners, host }: MetadataStoreOptions) {
   const log = yield* MetadataLog
@@ -146,13 +154,11 @@ const make = Effect.fnUntraced(function* ({ clusterId, listeners, host }: Metada
         if (reason === "timeout" && givenMs === undefined && hasLeader()) timeout.expired(timeoutMs)
         return Effect.void
       })
-      const isLong = givenMs !== undefined && givenMs > PROPOSE_TIMEOUT_MS && Number.isFinite(givenMs)
-      if (shared === undefined || !isLong) return proposed
+      if (shared === undefined || timeoutMs === Number.POSITIVE_INFINITY) return proposed
       // Otherwise a client would wait for its whole timeout, and then ask the same node again.
-      if (!hasStaleMetadata(health.contact))
-        return Effect.raceFirst(proposed, Effect.andThen(health.untilStale, LOST_CONTROLLER))
-      // A fenced node has no session, but can still forward a command.
-      return health.contact === "cut-off" && hasLeader() ? proposed : NO_CONTROLLER
+      if (!acceptsChanges(health.contact, hasLeader())) return NO_CONTROLLER
+      if (hasStaleMetadata(health.contact)) return proposed
+      return Effect.raceFirst(proposed, Effect.andThen(health.untilStale, LOST_CONTROLLER))
     })
   return MetadataStore.of({
     propose: (command, timeoutMs) =>

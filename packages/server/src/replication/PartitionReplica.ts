@@ -236,6 +236,7 @@ export class PartitionReplica implements CommitPath, ReplicaShell<Uint8Array>, R
     if (offset === 0 || replica.heldStartOffset >= offset)
       Deferred.doneUnsafe(reply, Exit.succeed(this.partition.logStartOffset))
     else this.#deletions.push({ offset, reply })
+    if (!this.#facts.canDelete) this.#failDeletions(ErrorCode.REQUEST_TIMED_OUT)
     return true
   }
 
@@ -245,6 +246,7 @@ export class PartitionReplica implements CommitPath, ReplicaShell<Uint8Array>, R
     if (signal._tag === "EntryAcknowledged") this.#record(signal.from.node, signal.entry.endOffset, nowMicros)
     else if (signal._tag === "Acknowledgement") this.#record(signal.from.node, signal.verified.offset, nowMicros)
     this.#parts.node.hostedReplicas.step(this.#hosted, signal, this.#parts.msAt(nowMicros))
+    if (signal._tag === "Exited") this.#reviewStanding()
   }
 
   /** Ends the requests that this replica's standing no longer lets it hold. */
@@ -253,15 +255,15 @@ export class PartitionReplica implements CommitPath, ReplicaShell<Uint8Array>, R
     if (this.#facts.contact === "cut-off") this.#pause.wake()
     if (!knowsEnd(standing)) this.#state.wakeReaders()
     if (standing !== "blocked" && standing !== "cut-off") return
+    const errorCode =
+      standing === "blocked" ? ErrorCode.NOT_ENOUGH_REPLICAS_AFTER_APPEND : ErrorCode.NOT_LEADER_OR_FOLLOWER
+    if (standing === "cut-off") this.#failDeletions(errorCode)
+    else if (!this.#facts.canDelete) this.#failDeletions(ErrorCode.REQUEST_TIMED_OUT)
     // The batches stay in the log, and may still commit. A coordinator must then replay them, so it keeps waiting for
     // its own, and fails its clients' requests instead.
     if (this.partition.internal) return this.#parts.stuck(this.partition)
-    const errorCode =
-      standing === "blocked" ? ErrorCode.NOT_ENOUGH_REPLICAS_AFTER_APPEND : ErrorCode.NOT_LEADER_OR_FOLLOWER
     this.#state.waiters.failAll(errorCode)
     if (this.#state.wal.problem() === "stalled") this.#state.localWaiters.failAll(errorCode)
-    // A deletion needs only a majority, which full replicas can be part of.
-    if (standing === "cut-off") this.#failDeletions(errorCode)
   }
 
   /** Stores an acknowledgement in the flight recorder, before the state machine can respond to a client. */

@@ -1,7 +1,7 @@
 /** Gathers the facts for one replica's `Standing` from its state machine, its disk, the metadata and the connections. */
-import type { MetadataImage, PartitionImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
+import type { MetadataImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
 import { NO_NODE } from "@chronik-effect/core/metadata/ReassignmentState.ts"
-import { isWritableWithout } from "@chronik-effect/core/metadata/UnhealthyNodes.ts"
+import { isWritableWithout, needsFullReplicas } from "@chronik-effect/core/metadata/UnhealthyNodes.ts"
 import type { HostedReplica, ReplicaShell } from "@chronik-effect/core/node/HostedReplica.ts"
 import type { Contact, StandingFacts } from "@chronik-effect/core/node/Standing.ts"
 import type { PartitionState } from "./PartitionState.ts"
@@ -10,7 +10,8 @@ import type { PartitionState } from "./PartitionState.ts"
 export interface ClusterFacts {
   readonly contact: () => Contact
   readonly brokers: () => MetadataImage["brokers"]
-  readonly isConnected: (peer: number) => boolean
+  /** See `Replication.isLost`. */
+  readonly isLost: (peer: number) => boolean
 }
 
 type Hosted = Pick<HostedReplica<Uint8Array, ReplicaShell<Uint8Array>>, "replica" | "partitionImage">
@@ -42,12 +43,18 @@ export class ReplicaFacts implements StandingFacts {
   }
 
   get hasQuorum(): boolean {
-    const { replica, partitionImage } = this.#hosted
-    // The state machine always counts its own disk.
-    if (this.#state.wal.problem() === "stalled" && !this.#isWritableElsewhere(partitionImage)) return false
-    const reason = replica.rejection(true)
+    if (this.#isStalledAndNeeded) return false
+    const reason = this.#hosted.replica.rejection(true)
     const lacksReplicas = reason === "not-enough-replicas" || reason === "no-majority"
     return !lacksReplicas || this.#commitsWithReserves()
+  }
+
+  /** Whether a majority can store a new log start. That needs neither `min.insync.replicas` nor free space. */
+  get canDelete(): boolean {
+    const { replica, partitionImage } = this.#hosted
+    if (this.#isStalledAndNeeded) return false
+    if (replica.rejection(false) !== "no-majority") return true
+    return partitionImage !== undefined && needsFullReplicas(this.#cluster.brokers(), partitionImage, 1)
   }
 
   get receivesRecords(): boolean {
@@ -56,11 +63,15 @@ export class ReplicaFacts implements StandingFacts {
     const { leader, isr } = partitionImage
     // An election is in progress, so no replica gets ahead of this one.
     if (leader === NO_NODE || leader === replica.self.node) return true
-    return isr.includes(replica.self.node) && this.#cluster.isConnected(leader)
+    return isr.includes(replica.self.node) && !this.#cluster.isLost(leader)
   }
 
-  #isWritableElsewhere(image: PartitionImage | undefined): boolean {
-    const { self } = this.#hosted.replica
-    return image !== undefined && isWritableWithout(this.#cluster.brokers(), image, (node) => node === self.node)
+  /** The state machine always counts its own disk. */
+  get #isStalledAndNeeded(): boolean {
+    const { replica, partitionImage: image } = this.#hosted
+    if (this.#state.wal.problem() !== "stalled") return false
+    return (
+      image === undefined || !isWritableWithout(this.#cluster.brokers(), image, (node) => node === replica.self.node)
+    )
   }
 }

@@ -176,7 +176,11 @@ const make = Effect.fnUntraced(function* (host: ReplicationHost) {
     needsFullReplicas: fullReplicasCheck(metadata),
     saved: yield* makeSavedRecords(stores.context, writes, frames),
     throttle: yield* makeThrottle(host),
-    cluster: { contact: () => health.contact, brokers: () => metadata.image().brokers, isConnected: peers.isConnected },
+    cluster: {
+      contact: () => health.contact,
+      brokers: () => metadata.image().brokers,
+      isLost: (peer) => replication.isLost(peer)
+    },
     ...eventsOf(registry)
   }
   yield* writes.run

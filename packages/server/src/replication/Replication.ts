@@ -69,7 +69,7 @@ const NOT_STARTED: ControllerLink = {
 
 export interface ReplicationParts {
   readonly host: ReplicationHost
-  readonly peers: Pick<Peers["Service"], "send" | "isConnected" | "revisionOf">
+  readonly peers: Pick<Peers["Service"], "send" | "isConnected" | "revisionOf" | "outages">
   readonly proposer: BatchProposer["Service"]
   readonly spawn: Spawn
   readonly frames: AppendQueue
@@ -98,6 +98,7 @@ export class Replication {
   readonly #replicators = new Map<number, { readonly state: Replicator; readonly actor: Actor<ReplicatorMessage> }>()
   /** The peers that have sent damaged records since they connected. Each is reported once. */
   readonly #peersWithDamage = new Set<number>()
+  #lostPeers: ReadonlyArray<number> = []
   #controller = NOT_STARTED
   /** Whether the batch proposer is going to process the state machines' outputs. */
   #isRoundDue = false
@@ -159,7 +160,6 @@ export class Replication {
   disconnected(peer: number): void {
     this.#peersWithDamage.delete(peer)
     this.#tell({ _tag: "Disconnected", peer })
-    this.reviewStandings()
   }
 
   exited(peer: number): void {
@@ -191,10 +191,21 @@ export class Replication {
     for (const { actor } of this.#parts.partitions()) actor.signal(REVIEW)
   }
 
-  /** Called on contact with the controller. Resumes the appends that were waiting for it. */
-  onControllerContact(): void {
-    if (this.pauses.size === 0 || this.#controller.isIsolated()) return
-    wakeAll(this.pauses)
+  /** Returns whether the connection to a peer has been down for longer than the cluster takes to replace a failed node. */
+  isLost(peer: number): boolean {
+    return this.#lostPeers.includes(peer)
+  }
+
+  /** Resumes the appends that were waiting for the controller, and notices lost peers. A round is due with each heartbeat. */
+  afterControllerRound(): void {
+    if (this.pauses.size > 0 && !this.#controller.isIsolated()) wakeAll(this.pauses)
+    const lost = this.#parts.peers.outages().map(({ peer }) => peer)
+    const newlyLost = lost.filter((peer) => !this.isLost(peer))
+    this.#lostPeers = lost
+    if (newlyLost.length === 0) return
+    // For a leader, a follower that it cannot reach is as missing as one that has exited (rule 38).
+    for (const peer of newlyLost) this.exited(peer)
+    this.reviewStandings()
   }
 
   stop(): void {

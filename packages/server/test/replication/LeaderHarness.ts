@@ -63,7 +63,7 @@ const makeWorld = () => ({
   doubted: false,
   contact: "kept" as Contact,
   brokers: IMAGE.brokers,
-  isConnected: true,
+  isLeaderLost: false,
   needsFullReplicas: false,
   roles: [] as Array<string>,
   waiting: new Waiting(),
@@ -101,7 +101,7 @@ export const lead = (waitMsMax: number) =>
     )
     const parts: ReplicaParts = {
       needsFullReplicas: () => world.needsFullReplicas,
-      cluster: { contact: () => world.contact, brokers: () => world.brokers, isConnected: () => world.isConnected },
+      cluster: { contact: () => world.contact, brokers: () => world.brokers, isLost: () => world.isLeaderLost },
       stuck: () => world.roles.push("stuck"),
       node: {
         hostedReplicas,

@@ -45,7 +45,7 @@ const replicaOn = (world: World, readable: () => void = () => {}) =>
     yield* writes.run
     const parts: ReplicaParts = {
       needsFullReplicas: () => false,
-      cluster: { contact: () => "kept", brokers: () => new Map(), isConnected: () => true },
+      cluster: { contact: () => "kept", brokers: () => new Map(), isLost: () => false },
       stuck: () => {},
       node: { pauses: new Set() } as ReplicaParts["node"],
       pauseMsMax: 0,

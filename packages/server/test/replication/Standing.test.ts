@@ -70,7 +70,7 @@ it("a leader with a stalled disk fails its waiting writes only if the other repl
   run(
     Effect.gen(function* () {
       const { partition, world, disk, send, review, told } = yield* ofThree
-      const deletion = yield* Effect.forkChild(partition.deleteRecords(1))
+      const deletion = yield* Effect.forkChild(Effect.flip(partition.deleteRecords(1)))
       yield* turns(2)
       send("all", -1)
       send("one", 1)
@@ -85,8 +85,29 @@ it("a leader with a stalled disk fails its waiting writes only if the other repl
       review()
       const failed = ["all", "one"].map((name) => `${name}: error ${NOT_ENOUGH_REPLICAS_AFTER_APPEND}`)
       expect([partition.standing, told]).toEqual(["blocked", failed])
+      expect((yield* Fiber.join(deletion)).errorCode).toBe(ErrorCode.REQUEST_TIMED_OUT)
+    })
+  ))
+
+it("a leader fails its waiting writes when its followers exit, and its deletions only if it loses its majority", () =>
+  run(
+    Effect.gen(function* () {
+      const { partition, hosted, deliver, send, review, told } = yield* ofThree
+      const deletion = yield* Effect.forkChild(Effect.flip(partition.deleteRecords(1)))
       yield* turns(2)
-      expect(deletion.pollUnsafe(), "a deletion needs no replica that stores records").toBeUndefined()
+      const rejection = vi.spyOn(hosted.replica, "rejection")
+      rejection.mockImplementation((needsInSync) => (needsInSync ? "not-enough-replicas" : undefined))
+      review()
+      yield* turns(2)
+      expect([partition.standing, deletion.pollUnsafe()]).toEqual(["blocked", undefined])
+      rejection.mockRestore()
+      send("all", -1)
+      deliver({ _tag: "Exited", node: 2 })
+      expect(told).toEqual([])
+      deliver({ _tag: "Exited", node: 3 })
+      expect(told).toEqual([`all: error ${NOT_ENOUGH_REPLICAS_AFTER_APPEND}`])
+      expect((yield* Fiber.join(deletion)).errorCode).toBe(ErrorCode.REQUEST_TIMED_OUT)
+      expect((yield* Effect.flip(partition.deleteRecords(1))).errorCode).toBe(ErrorCode.REQUEST_TIMED_OUT)
     })
   ))
 
@@ -113,24 +134,22 @@ it("a commit completes acks=1 before the local disk does", () =>
     })
   ))
 
-it.each<
-  [string, Partial<PartitionImage>, { isConnected?: false; disk?: "full" | "stalled"; isStopped?: true }, string]
->([
+it.each<[string, Partial<PartitionImage>, { isLost?: true; disk?: "full" | "stalled"; isStopped?: true }, string]>([
   ["is in sync and connected", {}, {}, "following"],
   ["is out of sync", { isr: [2, 3] }, {}, "behind"],
-  ["cannot reach its leader", {}, { isConnected: false }, "behind"],
+  ["cannot reach its leader", {}, { isLost: true }, "behind"],
   ["has a full disk", {}, { disk: "full" }, "behind"],
   ["has a stalled disk", {}, { disk: "stalled" }, "behind"],
   ["has failed", {}, { isStopped: true }, "behind"],
-  ["has no leader", { leader: -1, isr: [] }, { isConnected: false }, "following"],
-  ["is handing over", { leader: 1 }, { isConnected: false }, "following"]
+  ["has no leader", { leader: -1, isr: [] }, { isLost: true }, "following"],
+  ["is handing over", { leader: 1 }, { isLost: true }, "following"]
 ])("a follower that %s", (_, image, facts, expected) =>
   run(
     Effect.gen(function* () {
       const { partition, hosted, world, deliver, describe, disk } = yield* ofThree
       deliver({ _tag: "Assign", assignment: { ...TRIO, epoch: 1, leader: OTHER } })
       describe({ leader: 2, ...image })
-      world.isConnected = facts.isConnected ?? true
+      world.isLeaderLost = facts.isLost ?? false
       disk.mockReturnValue(facts.disk)
       if (facts.isStopped) vi.spyOn(hosted.replica, "stopped", "get").mockReturnValue(true)
       expect(partition.standing).toBe(expected)

@@ -99,6 +99,7 @@ export class LastingRun {
   constructor(kernel: Kernel) {
     const count = Math.max(3, kernel.options.voters)
     const broker = new Map([
+      ["min.insync.replicas", String(kernel.stream("quorum").between(1, 2))],
       ["offsets.topic.num.partitions", String(count)],
       ["transaction.state.log.num.partitions", String(count)]
     ])

@@ -10,9 +10,12 @@ import { MetadataApi } from "@chronik-effect/core/protocol/messages/03_Metadata.
 import { OffsetCommitApi } from "@chronik-effect/core/protocol/messages/08_OffsetCommit.ts"
 import { OffsetFetchApi } from "@chronik-effect/core/protocol/messages/09_OffsetFetch.ts"
 import { FindCoordinatorApi } from "@chronik-effect/core/protocol/messages/10_FindCoordinator.ts"
+import { ListGroupsApi } from "@chronik-effect/core/protocol/messages/16_ListGroups.ts"
 import { CreateTopicsApi } from "@chronik-effect/core/protocol/messages/19_CreateTopics.ts"
 import { DeleteRecordsApi } from "@chronik-effect/core/protocol/messages/21_DeleteRecords.ts"
 import { OffsetForLeaderEpochApi } from "@chronik-effect/core/protocol/messages/23_OffsetForLeaderEpoch.ts"
+import { AlterPartitionReassignmentsApi } from "@chronik-effect/core/protocol/messages/45_AlterPartitionReassignments.ts"
+import { DescribeProducersApi } from "@chronik-effect/core/protocol/messages/61_DescribeProducers.ts"
 import { buildBatch } from "@chronik-effect/core/record/BatchBuilder.ts"
 import { Effect, Exit } from "effect"
 import { diskProblemAt } from "../HealthyMajority.ts"
@@ -46,6 +49,34 @@ const write =
       return errorName(errorCode) + (currentLeader.leaderId < 0 ? "" : " with a hint")
     })
   }
+
+const writeInTransaction: Call = (to) => {
+  const records = buildBatch([{ value: null }], {
+    producerId: 7,
+    producerEpoch: 0,
+    baseSequence: 0,
+    transactional: true
+  })
+  const topicData = [{ name: "t", partitionData: [{ index: 0, records }] }]
+  return Effect.map(
+    to.requestIn(ProduceApi, 11, { transactionalId: "x", acks: -1, timeoutMs, topicData }),
+    ({ responses }) => errorName(responses[0]!.partitionResponses[0]!.errorCode)
+  )
+}
+
+const producers: Call = (to) =>
+  Effect.map(to.request(DescribeProducersApi, { topics: [{ name: "t", partitionIndexes: [0] }] }), ({ topics }) =>
+    errorName(topics[0]!.partitions[0]!.errorCode)
+  )
+
+const groups: Call = (to) => Effect.map(to.request(ListGroupsApi, {}), ({ errorCode }) => errorName(errorCode))
+
+const move: Call = (to) => {
+  const topics = [{ name: "t", partitions: [{ partitionIndex: 0, replicas: [1, 2] }] }]
+  return Effect.map(to.request(AlterPartitionReassignmentsApi, { timeoutMs, topics }, timeoutMs), ({ responses }) =>
+    errorName(responses[0]!.partitions[0]!.errorCode)
+  )
+}
 
 /** It has no leader epoch, like the fetches of KafkaJS. */
 const fetch =
@@ -167,7 +198,7 @@ const endsWaitingRequests = (scene: Scene): void => {
     [send(scene, node, write("t")), NOT_LEADER],
     [send(scene, node, deleteFirst), NOT_LEADER],
     [send(scene, node, commit(2)), "NOT_COORDINATOR"],
-    [send(scene, node, create("new")), "NOT_CONTROLLER"]
+    [send(scene, node, create("new")), "REQUEST_TIMED_OUT"]
   ] as const
   scene.pass(1.5 * SESSION_MS)
   const paused = send(scene, node, write("t"))
@@ -177,7 +208,9 @@ const endsWaitingRequests = (scene: Scene): void => {
   )
   scene.pass(CUT_OFF_MS - 1.5 * SESSION_MS)
   for (const [begun, expected] of [...waiting, [paused, NOT_LEADER] as const]) mustEnd(scene, begun, expected, 0)
-  mustGet(scene, node, write("t", 1), NOT_LEADER)
+  for (const call of [write("t", 1), writeInTransaction, producers]) mustGet(scene, node, call, NOT_LEADER)
+  mustGet(scene, node, groups, "COORDINATOR_NOT_AVAILABLE", 1_100)
+  mustGet(scene, node, move, "NOT_CONTROLLER", 1_100)
   mustGet(scene, node, create("newer"), "NOT_CONTROLLER", 1_100)
 }
 
@@ -237,7 +270,7 @@ const followerFalls = (fault: (scene: Scene, follower: number, leader: number) =
   const poll = send(scene, follower, fetch("t", 1, timeoutMs))
   scene.pass(10)
   fault(scene, follower, leader)
-  mustEnd(scene, poll, NOT_LEADER, 5_000)
+  mustEnd(scene, poll, NOT_LEADER, 8_000)
   mustGet(scene, follower, fetch("t", 0), NOT_LEADER)
   mustGet(scene, follower, fetch("t", 1, 0, "west"), `node ${leader}`)
 }
@@ -257,6 +290,33 @@ const lostQuorum = (scene: Scene): void => {
   scene.part(follower, scene.othersThan(follower))
   mustGet(scene, leader, write("t"), "NOT_ENOUGH_REPLICAS_AFTER_APPEND", SESSION_MS + 500)
   mustGet(scene, leader, fetch("t", 1), "nothing new")
+}
+
+const cutFromFollower = (scene: Scene): void => {
+  const [leader, follower] = scene.othersThan(scene.controller) as [number, number]
+  makeTopic(scene, "t", [leader, follower])
+  scene.part(leader, [follower])
+  mustGet(scene, leader, write("t"), "NOT_ENOUGH_REPLICAS_AFTER_APPEND", 8_000)
+  mustGet(scene, leader, write("t"), "NOT_ENOUGH_REPLICAS")
+  mustGet(scene, leader, deleteFirst, "REQUEST_TIMED_OUT")
+  scene.part(leader, [follower], false)
+  scene.until("it can commit again", () => scene.partition(leader, "t")!.standing === "leading", 2_500)
+  mustGet(scene, leader, write("t"), "NONE")
+}
+
+const killedLeader = (scene: Scene): void => {
+  const leader = scene.controller
+  const [next, follower] = scene.othersThan(leader) as [number, number]
+  makeTopic(scene, "t", [leader, next, follower])
+  scene.cluster.node(leader).crash("killed")
+  for (let i = 0; i < 20; i++) mustGet(scene, follower, fetch("t", 0, 0, "west"), "records")
+}
+
+const minorityOfTwo = (scene: Scene): void => {
+  makeTopic(scene, "t", [1, 2, 3])
+  for (const node of [1, 2]) scene.part(node, [3, 4, 5])
+  scene.pass(5_000)
+  mustGet(scene, 1, leaderIn(6), "node 3")
 }
 
 const stalledOnlyReplica = (scene: Scene): void => {
@@ -307,6 +367,9 @@ export const STANDING_SCENES: ReadonlyArray<Play> = [
     followerFalls((scene, follower, leader) => scene.part(follower, [leader]))
   ),
   play("a follower with a stalled disk sends its consumers away", followerFalls(stall)),
+  play("a follower keeps its consumers while a killed leader is replaced", killedLeader),
+  { ...play("a node refers no client to one that is cut off with it", minorityOfTwo), nodes: 5 },
+  play("a leader that cannot reach its only follower fails its writes until it can", cutFromFollower),
   play("a leader fails a waiting write once its quorum is gone", lostQuorum),
   play("an only replica with a stalled disk fails its waiting writes, and stays readable", stalledOnlyReplica),
   play("a coordinator that cannot commit fails its requests, and still applies its last write", blockedCoordinator, {

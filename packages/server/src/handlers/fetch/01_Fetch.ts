@@ -44,6 +44,7 @@ import { EventLoopTick, monotonicMicros } from "../../io/process/EventLoopTick.t
 import { MetadataStore } from "../../metadata/MetadataStore.ts"
 import type { Request } from "../../network/RequestHandler.ts"
 import { Measures } from "../../observe/Measures.ts"
+import { NodeHealth } from "../../observe/NodeHealth.ts"
 import { FlightRecorder } from "../../observe/Recorder.ts"
 import { ClientQuotas } from "../../quota/ClientQuotas.ts"
 import { Partitions } from "../../replication/Partitions.ts"
@@ -127,7 +128,7 @@ export const make = Effect.gen(function* () {
     image,
     leadersFor: yield* makeCurrentLeaders,
     access: yield* makeRecordAccess,
-    closestIn: closestReplicas(config, image),
+    closestIn: closestReplicas(config, image, yield* NodeHealth),
     responseBytesMax: Math.min(broker.integer("fetch.max.bytes"), RESPONSE_BYTES_MAX),
     runFork: (effect) => void Effect.runForkWith(context)(Effect.forkScoped(effect))
   }

@@ -7,6 +7,7 @@
  */
 import type { MetadataImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
 import type { NodeConfig } from "../../config/NodeConfig.ts"
+import type { NodeHealth } from "../../observe/NodeHealth.ts"
 import type { Partition } from "../../replication/Partition.ts"
 
 const BY_RACK = "org.apache.kafka.common.replica.RackAwareReplicaSelector"
@@ -19,12 +20,15 @@ const leader: Closest = () => -1
 /** Returns a function that creates the selector for a client's rack. */
 export const closestReplicas = (
   { broker, nodeId }: NodeConfig["Service"],
-  image: () => MetadataImage
+  image: () => MetadataImage,
+  health: NodeHealth["Service"]
 ): ((rack: string) => Closest) => {
   if (broker.text("replica.selector.class") !== BY_RACK) return () => leader
   return (rack) => {
     if (rack === "") return leader
     return (partition, offset) => {
+      // The leader may be the failed controller, and a client keeps a referral for minutes.
+      if (!partition.leads && health.contact === "lost") return -1
       const node = closest(image(), partition, offset, rack)
       // The metadata of a leader that has resigned may still name it.
       return node === nodeId ? -1 : node

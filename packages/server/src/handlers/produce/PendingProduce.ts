@@ -437,7 +437,8 @@ export class PendingProduce implements AppendWaiter, DecompressionBudget {
     errorCode: ErrorCode = ErrorCode.NOT_ENOUGH_REPLICAS
   ): void {
     partition.noteRejected(batch)
-    this.#reject(response, errorCode)
+    // After any other error, a client retries at the same node.
+    this.#reject(response, partition.serves ? errorCode : ErrorCode.NOT_LEADER_OR_FOLLOWER)
   }
 
   #reject(response: PartitionResponse, errorCode: ErrorCode): void {

@@ -112,6 +112,7 @@ describe("Metadata", () => {
       Effect.gen(function* () {
         const handler = yield* Effect.provideService(make, Failovers, {
           settled: Effect.void,
+          isConnected: () => true,
           isJustLost: (node) => node === 2
         })
         const response = yield* ask(handler, 12, named("t"))
