@@ -19,7 +19,7 @@ import type { BrokerConfig } from "@chronik-effect/core/config/BrokerConfig.ts"
 import type { Command } from "@chronik-effect/core/metadata/Command.ts"
 import { type CommandResult, emptyImage, type MetadataImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
 import { decodeSnapshot, encodingSnapshot } from "@chronik-effect/core/metadata/Snapshot.ts"
-import { acceptsChanges, hasStaleMetadata } from "@chronik-effect/core/node/Standing.ts"
+import { acceptsChanges } from "@chronik-effect/core/node/Standing.ts"
 import { inSlices } from "@chronik-effect/platform/runtime/Slices.ts"
 import { Context, Deferred, Effect, Layer, Queue, Semaphore } from "effect"
 import { Actor } from "../actor/Actor.ts"
@@ -147,6 +147,8 @@ const make = Effect.fnUntraced(function* ({ clusterId, listeners, host }: Metada
   const timeout = new GrowingTimeout(PROPOSE_TIMEOUT_MS)
   // Without a leader, more time would only delay the error.
   const hasLeader = () => shared === undefined || shared.log.leader() !== undefined
+  const isAccepting = () => acceptsChanges(health.contact, hasLeader())
+  const lostController = Effect.flatMap(health.untilStale, () => (isAccepting() ? Effect.never : LOST_CONTROLLER))
   const propose = (command: Command, givenMs: number | undefined, change: MetadataChange) =>
     Effect.suspend(() => {
       const timeoutMs = givenMs ?? (hasLeader() ? timeout.ms : PROPOSE_TIMEOUT_MS)
@@ -156,9 +158,7 @@ const make = Effect.fnUntraced(function* ({ clusterId, listeners, host }: Metada
       })
       if (shared === undefined || timeoutMs === Number.POSITIVE_INFINITY) return proposed
       // Otherwise a client would wait for its whole timeout, and then ask the same node again.
-      if (!acceptsChanges(health.contact, hasLeader())) return NO_CONTROLLER
-      if (hasStaleMetadata(health.contact)) return proposed
-      return Effect.raceFirst(proposed, Effect.andThen(health.untilStale, LOST_CONTROLLER))
+      return isAccepting() ? Effect.raceFirst(proposed, lostController) : NO_CONTROLLER
     })
   return MetadataStore.of({
     propose: (command, timeoutMs) =>
