@@ -18,6 +18,7 @@ import { type Cast, type Limit, RECOMMENDED, type Row, USUAL_LIMIT } from "./Row
 const TOPICS: Readonly<Record<Role, string>> = { produce: "written", consume: "read" }
 const SETTINGS = ["default.replication.factor=3", "offsets.topic.num.partitions=1"]
 const PACE_MS = 200
+const BUSY_BATCH_MS = 400
 /** A client has resumed once it has had no pause of `STEADY_GAP_MS` for `STEADY_MS`. Some work for five seconds between pauses. */
 const STEADY_MS = 9_000
 const STEADY_GAP_MS = 3_000
@@ -116,6 +117,7 @@ export async function measure(row: Row, options: Options): Promise<ReadonlyArray
       const { library, role } = application
       const settings = row.isTuned ? { ...RECOMMENDED[library].both, ...RECOMMENDED[library][role] } : {}
       const pairs = Object.entries(settings).map((pair) => pair.join("="))
+      if (row.hasBusyHandler && library === "kafkajs") pairs.push(`batchMs=${BUSY_BATCH_MS}`)
       const command = [...programs[library], library, role, bootstrap, TOPICS[role], ...pairs]
       running.push(application.run(command, join(logs, `${library}-${role}.log`), stop.signal))
     }

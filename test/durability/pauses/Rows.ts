@@ -34,6 +34,8 @@ export interface Row {
   readonly isTuned?: true
   /** A consumer that loses its coordinator refreshes its metadata, which can hide a leader that keeps it. */
   readonly hasHealthyCoordinator?: true
+  /** The KafkaJS consumer spends its time in its handler, so no waiting fetch tells it that the leader has changed. */
+  readonly hasBusyHandler?: true
   /** A client that rotates its bootstrap list after a failure then begins with the victim. */
   readonly listsVictimSecond?: true
   readonly limits?: { readonly [Cell in `${Library} ${Role}`]?: Limit }
@@ -121,7 +123,12 @@ export const ROWS: Readonly<Record<string, Row>> = {
     }
   },
   "full-disk": fullDisk,
-  "full-disk-2": { ...fullDisk, title: "Full disk, healthy coordinator", hasHealthyCoordinator: true },
+  "full-disk-2": {
+    ...fullDisk,
+    title: "Full disk, healthy coordinator",
+    hasHealthyCoordinator: true,
+    hasBusyHandler: true
+  },
   "slow-disk": { title: "Slow disk", strike: ({ nodes, victim }) => setDisk(nodes.processes[victim]!, "slow") },
   "stalled-disk": { title: "Stalled disk", strike: ({ nodes, victim }) => stallDisk(nodes.processes[victim]!) },
   killed: {

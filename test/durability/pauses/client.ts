@@ -4,8 +4,10 @@
  * A producer sends five records per second to each partition, in independent calls. The program prints `ok PARTITION OFFSET`
  * for each acknowledged or consumed record, and `error TEXT` for each failure. `client.py` and `Client.java` do the same.
  */
+import { setTimeout as pause } from "node:timers/promises"
 import { partitionOfKey } from "@chronik-effect/core/record/Partitioner.ts"
 import type * as Library from "@chronik-effect/queue/index.ts"
+import type { EachBatchPayload } from "kafkajs"
 import { PARTITIONS } from "./Progress.ts"
 
 /** A variable, because the type check must not depend on a build. */
@@ -14,7 +16,7 @@ const PACE_MS = 200
 
 const [library, role, bootstrap, topic, ...pairs] = process.argv.slice(2) as [string, string, string, string]
 const brokers = bootstrap.split(",")
-const { replacesConsumer, ...settings }: Record<string, number> = Object.fromEntries(
+const { replacesConsumer, batchMs, ...settings }: Record<string, number> = Object.fromEntries(
   (pairs as ReadonlyArray<string>).map((pair) => [pair.split("=")[0], Number(pair.split("=")[1])])
 )
 
@@ -45,6 +47,10 @@ async function kafkajs(): Promise<unknown> {
       return stored.baseOffset
     })
   }
+  const eachBatch = async ({ batch }: EachBatchPayload): Promise<void> => {
+    for (const { offset } of batch.messages) ok(batch.partition, offset)
+    if (batchMs !== undefined) await pause(batchMs)
+  }
   return keepConsuming(() => {
     const retry = { restartOnFailure: async () => !replacesConsumer }
     const consumer = client().consumer({ groupId: library, retry, ...options })
@@ -54,7 +60,7 @@ async function kafkajs(): Promise<unknown> {
         consumer.on(consumer.events.REQUEST_TIMEOUT, () => end(new Error("a request has timed out")))
       consumer
         .subscribe({ topic, fromBeginning: true })
-        .then(() => consumer.run({ eachMessage: async ({ partition, message }) => ok(partition, message.offset) }))
+        .then(() => consumer.run({ eachBatch }))
         .catch(end)
     }).finally(() => void consumer.disconnect().catch(failed))
   })
