@@ -14,7 +14,6 @@ import { incarnationOf } from "@chronik-effect/core/metadata/Incarnation.ts"
 import { type BootstrapResponse, decideBootstrap } from "@chronik-effect/core/raft/Bootstrap.ts"
 import { type Configuration, EMPTY_CONFIGURATION, type Member } from "@chronik-effect/core/raft/Entry.ts"
 import { flagText } from "@chronik-effect/core/text/Command.ts"
-import { WalRecordKind } from "@chronik-effect/core/wal/Block.ts"
 import { Context, Data, Deferred, Effect, Exit, Layer, Queue, Random } from "effect"
 import { ClusterTiming } from "../actor/ClusterTiming.ts"
 import type { Disk, DiskError } from "../io/disk/Disk.ts"
@@ -22,9 +21,10 @@ import { PeerSwitch } from "../peer/PeerSwitch.ts"
 import { type PeerIdentity, Peers } from "../peer/Peers.ts"
 import { clusterIdConflict, NodeFileRejected } from "../storage/directory/NodeFile.ts"
 import { NodeIdentity } from "../storage/directory/NodeIdentity.ts"
-import { Wal } from "../storage/wal/Wal.ts"
+import type { Wal } from "../storage/wal/Wal.ts"
 import {
   type ClusterFileRejected,
+  holdsMetadata,
   isSalvaged,
   type NodeRejected,
   type NodeRemoved,
@@ -146,14 +146,6 @@ const make = Effect.fnUntraced(function* (options: {
   const found = yield* findOrCreateCluster(self, voters, configured, options.joinsOnly)
   yield* writeClusterFile(options.directory, found)
   return yield* adoptCluster(found.clusterId, found.voters)
-})
-
-const holdsMetadata = Effect.map(Wal, (wal) => {
-  let holds = false
-  wal.recovered.metadata((kind) => {
-    holds ||= kind === WalRecordKind.Metadata || kind === WalRecordKind.Vote
-  })
-  return holds
 })
 
 /**

@@ -16,11 +16,11 @@ import { isText, listOf, oneOf, optional, structOf } from "@chronik-effect/core/
 import { jsonOf } from "@chronik-effect/core/metadata/Variable.ts"
 import type { Member } from "@chronik-effect/core/raft/Entry.ts"
 import { command } from "@chronik-effect/core/text/Command.ts"
+import { WalRecordKind } from "@chronik-effect/core/wal/Block.ts"
 import { Data, Effect } from "effect"
-import { Disk, DiskError, readWhole, writeWhole } from "../io/disk/Disk.ts"
-import { SALVAGE_REPORT } from "../storage/directory/Entries.ts"
-
-const CLUSTER_FILE = "cluster.json"
+import { attemptDisk, Disk, type DiskError, readWhole, writeWhole } from "../io/disk/Disk.ts"
+import { CLUSTER_FILE, SALVAGE_REPORT } from "../storage/directory/Entries.ts"
+import { Wal } from "../storage/wal/Wal.ts"
 
 export interface ClusterFile {
   readonly clusterId: string
@@ -82,15 +82,6 @@ export class NodeRemoved extends Data.TaggedError("NodeRemoved")<{
   }
 }
 
-const attempt = <A>(run: () => A): Effect.Effect<A, DiskError> =>
-  Effect.try({
-    try: run,
-    catch: (error) => {
-      if (error instanceof DiskError) return error
-      throw error
-    }
-  })
-
 /** Reads the file. Returns undefined if the directory was never part of a cluster with peers. */
 export const loadClusterFile: (
   directory: string
@@ -99,8 +90,8 @@ export const loadClusterFile: (
 ) {
   const disk = yield* Disk
   const path = disk.join(directory, CLUSTER_FILE)
-  if (!(yield* attempt(() => disk.exists(path)))) return undefined
-  const text = new TextDecoder().decode(yield* attempt(() => readWhole(disk, path)))
+  if (!(yield* attemptDisk(() => disk.exists(path)))) return undefined
+  const text = new TextDecoder().decode(yield* attemptDisk(() => readWhole(disk, path)))
   return CODEC.decode(text) ?? (yield* new ClusterFileRejected({ path }))
 })
 
@@ -124,9 +115,18 @@ export const writeClusterFile: (directory: string, file: ClusterFile) => Effect.
   Effect.fnUntraced(function* (directory: string, file: ClusterFile) {
     const disk = yield* Disk
     const text = `${JSON.stringify(file, undefined, 2)}\n`
-    yield* attempt(() => writeWhole(disk, directory, CLUSTER_FILE, new TextEncoder().encode(text)))
+    yield* attemptDisk(() => writeWhole(disk, directory, CLUSTER_FILE, new TextEncoder().encode(text)))
   })
 
 /** Returns whether `salvage` wrote the directory. It leaves no cluster file, and its metadata is only in a snapshot. */
 export const isSalvaged = (directory: string): Effect.Effect<boolean, DiskError, Disk> =>
-  Disk.use((disk) => attempt(() => disk.exists(disk.join(directory, SALVAGE_REPORT))))
+  Disk.use((disk) => attemptDisk(() => disk.exists(disk.join(directory, SALVAGE_REPORT))))
+
+/** Whether this startup found an entry or a vote of the metadata log in the WAL. */
+export const holdsMetadata: Effect.Effect<boolean, never, Wal> = Effect.map(Wal, (wal) => {
+  let holds = false
+  wal.recovered.metadata((kind) => {
+    holds ||= kind === WalRecordKind.Metadata || kind === WalRecordKind.Vote
+  })
+  return holds
+})

@@ -21,14 +21,18 @@ const shrink = (scene: Scene): Volumes => {
   return volumes
 }
 
+const alone = ({ kernel }: Scene) => ({
+  peers: undefined,
+  clusterSecret: undefined,
+  broker: brokerOf(kernel.options, 1)
+})
+
 /** Restarts node 1, which must then lead its partition, be in sync and accept writes. Returns its cluster id. */
-const restart = (scene: Scene, volumes: Volumes, mode: "alone" | "member"): string => {
+const restart = (scene: Scene, volumes: Volumes, mode: "alone" | "member", clusterId?: string): string => {
   const node = scene.cluster.node(1)
   if (node.up) volumes.shutDown(1)
   node.settings =
-    mode === "member"
-      ? { peers: [{ node: 1, host: addressOf(1), port: PEER_PORT }] }
-      : { peers: undefined, clusterSecret: undefined, broker: brokerOf(scene.kernel.options, 1) }
+    mode === "member" ? { peers: [{ node: 1, host: addressOf(1), port: PEER_PORT }] } : { ...alone(scene), clusterId }
   node.start()
   volumes.mustServe(1)
   volumes.mustHaveAllRecords()
@@ -61,8 +65,38 @@ const ranUnderOwnId = (scene: Scene): void => {
     scene.must(`it keeps the id of its snapshot as ${mode}`, restart(scene, volumes, mode) === ownId)
 }
 
+const hasConfiguredId = (scene: Scene): void => {
+  const volumes = shrink(scene)
+  const node = scene.cluster.node(1)
+  const { clusterId } = imageAt(node)!
+  volumes.shutDown(1)
+  node.settings = { ...alone(scene), clusterId: "AAAAAAAAAAAAAAAAAAAAAg" }
+  node.start()
+  volumes.mustExit(1, `Set --cluster-id (CLUSTER_ID) to ${clusterId}`)
+  scene.must("it keeps its cluster id", restart(scene, volumes, "alone", clusterId) === clusterId)
+}
+
+/** The node has learned the cluster's id, but has none of its metadata. */
+const wasNeverAdmitted = (scene: Scene): void => {
+  const volumes = new Volumes(scene, [1, 2])
+  const node = scene.cluster.node(3)
+  const { clusterId } = imageAt(node)!
+  volumes.stop(2)
+  volumes.swap(3, "empty")
+  scene.until("it has found the cluster", () => node.disk.service.exists("/data/cluster.json"))
+  node.settings = alone(scene)
+  for (const start of ["first", "second"]) {
+    volumes.shutDown(3)
+    node.start()
+    volumes.mustServe(3)
+    scene.must(`it is another cluster at its ${start} start`, imageAt(node)!.clusterId !== clusterId)
+  }
+}
+
 export const LAST_NODE_SCENES: ReadonlyArray<Play> = [
   { name: "the last node of a cluster runs with and without peers", nodes: 3, play: switchesModes(false) },
   { name: "the last node of a cluster opens its snapshot without peers", nodes: 3, play: switchesModes(true) },
-  { name: "a last node that has stored its own cluster id keeps it", nodes: 3, play: ranUnderOwnId }
+  { name: "a last node that has stored its own cluster id keeps it", nodes: 3, play: ranUnderOwnId },
+  { name: "the last node of a cluster accepts that cluster's id as a setting", nodes: 3, play: hasConfiguredId },
+  { name: "a node that was never admitted does not run alone under the cluster's id", nodes: 3, play: wasNeverAdmitted }
 ]

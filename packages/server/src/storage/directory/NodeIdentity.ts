@@ -11,10 +11,10 @@ import {
   lockDirectory
 } from "@chronik-effect/platform/files/DirectoryLock.ts"
 import { Context, Effect, Layer } from "effect"
-import { Disk, DiskError } from "../../io/disk/Disk.ts"
+import { attemptDisk, Disk, DiskError } from "../../io/disk/Disk.ts"
 import { finishMove } from "./DamagedFiles.ts"
 import { type DirectoryFormat, makeDirectoryFormat } from "./DirectoryFormat.ts"
-import { CHECKPOINT_FILE, SALVAGE_MARKER, TOPICS_DIRECTORY } from "./Entries.ts"
+import { CHECKPOINT_FILE, CLUSTER_FILE, SALVAGE_MARKER, TOPICS_DIRECTORY } from "./Entries.ts"
 import { NODE_FILE, type NodeFile, NodeFileRejected, openNodeFile } from "./NodeFile.ts"
 import { freeSpaceForStartup } from "./Reserve.ts"
 import { SALVAGE_ADVICE } from "./SalvageAdvice.ts"
@@ -45,8 +45,8 @@ export interface NodeIdentityOptions {
   readonly holdsUpgrade?: boolean | undefined
   readonly startsMin?: number | undefined
   /**
-   * The configured cluster id. In a cluster, the id is stored in another file, and `cluster/ClusterBootstrap` checks
-   * it.
+   * The configured cluster id. A member stores the id in another file, so `cluster/ClusterBootstrap` checks it, or
+   * `cluster/FormerMember` once the node runs alone.
    */
   readonly clusterId?: string | undefined
 }
@@ -78,7 +78,8 @@ const make = Effect.fnUntraced(function* (options: NodeIdentityOptions) {
   const disk = yield* Disk
   const fresh = yield* prepare(disk, directory)
   const claim = lock ? yield* lockDirectory(directory) : NO_LOCK
-  const clusterId = hasPeers && !fresh ? undefined : options.clusterId
+  const isOrWasMember = hasPeers || (yield* attemptDisk(() => disk.exists(disk.join(directory, CLUSTER_FILE))))
+  const clusterId = isOrWasMember && !fresh ? undefined : options.clusterId
   const opened = yield* openNodeFile(directory, { nodeId, hasPeers, holdsUpgrade, clusterId, startsMin })
   const file = yield* finishMove(directory, opened)
   return { ...file, fresh, directoryFormat: yield* makeDirectoryFormat(directory, file), lockLost: claim.lost }
