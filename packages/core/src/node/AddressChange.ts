@@ -61,6 +61,7 @@ export const STARTS_PER_MOVE = 10_000
 const FOLLOW: AddressVerdict = { _tag: "Follow" }
 const WAIT: AddressVerdict = { _tag: "Wait" }
 const MISSED_A_RUN = "Its data directory is an outdated copy, because it has missed a start of the node."
+const UNKNOWN_RUN = "This node does not know its last run, which may have been in a copy of this cluster."
 const OUTDATED: AddressVerdict = { _tag: "Outdated", reason: MISSED_A_RUN }
 const unsafe = (reason: string): AddressVerdict => ({ _tag: "Unsafe", reason })
 
@@ -83,9 +84,11 @@ export const reviewAddress = (announcement: Announcement, view: AddressView): Ad
   if (registered === undefined) return role === "controller" && !view.participates ? FOLLOW : WAIT
   if (!isSameDirectory) return unsafe("It runs on another data directory than before.")
   if (isOutdated(claim.registeredAs ?? 0, registered.incarnation)) return unsafe(MISSED_A_RUN)
+  // A higher start count proves nothing, because a copy of the whole cluster also registers its nodes.
+  if (claim.registeredAs !== registered.incarnation) return unsafe(UNKNOWN_RUN)
   if (lastRun === undefined) return unsafe("Its --peer list names no other node, or it runs an older release.")
   // A graceful stop of the registered run left everything that the node has acknowledged, also in a later copy.
-  const followsRegisteredRun = startsOf(claim.incarnation) === startsOf(claim.registeredAs ?? 0) + 1
+  const followsRegisteredRun = startsOf(claim.incarnation) === startsOf(registered.incarnation) + 1
   if (lastRun === "stopped" && followsRegisteredRun) return FOLLOW
   if (vacantMs < MOVE_AFTER_CRASH_MS) return WAIT
   const doubt = "Its data directory may be a copy from before its last writes"

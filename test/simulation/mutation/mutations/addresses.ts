@@ -36,6 +36,13 @@ export const ADDRESS_MUTATIONS: ReadonlyArray<Mutation> = [
     "an empty node with a member's id does not replace it during an outage"
   ),
   mutation(
+    "a run in another cluster passes for a restart",
+    REVIEW,
+    "claim.registeredAs !== registered.incarnation",
+    "false",
+    "a crashed node of a staging copy does not replace its original"
+  ),
+  mutation(
     "a node without contact to all voters follows",
     DISCOVERY,
     " && voters().every(isInContact)",
@@ -88,8 +95,8 @@ export const ADDRESS_MUTATIONS: ReadonlyArray<Mutation> = [
   standalone(
     "a last node changes its cluster id",
     "server/src/cluster/FormerMember.ts",
-    "if (file === undefined ||",
-    "if (true ||",
+    "if (file === undefined)",
+    "if (true)",
     ALONE
   )
 ]

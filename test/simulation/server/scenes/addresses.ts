@@ -6,6 +6,7 @@ import { SimulatedDisk } from "../../../durability/SimulatedDisk.ts"
 import { MachineDisk } from "../MachineDisk.ts"
 import { brokerOf } from "../ServerCluster.ts"
 import { PEER_PORT, ServerNode } from "../ServerNode.ts"
+import { imageAt } from "../ServerWiping.ts"
 import { addressOf } from "../SimTcpNetwork.ts"
 import type { Play, Scene } from "./Scene.ts"
 import { TOPIC, Volumes } from "./Volumes.ts"
@@ -233,6 +234,40 @@ const leftBehind = (scene: Scene): void => {
   mustLog(scene, scene.cluster.node(1), "is an outdated copy")
 }
 
+/** A copy of the whole cluster has run at other addresses, and so has the higher start counts. */
+const stagingCopy = (end: "shutDown" | "stop") => (scene: Scene) => {
+  const volumes = prepare(scene, ALL)
+  const originals = ALL.map((id) => volumes.stop(id).snapshot("lost", 1))
+  for (const id of ALL) startWith(scene, id, ALL.map(moved))
+  scene.until("staging serves", () => scene.cluster.serves)
+  volumes[end](3)
+  const staging = ALL.map((id) => volumes.stop(id))
+  for (const id of ALL) {
+    scene.cluster.node(id).settings = {}
+    volumes.swap(id, originals[id - 1]!)
+  }
+  mustBeWhole(scene, volumes, "production")
+  makeController(scene, 1)
+  volumes.shutDown(3)
+  mustKeepPlace(scene, volumes, startCopy(scene, staging[2]!))
+  mustLog(scene, scene.cluster.node(1), "may have been in a copy of this cluster")
+}
+
+const movesAgain = (scene: Scene): void => {
+  const volumes = prepare(scene, [3], 3)
+  const move = (step: number): void => {
+    volumes.shutDown(3)
+    startWith(scene, 3, [at(1), at(2), at(3, PEER_PORT + step)])
+  }
+  move(1)
+  const hasRegistered = () => imageAt(scene.cluster.node(1))!.brokers.get(3)!.peerAddress!.port !== PEER_PORT
+  scene.until("it registers its new address", hasRegistered)
+  volumes.swap(3, volumes.stop(3))
+  mustBeWhole(scene, volumes)
+  move(2)
+  mustBeWhole(scene, volumes, "again")
+}
+
 const namesMissingVoters = (scene: Scene): void => {
   const volumes = prepare(scene, ALL)
   for (const id of ALL) volumes.stop(id)
@@ -244,6 +279,7 @@ const namesMissingVoters = (scene: Scene): void => {
 
 const plays: Readonly<Record<string, Play["play"]>> = {
   "a node that has stopped is followed to its new address": movesAfterStop,
+  "a node that crashes during its move returns, and can move again": movesAgain,
   "a node that has crashed is followed once no partition relies on it": movesAfterCrash,
   "all nodes move after a power failure, and one lists the others": allMove("stop", ALL),
   "all nodes move after a stop, and none lists all": allMove("shutDown", [1]),
@@ -257,6 +293,8 @@ const plays: Readonly<Record<string, Play["play"]>> = {
   "an empty node with a member's id does not replace it during an outage": emptyNamesake,
   "a copy that lists only itself does not replace its original": copyListsOnlyItself,
   "a directory that a move left behind does not return through an old --peer list": leftBehind,
+  "a node of a staging copy does not replace its original": stagingCopy("shutDown"),
+  "a crashed node of a staging copy does not replace its original": stagingCopy("stop"),
   "a waiting node names the voters that it cannot reach": namesMissingVoters
 }
 
