@@ -88,7 +88,7 @@ describe("seeds", () => {
   it("a run passes in which a disk is lost while a node is drained", () => {
     const sets = [...FOUR_CALM, "removesNode=true", "removesDead=false", "wipesInMove=true"]
     const counts = { "fault.wipeInMove": 1, "operator.a node is drained": 1, "operator.a node is taken in again": 1 }
-    expect(pass({ seed: 1, sets }).coverage).toMatchObject(counts)
+    expect(pass({ seed: 2, sets }).coverage).toMatchObject(counts)
   })
   it("a run passes in which a replica lags during a reassignment and a disk is lost afterward", () => {
     const alone = ["wipesInMove=false", "removesNode=false", "membershipEveryMs=0", "uncleanElections=false"]
@@ -99,7 +99,7 @@ describe("seeds", () => {
     expect(coverage).toMatchObject({ "fault.wipeAfterMove": 1 })
   })
   it("a run passes in which a dead node is removed", () => {
-    const { coverage } = pass({ seed: 1, sets: [...FOUR_CALM, "removesNode=true", "removesDead=true"] })
+    const { coverage } = pass({ seed: 2, sets: [...FOUR_CALM, "removesNode=true", "removesDead=true"] })
     expect(coverage).toMatchObject({ "operator.a node is given up": 1, "operator.a node is taken in again": 1 })
   })
   it.each(["fillsDisk", "stallsDisk"])(

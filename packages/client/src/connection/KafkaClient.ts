@@ -153,7 +153,11 @@ export class KafkaClient {
       if (tries > 0) this.askAnother()
       return attempt(tries)
     }
-    return Effect.mapError(retrying(this.timeoutMs, next, this.onWaiting), this.withPrincipal)
+    return Effect.mapError(retrying(this.timeoutMs, next, this.onWaiting), (error) => {
+      // If one attempt has used up the time, the caller's next call must not go to the same broker.
+      if (error.retriable) this.askAnother()
+      return this.withPrincipal(error)
+    })
   }
 
   /** Turns to another broker for metadata and coordinators. One that is cut off still responds, but with stale ones. */

@@ -10,7 +10,7 @@ it.each([
   { seed: 1, mistakes: 0, state: "rolls a healthy cluster, volumes empty" },
   { seed: 4, mistakes: 0, state: "rolls a healthy cluster, volumes kept" },
   { seed: 1, mistakes: 2, state: "rolls gated by nothing, volumes empty" },
-  { seed: 3, mistakes: 2, state: "rejected: another node's" },
+  { seed: 5, mistakes: 2, state: "rejected: another node's" },
   { seed: 11, mistakes: 2, state: "rejected: outdated" },
   { seed: 12, mistakes: 2, state: "puts back the volume that the error names" },
   { seed: 14, mistakes: 2, state: "a second cluster serves" }
