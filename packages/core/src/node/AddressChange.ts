@@ -36,6 +36,8 @@ export interface AddressView {
   readonly role: "controller" | "acting controller" | "member"
   /** For how long the node has announced itself while its known address was vacant. Undefined if that is in use. */
   readonly vacantMs: number | undefined
+  /** The address that the node had registered while this node reached it at another one from `--peer`, such as a tunnel. */
+  readonly behindRoute: NodeAddress | undefined
 }
 
 /** A `reason` is a complete sentence. */
@@ -78,6 +80,8 @@ export const reviewAddress = (announcement: Announcement, view: AddressView): Ad
     return registered.fenced || isRegisteredAddress ? WAIT : OUTDATED
   }
   if (vacantMs === undefined || vacantMs < MOVE_MS) return WAIT
+  // The node has not moved. Its route is down, and the operator may rely on that route for encryption.
+  if (isSameAddress(address, view.behindRoute)) return WAIT
   if (isVouchedFor || isRegisteredAddress) return FOLLOW
   if (role === "member") return WAIT
   // A node that is no member has no place that it could take.

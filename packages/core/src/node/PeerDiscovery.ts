@@ -17,6 +17,7 @@
 import { desiredMembershipOf } from "../metadata/DesiredMembership.ts"
 import { type DirectoryClaim, type Objection, reviewDirectory } from "../metadata/DirectoryChange.ts"
 import type { BrokerImage, MetadataImage } from "../metadata/MetadataImage.ts"
+import type { NodeAddress } from "../model/Registration.ts"
 import type { ControllerMessage, PeerAddress } from "../peer/PeerMessage.ts"
 import { type AddressView, type Announcement, isSameAddress, MOVE_MS, reviewAddress } from "./AddressChange.ts"
 import type { NodeHost } from "./NodeHost.ts"
@@ -107,6 +108,8 @@ export class PeerDiscovery {
   readonly #ports: DiscoveryPorts
   readonly #callers = new Map<number, Caller>()
   readonly #moves = new Map<number, Move>()
+  /** See `AddressView.behindRoute`. */
+  readonly #behindRoutes = new Map<number, NodeAddress>()
   /** Addresses learned from other nodes, used until this node has joined. */
   #learned: ReadonlyArray<PeerAddress> = []
   /** The peers as of the last refresh. */
@@ -271,7 +274,8 @@ export class PeerDiscovery {
       registered: registration(node),
       participates: participates(node),
       role: isController() ? "controller" : actsAsController ? "acting controller" : "member",
-      vacantMs: caller.vacantSinceMs === undefined ? undefined : nowMs - caller.vacantSinceMs
+      vacantMs: caller.vacantSinceMs === undefined ? undefined : nowMs - caller.vacantSinceMs,
+      behindRoute: this.#behindRoutes.get(node)
     }
   }
 
@@ -331,6 +335,7 @@ export class PeerDiscovery {
       if (move.address !== undefined && contacts.reached(node) !== undefined) move.untilMs = Number.POSITIVE_INFINITY
       if (move.untilMs <= nowMs) this.#moves.delete(node)
     }
+    for (const route of this.#configured) this.#noteRoute(route)
     this.refresh()
     const { own } = this
     const claim = this.#currentClaim()
@@ -348,6 +353,14 @@ export class PeerDiscovery {
       ...(this.#ports.isController() && this.#ports.voters().length > 1 ? { isVouchedFor: true } : {})
     }
     for (const { node } of this.others()) if (!isSettled || contacts.isOneWay(node)) this.#host.send(node, knock)
+  }
+
+  #noteRoute(route: PeerAddress): void {
+    const { node } = route
+    const { peerAddress, incarnation } = this.#ports.registration(node) ?? {}
+    if (peerAddress === undefined || this.#moves.has(node) || this.#ports.contacts.reached(node) !== incarnation) return
+    if (isSameAddress(route, peerAddress)) this.#behindRoutes.delete(node)
+    else this.#behindRoutes.set(node, peerAddress)
   }
 
   nextDeadline(): number {

@@ -91,6 +91,21 @@ const movesAfterStop = (scene: Scene): void => {
   mustBeWhole(scene, volumes, "back")
 }
 
+const keepsRoute = (scene: Scene): void => {
+  const volumes = prepare(scene, [1, 2, 3])
+  volumes.shutDown(1)
+  // The simulated network looks only at the last part of an address.
+  startWith(scene, 1, [at(1), at(2), { ...at(3), host: "10.9.9.3" }])
+  mustBeWhole(scene, volumes)
+  makeController(scene, 1)
+  scene.part(1, [3])
+  scene.pass(LONG_MS)
+  scene.must(
+    "node 1 does not bypass its route",
+    ![...scene.cluster.node(1).warnings].some((line) => line.includes("has moved"))
+  )
+}
+
 const movesAfterCrash = (scene: Scene): void => {
   const volumes = prepare(scene, [3, 1, 2])
   scene.cluster.node(3).crash("lost")
@@ -295,6 +310,7 @@ const plays: Readonly<Record<string, Play["play"]>> = {
   "a directory that a move left behind does not return through an old --peer list": leftBehind,
   "a node of a staging copy does not replace its original": stagingCopy("shutDown"),
   "a crashed node of a staging copy does not replace its original": stagingCopy("stop"),
+  "a node keeps a route from --peer that is down, if the peer has not moved": keepsRoute,
   "a waiting node names the voters that it cannot reach": namesMissingVoters
 }
 
