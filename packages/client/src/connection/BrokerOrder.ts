@@ -1,6 +1,7 @@
 /**
  * The order in which a client tries brokers for a call that any of them can serve. It stays with one broker until that
- * fails or gives a useless answer. Passing over a broker twice is the same as once, so concurrent retries do not cycle back.
+ * fails, is silent, or gives a useless answer. Passing over a broker twice is the same as once, so concurrent retries do
+ * not cycle back.
  */
 import { type Address, keyOf } from "./ClientOptions.ts"
 

@@ -19,8 +19,10 @@ import type { Partially } from "@chronik-effect/core/protocol/codec/Message.ts"
 import { ProtocolError } from "@chronik-effect/core/protocol/codec/ProtocolError.ts"
 import { decodeResponse, encodeRequestFrame } from "@chronik-effect/core/protocol/Frame.ts"
 import { decodingList, hasLongList } from "@chronik-effect/core/protocol/LongLists.ts"
+import { FetchApi } from "@chronik-effect/core/protocol/messages/01_Fetch.ts"
 import { SaslHandshakeApi } from "@chronik-effect/core/protocol/messages/17_SaslHandshake.ts"
 import { SaslAuthenticateApi } from "@chronik-effect/core/protocol/messages/36_SaslAuthenticate.ts"
+import { ShareFetchApi } from "@chronik-effect/core/protocol/messages/78_ShareFetch.ts"
 import {
   type Announcement,
   AnnouncementApi,
@@ -47,7 +49,7 @@ import type { ClientLogin } from "./ClientLogin.ts"
 import { ConnectionWatch } from "./ConnectionWatch.ts"
 import { FrameAssembler } from "./FrameAssembler.ts"
 import { logIn, type Reauthentication } from "./Reauthentication.ts"
-import { ASK_AGAIN_MS, CurrentRole, type Role, SILENT_MS, type Verdict } from "./Silence.ts"
+import { ASK_AGAIN_MS, CurrentRole, type Role, raisesQuestion, SILENT_MS, type Verdict } from "./Silence.ts"
 
 export interface ConnectionOptions {
   readonly host: string
@@ -358,7 +360,7 @@ export class Connection {
         received: (bytes, start, end) => resume(this.decoded(api, version, bytes, start, end)),
         failed: (error) => resume(Effect.fail(error)),
         role,
-        isLongPoll: api.name.endsWith("Fetch")
+        isLongPoll: api.key === FetchApi.key || api.key === ShareFetchApi.key
       }
       const isSasl = api.key === SaslHandshakeApi.key || api.key === SaslAuthenticateApi.key
       if (isSasl || this.reauthentication === undefined) return this.write(parts, correlationId, waitMs, handler)
@@ -427,12 +429,18 @@ export class Connection {
       while (this.oldest !== undefined && leftMs() > 0) {
         const quietMs = SILENT_MS - this.silentMs
         yield* Effect.sleep(Math.min(leftMs(), quietMs > 0 ? quietMs : ASK_AGAIN_MS))
-        if (this.silentMs < SILENT_MS || leftMs() <= 0) continue
+        if (this.silentMs < SILENT_MS || leftMs() <= 0 || !this.needsVerdict) continue
         const verdict = yield* Effect.timeoutOption(askAbout(this.roles), leftMs())
         // The broker may have responded meanwhile.
         if (verdict._tag === "Some" && this.silentMs >= SILENT_MS) this.giveUp(verdict.value)
       }
     })
+  }
+
+  private get needsVerdict(): boolean {
+    let entry = this.oldest
+    while (entry !== undefined && !raisesQuestion(entry.response.role)) entry = entry.next
+    return entry !== undefined
   }
 
   private giveUp(verdict: Verdict): void {

@@ -341,19 +341,19 @@ export class KafkaClient {
   /** Runs a read once at `any`. While that broker is silent, it also runs at the next one, and the first response counts. */
   private onceAtAny<A>(call: Call<A>, except: ReadonlyArray<string> = []): Effect.Effect<A, ClientError> {
     return Effect.flatMap(this.anyBut(except), (connection) => {
-      const role: Role = { _tag: "Any", address: connection.address }
+      const role: Role = { _tag: "Any", address: connection.address, isSecond: except.length > 0 }
       const asked = [...except, connection.address]
       const own = this.explainingClose(inRole(role, call(connection)))
       if (this.order.next(asked).length === 0) return own
-      const elsewhere: Effect.Effect<A, ClientError> = Effect.flatMap(Effect.sleep(this.passOverMs / 4), () =>
+      const elsewhere: Effect.Effect<A, ClientError> = Effect.flatMap(Effect.sleep(this.passOverMs / 4), () => {
         // A call that waits for something else, such as a call inside it, may not be a read.
-        connection.silentMs < this.passOverMs || !connection.roles.includes(role)
-          ? elsewhere
-          : Effect.catch(this.onceAtAny(call, asked), (error) => {
-              if (error.kind === "broker") return error
-              return error.retriable ? Effect.delay(elsewhere, ASK_AGAIN_MS) : Effect.never
-            })
-      )
+        if (connection.silentMs < this.passOverMs || !connection.roles.includes(role)) return elsewhere
+        this.order.passOver(connection.address)
+        return Effect.catch(this.onceAtAny(call, asked), (error) => {
+          if (error.kind === "broker") return error
+          return error.retriable ? Effect.delay(elsewhere, ASK_AGAIN_MS) : Effect.never
+        })
+      })
       return Effect.raceFirst(own, elsewhere)
     })
   }

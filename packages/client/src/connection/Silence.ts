@@ -21,8 +21,8 @@ export interface Led {
 export type Role = { readonly address: string } & (
   | { readonly _tag: "Leader"; readonly places: () => ReadonlyArray<Led> }
   | { readonly _tag: "Coordinator"; readonly key: string; readonly of: "group" | "transaction" }
-  /** The request is a read, which can be repeated at another broker meanwhile. */
-  | { readonly _tag: "Any" }
+  /** The request is a read, which can be repeated at another broker meanwhile. `isSecond` if one has had its turn. */
+  | { readonly _tag: "Any"; readonly isSecond: boolean }
 )
 
 /** It applies only to the requests that go to its address. */
@@ -38,6 +38,9 @@ export const asLeader = (address: string, places: ReadonlyArray<Led>): Role => (
   address,
   places: () => places
 })
+
+/** A question goes to a second broker. If it raised another, two slow brokers would be asked about each other for ever. */
+export const raisesQuestion = (role: Role | undefined): boolean => role?._tag !== "Any" || !role.isSecond
 
 /** What another broker, which is in contact with the controller, has reported. Undefined stands for none or unknown. */
 export interface Witness {

@@ -157,6 +157,33 @@ describe("a call that any broker can serve", () => {
     expect([played.seconds, played.connections]).toEqual([18, [1, 2, 3]])
   })
 
+  it.each([[[1, 2]], [[1, 2, 3]]])("causes no endless questions if the brokers %j are slow", (slow) => {
+    const world = new World()
+    const idleFor = (ms: number) =>
+      world.play(
+        Effect.fnUntraced(function* (client) {
+          world.delaysMs.clear()
+          yield* client.atEach(Effect.succeed)
+          for (const node of slow) world.delaysMs.set(node, 12_000)
+          yield* client.metadata([])
+          yield* Effect.sleep(ms)
+        })
+      ).asked.length
+    expect(idleFor(300_000)).toBe(idleFor(30_000))
+  })
+
+  it("stays with the next broker after a slow one has responded", () => {
+    const world = new World()
+    const played = world.play(
+      Effect.fnUntraced(function* (client) {
+        yield* client.metadata([])
+        world.delaysMs.set(1, 3_000)
+        yield* Effect.replicateEffect(Effect.delay(client.metadata([]), 10_000), 3)
+      })
+    )
+    expect(nodesOf(played, MetadataApi).filter((node) => node === 1)).toHaveLength(2)
+  })
+
   it("goes to only one broker if it is a change", () => {
     const world = new World()
     const played = world.play(
