@@ -10,6 +10,7 @@ import { monotonicMs } from "@chronik-effect/platform/runtime/MonotonicTime.ts"
 import { Effect, type Scope } from "effect"
 import { describe, expect, it } from "vitest"
 import type { KafkaClient } from "../../src/connection/KafkaClient.ts"
+import { asLeader, inRole } from "../../src/connection/Silence.ts"
 import { BatchingProducer } from "../../src/produce/BatchingProducer.ts"
 import { makeProducer } from "../../src/produce/Produce.ts"
 import { BROKERS, ledBy, NOW_MS, on, type Played, play, requestsOf } from "../MemoryCluster.ts"
@@ -112,6 +113,28 @@ describe("a leader that owes a response", () => {
     expect(nodesOf(played, ProduceApi)).toEqual([1, 1, 2])
     expect(toNode1(played)).toBe(1)
   })
+
+  it("keeps a request about several partitions while one of them has stayed", () => {
+    const world = new World()
+    const places = [0, 1].map((partition) => ({ topic: "t", partition }))
+    const played = world.play(
+      Effect.fnUntraced(function* (client) {
+        const connection = yield* client.advertised(yield* client.leaderAddress("t", 0))
+        world.delaysMs.set(1, 20_000)
+        yield* world.change(4_500, { leaders: [2, 1, 3] })
+        yield* inRole(asLeader(connection.address, places), connection.request(ProduceApi, { acks: 1 }))
+      })
+    )
+    expect(played.seconds).toBe(20)
+  })
+})
+
+it("keeps a slow coordinator whose address was never listed, and may be another name of a broker", () => {
+  const world = new World()
+  world.view.listed = [2, 3]
+  world.delaysMs.set(1, 9_000)
+  const played = world.play((client) => client.atCoordinator("g", (at) => at.request(JoinGroupApi, {})), "node:2")
+  expect([played.seconds, toNode1(played)]).toEqual([18, 1])
 })
 
 it.each([

@@ -1,12 +1,14 @@
 /** Whatever happens to a batch, a record is stored at most once, and a record that succeeds is in the log. */
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { ProduceApi } from "@chronik-effect/core/protocol/messages/00_Produce.ts"
+import { MetadataApi } from "@chronik-effect/core/protocol/messages/03_Metadata.ts"
 import { InitProducerIdApi } from "@chronik-effect/core/protocol/messages/22_InitProducerId.ts"
+import { partitionOfKey } from "@chronik-effect/core/record/Partitioner.ts"
 import * as Batch from "@chronik-effect/core/record/RecordBatch.ts"
 import { Effect, Fiber } from "effect"
 import { expect, it } from "vitest"
 import { BatchingProducer, type Stored } from "../../src/produce/BatchingProducer.ts"
-import { ledBy, on, play, withTopics } from "../MemoryCluster.ts"
+import { BROKERS, ledBy, on, play, withTopics } from "../MemoryCluster.ts"
 
 /** The response to one Produce request. */
 interface Fault {
@@ -71,4 +73,30 @@ it.each<[string, Array<Fault>, ReturnType<typeof sendTwo>]>([
   ["but only once for each batch", [FORGOTTEN, FORGOTTEN], { offsets: ["failed", 0], log: [2], producers: 3 }]
 ])("%s", (_, faults, expected) => {
   expect(sendTwo(...faults)).toEqual(expected)
+})
+
+it("keeps the order of a key whose partition is missing from its recreated topic", () => {
+  const key = Uint8Array.of([1, 2, 3, 4, 5].find((byte) => partitionOfKey(Uint8Array.of(byte), 2) === 1)!)
+  let topic = { name: "t", topicId: "AAAAAAAAAAAAAAAAAAAAAQ", partitions: ledBy(1, 1) }
+  const log: Array<number> = []
+  const handlers = [
+    on(MetadataApi, () => ({ brokers: BROKERS, controllerId: 1, topics: [topic] })),
+    on(InitProducerIdApi, () => ({ producerId: 1 })),
+    on(ProduceApi, ({ topicData: [sent] }) => {
+      const isCurrent = sent!.topicId === topic.topicId
+      if (isCurrent) log.push(Batch.maxTimestamp(sent!.partitionData[0]!.records!, 0))
+      return { responses: [{ partitionResponses: [{ errorCode: isCurrent ? 0 : ErrorCode.UNKNOWN_TOPIC_ID }] }] }
+    })
+  ]
+  play(
+    handlers,
+    Effect.fnUntraced(function* (client) {
+      const producer = new BatchingProducer(client, yield* Effect.scope)
+      const sendAt = (timestamp: number) => Effect.delay(producer.send("t", { timestamp, key, value: null }), timestamp)
+      yield* sendAt(0)
+      topic = { name: "t", topicId: "AAAAAAAAAAAAAAAAAAAAAg", partitions: ledBy(1) }
+      yield* Effect.forEach([1, 100], sendAt, { concurrency: 2 })
+    })
+  )
+  expect(log).toEqual([0, 1, 100])
 })

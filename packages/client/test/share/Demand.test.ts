@@ -17,6 +17,19 @@ it("reserves ahead only once per record, and neither during a pause nor out of t
   expect(demand.reserveAhead(BUSY, 2)).toBeUndefined()
 })
 
+it.each([0, 1, 2])("grants no more than was requested if a reclaimed fetch acquires %i records after all", (main) => {
+  const demand = new Demand(() => {})
+  demand.fetchers.add(BUSY)
+  demand.add(2)
+  const late = demand.reserve(BUSY, 0)!
+  demand.reclaim(late)
+  demand.reclaim(late)
+  expect(demand.reserve(BUSY, 0)?.maxRecords).toBe(2)
+  demand.settle(BUSY, late, { main, side: 0 }, 0)
+  demand.add(3)
+  expect(demand.reserve(BUSY, 0)?.maxRecords).toBe(3 - main)
+})
+
 /** Runs a fetch per millisecond at leaders whose main topic has an endless backlog. */
 function drain(leaders: number, hasSideRecords: boolean) {
   const random = new Prng(leaders)
