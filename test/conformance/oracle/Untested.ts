@@ -68,6 +68,13 @@ export const loginCases: ReadonlyArray<UntestedCase> = [
       "or until another token is created."
   },
   {
+    what: "A node is cut from its peers.",
+    reason:
+      "Kafka keeps its consumers with empty responses, and holds writes until they time out. chronik-effect " +
+      "[sends them away](../reference/recovery.md#a-node-that-cannot-make-progress). In Metadata before v7 and FindCoordinator " +
+      "before v3, it names another node, which may not be the leader or the coordinator."
+  },
+  {
     what: "An admin client uses `bootstrap.controllers`.",
     reason:
       "chronik-effect has no controller listener, and returns `MISMATCHED_ENDPOINT_TYPE`. Use `bootstrap.servers`."
