@@ -71,8 +71,8 @@ export const loginCases: ReadonlyArray<UntestedCase> = [
     what: "A node is cut from its peers.",
     reason:
       "Kafka keeps its consumers with empty responses, and holds writes until they time out. chronik-effect " +
-      "[sends them away](../reference/recovery.md#a-node-that-cannot-make-progress). In Metadata before v7 and FindCoordinator " +
-      "before v3, it names another node, which may not be the leader or the coordinator."
+      "[sends them away](../reference/recovery.md#a-node-that-cannot-make-progress). In FindCoordinator, and in Metadata " +
+      "before v7, it names another node, which may not be the leader or the coordinator."
   },
   {
     what: "An admin client uses `bootstrap.controllers`.",

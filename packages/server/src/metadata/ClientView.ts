@@ -4,9 +4,9 @@
  * A node that has lost contact with the controller cannot know whether it still leads any partition. It reports itself
  * as fenced and reports no controller, so that clients switch to the other brokers.
  *
- * That is not enough for a client of the old protocol versions. KafkaJS discards a response that lacks a leader or a
- * coordinator, with its list of brokers, and asks the same node again. A node whose metadata is stale therefore *refers*
- * such a client to another node, which either serves it or tells it who does.
+ * That is not enough for all clients. KafkaJS discards a response that lacks a leader, with its list of brokers, and asks
+ * the same node again. @platformatic/kafka asks only its first broker for a coordinator. A node whose metadata is stale
+ * therefore *refers* clients to another node, which either serves them or returns an error that makes them ask again.
  */
 import { hasStaleMetadata } from "@chronik-effect/core/node/Standing.ts"
 import { Context, Effect, Layer } from "effect"

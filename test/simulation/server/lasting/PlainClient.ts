@@ -90,7 +90,7 @@ export class PlainClient {
     metadata === undefined || metadata.controllerId < 0 ? undefined : { node: metadata.controllerId, epoch: -1 }
   )
 
-  /** A new client refreshes its metadata if there is no coordinator. An old one picks any node that has not just failed, and waits there. */
+  /** Asks one node until it names a coordinator. A new client asks its first broker, and an old one any that has not just failed. */
   coordinatorOf(key: string, keyType: number): Step<Target | undefined> {
     return Effect.gen({ self: this }, function* (this: PlainClient) {
       const reachable = this.#brokers.filter((id) => id !== this.#lastFailed)
@@ -100,7 +100,6 @@ export class PlainClient {
           one.requestIn(FindCoordinatorApi, this.isOld ? 2 : 3, { key, keyType })
         )
         if (found.errorCode === ErrorCode.NONE) return { node: found.nodeId, epoch: -1 }
-        if (!this.isOld) return yield* Effect.as(this.#metadata, undefined)
         yield* Effect.sleep(BACKOFF_MS)
       }
     })

@@ -239,18 +239,19 @@ const beyondStaleEnd = (scene: Scene): void => {
   mustGet(scene, 1, fetch("t", 9), NOT_LEADER)
 }
 
-const refersOldClients = (scene: Scene): void => {
+const refersClients = (scene: Scene): void => {
   const node = makeGroup(scene)
-  const [other] = scene.othersThan(node)
+  const [other, last] = scene.othersThan(node)
   scene.part(node, scene.othersThan(node))
   scene.pass(1.5 * SESSION_MS)
   mustGet(scene, node, leaderIn(6), "LEADER_NOT_AVAILABLE")
   mustGet(scene, node, coordinatorIn(2), "COORDINATOR_NOT_AVAILABLE")
   scene.pass(SESSION_MS)
   mustGet(scene, node, leaderIn(6), `node ${other}`)
-  mustGet(scene, node, coordinatorIn(2), `node ${other}`)
   mustGet(scene, node, leaderIn(7), "LEADER_NOT_AVAILABLE")
-  mustGet(scene, node, coordinatorIn(3), "COORDINATOR_NOT_AVAILABLE")
+  const threeTimes: Call = (to) =>
+    Effect.map(Effect.all([2, 3, 3].map((version) => coordinatorIn(version)(to))), String)
+  mustGet(scene, node, threeTimes, `node ${other},node ${last},node ${other}`)
 }
 
 const frozenController = (scene: Scene): void => {
@@ -360,7 +361,7 @@ export const STANDING_SCENES: ReadonlyArray<Play> = [
   play("a node that is cut off ends all its waiting requests, and gives no leader hint", endsWaitingRequests),
   play("the last of three nodes serves its committed records, but does not say where a shared log ends", lastNode),
   play("a leader that may have been replaced does not make a consumer reset its offset", beyondStaleEnd),
-  play("a node that is cut off refers only clients of old versions to another node", refersOldClients),
+  play("a node that is cut off names other nodes as the coordinator, and for old clients as the leader", refersClients),
   play("a frozen controller does not make healthy leaders send their consumers away", frozenController),
   play(
     "a follower that is cut from its leader sends its consumers away",

@@ -9,7 +9,8 @@
  * TRANSACTION_ABORTABLE; v6 share groups (KIP-932). As in Kafka, the message of a successful response is "NONE" before
  * v4 and empty from v4 on.
  *
- * Before v3, a node with stale metadata names another node in place of an unknown coordinator (`ClientView`).
+ * A node with stale metadata names the other nodes in turn in place of an unknown coordinator (`ClientView`). Some clients
+ * only ever ask their first broker, and those that get NOT_COORDINATOR ask again.
  *
  * There is no separate share coordinator. A share partition's key gets the coordinator of its group, which has its state.
  */
@@ -24,10 +25,10 @@ import { type CoordinatorLocation, GroupCoordinator } from "../../coordinator/Gr
 import { TransactionCoordinator } from "../../coordinator/TransactionCoordinator.ts"
 import { makeClientView } from "../../metadata/ClientView.ts"
 import type { BrokerView } from "../../metadata/ClusterView.ts"
-import type { Handler } from "../request/Handler.ts"
+import type { Handler, RequestContext } from "../request/Handler.ts"
 
-const FLEXIBLE_FROM = 3
 const BATCHED_FROM = 4
+const REFERRED_CONNECTIONS_MAX = 10_000
 const GROUP_KEY = 0
 const TRANSACTION_KEY = 1
 const SHARE_KEY = 2
@@ -51,29 +52,41 @@ export const make = Effect.gen(function* () {
   const transactions = yield* TransactionCoordinator
   const viewFor = yield* makeClientView
 
-  const find = (key: string, keyType: number, listener: string, mayRefer = false): Effect.Effect<Found> => {
+  /** How often each connection has been referred. */
+  const turns = new Map<number, number>()
+
+  const refer = (referrals: ReadonlyArray<BrokerView>, connectionId: number): CoordinatorLocation => {
+    if (referrals.length === 0) return NOT_AVAILABLE
+    if (turns.size >= REFERRED_CONNECTIONS_MAX) turns.clear()
+    const turn = turns.get(connectionId) ?? 0
+    turns.set(connectionId, turn + 1)
+    const { nodeId, endpoint } = referrals[turn % referrals.length]!
+    return { errorCode: ErrorCode.NONE, nodeId, host: endpoint.host, port: endpoint.port }
+  }
+
+  const find = (key: string, keyType: number, { listener, connectionId }: RequestContext): Effect.Effect<Found> => {
     if (keyType !== GROUP_KEY && keyType !== TRANSACTION_KEY) return Effect.succeed(notServed(keyType))
     const located = keyType === GROUP_KEY ? groups.find(key, listener) : transactions.find(key, listener)
     return Effect.map(located, (found) => {
       const { live, referrals } = viewFor(listener)
-      const otherwise = mayRefer && referrals.length > 0 ? locationOf(referrals[0]!) : NOT_AVAILABLE
-      const location = live.some(({ nodeId }) => nodeId === found.nodeId) ? found : otherwise
+      const location = live.some(({ nodeId }) => nodeId === found.nodeId) ? found : refer(referrals, connectionId)
       return { ...location, errorMessage: messageOf(location.errorCode) }
     })
   }
 
-  const findShare = (key: string, listener: string): Effect.Effect<Found> => {
+  const findShare = (key: string, context: RequestContext): Effect.Effect<Found> => {
     const end = key.search(SHARE_KEY_SUFFIX)
     return end > 0
-      ? find(key.slice(0, end), GROUP_KEY, listener)
+      ? find(key.slice(0, end), GROUP_KEY, context)
       : Effect.succeed({ ...notServed(SHARE_KEY), errorMessage: "The key must have the form group:topicId:partition." })
   }
 
   const handler: Handler<FindCoordinatorRequest, FindCoordinatorResponse> = {
     api: FindCoordinatorApi,
-    handle: (request, { apiVersion, listener }) => {
+    handle: (request, context) => {
+      const { apiVersion } = context
       if (apiVersion < BATCHED_FROM) {
-        return Effect.map(find(request.key, request.keyType, listener, apiVersion < FLEXIBLE_FROM), (found) => ({
+        return Effect.map(find(request.key, request.keyType, context), (found) => ({
           throttleTimeMs: 0,
           ...found,
           errorMessage: found.errorCode === ErrorCode.NONE ? "NONE" : found.errorMessage
@@ -82,7 +95,7 @@ export const make = Effect.gen(function* () {
       const isShare = request.keyType === SHARE_KEY && apiVersion >= SHARE_KEYS_FROM
       return Effect.map(
         Effect.forEach(request.coordinatorKeys, (key) =>
-          Effect.map(isShare ? findShare(key, listener) : find(key, request.keyType, listener), (found) => ({
+          Effect.map(isShare ? findShare(key, context) : find(key, request.keyType, context), (found) => ({
             key,
             ...found
           }))
@@ -92,13 +105,6 @@ export const make = Effect.gen(function* () {
     }
   }
   return handler
-})
-
-const locationOf = ({ nodeId, endpoint: { host, port } }: BrokerView): CoordinatorLocation => ({
-  errorCode: ErrorCode.NONE,
-  nodeId,
-  host,
-  port
 })
 
 const messageOf = (errorCode: ErrorCode): string =>
