@@ -3,6 +3,7 @@ import { createTopic } from "@chronik-effect/client/admin/TopicAdmin.ts"
 import type { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
 import type { Connection } from "@chronik-effect/client/connection/Connection.ts"
 import { ErrorCode, errorName } from "@chronik-effect/core/model/ErrorCode.ts"
+import type { Standing } from "@chronik-effect/core/node/Standing.ts"
 import { ProduceApi } from "@chronik-effect/core/protocol/messages/00_Produce.ts"
 import { FetchApi } from "@chronik-effect/core/protocol/messages/01_Fetch.ts"
 import { ListOffsetsApi } from "@chronik-effect/core/protocol/messages/02_ListOffsets.ts"
@@ -19,7 +20,9 @@ import { DescribeProducersApi } from "@chronik-effect/core/protocol/messages/61_
 import { buildBatch } from "@chronik-effect/core/record/BatchBuilder.ts"
 import { Effect, Exit } from "effect"
 import { diskProblemAt } from "../HealthyMajority.ts"
+import { brokerOf } from "../ServerCluster.ts"
 import type { Begun, Play, Scene } from "./Scene.ts"
+import { Writer } from "./Writer.ts"
 
 const SESSION_MS = 1_000
 /** The session expires, and a further one passes. */
@@ -28,6 +31,7 @@ const STALL_MS = 400
 /** The timeout of every request, which no scenario waits for. */
 const timeoutMs = 60_000
 const groupId = "g"
+const READ_COMMITTED = 1
 const broker = {
   "broker.heartbeat.interval.ms": "100",
   "broker.session.timeout.ms": String(SESSION_MS),
@@ -80,11 +84,11 @@ const move: Call = (to) => {
 
 /** It has no leader epoch, like the fetches of KafkaJS. */
 const fetch =
-  (topic: string, fetchOffset: number, maxWaitMs = 0, rackId = ""): Call =>
+  (topic: string, fetchOffset: number, maxWaitMs = 0, rackId = "", isolationLevel = 0): Call =>
   (to) => {
     const topics = [{ topic, partitions: [{ partition: 0, fetchOffset, partitionMaxBytes: 1_000 }] }]
     return Effect.map(
-      to.requestIn(FetchApi, 11, { maxWaitMs, minBytes: 1, topics, rackId }, maxWaitMs),
+      to.requestIn(FetchApi, 11, { maxWaitMs, minBytes: 1, topics, rackId, isolationLevel }, maxWaitMs),
       ({ responses }) => {
         const { errorCode, records, preferredReadReplica } = responses[0]!.partitions[0]!
         if (errorCode !== ErrorCode.NONE) return errorName(errorCode)
@@ -231,6 +235,21 @@ const lastNode = (scene: Scene): void => {
   mustGet(scene, 1, fetch("t", 1), "nothing new")
 }
 
+const openTransaction = (scene: Scene): void => {
+  makeTopic(scene, "t", [1, 2, 3])
+  const writer = new Writer("x", 1)
+  scene.ask("a transaction", (kafka) =>
+    Effect.andThen(writer.initialize(kafka, timeoutMs), writer.send(kafka, "t", { value: null }))
+  )
+  const atStableEnd = fetch("t", 1, 0, "", READ_COMMITTED)
+  mustGet(scene, 1, atStableEnd, "nothing new")
+  scene.part(1, [2, 3])
+  scene.pass(CUT_OFF_MS)
+  mustGet(scene, 1, fetch("t", 1), "records")
+  mustGet(scene, 1, fetch("t", 0, 0, "", READ_COMMITTED), "records")
+  mustGet(scene, 1, atStableEnd, NOT_LEADER)
+}
+
 const beyondStaleEnd = (scene: Scene): void => {
   makeTopic(scene, "t", [1, 2, 3])
   mustGet(scene, 1, fetch("t", 9), "OFFSET_OUT_OF_RANGE")
@@ -282,6 +301,35 @@ const stall = (scene: Scene, node: number): void => {
     createTopic(kafka, { name: "other", assignments: [[scene.controller]] })
   )
   scene.until("the stall is noticed", () => diskProblemAt(scene.cluster.node(node)) === "stalled")
+}
+
+const followerReturns = (scene: Scene): void => {
+  const { controller } = scene
+  const [leader, follower] = scene.othersThan(controller) as [number, number]
+  makeTopic(scene, "t", [leader, follower, controller])
+  const becomes = (standing: Standing): void =>
+    scene.until(`the follower is ${standing}`, () => scene.partition(follower, "t")!.standing === standing)
+  scene.part(follower, [leader])
+  becomes("behind")
+  scene.part(follower, [leader], false)
+  becomes("following")
+  mustGet(scene, follower, fetch("t", 1), "nothing new")
+}
+
+const followerInRack = (scene: Scene): void => {
+  const shared = [...brokerOf(scene.kernel.options, scene.cluster.nodes.length), ...Object.entries(broker)]
+  for (const one of scene.cluster.nodes)
+    one.settings = { broker: new Map([...shared, ["broker.rack", `rack-${one.node}`]]) }
+  scene.begin()
+  const { controller } = scene
+  const [leader, follower] = scene.othersThan(controller) as [number, number]
+  makeTopic(scene, "t", [leader, follower, controller])
+  const fromRack = (offset: number): Call => fetch("t", offset, 0, `rack-${follower}`)
+  for (const offset of [0, 1]) mustGet(scene, leader, fromRack(offset), `node ${follower}`)
+  scene.part(follower, [leader])
+  mustGet(scene, leader, write("t"), "NONE")
+  mustGet(scene, leader, fromRack(0), `node ${follower}`)
+  mustGet(scene, leader, fromRack(1), "records")
 }
 
 const lostQuorum = (scene: Scene): void => {
@@ -342,6 +390,15 @@ const blockedCoordinator = (scene: Scene): void => {
   mustGet(scene, node, committed, "offset 2")
 }
 
+const idleCoordinator = (scene: Scene): void => {
+  const node = makeGroup(scene)
+  const follower = scene.othersThan(node).find((other) => other !== scene.controller)!
+  scene.part(follower, scene.othersThan(follower))
+  scene.until("it cannot commit", () => scene.partition(node, "__consumer_offsets")!.standing === "blocked")
+  mustGet(scene, node, committed, "offset 1")
+  mustGet(scene, node, groups, "NONE")
+}
+
 const slowLeader = (scene: Scene): void => {
   makeTopic(scene, "t", [1, 2, 3])
   scene.cluster.disk(1).throttle(300)
@@ -360,6 +417,7 @@ const play = (name: string, steps: Play["play"], configs = {}): Play => ({
 export const STANDING_SCENES: ReadonlyArray<Play> = [
   play("a node that is cut off ends all its waiting requests, and gives no leader hint", endsWaitingRequests),
   play("the last of three nodes serves its committed records, but does not say where a shared log ends", lastNode),
+  play("a leader that is cut off sends away a consumer that waits for an open transaction", openTransaction),
   play("a leader that may have been replaced does not make a consumer reset its offset", beyondStaleEnd),
   play("a node that is cut off names other nodes as the coordinator, and for old clients as the leader", refersClients),
   play("a frozen controller does not make healthy leaders send their consumers away", frozenController),
@@ -368,12 +426,23 @@ export const STANDING_SCENES: ReadonlyArray<Play> = [
     followerFalls((scene, follower, leader) => scene.part(follower, [leader]))
   ),
   play("a follower with a stalled disk sends its consumers away", followerFalls(stall)),
+  play("a follower serves consumers again once it reaches its leader", followerReturns),
+  {
+    ...play(
+      "a leader refers a consumer to the follower in its rack, unless that lacks the next record",
+      followerInRack
+    ),
+    startsNodes: true
+  },
   play("a follower keeps its consumers while a killed leader is replaced", killedLeader),
   { ...play("a node refers no client to one that is cut off with it", minorityOfTwo), nodes: 5 },
   play("a leader that cannot reach its only follower fails its writes until it can", cutFromFollower),
   play("a leader fails a waiting write once its quorum is gone", lostQuorum),
   play("an only replica with a stalled disk fails its waiting writes, and stays readable", stalledOnlyReplica),
   play("a coordinator that cannot commit fails its requests, and still applies its last write", blockedCoordinator, {
+    "min.insync.replicas": "3"
+  }),
+  play("a coordinator that cannot commit stays readable while it has no pending write", idleCoordinator, {
     "min.insync.replicas": "3"
   }),
   play("a commit satisfies acks=1 before the leader's disk does, and that disk is enough too", slowLeader)
