@@ -2,7 +2,7 @@
  * The console's router. The route is the part of the URL after `#`, so every view can be linked to and the back button
  * works.
  */
-import { useEffect, useState } from "preact/hooks"
+import { useLayoutEffect, useState } from "preact/hooks"
 
 export type Route = ReadonlyArray<string>
 
@@ -46,7 +46,8 @@ const currentRoute = (): Route =>
 
 export function useRoute(): Route {
   const [place, setPlace] = useState(currentRoute)
-  useEffect(() => {
+  // An ordinary effect runs after the paint, and would miss a change of the address before that.
+  useLayoutEffect(() => {
     const changed = () => setPlace(currentRoute())
     addEventListener("hashchange", changed)
     return () => removeEventListener("hashchange", changed)

@@ -1,5 +1,5 @@
 /** The record browser's settings. They are kept in the URL, so that the address bar always links to the current search. */
-import { useEffect, useState } from "preact/hooks"
+import { useLayoutEffect, useState } from "preact/hooks"
 import { currentQuery, replaceQuery } from "../model/Route.ts"
 import { DECODERS, type Decoders } from "./Decoders.ts"
 
@@ -63,7 +63,7 @@ function queryOf(view: View): URLSearchParams {
 
 export function useView(): readonly [View, (change: Partial<View>) => void] {
   const [view, setView] = useState(() => viewOf(currentQuery()))
-  useEffect(() => {
+  useLayoutEffect(() => {
     const changed = () => setView(viewOf(currentQuery()))
     addEventListener("hashchange", changed)
     return () => removeEventListener("hashchange", changed)
