@@ -51,12 +51,16 @@ interface Write<Trace> {
   readonly expiresMs: number
   readonly respond: WriteCallback
   readonly trace: Trace | undefined
+  /** A write that its caller has given up is not sent again, or it could take effect before the caller's retry. */
+  readonly isWanted: () => boolean
   /** The node that the write was last sent to, or undefined while it waits to be sent. */
   sentTo: Member | undefined
   retryMs: number
   /** Whether the leader has applied the write, so that it only waits for this node's image to catch up. */
   applied: boolean
 }
+
+const ALWAYS = (): boolean => true
 
 /** Returns the node that gave a command this id. */
 export const originOf = (commandId: string): number => Number.parseInt(commandId, 10)
@@ -85,17 +89,26 @@ export class Forwarding<Trace = never> {
     return this.#writes.values().next().value?.applied === true
   }
 
-  write(command: Command, expiresMs: number, respond: WriteCallback, trace?: Trace): void {
+  write(command: Command, expiresMs: number, respond: WriteCallback, trace?: Trace, isWanted = ALWAYS): void {
     if (this.#writes.size >= this.#options.writesMax) return respond(ErrorCode.THROTTLING_QUOTA_EXCEEDED, null, -1)
     const id = this.#next++
     const commandId = command.commandId ?? `${this.#host.node}.${this.#host.incarnation}.${id}`
     const state = { sentTo: undefined, retryMs: Number.POSITIVE_INFINITY, applied: false }
-    const write: Write<Trace> = { id, command: { ...command, commandId }, expiresMs, respond, trace, ...state }
+    const write: Write<Trace> = {
+      id,
+      command: { ...command, commandId },
+      expiresMs,
+      respond,
+      trace,
+      isWanted,
+      ...state
+    }
     this.#writes.set(id, write)
     this.#send(write)
   }
 
   #send(write: Write<Trace>): void {
+    if (!write.isWanted()) return this.#complete(write, ErrorCode.REQUEST_TIMED_OUT, null, -1)
     const { retryMs, responseMs } = this.#options
     const leader = this.#ports.leader()
     write.sentTo = leader

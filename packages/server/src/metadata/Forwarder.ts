@@ -125,7 +125,13 @@ export class Forwarder {
           assert(result !== null, "an applied command must have a result")
           return Deferred.doneUnsafe(reply, Effect.succeed(result))
         }
-        return this.#forwarding.write(command, expiresMs, respond, { parent, change })
+        return this.#forwarding.write(
+          command,
+          expiresMs,
+          respond,
+          { parent, change },
+          () => !Deferred.isDoneUnsafe(reply)
+        )
       }
       case "Forward":
         return this.#forwarding.receive(message.from, message.message, { parent: message.parent })

@@ -116,7 +116,7 @@ const NO_CONTROLLER = Effect.failSync(
   () =>
     new MetadataError({
       reason: "not-leader",
-      message: "This node cannot follow the controller, so nothing was changed. Ask another node."
+      message: "This node cannot follow the controller, so it has not accepted this request. Ask another node."
     })
 )
 const LOST_CONTROLLER = Effect.failSync(
@@ -152,13 +152,14 @@ const make = Effect.fnUntraced(function* ({ clusterId, listeners, host }: Metada
   const propose = (command: Command, givenMs: number | undefined, change: MetadataChange) =>
     Effect.suspend(() => {
       const timeoutMs = givenMs ?? (hasLeader() ? timeout.ms : PROPOSE_TIMEOUT_MS)
-      const proposed = Effect.tapError((shared ?? store).propose(command, timeoutMs, change), ({ reason }) => {
+      // Otherwise a client would wait for its whole timeout, and then ask the same node again.
+      const giveUp = timeoutMs === Number.POSITIVE_INFINITY ? undefined : lostController
+      if (giveUp !== undefined && !isAccepting()) return NO_CONTROLLER
+      const proposed = shared?.propose(command, timeoutMs, change, giveUp) ?? store.propose(command, timeoutMs, change)
+      return Effect.tapError(proposed, ({ reason }) => {
         if (reason === "timeout" && givenMs === undefined && hasLeader()) timeout.expired(timeoutMs)
         return Effect.void
       })
-      if (shared === undefined || timeoutMs === Number.POSITIVE_INFINITY) return proposed
-      // Otherwise a client would wait for its whole timeout, and then ask the same node again.
-      return isAccepting() ? Effect.raceFirst(proposed, lostController) : NO_CONTROLLER
     })
   return MetadataStore.of({
     propose: (command, timeoutMs) =>

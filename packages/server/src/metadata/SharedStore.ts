@@ -10,7 +10,7 @@
 import type { Command } from "@chronik-effect/core/metadata/Command.ts"
 import type { CommandResult } from "@chronik-effect/core/metadata/MetadataImage.ts"
 import type { MembershipChange } from "@chronik-effect/core/raft/Raft.ts"
-import { Effect, type Scope } from "effect"
+import { Deferred, Effect, type Scope } from "effect"
 import type { Recipient } from "../actor/Actor.ts"
 import type { MetadataChange } from "../observe/MetadataHistory.ts"
 import { RequestStages } from "../observe/RequestStages.ts"
@@ -29,10 +29,12 @@ export interface SharedStore {
   readonly mailbox: Recipient<PeerEvents["forward"]>
   /** Proposes a command directly on this node, which must lead the log. The controller uses this. */
   readonly proposeHere: (command: Command) => Effect.Effect<CommandResult, MetadataError>
+  /** If `giveUp` fails first, that is the result, and the command is not forwarded again. */
   readonly propose: (
     command: Command,
     timeoutMs: number,
-    change?: MetadataChange
+    change?: MetadataChange,
+    giveUp?: Effect.Effect<never, MetadataError>
   ) => Effect.Effect<CommandResult, MetadataError>
   /** Changes the log's membership. Fails with `busy` if the change is not possible now. */
   readonly changeMembership: (change: MembershipChange) => Effect.Effect<CommandResult, MetadataError>
@@ -53,18 +55,16 @@ export const sharedStoreOf = ({ actor, leaderWatchers }: StoreActor, log: Shared
   log,
   mailbox: actor,
   proposeHere: (command) => actor.ask((reply) => ({ _tag: "Propose", command, parent: undefined, reply })),
-  propose: (command, timeoutMs, change) =>
-    Effect.flatMap(currentParent, (parent) =>
-      actor.ask((reply) => ({
-        _tag: "Write",
-        command,
-        timeoutMs,
-        expiresMs: host.nowMs() + timeoutMs,
-        parent,
-        change,
-        reply
-      }))
-    ),
+  propose: (command, timeoutMs, change, giveUp) =>
+    Effect.flatMap(currentParent, (parent) => {
+      const reply = Deferred.makeUnsafe<CommandResult, MetadataError>()
+      actor.tell({ _tag: "Write", command, timeoutMs, expiresMs: host.nowMs() + timeoutMs, parent, change, reply })
+      if (giveUp === undefined) return Deferred.await(reply)
+      return Effect.raceFirst(
+        Deferred.await(reply),
+        Effect.tapError(giveUp, (error) => Deferred.fail(reply, error))
+      )
+    }),
   changeMembership: (change) => actor.ask((reply) => ({ _tag: "ChangeMembership", change, reply })),
   awaitCurrent: (timeoutMs) =>
     Effect.flatMap(RequestStages, (stages) =>

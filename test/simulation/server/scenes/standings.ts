@@ -250,6 +250,19 @@ const openTransaction = (scene: Scene): void => {
   mustGet(scene, 1, atStableEnd, NOT_LEADER)
 }
 
+const givenUpChange = (scene: Scene): void => {
+  scene.pass(500)
+  const node = scene.othersThan(scene.controller)[0]!
+  const others = scene.othersThan(node).map((other) => scene.cluster.node(other))
+  for (const other of others) other.crash("killed")
+  scene.pass(500)
+  mustGet(scene, node, create("new"), "REQUEST_TIMED_OUT", CUT_OFF_MS)
+  for (const other of others) other.start()
+  scene.until("all nodes serve", () => scene.cluster.serves)
+  scene.pass(2_000)
+  mustGet(scene, node, create("new"), "NONE", 1_000)
+}
+
 const beyondStaleEnd = (scene: Scene): void => {
   makeTopic(scene, "t", [1, 2, 3])
   mustGet(scene, 1, fetch("t", 9), "OFFSET_OUT_OF_RANGE")
@@ -418,6 +431,7 @@ export const STANDING_SCENES: ReadonlyArray<Play> = [
   play("a node that is cut off ends all its waiting requests, and gives no leader hint", endsWaitingRequests),
   play("the last of three nodes serves its committed records, but does not say where a shared log ends", lastNode),
   play("a leader that is cut off sends away a consumer that waits for an open transaction", openTransaction),
+  play("a node does not forward a change later that it has given up", givenUpChange),
   play("a leader that may have been replaced does not make a consumer reset its offset", beyondStaleEnd),
   play("a node that is cut off names other nodes as the coordinator, and for old clients as the leader", refersClients),
   play("a frozen controller does not make healthy leaders send their consumers away", frozenController),
