@@ -1,4 +1,5 @@
 /** Scenarios for what a node tells its clients while it cannot make progress (rule 48). */
+import { transferController } from "@chronik-effect/client/admin/MemberAdmin.ts"
 import { createTopic } from "@chronik-effect/client/admin/TopicAdmin.ts"
 import type { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
 import type { Connection } from "@chronik-effect/client/connection/Connection.ts"
@@ -286,6 +287,17 @@ const refersClients = (scene: Scene): void => {
   mustGet(scene, node, threeTimes, `node ${other},node ${last},node ${other}`)
 }
 
+const cutFromController = (scene: Scene): void => {
+  const node = makeGroup(scene)
+  const others = scene.othersThan(node)
+  if (scene.controller === node) scene.ask("the transfer", (kafka) => transferController(kafka, others[0]!))
+  scene.pass(500)
+  scene.part(node, [scene.controller])
+  scene.pass(5_000)
+  const twice: Call = (to) => Effect.map(Effect.all([3, 3].map((version) => coordinatorIn(version)(to))), String)
+  mustGet(scene, node, twice, others.map((other) => `node ${other}`).join())
+}
+
 const frozenController = (scene: Scene): void => {
   const { controller } = scene
   const [leader, follower] = scene.othersThan(controller)
@@ -434,6 +446,7 @@ export const STANDING_SCENES: ReadonlyArray<Play> = [
   play("a node does not forward a change later that it has given up", givenUpChange),
   play("a leader that may have been replaced does not make a consumer reset its offset", beyondStaleEnd),
   play("a node that is cut off names other nodes as the coordinator, and for old clients as the leader", refersClients),
+  play("a node that is cut only from the controller names each other node as the coordinator", cutFromController),
   play("a frozen controller does not make healthy leaders send their consumers away", frozenController),
   play(
     "a follower that is cut from its leader sends its consumers away",

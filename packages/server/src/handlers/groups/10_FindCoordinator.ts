@@ -69,7 +69,9 @@ export const make = Effect.gen(function* () {
     const located = keyType === GROUP_KEY ? groups.find(key, listener) : transactions.find(key, listener)
     return Effect.map(located, (found) => {
       const { live, referrals } = viewFor(listener)
-      const location = live.some(({ nodeId }) => nodeId === found.nodeId) ? found : refer(referrals, connectionId)
+      // Only the coordinator itself can serve the client, so every live node must get its turn.
+      const candidates = referrals.length > 0 ? live : []
+      const location = live.some(({ nodeId }) => nodeId === found.nodeId) ? found : refer(candidates, connectionId)
       return { ...location, errorMessage: messageOf(location.errorCode) }
     })
   }
