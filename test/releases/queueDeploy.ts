@@ -78,6 +78,8 @@ async function deploy(libraries: ReadonlyArray<typeof today>): Promise<void> {
     await previous?.close()
     previous = queue
   }
+  // The group can look caught up although delayed jobs are still waiting.
+  await eventually("the last delayed jobs", () => new Set(succeeded).size === ids.size, LOOK_MS)
   await broker.group("shared").waitUntilCaughtUp()
   await previous?.close()
   assert.deepEqual(succeeded.sort(), [...ids.keys()].sort(), "Each job succeeds once.")
