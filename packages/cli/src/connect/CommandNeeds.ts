@@ -67,7 +67,7 @@ const RULES: Readonly<Record<string, Rule>> = {
     })),
     ({ flags }) => (flags.get("copy-from") ?? []).map((id) => onGroup("DESCRIBE", id))
   ),
-  "group delete": withFirst("DeleteGroup", "group"),
+  "group delete": (parsed) => parsed.arguments.flatMap((group) => needsOf("DeleteGroup", { group }, "")),
   "group delete-offsets": (parsed) =>
     topicsOf(parsed).flatMap((one) => needsOf("DeleteOffsets", { ...one, group: parsed.arguments[0] }, "")),
   "group jobs": withFirst("Jobs", "group"),

@@ -88,11 +88,22 @@ export const GROUPS_MISSING =
   'Some groups cannot be listed, because a partition of __consumer_offsets is damaged. "cluster status" names it, and ' +
   '"cluster reset-partition" repairs it.'
 
+interface GroupList {
+  readonly groups: ReadonlyArray<GroupListing>
+  readonly isComplete: boolean
+}
+
 /** Like `listGroups`, but omits the groups of a damaged `__consumer_offsets` partition instead of failing. */
-export const listReadableGroups = (
+export const listReadableGroups = (client: KafkaClient, filter?: GroupFilter): Effect.Effect<GroupList, ClientError> =>
+  Effect.flatMap(listGroupsByCoordinator(client, filter), ({ groups: all, isComplete }) =>
+    Effect.map(inSlices(sorting(all, (a, b) => (a.groupId < b.groupId ? -1 : 1))), (groups) => ({ groups, isComplete }))
+  )
+
+/** Like `listReadableGroups`, but lists the groups of each broker together. */
+export const listGroupsByCoordinator = (
   client: KafkaClient,
   filter: GroupFilter = {}
-): Effect.Effect<{ readonly groups: ReadonlyArray<GroupListing>; readonly isComplete: boolean }, ClientError> =>
+): Effect.Effect<GroupList, ClientError> =>
   client
     .atEach((connection) =>
       Effect.flatMap(connection.request(ListGroupsApi, filter), (response) =>
@@ -102,12 +113,10 @@ export const listReadableGroups = (
       )
     )
     .pipe(
-      Effect.flatMap((responses) => {
-        const all = responses.flatMap(({ groups }) => groups)
-        const isComplete = responses.every(({ errorCode }) => errorCode === ErrorCode.NONE)
-        const sorted = inSlices(sorting(all, (a, b) => (a.groupId < b.groupId ? -1 : 1)))
-        return Effect.map(sorted, (groups) => ({ groups, isComplete }))
-      })
+      Effect.map((responses) => ({
+        groups: responses.flatMap(({ groups }) => groups),
+        isComplete: responses.every(({ errorCode }) => errorCode === ErrorCode.NONE)
+      }))
     )
 
 /** Describes a group. Fails with GROUP_ID_NOT_FOUND if it does not exist. */
@@ -313,6 +322,28 @@ export const setGroupOffsets = (
           }
         }
       }
+    })
+  )
+
+/**
+ * Deletes groups with one request to the coordinator of the first, and returns each group's error. It retries only for
+ * the first group, so another one's error can be retriable.
+ */
+export const deleteGroups = (
+  client: KafkaClient,
+  groupsNames: ReadonlyArray<string>
+): Effect.Effect<ReadonlyMap<string, ClientError | undefined>, ClientError> =>
+  client.atCoordinator(groupsNames[0]!, (connection) =>
+    Effect.flatMap(connection.request(DeleteGroupsApi, { groupsNames }), (response) => {
+      const results = new Map(response.results.map((one) => [one.groupId, one]))
+      const errorOf = (id: string): ClientError | undefined => {
+        const { errorCode = ErrorCode.UNKNOWN_SERVER_ERROR, errorMessage } = results.get(id) ?? {}
+        if (errorCode === ErrorCode.NONE) return undefined
+        return brokerError(errorCode, `Group ${id}`, errorMessage, [onGroup("DELETE", id)])
+      }
+      const errors = new Map(groupsNames.map((id) => [id, errorOf(id)]))
+      const first = errors.get(groupsNames[0]!)
+      return first?.retriable ? Effect.fail(first) : Effect.succeed(errors)
     })
   )
 

@@ -28,6 +28,19 @@ export const deadLetterTopicOf = (group: string, prefix = DEAD_LETTER_PREFIX): s
 /** The topic through which jobs of `topic` return to one group. It has one partition. */
 export const retryTopicOf = (group: string, topic: string): string => topicNameOf(RETRY_PREFIX, group, topic)
 
+/** Returns a test that is false for each group that certainly has no retry topic among `topics`. */
+export function mayHaveRetryTopic(topics: ReadonlyArray<string>): (group: string) => boolean {
+  const stems = new Set(
+    topics
+      .filter((name) => name.startsWith(RETRY_PREFIX))
+      .flatMap((name) => [
+        readableOf(name),
+        ...Array.from(name.matchAll(/\./g), ({ index }) => name.slice(0, index + 1))
+      ])
+  )
+  return (group) => stems.has(readableOf(`${RETRY_PREFIX}${group}.`))
+}
+
 /** Each move of a job needs the name, which is costly to compute. */
 let latest: { readonly destination: string; readonly name: string } | undefined
 

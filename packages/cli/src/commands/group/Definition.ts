@@ -171,11 +171,20 @@ export const group: Command = {
     },
     {
       name: "delete",
-      doc: "Delete a group and its offsets",
-      notes: ["The group must have no members."],
-      arguments: [GROUP],
-      flags: [YES, ...CLUSTER],
-      examples: [["Delete a group", "chronik-effect group delete billing"]],
+      doc: "Delete a group and its offsets, or all groups with a prefix",
+      notes: [
+        "The group must have no members. With --prefix, the groups that have members stay, and the command names them."
+      ],
+      arguments: [{ ...GROUP, optional: true }],
+      flags: [
+        { name: "prefix", value: "PREFIX", doc: "Delete all groups whose ID starts with this text" },
+        YES,
+        ...CLUSTER
+      ],
+      examples: [
+        ["Delete a group", "chronik-effect group delete billing"],
+        ["Preview the deletion of many groups", "chronik-effect group delete --prefix request- --dry-run"]
+      ],
       changes: "by-default",
       run: async (parsed) => (await import("./Group.ts")).remove(parsed)
     },

@@ -7,8 +7,9 @@ import * as GroupAdmin from "@chronik-effect/client/admin/GroupAdmin.ts"
 import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 import { didYouMean } from "@chronik-effect/core/base/Suggest.ts"
 import { plural } from "@chronik-effect/core/text/Plural.ts"
-import type { ChangeOf } from "@chronik-effect/plans/engine/Plan.ts"
+import { type ChangeOf, counted, digits, listed } from "@chronik-effect/plans/engine/Plan.ts"
 import { deleteGroup, deleteOffsets } from "@chronik-effect/plans/kinds/GroupKinds.ts"
+import { deleteGroupsByPrefix } from "@chronik-effect/plans/kinds/GroupsByPrefix.ts"
 import { resetGroup } from "@chronik-effect/plans/kinds/ResetKind.ts"
 import { CliFailure, usage } from "@chronik-effect/platform/terminal/CliFailure.ts"
 import { print, warn } from "@chronik-effect/platform/terminal/Output.ts"
@@ -27,9 +28,9 @@ export async function list(parsed: Parsed): Promise<number> {
   const { groups, isComplete, findings, none } = await withClient(
     parsed,
     Effect.fnUntraced(function* (client) {
-      const listed = yield* GroupAdmin.listReadableGroups(client)
+      const found = yield* GroupAdmin.listReadableGroups(client)
       const findings = yield* visibleCoordinatorFindings(client, "groups")
-      return { ...listed, findings, none: yield* textIfEmpty(client, "group-ids", listed.groups) }
+      return { ...found, findings, none: yield* textIfEmpty(client, "group-ids", found.groups) }
     })
   )
   if (isSet(parsed, "json")) {
@@ -161,8 +162,32 @@ export async function removeOffsets(parsed: Parsed): Promise<number> {
   return 0
 }
 
+const removeByPrefix = Effect.fnUntraced(function* (parsed: Parsed, client: KafkaClient, prefix: string) {
+  const prepared = yield* planOf(deleteGroupsByPrefix, client, { prefix })
+  const { idle, active, isComplete } = prepared.seen
+  const warnAboutKept = (groups: ReadonlyArray<string>): void => {
+    if (groups.length > 0) warn(`Skipping ${counted(groups.length, "group")} with members: ${listed(groups)}.`)
+  }
+  warnAboutKept(active)
+  const step = yield* confirm(parsed, [prepared.plan])
+  if (step === undefined) return
+  // The plan has no basis to check again.
+  const { deleted, error, warnings, active: joined } = yield* prepared.perform
+  warnAboutKept(joined)
+  for (const warning of warnings) warn(warning)
+  const count = error === undefined ? "" : `${digits(deleted)} of `
+  print(`Deleted ${count}${counted(error === undefined ? deleted : idle.length, "group")} with the prefix "${prefix}".`)
+  if (error !== undefined) return yield* error
+  if (!isComplete) return yield* Effect.fail(new CliFailure(GroupAdmin.GROUPS_MISSING))
+})
+
 export async function remove(parsed: Parsed): Promise<number> {
-  const groupId = parsed.arguments[0]!
+  const [groupId] = parsed.arguments
+  const prefix = parsed.flags.get("prefix")?.at(-1)
+  if (prefix === "") throw usage("--prefix is empty, and would select every group. Specify the start of the group IDs.")
+  if (prefix !== undefined && groupId === undefined)
+    return withClient(parsed, (client) => Effect.as(removeByPrefix(parsed, client, prefix), 0))
+  if (prefix !== undefined || groupId === undefined) throw usage("Specify either a group ID or --prefix.")
   const done = await withClient(parsed, (client) =>
     runChange(parsed, deleteGroup, client, { call: "deleteGroup", group: groupId })
   )

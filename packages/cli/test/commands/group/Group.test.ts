@@ -142,4 +142,48 @@ describe("group delete", () => {
     expect(again.code).toBe(1)
     expect(again.stderr).toContain("GROUP_ID_NOT_FOUND")
   })
+
+  it("with --prefix, shows a short plan, deletes in batches, and skips other groups and those with members", async () => {
+    const ids = Array.from({ length: 1_001 }, (_, at) => `req-${String(at).padStart(4, "0")}`)
+    const offsets = [{ topic: "requests", partition: 0, offset: 5 }]
+    await using((client) =>
+      Effect.all([
+        fill(client, "requests", 1),
+        Effect.forEach([...ids, "a-req-1", "req"], (id) => GroupAdmin.setGroupOffsets(client, id, offsets))
+      ])
+    )
+    const kafka = new Kafka({ brokers: [broker.bootstrap], logLevel: logLevel.NOTHING })
+    const consumer = kafka.consumer({ groupId: "req-live", maxWaitTimeInMs: 50 })
+    await consumer.subscribe({ topics: ["requests"] })
+    await consumer.run({ eachMessage: async () => {} })
+    const reset = ["--share", "--topic", "requests", "--to-earliest", "--execute"]
+    expect((await commandLine("group", "reset", "req-share", ...reset, ...at)).code).toBe(0)
+    const remaining = async () =>
+      (await using(GroupAdmin.listGroups)).map(({ groupId }) => groupId).filter((id) => id.includes("req"))
+
+    const preview = await commandLine("group", "delete", "--prefix", "req-", "--dry-run", ...at)
+    expect(preview.stdout).toContain(
+      `1,002 groups will be deleted, with all offsets: ${ids.slice(0, 10).join(", ")} and 992 more.\n`
+    )
+    expect(preview.stderr).toContain("This includes 1 share group.")
+    expect(await remaining()).toHaveLength(1_005)
+
+    const deleted = await commandLine("group", "delete", "--prefix", "req-", ...at)
+    expect(await remaining()).toEqual(["a-req-1", "req", "req-live"])
+    await consumer.disconnect()
+    expect(deleted).toEqual({
+      code: 0,
+      stdout: 'Deleted 1,002 groups with the prefix "req-".\n',
+      stderr: expect.stringContaining("Skipping 1 group with members: req-live.")
+    })
+  })
+
+  it.each([
+    [["--prefix", ""], /--prefix.* (is empty|needs a value)/],
+    [["billing", "--prefix", "b"], /either a group ID or --prefix/],
+    [[], /either a group ID or --prefix/]
+  ])("rejects the arguments %j", async (given, reason) => {
+    const { code, stderr } = await commandLine("group", "delete", ...given, ...at)
+    expect([code, stderr]).toEqual([2, expect.stringMatching(reason)])
+  })
 })
