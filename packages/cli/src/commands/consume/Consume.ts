@@ -32,7 +32,7 @@ import { type OutputFormat, writeRecords } from "../../records/RecordOutput.ts"
 import { dryRunEnding } from "../../render/dryRun.ts"
 import type { DecodeSome } from "./ConsumeDecoding.ts"
 import { warnOfHidden } from "./ConsumeHidden.ts"
-import { resolveEpochMs, startOf } from "./ConsumeStart.ts"
+import { resolveEpochMs, type Start, startOf, startWarnings } from "./ConsumeStart.ts"
 
 /** The maximum long-poll time of a fetch. It is short, because partitions are fetched one after another. */
 const WAIT_MS = 100
@@ -190,11 +190,33 @@ const fetchAll = (state: ConsumeState): Effect.Effect<boolean, ClientError | Cli
     return gotRecords
   })
 
-const consumeAlone = (state: ConsumeState, partitions: ReadonlyArray<number>, start: StartAt) =>
+type Committed = ReadonlyArray<{ readonly topic: string; readonly partition: number; readonly offset: number }>
+
+/** Starts to read the partitions, at their committed offsets or else at `from`. */
+const seek = Effect.fnUntraced(function* (
+  { client, topic, isolationLevel, positions }: ConsumeState,
+  partitions: ReadonlyArray<number>,
+  from: StartAt,
+  committed: Committed
+): Effect.fn.Return<void, ClientError> {
+  const starts: Array<Start> = []
+  for (const partition of partitions) {
+    const known = committed.find((one) => one.topic === topic && one.partition === partition)
+    const offset = known?.offset ?? (yield* firstOffset(client, topic, partition, from, isolationLevel))
+    positions.set(partition, offset)
+    starts.push({ partition, offset, isCommitted: known !== undefined })
+  }
+  for (const warning of startWarnings(topic, from, starts)) warn(warning)
+})
+
+const consumeAlone = (
+  state: ConsumeState,
+  partitions: ReadonlyArray<number>,
+  start: StartAt,
+  committed: Committed = []
+) =>
   Effect.gen(function* () {
-    const { client, topic, isolationLevel, positions } = state
-    for (const partition of partitions.filter((one) => !positions.has(one)))
-      positions.set(partition, yield* firstOffset(client, topic, partition, start, isolationLevel))
+    yield* seek(state, partitions, start, committed)
     while (state.remaining > 0) {
       if (partitions.every((partition) => isAtEnd(state, partition))) return
       yield* fetchAll(state)
@@ -208,10 +230,9 @@ const previewGroup = Effect.fnUntraced(function* (
   groupId: string,
   start: StartAt
 ) {
-  const { client, topic, positions } = state
-  for (const one of yield* groupOffsets(client, groupId))
-    if (one.topic === topic && partitions.includes(one.partition)) positions.set(one.partition, one.offset)
-  yield* Effect.catchIf(consumeAlone(state, partitions, start), isOutOfRange, (error) =>
+  const { client, topic } = state
+  const committed = yield* groupOffsets(client, groupId)
+  yield* Effect.catchIf(consumeAlone(state, partitions, start, committed), isOutOfRange, (error) =>
     outOfRangeFailure(error, groupId, topic)
   )
   stderr.print([`Group ${groupId} will commit the offsets after the printed records.`, dryRunEnding(1)])
@@ -233,7 +254,7 @@ function outOfRangeFailure(cause: Error, groupId: string, topic: string): Effect
 
 const consumeInGroup = (state: ConsumeState, groupId: string, start: StartAt, follow: boolean) =>
   Effect.gen(function* () {
-    const { client, topic, isolationLevel, positions } = state
+    const { client, topic, positions } = state
     const member = new GroupMember(client, groupId, randomUUID(), topic)
     const commit = (partitions: Iterable<number>) =>
       member.commit(
@@ -260,16 +281,7 @@ const consumeInGroup = (state: ConsumeState, groupId: string, start: StartAt, fo
           for (const partition of positions.keys()) if (!assigned.has(partition)) positions.delete(partition)
           nextHeartbeatMs = performance.now() + nextMs
           const fresh = [...assigned].filter((partition) => !positions.has(partition))
-          if (fresh.length > 0) {
-            const committed = yield* groupOffsets(client, groupId)
-            for (const partition of fresh) {
-              const known = committed.find((one) => one.topic === topic && one.partition === partition)
-              positions.set(
-                partition,
-                known?.offset ?? (yield* firstOffset(client, topic, partition, start, isolationLevel))
-              )
-            }
-          }
+          if (fresh.length > 0) yield* seek(state, fresh, start, yield* groupOffsets(client, groupId))
           joined ||= assigned.size > 0
         }
         const gotRecords = positions.size > 0 && (yield* fetchAll(state))

@@ -2,12 +2,16 @@
 
 import * as Admin from "@chronik-effect/client/admin/TopicAdmin.ts"
 import type { StartAt } from "@chronik-effect/client/consume/TopicReader.ts"
-import { toConfigUnit } from "@chronik-effect/core/config/Quantity.ts"
+import { listed } from "@chronik-effect/plans/engine/Wording.ts"
 import { usage } from "@chronik-effect/platform/terminal/CliFailure.ts"
-import { readTime } from "../../args/Time.ts"
+import { readTime, readTimeAgo } from "../../args/Time.ts"
 
 /** The smallest number with 13 digits, which is September 2001 in epoch milliseconds. */
 const EPOCH_MS_MIN = 10 ** 12
+/** A number with ten digits may be a time in epoch seconds. */
+const EPOCH_SECONDS = /^\d{10}$/
+/** A time that is closer than this may only come from a clock that is ahead. */
+const CLOCK_SKEW_MS = 60_000
 
 const at = (timestampMs: number): StartAt => ({ _tag: "Time", timestampMs })
 
@@ -18,11 +22,9 @@ export function startOf(text: string, nowMs: number = Date.now()): StartAt {
   if (word === "latest" || word === "end") return at(Admin.LATEST)
   if (/^-\d{1,15}$/.test(word)) return { _tag: "Last", count: -Number(word) }
   if (/^\d{1,15}$/.test(word)) return { _tag: "Offset", offset: Number(word) }
-  if (/^-.*[a-z]$/i.test(word)) {
-    const agoMs = toConfigUnit("time.ms", word.slice(1))
-    // Clamp the time to 0, because negative timestamps have special meanings in Kafka.
-    if (/^\d+$/.test(agoMs)) return at(Math.max(0, nowMs - Number(agoMs)))
-  } else if (/\b\d{4}\b/.test(word) && Number.isNaN(Number(word))) {
+  const earlierMs = readTimeAgo(word, "--from", nowMs)
+  if (earlierMs !== undefined) return at(earlierMs)
+  if (/\b\d{4}\b/.test(word) && Number.isNaN(Number(word)) && !/^-.*[a-z]$/i.test(word)) {
     const ms = readTime(word, "--from")
     if (ms !== undefined) return at(ms)
   }
@@ -36,3 +38,48 @@ export const resolveEpochMs = (start: StartAt, endOffsets: Iterable<number>): St
   start._tag === "Offset" && start.offset >= EPOCH_MS_MIN && [...endOffsets].every((end) => end < EPOCH_MS_MIN)
     ? at(start.offset)
     : start
+
+/** Where reading starts in one partition. */
+export interface Start {
+  readonly partition: number
+  readonly offset: number
+  /** Whether that is a group's committed offset. */
+  readonly isCommitted: boolean
+}
+
+/** Returns a warning for each way in which reading starts elsewhere than `--from` says. Offset 0 means the first record. */
+export function startWarnings(
+  topic: string,
+  from: StartAt,
+  starts: ReadonlyArray<Start>,
+  nowMs: number = Date.now()
+): ReadonlyArray<string> {
+  if ((from._tag === "Time" && from.timestampMs < 0) || (from._tag === "Offset" && from.offset === 0)) return []
+  const say = (some: ReadonlyArray<Start>, why: string, advice = ""): ReadonlyArray<string> => {
+    const places = some.map(({ partition, offset }) => `offset ${offset} of ${topic}-${partition}`)
+    return some.length === 0 ? [] : [`${why}, so reading starts at ${listed(places)}.${advice}`]
+  }
+  const own = starts.filter(({ isCommitted }) => !isCommitted)
+  const overridden = say(
+    starts.filter(({ isCommitted, offset }) => isCommitted && !(from._tag === "Offset" && from.offset === offset)),
+    "The group's committed offsets take precedence over --from",
+    ' To change them, use "group reset".'
+  )
+  if (from._tag === "Last") return overridden
+  if (from._tag === "Time")
+    return [
+      ...overridden,
+      ...say(from.timestampMs > nowMs + CLOCK_SKEW_MS ? own : [], "The time of --from is in the future")
+    ]
+  const asked = from.offset
+  const later = own.filter(({ offset }) => offset > asked)
+  const earlier = own.filter(({ offset }) => offset < asked)
+  const asTime = EPOCH_SECONDS.test(String(asked))
+    ? ` If you meant a time in epoch seconds, write it as ${new Date(asked * 1_000).toISOString()}.`
+    : ""
+  return [
+    ...overridden,
+    ...say(later, `Offset ${asked} has been deleted`),
+    ...say(earlier, `Offset ${asked} is beyond the end`, asTime)
+  ]
+}

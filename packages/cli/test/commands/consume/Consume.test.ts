@@ -45,6 +45,36 @@ describe("consume --from", () => {
     expect((await consume("times", "--from", new Date(NOW_MS - HOUR_MS).toISOString())).stdout).toBe("new\n")
   })
 
+  describe("in a log from offset 2 to 4", () => {
+    beforeAll(async () => {
+      const producer = kafka.producer()
+      await producer.connect()
+      await producer.send({ topic: "cut", messages: ["a", "b", "c", "d"].map((value) => ({ value })) })
+      await producer.disconnect()
+      const run = (line: string) => commandLine(...line.split(" "), "-b", broker.bootstrap)
+      await run("topic delete-records cut --before-offset 2 --yes")
+      await run("group reset old --topic cut --to-offset 3 --execute")
+    })
+
+    it.each([
+      ["0", "c\nd\n", /^$/],
+      ["1", "c\nd\n", /^warning: Offset 1 has been deleted, so reading starts at offset 2 of cut-0.\n$/],
+      ["2", "c\nd\n", /^$/],
+      ["4", "", /^$/],
+      ["5", "", /^warning: Offset 5 is beyond the end, so reading starts at offset 4 of cut-0.\n$/],
+      ["1798283833", "", /beyond the end.*epoch seconds, write it as 2026-12-26T11:17:13.000Z/],
+      ["2999-01-01T00:00:00Z", "", /is in the future, so reading starts at offset 4/],
+      ["1 --group new", "c\nd\n", /Offset 1 has been deleted/],
+      ["2 --group old --dry-run", "d\n", /take precedence over --from, so reading starts at offset 3/],
+      ["-1h --group old --dry-run", "d\n", /take precedence/],
+      ["3 --group old --dry-run", "d\n", /^Group old will/],
+      ["earliest --group old --dry-run", "d\n", /^Group old will/]
+    ])("%s says if it starts elsewhere", async (flags, stdout, stderr) => {
+      const printed = await consume("cut", "--from", ...flags.split(" "))
+      expect(printed).toEqual({ code: 0, stdout, stderr: expect.stringMatching(stderr) })
+    })
+  })
+
   it("keeps a 13-digit number as an offset if the topic has such offsets", () => {
     expect(resolveEpochMs(startOf("1500000000000"), [0, 2 * 10 ** 12])).toEqual({ _tag: "Offset", offset: 1.5e12 })
   })
