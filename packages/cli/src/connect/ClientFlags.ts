@@ -66,9 +66,9 @@ export const CLUSTER: ReadonlyArray<Flag> = [
   },
   {
     name: "timeout",
-    value: "SECONDS",
-    doc: "How long to wait for the cluster to respond",
-    fallback: "30",
+    value: "DURATION",
+    doc: "How long to wait for the cluster to respond. A number means seconds",
+    fallback: "30s",
     connection: true
   }
 ]

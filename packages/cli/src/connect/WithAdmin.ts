@@ -8,13 +8,13 @@ import type { TestingApi } from "@chronik-effect/admin/client/TestingClient.ts"
 import { DEFAULT_ADDRESS, isAdminError, openClients } from "@chronik-effect/admin/NodeClient.ts"
 import { localAdminAddress } from "@chronik-effect/admin/transport/LocalCluster.ts"
 import { linesOf } from "@chronik-effect/core/base/Escapes.ts"
-import { toConfigUnit } from "@chronik-effect/core/config/Quantity.ts"
 import { readPasswordFile, readText } from "@chronik-effect/platform/input/InputFiles.ts"
 import { readInt } from "@chronik-effect/platform/input/Values.ts"
 import { CliFailure, EXIT_FAILED, usage } from "@chronik-effect/platform/terminal/CliFailure.ts"
 import { reportLostOutput, stdout, type Text, warn } from "@chronik-effect/platform/terminal/Output.ts"
 import type { Parsed } from "../args/Command.ts"
 import { promptPassword } from "../args/Prompt.ts"
+import { readDuration } from "../args/Time.ts"
 import { loginFlagOf } from "./LoginFlags.ts"
 
 export interface AdminTarget {
@@ -113,17 +113,9 @@ const message = ({ _tag, message, reason }: AdminError, address: string): Text =
 }
 
 /** Parses a duration flag such as `30s` or `5m` into milliseconds. */
-export const timeOf = (parsed: Parsed, flag: string, msMax = 10 ** 12): number | undefined => {
+export const timeOf = (parsed: Parsed, flag: string, maxMs = 10 ** 12): number | undefined => {
   const text = parsed.flags.get(flag)?.[0]
-  return text === undefined
-    ? undefined
-    : readInt(
-        toConfigUnit("time.ms", text),
-        `--${flag}`,
-        0,
-        msMax,
-        "a duration such as 500ms, 30s or 5m, or a number of milliseconds"
-      )
+  return text === undefined ? undefined : readDuration(text, `--${flag}`, { unit: "milliseconds", minMs: 0, maxMs })
 }
 
 export const countOf = (text: string | undefined, flag: string): number | undefined =>

@@ -7,8 +7,6 @@ import { explainDenial } from "@chronik-effect/client/admin/Denials.ts"
 import { type ClientError, deniedTypeOf } from "@chronik-effect/client/connection/ClientError.ts"
 import { type KafkaClientOptions, parseBootstrap } from "@chronik-effect/client/connection/ClientOptions.ts"
 import { type KafkaClient, makeKafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
-import { toConfigUnit } from "@chronik-effect/core/config/Quantity.ts"
-import { readInt } from "@chronik-effect/platform/input/Values.ts"
 import { CliFailure, EXIT_FAILED, usage } from "@chronik-effect/platform/terminal/CliFailure.ts"
 import { stderr } from "@chronik-effect/platform/terminal/Output.ts"
 import { TransferError } from "@chronik-effect/transfer/errors/TransferError.ts"
@@ -17,6 +15,7 @@ import * as Effect from "effect/Effect"
 import * as Exit from "effect/Exit"
 import type * as Scope from "effect/Scope"
 import type { Parsed } from "../args/Command.ts"
+import { readDuration } from "../args/Time.ts"
 import { accessOf } from "./ClientAccess.ts"
 import { settingAdvice, withFlagAdvice } from "./FlagAdvice.ts"
 import type { FlagPrefix } from "./LoginFlags.ts"
@@ -39,7 +38,7 @@ export const bootstrapOf = (parsed: Parsed): string =>
 
 export function timeoutOf(parsed: Parsed): number {
   const text = parsed.flags.get("timeout")?.[0] ?? DEFAULT_TIMEOUT_SECONDS
-  return 1_000 * readInt(toConfigUnit("timeout.seconds", text), "--timeout", 1, 3_600, "a number of seconds")
+  return readDuration(text, "--timeout", { unit: "seconds", minMs: 1_000, maxMs: 3_600_000 })
 }
 
 export async function clientOptionsOf(

@@ -95,6 +95,8 @@ it.each([
   [`${RESET} t:0:1 --to-earliest`, 2, "--topic must be"],
   [`${RESET} t --to-datetime 5`, 2, "must be an ISO 8601 time"],
   [`${RESET} t --to-datetime 2026-02-30`, 2, "must be an ISO 8601 time"],
+  [`${RESET} t --to-datetime -1h`, 0, "Nothing has changed"],
+  [`${RESET} t --to-datetime -6M`, 0, "M means minutes"],
   ["consume t --from 01/05/2026", 0, "is read as 2026-01-0"],
   ["topic create months --config retention.ms=6M", 0, "means minutes"],
   ["topic alter t --config segment.ms=1d --config segment.ms=1.1h", 0, "more than once"],

@@ -149,7 +149,7 @@ it.each([
 
 it("apply lists the units of a time that it cannot read", async () => {
   await using node = await startNode()
-  const file = fileWith("topics: { a: { configs: { retention.ms: 30 days } } }")
+  const file = fileWith("topics: { a: { configs: { retention.ms: 1 month } } }")
   expect((await node.run(`apply ${file}`)).stderr).toContain("as in 30d")
 })
 

@@ -4,16 +4,18 @@
  * Size units are powers of 1,024 however they are spelled, as in Kafka's defaults (`1GB` = `1GiB` = 1073741824). Text
  * that is not a quantity is returned unchanged, so that config validation reports it.
  */
-const TIMES_MS: Readonly<Record<string, number>> = {
-  ms: 1,
-  s: 1_000,
-  sec: 1_000,
-  m: 60_000,
-  min: 60_000,
-  h: 3_600_000,
-  d: 86_400_000,
-  w: 604_800_000
-}
+export const TIME_UNITS_MS: ReadonlyMap<string, number> = new Map(
+  (
+    [
+      [1, "ms millisecond milliseconds"],
+      [1_000, "s sec second seconds"],
+      [60_000, "m min minute minutes"],
+      [3_600_000, "h hour hours"],
+      [86_400_000, "d day days"],
+      [604_800_000, "w week weeks"]
+    ] as const
+  ).flatMap(([ms, names]) => names.split(" ").map((name) => [name, ms] as const))
+)
 const SIZES: ReadonlyArray<string> = ["", "k", "m", "g", "t"]
 
 /** Returns the config's time unit in milliseconds, or undefined if the config is not a duration. */
@@ -26,11 +28,16 @@ export const timeUnitOf = (name: string): number | undefined => {
 
 const isSize = (name: string): boolean => /bytes|buffer\.size|[.-]size$|\.throttled\.rate$/.test(name)
 
+/** Splits text such as `1.5h` or `7 days`. Both parts are empty if it has another form. */
+export function splitQuantity(text: string): { readonly digits: string; readonly word: string } {
+  const [, digits = "", word = ""] = /^\s*(\d*\.\d+|\d+)\s*([a-zA-Z]+)\s*$/.exec(text) ?? []
+  return { digits, word }
+}
+
 /** Converts a quantity to the config's unit. For example, `7d` for `log.retention.ms` becomes `604800000`. */
 export function toConfigUnit(name: string, text: string): string {
-  const match = /^\s*(\d+(?:\.\d+)?)\s*([a-zA-Z]+)\s*$/.exec(text)
-  if (match === null) return text
-  const [, digits = "", word = ""] = match
+  const { digits, word } = splitQuantity(text)
+  if (digits === "") return text
   const unit = timeUnitOf(name)
   const factor = unit !== undefined ? timeFactor(word, unit) : isSize(name) ? sizeFactor(word) : undefined
   const product = Number(digits) * (factor ?? Number.NaN)
@@ -41,7 +48,7 @@ export function toConfigUnit(name: string, text: string): string {
 }
 
 const timeFactor = (word: string, unit: number): number | undefined => {
-  const ms = TIMES_MS[word] ?? TIMES_MS[word.toLowerCase()]
+  const ms = TIME_UNITS_MS.get(word.toLowerCase())
   return ms === undefined ? undefined : ms / unit
 }
 

@@ -1,30 +1,18 @@
 /** Parses the test kit's durations: a number of milliseconds, or text such as "7 days" or "500ms". */
 import { type Check, mismatch } from "@chronik-effect/core/base/Arguments.ts"
 import { didYouMean } from "@chronik-effect/core/base/Suggest.ts"
-
-const UNITS_MS: ReadonlyMap<string, number> = new Map(
-  (
-    [
-      [1, "ms", "millisecond"],
-      [1_000, "s", "second"],
-      [60_000, "m", "minute"],
-      [3_600_000, "h", "hour"],
-      [86_400_000, "d", "day"],
-      [604_800_000, "w", "week"]
-    ] as const
-  ).flatMap(([ms, short, long]) => [short, long, `${long}s`].map((unit) => [unit, ms] as const))
-)
+import { splitQuantity, TIME_UNITS_MS } from "@chronik-effect/core/config/Quantity.ts"
 
 const parse = (value: unknown): { readonly ms: number; readonly digits?: string; readonly unit?: string } => {
   if (typeof value === "number") return { ms: value }
-  const [, digits = "", unit = ""] = (typeof value === "string" && /^(\d*\.?\d+) ?([a-zA-Z]+)$/.exec(value)) || []
-  return { ms: Number(digits) * (UNITS_MS.get(unit) ?? Number.NaN), digits, unit }
+  const { digits, word: unit } = splitQuantity(typeof value === "string" ? value : "")
+  return { ms: Number(digits) * (TIME_UNITS_MS.get(unit) ?? Number.NaN), digits, unit }
 }
 
 export const duration: Check = (value, name) => {
   const { ms, digits, unit = "" } = parse(value)
   if (ms >= 0 && Number.isSafeInteger(Math.round(ms))) return undefined
-  const hint = unit === "" || UNITS_MS.has(unit) ? "" : didYouMean(unit, UNITS_MS.keys(), `${digits} `)
+  const hint = unit === "" || TIME_UNITS_MS.has(unit) ? "" : didYouMean(unit, TIME_UNITS_MS.keys(), `${digits} `)
   return mismatch(name, 'a number of milliseconds or text such as "5 seconds"', value) + hint
 }
 

@@ -4,11 +4,11 @@ import type { AdminApi } from "@chronik-effect/admin/api/AdminApi.ts"
 import { isAdminError } from "@chronik-effect/admin/NodeClient.ts"
 import { warningsOf } from "@chronik-effect/client/health/ArchiveHealth.ts"
 import { ARCHIVE_CONDITIONS } from "@chronik-effect/core/conditions/ArchiveConditions.ts"
-import { readInt } from "@chronik-effect/platform/input/Values.ts"
 import { CliFailure, EXIT_FAILED, usage } from "@chronik-effect/platform/terminal/CliFailure.ts"
 import { print, warn } from "@chronik-effect/platform/terminal/Output.ts"
 import type { Parsed } from "../../args/Command.ts"
 import { isSet } from "../../args/Flags.ts"
+import { readDuration } from "../../args/Time.ts"
 import { withAdmin } from "../../connect/WithAdmin.ts"
 import { lagText, pointText } from "../../render/archive.ts"
 import { printDryRun } from "../../render/dryRun.ts"
@@ -39,7 +39,8 @@ export async function status(parsed: Parsed): Promise<number> {
 }
 
 export function sync(parsed: Parsed): Promise<number> {
-  const seconds = readInt(parsed.flags.get("timeout")?.[0] ?? "3600", "--timeout", 1, 10 ** 6, "a number of seconds")
+  const text = parsed.flags.get("timeout")?.[0] ?? "1h"
+  const timeoutMs = readDuration(text, "--timeout", { unit: "seconds", minMs: 1_000, maxMs: 10 ** 9 })
   return withAdmin(
     parsed,
     async ({ admin }) => {
@@ -49,13 +50,13 @@ export function sync(parsed: Parsed): Promise<number> {
       }
       const status = await admin.syncArchive().catch((cause: unknown) => {
         if (!isAdminError(cause, "Unavailable") || cause.reason?._tag !== "node-timeout") throw cause
-        const message = `The node has not confirmed the upload within ${seconds} s. Check "archive status", or raise --timeout.`
+        const message = `The node has not confirmed the upload within ${timeoutMs / 1_000} s. Check "archive status", or raise --timeout.`
         throw new CliFailure(message, EXIT_FAILED, { cause })
       })
       if (isSet(parsed, "json")) print(JSON.stringify(status))
       else print(`The archive ${status.location} is up to date.${pointText(status)}`)
       for (const { kind, message } of status.warnings ?? []) if (kind === "skipped") warn(message)
     },
-    seconds * 1_000
+    timeoutMs
   )
 }

@@ -62,7 +62,13 @@ export const archive: Command = {
       name: "sync",
       doc: "Wait until the archive has everything that is committed now",
       flags: [
-        { name: "timeout", value: "SECONDS", doc: "How long to wait", fallback: "3600", connection: true },
+        {
+          name: "timeout",
+          value: "DURATION",
+          doc: "How long to wait. A number means seconds",
+          fallback: "1h",
+          connection: true
+        },
         ...ADMIN
       ],
       examples: [["Make a restore point before a risky change", "chronik-effect archive sync"]],

@@ -38,8 +38,19 @@ export const bench: Command = {
       value: "NAME",
       doc: "Use this existing topic instead of a temporary topic. It is not deleted afterward"
     },
-    { name: "duration", alias: "d", value: "SECONDS", doc: "How long to measure", fallback: "10" },
-    { name: "warm-up", value: "SECONDS", doc: "How long to run before measuring", fallback: "2" },
+    {
+      name: "duration",
+      alias: "d",
+      value: "DURATION",
+      doc: "How long to measure. A number means seconds",
+      fallback: "10s"
+    },
+    {
+      name: "warm-up",
+      value: "DURATION",
+      doc: "How long to run before measuring. A number means seconds",
+      fallback: "2s"
+    },
     { name: "acks", value: "ACKS", doc: "Required acknowledgements: all, 1 or 0", fallback: "all" },
     { name: "idempotent", doc: "Use idempotent producers" },
     {

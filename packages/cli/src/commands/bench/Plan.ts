@@ -7,6 +7,7 @@ import { flagText } from "@chronik-effect/core/text/Command.ts"
 import { readChoice, readInt } from "@chronik-effect/platform/input/Values.ts"
 import { usage } from "@chronik-effect/platform/terminal/CliFailure.ts"
 import type { Parsed } from "../../args/Command.ts"
+import { readDuration } from "../../args/Time.ts"
 
 export const MODES = ["produce", "consume", "round-trip", "metadata"] as const
 export type Mode = (typeof MODES)[number]
@@ -62,13 +63,8 @@ export function readPlan(parsed: Parsed): Plan {
     const given = text(name)
     return given === undefined ? fallback : readInt(given, `--${name}`, min, max, what)
   }
-  const seconds = (name: string, fallback: number, min: number): number => {
-    const given = text(name) ?? String(fallback)
-    const value = Number(given)
-    if (!(value >= min && value <= 86_400))
-      throw usage(`--${name} must be a number of seconds from ${min} to 86400, but is "${given}".`)
-    return value * 1_000
-  }
+  const duration = (name: string, fallback: string, minMs: number): number =>
+    readDuration((text(name) ?? fallback).trim() || "0", `--${name}`, { unit: "seconds", minMs, maxMs: 86_400_000 })
   const codecName = readChoice(text("compression") ?? "none", "--compression", CODECS)
   const acks = readChoice(text("acks") === "-1" ? "all" : (text("acks") ?? "all"), "--acks", ACKS)
   const idempotent = text("idempotent") === "true"
@@ -86,8 +82,8 @@ export function readPlan(parsed: Parsed): Plan {
         ? undefined
         : int("replication-factor", 1, 1, 1_000, "a replication factor"),
     topic: text("topic"),
-    durationMs: seconds("duration", 10, 0.1),
-    warmUpMs: seconds("warm-up", 2, 0),
+    durationMs: duration("duration", "10s", 100),
+    warmUpMs: duration("warm-up", "2s", 0),
     acks: acks === "all" ? -1 : acks === "1" ? 1 : 0,
     idempotent,
     compression: codecName,

@@ -8,7 +8,6 @@ import { join } from "node:path"
 import { flagText } from "@chronik-effect/core/text/Command.ts"
 import { plural } from "@chronik-effect/core/text/Plural.ts"
 import { orFileFailure, runWithFiles } from "@chronik-effect/platform/input/FileAccess.ts"
-import { readInt } from "@chronik-effect/platform/input/Values.ts"
 import { CliFailure, usage } from "@chronik-effect/platform/terminal/CliFailure.ts"
 import { localCommand } from "@chronik-effect/platform/terminal/LocalCommand.ts"
 import { print } from "@chronik-effect/platform/terminal/Output.ts"
@@ -16,6 +15,7 @@ import * as Effect from "effect/Effect"
 import { FileSystem } from "effect/FileSystem"
 import type { Parsed } from "../../args/Command.ts"
 import { isSet } from "../../args/Flags.ts"
+import { readDuration } from "../../args/Time.ts"
 import { printDryRun } from "../../render/dryRun.ts"
 
 const ALGORITHM = { name: "ECDSA", namedCurve: "P-256", hash: "SHA-256" } as const
@@ -32,7 +32,8 @@ interface CertificateRequest {
 export async function dev(parsed: Parsed): Promise<number> {
   const directory = parsed.flags.get("dir")?.[0] ?? "certificates"
   const names = [...new Set(["localhost", "127.0.0.1", "::1", ...(parsed.flags.get("name") ?? [])])]
-  const days = readInt(parsed.flags.get("days")?.[0] ?? "30", "--days", 1, 825, "a number of days")
+  const validity = { unit: "days", minMs: DAY_MS, maxMs: 825 * DAY_MS } as const
+  const days = readDuration(parsed.flags.get("days")?.[0] ?? "30", "--days", validity) / DAY_MS
   const clients = parsed.flags.get("client") ?? []
   const invalidName = clients.find((client) => !/^[\w.@-]+$/.test(client))
   if (invalidName !== undefined)

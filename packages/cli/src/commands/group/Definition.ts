@@ -134,7 +134,7 @@ export const group: Command = {
         {
           name: "to-datetime",
           value: "TIME",
-          doc: "Reset to the first record at or after this time, such as 2026-11-27T20:00:00Z"
+          doc: "Reset to the first record at or after this time, such as 2026-11-27T20:00:00Z or -1h"
         },
         {
           name: "copy-from",

@@ -6,7 +6,7 @@ import type { ChangeOf } from "@chronik-effect/plans/engine/Plan.ts"
 import { usage } from "@chronik-effect/platform/terminal/CliFailure.ts"
 import type { Parsed } from "../../args/Command.ts"
 import { isGiven } from "../../args/Flags.ts"
-import { readTime } from "../../args/Time.ts"
+import { readTime, readTimeAgo } from "../../args/Time.ts"
 
 const FLAGS = ["to-earliest", "to-latest", "to-offset", "shift-by", "to-datetime", "copy-from"] as const
 
@@ -32,9 +32,11 @@ export function resetTargetOf(parsed: Parsed): ChangeOf<"resetGroup">["to"] {
       // The plan fills them in.
       return { offsets: [] }
     case "to-datetime": {
-      const timestampMs = readTime(text.trim(), "--to-datetime")
+      const timestampMs = readTimeAgo(text.trim(), "--to-datetime") ?? readTime(text.trim(), "--to-datetime")
       if (timestampMs === undefined) {
-        throw usage(`--to-datetime must be an ISO 8601 time, such as 2026-11-27T20:00:00Z, but is "${text}".`)
+        throw usage(
+          `--to-datetime must be an ISO 8601 time, such as 2026-11-27T20:00:00Z, or a relative time, such as -1h, but is "${text}".`
+        )
       }
       return { timeMs: timestampMs }
     }

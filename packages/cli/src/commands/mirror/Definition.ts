@@ -39,9 +39,9 @@ const cutover: Command = {
     "all mirrored topics",
     {
       name: "idle",
-      value: "SECONDS",
-      doc: "How long the source's topics and groups must stay unchanged",
-      fallback: "2, or up to 60 if producers often pause"
+      value: "DURATION",
+      doc: "How long the source's topics and groups must stay unchanged. A number means seconds",
+      fallback: "2s, or up to 60s if producers often pause"
     },
     {
       name: "remove-stopped-members",

@@ -22,6 +22,7 @@ import { QueueSurvey } from "@chronik-effect/transfer/mirror/topics/QueueSurvey.
 import * as Effect from "effect/Effect"
 import type { Parsed } from "../../args/Command.ts"
 import { isSet } from "../../args/Flags.ts"
+import { readDuration } from "../../args/Time.ts"
 import { accessOf, clientConfigOf, passwordLogin } from "../../connect/ClientAccess.ts"
 import { CLUSTER } from "../../connect/ClientFlags.ts"
 import { bootstrapOf } from "../../connect/WithClient.ts"
@@ -44,17 +45,13 @@ import { BOTH_CLUSTERS } from "./SharedFlags.ts"
 
 const SOURCE_TOPIC = "topic that this user can see on the source"
 
-function quantity(
-  parsed: Parsed,
-  flag: string,
-  unit: "bytes" | "seconds",
-  min: number,
-  max: number
-): number | undefined {
+const IDLE = { unit: "seconds", minMs: 0, maxMs: 3_600_000 } as const
+
+function quantity(parsed: Parsed, flag: string, min: number, max: number): number | undefined {
   const text = parsed.flags.get(flag)?.[0]
   return text === undefined
     ? undefined
-    : readInt(toConfigUnit(`.${unit}`, text), `--${flag}`, min, max, `a number of ${unit}`)
+    : readInt(toConfigUnit(".bytes", text), `--${flag}`, min, max, "a number of bytes")
 }
 
 /** After npx, the program may not be on the path. */
@@ -115,7 +112,7 @@ const select = Effect.fnUntraced(function* (
 
 export function mirror(parsed: Parsed): Promise<number> {
   const [isJson, isDryRun, selection] = [isSet(parsed, "json"), isSet(parsed, "dry-run"), selectionOf(parsed)]
-  const bytesPerSecond = quantity(parsed, "throttle", "bytes", 1_024, 2 ** 40)
+  const bytesPerSecond = quantity(parsed, "throttle", 1_024, 2 ** 40)
   const output = new MirrorProgress(stderr)
   const cutoverCommand = command(`${programName()} mirror cutover`, connectionFlags(parsed))
   let [hasStarted, isCutOver] = [false, false]
@@ -195,7 +192,7 @@ function showCutover(parsed: Parsed, { topics, partitions, groups, emptiedGroups
 
 export async function cutOver(parsed: Parsed): Promise<number> {
   const selection = selectionOf(parsed)
-  const idleSeconds = quantity(parsed, "idle", "seconds", 0, 3_600)
+  const [idleMs] = parsed.flags.get("idle")?.map((text) => readDuration(text, "--idle", IDLE)) ?? []
   const { inform, warn } = new MirrorProgress(stderr)
   const program = Effect.fnUntraced(function* (source: KafkaClient, target: KafkaClient) {
     const { clusters, saved, names, targetNames } = yield* open(source, target, warn)
@@ -221,7 +218,7 @@ export async function cutOver(parsed: Parsed): Promise<number> {
     )
     if (mistakes.length > 0) return yield* Effect.fail(usage(mayBeHidden ? [...mistakes, LOCKED_OUT] : mistakes))
     const followers = yield* followersOf(parsed, mirror, clientConfigOf(parsed, "from-"), true)
-    const [idleMs, removesMembers] = [idleSeconds && 1_000 * idleSeconds, isSet(parsed, "remove-stopped-members")]
+    const removesMembers = isSet(parsed, "remove-stopped-members")
     const options = { followers, queues, idleMs, removesMembers, inform }
     if (isSet(parsed, "dry-run")) return void showCutover(parsed, yield* checkCutover(mirror, options))
     return yield* cutover(mirror, options).pipe(

@@ -33,9 +33,9 @@ export const transaction: Command = {
       flags: [
         {
           name: "older-than",
-          value: "MINUTES",
-          doc: "Check only transactions that have been idle for this long",
-          fallback: "15"
+          value: "DURATION",
+          doc: "Check only transactions that have been idle for this long. A number means minutes",
+          fallback: "15m"
         },
         JSON_OUTPUT,
         ...CLUSTER

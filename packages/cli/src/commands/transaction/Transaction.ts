@@ -11,12 +11,14 @@ import * as TransactionAdmin from "@chronik-effect/client/admin/TransactionAdmin
 import { seesWhole } from "@chronik-effect/client/admin/Visibility.ts"
 import { command } from "@chronik-effect/core/text/Command.ts"
 import { plural } from "@chronik-effect/core/text/Plural.ts"
+import { ageText } from "@chronik-effect/core/text/Units.ts"
 import { abortTransaction } from "@chronik-effect/plans/kinds/AbortTransaction.ts"
 import { readInt } from "@chronik-effect/platform/input/Values.ts"
 import { print, warn } from "@chronik-effect/platform/terminal/Output.ts"
 import * as Effect from "effect/Effect"
 import type { Parsed } from "../../args/Command.ts"
 import { isSet } from "../../args/Flags.ts"
+import { readDuration } from "../../args/Time.ts"
 import { runChange } from "../../connect/Confirm.ts"
 import { textIfEmpty } from "../../connect/EmptyList.ts"
 import { withClient } from "../../connect/WithClient.ts"
@@ -61,16 +63,12 @@ export async function describe(parsed: Parsed): Promise<number> {
 }
 
 export async function findHanging(parsed: Parsed): Promise<number> {
-  const minutes = readInt(
-    parsed.flags.get("older-than")?.[0] ?? "15",
-    "--older-than",
-    0,
-    1_000_000,
-    "a number of minutes"
-  )
+  const text = parsed.flags.get("older-than")?.[0] ?? "15m"
+  const ageMs = readDuration(text, "--older-than", { unit: "minutes", minMs: 0, maxMs: 1_000_000 * MINUTE_MS })
+  const age = ageMs % MINUTE_MS === 0 ? plural(ageMs / MINUTE_MS, "minute") : ageText(ageMs)
   const [hanging, findings, seesTopics, seesIds] = await withClient(parsed, (client) =>
     Effect.all([
-      TransactionAdmin.findHanging(client, minutes * MINUTE_MS),
+      TransactionAdmin.findHanging(client, ageMs),
       visibleCoordinatorFindings(client, "transactions"),
       seesWhole(client, "topics"),
       seesWhole(client, "transactions")
@@ -88,7 +86,7 @@ export async function findHanging(parsed: Parsed): Promise<number> {
       "The transactions of an unavailable coordinator only seem to hang."
     )
   if (isSet(parsed, "json")) print(JSON.stringify(hanging))
-  else if (hanging.length === 0) print(`No transaction has been hanging for ${plural(minutes, "minute")} or longer.`)
+  else if (hanging.length === 0) print(`No transaction has been hanging for ${age} or longer.`)
   else {
     print("These hanging transactions block read_committed consumers. To abort them, run:")
     for (const { topic, partition, producer } of hanging) {

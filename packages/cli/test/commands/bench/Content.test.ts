@@ -95,7 +95,7 @@ describe("readPlan", () => {
     [["--batch-size", "1000000", "--record-size", "1000"], "exceeds the request size limit"],
     [["--key", "fixed:"], "none, sequence, random"],
     [["--idempotent", "--acks", "1"], "--idempotent requires --acks all"],
-    [["--duration", "0"], "seconds from 0.1"],
+    [["--duration", "0"], "a duration from 100ms"],
     [["--compression", "lz5"], 'Did you mean "lz4"?']
   ])("%j is rejected", (flags, message) => {
     expect(() => planOf(...flags)).toThrow(message)
