@@ -1,7 +1,6 @@
 /** The readers of a tiered log other than Fetch: searches by time, share groups, the console and the metrics. */
 
 import { Prng } from "@chronik-effect/core/base/Prng.ts"
-import { TopicLag } from "@chronik-effect/core/group/TopicLags.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { ListOffsetsApi } from "@chronik-effect/core/protocol/messages/02_ListOffsets.ts"
 import { buildBatch } from "@chronik-effect/core/record/BatchBuilder.ts"
@@ -13,6 +12,7 @@ import { recordHandlers, streamLimit } from "@chronik-effect/server/admin/handle
 import { lagTimeMetrics } from "@chronik-effect/server/admin/metrics/LagTimeMetrics.ts"
 import { KafkaListener } from "@chronik-effect/server/network/KafkaListener.ts"
 import { MetricPage } from "@chronik-effect/server/observe/MetricPage.ts"
+import { GroupReport } from "@chronik-effect/server/progress/GroupReport.ts"
 import { TieredLogs } from "@chronik-effect/server/replication/TieredLogs.ts"
 import { ShareGroups } from "@chronik-effect/server/share/ShareGroups.ts"
 import { Context, Effect, Latch, Stream } from "effect"
@@ -257,15 +257,18 @@ test("a scrape measures the lag in local records while the store hangs, and late
   await using node = await setUp()
   await node.offload(1)
   await node.write(node.topic, "local", { timestamp: 2 })
-  const groups = [0, 0, 0, 0, 0, 1].map((offset, i) => {
-    const sums = new TopicLag(`g${i}`, "orders")
-    sums.offsets.push({ partition: 0, offset })
-    const survey = { sums, omitted: 0, causes: [] }
-    return { group: sums.group, topic: sums.topic, activity: "members" as const, lag: 1, unknown: 0, survey }
-  })
+  const { timed } = new GroupReport(0)
+  for (const [i, offset] of [0, 0, 0, 0, 0, 1].entries())
+    timed.members.add({
+      group: `g${i}`,
+      topic: "orders",
+      activity: "members",
+      lag: 1,
+      offsets: [{ partition: 0, offset }]
+    })
   const measured = async () => {
     const page = new MetricPage()
-    await Effect.runPromiseWith(node.services)(lagTimeMetrics(page, groups, ""))
+    await Effect.runPromiseWith(node.services)(lagTimeMetrics(page, timed))
     return page.text().match(/g\d/g)
   }
   const { release } = node.hold()

@@ -80,9 +80,10 @@ function metricsIn(file: ReadonlyArray<Node>): ReadonlyArray<DeclaredMetric> {
 }
 
 export const declaredMetrics = (): ReadonlyArray<DeclaredMetric> => {
-  const files = listFiles("packages/server/src/admin/metrics").map((path) =>
-    // The walk reads all kinds of node through one loose type, instead of the parser's union.
-    nodesOf(parseAst(read(path), { lang: "ts" }) as unknown as Node)
+  const files = [...listFiles("packages/server/src/admin/metrics"), "packages/server/src/progress/GroupPairs.ts"].map(
+    (path) =>
+      // The walk reads all kinds of node through one loose type, instead of the parser's union.
+      nodesOf(parseAst(read(path), { lang: "ts" }) as unknown as Node)
   )
   const shared = files.flatMap(exportsOf)
   return files.flatMap((file) => metricsIn([...shared, ...file])).sort((a, b) => (a.name < b.name ? -1 : 1))

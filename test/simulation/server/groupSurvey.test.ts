@@ -25,11 +25,12 @@ const surveyAt = (scene: Scene, node: number, partitions: ReadonlyArray<number>)
   const standings = partitions.map((partition) => ({ ...standing, partition }))
   const group = { groupId: "g", groupState: "Empty", groupType: "classic", members: 0, standings }
   const { process, services } = scene.cluster.node(node)
-  const survey = Effect.flatMap(makeGroupSurvey, (run) => run([group], "local")).pipe(
-    Effect.provideContext(services as Context.Context<Effect.Services<typeof makeGroupSurvey>>)
-  )
-  return Effect.runSync(scene.ended("the survey", scene.start(survey, scene.cluster.clientIn(process!))))[0]!
-    .topics![0]!
+  const found: Array<TopicSurvey> = []
+  const survey = Effect.flatMap(makeGroupSurvey, (run) =>
+    run("local")([group], ({ topics }) => found.push(...topics!))
+  ).pipe(Effect.provideContext(services as Context.Context<Effect.Services<typeof makeGroupSurvey>>))
+  Effect.runSync(scene.ended("the survey", scene.start(survey, scene.cluster.clientIn(process!))))
+  return found[0]!
 }
 
 it("counts the partitions that have records but no commit, whatever the group has committed in empty ones", () =>

@@ -1,6 +1,6 @@
 /** The list of consumer groups with their lag, for the whole cluster or for one topic. */
 
-import { lagText } from "@chronik-effect/core/model/Lag.ts"
+import { lagText, MEASURED_GROUPS_MAX } from "@chronik-effect/core/model/Lag.ts"
 import { useState } from "preact/hooks"
 import type { Success } from "../api/Calls.ts"
 import { useCall } from "../api/Hooks.ts"
@@ -24,6 +24,13 @@ export const GroupsPage = () => (
   </>
 )
 
+const Unsorted = ({ leftOut }: { readonly leftOut: number }) => (
+  <p class="warn">
+    The order covers only the first {count(MEASURED_GROUPS_MAX)} groups by name, and leaves out {count(leftOut)}. Search
+    to narrow the list.
+  </p>
+)
+
 export function GroupList({ topic }: { readonly topic?: string }) {
   const [search, setSearch] = useState("")
   const [limit, setLimit] = useState(PAGE_SIZE)
@@ -39,7 +46,9 @@ export function GroupList({ topic }: { readonly topic?: string }) {
   })
   // Lag takes longer to compute, so it is loaded by a separate call.
   const measured = useCall("Groups", { ...asked, limit: order.by ? ALL_ROWS : limit, lag: true }, POLL_MS)
-  const figures = measured.value && { rows: measured.value.groups, leftOut: measured.value.leftOut }
+  const isCut =
+    order.by !== undefined && (measured.value?.leftOut ?? 0) > 0 && measured.value!.groups.length >= MEASURED_GROUPS_MAX
+  const figures = measured.value && { rows: measured.value.groups, leftOut: isCut ? 0 : measured.value.leftOut }
   const rows = value && measuredRows(order, value.groups, figures, ({ group }) => group)
   const visible = useVisible(topic === undefined ? "group-ids" : "groups")
   const none =
@@ -56,6 +65,7 @@ export function GroupList({ topic }: { readonly topic?: string }) {
       {figures?.rows.some(({ isLagPartial, lagMax }) => isLagPartial && lagMax === undefined) && (
         <p class="warn">A lag that is unknown or has ≥ leaves out partitions. The group's page says why.</p>
       )}
+      {isCut && <Unsorted leftOut={measured.value!.leftOut} />}
       <Findings findings={value?.findings} />
       {value?.groups.length === 0 && value.findings === undefined && (
         <Empty>{search === "" ? none : `No group${visible} has “${search}” in its name.`}</Empty>

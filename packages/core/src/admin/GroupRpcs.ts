@@ -89,6 +89,7 @@ export const Groups = Rpc.make("Groups", {
     search: Schema.optional(Schema.String),
     /** Default: 100. The result's `leftOut` counts the matches beyond the limit. */
     limit: Schema.optional(Schema.Int),
+    /** Adds each group's lag and diagnosis, and limits the page to 5,000 groups. */
     lag: Schema.optional(Schema.Boolean),
     /** Lists only the groups that have committed an offset or are assigned a partition in this topic. */
     topic: Schema.optional(Schema.String)

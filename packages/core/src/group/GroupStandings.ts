@@ -101,14 +101,46 @@ export function groupStanding(machine: GroupMachine, groupId: string): GroupStan
   return { groupId, groupState, groupType, members: group?.members.size ?? 0, standings }
 }
 
-/** Views one group per step. A group that is deleted and created again meanwhile has only one result. */
-export function* groupStandings(machine: GroupMachine): Work<ReadonlyArray<GroupStanding>> {
-  const results = new Map<string, GroupStanding>()
-  const view = (groupId: string): void => {
-    const standing = results.get(groupId) ?? groupStanding(machine, groupId)
-    if (standing !== undefined) results.set(groupId, standing)
+export interface SurveyOrder {
+  readonly withMembers: ReadonlyArray<string>
+  /** It includes the groups of which only tenures remain. */
+  readonly others: ReadonlyArray<string>
+}
+
+/** Lists one group per step. A group that is deleted and created again meanwhile is listed only once. */
+export function* surveyOrder(machine: GroupMachine): Work<SurveyOrder> {
+  const [withMembers, others] = [new Set<string>(), new Set<string>()]
+  const list = (groupId: string): void => {
+    if (withMembers.has(groupId) || others.has(groupId)) return
+    const group = machine.groups.get(groupId)?.group ?? machine.shares.groups.get(groupId)
+    ;(group?.members.size ? withMembers : others).add(groupId)
   }
-  yield* visiting(machine.groupIds(), view)
-  yield* visiting(machine.tenures.departedIds(), view)
-  return [...results.values()]
+  yield* visiting(machine.groupIds(), list)
+  yield* visiting(machine.tenures.departedIds(), list)
+  return { withMembers: [...withMembers], others: [...others] }
+}
+
+/** A slice ends with the group that takes it to this many positions. A group itself counts as `GROUP_WEIGHT`. */
+const SLICE_POSITIONS = 5_000
+const GROUP_WEIGHT = 4
+
+export class StandingSlice {
+  readonly groups: Array<GroupStanding> = []
+  #weight = 0
+
+  get isFull(): boolean {
+    return this.#weight >= SLICE_POSITIONS
+  }
+
+  /** Views one group per step, from `from` on, until the slice is full. Returns where to continue. */
+  *fill(machine: GroupMachine, groupIds: ReadonlyArray<string>, from: number): Work<{ readonly next: number }> {
+    let next = from
+    while (next < groupIds.length && !this.isFull) {
+      const group = groupStanding(machine, groupIds[next++]!)
+      if (group !== undefined) this.groups.push(group)
+      this.#weight += GROUP_WEIGHT + (group?.standings.length ?? 0)
+      yield
+    }
+    return { next }
+  }
 }

@@ -74,6 +74,9 @@ export type LagReason =
   | (InPartitions<"unread-records-deleted"> & { readonly records: number })
   | (InPartitions<"unfinished-records-deleted"> & { readonly records: number })
 
+/** The admin API measures the lag of at most this many groups per call. */
+export const MEASURED_GROUPS_MAX = 5_000
+
 const NAMED_MAX = 5
 
 /** Lists the first names of partitions, and counts the others. */

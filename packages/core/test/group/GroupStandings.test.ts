@@ -1,7 +1,7 @@
 import { expect, it } from "vitest"
 import { atOnce } from "../../src/base/Work.ts"
 import { GroupMachine } from "../../src/group/GroupMachine.ts"
-import { groupStanding, groupStandings } from "../../src/group/GroupStandings.ts"
+import { groupStanding, StandingSlice, surveyOrder } from "../../src/group/GroupStandings.ts"
 import type { GroupCommand } from "../../src/group/model/Commands.ts"
 import { defaultConsumerEnvironment } from "../../src/group/state/ConsumerEnvironment.ts"
 import type { Moment } from "../../src/model/Moment.ts"
@@ -119,7 +119,9 @@ it("a member's partitions have standings without a commit, also after it has lef
 it("lists each group once, and a group of which only tenures remain as dead", () => {
   const { machine } = new Coordinator().consume(0).consume(-1).commit("t", 1, "committed")
   for (const assigned of [new Map([["u", new Set([0])]]), new Map()]) machine.tenures.observe("gone", assigned, 1)
-  expect(atOnce(groupStandings(machine)).toSorted((a, b) => a.groupId.localeCompare(b.groupId))).toMatchObject([
+  const [{ withMembers, others }, slice] = [atOnce(surveyOrder(machine)), new StandingSlice()]
+  expect(atOnce(slice.fill(machine, [...withMembers, ...others, "deleted"], 0))).toEqual({ next: 4 })
+  expect(slice.groups.toSorted((a, b) => a.groupId.localeCompare(b.groupId))).toMatchObject([
     { groupId: "committed" },
     { groupId: "g" },
     {
@@ -165,4 +167,12 @@ it("a share group that was just loaded has neither moves nor tenures", () => {
   expect(groupStanding(machine, "g")!.standings[0]).toMatchObject({ committed: 4, moves: undefined, tenure: undefined })
   machine.tenures.observe("g", new Map([["u", new Set([0])]]), 1)
   expect(groupStanding(machine, "g")!.standings[0]).toMatchObject({ topic: "t", tenure: undefined })
+})
+
+it("puts groups with members first, and ends a slice at 5,000 positions", () => {
+  const { machine } = new Coordinator().commit("t", 1, "committed").consume(0)
+  expect(atOnce(surveyOrder(machine))).toEqual({ withMembers: ["g"], others: ["committed"] })
+  const slice = new StandingSlice()
+  expect(atOnce(slice.fill(machine, Array(2_000).fill("committed"), 10))).toEqual({ next: 1_010 })
+  expect([slice.isFull, slice.groups.length]).toEqual([true, 1_000])
 })

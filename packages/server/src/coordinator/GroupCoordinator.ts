@@ -10,7 +10,12 @@ import { uuidFromBytes } from "@chronik-effect/core/base/Uuid.ts"
 import type { BrokerConfig } from "@chronik-effect/core/config/BrokerConfig.ts"
 import type { ConsumerGroupDescription } from "@chronik-effect/core/group/consumer/ConsumerViews.ts"
 import { GroupMachine } from "@chronik-effect/core/group/GroupMachine.ts"
-import { type GroupStanding, groupStanding, groupStandings } from "@chronik-effect/core/group/GroupStandings.ts"
+import {
+  type GroupStanding,
+  groupStanding,
+  StandingSlice,
+  surveyOrder
+} from "@chronik-effect/core/group/GroupStandings.ts"
 import {
   describeConsumerGroup,
   describeGroup,
@@ -80,6 +85,8 @@ export interface OffsetReader {
   readonly memberEpoch: number
 }
 
+type VisitStandings = (groups: ReadonlyArray<GroupStanding>) => Effect.Effect<void>
+
 export class GroupCoordinator extends Context.Service<
   GroupCoordinator,
   {
@@ -110,8 +117,11 @@ export class GroupCoordinator extends Context.Service<
       types: ReadonlyArray<string>
     ) => Effect.Effect<ReadResult<ReadonlyArray<GroupListing>>>
     readonly standing: (groupId: string) => Effect.Effect<ReadResult<GroupStanding | undefined>>
-    /** Returns this node's groups. `isPartial` says that those of a `__consumer_offsets` partition cannot be read. */
-    readonly standings: Effect.Effect<{ readonly groups: ReadonlyArray<GroupStanding>; readonly isPartial: boolean }>
+    /**
+     * Passes this node's groups to `visit`, one slice at a time, and those with members first. `isPartial` says that
+     * those of a `__consumer_offsets` partition could not be read.
+     */
+    readonly visitStandings: (visit: VisitStandings) => Effect.Effect<{ readonly isPartial: boolean }>
     /**
      * Returns the committed offsets for `topics`, or for all topics if it is null. A consumer group member identifies
      * itself in `reader`.
@@ -265,7 +275,7 @@ const make = Effect.gen(function* () {
     leaderOf: runtime.leaderOf,
     list: (states, types) => Effect.suspend(() => listAll(runtime.servingShards(), states, types)),
     standing: (groupId) => read(groupId, (machine) => groupStanding(machine, groupId)),
-    standings: Effect.suspend(() => standingsIn(runtime.shards())),
+    visitStandings: (visit) => Effect.suspend(() => visitStandings(runtime.shards(), visit)),
     fetchOffsets: (groupId, topics, requireStable, reader = NO_MEMBER) =>
       Effect.map(
         read(groupId, (machine) => {
@@ -318,14 +328,26 @@ const listAll = Effect.fnUntraced(function* (
   return { errorCode, value: groups } as ReadResult<ReadonlyArray<GroupListing>>
 })
 
-const standingsIn = (shards: ReadonlyArray<Shard>): GroupCoordinator["Service"]["standings"] =>
-  Effect.map(
-    Effect.forEach(shards, (shard) => shard.scan(groupStandings), { concurrency: "unbounded" }),
-    (parts) => ({
-      groups: ([] as ReadonlyArray<GroupStanding>).concat(...parts.filter((part) => typeof part !== "number")),
-      isPartial: parts.some((part) => typeof part === "number")
-    })
-  )
+const visitStandings = Effect.fnUntraced(function* (shards: ReadonlyArray<Shard>, visit: VisitStandings) {
+  const orders = yield* Effect.forEach(shards, (shard) => shard.scan(surveyOrder), { concurrency: "unbounded" })
+  let isPartial = orders.some((order) => typeof order === "number")
+  let slice = new StandingSlice()
+  for (const kind of ["withMembers", "others"] as const) {
+    for (const [at, order] of orders.entries()) {
+      const groupIds = typeof order === "number" ? [] : order[kind]
+      for (let from = 0; from < groupIds.length; ) {
+        const filled = yield* shards[at]!.scan((machine) => slice.fill(machine, groupIds, from))
+        isPartial ||= typeof filled === "number"
+        from = typeof filled === "number" ? groupIds.length : filled.next
+        if (!slice.isFull) continue
+        yield* visit(slice.groups)
+        slice = new StandingSlice()
+      }
+    }
+  }
+  yield* visit(slice.groups)
+  return { isPartial }
+})
 
 const NO_MEMBER: OffsetReader = { memberId: null, memberEpoch: -1 }
 

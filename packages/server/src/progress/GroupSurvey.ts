@@ -1,8 +1,9 @@
 /**
  * Gives each partition of this node's groups its lag and its state, for the metrics and for DescribeGroupStates.
  *
- * **Bounds** A partition with an in-sync replica on this node needs no request, unless the group has not committed
- * there. The other partitions take one request per leader and 2,000 partitions, and a survey waits only briefly.
+ * **Bounds** A survey holds one slice of the groups at a time. Its limits on requests and on waiting count for all
+ * slices together. A partition with an in-sync replica on this node needs no request, unless the group has not
+ * committed there. The other partitions of a slice take one request per leader and 2,000 partitions.
  */
 
 import type { Place } from "@chronik-effect/client/connection/Leaders.ts"
@@ -15,7 +16,7 @@ import type { MetadataImage, PartitionImage } from "@chronik-effect/core/metadat
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { type LogFacts, PAUSE_MS } from "@chronik-effect/core/model/PartitionState.ts"
 import { forEachInSlices, inSlices, pace } from "@chronik-effect/platform/runtime/Slices.ts"
-import { Clock, Effect } from "effect"
+import { Clock, Duration, Effect } from "effect"
 import { NodeConfig } from "../config/NodeConfig.ts"
 import { MetadataStore } from "../metadata/MetadataStore.ts"
 import type { ClusterPeers } from "../peer/PeerRpc.ts"
@@ -23,11 +24,13 @@ import type { Partition } from "../replication/Partition.ts"
 import { Partitions } from "../replication/Partitions.ts"
 import { ShareGroups } from "../share/ShareGroups.ts"
 import { type SharePartitionProgress, sharePosition } from "../share/ShareProgress.ts"
-import { type BacklogQuery, backlogIn, searchBacklogs } from "./Backlogs.ts"
+import { type BacklogQuery, backlogIn, SEARCH_TIMEOUT_MS, searchBacklogs } from "./Backlogs.ts"
 import { shareCauses } from "./ShareCauses.ts"
 
 const SHARE_CONCURRENCY = 64
 const SHARE_TIMEOUT_MS = 3_000
+/** Once a survey has waited this long for leaders, its further slices ask none. */
+const LEADERS_WAIT_MS = 3_000
 /** Beyond this many, a survey asks only once more for each log, and uses its offsets. Groups with members come first. */
 const REMOTE_MAX = 20_000
 
@@ -49,6 +52,8 @@ export interface GroupSurvey extends Omit<GroupStanding, "standings" | "share"> 
 
 /** `local` makes no request for a log. `exact` asks each leader, because a follower's offsets lag. */
 export type Depth = "local" | "full" | "exact"
+
+type Visit = (group: GroupSurvey) => void
 
 interface Draft {
   readonly group: GroupStanding
@@ -87,7 +92,21 @@ function settle(
   positions?.push(position)
 }
 
-const readShares = (shares: ShareGroups["Service"], drafts: ReadonlyArray<Draft>): Effect.Effect<unknown> => {
+/** Returns a function that runs work with the time that is left of `totalMs`, or skips it if none is left. */
+function allowance(totalMs: number): (work: (leftMs: number) => Effect.Effect<unknown>) => Effect.Effect<void> {
+  let leftMs = totalMs
+  return Effect.fnUntraced(function* (work) {
+    if (leftMs <= 0) return
+    const [took] = yield* Effect.timed(work(leftMs))
+    leftMs -= Duration.toMillis(took)
+  })
+}
+
+const readShares = (
+  shares: ShareGroups["Service"],
+  drafts: ReadonlyArray<Draft>,
+  timeoutMs: number
+): Effect.Effect<unknown> => {
   const all = drafts.filter(({ group }) => group.share !== undefined)
   // Abandoned groups must not use up the time.
   const liveFirst = all.filter(({ group }) => group.members > 0).concat(all.filter(({ group }) => group.members === 0))
@@ -97,7 +116,7 @@ const readShares = (shares: ShareGroups["Service"], drafts: ReadonlyArray<Draft>
     if (errorCode === ErrorCode.NONE) draft.shared = new Map(partitions.map((one) => [keyOf(one), one]))
   })
   const reads = Effect.forEach(liveFirst, read, { concurrency: SHARE_CONCURRENCY, discard: true })
-  return Effect.timeoutOption(reads, SHARE_TIMEOUT_MS)
+  return Effect.timeoutOption(reads, timeoutMs)
 }
 
 function* surveyOf(draft: Draft, logs: Logs, nowMs: number): Work<GroupSurvey> {
@@ -121,33 +140,31 @@ function* surveyOf(draft: Draft, logs: Logs, nowMs: number): Work<GroupSurvey> {
   return { groupId, groupState, groupType, members, topics: share && !draft.shared ? undefined : topics, positions }
 }
 
-function* surveysOf(drafts: ReadonlyArray<Draft>, logs: Logs, nowMs: number): Work<Array<GroupSurvey>> {
-  const surveys: Array<GroupSurvey> = []
+function* visitEach(drafts: ReadonlyArray<Draft>, logs: Logs, nowMs: number, visit: Visit): Work<void> {
   for (const draft of drafts) {
-    surveys.push(yield* surveyOf(draft, logs, nowMs))
+    visit(yield* surveyOf(draft, logs, nowMs))
     yield
   }
-  return surveys
 }
 
 interface TopicLogs {
   readonly partitions: ReadonlyArray<PartitionImage>
-  /** The first query for each log on another node. */
-  readonly asked: Map<number, BacklogQuery>
+  /** For each log on another node that the survey has asked for, the last offsets. */
+  readonly asked: Map<number, LogFacts | undefined>
   filled?: ReadonlySet<number>
 }
 
 /** One survey's view of the logs. */
 class Logs {
-  readonly #image: MetadataImage
+  readonly #image: () => MetadataImage
   readonly #partitions: Partitions["Service"]
   readonly #nodeId: number
   /** A lookup in the image hashes the name, which is too costly for every position. */
   readonly #topics = new Map<string, TopicLogs>()
-  readonly remote: Array<BacklogQuery> = []
-  answers: ReadonlyMap<BacklogQuery, LogFacts | undefined> = new Map()
+  readonly #queries: Array<BacklogQuery> = []
+  #queriesLeft = REMOTE_MAX
 
-  constructor(image: MetadataImage, partitions: Partitions["Service"], nodeId: number) {
+  constructor(image: () => MetadataImage, partitions: Partitions["Service"], nodeId: number) {
     this.#image = image
     this.#partitions = partitions
     this.#nodeId = nodeId
@@ -155,7 +172,7 @@ class Logs {
 
   #of(topic: string): TopicLogs {
     if (!this.#topics.has(topic))
-      this.#topics.set(topic, { partitions: this.#image.topic(topic)?.partitions ?? [], asked: new Map() })
+      this.#topics.set(topic, { partitions: this.#image().topic(topic)?.partitions ?? [], asked: new Map() })
     return this.#topics.get(topic)!
   }
 
@@ -168,8 +185,17 @@ class Logs {
   ask(query: BacklogQuery): void {
     const { asked } = this.#of(query.topic)
     const isFirst = !asked.has(query.partition)
-    if (isFirst) asked.set(query.partition, query)
-    if (isFirst || this.remote.length < REMOTE_MAX) this.remote.push(query)
+    if (isFirst) asked.set(query.partition, undefined)
+    if (this.#queriesLeft-- > 0 || isFirst) this.#queries.push(query)
+  }
+
+  /** Returns the queries since the last call. */
+  takeQueries(): ReadonlyArray<BacklogQuery> {
+    return this.#queries.splice(0)
+  }
+
+  learn({ topic, partition }: Place, found: LogFacts | undefined): void {
+    if (found !== undefined) this.#of(topic).asked.set(partition, { ...found, history: undefined })
   }
 
   /** Asks for the offsets of the topic's logs that no query covers. */
@@ -185,9 +211,7 @@ class Logs {
   offsets(place: Place): LogFacts | undefined {
     const log = this.here(place)
     if (log) return { start: log.logStartOffset, stable: log.lastStableOffset, end: log.highWatermark }
-    const first = this.#of(place.topic).asked.get(place.partition)
-    const found = first && this.answers.get(first)
-    return found && { ...found, history: undefined }
+    return this.#of(place.topic).asked.get(place.partition)
   }
 
   /** Counts the partitions that may have records, but are not among a group's positions. */
@@ -208,48 +232,57 @@ export const makeGroupSurvey = Effect.gen(function* () {
   const { nodeId } = yield* NodeConfig
   const [metadata, partitions, shares] = [yield* MetadataStore, yield* Partitions, yield* ShareGroups]
   const context = yield* Effect.context<NodeConfig | ClusterPeers>()
-  const askLeaders = Effect.fnUntraced(function* (image: MetadataImage, queries: ReadonlyArray<BacklogQuery>) {
-    if (queries.length === 0) return new Map<BacklogQuery, LogFacts>()
-    // Imported lazily, because startup does not need the client.
-    const remote = yield* Effect.promise(() => import("./RemoteBacklogs.ts"))
-    return yield* Effect.provideContext(remote.askLeaders(image, queries), context)
-  })
-  return Effect.fnUntraced(function* (groups: ReadonlyArray<GroupStanding>, depth: Depth) {
-    const drafts: Array<Draft> = []
-    yield* forEachInSlices(groups, (group) =>
-      drafts.push({ group, sums: new Map(), positions: depth === "exact" ? [] : undefined })
-    )
-    yield* readShares(shares, drafts)
-    const [image, nowMs] = [metadata.image(), yield* Clock.currentTimeMillis]
-    const logs = new Logs(image, partitions, nodeId)
-    const [held, unheld]: [Array<Open>, Array<Open>] = [[], []]
-    const topics = new Set<string>()
-    for (const draft of drafts) {
-      if (draft.group.share && !draft.shared) continue
-      yield* forEachInSlices(draft.group.standings, (standing) => {
-        const query = queryOf(standing, depth, nowMs)
-        const log = logs.here(standing)
-        const found = log && backlogIn(log, query, nowMs)
-        // Only the leader sees all fetches.
-        const needsLeader = depth === "exact" || (query.offset < 0 && found?.start !== found?.end)
-        const usable = log?.leads || !needsLeader ? log : undefined
-        if (!draft.group.share) topics.add(standing.topic)
-        if (usable && found?.history) settle(draft, standing, found, nowMs)
-        else if (depth === "local") settle(draft, standing, logs.offsets(standing), nowMs)
-        else (standing.hasMember ? held : unheld).push({ draft, standing, query, log: usable })
-      })
-    }
-    const open = held.concat(unheld)
-    const unsearched: Array<readonly [Partition, BacklogQuery]> = []
-    yield* forEachInSlices(open, ({ log, query }) => (log ? unsearched.push([log, query]) : logs.ask(query)))
-    if (depth === "full") yield* forEachInSlices(topics, (topic) => logs.askTopic(topic))
-    const [answers] = yield* Effect.all([askLeaders(image, logs.remote), searchBacklogs(unsearched)], {
-      concurrency: 2
+  /** Starts a survey, and returns the function that takes its slices. */
+  return (depth: Depth): ((groups: ReadonlyArray<GroupStanding>, visit: Visit) => Effect.Effect<void>) => {
+    const logs = new Logs(metadata.image, partitions, nodeId)
+    const [forShares, forLeaders] = [allowance(SHARE_TIMEOUT_MS), allowance(LEADERS_WAIT_MS)]
+    const forSearches = allowance(SEARCH_TIMEOUT_MS)
+    const failed = new Set<number>()
+    const askLeaders = Effect.fnUntraced(function* () {
+      const queries = logs.takeQueries()
+      let answers: ReadonlyMap<BacklogQuery, LogFacts | undefined> = new Map()
+      if (queries.length === 0) return answers
+      // Imported lazily, because startup does not need the client.
+      const remote = yield* Effect.promise(() => import("./RemoteBacklogs.ts"))
+      const ask = Effect.provideContext(remote.askLeaders(metadata.image(), queries, failed), context)
+      yield* forLeaders(() => Effect.map(ask, (found) => (answers = found)))
+      yield* forEachInSlices(answers, ([query, found]) => logs.learn(query, found))
+      return answers
     })
-    logs.answers = answers
-    yield* forEachInSlices(open, ({ draft, standing, query, log }) =>
-      settle(draft, standing, log ? backlogIn(log, query, nowMs) : (answers.get(query) ?? logs.offsets(query)), nowMs)
-    )
-    return yield* inSlices(surveysOf(drafts, logs, nowMs))
-  })
+    return Effect.fnUntraced(function* (groups, visit) {
+      const drafts: Array<Draft> = []
+      yield* forEachInSlices(groups, (group) =>
+        drafts.push({ group, sums: new Map(), positions: depth === "exact" ? [] : undefined })
+      )
+      if (groups.some(({ share }) => share)) yield* forShares((leftMs) => readShares(shares, drafts, leftMs))
+      const nowMs = yield* Clock.currentTimeMillis
+      const [held, unheld]: [Array<Open>, Array<Open>] = [[], []]
+      const topics = new Set<string>()
+      for (const draft of drafts) {
+        if (draft.group.share && !draft.shared) continue
+        yield* forEachInSlices(draft.group.standings, (standing) => {
+          const query = queryOf(standing, depth, nowMs)
+          const log = logs.here(standing)
+          const found = log && backlogIn(log, query, nowMs)
+          // Only the leader sees all fetches.
+          const needsLeader = depth === "exact" || (query.offset < 0 && found?.start !== found?.end)
+          const usable = log?.leads || !needsLeader ? log : undefined
+          if (!draft.group.share) topics.add(standing.topic)
+          if (usable && found?.history) settle(draft, standing, found, nowMs)
+          else if (depth === "local") settle(draft, standing, logs.offsets(standing), nowMs)
+          else (standing.hasMember ? held : unheld).push({ draft, standing, query, log: usable })
+        })
+      }
+      const open = held.concat(unheld)
+      const unsearched: Array<readonly [Partition, BacklogQuery]> = []
+      yield* forEachInSlices(open, ({ log, query }) => (log ? unsearched.push([log, query]) : logs.ask(query)))
+      if (depth === "full") yield* forEachInSlices(topics, (topic) => logs.askTopic(topic))
+      const search = unsearched.length === 0 ? Effect.void : forSearches(() => searchBacklogs(unsearched))
+      const [answers] = yield* Effect.all([askLeaders(), search], { concurrency: 2 })
+      yield* forEachInSlices(open, ({ draft, standing, query, log }) => {
+        settle(draft, standing, log ? backlogIn(log, query, nowMs) : (answers.get(query) ?? logs.offsets(query)), nowMs)
+      })
+      yield* inSlices(visitEach(drafts, logs, nowMs, visit))
+    })
+  }
 })

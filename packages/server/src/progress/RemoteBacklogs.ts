@@ -41,15 +41,19 @@ const ask = Effect.fnUntraced(function* (connection: Connection, backlogs: Array
   return spans.map((span): LogFacts | undefined => (isError(span) ? undefined : span))
 })
 
-/** Leaves out each query whose leader fails, or takes too long. */
-export const askLeaders = Effect.fnUntraced(function* (image: MetadataImage, queries: ReadonlyArray<BacklogQuery>) {
+/** Leaves out each query whose leader fails, or takes too long. It adds such a leader to `failed`, and skips those. */
+export const askLeaders = Effect.fnUntraced(function* (
+  image: MetadataImage,
+  queries: ReadonlyArray<BacklogQuery>,
+  failed: Set<number> = new Set()
+) {
   const others = yield* makeNodeAccess()
   const found = new Map<BacklogQuery, LogFacts | undefined>()
   const leaderOf = ({ topic, partition }: BacklogQuery): number =>
     image.topic(topic)?.partitions[partition]?.leader ?? -1
   const askLeader = Effect.fnUntraced(function* (nodeId: number, led: ReadonlyArray<BacklogQuery>) {
     const endpoint = image.brokers.get(nodeId)?.endpoints[0]
-    if (endpoint === undefined) return
+    if (endpoint === undefined || failed.has(nodeId)) return
     const { host, port } = others.reach({ nodeId, host: endpoint.host, port: endpoint.port })
     const options = { ...others, bootstrap: `${host}:${port}`, clientId: METRICS_CLIENT_ID, timeoutMs: TIMEOUT_MS }
     const connection = yield* (yield* makeKafkaClient(options)).dedicated({ host, port })
@@ -64,6 +68,7 @@ export const askLeaders = Effect.fnUntraced(function* (image: MetadataImage, que
       askLeader(nodeId, led).pipe(
         Effect.timeout(TIMEOUT_MS),
         Effect.scoped,
+        Effect.tapError(() => Effect.sync(() => failed.add(nodeId))),
         Effect.catch((error) => Effect.logDebug(`Cannot ask node ${nodeId} for the state of groups.`, error))
       ),
     { concurrency: "unbounded", discard: true }

@@ -31,9 +31,11 @@ it.effect("loads, summarizes and sweeps a few groups per slice, in all shards to
     yield* withGroups(node, (_, groups) =>
       Effect.gen(function* () {
         expect((yield* groups.list([], [])).value).toHaveLength(GROUPS)
-        expect((yield* groups.standings).groups.filter(({ standings }) => standings[0]!.committed === 1)).toHaveLength(
-          GROUPS
+        const slices: Array<number> = []
+        const visited = yield* groups.visitStandings((slice) =>
+          Effect.sync(() => void slices.push(slice.filter(({ standings }) => standings[0]!.committed === 1).length))
         )
+        expect([visited.isPartial, slices.reduce((a, b) => a + b), Math.max(...slices)]).toEqual([false, GROUPS, 1_000])
         node.apply({ _tag: "DeleteTopic", topicId: TOPIC_ID })
         yield* until("all tombstones", () => done() === 3 * GROUPS)
       })

@@ -12,7 +12,8 @@ import { type Asked, NOW_MS, on, play, requestsOf, transportOf } from "../../../
 import { GroupCoordinator } from "../../src/coordinator/GroupCoordinator.ts"
 import * as DescribeGroupStates from "../../src/handlers/groups/DescribeGroupStates.ts"
 import { MetadataStore } from "../../src/metadata/MetadataStore.ts"
-import { type Depth, makeGroupSurvey } from "../../src/progress/GroupSurvey.ts"
+import { makeGroupReport } from "../../src/progress/GroupReport.ts"
+import { type Depth, type GroupSurvey, makeGroupSurvey } from "../../src/progress/GroupSurvey.ts"
 import { Partitions } from "../../src/replication/Partitions.ts"
 import { ShareGroups } from "../../src/share/ShareGroups.ts"
 import { imageOf, layerPeers, type Placement } from "./SurveyedNode.ts"
@@ -68,6 +69,8 @@ interface Scene {
   /** The partitions of the topic t. */
   readonly kinds: ReadonlyArray<Kind>
   readonly groups: ReadonlyArray<GroupStanding>
+  /** Further slices. */
+  readonly later?: ReadonlyArray<ReadonlyArray<GroupStanding>>
   readonly depth: Depth
   readonly progress?: ShareGroups["Service"]["progress"]
 }
@@ -84,10 +87,20 @@ const onNode = <A, E, R>(work: Effect.Effect<A, E, R>, { kinds, progress }: Scen
 
 const surveyOf = (scene: Scene, connect: Connect) =>
   onNode(
-    Effect.flatMap(makeGroupSurvey, (survey) => survey(scene.groups, scene.depth)),
+    Effect.gen(function* () {
+      const [survey, surveys] = [(yield* makeGroupSurvey)(scene.depth), [] as Array<GroupSurvey>]
+      for (const slice of [scene.groups, ...(scene.later ?? [])]) yield* survey(slice, (one) => surveys.push(one))
+      return surveys
+    }),
     scene,
     connect
   )
+
+const coordinatorOf = (groups: ReadonlyArray<GroupStanding>): GroupCoordinator["Service"] => {
+  const visitStandings: GroupCoordinator["Service"]["visitStandings"] = (visit) =>
+    Effect.as(visit(groups), { isPartial: false })
+  return { visitStandings } as GroupCoordinator["Service"]
+}
 
 /** The clock stands still, so no leader is too slow. */
 const surveyed = Effect.fnUntraced(function* (scene: Scene) {
@@ -173,13 +186,16 @@ describe("a consumer group", () => {
     })
   )
 
-  it.effect("sends at most 20,000 queries, and takes the offsets for the other positions from those", () =>
-    Effect.gen(function* () {
-      const group = groupOf("g", {})
-      const groups = [{ ...group, standings: Array(20_001).fill(group.standings[0]) }]
-      const { topic, queries } = yield* surveyed({ kinds: ["lagging"], groups, depth: "full" })
-      expect([queries.length, topic!.sums.unknown, topic!.sums.lag]).toEqual([20_000, 0, 16 * 20_001])
-    })
+  it.effect(
+    "sends at most 20,000 queries for all slices, and takes the offsets for the other positions from those",
+    () =>
+      Effect.gen(function* () {
+        const group = groupOf("g", {})
+        const groups = [{ ...group, standings: Array(15_000).fill(group.standings[0]) }]
+        const { surveys, queries } = yield* surveyed({ kinds: ["lagging"], groups, later: [groups], depth: "full" })
+        const topic = surveys[1]!.topics![0]
+        expect([queries.length, topic!.sums.unknown, topic!.sums.lag]).toEqual([20_000, 0, 16 * 15_000])
+      })
   )
 
   it.effect.each<[Depth, number, boolean]>([
@@ -272,13 +288,33 @@ describe("a share group", () => {
     const report = Effect.flatMap(
       DescribeGroupStates.make,
       ({ handle }): Effect.Effect<unknown> => handle({ groupId: null })
-    ).pipe(
-      Effect.provideService(GroupCoordinator, { standings: Effect.succeed({ groups, isPartial: false }) } as never)
-    )
+    ).pipe(Effect.provideService(GroupCoordinator, coordinatorOf(groups)))
     const { result } = play([], (_, connect) =>
       onNode(report, { kinds: ["led"], groups, depth: "full", progress }, connect)
     )
     expect(result).toMatchObject({ isPartial })
+  })
+
+  it("uses up the time once for all slices", () => {
+    const later = [[shareOf("slow2")], [shareOf("g")]]
+    const { result, seconds } = play([], (_, connect) =>
+      surveyOf({ kinds: ["led"], groups: [shareOf("slow1")], later, depth: "full", progress }, connect)
+    )
+    expect([result.map(({ topics }) => topics), seconds]).toEqual([[undefined, undefined, undefined], 3])
+  })
+
+  it("is read once for callers that overlap, even if the first gives up, and again for a later one", () => {
+    const read = vi.fn((groupId: string) => Effect.delay(progress(groupId), 1_000))
+    const groups = [shareOf("g")]
+    const callers = Effect.gen(function* () {
+      const report = (yield* makeGroupReport)("full")
+      const [, a, b] = yield* Effect.all([Effect.timeoutOption(report, 500), report, report], { concurrency: 3 })
+      return [a === b, b === (yield* report)]
+    }).pipe(Effect.provideService(GroupCoordinator, coordinatorOf(groups)))
+    const { result } = play([], (_, connect) =>
+      onNode(callers, { kinds: ["led"], groups, depth: "full", progress: read }, connect)
+    )
+    expect([result, read.mock.calls.length]).toEqual([[true, false], 3])
   })
 
   it("with members comes before abandoned ones that use up the time", () => {

@@ -11,12 +11,18 @@ import { deleteGroupAndRetries } from "@chronik-effect/client/letters/GroupDelet
 import type { Input } from "@chronik-effect/core/admin/AdminRpcs.ts"
 import { type Deliveries, sumDeliveries } from "@chronik-effect/core/admin/Deliveries.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
-import { type GroupProgress, type LagPosition, type LagTotal, totalLag } from "@chronik-effect/core/model/Lag.ts"
+import {
+  type GroupProgress,
+  type LagPosition,
+  type LagTotal,
+  MEASURED_GROUPS_MAX,
+  totalLag
+} from "@chronik-effect/core/model/Lag.ts"
 import { byConcern, type Diagnosis } from "@chronik-effect/core/model/StateTexts.ts"
 import { onGroup, onTopic } from "@chronik-effect/core/security/Denial.ts"
 import { deleteOffsets } from "@chronik-effect/plans/kinds/GroupKinds.ts"
 import { movesOf, resetGroup } from "@chronik-effect/plans/kinds/ResetKind.ts"
-import { Effect } from "effect"
+import { Clock, Effect, Semaphore } from "effect"
 import type { ShareGroups } from "../../share/ShareGroups.ts"
 import { sharePosition } from "../../share/ShareProgress.ts"
 import { type InternalClient, pageOf } from "../caller/InternalClient.ts"
@@ -29,6 +35,9 @@ import { consumersOf } from "./TopicUsage.ts"
 const CONCURRENCY = 4
 /** The offset that Kafka's protocol uses for an unknown offset. */
 const UNKNOWN_OFFSET = -1
+const ROUND = { first: 20, groupsMax: 100, positions: 5_000 }
+/** The groups that a page reaches after this long get their lag, but no diagnosis. */
+const STATES_MS = 5_000
 const LAG_LIMITS = { readsPerLeader: 500, timeoutMs: 2_000 }
 
 interface Sources {
@@ -38,6 +47,12 @@ interface Sources {
   readonly allows: Allows
   readonly node: object
 }
+
+const summaryOf = ({ groupId, groupType, groupState }: GroupAdmin.GroupListing) => ({
+  group: groupId,
+  type: groupType,
+  state: groupState
+})
 
 const visibleTo =
   ({ allows }: Sources) =>
@@ -131,44 +146,83 @@ const details = Effect.fnUntraced(function* (client: KafkaClient, sources: Sourc
   }
 })
 
-/** The handlers of a node's users share what they have read. `withLagTimes` checks each user's permission. */
-const lagTimes = new WeakMap<object, LagTimes>()
+/** Returns the summaries of some groups with their lag, and the number of their positions. */
+const measure = Effect.fnUntraced(function* (
+  kafka: InternalClient,
+  sources: Sources,
+  round: ReadonlyArray<GroupAdmin.GroupListing>,
+  { topic, asksStates }: { readonly topic: string | undefined; readonly asksStates: boolean }
+) {
+  // A user who may describe the cluster sees the names of all groups, but not their offsets.
+  const readable = new Set(round.filter(({ groupId }) => sources.allows(onGroup("DESCRIBE", groupId))))
+  const idsOf = (matches: (group: GroupAdmin.GroupListing) => boolean): Array<string> =>
+    [...readable].filter(matches).map(({ groupId }) => groupId)
+  const told = yield* kafka.request((client) =>
+    statesOfGroups(
+      client,
+      idsOf(() => asksStates)
+    )
+  )
+  const empty = new Set(idsOf(({ groupState }) => groupState === "Empty"))
+  const scope = { topic, empty, told, isVisible: visibleTo(sources) }
+  const consumers = idsOf(({ groupType }) => groupType !== "share")
+  const lags = yield* sources.unrestricted.request((client) => groupLags(client, consumers, scope))
+  const summaries = yield* Effect.forEach(
+    round,
+    (group) => {
+      const own = told.get(group.groupId)?.filter((one) => topic === undefined || one.topic === topic) ?? []
+      const withTotal = <T extends LagTotal>(total?: T) => ({ ...summaryOf(group), ...total, ...worstOf(own, total) })
+      return group.groupType === "share" && readable.has(group)
+        ? Effect.map(shareTotals(kafka, sources, group.groupId, topic), withTotal)
+        : Effect.succeed(withTotal(lags.get(group.groupId)))
+    },
+    { concurrency: CONCURRENCY }
+  )
+  return { summaries, positions: [...told.values()].reduce((sum, { length }) => sum + length, 0) }
+})
+
+/** Holds the positions of one round at a time. The size of its groups decides how many the next round takes. */
+const measureAll = Effect.fnUntraced(function* (
+  kafka: InternalClient,
+  sources: Sources,
+  page: ReadonlyArray<GroupAdmin.GroupListing>,
+  topic: string | undefined
+) {
+  const statesEndMs = (yield* Clock.currentTimeMillis) + STATES_MS
+  const groups: Array<Effect.Success<ReturnType<typeof measure>>["summaries"][number]> = []
+  for (let size = ROUND.first; groups.length < page.length; ) {
+    const asksStates = (yield* Clock.currentTimeMillis) < statesEndMs
+    const round = page.slice(groups.length, groups.length + size)
+    const { summaries, positions } = yield* measure(kafka, sources, round, { topic, asksStates })
+    groups.push(...summaries)
+    if (positions > 0) size = Math.min(ROUND.groupsMax, Math.ceil((size * ROUND.positions) / positions))
+  }
+  return groups
+})
+
+/**
+ * The handlers of a node's users share the times that they have read. `withLagTimes` checks each user's permission.
+ * They take turns to list the groups, because a listing has the names of all.
+ */
+const shared = new WeakMap<object, { readonly times: LagTimes; readonly listing: Semaphore.Semaphore }>()
 
 export const groupHandlers = (kafka: InternalClient, sources: Sources) => {
   const { unrestricted, allows, node } = sources
-  const times = lagTimes.get(node) ?? new LagTimes()
-  lagTimes.set(node, times)
+  const { times, listing } = shared.get(node) ?? { times: new LagTimes(), listing: Semaphore.makeUnsafe(1) }
+  shared.set(node, { times, listing })
   return {
-    Groups: (request: Input<"Groups">) =>
+    Groups: ({ topic, lag, search, limit }: Input<"Groups">) =>
       Effect.gen(function* () {
-        const { topic } = request
-        const all = yield* kafka.request((client) =>
+        const all = kafka.request((client) =>
           topic === undefined
             ? GroupAdmin.listGroups(client)
             : consumersOf(client, topic, (id) => allows(onGroup("DESCRIBE", id)))
         )
-        const { page, leftOut } = yield* pageOf(all, ({ groupId }) => groupId, request)
-        // A user who may describe the cluster sees the names of all groups, but not their offsets.
-        const hasLag = (groupId: string): boolean => request.lag === true && allows(onGroup("DESCRIBE", groupId))
-        const ids = page.flatMap(({ groupId, groupType }) => (groupType !== "share" && hasLag(groupId) ? groupId : []))
-        const empty = new Set(page.filter(({ groupState }) => groupState === "Empty").map(({ groupId }) => groupId))
-        const states = yield* kafka.request((client) =>
-          statesOfGroups(client, page.map(({ groupId }) => groupId).filter(hasLag))
+        const wanted = { search, limit: lag && limit ? Math.min(limit, MEASURED_GROUPS_MAX) : limit }
+        const { page, leftOut } = yield* listing.withPermit(
+          Effect.flatMap(all, (found) => pageOf(found, ({ groupId }) => groupId, wanted))
         )
-        const scope = { topic, empty, told: states, isVisible: visibleTo(sources) }
-        const lags = yield* unrestricted.request((client) => groupLags(client, ids, scope))
-        const groups = yield* Effect.forEach(
-          page,
-          ({ groupId, groupType, groupState }) => {
-            const own = states.get(groupId)?.filter((one) => topic === undefined || one.topic === topic) ?? []
-            const summary = { group: groupId, type: groupType, state: groupState }
-            const withTotal = <T extends LagTotal>(total?: T) => ({ ...summary, ...total, ...worstOf(own, total) })
-            return groupType === "share" && hasLag(groupId)
-              ? Effect.map(shareTotals(kafka, sources, groupId, topic), withTotal)
-              : Effect.succeed(withTotal(lags.get(groupId)))
-          },
-          { concurrency: CONCURRENCY }
-        )
+        const groups = lag ? yield* measureAll(kafka, sources, page, topic) : page.map(summaryOf)
         const findings = yield* unrestricted.request((client) => coordinatorFindings(client, "groups"))
         return { groups, leftOut, ...(findings.length > 0 && { findings }) }
       }),

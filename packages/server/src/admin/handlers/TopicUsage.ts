@@ -22,7 +22,7 @@ import { Array as Arrays, Effect } from "effect"
 import type { InternalClient } from "../caller/InternalClient.ts"
 
 /** The response has every offset of each group. */
-const GROUPS_PER_REQUEST = 128
+const GROUPS_PER_REQUEST = 32
 /** How long a count waits for one node. A leader that is down must not delay the counts of the other topics for long. */
 const COUNT_TIMEOUT_MS = 5_000
 /** The last version of OffsetFetch that identifies topics by name. */

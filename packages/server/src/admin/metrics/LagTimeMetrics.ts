@@ -17,12 +17,15 @@ import { Clock, Effect, type Scope, Semaphore } from "effect"
 import { MetadataStore } from "../../metadata/MetadataStore.ts"
 import { METRICS_CLIENT_ID } from "../../observe/Measures.ts"
 import type { MetricPage } from "../../observe/MetricPage.ts"
+import { PAIRS_MAX, type Pair, Ranking } from "../../progress/GroupPairs.ts"
+import type { GroupReport, TimedPair } from "../../progress/GroupReport.ts"
 import { Partitions } from "../../replication/Partitions.ts"
 import { inProcessClients } from "../../security/InProcessClient.ts"
-import { byLag, type LaggingPair, PAIRS_MAX, type Pair, ranking } from "./GroupPairs.ts"
 
-/** Of the groups without members, only the first pairs up to this many partitions are measured. */
-const MEMBERLESS_PARTITIONS_MAX = 10_000
+const LAG_NAME = "chronik_group_lag_seconds"
+const UNMEASURED_NAME = "chronik_group_lag_unmeasured_partitions"
+export const LAG_TIME_NAMES = [LAG_NAME, UNMEASURED_NAME]
+
 const TIMEOUT_MS = 2_000
 const READS_PER_SECOND = 50
 const READS_MAX = 1_000
@@ -88,7 +91,7 @@ function* logsOf(
  * Returns the places of each group and topic, and the same places by where their records are. A place is undefined
  * without a leader, a commit or a start offset.
  */
-const placesOf = Effect.fnUntraced(function* (pairs: ReadonlyArray<LaggingPair>) {
+const placesOf = Effect.fnUntraced(function* (pairs: ReadonlyArray<TimedPair>) {
   const [metadata, partitions] = [yield* MetadataStore, yield* Partitions]
   const image = metadata.image()
   // Many groups can read one topic.
@@ -105,7 +108,7 @@ const placesOf = Effect.fnUntraced(function* (pairs: ReadonlyArray<LaggingPair>)
     const { group, topic } = pair
     const logs = logsByTopic.get(topic)
     if (logs === undefined) return
-    const places = pair.survey.sums.offsets.map(({ partition, offset }): LagPlace | undefined => {
+    const places = pair.offsets.map(({ partition, offset }): LagPlace | undefined => {
       const log = logs[partition]
       // Without a commit, the lag is known only in an empty log.
       const isEmpty = log?.bounds !== undefined && log.bounds.start === log.bounds.end
@@ -121,61 +124,46 @@ const placesOf = Effect.fnUntraced(function* (pairs: ReadonlyArray<LaggingPair>)
   return { placesByPair, local, tiered }
 })
 
-const measure = Effect.fnUntraced(function* (meter: Meter, pairs: ReadonlyArray<LaggingPair>) {
+const measure = Effect.fnUntraced(function* (meter: Meter, { members, others }: GroupReport["timed"]) {
   const nowMs = yield* Clock.currentTimeMillis
   const readsPerLeader = Math.min(READS_MAX, READS_PER_SECOND * Math.max(1, (nowMs - meter.measuredAtMs) / 1_000))
   meter.measuredAtMs = nowMs
-  const chosen: Array<LaggingPair> = []
-  let [memberless, unmeasured] = [0, 0]
-  yield* forEachInSlices(yield* inSlices(ranking(pairs, byLag)), (pair) => {
-    if (pair.activity === "members" || memberless < MEMBERLESS_PARTITIONS_MAX) chosen.push(pair)
-    else unmeasured += pair.survey.sums.offsets.length
-    if (pair.activity !== "members") memberless += pair.survey.sums.offsets.length
-  })
-  const { placesByPair, local, tiered } = yield* placesOf(chosen)
+  let unmeasured = members.omitted + others.omitted
+  const { placesByPair, local, tiered } = yield* placesOf(members.items.concat(others.items))
   const client = yield* meter.makeClient
   const lags = yield* meter.times.measure(client, local, { readsPerLeader, timeoutMs: TIMEOUT_MS })
   const tierLimits = { readsPerLeader: readsPerLeader / TIER_READ_COST, timeoutMs: TIER_TIMEOUT_MS }
   const tierLags = yield* meter.times.measure(client, tiered, tierLimits)
-  const measured: Array<Pair & { readonly seconds: number }> = []
+  const measured = new Ranking<Pair & { readonly seconds: number }>((a, b) => b.seconds - a.seconds)
   yield* forEachInSlices(placesByPair, ([pair, places]) => {
     const known = places
       .map((place) => place && (lags.get(place) ?? tierLags.get(place)))
       .filter((ms) => ms !== undefined)
     const largestMs = known.reduce((a, b) => Math.max(a, b), 0)
     unmeasured += places.length - known.length
-    if (largestMs > 0 || known.length === places.length) measured.push({ ...pair, seconds: largestMs / 1_000 })
+    if (largestMs > 0 || known.length === places.length) measured.add({ ...pair, seconds: largestMs / 1_000 })
   })
-  const named = (yield* inSlices(ranking(measured, (a, b) => b.seconds - a.seconds))).slice(0, PAIRS_MAX)
-  const samples = named.map(({ group, topic, seconds }) => [{ group, topic }, seconds] as const)
+  const samples = measured.named.map(({ group, topic, seconds }) => [{ group, topic }, seconds] as const)
   meter.last = { samples, unmeasured }
   return meter.last
 }, Effect.scoped)
 
-/** Measures only if `search` matches one of the metrics, because the console polls others. */
-export const lagTimeMetrics = Effect.fnUntraced(function* (
-  page: MetricPage,
-  pairs: ReadonlyArray<LaggingPair>,
-  search: string
-) {
-  const lagName = "chronik_group_lag_seconds"
-  const unknownName = "chronik_group_lag_unmeasured_partitions"
-  if (!lagName.includes(search) && !unknownName.includes(search)) return
+export const lagTimeMetrics = Effect.fnUntraced(function* (page: MetricPage, pairs: GroupReport["timed"]) {
   const meter = yield* nodeMeter
   const before = meter.last
   const { samples, unmeasured } = yield* meter.turn.withPermit(
     Effect.suspend(() => (meter.last && meter.last !== before ? Effect.succeed(meter.last) : measure(meter, pairs)))
   )
   page.labelled(
-    lagName,
+    LAG_NAME,
     "gauge",
     `Age of the oldest unread record in the measured partitions, by group and topic. Limited to ${PAIRS_MAX} pairs: groups in use first, then the largest values.`,
     samples
   )
   page.gauge(
-    unknownName,
+    UNMEASURED_NAME,
     "Partitions of groups that chronik_group_lag_seconds leaves out: the offsets are unknown, there is no commit, the timestamp is " +
-      "missing or in the future, or the scrape reached its limit of reads or of groups without members.",
+      "missing or in the future, or the scrape reached its limit of reads or of partitions.",
     unmeasured
   )
 })

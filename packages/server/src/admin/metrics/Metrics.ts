@@ -6,7 +6,7 @@
  */
 
 import { forEachInSlices, inSlices, pace } from "@chronik-effect/platform/runtime/Slices.ts"
-import { Clock, Effect } from "effect"
+import { Effect } from "effect"
 import { Archive } from "../../archive/service/Archive.ts"
 import { makeDiskReport, makeHealthReport, makeReleaseReport, makeWarningReport } from "../../cluster/HealthReport.ts"
 import { NodeConfig } from "../../config/NodeConfig.ts"
@@ -31,8 +31,7 @@ import { archiveMetrics } from "./ArchiveMetrics.ts"
 import { certificateMetrics } from "./CertificateMetrics.ts"
 import { clusterMetrics, replicaMetrics } from "./ClusterMetrics.ts"
 import { conditionMetrics } from "./ConditionMetrics.ts"
-import { groupMetrics, surveyGroups } from "./GroupMetrics.ts"
-import { lagTimeMetrics } from "./LagTimeMetrics.ts"
+import { groupMetrics } from "./GroupMetrics.ts"
 import { fiberMetrics, loopMetrics, processMetrics } from "./NodeMetrics.ts"
 import { networkMetrics, requestMetrics } from "./RequestMetrics.ts"
 import { shareMetrics } from "./ShareMetrics.ts"
@@ -89,10 +88,8 @@ export const metricsMatching = Effect.fnUntraced(function* (search: string) {
   )
   replicaMetrics(page, partitions.replication)
   yield* pace
-  const groups = yield* surveyGroups(search)
-  const sharePairs = yield* shareMetrics(page, yield* ShareGroups, groups)
-  const pairs = yield* inSlices(groupMetrics(page, groups, sharePairs, yield* Clock.currentTimeMillis))
-  yield* lagTimeMetrics(page, pairs, search)
+  shareMetrics(page, yield* ShareGroups)
+  yield* groupMetrics(page, search)
   page.labelled(
     "chronik_limit_usage_ratio",
     "gauge",
