@@ -36,7 +36,7 @@ import type { Disk } from "./io/disk/Disk.ts"
 import * as DiskMemory from "./io/disk/DiskMemory.ts"
 import * as DiskNode from "./io/disk/DiskNode.ts"
 import { lastWriteMillis } from "./io/disk/LastWrite.ts"
-import { type DescriptorShares, shareDescriptors } from "./io/process/Descriptors.ts"
+import { type DescriptorShares, lacksDescriptors, shareDescriptors } from "./io/process/Descriptors.ts"
 import { layerLossWarnings } from "./metadata/LossWarnings.ts"
 import { MetadataLog, START_BLOCKS } from "./metadata/MetadataLog.ts"
 import { MetadataStore } from "./metadata/MetadataStore.ts"
@@ -155,6 +155,7 @@ const layerListener = ({ broker, listeners, gate }: NodeConfigShape, { descripto
           descriptors,
           isClosed: gate?.isClosed === true || isRestoring(metadata.image())
         }),
+        ...(descriptors && { lacksDescriptors }),
         connectionRates: () => connectionRatesOf(metadata.brokerConfig(), listeners),
         inFlightBytesMax: inFlightBytesMaxOf(broker),
         connectionsMaxIdleMs: broker.integer("connections.max.idle.ms"),

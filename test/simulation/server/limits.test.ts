@@ -23,7 +23,8 @@ it("a node counts what fills its limits, and warns from 80% on, but not every mi
       producers: 2,
       transactional_ids: 1,
       groups: 1,
-      group_configs: 1
+      group_configs: 1,
+      connections: expect.any(Number)
     })
 
     const budget = scene.partition(1, TOPIC)!.store.context.producerBudget

@@ -52,7 +52,8 @@ const codeIn = (reason: ClientReason | undefined): string =>
       ? reason.code
       : ""
 
-const wasDropped = ({ kind, reason }: ClientError): boolean =>
+/** Returns whether the peer has closed the connection, which it may do during a TLS handshake. */
+export const wasDropped = ({ kind, reason }: ClientError): boolean =>
   kind === "closed" || ["ECONNRESET", "EPIPE"].includes(codeIn(reason))
 
 /** Returns whether something has accepted the connection, and has then not behaved as a broker. */

@@ -2,6 +2,7 @@
 
 import { ALLOW_PLAINTEXT, PLAINTEXT_WARNING } from "../config/PeerTls.ts"
 import { shortSessionWarning } from "../config/SessionTimeout.ts"
+import type { Reason } from "../model/Reason.ts"
 import { command } from "../text/Command.ts"
 import { plural } from "../text/Plural.ts"
 import { endSentence } from "../text/Sentence.ts"
@@ -32,6 +33,10 @@ export type SettingReason =
   | { readonly _tag: "only-own-peer" }
   | { readonly _tag: "short-session"; readonly timeoutMs: number; readonly heartbeatMs: number }
   | { readonly _tag: "reassignment-throttle"; readonly config: string; readonly bytesPerSecond: number }
+
+/** Returns whether the reason says that this limit rejects clients now. */
+export const isFullLimit = (reason: Reason, limit: string): boolean =>
+  reason._tag === "limit-nearly-full" && reason.limit === limit && Number(reason.used) >= Number(reason.max)
 
 const FREE_SHARE_MIN = 0.1
 const MAKE_SPACE = "Lower retention.ms of large topics, or add disk space."

@@ -3,7 +3,8 @@ import type { BrokerConfig } from "@chronik-effect/core/config/BrokerConfig.ts"
 import { connectionOverrides } from "@chronik-effect/core/config/ConnectionOverrides.ts"
 import { type Listener, listenerKey } from "@chronik-effect/core/config/ListenerConfig.ts"
 import { type ConnectionRates, NO_RATES } from "./ConnectionRate.ts"
-import { type ConnectionLimits, listenerDefaults } from "./KafkaListener.ts"
+import type { ConnectionLimits } from "./ConnectionUsage.ts"
+import { listenerDefaults } from "./KafkaListener.ts"
 
 export const connectionLimitsOf = (broker: BrokerConfig): ConnectionLimits => ({
   connectionsMax: broker.integer("max.connections"),

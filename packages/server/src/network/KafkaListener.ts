@@ -11,7 +11,6 @@
  * timer of its own.
  */
 
-import { canonicalHost } from "@chronik-effect/core/security/HostAddress.ts"
 import type { Principal } from "@chronik-effect/core/security/Principal.ts"
 import { MEMORY } from "@chronik-effect/platform/memory/MemoryBudgets.ts"
 import type { ClientSocket, ClientSocketHandlers } from "@chronik-effect/platform/net/NetClient.ts"
@@ -21,6 +20,7 @@ import { type SecurityProtocol, usesSasl } from "../config/Listeners.ts"
 import type { ListenError, NetSocket } from "../io/net/Net.ts"
 import { openPipe } from "../io/net/Pipe.ts"
 import { asIdle } from "../observe/Fibers.ts"
+import type { LimitUsage } from "../observe/Measures.ts"
 import type { Observability } from "../observe/Observability.ts"
 import { FlightRecorder } from "../observe/Recorder.ts"
 import { ACCEPT_COST } from "./AcceptRounds.ts"
@@ -28,6 +28,7 @@ import { type Authenticator, CurrentAuthenticator } from "./Authenticator.ts"
 import type { Certificates } from "./Certificates.ts"
 import { Connection, type ConnectionHandler } from "./Connection.ts"
 import { ConnectionRate, type ConnectionRates, NO_RATES, type Timers } from "./ConnectionRate.ts"
+import { type ConnectionLimits, connectionUsage, MORE_DESCRIPTORS, overrideOf } from "./ConnectionUsage.ts"
 import { KafkaPort, type KafkaPortOptions } from "./KafkaPort.ts"
 import { type LoginLimits, PendingLogins } from "./PendingLogins.ts"
 import { RequestHandler } from "./RequestHandler.ts"
@@ -35,28 +36,13 @@ import { makeSecure, onEventLoop, type Secure } from "./TlsOffload.ts"
 import { Traffic, type TrafficLimits, type TrafficStats } from "./Traffic.ts"
 import type { WaitingRequest } from "./WaitingRequests.ts"
 
-export interface ConnectionLimits {
-  /** Whether only the nodes themselves may connect. */
-  readonly isClosed?: boolean
-  /** `max.connections`. */
-  readonly connectionsMax: number
-  /** `max.connections.per.ip`. */
-  readonly connectionsPerIpMax: number
-  /** `max.connections.per.ip.overrides`, by canonical address. */
-  readonly overrides?: ReadonlyMap<string, number> | undefined
-  /** `listener.name.X.max.connections`. */
-  readonly listenerMax?: (listener: string) => number
-  /**
-   * The process's file descriptor limit, and how many descriptors connections may use. The rest is reserved for files.
-   */
-  readonly descriptors?: { readonly limit: number; readonly connections: number } | undefined
-}
-
 export interface KafkaListenerOptions extends Partial<Omit<TrafficLimits, "idleSweepsMax" | "stuckSweepsMax">> {
   /** Called for each new connection, because the limits can change at run time. */
   readonly connectionLimits?: () => ConnectionLimits
   /** Called for each new connection, because the rates can change at run time. */
   readonly connectionRates?: () => ConnectionRates
+  /** Called at each sweep. Without a file descriptor, the runtime closes a new connection and reports nothing. */
+  readonly lacksDescriptors?: () => boolean
   /** `connections.max.idle.ms`. */
   readonly connectionsMaxIdleMs?: number
   /** How long a client may hold the node's receive memory without sending anything before it is disconnected. */
@@ -76,6 +62,7 @@ export interface KafkaListenerOptions extends Partial<Omit<TrafficLimits, "idleS
 export const listenerDefaults: Required<KafkaListenerOptions> = {
   connectionLimits: () => ({ connectionsMax: 10_000, connectionsPerIpMax: 10_000 }),
   connectionRates: () => NO_RATES,
+  lacksDescriptors: () => false,
   connectionsMaxIdleMs: 600_000,
   stuckMs: 10_000,
   authenticationTimeoutMs: 10_000,
@@ -110,12 +97,14 @@ export class KafkaListener extends Context.Service<
     readonly port: number
     /**
      * Opens an in-process connection that is already authenticated as `principal`. It counts as a connection of the
-     * first listener, from `host` or else from loopback.
+     * first listener, from `host` or else from loopback. A full limit does not reject it, because the nodes and the admin
+     * API must keep working.
      */
     readonly connectInProcess: (principal: Principal, handlers: ClientSocketHandlers, host?: string) => ClientSocket
     readonly disconnectAll: () => void
     /** Lists the requests that are waiting on any connection. */
     readonly waiting: () => ReadonlyArray<WaitingRequest>
+    readonly usage: () => LimitUsage
     /** Live counters, read by metrics. */
     readonly stats: TrafficStats
     /** Returns the bytes of receive memory in use, which is 0 when no request is in flight. */
@@ -173,7 +162,7 @@ const make = Effect.fnUntraced(function* (given: KafkaListenerOptions) {
       Effect.sync(() => traffic.slabs.close())
     )
   )
-  yield* sweeping(connections, warnings, sweepMs)
+  yield* sweeping(connections, warnings, sweepMs, options.lacksDescriptors)
   for (const listener of port.listeners) {
     const onTickUsed = (): void => traffic.rounds.accepted(ACCEPT_COST[listener.certificates ? "tls" : "plain"])
     listener.socket.accept((accepted) => connections.arrive(accepted, listener), connections.acceptFailed, onTickUsed)
@@ -187,6 +176,7 @@ const make = Effect.fnUntraced(function* (given: KafkaListenerOptions) {
       for (const connection of connections.all) connection.close(null)
     },
     waiting: () => [...connections.all].flatMap((connection) => [...connection.waiting()]),
+    usage: () => connections.usage(),
     stats: traffic.stats,
     receivedBytesInUse: () => traffic.slabs.bytesInUse,
     hasReferences: () => traffic.slabs.hasReferences,
@@ -229,6 +219,7 @@ class Connections implements ConnectionHandler {
   private readonly byAddress = new Map<string, number>()
   private readonly byListener = new Map<string, number>()
   private hasLoggedDescriptors = false
+  private isExhausted = false
   private lastId = 0
   /** The connections that have not finished sending their responses. */
   private readonly undrained: Set<unknown> = new Set()
@@ -323,9 +314,23 @@ class Connections implements ConnectionHandler {
   readonly admitted: ConnectionHandler["admitted"] = (connection) => this.logins.succeeded(connection)
 
   /** Runs the periodic idle and authentication timeouts. */
-  sweep(): void {
+  sweep(isExhausted: boolean): void {
     for (const connection of this.all) connection.sweep()
     this.logins.sweep()
+    const isNews = isExhausted && !this.isExhausted
+    this.isExhausted = isExhausted
+    if (!isNews) return
+    const message = `The process has no file descriptors left, so it closes new connections. Raise ${MORE_DESCRIPTORS}.`
+    this.traffic.warn("descriptors", `${message} ${this.open} Kafka connections are open.`)
+  }
+
+  private get open(): number {
+    return this.all.size + this.delayedCloses.size + this.rate.waiting
+  }
+
+  usage(): LimitUsage {
+    const { open, byAddress, byListener, isExhausted } = this
+    return connectionUsage(this.limits(), { open, byAddress, byListener, isExhausted })
   }
 
   /**
@@ -333,13 +338,16 @@ class Connections implements ConnectionHandler {
    * without logging.
    */
   private rejectionFor(address: string, { name: listener, principal, protocol }: Origin): string | undefined {
-    const { connectionsMax, connectionsPerIpMax, overrides, listenerMax, descriptors, isClosed } = this.limits()
+    const limits = this.limits()
+    const { connectionsMax, connectionsPerIpMax, listenerMax, descriptors, isClosed } = limits
+    const override = overrideOf(limits, address)
+    // A limit of 0 forbids an address, also for the users of the admin API.
+    if (principal !== undefined && (override ?? connectionsPerIpMax) > 0) return undefined
     if (isClosed === true && principal === undefined) return ""
     if (needsLogin(protocol) && this.logins.isFull)
       return "too many clients are authenticating at once. The client can try again."
-    const open = this.all.size + this.delayedCloses.size + this.rate.waiting
+    const { open } = this
     if (open >= connectionsMax) return `the limit max.connections=${connectionsMax} is reached.`
-    const override = overrides?.size ? overrides.get(canonicalHost(address)) : undefined
     if ((this.byAddress.get(address) ?? 0) >= (override ?? connectionsPerIpMax)) {
       return (
         "the limit " +
@@ -435,14 +443,15 @@ const shutDown = Effect.fnUntraced(function* (
 const sweeping = (
   connections: Connections,
   warnings: Warnings,
-  periodMs: number
+  periodMs: number,
+  lacksDescriptors: () => boolean
 ): Effect.Effect<unknown, never, Scope.Scope | Observability> =>
   supervise(
     { name: "kafka listener sweep", part: "network", waits: { time: "the next sweep" }, restart: withBackoff },
     Effect.gen(function* () {
       while (true) {
         yield* asIdle(Effect.sleep(Duration.millis(periodMs)))
-        connections.sweep()
+        connections.sweep(lacksDescriptors())
         warnings.nextPeriod()
       }
     })

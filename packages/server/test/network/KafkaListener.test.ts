@@ -262,6 +262,17 @@ describe.each(["onread", "data"] as const)("the listener whose connections read 
     await until("it is served", () => next.responses.length === 1)
   })
 
+  it("logs once that the process has no descriptors, and counts its connections as full meanwhile", async () => {
+    let [isShort, probes] = [true, 0]
+    const { listener, connect, logged } = await start({ stuckMs: 40, lacksDescriptors: () => ++probes > 0 && isShort })
+    await connect()
+    await until("it has probed often", () => probes > 3 && listener.stats.connectionsOpen === 1)
+    expect(logged.filter((line) => line.includes("no file descriptors left"))).toHaveLength(1)
+    expect(listener.usage().slice(1, 3)).toEqual([1, 1])
+    isShort = false
+    await until("the shortage is over", () => listener.usage()[2] > 1)
+  })
+
   it("rejects connections of one address beyond their limit, which may change meanwhile", async () => {
     let connectionsPerIpMax = 1
     const { listener, connect, logged } = await start({

@@ -7,8 +7,9 @@
 import { askingFirst } from "@chronik-effect/client/admin/AskingFirst.ts"
 import { ifAllowed } from "@chronik-effect/client/admin/Permitted.ts"
 import * as Admin from "@chronik-effect/client/admin/TopicAdmin.ts"
-import { type ClientError, lacksOf } from "@chronik-effect/client/connection/ClientError.ts"
+import { ClientError, lacksOf } from "@chronik-effect/client/connection/ClientError.ts"
 import { parseBootstrap } from "@chronik-effect/client/connection/ClientOptions.ts"
+import { wasDropped } from "@chronik-effect/client/connection/Diagnosis.ts"
 import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 import { readPartition } from "@chronik-effect/client/consume/Fetch.ts"
 import { type ClusterHealth, clusterHealth } from "@chronik-effect/client/health/ClusterHealth.ts"
@@ -24,7 +25,7 @@ import { FOLLOWER_LAG_MS_MAX } from "@chronik-effect/core/node/HealthReport.ts"
 import { DescribeLogDirsApi } from "@chronik-effect/core/protocol/messages/35_DescribeLogDirs.ts"
 import { grantText, lackOf, onTopic } from "@chronik-effect/core/security/Denial.ts"
 import { openFilesMax } from "@chronik-effect/platform/runtime/Host.ts"
-import { EXIT_FAILED, usage } from "@chronik-effect/platform/terminal/CliFailure.ts"
+import { CliFailure, EXIT_FAILED, usage } from "@chronik-effect/platform/terminal/CliFailure.ts"
 import { print, stdout, warn } from "@chronik-effect/platform/terminal/Output.ts"
 import { importSources } from "@chronik-effect/transfer/import/ImportState.ts"
 import * as Cause from "effect/Cause"
@@ -36,6 +37,7 @@ import { lagText } from "../../render/archive.ts"
 import { dryRunEnding } from "../../render/dryRun.ts"
 import { renderCodes, renderDiagnosis } from "../../render/problems.ts"
 import { type Check, checked, conditionFindings, type Finding, levelOf } from "./Findings.ts"
+import { conditionsIfFull } from "./FullNode.ts"
 
 const LOOPBACK = /^(127\.|localhost$|::1$)/
 const CLOCK_MS_MAX = 5_000
@@ -49,6 +51,16 @@ interface Broker {
   readonly host: string
   readonly port: number
 }
+
+const isClosed = (error: unknown): boolean => error instanceof ClientError && wasDropped(error)
+
+const unreachable = (at: { readonly node: number; readonly address: string }, error: ClientError): Finding =>
+  checked("problem", {
+    _tag: "address-unreachable",
+    ...at,
+    cause: error.message,
+    ...(isClosed(error) && { isClosed: true })
+  })
 
 /** Checks that every advertised address is reachable. */
 const brokers = (client: KafkaClient, bootstrapAddresses: ReadonlyArray<Address>) =>
@@ -67,10 +79,7 @@ const brokers = (client: KafkaClient, bootstrapAddresses: ReadonlyArray<Address>
       if (reached._tag === "Success") reachable.push({ nodeId, host, port })
       const outside = bootstrapAddresses.some((address) => !LOOPBACK.test(address.host)) && LOOPBACK.test(host)
       const advertised = { node: nodeId, address: `${host}:${port}` }
-      if (reached._tag === "Failure")
-        findings.push(
-          checked("problem", { _tag: "address-unreachable", ...advertised, cause: reached.failure.message })
-        )
+      if (reached._tag === "Failure") findings.push(unreachable(advertised, reached.failure))
       else if (outside) findings.push(checked("warning", { _tag: "address-is-loopback", ...advertised }))
       else findings.push(checked("ok", { _tag: "address-responds", ...advertised }))
     }
@@ -125,9 +134,7 @@ const disks = (
   ).pipe(
     Effect.scoped,
     Effect.match({
-      onFailure: ({ message: cause }) => [
-        checked("problem", { _tag: "address-unreachable", node, address: `${host}:${port}`, cause })
-      ],
+      onFailure: (error) => [unreachable({ node, address: `${host}:${port}` }, error)],
       onSuccess: ({ results }) =>
         results.flatMap(({ logDir, totalBytes, usableBytes }): Found => {
           // Kafka brokers before 3.3 do not report disk sizes.
@@ -234,22 +241,39 @@ const COLORS = { ok: "green", warning: "yellow", problem: "red" } as const
 const labeled = (level: Finding["level"] | undefined, text: string): string =>
   `${level === undefined ? " ".repeat(7) : stdout.paint(COLORS[level], level.padEnd(7))}  ${text}`
 
+/** Examines the cluster as a client, and turns to the admin port if a node closes the connection. */
+async function examineOrAsk(parsed: Parsed, bootstrap: string, addresses: ReadonlyArray<Address>): Promise<Found> {
+  const isLocal = addresses.some(({ host }) => LOOPBACK.test(host))
+  let found: Found
+  try {
+    found = await withClient(parsed, (client) =>
+      Effect.andThen(
+        client.atAny(() => client.metadata([])),
+        examine(client, addresses, parsed)
+      )
+    )
+  } catch (error) {
+    const reported = error instanceof CliFailure && isClosed(error.cause) ? await conditionsIfFull(parsed, isLocal) : []
+    if (reported.length === 0) throw error
+    return [checked("problem", { _tag: "bootstrap-closes", bootstrap }), ...reported]
+  }
+  const reported = found.some(({ reason }) => reason.isClosed) ? await conditionsIfFull(parsed, isLocal) : []
+  const known = new Set(found.filter(isCondition).map(placeOf))
+  return [
+    checked("ok", { _tag: "bootstrap-responds", bootstrap }),
+    ...found,
+    ...reported.filter((one) => !known.has(placeOf(one)))
+  ]
+}
+
 export async function doctor(parsed: Parsed): Promise<number> {
   const [address] = parsed.arguments
   const flags = address === undefined ? parsed.flags : new Map([...parsed.flags, ["bootstrap-server", [address]]])
   const bootstrap = bootstrapOf({ ...parsed, flags })
   const addresses = parseBootstrap(bootstrap)
   if (addresses === undefined) throw usage(`The address must be HOST:PORT, but is "${bootstrap}".`)
-  const found: Found = await withClient({ ...parsed, flags }, (client) =>
-    Effect.andThen(
-      client.atAny(() => client.metadata([])),
-      examine(client, addresses, parsed)
-    )
-  )
-  const own = [
-    checked("ok", { _tag: "bootstrap-responds", bootstrap }),
-    ...found.flatMap((one) => (isCondition(one) ? [] : one))
-  ]
+  const found = await examineOrAsk({ ...parsed, flags }, bootstrap, addresses)
+  const own = found.flatMap((one) => (isCondition(one) ? [] : one))
   const conditions = withCauses(found.filter(isCondition))
   const findings = [...own, ...conditionFindings(conditions)]
   if (isSet(parsed, "json")) print(JSON.stringify(findings))

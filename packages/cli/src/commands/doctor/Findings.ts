@@ -34,8 +34,9 @@ export type Check = keyof typeof CHECKS
 
 type CheckReason =
   | { readonly _tag: "bootstrap-responds"; readonly bootstrap: string }
+  | { readonly _tag: "bootstrap-closes"; readonly bootstrap: string }
   | ({ readonly _tag: "address-responds" } & Advertised)
-  | ({ readonly _tag: "address-unreachable"; readonly cause: string } & Advertised)
+  | ({ readonly _tag: "address-unreachable"; readonly cause: string; readonly isClosed?: true } & Advertised)
   | ({ readonly _tag: "address-is-loopback" } & Advertised)
   | { readonly _tag: "mirrored"; readonly topics: ReadonlyArray<string> }
   | ({ readonly _tag: "disk-space" } & DiskSpace)
@@ -47,10 +48,14 @@ type CheckReason =
 
 const SENTENCES: Sentences<CheckReason> = {
   "bootstrap-responds": ({ bootstrap }) => `A broker responds at ${bootstrap}.`,
+  "bootstrap-closes": ({ bootstrap }) =>
+    `The broker at ${bootstrap} closes new connections, so only the conditions from the admin port were checked.`,
   "address-responds": ({ node, address }) => `Broker ${node} responds at its advertised address ${address}.`,
-  "address-unreachable": ({ node, address, cause }) =>
-    `Broker ${node} advertises ${address}, which is unreachable from here (${cause}) Either the broker is down, or it ` +
-    "needs an --advertised-addr that its clients can reach.",
+  "address-unreachable": ({ node, address, cause, isClosed }) =>
+    isClosed
+      ? `Broker ${node} advertises ${address}, which closes new connections (${cause}) Either the broker has too many connections, or a proxy in front of it cannot reach it.`
+      : `Broker ${node} advertises ${address}, which is unreachable from here (${cause}) Either the broker is down, or it ` +
+        "needs an --advertised-addr that its clients can reach.",
   "address-is-loopback": ({ node, address }) =>
     `Broker ${node} advertises the loopback address ${address}, which clients on other hosts cannot reach. Start it ` +
     "with --advertised-addr.",

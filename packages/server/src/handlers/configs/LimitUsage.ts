@@ -20,6 +20,7 @@ import { Deadlines } from "../../actor/Deadlines.ts"
 import { GroupCoordinator, periodically } from "../../coordinator/GroupCoordinator.ts"
 import { TransactionCoordinator } from "../../coordinator/TransactionCoordinator.ts"
 import { MetadataStore } from "../../metadata/MetadataStore.ts"
+import { KafkaListener } from "../../network/KafkaListener.ts"
 import { type LimitUsage, Measures } from "../../observe/Measures.ts"
 import { deriveConditions, type WarningReason } from "../../observe/NodeHealth.ts"
 import { PartitionStores } from "../../storage/log/PartitionStores.ts"
@@ -81,6 +82,7 @@ export const limitUsages = Effect.gen(function* () {
     ["client_metrics", HashMap.size(image.clientMetrics), NAMED_RESOURCES_MAX, SUBSCRIPTIONS_ADVICE],
     ["acls", HashMap.size(image.acls), ACLS_MAX, "Delete unused ACLs, or use prefixed ones."],
     ["delegation_tokens", tokens, TOKENS_MAX, "Expire unused tokens."],
+    (yield* KafkaListener).usage(),
     ...registry
   ]
   return usages

@@ -4,6 +4,8 @@
  * The write-ahead log, its spare segments, the lock, directory syncs and the runtime get a fixed share. Partition files
  * get up to a quarter, and connections get the rest. If the limit is unknown, no bounds apply.
  */
+import { closeSync, openSync } from "node:fs"
+import { devNull } from "node:os"
 import { MEMORY } from "@chronik-effect/platform/memory/MemoryBudgets.ts"
 
 /** Keeping more partition files open than this has no benefit. */
@@ -25,6 +27,17 @@ export const shareDescriptors = (limit: number | undefined): DescriptorShares | 
   if (limit === undefined) return undefined
   const segmentFiles = Math.max(8, Math.min(SEGMENT_FILES_MAX, Math.floor(limit / 4)))
   return { limit, segmentFiles, connections: Math.max(8, limit - RESERVED_DESCRIPTORS - segmentFiles) }
+}
+
+/** Returns whether the process or the host has no descriptor left. That can happen if a limit is lowered at run time. */
+export function lacksDescriptors(): boolean {
+  try {
+    closeSync(openSync(devNull, "r"))
+    return false
+  } catch (error) {
+    const { code } = error as NodeJS.ErrnoException
+    return code === "EMFILE" || code === "ENFILE"
+  }
 }
 
 /** Moves up to a quarter of the connections' share to the schema registry's port. */
