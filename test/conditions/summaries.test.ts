@@ -1,6 +1,8 @@
 /** A summary is short, and claims nothing about what its user may not see. */
 import { writeFileSync } from "node:fs"
 import { join } from "node:path"
+import { PartitionStores } from "@chronik-effect/server/storage/log/PartitionStores.ts"
+import { Context } from "effect"
 import { expect, it } from "vitest"
 import { signedCertificates } from "../../packages/cli/src/commands/cert/Cert.ts"
 import { commandLine } from "../../packages/cli/test/commands/CommandLine.ts"
@@ -69,4 +71,14 @@ it("doctor finds a trusted certificate that expires, as the alert does", async (
     }
   })
   expect(await site.run("doctor")).toMatch(/The trusted certificate CN=client on SECURE expires at /)
+})
+
+it("cluster status says so if a node rejects new producers", async () => {
+  await using site = new Site()
+  const { services } = await site.start()
+  const budget = Context.get(services, PartitionStores).context.producerBudget
+  budget.used = budget.max - 1
+  expect(await site.run("cluster", "status")).toContain("0 under-replicated, 0 rejecting writes")
+  budget.used = budget.max
+  expect(await site.run("cluster", "status")).toContain("0 under-replicated, new producers are rejected on node 1\n")
 })

@@ -62,6 +62,7 @@ import { layerNoTiers } from "./replication/TieredLogs.ts"
 import { type RegistryPortLayer, registryLayers } from "./SchemaRegistry.ts"
 import { makeStarted, Started } from "./Started.ts"
 import { ShareGroups } from "./share/ShareGroups.ts"
+import { layerIdleProducers } from "./storage/cleaning/IdleProducers.ts"
 import * as LogCleaner from "./storage/cleaning/LogCleaner.ts"
 import * as Retention from "./storage/cleaning/Retention.ts"
 import * as Scrub from "./storage/cleaning/Scrub.ts"
@@ -405,6 +406,7 @@ const layerLogs = (config: NodeConfigShape, { descriptors, ...platform }: Platfo
   Layer.mergeAll(
     Cleaning,
     Scrubbing,
+    layerIdleProducers(config.broker.integer("producer.id.min.idle.ms")),
     Retention.layer({
       checkIntervalMs: config.broker.integer(RETENTION_INTERVAL),
       fullCheckIntervalMs: config.broker.isSet(RETENTION_INTERVAL) ? undefined : UNDO_MS,

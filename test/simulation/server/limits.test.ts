@@ -35,7 +35,7 @@ it("a node counts what fills its limits, and warns from 80% on, but not every mi
       return [...warnings]
     }
     expect(warningsAt(0.79)).toEqual([])
-    expect(warningsAt(0.8)).toEqual([expect.stringMatching(/"producers" is 80% full.*producer.id.expiration.ms/)])
+    expect(warningsAt(0.8)).toEqual([expect.stringMatching(/"producers" is 80% full.*has the most producer states/)])
     expect(warningsAt(0.81)).toEqual([])
     expect(scene.ask("the health", clusterHealth).warnings).toEqual([
       expect.stringContaining('"producers" is 81% full')

@@ -1,7 +1,7 @@
 /**
  * Broker configs for transactions and idempotent producers.
  */
-import { CLUSTER_WIDE, type ConfigDefinition, define, KAFKA, noEffect } from "./ConfigDefinition.ts"
+import { CLUSTER_WIDE, type ConfigDefinition, define, KAFKA, noEffect, OWN } from "./ConfigDefinition.ts"
 
 const MIB = 1024 * 1024
 
@@ -60,6 +60,14 @@ export const TRANSACTION_CONFIGS: ReadonlyArray<ConfigDefinition> = [
     86_400_000,
     "How long a partition retains the state of an idle idempotent producer.",
     { ...KAFKA, min: 1, ...CLUSTER_WIDE }
+  ),
+  define(
+    "producer.id.min.idle.ms",
+    "int",
+    900_000,
+    "How long an idempotent producer must be idle before a node that has too many may forget it. Keep it above the " +
+      "producers' delivery.timeout.ms, or a retry can be stored twice.",
+    { ...OWN, min: 1 }
   ),
   define("transaction.state.log.load.buffer.size", "int", 5 * MIB, noEffect(), { ...KAFKA, min: 1 }),
   define(

@@ -17,8 +17,8 @@
  * truncation removes more than is remembered, `truncateTo` returns false and the caller rebuilds the state from the
  * log.
  *
- * **Bounds** No producer is evicted before it expires, because its next retry would then be stored twice without any
- * error. Instead, new producers are rejected once the node reaches its limit (`ProducerBudget`).
+ * **Bounds** A node near its limit (`ProducerBudget`) forgets the longest idle producers (`IdleProducers`). It keeps those
+ * that may still retry, because the retry would be stored twice without any error. If they fill it, it rejects new ones.
  *
  * **Ages** A batch does not say when it arrived, because its timestamps are the client's. A copied or replayed batch
  * therefore gets an *estimated* time, which is never too early. A follower then asks its leader (`askAges`).
@@ -69,10 +69,23 @@ const BASE_SEQUENCE = 53
 
 export const TOO_MANY_PRODUCERS =
   "This node has reached its memory limit for idempotent producers and cannot accept new ones. Reuse producers " +
-  "instead of creating new ones, lower producer.id.expiration.ms, or give the node more memory."
+  "instead of creating new ones, or give the node more memory. Idle producers make room after producer.id.min.idle.ms."
 
 export const SEQUENCE_OF_ENDED_TRANSACTION =
   "The batch reuses a sequence number of a transaction that has ended. Abort the transaction and send its records again."
+
+/** From the first share of the budget on, idle producers are forgotten, down to the second. */
+const CROWDED_SHARE = 0.95
+const RELIEVED_SHARE = 0.9
+/** The share beyond the budget for producers that have written before. A flood of new ones must not shut them out. */
+const RETURNING_SHARE = 1 / 8
+
+/** What a producer must have passed before it may be forgotten. */
+interface IdleRule {
+  readonly nowMillis: number
+  readonly idleMsMin: number
+  readonly highWatermark: number
+}
 
 /** The limit on remembered producers across all partitions of a node. A producer counts once per partition. */
 export class ProducerBudget {
@@ -80,11 +93,28 @@ export class ProducerBudget {
   /** Producers with an estimated time may have expired long ago, so they do not keep new producers out. */
   estimates = 0
   readonly max: number
+  /** Called for each producer that starts to count while the budget is crowded. It must not change any state. */
+  onCrowded: () => void = () => {}
   constructor(max: number) {
     this.max = max
   }
   get counted(): number {
     return this.used - this.estimates
+  }
+  get isCrowded(): boolean {
+    return this.counted >= this.max * CROWDED_SHARE
+  }
+  /** The number of producers to forget. */
+  get surplus(): number {
+    return this.counted - Math.floor(this.max * RELIEVED_SHARE)
+  }
+  admits(hasWrittenBefore: boolean): boolean {
+    return this.counted < this.max + (hasWrittenBefore ? Math.floor(this.max * RETURNING_SHARE) : 0)
+  }
+  adjust(used: number, estimates: number): void {
+    this.used += used
+    this.estimates += estimates
+    if (used > estimates && this.isCrowded) this.onCrowded()
   }
 }
 
@@ -211,7 +241,7 @@ export class ProducerState {
   ): ProducerCheck {
     const table = this.#tableOf(producerId)
     const row = table?.find(producerId) ?? NO_ROW
-    if (table === undefined || row === NO_ROW) return this.#budget.counted < this.#budget.max ? ACCEPTED : TOO_MANY
+    if (table === undefined || row === NO_ROW) return this.#budget.admits(first > 0 || epoch > 0) ? ACCEPTED : TOO_MANY
     if (this.#isExpired(table, row, nowMillis)) return ACCEPTED
     const current = table.epoch(row)
     if (epoch < current) return FENCED
@@ -361,13 +391,38 @@ export class ProducerState {
    * treated as unknown, so it is fine that one call scans only some of the tables.
    */
   expire(nowMillis: number, tablesMax: number = TABLES_PER_EXPIRY): void {
-    const { tables, size } = this
+    const { tables } = this
     for (let i = Math.min(tables.length, tablesMax); i > 0; i--) {
       this.#nextExpired = (this.#nextExpired + 1) % tables.length
-      const table = tables[this.#nextExpired]!
-      for (const row of table.rows()) if (this.#isExpired(table, row, nowMillis)) this.#remove(table, row)
-      if (table.isWasteful) this.#tables![this.#nextExpired] = table.compacted()
+      this.#removeFrom(this.#nextExpired, (table, row) => this.#isExpired(table, row, nowMillis))
     }
+  }
+
+  /** Offers each producer that can no longer retry a batch, and forgets the chosen ones. */
+  *forgetIdle(
+    { nowMillis, idleMsMin, highWatermark }: IdleRule,
+    isChosen: (lastAppendMillis: number, isEstimated: boolean) => boolean
+  ): Work<void> {
+    const time = { nowMs: nowMillis, doubtedMs: this.#doubtedMs }
+    for (let i = 0; i < this.tables.length; i++) {
+      this.#removeFrom(i, (table, row) => {
+        const [lastAppendMillis, newest] = [table.lastAppendMillis(row), table.newest(row)]
+        const isHeld =
+          this.transactions.firstOffsetOf(table.producerId(row)) >= 0 ||
+          (newest !== NO_ROW && table.endOffset(newest) > highWatermark)
+        return (
+          mayExpire(time, idleMsMin, lastAppendMillis, isHeld) && isChosen(lastAppendMillis, table.isEstimated(row))
+        )
+      })
+      yield
+    }
+  }
+
+  #removeFrom(at: number, isGone: (table: ProducerTable, row: number) => boolean): void {
+    const [table, size] = [this.tables[at], this.#size]
+    if (table === undefined) return
+    for (const row of table.rows()) if (isGone(table, row)) this.#remove(table, row)
+    if (table.isWasteful) this.#tables![at] = table.compacted()
     if (this.#size < size) this.agings++
     if (this.#size === 0) this.#tables = undefined
   }
@@ -429,7 +484,7 @@ export class ProducerState {
   clear(): void {
     this.rewinds++
     this.#adjustCount(-this.#size)
-    this.#budget.estimates -= this.#estimates
+    this.#budget.adjust(0, -this.#estimates)
     this.#estimates = 0
     this.#asked = undefined
     this.#tables = undefined
@@ -508,12 +563,12 @@ export class ProducerState {
     if (table.isEstimated(row) === isEstimated) return
     table.setEstimated(row, isEstimated)
     this.#estimates += isEstimated ? 1 : -1
-    this.#budget.estimates += isEstimated ? 1 : -1
+    this.#budget.adjust(0, isEstimated ? 1 : -1)
   }
 
   #adjustCount(producers: number): void {
     this.#size += producers
-    this.#budget.used += producers
+    this.#budget.adjust(producers, 0)
     assert(this.#size >= 0, "the count of producers must not be negative")
   }
 

@@ -123,7 +123,7 @@ describe("ProducerState", () => {
     expect(state.size).toBe(1)
   })
 
-  it("never evicts a producer, and rejects a new one over the limit", () => {
+  it("evicts no producer by itself, and rejects a new one over the limit", () => {
     const budget = new ProducerBudget(3)
     const [state, other] = [new ProducerState(() => 1000, budget), new ProducerState(() => 1000, budget)]
     state.appended(batch(0, 0, 1, 1), 0, 0, 0)

@@ -12,6 +12,7 @@ import {
 } from "@chronik-effect/client/health/ClusterHealth.ts"
 import { fewReplicasRemedy } from "@chronik-effect/core/conditions/ClusterConditions.ts"
 import { type ConditionCode, conditionOf } from "@chronik-effect/core/conditions/Conditions.ts"
+import { isFullLimit } from "@chronik-effect/core/conditions/SettingConditions.ts"
 import { SAFE_REPLICAS } from "@chronik-effect/core/metadata/Replicas.ts"
 import { nodeList } from "@chronik-effect/core/text/Plural.ts"
 import { sizeText } from "@chronik-effect/core/text/Units.ts"
@@ -118,10 +119,17 @@ function renderFindings(health: ClusterHealth): ReadonlyArray<string> {
   const isPartial = mayLackTopics || holds("unreachable")
   const countText = ({ length }: ReadonlyArray<unknown>): string =>
     !isPartial ? `${length}` : length > 0 ? `at least ${length}` : "an unknown number"
+  const crowded = health.conditions.flatMap(({ reason, node }) =>
+    isFullLimit(reason, "producers") ? (node ?? []) : []
+  )
+  const rejections = [
+    ...(rejecting.length > 0 || crowded.length === 0 ? [`${countText(rejecting)} rejecting writes`] : []),
+    ...(crowded.length > 0 ? [`new producers are rejected on ${nodeList(crowded)}`] : [])
+  ]
   return [
     ...(controller < 0 ? [conditionOf({ _tag: "no-quorum" }).message] : []),
     `Topics${mayLackTopics ? " that you may see" : ""}: ${topics}, partitions: ${partitions.length}; ` +
-      `${leaderless.length} without a leader, ${countText(behind)} under-replicated, ${countText(rejecting)} rejecting writes`,
+      `${leaderless.length} without a leader, ${countText(behind)} under-replicated, ${rejections.join(", ")}`,
     ...renderProblems(problems),
     ...firstLines(rejecting, (partition) => `${nameOf(partition)}  ${rejectionOf(partition)}`),
     ...(leaderless.length > 0 && controller >= 0 && nodes.every(({ alive }) => alive) ? [NO_COPY] : []),

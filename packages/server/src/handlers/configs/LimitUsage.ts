@@ -23,6 +23,7 @@ import { MetadataStore } from "../../metadata/MetadataStore.ts"
 import { KafkaListener } from "../../network/KafkaListener.ts"
 import { type LimitUsage, Measures } from "../../observe/Measures.ts"
 import { deriveConditions, type WarningReason } from "../../observe/NodeHealth.ts"
+import { producerUsage } from "../../storage/cleaning/IdleProducers.ts"
 import { PartitionStores } from "../../storage/log/PartitionStores.ts"
 
 /** The same as in the alert `ChronikLimitNear`. */
@@ -38,7 +39,6 @@ const fullest = <M>(
 ): number => shards.reduce((most, { machine }) => Math.max(most, machine === undefined ? 0 : sizeOf(machine)), 0)
 
 export const limitUsages = Effect.gen(function* () {
-  const { producerBudget } = (yield* PartitionStores).context
   const groups = (yield* GroupCoordinator).shards()
   const transactions = (yield* TransactionCoordinator).shards()
   const image = (yield* MetadataStore).image()
@@ -56,13 +56,7 @@ export const limitUsages = Effect.gen(function* () {
       Math.min(MEMORY.storedStateBytes, heapBytesMax() / 2),
       `It counts the bytes of groups, transactional ids and schemas. Add memory, or reuse ids. ${GROUPS_ADVICE}`
     ],
-    [
-      "producers",
-      producerBudget.counted,
-      producerBudget.max,
-      "Reuse producers, add memory, or lower producer.id.expiration.ms, which makes room at the next retention check. " +
-        "Keep it above the producers' delivery.timeout.ms, or a retry can be stored twice."
-    ],
+    producerUsage(yield* PartitionStores),
     [
       "transactional_ids",
       fullest(transactions, ({ size }) => size),

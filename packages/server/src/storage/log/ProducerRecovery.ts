@@ -70,7 +70,9 @@ export const replayProducers = (
     // Timestamps come from clients and may be years old. A producer that expires too early has a retry stored twice.
     const isKnown = known !== undefined && baseOffset < known.endOffset
     const millis = isKnown ? (known.times.get(RecordBatch.producerId(bytes, pos)) ?? EXPIRED_MILLIS) : writtenMillis
-    producers.appended(bytes, pos, baseOffset, millis, true)
+    // The log can have far more expired or forgotten producers than fit in memory. Only their transactions still matter.
+    if (millis !== EXPIRED_MILLIS || RecordBatch.isTransactional(bytes, pos))
+      producers.appended(bytes, pos, baseOffset, millis, true)
     if (baseOffset <= readTo) readTo = Math.max(readTo, endOffset)
     return true
   }

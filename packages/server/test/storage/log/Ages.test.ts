@@ -10,6 +10,7 @@ import { rebuildProducers, rewindProducers } from "@chronik-effect/server/storag
 import { expect, it } from "@effect/vitest"
 import { Effect } from "effect"
 import { TestClock } from "effect/testing"
+import { vi } from "vitest"
 import * as DiskMemory from "../../../src/io/disk/DiskMemory.ts"
 import { disk } from "../../../src/io/disk/DiskNode.ts"
 import { appendWaiting, makeBatch, openStream, SETTINGS, start } from "./PartitionStoreWorld.ts"
@@ -102,6 +103,20 @@ it.effect("a file that starts without a timestamp rolls by its first one", () =>
       yield* Effect.andThen(world.wal.awaitDurable, world.flusher.flushNow(store, store.logEndOffset))
     }
     expect(store.segments.files.map(({ entry }) => entry)).toMatchObject([{ firstTimestamp: 0 }, { baseOffset: 3 }])
+    yield* world.close
+  })
+)
+
+it.effect("a replay after a deep truncation never loads the producers that were forgotten", () =>
+  Effect.gen(function* () {
+    const world = yield* start(DiskMemory.make())
+    const store = openStream(world, 1)
+    for (const id of [7, 8, 9]) yield* appendWaiting(world, store, batchOf(id))
+    store.producers.clear()
+    for (let i = 0; i <= BATCHES_REMEMBERED; i++) store.producers.appended(batchOf(7), 0, 3 * i, HOUR_MS)
+    const appended = vi.spyOn(store.producers, "appended")
+    expect(rewindProducers(store, 3)).toBeUndefined()
+    expect(appended.mock.calls.map(([, , baseOffset]) => baseOffset)).toEqual([0])
     yield* world.close
   })
 )
