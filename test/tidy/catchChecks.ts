@@ -22,7 +22,6 @@ const PASSES_ON =
 /** The handlers that are safe for a reason that the check cannot see. */
 const OTHER_HANDLERS: ReadonlyMap<string, readonly [count: number, reason: string]> = new Map([
   ["core/config/ConfigProviders.ts", [1, "compiles a regular expression"]],
-  ["schemas/records/InferType.ts", [1, "parses JSON"]],
   ["schemas/registry/LazyVersion.ts", [1, "parses JSON"]],
   ["server/actor/Actor.ts", [1, "passes the cause to the supervisor"]],
   ["server/coordinator/CoordinatorLog.ts", [1, "fails the load with the stack trace"]],

@@ -1,5 +1,6 @@
 /** Gets a command's OAUTHBEARER tokens from a file, a program or an identity provider. No error shows a secret. */
-import { existsSync, readFileSync, statSync } from "node:fs"
+
+import { existsSync, statSync } from "node:fs"
 import {
   type BearerLogin,
   fetchBearerToken,
@@ -8,6 +9,7 @@ import {
 } from "@chronik-effect/client/connection/BearerToken.ts"
 import { type ClientError, errorFor } from "@chronik-effect/client/connection/ClientError.ts"
 import { lenientText } from "@chronik-effect/core/config/TextFile.ts"
+import { readWholeFile } from "@chronik-effect/platform/files/WholeFile.ts"
 import { type HttpCallFailed, httpCall } from "@chronik-effect/platform/http/HttpPool.ts"
 import { readText } from "@chronik-effect/platform/input/InputFiles.ts"
 import { isUntrusted } from "@chronik-effect/platform/net/NetClient.ts"
@@ -46,7 +48,7 @@ export function tokenFile(path: string): TokenSource {
     throw usage(`Cannot read the token file ${masked(path)}. Pass the path of an existing file, not the token itself.`)
   const first = readText(path, "token file")
   const again = Effect.try({
-    try: () => lenientText(readFileSync(path)),
+    try: () => lenientText(readWholeFile(path)),
     catch: (error): Failure => ({ reason: `cannot be read: ${reasonOf(error)}.` })
   })
   // A pipe can be read only once.

@@ -23,15 +23,20 @@ function choiceOf(parsed: Parsed, flag: string): SchemaChoice | undefined {
 export const readVersion = (text: string | undefined, name: string): number | undefined =>
   text === undefined || text === "latest" ? undefined : readInt(text, name, 1, 2 ** 31 - 1, "a version")
 
-export async function encodingOf(parsed: Parsed): Promise<Encoding | undefined> {
+export async function encodingOf(parsed: Parsed, warnOnce: (message: string) => void): Promise<Encoding | undefined> {
   const choices = { key: choiceOf(parsed, "key-schema"), value: choiceOf(parsed, "schema") }
   const parts = (["key", "value"] satisfies Array<RecordPart>).filter((part) => choices[part] !== undefined)
   if (parts.length === 0) return undefined
   const { withRegistry } = await import("../connect/WithRegistry.ts")
   const { makeRecordEncoder } = await import("@chronik-effect/client/registry/RecordEncoder.ts")
-  const encode = await withRegistry(parsed, (client) => makeRecordEncoder(client, choices))
+  const encode = await withRegistry(parsed, (client) => makeRecordEncoder(client, choices, warnOnce))
+  const [kept, flag] = choices.key === undefined ? (["key", "--key-schema"] as const) : (["value", "--schema"] as const)
   return {
     parts,
-    encode: (record, place) => Result.getOrThrowWith(encode(record, place), ({ message }) => usage(message))
+    encode: (record, place) => {
+      if (!parts.includes(kept) && record.originals?.[kept] !== undefined)
+        warnOnce(`Without ${flag}, a ${kept} keeps the schema id of its original, which differs in another registry.`)
+      return Result.getOrThrowWith(encode(record, place), ({ message }) => usage(message))
+    }
   }
 }

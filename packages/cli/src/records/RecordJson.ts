@@ -2,18 +2,18 @@
  * A record as one line of JSON: `consume --json` writes it, and `produce --json` reads it back to the same bytes.
  *
  * Bytes that are valid UTF-8 are a string (`value`); other bytes are base64 (`valueBase64`). Headers are an object of name → values if
- * that keeps their order and bytes, and a list of `{ key, value }` otherwise. A decoded part adds two fields, such as
- * `valueSchemaId` and `valueJson`.
+ * that keeps their order and bytes, and a list of `{ key, value }` otherwise. A decoded part adds fields such as
+ * `valueSchemaId` and `valueJson`, and for Protobuf `valueMessage`.
  */
 
 import type { DecodedParts } from "@chronik-effect/client/registry/RecordDecoder.ts"
-import type { RecordInput } from "@chronik-effect/core/record/BatchBuilder.ts"
+import type { CopiedRecord } from "@chronik-effect/client/registry/RecordEncoder.ts"
 import type { ReadRecord, RecordHeader } from "@chronik-effect/core/record/Records.ts"
 import { endSentence } from "@chronik-effect/core/text/Sentence.ts"
 import { decodeBase64 } from "@chronik-effect/platform/input/Base64.ts"
 import type { RecordPart } from "@chronik-effect/schemas/records/Framing.ts"
 
-export interface PartitionedRecord extends RecordInput {
+export interface PartitionedRecord extends CopiedRecord {
   readonly partition?: number
 }
 
@@ -21,7 +21,7 @@ type Fields = Readonly<Record<string, unknown>>
 type Invalid = (reason: string) => Error
 
 const HEADER_FIELDS = ["key", "keyBase64", "value", "valueBase64"]
-const DECODED_FIELDS = ["keySchemaId", "keyJson", "valueSchemaId", "valueJson"]
+const DECODED_FIELDS = ["keySchemaId", "keyMessage", "keyJson", "valueSchemaId", "valueMessage", "valueJson"]
 const FIELDS = [...HEADER_FIELDS, ...DECODED_FIELDS, "headers", "partition", "timestamp", "offset", "topic"]
 
 const strict = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true })
@@ -66,8 +66,9 @@ export const recordAsJson = (topic: string, partition: number, record: ReadRecor
 /** Adds the decoded parts to a record's line. Their JSON is copied as text, so that numbers keep all their digits. */
 export function withDecodedFields(line: string, decoded: DecodedParts): string {
   const fields = (["key", "value"] as const).map((part) => {
-    const { schema, json } = decoded[part] ?? {}
-    return json === undefined ? "" : `,"${part}SchemaId":${JSON.stringify(schema)},"${part}Json":${json}`
+    const { schema, json, message } = decoded[part] ?? {}
+    const named = message === undefined ? "" : `,"${part}Message":${JSON.stringify(message)}`
+    return json === undefined ? "" : `,"${part}SchemaId":${JSON.stringify(schema)}${named},"${part}Json":${json}`
   })
   return `${line.slice(0, -1)}${fields.join("")}}`
 }
@@ -111,9 +112,19 @@ export function recordOfJson(
     key: bytes("key"),
     value: bytes("value"),
     headers: headersOf(fields.headers, members?.get("headers"), invalid),
+    ...originalsOf(fields, invalid),
     ...(partition === undefined ? {} : { partition: partition as number }),
     ...(timestamp === undefined ? {} : { timestamp: timestamp as number })
   }
+}
+
+function originalsOf(fields: Fields, invalid: Invalid): Pick<CopiedRecord, "originals"> {
+  const entries = ["key", "value"].flatMap((part) => {
+    const message = fields[`${part}Message`] ?? null
+    if (message !== null && typeof message !== "string") throw invalid(`"${part}Message" must be a string`)
+    return message !== null || `${part}Json` in fields ? [[part, message] as const] : []
+  })
+  return entries.length === 0 ? {} : { originals: Object.fromEntries(entries) }
 }
 
 function fieldsOf(value: unknown, names: ReadonlyArray<string>, what: string, invalid: Invalid): Fields {

@@ -1,5 +1,6 @@
 /** The inputs from which settings are read: flags, environment variables and files. */
 
+import { FILE_BYTES_MAX, tooLarge } from "@chronik-effect/platform/files/WholeFile.ts"
 import { fileText } from "@chronik-effect/platform/input/FileText.ts"
 import type { Env } from "@chronik-effect/platform/input/Values.ts"
 import { usage } from "@chronik-effect/platform/terminal/CliFailure.ts"
@@ -53,7 +54,8 @@ export const expandHome = (path: string, env: Env): string => {
 const REASONS: Readonly<Record<string, string>> = {
   ENOENT: "no such file",
   EACCES: "permission denied",
-  EISDIR: "it is a directory"
+  EISDIR: "it is a directory",
+  EFBIG: tooLarge(FILE_BYTES_MAX).message
 }
 
 export function readFile(path: string, input: SourceInput, what = "configuration", hasComments = false): string {

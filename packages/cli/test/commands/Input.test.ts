@@ -1,5 +1,5 @@
 /** A command keeps all of its input, or names what it rejects or ignores. Text from clients stays text. */
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs"
+import { mkdtempSync, rmSync, truncateSync, writeFileSync } from "node:fs"
 import { tmpdir } from "node:os"
 import { join } from "node:path"
 import { startBroker } from "@chronik-effect/testkit/index.ts"
@@ -70,6 +70,53 @@ describe("produce", () => {
     expect((await run(`produce ${name} -q -f ${name} ${flags}`)).stderr).toMatch(message)
     const lines = (await run(`consume ${name} --json`)).stdout.match(/.+/g) ?? []
     expect(lines.map((line) => JSON.parse(line)).map(({ key, value }) => [key, value])).toEqual(records)
+  })
+
+  it.each(["all", "1", "0"])("fits its batches to a small limit, with --acks %s", async (acks) => {
+    const lines = Array.from({ length: 3_000 }, (_, i) => `${i}\n`).join("")
+    const name = file(lines)
+    await run(`topic create ${name} --config max.message.bytes=2000`)
+    expect(await run(`produce ${name} -q -f ${name} -H a=b --acks ${acks}`)).toMatchObject({ code: 0, stderr: "" })
+    await broker.topic(name).waitForRecords(3_000)
+    expect((await run(`consume ${name}`)).stdout).toBe(lines)
+  })
+
+  it("fails at a single record above the limit", async () => {
+    const name = file(`a\n${"b".repeat(3_000)}\nc\n`)
+    await run(`topic create ${name} --config max.message.bytes=2000`)
+    const { code, stderr } = await run(`produce ${name} -f ${name}`)
+    expect([code, stderr]).toEqual([1, expect.stringMatching(/MESSAGE_TOO_LARGE.*may have been written, in part/s)])
+    expect((await run(`consume ${name}`)).stdout).toBe("a\n")
+  })
+
+  it.each([
+    ['{"timestamp":5}', "", /^warning: .* replaces the timestamps of the input.\n$/],
+    ['{"partition":1}', " -p 0", /^warning: --partition has no effect on the records.*\n$/],
+    ['{"partition":0}', " -p 0", /^$/]
+  ])("says what it does not keep of %s%s", async (line, flags, warning) => {
+    const name = file(`${line}\n${line}`)
+    await run(`topic create ${name} --partitions 2 --config message.timestamp.type=LogAppendTime`)
+    expect((await run(`produce ${name} -q --json -f ${name}${flags}`)).stderr).toMatch(warning)
+  })
+})
+
+describe("a file that is read as a whole", () => {
+  const large = file("")
+  truncateSync(large, 129 * 2 ** 20)
+  it.each([
+    [`produce t --whole -f ${large}`, "128MiB"],
+    [`schema register s ${large}`, "16MiB"],
+    [`apply ${large}`, "16MiB"],
+    [`ready --command-config ${large}`, "16MiB"],
+    [`ready --tls-ca ${large}`, "16MiB"],
+    [`ready --token-file ${large}`, "16MiB"],
+    [`user add w --new-password-file ${large}`, "16MiB"]
+  ])("has a limit in %s", async (line, limit) => {
+    expect((await run(line)).stderr).toContain(`${large}: it is larger than the limit of ${limit}.`)
+  })
+
+  it("has a limit in the settings of a node", async () => {
+    expect((await commandLine("config", "print", "--config", large)).stderr).toContain("larger than the limit of 16MiB")
   })
 })
 

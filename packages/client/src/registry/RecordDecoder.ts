@@ -17,8 +17,8 @@ import type { RegistryClient } from "./RegistryClient.ts"
 import { codecOf, type SchemaCodec, tryCodec } from "./SchemaCodec.ts"
 
 export type Decoded = { readonly schema: SchemaHandle; readonly type?: string; readonly readable?: string } & (
-  | { readonly json: string; readonly error?: undefined }
-  | { readonly json?: undefined; readonly error: RegistryError }
+  | { readonly json: string; readonly message?: string; readonly error?: undefined }
+  | { readonly json?: undefined; readonly message?: undefined; readonly error: RegistryError }
 )
 
 /** A part is undefined if it names no schema. */
@@ -89,10 +89,13 @@ export class RecordDecoder {
       onFailure: (error): Decoded => ({ schema, error }),
       onSuccess: ({ codec, type }) =>
         Result.match(
-          tryCodec(`The ${part} does not match schema ${schema}`, () => codec.decode(payload)),
+          tryCodec(
+            `The ${part} does not match schema ${schema}`,
+            () => codec.decodeMessage?.(payload) ?? { json: codec.decode(payload) }
+          ),
           {
             onFailure: (error): Decoded => ({ schema, type, error }),
-            onSuccess: (json) => ({ schema, type, json, ...this.#readable(codec, payload) })
+            onSuccess: (decoded) => ({ schema, type, ...decoded, ...this.#readable(codec, payload) })
           }
         )
     })

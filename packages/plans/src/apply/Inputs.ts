@@ -1,6 +1,8 @@
 /** Finds and reads the files that the arguments of `apply` name. */
-import { existsSync, readdirSync, readFileSync, realpathSync, statSync } from "node:fs"
+
+import { existsSync, readdirSync, realpathSync, statSync } from "node:fs"
 import { join } from "node:path"
+import { readWholeFile } from "@chronik-effect/platform/files/WholeFile.ts"
 import { fileText } from "@chronik-effect/platform/input/FileText.ts"
 import { readBytes } from "@chronik-effect/platform/input/InputFiles.ts"
 import { usage } from "@chronik-effect/platform/terminal/CliFailure.ts"
@@ -74,7 +76,7 @@ function mayNameSection(path: string): boolean {
     const stats = statSync(path)
     if (!stats.isFile() || stats.size > INPUT_BYTES_MAX) return true
     // Without its zeros, UTF-16 reads as ASCII.
-    return SECTION_KEY.test(readFileSync(path, "latin1").replaceAll("\0", ""))
+    return SECTION_KEY.test(readWholeFile(path).toString("latin1").replaceAll("\0", ""))
   } catch (error) {
     if (!(error instanceof Error && "code" in error)) throw error
     return true

@@ -70,6 +70,18 @@ export interface SchemaFormat<Parsed> {
   compare(reader: Parsed, writer: Parsed, lenient: boolean): ReadonlyArray<Incompatibility>
 }
 
+export interface MessageName {
+  readonly fullName: string
+  /** The name without the package. */
+  readonly localName: string
+}
+
+export interface DecodedMessage {
+  readonly json: string
+  /** The full name of the record's message. */
+  readonly message: string
+}
+
 /**
  * Converts between JSON text and a payload. The payload is what follows the schema id, so for Protobuf it starts with
  * the message indexes. The methods throw `InvalidData`.
@@ -79,6 +91,10 @@ export interface RecordCodec {
   decode(payload: Uint8Array): string
   /** Like `decode`, but with text for the dates and times that it returns as numbers. Absent if the schema has none. */
   readonly decodeReadable?: ((payload: Uint8Array) => string) | undefined
+  /** For Protobuf: like `decode`, but it also names the message, which the JSON does not show. */
+  readonly decodeMessage?: (payload: Uint8Array) => DecodedMessage
+  /** For Protobuf: the messages that a record can have, starting with the default. */
+  readonly messages?: ReadonlyArray<MessageName>
   /** Accepts everything that `decode` returns. `message` names a Protobuf message. Default: the first one. */
   encode(json: string, message?: string): Uint8Array
 }

@@ -11,7 +11,7 @@
  */
 import { BinaryReader, BinaryWriter } from "@bufbuild/protobuf/wire"
 import { NESTING_MAX } from "../model/Limits.ts"
-import { InvalidData, type MakeCodec } from "../model/SchemaFormat.ts"
+import { type DecodedMessage, InvalidData, type MakeCodec } from "../model/SchemaFormat.ts"
 import { readJson } from "./JsonReader.ts"
 import { JsonWriter } from "./JsonWriter.ts"
 import { link, type ProtobufSchema } from "./Linker.ts"
@@ -31,8 +31,16 @@ export const makeProtobufCodec: MakeCodec = (source) => {
   const linked = link(source)
   if (linked.missingType !== undefined) invalid(linked.missingType)
   const schema = { ...linked, file: linked.recordFile }
-  return { decode: (payload) => decode(schema, payload), encode: (json, message) => encode(schema, json, message) }
+  return {
+    decode: (payload) => decode(schema, payload).json,
+    decodeMessage: (payload) => decode(schema, payload),
+    messages: recordMessages(schema.file),
+    encode: (json, message) => encode(schema, json, message)
+  }
 }
+
+const recordMessages = (file: Container): ReadonlyArray<Message> =>
+  allMessages(file).filter(({ mapEntry }) => !mapEntry)
 
 const messagesInText = memoized((container: Container) =>
   countsMapEntries(container) ? container.messages : withoutMapEntries(container)
@@ -63,45 +71,45 @@ function messageAt(
   return message
 }
 
-function decode(schema: ProtobufSchema, payload: Uint8Array): string {
+function decode(schema: ProtobufSchema, payload: Uint8Array): DecodedMessage {
   try {
     return decodeIndexed(schema, payload)
   } catch (error) {
-    const json = error instanceof InvalidData ? decodeWithoutIndexes(schema, payload) : undefined
-    if (json === undefined) throw error
-    return json
+    const decoded = error instanceof InvalidData ? decodeWithoutIndexes(schema, payload) : undefined
+    if (decoded === undefined) throw error
+    return decoded
   }
 }
 
 /** Returns undefined unless the first message knows every field, so that a damaged record is still reported. */
-function decodeWithoutIndexes({ file, root }: ProtobufSchema, payload: Uint8Array): string | undefined {
+function decodeWithoutIndexes({ file, root }: ProtobufSchema, payload: Uint8Array): DecodedMessage | undefined {
   const type = file.messages[0]
   // A field's tag is at least 8.
   if (type === undefined || (payload[0] ?? 0) < 8) return undefined
   const reader = new ValueReader()
   try {
     const json = new JsonWriter(root, reader).print(type, reader.read(type, payload, 1))
-    return reader.skipped === 0 ? json : undefined
+    return reader.skipped === 0 ? { json, message: type.fullName } : undefined
   } catch (error) {
     if (error instanceof InvalidData) return undefined
     throw error
   }
 }
 
-function decodeIndexed({ file, root }: ProtobufSchema, payload: Uint8Array): string {
+function decodeIndexed({ file, root }: ProtobufSchema, payload: Uint8Array): DecodedMessage {
   const prefix = new BinaryReader(payload)
   const indexes = readIndexes(prefix)
   const countings = [messagesInText, (one: Container) => one.messages, withoutMapEntries]
   const types = new Set(countings.map((by) => messageAt(file, indexes, by)))
-  let partial: string | undefined
+  let partial: DecodedMessage | undefined
   let failure: InvalidData | undefined
   for (const type of types) {
     if (type === undefined) continue
     const reader = new ValueReader()
     try {
       const json = new JsonWriter(root, reader).print(type, reader.read(type, payload.subarray(prefix.pos), 1))
-      if (reader.skipped === 0) return json
-      partial ??= json
+      if (reader.skipped === 0) return { json, message: type.fullName }
+      partial ??= { json, message: type.fullName }
     } catch (error) {
       if (!(error instanceof InvalidData)) throw error
       failure ??= error
@@ -115,7 +123,7 @@ function decodeIndexed({ file, root }: ProtobufSchema, payload: Uint8Array): str
 function messageNamed({ file }: ProtobufSchema, name: string | undefined): Message {
   if (file.messages.length === 0) throw new InvalidData("The schema has no message, so it cannot describe a record.")
   if (name === undefined) return file.messages[0]!
-  const all = allMessages(file).filter((message) => !message.mapEntry)
+  const all = recordMessages(file)
   const named = (fullName: string): Message | undefined => all.find((message) => message.fullName === fullName)
   const exact = named(name.replace(/^\./, "")) ?? named(`${file.package}.${name}`)
   const matches = exact ? [exact] : all.filter(({ fullName }) => fullName.endsWith(`.${name}`))

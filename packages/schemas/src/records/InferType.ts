@@ -1,4 +1,5 @@
 /** Infers the type of a schema whose author did not state it. */
+import { hasProperty } from "effect/Predicate"
 import type { SchemaType } from "../model/SchemaFormat.ts"
 
 const BY_FILE_NAME: ReadonlyArray<readonly [RegExp, SchemaType]> = [
@@ -22,13 +23,51 @@ const isJsonSchema = (schema: unknown): boolean => {
 /** Ends the recursion at the items of the outermost array. */
 const isFlat = (items: unknown): boolean => typeof items === "object" && items !== null && !("items" in items)
 
-export const inferType = (text: string, fileName = ""): SchemaType => {
-  const named = BY_FILE_NAME.find(([pattern]) => pattern.test(fileName))
-  if (named !== undefined) return named[1]
+/** Why an inferred type may be wrong. */
+export type Doubt =
+  /** It has a schema in its field `schema`, as the requests and responses of a registry do. */
+  | "wrapper"
+  /** It has no keyword of its type. */
+  | "no-keyword"
+  /** It is valid both as Avro and as JSON Schema. */
+  | "ambiguous"
+
+export interface Inference {
+  readonly type: SchemaType
+  readonly doubt?: Doubt | undefined
+}
+
+const EVIDENCE = [...JSON_SCHEMA_KEYWORDS, "type", "enum", "const", "not", "patternProperties", "additionalProperties"]
+const SHARED_TYPES: ReadonlySet<unknown> = new Set(["string", "boolean", "null"])
+const PROTOBUF_KEYWORD = /\b(syntax|edition|package|import|message|enum)\b/
+
+const isAmbiguous = (schema: unknown): boolean => {
+  let inner = schema
+  while (hasProperty(inner, "items") && hasProperty(inner, "type") && inner.type === "array") inner = inner.items
+  return hasProperty(inner, "type") && SHARED_TYPES.has(inner.type) && !hasProperty(inner, "logicalType")
+}
+
+/** `known` is the type that the user or the file's name states. */
+function inferFromJson(schema: unknown, known: SchemaType | undefined): Inference {
+  const type = known ?? (isJsonSchema(schema) ? "JSON" : "AVRO")
+  if (type === "JSON" && !EVIDENCE.some((name) => hasProperty(schema, name))) {
+    if (hasProperty(schema, "schema")) return { type, doubt: "wrapper" }
+    if (known === undefined) return { type, doubt: "no-keyword" }
+  }
+  return known === undefined && type === "AVRO" && isAmbiguous(schema) ? { type, doubt: "ambiguous" } : { type }
+}
+
+export function inferenceOf(text: string, fileName = "", stated?: SchemaType): Inference {
+  const known = stated ?? BY_FILE_NAME.find(([pattern]) => pattern.test(fileName))?.[1]
+  let schema: unknown
   try {
-    return isJsonSchema(JSON.parse(text)) ? "JSON" : "AVRO"
+    schema = JSON.parse(text)
   } catch {
     // Malformed JSON goes to the registry as Avro, so that the error says where the JSON is wrong.
-    return /^\s*["{[]/.test(text) ? "AVRO" : "PROTOBUF"
+    if (known !== undefined || /^\s*["{[]/.test(text)) return { type: known ?? "AVRO" }
+    return PROTOBUF_KEYWORD.test(text) ? { type: "PROTOBUF" } : { type: "PROTOBUF", doubt: "no-keyword" }
   }
+  return inferFromJson(schema, known)
 }
+
+export const inferType = (text: string, fileName = ""): SchemaType => inferenceOf(text, fileName).type

@@ -9,10 +9,12 @@
 import { createHash } from "node:crypto"
 import { join } from "node:path"
 import { lenientText } from "@chronik-effect/core/config/TextFile.ts"
+import { readWholeFile } from "@chronik-effect/platform/files/WholeFile.ts"
+import { codeOf } from "@chronik-effect/platform/runtime/Thrown.ts"
 import * as Effect from "effect/Effect"
-import { FileSystem } from "effect/FileSystem"
+import type { FileSystem } from "effect/FileSystem"
 import * as Schema from "effect/Schema"
-import { orFileError } from "../errors/FileErrors.ts"
+import { fileError } from "../errors/FileErrors.ts"
 import { TransferError } from "../errors/TransferError.ts"
 import { isBucket, objectPath, readObject, useStore } from "./Bucket.ts"
 import { damaged, replaceFile } from "./Files.ts"
@@ -110,17 +112,18 @@ export const writeManifest = (directory: string, backup: Manifest): Effect.Effec
     : replaceFile(join(directory, MANIFEST), text)
 }
 
+/** V8 has no longer strings. */
+const MANIFEST_BYTES_MAX = 512 * 1024 * 1024
+
 /** Returns undefined if the directory has no manifest. */
 export const readManifest = Effect.fnUntraced(function* (
   directory: string
-): Effect.fn.Return<Manifest | undefined, TransferError, FileSystem> {
-  const fs = yield* FileSystem
+): Effect.fn.Return<Manifest | undefined, TransferError> {
   const path = pathOf(directory, MANIFEST)
   const bytes = isBucket(directory)
     ? ((yield* readObject(directory, MANIFEST)) ?? (yield* readObject(directory, PLAN)))
-    : yield* fs.readFile(path).pipe(
-        Effect.catchReason("PlatformError", "NotFound", () => Effect.undefined),
-        orFileError("read", path)
+    : yield* Effect.try({ try: () => readWholeFile(path, MANIFEST_BYTES_MAX), catch: (error) => error }).pipe(
+        Effect.catch((error) => (codeOf(error) === "ENOENT" ? Effect.undefined : fileError("read", path, error)))
       )
   if (bytes === undefined) return undefined
   const text = lenientText(bytes)

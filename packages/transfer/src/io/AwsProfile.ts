@@ -1,6 +1,7 @@
 /** Reads AWS's config files and the variables that override them, in the thread of `AwsThread.ts`. */
-import { readFileSync } from "node:fs"
+
 import { join } from "node:path"
+import { readWholeFile } from "@chronik-effect/platform/files/WholeFile.ts"
 import type { Variables } from "@chronik-effect/platform/http/HttpProxy.ts"
 import { externalDataInterceptor, getHomeDir, parseKnownFiles } from "@smithy/core/config"
 import type { AwsProfile } from "./AwsThread.ts"
@@ -12,7 +13,7 @@ const expanded = (path: string): string => (path.startsWith("~/") ? join(getHome
 /** Windows PowerShell writes UTF-16. `code` tells why the file cannot be read. */
 const read = (path: string): { readonly text: string; readonly code?: string | undefined } => {
   try {
-    const bytes = readFileSync(path)
+    const bytes = readWholeFile(path)
     return { text: new TextDecoder(bytes[0] === 0xff ? "utf-16le" : "utf-8").decode(bytes) }
   } catch (error) {
     return { text: "", code: (error as NodeJS.ErrnoException).code }

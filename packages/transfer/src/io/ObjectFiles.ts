@@ -6,6 +6,7 @@
 import * as fs from "node:fs/promises"
 import { basename, dirname, join, resolve } from "node:path"
 import { syncDirectoryLater } from "@chronik-effect/platform/files/DirectorySync.ts"
+import { tooLarge } from "@chronik-effect/platform/files/WholeFile.ts"
 import { countGarbage } from "@chronik-effect/platform/memory/HeapGarbage.ts"
 import { codeOf } from "@chronik-effect/platform/runtime/Thrown.ts"
 import { Effect, Semaphore } from "effect"
@@ -19,6 +20,8 @@ const SHARD = /^\d{9}$/
 /** The paths that an archive may have. Others, such as a NAS's `@eaDir`, need not be readable. */
 const OWN_PATH = /^([0-9a-f]{9,16}|timelines)(\/[0-9a-z][\w.-]*)*$/
 const DURABLE_FOLDERS_MAX = 1_000
+/** The most that one read of any store returns. */
+export const OBJECT_BYTES_MAX: number = 1024 * 1024 * 1024
 /** An incomplete file of this age belongs to no running write, on any node. */
 const ABANDONED_MS = 3_600_000
 
@@ -84,7 +87,9 @@ export class ObjectFiles {
     const file = await ifPresent(fs.open(join(this.root, key), "r"))
     if (file === undefined) return undefined
     try {
-      const buffer = Buffer.allocUnsafeSlow(Math.max(0, Math.min(bytes, (await file.stat()).size - position)))
+      const length = Math.max(0, Math.min(bytes, (await file.stat()).size - position))
+      if (length > OBJECT_BYTES_MAX) throw tooLarge(OBJECT_BYTES_MAX)
+      const buffer = Buffer.allocUnsafeSlow(length)
       countGarbage(buffer.length)
       let filled = 0
       while (filled < buffer.length) {

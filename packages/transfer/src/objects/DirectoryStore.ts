@@ -18,6 +18,7 @@ const ADVICE: Readonly<Record<string, string>> = {
   EDQUOT: "Free some space there, or raise the quota.",
   ENOTDIR: "Use the path of a directory.",
   EISDIR: "Put the file back in place of that directory.",
+  EFBIG: "Check that file, and the size of file that the file system allows.",
   ELOOP: "Correct the symbolic link."
 }
 

@@ -7,6 +7,7 @@ import type { Transferred } from "@chronik-effect/platform/http/HttpPool.ts"
 import aws4 from "aws4"
 import { Clock, DateTime, Duration, Effect, Random, Result, Schedule } from "effect"
 import type { Credentials } from "../io/AwsThread.ts"
+import { OBJECT_BYTES_MAX } from "../io/ObjectFiles.ts"
 import { regionProblem } from "./Location.ts"
 import type { CredentialSource } from "./S3Credentials.ts"
 import { NEEDS_VIRTUAL_HOST, responseFailure, type S3Failure } from "./S3Failure.ts"
@@ -16,7 +17,6 @@ import { textOf } from "./S3Xml.ts"
 
 const ATTEMPTS_MAX = 5
 const TIMEOUTS_MAX = 3
-const OBJECT_BYTES_MAX = 1024 * 1024 * 1024
 /** A page has up to 10,000 keys of up to 1,024 bytes. */
 const XML_BYTES_MAX = 16 * 1024 * 1024
 /** Amazon S3 tolerates 15 minutes, and some stores only 5. */

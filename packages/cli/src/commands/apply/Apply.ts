@@ -10,7 +10,7 @@ import { type Finding, messagesOf } from "@chronik-effect/core/model/Reason.ts"
 import { plural } from "@chronik-effect/core/text/Plural.ts"
 import { creationFindings } from "@chronik-effect/plans/apply/Creations.ts"
 import { exportLines } from "@chronik-effect/plans/apply/Export.ts"
-import { INPUT_BYTES_MAX, STDIN } from "@chronik-effect/plans/apply/Inputs.ts"
+import { STDIN } from "@chronik-effect/plans/apply/Inputs.ts"
 import { AT_ONCE, lacksAuthorizer, observe, type Target } from "@chronik-effect/plans/apply/Observe.ts"
 import { isChange, perform } from "@chronik-effect/plans/apply/Perform.ts"
 import { lossesOf, type Planned, plansOf, rejectionsOf } from "@chronik-effect/plans/apply/Plans.ts"
@@ -33,6 +33,7 @@ import {
 import { DOCUMENT_END, emptySection, readStateFile, type StateFile } from "@chronik-effect/plans/apply/StateFile.ts"
 import { survey } from "@chronik-effect/plans/apply/Survey.ts"
 import { present } from "@chronik-effect/plans/engine/Plan.ts"
+import { readStandardInput } from "@chronik-effect/platform/input/InputFiles.ts"
 import { readChoice } from "@chronik-effect/platform/input/Values.ts"
 import { CliFailure, EXIT_FAILED, EXIT_USAGE, usage } from "@chronik-effect/platform/terminal/CliFailure.ts"
 import { hasTerminalInput, print, stderr, warn } from "@chronik-effect/platform/terminal/Output.ts"
@@ -267,16 +268,9 @@ const applyFile = Effect.fnUntraced(function* (
   if (isSet(parsed, "check") && unconfirmed !== undefined) return yield* Effect.fail(unconfirmed)
 })
 
-async function readStandardInput(): Promise<Uint8Array> {
+function readPipedInput(): Promise<Uint8Array> {
   if (hasTerminalInput()) throw usage("Standard input is a terminal. Pipe the YAML into the command, or name a file.")
-  const chunks: Array<Uint8Array> = []
-  let size = 0
-  for await (const chunk of process.stdin as AsyncIterable<Uint8Array>) {
-    chunks.push(chunk)
-    size += chunk.length
-    if (size > INPUT_BYTES_MAX) break
-  }
-  return Buffer.concat(chunks)
+  return readStandardInput()
 }
 
 /** Pruning deletes what the input does not list, so it rejects an input that may lack entries. */
@@ -306,7 +300,7 @@ export async function apply(parsed: Parsed): Promise<number> {
     return 0
   }
   if (path === undefined) throw usage("Name the file to apply, or print the cluster's state with --export.")
-  const stdin = paths.includes(STDIN) ? await readStandardInput() : undefined
+  const stdin = paths.includes(STDIN) ? await readPipedInput() : undefined
   // A check needs the passwords, as the real run does.
   const isDryRun = isSet(parsed, "dry-run") && !isSet(parsed, "check")
   const file = readStateFile({ paths, stdin, env: process.env, isDryRun })

@@ -3,8 +3,8 @@
  * starts nothing.
  */
 
-import { readFileSync } from "node:fs"
 import { BROKER_CONFIGS } from "@chronik-effect/core/config/BrokerConfigDefinitions.ts"
+import { readWholeFile } from "@chronik-effect/platform/files/WholeFile.ts"
 import { print, warn } from "@chronik-effect/platform/terminal/Output.ts"
 import { isSecret } from "@chronik-effect/server/config/BrokerSettings.ts"
 import type { Parsed } from "../../args/Command.ts"
@@ -23,7 +23,7 @@ export async function configPrint(parsed: Parsed): Promise<number> {
   const { values, warnings, origins } = resolveSettings({
     flags: parsed.flags,
     env: process.env,
-    readFile: (path) => readFileSync(path)
+    readFile: readWholeFile
   })
   for (const warning of warnings) warn(warning)
   const from = (name: string) =>

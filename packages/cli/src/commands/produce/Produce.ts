@@ -5,14 +5,14 @@
 
 import { createReadStream, existsSync, statSync } from "node:fs"
 import type { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
-import { type Acks, makeProducer, type Producer } from "@chronik-effect/client/produce/Produce.ts"
+import { type Acks, makeProducer } from "@chronik-effect/client/produce/Produce.ts"
 import { errorName } from "@chronik-effect/core/model/ErrorCode.ts"
-import { partitionOfKey } from "@chronik-effect/core/record/Partitioner.ts"
 import { Codec } from "@chronik-effect/core/record/RecordBatch.ts"
 import type { RecordHeader } from "@chronik-effect/core/record/Records.ts"
 import { command } from "@chronik-effect/core/text/Command.ts"
 import { plural } from "@chronik-effect/core/text/Plural.ts"
 import { makeWriteChecks } from "@chronik-effect/plans/kinds/WriteChecks.ts"
+import { readWholeStream } from "@chronik-effect/platform/files/WholeFile.ts"
 import { fileFailure } from "@chronik-effect/platform/input/FileAccess.ts"
 import { readChoice, readInt } from "@chronik-effect/platform/input/Values.ts"
 import { CliFailure, usage } from "@chronik-effect/platform/terminal/CliFailure.ts"
@@ -29,10 +29,11 @@ import { type InputFormat, isSkipped, Lines, lineCleaner, recordOf, recordOfLine
 import type { PartitionedRecord } from "../../records/RecordJson.ts"
 import { printDryRun } from "../../render/dryRun.ts"
 import { findOrCreate, openTopic, previewTopic, registryOf } from "./OpenTopic.ts"
+import { firstBatchLimit, sendRecords } from "./SendRecords.ts"
 
 const LINE_BYTES_MAX = 64 * 1024 * 1024
-/** The batch size limit: below the brokers' default maximum, with space for record overhead. */
-const BATCH_BYTES_MAX = 512 * 1024
+/** No broker takes more by default, even compressed. */
+const WHOLE_BYTES_MAX = 128 * 1024 * 1024
 const STDIN = "-"
 
 const textOf = (parsed: Parsed, name: string): string | undefined => parsed.flags.get(name)?.[0]
@@ -78,19 +79,19 @@ interface Chunk {
  */
 function chunksOf(path: string, whole: boolean, form: InputFormat, onWarning = warn): Stream.Stream<Chunk, CliFailure> {
   const name = path === STDIN ? "standard input" : path
-  const bytes = NodeStream.fromReadable({
-    evaluate: () => (path === STDIN ? process.stdin : createReadStream(path)),
-    onError: (error) => fileFailure("read", name, error)
-  })
+  const open = () => (path === STDIN ? process.stdin : createReadStream(path))
+  const onError = (error: unknown): CliFailure => fileFailure("read", name, error)
   const encode = form.encoding?.encode ?? ((record: PartitionedRecord) => record)
   if (whole) {
-    const chunkOf = (pieces: Array<Uint8Array>) =>
+    const chunkOf = (value: Uint8Array) =>
       Effect.try({
-        try: () => ({ records: [encode(recordOf(form.key, Buffer.concat(pieces), form), name)], end: name }),
+        try: () => ({ records: [encode(recordOf(form.key, value, form), name)], end: name }),
         catch: asFailure
       })
-    return Stream.fromEffect(Effect.flatMap(Stream.runCollect(bytes), chunkOf))
+    const value = Effect.tryPromise({ try: () => readWholeStream(open(), WHOLE_BYTES_MAX), catch: onError })
+    return Stream.fromEffect(Effect.flatMap(value, chunkOf))
   }
+  const bytes = NodeStream.fromReadable({ evaluate: open, onError })
   const lines = new Lines(LINE_BYTES_MAX)
   const clean = lineCleaner(name, form, onWarning)
   const parse = (found: Iterable<Uint8Array>): Chunk => {
@@ -141,62 +142,11 @@ interface Progress {
 
 /** A broker returns these errors only before it appends a batch. */
 const REJECTION =
-  /^(MESSAGE_TOO_LARGE|INVALID_(RECORD|TIMESTAMP|TOPIC_EXCEPTION)|TOPIC_AUTHORIZATION_FAILED|NOT_ENOUGH_REPLICAS)$/
+  /^((MESSAGE|RECORD_LIST)_TOO_LARGE|INVALID_(RECORD|TIMESTAMP|TOPIC_EXCEPTION)|TOPIC_AUTHORIZATION_FAILED|NOT_ENOUGH_REPLICAS)$/
 
 const describeProgress = ({ written, upTo, inFlight, attempts }: Progress, topic: string): string =>
   `${plural(written, "record")} written to ${topic}${written === 0 ? "" : `, up to and including ${upTo}`}.` +
   (attempts === 0 ? "" : ` The next ${plural(inFlight, "record")} may have been written, in part or in full.`)
-
-interface SendTarget {
-  readonly producer: Producer
-  readonly topic: string
-  readonly partitions: number
-  readonly partition: number | undefined
-}
-
-/** Sends one batch per partition. The records of a chunk that have no key all go to the same random partition. */
-const send = (target: SendTarget, records: ReadonlyArray<PartitionedRecord>): Effect.Effect<void, ClientError> =>
-  Effect.suspend(() => {
-    const byPartition = new Map<number, Array<PartitionedRecord>>()
-    const randomPartition = Math.floor(Math.random() * target.partitions)
-    for (const record of records) {
-      const { key } = record
-      const hashed = key === null || key === undefined ? randomPartition : partitionOfKey(key, target.partitions)
-      const partition = record.partition ?? target.partition ?? hashed
-      const known = byPartition.get(partition)
-      if (known === undefined) byPartition.set(partition, [record])
-      else known.push(record)
-    }
-    return Effect.forEach(
-      byPartition,
-      ([partition, batch]) =>
-        Effect.forEach(batchesOf(batch), (part) => target.producer.send(target.topic, partition, part)),
-      { concurrency: 8, discard: true }
-    )
-  })
-
-function* batchesOf(records: ReadonlyArray<PartitionedRecord>): Generator<ReadonlyArray<PartitionedRecord>> {
-  let from = 0
-  let bytes = 0
-  const timestamp = Date.now()
-  const timed = records.map((record) => (record.timestamp === undefined ? { ...record, timestamp } : record))
-  for (let i = 0; i < timed.length; i++) {
-    const { key, value, headers = [] } = timed[i]!
-    const size = [{ key, value }, ...headers].reduce(
-      (sum, one) => sum + (one.key?.length ?? 0) + (one.value?.length ?? 0),
-      0
-    )
-    // A batch stores each timestamp as its distance from the first.
-    const isNear = Number.isSafeInteger(timed[i]!.timestamp! - timed[from]!.timestamp!)
-    if (i > from && (bytes + size > BATCH_BYTES_MAX || !isNear)) {
-      yield timed.slice(from, i)
-      from = i
-      bytes = 0
-    }
-    bytes += size
-  }
-  if (from < timed.length) yield timed.slice(from)
-}
 
 /** The protocol has no request that only validates records. */
 const UNCHECKED = {
@@ -213,6 +163,14 @@ function deliveryOf(parsed: Parsed): { readonly acks: Acks; readonly codec: Code
   return { acks, codec: CODECS[readChoice(textOf(parsed, "compression") ?? "none", "--compression", names)] }
 }
 
+function makeWarnOnce(): (message: string) => void {
+  const printed = new Set<string>()
+  return (message) => {
+    if (!printed.has(message)) warn(message)
+    printed.add(message)
+  }
+}
+
 export async function produce(parsed: Parsed): Promise<number> {
   const topic = parsed.arguments[0]!
   const isDryRun = isSet(parsed, "dry-run")
@@ -223,7 +181,8 @@ export async function produce(parsed: Parsed): Promise<number> {
     partitionText === undefined ? undefined : readInt(partitionText, "--partition", 0, 2 ** 31 - 1, "a partition")
   const sources = parsed.flags.get("file") ?? [STDIN]
   const whole = isSet(parsed, "whole")
-  const form = { ...format, encoding: await encodingOf(parsed) }
+  const warnOnce = makeWarnOnce()
+  const form = { ...format, encoding: await encodingOf(parsed, warnOnce) }
   const isChecked = (form.json || form.encoding !== undefined) && !whole
   const highest = isChecked ? await Effect.runPromise(checkFiles(sources, form)) : 0
   const progress: Progress = { written: 0, upTo: "", inFlight: 0, attempts: 0 }
@@ -241,25 +200,26 @@ export async function produce(parsed: Parsed): Promise<number> {
         const recount = isDryRun
           ? Effect.succeed(partitions)
           : Effect.map(findOrCreate(client, topic), ({ partitions }) => partitions.length)
-        if (partition !== undefined && partition >= partitions) {
-          return yield* Effect.fail(
-            usage(
-              `Topic ${topic} has no partition ${partition}: it has ${plural(partitions, "partition")}, numbered from 0.`
-            )
-          )
-        }
+        if (partition !== undefined && partition >= partitions) return yield* noPartition(topic, partition, partitions)
         if (highest >= partitions) yield* requirePartition(recount, topic, highest)
-        const producer = isDryRun
-          ? undefined
-          : yield* makeProducer(client, { acks, codec, idempotent: acks === -1, watch })
         const target = { topic, partitions, partition }
+        const sender = isDryRun
+          ? undefined
+          : {
+              ...target,
+              warnOnce,
+              producer: yield* makeProducer(client, { acks, codec, idempotent: acks === -1, watch }),
+              batchBytesMax: yield* firstBatchLimit(client, topic, acks)
+            }
         const check = yield* makeWriteChecks(client, { ...target, registry: registryOf(parsed, client) })
         const sendChunk = Effect.fnUntraced(function* ({ records, end }: Chunk) {
           const needed = highestPartition(records)
           if (needed >= partitions) yield* requirePartition(recount, topic, needed)
           const findings = yield* check(records)
           progress.inFlight = records.length
-          if (producer !== undefined) yield* send({ ...target, producer }, records)
+          if (partition !== undefined && records.some((one) => (one.partition ?? partition) !== partition))
+            warnOnce('--partition has no effect on the records that have a "partition" field.')
+          if (sender !== undefined) yield* sendRecords(sender, records)
           warnAboutFindings(findings)
           Object.assign(progress, { written: progress.written + records.length, upTo: end, inFlight: 0, attempts: 0 })
         })
@@ -274,6 +234,11 @@ export async function produce(parsed: Parsed): Promise<number> {
   else if (!isSet(parsed, "quiet")) stderr.print(`${plural(progress.written, "record")} written to ${topic}.`)
   return 0
 }
+
+const noPartition = (topic: string, partition: number, count: number): Effect.Effect<never, CliFailure> =>
+  Effect.fail(
+    usage(`Topic ${topic} has no partition ${partition}: it has ${plural(count, "partition")}, numbered from 0.`)
+  )
 
 const requirePartition = (
   partitionCount: Effect.Effect<number, ClientError>,

@@ -1,6 +1,7 @@
 /** Decides what `run` starts, from its flags and Compose files. */
-import { readFileSync } from "node:fs"
+
 import { booleanOf } from "@chronik-effect/core/config/ConfigDefinition.ts"
+import { readWholeFile } from "@chronik-effect/platform/files/WholeFile.ts"
 import { type Env, readInt } from "@chronik-effect/platform/input/Values.ts"
 import { usage } from "@chronik-effect/platform/terminal/CliFailure.ts"
 import { type ListenerSetting, listenersOf } from "@chronik-effect/server/config/Listeners.ts"
@@ -69,7 +70,7 @@ function resolveService(input: SourceInput, broker: ComposeBroker, isFirst: bool
 export async function planOf(
   parsed: Parsed,
   env: Env,
-  readFile: SourceInput["readFile"] = readFileSync
+  readFile: SourceInput["readFile"] = readWholeFile
 ): Promise<Plan> {
   const flags = new Map(parsed.flags)
   if (flags.has("schema-registry-port") && !flags.has("schema-registry")) flags.set("schema-registry", ["true"])

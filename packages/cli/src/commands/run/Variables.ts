@@ -1,6 +1,8 @@
 /** The environment in which `run` starts its command. */
-import { readFileSync, statSync } from "node:fs"
+
+import { statSync } from "node:fs"
 import { parseEnv } from "node:util"
+import { readWholeFile } from "@chronik-effect/platform/files/WholeFile.ts"
 import type { Env } from "@chronik-effect/platform/input/Values.ts"
 
 export interface Addresses {
@@ -36,7 +38,7 @@ export const readEnvFiles = (): ReadonlyArray<EnvFile> =>
   [".env", ".env.local", ".env.test", ".env.test.local"].flatMap((path): Array<EnvFile> => {
     try {
       // A password manager may provide a named pipe, which only the command should read.
-      return statSync(path).isFile() ? [[path, parseEnv(readFileSync(path, "utf8").trimStart())]] : []
+      return statSync(path).isFile() ? [[path, parseEnv(readWholeFile(path).toString("utf8").trimStart())]] : []
     } catch {
       // The command cannot read the file either.
       return []

@@ -1,6 +1,5 @@
 /** `schema list | get | register | check | delete | compatibility`, for any registry with Confluent's REST API. */
 
-import { buffer } from "node:stream/consumers"
 import { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
 import type { RegistryError } from "@chronik-effect/client/registry/RegistryCalls.ts"
 import type { RegistryClient, SchemaBody } from "@chronik-effect/client/registry/RegistryClient.ts"
@@ -9,11 +8,11 @@ import { linesOf } from "@chronik-effect/core/base/Escapes.ts"
 import type { Kind } from "@chronik-effect/plans/engine/Plan.ts"
 import { SCHEMA_KINDS } from "@chronik-effect/plans/kinds/SchemaKinds.ts"
 import { fileText } from "@chronik-effect/platform/input/FileText.ts"
-import { readText } from "@chronik-effect/platform/input/InputFiles.ts"
+import { readStandardInput, readText } from "@chronik-effect/platform/input/InputFiles.ts"
 import { readChoice, readInt } from "@chronik-effect/platform/input/Values.ts"
 import { CliFailure, EXIT_FAILED, usage } from "@chronik-effect/platform/terminal/CliFailure.ts"
-import { print, stderr, type Text } from "@chronik-effect/platform/terminal/Output.ts"
-import { inferType } from "@chronik-effect/schemas/records/InferType.ts"
+import { print, stderr, type Text, warn } from "@chronik-effect/platform/terminal/Output.ts"
+import { type Doubt, inferenceOf } from "@chronik-effect/schemas/records/InferType.ts"
 import { registrationProblem } from "@chronik-effect/schemas/registry/Settings.ts"
 import * as Effect from "effect/Effect"
 import * as Result from "effect/Result"
@@ -82,23 +81,33 @@ function referenceOf(text: string) {
   return { name, subject, version: readVersion(version, "The version of a --reference") }
 }
 
-/** Reads the schema of `register` and `check`. The result looks up the references that name no version. */
+const DOUBTS: Readonly<Record<Doubt, string>> = {
+  wrapper:
+    "it looks like a request or a response of a registry, which as a schema allows every record. " +
+    'Pass only the content of its field "schema".',
+  "no-keyword": "it has no keyword of that type. Check that it is a schema, and state its type with --type.",
+  ambiguous: "it could also be a JSON Schema. State its type with --type."
+}
+
+/** Reads the schema of `register` and `check`. `bodyOf` looks up the references that name no version. */
 async function proposalOf(parsed: Parsed) {
   const file = parsed.arguments[1]!
   const references = (parsed.flags.get("reference") ?? []).map(referenceOf)
   const stated = textOf(parsed, "type")
   const statedType = stated === undefined ? undefined : readChoice(stated, "--type", SCHEMA_TYPE_NAMES)
-  const text = file === "-" ? fileText(await buffer(process.stdin), "on standard input") : readText(file, "schema file")
+  const text = file === "-" ? fileText(await readStandardInput(), "on standard input") : readText(file, "schema file")
   // Only a line feed ends a Protobuf comment, which would swallow a file whose lines end with CR alone.
   const schema = text.includes("\n") ? text : text.replaceAll("\r", "\n")
-  const type = statedType ?? inferType(schema, file)
-  return (client: RegistryClient): Effect.Effect<SchemaBody, RegistryError> =>
+  const { type, doubt } = inferenceOf(schema, file, statedType)
+  if (doubt !== undefined) warn(`The file is read as a schema of type ${type}, but ${DOUBTS[doubt]}`)
+  const bodyOf = (client: RegistryClient): Effect.Effect<SchemaBody, RegistryError> =>
     Effect.map(
       Effect.forEach(references, ({ name, subject, version }) =>
         Effect.map(client.version(subject, version), (found) => ({ name, subject, version: found.version }))
       ),
       (resolved) => ({ type, schema, references: resolved })
     )
+  return { type, bodyOf }
 }
 
 const incompatibility = (subject: string, messages: ReadonlyArray<string>): ReadonlyArray<string> => [
@@ -118,12 +127,14 @@ const previewRegistration = Effect.fnUntraced(function* (parsed: Parsed, client:
   const unknowns = Result.isFailure(mode)
     ? [`It is unknown whether ${subject} is read-only. ${mode.failure.message}`]
     : []
-  printDryRun(parsed, [`The schema will be registered as the next version of ${subject}.`], { unknowns })
+  printDryRun(parsed, [`The schema will be registered as the next version of ${subject}. Its type is ${body.type}.`], {
+    unknowns
+  })
 })
 
 export async function register(parsed: Parsed): Promise<number> {
   const subject = parsed.arguments[0]!
-  const bodyOf = await proposalOf(parsed)
+  const { type, bodyOf } = await proposalOf(parsed)
   if (isSet(parsed, "dry-run")) {
     await withRegistry(parsed, (client) =>
       Effect.flatMap(bodyOf(client), (body) => previewRegistration(parsed, client, body))
@@ -143,13 +154,17 @@ export async function register(parsed: Parsed): Promise<number> {
       )
     )
   )
-  return report(parsed, { subject, version, id }, `The schema is version ${version} of ${subject}, with id ${id}.`)
+  return report(
+    parsed,
+    { subject, version, id, type },
+    `The schema is version ${version} of ${subject}, with id ${id}. Its type is ${type}.`
+  )
 }
 
 export async function check(parsed: Parsed): Promise<number> {
   const subject = parsed.arguments[0]!
   const version = versionOf(parsed)
-  const bodyOf = await proposalOf(parsed)
+  const { bodyOf } = await proposalOf(parsed)
   const verdict = await withRegistry(parsed, (client) =>
     Effect.flatMap(bodyOf(client), (body) => client.check(subject, body, version))
   )

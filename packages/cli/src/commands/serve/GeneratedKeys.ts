@@ -1,6 +1,7 @@
 /** The admin tokens that `serve` generates, and the files that hold them. */
+
 import { randomBytes } from "node:crypto"
-import { existsSync, mkdirSync, readFileSync, statSync, writeFileSync } from "node:fs"
+import { existsSync, mkdirSync, statSync, writeFileSync } from "node:fs"
 import { join } from "node:path"
 import {
   CHALLENGE_HEADER,
@@ -11,6 +12,7 @@ import {
 } from "@chronik-effect/admin/transport/LocalKey.ts"
 import { lenientText } from "@chronik-effect/core/config/TextFile.ts"
 import { removeFile, renameFile } from "@chronik-effect/platform/files/BusyFiles.ts"
+import { readWholeFile } from "@chronik-effect/platform/files/WholeFile.ts"
 import type { GeneratedKeys } from "@chronik-effect/server/config/NodeSettings.ts"
 
 const KEY_FILE = "admin.key"
@@ -27,7 +29,7 @@ const newKey = (): string => randomBytes(32).toString("base64url")
 /** Reads a token file. Returns undefined if the file is missing, unreadable or damaged. The token is then replaced. */
 const readKeyFile = (path: string): string | undefined => {
   try {
-    return /^[\x21-\x7e]{16,}$/.exec(lenientText(readFileSync(path)).trim())?.[0]
+    return /^[\x21-\x7e]{16,}$/.exec(lenientText(readWholeFile(path)).trim())?.[0]
   } catch {
     return undefined
   }

@@ -5,10 +5,11 @@
  * and supervised.
  */
 
-import { existsSync, readFileSync } from "node:fs"
+import { existsSync } from "node:fs"
 import { flushCompileCache } from "node:module"
 import { dirname, resolve } from "node:path"
 import { unitWarnings } from "@chronik-effect/core/config/RetentionChange.ts"
+import { readWholeFile } from "@chronik-effect/platform/files/WholeFile.ts"
 import { CliFailure, EXIT_FAILED, EXIT_USAGE, usage } from "@chronik-effect/platform/terminal/CliFailure.ts"
 import { print, stderr, stdout } from "@chronik-effect/platform/terminal/Output.ts"
 import { DEFAULT_ADMIN } from "@chronik-effect/server/config/NodeConfig.ts"
@@ -45,7 +46,7 @@ const POOL_THREADS = 16
 export async function serve(parsed: Parsed): Promise<number> {
   // It is not too late to set this variable: libuv reads it when the pool is first used.
   process.env.UV_THREADPOOL_SIZE ||= String(POOL_THREADS)
-  const settings = resolveSettings({ flags: parsed.flags, env: process.env, readFile: (path) => readFileSync(path) })
+  const settings = resolveSettings({ flags: parsed.flags, env: process.env, readFile: readWholeFile })
   const { warnings } = settings
   const { values, startNode } = await modeOf(parsed, settings)
   const warn = (message: string) =>

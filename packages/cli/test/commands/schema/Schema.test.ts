@@ -60,6 +60,15 @@ describe("schema", () => {
     expect((await cli("schema", "import", "--from", broker.schemaRegistryUrl!)).stderr).toContain("the target itself")
   })
 
+  it("names the type that it has inferred, and says if there was no evidence", async () => {
+    expect(await cli("schema", "register", "body", file("body.json", { schema: '"int"' }))).toEqual({
+      code: 0,
+      stdout: expect.stringContaining("Its type is JSON."),
+      stderr: expect.stringContaining("looks like a request or a response of a registry")
+    })
+    await cli("schema", "delete", "body", "--yes")
+  })
+
   it("registers, checks, prints and deletes versions", async () => {
     const registered = await cli("schema", "register", "a/b", file("v1.json", order()), "--json")
     const { id } = JSON.parse(registered.stdout)
@@ -155,6 +164,57 @@ describe("records", () => {
     const input = file("paid.json", '{\n  "sum": { "cents": 5 }\n}\n')
     await cli("produce", "paid", "--schema", "paid", "--schema-message", "Paid", "--whole", "-f", input)
     expect((await cli("consume", "paid")).stdout).toBe('{"sum":{"cents":5}}\n')
+  })
+
+  describe("with several Protobuf messages", () => {
+    const [placed, canceled] = ["Placed", "Canceled"].map((name) => `message ${name} { string id = 1; }`)
+    const register = (subject: string, text: string) => broker.registerSchema(subject, `syntax = "proto3"; ${text}`)
+    let lines = ""
+    beforeAll(async () => {
+      await register("events", `package old; ${placed} ${canceled}`)
+      await register("reordered", `package shop; ${canceled} ${placed}`)
+      await register("lacking", `package shop; ${placed}`)
+      for (const name of ["Placed", "Canceled", "Canceled"]) {
+        const schemas = `--schema events --schema-message ${name} --key-schema events --key-schema-message Canceled`
+        await cli("produce", "events", ...schemas.split(" "), "-K", "=", "-f", file("event", '{"id":"k"}={"id":"7"}'))
+      }
+      lines = (await cli("consume", "events", "--json")).stdout
+    })
+    let copies = 0
+    const copy = async (input: string, flags: string) => {
+      const topic = `copy-${++copies}`
+      await cli("topic", "create", topic)
+      const { code, stderr } = await cli(
+        "produce",
+        topic,
+        "-q",
+        "--json",
+        ...flags.split(" "),
+        "-f",
+        file(topic, input)
+      )
+      const records = (await cli("consume", topic, "--json")).stdout.match(/.+/g)!.map((line) => JSON.parse(line))
+      return { code, stderr, types: records.map(({ valueMessage }) => valueMessage).join(), key: records[0].keyMessage }
+    }
+
+    it("keep their types in a schema with another order and package", async () => {
+      const types = "shop.Placed,shop.Canceled,shop.Canceled"
+      const copied = await copy(lines, "--schema reordered --key-schema reordered")
+      expect(copied).toEqual({ code: 0, stderr: "", types, key: "shop.Canceled" })
+    })
+
+    it.each([
+      ["--schema lacking --key-schema events", /^warning: .* old.Canceled, which .* lacks. .* type shop.Placed.\n$/],
+      ["--schema events --schema-message Placed --key-schema events", /^warning: .* named another one.*\n$/],
+      ["--schema reordered", /^warning: Without --key-schema, a key keeps the schema id.*\n$/]
+    ])("warn once if %s changes their meaning", async (flags, warning) => {
+      expect(await copy(lines, flags)).toMatchObject({ code: 0, stderr: expect.stringMatching(warning) })
+    })
+
+    it("warn if the input does not name their types", async () => {
+      const { stderr } = await copy('{"valueJson":{"id":"7"}}', "--schema events")
+      expect(stderr).toContain('has no "valueMessage" field')
+    })
   })
 
   it("are printed as they are, with one warning, if the registry is down", async () => {

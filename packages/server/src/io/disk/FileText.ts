@@ -1,15 +1,16 @@
 /** Reads small files that may be replaced while the node is running. */
 
-import { existsSync, readFileSync, statSync } from "node:fs"
+import { existsSync, statSync } from "node:fs"
 import { lenientText } from "@chronik-effect/core/config/TextFile.ts"
+import { readWholeFile } from "@chronik-effect/platform/files/WholeFile.ts"
 
 /**
  * Returns a function that returns the file's content, and rereads the file only if it has changed. Node's errors are
  * passed on. `bytesOfFile` does the same for bytes.
  */
 export const textOfFile = (path: string | URL): (() => string) =>
-  cachedUntilChanged(path, () => lenientText(readFileSync(path)))
-export const bytesOfFile = (path: string | URL): (() => Buffer) => cachedUntilChanged(path, () => readFileSync(path))
+  cachedUntilChanged(path, () => lenientText(readWholeFile(path)))
+export const bytesOfFile = (path: string | URL): (() => Buffer) => cachedUntilChanged(path, () => readWholeFile(path))
 
 const cachedUntilChanged = <A>(path: string | URL, read: () => A): (() => A) => {
   let seen: { readonly stamp: string; readonly content: A } | undefined

@@ -1,8 +1,8 @@
 /** Access to this process's environment variables and files, for settings that refer to them. */
 
-import { readFileSync } from "node:fs"
 import type { ConfigEnvironment } from "@chronik-effect/core/config/ConfigProviders.ts"
 import { lenientText } from "@chronik-effect/core/config/TextFile.ts"
+import { readWholeFile } from "@chronik-effect/platform/files/WholeFile.ts"
 import { codeOf, reasonOf } from "@chronik-effect/platform/runtime/Thrown.ts"
 import * as Result from "effect/Result"
 
@@ -10,7 +10,7 @@ export const processEnvironment: ConfigEnvironment = {
   env: process.env,
   readText: (path) =>
     Result.try({
-      try: () => lenientText(readFileSync(path)),
+      try: () => lenientText(readWholeFile(path)),
       catch: (error) => `${path} cannot be read (${codeOf(error) ?? reasonOf(error)})`
     })
 }
