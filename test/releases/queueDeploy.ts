@@ -78,7 +78,7 @@ async function deploy(libraries: ReadonlyArray<typeof today>): Promise<void> {
     await previous?.close()
     previous = queue
   }
-  // The group can look caught up although delayed jobs are still waiting.
+  // A group is caught up while its delayed jobs are not due yet.
   await eventually("the last delayed jobs", () => new Set(succeeded).size === ids.size, LOOK_MS)
   await broker.group("shared").waitUntilCaughtUp()
   await previous?.close()

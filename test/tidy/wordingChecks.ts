@@ -31,7 +31,7 @@ export const FOREIGN_TEXT: Exceptions = new Map([
   ["platform/files/SocketOwner.ts#isBoundByOthers", "parses /proc"],
   ["platform/net/NetClient.ts#tlsProblem", "reads OpenSSL's message"],
   ["platform/runtime/Host.ts#openFilesLimit", "parses /proc"],
-  ["queue/api/Reports.ts#stackLines", "finds the frames in V8's stack trace"],
+  ["queue/api/Failures.ts#stackLines", "finds the frames in V8's stack trace"],
   ["testkit/operations/FailedJobs.ts#errorLines", "finds the frames in V8's stack trace"],
   ["server/io/tls/ClientTrust.ts#ignoreSignatureError", "reads the name of the OpenSSL library that has failed"],
   ["queue/mover/Lane.ts#Lane", "parses the released encoding of a commit's metadata"],

@@ -124,6 +124,8 @@ const clientOptionsOf = ({ brokers, clientId, requestTimeoutMs, tls, sasl }: Con
   clientId: clientId ?? "chronik-effect-queue",
   // Requests carry their timeout in 32 bits.
   timeoutMs: requestTimeoutMs && Math.min(requestTimeoutMs, TIMER_MS_MAX),
+  // A worker's start makes a dozen calls at the controller in a row.
+  reuseBrokersMs: 1_000,
   advice: {
     addTls: 'set the option "tls"',
     removeTls: 'remove the option "tls"',

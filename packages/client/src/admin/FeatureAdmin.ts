@@ -4,26 +4,30 @@ import { ApiVersionsApi } from "@chronik-effect/core/protocol/messages/18_ApiVer
 import { UpdateFeaturesApi } from "@chronik-effect/core/protocol/messages/57_UpdateFeatures.ts"
 import * as Effect from "effect/Effect"
 import { brokerError, type ClientError } from "../connection/ClientError.ts"
-import { SOFTWARE } from "../connection/Connection.ts"
+import { type Connection, SOFTWARE } from "../connection/Connection.ts"
 import type { KafkaClient } from "../connection/KafkaClient.ts"
 
 const UPGRADE = 1
 const SAFE_DOWNGRADE = 2
 
-export const listFeatures = (client: KafkaClient) =>
-  client.atController((connection) =>
-    Effect.gen(function* () {
-      const { errorCode, supportedFeatures, finalizedFeatures } = yield* connection.request(ApiVersionsApi, SOFTWARE)
-      if (errorCode !== ErrorCode.NONE) return yield* brokerError(errorCode, "Listing features")
-      return supportedFeatures.map(({ name, minVersion, maxVersion }) => ({
-        feature: name,
-        // A feature at level 0 is not listed as finalized.
-        level: finalizedFeatures.find((one) => one.name === name)?.maxVersionLevel ?? 0,
-        minLevel: minVersion,
-        maxLevel: maxVersion
-      }))
-    })
-  )
+/** Whether a connection's broker is chronik-effect. Unlike the features' levels, that cannot change. */
+const isOwnBroker: WeakMap<Connection, boolean> = new WeakMap()
+
+const featuresAt = Effect.fnUntraced(function* (connection: Connection) {
+  const { errorCode, supportedFeatures, finalizedFeatures } = yield* connection.request(ApiVersionsApi, SOFTWARE)
+  if (errorCode !== ErrorCode.NONE) return yield* brokerError(errorCode, "Listing features")
+  // Apache Kafka always has this feature.
+  isOwnBroker.set(connection, !supportedFeatures.some(({ name }) => name === "kraft.version"))
+  return supportedFeatures.map(({ name, minVersion, maxVersion }) => ({
+    feature: name,
+    // A feature at level 0 is not listed as finalized.
+    level: finalizedFeatures.find((one) => one.name === name)?.maxVersionLevel ?? 0,
+    minLevel: minVersion,
+    maxLevel: maxVersion
+  }))
+})
+
+export const listFeatures = (client: KafkaClient) => client.atController(featuresAt)
 
 export const updateFeature = Effect.fn("FeatureAdmin.updateFeature")(
   (
@@ -43,6 +47,8 @@ export const updateFeature = Effect.fn("FeatureAdmin.updateFeature")(
     )
 )
 
-/** Tells chronik-effect from Apache Kafka, which always has this feature. */
+/** Tells chronik-effect from Apache Kafka. */
 export const isChronik = (client: KafkaClient): Effect.Effect<boolean, ClientError> =>
-  Effect.map(listFeatures(client), (all) => all.every(({ feature }) => feature !== "kraft.version"))
+  client.atController((at) =>
+    Effect.map(isOwnBroker.has(at) ? Effect.void : featuresAt(at), () => isOwnBroker.get(at)!)
+  )

@@ -36,6 +36,8 @@ export interface KafkaClientOptions {
    * silent for this long, even if the cluster has not replaced it. Default: never.
    */
   readonly leaveOutAfterMs?: number | undefined
+  /** For how long the last metadata may tell the first attempt of a call where the brokers and the controller are. Default: 0. */
+  readonly reuseBrokersMs?: number | undefined
   /** Maps a broker's advertised address to the address to connect to, for callers that know a better route. */
   readonly reach?: ((broker: BrokerAddress) => BrokerAddress) | undefined
   readonly login?: ConnectionOptions["login"]

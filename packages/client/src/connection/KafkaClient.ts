@@ -17,6 +17,7 @@ import {
 import { FindCoordinatorApi } from "@chronik-effect/core/protocol/messages/10_FindCoordinator.ts"
 import { onGroup, onTopic, onTransaction } from "@chronik-effect/core/security/Denial.ts"
 import { principalText } from "@chronik-effect/core/security/Principal.ts"
+import { runtime } from "@chronik-effect/platform/runtime/Runtime.ts"
 import * as Context from "effect/Context"
 import * as Effect from "effect/Effect"
 import * as Exit from "effect/Exit"
@@ -96,6 +97,7 @@ export class KafkaClient {
   private readonly waitForBroker: boolean
   private readonly passOverMs: number
   private readonly leaveOutAfterMs: number | undefined
+  private readonly reuseBrokersMs: number
   private readonly order: BrokerOrder
   /** Returns the address at which this client connects to a broker. */
   readonly reach: (broker: BrokerAddress) => BrokerAddress
@@ -111,6 +113,7 @@ export class KafkaClient {
   /** The brokers with the addresses that they advertise. */
   private listed: Placements["brokers"] = []
   private controllerId = -1
+  private listedAtMicros = 0
   private notified = false
   /** The address of the broker that got the last call that any broker can serve. */
   private lastAsked: string | undefined
@@ -138,6 +141,7 @@ export class KafkaClient {
     this.waitForBroker = options.waitForBroker ?? false
     this.passOverMs = options.passOverMs ?? SILENT_MS
     this.leaveOutAfterMs = options.leaveOutAfterMs
+    this.reuseBrokersMs = options.reuseBrokersMs ?? 0
     this.order = new BrokerOrder(bootstrap, (address) => this.shared(address).silentMs >= this.passOverMs / 4)
     this.reach = options.reach ?? ((broker) => broker)
     this.onWaiting = (error) => {
@@ -407,6 +411,7 @@ export class KafkaClient {
     this.brokers = new Map(response.brokers.map((broker) => [broker.nodeId, this.reach(broker)]))
     this.order.list([...this.brokers.values()])
     this.listed = response.brokers
+    if (this.reuseBrokersMs > 0) this.listedAtMicros = runtime.micros()
     this.firstContact = undefined
     this.controllerId = response.controllerId
     for (const topic of response.topics) {
@@ -414,6 +419,14 @@ export class KafkaClient {
       if (topic.errorCode === ErrorCode.NONE) this.topics.set(topic.name, topic)
       else this.topics.delete(topic.name)
     }
+  }
+
+  /** Updates the brokers and the controller, unless this is a first attempt and the last response is recent enough. */
+  private findBrokers(tries: number): Effect.Effect<unknown, ClientError> {
+    const mayReuse = tries === 0 && this.reuseBrokersMs > 0 && this.controllerId >= 0
+    return mayReuse && runtime.micros() < this.listedAtMicros + 1_000 * this.reuseBrokersMs
+      ? Effect.void
+      : this.metadata([])
   }
 
   /** Returns a topic's id in the cache, which is the one that requests use. */
@@ -488,9 +501,9 @@ export class KafkaClient {
 
   /** Runs a call at the controller, or at any broker if the cluster reports none or the controller is silent. */
   atController<A>(call: (connection: Connection) => Effect.Effect<A, ClientError>): Effect.Effect<A, ClientError> {
-    return this.retry(() =>
+    return this.retry((tries) =>
       Effect.gen({ self: this }, function* () {
-        yield* this.metadata([])
+        yield* this.findBrokers(tries)
         const broker = this.brokers.get(this.controllerId)
         const isRead = this.leaveOutAfterMs !== undefined
         if (broker === undefined) return yield* isRead ? this.onceAtAny(call) : Effect.flatMap(this.any, call)
@@ -537,9 +550,9 @@ export class KafkaClient {
     nodeId: number,
     call: (connection: Connection) => Effect.Effect<A, ClientError>
   ): Effect.Effect<A, ClientError> {
-    return this.retry(() =>
+    return this.retry((tries) =>
       Effect.gen({ self: this }, function* () {
-        yield* this.metadata([])
+        yield* this.findBrokers(tries)
         const broker = this.brokers.get(nodeId)
         if (broker === undefined) {
           const nodes = [...this.brokers.keys()].sort((a, b) => a - b)
@@ -554,9 +567,9 @@ export class KafkaClient {
   atEach<A>(
     call: (connection: Connection) => Effect.Effect<A, ClientError>
   ): Effect.Effect<ReadonlyArray<A>, ClientError> {
-    return this.retry(() =>
+    return this.retry((tries) =>
       Effect.gen({ self: this }, function* () {
-        yield* this.metadata([])
+        yield* this.findBrokers(tries)
         return yield* Effect.forEach([...this.brokers.values()], (broker) =>
           Effect.flatMap(this.advertised(broker), call)
         )

@@ -4,13 +4,20 @@
  * Programs forward headers to new jobs, and a handler would skip such a job as a duplicate. So an id ends in two checksums
  * of the payload, one with the topic and one with the timestamp, and the header counts only if one of them matches. A
  * delay changes the timestamp, and a restore can change the topic.
+ *
+ * A sender can choose the id that programs see. Several jobs can share it, so such a job has its UUID too. The chosen id
+ * is in a second header, which starts with that UUID, and counts only beside it.
  */
 import { crc32c } from "@chronik-effect/core/base/Crc32c.ts"
 import { type Content, type History, header, headerText } from "./JobHeaders.ts"
 
 export const ID_HEADER = "__queue.id"
+export const CHOSEN_ID_HEADER = "__queue.chosen.id"
 const PREFIX_LENGTH = 24
 const SEAL_LENGTH = 6
+
+/** Returns whether a text is the partition and the offset of a dead letter, which no job may have as its id. */
+export const isPlace = (text: string): boolean => /^\d+:\d+$/.test(text)
 
 export const isJobId = (text: string): boolean => /^[\da-f-]{36}$/.test(text)
 
@@ -52,10 +59,20 @@ function uuidOf({ topic, partition, offset, timestamp }: Place): string {
 export const jobIdOf = (place: Place, content: Content): string =>
   storedIdOf(place, content) ?? newJobId(uuidOf(place), place.topic, place.timestamp, content)
 
-export const withJobId = ({ key, value, headers }: Content, id: string): Content => ({
+/** Returns the id that programs see for the job with this UUID. */
+export function shownIdOf(uuid: string, { headers }: Content): string {
+  const chosen = headerText(headers, CHOSEN_ID_HEADER)
+  return chosen?.startsWith(`${uuid} `) ? chosen.slice(uuid.length + 1) : uuid
+}
+
+export const withJobId = ({ key, value, headers }: Content, uuid: string, chosen?: string): Content => ({
   key,
   value,
-  headers: [...headers, header(ID_HEADER, id)]
+  headers: [
+    ...headers,
+    header(ID_HEADER, uuid),
+    ...(chosen === undefined ? [] : [header(CHOSEN_ID_HEADER, `${uuid} ${chosen}`)])
+  ]
 })
 
 /** Gives a delayed job of `topic` the id of its place in the wait topic, unless it has an id. */

@@ -169,14 +169,23 @@ const byDefault = (client: KafkaClient, topic: NewTopic): Effect.Effect<CreatedT
   )
 
 /** Creates a missing topic with the replication of `model`. Returns whether it did. */
-export const createLike = Effect.fnUntraced(function* (
+export const createLike = (
+  client: KafkaClient,
+  model: string,
+  topic: NewTopic,
+  needs?: Needs
+): Effect.Effect<boolean, ClientError> =>
+  // The permission to create a topic does not include the one to see it.
+  Effect.flatMap(ifAllowed(topicExists(client, topic.name), false), (exists) =>
+    exists ? Effect.succeed(false) : createMissing(client, model, topic, needs)
+  )
+
+const createMissing = Effect.fnUntraced(function* (
   client: KafkaClient,
   model: string,
   topic: NewTopic,
   needs: Needs = keepsCopies
 ): Effect.fn.Return<boolean, ClientError> {
-  // The permission to create a topic does not include the one to see it.
-  if (yield* ifAllowed(topicExists(client, topic.name), false)) return false
   const factor = yield* replicationFactorOf(client, yield* client.atAny(() => client.placement(model, true)))
   const ofModel = yield* configsOf(client, model)
   // A check counts toward the user's quota like a creation, so its result serves every attempt.
@@ -224,8 +233,8 @@ export const createForCopies = Effect.fnUntraced(function* (
 ): Effect.fn.Return<boolean, ClientError> {
   if (yield* ifAllowed(topicExists(client, topic.name), false)) return false
   const createWith = (name: string, value: string, needs?: Needs) =>
-    createLike(client, jobTopic, { ...topic, configs: new Map([...(topic.configs ?? []), [name, value]]) }, needs)
-  const plain = createLike(client, jobTopic, topic)
+    createMissing(client, jobTopic, { ...topic, configs: new Map([...(topic.configs ?? []), [name, value]]) }, needs)
+  const plain = createMissing(client, jobTopic, topic)
   const isRefused = ({ code }: ClientError) => code === ErrorCode.INVALID_CONFIG || code === ErrorCode.POLICY_VIOLATION
   const unlimited = Effect.catchIf(createWith(RETENTION_MS, "-1"), isRefused, () => plain)
   const hasStandIn = holds === "letters"

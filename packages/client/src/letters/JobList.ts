@@ -13,7 +13,7 @@ import type { KafkaClient } from "../connection/KafkaClient.ts"
 import { openTransactionsIn } from "../consume/OpenTransactions.ts"
 import { deadLetterNameOf, findDeadLetterTopic, findJobGroup, type JobGroup, waitingIn } from "../jobs/GroupTopics.ts"
 import { type Content, type History, splitHistory, splitWait } from "../jobs/JobHeaders.ts"
-import { isJobId, jobIdOf, storedIdOf } from "../jobs/JobId.ts"
+import { isJobId, jobIdOf, shownIdOf, storedIdOf } from "../jobs/JobId.ts"
 import { retryTopicOf, waitTopicOf } from "../jobs/JobTopics.ts"
 import { Owners } from "../jobs/Owners.ts"
 import { rangesOf, scan } from "../jobs/Pages.ts"
@@ -75,16 +75,11 @@ const decoder = new TextDecoder()
 const previewOf = (bytes: Uint8Array | null): string | null =>
   bytes && decoder.decode(bytes.subarray(0, PREVIEW_BYTES)) + (bytes.length > PREVIEW_BYTES ? "…" : "")
 
-const listed = (
-  jobId: string | null,
-  topic: string,
-  { key, value }: Content,
-  history: History | undefined
-): ListedJob => ({
-  jobId,
+const listed = (uuid: string | null, topic: string, content: Content, history: History | undefined): ListedJob => ({
+  jobId: uuid && shownIdOf(uuid, content),
   topic,
-  key: previewOf(key),
-  value: previewOf(value),
+  key: previewOf(content.key),
+  value: previewOf(content.value),
   attempts: history?.attempts ?? 0,
   error: history?.error ?? null
 })
@@ -163,11 +158,12 @@ const listDead = Effect.fnUntraced(function* (
   client: KafkaClient,
   group: JobGroup,
   topic: string,
-  { limit, search, isLatest }: { readonly limit: number; readonly search: string; readonly isLatest: boolean }
+  { limit = LIMIT, id: wantedId, search = wantedId ?? "", isLatest = false }: ListOptions
 ) {
   const marks = yield* loadMarks(client, group.name, topic)
   const originals = new Originals(client, group)
-  const isWanted = jobSearch(search)
+  const isId = wantedId !== undefined
+  const isWanted = isId ? ({ id, jobId }: DeadJob) => [id, jobId].includes(search) : jobSearch(search)
   const kept: Array<Found> = []
   /** The jobs whose unknown id may be the one that the search names. */
   const unnamed: Array<Found> = []
@@ -193,18 +189,18 @@ const listDead = Effect.fnUntraced(function* (
       const job = { id: `${partition}:${record.offset}`, ...fields, failedAtMs: record.timestamp, stack }
       const incomplete = original && readBytes < LOOKUP_BYTES_MAX ? record : undefined
       if (isWanted(job, content)) keep({ job, incomplete })
-      else if (original && isJobId(search)) {
+      else if (original && (isId || isJobId(search))) {
         if (incomplete) unnamed.push({ job, incomplete })
         else isSearched = false
       }
     },
-    scanBytesOf(limit)
+    scanBytesOf(isId ? LIMIT_MAX : limit)
   )
   /** Returns undefined if the limits allow no lookup. */
   const named = ({ job, incomplete }: Found): Effect.Effect<DeadJob | undefined, ClientError> =>
     incomplete === undefined || originals.readBytes >= LOOKUP_BYTES_MAX
       ? Effect.undefined
-      : Effect.map(originals.jobIdOf(incomplete, letterOf(group, incomplete)!), (jobId) => ({ ...job, jobId }))
+      : Effect.map(originals.idsOf(incomplete, letterOf(group, incomplete)!), ([jobId = null]) => ({ ...job, jobId }))
   for (const found of unnamed) {
     const job = yield* named(found)
     isSearched &&= job !== undefined
@@ -218,6 +214,8 @@ interface ListOptions {
   readonly limit?: number | undefined
   /** Selects the dead jobs to list. */
   readonly search?: string | undefined
+  /** Selects the dead jobs by the id of the job or of its letter. It replaces `search`. */
+  readonly id?: string | undefined
   readonly deadLetter?: string | undefined
   /** Whether the limit keeps the latest dead jobs instead of the earliest. */
   readonly isLatest?: boolean
@@ -249,15 +247,16 @@ export const listJobs = (
 const jobsOf = Effect.fnUntraced(function* (
   client: KafkaClient,
   group: JobGroup,
-  { limit = LIMIT, search = "", deadLetter, isLatest = false }: ListOptions
+  options: ListOptions
 ): Effect.fn.Return<JobList, ClientError> {
+  const { limit = LIMIT, deadLetter } = options
   const topic = yield* findDeadLetterTopic(client, group.name, deadLetter)
   const { findings: unread, ...waiting } = yield* listWaiting(client, group, limit)
   const hidden = topic === undefined ? [] : yield* openTransactionsIn(client, topic)
   const dead =
     topic === undefined
       ? { topic: null, count: 0, isComplete: true, jobs: [] }
-      : yield* listDead(client, group, topic, { limit, search, isLatest })
+      : yield* listDead(client, group, topic, options)
   const findings = [...unread, ...hidden]
   return {
     waiting,

@@ -10,7 +10,7 @@ import type { ClientError } from "../connection/ClientError.ts"
 import type { KafkaClient } from "../connection/KafkaClient.ts"
 import type { JobGroup } from "../jobs/GroupTopics.ts"
 import { type Content, type History, headerText, STACK, splitHistory, splitRepeats } from "../jobs/JobHeaders.ts"
-import { jobIdOf, storedIdOf } from "../jobs/JobId.ts"
+import { jobIdOf, shownIdOf, storedIdOf } from "../jobs/JobId.ts"
 import { retryTopicOf } from "../jobs/JobTopics.ts"
 import { type Range, rangesOf, readPage } from "../jobs/Pages.ts"
 import { topicExists } from "../jobs/TopicSetup.ts"
@@ -107,12 +107,14 @@ export class Originals {
     })
   }
 
-  /** Returns null if the id is only in an original record that cannot be read. */
-  jobIdOf(record: ReadRecord, letter: Letter): Effect.Effect<string | null, ClientError> {
-    if (letter.original !== undefined && !this.#group.topics.includes(letter.history.topic)) return Effect.succeed(null)
-    return Effect.map(ifAllowed(this.complete(record, letter), "forbidden"), (whole) =>
-      typeof whole === "string" ? null : jobIdOf(whole.history, whole.content)
-    )
+  /** Returns the id that programs see, and the UUID. Returns neither if they are in an original record that cannot be read. */
+  idsOf(record: ReadRecord, letter: Letter): Effect.Effect<ReadonlyArray<string>, ClientError> {
+    if (letter.original !== undefined && !this.#group.topics.includes(letter.history.topic)) return Effect.succeed([])
+    return Effect.map(ifAllowed(this.complete(record, letter), "forbidden"), (whole) => {
+      if (typeof whole === "string") return []
+      const uuid = jobIdOf(whole.history, whole.content)
+      return [shownIdOf(uuid, whole.content), uuid]
+    })
   }
 
   #read({

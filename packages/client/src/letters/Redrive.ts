@@ -10,7 +10,7 @@ import * as Semaphore from "effect/Semaphore"
 import type { ClientError } from "../connection/ClientError.ts"
 import type { KafkaClient } from "../connection/KafkaClient.ts"
 import { deadLetterNameOf, findDeadLetterTopic, findJobGroup, type JobGroup, notFound } from "../jobs/GroupTopics.ts"
-import { isJobId } from "../jobs/JobId.ts"
+import { isPlace } from "../jobs/JobId.ts"
 import { type Range, rangesOf, readPage } from "../jobs/Pages.ts"
 import { isDenial, withTaskAdvice } from "../jobs/TaskAdvice.ts"
 import { releaseFinishedLetters } from "./FinishedLetters.ts"
@@ -19,10 +19,8 @@ import type { Redriven } from "./RedriveMachine.ts"
 import { RedriveShell } from "./RedriveShell.ts"
 import type { Action } from "./RoundReader.ts"
 
-const PLACE = /^\d+:\d+$/
-
 /** Removes leading zeros from a partition and an offset. */
-const plainId = (id: string): string => (PLACE.test(id) ? id.split(":").map(Number).join(":") : id)
+const plainId = (id: string): string => (isPlace(id) ? id.split(":").map(Number).join(":") : id)
 
 /**
  * Returns the letters that a list of ids names, and fails if one id names none. An id is a letter's partition and offset,
@@ -36,8 +34,8 @@ const findLetters = Effect.fnUntraced(function* (
 ): Effect.fn.Return<Array<Range>, ClientError> {
   const ids = new Set(list.split(",").map(plainId))
   const missing = new Set(ids)
-  const hasJobId = [...ids].some(isJobId)
-  const places = [...ids].flatMap((id) => (PLACE.test(id) ? [id.split(":").map(Number)] : []))
+  const hasJobId = ![...ids].every(isPlace)
+  const places = [...ids].flatMap((id) => (isPlace(id) ? [id.split(":").map(Number)] : []))
   const originals = new Originals(client, group)
   const found: Array<Range> = []
   for (const range of all) {
@@ -48,8 +46,8 @@ const findLetters = Effect.fnUntraced(function* (
       for (const record of page.records) {
         const letter = letterOf(group, record)
         if (letter === undefined) continue
-        const jobId = hasJobId ? yield* originals.jobIdOf(record, letter) : null
-        const names = [`${range.partition}:${record.offset}`, ...(jobId === null ? [] : [jobId])]
+        const jobIds = hasJobId ? yield* originals.idsOf(record, letter) : []
+        const names = [`${range.partition}:${record.offset}`, ...jobIds]
         if (!names.some((name) => ids.has(name))) continue
         for (const name of names) missing.delete(name)
         // Each range takes a transaction, so adjacent letters share one.

@@ -31,6 +31,8 @@ export type { Delivery, Outcome } from "./Locks.ts"
 export interface ShareConsumerOptions {
   readonly group: string
   readonly topic: string
+  /** The result of `shareVersionOf`, if the caller has just called it. */
+  readonly shareVersion?: number | undefined
   /** Must be false if the group forbids renewing locks. */
   readonly renew?: boolean | undefined
   /** Whether the caller requests another record for each one that it accepts. One request can then do both. */
@@ -247,7 +249,7 @@ export const makeShareConsumer = Effect.fnUntraced(function* (
   client: KafkaClient,
   options: ShareConsumerOptions
 ): Effect.fn.Return<ShareConsumer, ClientError, Scope.Scope> {
-  yield* shareVersionOf(client)
+  if (options.shareVersion === undefined) yield* shareVersionOf(client)
   const consumer = new Consumer(client, options, yield* Clock.Clock, yield* Queue.unbounded<ReadonlyArray<Delivery>>())
   consumer.heartbeatNow = yield* joinShareGroup(consumer, consumer.topics, consumer.assigned)
   // This scope closes after the finalizer below, so the sessions can end by themselves before they are interrupted.

@@ -1,5 +1,5 @@
 import { expect, it } from "vitest"
-import { identified, jobIdOf, newJobId, withJobId } from "../../src/jobs/JobId.ts"
+import { identified, jobIdOf, newJobId, shownIdOf, withJobId } from "../../src/jobs/JobId.ts"
 
 const content = { key: null, value: Uint8Array.of(1), headers: [] }
 const place = { topic: "jobs", partition: 1, offset: 2, timestamp: 3 }
@@ -35,4 +35,11 @@ it("gives each copy of an old waiting job the same id", () => {
   const idAt = (offset: number) => jobIdOf({ ...place, offset }, identified("jobs", waitsAt, content))
   expect(idAt(5)).toBe(idAt(6))
   expect(identified("jobs", waitsAt, job)).toBe(job)
+})
+
+it("shows a chosen id only beside its own UUID, which is all that an earlier release reads", () => {
+  const chosen = withJobId(content, id, "order 42")
+  expect([jobIdOf(place, chosen), shownIdOf(id, chosen)]).toEqual([id, "order 42"])
+  const next = newJobId("11111111-6f0a-4c59-9d3e-5a1f2b3c4d5e", "jobs", 3, content)
+  expect(shownIdOf(next, withJobId(chosen, next))).toBe(next)
 })

@@ -33,7 +33,7 @@ export interface ConnectedWorkOptions<T = unknown>
   extends Omit<WorkOptions<T>, "onAcknowledged" | "onDead" | "onError"> {
   /** Called when the broker has confirmed an outcome. The value is undefined if the payload is invalid. */
   readonly onAcknowledged?: ((job: ReceivedJob<T | undefined>, outcome: Outcome) => unknown) | undefined
-  /** Called with the last error when the broker has confirmed that a job is rejected, or has no attempt left. */
+  /** Called when the broker has confirmed that a job is rejected, or has no attempt left. Default: print to stderr. */
   readonly onDead?: ((job: ReceivedJob<T | undefined>, error: QueueError) => unknown) | undefined
   /** Called for each failed attempt, and for errors that the worker retries. Default: print to stderr. */
   readonly onError?: ((error: QueueError, job?: ReceivedJob<T | undefined>) => unknown) | undefined

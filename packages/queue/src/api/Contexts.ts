@@ -1,6 +1,5 @@
 /** The asynchronous contexts in which a worker calls the application. */
 import { AsyncLocalStorage } from "node:async_hooks"
-import { callHook } from "./Reports.ts"
 
 export type InContext = <A>(call: () => A) => A
 
@@ -8,9 +7,9 @@ export const currentContext = (): InContext => AsyncLocalStorage.snapshot()
 
 const endOfWait: AsyncLocalStorage<() => void> = new AsyncLocalStorage()
 
-/** Calls a hook, and resolves when it has ended or has called `releaseRunningHook`. */
-export const awaitHook = (name: string, hook: () => unknown): Promise<void> =>
-  new Promise((end) => callHook(name, () => endOfWait.run(end, async () => hook()).finally(end)))
+/** Calls a hook, and calls `end` when it has ended or has called `releaseRunningHook`. */
+export const awaitHook = (hook: () => unknown, end: () => void): Promise<unknown> =>
+  endOfWait.run(end, async () => hook()).finally(end)
 
 /** A hook that stops its worker would otherwise wait for itself. */
 export const releaseRunningHook = (): void => endOfWait.getStore()?.()

@@ -1,5 +1,6 @@
 /** Checks the arguments of the queue's functions. */
 
+import { isPlace } from "@chronik-effect/client/jobs/JobId.ts"
 import {
   abortSignal,
   boolean,
@@ -114,7 +115,13 @@ export const STANDARD_SCHEMA: Check = satisfying(
   (value) => typeof Object(value)["~standard"]?.validate === "function"
 )
 
-export const SEND_CHECKS: Shared<SendOptions> = { delayMs: dueIn, key: string, headers: recordOf(string) }
+/** A redrive takes a list of ids and places, and must not confuse them. */
+const jobId: Check = satisfying(
+  'a string of 1 to 200 characters without commas or control characters, and not two numbers such as "0:12"',
+  (value) => typeof value === "string" && /^[^,\p{Cc}\p{Cs}]{1,200}$/u.test(value) && !isPlace(value)
+)
+
+export const SEND_CHECKS: Shared<SendOptions> = { id: jobId, delayMs: dueIn, key: string, headers: recordOf(string) }
 
 export const SEND_OPTIONS: Check = abortable(SEND_CHECKS)
 

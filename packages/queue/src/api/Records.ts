@@ -1,7 +1,7 @@
 /** Converts between jobs and Kafka records, and carries the trace context from a job to the jobs that it sends. */
 import { AsyncLocalStorage } from "node:async_hooks"
 import { type Content, headerText, splitHistory } from "@chronik-effect/client/jobs/JobHeaders.ts"
-import { ID_HEADER, jobIdOf, type Place } from "@chronik-effect/client/jobs/JobId.ts"
+import { CHOSEN_ID_HEADER, ID_HEADER, jobIdOf, type Place, shownIdOf } from "@chronik-effect/client/jobs/JobId.ts"
 import { mismatch } from "@chronik-effect/core/base/Arguments.ts"
 import { DEAD_LETTER_HEADER_PREFIX } from "@chronik-effect/core/share/DeadLetterBatch.ts"
 import type { ReceivedJob } from "./Connected.ts"
@@ -9,6 +9,8 @@ import type { Job, SendOptions, WorkOptions } from "./Types.ts"
 
 /** The headers of the job whose handler is running. */
 export const runningHeaders = new AsyncLocalStorage<Job["headers"] | undefined>()
+
+const isIdHeader = (name: string): boolean => name === ID_HEADER || name === CHOSEN_ID_HEADER
 
 const OPAQUE = / ((Shared)?ArrayBuffer|DataView|Blob|File|Promise|(Weak)?(Map|Set)|RegExp|(Async)?Generator)]$/
 const lenient = new TextDecoder("utf-8", { ignoreBOM: true })
@@ -54,7 +56,7 @@ export function recordOf(value: unknown, { key, headers = {} }: SendOptions): Co
     key: key === undefined ? null : utf8Of(key),
     value: bytesOf(value),
     headers: Object.entries({ traceparent, tracestate, ...headers }).flatMap(([name, text]) =>
-      text === undefined || name === ID_HEADER ? [] : [{ key: name, value: utf8Of(text) }]
+      text === undefined || isIdHeader(name) ? [] : [{ key: name, value: utf8Of(text) }]
     )
   }
 }
@@ -67,22 +69,27 @@ export function payloadOf(value: Uint8Array | null, format: WorkOptions["format"
 }
 
 /** A worker that reads a dead-letter topic gets the ids of the dead jobs. */
-function idOf(place: Place, content: Content): string {
+export function uuidOf(place: Place, content: Content): string {
   const id = jobIdOf(place, content)
   const topic = headerText(content.headers, `${DEAD_LETTER_HEADER_PREFIX}topic`)
   if (topic === undefined || id === headerText(content.headers, ID_HEADER)) return id
   return jobIdOf(splitHistory(content)?.history ?? { ...place, topic }, content)
 }
 
-export const jobOf = (place: Place, content: Content, attempt: number): Omit<ReceivedJob, "value" | "signal"> => ({
-  id: idOf(place, content),
+export const jobOf = (
+  uuid: string,
+  place: Place,
+  content: Content,
+  attempt: number
+): Omit<ReceivedJob, "value" | "signal"> => ({
+  id: shownIdOf(uuid, content),
   topic: place.topic,
   partition: place.partition,
   offset: place.offset,
   key: content.key === null ? undefined : lenient.decode(content.key),
   headers: Object.fromEntries(
     content.headers
-      .filter(({ key }) => key !== ID_HEADER)
+      .filter(({ key }) => !isIdHeader(key))
       .map(({ key, value }) => [key, lenient.decode(value ?? undefined)])
   ),
   timestamp: place.timestamp,

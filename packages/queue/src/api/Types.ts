@@ -1,6 +1,6 @@
 /**
  * The public types of `chronik-effect/queue` that programs also construct, such as options and fakes. `Connected.ts` has
- * their strict subtypes, which the library returns.
+ * their strict subtypes, which the library returns. A type that programs implement may gain only optional members.
  */
 import type { QueueError } from "./QueueError.ts"
 
@@ -89,6 +89,8 @@ export interface OAuthOptions {
 }
 
 export interface SendOptions extends Abortable {
+  /** The job's `id`. The broker does not deduplicate: each send stores a job. Default: a new UUID for each send. */
+  readonly id?: string | undefined
   /** How long the job waits before any worker gets it. At most 366 days. A negative delay means now. */
   readonly delayMs?: number | undefined
   /** Chooses the partition. Jobs with the same key can still run concurrently. */
@@ -98,7 +100,7 @@ export interface SendOptions extends Abortable {
 }
 
 interface Identified {
-  /** A UUID that the job keeps in every attempt and in its dead letter. Use it as an idempotency key. */
+  /** The id that `send` got, or else a UUID. The job keeps it in every attempt and in its dead letter. */
   readonly id: string
 }
 
@@ -162,7 +164,7 @@ export interface WorkOptions<T = unknown> extends Abortable {
   readonly parse?: ((payload: unknown) => T | PromiseLike<T>) | undefined
   /** Called when the broker has confirmed an outcome. The value is undefined if the payload is invalid. */
   readonly onAcknowledged?: ((job: Job<T | undefined>, outcome: Outcome) => unknown) | undefined
-  /** Called with the last error when the broker has confirmed that a job is rejected, or has no attempt left. */
+  /** Called when the broker has confirmed that a job is rejected, or has no attempt left. Default: print to stderr. */
   readonly onDead?: ((job: Job<T | undefined>, error: QueueError) => unknown) | undefined
   /** Called for each failed attempt, and for errors that the worker retries. Default: print to stderr. */
   readonly onError?: ((error: QueueError, job?: Job<T | undefined>) => unknown) | undefined

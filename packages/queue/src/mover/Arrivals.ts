@@ -11,11 +11,16 @@ import { type Range, readAt } from "@chronik-effect/client/consume/RangeReader.t
 import * as Deferred from "effect/Deferred"
 import * as Effect from "effect/Effect"
 import type * as Scope from "effect/Scope"
+import { localMs } from "./Turns.ts"
 
 const LONG_POLL = { maxBytes: 1, maxWaitMs: 2_000 }
 export const UNWATCHED_MS_MAX = 100
-/** Lets a mover that was woken finish in time for the next poll. */
+/** The longest wait for the movers that a poll has woken. It is also the average time between polls under load. */
 const PAUSE_MS = 80
+/** A test broker ends an empty poll early. */
+const EMPTY_PAUSE_MS = 10
+/** After a quiet time, this many polls can follow each other as soon as their movers are back. */
+const BURST_POLLS_MAX = 25
 /** A connection is closed after this many pauses without a mover. */
 const UNUSED_PAUSES_MAX = 100
 
@@ -33,6 +38,7 @@ export class Arrivals {
   readonly #scope: Scope.Scope
   /** The watches of each broker that is being polled. */
   readonly #brokers: Map<number, Set<Watch>> = new Map()
+  #added: Deferred.Deferred<void> = Deferred.makeUnsafe()
 
   constructor(client: KafkaClient, scope: Scope.Scope) {
     this.#client = client
@@ -65,7 +71,12 @@ export class Arrivals {
   #add(leader: BrokerAddress, watch: Watch): Effect.Effect<Set<Watch>> {
     return Effect.suspend(() => {
       const known = this.#brokers.get(leader.nodeId)
-      if (known !== undefined) return Effect.succeed(known.add(watch))
+      if (known !== undefined) {
+        const added = this.#added
+        this.#added = Deferred.makeUnsafe()
+        known.add(watch)
+        return Effect.as(Deferred.succeed(added, undefined), known)
+      }
       const watches = new Set([watch])
       this.#brokers.set(leader.nodeId, watches)
       const end = Effect.sync(() => {
@@ -84,15 +95,29 @@ export class Arrivals {
   #poll(leader: BrokerAddress, watches: ReadonlySet<Watch>): Effect.Effect<void, ClientError> {
     return Effect.gen({ self: this }, function* () {
       const connection = yield* this.#client.dedicated(leader)
+      let earliestMs = Number.NEGATIVE_INFINITY
       for (let unused = 0; unused < UNUSED_PAUSES_MAX; unused = watches.size > 0 ? 0 : unused + 1) {
         const polled = [...watches].flatMap((watch) => watch.ranges.map((range) => ({ watch, range })))
         for (const watch of watches) watch.isPolled = true
+        const movers = Math.max(1, watches.size)
         const ranges = polled.map(({ range }) => range)
         const reads = ranges.length > 0 ? yield* readAt(connection, ranges, LONG_POLL) : []
-        for (const [at, read] of reads.entries())
-          if (read instanceof ClientError || read.state !== "current") wake(polled[at]!.watch)
-        yield* Effect.sleep(PAUSE_MS)
+        const arrived = reads.flatMap((read, at) =>
+          read instanceof ClientError || read.state !== "current" ? polled[at]! : []
+        )
+        for (const { watch } of arrived) wake(watch)
+        if (arrived.length > 0) earliestMs = Math.max(earliestMs, localMs() - BURST_POLLS_MAX * PAUSE_MS) + PAUSE_MS
+        else if (polled.length > 0) yield* Effect.sleep(EMPTY_PAUSE_MS)
+        yield* Effect.timeoutOption(this.#untilWaiting(watches, movers), PAUSE_MS)
+        yield* Effect.sleep(Math.max(0, earliestMs - localMs()))
       }
     }).pipe(Effect.scoped)
+  }
+
+  #untilWaiting(watches: ReadonlySet<Watch>, movers: number): Effect.Effect<void> {
+    return Effect.gen({ self: this }, function* () {
+      while ([...watches].filter(({ woken }) => !Deferred.isDoneUnsafe(woken)).length < movers)
+        yield* Deferred.await(this.#added)
+    })
   }
 }

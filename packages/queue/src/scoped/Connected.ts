@@ -25,6 +25,7 @@ export interface EmittedJob<A> extends StreamedJob<A> {
 export interface ConnectedWorkerOptions<A, R1 = never, R2 = R1, R3 = R1>
   extends Omit<WorkerOptions<A>, "onAcknowledged" | "onDead" | "onError"> {
   readonly onAcknowledged?: Hook<[job: ReceivedJob<A | undefined>, outcome: Outcome], R1> | undefined
+  /** Default: log an error. */
   readonly onDead?: Hook<[job: ReceivedJob<A | undefined>, error: QueueError], R2> | undefined
   /** Default: log a warning. */
   readonly onError?: Hook<[error: QueueError, job?: ReceivedJob<A | undefined>], R3> | undefined

@@ -20,24 +20,38 @@ const failures = new WeakMap<object, (error: unknown) => Effect.Effect<void, Que
 export const failJob = (job: StreamedJob<unknown>, error: unknown): Effect.Effect<void, QueueError> =>
   failures.get(job.release)?.(error) ?? (error instanceof RejectJob ? job.reject : job.release)
 
-export const streamOf = Effect.fnUntraced(function* <A, R>(source: Source<A>, options: ConnectedWorkerOptions<A, R>) {
-  const { onAcknowledged, onError = logError } = options
-  const waiting = new Map<Job, EmittedJob<A>>()
-  const arrived = yield* Latch.make()
-  const confirmations = new WeakMap<Job, () => void>()
-  const handler = (job: ReceivedJob<A>) =>
+/** The jobs of one stream, from their arrival until their outcomes are confirmed. */
+class StreamedJobs<A> {
+  /** The jobs that the stream has yet to emit. */
+  readonly waiting = new Map<Job, EmittedJob<A>>()
+  readonly arrived = Latch.makeUnsafe()
+  readonly confirmations = new WeakMap<Job, () => void>()
+  /** The jobs whose outcome the consumer of the stream has chosen. */
+  readonly chosen = new WeakSet<Job>()
+  /** Fails each job that has no outcome yet. */
+  readonly #open = new Map<Job, (error: unknown) => void>()
+
+  readonly failEmitted = (cause: Cause.Cause<unknown>): void => {
+    for (const [job, failWith] of this.#open) if (!this.waiting.has(job) && this.#open.delete(job)) failWith(cause)
+  }
+
+  readonly handler = (job: ReceivedJob<A>): Promise<void> =>
     new Promise<void>((accept, fail) => {
       const ended = new Promise<void>((resolve) => {
-        confirmations.set(job, resolve)
+        this.confirmations.set(job, resolve)
         job.signal.addEventListener("abort", () => {
-          waiting.delete(job)
+          this.waiting.delete(job)
+          this.#open.delete(job)
           fail(job.signal.reason)
           resolve()
         })
       })
       const outcome = (choose: () => void) =>
         attempt(async () => {
-          choose()
+          if (this.#open.delete(job)) {
+            this.chosen.add(job)
+            choose()
+          }
           await ended
           job.signal.throwIfAborted()
         })
@@ -47,24 +61,29 @@ export const streamOf = Effect.fnUntraced(function* <A, R>(source: Source<A>, op
         keepCause(job.signal, error)
         fail(firstErrorOf(error))
       }
+      this.#open.set(job, failWith)
       failures.set(release, (error) => outcome(() => failWith(error)))
-      waiting.set(job, {
+      this.waiting.set(job, {
         ...job,
         accept: outcome(accept),
         release,
         reject: outcome(() => fail(new RejectJob("The stream rejected it."))),
         parentSpan: parentOf(job)
       })
-      arrived.openUnsafe()
+      this.arrived.openUnsafe()
     })
+}
+
+export const streamOf = Effect.fnUntraced(function* <A, R>(source: Source<A>, options: ConnectedWorkerOptions<A, R>) {
+  const { onAcknowledged, onError = logError } = options
+  const { waiting, arrived, confirmations, chosen, handler, failEmitted: onFailure } = new StreamedJobs<A>()
   const hooks: ConnectedWorkerOptions<A, R> = {
     onAcknowledged: (job, outcome) => {
       confirmations.get(job)?.()
       return onAcknowledged?.(job, outcome) ?? Effect.void
     },
-    // The consumer of the stream has chosen these outcomes.
     onError: (error, job) =>
-      error.code === "CLOSED" || (job && confirmations.has(job) && ["HANDLER_FAILED", "REJECTED"].includes(error.code))
+      error.code === "CLOSED" || (job && chosen.has(job) && ["HANDLER_FAILED", "REJECTED"].includes(error.code))
         ? Effect.void
         : onError(error, job)
   }
@@ -73,7 +92,7 @@ export const streamOf = Effect.fnUntraced(function* <A, R>(source: Source<A>, op
   const onPull = (given: () => void): void => {
     pull = given
   }
-  yield* startWorker<A, R>(source, { handlerOf: () => handler, onPull }, { ...options, ...hooks })
+  yield* startWorker<A, R>(source, { handlerOf: () => handler, onPull, onFailure }, { ...options, ...hooks })
   const next: Effect.Effect<EmittedJob<A>> = Effect.suspend(() => {
     const [first] = waiting
     if (first === undefined) {

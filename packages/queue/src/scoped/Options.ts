@@ -38,7 +38,7 @@ const LAYER: Check = fields({
 export function sendOptionsOf(options: SendOptions | undefined): Plain.SendOptions {
   const given = { ...options, headers: options?.headers ?? {} }
   checkArgument("send()", "options", given, SEND)
-  return { key: given.key, headers: given.headers, delayMs: millisOption(given, "delay") }
+  return { id: given.id, key: given.key, headers: given.headers, delayMs: millisOption(given, "delay") }
 }
 
 export function stopTimeoutOf(options: StopOptions = {}): number | undefined {

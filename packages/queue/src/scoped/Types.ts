@@ -85,6 +85,7 @@ export interface WorkerOptions<A, R1 = never, R2 = R1, R3 = R1>
   readonly stopTimeout?: Duration.Input | undefined
   readonly retry?: RetryOptions | undefined
   readonly onAcknowledged?: Hook<[job: Plain.Job<A | undefined>, outcome: Plain.Outcome], R1> | undefined
+  /** Default: log an error. */
   readonly onDead?: Hook<[job: Plain.Job<A | undefined>, error: QueueError], R2> | undefined
   /** Default: log a warning. */
   readonly onError?: Hook<[error: QueueError, job?: Plain.Job<A | undefined>], R3> | undefined
@@ -115,7 +116,7 @@ export interface JobTopic<A> {
     handler: (job: Plain.Job<A>) => Effect.Effect<unknown, E, R>,
     options?: WorkerOptions<A, R1, R2, R3>
   ): Effect.Effect<Worker, QueueError, R | R1 | R2 | R3 | Scope.Scope>
-  /** Emits jobs, at most `concurrency` of them without an outcome. Those are released when the stream ends. */
+  /** Emits jobs, at most `concurrency` of them without an outcome. Those fail if the stream fails, and are released if it ends. */
   stream<R1 = never, R2 = never, R3 = never>(
     options?: WorkerOptions<A, R1, R2, R3>
   ): Stream.Stream<StreamedJob<A>, QueueError, Exclude<R1 | R2 | R3, Scope.Scope>>

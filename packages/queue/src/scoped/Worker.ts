@@ -1,19 +1,21 @@
 /** Starts a worker of the engine that calls the application only through fibers of its own. */
 import { millisOf } from "@chronik-effect/platform/input/EffectOptions.ts"
+import * as Cause from "effect/Cause"
 import * as Effect from "effect/Effect"
 import * as Exit from "effect/Exit"
 import * as Scope from "effect/Scope"
 import type { ConnectedQueue, ConnectedWorkOptions, JobHandler, ReceivedJob } from "../api/Connected.ts"
-import { CONTROL, type Control, TIMED_OUT } from "../api/Control.ts"
+import { CONTROL, type Control, TIMED_OUT, type Witness } from "../api/Control.ts"
 import { isChoice } from "../api/Errors.ts"
+import { renderFailure } from "../api/Failures.ts"
 import type { Job, WorkOptions } from "../api/Types.ts"
-import { causeOf, failuresOf, firstErrorOf, keepCause, logError, logFailure, withJobCause } from "./Causes.ts"
+import { causeOf, errorsIn, failuresOf, firstErrorOf, keepCause, logError, logFailure, withJobCause } from "./Causes.ts"
 import type { ConnectedWorkerOptions } from "./Connected.ts"
 import { attempt, type QueueError, RetryJob, yieldable } from "./Errors.ts"
 import { stopTimeoutOf, workOptionsOf } from "./Options.ts"
 import { inProcessSpan, inTraceOf, type Reader } from "./Spans.ts"
 import type { Worker } from "./Types.ts"
-import { makeWorkerFibers, type WorkerFibers } from "./WorkerFibers.ts"
+import { makeWorkerFibers, type WorkerFibers, type WorkerFibersOptions } from "./WorkerFibers.ts"
 
 /** Where a worker gets its jobs. */
 export interface Source<A> {
@@ -26,6 +28,7 @@ export interface Source<A> {
 interface Consumer<A, R> {
   readonly handlerOf: (fibers: WorkerFibers<R>, reader: Reader, options: WorkOptions) => JobHandler<A>
   readonly onPull?: Control["onPull"]
+  readonly onFailure?: WorkerFibersOptions["onFailure"]
 }
 
 /** Runs an effect until the signal interrupts it. The promise settles after the effect's finalizers. */
@@ -48,12 +51,22 @@ function hooksOf<A, R>(
   reader: Reader,
   { onAcknowledged, onDead, onError = logError }: ConnectedWorkerOptions<A, R>,
   log: (effect: Effect.Effect<void>) => unknown
-): ConnectedWorkOptions<A> {
+): { readonly hooks: ConnectedWorkOptions<A>; readonly control: Control } {
+  let witness: Witness | undefined
   const call = (name: string, job: Job | undefined, hook: () => Effect.Effect<unknown, never, R>): void => {
-    const watched = Effect.onError(Effect.scoped(Effect.suspend(hook)), (cause) => logFailure(`${name} failed:`, cause))
+    const watched = Effect.onError(Effect.scoped(Effect.suspend(hook)), (cause) => {
+      if (!Cause.hasInterruptsOnly(cause)) witness?.(name, job, () => renderFailure({ message: "" }, errorsIn(cause)))
+      return logFailure(`${name} failed:`, cause)
+    })
     fibers.forkHook(inTraceOf(reader, job, watched))
   }
-  return {
+  const control: Control = {
+    logDeath: (message, job) => log(inTraceOf(reader, job, Effect.logError(message))),
+    onWitness: (given) => {
+      witness = given
+    }
+  }
+  const hooks: ConnectedWorkOptions<A> = {
     onAcknowledged:
       onAcknowledged && ((job, outcome) => call("onAcknowledged", job, () => onAcknowledged(job, outcome))),
     onDead: onDead && ((job, error) => call("onDead", job, () => onDead(job, withJobCause(error, job)))),
@@ -63,24 +76,32 @@ function hooksOf<A, R>(
       else call("onError", job, () => onError(withJobCause(error, job), job))
     }
   }
+  return { hooks, control }
 }
 
 export const startWorker = Effect.fnUntraced(function* <A, R>(
   source: Source<A>,
-  { handlerOf, onPull }: Consumer<A, R>,
+  { handlerOf, onPull, onFailure }: Consumer<A, R>,
   options: ConnectedWorkerOptions<A, R>
 ): Effect.fn.Return<Worker, QueueError, R | Scope.Scope> {
   const { topic, queueScope, decode } = source
   const plain = workOptionsOf(options)
   const queue = yield* source.queue
   const stopTimeoutMs = millisOf(options.stopTimeout)
-  const fibers = yield* makeWorkerFibers<R>({ queueScope, stopTimeoutMs, isPulled: onPull !== undefined })
+  const fibers = yield* makeWorkerFibers<R>({ queueScope, stopTimeoutMs, isPulled: onPull !== undefined, onFailure })
   const reader = { topic, group: plain.group ?? topic }
-  const hooks = hooksOf(fibers, reader, options, Effect.runForkWith(yield* Effect.context<never>()))
+  const { hooks, control: reports } = hooksOf(
+    fibers,
+    reader,
+    options,
+    Effect.runForkWith(yield* Effect.context<never>())
+  )
   const parse: Control["parse"] = (payload, signal) =>
     run(fibers, keepingCause(signal, Effect.catchDefect(decode(payload), retried)), signal)
   const work = (signal: AbortSignal) => {
-    const control = { [CONTROL]: { signal, onPull, parse, failuresOf, isInterruptible: true } satisfies Control }
+    const control = {
+      [CONTROL]: { ...reports, signal, onPull, parse, failuresOf, isInterruptible: true } satisfies Control
+    }
     return queue.work<unknown>(topic, handlerOf(fibers, reader, plain) as JobHandler<unknown>, {
       ...plain,
       ...(hooks as ConnectedWorkOptions),

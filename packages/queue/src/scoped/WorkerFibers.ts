@@ -5,6 +5,7 @@
  * A stop has three steps. The engine stops taking jobs, the fibers get their time, and those that remain are interrupted.
  * It ends after their finalizers, so the scope releases a service only when no fiber of the worker can use it.
  */
+import type * as Cause from "effect/Cause"
 import * as Clock from "effect/Clock"
 import * as Context from "effect/Context"
 import * as Deferred from "effect/Deferred"
@@ -16,6 +17,7 @@ import * as FiberSet from "effect/FiberSet"
 import * as Scope from "effect/Scope"
 import { HOOK_MS_MAX } from "../api/Control.ts"
 import type { Worker } from "../api/Types.ts"
+import { streamEndOf } from "./StreamEnd.ts"
 
 /** Nothing advances a `TestClock` while a test's scope closes, so a handler that sleeps would never end. */
 const TEST_STOP_MS = 2_000
@@ -27,8 +29,10 @@ const Owner = Context.Reference<object | undefined>("chronik-effect/queue/Owner"
 const workers: Set<WorkerFibers<never>> = new Set()
 
 /** A scope counts as closed from the moment its first finalizer runs. */
-const isClosed = (scope: Scope.Scope | undefined): boolean =>
-  scope !== undefined && (scope.state._tag === "Closed" || isClosed(scope.parent))
+const exitsOf = (scope: Scope.Scope | undefined): ReadonlyArray<Exit.Exit<unknown, unknown>> =>
+  scope === undefined ? [] : [...(scope.state._tag === "Closed" ? [scope.state.exit] : []), ...exitsOf(scope.parent)]
+
+const isClosed = (scope: Scope.Scope): boolean => exitsOf(scope).length > 0
 
 export interface WorkerFibersOptions {
   /** The scope of the queue's layer. */
@@ -36,6 +40,8 @@ export interface WorkerFibersOptions {
   readonly stopTimeoutMs: number | undefined
   /** Whether the jobs belong to a stream. Nothing can finish them once it has ended. */
   readonly isPulled: boolean
+  /** Called before the stop, if the caller's scope closes with a failure. */
+  readonly onFailure: ((cause: Cause.Cause<unknown>) => void) | undefined
 }
 
 type Fork<R> = <A, E>(effect: Effect.Effect<A, E, R>, options?: Effect.RunOptions) => Fiber.Fiber<A, E>
@@ -108,7 +114,9 @@ export class WorkerFibers<R> {
   #beginClose(): Fiber.Fiber<void> {
     if (this.#isClosing) return this.#beginStop(undefined)
     this.#isClosing = true
-    const { stopTimeoutMs } = this.#parts
+    const { scope, stopTimeoutMs, onFailure } = this.#parts
+    const end = streamEndOf(exitsOf(scope))
+    if (end._tag === "Failed") onFailure?.(end.cause)
     if (stopTimeoutMs === undefined && this.hasTestClock) this.#expireAfter(Effect.sleep(TEST_STOP_MS))
     return this.#beginStop(stopTimeoutMs)
   }

@@ -10,6 +10,7 @@ import type * as Exit from "effect/Exit"
 import type { StoredJob } from "../api/Connected.ts"
 import { randomUUID } from "../api/Host.ts"
 import { warnOnce } from "../api/Records.ts"
+import type { SendOptions } from "../api/Types.ts"
 
 export type OnResult = (job: PendingJob, result: Exit.Exit<Stored, ClientError>) => void
 
@@ -24,18 +25,20 @@ export class PendingJob implements Pending {
   owner: string | undefined
   onResult: OnResult
   #given: Content
+  readonly #chosenId: string | undefined
   readonly #delayMs: number
   readonly #timestamp = Date.now()
   #uuid: string | undefined
   /** What a job that barely fits its topic goes without. */
   #omits: "nothing" | "owner" | "all additions" = "nothing"
 
-  constructor(topic: string, given: Content, delayMs: number, onResult: OnResult) {
+  constructor(topic: string, given: Content, { id, delayMs = 0 }: SendOptions, onResult: OnResult) {
     this.topic = topic
     this.key = given.key
     this.bytes = sizeOf(given)
     this.onResult = onResult
     this.#given = given
+    this.#chosenId = id
     this.#delayMs = delayMs
   }
 
@@ -75,15 +78,17 @@ export class PendingJob implements Pending {
   }
 
   get record(): RecordInput {
-    const content = this.#omits === "all additions" ? this.#given : withJobId(this.#content, this.#id)
+    const content = this.#omits === "all additions" ? this.#given : withJobId(this.#content, this.#id, this.#chosenId)
     if (!this.isDelayed) return { ...content, timestamp: this.#timestamp }
     const owner = this.#omits === "nothing" ? this.owner : undefined
     return withWait(content, { delayMs: this.#delayMs, sinceMs: 0, owner })
   }
 
   shrink(): boolean {
-    if (this.#omits === "all additions") return false
-    this.#omits = this.#omits === "nothing" && this.owner !== undefined ? "owner" : "all additions"
+    const next = this.#omits === "nothing" && this.owner !== undefined ? "owner" : "all additions"
+    // A handler relies on the id that the sender has chosen.
+    if (this.#omits === next || (next === "all additions" && this.#chosenId !== undefined)) return false
+    this.#omits = next
     return true
   }
 
@@ -100,10 +105,11 @@ export class PendingJob implements Pending {
       const loss = isDelayed ? "its handler gets another id than its sender" : "its schema's defaults are not stored"
       warnOnce(`a job barely fits ${topic}, so ${loss}. Raise the topic's max.message.bytes.`)
     }
-    if (isDelayed) return { id: this.#id, topic, partition: -1, offset: -1 }
+    const id = this.#chosenId ?? this.#id
+    if (isDelayed) return { id, topic, partition: -1, offset: -1 }
     const timestamp = appendTimeMs > 0 ? appendTimeMs : this.#timestamp
     return {
-      id: isBare ? jobIdOf({ topic, partition, offset, timestamp }, this.#given) : this.#id,
+      id: isBare ? jobIdOf({ topic, partition, offset, timestamp }, this.#given) : id,
       topic,
       partition,
       offset

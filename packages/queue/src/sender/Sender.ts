@@ -59,9 +59,10 @@ export class Sender {
     this.#context = context
   }
 
-  send(topic: string, content: Content, { delayMs = 0, signal }: SendOptions, prepare?: Prepare): Promise<StoredJob> {
+  send(topic: string, content: Content, options: SendOptions, prepare?: Prepare): Promise<StoredJob> {
+    const { signal } = options
     if (signal?.aborted) return Promise.reject(signal.reason)
-    const job = new PendingJob(topic, content, delayMs, this.#onResult)
+    const job = new PendingJob(topic, content, options, this.#onResult)
     const lane = this.#laneOf(job)
     if (!backlog.admit(lane, job.bytes)) return rejectAsFull(topic, lane)
     keepTicking()

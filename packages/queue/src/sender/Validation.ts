@@ -1,9 +1,9 @@
 /** Validates a job before it is sent. A synchronous schema runs without a promise, so that jobs keep their order. */
 
+import { reasonOf } from "../api/Failures.ts"
 import { isSameValue } from "../api/Host.ts"
 import { QueueError } from "../api/QueueError.ts"
 import { payloadOf, warnOnce } from "../api/Records.ts"
-import { reasonOf } from "../api/Reports.ts"
 import type { StandardSchema } from "../api/Types.ts"
 import { defaultsOf, INVALID, type Validations } from "./Defaults.ts"
 import type { Prepare } from "./Sender.ts"

@@ -15,7 +15,6 @@ import {
   topicExists,
   unmetNeeds
 } from "@chronik-effect/client/jobs/TopicSetup.ts"
-import { shareVersionOf } from "@chronik-effect/client/share/ShareMember.ts"
 import { recover } from "@chronik-effect/client/share/ShareSession.ts"
 import { DEAD_LETTER_PREFIX } from "@chronik-effect/core/model/TopicRoles.ts"
 import { onCluster, onTopic } from "@chronik-effect/core/security/Denial.ts"
@@ -45,6 +44,7 @@ export interface DeadLetters {
 
 export interface DeadLetterRequest {
   readonly client: KafkaClient
+  readonly shareVersion: number
   readonly topic: string
   readonly group: string
   readonly wanted: boolean | string | undefined
@@ -90,19 +90,20 @@ const prefixOf = (client: KafkaClient): Effect.Effect<string | undefined, Client
 
 export const keptLettersOf = (jobTopic: string, name: string): KeptTopic => ({ name, jobTopic, atRisk: "Dead letters" })
 
-export const createDeadLetterTopic = Effect.fnUntraced(function* (
+export function createDeadLetterTopic(
   client: KafkaClient,
   jobTopic: string,
-  name: string
-): Effect.fn.Return<boolean, ClientError> {
-  const configs = new Map((yield* shareVersionOf(client)) < 2 ? [] : [[ACCEPTS, "true"]])
-  return yield* createForCopies(client, jobTopic, { name, configs }, "letters")
-})
+  name: string,
+  shareVersion: number
+): Effect.Effect<boolean, ClientError> {
+  const configs = new Map(shareVersion < 2 ? [] : [[ACCEPTS, "true"]])
+  return createForCopies(client, jobTopic, { name, configs }, "letters")
+}
 
 /** Creates the topic, or gives it the configs that it lacks and warns about those that lose dead letters. */
 const prepareTopic = Effect.fnUntraced(function* (request: DeadLetterRequest, name: string, isOperators: boolean) {
-  const { client, topic } = request
-  const isNew = yield* Effect.catchIf(createDeadLetterTopic(client, topic, name), isForbidden, (error) =>
+  const { client, shareVersion, topic } = request
+  const isNew = yield* Effect.catchIf(createDeadLetterTopic(client, topic, name, shareVersion), isForbidden, (error) =>
     Effect.flatMap(mayExist(client, name), (may) => (may ? Effect.succeed(false) : error))
   )
   if (isNew) return
@@ -121,8 +122,7 @@ const prepareTopic = Effect.fnUntraced(function* (request: DeadLetterRequest, na
     needed.length > 0 && (yield* obstacleOf(setMissing(client, resource, own, Object.fromEntries(needed))))
   const unmet = needed.filter(([key]) => isRefused || key in own)
   if (unmet.length > 0) warnOf(request, keepsLess(topic, name, unmet))
-  if (!(ACCEPTS in own) && (yield* shareVersionOf(client)) >= 2)
-    yield* setMissing(client, resource, own, { [ACCEPTS]: "true" })
+  if (!(ACCEPTS in own) && shareVersion >= 2) yield* setMissing(client, resource, own, { [ACCEPTS]: "true" })
 })
 
 /** Keeps trying in the background, because the broker may hold letters back that no failed job of this worker follows. */
@@ -178,7 +178,7 @@ const prepareWriters = Effect.fnUntraced(function* (
   }
 
   // The group is checked first, so that a failure leaves no topic behind.
-  let ofBroker = (yield* shareVersionOf(client)) < 2 ? yield* forBroker(refuse(OLD_BROKER)) : undefined
+  let ofBroker = request.shareVersion < 2 ? yield* forBroker(refuse(OLD_BROKER)) : undefined
   if (!isOperators)
     ofBroker ??= yield* forBroker(
       alterConfigs(client, resource, [{ _tag: "Set", name: TOPIC_NAME, value: name }], true)

@@ -7,6 +7,7 @@ import { whenKept } from "@chronik-effect/client/jobs/KeptJobs.ts"
 import { growLike, roomForHeaders } from "@chronik-effect/client/jobs/TopicSetup.ts"
 import type { Stored } from "@chronik-effect/client/produce/BatchingProducer.ts"
 import type { Delivery } from "@chronik-effect/client/share/ShareConsumer.ts"
+import { shareVersionOf } from "@chronik-effect/client/share/ShareMember.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { DEAD_LETTER_HEADER_PREFIX, DEAD_LETTER_MESSAGES } from "@chronik-effect/core/share/DeadLetterBatch.ts"
 import { endSentence } from "@chronik-effect/core/text/Sentence.ts"
@@ -71,7 +72,9 @@ export class FailedJobs {
     const { delays, topic, deadLetters, scope } = options
     this.#options = options
     this.#deadLetterTopic = new Setup(
-      createDeadLetterTopic(delays.client, topic, deadLetters.topic!),
+      Effect.flatMap(shareVersionOf(delays.client), (version) =>
+        createDeadLetterTopic(delays.client, topic, deadLetters.topic!, version)
+      ),
       growLike(delays.client, topic, deadLetters.topic!, roomForHeaders),
       scope
     )

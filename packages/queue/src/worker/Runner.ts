@@ -12,40 +12,35 @@ import {
 import { type Doing, taskAdvice } from "@chronik-effect/client/jobs/TaskAdvice.ts"
 import type { Delivery, ShareConsumer } from "@chronik-effect/client/share/ShareConsumer.ts"
 import { recover } from "@chronik-effect/client/share/ShareSession.ts"
-import {
-  type HeldFailure,
-  type HeldFailureMessage,
-  heldFailures
-} from "@chronik-effect/platform/runtime/HeldFailures.ts"
 import * as Deferred from "effect/Deferred"
 import * as Effect from "effect/Effect"
 import * as Fiber from "effect/Fiber"
-import type { ConnectedWorkOptions, JobHandler, ReceivedJob } from "../api/Connected.ts"
-import { awaitHook, type InContext } from "../api/Contexts.ts"
-import { CONTROL, type Control, HOOK_MS_MAX, TIMED_OUT } from "../api/Control.ts"
+import type { JobHandler, ReceivedJob } from "../api/Connected.ts"
+import type { InContext } from "../api/Contexts.ts"
+import { CONTROL, HOOK_MS_MAX, TIMED_OUT } from "../api/Control.ts"
 import { isChoice, RejectJob, RetryJob } from "../api/Errors.ts"
+import { renderFailure } from "../api/Failures.ts"
+import type { Death, Hooks, WorkerOptions } from "../api/Hooks.ts"
 import { QueueError } from "../api/QueueError.ts"
-import { jobOf, payloadOf, runningHeaders } from "../api/Records.ts"
-import { callHook, jobError, stackOf, storedReasonOf } from "../api/Reports.ts"
+import { jobOf, payloadOf, runningHeaders, uuidOf } from "../api/Records.ts"
+import { jobError } from "../api/Reports.ts"
 import type { Job } from "../api/Types.ts"
 import { waitForMovers } from "../mover/Turns.ts"
 import { FailedJobs, type FailedJobsOptions } from "./FailedJobs.ts"
-import { type Acknowledge, attemptOf } from "./Fate.ts"
+import { attemptOf } from "./Fate.ts"
 import { HELD_BYTES_MAX, HELD_JOBS_MAX, Scheduler } from "./Scheduler.ts"
 
 const DEFAULT_TIMEOUT_MS = 300_000
 /** How long a job in its last delivery keeps the worker from fetching. */
 const ISOLATION_MS_MAX = 10_000
 const WARNING_INTERVAL_MS = 60_000
-const ACCEPT: Acknowledge = { _tag: "Acknowledge", type: "accept", outcome: "accept", isDead: false }
 
 /** A job whose value is set once its payload has been parsed. */
 type StartedJob<T> = ReceivedJob<T | undefined> & { value: T | undefined }
 
-export type RunnerOptions<T> = ConnectedWorkOptions<T> & { readonly [CONTROL]?: Control }
-
 export interface RunnerContext<T> extends FailedJobsOptions {
   readonly doing: Doing
+  readonly hooks: Hooks<T>
   readonly consumer: ShareConsumer
   readonly abandoned: Deferred.Deferred<void>
   readonly isPulled: boolean
@@ -81,7 +76,7 @@ function unpack(topic: string, delivery: Delivery): { content: Content; origin: 
 
 export class Runner<T> {
   readonly #handler: JobHandler<T>
-  readonly #options: RunnerOptions<T>
+  readonly #options: WorkerOptions<T>
   readonly #context: RunnerContext<T>
   readonly #scheduler: Scheduler<Delivery>
   readonly #failed: FailedJobs
@@ -93,7 +88,7 @@ export class Runner<T> {
   #warnOfDiscardsAtMs = 0
   #discards = 0
 
-  constructor(handler: JobHandler<T>, options: RunnerOptions<T>, context: RunnerContext<T>) {
+  constructor(handler: JobHandler<T>, options: WorkerOptions<T>, context: RunnerContext<T>) {
     this.#handler = handler
     this.#options = options
     this.#context = context
@@ -183,8 +178,7 @@ export class Runner<T> {
 
   /** A method, because V8 is slow to run a generator function that was created for one call. */
   *#process(delivery: Delivery): Effect.fn.Return<void, ClientError> {
-    const { onAcknowledged } = this.#options
-    const { topic, consumer, rules, retryTopics, onError } = this.#context
+    const { group, topic, consumer, rules, retryTopics, deadLetters, hooks, onError } = this.#context
     const controller = new AbortController()
     const { record, deliveryCount } = delivery
     if (delivery.topic !== topic && isProbe(record)) return yield* delivery.acknowledge("accept")
@@ -193,7 +187,8 @@ export class Runner<T> {
     const { content, origin } = unpack(topic, delivery)
     const counts = { storedAttempts: origin.attempts, deliveryCount, isSuspect: this.#scheduler.isIsolated(delivery) }
     const { attempt, isRescued } = attemptOf(this.#context, counts, retryTopics.areUsable)
-    const job: StartedJob<T> = Object.assign(jobOf(origin, content, attempt), {
+    const uuid = uuidOf(origin, content)
+    const job: StartedJob<T> = Object.assign(jobOf(uuid, origin, content, attempt), {
       value: undefined,
       signal: controller.signal
     })
@@ -208,7 +203,7 @@ export class Runner<T> {
       abort(jobError(job, "LOCK_LOST", "lost its lock and may run again", cause))
     })
     if (origin.owner && (yield* retryTopics.drops(origin.owner))) return yield* delivery.acknowledge("accept")
-    const moved = waitForMovers(job.id)
+    const moved = waitForMovers(uuid)
     if (moved !== undefined) yield* Effect.raceFirst(moved, Deferred.await(this.#context.abandoned))
     if (isLost) return
     const error = isRescued
@@ -222,46 +217,37 @@ export class Runner<T> {
       if (ending !== undefined) yield* Effect.promise(() => ending.finally(() => this.#ending.delete(job)))
     } else if (error !== undefined && !isLost) onError(error, job)
     if (isLost) return
-    let last = ACCEPT
-    let held: HeldFailure | undefined
-    if (error === undefined) this.#failed.succeeded()
-    else {
-      const failures = this.#options[CONTROL]?.failuresOf?.(job.signal) ?? []
-      const history = { ...origin, attempts: attempt, error: storedReasonOf(error, failures), owner: undefined }
-      const stack = (): string => stackOf(error, failures)
-      const onHold = (): void => this.#hold(delivery)
-      if (heldFailures.hasSubscribers) {
-        held = { topic, attempts: attempt, error: history.error, stack: stack(), isDead: false }
-        this.#publish(job, held)
-      }
-      const settled = yield* Effect.result(this.#failed.settle({ delivery, content, history, error, stack, onHold }))
-      // This and the acknowledgement fail only with the lock, which `onLost` reports.
-      if (settled._tag === "Failure") return
-      last = settled.success
-      if (last.type === "release") this.#scheduler.releases(delivery)
-    }
-    if (heldFailures.hasSubscribers)
-      this.#publish(job, last.type === "accept" ? undefined : held && { ...held, isDead: last.isDead })
     const onSilent = (): void => this.#freeSlot(delivery)
+    if (error === undefined) {
+      this.#failed.succeeded()
+      if (yield* Effect.isSuccess(delivery.acknowledge("accept", undefined, onSilent)))
+        hooks.onAcknowledged(job, "accept")
+      return
+    }
+    const failures = this.#options[CONTROL]?.failuresOf?.(job.signal)
+    const { reason, trace: stack } = renderFailure(error, failures)
+    // The code stands in for a message that would differ in each attempt.
+    if (error.code !== "CLOSED")
+      hooks.witness("handler", job, () => renderFailure({ message: error.code, cause: error.cause }, failures))
+    const history = { ...origin, attempts: attempt, error: reason, owner: undefined }
+    const onHold = (): void => this.#hold(delivery)
+    const settled = yield* Effect.result(this.#failed.settle({ delivery, content, history, error, stack, onHold }))
+    // This and the acknowledgement fail only with the lock, which `onLost` reports.
+    if (settled._tag === "Failure") return
+    const last = settled.success
+    if (last.type === "release") this.#scheduler.releases(delivery)
     if (yield* Effect.isFailure(delivery.acknowledge(last.type, last.standsFor, onSilent))) return
-    if (onAcknowledged) callHook("onAcknowledged", () => onAcknowledged(job, last.outcome))
-    if (error === undefined) return
-    if (last.isDead) this.#reportDeath(job, error)
+    hooks.onAcknowledged(job, last.outcome)
+    const isKept = last.type === "accept" || deadLetters.brokerKeeps
+    if (last.isDead) this.#reportDeath(job, { group, error, reason, isKept })
     const mayBeDead = last.isDead || deliveryCount >= rules.deliveryLimit
-    if (mayBeDead && last.type !== "accept" && error.code !== "REJECTED") this.#warnOfDiscard(job)
-  }
-
-  #publish({ id }: StartedJob<T>, failure: HeldFailure | undefined): void {
-    const { memberId } = this.#context.consumer.member
-    heldFailures.publish({ memberId, jobId: id, failure } satisfies HeldFailureMessage)
+    if (mayBeDead && !isKept && error.code !== "REJECTED") this.#warnOfDiscard(job)
   }
 
   /** A stop waits for the hook, but the next job does not. */
-  #reportDeath(job: StartedJob<T>, error: QueueError): void {
-    const { onDead } = this.#options
-    if (onDead === undefined) return
-    const { fork, abandoned } = this.#context
-    const ended = awaitHook("onDead", () => onDead(job, error))
+  #reportDeath(job: StartedJob<T>, death: Death): void {
+    const { fork, abandoned, hooks } = this.#context
+    const ended = hooks.onDead(job, death)
     fork(
       Effect.promise(() => ended).pipe(Effect.raceFirst(Deferred.await(abandoned)), Effect.timeoutOption(HOOK_MS_MAX))
     )
@@ -269,8 +255,7 @@ export class Runner<T> {
 
   /** The group may have dead letters that this worker cannot see, so `onError`, which may raise an alarm, does not get this. */
   #warnOfDiscard({ id, attempt }: Job): void {
-    const { group, deadLetters } = this.#context
-    if (deadLetters.brokerKeeps) return
+    const { group } = this.#context
     this.#discards++
     if (performance.now() < this.#warnOfDiscardsAtMs) return
     this.#warnOfDiscardsAtMs = performance.now() + WARNING_INTERVAL_MS

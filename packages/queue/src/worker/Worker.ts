@@ -15,14 +15,15 @@ import type * as Scope from "effect/Scope"
 import type { ConnectedWorkOptions, JobHandler, ReceivedJob } from "../api/Connected.ts"
 import { currentContext, type InContext, releaseRunningHook } from "../api/Contexts.ts"
 import { CONTROL } from "../api/Control.ts"
+import { Hooks, type WorkerOptions } from "../api/Hooks.ts"
 import { QueueError } from "../api/QueueError.ts"
-import { advised, callHook, print, queueErrorOf } from "../api/Reports.ts"
+import { advised, queueErrorOf } from "../api/Reports.ts"
 import type { Delays } from "../mover/Delays.ts"
-import { prepareDeadLetters } from "./DeadLetterSetup.ts"
+import { type DeadLetters, prepareDeadLetters } from "./DeadLetterSetup.ts"
 import { DEFAULT_RULES, prepareGroup } from "./GroupSetup.ts"
 import { retryPolicyOf } from "./Retry.ts"
 import { RetryTopics } from "./RetryTopics.ts"
-import { Runner, type RunnerContext, type RunnerOptions } from "./Runner.ts"
+import { Runner, type RunnerContext } from "./Runner.ts"
 import type { TopicWatch } from "./TopicWatch.ts"
 
 const UNSEEN_DEATHS =
@@ -32,7 +33,8 @@ const UNSEEN_DEATHS =
 export class JobWorker<T> {
   readonly #topic: string
   readonly #handler: JobHandler<T>
-  readonly #options: RunnerOptions<T>
+  readonly #options: WorkerOptions<T>
+  readonly #hooks: Hooks<T>
   readonly #watch: TopicWatch
   readonly #stopping = Deferred.makeUnsafe<void>()
   readonly #abandoned = Deferred.makeUnsafe<void>()
@@ -44,6 +46,7 @@ export class JobWorker<T> {
     this.#topic = topic
     this.#handler = handler
     this.#options = options
+    this.#hooks = new Hooks(options)
     this.#options[CONTROL]?.signal?.addEventListener("abort", () => this.stop())
   }
 
@@ -100,7 +103,7 @@ export class JobWorker<T> {
       const { client } = delays
       const topic = this.#topic
       const { group = topic, deadLetter: wanted, configureGroup = true, retry, onDead } = this.#options
-      yield* shareVersionOf(client)
+      const shareVersion = yield* shareVersionOf(client)
       const deadLetter = typeof wanted === "string" ? wanted : undefined
       let doing: Doing = { principal: client.principal, task: "work", topics: [topic], group, deadLetter }
       const onError: RunnerContext<T>["onError"] = (error, job) => this.#onError(advised(doing, error), job)
@@ -110,8 +113,8 @@ export class JobWorker<T> {
           needing(client, ...grantsOf({ ...doing, task: "consume" })),
           Effect.mapError((error) => (onlyConsumes ? error : advised(doing, error)))
         )
-      yield* working(ensureTopic(client, topic))
-      yield* keepUnfinished(client, keptJobsOf(topic))
+      const { hasJobRetention } = yield* working(ensureTopic(client, topic))
+      if (!hasJobRetention) yield* keepUnfinished(client, keptJobsOf(topic))
       // A worker that cannot start reports only why.
       const warnings: Array<QueueError> = []
       let hasJoined = false
@@ -120,20 +123,21 @@ export class JobWorker<T> {
       const onName = (name: string): void => {
         doing = { ...doing, deadLetter: name }
       }
-      const prepareLetters = Effect.suspend(() =>
-        prepareDeadLetters({ client, topic, group, wanted, configureGroup, warn, scope, onName })
-      )
-      const deadLetters = yield* Effect.mapError(prepareLetters, (error) => advised(doing, error))
+      const prepareLetters = (shareVersion: number): Effect.Effect<DeadLetters, ClientError | QueueError> =>
+        prepareDeadLetters({ client, shareVersion, topic, group, wanted, configureGroup, warn, scope, onName })
+      const deadLetters = yield* Effect.mapError(prepareLetters(shareVersion), (error) => advised(doing, error))
       const rules = configureGroup ? yield* prepareGroup(client, group, topic, warn) : DEFAULT_RULES
       const isPulled = this.#options[CONTROL]?.onPull !== undefined
       // A broker that was reset has also lost the group's configs, without which the group skips jobs.
-      const onRecreated = prepareLetters.pipe(
+      const onRecreated = shareVersionOf(client).pipe(
+        Effect.flatMap(prepareLetters),
         Effect.catch((error) => Effect.sync(() => onError(error))),
         Effect.andThen(configureGroup ? prepareGroup(client, group, topic, onError) : Effect.void)
       )
       const consumer = yield* makeShareConsumer(client, {
         group,
         topic,
+        shareVersion,
         renew: rules.renew,
         replacesAccepted: !isPulled,
         // A job that waits for a slot would use an attempt if its lock expired, or if no pull followed.
@@ -144,6 +148,7 @@ export class JobWorker<T> {
         onError
       }).pipe(working)
       hasJoined = true
+      this.#hooks.memberId = consumer.member.memberId
       for (const warning of warnings) onError(warning)
       const common = { delays, doing, group, topic, scope, onError }
       // Only the broker can apply a delivery limit that the worker cannot read.
@@ -154,10 +159,10 @@ export class JobWorker<T> {
       const endsJobs = rules.areKnown || retryTopics.areUsable || deadLetters.topic !== undefined
       if (onDead && !endsJobs && policy.attempts > rules.deliveryLimit) onError(new QueueError("CONFIG", UNSEEN_DEATHS))
       const signals = { stopping: this.#stopping, abandoned: this.#abandoned }
-      return { ...common, consumer, isPulled, rules, policy, retryTopics, deadLetters, ...signals }
+      return { ...common, hooks: this.#hooks, consumer, isPulled, rules, policy, retryTopics, deadLetters, ...signals }
     })
   }
 
   readonly #onError = (error: ClientError | QueueError, job?: ReceivedJob<T | undefined>): void =>
-    callHook("onError", () => (this.#options.onError ?? print)(queueErrorOf(error), job))
+    this.#hooks.onError(queueErrorOf(error), job)
 }

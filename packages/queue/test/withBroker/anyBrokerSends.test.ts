@@ -1,6 +1,7 @@
 /** What a job keeps from `send` on: its id and its value. */
 import { randomBytes, randomUUID } from "node:crypto"
 import { withWait } from "@chronik-effect/client/jobs/JobHeaders.ts"
+import { listJobs } from "@chronik-effect/client/letters/JobList.ts"
 import { buildBatch } from "@chronik-effect/core/record/BatchBuilder.ts"
 import { Effect, Schema } from "effect"
 import { expect, it, vi } from "vitest"
@@ -89,4 +90,42 @@ it("rejects a valid name that collides with that of another topic", async () => 
   // Apache Kafka creates a topic in the background, and names the collision only to an explicit creation.
   const advice = process.env.QUEUE_TEST_BROKERS ? "Create the topic first" : 'whose name differs only in "." and "_"'
   await expect(queue.send(`${topic}_created`, 1)).rejects.toThrow(advice)
+})
+
+it.each([0, 250])("a job with a delay of %i ms keeps the id that its sender has chosen", async (delayMs) => {
+  const t = await setUp(broker)
+  const id = "order 42: Zoë"
+  expect(await t.queue.send(t.topic, "a", { id, delayMs })).toMatchObject({ id })
+  await t.work(() => t.started.length <= 2 && down(), { retry: { delaysMs: [250] } })
+  expect(await t.deadLetters(1)).toMatchObject([{ id }])
+  const { dead } = await t.withClient((client) => listJobs(client, t.topic, { id }))
+  expect(dead.jobs).toMatchObject([{ jobId: id }])
+  expect(await t.withClient((client) => listJobs(client, t.topic, { id: "down" }))).toMatchObject({
+    dead: { jobs: [] }
+  })
+  expect(await t.queue.redrive(t.topic, { id })).toMatchObject({ redriven: 1 })
+  await t.untilStarted(3)
+  expect(t.started.map((job) => [job.id, job.headers])).toEqual(Array(3).fill([id, {}]))
+})
+
+it("each run of a send effect stores a job, and keeps its id only if the caller gave one", async () => {
+  const t = await setUp(broker)
+  await JobQueue.use((queue) => {
+    const jobs = queue.topic(t.topic, Schema.String)
+    const [chosen, other] = [jobs.send("a", { id: "same" }), jobs.send("b")]
+    return Effect.all([chosen, chosen, other, other])
+  }).pipe(Effect.provide(JobQueue.layer(broker)), Effect.runPromise)
+  await t.work()
+  await t.untilStarted(4)
+  const idsOf = (value: string) => [...new Set(t.started.filter((job) => job.value === value).map(({ id }) => id))]
+  expect([idsOf("a"), idsOf("b").length]).toEqual([["same"], 2])
+})
+
+it("rejects an id that a redrive could not name, and a job that has no room for its id", async () => {
+  const t = await setUp(broker)
+  const value = randomBytes(2_000)
+  await t.create(1, { "max.message.bytes": `${buildBatch([{ value }]).length}` })
+  for (const id of ["", "a,b", "0:12", "a\n", "\ud800", "a".repeat(201), 42 as never])
+    await expect(t.queue.send(t.topic, "a", { id })).rejects.toThrow("id must be a string of 1 to 200 characters")
+  await expect(t.queue.send(t.topic, value, { id: "a" })).rejects.toThrow("MESSAGE_TOO_LARGE")
 })

@@ -12,9 +12,9 @@ afterAll(() => broker.close())
 
 const logs: Array<{ readonly text: string; readonly annotations: object }> = []
 afterEach(() => void logs.splice(0))
-const logger = Logger.make(({ message, cause, fiber }) => {
+const logger = Logger.make(({ message, cause, fiber, logLevel }) => {
   const annotations = fiber.getRef(References.CurrentLogAnnotations)
-  logs.push({ text: `${message}\n${Cause.pretty(cause)}`, annotations })
+  logs.push({ text: `${logLevel} ${message}\n${Cause.pretty(cause)}`, annotations })
 })
 const provided = Effect.provide([JobQueue.layer({ brokers: broker.brokers }), Logger.layer([logger])])
 const logged = (): string => logs.map(({ text }) => text).join("\n")
@@ -59,6 +59,7 @@ it.live("the log, the dead letter and the hooks have a failure and its failed ro
     expect(letter.stack).toMatch(whole)
     expect(logs).toHaveLength(1)
     expect(logged()).toMatch(whole)
+    expect(logged()).toContain(letter.stack.slice(letter.stack.indexOf("\n")))
     const { cause, jobCause } = yield* Deferred.await(dead)
     expect(cause).toBeInstanceOf(InsertFailed)
     expect(Cause.pretty(jobCause!)).toMatch(whole)
@@ -78,11 +79,38 @@ it.live("a job that times out keeps its failed rollback, which is logged once", 
     const letter = yield* bury(Effect.andThen(begin, Effect.never), { timeout: "300 millis" })
     expect(letter.error).toMatch(/exceeded the timeoutMs of 300\.; no ROLLBACK$/)
     expect(letter.stack).toContain("Error: no ROLLBACK")
-    expect(logs.filter(({ text }) => text.includes("no ROLLBACK"))).toHaveLength(1)
+    expect(logs.filter(({ text }) => text.includes("Error: no ROLLBACK"))).toHaveLength(1)
   }).pipe(provided)
 )
 
-it.effect("so does one that times out on the TestClock", () =>
+const charge = Effect.withSpan(Effect.never, "Payments.charge")
+
+it.live.each<readonly [string, Effect.Effect<unknown, unknown>]>([
+  ["its own fiber", charge],
+  ["a child fiber", Effect.withSpan(Effect.all([Effect.void, charge], { concurrency: 2 }), "Orders.pay")],
+  ["a span that is not traced", Effect.withTracerEnabled(charge, false)],
+  ["a step with a timeout of its own", Effect.timeout(charge, 1)]
+])("the log and the dead letter name the span of a job that hangs in %s", ([, hang]) =>
+  Effect.gen(function* () {
+    const loads = Effect.replicateEffect(Effect.withSpan(Effect.void, "Orders.load"), 200)
+    const letter = yield* bury(Effect.andThen(loads, hang), { timeout: "500 millis" })
+    expect(letter.error.split("; ").slice(1)).toEqual(["Interrupted in: Payments.charge"])
+    for (const text of [letter.stack, logs[0]!.text]) expect(text).toContain("at Payments.charge")
+  }).pipe(provided)
+)
+
+it.live("a death is an error in the log, unless onDead takes it", () =>
+  Effect.gen(function* () {
+    yield* bury(Effect.fail("down"), { onDead: () => Effect.void })
+    expect(logged()).not.toMatch(/^Error Job/m)
+    yield* bury(Effect.fail("down"))
+    expect(logged()).toMatch(
+      /^Error Job (\S+) is dead after attempt 1, .*: down\. .* "chronik-effect group jobs causes-\d+ --id \1"/m
+    )
+  }).pipe(provided)
+)
+
+it.effect("a job that times out keeps its failed rollback, also on the TestClock", () =>
   Effect.gen(function* () {
     const running = yield* Latch.make()
     const handler = Effect.all([begin, running.open, Effect.never])
@@ -92,7 +120,7 @@ it.effect("so does one that times out on the TestClock", () =>
       Effect.andThen(running.await, TestClock.adjust("1 hour"))
     )
     expect(letter.stack).toContain("Error: no ROLLBACK")
-    expect(logs.filter(({ text }) => text.includes("no ROLLBACK"))).toHaveLength(1)
+    expect(logs.filter(({ text }) => text.includes("Error: no ROLLBACK"))).toHaveLength(1)
   }).pipe(provided)
 )
 
@@ -183,7 +211,7 @@ it.live("the spans and logs of a handler and its hooks name the job, its group a
     yield* Effect.andThen(letterOf("audit"), worker.stop())
     const [first, second] = [1, 2].map((attempt) => ({ "job.id": id, "job.group": "audit", "job.attempt": attempt }))
     expect(logs.map(({ annotations }) => annotations)).toEqual(
-      [first, first, second, second].map((job) => ({ service: "billing", ...job }))
+      [first, first, second, second, second].map((job) => ({ service: "billing", ...job }))
     )
     const process = { "messaging.message.id": id, "messaging.consumer.group.name": "audit" }
     expect(spans.map((span) => [span.name, Object.fromEntries(span.attributes)])).toMatchObject(

@@ -15,6 +15,7 @@ it("workers lose no job, start none early and bound their repeats, with a fault 
       "StoreRetry",
       "blocked",
       "declined",
+      "failed stream",
       "repeated",
       "rescued",
       "postponed at a stop"

@@ -1,9 +1,12 @@
 /**
  * A seeded model of a share group with several workers, which run the real `Scheduler` and `Fate`. Each step is one
  * event of one job, and any step can be a crash, a pause, a lost lock, a lost response or a deploy instead.
+ * Some workers are streams, in which a job can fail the whole pipeline. `streamEndOf` then decides for its open jobs.
  */
 import { assert } from "@chronik-effect/core/base/Assert.ts"
 import { Prng } from "@chronik-effect/core/base/Prng.ts"
+import * as Exit from "effect/Exit"
+import { streamEndOf } from "../../src/scoped/StreamEnd.ts"
 import { type Acknowledge, attemptOf, type Failure, Fate, type FateSettings, type Step } from "../../src/worker/Fate.ts"
 import { retryPolicyOf } from "../../src/worker/Retry.ts"
 import { type Arrival, Scheduler } from "../../src/worker/Scheduler.ts"
@@ -14,7 +17,7 @@ const FAULTY_STEPS = 1_500
 const STEPS_MAX = 100_000
 
 interface Job {
-  readonly kind: "healthy" | "flaky" | "failing" | "rejected" | "crashing"
+  readonly kind: "healthy" | "flaky" | "failing" | "rejected" | "crashing" | "throwing"
   readonly bytes: number
   readonly delayMs: number | undefined
   /** The attempt of each run. */
@@ -54,7 +57,10 @@ interface Worker {
   readonly scheduler: Scheduler<Delivery>
   readonly concurrency: number
   readonly deliveries: Set<Delivery>
+  readonly isStream: boolean
   state: "running" | "stopping" | "abandoning"
+  /** How the scopes of a stream have closed, from the innermost one. */
+  exits: ReadonlyArray<Exit.Exit<void>>
   demand: number
   pulls: number
   isPaused: boolean
@@ -95,7 +101,9 @@ export class WorkerWorld {
       }
     }
     this.#jobs = Array.from({ length: 16 }, () => ({
-      kind: random.chance(0.03) ? "crashing" : random.pick(["healthy", "flaky", "failing", "rejected"] as const),
+      kind: random.chance(0.03)
+        ? "crashing"
+        : random.pick(["healthy", "flaky", "failing", "rejected", "throwing"] as const),
       bytes: random.between(1, 3),
       delayMs: random.pick([undefined, undefined, 0, 2_000]),
       ...{ runs: [], faults: 0, stops: 0, successes: 0, letters: 0, discards: 0, reportedDeaths: 0 }
@@ -131,7 +139,9 @@ export class WorkerWorld {
       scheduler: new Scheduler({ concurrency, isPulled, ...limits }),
       concurrency,
       deliveries: new Set(),
+      isStream: isPulled,
       state: "running",
+      exits: [],
       demand: 0,
       pulls: isPulled ? 0 : Number.POSITIVE_INFINITY,
       isPaused: false,
@@ -183,7 +193,9 @@ export class WorkerWorld {
     this.seen.add(fault)
     if (fault === "crash") return this.#replace(worker)
     if (fault === "stopping" || fault === "abandoning") {
-      worker.state = fault
+      if (worker.exits.length > 0) return
+      worker.state = worker.isStream ? "abandoning" : fault
+      if (worker.isStream) worker.exits = [this.#random.pick([Exit.void, Exit.interrupt()])]
       return worker.scheduler.stop()
     }
     if (fault === "pause") worker.frozenUntilMs = this.#nowMs + this.#random.below(2_000)
@@ -263,15 +275,32 @@ export class WorkerWorld {
   #handle(worker: Worker, delivery: Delivery): void {
     const { job } = delivery.record
     if (job.kind === "crashing") return this.#replace(worker)
+    if (job.kind === "throwing" && worker.isStream && worker.state === "running") return this.#failStream(worker, job)
     if (worker.state === "abandoning") {
       job.faults++
       job.stops++
       return this.#fail(delivery, "stopped")
     }
     if (job.kind === "rejected") return this.#fail(delivery, "rejected")
-    if (job.kind === "failing" || (job.kind === "flaky" && delivery.attempt < 3)) return this.#fail(delivery, "failed")
+    if (job.kind === "failing" || job.kind === "throwing" || (job.kind === "flaky" && delivery.attempt < 3))
+      return this.#fail(delivery, "failed")
     job.successes++
     delivery.phase = "succeeded"
+  }
+
+  /** The service starts its stream again, as a new worker. This is no orderly stop, so no job counts it as one. */
+  #failStream(worker: Worker, culprit: Job): void {
+    this.seen.add("failed stream")
+    worker.exits = [...(this.#random.chance(0.5) ? [Exit.interrupt()] : []), Exit.die(new Error("bug"))]
+    worker.state = "abandoning"
+    worker.scheduler.stop()
+    const kind = streamEndOf(worker.exits)._tag === "Failed" ? "failed" : "stopped"
+    for (const delivery of worker.deliveries) {
+      const { job } = delivery.record
+      // A stop also cuts the waits of jobs that cannot be stored.
+      if (job !== culprit || !this.#storesRetries) job.faults++
+      if (delivery.phase === "handling") this.#fail(delivery, kind)
+    }
   }
 
   #fail(delivery: Delivery, kind: Failure["kind"]): void {
@@ -358,7 +387,7 @@ export class WorkerWorld {
       "without faults, each attempt must run once"
     )
     if (this.#storesRetries && deadLetters.topic !== undefined) assert(discards === 0, "no job may be discarded")
-    if (kind !== "failing" || !(this.#storesRetries || rules.areKnown)) return
+    if ((kind !== "failing" && kind !== "throwing") || !(this.#storesRetries || rules.areKnown)) return
     const expected = this.#storesRetries ? policy.attempts : Math.min(policy.attempts, this.#limit)
     assert(runs.length === expected && reportedDeaths === 1, "a failing job must get all its attempts, and die once")
   }

@@ -8,7 +8,7 @@ import { callClient } from "../harness/KitClient.ts"
 import { commitBeyondEnd } from "../operations/GroupMistakes.ts"
 import { requireGroup, totalDeliveries, totalLag } from "../operations/Groups.ts"
 import { waitForDeliveries, waitUntilCaughtUp, waitUntilReady, waitUntilRebalancing } from "../operations/GroupWaits.ts"
-import { pendingRetries } from "../operations/Retries.ts"
+import { dueDelayedJobs, pendingRetries } from "../operations/Retries.ts"
 import { duration } from "../rules/Duration.ts"
 import { kitCall, timeoutMsOf } from "./Calls.ts"
 import type { WaitOptions } from "./Duration.ts"
@@ -74,6 +74,7 @@ export interface Group {
    * caught up if it has committed beyond the end of a partition. If it has skipped the test's records, the wait warns,
    * or fails with `strict`.
    * Jobs that wait for a retry count as lag. Until the test advances the clock, this wait skips their backoff.
+   * A delayed job counts only once it is due.
    */
   readonly waitUntilCaughtUp: (options?: CaughtUpOptions) => Promise<void>
   /** Waits until the group is rebalancing. Keep a member busy or hold its JoinGroup, or the rebalance may end unseen. */
@@ -129,7 +130,8 @@ export function groupOf(harness: Harness, id: string): Group {
       const view = await requireGroup(harness, id)
       const beyond = commitBeyondEnd(view)
       if (beyond !== undefined) throw new Error(beyond)
-      return totalLag(view) + (await callClient(harness, (client) => pendingRetries(client, view)))
+      const due = await callClient(harness, (client) => dueDelayedJobs(client, view))
+      return totalLag(view) + due + (await callClient(harness, (client) => pendingRetries(client, view)))
     }),
     deliveries: kitCall(harness, async () => totalDeliveries(await requireGroup(harness, id))),
     waitForDeliveries: kitCall(harness, (counts, options = {}) => {

@@ -4,7 +4,6 @@
  * A node that runs without a harness loads nothing from this folder.
  */
 
-import type { HeldFailure } from "@chronik-effect/platform/runtime/HeldFailures.ts"
 import type { NodeServices } from "@chronik-effect/server/admin/AdminServer.ts"
 import { Deferred, Effect, Exit } from "effect"
 import { Claims } from "../rules/Claims.ts"
@@ -13,8 +12,8 @@ import { watchClaims } from "./ClaimWatch.ts"
 import type { ClientConnection } from "./ClientConnection.ts"
 import { Clock } from "./Clock.ts"
 import { FaultTable } from "./FaultTable.ts"
-import { watchHeldFailures } from "./HeldFailures.ts"
 import { skipProducerIds } from "./IssuedIds.ts"
+import { watchJobFailures } from "./JobFailures.ts"
 import type { Caller } from "./KitClient.ts"
 import { RequestLog } from "./RequestLog.ts"
 import type { TestNode } from "./TestNode.ts"
@@ -45,9 +44,13 @@ export class Harness {
   /** The clients' open connections that have sent a request. */
   readonly connections: Set<ClientConnection> = new Set()
   readonly claims: Claims = new Claims()
-  /** By group and job id, in the order of their failures. */
-  readonly heldFailures: Map<string, Map<string, HeldFailure>> = new Map()
+  /** The group of each queue worker by its member id. A worker stays here, because its hooks can outlast its membership. */
+  readonly workers: Map<unknown, string> = new Map()
+  /** A summary of each distinct failure, by group, in the order of their last occurrences. */
+  readonly printedFailures: Map<string, Map<string, string>> = new Map()
   nextConnectionId = 1
+  /** How often a wait has skipped a backoff. */
+  skippedBackoffs = 0
   #nextChange: Deferred.Deferred<void> | undefined = undefined
   readonly #turns = new Turns()
   readonly #resetHooks: Array<Hook> = [() => this.faults.clear(), () => this.requests.clear()]
@@ -61,7 +64,7 @@ export class Harness {
 
   constructor() {
     watchClaims(this)
-    watchHeldFailures(this)
+    watchJobFailures(this)
   }
 
   get isClosed(): boolean {

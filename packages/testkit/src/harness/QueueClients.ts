@@ -18,6 +18,7 @@ export function noteQueueClient(harness: Harness, entry: LogEntry): void {
   if (STORING.has(api)) {
     if (members.has(connection)) lastStoring.set(connection, entry)
   } else if (api !== "ApiVersions") {
+    if (api === "ShareGroupHeartbeat") harness.workers.set(request.memberId, String(request.groupId))
     if (request.memberEpoch === -1) members.get(connection)?.delete(request.memberId)
     else members.get(connection)?.set(request.memberId, String(request.groupId))
   } else if (request.clientSoftwareName === SOFTWARE.clientSoftwareName && clientId !== "chronik-effect-cli") {

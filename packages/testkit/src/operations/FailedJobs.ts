@@ -1,8 +1,8 @@
-/** The part of a report that has the application's errors: the last error of each dead or retrying job. */
+/** Reads the last error of each dead or retrying job for a report, because the kit does not see the workers of other threads. */
 import type { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
 import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 import { splitHistory } from "@chronik-effect/client/jobs/JobHeaders.ts"
-import { jobIdOf } from "@chronik-effect/client/jobs/JobId.ts"
+import { jobIdOf, shownIdOf } from "@chronik-effect/client/jobs/JobId.ts"
 import { scan } from "@chronik-effect/client/jobs/Pages.ts"
 import { type ListedJob, listJobs } from "@chronik-effect/client/letters/JobList.ts"
 import { Effect } from "effect"
@@ -32,7 +32,7 @@ const dueRetries = Effect.fnUntraced(function* (client: KafkaClient, view: Group
       const split = splitHistory(record)
       // A redriven job has no attempts.
       if (split && split.history.attempts > 0)
-        jobs.push({ ...split.history, jobId: jobIdOf(split.history, split.content) })
+        jobs.push({ ...split.history, jobId: shownIdOf(jobIdOf(split.history, split.content), split.content) })
     },
     SCAN_BYTES_MAX
   )
@@ -92,12 +92,10 @@ export const storedFailures = Effect.fnUntraced(function* (
 })
 
 /** Returns no lines if a group has no failed job. */
-export function failedJobLines(harness: Harness, group: string, stored: StoredFailures = NONE): ReadonlyArray<string> {
-  const held = Array.from(harness.heldFailures.get(group) ?? [], ([jobId, failure]) => ({ jobId, ...failure }))
+export function failedJobLines(stored: StoredFailures): ReadonlyArray<string> {
   // A job that moves on meanwhile is found in several places. The later one counts.
   const byId = (jobs: ReadonlyArray<FailedJob>) => new Map(jobs.map((job) => [job.jobId ?? job, job]))
-  const dead = byId([...stored.dead, ...held.filter(({ isDead }) => isDead)])
-  const retrying = byId([...stored.retrying, ...held.filter(({ isDead }) => !isDead)])
+  const [dead, retrying] = [byId(stored.dead), byId(stored.retrying)]
   for (const id of dead.keys()) retrying.delete(id)
   const lines = [...describe("dead", [...dead.values()]), ...describe("retrying", [...retrying.values()])]
   return stored.isWhole || lines.length === 0 ? lines : [...lines, "Some jobs were not read."]

@@ -14,7 +14,7 @@ import { commitBeyondEnd, lostRecords, misspelledTopic, skippedRecords } from ".
 import { noSuchGroup, sharePositions, totalDeliveries, totalLag, viewGroup } from "./Groups.ts"
 import { afterProducing } from "./Producing.ts"
 import { partitionsOf } from "./Ranges.ts"
-import { pendingRetries, skipBackoff } from "./Retries.ts"
+import { dueDelayedJobs, pendingRetries, skipBackoff } from "./Retries.ts"
 import { atMost, counted } from "./Text.ts"
 import { lookUpTopic } from "./Topics.ts"
 import { type Outcome, waitFor } from "./Wait.ts"
@@ -186,6 +186,8 @@ export async function waitUntilCaughtUp(
           : ""
       if (lag > 0)
         return `Its lag is ${counted(lag, "record")}.${lost === undefined ? (rejectedCommit(harness, id) ?? hint) : ` ${lost.message}`}`
+      const due = yield* dueDelayedJobs(client, view)
+      if (due > 0) return `It has yet to get ${counted(due, "due delayed job")}. Keep a worker running.`
       const retries = yield* pendingRetries(client, view)
       if (retries > 0) {
         yield* skipBackoff(client, harness, view)

@@ -20,6 +20,7 @@ import { type GroupView, type Position, totalLag, viewGroup } from "./Groups.ts"
 import { atMost, counted } from "./Text.ts"
 
 const GROUPS_MAX = 3
+const FAILURES_MAX = 3
 const MEMBERS_MAX = 4
 const PARTITIONS_MAX = 6
 const FAULTS_MAX = 5
@@ -69,9 +70,12 @@ export async function report(harness: Harness, { group, withinMs = 2_000 }: Repo
 }
 
 function errorLines(harness: Harness, stored: ReadonlyMap<string, StoredFailures>): ReadonlyArray<string> {
-  const failed = [...new Set([...stored.keys(), ...harness.heldFailures.keys()])]
-    .map((id) => ({ id, lines: failedJobLines(harness, id, stored.get(id)) }))
-    .filter(({ lines }) => lines.length > 0)
+  const printed = Array.from(harness.printedFailures, ([id, all]) => ({
+    id,
+    lines: [...atMost(FAILURES_MAX, [...all.values()].reverse()), "The test kit has printed the details to stderr."]
+  }))
+  const read = Array.from(stored, ([id, failures]) => ({ id, lines: failedJobLines(failures) }))
+  const failed = [...printed, ...read].filter(({ lines }) => lines.length > 0)
   const others = failed.slice(GROUPS_MAX).map(({ id }) => id)
   return [
     ...failed.slice(0, GROUPS_MAX).flatMap(({ id, lines }) => section(`Failed jobs of group "${id}"`, lines)),
@@ -98,7 +102,7 @@ const askNodes = Effect.fnUntraced(function* (harness: Harness, first: string | 
     ...workers,
     ...listed.flatMap(({ groupId, groupType }) => (groupType === "share" ? groupId : []))
   ])
-  const jobGroups = ids.filter((id) => withJobs.has(id))
+  const jobGroups = ids.filter((id) => withJobs.has(id) && !harness.printedFailures.has(id))
   const askForJobs = jobGroups.map((id) =>
     ask((client) => storedFailures(client, harness, id), (withinMs * 2) / 3).pipe(
       Effect.map((failures) => [id, failures] as const),

@@ -1,8 +1,14 @@
-/** What the kit's waits do about jobs that wait for a retry. Those jobs are in no topic that their group reads. */
+/** What the kit's waits do about jobs in wait topics, which their group does not read. */
 import { LATEST, listOffset } from "@chronik-effect/client/admin/TopicAdmin.ts"
 import type { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
 import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
-import { countWaiting, findDeadLetterTopic, waitingIn } from "@chronik-effect/client/jobs/GroupTopics.ts"
+import {
+  countWaiting,
+  findDeadLetterTopic,
+  type Waiting,
+  waitingIn,
+  withoutRetryTopics
+} from "@chronik-effect/client/jobs/GroupTopics.ts"
 import { splitWait } from "@chronik-effect/client/jobs/JobHeaders.ts"
 import { waitTopicOf } from "@chronik-effect/client/jobs/JobTopics.ts"
 import { scan } from "@chronik-effect/client/jobs/Pages.ts"
@@ -12,6 +18,31 @@ import type { Harness } from "../harness/Harness.ts"
 import { appendSkip, awaitsMover, workerGroups } from "./ClockJobs.ts"
 import { type GroupView, lagAt, retryTopicsOf, totalLag, viewGroup } from "./Groups.ts"
 import { lookUpTopic } from "./Topics.ts"
+
+/** Returns the time at which each job's wait ends. */
+const endsOf = Effect.fnUntraced(function* (client: KafkaClient, { clock, jobs }: Waiting) {
+  const times = new WaitTimes()
+  const ends: Array<number> = []
+  yield* scan(client, clock, (record) => times.add(record))
+  yield* scan(client, jobs, (record) => ends.push(times.endOf(splitWait(record).wait)))
+  return ends
+})
+
+/** Counts the due jobs that a view's lag lacks: those that await their move, and those that were moved since the view was taken. */
+export const dueDelayedJobs = Effect.fnUntraced(function* (client: KafkaClient, { group, positions }: GroupView) {
+  let count = 0
+  for (const topic of withoutRetryTopics(
+    group.groupId,
+    group.type === "share" ? positions.map((one) => one.topic) : []
+  )) {
+    const waiting = yield* waitingIn(client, waitTopicOf(topic))
+    if (waiting.clock.length === 0) continue
+    const nowMs = yield* Clock.currentTimeMillis
+    count += (yield* endsOf(client, waiting)).filter((endMs) => endMs <= nowMs).length
+    for (const one of positions) if (one.topic === topic) count += (yield* lagAt(client, one, one.end)).lag
+  }
+  return count
+})
 
 /** Counts the retries that a view's lag lacks: those that wait, and those that were moved since the view was taken. */
 export const pendingRetries = Effect.fnUntraced(function* (client: KafkaClient, view: GroupView) {
@@ -34,18 +65,16 @@ export const skipBackoff = Effect.fnUntraced(function* (
   if (harness.clock.elapsedMs > 0 || totalLag(view) > 0) return
   for (const topic of retryTopicsOf(view)) {
     const name = waitTopicOf(topic)
-    const { clock, jobs, count } = yield* waitingIn(client, name)
-    if (count === 0 || view.group.members.length === 0 || !(yield* awaitsMover(client, harness, name))) continue
-    const times = new WaitTimes()
-    const ends: Array<number> = []
-    yield* scan(client, clock, (record) => times.add(record))
-    yield* scan(client, jobs, (record) => ends.push(times.endOf(splitWait(record).wait)))
+    const waiting = yield* waitingIn(client, name)
+    if (waiting.count === 0 || view.group.members.length === 0 || !(yield* awaitsMover(client, harness, name))) continue
+    const ends = yield* endsOf(client, waiting)
     const nowMs = yield* Clock.currentTimeMillis
     // A retry that is due, or that has run since the view was taken, may end the caller's wait.
     if (ends.length === 0 || ends.some((endMs) => endMs <= nowMs)) continue
     if ((yield* listOffset(client, topic, 0, LATEST)) !== view.positions.find((one) => one.topic === topic)?.end)
       continue
     yield* appendSkip(client, name, ends.reduce((a, b) => Math.max(a, b)) - nowMs + 1)
+    harness.skippedBackoffs++
   }
 })
 

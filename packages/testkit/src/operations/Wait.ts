@@ -44,11 +44,15 @@ const nowMs = (): number => runtime.micros() / 1000
 
 /**
  * Returns a function that computes the pause after a check. A check may read a whole topic, and would otherwise run
- * after every request and starve the clients that it waits for. No pause reaches the timeout.
+ * after every request and starve the clients that it waits for. No pause reaches the timeout. The jobs wait for a check
+ * that skips their backoff, so such a check starts the count again.
  */
-function makePacer(deadlineMs: number): (checkMs: number) => number {
+function makePacer(harness: Harness, deadlineMs: number): (checkMs: number) => number {
   let spentMs = 0
+  let skips = harness.skippedBackoffs
   return (checkMs) => {
+    if (skips !== harness.skippedBackoffs) spentMs = 0
+    skips = harness.skippedBackoffs
     const isPaced = spentMs > UNPACED_MS
     spentMs += checkMs
     return isPaced ? Math.min(checkMs * PAUSE_PER_CHECK_MS, PAUSE_MS_MAX, (deadlineMs - nowMs()) / 2 - checkMs) : 0
@@ -67,7 +71,7 @@ export async function waitFor<A>(harness: Harness, wait: Wait<A>): Promise<A> {
   const checkedOnce = Deferred.makeUnsafe<void>()
   let saw = "The broker did not respond."
   const deadlineMs = nowMs() + timeoutMs
-  const pauseAfter = makePacer(deadlineMs)
+  const pauseAfter = makePacer(harness, deadlineMs)
   let hasDoubted = false
   /** The last check's result, while it is held back. */
   let doubtful: { readonly value: A } | undefined

@@ -58,6 +58,11 @@ export const group: Command = {
       arguments: [GROUP],
       flags: [
         { name: "limit", value: "N", doc: "List at most this many jobs of each kind", fallback: "100" },
+        {
+          name: "id",
+          value: "ID",
+          doc: "Show only the dead job with this ID or JOB ID, with its whole error and stack trace"
+        },
         DEAD_LETTER,
         JSON_OUTPUT,
         ...CLUSTER

@@ -1,7 +1,8 @@
 /** `group jobs | redrive | discard`, for share groups of any Kafka-compatible cluster. */
 
-import { LIMIT_MAX, type ListedJob, listJobs } from "@chronik-effect/client/letters/JobList.ts"
+import { type JobList, LIMIT_MAX, type ListedJob, listJobs } from "@chronik-effect/client/letters/JobList.ts"
 import { redrive as redriveJobs, selectsOneOrAll } from "@chronik-effect/client/letters/Redrive.ts"
+import { linesOf } from "@chronik-effect/core/base/Escapes.ts"
 import { plural } from "@chronik-effect/core/text/Plural.ts"
 import { discard as discardJobs } from "@chronik-effect/plans/kinds/GroupKinds.ts"
 import { readInt } from "@chronik-effect/platform/input/Values.ts"
@@ -38,9 +39,27 @@ function printJobs<A extends ListedJob>(
   if (count > rows.length) print(`${count - rows.length} more. Raise --limit to list them.`)
 }
 
+function printLetters(group: string, wanted: string, { jobs, isComplete }: JobList["dead"]): number {
+  const where = isComplete ? "" : " among the dead letters that could be read"
+  if (jobs.length === 0)
+    throw new CliFailure(`Group ${group} has no dead job "${wanted}"${where}. It may be redriven or discarded.`)
+  for (const { id, jobId, topic, failedAtMs, attempts, value, error, stack } of jobs) {
+    print(
+      `Job ${jobId ?? "-"} of ${topic} failed at ${timeOf(failedAtMs)}, after ${plural(attempts, "attempt")}. Its dead letter is ${id}.`
+    )
+    print([
+      `Value: ${value ?? "-"}`,
+      ...linesOf(`Error: ${error ?? "-"}`),
+      ...(stack === null ? [] : ["", ...linesOf(stack)])
+    ])
+  }
+  return 0
+}
+
 export async function jobs(parsed: Parsed): Promise<number> {
   const limit = readInt(parsed.flags.get("limit")?.[0] ?? "100", "--limit", 0, LIMIT_MAX, "a number of jobs")
-  const options = { limit, deadLetter: parsed.flags.get("dead-letter")?.[0] }
+  const id = parsed.flags.get("id")?.[0]
+  const options = { limit, id, deadLetter: parsed.flags.get("dead-letter")?.[0] }
   const { waiting, dead, findings } = await withClient(parsed, (client) =>
     listJobs(client, parsed.arguments[0]!, options)
   )
@@ -48,6 +67,7 @@ export async function jobs(parsed: Parsed): Promise<number> {
     print(JSON.stringify({ waiting, dead, findings }))
     return 0
   }
+  if (id !== undefined) return printLetters(parsed.arguments[0]!, id, dead)
   print(plural(waiting.count, "waiting job"))
   printJobs(waiting, ["DUE"], ({ dueAtMs }) => [timeOf(dueAtMs)])
   const isHidden = findings?.some(({ reason }) => reason._tag === "open-transaction" && reason.topic === dead.topic)
