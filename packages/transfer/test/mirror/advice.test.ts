@@ -124,14 +124,20 @@ it("checks each permission that replacing a topic needs, and writes nothing", as
   await succeeds(check())
 })
 
-it("copies only the new records back", async () => {
-  const { pair, mirror, cutover, offsets } = await start()
+it("revives no deleted key on the way back, and keeps the timestamps of a LogAppendTime topic", async () => {
+  const { pair, mirror, cutover, atSource, atTarget } = await start()
+  await atSource("topic alter orders --config message.timestamp.type=LogAppendTime")
+  await pair.source.produce("orders", { key: "alice", value: "address" })
   await mirror()
   await succeeds(cutover())
-  await write(pair.target, "orders", "c")
-  await succeeds(paste(blockOf(pair, "consume orders -b $TARGET").replace("--from 3", "--from 2")))
-  await expectSame(pair, "orders")
-  expect(await offsets("source", "billing")).toEqual([3])
+  await pair.target.produce("orders", { key: "alice", value: null })
+  await pair.target.produce("orders", { key: "bob", value: "address" })
+  // This leaves what compaction would: neither the value nor its tombstone.
+  await atTarget("topic delete-records orders --before-offset 4 --yes")
+  await succeeds(paste(blockOf(pair, "backup"), scratch()))
+  const print = "consume orders --format %k:%T,"
+  expect(await atSource(print)).toMatch(/^bob:\d+,$/)
+  expect(await atSource(print)).toBe(await atTarget(print))
 })
 
 it("opens a copy without its source", async () => {
