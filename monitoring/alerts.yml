@@ -636,7 +636,7 @@ groups:
           code: unfinished-restore
         annotations:
           summary: Cluster {{ $labels.cluster }} has the condition unfinished-restore
-          description: The restore of a topic has begun and has not finished, so clients cannot use the topic. If "chronik-effect restore" is not running, run it again, or delete the topic.
+          description: The restore of a topic has begun and has not finished. Clients cannot use the topic, or it has no retention and no compaction. If "chronik-effect restore" is not running, run it again. Delete the topic only if no producer has written to it.
       - alert: ChronikCondition
         expr: max by (cluster) (chronik_conditions{code="unfinished-upgrade"} * on (job, instance) group_left (cluster) chronik_node_info) > 0
         for: 1d

@@ -84,6 +84,11 @@ test("a dry run shows the point, the topics and what is left out, and changes no
   const { stdout } = await commandLine(...serve, "--restore-from", location, "--restore-at", at)
   const gone = `with 0 records as of ${lastOfGone}. For those, run "restore ${location} --topic gone --at ${lastOfGone}"`
   expect(stdout).toContain(`${later}\nLeft out: topic gone, ${gone}.\n`)
+  const peers = ["--peer", "1@127.0.0.1:1", "--peer", "2@127.0.0.1:2", "--node-id", "1", "--join-only"]
+  expect(await commandLine(...serve, "--restore-from", location, ...peers)).toMatchObject({
+    code: 1,
+    stderr: expect.stringContaining("which --join-only prevents")
+  })
   expect(existsSync(dataDir)).toBe(false)
   expect((await commandLine(...serve)).stderr).toContain("--dry-run needs --restore-from")
 })

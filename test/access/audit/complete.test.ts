@@ -37,7 +37,11 @@ it.each<[string, ...Array<string>]>([
   ["topic delete-records a --all --yes", "DeleteRecords a: done"],
   ["topic delete a --dry-run"],
   ["topic delete a --yes", "DeleteTopics a: done"],
-  ["restore @backup", "CreateTopics a: done", "IncrementalAlterConfigs topic a (retention.ms ...): done"],
+  [
+    "restore @backup",
+    "CreateTopics a: done",
+    ...Array(2).fill("IncrementalAlterConfigs topic a (import.source): done")
+  ],
   ["topic alter a --partitions 2 --yes", "CreatePartitions a: done"],
   ["cluster reassign declared --replicas 1,2 --yes", "AlterPartitionReassignments declared: done"],
   ["acl add x read --topic shop.* --yes", "CreateAcls ALLOW User:x from * READ on TOPIC shop. (PREFIXED): done"],

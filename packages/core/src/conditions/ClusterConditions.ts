@@ -1,6 +1,6 @@
 /** The lasting conditions that follow from the cluster's metadata, and from comparing the nodes' health reports. */
 
-import { mirrorPhase } from "../config/MirrorSource.ts"
+import { mirrorPhase, OPEN_RESTORE } from "../config/MirrorSource.ts"
 import { subjectOf } from "../config/RetentionChange.ts"
 import { SAFE_REPLICAS } from "../metadata/Replicas.ts"
 import type { ReasonOf } from "../model/Reason.ts"
@@ -28,7 +28,8 @@ export type ClusterReason =
       /** The size of the cluster. */
       readonly nodes: number
     }
-  | { readonly _tag: "unfinished-restore"; readonly topic: string }
+  /** `isOpen` says that the topic has temporary configs instead of `import.source`. */
+  | { readonly _tag: "unfinished-restore"; readonly topic: string; readonly isOpen?: boolean }
   | { readonly _tag: "unfinished-cutover"; readonly topics: ReadonlyArray<string> }
   | {
       readonly _tag: "unfinished-upgrade"
@@ -46,10 +47,20 @@ export type ClusterReason =
     }
   | { readonly _tag: "session-extended"; readonly timeoutMs: number; readonly extensionMs: number }
 
-/** Takes the `import.source` of each topic that has one. A topic that is still mirrored is in no condition. */
-export const importReasons = (sources: ReadonlyMap<string, string>): ReadonlyArray<ClusterReason> => {
+export interface ImportMarks {
+  /** The `import.source` of each topic that has one. */
+  readonly sources: ReadonlyMap<string, string>
+  /** The other topics that have `OPEN_RESTORE`. */
+  readonly open: ReadonlyArray<string>
+}
+
+/** A topic that is still mirrored is in no condition. */
+export const importReasons = ({ sources, open }: ImportMarks): ReadonlyArray<ClusterReason> => {
   const byPhase = Map.groupBy(sources.keys(), (topic) => mirrorPhase(sources.get(topic)))
-  const restores = byPhase.get(undefined)?.map((topic): ClusterReason => ({ _tag: "unfinished-restore", topic })) ?? []
+  const restores = [
+    ...(byPhase.get(undefined) ?? []).map((topic): ClusterReason => ({ _tag: "unfinished-restore", topic })),
+    ...open.map((topic): ClusterReason => ({ _tag: "unfinished-restore", topic, isOpen: true }))
+  ]
   const topics = byPhase.get("cutover")
   return topics === undefined ? restores : [...restores, { _tag: "unfinished-cutover", topics }]
 }
@@ -184,10 +195,14 @@ export const CLUSTER_CONDITIONS: Rows<ClusterReason> = {
   },
   "unfinished-restore": {
     severity: "problem",
-    summary: "The restore of a topic has begun and has not finished, so clients cannot use the topic.",
-    remedy: 'If "chronik-effect restore" is not running, run it again, or delete the topic.',
-    sentence: ({ topic }) =>
-      `The restore of topic ${topic} is unfinished, so clients cannot use it. If "restore" is not running, run it again, or delete the topic.`,
+    summary:
+      "The restore of a topic has begun and has not finished. Clients cannot use the topic, or it has no retention and no compaction.",
+    remedy:
+      'If "chronik-effect restore" is not running, run it again. Delete the topic only if no producer has written to it.',
+    sentence: ({ topic, isOpen }) =>
+      isOpen
+        ? `The restore of topic ${topic} is unfinished, so it has no retention and no compaction. If "restore" is not running, stop the topic's producers and run it again. To keep the topic as it is, set its own configs, and unset ${OPEN_RESTORE.name}.`
+        : `The restore of topic ${topic} is unfinished, so clients cannot use it. If "restore" is not running, run it again, or delete the topic.`,
     isPartOfOperation: true
   },
   "unfinished-cutover": {

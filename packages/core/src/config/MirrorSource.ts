@@ -12,6 +12,12 @@ export const mirrorPhase = (source: string | null | undefined): MirrorPhase | un
 /** Returns whether the source marks an unfinished restore. A mirrored topic, in contrast, is usable at any time. */
 export const isRestoreSource = (source: string | undefined): boolean => !!source && mirrorPhase(source) === undefined
 
+/**
+ * Marks a restore that cannot use `import.source`, such as one into Apache Kafka. The topic stays open to clients. The
+ * value is one below the default of 2^63 - 1.
+ */
+export const OPEN_RESTORE = { name: "message.timestamp.before.max.ms", value: "9223372036854775806" } as const
+
 /** The subject of these texts is a topic. */
 export const IS_MIRRORED = 'is mirrored from another cluster, and is read-only until "chronik-effect mirror cutover".'
 export const LEFT_MIRROR =

@@ -437,7 +437,7 @@ export const TOPIC_CONFIGS: ReadonlyMap<string, ConfigDefinition> = definitionTa
     "string",
     "",
     [],
-    "Set by a mirror until its cutover, and by a restore from an archive until the topic is complete. Meanwhile, " +
+    "Set by a mirror until its cutover, and by a restore until the topic is complete. Meanwhile, " +
       "producers get an error, and retention does not run. Changing it needs Alter on the cluster.",
     OWN
   ),

@@ -4,6 +4,7 @@ import { importReasons } from "@chronik-effect/core/conditions/ClusterConditions
 import { conditionOf } from "@chronik-effect/core/conditions/Conditions.ts"
 import { shortened } from "@chronik-effect/core/conditions/Lists.ts"
 import type { BrokerConfig } from "@chronik-effect/core/config/BrokerConfig.ts"
+import { OPEN_RESTORE } from "@chronik-effect/core/config/MirrorSource.ts"
 import { plaintextWarnings } from "@chronik-effect/core/config/PeerTls.ts"
 import { rateOf, THROTTLED_RATES } from "@chronik-effect/core/config/ReassignmentThrottle.ts"
 import { heartbeatWarnings } from "@chronik-effect/core/config/SessionTimeout.ts"
@@ -101,11 +102,13 @@ const itemsOf = (item: "warning" | "condition", reasons: ReadonlyArray<WarningRe
 const importItems = (metadata: MetadataStore["Service"]): ReadonlyArray<HealthItem> => {
   if (metadata.shared?.log.leads() === false) return []
   const sources = new Map<string, string>()
+  const open: Array<string> = []
   for (const { name, configs } of metadata.image().topics()) {
     const source = configs.get(IMPORT_SOURCE)
     if (source) sources.set(name, source)
+    else if (configs.get(OPEN_RESTORE.name) === OPEN_RESTORE.value) open.push(name)
   }
-  return itemsOf("condition", importReasons(sources))
+  return itemsOf("condition", importReasons({ sources, open }))
 }
 
 /** Reports the conditions that leave the node healthy. A standalone node has neither a session nor reassignments. */

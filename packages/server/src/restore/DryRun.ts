@@ -10,7 +10,7 @@ import { Disk } from "../io/disk/Disk.ts"
 import { disk } from "../io/disk/DiskNode.ts"
 import { choose } from "./Claim.ts"
 import { previewRestore } from "./Preview.ts"
-import { asRestoreFailed } from "./RestoreFailed.ts"
+import { asRestoreFailed, restoreFailed } from "./RestoreFailed.ts"
 import { writtenArchive } from "./Sharing.ts"
 import { opener, patiently } from "./Startup.ts"
 
@@ -20,6 +20,7 @@ const UNPROBED =
 const plan = Effect.fnUntraced(function* (setting: RestoreSetting) {
   const open = opener({})
   const obstacles = new Obstacles<Error>()
+  if ((yield* NodeConfig).joinsOnly) obstacles.add(restoreFailed({ _tag: "node-only-joins" }))
   const chosen = yield* choose(setting, patiently(open), obstacles)
   const store = yield* patiently(open)(setting.from)
   const outline = yield* previewRestore(store, chosen, open, { obstacles, mayWrite: false })

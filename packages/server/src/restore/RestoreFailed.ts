@@ -20,6 +20,8 @@ const SENTENCES = {
     "To keep its data, remove --restore-from too, or use those settings. To restore something else, start all nodes with empty data directories.",
   "restore-setting-missing": ({ from }: { from: string }) =>
     `The restore from ${from} is unfinished. Continue it with --restore-from, or start all nodes with empty data directories.`,
+  "node-only-joins": () =>
+    "A restore creates a new cluster, which --join-only prevents. Remove that setting from every node until the restore has finished.",
   "node-cannot-restore": ({ node }: { node: number }) =>
     `Node ${node} runs a release that cannot restore an archive. Upgrade it.`,
   "newer-data-hidden": ({ detail }: Detail & { timeline: string }) => detail,

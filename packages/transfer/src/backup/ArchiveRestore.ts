@@ -3,46 +3,44 @@
  * `import.source` says how far a run got, so every step can be repeated.
  */
 
-import { alterConfigs } from "@chronik-effect/client/admin/ConfigAdmin.ts"
 import { replicationFactorOf } from "@chronik-effect/client/admin/ReplicationFactors.ts"
 import * as Admin from "@chronik-effect/client/admin/TopicAdmin.ts"
 import type { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
 import type { KafkaClient, TopicMetadata } from "@chronik-effect/client/connection/KafkaClient.ts"
 import { bytesOf } from "@chronik-effect/core/archive/Catalog.ts"
 import type { Configs } from "@chronik-effect/core/archive/ClusterState.ts"
-import { ConfigSource } from "@chronik-effect/core/config/BrokerConfig.ts"
-import { mirrorPhase } from "@chronik-effect/core/config/MirrorSource.ts"
 import { hasTier } from "@chronik-effect/core/config/RestoredTier.ts"
-import { IMPORT_SOURCE } from "@chronik-effect/core/config/TopicConfig.ts"
-import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { Operation } from "@chronik-effect/core/security/Acl.ts"
 import * as Effect from "effect/Effect"
 import type { ArchiveError } from "../archive/Documents.ts"
-import { preparing } from "../compatibility/RestoreSource.ts"
 import { Obstacles } from "../errors/Obstacles.ts"
 import { TransferError } from "../errors/TransferError.ts"
 import { type GroupPosition, readGroups } from "../import/ArchivedGroups.ts"
 import { warnOf } from "../import/CopyReason.ts"
-import { importedEnd, requireImportAccess } from "../import/Importer.ts"
-import { importSources, setImportSources } from "../import/ImportState.ts"
+import { requireImportAccess } from "../import/Importer.ts"
+import { importSources } from "../import/ImportState.ts"
 import { meetKnownLosses } from "../import/KnownLosses.ts"
 import { Losses, type LostOffsets } from "../import/Losses.ts"
 import { type CheckedRestore, outlineOf, outlinePoint, type RestoreOutline } from "../import/Outline.ts"
 import type { Point } from "../import/Point.ts"
-import { copyLogs, logsOf, openTopics, pointOfSource, sourceOf } from "../import/RestoreLogs.ts"
+import { copyLogs, logsOf, openTopics, sourceOf } from "../import/RestoreLogs.ts"
 import type { ObjectStore, StoreError } from "../objects/ObjectStore.ts"
-import { type ArchiveOptions, type Choice, type ChosenTarget, chooseTopics, partsOf, timeOf } from "./ArchiveChoice.ts"
+import { type ArchiveOptions, type Choice, type ChosenTarget, chooseTopics, partsOf } from "./ArchiveChoice.ts"
 import { omittedCompanions } from "./BackupPlan.ts"
+import { beginImports, closeTopic, importObstacle } from "./ClosedTopics.ts"
 import { checkRoom, checkTopicAccess } from "./ClusterChecks.ts"
 import type { Progress } from "./Progress.ts"
 import { planGroups, type SavedGroups } from "./Restore.ts"
-import { setting } from "./RestoreConfigs.ts"
 import {
+  checkSource,
   destinationOf,
-  newTopic,
+  hasHeldRecords,
+  isBegun,
+  type Marked,
   outlineTopic,
   planConfigs,
   type Review,
+  substituteFor,
   type TopicShape,
   topicConflict
 } from "./RestorePlan.ts"
@@ -50,16 +48,9 @@ import { performSteps } from "./RestoreSteps.ts"
 
 type Failure = ClientError | TransferError | ArchiveError | StoreError
 
-interface Plan extends ChosenTarget, TopicShape {
-  readonly source: string
-  readonly existing: TopicMetadata | undefined
-  /** The `import.source` of the existing topic. */
-  readonly current: string | undefined
-}
+interface Plan extends ChosenTarget, TopicShape, Marked {}
 
 const CONCURRENT = { concurrency: 16 } as const
-
-const isBegun = ({ source, current }: Plan): boolean => current === source
 
 export const archivedBytes = ({ targets }: Choice): number =>
   bytesOf(targets.flatMap(({ point, topic }) => logsOf(point.catalog, topic).flatMap(({ extents }) => extents)))
@@ -97,7 +88,13 @@ export const checkArchiveRestore = Effect.fnUntraced(function* (
   const { warn } = progress
   const policy = { skips: options.skipsDamaged === true, flag: "--skip-damaged", warn }
   const parts = partsOf(choice).map((part) => ({ ...part, losses: new Losses(store, part.point, policy) }))
-  const saved = (yield* obstacles.check(groupsOf(store, parts, options, progress))) ?? { offsets: [], shareGroups: [] }
+  // A renamed copy has no use for the job queue's topics of its original.
+  const isRenamed = targets.some(({ name, topic }) => name !== topic.name)
+  const present = new Set(isRenamed ? [] : cluster.topics.map(({ name }) => name))
+  const saved = (yield* obstacles.check(groupsOf(store, parts, { ...options, present }, progress))) ?? {
+    offsets: [],
+    shareGroups: []
+  }
   const groups = yield* planGroups(client, saved, begun, review)
   yield* checkTopicAccess(client, new Map(plans.map((plan) => [plan.name, operationsFor(plan, groups.topics)])), review)
   // An interrupted run may have copied the packs that are damaged by now, and has used some of the space.
@@ -115,9 +112,9 @@ export const checkArchiveRestore = Effect.fnUntraced(function* (
   const copy = copyTopics(client, store, { plans, parts, canOffload }, progress)
   // A repeated run would reject a topic that is already open.
   const finish = openTopics(client, plans)
-  const steps = { topics: plans, total: archivedBytes(choice), groups, copy, isReadable: false, finish }
+  const steps = { topics: plans, total: archivedBytes(choice), groups, copy, finish }
   const run = Effect.map(
-    performSteps(client, { ...steps, prepare: (plan) => prepare(client, plan, progress) }, progress),
+    performSteps(client, { ...steps, prepare: (plan) => closeTopic(client, plan, progress) }, progress),
     () => ({ ...choice, groups: groups.count, lost: parts.flatMap(({ losses }) => losses.lost) })
   )
   const outline: RestoreOutline = {
@@ -142,11 +139,7 @@ const copyTopics = Effect.fnUntraced(function* (
   { plans, parts, canOffload }: Work,
   progress: Progress
 ): Effect.fn.Return<void, Failure> {
-  const fresh = plans.filter((plan) => !isBegun(plan))
-  yield* setImportSources(
-    client,
-    fresh.map(({ name, source }) => [name, source])
-  )
+  yield* beginImports(client, plans)
   const filled = plans.map((plan) => ({ ...plan, isTiered: canOffload && hasTier(plan.configs) }))
   for (const { point, losses } of parts) {
     const own = filled.filter((plan) => plan.point === point)
@@ -167,6 +160,7 @@ const shapeOf = ({ point, topic, name }: ChosenTarget): Omit<Plan, "existing" | 
   point,
   topic,
   name,
+  savedName: topic.name,
   source: sourceOf(point, topic),
   inherited: point.catalog.state.topicDefaults,
   partitions: logsOf(point.catalog, topic).map(({ extents }) => ({
@@ -180,19 +174,10 @@ const shapeOf = ({ point, topic, name }: ChosenTarget): Omit<Plan, "existing" | 
 
 /** Fails if the cluster or the user cannot write at chosen offsets. Later steps report the other errors. */
 const checkSupport = Effect.fnUntraced(function* (client: KafkaClient, topic: string): Effect.fn.Return<void, Failure> {
-  const configs = new Map([[IMPORT_SOURCE, "check"]])
-  const name = `${topic.slice(0, 200)}-restore-check`
-  yield* Effect.catch(
-    Admin.validateTopic(client, { name, replicationFactor: 1, partitions: 1, configs }),
-    ({ code, message }) =>
-      code === ErrorCode.INVALID_CONFIG
-        ? new TransferError({ _tag: "import-unsupported", detail: message })
-        : Effect.void
-  )
+  const detail = yield* importObstacle(client, substituteFor(topic))
+  if (detail !== undefined) return yield* new TransferError({ _tag: "import-unsupported", detail })
   yield* requireImportAccess(client, topic)
 })
-
-const hasHeldRecords = ({ topic, name }: Plan): TransferError => topicConflict(topic.name, name, "has held records")
 
 /** Fails unless the topic has always been empty, or is an unfinished restore of the same topic and point. */
 const checkExisting = Effect.fnUntraced(function* (
@@ -203,12 +188,7 @@ const checkExisting = Effect.fnUntraced(function* (
 ): Effect.fn.Return<void, Failure> {
   const { name, topic, current } = plan
   const conflict = (reason: string) => Effect.fail(topicConflict(topic.name, name, reason))
-  if (mirrorPhase(current)) return yield* conflict("is mirrored")
-  if (current !== undefined && !isBegun(plan) && current !== preparing(plan)) {
-    const other = pointOfSource(current)
-    const source = other ? timeOf(other) : current
-    return yield* new TransferError({ _tag: "other-restore-unfinished", topic: name, source })
-  }
+  yield* checkSource(plan)
   const { partitions } = existing
   const replicas = yield* replicationFactorOf(client, existing)
   if (replicas !== (replicationFactor ?? replicas))
@@ -221,41 +201,11 @@ const checkExisting = Effect.fnUntraced(function* (
   if (ends.some((end) => end > 0)) return yield* Effect.fail(hasHeldRecords(plan))
 })
 
-/** Creates the topic or takes over an empty one, such as one that a client has created automatically. */
-const prepare = Effect.fnUntraced(function* (
-  client: KafkaClient,
-  plan: Plan,
-  progress: Progress
-): Effect.fn.Return<void, Failure> {
-  const { name, existing, configs, topic } = plan
-  const source = preparing(plan)
-  if (existing === undefined)
-    return void (yield* Admin.createTopic(client, newTopic(plan, { ...configs, [IMPORT_SOURCE]: source })))
-  if ((yield* importSources(client, [existing])).get(name) !== plan.current)
-    return yield* new TransferError({ _tag: "other-restore-running", topic: name })
-  if (!isBegun(plan)) {
-    yield* setImportSources(client, [[name, source]])
-    const { topicId, partitions } = existing
-    const endOf = (partition: number) => importedEnd(client, { topic: name, topicId, partition, source })
-    if ((yield* Effect.forEach(partitions.keys(), endOf, CONCURRENT)).some((end) => end > 0)) {
-      yield* setImportSources(client, [[name, undefined]])
-      return yield* Effect.fail(hasHeldRecords(plan))
-    }
-    if (partitions.length < topic.partitions) yield* Admin.addPartitions(client, name, topic.partitions)
-  }
-  // A leftover config, such as a short retention, could delete the restored records.
-  const leftover = (isBegun(plan) ? [] : yield* Admin.topicConfigs(client, name))
-    .filter((one) => one.source === ConfigSource.TOPIC && one.name !== IMPORT_SOURCE && !(one.name in configs))
-    .map((one) => ({ _tag: "Unset", name: one.name }) as const)
-  for (const one of leftover) warnOf(progress, { _tag: "config-removed", topic: name, config: one.name })
-  yield* alterConfigs(client, { kind: "topic", name }, [...setting(configs), ...leftover])
-})
-
 /** Each topic gets the offsets of its own point. A share group gets its configs from the newest point that it needs. */
 const groupsOf = Effect.fnUntraced(function* (
   store: ObjectStore,
   parts: ReadonlyArray<Choice & { readonly losses: Losses }>,
-  { withGroups }: ArchiveOptions,
+  { withGroups, present }: { readonly withGroups: boolean; readonly present: ReadonlySet<string | null> },
   progress: Progress
 ): Effect.fn.Return<SavedGroups, Failure> {
   const names = new Map(parts.flatMap(({ targets }) => targets.map(({ topic, name }) => [topic.name, name] as const)))
@@ -272,7 +222,9 @@ const groupsOf = Effect.fnUntraced(function* (
   const topics = new Map(
     parts.flatMap(({ point }) => point.catalog.state.topics.map((one) => [one.name, one] as const))
   )
-  const omitted = omittedCompanions([...topics.values()], new Set(names.keys()), { offsets, shareGroups })
+  const omitted = omittedCompanions([...topics.values()], new Set(names.keys()), { offsets, shareGroups }).filter(
+    (name) => !present.has(name)
+  )
   if (omitted.length > 0) warnOf(progress, { _tag: "queue-topics-not-restored", topics: omitted })
   return { offsets: offsets.map((one) => ({ ...one, topic: names.get(one.topic)! })), shareGroups }
 })

@@ -3,7 +3,6 @@
  * resumes an interrupted restore.
  */
 
-import { isChronik } from "@chronik-effect/client/admin/FeatureAdmin.ts"
 import { describeGroup } from "@chronik-effect/client/admin/GroupAdmin.ts"
 import {
   type GroupRef,
@@ -13,35 +12,30 @@ import {
 } from "@chronik-effect/client/admin/GroupPositions.ts"
 import * as Admin from "@chronik-effect/client/admin/TopicAdmin.ts"
 import type { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
-import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
-import { hasTier } from "@chronik-effect/core/config/RestoredTier.ts"
+import type { KafkaClient, TopicMetadata } from "@chronik-effect/client/connection/KafkaClient.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { Operation } from "@chronik-effect/core/security/Acl.ts"
 import * as Effect from "effect/Effect"
 import { Obstacles } from "../errors/Obstacles.ts"
 import { TransferError } from "../errors/TransferError.ts"
 import { warnOf } from "../import/CopyReason.ts"
+import { importMarks } from "../import/ImportState.ts"
 import type { CheckedRestore } from "../import/Outline.ts"
-import { makePace, UNPACED } from "../import/Pacing.ts"
-import type { Configs } from "../import/TopicRequests.ts"
 import { checkGroupAccess, checkRoom, checkTopicAccess } from "./ClusterChecks.ts"
-import { CONCURRENCY } from "./FetchBatches.ts"
 import type { SavedOffset, SavedShareGroup } from "./Manifest.ts"
 import type { Progress } from "./Progress.ts"
-import { beginRestore, duringRestore, finishRestore } from "./RestoreConfigs.ts"
-import { restoreMarks } from "./RestoreMarks.ts"
 import {
   destinationOf,
-  limitsRecords,
-  newTopic,
+  isBegun,
+  markedTopic,
   outlineTopic,
   planTopic,
   type RestoreOptions,
   type Review,
   type TopicPlan
 } from "./RestorePlan.ts"
-import { writePartition } from "./RestoreRecords.ts"
 import { type PlannedGroups, performSteps } from "./RestoreSteps.ts"
+import { chooseClosed, finishTopics, prepareTopic, withTemporaryConfigs, writeTopics } from "./RestoreTopics.ts"
 import { restoreShareConfigs } from "./ShareGroupConfigs.ts"
 import type { VerifiedTopic } from "./Verify.ts"
 
@@ -64,24 +58,25 @@ export const checkBackupRestore = Effect.fnUntraced(function* (
   shareGroups: ReadonlyArray<SavedShareGroup> = []
 ): Effect.fn.Return<CheckedRestore<Restored, ClientError | TransferError>, ClientError | TransferError> {
   const cluster = yield* client.atAny(() => client.metadata(null))
-  const existing = new Map(cluster.topics.map((topic) => [topic.name, topic]))
   const destination = yield* destinationOf(client, cluster.brokers)
   const obstacles = new Obstacles<ClientError | TransferError>()
   const review: Review = { destination, options, progress, obstacles }
-  const plans = yield* Effect.forEach(topics, (topic) =>
-    planTopic(client, topic, existing.get(options.topics.get(topic.name) ?? topic.name), review)
-  )
+  const plans = yield* planTopics(client, topics, cluster.topics, review)
   const offsets = options.withGroups
     ? plans.flatMap(({ name, partitions }) =>
         partitions.flatMap((partition) => partition.offsets.map((offset) => ({ ...offset, topic: name })))
       )
     : []
   const finished = new Set(plans.filter(({ state }) => state === "restored").map(({ name }) => name))
-  const groups = yield* planGroups(client, { offsets, shareGroups }, finished, review)
+  const begun = plans.filter(isBegun).map(({ name }) => name)
+  const groups = yield* planGroups(client, { offsets, shareGroups }, new Set([...finished, ...begun]), review)
   const pending = plans.filter(({ state }) => state !== "restored")
+  const closed = yield* chooseClosed(client, pending, review)
+  const writes = ({ name, state, partitions, restored }: TopicPlan): boolean =>
+    partitions.some(({ records }, at) => records > restored[at]!) || (closed.has(name) && state === "unfinished")
   const operationsFor = (plan: TopicPlan): ReadonlyArray<Operation> => [
     ...(plan.state === "restored" ? [] : [Operation.ALTER_CONFIGS]),
-    ...(plan.partitions.some(({ records }, at) => records > plan.restored[at]!) ? [Operation.WRITE] : []),
+    ...(writes(plan) ? [Operation.WRITE] : []),
     ...(groups.topics.has(plan.name) ? [Operation.READ] : [])
   ]
   yield* checkTopicAccess(client, new Map(plans.map((plan) => [plan.name, operationsFor(plan)])), review)
@@ -90,19 +85,34 @@ export const checkBackupRestore = Effect.fnUntraced(function* (
   yield* obstacles.requireNone
   const alreadyRestored = plans.flatMap(({ restored }) => restored).reduce((sum, count) => sum + count, 0)
   const run = Effect.gen(function* () {
-    const unfinished = yield* Effect.forEach(pending, (plan) => withTemporaryConfigs(client, plan))
-    const copy = Effect.gen(function* () {
-      for (const plan of unfinished) yield* writeTopic(client, plan, progress, canOffload)
-      yield* restoreMarks(client, new Map(plans.map(({ name }, at) => [name, topics[at]!])), progress)
-    })
-    const prepare = (plan: UnfinishedTopic) => prepareTopic(client, plan)
-    const finish = Effect.forEach(unfinished, (one) => finishRestore(client, one.name, one.configs, one.temporary))
-    const steps = { topics: unfinished, total: countRecords(unfinished), prepare, groups, copy, finish }
-    yield* performSteps(client, { ...steps, isReadable: true }, progress)
+    const unfinished = yield* Effect.forEach(pending, (plan) =>
+      closed.has(plan.name) ? Effect.succeed(plan) : withTemporaryConfigs(client, plan)
+    )
+    const filling = { plans, unfinished, groups, canOffload, progress }
+    const [copy, finish] = [writeTopics(client, filling), finishTopics(client, unfinished, filling)]
+    const steps = { topics: unfinished, total: countRecords(unfinished), groups, copy, finish }
+    yield* performSteps(client, { ...steps, prepare: (plan) => prepareTopic(client, plan, progress) }, progress)
     return { alreadyRestored, groups: groups.count }
   })
-  const outlines = plans.flatMap((plan, at) => (finished.has(plan.name) ? [] : [outlineTopic(plan, topics[at]!.name)]))
+  const outlines = pending.map((plan) => outlineTopic(plan, plan.savedName))
   return { outline: { topics: outlines, groups: groups.count, omissions: [], incomplete: [] }, run }
+})
+
+const planTopics = Effect.fnUntraced(function* (
+  client: KafkaClient,
+  topics: ReadonlyArray<VerifiedTopic>,
+  all: ReadonlyArray<TopicMetadata>,
+  review: Review
+): Effect.fn.Return<ReadonlyArray<TopicPlan>, ClientError | TransferError> {
+  const existing = new Map(all.map((topic) => [topic.name, topic]))
+  const names = topics.map(({ name }) => review.options.topics.get(name) ?? name)
+  const { sources, open } = yield* importMarks(
+    client,
+    names.flatMap((name) => existing.get(name) ?? [])
+  )
+  const marked = names.map((name, at) => markedTopic(topics[at]!, name, existing.get(name), sources.get(name)))
+  const isContinued = open.length > 0 || marked.some(isBegun)
+  return yield* Effect.forEach(marked, (topic) => planTopic(client, topic, isContinued, review))
 })
 
 export interface SavedGroups {
@@ -144,46 +154,6 @@ export const planGroups = Effect.fnUntraced(function* (
   return { count: groups.length, topics: new Set(groups.flat().map(({ topic }) => topic)), commit, configure }
 })
 
-interface UnfinishedTopic extends TopicPlan {
-  /** The configs that the topic has until it is finished. */
-  readonly temporary: Configs
-}
-
-const withTemporaryConfigs = (client: KafkaClient, plan: TopicPlan): Effect.Effect<UnfinishedTopic, ClientError> =>
-  Effect.map(limitsRecords(client, plan), (limits) => ({ ...plan, temporary: duringRestore(plan.configs, limits) }))
-
-const prepareTopic = (client: KafkaClient, plan: UnfinishedTopic): Effect.Effect<void, ClientError> =>
-  plan.state === "absent"
-    ? Effect.asVoid(Admin.createTopic(client, newTopic(plan, plan.temporary)))
-    : beginRestore(client, plan.name, plan.temporary)
-
-const writeTopic = Effect.fnUntraced(function* (
-  client: KafkaClient,
-  plan: TopicPlan,
-  progress: Progress,
-  canOffload: boolean
-): Effect.fn.Return<void, ClientError | TransferError> {
-  const topic = plan.name
-  const { topicId } = yield* client.atAny(() => client.placement(topic, true))
-  const messageBytesMax = Number(plan.configs["max.message.bytes"] ?? Number.POSITIVE_INFINITY)
-  const isPaced = canOffload && hasTier(plan.configs) && (yield* isChronik(client))
-  const pace = isPaced ? makePace(client, { topic, topicId }, progress.warn) : UNPACED
-  yield* Effect.forEach(
-    plan.partitions,
-    (saved, partition) =>
-      writePartition(
-        client,
-        { topic, topicId, partition },
-        saved,
-        plan.restored[partition]!,
-        progress,
-        messageBytesMax,
-        pace
-      ),
-    { concurrency: CONCURRENCY, discard: true }
-  )
-})
-
 /** After a restore without the groups, retention has not kept their records. */
 const warnOfDeleted = Effect.fnUntraced(function* (
   client: KafkaClient,
@@ -199,8 +169,8 @@ const warnOfDeleted = Effect.fnUntraced(function* (
 })
 
 /**
- * Returns the offsets to commit. A group keeps its current offsets for the topics that an earlier run restored
- * completely (`finished`), because repeating a restore must not rewind consumers.
+ * Returns the offsets to commit. A group keeps its current offsets for the topics that an earlier run has finished
+ * or begun to import (`finished`), because repeating a restore must not rewind consumers.
  */
 const planGroup = Effect.fnUntraced(function* (
   client: KafkaClient,

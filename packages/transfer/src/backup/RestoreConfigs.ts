@@ -1,19 +1,15 @@
 /**
- * The configs of a topic during and after a restore.
+ * The configs of a topic during and after an open restore, which produces its records because it cannot import them.
  *
  * During the restore, temporary configs make the topic accept every record unchanged and delete none. One temporary
  * value also marks the restore as unfinished, so a resumed restore needs no state outside the cluster. At the end, one
  * atomic change replaces all temporary values.
  */
 
-import {
-  alterConfigs,
-  type ConfigChange,
-  type DescribedConfig,
-  RESOURCE_TYPES
-} from "@chronik-effect/client/admin/ConfigAdmin.ts"
+import { alterConfigs, type ConfigChange, RESOURCE_TYPES } from "@chronik-effect/client/admin/ConfigAdmin.ts"
 import { type ClientError, clientError } from "@chronik-effect/client/connection/ClientError.ts"
 import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
+import { OPEN_RESTORE } from "@chronik-effect/core/config/MirrorSource.ts"
 import { fittedLocalRetention } from "@chronik-effect/core/config/RestoredTier.ts"
 import {
   DECOMPRESSED_BYTES,
@@ -23,18 +19,13 @@ import {
 } from "@chronik-effect/core/config/TopicConfig.ts"
 import { DescribeConfigsApi } from "@chronik-effect/core/protocol/messages/32_DescribeConfigs.ts"
 import * as Effect from "effect/Effect"
+import { isOpenRestore } from "../import/ImportState.ts"
 import type { Configs } from "../import/TopicRequests.ts"
-
-/** The config that marks an unfinished restore. Its value is one below the default of 2^63 - 1. */
-const MARK = { name: "message.timestamp.before.max.ms", value: "9223372036854775806" }
-
-export const isBeingRestored = (configs: ReadonlyArray<Pick<DescribedConfig, "name" | "value">>): boolean =>
-  configs.some(({ name, value }) => name === MARK.name && value === MARK.value)
 
 /** `limitsRecords` says that the cluster has a record size limit for the topic. Older clusters lack that config. */
 export const duringRestore = (configs: Configs, limitsRecords: boolean): Configs => ({
   ...configs,
-  [MARK.name]: MARK.value,
+  [OPEN_RESTORE.name]: OPEN_RESTORE.value,
   "message.timestamp.after.max.ms": "9223372036854775807",
   "message.timestamp.type": "CreateTime",
   // Turn compaction off, because a compacted topic rejects records without a key. The backup may have such records from
@@ -64,10 +55,10 @@ export const beginRestore = Effect.fnUntraced(function* (
   temporary: Configs
 ): Effect.fn.Return<void, ClientError> {
   yield* alterConfigs(client, { kind: "topic", name }, setting(temporary))
-  const resources = [{ resourceType: RESOURCE_TYPES.topic, resourceName: name, configurationKeys: [MARK.name] }]
+  const resources = [{ resourceType: RESOURCE_TYPES.topic, resourceName: name, configurationKeys: [OPEN_RESTORE.name] }]
   yield* client.atEach((connection) =>
     Effect.flatMap(connection.request(DescribeConfigsApi, { resources }), ({ results }) =>
-      isBeingRestored(results[0]?.configs ?? [])
+      isOpenRestore(results[0]?.configs ?? [])
         ? Effect.void
         : clientError("timeout", `A broker has not applied the new configs of topic ${name}.`)
     )

@@ -24,16 +24,18 @@ import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { REDRIVE_PREFIX } from "@chronik-effect/core/model/TopicRoles.ts"
 import * as Clock from "effect/Clock"
 import * as Effect from "effect/Effect"
+import { timeText } from "../archive/Points.ts"
+import { backupSourceOf, pointOfSource, preparing } from "../compatibility/RestoreSource.ts"
 import type { Obstacles } from "../errors/Obstacles.ts"
 import { TransferError } from "../errors/TransferError.ts"
 import { warnOf } from "../import/CopyReason.ts"
+import { isOpenRestore } from "../import/ImportState.ts"
 import type { TopicOutline } from "../import/Outline.ts"
 import type { Configs } from "../import/TopicRequests.ts"
 import { SET_ON_TOPIC } from "./BackupPlan.ts"
 import { CONCURRENCY } from "./FetchBatches.ts"
-import { hasPolicy, type SavedTopic } from "./Manifest.ts"
+import { hasPolicy, type SavedTopic, sha256Of } from "./Manifest.ts"
 import type { Progress } from "./Progress.ts"
-import { isBeingRestored } from "./RestoreConfigs.ts"
 import { countEqual } from "./RestoreRecords.ts"
 import { checkSizes } from "./SizeWarning.ts"
 import type { VerifiedTopic } from "./Verify.ts"
@@ -50,8 +52,34 @@ export interface RestoreOptions {
   readonly allowExpired: boolean
 }
 
+/** A topic's part in a restore with `import.source`. */
+export interface Marked {
+  readonly name: string
+  readonly savedName: string
+  /** The `import.source` that the topic has while it is filled. */
+  readonly source: string
+  readonly existing: TopicMetadata | undefined
+  /** The `import.source` of the existing topic. */
+  readonly current: string | undefined
+}
+
+export const isBegun = ({ source, current }: Marked): boolean => current === source
+
+/** Fails if the existing topic belongs to a mirror or to another restore. */
+export const checkSource = (topic: Marked): Effect.Effect<void, TransferError> => {
+  const { name, savedName, current } = topic
+  if (current === undefined || isBegun(topic) || current === preparing(topic)) return Effect.void
+  if (mirrorPhase(current)) return topicConflict(savedName, name, "is mirrored")
+  const other = pointOfSource(current)
+  return new TransferError({
+    _tag: "other-restore-unfinished",
+    topic: name,
+    source: other ? timeText(other.name.timeMs) : current
+  })
+}
+
 /** A topic with the name, configs and replication factor that it gets in the cluster. */
-export interface TopicPlan extends VerifiedTopic {
+export interface TopicPlan extends VerifiedTopic, Marked {
   /** `unfinished`: the topic is empty, or holds the first records of the backup. */
   readonly state: "absent" | "unfinished" | "restored"
   /** Per partition, the number of records that are already restored. */
@@ -91,16 +119,27 @@ export interface Review {
   readonly obstacles: Pick<Obstacles<ClientError | TransferError>, "add" | "check">
 }
 
+export const markedTopic = (
+  saved: VerifiedTopic,
+  name: string,
+  existing: TopicMetadata | undefined,
+  current: string | undefined
+): VerifiedTopic & Marked => {
+  const source = backupSourceOf(sha256Of([saved.topicId, saved.partitions.map(({ sha256 }) => sha256)]))
+  return { ...saved, name, savedName: saved.name, source, existing, current }
+}
+
+/** `isContinued` says that an earlier run has left some topic of this restore unfinished. */
 export const planTopic = Effect.fnUntraced(function* (
   client: KafkaClient,
-  saved: VerifiedTopic,
-  existing: TopicMetadata | undefined,
+  topic: VerifiedTopic & Marked,
+  isContinued: boolean,
   review: Review
 ): Effect.fn.Return<TopicPlan, ClientError | TransferError> {
-  const { options, progress, obstacles } = review
-  const topic = { ...saved, name: options.topics.get(saved.name) ?? saved.name }
-  const earlier = existing && (yield* obstacles.check(checkExistingTopic(client, saved, existing, progress)))
-  const found = earlier ?? { state: "absent" as const, restored: saved.partitions.map(() => 0) }
+  const { progress, obstacles } = review
+  const { existing } = topic
+  const earlier = existing && (yield* obstacles.check(checkExistingTopic(client, topic, isContinued, progress)))
+  const found = earlier ?? { state: "absent" as const, restored: topic.partitions.map(() => 0) }
   if (found.state === "restored") return { ...topic, ...found }
   return { ...((yield* obstacles.check(planConfigs(client, topic, existing, review))) ?? topic), ...found }
 })
@@ -202,6 +241,8 @@ export const tierObstacle = (
     Effect.catch((error) => (error.code === ErrorCode.INVALID_CONFIG ? Effect.succeed(error.message) : error))
   )
 
+export const substituteFor = (topic: string): string => `${topic.slice(0, 200)}-restore-check`
+
 /**
  * Has the cluster validate the topic's configs, and returns the values that the topic would have. The map is empty if
  * the cluster does not report them.
@@ -211,7 +252,7 @@ function validate(
   plan: TopicShape,
   exists: boolean
 ): Effect.Effect<ReadonlyMap<string, string | null>, ClientError> {
-  const name = exists ? `${plan.name.slice(0, 200)}-restore-check` : plan.name
+  const name = exists ? substituteFor(plan.name) : plan.name
   return Admin.validateTopic(client, { ...newTopic(plan, plan.configs), name }).pipe(
     // An existing topic is validated under a substitute name, which the user may not be authorized to create. In that
     // case, only an invalid config is an error.
@@ -267,30 +308,37 @@ const rejectExpired = Effect.fnUntraced(function* (plan: TopicShape): Effect.fn.
 export const topicConflict = (savedName: string, topic: string, detail: string): TransferError =>
   new TransferError({ _tag: "topic-in-use", topic, savedName, detail })
 
-/** Fails unless the topic is empty, or holds exactly what an earlier restore of this backup has written. */
+export const hasHeldRecords = ({ savedName, name }: Marked): TransferError =>
+  topicConflict(savedName, name, "has held records")
+
+/**
+ * Fails unless the topic is empty, or holds exactly what an earlier restore of this backup has written. If this run
+ * continues that restore, producers may since have added records to the topics that it has finished.
+ */
 const checkExistingTopic = Effect.fnUntraced(function* (
   client: KafkaClient,
-  saved: VerifiedTopic,
-  existing: TopicMetadata,
+  saved: VerifiedTopic & Marked,
+  isContinued: boolean,
   progress: Progress
 ): Effect.fn.Return<Pick<TopicPlan, "state" | "restored">, ClientError | TransferError> {
-  const topic = existing.name!
-  const conflict = (reason: string) => Effect.fail(topicConflict(saved.name, topic, reason))
+  const { name: topic, savedName } = saved
+  const existing = saved.existing!
+  const conflict = (reason: string) => Effect.fail(topicConflict(savedName, topic, reason))
+  yield* checkSource(saved)
   if (existing.partitions.length !== saved.partitions.length) {
     return yield* conflict(`its partition count is ${existing.partitions.length}, not ${saved.partitions.length}`)
   }
   const each = <A, E>(call: (partition: number) => Effect.Effect<A, E>) =>
     Effect.forEach(saved.partitions.keys(), call, { concurrency: CONCURRENCY })
   const ends = yield* each((partition) => Admin.listOffset(client, topic, partition, Admin.LATEST))
-  // An earlier run may have appended the job queue's translated marks.
-  const restored = topic.startsWith(REDRIVE_PREFIX)
+  if (saved.current !== undefined || ends.every((end) => end === 0)) return { state: "unfinished", restored: ends }
+  const isUnfinished = isOpenRestore(yield* Admin.topicConfigs(client, topic))
+  // An earlier run may also have appended the job queue's translated marks.
+  const mayHaveMore = topic.startsWith(REDRIVE_PREFIX) || (isContinued && !isUnfinished)
+  const restored = mayHaveMore
     ? ends.map((end, partition) => Math.min(end, saved.partitions[partition]!.records))
     : ends
   const total = restored.reduce((sum, count) => sum + count, 0)
-  if (total === 0) return { state: "unfinished", restored }
-  const configs = yield* Admin.topicConfigs(client, topic)
-  if (mirrorPhase(configs.find(({ name }) => name === IMPORT_SOURCE)?.value)) return yield* conflict("is mirrored")
-  const isUnfinished = isBeingRestored(configs)
   progress.start(`Comparing ${topic}`, total)
   yield* each((partition) =>
     Effect.gen(function* () {

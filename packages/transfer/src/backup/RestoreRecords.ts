@@ -4,8 +4,8 @@
  *
  * Because record N has offset N, the partition's end offset shows where to resume. However, a request from a killed
  * restore may still be appended after the next restore has read that offset. Every run therefore builds the same
- * batches, with the same producer id and with the offset as the sequence number, so that the broker recognizes the
- * duplicate.
+ * batches. An imported batch names its offset. A produced one has the same producer id in every run, and the offset as
+ * its sequence number, so that the broker recognizes the duplicate.
  */
 
 import type { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
@@ -19,6 +19,7 @@ import { compress } from "@chronik-effect/platform/compression/Compression.ts"
 import * as Effect from "effect/Effect"
 import type * as Scope from "effect/Scope"
 import { TransferError } from "../errors/TransferError.ts"
+import { type ImportTarget, importBatches } from "../import/Importer.ts"
 import { type Pace, UNPACED } from "../import/Pacing.ts"
 import { openBatchFile, RecordCursor } from "./BatchFile.ts"
 import { fetchBatches } from "./FetchBatches.ts"
@@ -56,16 +57,33 @@ const fillBatch = Effect.fnUntraced(function* (
   return { codec, next }
 })
 
-export const writePartition = Effect.fnUntraced(function* (
+/** Fails if the batch does not get the offset, although it is stored by then. */
+const produceAt = Effect.fnUntraced(function* (
   client: KafkaClient,
   target: ProduceTarget,
+  bytes: Uint8Array,
+  offset: number,
+  progress: Progress
+): Effect.fn.Return<void, ClientError | TransferError> {
+  const { topic, partition } = target
+  const { baseOffset: storedOffset } = yield* client.atLeader(topic, partition, (connection) =>
+    Effect.flatMap(produceLane(connection, target, ACKS_ALL, client.timeoutMs), (lane) => lane.produce(bytes))
+  )
+  if (storedOffset === offset) return
+  progress.isResumable = false
+  return yield* new TransferError({ _tag: "other-producer-writing", topic, partition, offset, storedOffset })
+})
+
+/** Imports the records if the target has a source, and otherwise produces them. */
+export const writePartition = Effect.fnUntraced(function* (
+  client: KafkaClient,
+  target: ProduceTarget | ImportTarget,
   saved: VerifiedPartition,
   offset: number,
   progress: Progress,
   messageBytesMax: number = BATCH_BYTES_MAX,
   pace: Pace = UNPACED
 ): Effect.fn.Return<void, ClientError | TransferError, Scope.Scope> {
-  const { topic, partition } = target
   progress.advance(offset)
   if (offset === saved.records) return
   const cursor = new RecordCursor(yield* openBatchFile(saved.file, "read"), saved.startOffset)
@@ -76,29 +94,13 @@ export const writePartition = Effect.fnUntraced(function* (
     const baseOffset = cursor.index
     const { codec, next } = yield* fillBatch(builder, cursor, record, Math.min(messageBytesMax, BATCH_BYTES_MAX))
     record = next
-    const bytes = builder.finish({
-      codec,
-      compress,
-      producerId,
-      producerEpoch: 0,
-      baseSequence: baseOffset % SEQUENCES
-    })
+    const place =
+      "source" in target ? { baseOffset } : { producerId, producerEpoch: 0, baseSequence: baseOffset % SEQUENCES }
+    const bytes = builder.finish({ codec, compress, ...place })
     yield* pace(bytes.length)
-    const appended = yield* client.atLeader(topic, partition, (connection) =>
-      Effect.flatMap(produceLane(connection, target, ACKS_ALL, client.timeoutMs), (lane) => lane.produce(bytes))
-    )
-    if (appended.baseOffset !== baseOffset) {
-      progress.isResumable = false
-      return yield* Effect.fail(
-        new TransferError({
-          _tag: "other-producer-writing",
-          topic,
-          partition,
-          offset: baseOffset,
-          storedOffset: appended.baseOffset
-        })
-      )
-    }
+    yield* "source" in target
+      ? importBatches(client, target, [bytes], { offset: baseOffset, endOffset: baseOffset + builder.count })
+      : produceAt(client, target, bytes, baseOffset, progress)
     progress.advance(builder.count)
   }
   if (cursor.index + 1 !== saved.records) {

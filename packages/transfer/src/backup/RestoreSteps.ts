@@ -18,8 +18,6 @@ export interface RestoreSteps<Topic, E> {
   readonly groups: PlannedGroups
   /** Writes the records of all topics. */
   readonly copy: Effect.Effect<void, E>
-  /** Whether consumers can read a topic before it is finished. */
-  readonly isReadable: boolean
   /** Removes the marks of all topics, and starts their retention. */
   readonly finish: Effect.Effect<void, E>
 }
@@ -34,13 +32,10 @@ export interface PlannedGroups {
   readonly configure: Effect.Effect<void, ClientError | TransferError>
 }
 
-/**
- * Retention keeps only the jobs of groups that exist, so the groups come before any topic is finished. A consumer that
- * starts too early waits at its offset if the topic is not readable. Otherwise it resets an offset beyond the log's end.
- */
+/** Retention keeps only the jobs of groups that exist, so the groups come before any topic is finished. */
 export const performSteps = Effect.fnUntraced(function* <Topic extends { readonly name: string }, E>(
   client: KafkaClient,
-  { topics, total, prepare, groups, copy, isReadable, finish }: RestoreSteps<Topic, E>,
+  { topics, total, prepare, groups, copy, finish }: RestoreSteps<Topic, E>,
   progress: Progress
 ): Effect.fn.Return<void, E | ClientError | TransferError> {
   yield* keepWaitingJobs(client, topics, progress.warn)
@@ -50,6 +45,5 @@ export const performSteps = Effect.fnUntraced(function* <Topic extends { readonl
   yield* groups.commit
   yield* groups.configure
   yield* copy
-  if (isReadable) yield* groups.commit
   yield* finish
 })

@@ -86,7 +86,7 @@ const RESTORE = {
     `Topic ${topic} has an unfinished restore of another topic or time (${source}). Repeat that restore without --at, or delete the topic.`,
   "other-restore-running": ({ topic }: Topic) => `Another restore is writing to topic ${topic}.`,
   "other-producer-writing": (reason: Topic & { partition: number; offset: number; storedOffset: number }) =>
-    `Record ${reason.offset} of ${reason.topic}-${reason.partition} was stored at offset ${reason.storedOffset}: another producer is probably writing to the topic. Stop it, delete the topic, and restore again.`,
+    `Record ${reason.offset} of ${reason.topic}-${reason.partition} was stored at offset ${reason.storedOffset}: another producer is probably writing to the topic. Stop the producers. Their records are not in the backup, so save them before you delete the topic and restore it again.`,
   "replica-node-down": (reason: Topic & { node: number; saved: number; replicationFactor: number }) =>
     `Topic ${reason.topic} needs ${reason.saved} replicas, but node ${reason.node} is down. Start it, or pass ${flagText({ "--replication-factor": reason.replicationFactor })}.`,
   "records-would-expire": ({ topic, oldestTime, retentionMs }: Topic & { oldestTime: string; retentionMs: number }) =>

@@ -36,6 +36,10 @@ const SENTENCES = {
   "transactions-incomplete": ({ topic, isCompacted }: Topic & { isCompacted: boolean }) =>
     `If the lost records of ${topic} were in a committed transaction, it is restored without them.` +
     (isCompacted ? " The topic is compacted, so a key may have an older value, even if it was deleted." : ""),
+  "topics-stay-open": () =>
+    'Without "alter" on the cluster, this user cannot close the topics to other clients. Keep their producers and consumers stopped until the restore has finished.',
+  "complete-topics-unfinished": ({ detail }: { detail: string }) =>
+    `Some topics have all their records, but could not be finished. ${detail}`,
   "backup-resumed": ({ startedAt }: { startedAt: string }) =>
     `Resuming the backup that started at ${startedAt}. It does not include newer records.`,
   "deleted-before-backup": ({

@@ -3,6 +3,8 @@
 import { RESOURCE_TYPES } from "@chronik-effect/client/admin/ConfigAdmin.ts"
 import { brokerError, type ClientError, clientError } from "@chronik-effect/client/connection/ClientError.ts"
 import type { KafkaClient, TopicMetadata } from "@chronik-effect/client/connection/KafkaClient.ts"
+import type { ImportMarks } from "@chronik-effect/core/conditions/ClusterConditions.ts"
+import { OPEN_RESTORE } from "@chronik-effect/core/config/MirrorSource.ts"
 import { IMPORT_SOURCE } from "@chronik-effect/core/config/TopicConfig.ts"
 import { ConfigOp } from "@chronik-effect/core/metadata/Command.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
@@ -19,22 +21,37 @@ const resourceOf = (resourceName: string) => ({
   configurationKeys: [IMPORT_SOURCE]
 })
 
-/** Returns the source of each topic that has one, unless the user may not describe its configs. */
-export const importSources = Effect.fnUntraced(function* (
+/** Leaves out the topics whose configs the user may not describe. */
+export const importMarks = Effect.fnUntraced(function* (
   client: KafkaClient,
   topics: ReadonlyArray<Pick<TopicMetadata, "name">>
-): Effect.fn.Return<ReadonlyMap<string, string>, ClientError> {
+): Effect.fn.Return<ImportMarks, ClientError> {
   const sources = new Map<string, string>()
+  const open: Array<string> = []
+  const configurationKeys = [IMPORT_SOURCE, OPEN_RESTORE.name]
   for (let first = 0; first < topics.length; first += TOPICS_PER_REQUEST) {
-    const resources = topics.slice(first, first + TOPICS_PER_REQUEST).map(({ name }) => resourceOf(name!))
+    const resources = topics
+      .slice(first, first + TOPICS_PER_REQUEST)
+      .map(({ name }) => ({ ...resourceOf(name!), configurationKeys }))
     const { results } = yield* client.atAny((connection) => connection.request(DescribeConfigsApi, { resources }))
     for (const { resourceName, configs } of results) {
       const source = configs.find(({ name }) => name === IMPORT_SOURCE)?.value
       if (source) sources.set(resourceName, source)
+      else if (isOpenRestore(configs)) open.push(resourceName)
     }
   }
-  return sources
+  return { sources, open }
 })
+
+export const importSources = (
+  client: KafkaClient,
+  topics: ReadonlyArray<Pick<TopicMetadata, "name">>
+): Effect.Effect<ReadonlyMap<string, string>, ClientError> =>
+  Effect.map(importMarks(client, topics), ({ sources }) => sources)
+
+export const isOpenRestore = (
+  configs: ReadonlyArray<{ readonly name: string; readonly value: string | null }>
+): boolean => configs.some(({ name, value }) => name === OPEN_RESTORE.name && value === OPEN_RESTORE.value)
 
 /** Sets or removes the source of each topic, and waits until every broker has applied that. */
 export const setImportSources = (

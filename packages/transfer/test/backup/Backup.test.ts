@@ -26,6 +26,7 @@ import { startCluster } from "@chronik-effect/testkit/index.ts"
 import { Effect, type Scope } from "effect"
 import { afterAll, afterEach, beforeAll, describe, expect, it, onTestFinished, vi } from "vitest"
 import { Writer } from "../../../../test/simulation/server/scenes/Writer.ts"
+import { withholdPrivateCalls } from "../../../../test/support/PrivateCalls.ts"
 import { TerminalProgress } from "../../../cli/src/render/TerminalProgress.ts"
 import { commandLine } from "../../../cli/test/commands/CommandLine.ts"
 import { writePartition } from "../../src/backup/RestoreRecords.ts"
@@ -61,7 +62,7 @@ const create = (broker: EmbeddedBroker, name: string, configs: Record<string, st
   on(broker, (client) => Admin.createTopic(client, { name, partitions, configs: new Map(Object.entries(configs)) }))
 
 const write = (
-  broker: EmbeddedBroker,
+  broker: Pick<EmbeddedBroker, "bootstrap">,
   topic: string,
   records: ReadonlyArray<RecordInput>,
   partition = 0,
@@ -78,7 +79,7 @@ const record = (value: string | Uint8Array, timestamp = Date.now()) => ({
 })
 
 /** The committed records of a partition without their offsets, in a form that is quick to compare. */
-const contentOf = (broker: EmbeddedBroker, topic: string, partition = 0) =>
+const contentOf = (broker: Pick<EmbeddedBroker, "bootstrap">, topic: string, partition = 0) =>
   on(broker, (client) =>
     Effect.gen(function* () {
       const start = yield* Admin.listOffset(client, topic, partition, Admin.EARLIEST)
@@ -128,6 +129,25 @@ const interruptIn = (phase: string): void => {
   })
 }
 
+/** A cluster that cannot import, like Apache Kafka: its only user lacks "alter" on the cluster. */
+const startRestricted = async (config: Record<string, string | number> = {}) => {
+  const acls = { "authorizer.class.name": "standard", "allow.everyone.if.no.acl.found": "true" }
+  const cluster = await startCluster({ nodes: 1, config: { ...acls, ...config } })
+  onTestFinished(() => cluster.close())
+  const added = await commandLine(
+    "acl",
+    "add",
+    "ANONYMOUS",
+    "describe,describe-configs",
+    "--cluster",
+    "--yes",
+    "-b",
+    cluster.bootstrap
+  )
+  expect(added.code).toBe(0)
+  return cluster
+}
+
 const large = (count: number) => Array.from({ length: count }, (_, i) => record(Buffer.alloc(600_000, i)))
 
 describe("backup and restore", () => {
@@ -168,8 +188,7 @@ describe("backup and restore", () => {
 
   it.each(["whole", "resumed"])("lift the target's record size limit until the end of a %s restore", async (run) => {
     const topic = `inflated-${run}`
-    const strict = await startEmbedded({ config: { "max.decompressed.message.bytes": 100 } })
-    onTestFinished(() => strict.close())
+    const strict = await startRestricted({ "max.decompressed.message.bytes": 100 })
     await create(source, topic)
     await write(source, topic, large(3), 0, Codec.GZIP)
     await backup(topic)
@@ -255,13 +274,13 @@ describe("backup and restore", () => {
     const offsets = topics.map((topic) => ({ topic, partition: 0, offset: 1 }))
     await on(source, (client) => setGroupOffsets(client, "workers", offsets))
     expect(await backup("first-jobs", "--topic", "second-jobs")).toMatchObject({ code: 0 })
-    const retentions = () => Promise.all(topics.map(async (topic) => (await configsOf(target, topic))["retention.ms"]))
+    const marks = () => Promise.all(topics.map(async (topic) => (await configsOf(target, topic))["import.source"]))
     interruptIn("Restoring")
     expect(await restore("first-jobs")).toMatchObject({ code: 130 })
     expect(await on(target, (client) => groupOffsets(client, "workers"))).toMatchObject([{ offset: 1 }, { offset: 1 }])
-    expect(await retentions()).toEqual(["-1", "-1"])
+    expect(await marks()).toEqual(topics.map(() => expect.stringMatching(/^backup \w+$/)))
     expect(await restore("first-jobs")).toMatchObject({ code: 0 })
-    expect(await retentions()).toEqual(["3600000", "3600000"])
+    expect(await marks()).toEqual([undefined, undefined])
   })
 
   it("finish no topic if the configs of a share group are rejected", async () => {
@@ -279,7 +298,6 @@ describe("backup and restore", () => {
       prepare: () => Effect.void,
       groups,
       copy: Effect.void,
-      isReadable: true,
       finish
     }
     const restoring = on(target, (client) => performSteps(client, steps, { start: () => {} } as never))
@@ -292,7 +310,7 @@ describe("backup and restore", () => {
     await write(source, topic, [record("a"), record("b")])
     await on(source, (client) => setGroupOffsets(client, groupId, [{ topic, partition: 0, offset: 2 }]))
     expect(await backup(topic)).toMatchObject({ code: 0 })
-    await using cluster = await startCluster({ nodes: 1 })
+    const cluster = await startRestricted()
     const gate = cluster.faults.on("Produce", { topic }).hold()
     const result = commandLine("restore", join(folder, topic), "-b", cluster.bootstrap)
     await gate.waitForHits(1)
@@ -418,14 +436,79 @@ describe("restore", () => {
     expect(await configsOf(target, topic)).toEqual({})
   })
 
-  it("does not resume after another producer's record", async () => {
-    await backedUp("shared", large(3))
+  it("keeps other producers out of an unfinished topic, which is a condition", async () => {
+    await backedUp("closed", large(3))
     interruptIn("Restoring")
-    await restore("shared")
-    await write(target, "shared", [record("other")])
-    expect(await restore("shared")).toMatchObject({
-      code: 1,
-      stderr: expect.stringContaining("does not match the backup")
+    await restore("closed")
+    await expect(write(target, "closed", [record("other")])).rejects.toThrow("is being restored")
+    const doctor = async () => (await commandLine("doctor", "-b", target.bootstrap)).stdout
+    expect(await doctor()).toContain("The restore of topic closed is unfinished")
+    expect((await restore("intact", "--topic", "intact=closed")).stderr).toContain(
+      "unfinished restore of another topic"
+    )
+    expect(await restore("closed")).toMatchObject({ code: 0 })
+    expect(await contentOf(target, "closed")).toEqual(await contentOf(source, "closed"))
+    expect(await doctor()).not.toContain("topic closed")
+  })
+
+  it("continues in an open topic, as an earlier build leaves it", async () => {
+    await backedUp("open", large(3))
+    await create(target, "open", { "message.timestamp.before.max.ms": "9223372036854775806", "retention.ms": "-1" })
+    const [first] = await on(source, (client) => readPartition(client, "open", 0, 0, 1))
+    await write(target, "open", [first!])
+    expect(JSON.parse((await restore("open", "--json")).stdout)).toMatchObject({ records: 3, alreadyRestored: 1 })
+    expect(await contentOf(target, "open")).toEqual(await contentOf(source, "open"))
+    expect(await configsOf(target, "open")).toEqual({ "retention.bytes": "-1" })
+  })
+
+  describe("of three topics", () => {
+    const topics = ["three-a", "three-b", "three-c"]
+    beforeAll(async () => {
+      for (const topic of topics) {
+        await create(source, topic, { "retention.ms": "3600000" })
+        await write(source, topic, [record("a"), record("b")])
+      }
+      expect(await backup("three-a", "--topic", "three-b", "--topic", "three-c")).toMatchObject({ code: 0 })
+    })
+    type Place = Pick<EmbeddedBroker, "bootstrap">
+    const restoreAt = ({ bootstrap }: Place) => commandLine("restore", join(folder, "three-a"), "-b", bootstrap)
+    const allConfigs = (cluster: Place) => Promise.all(topics.map((topic) => configsOf(cluster, topic)))
+    const OWN = { "retention.ms": "3600000" }
+
+    it("finishes the complete ones, and continues although producers have written to those", async () => {
+      withholdPrivateCalls()
+      await using cluster = await startCluster({ nodes: 1 })
+      const fault = cluster.faults.on("Produce", { topic: "three-b" }).error("INVALID_RECORD")
+      expect(await restoreAt(cluster)).toMatchObject({ code: 1, stderr: expect.stringContaining("INVALID_RECORD") })
+      expect(await allConfigs(cluster)).toEqual([OWN, { ...OWN, "import.source": expect.any(String) }, OWN])
+      fault.remove()
+      await write(cluster, "three-a", [record("live")])
+      expect(await restoreAt(cluster)).toMatchObject({ code: 0 })
+      expect(await allConfigs(cluster)).toEqual([OWN, OWN, OWN])
+      expect(await contentOf(cluster, "three-b")).toEqual(await contentOf(source, "three-b"))
+      expect((await restoreAt(cluster)).stderr).toContain("three-a already exists and partition 0 does not match")
+    })
+
+    it("finishes the complete ones if a producer writes to an open one, which stays a condition", async () => {
+      const cluster = await startRestricted()
+      const gate = cluster.faults.on("Produce", { topic: "three-a" }).hold()
+      const result = restoreAt(cluster)
+      await gate.waitForHits(1)
+      await write(cluster, "three-b", [record("live")])
+      gate.open()
+      expect(await result).toMatchObject({
+        code: 1,
+        stderr: expect.stringMatching(/cannot close the topics.*three-b-0 was stored at offset 1.*Stop the producers/s)
+      })
+      expect(await allConfigs(cluster)).toEqual([OWN, expect.objectContaining({ "retention.ms": "-1" }), OWN])
+      expect(await commandLine("doctor", "-b", cluster.bootstrap)).toMatchObject({
+        code: 1,
+        stdout: expect.stringContaining("topic three-b is unfinished, so it has no retention")
+      })
+      expect((await commandLine("cluster", "status", "-b", cluster.bootstrap)).stdout).toContain(
+        "three-b is unfinished"
+      )
+      expect((await restoreAt(cluster)).stderr).toContain("does not match the backup")
     })
   })
 
@@ -450,10 +533,11 @@ describe("restore", () => {
   })
 
   it("fills an empty topic with the same partition count", async () => {
-    await create(target, "empty", { "message.timestamp.type": "LogAppendTime" })
+    await create(target, "empty", { "message.timestamp.type": "LogAppendTime", "flush.ms": "5" })
     await create(target, "wider", {}, 2)
     expect(await restore("intact", "--topic", "intact=empty")).toMatchObject({ code: 0 })
     expect(await contentOf(target, "empty")).toEqual(await contentOf(source, "intact"))
+    expect(await configsOf(target, "empty")).toEqual({ "flush.ms": "5", "retention.bytes": "-1" })
     expect((await restore("intact", "--topic", "intact=wider")).stderr).toContain("partition count is 2, not 1")
   })
 

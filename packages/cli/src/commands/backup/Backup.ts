@@ -7,6 +7,7 @@ import { sizeText } from "@chronik-effect/core/text/Units.ts"
 import { runWithFiles, withFiles } from "@chronik-effect/platform/input/FileAccess.ts"
 import { CliFailure, EXIT_UNCHECKED, usage } from "@chronik-effect/platform/terminal/CliFailure.ts"
 import { print, stderr } from "@chronik-effect/platform/terminal/Output.ts"
+import { ArchiveError } from "@chronik-effect/transfer/archive/Documents.ts"
 import { backUp, checkBackup } from "@chronik-effect/transfer/backup/Backup.ts"
 import { readManifest } from "@chronik-effect/transfer/backup/Manifest.ts"
 import { checkReplace } from "@chronik-effect/transfer/backup/ReplaceCheck.ts"
@@ -38,6 +39,7 @@ async function runWithProgress(
         throw new CliFailure(message, EXIT_UNCHECKED, { cause: error, reason: { _tag: "not-checked" } })
       }
       if (!(error instanceof CliFailure) || !progress.isResumable) throw error
+      if (error.cause instanceof ArchiveError && error.cause.reason._tag === "point-expired") throw error
       const advice = `The ${parsed.command.name} is incomplete (${progress.percent}% of the records). Run the same command again to resume it.`
       throw new CliFailure([...error.lines, advice], error.exitCode, { cause: error })
     })

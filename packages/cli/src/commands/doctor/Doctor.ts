@@ -27,7 +27,7 @@ import { grantText, lackOf, onTopic } from "@chronik-effect/core/security/Denial
 import { openFilesMax } from "@chronik-effect/platform/runtime/Host.ts"
 import { CliFailure, EXIT_FAILED, usage } from "@chronik-effect/platform/terminal/CliFailure.ts"
 import { print, stdout, warn } from "@chronik-effect/platform/terminal/Output.ts"
-import { importSources } from "@chronik-effect/transfer/import/ImportState.ts"
+import { importMarks } from "@chronik-effect/transfer/import/ImportState.ts"
 import * as Cause from "effect/Cause"
 import * as Effect from "effect/Effect"
 import type { Parsed } from "../../args/Command.ts"
@@ -115,11 +115,11 @@ const archiveLag = ({ archive }: ClusterHealth): ReadonlyArray<Finding> => {
 type Found = ReadonlyArray<Finding | Condition>
 
 const imports = Effect.fnUntraced(function* (client: KafkaClient): Effect.fn.Return<Found, ClientError> {
-  const sources = yield* importSources(client, yield* Admin.listTopics(client))
+  const { sources, open } = yield* importMarks(client, yield* Admin.listTopics(client))
   const topics = [...sources.keys()].filter((topic) => mirrorPhase(sources.get(topic)) === "mirror")
   return [
     ...(topics.length === 0 ? [] : [checked("ok", { _tag: "mirrored", topics })]),
-    ...importReasons(sources).map((reason) => conditionOf(reason))
+    ...importReasons({ sources, open }).map((reason) => conditionOf(reason))
   ]
 })
 

@@ -1,0 +1,188 @@
+/**
+ * Fills the topics of a one-time backup, and finishes each complete one even if another one fails.
+ *
+ * A topic is closed with `import.source`, like one from an archive. If the cluster or the user cannot do that, the topic
+ * stays open, and has temporary configs (`RestoreConfigs.ts`).
+ */
+
+import { isChronik } from "@chronik-effect/client/admin/FeatureAdmin.ts"
+import { isPermitted } from "@chronik-effect/client/admin/Permitted.ts"
+import * as Admin from "@chronik-effect/client/admin/TopicAdmin.ts"
+import { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
+import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
+import { hasTier } from "@chronik-effect/core/config/RestoredTier.ts"
+import { REDRIVE_PREFIX } from "@chronik-effect/core/model/TopicRoles.ts"
+import { Operation } from "@chronik-effect/core/security/Acl.ts"
+import * as Effect from "effect/Effect"
+import * as Result from "effect/Result"
+import type { TransferError } from "../errors/TransferError.ts"
+import { warnOf } from "../import/CopyReason.ts"
+import { requireImportAccess } from "../import/Importer.ts"
+import { setImportSources } from "../import/ImportState.ts"
+import { makePace, UNPACED } from "../import/Pacing.ts"
+import type { Configs } from "../import/TopicRequests.ts"
+import { beginImports, closeTopic, importObstacle } from "./ClosedTopics.ts"
+import { CONCURRENCY } from "./FetchBatches.ts"
+import type { Progress } from "./Progress.ts"
+import { beginRestore, duringRestore, finishRestore } from "./RestoreConfigs.ts"
+import { restoreMarks } from "./RestoreMarks.ts"
+import { limitsRecords, newTopic, type Review, substituteFor, type TopicPlan } from "./RestorePlan.ts"
+import { writePartition } from "./RestoreRecords.ts"
+import type { PlannedGroups } from "./RestoreSteps.ts"
+
+type Failure = ClientError | TransferError
+
+export interface UnfinishedTopic extends TopicPlan {
+  /** The configs that an open topic has until it is finished. A closed topic has none. */
+  readonly temporary?: Configs
+}
+
+const isOpen = ({ temporary }: UnfinishedTopic): boolean => temporary !== undefined
+const isRedriveLog = ({ name }: TopicPlan): boolean => name.startsWith(REDRIVE_PREFIX)
+
+const canClose = Effect.fnUntraced(function* (
+  client: KafkaClient,
+  { name, existing }: TopicPlan,
+  progress: Progress
+): Effect.fn.Return<boolean, ClientError> {
+  // Another product may accept `import.source`, and ignore it.
+  if (yield* client.atAny((at) => Effect.succeed(at.offeredPrivately.size === 0))) return false
+  if (yield* isPermitted(client, Operation.ALTER))
+    return (yield* importObstacle(client, existing ? substituteFor(name) : name)) === undefined
+  warnOf(progress, { _tag: "topics-stay-open" })
+  return false
+})
+
+/** Returns the names of the topics to close. A restore continues in the way in which it began. */
+export const chooseClosed = Effect.fnUntraced(function* (
+  client: KafkaClient,
+  pending: ReadonlyArray<TopicPlan>,
+  { progress, obstacles }: Review
+): Effect.fn.Return<ReadonlySet<string>, Failure> {
+  const closed = pending.filter(({ current }) => current !== undefined)
+  const empty = pending.filter(
+    ({ current, restored }) => current === undefined && restored.every((count) => count === 0)
+  )
+  if (closed.length > 0) yield* obstacles.check(requireImportAccess(client, closed[0]!.name))
+  if (empty.length > 0 && (yield* canClose(client, empty[0]!, progress))) closed.push(...empty)
+  return new Set(closed.map(({ name }) => name))
+})
+
+export const withTemporaryConfigs = (
+  client: KafkaClient,
+  plan: TopicPlan
+): Effect.Effect<UnfinishedTopic, ClientError> =>
+  Effect.map(limitsRecords(client, plan), (limits) => ({ ...plan, temporary: duringRestore(plan.configs, limits) }))
+
+/** An empty topic loses the same configs, whether it is closed or open. */
+export function prepareTopic(
+  client: KafkaClient,
+  plan: UnfinishedTopic,
+  progress: Progress
+): Effect.Effect<void, Failure> {
+  const { name, state, configs, temporary } = plan
+  if (temporary === undefined)
+    return closeTopic(client, plan, progress, (config) => config in duringRestore(configs, true))
+  return state === "absent"
+    ? Effect.asVoid(Admin.createTopic(client, newTopic(plan, temporary)))
+    : beginRestore(client, name, temporary)
+}
+
+export interface Filling {
+  /** Includes the topics that an earlier run has finished. */
+  readonly plans: ReadonlyArray<TopicPlan>
+  readonly unfinished: ReadonlyArray<UnfinishedTopic>
+  readonly groups: PlannedGroups
+  readonly canOffload: boolean
+  readonly progress: Progress
+}
+
+const writeTopic = Effect.fnUntraced(function* (
+  client: KafkaClient,
+  plan: UnfinishedTopic,
+  { progress, canOffload }: Filling
+): Effect.fn.Return<void, Failure> {
+  const { name: topic, source, restored } = plan
+  const { topicId } = yield* client.atAny(() => client.placement(topic, true))
+  const bytesMax = Number(plan.configs["max.message.bytes"] ?? Number.POSITIVE_INFINITY)
+  const isPaced = canOffload && hasTier(plan.configs) && (yield* isChronik(client))
+  const pace = isPaced ? makePace(client, { topic, topicId }, progress.warn) : UNPACED
+  const target = { topic, topicId, ...(!isOpen(plan) && { source }) }
+  yield* Effect.forEach(
+    plan.partitions,
+    (saved, partition) =>
+      writePartition(client, { ...target, partition }, saved, restored[partition]!, progress, bytesMax, pace),
+    { concurrency: CONCURRENCY, discard: true }
+  )
+})
+
+/** After any other error, each further topic might only wait for its own timeout. */
+const concernsOneTopic = (error: Failure): boolean =>
+  !(error instanceof ClientError) || (error.kind === "broker" && !error.retriable)
+
+/** Returns the topics for which `work` has succeeded, and the first error. Dead letters need their redrive log's marks. */
+const tryEach = Effect.fnUntraced(function* (
+  plans: ReadonlyArray<UnfinishedTopic>,
+  work: (plan: UnfinishedTopic) => Effect.Effect<void, Failure>
+): Effect.fn.Return<{ readonly done: ReadonlyArray<UnfinishedTopic>; readonly error: Failure | undefined }> {
+  const done: Array<UnfinishedTopic> = []
+  let error: Failure | undefined
+  for (const plan of plans) {
+    const result = yield* Effect.result(work(plan))
+    if (Result.isSuccess(result)) done.push(plan)
+    else error ??= result.failure
+    if (Result.isFailure(result) && (isRedriveLog(plan) || !concernsOneTopic(result.failure))) break
+  }
+  return { done, error }
+})
+
+const removeMarks = Effect.fnUntraced(function* (
+  client: KafkaClient,
+  plans: ReadonlyArray<UnfinishedTopic>
+): Effect.fn.Return<void, Failure> {
+  const { error } = yield* tryEach(plans.filter(isOpen), (one) =>
+    finishRestore(client, one.name, one.configs, one.temporary!)
+  )
+  yield* setImportSources(
+    client,
+    plans.filter((plan) => !isOpen(plan)).map(({ name }) => [name, undefined])
+  )
+  if (error !== undefined) return yield* error
+})
+
+/** A redrive log can get its translated marks only once it is open. */
+export const finishTopics = Effect.fnUntraced(function* (
+  client: KafkaClient,
+  complete: ReadonlyArray<UnfinishedTopic>,
+  { plans, groups, progress }: Filling
+): Effect.fn.Return<void, Failure> {
+  // A consumer that has started too early has reset its offset in an open topic. In a closed topic, it waits.
+  if (complete.some(isOpen)) yield* groups.commit
+  yield* removeMarks(client, complete.filter(isRedriveLog))
+  yield* restoreMarks(client, new Map(plans.map((plan) => [plan.name, plan])), progress)
+  yield* removeMarks(
+    client,
+    complete.filter((plan) => !isRedriveLog(plan))
+  )
+})
+
+/** Writes all records. If that fails, it finishes the complete topics, unless they would lack a redrive log. */
+export const writeTopics = Effect.fnUntraced(function* (
+  client: KafkaClient,
+  filling: Filling
+): Effect.fn.Return<void, Failure> {
+  const { unfinished } = filling
+  yield* beginImports(
+    client,
+    unfinished.filter((plan) => !isOpen(plan))
+  )
+  const logs = unfinished.filter(isRedriveLog)
+  const ordered = [...logs, ...unfinished.filter((plan) => !isRedriveLog(plan))]
+  const { done, error } = yield* tryEach(ordered, (plan) => writeTopic(client, plan, filling))
+  if (error === undefined) return
+  if (done.length > logs.length)
+    yield* Effect.catch(finishTopics(client, done, filling), ({ message: detail }) =>
+      Effect.sync(() => warnOf(filling.progress, { _tag: "complete-topics-unfinished", detail }))
+    )
+  return yield* error
+})
