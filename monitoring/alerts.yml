@@ -655,3 +655,12 @@ groups:
         annotations:
           summary: Cluster {{ $labels.cluster }} has the condition user-import-failing
           description: The node cannot import a user file from its data directory, so that user cannot log in. Delete the file, and run "chronik-effect user add --data-dir" again. If the message names the folder, let the node's user read it, and restart the node.
+      - alert: ChronikCondition
+        expr: max by (cluster) (chronik_conditions{code="writes-wait-for-flush"} * on (job, instance) group_left (cluster) chronik_node_info) > 0
+        for: 15m
+        labels:
+          severity: warning
+          code: writes-wait-for-flush
+        annotations:
+          summary: Cluster {{ $labels.cluster }} has the condition writes-wait-for-flush
+          description: The write-ahead log is full, and the node is slow to move one topic's records to their files. Writes to all topics wait, and can time out. If the topic has many small segments, raise its segment.ms or segment.bytes, or delete it. Otherwise, use a faster disk, or limit the producers with a quota. The writes continue when the flush ends.

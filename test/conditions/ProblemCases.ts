@@ -45,13 +45,23 @@ const shortage =
   }
 
 /** A disk whose fsyncs can be kept from completing. */
-class StallingDisk {
+export class StallingDisk {
+  readonly #files: RegExp
   #held: Array<() => void> | undefined = undefined
+
+  constructor(files = /./) {
+    this.#files = files
+  }
+
+  get isStalled(): boolean {
+    return this.#held !== undefined
+  }
 
   readonly wrap = (real: Disk["Service"]): Disk["Service"] => ({
     ...real,
     open: (path, mode) => {
       const file = real.open(path, mode)
+      if (!this.#files.test(path)) return file
       const datasync = file.datasync.bind(file)
       return Object.assign(file, {
         datasync: (done: Parameters<typeof datasync>[0]) =>

@@ -3,9 +3,12 @@ import { cpSync, existsSync, globSync, writeFileSync } from "node:fs"
 import { join } from "node:path"
 import type { StorageReason } from "@chronik-effect/core/conditions/StorageConditions.ts"
 import { type Disk, DiskError } from "@chronik-effect/server/io/disk/Disk.ts"
+import { Wal } from "@chronik-effect/server/storage/wal/Wal.ts"
+import { Context } from "effect"
 import { expect, vi } from "vitest"
 import { commandLine } from "../../packages/cli/test/commands/CommandLine.ts"
 import type { Cases } from "./Cases.ts"
+import { StallingDisk } from "./ProblemCases.ts"
 import type { Site } from "./Site.ts"
 
 const TOPIC = "orders"
@@ -107,6 +110,28 @@ export const STORAGE_CASES: Cases<StorageReason> = {
     return {
       reason: { topic: TOPIC, group: "workers", areOffsetsKnown: true, bytes: expect.closeTo(1_000, -3) },
       remedy: () => site.run("consume", TOPIC, "--group", "workers", "--share", "--count", "1")
+    }
+  },
+  "writes-wait-for-flush": async (site) => {
+    const disk = new StallingDisk(TOPIC_FILE)
+    const platform = { wal: { chunkBytes: 2 ** 20, segmentChunks: 2 }, directBytesMin: Number.POSITIVE_INFINITY }
+    const { admin, services } = await site.start({ disk: disk.wrap, platform })
+    await admin.createTopic({ topic: TOPIC })
+    disk.stall()
+    site.beforeStop.defer(disk.resume)
+    // The last write waits. Whether it times out depends on how long the checks take.
+    const writing = Promise.allSettled([
+      (async () => {
+        while (disk.isStalled) await write(site, LARGE)
+      })()
+    ])
+    await expect.poll(Context.get(services, Wal).producersWait).toBe(true)
+    return {
+      reason: { topic: TOPIC },
+      remedy: () => {
+        disk.resume()
+        return writing
+      }
     }
   },
   "flush-paused": async (site) => {

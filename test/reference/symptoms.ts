@@ -52,6 +52,7 @@ export const SYMPTOMS: ReadonlyArray<Symptom> = [
       leaderless: LOST,
       "few-replicas": "[The number of replicas](operations.md#the-number-of-replicas)",
       "disk-stalled": DISK,
+      "writes-wait-for-flush": "[Flushing](internals/data-path.md#flushing)",
       "out-of-descriptors": SIZING,
       "limit-nearly-full": "[Limits that fill up over time](reference/limits.md#limits-that-fill-up-over-time)",
       "former-directory-needed": "[A wrong data directory](failures.md#a-wrong-data-directory)",

@@ -11,6 +11,7 @@ export type StorageReason =
   | ClockReason
   | HeldReason
   | { readonly _tag: "flush-paused"; readonly cause: string }
+  | { readonly _tag: "writes-wait-for-flush"; readonly topic: string }
   | {
       readonly _tag: "compaction-failed"
       readonly topic: string
@@ -35,6 +36,16 @@ export const STORAGE_CONDITIONS: Rows<StorageReason> = {
     sentence: ({ cause }) =>
       `Flushing to segment files is paused: ${cause} Records stay in the write-ahead log and are served from there. Correct that error before the log is full.`,
     effectOf: ["disk-full", "out-of-descriptors"]
+  },
+  "writes-wait-for-flush": {
+    severity: "warning",
+    summary:
+      "The write-ahead log is full, and the node is slow to move one topic's records to their files. Writes to all topics wait, and can time out.",
+    remedy:
+      "If the topic has many small segments, raise its segment.ms or segment.bytes, or delete it. Otherwise, use a faster disk, or limit the producers with a quota. The writes continue when the flush ends.",
+    sentence: ({ topic }) =>
+      `Writes to all topics wait for the write-ahead log, because the flush of topic ${topic} is slow. If that topic has many small segments, raise its segment.ms or segment.bytes. Otherwise, the disk is too slow for the load.`,
+    effectOf: ["disk-stalled"]
   },
   "compaction-failed": {
     severity: "warning",

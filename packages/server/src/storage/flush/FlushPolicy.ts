@@ -7,6 +7,7 @@
  * segments, on the number of batches (each costs memory, and time in crash recovery), and on the size relative to free
  * disk space.
  */
+import type { LogSegment } from "@chronik-effect/core/log/SegmentRolls.ts"
 import { Effect } from "effect"
 import type { Disk } from "../../io/disk/Disk.ts"
 import type { Wal, WalSegment } from "../wal/Wal.ts"
@@ -28,6 +29,11 @@ const LIGHT_SHARE = 1 / 10
 const BATCHES_MAX = 50_000
 /** The free disk space required per unflushed byte. The data exists twice while it is being copied. */
 const FREE_SPACE_FACTOR = 4
+
+/** A partition with less than this in the WAL is relocated instead of flushed. */
+export const RELOCATED_BYTES_MAX = 64 * 1024
+/** An ordinary flush can end one small file and start another. */
+const SMALL_FILES_MAX = 4
 
 export class FlushPolicy {
   readonly #wal: Wal["Service"]
@@ -73,6 +79,19 @@ export class FlushPolicy {
     return waiting.length > 1 && this.#staysQuiet() && !this.#wal.full() && this.#fits(waiting.length)
       ? waiting.at(-1)!
       : oldest
+  }
+
+  /**
+   * Returns whether a log's segments below `endOffset` should stay in the WAL for now. Each file costs a sync however small
+   * it is, so a flusher that is behind has no time for many small ones.
+   */
+  putsOff(segments: ReadonlyArray<LogSegment>, endOffset: number): boolean {
+    if (segments.length <= SMALL_FILES_MAX) return false
+    if (this.#unflushedSegments.length <= this.#wal.deferredSegmentsMax + 1) return false
+    // The first segment may continue a large file.
+    const due = segments.slice(1).filter(({ baseOffset }) => baseOffset < endOffset)
+    const bytes = due.reduce((sum, segment) => sum + segment.bytes, 0)
+    return due.length >= SMALL_FILES_MAX && bytes < due.length * RELOCATED_BYTES_MAX
   }
 
   /**

@@ -5,7 +5,8 @@
  * A partition's *portion* is its unflushed data up to the end of that WAL segment. A portion of 64 KiB or more is
  * appended to the partition's files. A smaller portion is *relocated*: its batches are written again at the head
  * of the WAL. Thousands of quiet partitions therefore do not create thousands of tiny files. At most an eighth of a
- * segment is relocated; beyond that, the largest portions go to files.
+ * segment is relocated; beyond that, the largest portions go to files. While the flusher is behind, another half of a
+ * segment is relocated for the logs that would create many small files, so that those do not stop the writes to others.
  *
  * A segment is released only when the manifest lists no batch in it, the edits that say so are proven, a checkpoint is
  * past it, and the WAL's other users (dependents, such as the metadata log) have moved their records out of it.
@@ -16,8 +17,10 @@
 import { assert } from "@chronik-effect/core/base/Assert.ts"
 import { conditionOf } from "@chronik-effect/core/conditions/Conditions.ts"
 import type { StorageReason } from "@chronik-effect/core/conditions/StorageConditions.ts"
+import type { SegmentRolls } from "@chronik-effect/core/log/SegmentRolls.ts"
 import type { ReasonOf } from "@chronik-effect/core/model/Reason.ts"
-import { Context, Deferred, Effect, Exit, Layer, Queue, Semaphore } from "effect"
+import { monotonicMsOf } from "@chronik-effect/platform/runtime/MonotonicTime.ts"
+import { Clock, Context, Deferred, Effect, Exit, Layer, Queue, Semaphore } from "effect"
 import { type SupervisedOptions, supervise, withBackoff } from "../../actor/Supervisor.ts"
 import type { DiskError } from "../../io/disk/Disk.ts"
 import { asIdle } from "../../observe/Fibers.ts"
@@ -32,14 +35,17 @@ import { BackgroundPace, startStep } from "../wal/BackgroundPace.ts"
 import { Wal, WalFailed } from "../wal/Wal.ts"
 import { SLICE_BYTES } from "../wal/WalFile.ts"
 import { eraseDeleted, eraser } from "./Eraser.ts"
-import { FlushPolicy } from "./FlushPolicy.ts"
+import { FlushPolicy, RELOCATED_BYTES_MAX } from "./FlushPolicy.ts"
+import { FlushWatch } from "./FlushWatch.ts"
 import { type FlushOptions, flushBelow, type Portion, portionOf, relocateSome, YIELD_BYTES } from "./Portions.ts"
 import { Unflushed } from "./Unflushed.ts"
 
-/** A partition with less than this in the WAL is relocated instead of flushed. */
-const RELOCATED_BYTES_MAX = 64 * 1024
 /** The share of a segment that relocated records may fill. */
 const RELOCATED_SHARE = 1 / 8
+/** The share of a segment for the records that `FlushPolicy` puts off. The rest of the segment is still freed. */
+const PUT_OFF_SHARE = 1 / 2
+/** Those records go to files after all if the WAL has no space for them within this time. Only the flusher can free more. */
+const PUT_OFF_WAIT = "10 seconds"
 /**
  * How much backlog (`PendingWork.backlogs`) to copy at a time, as a share of a WAL segment. The flusher then returns to
  * sealed segments, for which producers may be waiting.
@@ -83,8 +89,8 @@ export class Flusher extends Context.Service<
     readonly start: () => void
     /**
      * Flushes one partition's committed data now, however small, including data in the open WAL segment. It flushes up
-     * to `endOffset`; without one, it flushes everything and rolls the log. Completes after the attempt. Requires
-     * `start`.
+     * to `endOffset`; without one, it flushes everything and rolls the log. Completes after the attempt, which ends
+     * early if the policy puts the rest off. Requires `start`.
      */
     readonly flushNow: (store: PartitionStore, endOffset?: number) => Effect.Effect<void>
     /** Completes when every segment that is sealed now has been released. Requires `start`. */
@@ -105,6 +111,7 @@ interface FlusherParts {
   readonly stats: FlusherStats
   readonly policy: FlushPolicy
   readonly unflushed: Unflushed
+  readonly watch: FlushWatch
   readonly dependents: Map<string, (segment: SealedSegment) => Effect.Effect<void, FlushError>>
   readonly requests: Array<FlushRequest>
   /** The callers that are waiting for all sealed segments to be flushed. */
@@ -135,6 +142,9 @@ const make = Effect.gen(function* () {
   const wal = yield* Wal
   const stores = yield* PartitionStores
   const { context } = stores
+  const clock = yield* Clock.Clock
+  const run = Effect.runForkWith(yield* Effect.context<never>())
+  const warn = (message: string): void => void run(Effect.logWarning(message))
   const parts: FlusherParts = {
     wal,
     stores,
@@ -142,12 +152,13 @@ const make = Effect.gen(function* () {
     stats: { segments: 0, flushedBytes: 0, relocatedBytes: 0, relocatedBatches: 0 },
     policy: new FlushPolicy(wal, context.disk, context.dataDirectory),
     unflushed: new Unflushed(wal.segmentBytes),
+    watch: new FlushWatch(() => monotonicMsOf(clock), wal.producersWait, warn),
     dependents: new Map(),
     requests: [],
     waiters: [],
     pause: { reason: undefined }
   }
-  yield* deriveConditions(() => (parts.pause.reason === undefined ? [] : [parts.pause.reason]))
+  yield* deriveConditions(() => (parts.pause.reason === undefined ? parts.watch.conditions() : [parts.pause.reason]))
   let isStarted = false
   const woken = Queue.take(context.pending.flusherWakeUps)
   const wake = () => void Queue.offerUnsafe(context.pending.flusherWakeUps, undefined)
@@ -196,6 +207,7 @@ const flushAll = Effect.fnUntraced(function* (flusher: FlusherParts) {
     requests.length + waiters.length > 0 || wal.isUnderPressure() || wal.full() || wal.segmentBytes <= SLICE_BYTES
   const parts: Parts = { ...flusher, pace: new BackgroundPace(wal.budget, "flush", { isUrgent }) }
   while (true) {
+    parts.watch.restart()
     for (let request = requests.shift(); request !== undefined; request = requests.shift()) {
       yield* flushRequested(parts, request)
     }
@@ -244,11 +256,15 @@ const flushSegment = Effect.fnUntraced(function* (parts: Parts, segment: SealedS
   yield* Effect.annotateCurrentSpan({ "chronik.bytes": bytes, "chronik.partitions": files.length })
   let bytesDone = 0
   wal.reportFlushProgress(0)
-  yield* flushPortions(parts, segment, files, (copied) => {
-    bytesDone += copied
+  const copied = (more: number): void => {
+    bytesDone += more
     wal.reportFlushProgress(bytesDone / bytes)
-  })
-  yield* relocatePortions(parts, segment)
+  }
+  const putOff = { bytes: 0, bytesMax: wal.segmentBytes * PUT_OFF_SHARE }
+  yield* flushPortions(parts, segment, files, { copied, putOff })
+  yield* putOff.bytes === 0
+    ? relocatePortions(parts, segment)
+    : Effect.timeoutOption(relocatePortions(parts, segment, true), PUT_OFF_WAIT)
   // Flush the portions that found no space in the WAL. Those whose files then fail wait for that space.
   yield* flushPortions(parts, segment, portionsOf(parts, segment))
   yield* relocatePortions(parts, segment)
@@ -280,12 +296,18 @@ const planFiles = ({ wal }: Parts, portions: Array<Portion>): ReadonlyArray<Port
     })
 }
 
+/** The bytes of one segment that are relocated because `FlushPolicy` has put off their flush. */
+interface PutOff {
+  bytes: number
+  readonly bytesMax: number
+}
+
 /** Flushes several logs at once, so that one is written while another waits for its sync. */
 const flushPortions = (
-  { wal, stores, stats, unflushed, policy, pace }: Parts,
+  { wal, stores, stats, unflushed, policy, pace, watch }: Parts,
   segment: SealedSegment,
   portions: ReadonlyArray<Portion>,
-  copied?: (bytes: number) => void
+  { copied, putOff = { bytes: 0, bytesMax: 0 } }: Pick<FlushOptions, "copied"> & { readonly putOff?: PutOff } = {}
 ) => {
   // Without turns, the logs copy together and then sync together, so the disk and the event loop wait for each other.
   const turn = wal.isUnderPressure() ? undefined : Semaphore.makeUnsafe(1)
@@ -293,11 +315,16 @@ const flushPortions = (
     portions.flatMap(({ logId }) => stores.find(logId) ?? []),
     (store) => {
       const newest = policy.newestDue(segment)
-      const flush = flushBelow(store, () => portionOf(store.logId, store.index, newest)?.endOffset ?? 0, {
-        copied,
-        turn,
-        pace
-      })
+      const endOffsetOf = ({ segments }: SegmentRolls): number => {
+        watch.check()
+        const endOffset = portionOf(store.logId, store.index, newest)?.endOffset ?? 0
+        if (!policy.putsOff(segments, endOffset)) return endOffset
+        const left = portionOf(store.logId, store.index, segment)
+        if (left !== undefined && putOff.bytes + left.ownBytes > putOff.bytesMax) return left.endOffset
+        putOff.bytes += left?.ownBytes ?? 0
+        return 0
+      }
+      const flush = watch.during(store, flushBelow(store, endOffsetOf, { copied, turn, pace }))
       const counted = Effect.map(flush, (bytes) => {
         stats.flushedBytes += bytes
         if (bytes > 0) unflushed.markFlushed(store)
@@ -309,7 +336,7 @@ const flushPortions = (
 }
 
 /** Relocates what is left in the segment, as far as the WAL has space. */
-const relocatePortions = Effect.fnUntraced(function* (parts: Parts, segment: SealedSegment) {
+const relocatePortions = Effect.fnUntraced(function* (parts: Parts, segment: SealedSegment, waitsForAll = false) {
   const { wal, stats, stores, context, unflushed } = parts
   let yieldedAt = stats.relocatedBytes
   let endStep = startStep()
@@ -325,7 +352,7 @@ const relocatePortions = Effect.fnUntraced(function* (parts: Parts, segment: Sea
     for (let result = "more"; result === "more"; ) {
       result = yield* attempt(() => relocateSome(logId, log, segment.endAddress, moved))
       // Wait for space if the log's files cannot take the batches. If the WAL is full, the next round retries.
-      const waits = result === "noSpace" && (store === undefined || unflushed.has(store)) && !wal.full()
+      const waits = result === "noSpace" && (waitsForAll || store === undefined || unflushed.has(store)) && !wal.full()
       if (waits) result = yield* Effect.as(wal.awaitSpace, "more")
       if (stats.relocatedBytes - yieldedAt < YIELD_BYTES) continue
       yieldedAt = stats.relocatedBytes
@@ -337,17 +364,21 @@ const relocatePortions = Effect.fnUntraced(function* (parts: Parts, segment: Sea
 })
 
 /** Flushes a log's committed batches, in any WAL segment. Their WAL copies stay until those segments are recycled. */
-const flushCommitted = ({ stats }: Parts, store: PartitionStore, endOffset: number, options?: FlushOptions) =>
-  withPartitionSpan(
-    "partition flush",
-    store,
-    Effect.map(
-      flushBelow(store, () => Math.min(store.listener.highWatermark(), endOffset), options),
-      (bytes) => {
-        stats.flushedBytes += bytes
-      }
-    )
-  )
+const flushCommitted = (
+  { stats, policy, watch }: Parts,
+  store: PartitionStore,
+  endOffset: number,
+  options?: FlushOptions
+) => {
+  const endOffsetOf = ({ segments }: SegmentRolls): number => {
+    watch.check()
+    return policy.putsOff(segments, endOffset) ? 0 : Math.min(store.listener.highWatermark(), endOffset)
+  }
+  const counted = Effect.map(watch.during(store, flushBelow(store, endOffsetOf, options)), (bytes) => {
+    stats.flushedBytes += bytes
+  })
+  return withPartitionSpan("partition flush", store, counted)
+}
 
 const flushRequested = (parts: Parts, { store, endOffset, done }: FlushRequest) =>
   parts.wal.awaitDurable.pipe(

@@ -4,6 +4,7 @@
  */
 import { assert } from "@chronik-effect/core/base/Assert.ts"
 import type { ReadonlyLogIndex } from "@chronik-effect/core/log/LogIndex.ts"
+import type { SegmentRolls } from "@chronik-effect/core/log/SegmentRolls.ts"
 import { Effect, type Semaphore } from "effect"
 import type { DiskError } from "../../io/disk/Disk.ts"
 import type { PartitionStore } from "../log/PartitionStore.ts"
@@ -71,12 +72,12 @@ export interface FlushOptions {
 }
 
 /**
- * Flushes the batches that end at or below `endOffset()` to the log's files, and returns their size. If the log changes
+ * Flushes the batches that end at or below `endOffset`, which it asks before each step, and returns their size. If the log changes
  * meanwhile, the flush starts again at full speed, because regular deletions could keep a gentle one from ever ending.
  */
 export const flushBelow = Effect.fnUntraced(function* (
   store: PartitionStore,
-  endOffset: () => number,
+  endOffset: (rolls: SegmentRolls) => number,
   options: FlushOptions = {}
 ): Effect.fn.Return<number, DiskError | StorageError> {
   const { buffers, pending } = store.context
@@ -100,7 +101,7 @@ export const flushBelow = Effect.fnUntraced(function* (
 /** Writes, syncs and offers the batches of up to `FILES_AT_ONCE` files. Returns undefined if the log changed meanwhile. */
 const flushOnce = Effect.fnUntraced(function* (
   store: PartitionStore,
-  endOffset: () => number,
+  endOffset: (rolls: SegmentRolls) => number,
   input: Uint8Array,
   output: Uint8Array,
   { copied, turn, pace }: FlushOptions
@@ -114,7 +115,7 @@ const flushOnce = Effect.fnUntraced(function* (
     store.manifest.generation !== generation ||
     index.firstOffset !== unflushedOffset ||
     (last?.isRemoved === true && !last.entry.isClosed)
-  const wanted = Math.min(index.indexOf(endOffset()), index.indexOf(rolls.endOffset))
+  const wanted = Math.min(index.indexOf(endOffset(rolls)), index.indexOf(rolls.endOffset))
   const count = Math.min(wanted, index.indexOf(rolls.segments[FILES_AT_ONCE]?.baseOffset ?? rolls.endOffset))
   if (count === 0) return { bytes: 0, isDone: true }
   const { indexIntervalBytes } = store.identity.settings()

@@ -269,6 +269,8 @@ export class Wal extends Context.Service<
      * should then let others go first, and check again after `progress`.
      */
     readonly isUnderPressure: () => boolean
+    /** Whether the latest batch of a producer gets no space until the flusher frees some. */
+    readonly producersWait: () => boolean
     /** Completes when another block is durable, or a segment has been created or freed. */
     readonly progress: Effect.Effect<void, WalFailed>
     /** Returns the end of all reserved records. */

@@ -112,6 +112,8 @@ export class WalAppender {
   #stopped = false
   /** Whether the next block goes into the next segment, regardless of the space left in this one. */
   #isEnding = false
+  /** The end of the latest block that a producer has tried to open. */
+  #wantedEnd = 0
   /** Set while space is withheld. */
   #onWithheld: (() => void) | undefined = undefined
 
@@ -158,6 +160,11 @@ export class WalAppender {
       this.pendingBytes > this.#options.pendingBytesMax * PRESSURE_SHARE ||
       this.#maintainer.isUnderPressure
     )
+  }
+
+  /** See `Wal.producersWait`. */
+  get producersWait(): boolean {
+    return this.#wantedEnd > this.#maintainer.producerEnd
   }
 
   get rejected(): boolean {
@@ -260,7 +267,8 @@ export class WalAppender {
       if (isFromProducer) this.#onWithheld()
       return this.#rejectForSegment(kind)
     }
-    if (isFromProducer && start + size + this.#lastTiersBytes > this.#maintainer.producerEnd) return this.#reject()
+    if (isFromProducer) this.#wantedEnd = start + size + this.#lastTiersBytes
+    if (isFromProducer && this.producersWait) return this.#reject()
     const { head, spare } = this.#segments
     const { segmentBytes } = this.#options
     // If the head segment cannot grow on a full disk, move on to a complete spare. Recycled segments may occupy exactly

@@ -205,6 +205,7 @@ function serviceOf(parts: Parts): Wal["Service"] {
     },
     awaitSpace: committer.awaitSpace,
     isUnderPressure: () => appender.isUnderPressure,
+    producersWait: () => appender.producersWait,
     progress: committer.progress,
     endAddress: () => appender.end,
     durableAddress: () => appender.durableAddress,
