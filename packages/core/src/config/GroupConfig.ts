@@ -32,6 +32,9 @@ const group = (
 
 export const DEAD_LETTER_TOPIC = "errors.deadletterqueue.topic.name"
 
+export const RECORD_WAIT = "max.record.wait.ms"
+export const RECORD_WAIT_MS = 900_000
+
 const SHARE: ReadonlyArray<ConfigDefinition> = [
   ...BOUNDED_SHARE_SETTINGS.map(({ key, documentation, origin, value: [fallback, { min }] }) =>
     group(`share.${key}`, fallback, documentation, { ...origin, min: Number(min) })
@@ -85,6 +88,13 @@ const SHARE: ReadonlyArray<ConfigDefinition> = [
 /** All group config definitions, keyed and sorted by name. */
 export const GROUP_CONFIGS: ReadonlyMap<string, ConfigDefinition> = definitionTable([
   ...SHARE,
+  define(
+    RECORD_WAIT,
+    "long",
+    RECORD_WAIT_MS,
+    "How long records may wait without a commit of this group, before doctor and the alerts report it. Raise it for a job that runs only now and then.",
+    { ...CLUSTER_WIDE, firstFormat: 20, isInKafka: false, min: 10_000 }
+  ),
   group("consumer.heartbeat.interval.ms", 5000, "The heartbeat interval for members of this consumer group.", {
     ...KAFKA,
     min: 1
@@ -120,6 +130,12 @@ export const consumerGroupSettings = (
   sessionTimeoutMs: effectiveValue(overrides ?? NONE, broker, "consumer.session.timeout.ms"),
   assignmentIntervalMs: effectiveValue(overrides ?? NONE, broker, "consumer.assignment.interval.ms")
 })
+
+/** Returns undefined if the group has the default. */
+export const ownRecordWaitMs = (overrides: ReadonlyMap<string, string> | undefined): number | undefined => {
+  const own = overrides?.get(RECORD_WAIT)
+  return own === undefined ? undefined : integerOf(own)
+}
 
 /** Returns the broker key that bounds a group key, such as `group.share.min.session.timeout.ms`. */
 const boundOf = (name: string, bound: "min" | "max"): string => `group.${name.replace(".", `.${bound}.`)}`

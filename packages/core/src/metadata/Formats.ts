@@ -59,7 +59,9 @@ export const FORMATS: Formats = [
   { format: 18, archive: 3, commands: { RegisterNode: 2 } },
   // The topic config `retention.unfinished`, and whether a node was running during a jump of its clock.
   // The archive records what a timeline continues, and which topics were deleted.
-  { format: 19, archive: 4, commands: {} }
+  { format: 19, archive: 4, commands: {} },
+  // The group config `max.record.wait.ms`.
+  { format: 20, archive: 4, commands: {} }
 ]
 
 export const newestOf = (formats: Formats): Format => formats.at(-1)!

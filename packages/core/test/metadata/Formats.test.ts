@@ -23,7 +23,8 @@ it("never changes what a format allows, so anything new needs a row of its own",
     "16: archive 3, snapshot 6, commands 2745614147",
     "17: archive 3, snapshot 6, commands 2745614147",
     "18: archive 3, snapshot 7, commands 1625569493",
-    "19: archive 4, snapshot 7, commands 2745614147"
+    "19: archive 4, snapshot 7, commands 2745614147",
+    "20: archive 4, snapshot 7, commands 2745614147"
   ])
   expect(FORMATS.map(({ format }) => format)).toEqual(FORMATS.map((_, i) => FORMAT_BASE + i))
 })

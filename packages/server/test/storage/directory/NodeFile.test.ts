@@ -59,11 +59,11 @@ it.effect("a directory of another node, cluster or format, or with a broken file
     const put = (text: string) => writeWhole(disk, "/data", "node.json", new TextEncoder().encode(text))
     put(`{ "format": 1 }`)
     expect(yield* rejection(3)).toContain(
-      "it has format 1, but this version supports formats 2 to 19. Run the version that"
+      "it has format 1, but this version supports formats 2 to 20. Run the version that"
     )
-    put(`{ "format": 20, "anything": "else" }`)
+    put(`{ "format": 21, "anything": "else" }`)
     expect(yield* rejection(3)).toContain(
-      "it has format 20, but this version supports formats 2 to 19. A newer version wrote"
+      "it has format 21, but this version supports formats 2 to 20. A newer version wrote"
     )
     put(`{ "format": 2.5 }`)
     expect(yield* rejection(3)).toContain("fields are missing")
