@@ -134,6 +134,7 @@ groups:
           summary: 'Fibers of {{ or $labels.part "the node" }} on {{ $labels.instance }} keep failing and restarting'
           description: This is a bug. The node's log has the causes; please report them.
       # The next rules read the causes that "doctor" reports, with the same limits and remedies (GroupConditions.ts).
+      # A group's own max.record.wait.ms replaces the 900 s for which records may wait without a commit.
       - alert: ChronikGroupFallsBehind
         expr: max_over_time(chronik_group_condition_seconds{code="group-falls-behind"}[5m]) >= 900
         for: 15m
@@ -142,11 +143,13 @@ groups:
           summary: "{{ $labels.group }} is advancing in {{ $labels.topic }}, but is {{ $value | humanizeDuration }} behind and not catching up"
           description: If it does not catch up, add consumers or make them faster. Only a share group can use more consumers than partitions.
       - alert: ChronikGroupStuck
-        expr: chronik_group_condition_seconds{code="group-stuck"} >= 900
+        expr: >-
+          chronik_group_condition_seconds{code="group-stuck"} >=
+          (chronik_group_condition_limit_seconds{code="group-stuck"} or chronik_group_condition_seconds{code="group-stuck"} * 0 + 900)
         labels: { severity: warning, code: group-stuck }
         annotations:
           summary: "{{ $labels.group }} has not advanced in {{ $labels.topic }} for {{ $value | humanizeDuration }}"
-          description: 'Check the member''s log: it hangs, retries one record, or does not commit. Correct that, or restart it.'
+          description: 'The likely causes, in order: 1. The member is still working on a long batch, and commits only after it. Its log then shows progress. In KafkaJS, set autoCommitInterval. 2. It retries one record. Look for an error in its log. 3. Its handler waits for something, such as a database. Take a stack dump. If the group runs or commits only now and then, raise its config max.record.wait.ms.'
       - alert: ChronikGroupStuck
         expr: chronik_group_condition_seconds{code="group-blocked"} >= 300
         labels: { severity: warning, code: group-blocked }
@@ -154,31 +157,38 @@ groups:
           summary: "{{ $labels.group }} is blocked in {{ $labels.topic }} by a transaction that has been open for {{ $value | humanizeDuration }}"
           description: Let the producer finish, restart it with the same transactional ID, or wait for the timeout. If the transaction outlasts its timeout, run "chronik-effect transaction find-hanging". "chronik-effect group describe" names the transaction.
       - alert: ChronikGroupStuck
-        expr: chronik_group_condition_seconds{code="group-rebalancing"} >= 900
+        expr: >-
+          chronik_group_condition_seconds{code="group-rebalancing"} >=
+          (chronik_group_condition_limit_seconds{code="group-rebalancing"} or chronik_group_condition_seconds{code="group-rebalancing"} * 0 + 900)
         labels: { severity: warning, code: group-rebalancing }
         annotations:
           summary: "{{ $labels.group }} is rebalancing, and has not advanced in {{ $labels.topic }} for {{ $value | humanizeDuration }}"
-          description: Wait for the rebalance. If it lasts or repeats, look for a member that restarts, or that exceeds max.poll.interval.ms.
+          description: 'Wait for the rebalance. If it lasts or repeats, look for a member that restarts, or that exceeds max.poll.interval.ms. If the group runs or commits only now and then, raise its config max.record.wait.ms.'
       # The range bridges the restarts of a member that crashes on its first record.
       - alert: ChronikGroupStuck
-        expr: max_over_time(chronik_group_condition_seconds{code="group-not-committing"}[2m])
-        for: 15m
+        expr: >-
+          max_over_time(chronik_group_condition_seconds{code="group-not-committing"}[2m]) >=
+          (max_over_time(chronik_group_condition_limit_seconds{code="group-not-committing"}[2m]) or max_over_time(chronik_group_condition_seconds{code="group-not-committing"}[2m]) * 0 + 900)
         labels: { severity: warning, code: group-not-committing }
         annotations:
           summary: "{{ $labels.group }} has had records to read in {{ $labels.topic }} for {{ $value | humanizeDuration }}, but has never committed"
-          description: Check whether the member hangs on its first record, and make it commit its offsets.
+          description: 'The likely causes, in order: 1. The member is still working on its first batch. Its log then shows progress. 2. It never commits. Check its settings. 3. It retries its first record, or waits for something. Look for an error in its log. If the group runs or commits only now and then, raise its config max.record.wait.ms.'
       - alert: ChronikGroupStuck
-        expr: chronik_group_condition_seconds{code="group-without-member"} >= 90000
+        expr: >-
+          chronik_group_condition_seconds{code="group-without-member"} >=
+          (chronik_group_condition_limit_seconds{code="group-without-member"} or chronik_group_condition_seconds{code="group-without-member"} * 0 + 900)
         labels: { severity: warning, code: group-without-member }
         annotations:
           summary: "{{ $labels.group }} has no member in {{ $labels.topic }}, where records have been waiting for {{ $value | humanizeDuration }}"
-          description: Start a consumer. If the group no longer reads the topic, run "chronik-effect group delete-offsets" or "chronik-effect group delete".
+          description: 'The likely causes, in order: 1. The consumer has stopped. Check its process and its log, and start it. 2. It runs only now and then, or assigns its own partitions and commits rarely. Check whether its offsets move. 3. The group no longer reads the topic. Only then run "chronik-effect group delete-offsets" or "chronik-effect group delete". If the group runs or commits only now and then, raise its config max.record.wait.ms.'
       - alert: ChronikGroupGone
-        expr: max_over_time(chronik_group_condition_seconds{code="group-gone"}[2m]) >= 900
+        expr: >-
+          max_over_time(chronik_group_condition_seconds{code="group-gone"}[2m]) >=
+          (max_over_time(chronik_group_condition_limit_seconds{code="group-gone"}[2m]) or max_over_time(chronik_group_condition_seconds{code="group-gone"}[2m]) * 0 + 900)
         labels: { severity: warning, code: group-gone }
         annotations:
           summary: "{{ $labels.group }} has lost its last member in {{ $labels.topic }}, where records have been waiting for {{ $value | humanizeDuration }}"
-          description: Start a consumer. If the group no longer reads the topic, run "chronik-effect group delete-offsets" or "chronik-effect group delete". If the group has never committed, the alert ends after an hour.
+          description: 'The likely causes, in order: 1. The consumer has stopped. Check its process and its log, and start it. 2. It runs only now and then, or assigns its own partitions and commits rarely. Check whether its offsets move. 3. The group no longer reads the topic. Only then run "chronik-effect group delete-offsets" or "chronik-effect group delete". If the group has never committed, the alert ends after an hour. If the group runs or commits only now and then, raise its config max.record.wait.ms.'
       - alert: ChronikGroupLagUnknown
         expr: chronik_group_condition_seconds{code="group-lag-unknown"}
         for: 1h

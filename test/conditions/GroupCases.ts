@@ -2,7 +2,7 @@
 import { setGroupOffsets } from "@chronik-effect/client/admin/GroupAdmin.ts"
 import { makeKafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 import { GroupMember } from "@chronik-effect/client/consume/GroupMember.ts"
-import { type GroupReason, LAG_MIN, LIMITS_MS } from "@chronik-effect/core/conditions/GroupConditions.ts"
+import { defaultLimitMs, type GroupReason, LAG_MIN } from "@chronik-effect/core/conditions/GroupConditions.ts"
 import { Effect, Exit, Scope } from "effect"
 import { expect } from "vitest"
 import { REJECT, shareMember } from "../../packages/testkit/test/ShareWire.ts"
@@ -53,7 +53,7 @@ export async function join(site: Site, memberId = "first", waitsForPartitions = 
   }
 }
 
-const pass = (site: Site, code: keyof typeof LIMITS_MS): void => shiftClock(site, LIMITS_MS[code]! + 1_000)
+const pass = (site: Site, code: GroupReason["_tag"]): void => shiftClock(site, defaultLimitMs(code) + 1_000)
 
 /** Rejects the first record in a share group. */
 async function withRejected(site: Site, configs: Readonly<Record<string, string>>) {

@@ -1,7 +1,7 @@
 import { makeKafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 import { groupHealth } from "@chronik-effect/client/health/GroupHealth.ts"
 import { CONDITIONS, type ConditionCode } from "@chronik-effect/core/conditions/Conditions.ts"
-import { GROUP_CONDITIONS, LIMITS_MS } from "@chronik-effect/core/conditions/GroupConditions.ts"
+import { defaultLimitMs, GROUP_CONDITIONS } from "@chronik-effect/core/conditions/GroupConditions.ts"
 import { startCluster } from "@chronik-effect/testkit/index.ts"
 import { Effect } from "effect"
 import { Kafka, logLevel } from "kafkajs"
@@ -37,9 +37,9 @@ it("each alert of a group has its condition's limit and remedy", () => {
     expect(own.map(({ alert }) => alert)).toEqual(alerts)
     for (const { expr, for: wait, annotations } of own) {
       expect(annotations.description).toContain(remedy)
-      const limitMs = LIMITS_MS[code as keyof typeof LIMITS_MS]
-      const ruleMs = Number(/>= (\d+)$/.exec(expr)?.[1] ?? 60 * Number.parseInt(wait ?? "0", 10)) * 1_000
-      if (limitMs !== undefined) expect(ruleMs, code).toBe(limitMs)
+      const limitMs = defaultLimitMs(code)
+      const ruleMs = Number(/(?:>=|\* 0 \+) (\d+)\)?$/.exec(expr)?.[1] ?? 60 * Number.parseInt(wait ?? "0", 10)) * 1_000
+      if (limitMs > 0) expect(ruleMs, code).toBe(limitMs)
     }
   }
 })
@@ -75,7 +75,8 @@ it.each([1, 3])("a consumer that starts at the end is fine until it ignores a re
   shiftClock(site, HOUR_MS)
   await expect.poll(() => groupCodes(site)).toEqual([])
   expect(await admin.group({ group })).toMatchObject({
-    lag: 0,
+    lag: 3,
+    lagMin: 0,
     isLagPartial: true,
     lagMax: 3,
     diagnosis: { label: "no commit" }
@@ -144,7 +145,7 @@ it("a member that falls silent is gone after 15 minutes, in each protocol", asyn
   await Promise.all([consumer.disconnect(), hang.resolve()])
 })
 
-it("a nightly job raises nothing, neither while it is away nor when it returns", async () => {
+it("a nightly job that states its rhythm raises nothing, neither while it is away nor when it returns", async () => {
   await using site = new Site()
   const { admin } = await site.start({ config: LONG_SESSIONS })
   await admin.createTopic({ topic })
@@ -153,7 +154,13 @@ it("a nightly job raises nothing, neither while it is away nor when it returns",
   await job.leave()
   await admin.produce({ topic, records: [{ value: "v" }] })
   shiftClock(site, 23 * HOUR_MS)
+  expect(await groupCodes(site)).toEqual(["group-gone"])
+  const [, advised] = /"chronik-effect (config alter group [^"]+)"/.exec(await site.run("doctor"))!
+  await site.run(...advised!.split(" "))
   expect([await statesOf(site), await groupCodes(site)]).toEqual([["no-member"], []])
+  expect(await site.run("doctor")).toMatch(/^ok +Group billing.* after 1d1h\.$/m)
+  const { metrics } = await admin.metrics({ search: "chronik_group_condition_limit_seconds" })
+  expect(metrics[0]!.samples).toMatchObject([{ labels: { group, code: "group-gone" }, value: 90_000 }])
   await join(site)
   expect(await groupCodes(site)).toEqual([])
 })
@@ -164,4 +171,50 @@ it("a node that does not respond leaves its groups unchecked, although the other
   const health = Effect.flatMap(makeKafkaClient({ bootstrap: cluster.brokers[0]! }), groupHealth)
   const { conditions } = await Effect.runPromise(Effect.scoped(health))
   expect(conditions).toMatchObject([{ code: "groups-unchecked", node: 3 }])
+})
+
+it("doctor names or counts every group that has just stalled, and calls none of them ok", async () => {
+  await using site = new Site()
+  const { admin } = await site.start()
+  await admin.createTopic({ topic })
+  await admin.produce({ topic, records: [{ value: "v" }] })
+  for (const group of "abcdefg") await admin.resetGroup({ group, topics: [{ topic }], to: "earliest" })
+  shiftClock(site, 60_000)
+  const text = await site.run("doctor")
+  expect([text.match(/^note +Group /gm)?.length, /^note +2 more cases/m.test(text)]).toEqual([5, true])
+  const findings: Array<{ level: string }> = JSON.parse(await site.run("doctor", "--json"))
+  expect(findings.filter(({ level }) => level === "note")).toHaveLength(7)
+  expect(await site.run("group", "list")).toMatch(/^g +classic +Empty +- +1 +no member$/m)
+})
+
+it("without a commit, the lag is its upper bound in JSON, and unknown in tables", async () => {
+  await using site = new Site()
+  const { admin } = await site.start({ config: LONG_SESSIONS })
+  await admin.createTopic({ topic })
+  await admin.produce({ topic, records: [{ value: "v" }, { value: "v" }] })
+  await join(site)
+  const total = { lag: 2, lagMin: 0, lagMax: 2, isLagPartial: true }
+  const described = { ...total, positions: [{ lag: 2, lagMax: 2 }] }
+  expect(await admin.group({ group })).toMatchObject(described)
+  expect(JSON.parse(await site.run("group", "describe", group, "--json"))).toMatchObject(described)
+  expect((await admin.groups({ lag: true })).groups).toMatchObject([total])
+  expect(JSON.parse(await site.run("group", "list", "--json"))).toMatchObject([total])
+  expect(await site.run("group", "list")).toMatch(/ unknown +no commit$/m)
+})
+
+it("a skip of one record passes the markers and aborted records before it", async () => {
+  await using site = new Site()
+  const { admin, port } = await site.start()
+  using peer = await Peer.connect(port)
+  const [made, producer] = [await createTopic(peer, topic), new TransactionClient(peer, "teller", 2)]
+  await producer.initialize()
+  for (const isCommitted of [true, false, true, true]) {
+    await producer.send(made, "v")
+    await producer.end(isCommitted)
+  }
+  await admin.resetGroup({ group, topics: [{ topic }], to: { offset: 1 } })
+  const skip = async (count: string) =>
+    JSON.parse(await site.run("group", "reset", group, "--skip", count, "--json")).moves
+  await expect.poll(() => skip("9")).toMatchObject([{ from: 1, to: 7 }])
+  expect(await skip("1")).toMatchObject([{ from: 1, to: 5 }])
 })

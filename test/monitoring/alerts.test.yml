@@ -175,6 +175,11 @@ tests:
       - { series: 'chronik_group_condition_seconds{group="crash-loop",topic="t",code="group-not-committing"}', values: 10 stale 130 stale 250 stale 370 stale 490 stale 610 stale 730 stale 850 stale 970 stale 1090 stale 1210 }
       - { series: 'chronik_group_condition_seconds{group="slow-start",topic="t",code="group-not-committing"}', values: 10+60x4 stale }
       - { series: 'chronik_group_condition_seconds{group="nightly",topic="t",code="group-without-member"}', values: 82800+60x40 }
+      - { series: 'chronik_group_condition_limit_seconds{group="nightly",topic="t",code="group-without-member"}', values: 90000+0x40 }
+      - { series: 'chronik_group_condition_seconds{group="hourly",topic="t",code="group-gone"}', values: 600+60x40 }
+      - { series: 'chronik_group_condition_limit_seconds{group="hourly",topic="t",code="group-gone"}', values: 4000+0x40 }
+      - { series: 'chronik_group_condition_seconds{group="urgent",topic="t",code="group-stuck"}', values: 10+0x9 70+0x30 }
+      - { series: 'chronik_group_condition_limit_seconds{group="urgent",topic="t",code="group-stuck"}', values: 60+0x40 }
       - { series: 'chronik_group_condition_seconds{group="forgotten",topic="t",code="group-without-member"}', values: 90000+60x40 }
       - { series: 'chronik_group_condition_seconds{group="hung",topic="t",code="group-gone"}', values: 300+60x40 }
       - { series: 'chronik_group_condition_seconds{group="crashes-with-backoff",topic="t",code="group-gone"}', values: 10+60x4 stale 370+60x4 stale 730+60x4 stale 1090+60x4 }
@@ -192,6 +197,7 @@ tests:
         eval_time: 20m
         exp_samples:
           - { labels: '{alertname="ChronikGroupStuck",group="stuck"}', value: 1 }
+          - { labels: '{alertname="ChronikGroupStuck",group="urgent"}', value: 1 }
           - { labels: '{alertname="ChronikGroupStuck",group="blocked"}', value: 1 }
           - { labels: '{alertname="ChronikGroupStuck",group="rebalancing"}', value: 1 }
           - { labels: '{alertname="ChronikGroupStuck",group="crash-loop"}', value: 1 }

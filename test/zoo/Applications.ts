@@ -1,5 +1,5 @@
 /**
- * Ordinary applications with their clients' default settings, and two that hang.
+ * Ordinary applications with their clients' default settings, and three that fail.
  *
  * Each round of traffic carries a new mark. An application shows that it works by printing the mark when it reads it.
  */
@@ -16,8 +16,8 @@ import { eventually, untilSuccess } from "../support/Until.ts"
 import { type Clock, MINUTE_MS } from "./Clock.ts"
 import { command } from "./Sites.ts"
 
-/** The groups of the applications that hang. */
-export const SICK_GROUPS: ReadonlyArray<string> = ["hangs", "hangs-with-heartbeats"]
+/** The groups of the applications that hang or crash. */
+export const SICK_GROUPS: ReadonlyArray<string> = ["hangs", "hangs-with-heartbeats", "crashes"]
 
 const TOPICS = [
   // Both have old records. Only two partitions of `orders` get new ones, and none of `returns`.
@@ -45,6 +45,7 @@ export class Applications {
   readonly #children = new Map<string, ChildProcess>()
   #payer: ReturnType<Kafka["producer"]> | undefined
   #rounds = 0
+  #backlog = 3 * (HISTORY.records / 2)
 
   constructor(bootstrap: string, clock: Clock) {
     this.#bootstrap = bootstrap
@@ -84,7 +85,17 @@ export class Applications {
     ])
     await this.untilRead(await this.trade())
     await this.click()
+    await command(bootstrap, "config alter group nightly --set max.record.wait.ms=25h")
     await this.runBatchJob()
+    // It reads one partition after the other, so the last one waits for more than 15 minutes.
+    const consumer = this.#kafka.consumer({ groupId: "backlog" })
+    await consumer.subscribe({ topics: ["returns"], fromBeginning: true })
+    await consumer.run({ autoCommitInterval: 500, eachMessage: () => pause(3).then(() => void this.#backlog--) })
+  }
+
+  /** At night, the clock would outrun the consumer of the backlog. */
+  async finishBacklog(): Promise<void> {
+    await eventually("the end of the backlog", () => this.#backlog <= 0)
   }
 
   /** Writes a round of traffic, and returns its mark. */
@@ -137,9 +148,12 @@ export class Applications {
     await once(child, "exit")
   }
 
-  /** Starts two consumers that hang in their first record. Only one of them sends heartbeats from its handler. */
+  /** Starts two consumers that hang in their first record. Only one of them sends heartbeats from its handler. A third keeps crashing. */
   async fallSick(): Promise<void> {
     let hanging = 0
+    const crashing = this.#kafka.consumer({ groupId: "crashes", retry: { retries: 1 } })
+    await crashing.subscribe({ topics: ["orders"], fromBeginning: true })
+    await crashing.run({ eachMessage: async ({ message }) => assert(Number(message.offset) < 3, "a bad record") })
     await this.#consume("hangs", ["orders"], () => new Promise(() => hanging++))
     await this.#consume("hangs-with-heartbeats", ["orders"], async ({ heartbeat }) => {
       for (hanging++; ; await pause(1_000)) await heartbeat()

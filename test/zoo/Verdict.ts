@@ -45,7 +45,7 @@ export function raisedByDoctor({ stdout, stderr }: Ended, period: string): Reado
   assert(stdout !== "", `doctor has failed: ${stderr}`)
   const findings: ReadonlyArray<Finding> = JSON.parse(stdout)
   return findings
-    .filter(({ level }) => level !== "ok")
+    .filter(({ level }) => level === "warning" || level === "problem")
     .map(({ code, reason, text }) => ({
       name: code ?? reason._tag,
       period,

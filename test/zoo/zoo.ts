@@ -1,6 +1,6 @@
 /**
  * Checks that a healthy cluster raises no alert and no warning of `doctor`, except those that docs/monitoring.md explains.
- * Ordinary applications run for a day and a night. Then two consumers hang, and each must raise an alert.
+ * Ordinary applications run for a day and a night. Then two consumers hang, one keeps crashing, and each must raise an alert.
  *
  *   node test/zoo/zoo.ts cluster|standalone|dev [--checkout DIR]
  *
@@ -111,6 +111,7 @@ try {
   await site.maintain?.(pass)
   await pass("day", 5)
   await applications.closeConsole()
+  await applications.finishBacklog()
   await sleep(DAY_MINUTES - clock.minute)
   await applications.runBatchJob()
   await pass("morning", 10)

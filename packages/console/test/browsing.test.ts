@@ -194,7 +194,7 @@ async function qualifiesLag(): Promise<void> {
   await session.open("groups")
   await page.getByRole("row", { name: "shipping Stable classic no member 3 deleted ≥ 1" }).waitFor()
   await session.open("groups", "shipping")
-  await page.getByRole("heading", { name: "Lag: at least 1 record" }).waitFor()
+  await page.getByRole("heading", { name: "Lag: at least 1 offset" }).waitFor()
   await page.getByText(/^fresh-0: .* unknown, and at most 4 records/).waitFor()
   await page.getByText("removed up to 3 records").waitFor()
   await press("Remove offsets")

@@ -89,7 +89,7 @@ describe("the console", { tags: ["chromium"], timeout: 120_000 }, () => {
     await page.getByRole("button", { name: "Reset" }).click()
     const dialog = page.getByRole("dialog")
     await applyPlan({ page })
-    await page.getByRole("heading", { name: "Lag: 1 record" }).waitFor()
+    await page.getByRole("heading", { name: "Lag: up to 1 record" }).waitFor()
     await page.getByText(/^The oldest unread record is at least \d/).waitFor()
 
     await page.goto(`${urlOf(node)}#/topics/orders/partitions`)

@@ -53,7 +53,7 @@ it("finds the largest topic and lag beyond the first page, and names a missing n
   await sortBy("Lag")
   await firstRow(/^wide Empty classic no member ≥ 2$/)
   await open("wide")
-  await page.getByText("Lag: at least 2 records").waitFor()
+  await page.getByText("Lag: at least 2 offsets").waitFor()
   await page.getByText(/wide-\d: The state is unknown, because no leader/).waitFor()
   await open("Cluster")
   await page.getByText("These figures cover only 2 of 3 nodes. Node 3").waitFor()

@@ -290,7 +290,9 @@ describe("resetting a group", () => {
   test("a plan does not count deleted records as skipped", async () => {
     const change = await prepare("skipping", { committed: 2, start: 7, offset: 10 })
     const { effects } = await admin.plan({ call: "resetGroup", ...change })
-    expect(effects).toMatchObject([{ from: 2, to: 10, count: 3, text: expect.stringContaining("skip 3 records") }])
+    expect(effects).toMatchObject([
+      { from: 2, to: 10, count: 3, text: expect.stringContaining("skip up to 3 records") }
+    ])
   })
 })
 

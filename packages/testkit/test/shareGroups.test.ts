@@ -290,7 +290,7 @@ describe("the command line", () => {
     const worker = await member()
     await worker.acquire()
     await worker.acknowledge({ 3: ACCEPT })
-    expect(rowsOf((await cli("group list")).stdout)[1]).toEqual(["workers", "share", "Stable", "share"])
+    expect(rowsOf((await cli("group list")).stdout)[1]?.slice(0, 4)).toEqual(["workers", "share", "Stable", "share"])
     expect(rowsOf((await cli("group describe workers")).stdout).slice(0, 6)).toEqual([
       ["Group workers", "share", "Stable", "1 member", "assignor simple"],
       ["TOPIC", "PARTITION", "START", "END", "LAG", "MEMBERS", "LAG-TIME", "STATE"],

@@ -33,7 +33,7 @@ async function doctor(site: Site, ...flags: ReadonlyArray<string>): Promise<Read
   assert(stdout !== "", `doctor has failed: ${stderr}`)
   const findings: ReadonlyArray<Finding> = JSON.parse(stdout)
   assert.equal(code, findings.some(({ level }) => level === "problem") ? 1 : 0, `doctor has exited with ${code}`)
-  return findings.filter((one) => one.level !== "ok" && !OF_THE_HOST.includes(codeOf(one)))
+  return findings.filter((one) => one.level !== "ok" && one.level !== "note" && !OF_THE_HOST.includes(codeOf(one)))
 }
 
 async function checkAccess(site: Site): Promise<void> {

@@ -143,7 +143,7 @@ const PREVIEWS: ReadonlyArray<readonly [line: string, stdout: RegExp]> = [
   ["topic create orders --if-not-exists", SAME],
   ["topic create a --json", /"text":"Topic a will be created/],
   ["topic alter orders -p 2 --config retention.ms=1h", will("2 partitions")],
-  ["topic delete orders --yes", will("deleted with its 3 records")],
+  ["topic delete orders --yes", will("deleted with up to 3 records")],
   ["topic delete-records orders --all", will("3 records")],
   ["produce orders --file @/lines", will("3 records will be written to orders")],
   ["produce ordres --file @/lines", will("3 records will be written to ordres")],

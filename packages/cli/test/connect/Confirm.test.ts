@@ -309,7 +309,7 @@ describe.runIf(process.platform === "linux")("on a terminal", () => {
 
 it("a script gets the plan and the warning on stderr, and continues", async () => {
   await busyTopic("scripted")
-  const stderr = expect.stringMatching(/^Topic scripted will be deleted with its 1 record.*\nwarning: /)
+  const stderr = expect.stringMatching(/^Topic scripted will be deleted with up to 1 record.*\nwarning: /)
   expect(await run("topic delete scripted")).toEqual({ code: 0, stdout: "Topic scripted deleted.\n", stderr })
 })
 
@@ -388,7 +388,7 @@ describe("topic delete-records", () => {
   it("deletes by offset, by time and all", async () => {
     expect(await run("topic delete-records log -p 0 --before-offset 1")).toEqual({
       code: 0,
-      stderr: "1 record of log-0 below offset 1 will be deleted.\n",
+      stderr: "Up to 1 record of log-0 below offset 1 will be deleted.\n",
       stdout: "log-0 now starts at offset 1.\n"
     })
     const { stdout } = await run("topic delete-records log --before-time 2020-01-03T00:00:00Z --json")

@@ -63,12 +63,18 @@ export const transactionNamer = Effect.fnUntraced(function* (
   }
 })
 
+/** Without a commit, a coordinator repeats `lagMax` as `lag`, for older clients. */
+function positionIn(json: string): StatePosition {
+  const position: StatePosition = JSON.parse(json)
+  return position.lagMax === undefined ? position : { ...position, lag: undefined }
+}
+
 /** Returns undefined if the coordinator does not offer the call. */
 const askCoordinator = (client: KafkaClient, groupId: string) =>
   client.atCoordinator(groupId, (connection) =>
     Effect.flatMap(connection.requestIfOffered(DescribeGroupStatesApi, { groupId }), (response) =>
       response === undefined || response.errorCode === ErrorCode.NONE
-        ? Effect.succeed(response?.items.map(({ json }): StatePosition => JSON.parse(json)))
+        ? Effect.succeed(response?.items.map(({ json }) => positionIn(json)))
         : brokerError(response.errorCode, `Group ${groupId}`)
     )
   )
@@ -146,7 +152,10 @@ export const withStates = Effect.fnUntraced(function* <P extends LagPosition>(
     client,
     sorted.map(({ state }) => state)
   )
-  return sorted.map((one) => ({ ...one, diagnosis: diagnosisOf(name(known(one.state), one)) }))
+  return sorted.map((one) => ({
+    ...one,
+    diagnosis: diagnosisOf(name(known(one.state), one), { ...one, group: group.groupId })
+  }))
 })
 
 /** Returns the states in each group whose coordinator tells them in time. It does not name transactions. */
@@ -156,7 +165,10 @@ export const statesOfGroups = Effect.fnUntraced(function* (client: KafkaClient, 
     Effect.map(optional(askCoordinator(client, groupId)), (positions = []) =>
       found.set(
         groupId,
-        positions.map(({ state, ...position }) => ({ ...position, diagnosis: diagnosisOf(known(state)) }))
+        positions.map(({ state, ...position }) => ({
+          ...position,
+          diagnosis: diagnosisOf(known(state), { ...position, group: groupId })
+        }))
       )
     )
   yield* Effect.timeoutOption(Effect.forEach(groupIds, ask, { ...CONCURRENT, discard: true }), DETAILS_TIMEOUT_MS)

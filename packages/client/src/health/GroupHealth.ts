@@ -3,26 +3,32 @@ import { CONDITIONS, type Condition, conditionOf } from "@chronik-effect/core/co
 import {
   type Cause,
   isCondition,
+  limitOf,
   type StateReason,
   stateText
 } from "@chronik-effect/core/conditions/GroupConditions.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { byConcern } from "@chronik-effect/core/model/StateTexts.ts"
 import { DescribeGroupStatesApi } from "@chronik-effect/core/protocol/private/DescribeGroupStates.ts"
+import { ageText } from "@chronik-effect/core/text/Units.ts"
 import * as Effect from "effect/Effect"
 import { transactionNamer } from "../admin/GroupStates.ts"
 import { brokerError, type ClientError, errorFor } from "../connection/ClientError.ts"
 import type { BrokerAddress } from "../connection/ClientOptions.ts"
 import type { KafkaClient } from "../connection/KafkaClient.ts"
 
-const NOTES_MAX = 5
 const TIMEOUT_MS = 10_000
 const NO_HISTORY = 'Apache Kafka and older releases do not report on their groups. Use "chronik-effect group describe".'
 
 export interface GroupHealth {
   readonly conditions: ReadonlyArray<Condition>
-  /** The worst of the states that have not lasted long enough to be conditions. */
-  readonly notes: ReadonlyArray<{ readonly reason: StateReason; readonly message: string }>
+  /** The states that have not lasted long enough to be conditions, the worst first. */
+  readonly notes: ReadonlyArray<{
+    readonly reason: StateReason
+    readonly message: string
+    /** Whether the group is away for no longer than its own config allows. */
+    readonly isExpected: boolean
+  }>
 }
 
 const unchecked = (cause: string, node?: number): Condition => conditionOf({ _tag: "groups-unchecked", cause }, node)
@@ -63,10 +69,20 @@ export const groupHealth = Effect.fnUntraced(function* (
   )
   const reasonOf = ({ reason }: Cause): Cause["reason"] =>
     "state" in reason ? { ...reason, state: name(reason.state, reason) } : reason
-  const young = causes
-    .filter((cause) => !isCondition(cause))
-    .map(reasonOf)
-    .filter((reason) => "state" in reason)
+  const notes = causes.flatMap((cause) => {
+    const reason = reasonOf(cause)
+    if (isCondition(cause) || !("state" in reason)) return []
+    const isExpected =
+      cause.limitMs !== undefined &&
+      reason.state._tag === "no-member" &&
+      !reason.state.hasTimedOut &&
+      !reason.state.joins
+    return {
+      reason,
+      message: `${stateText(reason)} That becomes a warning after ${ageText(limitOf(cause))}.`,
+      isExpected
+    }
+  })
   const gaps = [
     ...answers.flatMap(({ node, failure }) => (failure === undefined ? [] : unchecked(failure, node))),
     ...(answers.some(({ response }) => response?.isPartial)
@@ -76,12 +92,6 @@ export const groupHealth = Effect.fnUntraced(function* (
   ]
   return {
     conditions: [...causes.filter(isCondition).map((cause) => conditionOf(reasonOf(cause))), ...gaps],
-    notes: young
-      .sort((a, b) => byConcern(a.state, b.state))
-      .slice(0, NOTES_MAX)
-      .map((reason) => ({
-        reason,
-        message: `${stateText(reason)} If that lasts, it becomes the condition ${reason._tag}.`
-      }))
+    notes: notes.sort((a, b) => byConcern(a.reason.state, b.reason.state))
   }
 })

@@ -84,7 +84,7 @@ describe("with a coordinator that tells the states", () => {
 
   it("asks the leader about a partition that it leaves out, and shows a newer node's state as unknown", () => {
     const played = diagnose([telling({ ...at(0), state: { _tag: "new" } }), logs(100)], [at(0), at(1)])
-    expect(statesOf(played)).toEqual([NO_HISTORY, { _tag: "no-member" }])
+    expect(statesOf(played)).toEqual([NO_HISTORY, { _tag: "no-member", records: 90 }])
   })
 
   it("fails if the coordinator returns an error", () => {
@@ -123,10 +123,12 @@ describe("with Apache Kafka", () => {
   it("tells what the offsets and the members show", () => {
     expect(statesOf(diagnose([logs(100)], [at(0), at(1), at(2)]))).toEqual([
       NO_HISTORY,
-      { _tag: "no-member" },
+      { _tag: "no-member", records: 90 },
       NO_LEADER
     ])
-    expect(statesOf(diagnose([logs(100)], [at(0)], { state: "Reconciling" }))).toEqual([{ _tag: "rebalancing" }])
+    expect(statesOf(diagnose([logs(100)], [at(0)], { state: "Reconciling" }))).toEqual([
+      { _tag: "rebalancing", records: 90 }
+    ])
     const finished = at(0, { committed: 100, lag: 0 })
     expect(statesOf(diagnose([], [finished], { type: "share" }))).toEqual([{ _tag: "caught-up" }])
   })

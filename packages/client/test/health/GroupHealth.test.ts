@@ -35,15 +35,17 @@ it("lists the conditions of all nodes, the oldest first, and a cause below its l
   const { result } = check({ 1: listing(DELETED, stuck("a", 15)), 3: listing(stuck("b", 14), stuck("c", 16)) })
   expect(result.conditions.map(({ reason }) => reason.group)).toEqual(["c", "a", "late"])
   expect(result.conditions[2]!.reason).toStrictEqual(DELETED.reason)
-  expect(result.notes).toEqual([{ reason: stuck("b", 14).reason, message: expect.stringContaining("group-stuck") }])
+  expect(result.notes).toEqual([
+    { reason: stuck("b", 14).reason, message: expect.stringContaining("a warning after 15m"), isExpected: false }
+  ])
 })
 
-it("keeps the five worst notes", () => {
-  const away = causeOf("group-without-member", "away", 600, { _tag: "no-member" })
+it("keeps all notes, the worst first", () => {
+  const away = causeOf("group-without-member", "away", 14, { _tag: "no-member" })
   const { notes } = check({
     2: listing(away, ...[1, 2, 3, 4, 5].map((minutes) => stuck(`g${minutes}`, minutes)))
   }).result
-  expect(notes.map(({ reason }) => reason.group)).toEqual(["g5", "g4", "g3", "g2", "g1"])
+  expect(notes.map(({ reason }) => reason.group)).toEqual(["g5", "g4", "g3", "g2", "g1", "away"])
 })
 
 describe.each([1, 2])("says that groups are unchecked, and keeps the other nodes' conditions, if node %i", (node) => {

@@ -24,10 +24,12 @@ const SHARE_CONFIGS = /^(share|errors)\./
 
 type GroupView = Success<"Group">
 
-function lagTitle({ lag = 0, isLagPartial, deleted, type }: GroupView): string {
-  if (isLagPartial) return lag === 0 ? "Lag: unknown" : `Lag: at least ${plural(lag, "record")}`
+function lagTitle({ lag = 0, lagMin = lag, isLagPartial, deleted, type }: GroupView): string {
+  if (isLagPartial) return lagMin === 0 ? "Lag: unknown" : `Lag: at least ${plural(lagMin, "offset")}`
   // A share group's deletions may be long past, but a consumer group has yet to pass its own.
-  return lag === 0 && (deleted === undefined || type === "share") ? "No lag" : `Lag: ${plural(lag, "record")}`
+  return lag === 0 && (deleted === undefined || type === "share")
+    ? "No lag"
+    : `Lag: ${lag > 0 ? "up to " : ""}${plural(lag, "record")}`
 }
 
 export function GroupPage({ group }: { readonly group: string }) {
@@ -152,7 +154,9 @@ function Positions({ view: { positions }, onSkip }: PositionsProps) {
             <StateCell diagnosis={diagnosis} />
             <td class="number">{committed === null ? "none" : count(committed)}</td>
             <td class="number">{end < 0 ? "–" : count(end)}</td>
-            <td class={lag === 0 ? "number soft" : "number"}>{lag === null ? "–" : count(lag)}</td>
+            <td class={lag === 0 ? "number soft" : "number"}>
+              {lag === null || (committed === null && lag > 0) ? "–" : count(lag)}
+            </td>
             <td class="code">{member ?? "none"}</td>
             <td class={lagMs === 0 ? "number soft" : "number"}>{lagTime(lagMs)}</td>
             <td class="actions">

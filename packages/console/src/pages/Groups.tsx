@@ -42,7 +42,7 @@ export function GroupList({ topic }: { readonly topic?: string }) {
     State: ({ state }) => state,
     Protocol: ({ type }) => type,
     Progress: concernOf,
-    [lagColumn]: ({ lag }) => lag
+    [lagColumn]: ({ lag, lagMin }) => lagMin ?? lag
   })
   // Lag takes longer to compute, so it is loaded by a separate call.
   const measured = useCall("Groups", { ...asked, limit: order.by ? ALL_ROWS : limit, lag: true }, POLL_MS)
@@ -72,7 +72,7 @@ export function GroupList({ topic }: { readonly topic?: string }) {
       )}
       {value !== undefined && value.groups.length > 0 && (
         <Table columns={Object.keys(order.keys)} order={order} numbers={[lagColumn]}>
-          {rows?.map(({ group, state, type, lag, isLagPartial, deleted, diagnosis }) => (
+          {rows?.map(({ group, state, type, lag, lagMin, isLagPartial, deleted, diagnosis }) => (
             <tr key={group}>
               <td>
                 <a data-row href={hrefOf("groups", group)} class="code">
@@ -88,7 +88,7 @@ export function GroupList({ topic }: { readonly topic?: string }) {
                     <span class="tag bad">{count(deleted)} deleted</span>{" "}
                   </>
                 )}
-                {lag === undefined ? "–" : lagText({ lag, isLagPartial }, count)}
+                {lag === undefined ? "–" : lagText({ lag, lagMin, isLagPartial }, count)}
               </td>
             </tr>
           ))}

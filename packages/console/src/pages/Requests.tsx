@@ -67,6 +67,7 @@ function PolledTraces({ order, only }: Only & { readonly order: Exclude<Order, "
       <Problem error={error} />
       <NodeProblems nodes={value?.missing} />
       {value === undefined ? error === undefined && <Waiting /> : <Traces traces={value.traces} order={order} />}
+      {value?.traces.length === SHOWN && <p class="soft">The list ends after {SHOWN} requests.</p>}
     </>
   )
 }

@@ -53,11 +53,13 @@ export const Diagnosis = Schema.Struct({
 })
 
 const lagTotal = {
-  /** The total lag across all partitions, in offsets. A list has it only on request. */
+  /** The total lag across all partitions, in offsets. Without a commit, it counts the whole log. A list has it only on request. */
   lag: Schema.optional(Schema.Number),
-  /** Present if `lag` is only a lower bound, for example because a partition has no leader. */
+  /** Present if `lag` is not exact, for example because a partition has no leader or no commit. */
   isLagPartial: Schema.optional(Schema.Boolean),
-  /** The upper bound of the lag, if missing commits are the only reason why `lag` is a lower bound. */
+  /** The part of `lag` that is certain. Present if `lag` counts a partition without a commit. */
+  lagMin: Schema.optional(Schema.Number),
+  /** The upper bound of the lag, if missing commits are the only reason why `lag` is not exact. */
   lagMax: Schema.optional(Schema.Number),
   /**
    * The state of the partition that most needs attention. Absent if there is no partition, on an older node, or if
@@ -110,9 +112,9 @@ export const GroupPosition = Schema.Struct({
   committed: Schema.NullOr(Schema.Number),
   /** It is -1 if it is unknown. */
   end: Schema.Number,
-  /** The unread offsets that the log still has. Null if it is unknown, for example without a commit. */
+  /** The unread offsets that the log still has. Without a commit, it is the upper bound. Null if it is unknown. */
   lag: Schema.NullOr(Schema.Number),
-  /** The most that the lag can be. Present only if the lag is unknown for lack of a commit. */
+  /** Present if `lag` is only the upper bound, for lack of a commit. It then has the same value. */
   lagMax: Schema.optional(Schema.Number),
   /** The group's state in this partition. Older nodes omit it. */
   diagnosis: Schema.optional(Diagnosis),

@@ -195,7 +195,10 @@ const continuedSentence = (
 }
 
 const perTimeline = <A>({ first, more }: Sample<A>, sentence: (timeline: A) => string): string =>
-  [...first.map(sentence), ...(more > 0 ? ['"archive status LOCATION" lists further timelines.'] : [])].join(" ")
+  [
+    ...first.map(sentence),
+    ...(more > 0 ? [`"archive status LOCATION" lists further timelines (${more} more).`] : [])
+  ].join(" ")
 
 const alerts = ["ChronikArchiveWarning"]
 

@@ -238,8 +238,8 @@ export const CLUSTER_CONDITIONS: Rows<ClusterReason> = {
     summary: "A node was recently silent but had not failed, so the controller now waits longer before a failover.",
     remedy: "The timeout recovers by itself. If the condition stays, look for an overloaded host.",
     sentence: ({ timeoutMs, extensionMs }) =>
-      "A node was recently silent but had not failed, so a frozen or unreachable node now keeps its partitions for " +
-      `${timeoutMs + extensionMs} ms instead of ${timeoutMs} ms. The timeout recovers by itself. If this warning ` +
-      "stays, look for an overloaded host."
+      "A node was recently silent but had not failed. The controller now waits " +
+      `${timeoutMs + extensionMs} ms instead of ${timeoutMs} ms before a failover. The timeout recovers by itself. ` +
+      "If this warning stays, look for an overloaded host."
   }
 }

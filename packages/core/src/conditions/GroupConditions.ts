@@ -4,7 +4,8 @@
  */
 import { isLettersGroup } from "../model/LettersGroup.ts"
 import { PAUSE_MS, type PartitionState, type StateTag } from "../model/PartitionState.ts"
-import { diagnosisOf, STATES } from "../model/StateTexts.ts"
+import { RECORD_WAIT_MS } from "../model/RecordWait.ts"
+import { diagnosisOf, rhythmAdvice, STATES } from "../model/StateTexts.ts"
 import { WAIT_PREFIX } from "../model/TopicRoles.ts"
 import { plural } from "../text/Plural.ts"
 import type { Row, Rows } from "./Row.ts"
@@ -42,23 +43,36 @@ export type GroupReason = StateReason | CountReason | { readonly _tag: "groups-u
 export interface Cause {
   readonly reason: StateReason | CountReason
   readonly forMs: number
+  /** The group's own `max.record.wait.ms`, if it applies to the cause. */
+  readonly limitMs?: number
 }
 
 const MINUTE_MS = 60_000
 
-/** The alert rules have the same limits. A cause without one is a condition at once. */
-export const LIMITS_MS: { readonly [Code in Cause["reason"]["_tag"]]?: number } = {
-  "group-stuck": 15 * MINUTE_MS,
-  "group-blocked": 5 * MINUTE_MS,
-  "group-rebalancing": 15 * MINUTE_MS,
-  "group-not-committing": 15 * MINUTE_MS,
-  "group-gone": 15 * MINUTE_MS,
+/** These say that records wait without a commit, and share one limit. */
+const WAITS: ReadonlyArray<string> = [
+  "group-stuck",
+  "group-rebalancing",
+  "group-not-committing",
+  "group-gone",
+  "group-without-member"
+]
+
+const OTHER_LIMITS_MS: Readonly<Record<string, number>> = {
   "group-falls-behind": 15 * MINUTE_MS,
-  // A daily job stays below it.
-  "group-without-member": 25 * 60 * MINUTE_MS
+  "group-blocked": 5 * MINUTE_MS
 }
 
-export const isCondition = ({ reason, forMs }: Cause): boolean => forMs >= (LIMITS_MS[reason._tag] ?? 0)
+/** Returns the limit of a group without a config, which the alert rules have too. At 0, a cause is a condition at once. */
+export const defaultLimitMs = (code: string): number =>
+  WAITS.includes(code) ? RECORD_WAIT_MS : (OTHER_LIMITS_MS[code] ?? 0)
+
+export const withLimit = (cause: Cause, limitMs: number | undefined): Cause =>
+  limitMs !== undefined && WAITS.includes(cause.reason._tag) ? { ...cause, limitMs } : cause
+
+export const limitOf = ({ reason, limitMs }: Cause): number => limitMs ?? defaultLimitMs(reason._tag)
+
+export const isCondition = (cause: Cause): boolean => cause.forMs >= limitOf(cause)
 
 /** A group that falls behind is a condition only above this lag in the topic. */
 export const LAG_MIN = 10_000
@@ -86,21 +100,24 @@ export function stateCause(
   if (state._tag === "advancing")
     return state.trend === "falling-behind" ? { code: "group-falls-behind", forMs: state.behindMs ?? 0 } : undefined
   const { forMs = 0 } = state
-  const isGone = state._tag === "no-member" && (state.hasHung || state.hasTimedOut || state.wasService)
+  const isGone = state._tag === "no-member" && state.leftForMs !== undefined
   return forMs < PAUSE_MS ? undefined : { code: isGone ? "group-gone" : CODES[state._tag]!, forMs }
 }
 
 /** Says where the group is in which state, without the remedy. */
 export function stateText({ group, topic, partition, partitions, state }: StateReason): string {
   const more = partitions > 1 ? ` and ${plural(partitions - 1, "more partition")}` : ""
-  return `Group ${group}, in ${topic}-${partition}${more}: ${diagnosisOf(state).message}`
+  return `Group ${group}, in ${topic}-${partition}${more}: ${diagnosisOf(state, { topic, partition }).message}`
 }
 
 const stateRow = (tag: StateTag, summary: string, alert: string): Row<StateReason> => ({
   severity: tag === "unknown" ? "unknown" : "warning",
   summary,
   remedy: STATES[tag].remedy,
-  sentence: (reason) => `${stateText(reason)} ${STATES[tag].remedy}`,
+  sentence: (reason) => {
+    const rhythm = WAITS.includes(reason._tag) ? ` ${rhythmAdvice(reason.group)}` : ""
+    return `${stateText(reason)}${rhythm} ${diagnosisOf(reason.state).remedy ?? STATES[tag].remedy}`
+  },
   ...(tag === "unknown" && { effectOf: ["leaderless"] }),
   alerts: [alert],
   isOfGroup: true
@@ -115,7 +132,7 @@ const countRow = (row: Row<CountReason>): Row<CountReason> => ({
 export const GROUP_CONDITIONS: Rows<GroupReason> = {
   "group-stuck": stateRow(
     "not-advancing",
-    "Records have been waiting for 15 minutes, and the offset of a group with members has not moved.",
+    "Records have been waiting for 15 minutes or the group's max.record.wait.ms, and their member has not advanced.",
     "ChronikGroupStuck"
   ),
   "group-blocked": stateRow(
@@ -125,22 +142,22 @@ export const GROUP_CONDITIONS: Rows<GroupReason> = {
   ),
   "group-rebalancing": stateRow(
     "rebalancing",
-    "A group is rebalancing, and has not advanced for 15 minutes although records are waiting.",
+    "A group is rebalancing, and has not advanced for 15 minutes or its max.record.wait.ms, although records are waiting.",
     "ChronikGroupStuck"
   ),
   "group-not-committing": stateRow(
     "no-commit",
-    "A member has had records to read for 15 minutes, and its group has never committed an offset there.",
+    "A member has had records to read for 15 minutes or the group's max.record.wait.ms, and the group has never committed an offset there.",
     "ChronikGroupStuck"
   ),
   "group-without-member": stateRow(
     "no-member",
-    "Records have been waiting for 25 hours, and no member has their partition.",
+    "Records have been waiting for 15 minutes or the group's max.record.wait.ms, and the coordinator knows of no member for their partition.",
     "ChronikGroupStuck"
   ),
   "group-gone": stateRow(
     "no-member",
-    "Records have been waiting for 15 minutes, and the last member has timed out, or has left after it had hung or had run for more than a day.",
+    "Records have been waiting for 15 minutes or the group's max.record.wait.ms, and the last member of their partition has left or timed out.",
     "ChronikGroupGone"
   ),
   "group-falls-behind": stateRow(

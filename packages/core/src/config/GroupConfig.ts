@@ -6,6 +6,7 @@
  * them.
  */
 
+import { RECORD_WAIT, RECORD_WAIT_MS } from "../model/RecordWait.ts"
 import type { BrokerConfig } from "./BrokerConfig.ts"
 import { BOUNDED_SHARE_SETTINGS } from "./BrokerShareConfigs.ts"
 import {
@@ -31,9 +32,6 @@ const group = (
   define(name, "int", fallback, documentation, { ...options, synonyms: [`group.${name}`], mutability: "cluster-wide" })
 
 export const DEAD_LETTER_TOPIC = "errors.deadletterqueue.topic.name"
-
-export const RECORD_WAIT = "max.record.wait.ms"
-export const RECORD_WAIT_MS = 900_000
 
 const SHARE: ReadonlyArray<ConfigDefinition> = [
   ...BOUNDED_SHARE_SETTINGS.map(({ key, documentation, origin, value: [fallback, { min }] }) =>

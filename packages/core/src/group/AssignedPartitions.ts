@@ -19,30 +19,30 @@ function classicAssignment(bytes: Uint8Array): ConsumerProtocolAssignment["assig
   }
 }
 
-/** Returns the assigned partitions that exist, by topic name. */
-export function assignedPartitions(
-  group: Group | ShareGroup,
-  topics: TopicsView
-): ReadonlyMap<string, ReadonlySet<number>> {
-  const assigned = new Map<string, Set<number>>()
-  const add = (topic: TopicView | undefined, partitions: Iterable<number>): void => {
+/** By topic name and partition, the id of the member. It is empty in a share group, whose members share partitions. */
+export type Owners = ReadonlyMap<string, ReadonlyMap<number, string>>
+
+/** Returns the assigned partitions that exist. */
+export function assignedPartitions(group: Group | ShareGroup, topics: TopicsView): Owners {
+  const assigned = new Map<string, Map<number, string>>()
+  const add = (memberId: string, topic: TopicView | undefined, partitions: Iterable<number>): void => {
     if (topic === undefined) return
     for (const partition of partitions) {
       if (partition < 0 || partition >= topic.partitions) continue
-      assigned.set(topic.name, (assigned.get(topic.name) ?? new Set<number>()).add(partition))
+      assigned.set(topic.name, (assigned.get(topic.name) ?? new Map<number, string>()).set(partition, memberId))
     }
   }
   if (group.type === "share") {
     for (const memberId of group.members.keys())
       for (const { topicId, partitions } of group.targets.get(memberId)?.topicPartitions ?? [])
-        add(topics.topicById(topicId), partitions)
+        add("", topics.topicById(topicId), partitions)
   } else if (group.type === "consumer") {
     for (const memberId of group.members.keys())
       for (const [topicId, epochs] of heldPartitions(currentAssignmentOf(group, memberId)))
-        add(topics.topicById(topicId), epochs.keys())
+        add(memberId, topics.topicById(topicId), epochs.keys())
   } else if (group.protocolType === "consumer") {
-    for (const { assignment } of group.members.values())
-      for (const { topic, partitions } of classicAssignment(assignment)) add(topics.topic(topic), partitions)
+    for (const { memberId, assignment } of group.members.values())
+      for (const { topic, partitions } of classicAssignment(assignment)) add(memberId, topics.topic(topic), partitions)
   }
   return assigned
 }

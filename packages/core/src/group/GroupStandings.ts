@@ -15,6 +15,8 @@ export interface Standing {
   /** The time of the last commit, even if it repeated the offset, or 0. */
   readonly committedAtMs: number
   readonly hasMember: boolean
+  /** Present if a consumer group has a member there. */
+  readonly memberId?: string | undefined
   readonly moves: Moves | undefined
   readonly tenure: KeptTenure | undefined
 }
@@ -31,10 +33,12 @@ export interface GroupStanding {
 }
 
 const movesOf = <Position>(
-  { lastMs, earlier }: MoveLog<Position>,
+  { lastMs, secondMs, thirdMs, earlier }: MoveLog<Position>,
   offsetOf: (position: Position) => number
 ): Moves => ({
   lastMs,
+  secondMs,
+  thirdMs,
   earlier: earlier && { offset: offsetOf(earlier.position), atMs: earlier.atMs }
 })
 
@@ -85,16 +89,17 @@ export function groupStanding(machine: GroupMachine, groupId: string): GroupStan
   ])) {
     if (topics.topic(topic) === undefined) continue
     const [commits, held, kept] = [offsets?.byTopic.get(topic), assigned?.get(topic), tenures?.get(topic)]
-    for (const partition of new Set([...(commits?.keys() ?? []), ...(held ?? []), ...(kept?.keys() ?? [])])) {
+    for (const partition of new Set([...(commits?.keys() ?? []), ...(held?.keys() ?? []), ...(kept?.keys() ?? [])])) {
       const stored = commits?.get(partition)
       // Some clients commit -1 to say that they have no offset.
       const commit = stored !== undefined && stored.offset >= 0 ? stored : undefined
-      const hasMember = held?.has(partition) === true
+      const memberId = held?.get(partition)
+      const hasMember = memberId !== undefined
       const tenure = kept?.get(partition)
       if (commit === undefined && !hasMember && tenure === undefined) continue
       const moves = commit && movesOf(offsets!.movesOf(topic, partition)!, Number)
       const committedAtMs = commit?.commitTimestamp ?? 0
-      standings.push({ topic, partition, committed: commit?.offset, committedAtMs, hasMember, moves, tenure })
+      standings.push({ topic, partition, committed: commit?.offset, committedAtMs, hasMember, memberId, moves, tenure })
     }
   }
   const [groupState, groupType] = [group?.state ?? "Dead", group?.type ?? "classic"]

@@ -1,15 +1,19 @@
 /** Judges each partition of a group, and adds up the verdicts by topic. */
+import { grouping, visiting, type Work } from "../base/Work.ts"
 import { type Cause, LAG_MIN, type StateReason, stateCause } from "../conditions/GroupConditions.ts"
 import { type LagPosition, lagIn } from "../model/Lag.ts"
 import {
   arrivedUnread,
   isRebalance,
   type LogFacts,
+  type MemberFacts,
+  type PartitionFacts,
   type PartitionState,
   partitionState,
   type StateTag
 } from "../model/PartitionState.ts"
 import type { GroupStanding, Standing } from "./GroupStandings.ts"
+import { memberFacts } from "./MemberFacts.ts"
 
 /** For this long, a partition that its member has left without a commit still belongs to the group. */
 const LEFT_MS = 75 * 60_000
@@ -18,27 +22,59 @@ export interface StatePosition extends LagPosition {
   readonly state: PartitionState
 }
 
-/**
- * Returns undefined if the partition no longer belongs to the group. A share group's `position` comes from its
- * coordinator, which knows the finished records.
- */
-export function judge(
+/** A partition with the facts of its log. A share group's `position` comes from its coordinator, which knows the finished records. */
+export interface Sighting {
+  readonly standing: Standing
+  readonly found: LogFacts | undefined
+  readonly position?: LagPosition | undefined
+}
+
+function factsOf(
   { groupState, share }: GroupStanding,
-  standing: Standing,
-  { found, nowMs, position }: { found: LogFacts | undefined; nowMs: number; position?: LagPosition | undefined }
-): StatePosition | undefined {
-  const { topic, partition, committed, hasMember, moves, tenure } = standing
+  { standing: { committed, hasMember, moves, tenure }, found, position }: Sighting,
+  nowMs: number,
+  member?: MemberFacts
+): PartitionFacts {
   const log = found && share?.readsCommitted === false ? { ...found, stable: found.end } : found
   // The lag of a share group that reads only committed records ends at an open transaction.
   const isFinished = position?.lag === 0 && log?.stable === log?.end
-  const facts = { nowMs, committed, hasMember, isRebalancing: isRebalance(groupState), log, isFinished, moves, tenure }
+  return { nowMs, committed, hasMember, isRebalancing: isRebalance(groupState), log, isFinished, moves, tenure, member }
+}
+
+/** Judges each partition together with the others of its member. Those without a member count as one consumer's. */
+export function* judgeAll(
+  group: GroupStanding,
+  sightings: ReadonlyArray<Sighting>,
+  nowMs: number,
+  visit: (position: StatePosition, standing: Standing) => void
+): Work<void> {
+  for (const [memberId, own] of yield* grouping(sightings, ({ standing }) => standing.memberId)) {
+    const mayRun = memberId !== undefined || own.some(({ standing }) => standing.moves?.thirdMs !== undefined)
+    const member = mayRun && !group.share ? yield* memberFacts(own.map((one) => factsOf(group, one, nowMs))) : undefined
+    yield* visiting(own, (one) => {
+      const position = judge(group, one, nowMs, member)
+      if (position !== undefined) visit(position, one.standing)
+    })
+  }
+}
+
+/** Returns undefined if the partition no longer belongs to the group. */
+export function judge(
+  group: GroupStanding,
+  sighting: Sighting,
+  nowMs: number,
+  member?: MemberFacts
+): StatePosition | undefined {
+  const { topic, partition, committed, hasMember, tenure } = sighting.standing
+  const facts = factsOf(group, sighting, nowMs, member)
+  const { log } = facts
   // The log's history gets coarser with time, and starts again after a restart.
   if (tenure !== undefined)
     tenure.unreadMs = committed === undefined ? (tenure.unreadMs ?? arrivedUnread(facts)) : undefined
   const state = partitionState(facts)
-  if (share !== undefined) return { end: undefined, lag: undefined, ...position, topic, partition, committed, state }
+  if (group.share) return { end: undefined, lag: undefined, ...sighting.position, topic, partition, committed, state }
   if (committed === undefined && !hasMember) {
-    const hasUnread = "sinceMs" in state && nowMs - (tenure?.leftMs ?? nowMs) < LEFT_MS
+    const hasUnread = ("sinceMs" in state || "joins" in state) && nowMs - (tenure?.leftMs ?? nowMs) < LEFT_MS
     if (!hasUnread) return undefined
   }
   const own = log === undefined ? { lag: undefined } : lagIn(log, committed, log.history?.next)

@@ -239,7 +239,9 @@ const checkIneffectiveKeys = (
   protocols: string | undefined
 ): Rejection | undefined => {
   const problems = set.flatMap((name) => runTimeProblem(name, values.get(name) ?? "", protocols) ?? [])
-  return problems.length === 0 ? undefined : invalidRequest(problems.slice(0, PROBLEMS_SHOWN_MAX).join(" "))
+  const shown = problems.slice(0, PROBLEMS_SHOWN_MAX)
+  if (problems.length > shown.length) shown.push(`The list leaves out ${problems.length - shown.length} more.`)
+  return problems.length === 0 ? undefined : invalidRequest(shown.join(" "))
 }
 
 /**

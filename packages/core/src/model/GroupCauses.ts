@@ -1,8 +1,8 @@
 /** Sums up the states of a group's partitions for a reader: each cause once, and each remedy once. */
 import { plural } from "../text/Plural.ts"
-import { partitionList } from "./Lag.ts"
+import { type LagTotal, partitionList } from "./Lag.ts"
 import type { Reason } from "./Reason.ts"
-import { byConcern, causeOf } from "./StateTexts.ts"
+import { byConcern, causeOf, type Diagnosis } from "./StateTexts.ts"
 
 /** Every open transaction is a cause of its own, so a state can have as many causes as partitions. */
 const CAUSES_MAX = 5
@@ -48,7 +48,10 @@ export function summarizeStates(positions: ReadonlyArray<Diagnosed>): ReadonlyAr
   const states = Map.groupBy(behind, ({ diagnosis }) => `${diagnosis.label} ${diagnosis.remedy}`)
   return Array.from(states.values(), (own) => {
     const { label, remedy } = own[0]!.diagnosis
-    const causes = [...Map.groupBy(own, ({ diagnosis }) => causeOf(diagnosis.reason)).values()]
+    // The sentence about joins names a record of its partition.
+    const keyOf = ({ diagnosis: { reason, message } }: Diagnosed): string =>
+      "joins" in reason && "offset" in reason ? message : causeOf(reason)
+    const causes = [...Map.groupBy(own, keyOf).values()]
     const omitted = causes.slice(CAUSES_MAX).flat().length
     return {
       label,
@@ -65,3 +68,12 @@ export function summarizeStates(positions: ReadonlyArray<Diagnosed>): ReadonlyAr
 /** Whether a finding about the lag only repeats what `summarizeStates` says. */
 export const repeatsState = ({ reason }: { readonly reason: Reason }): boolean =>
   reason._tag === "lag-from-log-start" || reason._tag === "lag-unknown"
+
+/** A group is not known to be caught up while its lag leaves out partitions. */
+export function worstOf(
+  positions: ReadonlyArray<{ readonly diagnosis: Diagnosis }>,
+  total: Pick<LagTotal, "isLagPartial"> | undefined
+): { readonly diagnosis?: Diagnosis } {
+  const [diagnosis] = positions.map((one) => one.diagnosis).sort((a, b) => byConcern(a.reason, b.reason))
+  return diagnosis === undefined || (diagnosis.reason._tag === "caught-up" && total?.isLagPartial) ? {} : { diagnosis }
+}

@@ -3,8 +3,8 @@
  *
  * A group has a position in each partition for which it has an offset or an assigned member. The lag counts the offsets
  * that the log still has from the committed offset on. Offsets that were deleted unread are counted separately. Without
- * a commit, a member may be anywhere in the log, so the lag is unknown and has only an upper bound. An unknown lag is
- * never 0, and makes a total a lower bound.
+ * a commit, a member may be anywhere in the log, so the lag is unknown and has only an upper bound. A total counts
+ * that bound, so that no script takes unread records for finished ones. Tables say that it is unknown.
  */
 import { plural } from "../text/Plural.ts"
 import { type Finding, findingOf, type Sentences } from "./Reason.ts"
@@ -155,9 +155,11 @@ function warningsOf({ isShare, positions }: GroupProgress): ReadonlyArray<LagRea
 /** The optional fields are absent unless they have something to say. */
 export interface LagTotal {
   readonly lag: number
-  /** Whether `lag` is only a lower bound. */
+  /** Whether `lag` leaves out partitions, or counts upper bounds. */
   readonly isLagPartial?: boolean
-  /** The upper bound, if missing commits are the only reason why `lag` is a lower bound. */
+  /** The part of `lag` that is certain, if `lag` counts upper bounds. */
+  readonly lagMin?: number
+  /** The upper bound, if missing commits are the only reason why `lag` is partial. */
   readonly lagMax?: number
   readonly deleted?: number
   readonly findings?: ReadonlyArray<Finding<LagReason>>
@@ -172,12 +174,14 @@ export function totalLag(progress: GroupProgress): LagTotal {
     ...[...gaps, ...byTopic("lag-time-unknown", untimed)].map((reason) => findingOf("unknown", SENTENCES, reason))
   ]
   const deleted = sumOf(positions, "deleted")
-  const lag = sumOf(positions, "lag")
+  const lagMin = sumOf(positions, "lag")
+  const lag = lagMin + sumOf(positions, "lagMax")
   const isBounded = gaps.length > 0 && gaps.every(({ _tag }) => _tag === "lag-from-log-start")
   return {
     lag,
     ...(gaps.length > 0 && { isLagPartial: true }),
-    ...(isBounded && { lagMax: lag + sumOf(positions, "lagMax") }),
+    ...(lagMin < lag && { lagMin }),
+    ...(isBounded && { lagMax: lag }),
     ...(deleted > 0 && { deleted }),
     ...(findings.length > 0 && { findings })
   }
@@ -185,6 +189,10 @@ export function totalLag(progress: GroupProgress): LagTotal {
 
 /** Formats a total for a table. A lower bound of 0 says nothing, so it is shown as unknown. */
 export const lagText = (
-  { lag, isLagPartial }: { readonly lag: number; readonly isLagPartial?: boolean | undefined },
+  {
+    lag,
+    isLagPartial,
+    lagMin = lag
+  }: { readonly lag: number; readonly isLagPartial?: boolean | undefined; readonly lagMin?: number | undefined },
   format: (count: number) => string
-): string => (!isLagPartial ? format(lag) : lag > 0 ? `≥ ${format(lag)}` : "unknown")
+): string => (!isLagPartial ? format(lag) : lagMin > 0 ? `≥ ${format(lagMin)}` : "unknown")

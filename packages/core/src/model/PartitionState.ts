@@ -9,10 +9,11 @@ import type { LogSpan } from "./Lag.ts"
 
 /** Twice the default interval of automatic commits. A shorter pause says nothing about a consumer. */
 export const PAUSE_MS = 10_000
-/** A member that leaves after this long without progress has hung. Java's consumer leaves after five minutes. */
-const HUNG_MS = 240_000
-/** A member that has had a partition for this long is no batch job. */
-const SERVICE_MS = 86_400_000
+/** Members that have joined this often without a commit keep restarting. A coordinator remembers `JOINS_MAX` joins. */
+const JOINS_MIN = 3
+export const JOINS_MAX = 50
+/** The longest usual time between two restarts, or between three commits. */
+const CYCLE_MS = 600_000
 /** A leader's times are converted to the coordinator's clock, which is off by the time that the request takes. */
 const CLOCK_ERROR_MS = 1_000
 
@@ -49,6 +50,8 @@ export interface Tenure {
   readonly leftMs?: number | undefined
   /** Whether the coordinator removed the last member for its silence. It counts only with `leftMs`. */
   readonly hasTimedOut?: boolean | undefined
+  /** When the partition last got a new member, or its old one back. */
+  readonly joinedMs?: ReadonlyArray<number> | undefined
   /** What `arrivedUnread` has returned earlier. */
   readonly unreadMs?: number | undefined
 }
@@ -56,8 +59,20 @@ export interface Tenure {
 /** The changes of a committed offset. A commit that repeats the offset is none. */
 export interface Moves {
   readonly lastMs: number
+  /** The times of the two changes before the last. */
+  readonly secondMs?: number | undefined
+  readonly thirdMs?: number | undefined
   /** An earlier offset, from which the rate is measured. */
   readonly earlier?: { readonly offset: number; readonly atMs: number } | undefined
+}
+
+/** What the partition's member does in all its partitions (`group/MemberFacts.ts`). */
+export interface MemberFacts {
+  /** When it last advanced anywhere, and when it last advanced through a backlog. Each is 0 for never. */
+  readonly movedMs: number
+  readonly busyMs: number
+  /** The number of its partitions with a backlog. */
+  readonly backlogs: number
 }
 
 export interface PartitionFacts {
@@ -72,22 +87,36 @@ export interface PartitionFacts {
   readonly isFinished?: boolean
   readonly moves?: Moves | undefined
   readonly tenure?: Tenure | undefined
+  readonly member?: MemberFacts | undefined
 }
 
 /** Since when, and for how long. Both are absent if that is unknown, or if nothing is waiting. */
 export type Span = { readonly sinceMs?: number; readonly forMs?: number }
 
+/** What was observed of records that wait. */
+export type Wait = Span & {
+  /** The offsets that wait. Absent without a commit. */
+  readonly records?: number
+  /** How often members have joined meanwhile, if they keep joining, and the committed offset that none has passed. */
+  readonly joins?: number
+  readonly offset?: number
+}
+
 export type PartitionState =
   | { readonly _tag: "caught-up" }
   | {
       readonly _tag: "advancing"
-      readonly trend: "catching-up" | "keeping-up" | "falling-behind" | "unmeasured"
+      /** With `waiting-turn`, the member advances through a backlog in another partition. */
+      readonly trend: "catching-up" | "keeping-up" | "falling-behind" | "unmeasured" | "waiting-turn"
       /** Present if the trend is `catching-up`. */
       readonly catchUpMs?: number
       /** How long ago the first unread record arrived. Absent if that is unknown. */
       readonly behindMs?: number
+      /** Whether the member falls behind although it has no other backlog. */
+      readonly isHot?: true
     }
-  | ({ readonly _tag: "not-advancing" } & Span)
+  /** With `isPassedOver`, the member has caught up elsewhere, and commits there. */
+  | ({ readonly _tag: "not-advancing"; readonly isPassedOver?: true } & Wait)
   | ({
       readonly _tag: "blocked"
       /** The transaction's first offset. */
@@ -99,15 +128,12 @@ export type PartitionState =
     } & Span)
   | ({
       readonly _tag: "no-member"
-      /** Whether the last member had stopped advancing before it left. */
-      readonly hasHung?: true
-      /** Whether the last member fell silent instead of leaving. KafkaJS does that when its handler hangs. */
+      /** How long ago the last member left, if the coordinator has seen that, and whether it fell silent. */
+      readonly leftForMs?: number
       readonly hasTimedOut?: true
-      /** Whether members had had the partition for more than a day. */
-      readonly wasService?: true
-    } & Span)
-  | ({ readonly _tag: "rebalancing" } & Span)
-  | ({ readonly _tag: "no-commit" } & Span)
+    } & Wait)
+  | ({ readonly _tag: "rebalancing" } & Wait)
+  | ({ readonly _tag: "no-commit" } & Wait)
   | { readonly _tag: "unknown"; readonly cause: "no-leader" | "no-history" | "just-loaded" }
 
 export type StateTag = PartitionState["_tag"]
@@ -141,24 +167,61 @@ function shortOfEndSince({ nowMs, tenure, log }: PartitionFacts): number | undef
   return nowMs - sinceMs >= PAUSE_MS ? sinceMs : undefined
 }
 
-/** Returns when the last member was removed for its silence. A consumer that has committed since is still running. */
-const timedOutAt = ({ tenure, moves }: PartitionFacts): number | undefined =>
-  tenure?.hasTimedOut && (moves?.lastMs ?? 0) <= (tenure.leftMs ?? 0) ? tenure.leftMs : undefined
+/** Returns the first offset that may have a record for the group. */
+export const nextOffset = (committed: number | undefined, { start, history }: LogFacts): number =>
+  committed === undefined ? start : Math.max(start, history?.next ?? committed)
 
-function withoutCommit(facts: PartitionFacts, log: LogFacts): PartitionState {
-  const { nowMs, hasMember, isRebalancing } = facts
-  const unreadMs = shortOfEndSince(facts) ?? facts.tenure?.unreadMs ?? arrivedUnread(facts)
-  const span = spanSince(unreadMs, nowMs)
-  if (isRebalancing) return { _tag: "rebalancing", ...span }
-  // Such a member may have hung on its first record while other groups were at the end.
-  if (!hasMember && timedOutAt(facts) !== undefined)
-    return { _tag: "no-member", hasTimedOut: true, ...spanSince(unreadMs ?? timedOutAt(facts), nowMs) }
-  if (!hasMember) return { _tag: "no-member", ...(unreadMs !== undefined && { hasHung: true }), ...span }
-  return unreadMs === undefined && log.stable < log.end ? blocked(log, nowMs) : { _tag: "no-commit", ...span }
+/** A consumer that assigns its own partitions commits without being a member. One or two such commits may be resets. */
+export const commitsAlone = ({ moves, tenure }: PartitionFacts): boolean =>
+  (moves?.thirdMs ?? 0) > (tenure?.leftMs ?? 0)
+
+/** Returns whether such a consumer has committed as recently as its own rhythm suggests. */
+function runsAlone(facts: PartitionFacts): boolean {
+  const { lastMs = 0, thirdMs = 0 } = facts.moves ?? {}
+  return commitsAlone(facts) && lastMs - thirdMs < CYCLE_MS && facts.nowMs - lastMs < PAUSE_MS + lastMs - thirdMs
 }
 
+/** Returns since when records have been waiting without a commit. A reset does not end that time. */
+export function waitingSince(facts: PartitionFacts): number | undefined {
+  const { committed, hasMember, log, moves, tenure } = facts
+  // A member that timed out may have hung on its first record while other groups were at the end.
+  if (committed === undefined)
+    return (
+      shortOfEndSince(facts) ??
+      tenure?.unreadMs ??
+      arrivedUnread(facts) ??
+      (tenure?.hasTimedOut ? tenure.leftMs : undefined)
+    )
+  const { lastMs = 0, secondMs = lastMs } = moves ?? {}
+  const movedMs = hasMember || commitsAlone(facts) ? lastMs : Math.min(lastMs, tenure?.leftMs ?? secondMs)
+  return log?.history && Math.max(log.history.nextMs, movedMs)
+}
+
+/** A partition's wait counts from its assignment, and from its member's last commit of a backlog, unless members keep joining. */
+function waitOf(facts: PartitionFacts, records: number): { wait: Wait; hasNoTurn: boolean; isPassedOver: boolean } {
+  const { nowMs, committed, hasMember, tenure, member: { busyMs = 0, movedMs = 0 } = {} } = facts
+  const ownMs = waitingSince(facts)
+  const joinedMs = tenure?.joinedMs?.filter((atMs) => atMs >= (ownMs ?? nowMs - CYCLE_MS)) ?? []
+  // A deployment has joins too. It is over once the member has worked for longer than the last joins took.
+  const lastMs = joinedMs.at(-1)!
+  const keepsJoining = joinedMs.length >= JOINS_MIN && busyMs - lastMs <= lastMs - joinedMs.at(-JOINS_MIN)!
+  const heldMs = ownMs && Math.max(ownMs, hasMember ? (tenure?.assignedMs ?? 0) : 0)
+  const wait = {
+    ...spanSince(heldMs && Math.max(heldMs, keepsJoining ? 0 : busyMs), nowMs),
+    ...(committed !== undefined && { records }),
+    ...(keepsJoining && { joins: joinedMs.length, ...(committed !== undefined && { offset: committed }) })
+  }
+  const hasNoTurn = nowMs - (heldMs ?? nowMs) >= PAUSE_MS && wait.forMs! < PAUSE_MS
+  return { wait, hasNoTurn, isPassedOver: movedMs - (wait.sinceMs ?? nowMs) >= PAUSE_MS }
+}
+
+const departure = ({ nowMs, tenure }: PartitionFacts): { leftForMs?: number; hasTimedOut?: true } =>
+  tenure?.leftMs === undefined
+    ? {}
+    : { leftForMs: Math.max(0, nowMs - tenure.leftMs), ...(tenure.hasTimedOut && { hasTimedOut: true }) }
+
 function advancing(
-  { nowMs, committed = 0, moves, tenure }: PartitionFacts,
+  { nowMs, committed = 0, moves, tenure, member }: PartitionFacts,
   end: number,
   history: LogHistory
 ): PartitionState {
@@ -175,39 +238,32 @@ function advancing(
     if (readPerMs > writtenPerMs && (behindMs >= PAUSE_MS || writtenPerMs === 0))
       return { ...state, trend: "catching-up", catchUpMs: Math.ceil((end - committed) / (readPerMs - writtenPerMs)) }
   }
-  return { ...state, trend: behindMs < PAUSE_MS ? "keeping-up" : isMeasured ? "falling-behind" : "unmeasured" }
+  if (behindMs < PAUSE_MS || !isMeasured) return { ...state, trend: behindMs < PAUSE_MS ? "keeping-up" : "unmeasured" }
+  return { ...state, trend: "falling-behind", ...(member?.backlogs === 1 && { isHot: true }) }
 }
 
 export function partitionState(facts: PartitionFacts): PartitionState {
   const { nowMs, committed, hasMember, isRebalancing, log, moves, tenure } = facts
   if (log === undefined) return { _tag: "unknown", cause: "no-leader" }
-  const { start, end, stable, history } = log
-  const next = committed === undefined ? start : Math.max(start, history?.next ?? committed)
-  if (next >= end || facts.isFinished) return { _tag: isRebalancing ? "rebalancing" : "caught-up" }
-  if (committed === undefined) return withoutCommit(facts, log)
-  // Records that arrive in an idle partition have not been waiting since its last commit.
-  const waitingMs = history && Math.max(history.nextMs, moves?.lastMs ?? 0)
-  const stalledMs = waitingMs && Math.max(waitingMs, tenure?.assignedMs ?? 0)
-  if (isRebalancing) return { _tag: "rebalancing", ...spanSince(stalledMs, nowMs) }
-  // A consumer that assigns its own partitions commits without being a member.
-  const hasMovedAlone = moves?.earlier !== undefined && moves.lastMs > (tenure?.leftMs ?? 0)
-  const isMoving = moves !== undefined && nowMs - moves.lastMs < PAUSE_MS
-  if (!hasMember && !(hasMovedAlone && isMoving)) {
-    if (timedOutAt(facts) !== undefined) return { _tag: "no-member", hasTimedOut: true, ...spanSince(stalledMs, nowMs) }
-    const { assignedMs = 0, leftMs = 0 } = tenure ?? {}
-    if (stalledMs !== undefined && next !== stable && leftMs - stalledMs >= HUNG_MS)
-      return { _tag: "no-member", hasHung: true, ...spanSince(stalledMs, nowMs) }
-    // A consumer that has committed since is still running.
-    const wasService = leftMs - assignedMs >= SERVICE_MS && (moves?.lastMs ?? 0) <= leftMs
-    return { _tag: "no-member", ...(wasService && { wasService }), ...spanSince(waitingMs, nowMs) }
-  }
+  const next = nextOffset(committed, log)
+  if (next >= log.end || facts.isFinished) return { _tag: isRebalancing ? "rebalancing" : "caught-up" }
+  const { wait, hasNoTurn, isPassedOver } = waitOf(facts, log.end - next)
+  if (isRebalancing) return { _tag: "rebalancing", ...wait }
+  const isRunning = hasMember || runsAlone(facts)
   // A group that has passed the last stable offset reads uncommitted records.
-  if (next === stable) return blocked(log, nowMs)
-  if (history === undefined || stalledMs === undefined)
+  const isAtStable = committed === undefined ? wait.forMs === undefined && log.stable < log.end : next === log.stable
+  if (isRunning && isAtStable) return blocked(log, nowMs)
+  if (hasNoTurn && !runsAlone(facts)) return { _tag: "advancing", trend: "waiting-turn" }
+  if (!isRunning) return { _tag: "no-member", ...wait, ...departure(facts) }
+  if (committed === undefined) return { _tag: "no-commit", ...wait }
+  const isMoving = !hasMember || (moves !== undefined && nowMs - moves.lastMs < PAUSE_MS)
+  if (log.history === undefined)
     return isMoving ? { _tag: "advancing", trend: "unmeasured" } : { _tag: "unknown", cause: "no-history" }
-  if (nowMs - stalledMs >= PAUSE_MS) return { _tag: "not-advancing", ...spanSince(stalledMs, nowMs) }
-  const isUnwatched = stalledMs === history.startMs || (tenure?.isInherited && stalledMs === tenure.assignedMs)
-  return isUnwatched && !isMoving ? { _tag: "unknown", cause: "just-loaded" } : advancing(facts, end, history)
+  if (hasMember && wait.forMs! >= PAUSE_MS)
+    return { _tag: "not-advancing", ...wait, ...(isPassedOver && { isPassedOver }) }
+  const isUnwatched =
+    wait.sinceMs === log.history.startMs || (tenure?.isInherited && wait.sinceMs === tenure.assignedMs)
+  return isUnwatched && !isMoving ? { _tag: "unknown", cause: "just-loaded" } : advancing(facts, log.end, log.history)
 }
 
 const REBALANCE_STATES = ["PreparingRebalance", "CompletingRebalance", "Assigning", "Reconciling"]

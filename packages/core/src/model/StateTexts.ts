@@ -1,7 +1,11 @@
 /** The words for a group's state in a partition (`PartitionState.ts`), which every front end shows. */
+
+import { command } from "../text/Command.ts"
+import { plural } from "../text/Plural.ts"
 import { ageText } from "../text/Units.ts"
-import type { PartitionState, Span, StateTag } from "./PartitionState.ts"
+import { JOINS_MAX, type PartitionState, type Span, type StateTag, type Wait } from "./PartitionState.ts"
 import type { ReasonOf } from "./Reason.ts"
+import { RECORD_WAIT } from "./RecordWait.ts"
 
 export interface StateRow<State extends PartitionState> {
   readonly label: string
@@ -11,11 +15,32 @@ export interface StateRow<State extends PartitionState> {
   readonly remedy: string
   /** It names no partition, so that it can stand for several. */
   readonly sentence: (state: State) => string
-  /** Whether this instance needs the remedy. Default: it does. */
-  readonly needsRemedy?: (state: State) => boolean
+  /** The remedy of this instance, or false if it needs none. Default: `remedy`. */
+  readonly remedyOf?: (state: State) => string | false | undefined
 }
 
 const lasting = ({ forMs }: Span): string => (forMs === undefined ? "" : ` for ${ageText(forMs)}`)
+
+const waiting = ({ records }: Wait): string =>
+  records === undefined
+    ? "records are waiting"
+    : `up to ${plural(records, "record")} ${records === 1 ? "is" : "are"} waiting`
+
+export const rhythmAdvice = (group: string): string =>
+  `If the group runs or commits only now and then, allow a longer wait, as in "${command("chronik-effect config alter group", group, { "--set": `${RECORD_WAIT}=25h` })}".`
+
+const RESTARTS =
+  "The likely causes, in order: 1. The consumer fails at that record, or at a later one of the same batch. Look for an error in its log. " +
+  "2. Its handler outlasts max.poll.interval.ms, or the sessionTimeout of KafkaJS. Its log then says that it has left the group. " +
+  "3. Something else restarts it. Check its exit code and its memory. " +
+  'To skip a record, stop the consumers, and run "chronik-effect group reset" with --skip 1.'
+
+const PASSED_OVER =
+  "The likely causes, in order: 1. The member retries one record of this partition. Look for an error in its log. " +
+  "2. It has paused the partition. Look for a missing resume. 3. It has a handler per partition, and this one hangs. Take a stack dump."
+
+const HOT =
+  "More consumers cannot help, because one member reads a partition. Make its handler faster, or spread the records over more keys and partitions."
 
 function blockedSentence(state: ReasonOf<PartitionState, "blocked">): string {
   const { transactionalId, producerId, timesOutAtMs, sinceMs, forMs = 0 } = state
@@ -49,19 +74,29 @@ export const STATES: { readonly [Tag in StateTag]: StateRow<ReasonOf<PartitionSt
   "not-advancing": {
     label: "not advancing",
     summary: "A member has the partition and records are waiting, but the group's offset does not move.",
-    remedy: "Check the member's log: it hangs, retries one record, or does not commit. Correct that, or restart it.",
-    sentence: (state) => `Records are waiting, and the group has not advanced${lasting(state)}.`
+    remedy:
+      "The likely causes, in order: 1. The member is still working on a long batch, and commits only after it. Its log then shows progress. In KafkaJS, set autoCommitInterval. " +
+      "2. It retries one record. Look for an error in its log. 3. Its handler waits for something, such as a database. Take a stack dump.",
+    sentence: (state) =>
+      `No commit${lasting(state)}; ${waiting(state)}.${state.isPassedOver ? " The member commits in other partitions." : ""}`,
+    remedyOf: ({ isPassedOver }) => isPassedOver && PASSED_OVER
   },
   "no-member": {
     label: "no member",
     summary: "Records are waiting, and no member has the partition.",
     remedy:
-      'Start a consumer. If the group no longer reads the topic, run "chronik-effect group delete-offsets" or "chronik-effect group delete".',
+      "The likely causes, in order: 1. The consumer has stopped. Check its process and its log, and start it. " +
+      "2. It runs only now and then, or assigns its own partitions and commits rarely. Check whether its offsets move. " +
+      '3. The group no longer reads the topic. Only then run "chronik-effect group delete-offsets" or "chronik-effect group delete".',
     sentence: (state) =>
-      `Records have been waiting${lasting(state)}, and no member is assigned.` +
-      (state.hasHung ? " The last member left without committing them." : "") +
-      (state.hasTimedOut ? " The last member timed out: it has crashed, or it hangs and needs a restart." : "") +
-      (state.wasService ? " The last member had run for more than a day." : "")
+      `No member is assigned, and ${waiting(state)}${state.forMs === undefined ? "" : ` without a commit${lasting(state)}`}.` +
+      (state.leftForMs === undefined
+        ? ""
+        : ` The last member ${state.hasTimedOut ? "timed out" : "left"} ${ageText(state.leftForMs)} ago.`),
+    remedyOf: ({ hasTimedOut }) =>
+      hasTimedOut &&
+      "The likely causes, in order: 1. The consumer has crashed, or was killed. Check its process and its log, and start it. " +
+        "2. Its handler outlasts its timeout, as the sessionTimeout of KafkaJS. Its process then still runs. 3. It cannot reach the broker."
   },
   rebalancing: {
     label: "rebalancing",
@@ -81,34 +116,37 @@ export const STATES: { readonly [Tag in StateTag]: StateRow<ReasonOf<PartitionSt
   "no-commit": {
     label: "no commit",
     summary: "A member has the partition, but the group has no offset there, so its lag is unknown.",
-    remedy: "Check whether the member hangs on its first record, and make it commit its offsets.",
+    remedy:
+      "The likely causes, in order: 1. The member is still working on its first batch. Its log then shows progress. 2. It never commits. Check its settings. 3. It retries its first record, or waits for something. Look for an error in its log.",
     sentence: (state) =>
       state.forMs === undefined
         ? "The group has not committed yet, which is normal for a consumer that starts at the end."
         : `The member has had records to read${lasting(state)}, but has never committed.`,
-    needsRemedy: ({ forMs }) => forMs !== undefined
+    remedyOf: ({ forMs }) => (forMs === undefined ? false : undefined)
   },
   advancing: {
     label: "advancing",
-    summary: "The group's offset moves, or its records have only just arrived.",
+    summary: "The group's offset moves, its records have only just arrived, or the partition is waiting its turn.",
     remedy:
       "If it does not catch up, add consumers or make them faster. Only a share group can use more consumers than partitions.",
-    sentence: ({ trend, catchUpMs, behindMs = 0 }) =>
-      catchUpMs !== undefined
-        ? `The group is advancing, and will catch up in about ${ageText(Math.max(1_000, catchUpMs))}.`
-        : trend === "keeping-up"
-          ? "The group is keeping up: its unread records have only just arrived."
-          : trend === "falling-behind"
-            ? `The group is advancing, but is ${ageText(behindMs)} behind and not catching up.`
-            : "The group is advancing or has only just started, and its rate is not known yet.",
-    needsRemedy: ({ trend }) => trend === "falling-behind"
+    sentence: ({ trend, catchUpMs, behindMs = 0, isHot }) => {
+      if (catchUpMs !== undefined)
+        return `The group is advancing, and will catch up in about ${ageText(Math.max(1_000, catchUpMs))}.`
+      if (trend === "keeping-up") return "The group is keeping up: its unread records have only just arrived."
+      if (trend === "waiting-turn")
+        return "The partition is waiting its turn, while the consumer advances in another one."
+      if (trend !== "falling-behind")
+        return "The group is advancing or has only just started, and its rate is not known yet."
+      return `The group is advancing, but is ${ageText(behindMs)} behind and not catching up.${isHot ? " The consumer has no other backlog." : ""}`
+    },
+    remedyOf: ({ trend, isHot }) => trend === "falling-behind" && isHot && HOT
   },
   "caught-up": {
     label: "caught up",
     summary: "No record is waiting for the group.",
     remedy: "None is needed.",
     sentence: () => "No record is waiting for the group.",
-    needsRemedy: () => false
+    remedyOf: () => false
   }
 }
 
@@ -123,10 +161,25 @@ export interface Diagnosis {
   readonly remedy?: string
 }
 
-export function diagnosisOf(reason: PartitionState): Diagnosis {
+/** With a place, the texts have commands for it. */
+type Place = { readonly group?: string; readonly topic: string; readonly partition: number }
+
+function joinsSentence({ joins = 0, offset }: Wait, place: Place | undefined): string {
+  const joined = ` Members have joined ${joins < JOINS_MAX ? "" : "at least "}${joins} times without`
+  if (offset === undefined) return `${joined} a commit.`
+  const flags = { "--partition": place?.partition, "--from": offset, "--count": 1 }
+  const show = place && ` To see the next record, run "${command("chronik-effect consume", place.topic, flags)}".`
+  return `${joined} passing offset ${offset}.${show ?? ""}`
+}
+
+export function diagnosisOf(reason: PartitionState, place?: Place): Diagnosis {
   // TypeScript cannot relate a union's tag to the same member's row.
-  const { label, sentence, remedy, needsRemedy } = STATES[reason._tag] as StateRow<PartitionState>
-  return { reason, label, message: sentence(reason), ...(needsRemedy?.(reason) !== false && { remedy }) }
+  const { label, sentence, remedy: usual, remedyOf } = STATES[reason._tag] as StateRow<PartitionState>
+  if ("joins" in reason)
+    return { reason, label, message: sentence(reason) + joinsSentence(reason, place), remedy: RESTARTS }
+  const rhythm = reason._tag === "no-member" && place?.group !== undefined ? ` ${rhythmAdvice(place.group)}` : ""
+  const remedy = remedyOf?.(reason) ?? usual + rhythm
+  return { reason, label, message: sentence(reason), ...(remedy !== false && { remedy }) }
 }
 
 /** What ranking needs of a state, which may come from a newer node. */
@@ -141,5 +194,5 @@ export function byConcern(a: Ranked, b: Ranked): number {
 }
 
 /** Returns a key that is equal for the states that one sentence can stand for. */
-export const causeOf = ({ _tag, trend, cause, producerId, hasHung, hasTimedOut, forMs }: Ranked): string =>
-  [_tag, trend, cause, producerId, hasHung, hasTimedOut, forMs === undefined].join(" ")
+export const causeOf = ({ _tag, trend, cause, producerId, hasTimedOut, leftForMs, forMs }: Ranked): string =>
+  [_tag, trend, cause, producerId, hasTimedOut, leftForMs === undefined, forMs === undefined].join(" ")

@@ -90,7 +90,7 @@ it("a group with offsets alone has a standing wherever it has a real commit in a
         committed: 5,
         committedAtMs: 4_000,
         hasMember: false,
-        moves: { lastMs: 3_000, earlier: { offset: 0, atMs: 1_000 } }
+        moves: { lastMs: 3_000, secondMs: 1_000, earlier: { offset: 0, atMs: 1_000 } }
       }
     ]
   })
@@ -118,7 +118,8 @@ it("a member's partitions have standings without a commit, also after it has lef
 
 it("lists each group once, and a group of which only tenures remain as dead", () => {
   const { machine } = new Coordinator().consume(0).consume(-1).commit("t", 1, "committed")
-  for (const assigned of [new Map([["u", new Set([0])]]), new Map()]) machine.tenures.observe("gone", assigned, 1)
+  for (const assigned of [new Map([["u", new Map([[0, "m"]])]]), new Map()])
+    machine.tenures.observe("gone", assigned, 1)
   const [{ withMembers, others }, slice] = [atOnce(surveyOrder(machine)), new StandingSlice()]
   expect(atOnce(slice.fill(machine, [...withMembers, ...others, "deleted"], 0))).toEqual({ next: 4 })
   expect(slice.groups.toSorted((a, b) => a.groupId.localeCompare(b.groupId))).toMatchObject([
@@ -165,7 +166,7 @@ it("a share group that was just loaded has neither moves nor tenures", () => {
   machine.shares.groups.get("g")!.moves.clear()
   machine.tenures.forget("g")
   expect(groupStanding(machine, "g")!.standings[0]).toMatchObject({ committed: 4, moves: undefined, tenure: undefined })
-  machine.tenures.observe("g", new Map([["u", new Set([0])]]), 1)
+  machine.tenures.observe("g", new Map([["u", new Map([[0, "m"]])]]), 1)
   expect(groupStanding(machine, "g")!.standings[0]).toMatchObject({ topic: "t", tenure: undefined })
 })
 

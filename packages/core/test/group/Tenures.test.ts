@@ -1,7 +1,8 @@
 import { expect, it } from "vitest"
 import { Tenures } from "../../src/group/state/Tenures.ts"
 
-const assigned = (count: number) => new Map(count === 0 ? [] : [["t", new Set(Array(count).keys())]])
+const assigned = (count: number, memberId = "m") =>
+  new Map(count === 0 ? [] : [["t", new Map(Array.from({ length: count }, (_, at) => [at, memberId]))]])
 
 it.each([
   [60_000, 0],
@@ -37,8 +38,8 @@ it("ends only the tenures that an assignment lacks, and keeps the time and the c
   tenures.noteTimeout("g")
   tenures.observe("g", assigned(2), T0 + 1)
   tenures.observe("g", assigned(1), T0 + 2)
-  expect([0, 1, 2].map((partition) => tenureOf(tenures, partition))).toEqual([
-    { assignedMs: T0, isInherited: false },
+  expect([0, 1, 2].map((partition) => tenureOf(tenures, partition))).toMatchObject([
+    { assignedMs: T0, isInherited: false, leftMs: undefined },
     { assignedMs: T0, isInherited: false, leftMs: T0 + 2, hasTimedOut: false },
     { assignedMs: T0, isInherited: false, leftMs: T0 + 1, hasTimedOut: true }
   ])
@@ -60,7 +61,7 @@ it.each([
 ])("%i ms after a departure, a group and a topic are kept or not", (afterMs, isKept) => {
   const tenures = new Tenures()
   for (const group of ["g", "gone"]) tenures.observe(group, assigned(1), T0)
-  const other = new Map([["u", new Set([0])]])
+  const other = new Map([["u", new Map([[0, "m"]])]])
   tenures.observe("g", other, T0)
   tenures.observe("gone", assigned(0), T0)
   // A repeated empty assignment does not make the departure younger.
@@ -90,4 +91,17 @@ it("forgets a partition only once its member has left", () => {
   for (const group of ["g", "other"])
     for (const topic of "tu") for (const partition of [0, 1, 2]) tenures.forgetPartition(group, topic, partition)
   expect([...tenures.of("g")!.get("t")!.keys()]).toEqual([0])
+})
+
+it("notes the last 50 times at which a partition got a new member, or its old one back", () => {
+  const tenures = new Tenures()
+  tenures.observe("g", assigned(2), T0, true)
+  tenures.observe("g", assigned(2), T0 + 1)
+  tenures.observe("g", assigned(2, "other"), T0 + 2)
+  tenures.observe("g", assigned(0), T0 + 3)
+  tenures.observe("g", assigned(2, "other"), T0 + HOUR_MS)
+  expect(tenureOf(tenures)?.joinedMs).toEqual([T0 + 2, T0 + HOUR_MS])
+  expect(tenureOf(tenures, 1)?.joinedMs).toBe(tenureOf(tenures)?.joinedMs)
+  for (let life = 0; life < 60; life++) tenures.observe("g", assigned(1, `m${life}`), T0 + HOUR_MS)
+  expect(tenureOf(tenures)?.joinedMs).toEqual(Array(50).fill(T0 + HOUR_MS))
 })

@@ -1,6 +1,7 @@
 import { describe, expect, it } from "vitest"
+import { atOnce } from "../../src/base/Work.ts"
 import type { GroupStanding, Standing } from "../../src/group/GroupStandings.ts"
-import { judge, type StatePosition, TopicLag } from "../../src/group/TopicLags.ts"
+import { judge, judgeAll, type StatePosition, TopicLag } from "../../src/group/TopicLags.ts"
 import type { LagPosition } from "../../src/model/Lag.ts"
 import type { LogFacts, PartitionState } from "../../src/model/PartitionState.ts"
 
@@ -21,7 +22,7 @@ const standingOf = (change: Partial<Standing> = {}): Standing => ({
   ...change
 })
 const judged = (change: Partial<Standing>, found: LogFacts | undefined, group = GROUP, position?: LagPosition) =>
-  judge(group, standingOf(change), { found, nowMs: NOW, position })
+  judge(group, { standing: standingOf(change), found, position }, NOW)
 const left = (minutes: number) => ({
   committed: undefined,
   hasMember: false,
@@ -46,7 +47,7 @@ describe("a consumer group's position", () => {
       { state: { _tag: "unknown" } }
     ],
     ["below the log's start", { committed: 5 }, { ...LOG, start: 30 }, { lag: 70, deleted: 20 }],
-    ["of a member that left records unread", left(74), LOG, { state: { _tag: "no-member", hasHung: true } }]
+    ["of a member that left records unread", left(74), LOG, { state: { _tag: "no-member", leftForMs: 74 * MINUTE_MS } }]
   ])("%s", (_, change, log, position) => {
     expect(judged(change, log)).toMatchObject({ ...PLACE, ...position })
   })
@@ -63,6 +64,61 @@ describe("a consumer group's position", () => {
     expect(judged({ committed: undefined, tenure }, restarted)!.state).toMatchObject({ sinceMs: 2 })
     judged({ tenure }, LOG)
     expect(tenure.unreadMs).toBeUndefined()
+  })
+})
+
+describe("a partition whose offset has rested for 20 minutes", () => {
+  const ago = (seconds: number): number => NOW - 1_000 * seconds
+  const resting = { standing: standingOf({ memberId: "m", moves: { lastMs: ago(1_200) } }), found: LOG }
+  /** The other partition had a commit `moved` seconds ago. Its next record, or else its last one, arrived `arrived` ago. */
+  const other = (moved: number, arrived: number, next: number, change: Partial<Standing> = {}) => ({
+    standing: standingOf({ partition: 1, memberId: "m", committed: next, moves: { lastMs: ago(moved) }, ...change }),
+    found: { ...LOG, history: { ...HISTORY, next, nextMs: ago(arrived), lastMs: ago(arrived) } }
+  })
+  const TURN = { _tag: "advancing", trend: "waiting-turn" }
+  const stuck = (seconds: number, more = {}) => ({
+    _tag: "not-advancing",
+    sinceMs: ago(seconds),
+    forMs: 1_000 * seconds,
+    records: 90,
+    ...more
+  })
+  const statesOf = (...sightings: Parameters<typeof judgeAll>[1]) => {
+    const states: Array<PartitionState> = []
+    atOnce(judgeAll(GROUP, sightings, NOW, ({ state }) => states.push(state)))
+    return states
+  }
+
+  it.each([
+    ["works off a backlog elsewhere", other(1, 3_000, 50), TURN],
+    ["commits while records of the last ten seconds remain", other(1, 11, 50), TURN],
+    ["has just finished a backlog", other(1, 3_000, 100), TURN],
+    ["finished a backlog 40 seconds ago", other(40, 3_000, 100), stuck(40)],
+    ["keeps up with new records", other(1, 2, 50), stuck(1_200, { isPassedOver: true })],
+    ["commits new records a minute late", other(1, 61, 100), stuck(1_200, { isPassedOver: true })],
+    ["is not the one that advances", other(1, 3_000, 50, { memberId: "other" }), stuck(1_200)]
+  ])("while its member %s", (_, sibling, state) => {
+    expect(statesOf(resting, sibling)[0]).toEqual(state)
+  })
+
+  it("waits its turn without a member, but not because another partition was reset", () => {
+    const alone = { hasMember: false, memberId: undefined }
+    const first = { ...resting, standing: { ...resting.standing, ...alone } }
+    const beside = (thirdMs: number | undefined, tenure?: Standing["tenure"]) =>
+      statesOf(first, other(1, 3_000, 50, { ...alone, tenure, moves: { lastMs: ago(1), thirdMs } }))[0]!._tag
+    const tenure = { assignedMs: 1, isInherited: false, leftMs: ago(5) }
+    expect([beside(ago(11)), beside(undefined), beside(ago(11), tenure)]).toEqual([
+      "advancing",
+      "no-member",
+      "no-member"
+    ])
+  })
+
+  it("is no reason to call the other partition hot", () => {
+    const behind = other(0, 60, 50, { moves: { lastMs: NOW, earlier: { offset: 49, atMs: ago(30) } } })
+    const slow = { ...behind, found: { ...behind.found, history: { ...behind.found.history, lastMs: NOW } } }
+    expect(statesOf(slow)).toEqual([{ _tag: "advancing", trend: "falling-behind", behindMs: 60_000, isHot: true }])
+    expect(statesOf(slow, resting)[0]).toEqual({ _tag: "advancing", trend: "falling-behind", behindMs: 60_000 })
   })
 })
 

@@ -46,6 +46,15 @@ const unfetched = (since = 9 * DAY) => fresh({ fetches: { startMs: ago(since), a
 const since = (seconds: number) => ({ sinceMs: ago(seconds), forMs: 1_000 * seconds })
 const advancing = (trend: string, behind: number) => ({ _tag: "advancing", trend, behindMs: 1_000 * behind })
 const blocked = { _tag: "blocked", offset: 10, producerId: 7, ...since(600) }
+const waited = (seconds: number) => ({ ...since(seconds), records: 90 })
+const gone = (seconds: number) => ({ _tag: "no-member", leftForMs: 1_000 * seconds })
+const commits = (last: number, second: number, third?: number) => ({
+  moves: { lastMs: ago(last), secondMs: ago(second), thirdMs: third && ago(third) }
+})
+const joined = (...seconds: Array<number>) => held(3_600, undefined, { joinedMs: seconds.map(ago) })
+const ALONE = { hasMember: false, tenure: undefined }
+const BUSY = { member: { movedMs: ago(1), busyMs: ago(1), backlogs: 2 } }
+const TURN = { _tag: "advancing", trend: "waiting-turn" }
 const silent = { hasTimedOut: true }
 const open = { log: { stable: 10, producerId: 7 } }
 
@@ -54,7 +63,7 @@ it.each<[string, Change, object]>([
   ["a commit before a trailing marker", { committed: 99, history: { next: 100 } }, { _tag: "caught-up" }],
   ["no commit in an empty log", { ...fresh(), log: { start: 100 } }, { _tag: "caught-up" }],
   ["a share group that has finished all", { isFinished: true }, { _tag: "caught-up" }],
-  ["an offset at rest", {}, { _tag: "not-advancing", ...since(60) }],
+  ["an offset at rest", {}, { _tag: "not-advancing", ...waited(60) }],
   [
     "a record after an idle day",
     { moves: { lastMs: ago(DAY) }, history: { nextMs: ago(4) } },
@@ -71,45 +80,72 @@ it.each<[string, Change, object]>([
   ["faster producers", { ...moving, history: { earlierEnd: 80, lastMs: NOW } }, advancing("falling-behind", 600)],
   [
     "a consumer without membership",
-    { ...moving, hasMember: false, tenure: undefined, history: { earlierEnd: 80, lastMs: NOW } },
+    { moves: { ...moving.moves, thirdMs: ago(10) }, ...ALONE, history: { earlierEnd: 80, lastMs: NOW } },
     advancing("falling-behind", 600)
   ],
   ["an open transaction at the offset", open, blocked],
   ["a marker, and then an open transaction", { ...open, committed: 9 }, blocked],
-  ["a commit beyond an open transaction", { log: { stable: 5 } }, { _tag: "not-advancing", ...since(60) }],
-  ["records before an open transaction", { log: { stable: 50 } }, { _tag: "not-advancing", ...since(60) }],
-  ["a batch job that is away", held(3_600, 59), { _tag: "no-member", ...since(60) }],
-  ["a member that has just committed and left", { ...moving, ...held(3_600, 0) }, { _tag: "no-member", ...since(0) }],
+  ["a commit beyond an open transaction", { log: { stable: 5 } }, { _tag: "not-advancing", ...waited(60) }],
+  ["records before an open transaction", { log: { stable: 50 } }, { _tag: "not-advancing", ...waited(60) }],
+  ["a member that has left", held(3_600, 59), { ...gone(59), ...waited(60) }],
+  ["a member that has just committed and left", { ...moving, ...held(3_600, 0) }, { ...gone(0), ...waited(0) }],
   [
-    "a member that hung and left",
-    { moves: { lastMs: ago(400) }, ...held(3_600, 100) },
-    { _tag: "no-member", hasHung: true, ...since(400) }
+    "a job that ran without a commit",
+    { moves: { lastMs: ago(DAY) }, ...held(60, 30) },
+    { ...gone(30), ...waited(600) }
   ],
-  ["a member that timed out", held(3_600, 30, silent), { _tag: "no-member", ...silent, ...since(60) }],
-  ["a commit after a timeout", held(3_600, 90, silent), { _tag: "no-member", ...since(60) }],
-  ["a member after a timeout", held(3_600, undefined, silent), { _tag: "not-advancing", ...since(60) }],
+  ["a member that timed out", held(3_600, 30, silent), { ...gone(30), ...silent, ...waited(60) }],
+  ["a member after a timeout", held(3_600, undefined, silent), { _tag: "not-advancing", ...waited(60) }],
   [
     "a timeout before the first commit",
     { ...fresh(), ...held(60, 30, silent) },
-    { _tag: "no-member", ...silent, ...since(30) }
+    { ...gone(30), ...silent, ...since(30) }
+  ],
+  ["a member that waited for a transaction and left", { ...open, ...held(3_600, 50) }, { ...gone(50), ...waited(60) }],
+  [
+    "a reset after a timeout",
+    { ...commits(1, 100, 105), ...held(3_600, 90, silent) },
+    { ...gone(90), ...silent, ...waited(90) }
+  ],
+  ["two resets", { ...commits(1, 40, 105), ...held(3_600, 90) }, { ...gone(90), ...waited(90) }],
+  ["a second reset of a new group", { ...commits(1, 40), ...ALONE }, { _tag: "no-member", ...waited(40) }],
+  ["commits without a member every minute", { ...commits(50, 110, 170), ...ALONE }, advancing("unmeasured", 600)],
+  ["such commits that have stopped", { ...commits(130, 190, 250), ...ALONE }, { _tag: "no-member", ...waited(130) }],
+  ["three resets in an hour", { ...commits(1, 900, 3_600), ...ALONE }, { _tag: "no-member", ...waited(1) }],
+  ["two joins since the last commit", joined(70, 40, 20), { _tag: "not-advancing", ...waited(60) }],
+  ["three joins since then", joined(50, 40, 20), { _tag: "not-advancing", ...waited(60), joins: 3, offset: 10 }],
+  [
+    "three joins while no record was waiting",
+    { ...joined(50, 40, 30), history: { nextMs: ago(20) } },
+    { _tag: "not-advancing", ...waited(20) }
   ],
   [
-    "a member that waited for a transaction and left",
-    { ...open, moves: { lastMs: ago(400) }, ...held(3_600, 100) },
-    { _tag: "no-member", ...since(400) }
+    "three joins, and a pause before the next",
+    held(3_600, 1, { joinedMs: [50, 40, 20].map(ago) }),
+    { ...gone(1), ...waited(60), joins: 3, offset: 10 }
   ],
-  ["a service that has committed since it left", held(2 * DAY, 90), { _tag: "no-member", ...since(60) }],
-  ["a service that has stopped", held(2 * DAY, 59), { _tag: "no-member", wasService: true, ...since(60) }],
-  ["a rebalance", { isRebalancing: true }, { _tag: "rebalancing", ...since(60) }],
+  ["three joins without a commit", { ...fresh(), ...joined(50, 40, 20) }, { _tag: "no-commit", joins: 3 }],
+  ["three deployments without a commit", { ...fresh(), ...joined(DAY, 40, 20) }, { _tag: "no-commit" }],
+  ["a member with a backlog elsewhere", BUSY, TURN],
+  ["such a member before the first commit", { ...fresh({ next: 90 }), ...BUSY }, TURN],
+  ["such a member at an open transaction", { ...open, ...BUSY }, blocked],
+  [
+    "such members that keep joining",
+    { ...joined(50, 40, 20), ...BUSY },
+    { _tag: "not-advancing", ...waited(60), joins: 3, offset: 10, isPassedOver: true }
+  ],
+  [
+    "such a member after a deployment, which has since caught up elsewhere",
+    { ...joined(50, 45, 40), member: { movedMs: ago(1), busyMs: ago(20), backlogs: 1 } },
+    { _tag: "not-advancing", ...waited(20), isPassedOver: true }
+  ],
+  ["such a member that has outlasted a deployment", { ...joined(50, 45, 40), ...BUSY }, TURN],
+  ["a rebalance", { isRebalancing: true }, { _tag: "rebalancing", ...waited(60) }],
   ["a rebalance without a backlog", { isRebalancing: true, history: { next: 100 } }, { _tag: "rebalancing" }],
   ["a start at the end", fresh(), { _tag: "no-commit" }],
-  ["a start at the end, and a departure", { ...fresh({ next: 90 }), ...held(3_600, 700) }, { _tag: "no-member" }],
+  ["a start at the end, and a departure", { ...fresh({ next: 90 }), ...held(3_600, 700) }, gone(700)],
   ["a record without a commit", fresh({ next: 90 }), { _tag: "no-commit", ...since(600) }],
-  [
-    "such a record, and a departure",
-    { ...fresh({ next: 90 }), ...held(3_600, 5) },
-    { _tag: "no-member", hasHung: true, ...since(600) }
-  ],
+  ["such a record, and a departure", { ...fresh({ next: 90 }), ...held(3_600, 5) }, { ...gone(5), ...since(600) }],
   [
     "such a record that the log has forgotten",
     { ...fresh(), ...held(3_600, undefined, { unreadMs: ago(900) }) },
@@ -117,7 +153,7 @@ it.each<[string, Change, object]>([
   ],
   ["nobody at the end", unfetched(), { _tag: "no-commit", ...since(3_600) }],
   ["nobody at the end of a new leader", unfetched(3), { _tag: "no-commit" }],
-  ["a departure before the leader began", { ...unfetched(60), ...held(3_600, 30) }, { _tag: "no-member" }],
+  ["a departure before the leader began", { ...unfetched(60), ...held(3_600, 30) }, gone(30)],
   ["no commit behind an open transaction", { ...fresh(), ...open }, blocked],
   ["a move without a history", { ...moving, log: { history: undefined } }, { _tag: "advancing", trend: "unmeasured" }],
   ["no history", { log: { history: undefined } }, { _tag: "unknown", cause: "no-history" }],
@@ -136,7 +172,7 @@ it.each<[string, Change, object]>([
     { ...held(60, undefined, { isInherited: true }), history: { nextMs: ago(4) } },
     advancing("keeping-up", 4)
   ],
-  ["a pause of ten seconds", { moves: { lastMs: ago(10) } }, { _tag: "not-advancing", ...since(10) }],
+  ["a pause of ten seconds", { moves: { lastMs: ago(10) } }, { _tag: "not-advancing", ...waited(10) }],
   [
     "such a pause without a history",
     { moves: { lastMs: ago(10) }, log: { history: undefined } },
@@ -147,19 +183,8 @@ it.each<[string, Change, object]>([
     { moves: undefined, ...held(2) },
     advancing("unmeasured", 600)
   ],
-  [
-    "the same without a member",
-    { moves: undefined, ...held(2 * DAY, DAY) },
-    { _tag: "no-member", wasService: true, ...since(600) }
-  ],
-  ["a reset", { moves: { lastMs: NOW }, hasMember: false, tenure: undefined }, { _tag: "no-member", ...since(0) }],
-  ["a commit as its member timed out", held(3_600, 60, silent), { _tag: "no-member", ...silent, ...since(60) }],
-  [
-    "a departure after four minutes without progress",
-    { moves: { lastMs: ago(300) }, ...held(3_600, 60) },
-    { _tag: "no-member", hasHung: true, ...since(300) }
-  ],
-  ["a service that committed as it stopped", held(2 * DAY, 60), { _tag: "no-member", wasService: true, ...since(60) }],
+  ["the same without a member", { moves: undefined, ...held(2 * DAY, DAY) }, { ...gone(DAY), ...waited(600) }],
+  ["a reset", { moves: { lastMs: NOW }, hasMember: false, tenure: undefined }, { _tag: "no-member", ...waited(0) }],
   [
     "two moves at one time",
     { moves: { lastMs: NOW, earlier: { offset: 0, atMs: NOW } } },
@@ -204,11 +229,7 @@ it.each<[string, Change, object]>([
     blocked
   ],
   ["nobody at the end of a leader for ten seconds", unfetched(10), { _tag: "no-commit", ...since(10) }],
-  [
-    "nobody at the end, and a departure",
-    { ...unfetched(), ...held(3_600, 30) },
-    { _tag: "no-member", hasHung: true, ...since(3_600) }
-  ],
+  ["nobody at the end, and a departure", { ...unfetched(), ...held(3_600, 30) }, { ...gone(30), ...since(3_600) }],
   [
     "a fetch at the end as the member joined",
     fresh({ fetches: { startMs: 1, atEndMs: ago(3_600.5) } }),

@@ -25,7 +25,8 @@ import * as Fiber from "effect/Fiber"
 import type { Failure } from "./Checks.ts"
 import { filteredList } from "./Lists.ts"
 import { countOf, type Span } from "./Logs.ts"
-import { counted, type Look, listed, warningsFrom } from "./Plan.ts"
+import { type Look, listed, warningsFrom } from "./Plan.ts"
+import { upTo } from "./Wording.ts"
 
 const GROUPS_PER_REQUEST = 128
 const BATCHES_AT_ONCE = { concurrency: 3 }
@@ -174,7 +175,7 @@ type UnreadReason = {
 const SENTENCES: Sentences<UnreadReason> = {
   "unread-records-lost": ({ topic, groups }) =>
     `These groups will lose records of ${topic} that they have not read: ` +
-    `${listed(groups.map(({ group, records }) => `${group} (${counted(records, "record")})`))}.`
+    `${listed(groups.map(({ group, records }) => `${group} (${upTo(records, "record")})`))}.`
 }
 
 export function unreadWarnings(readers: ReadonlyArray<Reader>, deleted: ReadonlyArray<Span>): ReadonlyArray<Finding> {

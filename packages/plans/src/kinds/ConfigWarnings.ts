@@ -62,9 +62,9 @@ export const CONFIG_SENTENCES: Sentences<ConfigReason> = {
   "default-deletes-records": ({ deletes }) => `Every topic that inherits this config will delete ${deletes}.`,
   "records-deleted": ({ topics, records, soon, dependsOnIdle, isEstimate }) => {
     if (records === null) return `This change can delete records of ${listed(topics)}.`
-    const later = `${isEstimate ? "up to about " : ""}${counted(records - soon, soon > 0 ? "more record" : "record")}`
+    const later = `up to ${isEstimate ? "about " : ""}${counted(records - soon, soon > 0 ? "more record" : "record")}`
     if (soon === 0) return `This change lets ${later} of ${listed(topics)} be deleted later.`
-    return `This change deletes ${counted(soon, "record")} of ${listed(topics)}${dependsOnIdle ? ", unless newer records reach the same segment first" : ""}${records > soon ? `, and ${later} later` : ""}.`
+    return `This change deletes up to ${counted(soon, "record")} of ${listed(topics)}${dependsOnIdle ? ", unless newer records reach the same segment first" : ""}${records > soon ? `, and ${later} later` : ""}.`
   }
 }
 

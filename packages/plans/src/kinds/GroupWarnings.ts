@@ -4,6 +4,7 @@ import type { Sentences } from "@chronik-effect/core/model/Reason.ts"
 import { WAIT_PREFIX } from "@chronik-effect/core/model/TopicRoles.ts"
 import { keyOf } from "../engine/Logs.ts"
 import { counted, listed } from "../engine/Plan.ts"
+import { upTo } from "../engine/Wording.ts"
 import type { GroupState } from "./GroupState.ts"
 
 export type GroupReason = { readonly group: string } & (
@@ -36,7 +37,7 @@ export const GROUP_SENTENCES: Sentences<GroupReason> = {
   "queue-mover": ({ group }) =>
     `Group ${group} moves the waiting jobs of a queue. With other offsets, it will repeat or drop jobs.`,
   "unread-records": ({ group, records }) =>
-    `Group ${group} has ${counted(records, "unread record")}. If it starts again, it will skip or repeat records.`,
+    `Group ${group} has ${upTo(records, "unread record")}. If it starts again, it will skip or repeat records.`,
   "jobs-outlive-group": ({ jobs }) =>
     `The group has ${jobsText(jobs)}. Such jobs stay stored, and run if a worker uses this group ID again.`,
   "jobs-outlive-reset": ({ jobs }) =>

@@ -104,13 +104,13 @@ export function lossEffect(loss: Loss): PlanEffect {
     when.length === 1 ? (count === 1 ? "It" : "They") : `${isEstimate(part) ? "About " : ""}${digits(part.count)}`
   const times = when.map((part) => `${subjectOf(part)} ${timeOf(part, loss)}`).join(" ")
   if (expired === undefined || !compacted?.isComplete)
-    return effect(`That applies to at least ${digits(count)} of its ${records}. ${times}`)
+    return effect(`That affects at least ${digits(count)} of its ${records}. ${times}`)
   const isBound =
     expired.some(({ preview }) => preview === undefined) ||
     when.some((part) => isEstimate(part) || part.event === "retention-check")
-  const amount = `${when.some(isEstimate) ? "about " : loss.hasGaps ? "up to " : ""}${digits(count)}`
+  const amount = `${when.some(isEstimate) ? "about " : "up to "}${digits(count)}`
   return {
-    ...effect(`That applies to ${amount} of its ${records}. ${times}`, count),
+    ...effect(`That affects ${amount} of its ${records}. ${times}`, count),
     when,
     ...(isBound && { isBound })
   }

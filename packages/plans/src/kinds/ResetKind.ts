@@ -11,6 +11,7 @@ import {
 import { findTopic, timestampOf } from "@chronik-effect/client/admin/TopicAdmin.ts"
 import { type ClientError, clientError } from "@chronik-effect/client/connection/ClientError.ts"
 import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
+import { skipRecords } from "@chronik-effect/client/consume/SkipRecords.ts"
 import { withoutRetryTopics } from "@chronik-effect/client/jobs/GroupTopics.ts"
 import * as Clock from "effect/Clock"
 import * as Effect from "effect/Effect"
@@ -18,13 +19,17 @@ import { identity } from "effect/Function"
 import { requireWhole } from "../engine/Lists.ts"
 import { keyOf, logsOf, requirePartitions, type Span } from "../engine/Logs.ts"
 import { type ChangeOf, counted, idFact, type Kind, type PlanEffect, sumOf, warningsFrom } from "../engine/Plan.ts"
+import { upTo } from "../engine/Wording.ts"
 import { copiedOffsets } from "./CopiedOffsets.ts"
 import { type GroupState, lookAtGroup, offsetsFact } from "./GroupState.ts"
 import { GROUP_SENTENCES, type GroupReason, membersReason, moverReason } from "./GroupWarnings.ts"
 import { lookAtReleases } from "./ReleasedRecords.ts"
 
-/** With `copyFrom`, that group's offsets replace `to`. Only the command has it: the admin API's released types stay as they are. */
-type Change = ChangeOf<"resetGroup"> & { readonly copyFrom?: string | undefined }
+/**
+ * With `copyFrom`, that group's offsets replace `to`. With `skip`, each move goes on past that many records. Only the
+ * command has these: the admin API's released types stay as they are.
+ */
+type Change = ChangeOf<"resetGroup"> & { readonly copyFrom?: string | undefined; readonly skip?: number | undefined }
 
 /** In milliseconds, such a time is before 1974. In seconds, it is after 1973. */
 const SECONDS = { min: 1e8, max: 1e11 }
@@ -33,6 +38,8 @@ const CLOCK_SKEW_MS = 60_000
 export interface Move extends TopicPartition {
   readonly from: number | null
   readonly to: number
+  /** The number of records that the move skips, if they were counted. */
+  readonly skipped?: number
 }
 
 interface Moves {
@@ -58,7 +65,7 @@ function targetOf(to: Change["to"]): ResetTarget {
 /** Returns the moves of a reset. Each stays within its log, also if retention has passed the offset of a plan. */
 export const movesOf = Effect.fnUntraced(function* (
   client: KafkaClient,
-  { group, to, copyFrom, topics, share = false }: Omit<Change, "call">
+  { group, to, copyFrom, skip, topics, share = false }: Omit<Change, "call">
 ): Effect.fn.Return<Moves, ClientError> {
   if (topics?.length === 0 || topics?.some(({ partitions }) => partitions?.length === 0))
     return yield* clientError(
@@ -80,20 +87,20 @@ export const movesOf = Effect.fnUntraced(function* (
   const ref = yield* resolveGroup(client, group, share)
   const target = targetOf(source.to)
   const resets = exact?.length === 0 ? [] : yield* planReset(client, ref, scopes, target, withoutRetryTopics)
-  return {
-    ref,
-    target,
-    sourceReasons: source.reasons,
-    moves: resets.map(({ topic, partition, from = null, offset }) => ({ topic, partition, from, to: offset }))
-  }
+  const moves = resets.map(
+    ({ topic, partition, from = null, offset }): Move => ({ topic, partition, from, to: offset })
+  )
+  const skipping = (move: Move) =>
+    Effect.map(skipRecords(client, move, move.to, skip!), (found) => ({ ...move, ...found }))
+  return { ref, target, sourceReasons: source.reasons, moves: skip ? yield* Effect.forEach(moves, skipping) : moves }
 })
 
 /** Only the offsets within the log have records to skip or repeat. Without `log`, their number is unknown. */
-function effectOf(group: string, move: Move, log: Span | undefined): PlanEffect {
+function effectOf(group: string, { skipped, ...move }: Move, log: Span | undefined): PlanEffect {
   const { from, to } = move
   const first = from === null || from === to ? to : log && Math.min(log.end, Math.max(log.start, from))
-  const count = first === undefined ? undefined : Math.abs(to - first)
-  const records = count === undefined ? `up to ${counted(Math.abs(to - from!), "record")}` : counted(count, "record")
+  const count = skipped ?? (first === undefined ? undefined : Math.abs(to - first))
+  const records = skipped === undefined ? upTo(count ?? Math.abs(to - from!), "record") : counted(skipped, "record")
   const action =
     from === null || from === to
       ? `${from === null ? "start" : "stay"} at offset ${to}`

@@ -41,6 +41,7 @@ import {
   warningsFrom
 } from "../engine/Plan.ts"
 import { lookAtReaders, type Reader, unreadWarnings } from "../engine/Readers.ts"
+import { upTo } from "../engine/Wording.ts"
 import { roleWarnings, stateIn } from "./TopicRoles.ts"
 
 const RECENT_MS = 600_000
@@ -61,7 +62,7 @@ const SENTENCES: Sentences<TopicReason> = {
   "topic-use-unknown": ({ topic }) => `It is unknown whether topic ${topic} is still in use.`,
   "active-readers": ({ topic, groups }) => `These groups are reading ${topic} now: ${listed(groups)}.`,
   "recent-writes": ({ topic, records, withinMs }) =>
-    `Topic ${topic} received ${counted(records, "record")} in the last ${durationInWords(withinMs)}.`,
+    `Topic ${topic} received ${upTo(records, "record")} in the last ${durationInWords(withinMs)}.`,
   "topic-has-jobs": ({ topic, jobs }) =>
     `Topic ${topic} belongs to a queue with ${counted(jobs, "delayed or retrying job")}.`,
   "archive-lacks-records": ({ topic, lagMs }) =>
@@ -69,8 +70,7 @@ const SENTENCES: Sentences<TopicReason> = {
     'Those records could not be restored. Run "archive sync" first.',
   "deletion-forbidden": ({ topic }) =>
     `The broker will reject this change, because the cleanup.policy of ${topic} lacks "delete".`,
-  "topic-emptied": ({ topic, records }) =>
-    `This change empties topic ${topic}, which has ${counted(records, "record")}.`,
+  "topic-emptied": ({ topic, records }) => `This change empties topic ${topic}, which has ${upTo(records, "record")}.`,
   "internal-topic-grows": ({ topic }) =>
     `The internal topic ${topic} depends on its partition count, so its records may no longer be found.`,
   "keys-move": ({ topic }) =>
@@ -121,7 +121,7 @@ export const deleteTopic: Kind<ChangeOf<"deleteTopic">, TopicUse> = {
   }),
   decide: ({ metadata, logs, readers, old, waiting, archive }, { call, topic, topicId = metadata?.topicId }) => {
     const count = logs && countOf(logs)
-    const records = count === undefined ? "all of its records" : `its ${counted(count, "record")}`
+    const records = count === undefined ? "all of its records" : upTo(count, "record")
     const active = readers.filter(({ isActive }) => isActive).map(({ group }) => group)
     const recent = logs && old ? countOf(logs) - countOf(old) : 0
     const jobs = counted(waiting ?? 0, "delayed or retrying job")
@@ -187,7 +187,7 @@ export function deletionEffects(
   from: number | undefined
 ): ReadonlyArray<PlanEffect> {
   const count = from === undefined ? undefined : Math.max(0, to - from)
-  const records = count === undefined ? "The records" : counted(count, "record")
+  const records = count === undefined ? "The records" : `Up to ${counted(count, "record")}`
   const text = `${records} of ${topic}-${partition} below offset ${to} will be deleted.`
   return count === 0 ? [] : [{ kind: "records", topic, partition, count, from, to, text }]
 }

@@ -88,7 +88,10 @@ describe("a topic", () => {
     const plan = await admin.plan({ call: "deleteTopic", topic })
     expect(plan).toMatchObject({ effects: [{ count: 10 }, { group }], warnings: [], unknowns: [] })
     await admin.produce({ topic, records: [{ value: "new" }] })
-    expect((await admin.plan(plan.change)).warnings).toEqual([has("billing (1 record)"), has("received 1 record")])
+    expect((await admin.plan(plan.change)).warnings).toEqual([
+      has("billing (up to 1 record)"),
+      has("received up to 1 record")
+    ])
     await admin.deleteTopic({ topic })
     await expect(admin.applyPlan(plan)).rejects.toMatchObject(stale("no longer exists"))
   })
@@ -107,7 +110,7 @@ describe("a topic", () => {
     await fill().then(() => commit(4))
     const upTo = (offset: number) => admin.plan({ call: "deleteRecords", topic, partition: 0, offset })
     expect(await upTo(4)).toMatchObject({ effects: [{ count: 4 }], warnings: [] })
-    expect((await upTo(7)).warnings).toEqual([has("billing (3 records)")])
+    expect((await upTo(7)).warnings).toEqual([has("billing (up to 3 records)")])
   })
 
   it("predicts that a compacted topic rejects the deletion of records", async () => {
@@ -127,13 +130,13 @@ describe("a topic", () => {
 
 describe("a config change", () => {
   it.each([
-    [{ "retention.ms": 30 }, 10, ["only 30 milliseconds", "deletes 10 records", "billing (8 records)"]],
-    [{ "retention.ms": "7d" }, 3, ["lets 3 records of orders be deleted later", "billing (1 record)"]],
+    [{ "retention.ms": 30 }, 10, ["only 30 milliseconds", "deletes up to 10 records", "billing (up to 8 records)"]],
+    [{ "retention.ms": "7d" }, 3, ["lets up to 3 records of orders be deleted later", "billing (up to 1 record)"]],
     [{ "retention.ms": "30d" }, 0, []],
-    [{ "retention.bytes": 4_500 }, 6, ["is in bytes", "lets up to about 6 records", "billing (4 records)"]],
+    [{ "retention.bytes": 4_500 }, 6, ["is in bytes", "lets up to about 6 records", "billing (up to 4 records)"]],
     [{ "retention.bytes": "1GB" }, 0, []],
-    [{ "cleanup.policy": "compact" }, 7, ["lets 7 records"]],
-    [{ "cleanup.policy": "compact,delete", "retention.ms": "8d" }, 7, ["lets 7 records"]]
+    [{ "cleanup.policy": "compact" }, 7, ["lets up to 7 records"]],
+    [{ "cleanup.policy": "compact,delete", "retention.ms": "8d" }, 7, ["lets up to 7 records"]]
   ])("to %j applies to %d records of one segment", async (set, count, warnings) => {
     await fill().then(() => commit(2))
     const plan = await configure(set)
@@ -152,7 +155,7 @@ describe("a config change", () => {
       { event: "segment-expiry", count: 2 }
     ])
     expect(later!.afterMs! / DAY_MS).toBeCloseTo(0.5, 1)
-    expect(plan.warnings).toEqual(["This change deletes 3 records of orders, and 2 more records later."])
+    expect(plan.warnings).toEqual(["This change deletes up to 3 records of orders, and up to 2 more records later."])
   })
 
   it("to compaction counts the tombstones that remain", async () => {
@@ -338,7 +341,7 @@ describe("under faults", () => {
     const { plan } = await Effect.runPromise(Effect.scoped(prepared))
     expect(plan.effects.at(-1)!.when).toEqual([{ event: "undo-delay", count: 1, ifIdle: 1, afterMs: 60_000 }])
     expect(plan.warnings).toEqual([
-      "This change deletes 1 record of orders, unless newer records reach the same segment first."
+      "This change deletes up to 1 record of orders, unless newer records reach the same segment first."
     ])
   })
 

@@ -194,7 +194,7 @@ it.each([
   // The finished job shares its segment with the unfinished one, so alone it has to wait.
   const parts = plan.effects.flatMap(({ topic, when = [] }) => (topic === t.topic ? when : []))
   expect(parts).toMatchObject(count === 0 ? [] : [{ count, event: count === 1 ? "segment-expiry" : "undo-delay" }])
-  expect(warnings.includes(`have not read: ${t.topic} (1 record)`)).toBe(count === 2 && kind === "topic")
+  expect(warnings.includes(`have not read: ${t.topic} (up to 1 record)`)).toBe(count === 2 && kind === "topic")
   await shared.adminClient.applyPlan(plan)
   expect((await t.later(t.topic))[0]!.includes("2")).toBe(count < 2)
 })

@@ -1,5 +1,6 @@
 /** Converts Protobuf JSON to the values of a message. It accepts a field's own name and its JSON name. */
 import { BinaryWriter, base64Decode } from "@bufbuild/protobuf/wire"
+import { firstOf } from "@chronik-effect/core/text/Plural.ts"
 import { InvalidData } from "../model/SchemaFormat.ts"
 import {
   camelCase,
@@ -86,8 +87,8 @@ function readFields(type: Message, json: Record<string, unknown>, place: Place):
   for (const [key, item] of Object.entries(json)) {
     const field = byKey.get(key)
     if (field === undefined) {
-      const names = type.fields.slice(0, 20).map(({ name }) => name)
-      const known = `${names.join(", ") || "no fields"}${type.fields.length > names.length ? " and more" : ""}`
+      const names = type.fields.map(({ name }) => name)
+      const known = firstOf(names, 20) || "no fields"
       reject(place, `has the unknown field ${quote(key)}. ${type.fullName} has ${known}`)
     }
     if (item === null && !holdsNull(field)) continue

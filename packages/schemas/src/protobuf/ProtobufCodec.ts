@@ -10,6 +10,7 @@
  * The client `@kafkajs/confluent-schema-registry` writes no indexes. The codec reads such a record as the first message.
  */
 import { BinaryReader, BinaryWriter } from "@bufbuild/protobuf/wire"
+import { firstOf } from "@chronik-effect/core/text/Plural.ts"
 import { NESTING_MAX } from "../model/Limits.ts"
 import { type DecodedMessage, InvalidData, type MakeCodec } from "../model/SchemaFormat.ts"
 import { readJson } from "./JsonReader.ts"
@@ -128,9 +129,9 @@ function messageNamed({ file }: ProtobufSchema, name: string | undefined): Messa
   const exact = named(name.replace(/^\./, "")) ?? named(`${file.package}.${name}`)
   const matches = exact ? [exact] : all.filter(({ fullName }) => fullName.endsWith(`.${name}`))
   if (matches.length === 1) return matches[0]!
-  const choices = (matches.length > 0 ? matches : all).slice(0, 20).map(({ fullName }) => fullName)
+  const choices = (matches.length > 0 ? matches : all).map(({ fullName }) => fullName)
   const count = matches.length > 0 ? "several messages" : "no message"
-  throw new InvalidData(`The schema has ${count} named ${quote(name)}. Choose one of ${choices.join(", ")}.`)
+  throw new InvalidData(`The schema has ${count} named ${quote(name)}. Choose one of ${firstOf(choices, 20)}.`)
 }
 
 function indexesOf({ file }: ProtobufSchema, type: Message): ReadonlyArray<number> {

@@ -9,9 +9,10 @@
 import type { Place } from "@chronik-effect/client/connection/Leaders.ts"
 import { type Deliveries, sumDeliveries } from "@chronik-effect/core/admin/Deliveries.ts"
 import type { Work } from "@chronik-effect/core/base/Work.ts"
-import type { Cause } from "@chronik-effect/core/conditions/GroupConditions.ts"
+import { type Cause, withLimit } from "@chronik-effect/core/conditions/GroupConditions.ts"
+import { ownRecordWaitMs } from "@chronik-effect/core/config/GroupConfig.ts"
 import type { GroupStanding, Standing } from "@chronik-effect/core/group/GroupStandings.ts"
-import { judge, type StatePosition, TopicLag } from "@chronik-effect/core/group/TopicLags.ts"
+import { judgeAll, type Sighting, type StatePosition, TopicLag } from "@chronik-effect/core/group/TopicLags.ts"
 import type { MetadataImage, PartitionImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { type LogFacts, PAUSE_MS } from "@chronik-effect/core/model/PartitionState.ts"
@@ -57,9 +58,15 @@ type Visit = (group: GroupSurvey) => void
 
 interface Draft {
   readonly group: GroupStanding
-  readonly sums: Map<string, TopicLag>
-  readonly positions: Array<StatePosition> | undefined
+  readonly sightings: Array<Sighting>
   shared?: ReadonlyMap<string, SharePartitionProgress>
+}
+
+interface Judging {
+  readonly logs: Logs
+  readonly nowMs: number
+  readonly depth: Depth
+  readonly image: MetadataImage
 }
 
 interface Open {
@@ -77,19 +84,9 @@ function queryOf({ topic, partition, committed, moves, tenure }: Standing, depth
   return { topic, partition, offset: committed ?? -1, earlierMs, searches }
 }
 
-function settle(
-  { group, sums, positions, shared }: Draft,
-  standing: Standing,
-  found: LogFacts | undefined,
-  nowMs: number
-): void {
+function settle({ sightings, shared }: Draft, standing: Standing, found: LogFacts | undefined): void {
   const progress = shared?.get(keyOf(standing))
-  const position = judge(group, standing, { found, nowMs, position: progress && sharePosition(progress) })
-  if (position === undefined) return
-  const sum = sums.get(standing.topic) ?? new TopicLag(group.groupId, standing.topic)
-  sums.set(standing.topic, sum)
-  sum.add(position, standing.committedAtMs)
-  positions?.push(position)
+  sightings.push({ standing, found, position: progress && sharePosition(progress) })
 }
 
 /** Returns a function that runs work with the time that is left of `totalMs`, or skips it if none is left. */
@@ -119,12 +116,20 @@ const readShares = (
   return Effect.timeoutOption(reads, timeoutMs)
 }
 
-function* surveyOf(draft: Draft, logs: Logs, nowMs: number): Work<GroupSurvey> {
+function* surveyOf(draft: Draft, { logs, nowMs, depth, image }: Judging): Work<GroupSurvey> {
   const { groupId, groupState, groupType, members, share } = draft.group
+  const [byTopic, positions] = [new Map<string, TopicLag>(), [] as Array<StatePosition>]
+  yield* judgeAll(draft.group, draft.sightings, nowMs, (position, { topic, committedAtMs }) => {
+    if (!byTopic.has(topic)) byTopic.set(topic, new TopicLag(groupId, topic))
+    byTopic.get(topic)!.add(position, committedAtMs)
+    if (depth === "exact") positions.push(position)
+  })
+  const limitMs = ownRecordWaitMs(image.groupConfig(groupId))
   const progress = draft.shared && Map.groupBy(draft.shared.values(), ({ topic }) => topic)
   const topics: Array<TopicSurvey> = []
-  for (const sums of draft.sums.values()) {
-    const { topic, causes, deleted: records } = sums
+  for (const sums of byTopic.values()) {
+    const { topic, deleted: records } = sums
+    const causes = sums.causes.map((cause) => withLimit(cause, limitMs))
     if (share !== undefined) {
       const deliveries = sumDeliveries(progress?.get(topic) ?? [])
       causes.push(...shareCauses({ group: groupId, topic, counts: share.counts }, deliveries, nowMs))
@@ -136,13 +141,12 @@ function* surveyOf(draft: Draft, logs: Logs, nowMs: number): Work<GroupSurvey> {
     }
     yield
   }
-  const positions = draft.positions ?? []
   return { groupId, groupState, groupType, members, topics: share && !draft.shared ? undefined : topics, positions }
 }
 
-function* visitEach(drafts: ReadonlyArray<Draft>, logs: Logs, nowMs: number, visit: Visit): Work<void> {
+function* visitEach(drafts: ReadonlyArray<Draft>, judging: Judging, visit: Visit): Work<void> {
   for (const draft of drafts) {
-    visit(yield* surveyOf(draft, logs, nowMs))
+    visit(yield* surveyOf(draft, judging))
     yield
   }
 }
@@ -251,9 +255,7 @@ export const makeGroupSurvey = Effect.gen(function* () {
     })
     return Effect.fnUntraced(function* (groups, visit) {
       const drafts: Array<Draft> = []
-      yield* forEachInSlices(groups, (group) =>
-        drafts.push({ group, sums: new Map(), positions: depth === "exact" ? [] : undefined })
-      )
+      yield* forEachInSlices(groups, (group) => drafts.push({ group, sightings: [] }))
       if (groups.some(({ share }) => share)) yield* forShares((leftMs) => readShares(shares, drafts, leftMs))
       const nowMs = yield* Clock.currentTimeMillis
       const [held, unheld]: [Array<Open>, Array<Open>] = [[], []]
@@ -268,8 +270,8 @@ export const makeGroupSurvey = Effect.gen(function* () {
           const needsLeader = depth === "exact" || (query.offset < 0 && found?.start !== found?.end)
           const usable = log?.leads || !needsLeader ? log : undefined
           if (!draft.group.share) topics.add(standing.topic)
-          if (usable && found?.history) settle(draft, standing, found, nowMs)
-          else if (depth === "local") settle(draft, standing, logs.offsets(standing), nowMs)
+          if (usable && found?.history) settle(draft, standing, found)
+          else if (depth === "local") settle(draft, standing, logs.offsets(standing))
           else (standing.hasMember ? held : unheld).push({ draft, standing, query, log: usable })
         })
       }
@@ -280,9 +282,9 @@ export const makeGroupSurvey = Effect.gen(function* () {
       const search = unsearched.length === 0 ? Effect.void : forSearches(() => searchBacklogs(unsearched))
       const [answers] = yield* Effect.all([askLeaders(), search], { concurrency: 2 })
       yield* forEachInSlices(open, ({ draft, standing, query, log }) => {
-        settle(draft, standing, log ? backlogIn(log, query, nowMs) : (answers.get(query) ?? logs.offsets(query)), nowMs)
+        settle(draft, standing, log ? backlogIn(log, query, nowMs) : (answers.get(query) ?? logs.offsets(query)))
       })
-      yield* inSlices(visitEach(drafts, logs, nowMs, visit))
+      yield* inSlices(visitEach(drafts, { logs, nowMs, depth, image: metadata.image() }, visit))
     })
   }
 })

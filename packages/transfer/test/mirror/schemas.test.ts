@@ -102,3 +102,14 @@ test("a conflict is a problem of the plan and of the cutover", async () => {
   expect(await run(schemaFollower(mirror, callsTo(source), callsTo(target), false).plan)).toMatchObject({ problems })
   expect(await cutOver()).toEqual(problems)
 })
+
+test("plans with every conflict, and counts those that a status leaves out", async () => {
+  await cutOver()
+  for (let at = 0; at < 23; at++) {
+    target.register(`own${at}`, avro(`own${at}?`))
+    source.register(`new${at}`, avro(`new${at}?`))
+  }
+  const { problems } = await run(schemaFollower(mirror, callsTo(source), callsTo(target), false).plan)
+  expect(problems).toHaveLength(23)
+  expect((await cutOver()).slice(20)).toEqual([saying("3 more problems")])
+})

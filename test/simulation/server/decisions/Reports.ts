@@ -46,7 +46,7 @@ export const shows = (line: string, situation: Decision["situation"], facts: Reg
 const findingsOf = ({ stdout }: Result): ReadonlyArray<Finding> => JSON.parse(stdout || "[]")
 const troubleIn = (result: Result): ReadonlyArray<string> =>
   findingsOf(result)
-    .filter(({ level }) => level !== "ok")
+    .filter(({ level }) => level !== "ok" && level !== "note")
     .map(({ reason: { _tag, group, topic } }) => [_tag, group ?? [], topic ?? []].flat().join(" "))
 
 /** `doctor` must name these conditions. */

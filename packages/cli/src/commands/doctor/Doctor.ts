@@ -24,6 +24,7 @@ import { mirrorPhase } from "@chronik-effect/core/config/MirrorSource.ts"
 import { FOLLOWER_LAG_MS_MAX } from "@chronik-effect/core/node/HealthReport.ts"
 import { DescribeLogDirsApi } from "@chronik-effect/core/protocol/messages/35_DescribeLogDirs.ts"
 import { grantText, lackOf, onTopic } from "@chronik-effect/core/security/Denial.ts"
+import { plural } from "@chronik-effect/core/text/Plural.ts"
 import { openFilesMax } from "@chronik-effect/platform/runtime/Host.ts"
 import { CliFailure, EXIT_FAILED, usage } from "@chronik-effect/platform/terminal/CliFailure.ts"
 import { print, stdout, warn } from "@chronik-effect/platform/terminal/Output.ts"
@@ -42,6 +43,7 @@ import { conditionsIfFull } from "./FullNode.ts"
 const LOOPBACK = /^(127\.|localhost$|::1$)/
 const CLOCK_MS_MAX = 5_000
 const FILES_MIN = 4_096
+const GROUPS_SHOWN_MAX = 5
 const TOPIC_PREFIX = "chronik-doctor-"
 
 type Address = { readonly host: string }
@@ -225,7 +227,9 @@ const examine = Effect.fnUntraced(function* (client: KafkaClient, addresses: Rea
     ...reported.filter((condition) => !foundDirectly.has(placeOf(condition))),
     ...direct,
     ...(groups?.conditions ?? []),
-    ...(groups?.notes.map(({ reason, message: text }): Finding => ({ level: "ok", text, reason })) ?? []),
+    ...(groups?.notes.map(
+      ({ reason, message: text, isExpected }): Finding => ({ level: isExpected ? "ok" : "note", text, reason })
+    ) ?? []),
     ...exposed.map(({ reason, message: text }): Finding => ({ level: "warning", text, reason })),
     ...(addresses.some(({ host }) => LOOPBACK.test(host)) ? limits() : []),
     ...(written ?? []),
@@ -236,7 +240,7 @@ const examine = Effect.fnUntraced(function* (client: KafkaClient, addresses: Rea
 const isCondition = (found: Finding | Condition): found is Condition => "message" in found
 const placeOf = ({ code, node, reason }: Condition): string => `${code}/${node}/${reason.topic}`
 
-const COLORS = { ok: "green", warning: "yellow", problem: "red" } as const
+const COLORS = { ok: "green", note: "dim", warning: "yellow", problem: "red" } as const
 
 const labeled = (level: Finding["level"] | undefined, text: string): string =>
   `${level === undefined ? " ".repeat(7) : stdout.paint(COLORS[level], level.padEnd(7))}  ${text}`
@@ -266,6 +270,15 @@ async function examineOrAsk(parsed: Parsed, bootstrap: string, addresses: Readon
   ]
 }
 
+/** Shows the first findings of each level, and counts the rest. */
+const groupLines = (findings: ReadonlyArray<Finding>): ReadonlyArray<string> =>
+  [...Map.groupBy(findings, ({ level }) => level)].flatMap(([level, alike]) => {
+    const texts = alike.slice(0, GROUPS_SHOWN_MAX).map(({ text }) => text)
+    const more = alike.length - texts.length
+    if (more > 0) texts.push(`${plural(more, "more case")} like this, which --json lists.`)
+    return texts.map((text) => labeled(level, text))
+  })
+
 export async function doctor(parsed: Parsed): Promise<number> {
   const [address] = parsed.arguments
   const flags = address === undefined ? parsed.flags : new Map([...parsed.flags, ["bootstrap-server", [address]]])
@@ -279,11 +292,16 @@ export async function doctor(parsed: Parsed): Promise<number> {
   if (isSet(parsed, "json")) print(JSON.stringify(findings))
   else {
     // A check often fails because of a condition, which therefore comes first.
-    const { passed = [], failed = [] } = Object.groupBy(own, ({ reason }) =>
-      reason._tag === "check-failed" ? "failed" : "passed"
+    const {
+      passed = [],
+      groups = [],
+      failed = []
+    } = Object.groupBy(own, ({ reason }) =>
+      reason._tag === "check-failed" ? "failed" : "group" in reason && "state" in reason ? "groups" : "passed"
     )
     print([
       ...passed.map(({ level, text }) => labeled(level, text)),
+      ...groupLines(groups),
       ...renderDiagnosis(conditions, (severity, text) => labeled(severity ? levelOf(severity) : undefined, text)),
       ...failed.map(({ level, text }) => labeled(level, text)),
       ...renderCodes(conditions.map(({ code }) => code))

@@ -7,8 +7,8 @@ import { subjectOf } from "@chronik-effect/core/config/RetentionChange.ts"
 import { type Reason, type Sentences, sentenceOf } from "@chronik-effect/core/model/Reason.ts"
 
 export interface Finding {
-  /** A check that the user may not make is a `warning`. One that fails is a `problem`. */
-  readonly level: "ok" | "warning" | "problem"
+  /** A check that the user may not make is a `warning`. One that fails is a `problem`. A `note` may pass by itself. */
+  readonly level: "ok" | "note" | "warning" | "problem"
   readonly text: string
   readonly reason: Reason
   /** Only the finding of a lasting condition has these fields. `nodes` is empty if it belongs to the cluster. */

@@ -31,11 +31,21 @@ export const group: Command = {
     {
       name: "list",
       synonym: "ls",
-      doc: "List groups with their type and state",
-      flags: [JSON_OUTPUT, ...CLUSTER],
+      doc: "List groups with their state and their lag",
+      notes: ['PROGRESS is the state of the partition that most needs attention. "group describe" explains it.'],
+      flags: [
+        {
+          name: "lag-timeout",
+          value: "DURATION",
+          doc: "Read the lag of groups for at most this long, starting with those that have members. 0 leaves it out",
+          fallback: "3s"
+        },
+        JSON_OUTPUT,
+        ...CLUSTER
+      ],
       examples: [["List all groups", "chronik-effect group list"]],
       changes: "nothing",
-      run: async (parsed) => (await import("./Group.ts")).list(parsed)
+      run: async (parsed) => (await import("./GroupList.ts")).list(parsed)
     },
     {
       name: "describe",
@@ -119,7 +129,7 @@ export const group: Command = {
       name: "reset",
       doc: "Reset a group's offsets",
       notes: [
-        "Stop the group's consumers first. Specify the new offsets with one of --to-earliest, --to-latest, --to-offset, --to-datetime, --shift-by and --copy-from. To set offsets for a group that does not exist yet, specify --topic or --copy-from.",
+        "Stop the group's consumers first. Specify the new offsets with one of --to-earliest, --to-latest, --to-offset, --to-datetime, --shift-by, --skip and --copy-from. To set offsets for a group that does not exist yet, specify --topic or --copy-from.",
         "End a time with Z for UTC, or with an offset such as -05:00. A time without either is in this machine's time zone. A date alone, such as 2026-11-27, means midnight UTC.",
         "For a share group, the command sets the start offsets. All records from there on are delivered again, including those that were accepted. The retry topics of a job queue are reset only if --topic names them."
       ],
@@ -136,6 +146,11 @@ export const group: Command = {
         { name: "to-latest", doc: "Reset to the end of each partition" },
         { name: "to-offset", value: "OFFSET", doc: "Reset to this offset, or to the nearest offset that exists" },
         { name: "shift-by", value: "N", doc: "Move forward by N offsets, or backward if N is negative" },
+        {
+          name: "skip",
+          value: "N",
+          doc: "Skip the next N records. Unlike --shift-by, it does not count transaction markers and gaps"
+        },
         {
           name: "to-datetime",
           value: "TIME",
@@ -160,7 +175,7 @@ export const group: Command = {
         ],
         [
           "Skip one bad record in partition 2",
-          "chronik-effect group reset billing --topic orders:2 --shift-by 1 --execute"
+          "chronik-effect group reset billing --topic orders:2 --skip 1 --execute"
         ],
         [
           "Rewind each partition of one topic by 10 offsets",

@@ -1,8 +1,7 @@
 /**
- * `group list | reset | delete | delete-offsets`, for consumer groups and share groups of any Kafka-compatible cluster.
+ * `group reset | delete | delete-offsets`, for consumer groups and share groups of any Kafka-compatible cluster.
  */
 
-import { visibleCoordinatorFindings } from "@chronik-effect/client/admin/Coordinators.ts"
 import * as GroupAdmin from "@chronik-effect/client/admin/GroupAdmin.ts"
 import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 import { didYouMean } from "@chronik-effect/core/base/Suggest.ts"
@@ -17,40 +16,10 @@ import * as Effect from "effect/Effect"
 import type { Parsed } from "../../args/Command.ts"
 import { isSet } from "../../args/Flags.ts"
 import { confirm, planOf, runChange, warnAbout } from "../../connect/Confirm.ts"
-import { textIfEmpty } from "../../connect/EmptyList.ts"
 import { withClient } from "../../connect/WithClient.ts"
 import { addExecute } from "../../render/dryRun.ts"
-import { warnBesideResult } from "../../render/findings.ts"
 import { numberColumns, renderTable } from "../../render/table.ts"
 import { resetTargetOf } from "./ResetTarget.ts"
-
-export async function list(parsed: Parsed): Promise<number> {
-  const { groups, isComplete, findings, none } = await withClient(
-    parsed,
-    Effect.fnUntraced(function* (client) {
-      const found = yield* GroupAdmin.listReadableGroups(client)
-      const findings = yield* visibleCoordinatorFindings(client, "groups")
-      return { ...found, findings, none: yield* textIfEmpty(client, "group-ids", found.groups) }
-    })
-  )
-  if (isSet(parsed, "json")) {
-    print(JSON.stringify(groups.map(({ groupId, groupType, groupState }) => ({ groupId, groupType, groupState }))))
-  } else if (none === undefined) printGroups(groups)
-  else if (isComplete && findings.length === 0) print(none)
-  warnBesideResult(findings, isSet(parsed, "json"))
-  if (!isComplete) throw new CliFailure(GroupAdmin.GROUPS_MISSING)
-  return 0
-}
-
-function printGroups(groups: ReadonlyArray<GroupAdmin.GroupListing>): void {
-  const rows = groups.map(({ groupId, groupType, groupState, protocolType }) => [
-    groupId,
-    groupType,
-    groupState,
-    protocolType
-  ])
-  print(renderTable([{ title: "GROUP" }, { title: "TYPE" }, { title: "STATE" }, { title: "PROTOCOL" }], rows))
-}
 
 /** Parses `orders` or `orders:0,2`. */
 function topicsOf(parsed: Parsed): ChangeOf<"resetGroup">["topics"] {
@@ -85,7 +54,7 @@ const rejectLiveGroup = (client: KafkaClient, groupId: string) =>
     ]
     return yield* Effect.fail(
       new CliFailure(
-        `Group ${groupId} has ${plural(members.length, "member")}: ${who.slice(0, 5).join(", ")}. Stop all ` +
+        `Group ${groupId} has ${plural(members.length, "member")}: ${listed(who)}. Stop all ` +
           "consumers before you reset offsets. A killed consumer remains a member until its session times out."
       )
     )
@@ -93,7 +62,7 @@ const rejectLiveGroup = (client: KafkaClient, groupId: string) =>
 
 export async function reset(parsed: Parsed): Promise<number> {
   const groupId = parsed.arguments[0]!
-  const to = resetTargetOf(parsed)
+  const target = resetTargetOf(parsed)
   const topics = topicsOf(parsed)
   const execute = isSet(parsed, "execute")
   const { moves, findings } = await withClient(
@@ -101,7 +70,7 @@ export async function reset(parsed: Parsed): Promise<number> {
     (client) =>
       Effect.gen(function* () {
         const [share, copyFrom] = [isSet(parsed, "share"), parsed.flags.get("copy-from")?.at(-1)]
-        const change = { call: "resetGroup", group: groupId, to, copyFrom, topics, share } as const
+        const change = { call: "resetGroup", group: groupId, ...target, copyFrom, topics, share } as const
         const prepared = yield* planOf(resetGroup, client, change)
         const { plan } = prepared
         const { findings } = plan

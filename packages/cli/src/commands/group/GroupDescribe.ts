@@ -61,12 +61,12 @@ function printStates(positions: ReadonlyArray<Position>): void {
 }
 
 /** Losses are part of the description. The other findings qualify it, and go to stderr. */
-function printFindings({ lag, isLagPartial, lagMax, findings = [] }: LagTotal): void {
+function printFindings({ lag, lagMin = lag, isLagPartial, lagMax, findings = [] }: LagTotal): void {
   for (const { reason, message } of findings.filter((one) => !repeatsState(one))) {
     if (reason._tag === "unread-records-deleted" || reason._tag === "unfinished-records-deleted") print(["", message])
     else if (reason._tag !== "group-without-offsets") warn(message)
   }
-  if (isLagPartial && lagMax === undefined && lag > 0) warn(`The total lag is at least ${lag}.`)
+  if (isLagPartial && lagMax === undefined && lagMin > 0) warn(`The total lag is at least ${lagMin}.`)
 }
 
 export async function describe(parsed: Parsed): Promise<number> {
@@ -83,7 +83,7 @@ export async function describe(parsed: Parsed): Promise<number> {
       partition: position.partition,
       committed: position.committed ?? null,
       end: position.end ?? null,
-      lag: position.lag ?? null,
+      lag: position.lag ?? position.lagMax ?? null,
       lagMax: position.lagMax,
       ...(position.deleted ? { deleted: position.deleted } : {}),
       member: position.member?.memberId ?? null,

@@ -100,6 +100,7 @@ export async function redrive(parsed: Parsed): Promise<number> {
   else if (redriven + failed > 0) {
     print(`${plural(redriven, "job")} redriven to the queue workers of group ${group}.`)
     for (const { id, reason } of failures) print(`Job ${id}: ${reason}`)
+    if (failed > failures.length) print(`and ${plural(failed - failures.length, "more job")}`)
   } else print(nothingLeft(group, options.id))
   if (failed > 0) throw new CliFailure(`${plural(failed, "job")} could not be redriven.`)
   return 0

@@ -8,10 +8,12 @@ import type { Parsed } from "../../args/Command.ts"
 import { isGiven } from "../../args/Flags.ts"
 import { readTime, readTimeAgo } from "../../args/Time.ts"
 
-const FLAGS = ["to-earliest", "to-latest", "to-offset", "shift-by", "to-datetime", "copy-from"] as const
+type To = ChangeOf<"resetGroup">["to"]
+
+const FLAGS = ["to-earliest", "to-latest", "to-offset", "shift-by", "skip", "to-datetime", "copy-from"] as const
 
 /** Requires exactly one of the flags. */
-export function resetTargetOf(parsed: Parsed): ChangeOf<"resetGroup">["to"] {
+export function resetTargetOf(parsed: Parsed): { readonly to: To; readonly skip?: number } {
   const given = FLAGS.filter((name) => isGiven(parsed, name))
   const [name] = given
   if (name === undefined || given.length > 1) {
@@ -19,6 +21,10 @@ export function resetTargetOf(parsed: Parsed): ChangeOf<"resetGroup">["to"] {
     throw usage(`Specify exactly one of ${FLAGS.map((one) => `--${one}`).join(", ")}; ${problem}.`)
   }
   const text = parsed.flags.get(name)![0]!
+  return name === "skip" ? { to: { shift: 0 }, skip: wholeNumber(name, text, 0) } : { to: targetOf(name, text) }
+}
+
+function targetOf(name: Exclude<(typeof FLAGS)[number], "skip">, text: string): To {
   switch (name) {
     case "to-earliest":
       return "earliest"

@@ -51,6 +51,7 @@ export const renderLoad = (load: Load): ReadonlyArray<string> => [
   `event loop delay p99 ${elapsedText(load.loopDelayP99Ms)}   CPU ${(load.cpuShare * 100).toFixed(0)}%   ` +
     `memory ${sizeText(load.memoryBytes)}   connections ${load.connections}`,
   ...(load.apis.length === 0 ? [] : ["", ...renderTable(APIS, load.apis.slice(0, APIS_MAX).map(apiRow))]),
+  ...(load.apis.length > APIS_MAX ? [`and ${plural(load.apis.length - APIS_MAX, "more API")}`] : []),
   ...(load.lags.length === 0
     ? []
     : [

@@ -4,6 +4,7 @@ import type { AdminApi, AdminResults, Trace, TracesAsked } from "@chronik-effect
 import { isAdminError } from "@chronik-effect/admin/NodeClient.ts"
 import { cannotFilter, IN_FLIGHT_MAX, isClient, ofClient, TRACES_MAX } from "@chronik-effect/core/admin/ClientFilter.ts"
 import { foldSameWaits, latencyMs, normalized } from "@chronik-effect/core/admin/TraceTime.ts"
+import { listed } from "@chronik-effect/plans/engine/Wording.ts"
 import { CliFailure, EXIT_FAILED, usage } from "@chronik-effect/platform/terminal/CliFailure.ts"
 import { print, stdout, warn } from "@chronik-effect/platform/terminal/Output.ts"
 import type { Parsed } from "../../args/Command.ts"
@@ -15,7 +16,6 @@ import { renderTrace } from "../../render/waterfall.ts"
 const ORDERS = ["slowest", "last", "failed"] as const
 const MODES = [...ORDERS, "follow", "in-flight"]
 const IN_FLIGHT_SHOWN = 20
-const CLIENTS_SHOWN = 10
 const NODE_TIMEOUT_MS = 1_000
 /** The time that the queried node gets in addition to the time that it waits for the other nodes. */
 const OWN_TIMEOUT_MS = 3_000
@@ -108,9 +108,9 @@ const inFlight = (parsed: Parsed, filter: Filter, limit: number | undefined): Pr
 
 async function suggestClients(admin: AdminApi, wanted: string): Promise<void> {
   const recent = await admin.traces({ order: "last", limit: TRACES_MAX })
-  const ids = [...new Set(recent.map(({ clientId }) => JSON.stringify(clientId ?? "")))].slice(0, CLIENTS_SHOWN)
+  const ids = [...new Set(recent.map(({ clientId }) => JSON.stringify(clientId ?? "")))]
   if (ids.length > 0 && ofClient(wanted, recent).length === 0)
-    warn(`--client takes an exact client ID. This node's recent clients include ${ids.join(", ")}.`)
+    warn(`--client takes an exact client ID. This node's recent clients include ${listed(ids)}.`)
 }
 
 const checkFlags = (parsed: Parsed): void => {
@@ -150,7 +150,10 @@ export async function trace(parsed: Parsed): Promise<number> {
       return
     }
     const folds = order === "slowest" && !isJson
-    const wanted = folds || clientId !== undefined || slowerThanMs !== undefined ? Number.POSITIVE_INFINITY : limit
+    const wanted =
+      (order !== "last" && !isJson) || clientId !== undefined || slowerThanMs !== undefined
+        ? Number.POSITIVE_INFINITY
+        : limit
     const request = { ...sent, order, limit: wanted, sinceMs: timeOf(parsed, "since") }
     const all = await (isOneNode ? admin.traces(request) : recentOfCluster(admin, request))
     const matching = ofClient(clientId, all)
@@ -159,6 +162,8 @@ export async function trace(parsed: Parsed): Promise<number> {
     found.sort(order === "slowest" ? (a, b) => latencyMs(b) - latencyMs(a) : (a, b) => b.atMs - a.atMs)
     const shown = folds ? foldSameWaits(found) : found.map((one) => ({ trace: one, others: 0 }))
     for (const { trace: one, others } of shown.slice(0, limit)) show(one, others)
+    if (count === undefined && order !== "last" && shown.length > limit && !isJson)
+      print(`and at least ${shown.length - limit} more. To see them, give a count.`)
     if (found.length > 0 || isJson) return
     print("No requests match.")
     if (order === "last")

@@ -63,7 +63,7 @@ describe("group list and describe", () => {
     const json = await commandLine("group", "describe", "watching", "--json", ...at)
     await consumer.disconnect()
 
-    expect(listed.stdout).toMatch(/^watching +classic +Stable +consumer$/m)
+    expect(listed.stdout).toMatch(/^watching +classic +Stable +consumer +(≥ )?\d+ +\w/m)
     const [title, , first, second] = rowsOf(described.stdout)
     expect(title).toEqual(["Group watching", "classic", "Stable", "1 member", "assignor RoundRobinAssigner"])
     expect(first!.slice(0, 5)).toEqual(["watched", "0", "-", "10", "-"])
@@ -71,7 +71,7 @@ describe("group list and describe", () => {
     expect(second![5]).toMatch(/^watcher-/)
     expect(second![6]).toBe("watcher /127.0.0.1")
     expect(JSON.parse(json.stdout).positions).toMatchObject([
-      { partition: 0, committed: null, lag: null, lagMax: 10 },
+      { partition: 0, committed: null, lag: 10, lagMax: 10 },
       { partition: 1, committed: 4, end: 10, lag: 6 }
     ])
   })

@@ -46,7 +46,7 @@ describe("a member that has not committed", () => {
   async function expectUnknownLag(name: string): Promise<void> {
     await admin.deleteRecords({ topic: name, partition: 0, offset: 3 })
     const reason = { _tag: "lag-from-log-start", topic: name, partitions: [0] }
-    const total = { lag: 0, isLagPartial: true, lagMax: 7, findings: [{ level: "unknown", reason }] }
+    const total = { lag: 7, lagMin: 0, isLagPartial: true, lagMax: 7, findings: [{ level: "unknown", reason }] }
     await expect.poll(() => totals(name)).toMatchObject(thrice(total))
     expect((await cli(`group describe ${name}`)).stdout).toContain("at most 7 records")
     expect(await metric("chronik_group_lag_unknown_partitions", name)).toBe(1)

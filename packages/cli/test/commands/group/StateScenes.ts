@@ -147,8 +147,8 @@ export const SCENES: ReadonlyArray<Scene> = [
     },
     reason: { _tag: "no-member" },
     label: "no member",
-    cause: /reports-2.*: Records have been waiting/,
-    remedy: "Start a consumer"
+    cause: /reports-2.*: No member is assigned/,
+    remedy: "The consumer has stopped"
   },
   {
     name: "shipping",
@@ -180,8 +180,8 @@ export const SCENES: ReadonlyArray<Scene> = [
     },
     reason: { _tag: "not-advancing" },
     label: "not advancing",
-    cause: /invoices-0: Records are waiting, and the group has not advanced for \d/,
-    remedy: "Check the member's log"
+    cause: /invoices-0: No commit for \d/,
+    remedy: "still working on a long batch"
   },
   {
     name: "audit",
@@ -192,7 +192,7 @@ export const SCENES: ReadonlyArray<Scene> = [
     reason: { _tag: "no-commit" },
     label: "no commit",
     cause: /audit-0: The member has had records to read for \d.* never committed/,
-    remedy: "hangs on its first record"
+    remedy: "retries its first record"
   }
 ]
 

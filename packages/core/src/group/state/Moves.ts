@@ -12,6 +12,9 @@ interface Sample<Position> {
 
 export interface MoveLog<Position> {
   readonly lastMs: number
+  /** The times of the two changes before the last. */
+  readonly secondMs?: number | undefined
+  readonly thirdMs?: number | undefined
   readonly earlier?: Sample<Position> | undefined
   /** It replaces `earlier` once it is old enough. */
   readonly later: Sample<Position>
@@ -19,6 +22,8 @@ export interface MoveLog<Position> {
 
 export const firstMove = <Position>(position: Position, atMs: number): MoveLog<Position> => ({
   lastMs: atMs,
+  secondMs: undefined,
+  thirdMs: undefined,
   earlier: undefined,
   later: { position, atMs }
 })
@@ -28,9 +33,11 @@ export function movedTo<Position>(
   position: Position,
   atMs: number
 ): MoveLog<Position> {
-  if (log === undefined || atMs - log.lastMs > REST_MS) return firstMove(position, atMs)
-  const { later, earlier = later } = log
-  return atMs - later.atMs < WINDOW_MS
-    ? { lastMs: atMs, earlier, later }
-    : { lastMs: atMs, earlier: later, later: { position, atMs } }
+  if (log === undefined) return firstMove(position, atMs)
+  const { lastMs: secondMs, secondMs: thirdMs, later, earlier = later } = log
+  // The first position may come from a reset, long before the consumer has turned to the partition.
+  const hasRested = atMs - secondMs > (thirdMs === undefined ? WINDOW_MS : REST_MS)
+  return !hasRested && atMs - later.atMs < WINDOW_MS
+    ? { lastMs: atMs, secondMs, thirdMs, earlier, later }
+    : { lastMs: atMs, secondMs, thirdMs, earlier: hasRested ? undefined : later, later: { position, atMs } }
 }

@@ -5,16 +5,16 @@
  * **Bounds** One entry per assigned partition. Groups without members keep theirs for `KEPT_MS`, and at most
  * `DEPARTED_MAX` in total, besides those of the group that left last. A long group id counts as further entries.
  */
-import type { Tenure } from "../../model/PartitionState.ts"
+import { JOINS_MAX, type Tenure } from "../../model/PartitionState.ts"
 
 /** A partition that is assigned again within this time continues its tenure, so that a crash loop cannot hide a stall. */
 const GAP_MS = 900_000
-/** By then, the lack of a member is a condition of its own. */
+/** It spans the time between two runs of a daily job. */
 const KEPT_MS = 26 * 3_600_000
 const DEPARTED_MAX = 5_000
 const ID_LENGTH_PER_ENTRY = 128
 
-export type KeptTenure = { -readonly [Field in keyof Tenure]: Tenure[Field] }
+export type KeptTenure = { -readonly [Field in keyof Tenure]: Tenure[Field] } & { memberId?: string }
 
 type ByTopic = Map<string, Map<number, KeptTenure>>
 
@@ -43,7 +43,7 @@ export class Tenures {
   /** Takes a group's whole assignment. */
   observe(
     groupId: string,
-    assigned: ReadonlyMap<string, ReadonlySet<number>>,
+    assigned: ReadonlyMap<string, ReadonlyMap<number, string>>,
     nowMs: number,
     isInherited = false
   ): void {
@@ -62,13 +62,20 @@ export class Tenures {
       if (tenures.size === 0) topics.delete(topic)
       size += tenures.size
     }
+    // Partitions that have changed hands together share their list of joins.
+    const lists = new Map<Tenure["joinedMs"], Tenure["joinedMs"]>()
+    const withJoin = (before: Tenure["joinedMs"]): Tenure["joinedMs"] =>
+      lists.get(before) ?? lists.set(before, [...(before ?? []), nowMs].slice(-JOINS_MAX)).get(before)
     for (const [topic, partitions] of assigned) {
       const tenures = topics.get(topic) ?? new Map<number, KeptTenure>()
       topics.set(topic, tenures)
-      for (const partition of partitions) {
+      for (const [partition, memberId] of partitions) {
         const tenure = tenures.get(partition)
-        if (tenure !== undefined && nowMs - (tenure.leftMs ?? nowMs) < GAP_MS) tenure.leftMs = undefined
-        else tenures.set(partition, { assignedMs: nowMs, isInherited, leftMs: undefined, unreadMs: undefined })
+        if (tenure?.memberId === memberId && tenure.leftMs === undefined) continue
+        const joinedMs = isInherited ? undefined : withJoin(tenure?.joinedMs)
+        const continues = tenure !== undefined && nowMs - (tenure.leftMs ?? nowMs) < GAP_MS
+        const begun = continues ? tenure : { assignedMs: nowMs, isInherited, unreadMs: undefined }
+        tenures.set(partition, { ...begun, leftMs: undefined, memberId, joinedMs })
       }
     }
     this.#undepart(groupId)

@@ -11,6 +11,7 @@ import { deleteGroupAndRetries } from "@chronik-effect/client/letters/GroupDelet
 import type { Input } from "@chronik-effect/core/admin/AdminRpcs.ts"
 import { type Deliveries, sumDeliveries } from "@chronik-effect/core/admin/Deliveries.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
+import { worstOf } from "@chronik-effect/core/model/GroupCauses.ts"
 import {
   type GroupProgress,
   type LagPosition,
@@ -18,7 +19,7 @@ import {
   MEASURED_GROUPS_MAX,
   totalLag
 } from "@chronik-effect/core/model/Lag.ts"
-import { byConcern, type Diagnosis } from "@chronik-effect/core/model/StateTexts.ts"
+import type { Diagnosis } from "@chronik-effect/core/model/StateTexts.ts"
 import { onGroup, onTopic } from "@chronik-effect/core/security/Denial.ts"
 import { deleteOffsets } from "@chronik-effect/plans/kinds/GroupKinds.ts"
 import { movesOf, resetGroup } from "@chronik-effect/plans/kinds/ResetKind.ts"
@@ -100,7 +101,7 @@ const positionView = (
   partition,
   committed: committed ?? null,
   end: end ?? UNKNOWN_OFFSET,
-  lag: lag ?? null,
+  lag: lag ?? lagMax ?? null,
   ...(lagMax !== undefined && { lagMax }),
   lagMs,
   ...(diagnosis && { diagnosis }),
@@ -108,15 +109,6 @@ const positionView = (
   member: members.at(-1)?.memberId ?? null,
   ...(deliveries && { members: members.map(({ memberId }) => memberId), deliveries })
 })
-
-/** A group is not known to be caught up while its lag leaves out partitions. */
-function worstOf(
-  positions: ReadonlyArray<{ readonly diagnosis: Diagnosis }>,
-  total: LagTotal | undefined
-): { readonly diagnosis?: Diagnosis } {
-  const [diagnosis] = positions.map((one) => one.diagnosis).sort((a, b) => byConcern(a.reason, b.reason))
-  return diagnosis === undefined || (diagnosis.reason._tag === "caught-up" && total?.isLagPartial) ? {} : { diagnosis }
-}
 
 const details = Effect.fnUntraced(function* (client: KafkaClient, sources: Sources, times: LagTimes, groupId: string) {
   const group = yield* GroupAdmin.describeGroup(client, groupId)

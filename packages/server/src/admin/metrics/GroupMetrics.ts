@@ -4,6 +4,7 @@
  * **Bounds** `GroupReport` chooses the exported series, and `GroupSurvey` limits the requests to other nodes.
  */
 
+import type { Cause } from "@chronik-effect/core/conditions/GroupConditions.ts"
 import { Effect } from "effect"
 import { MetricPage } from "../../observe/MetricPage.ts"
 import { PAIRS_MAX } from "../../progress/GroupPairs.ts"
@@ -17,7 +18,8 @@ const REMOTE_NAMES = [
   "chronik_group_lag_unknown_partitions",
   "chronik_group_deleted_records",
   "chronik_group_partitions",
-  "chronik_group_condition_seconds"
+  "chronik_group_condition_seconds",
+  "chronik_group_condition_limit_seconds"
 ]
 
 function stateMetrics(page: MetricPage, { pairs, causesByCode }: GroupReport): void {
@@ -29,15 +31,26 @@ function stateMetrics(page: MetricPage, { pairs, causesByCode }: GroupReport): v
       Object.entries(states).map(([state, count]) => [{ group, topic, state }, count] as const)
     )
   )
+  const samplesOf = (msOf: (cause: Cause) => number | undefined) =>
+    causes.flatMap((cause) => {
+      const [{ reason }, ms] = [cause, msOf(cause)]
+      const { group, topic, _tag: code } = reason
+      return ms === undefined
+        ? []
+        : [[{ group, topic, code, state: "state" in reason ? reason.state._tag : "" }, ms / 1_000] as const]
+    })
   const causes = [...causesByCode.values()].flatMap(({ items }) => items)
   page.labelled(
     "chronik_group_condition_seconds",
     "gauge",
     `How long the cause of a group's condition has lasted, by group, topic, code and state. It is 0 if the cause has no start. Each code has a limit from which "doctor" and the alerts report it. Limited to ${PAIRS_MAX} pairs per code.`,
-    causes.map(({ reason, forMs }) => {
-      const { group, topic, _tag: code } = reason
-      return [{ group, topic, code, state: "state" in reason ? reason.state._tag : "" }, forMs / 1_000] as const
-    })
+    samplesOf(({ forMs }) => forMs)
+  )
+  page.labelled(
+    "chronik_group_condition_limit_seconds",
+    "gauge",
+    "The group's own max.record.wait.ms, for each series of chronik_group_condition_seconds to which it applies. Absent if the group has the default.",
+    samplesOf(({ limitMs }) => limitMs)
   )
 }
 

@@ -28,7 +28,10 @@ export const make = Effect.gen(function* () {
     yield* survey("exact")([value], (one) => surveys.push(one))
     const { positions, topics } = surveys[0]!
     const items: Array<Item> = []
-    yield* forEachInSlices(positions, (one) => items.push({ groupId, topic: one.topic, json: JSON.stringify(one) }))
+    // An older client adds up `lag` alone, and would take a backlog without a commit for none.
+    yield* forEachInSlices(positions, (one) =>
+      items.push({ groupId, topic: one.topic, json: JSON.stringify({ ...one, lag: one.lag ?? one.lagMax }) })
+    )
     return { items, isPartial: topics === undefined }
   })
   /** Only a second look tells a dead letter that cannot be written from one that is on its way. */

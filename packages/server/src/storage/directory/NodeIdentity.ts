@@ -5,6 +5,7 @@
  * started in the wrong place does not mix its files with them.
  */
 import { PENDING_USERS } from "@chronik-effect/core/security/Credentials.ts"
+import { firstOf } from "@chronik-effect/core/text/Plural.ts"
 import {
   type DirectoryLocked,
   type LockImpossible,
@@ -91,7 +92,7 @@ const whyNotEmpty = (entries: ReadonlyArray<string>): string => {
   }
   const isData = entries.some((name) => ["wal", "metadata", TOPICS_DIRECTORY, CHECKPOINT_FILE].includes(name))
   const advice = isData ? SALVAGE_ADVICE : "Give the broker an empty directory."
-  return `the file does not exist, but the directory is not empty (${entries.slice(0, 3).join(", ")}). ${advice}`
+  return `the file does not exist, but the directory is not empty (${firstOf(entries, 3)}). ${advice}`
 }
 
 /** Creates the directory if necessary. Returns whether it still has to be formatted. */

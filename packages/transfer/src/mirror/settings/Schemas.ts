@@ -5,6 +5,7 @@
 import { createHash } from "node:crypto"
 import type { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
 import type { Call, RegistryError } from "@chronik-effect/client/registry/RegistryCalls.ts"
+import { plural } from "@chronik-effect/core/text/Plural.ts"
 import { Code } from "@chronik-effect/schemas/registry/RegistryError.ts"
 import * as Clock from "effect/Clock"
 import * as Effect from "effect/Effect"
@@ -44,8 +45,11 @@ const digestOf = (value: unknown): string =>
 const placeOf = ({ subject, version, id, deleted }: Inventory["versions"][number]): string =>
   `${id} ${version} ${deleted} ${subject}`
 
-const problemsOf = (causes: ReadonlyArray<ImportReason>): ReadonlyArray<MirrorReason> =>
-  causes.slice(0, LINES_MAX).map((cause) => ({ _tag: "schemas-not-copied", cause }))
+/** A plan has all problems. A running mirror repeats them with each status, so it counts those above `max`. */
+const problemsOf = (causes: ReadonlyArray<ImportReason>, max = causes.length): ReadonlyArray<MirrorReason> => [
+  ...causes.slice(0, max).map((cause) => ({ _tag: "schemas-not-copied", cause }) as const),
+  ...(causes.length > max ? [{ _tag: "more-schema-problems", count: causes.length - max } as const] : [])
+]
 
 const plan = Effect.fnUntraced(function* (from: Call, to: Call): Reviewed {
   const source = yield* readSource(from, [])
@@ -86,9 +90,12 @@ function makePoll({ state }: Mirror, from: Call, to: Call, isCutover: boolean) {
     yield* state.set([...changed.keys()].map((subject) => [`subject:${subject}`, undefined]))
     const { findings, warnings } = yield* importRegistry(from, to, () => {}, source && [...changed.keys()])
     const problems = findings.filter(({ level }) => level === "problem").map(({ reason }) => reason)
-    if (problems.length > 0) return { problems: problemsOf(problems) }
+    if (problems.length > 0) return { problems: problemsOf(problems, LINES_MAX) }
     yield* state.set([...changed].map(([subject, digests]) => [`subject:${subject}`, digests]))
-    clean = { digest, review: { differences: warnings.slice(0, LINES_MAX) } }
+    const differences = warnings.slice(0, LINES_MAX)
+    if (warnings.length > LINES_MAX)
+      differences.push(`The schemas have ${plural(warnings.length - LINES_MAX, "more warning")}.`)
+    clean = { digest, review: { differences } }
     return clean.review
   })
 }

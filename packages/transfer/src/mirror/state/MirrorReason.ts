@@ -4,6 +4,7 @@ import type { ClientError } from "@chronik-effect/client/connection/ClientError.
 import type { ClientReason } from "@chronik-effect/client/connection/ClientReason.ts"
 import { sentenceOf } from "@chronik-effect/core/model/Reason.ts"
 import { flagText, nameOr } from "@chronik-effect/core/text/Command.ts"
+import { plural } from "@chronik-effect/core/text/Plural.ts"
 import { endSentence } from "@chronik-effect/core/text/Sentence.ts"
 import { sizeText } from "@chronik-effect/core/text/Units.ts"
 import type { ReasonsOf } from "../../errors/Findings.ts"
@@ -159,6 +160,8 @@ const SENTENCES = {
     )(reason),
   "schemas-not-copied": ({ cause }: { cause: ImportReason }) =>
     `Cannot copy the schemas. ${importText(cause)} Resolve this, or pass --skip schemas.`,
+  "more-schema-problems": ({ count }: { count: number }) =>
+    `The schemas have ${plural(count, "more problem")}. "mirror --dry-run --json" lists all.`,
   "cutover-pending": ({ topic }: Topic) =>
     `Topic ${topic} waits for a cutover. If none is running, run "mirror cutover" again.`,
   "producers-may-pause": listing(PAUSING, "Make sure that they have stopped."),
