@@ -17,7 +17,7 @@ import { preparing } from "../compatibility/RestoreSource.ts"
 import { TransferError } from "../errors/TransferError.ts"
 import { warnOf } from "../import/CopyReason.ts"
 import { importedEnd } from "../import/Importer.ts"
-import { importSources, setImportSources } from "../import/ImportState.ts"
+import { importSources, isOpenRestore, setImportSources } from "../import/ImportState.ts"
 import type { Progress } from "./Progress.ts"
 import { setting } from "./RestoreConfigs.ts"
 import { hasHeldRecords, isBegun, type Marked, newTopic, type TopicShape } from "./RestorePlan.ts"
@@ -63,11 +63,14 @@ export const closeTopic = Effect.fnUntraced(function* (
     }
     if (partitions.length < plan.partitions.length) yield* Admin.addPartitions(client, name, plan.partitions.length)
   }
-  const leftover = (isBegun(plan) ? [] : yield* Admin.topicConfigs(client, name))
+  const found = isBegun(plan) ? [] : yield* Admin.topicConfigs(client, name)
+  const leftover = found
     .filter((one) => one.source === ConfigSource.TOPIC && one.name !== IMPORT_SOURCE && !(one.name in configs))
     .filter((one) => isHarmful(one.name))
     .map((one) => ({ _tag: "Unset", name: one.name }) as const)
-  for (const one of leftover) warnOf(progress, { _tag: "config-removed", topic: name, config: one.name })
+  // An open restore has set these configs itself.
+  if (!isOpenRestore(found))
+    for (const one of leftover) warnOf(progress, { _tag: "config-removed", topic: name, config: one.name })
   yield* alterConfigs(client, { kind: "topic", name }, [...setting(configs), ...leftover])
 })
 

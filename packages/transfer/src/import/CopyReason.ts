@@ -115,7 +115,7 @@ const SENTENCES = {
   "topic-empty": ({ topic, time }: Topic & { time: string }) =>
     `Topic ${topic} has no records as of ${time}. For deleted records, use an earlier --at.`,
   "config-removed": ({ topic, config }: Topic & { config: string }) =>
-    `Topic ${topic} loses its ${config}, which the archived topic lacks.`,
+    `Topic ${topic} loses its ${config}, which the saved topic lacks.`,
   "queue-topics-not-restored": ({ topics }: { topics: ReadonlyArray<string> }) =>
     `The job queue's delayed jobs and retries, or its dead letters, are left out. To restore them, use ${flagText({ "--topic": topics })}.`,
   "restore-unpaced": ({ topic }: Topic) =>

@@ -451,6 +451,44 @@ describe("restore", () => {
     expect(await doctor()).not.toContain("topic closed")
   })
 
+  it("does not continue an unfinished topic from another backup of the same topic", async () => {
+    await backedUp("grown", large(3))
+    await write(source, "grown", [record("later")])
+    await commandLine("backup", join(folder, "grown-later"), "--topic", "grown", "-b", source.bootstrap)
+    interruptIn("Restoring")
+    await restore("grown")
+    expect((await restore("grown-later")).stderr).toContain("unfinished restore of another topic or time")
+  })
+
+  it("continues an unfinished topic beside a waiting consumer", async () => {
+    await create(source, "awaited")
+    for (const one of large(3)) await write(source, "awaited", [one])
+    await on(source, (client) => setGroupOffsets(client, "waiting", [{ topic: "awaited", partition: 0, offset: 2 }]))
+    await backup("awaited")
+    interruptIn("Restoring")
+    await restore("awaited")
+    const member = { groupId: "waiting", memberId: "m", memberEpoch: 0, rebalanceTimeoutMs: 60_000 }
+    const beat = { ...member, subscribedTopicNames: ["awaited"], topicPartitions: [] }
+    await on(target, (client) => client.atCoordinator("waiting", (at) => at.request(ConsumerGroupHeartbeatApi, beat)))
+    expect(await restore("awaited")).toMatchObject({ code: 0 })
+    expect(await on(target, (client) => groupOffsets(client, "waiting"))).toMatchObject([{ offset: 2 }])
+  })
+
+  it("opens no topic without its redrive log", async () => {
+    const topics = ["dead-a", "dead-b", "queue.redriven.workers"]
+    for (const topic of topics) {
+      await create(source, topic)
+      await write(source, topic, [record("a")])
+    }
+    await backup("dead-a", ...topics.slice(1).flatMap((topic) => ["--topic", topic]))
+    withholdPrivateCalls()
+    await using cluster = await startCluster({ nodes: 1 })
+    cluster.faults.on("Produce", { topic: topics[2]! }).error("INVALID_RECORD")
+    const { stderr } = await commandLine("restore", join(folder, "dead-a"), "--timeout", "1s", "-b", cluster.bootstrap)
+    expect(stderr).toMatch(/INVALID_RECORD.*\(0% of the records\)/s)
+    for (const topic of topics) expect(await configsOf(cluster, topic)).toHaveProperty(["import.source"])
+  })
+
   it("continues in an open topic, as an earlier build leaves it", async () => {
     await backedUp("open", large(3))
     await create(target, "open", { "message.timestamp.before.max.ms": "9223372036854775806", "retention.ms": "-1" })
@@ -459,6 +497,16 @@ describe("restore", () => {
     expect(JSON.parse((await restore("open", "--json")).stdout)).toMatchObject({ records: 3, alreadyRestored: 1 })
     expect(await contentOf(target, "open")).toEqual(await contentOf(source, "open"))
     expect(await configsOf(target, "open")).toEqual({ "retention.bytes": "-1" })
+  })
+
+  it.each([
+    ["own", {}, true],
+    ["temporary", { "message.timestamp.before.max.ms": "9223372036854775806" }, false]
+  ])("removes the %s retention of an empty topic, and warns only of the user's", async (topic, mark, warns) => {
+    await backedUp(topic, [record("a")])
+    await create(target, topic, { ...mark, "retention.ms": "-1" })
+    expect((await restore(topic)).stderr.includes("loses its retention.ms")).toBe(warns)
+    expect(await configsOf(target, topic)).toEqual({ "retention.bytes": "-1" })
   })
 
   describe("of three topics", () => {
