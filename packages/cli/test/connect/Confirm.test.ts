@@ -75,6 +75,22 @@ describe.runIf(process.platform === "linux")("on a terminal", () => {
     expect(await exists(topic)).toBe(true)
   })
 
+  it.each([
+    ["topic alter", (topic: string) => `topic alter ${topic} --config max.compaction.lag.ms=6M`],
+    ["apply", (topic: string) => `apply ${fileWith(`topics: {${topic}: {configs: {max.compaction.lag.ms: 6M}}}`)}`]
+  ])("%s prints a notice without a question", async (_, lineFor) => {
+    const { code, output } = await onTerminal(lineFor(await busyTopic())).ended
+    expect({ code, output }).toEqual({ code: 0, output: expect.stringContaining("=6M means minutes") })
+  })
+
+  it("group reset corrects a shift without a question", async () => {
+    const topic = await busyTopic()
+    for (const notice of ["has no offset", "leads outside the log"]) {
+      const { code, output } = await onTerminal(`group reset shifted --topic ${topic} --shift-by 5 --execute`).ended
+      expect({ code, output }).toEqual({ code: 0, output: expect.stringContaining(notice) })
+    }
+  })
+
   const NPM = "--no --offline chronik-effect"
   it.each([
     ["bash --norc", `${PROGRAM} WORDS`],

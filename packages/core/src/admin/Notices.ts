@@ -3,6 +3,9 @@
 const NOTICES: ReadonlyArray<string> = [
   "group-created",
   "unread-records-deleted",
+  "shift-limited",
+  "shift-without-offset",
+  "time-in-minutes",
   "not-permitted",
   "retention-without-delete"
 ]

@@ -3,6 +3,7 @@
  * all of these changes, so none is rejected.
  */
 import { type Finding, findingOf, type Sentences } from "../model/Reason.ts"
+import { splitQuantity, timeUnitOf } from "./Quantity.ts"
 import type { RetentionRules } from "./TopicSettings.ts"
 
 /** How long retention leaves a topic alone after such a change, unless its check interval is shorter. */
@@ -44,37 +45,43 @@ const DAY_SECONDS = 86_400
 
 /** `value` is the config's value as the user wrote it. */
 export type UnitReason = {
-  readonly _tag: "retention-unit"
   readonly config: string
   readonly value: string
-  readonly unit: "bytes" | "minutes" | "milliseconds"
-}
+} & (
+  | { readonly _tag: "retention-unit"; readonly unit: "bytes" | "minutes" | "milliseconds" }
+  | { readonly _tag: "time-in-minutes" }
+)
+
+const meansMinutes = (config: string, value: string): string =>
+  `${config}=${value} means minutes. If you meant months, use days, as in ${config}=30d.`
 
 const UNIT_SENTENCES: Sentences<UnitReason> = {
+  "time-in-minutes": ({ config, value }) => meansMinutes(config, value),
   "retention-unit": ({ config, value, unit }) =>
     ({
       bytes: `${config}=${value} is in bytes. If you meant another unit, add it, as in ${config}=10GB. For no limit, use -1.`,
-      minutes: `${config}=${value} means minutes. If you meant months, use days, as in ${config}=30d.`,
+      minutes: meansMinutes(config, value),
       milliseconds: `${config}=${value} keeps records for only ${durationInWords(Number(value))}. If you meant another unit, add it, as in ${config}=7d.`
     })[unit]
 }
 
-function doubtfulUnit(name: string, text: string): UnitReason["unit"] | undefined {
-  const bare = /^\d+$/.test(text) ? Number(text) : Number.NaN
-  if (/^(log\.)?retention\.bytes$/.test(name) && bare < SMALL_RETENTION_BYTES) return "bytes"
-  if (!/^(log\.)?retention\.ms$/.test(name)) return undefined
-  if (/\d\s*M$/.test(text)) return "minutes"
+function doubtfulUnit(config: string, value: string): UnitReason | undefined {
+  const retention = { _tag: "retention-unit", config, value } as const
+  const bare = /^\d+$/.test(value) ? Number(value) : Number.NaN
+  if (/^(log\.)?retention\.bytes$/.test(config) && bare < SMALL_RETENTION_BYTES) return { ...retention, unit: "bytes" }
+  const mayBeMonths = timeUnitOf(config) !== undefined && splitQuantity(value).word === "M"
+  if (!/^(log\.)?retention\.ms$/.test(config))
+    return mayBeMonths ? { _tag: "time-in-minutes", config, value } : undefined
+  if (mayBeMonths) return { ...retention, unit: "minutes" }
   // Such a number is whole days if read as seconds, but not even whole minutes as milliseconds.
   const looksLikeSeconds = bare % DAY_SECONDS === 0 && bare % 60_000 !== 0
-  return bare < SHORT_RETENTION_MS || looksLikeSeconds ? "milliseconds" : undefined
+  return bare < SHORT_RETENTION_MS || looksLikeSeconds ? { ...retention, unit: "milliseconds" } : undefined
 }
 
-/** Returns a warning if a config is a retention limit that, as the user wrote it, is probably meant in another unit. */
+/** Returns a warning if a retention limit or a length of time, as the user wrote it, is probably meant in another unit. */
 export function unitFindings(config: string, value: string = ""): ReadonlyArray<Finding<UnitReason>> {
-  const unit = doubtfulUnit(config, value)
-  return unit === undefined
-    ? []
-    : [findingOf("warning", UNIT_SENTENCES, { _tag: "retention-unit", config, value, unit })]
+  const reason = doubtfulUnit(config, value)
+  return reason === undefined ? [] : [findingOf("warning", UNIT_SENTENCES, reason)]
 }
 
 export const unitWarnings = (configs: Iterable<readonly [name: string, text: string]>): ReadonlyArray<string> =>

@@ -21,6 +21,8 @@ export type GroupReason = { readonly group: string } & (
       readonly records: number
     }
   | { readonly _tag: "all-topics-reset"; readonly topics: ReadonlyArray<string> }
+  | { readonly _tag: "shift-limited"; readonly partitions: ReadonlyArray<TopicPartition> }
+  | { readonly _tag: "shift-without-offset"; readonly partitions: ReadonlyArray<TopicPartition> }
   | { readonly _tag: "offset-outside-log"; readonly partitions: ReadonlyArray<TopicPartition> }
   | { readonly _tag: "source-active"; readonly members: number }
   | { readonly _tag: "source-is-share-group" }
@@ -48,6 +50,10 @@ export const GROUP_SENTENCES: Sentences<GroupReason> = {
   "all-topics-reset": ({ topics }) => `No topic was named, so the reset moves all of these: ${listed(topics)}.`,
   "offset-outside-log": ({ partitions }) =>
     `The offset is outside the log of ${listed(partitions.map(keyOf))}, so the nearest one is used.`,
+  "shift-limited": ({ partitions }) =>
+    `The shift leads outside the log of ${listed(partitions.map(keyOf))}, so the nearest offset is used.`,
+  "shift-without-offset": ({ group, partitions }) =>
+    `Group ${group} has no offset in ${listed(partitions.map(keyOf))}, so the shift counts from the start of the log, and stays within it.`,
   "source-active": ({ group, members }) =>
     `Group ${group} has ${counted(members, "active member")}. Both groups will handle the records after the copied offsets.`,
   "source-is-share-group": ({ group }) =>

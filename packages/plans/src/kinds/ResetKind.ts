@@ -115,16 +115,21 @@ function targetReasons(
   { moves, target, nowMs }: Seen
 ): ReadonlyArray<GroupReason | false> {
   const moved = [...new Set(moves.filter(isMoving).map(({ topic }) => topic))]
-  const outside = moves.filter((move) =>
+  const where = (applies: (move: Move) => boolean): ReadonlyArray<TopicPartition> =>
+    moves.filter(applies).map(({ topic, partition }) => ({ topic, partition }))
+  const partitions = where((move) =>
     target._tag === "Each" ? target.offsetOf(move) !== move.to : target._tag === "Offset" && target.offset !== move.to
   )
-  const partitions = outside.map(({ topic, partition }) => ({ topic, partition }))
+  const limited = where(({ from, to }) => target._tag === "Shift" && from !== null && from + target.by !== to)
+  const uncommitted = where(({ from }) => target._tag === "Shift" && from === null)
   const timeMs = target._tag === "Time" ? target.timestampMs : 0
   return [
     topics === undefined &&
       (copyFrom !== undefined || !isExact(to)) &&
       moved.length > 1 && { _tag: "all-topics-reset", group, topics: moved },
     partitions.length > 0 && { _tag: "offset-outside-log", group, partitions },
+    limited.length > 0 && { _tag: "shift-limited", group, partitions: limited },
+    uncommitted.length > 0 && { _tag: "shift-without-offset", group, partitions: uncommitted },
     timeMs > SECONDS.min && timeMs < SECONDS.max && { _tag: "time-before-1974", group, timeMs },
     timeMs > nowMs + CLOCK_SKEW_MS && { _tag: "time-in-future", group, timeMs }
   ]

@@ -6,6 +6,7 @@ import type { ClientError } from "@chronik-effect/client/connection/ClientError.
 import type { KafkaClientOptions } from "@chronik-effect/client/connection/ClientOptions.ts"
 import { type KafkaClient, makeKafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 import { RetryMsMax } from "@chronik-effect/client/connection/Retry.ts"
+import { isLikelyMistake } from "@chronik-effect/core/admin/Notices.ts"
 import { type Finding, messagesOf } from "@chronik-effect/core/model/Reason.ts"
 import { plural } from "@chronik-effect/core/text/Plural.ts"
 import { creationFindings } from "@chronik-effect/plans/apply/Creations.ts"
@@ -174,6 +175,13 @@ const withTexts = (findings: ReadonlyArray<Finding>) => ({
   findings
 })
 
+/** A notice causes no question. */
+const shownPlan = (findings: ReadonlyArray<Finding>) => ({
+  ...withTexts(findings.filter(isLikelyMistake)),
+  effects: [],
+  findings
+})
+
 function confirmationNeeded(sources: SourceMap, losses: ReadonlySet<Step>): CliFailure {
   const heading = "Nothing was changed, because these changes delete something. To confirm them, add --yes."
   const lines = [...losses].sort((a, b) => a.line - b.line).map((step) => sources.at(step.line, stepText(step)))
@@ -236,7 +244,7 @@ const applyFile = Effect.fnUntraced(function* (
   const lowering = loweringWarnings(written.declared, target.nodesMax)
   const notes = [...fileFindings(sources, [...lowering, ...found.warnings]), ...unknowns]
   const repeated = [...unavailablePasswords(file), ...ofCreations]
-  const shown = { effects: [], ...withTexts(findingsOf(bootstrapOf(parsed), file, decided)) }
+  const shown = shownPlan(findingsOf(bootstrapOf(parsed), file, decided))
   const changes = steps.filter(isChange)
   const effects = plans.flatMap(({ plan }) => plan.effects)
   // The steps already say what happens to values and to access.

@@ -104,8 +104,20 @@ describe("group reset", () => {
     await using((client) => GroupAdmin.setGroupOffsets(client, groupId, [{ topic: "moved", partition: 1, offset: 5 }]))
     const done = await commandLine("group", "reset", groupId, ...flags, "--execute", ...at)
     expect(done).toMatchObject({ code: 0, stderr: expect.stringContaining(`will move from offset 5 to ${to},`) })
+    expect(done.stderr.includes("The shift leads outside the log of moved-1")).toBe(flags[0] === "--shift-by=-100")
     expect(rowsOf(done.stdout)[1]).toEqual(["moved", "1", "5", String(to)])
     expect(await committed(groupId)).toEqual([["moved", 1, to]])
+  })
+
+  it("says how it corrects a shift", async () => {
+    await using((client) => GroupAdmin.setGroupOffsets(client, "half", [{ topic: "moved", partition: 1, offset: 9 }]))
+    const flags = ["--topic", "moved", "--shift-by", "2", "--json"]
+    expect(JSON.parse((await commandLine("group", "reset", "half", ...flags, ...at)).stdout)).toMatchObject({
+      findings: [
+        { reason: { _tag: "shift-limited", partitions: [{ partition: 1 }] } },
+        { reason: { _tag: "shift-without-offset", partitions: [{ partition: 0 }] } }
+      ]
+    })
   })
 
   it("accepts individual partitions of a topic", async () => {
