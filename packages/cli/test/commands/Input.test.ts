@@ -81,6 +81,14 @@ describe("produce", () => {
     expect((await run(`consume ${name}`)).stdout).toBe(lines)
   })
 
+  it("splits two records that fit only alone", async () => {
+    const lines = `${"a".repeat(1_500)}\n`.repeat(2)
+    const name = file(lines)
+    await run(`topic create ${name} --config max.message.bytes=2000`)
+    expect(await run(`produce ${name} -f ${name}`)).toMatchObject({ code: 0 })
+    expect((await run(`consume ${name}`)).stdout).toBe(lines)
+  })
+
   it("fails at a single record above the limit", async () => {
     const name = file(`a\n${"b".repeat(3_000)}\nc\n`)
     await run(`topic create ${name} --config max.message.bytes=2000`)

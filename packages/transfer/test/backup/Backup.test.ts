@@ -537,6 +537,16 @@ describe("restore", () => {
       expect((await restoreAt(cluster)).stderr).toContain("three-a already exists and partition 0 does not match")
     })
 
+    it("continues an open one beside newer records in a finished one, but not in itself", async () => {
+      const [mark, value] = ["message.timestamp.before.max.ms", "9223372036854775806"]
+      await restore("three-a", "--topic", "three-a")
+      await write(target, "three-a", [record("live")])
+      await create(target, "three-b", { [mark]: value })
+      expect(await restoreAt(target)).toMatchObject({ code: 0 })
+      await commandLine("topic", "alter", "three-a", "--config", `${mark}=${value}`, "-b", target.bootstrap)
+      expect((await restoreAt(target)).stderr).toContain("three-a already exists and partition 0 does not match")
+    })
+
     it("finishes the complete ones if a producer writes to an open one, which stays a condition", async () => {
       const cluster = await startRestricted()
       const gate = cluster.faults.on("Produce", { topic: "three-a" }).hold()
