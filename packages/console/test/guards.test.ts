@@ -165,7 +165,6 @@ describe("writing a record", () => {
         "for 5 minutes"
       ],
       ["an old timestamp without retention", { ...old, configs: { "retention.ms": "-1" } }],
-      ["an old timestamp that is replaced", { ...old, configs: { "message.timestamp.type": "LogAppendTime" } }],
       ["text beside a subject", { hasSubject: true, record: { value: "a" } }, "schema-not-used", "expect a schema"]
     ],
     {
@@ -203,6 +202,17 @@ describe("writing a record", () => {
     // The console has no field for a timestamp.
     (entrance, { ageMs }) => entrance !== "console" || ageMs === undefined
   )
+
+  test("an old timestamp that is replaced does not expire, and the command says that it is replaced", async () => {
+    const [topic, timestamp] = ["replaced", Date.now() - old.ageMs]
+    await prepare(topic, { ...old, configs: { "message.timestamp.type": "LogAppendTime" } })
+    const [place] = await admin.produce({ topic, records: [{ value: "a", createTimeMs: timestamp }] })
+    expect(place).not.toHaveProperty("findings")
+    const file = fileWith(JSON.stringify({ value: "a", timestamp }))
+    expect(warningsIn(await run("produce", topic, "--json", "--file", file, "--file", file))).toEqual([
+      expect.stringContaining("replaces the timestamps")
+    ])
+  })
 
   test("the warning names the partition that the record is in, and the command names its flag", async () => {
     await admin.createTopic({ topic: "customers", ...compacted })
