@@ -383,7 +383,13 @@ export const layerClusterNode = (
 const layer = (values: Partial<NodeConfigValues>, lifecycle: Lifecycle) =>
   Layer.unwrap(Effect.map(NodeConfig, (config) => layerClusterNode(config, lifecycle))).pipe(
     Layer.provideMerge(NodeConfig.layer(values)),
-    Layer.provide(layerLogging({ logFormat: values.logFormat ?? "pretty", logLevel: values.logLevel ?? "info" }))
+    Layer.provide(
+      layerLogging({
+        auditsAtEveryLevel: values.auditsAtEveryLevel,
+        logFormat: values.logFormat ?? "pretty",
+        logLevel: values.logLevel ?? "info"
+      })
+    )
   )
 
 export const startCluster = async (values: NodeConfigValues): Promise<RunningNode> => {

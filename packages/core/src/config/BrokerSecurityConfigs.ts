@@ -44,7 +44,7 @@ export const SECURITY_CONFIGS: ReadonlyArray<ConfigDefinition> = [
     "boolean",
     null,
     "Whether to log changes and denied requests, with the user who made them. If unset, audit logging is " +
-      "enabled when an authorizer is configured.",
+      "enabled when an authorizer is configured. The log level of serve does not turn it off.",
     OWN
   ),
   define(

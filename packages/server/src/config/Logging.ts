@@ -46,6 +46,7 @@ export const layerLogging = (
   values: {
     readonly logFormat: LogFormat
     readonly logLevel: LogLevel
+    readonly auditsAtEveryLevel?: boolean | undefined
     readonly observer?: Observer | undefined
   },
   crashed?: AbortSignal
@@ -54,7 +55,8 @@ export const layerLogging = (
   const forward = values.observer?.log
   const lines = forward === undefined ? logger(values.logFormat) : forwardingLogger(forward)
   const wanted = Logger.make<unknown, void>((line) => {
-    if (levels.writes(line.logLevel) && crashed?.aborted !== true) lines.log(line)
+    const isExempt = values.auditsAtEveryLevel && line.fiber.getRef(References.CurrentLogAnnotations).log === "audit"
+    if ((isExempt || levels.writes(line.logLevel)) && crashed?.aborted !== true) lines.log(line)
   })
   return Layer.mergeAll(
     Logger.layer([wanted]),

@@ -154,6 +154,8 @@ export interface NodeSettings {
   readonly durability: Durability
   readonly logFormat: LogFormat
   readonly logLevel: LogLevel
+  /** Set by `serve`. Otherwise the log belongs to another program, and its level also applies to the audit log. */
+  readonly auditsAtEveryLevel?: boolean | undefined
 }
 
 /** The values that a node is started with, as plain data. */

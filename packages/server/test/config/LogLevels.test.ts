@@ -17,6 +17,20 @@ describe("the log level", () => {
     expect(make("none").writes("Fatal")).toBe(false)
   })
 
+  it.each([
+    ["warn", true, ["audit"]],
+    ["none", true, ["audit"]],
+    ["warn", false, []]
+  ] as const)("%s spares the audit log only if it is exempt: %s", (logLevel, auditsAtEveryLevel, expected) => {
+    const written: Array<unknown> = []
+    const log = ({ message }: { readonly message: ReadonlyArray<unknown> }) => void written.push(...message)
+    Effect.andThen(Effect.logInfo("quiet"), Effect.annotateLogs(Effect.logInfo("audit"), { log: "audit" })).pipe(
+      Effect.provide(layerLogging({ logFormat: "json", logLevel, auditsAtEveryLevel, observer: { log } })),
+      Effect.runSync
+    )
+    expect(written).toEqual(expected)
+  })
+
   it("decides line by line what is written, while the node runs", () => {
     const written: Array<string> = []
     const spy = vi.spyOn(console, "error").mockImplementation((line) => void written.push(String(line)))
