@@ -322,13 +322,22 @@ describe("a trust store", { tags: ["openssl"] }, () => {
       expect((await connect(leaf("ann", { by: authority("ca") }))).verdict).toBe(withForged)
     })
 
+    it.each(VERSIONS)("resumes a %s session only if it asks for no certificate", async (maxVersion) => {
+      const bob = { ...leaf("bob", { by: old }), maxVersion }
+      for (const clients of ["none", "optional", "requested", "required"] as const) {
+        const connect = await listener(() => pemOf(old), { clients, threads })
+        const { isResumed } = await connect({ ...bob, session: (await connect(bob)).session })
+        expect([clients, isResumed]).toEqual([clients, clients === "none"])
+      }
+    })
+
     it.each(VERSIONS)("serves a client that offers its %s session, until its CA is removed", async (maxVersion) => {
       let store = both
       const connect = await listener(() => store, { clients: "required", threads })
       const bob = { ...leaf("bob", { by: old }), maxVersion }
       expect(await connect({ ...bob, session: (await connect(bob)).session })).toMatchObject({
         verdict: "CN=bob",
-        isResumed: true
+        isResumed: false
       })
       const team = authority("team", { by: renewed })
       const carol = { ...chained(leaf("carol", { by: team }), team), maxVersion }
@@ -340,6 +349,7 @@ describe("a trust store", { tags: ["openssl"] }, () => {
       }
       store = pemOf(old)
       expect((await connect({ ...carol, session })).verdict).toBe(FORGED)
+      expect((await connect({ ...bob, session: (await connect(bob)).session })).isResumed).toBe(false)
     })
   })
 

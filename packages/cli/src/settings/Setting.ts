@@ -299,7 +299,7 @@ export const SETTINGS: ReadonlyArray<Setting> = [
   {
     name: "admin-key-file",
     value: "FILE",
-    doc: "File with the admin key, the bearer token that the admin port requires (text without spaces)",
+    doc: "File with the admin key, the bearer token that the admin port requires (text without spaces). A change needs a restart",
     show: ({ admin }) => (typeof admin === "object" && admin.key !== undefined ? "(hidden)" : ""),
     read: (text, where, draft) => {
       draft.adminKeyFile = readText(text, where, "a file")
@@ -308,7 +308,7 @@ export const SETTINGS: ReadonlyArray<Setting> = [
   {
     name: "metrics-key-file",
     value: "FILE",
-    doc: "File with a bearer token that opens only /metrics, for Prometheus. The admin key also works there",
+    doc: "File with a bearer token that opens only /metrics, for Prometheus. The admin key also works there. A change needs a restart",
     show: ({ admin }) => (typeof admin === "object" && admin.metricsKey !== undefined ? "(hidden)" : ""),
     read: (text, where, draft) => {
       draft.metricsKeyFile = readText(text, where, "a file")

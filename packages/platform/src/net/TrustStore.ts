@@ -95,9 +95,9 @@ export interface Trust extends OwnEnd {
   readonly store: () => TrustStore
   /**
    * Called if a chain is trusted after all. It must prevent the resumption of the session, which holds OpenSSL's first
-   * verdict and not the chain.
+   * verdict and not the chain. A server needs none, because it resumes no sessions if it asks for certificates.
    */
-  readonly preventResumption: () => void
+  readonly preventResumption?: () => void
 }
 
 /** Returns null if an entry verifies the chain. Otherwise, prefers the error about an entry that has signed it. */
@@ -131,7 +131,7 @@ export const trustAnyEntry = (socket: TLSSocket, trust: Trust): void => {
       const first = firstVerdict()
       if (!first) return first
       const verdict = bestVerdict(socket, trust, first)
-      if (verdict === null) trust.preventResumption()
+      if (verdict === null) trust.preventResumption?.()
       return verdict
     }
   })

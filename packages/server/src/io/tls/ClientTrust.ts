@@ -49,26 +49,17 @@ const ignoreSignatureError = (socket: TLSSocket): void => {
   }
 }
 
-/** `files` are the ones that the server uses now. `isCurrent` says whether it still does. */
+/** `files` are the ones that the server uses now. It must not resume sessions. */
 export const trustAnyEntryOf = (
   server: Server,
-  files: Pick<SecureContextOptions, "cert" | "key" | "ciphers"> & { readonly ca?: string | undefined },
-  isCurrent: () => boolean
+  files: Pick<SecureContextOptions, "cert" | "key" | "ciphers"> & { readonly ca?: string | undefined }
 ): Accept => {
   const accept: Accept = (socket) => void server.emit("connection", socket)
   server.removeAllListeners("keylog")
   const store = trustStoreOf(files.ca ?? "")
   // With a single CA, OpenSSL's first verdict is final.
   if (store.entries.length <= 1 && store.entries.every(({ certificate }) => certificate.ca)) return accept
-  let hasTickets = true
-  const preventResumption = (): void => {
-    const secureOptions = process.getBuiltinModule("node:crypto").constants.SSL_OP_NO_TICKET
-    // Node cannot withhold the ticket of one session. The new context also rejects the tickets of the old one.
-    if (hasTickets && isCurrent()) server.setSecureContext({ ...files, secureOptions })
-    hasTickets = false
-  }
-  const apply = (socket: TLSSocket): void =>
-    trustAnyEntry(socket, { ...files, isServer: true, store: () => store, preventResumption })
+  const apply = (socket: TLSSocket): void => trustAnyEntry(socket, { ...files, isServer: true, store: () => store })
   if (new Set(store.entries.map(({ certificate }) => certificate.subject)).size < store.entries.length)
     return (plain) =>
       whileAccepting(

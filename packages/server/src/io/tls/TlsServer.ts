@@ -5,6 +5,8 @@
  * presented to the next client, and existing connections are unaffected. An unusable certificate is reported once, and
  * the previous one stays in use.
  *
+ * A port that asks for certificates resumes no sessions, because OpenSSL does not verify a resumed session again.
+ *
  * Node's TLS module does the work, and is loaded only if a listener needs it.
  */
 
@@ -89,10 +91,12 @@ export const makeTlsServer = ({
 }: TlsSettings): TlsServer => {
   const { createSecureContext, createServer } = process.getBuiltinModule("node:tls")
   const clientAuth = { requestCert: clients !== "none", rejectUnauthorized: clients === "required" }
+  // Node keeps no session cache, so a session without a ticket cannot be resumed.
+  const sessions =
+    clients === "none" ? {} : { secureOptions: process.getBuiltinModule("node:crypto").constants.SSL_OP_NO_TICKET }
   let presented = createOrReject(read)
-  const server = createOrReject(() => createServer({ ...presented, ...clientAuth }))
-  const acceptWith = (files: TlsFiles): Accept =>
-    trustAnyEntryOf(server, clients === "none" ? {} : files, () => presented === files)
+  const server = createOrReject(() => createServer({ ...presented, ...clientAuth, ...sessions }))
+  const acceptWith = (files: TlsFiles): Accept => trustAnyEntryOf(server, clients === "none" ? {} : files)
   let accept = createOrReject(() => acceptWith(presented))
   let seen = generation?.()
   let rejection: string | undefined
@@ -106,7 +110,7 @@ export const makeTlsServer = ({
       const fresh = read()
       if (JSON.stringify(fresh) !== JSON.stringify(presented)) {
         checkRenewal?.(presented, fresh)
-        server.setSecureContext(fresh)
+        server.setSecureContext({ ...fresh, ...sessions })
         presented = fresh
         accept = acceptWith(fresh)
       }
