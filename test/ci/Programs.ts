@@ -61,6 +61,14 @@ export const PROGRAMS = {
       'CGO_ENABLED=0 go build -C test/monitoring/collector -gcflags "all=-N -l -dwarf=false" -ldflags "-s -w" ' +
       '-o "$PROGRAMS_HOME/bin/otelcol" .'
   },
+  // The packages of Debian and conda-forge have no OTLP receiver. `go install` rejects this module's replace directive.
+  prometheus: {
+    probe: "prometheus --help 2>&1 | grep enable-otlp-receiver",
+    install:
+      'module=github.com/prometheus/prometheus@v0.313.7; go mod download "$module" && CGO_ENABLED=0 GOWORK=off ' +
+      'go build -C "$(go env GOMODCACHE)/$module" -tags remove_all_sd -gcflags "all=-N -l -dwarf=false" ' +
+      '-ldflags "-s -w" -o "$PROGRAMS_HOME/bin/prometheus" ./cmd/prometheus'
+  },
   // Installing the package would also start a Prometheus server.
   promtool: {
     probe: onPath("promtool"),
@@ -88,7 +96,7 @@ export type ProgramName = keyof typeof PROGRAMS
 /** The programs that a Vitest test may name in its `tags`. */
 export const TEST_PROGRAMS: ReadonlyArray<ProgramName> = [
   ...(["root", "chromium", "garage", "helm", "java", "kcat", "minio"] as const),
-  ...(["openssl", "otelcol", "promtool", "pytest", "seaweedfs"] as const)
+  ...(["openssl", "otelcol", "prometheus", "promtool", "pytest", "seaweedfs"] as const)
 ]
 
 /** Only a developer's own run may skip a test whose program is missing. `.ci/run` always sets `CI`. */

@@ -89,7 +89,7 @@ export const FULL_STEPS: ReadonlyArray<Step> = [
   step(
     "costly-tests",
     `${VITEST} --project '!simulation' --tagsFilter full --maxWorkers 1 ${WITH_FULL_TAG}`,
-    ...(["root", "chromium", "go", "otelcol", "promtool", "minio", "garage", "seaweedfs"] as const)
+    ...(["root", "chromium", "go", "otelcol", "prometheus", "promtool", "minio", "garage", "seaweedfs"] as const)
   ),
   step("costly-simulations", `${VITEST} --project simulation --tagsFilter full ${WITH_FULL_TAG}`),
   step("old-cluster", `${VITEST} --tagsFilter full test/endurance/oldCluster.test.ts`, "chromium"),
@@ -172,6 +172,7 @@ export const FULL_STEPS: ReadonlyArray<Step> = [
     step(`mirror-${source}`, `npm run test:mirror:kafka -- --kafka ${source} --seed ${i + 1}`, "java")
   ),
   step("platforms", "npm run test:platforms -- node bun deno arm64 windows", "qemu", "wine"),
+  step("trust-store", "node test/security/onEachNode.ts", "openssl", "java"),
   step("surroundings", "node test/install/surroundings.ts"),
   step("image", "npm run test:image", ...SANDBOX_PROGRAMS, "mmdebstrap", "buildah"),
   step("systemd", "npm run test:systemd", ...SANDBOX_PROGRAMS, "mmdebstrap", "systemd"),

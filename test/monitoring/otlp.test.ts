@@ -115,9 +115,9 @@ it.each([
         },
         { timeout: 60_000, interval: 200 }
       )
-      // The metric names are the same as for Prometheus.
+      // The metric names are the same as for Prometheus. A metric without a series is left out.
       const page = (await ask(node, "/metrics")).text
-      const names = [...page.matchAll(/^# TYPE (\S+)/gm)].map(([, name]) => name)
+      const names = [...page.matchAll(/^# TYPE (\S+) .*\n(?=\w)/gm)].map(([, name]) => name)
       expect(metrics.map(({ name }) => name).sort()).toEqual(names.sort())
     } finally {
       await node.close()

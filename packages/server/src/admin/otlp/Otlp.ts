@@ -81,7 +81,8 @@ const exportMetrics = Effect.fnUntraced(function* (target: OtlpTarget, attribute
     yield* asIdle(Effect.sleep(target.periodMs))
     const moments = { startTimeUnixNano, timeUnixNano: nanosOf(yield* Clock.currentTimeMillis) }
     const { families } = yield* metricsPage
-    const metrics = families.map((family) => otlpMetricOf(family, moments))
+    // Prometheus rejects the whole request if one metric has no data points.
+    const metrics = families.flatMap((family) => (family.samples.length > 0 ? otlpMetricOf(family, moments) : []))
     const body = encode({ resourceMetrics: [{ resource, scopeMetrics: [{ scope: SCOPE, metrics }] }] })
     yield* collector.send(body, families.flatMap(({ samples }) => samples).length)
   }
@@ -102,7 +103,7 @@ const layerSignal = <E, R>(
         )
       ).pipe(
         Layer.provide([
-          FetchHttpClient.layer,
+          Layer.provide(FetchHttpClient.layer, Layer.succeed(FetchHttpClient.RequestInit, { redirect: "manual" })),
           target.protocol === "http/json" ? OtlpSerialization.layerJson : OtlpSerialization.layerProtobuf
         ])
       )

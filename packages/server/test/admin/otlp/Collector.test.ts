@@ -7,7 +7,7 @@ import { FiberRegistry } from "../../../src/observe/Fibers.ts"
 
 const TARGET = {
   url: "http://collector/v1/traces",
-  headers: {},
+  headers: { authorization: "Bearer secret-token" },
   protocol: "http/json",
   gzip: false,
   timeoutMs: 1e9,
@@ -15,12 +15,13 @@ const TARGET = {
 } as const
 
 /** Sends `exports` requests of 7 spans in virtual time to a collector that gives these responses. */
-async function exchange(exports: number, responses: ReadonlyArray<Response>) {
+async function exchange(exports: number, responses: ReadonlyArray<Response>, seen: Array<string> = []) {
   const [requestsAtMs, log]: [Array<number>, Array<string>] = [[], []]
   const client = HttpClient.make((request) =>
-    Effect.map(Clock.currentTimeMillis, (nowMs) =>
-      HttpClientResponse.fromWeb(request, responses[requestsAtMs.push(nowMs) - 1]!)
-    )
+    Effect.map(Clock.currentTimeMillis, (nowMs) => {
+      seen.push(`${request.method} ${request.url} ${request.headers.authorization}`)
+      return HttpClientResponse.fromWeb(request, responses[requestsAtMs.push(nowMs) - 1]!)
+    })
   )
   const sent = await Effect.gen(function* () {
     const { send } = yield* makeCollector(TARGET, "spans")
@@ -43,10 +44,35 @@ it("retries 429, 502, 503 and 504 with a growing pause, or after Retry-After", a
   expect((await exchange(1, Array(4).fill(status(429)))).sent).toEqual([false])
 })
 
-it("does not retry other failures, and logs how much was dropped", async () => {
-  const { sent, log } = await exchange(3, [status(500), status(401), status(200)])
-  expect(sent).toEqual([false, false, true])
-  expect(log).toEqual([expect.stringContaining("HTTP status 500"), expect.stringContaining("14 were dropped")])
+it("does not retry other failures, and logs each new reason and how much was dropped", async () => {
+  const { sent, log } = await exchange(4, [status(500), status(500), status(401), status(200)])
+  expect(sent).toEqual([false, false, false, true])
+  expect(log).toEqual(["status 500", "status 401", "21 were dropped"].map((text) => expect.stringContaining(text)))
+})
+
+it.each([
+  [400, "application/json", '{"code":3,"message":"too old"}', 'HTTP status 400: "too old"'],
+  [400, "application/x-protobuf", Uint8Array.of(0x08, 3, 0x12, 3, 0x6f, 0x6c, 0x64), 'HTTP status 400: "old"'],
+  [500, "text/plain", "empty\ndata points\n", 'HTTP status 500: "empty\\ndata points"'],
+  [401, "text/plain", "secret-token is unknown", 'HTTP status 401: "[hidden] is unknown"'],
+  [200, "text/html", "\n<!doctype html>", "the response is a web page"]
+])("logs why status %i in %s is no delivery", async (status, type, body, reason) => {
+  const { sent, log } = await exchange(1, [new Response(body, { status, headers: { "content-type": type } })])
+  expect([sent, log]).toEqual([[false], [expect.stringContaining(reason)]])
+})
+
+it("follows only the redirects that repeat the request, and keeps its credential from other hosts", async () => {
+  const seen: Array<string> = []
+  const moves = [status(307, { location: "/moved" }), status(308, { location: "http://other/" }), status(200)]
+  const { sent, log } = await exchange(2, [...moves, status(302, { location: "/login?state=1" })], seen)
+  expect([sent, log]).toEqual([[true, false], [expect.stringContaining('302: "redirect to /login"')]])
+  expect(seen.slice(1, 3)).toEqual(["POST http://collector/moved Bearer secret-token", "POST http://other/ undefined"])
+})
+
+it("counts the items of a partial success as lost, and not as a recovery", async () => {
+  const partial = Response.json({ partialSuccess: { rejectedSpans: 5, errorMessage: "old" } })
+  const { log } = await exchange(3, [status(500), partial, status(200)])
+  expect(log).toEqual(["status 500", "rejected 5", "12 were dropped"].map((text) => expect.stringContaining(text)))
 })
 
 it.each([

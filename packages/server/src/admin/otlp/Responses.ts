@@ -1,6 +1,6 @@
 /**
- * Decodes the `partial_success` field of a collector's response: how many items the collector rejected, and why. The
- * field is the same for traces and metrics.
+ * Decodes a collector's responses, which are the same for traces and metrics: the `partial_success` of an accepted
+ * request, and the `google.rpc.Status` of a rejected one.
  */
 import { Option, Schema } from "effect"
 
@@ -8,8 +8,6 @@ export interface Rejection {
   readonly count: number
   readonly message: string
 }
-
-const MESSAGE_LENGTH_MAX = 300
 
 /** JSON may write an int64 as a string. */
 const Count = Schema.optional(Schema.Union([Schema.Number, Schema.String]))
@@ -28,7 +26,7 @@ const decodeJson = Schema.decodeUnknownOption(
 function parseJson(body: Uint8Array): Rejection {
   const partial = Option.getOrUndefined(decodeJson(new TextDecoder().decode(body)))?.partialSuccess
   return {
-    count: Number(partial?.rejectedSpans ?? partial?.rejectedDataPoints ?? 0),
+    count: Number(partial?.rejectedSpans ?? partial?.rejectedDataPoints) || 0,
     message: partial?.errorMessage ?? ""
   }
 }
@@ -72,5 +70,18 @@ function parseProtobuf(body: Uint8Array): Rejection {
 /** Returns undefined if the collector accepted everything without a message. */
 export function rejectionOf(body: Uint8Array, contentType: string): Rejection | undefined {
   const { count, message } = contentType.includes("protobuf") ? parseProtobuf(body) : parseJson(body)
-  return count > 0 || message !== "" ? { count, message: message.slice(0, MESSAGE_LENGTH_MAX) } : undefined
+  return count > 0 || message !== "" ? { count, message } : undefined
 }
+
+const decodeStatus = Schema.decodeUnknownOption(Schema.fromJsonString(Schema.Struct({ message: Schema.String })))
+
+/** Returns the reason in the body of an error. Prometheus and proxies send text instead of a status. */
+export function errorMessageOf(body: Uint8Array, contentType: string): string {
+  const field = contentType.includes("protobuf") ? fieldsOf(body).get(2) : body
+  const text = field instanceof Uint8Array ? new TextDecoder().decode(field).trim() : ""
+  return Option.getOrUndefined(decodeStatus(text))?.message ?? text
+}
+
+/** Returns whether the body is markup, such as a login page. No OTLP response is. */
+export const isWebPage = (body: Uint8Array, contentType: string): boolean =>
+  !contentType.includes("protobuf") && /^\s*</.test(new TextDecoder().decode(body))
