@@ -181,6 +181,10 @@ describe("a trust store", { tags: ["openssl"] }, () => {
       const types = ["ec", "rsa", "pss", "ed25519"] as const
       const leaves = types.map((algorithm) => leaf(algorithm, { by: renewedRsa, algorithm }))
       await expectVerdicts([old, rsa, renewedRsa], ...trusted(leaf("a", { by: old }), ...leaves))
+      await expectVerdicts(
+        [old, renewed],
+        ...trusted(...types.map((algorithm) => leaf(algorithm, { by: renewed, algorithm })))
+      )
       for (const algorithm of [...types, "p384"] as const) {
         const connect = await listener(() => both, { own: leaf("node", { algorithm }) })
         expect((await connect(ann)).verdict, algorithm).toBe("CN=ann")

@@ -4,6 +4,7 @@ import { EventEmitter, once } from "node:events"
 import { duplexPair } from "node:stream"
 import tls, { TLSSocket } from "node:tls"
 import { AssertionError } from "@chronik-effect/core/base/Assert.ts"
+import { ignoreSignatureError } from "@chronik-effect/server/io/tls/ClientTrust.ts"
 import { anchorsOf } from "@chronik-effect/server/io/tls/Pem.ts"
 import { describe, expect, it, onTestFinished, vi } from "vitest"
 import { checkChain, verifierOf } from "../../src/net/ChainCheck.ts"
@@ -50,6 +51,8 @@ function asServer(peer: Name | undefined, ca: string, store = () => trustStoreOf
   const own = { isServer: true, ...issued("bob") }
   const ours = new TLSSocket(near, { ...own, ca, requestCert: true, rejectUnauthorized: false })
   const preventResumption = vi.fn()
+  // As on a listener. Node 22 reports the error for an RSA client even if the handshake comes in one piece.
+  ignoreSignatureError(ours)
   trustAnyEntry(ours, { ...own, store, preventResumption })
   const client = tls.connect({ socket: far, ...(peer && issued(peer)), ...LENIENT })
   return verdictOf(ours, client, () => preventResumption.mock.calls.length === 0)

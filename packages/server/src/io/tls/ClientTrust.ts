@@ -35,7 +35,7 @@ const whileAccepting = (accept: () => void, use: (socket: TLSSocket) => void): v
  * comes in a later read, Node takes that error for fatal. The verdict on the chain does not depend on it, and a handshake
  * that has really failed stays failed.
  */
-const ignoreSignatureError = (socket: TLSSocket): void => {
+export const ignoreSignatureError = (socket: TLSSocket): void => {
   const handle = verifierOf(socket)
   const onerror = handle?.onerror
   if (handle === undefined || onerror === undefined) return
