@@ -9,6 +9,7 @@ import { join } from "node:path"
 import { Kafka, logLevel } from "kafkajs"
 import { describe, expect, it, onTestFinished, vi } from "vitest"
 import { resolveSettings } from "../../packages/cli/src/settings/Sources.ts"
+import type { Observer } from "../../packages/server/src/observe/Observer.ts"
 import { ANY_PORT, ask, startNode } from "../../packages/server/test/admin/Node.ts"
 import { freePort } from "../support/Ports.ts"
 
@@ -35,7 +36,13 @@ async function startExporting(url: string, more: Readonly<Record<string, string>
   const env = { OTEL_EXPORTER_OTLP_METRICS_ENDPOINT: url, OTEL_METRIC_EXPORT_INTERVAL: "200", ...more }
   const { otlp } = resolveSettings({ flags: new Map(), env, readFile: () => "" }).values
   const log: Array<string> = []
-  const observer = { log: ({ message }: { message: ReadonlyArray<unknown> }) => void log.push(message.join(" ")) }
+  const observer: Observer = {
+    log: ({ message }) => void log.push(message.join(" ")),
+    spans: undefined,
+    sample: 0,
+    metrics: undefined,
+    attached: () => {}
+  }
   const node = await startNode({ admin: ANY_PORT, otlp, logLevel: "warn", observer })
   onTestFinished(() => node.close())
   return { node, log }
@@ -71,6 +78,16 @@ describe("Prometheus", { tags: ["full", "prometheus"] }, () => {
       expect([...names].filter((name) => !stored.has(name))).toEqual([])
     }, PATIENT)
     expect(log.filter((line) => line.includes("collector"))).toEqual([])
+  })
+
+  it("gets a last export from a node that stops", async () => {
+    const prometheus = await startPrometheus("--web.enable-otlp-receiver")
+    const { node, log } = await startExporting(prometheus + PATH, { OTEL_METRIC_EXPORT_INTERVAL: "3600000" })
+    expect(await query(prometheus, "chronik_node_info")).toEqual([])
+    await node.close()
+    // On a busy host, the node may give up on the export, and must then say so.
+    if (log.some((line) => line.includes("last OTLP export"))) return
+    expect(await query(prometheus, "chronik_node_info")).toHaveLength(1)
   })
 
   it("gives its reason to the node's log if it rejects an export", async () => {

@@ -24,8 +24,9 @@ describe("the log level", () => {
   ] as const)("%s spares the audit log only if it is exempt: %s", (logLevel, auditsAtEveryLevel, expected) => {
     const written: Array<unknown> = []
     const log = ({ message }: { readonly message: ReadonlyArray<unknown> }) => void written.push(...message)
+    const observer = { log, spans: undefined, sample: 0, metrics: undefined, attached: () => {} }
     Effect.andThen(Effect.logInfo("quiet"), Effect.annotateLogs(Effect.logInfo("audit"), { log: "audit" })).pipe(
-      Effect.provide(layerLogging({ logFormat: "json", logLevel, auditsAtEveryLevel, observer: { log } })),
+      Effect.provide(layerLogging({ logFormat: "json", logLevel, auditsAtEveryLevel, observer })),
       Effect.runSync
     )
     expect(written).toEqual(expected)

@@ -37,6 +37,7 @@ interface Failure {
 }
 
 const PAUSES: Schedule.Schedule<unknown, Failure> = Schedule.exponential(BACKOFF_MS).pipe(
+  Schedule.jittered,
   Schedule.setInputType<Failure>(),
   Schedule.modifyDelay(({ input, duration }) => Effect.succeed(input.retryAfterMs ?? duration))
 )

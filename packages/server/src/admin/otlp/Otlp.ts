@@ -2,7 +2,7 @@
  * Exports metrics and traces to an OpenTelemetry collector, with one supervised fiber for each of the two signals.
  *
  * An export sends all metrics, or the spans that ended since the last export. A fiber builds its next export when the
- * previous export has been sent or dropped.
+ * previous export has been sent or dropped. When the node stops, it makes a last one.
  */
 import { Clock, Effect, Layer } from "effect"
 import { FetchHttpClient } from "effect/http"
@@ -17,12 +17,13 @@ import { asIdle } from "../../observe/Fibers.ts"
 import { deriveConditions } from "../../observe/NodeHealth.ts"
 import { RequestSpans } from "../../observe/RequestSpans.ts"
 import { metricsPage } from "../metrics/Metrics.ts"
-import { makeCollector } from "./Collector.ts"
+import { type Collector, makeCollector } from "./Collector.ts"
 import { otlpMetricOf } from "./OtlpMetrics.ts"
 import { QUEUED_MAX, SpanQueue } from "./OtlpTraces.ts"
 import { makeWarner } from "./Warner.ts"
 
 const SPANS_PER_REQUEST = 500
+const LAST_EXPORT_MS = 1_000
 const SCOPE = { name: "chronik-effect", version: VERSION }
 
 const resourceOf = Effect.fnUntraced(function* (given: OtlpSettings["resource"]) {
@@ -42,6 +43,21 @@ const resourceOf = Effect.fnUntraced(function* (given: OtlpSettings["resource"])
 /** Formats a time as nanoseconds. A number can hold microseconds exactly, but not nanoseconds. */
 const nanosOf = (atMs: number): string => `${Math.round(atMs * 1_000)}000`
 
+/** A collector that is failing gets no last export, so that it cannot delay every stop. */
+const repeatExport = <E, R>(
+  { periodMs }: OtlpTarget,
+  collector: Collector,
+  once: Effect.Effect<void, E, R>
+): Effect.Effect<never, E, R> => {
+  const late = Effect.logWarning(
+    `The last OTLP export was not acknowledged within ${LAST_EXPORT_MS} ms, and may be lost.`
+  )
+  const last = Effect.timeoutOrElse(Effect.interruptible(once), { duration: LAST_EXPORT_MS, orElse: () => late })
+  return Effect.forever(Effect.andThen(asIdle(Effect.sleep(periodMs)), once)).pipe(
+    Effect.onInterrupt(() => (collector.conditions().length > 0 ? Effect.void : last))
+  )
+}
+
 const exportTraces = Effect.fnUntraced(function* (
   target: OtlpTarget,
   attributes: OtlpSettings["resource"],
@@ -53,8 +69,7 @@ const exportTraces = Effect.fnUntraced(function* (
   const resource = yield* resourceOf(attributes)
   const requests = yield* RequestSpans
   const warn = makeWarner()
-  while (true) {
-    yield* asIdle(Effect.sleep(target.periodMs))
+  const once = Effect.gen(function* () {
     yield* requests.flush
     const { spans: waiting, dropped } = queue.drain()
     if (dropped > 0) {
@@ -68,7 +83,8 @@ const exportTraces = Effect.fnUntraced(function* (
       const body = encode({ resourceSpans: [{ resource, scopeSpans: [{ scope: SCOPE, spans }] }] })
       if (!(yield* collector.send(body, spans.length))) collector.drop(waiting.splice(0).length)
     }
-  }
+  })
+  yield* repeatExport(target, collector, once)
 })
 
 const exportMetrics = Effect.fnUntraced(function* (target: OtlpTarget, attributes: OtlpSettings["resource"]) {
@@ -77,15 +93,15 @@ const exportMetrics = Effect.fnUntraced(function* (target: OtlpTarget, attribute
   yield* deriveConditions(collector.conditions)
   const resource = yield* resourceOf(attributes)
   const startTimeUnixNano = nanosOf((yield* AdminPort).startedAtMs)
-  while (true) {
-    yield* asIdle(Effect.sleep(target.periodMs))
+  const once = Effect.gen(function* () {
     const moments = { startTimeUnixNano, timeUnixNano: nanosOf(yield* Clock.currentTimeMillis) }
     const { families } = yield* metricsPage
     // Prometheus rejects the whole request if one metric has no data points.
     const metrics = families.flatMap((family) => (family.samples.length > 0 ? otlpMetricOf(family, moments) : []))
     const body = encode({ resourceMetrics: [{ resource, scopeMetrics: [{ scope: SCOPE, metrics }] }] })
     yield* collector.send(body, families.flatMap(({ samples }) => samples).length)
-  }
+  })
+  yield* repeatExport(target, collector, once)
 })
 
 const layerSignal = <E, R>(

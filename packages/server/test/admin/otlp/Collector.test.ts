@@ -40,7 +40,13 @@ const status = (code: number, headers: Record<string, string> = {}) => new Respo
 
 it("retries 429, 502, 503 and 504 with a growing pause, or after Retry-After", async () => {
   const responses = [status(502), status(504), status(503, { "retry-after": "30" }), status(200)]
-  expect(await exchange(1, responses)).toEqual({ sent: [true], requestsAtMs: [0, 1_000, 3_000, 33_000], log: [] })
+  const { sent, requestsAtMs, log } = await exchange(1, responses)
+  const [first, second, third] = requestsAtMs.slice(1).map((atMs, i) => atMs - requestsAtMs[i]!)
+  expect([sent, log]).toEqual([[true], []])
+  // The jitter is up to a fifth of a pause.
+  expect(Math.abs(first! - 1_000)).toBeLessThanOrEqual(200)
+  expect(Math.abs(second! - 2_000)).toBeLessThanOrEqual(400)
+  expect(third).toBeCloseTo(30_000)
   expect((await exchange(1, Array(4).fill(status(429)))).sent).toEqual([false])
 })
 
