@@ -89,7 +89,18 @@ export const FULL_STEPS: ReadonlyArray<Step> = [
   step(
     "costly-tests",
     `${VITEST} --project '!simulation' --tagsFilter full --maxWorkers 1 ${WITH_FULL_TAG}`,
-    ...(["root", "chromium", "go", "otelcol", "prometheus", "promtool", "minio", "garage", "seaweedfs"] as const)
+    ...([
+      "root",
+      "chromium",
+      "go",
+      "helm",
+      "otelcol",
+      "prometheus",
+      "promtool",
+      "minio",
+      "garage",
+      "seaweedfs"
+    ] as const)
   ),
   step("costly-simulations", `${VITEST} --project simulation --tagsFilter full ${WITH_FULL_TAG}`),
   step("old-cluster", `${VITEST} --tagsFilter full test/endurance/oldCluster.test.ts`, "chromium"),

@@ -52,5 +52,5 @@ if [ -n "${EXTERNAL_LISTENER:-}" ]; then
   set -- "$@" "--listener=external=$address:9094,$(echo "$EXTERNAL_LISTENER" | sed "s/{node}/$node/g"):$((EXTERNAL_FIRST_PORT + node))"
 fi
 # These variables are for the commands that "kubectl exec" runs.
-unset CHRONIK_USER CHRONIK_PASSWORD_FILE CHRONIK_TLS_CA
+unset CHRONIK_USER CHRONIK_PASSWORD_FILE CHRONIK_TLS_CA CHRONIK_CLIENT_CERT CHRONIK_SASL_MECHANISMS
 exec chronik-effect serve --node-id="$node" "$@"

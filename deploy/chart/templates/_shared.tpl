@@ -197,13 +197,44 @@ template:
 {{- end }}
 {{- end }}
 
-{{/* The variables with which commands authenticate. */}}
+{{/* Takes the root context and a broker config. Returns its value on the internal listener, as far as the values show it. */}}
+{{- define "chronik.internalConfig" -}}
+{{- $found := dict }}
+{{- range (first .).Values.env }}
+{{- $_ := set $found (trimPrefix "CHRONIK_BROKER_" .name | replace "_" "." | lower) .value }}
+{{- end }}
+{{- range $key, $value := include "chronik.config" (first .) | fromYaml }}
+{{- $_ := set $found (lower $key) $value }}
+{{- end }}
+{{- get $found (print "listener.name.internal." (last .)) | default (get $found (last .)) | default "" | toString | trim }}
+{{- end }}
+
+{{/* Names the config with which the internal listener may reject the nodes' own certificate as a client's, if there is one. */}}
+{{- define "chronik.certificateObstacle" -}}
+{{- $rules := include "chronik.internalConfig" (list . "ssl.principal.mapping.rules") }}
+{{- $store := include "chronik.internalConfig" (list . "ssl.truststore.location") }}
+{{- if and $store (ne $store (include "chronik.caFile" .)) }}ssl.truststore.location
+{{- else if include "chronik.internalConfig" (list . "ssl.truststore.certificates") }}ssl.truststore.certificates
+{{- else if and $rules (not .Values.auth.enabled) (not (regexMatch "(^|,)\\s*DEFAULT\\s*(,|$)" $rules)) }}ssl.principal.mapping.rules
+{{- end }}
+{{- end }}
+
+{{/*
+The variables with which commands authenticate. They depend on the configs as little as possible, because the first hook
+of an upgrade has the new values, and logs in to nodes that have the old ones.
+*/}}
 {{- define "chronik.clientEnv" -}}
 {{- if .Values.auth.enabled }}
 - { name: CHRONIK_USER, value: admin }
 - { name: CHRONIK_PASSWORD_FILE, value: /etc/chronik/keys/admin-password }
+{{- if or .Values.tls.existingSecret (contains "PLAIN" (include "chronik.internalConfig" (list . "sasl.enabled.mechanisms") | upper)) }}
+- { name: CHRONIK_SASL_MECHANISMS, value: "SCRAM-SHA-256,SCRAM-SHA-512,PLAIN" }
+{{- end }}
 {{- end }}
 {{- if .Values.tls.existingSecret }}
 - { name: CHRONIK_TLS_CA, value: {{ include "chronik.caFile" . }} }
+{{- if not (include "chronik.certificateObstacle" .) }}
+- { name: CHRONIK_CLIENT_CERT, value: /etc/chronik/tls/tls.crt }
+{{- end }}
 {{- end }}
 {{- end }}

@@ -15,6 +15,7 @@ const EVERYTHING =
   "enabled=true,auth.enabled=true,tls.existingSecret=tls,schemaRegistry.enabled=true,external.enabled=true," +
   "external.host=kafka-{node}.example.com,config.super.users=User:ops,config.log.retention.ms=604800000," +
   "monitoring.podMonitor=true,monitoring.alerts=true,monitoring.dashboard=true,monitoring.labels.release=prometheus"
+const MUTUAL_TLS = "tls.existingSecret=tls,config.ssl.client.auth=required"
 
 const read = (path: string): ApiObject => parse(readFileSync(join(CHART, path), "utf8"))
 const helm = (command: string): string =>
@@ -234,6 +235,10 @@ it.each([
   ["external.enabled=true", "Set external.host"],
   ["external.enabled=true,external.host=a", "Set auth.enabled, or external.allowAnonymous"],
   ["external.enabled=true,external.host=a,external.type=LoadBalancer,auth.enabled=true", "must contain {node}"],
+  ["auth.enabled=true,config.sasl.enabled.mechanisms=OAUTHBEARER", "neither SCRAM nor PLAIN"],
+  ["auth.enabled=true,env[0].name=CHRONIK_BROKER_SASL_ENABLED_MECHANISMS,env[0].value=OAUTHBEARER", "neither SCRAM"],
+  [`${MUTUAL_TLS},config.ssl.principal.mapping.rules=RULE:^CN=app$/app/`, "because of ssl.principal.mapping.rules"],
+  [`${MUTUAL_TLS},config.listener.name.internal.ssl.truststore.location=/a`, "because of ssl.truststore.location"],
   ["config.listeners=x", "The chart sets listeners itself"],
   ["replicas=1,config.min.insync.replicas=2", "needs as many nodes"]
 ])("rejects %s", { tags: ["helm"] }, (values, reason) => expect(() => render(values)).toThrow(reason))
