@@ -6,6 +6,7 @@
 import type { BearerLogin } from "@chronik-effect/client/connection/BearerToken.ts"
 import type { ClientLogin } from "@chronik-effect/client/connection/ClientLogin.ts"
 import { readPasswordFile, readText } from "@chronik-effect/platform/input/InputFiles.ts"
+import { readChoice } from "@chronik-effect/platform/input/Values.ts"
 import type { ClientTls } from "@chronik-effect/platform/net/NetClient.ts"
 import { tlsProblem } from "@chronik-effect/platform/net/NetClient.ts"
 import { usage } from "@chronik-effect/platform/terminal/CliFailure.ts"
@@ -37,6 +38,20 @@ function once<A extends object>(
     results[prefix].get(parsed) ?? results[prefix].set(parsed, read(parsed, prefix)).get(parsed)!
 }
 
+const PASSWORD_MECHANISMS = ["SCRAM-SHA-256", "SCRAM-SHA-512", "PLAIN"]
+
+function withCertificate(
+  tls: ClientTls | undefined,
+  file: string | undefined,
+  prefix: FlagPrefix
+): ClientTls | undefined {
+  if (file === undefined || tls?.cert || tls?.pfx) return tls
+  if (tls === undefined) throw usage(`A client certificate needs TLS. Pass --${prefix}tls-ca too.`)
+  const cert = readText(file, "client certificate")
+  const key = cert.includes("PRIVATE KEY") ? cert : readText(file.replace(/\.crt$/, ".key"), "client key")
+  return { ...tls, cert, key }
+}
+
 /** Returns everything but the login of `--user`, which may need a prompt. */
 export const clientConfigOf = once((parsed, prefix): ClientConfig => {
   const path = setting(parsed, prefix, "command-config", "CHRONIK_COMMAND_CONFIG")
@@ -44,9 +59,12 @@ export const clientConfigOf = once((parsed, prefix): ClientConfig => {
   const ca = setting(parsed, prefix, "tls-ca", "CHRONIK_TLS_CA")
   const authorities = ca === undefined || ca === "system" ? undefined : readText(ca, "CA file")
   if (authorities === "") warn(`The CA file ${ca} is empty, so Node's default CAs are trusted.`)
-  const tls = ca === undefined ? fromFile.tls : { ...fromFile.tls, ...(authorities !== undefined && { authorities }) }
+  const trusting =
+    ca === undefined ? fromFile.tls : { ...fromFile.tls, ...(authorities !== undefined && { authorities }) }
+  const certificate = setting(parsed, prefix, "client-cert", "CHRONIK_CLIENT_CERT")
+  const tls = withCertificate(trusting, certificate, prefix)
   const problem = tls && tlsProblem(tls)
-  if (problem !== undefined) throw usage(`${problem} Check ${[path, ca].filter(Boolean).join(" and ")}.`)
+  if (problem !== undefined) throw usage(`${problem} Check ${[path, ca, certificate].filter(Boolean).join(" and ")}.`)
   const hasAddress = prefix !== "" || given(parsed, "bootstrap-server", "CHRONIK_BOOTSTRAP_SERVER")
   if (fromFile.properties.has("bootstrap.servers") && !hasAddress) {
     warn(`bootstrap.servers in ${path} has no effect. Pass the address with --bootstrap-server.`)
@@ -71,7 +89,10 @@ export const accessOf = once(async (parsed, prefix): Promise<ClientAccess> => {
     if (!hasWarned) warn(`The listener at ${address} does not use SASL, so the command does not authenticate ${how}.`)
     hasWarned = true
   }
-  return { ...access, login: { ...login, onNoSasl } }
+  const mechanisms = setting(parsed, prefix, "sasl-mechanisms", "CHRONIK_SASL_MECHANISMS")
+    ?.split(",")
+    .map((name) => readChoice(name.trim(), `--${prefix}sasl-mechanisms`, PASSWORD_MECHANISMS))
+  return { ...access, login: { ...login, onNoSasl, ...(mechanisms && { mechanisms }) } }
 })
 
 /** Returns the login if it is a user's own password. Only the broker knows the user of a token. */

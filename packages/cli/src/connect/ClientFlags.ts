@@ -58,6 +58,21 @@ export const CLUSTER: ReadonlyArray<Flag> = [
     connection: true
   },
   {
+    name: "client-cert",
+    value: "FILE",
+    doc: "PEM file with a client certificate and its key, unless --command-config has one. The key of NAME.crt may be in NAME.key",
+    variable: "CHRONIK_CLIENT_CERT",
+    connection: true
+  },
+  {
+    name: "sasl-mechanisms",
+    value: "LIST",
+    doc: "Send the password with the first of these mechanisms that the broker offers, unless --command-config names one",
+    fallback: "SCRAM-SHA-256,SCRAM-SHA-512",
+    variable: "CHRONIK_SASL_MECHANISMS",
+    connection: true
+  },
+  {
     name: "command-config",
     value: "FILE",
     doc: "Kafka client properties file with SASL and TLS settings",

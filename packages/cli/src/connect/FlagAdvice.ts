@@ -10,7 +10,7 @@ export const settingAdvice = (prefix: FlagPrefix = ""): SettingAdvice => ({
   addTls: `pass --${prefix}tls-ca with the CA's PEM file, or "--${prefix}tls-ca system" for a public CA`,
   removeTls: `remove --${prefix}tls-ca${prefix === "" ? ", CHRONIK_TLS_CA" : ""} and any SSL protocol in --${prefix}command-config`,
   addLogin: `pass --${prefix}user, --${prefix}token-file, --${prefix}token-command or --${prefix}command-config`,
-  setCertificate: `set ssl.keystore.location in a --${prefix}command-config file`,
+  setCertificate: `pass --${prefix}client-cert, or set ssl.keystore.location in a --${prefix}command-config file`,
   setAddress: `pass its address with ${prefix === "" ? "--bootstrap-server" : "--from"}`
 })
 
@@ -18,7 +18,7 @@ export const settingAdvice = (prefix: FlagPrefix = ""): SettingAdvice => ({
 export function withFlagAdvice({ reason, message }: ClientError, prefix: FlagPrefix = ""): string {
   const sentence = endSentence(message)
   if (reason._tag === "mechanism-not-offered")
-    return `${sentence} A command reads it in a --${prefix}command-config file.`
+    return `${sentence} A command reads it in a --${prefix}command-config file, or takes --${prefix}sasl-mechanisms.`
   if (reason._tag === "tls-failed" && isUntrusted(reason.code))
     return `${sentence} Pass --${prefix}tls-ca with the PEM file of the CA that signed it.`
   // The source of a mirror may be another product, with other flags.

@@ -8,11 +8,13 @@ import {
 } from "@chronik-effect/core/protocol/messages/51_AlterUserScramCredentials.ts"
 import { SCRAM_ITERATIONS_DEFAULT, type ScramMechanism } from "@chronik-effect/core/security/Credentials.ts"
 import { onCluster } from "@chronik-effect/core/security/Denial.ts"
+import type { NodeLogin } from "@chronik-effect/core/security/LoginReasons.ts"
 import { digestOf, newSalt, SCRAM_MECHANISMS } from "@chronik-effect/platform/crypto/ScramKeys.ts"
 import { deriveKey } from "@chronik-effect/platform/crypto/Secret.ts"
 import * as Effect from "effect/Effect"
 import { brokerError, type ClientError } from "../connection/ClientError.ts"
 import type { KafkaClient } from "../connection/KafkaClient.ts"
+import { fencedNodes } from "./ClusterAdmin.ts"
 
 export interface UserCredential {
   readonly mechanism: string
@@ -52,6 +54,37 @@ export const listUsers = (client: KafkaClient): Effect.Effect<ReadonlyArray<Know
       return users.sort((a, b) => (a.name < b.name ? -1 : 1))
     })
   )
+
+export interface OtherLogins {
+  readonly logins: ReadonlyArray<NodeLogin>
+  /** The nodes that are down, or do not report their logins. Apache Kafka and older releases do not. */
+  readonly unknownNodes: ReadonlyArray<number>
+}
+
+/** Asks every node, because each has its own settings. Without users, it returns the static passwords of all users. */
+export const otherLogins = Effect.fnUntraced(function* (
+  client: KafkaClient,
+  names: ReadonlyArray<string>
+): Effect.fn.Return<OtherLogins, ClientError> {
+  const request = { users: names.map((name) => ({ name })), includeOtherLogins: true }
+  const { results } = yield* client.atResponding((connection) =>
+    Effect.filterOrFail(
+      connection.request(DescribeUserScramCredentialsApi, request),
+      ({ errorCode }) => errorCode === ErrorCode.NONE,
+      ({ errorCode, errorMessage }) => brokerError(errorCode, "Listing users", errorMessage, [onCluster("DESCRIBE")])
+    )
+  )
+  const reported = new Set(results.map(({ otherLoginsNode }) => otherLoginsNode))
+  const alive = (yield* client.metadata([])).brokers.map(({ nodeId }) => nodeId)
+  const fenced = alive.some((node) => reported.has(node)) ? yield* fencedNodes(client) : []
+  return {
+    logins: results.flatMap(({ otherLogins, otherLoginsNode: node }) =>
+      // The reader of a login ignores a kind that it does not know.
+      otherLogins.map((login) => ({ ...login, node }) as NodeLogin)
+    ),
+    unknownNodes: [...new Set([...alive, ...fenced])].filter((node) => !reported.has(node)).sort((a, b) => a - b)
+  }
+})
 
 /**
  * Orders the SCRAM mechanisms so that the client's own comes last. The broker closes a connection whose credential has

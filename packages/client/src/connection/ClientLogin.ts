@@ -22,8 +22,10 @@ import type { Connection } from "./Connection.ts"
 export interface ClientLogin {
   readonly user: string
   readonly password: string
-  /** Default: SCRAM-SHA-256. */
+  /** Default: the first of `mechanisms` that the broker offers. */
   readonly mechanism?: string | undefined
+  /** Default: SCRAM-SHA-256 and SCRAM-SHA-512. PLAIN would show the password to anyone who poses as the broker. */
+  readonly mechanisms?: ReadonlyArray<string> | undefined
   /** Whether `user` is the id of a delegation token and `password` its secret. */
   readonly token?: boolean | undefined
   /** If set, a listener without SASL is used without authentication, and this is called. Otherwise it is an error. */
@@ -40,6 +42,21 @@ export interface SaslLifetime {
 
 export const DEFAULT_MECHANISM = "SCRAM-SHA-256"
 
+/** A broker names its mechanisms only when it rejects one, so all connections of a login share what one has learned. */
+const learned = new WeakMap<ClientLogin, string>()
+
+/** Returns the mechanism that the next connection of this login tries first. */
+export const mechanismOf = (login: ClientLogin): string =>
+  login.mechanism ?? learned.get(login) ?? login.mechanisms?.[0] ?? DEFAULT_MECHANISM
+
+/** Returns whether the error names another mechanism that the login may use. `mechanismOf` then returns it. */
+export function learnMechanism(login: ClientLogin, { reason }: ClientError): boolean {
+  if (reason._tag !== "mechanism-not-offered" || login.mechanism !== undefined) return false
+  const next = (login.mechanisms ?? [...SCRAM_MECHANISMS.keys()]).find((one) => reason.offered.includes(one))
+  if (next !== undefined) learned.set(login, next)
+  return next !== undefined
+}
+
 const encoded = (text: string): Uint8Array => new TextEncoder().encode(text)
 const base64 = (bytes: Uint8Array): string => Buffer.from(bytes).toString("base64")
 const fromBase64 = (text: string): Uint8Array => Uint8Array.from(Buffer.from(text, "base64"))
@@ -47,11 +64,11 @@ const fromBase64 = (text: string): Uint8Array => Uint8Array.from(Buffer.from(tex
 /** Returns the session's lifetime, if the broker limits it. */
 export const authenticate = Effect.fnUntraced(function* (
   connection: Connection,
-  login: Credentials
+  login: Credentials,
+  mechanism: string = "bearer" in login ? "OAUTHBEARER" : mechanismOf(login)
 ): Effect.fn.Return<SaslLifetime | undefined, ClientError> {
   const { address } = connection
   const isBearer = "bearer" in login
-  const mechanism = isBearer ? "OAUTHBEARER" : (login.mechanism ?? DEFAULT_MECHANISM)
   const chosen = yield* connection.requestIn(SaslHandshakeApi, 1, { mechanism })
   if (chosen.errorCode === ErrorCode.ILLEGAL_SASL_STATE) {
     if (login.onNoSasl !== undefined) return void login.onNoSasl(address)

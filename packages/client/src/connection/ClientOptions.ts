@@ -2,6 +2,7 @@
 import { anonymous, type Principal, userPrincipal } from "@chronik-effect/core/security/Principal.ts"
 import type { ClientTls, Connect } from "@chronik-effect/platform/net/NetClient.ts"
 import type { ClientError } from "./ClientError.ts"
+import { mechanismOf } from "./ClientLogin.ts"
 import type { ConnectionOptions } from "./Connection.ts"
 import type { SettingAdvice } from "./Diagnosis.ts"
 
@@ -9,7 +10,7 @@ import type { SettingAdvice } from "./Diagnosis.ts"
 export interface Caller {
   readonly principal: Principal
   readonly host?: string
-  /** The SASL mechanism, if the login names one. */
+  /** The SASL mechanism of a password. It can change with the first connection. */
   readonly mechanism?: string | undefined
 }
 
@@ -17,7 +18,12 @@ export interface Caller {
 export function callerOf({ login, tls }: KafkaClientOptions): Caller | undefined {
   if (login === undefined) return tls?.cert || tls?.pfx ? undefined : { principal: anonymous }
   return "user" in login && !login.token
-    ? { principal: userPrincipal(login.user), mechanism: login.mechanism }
+    ? {
+        principal: userPrincipal(login.user),
+        get mechanism() {
+          return mechanismOf(login)
+        }
+      }
     : undefined
 }
 

@@ -45,7 +45,7 @@ import type * as Scope from "effect/Scope"
 import manifest from "../../../../package.json" with { type: "json" }
 import type { BearerLogin } from "./BearerToken.ts"
 import { brokerError, type ClientError, clientError, errorFor } from "./ClientError.ts"
-import type { ClientLogin } from "./ClientLogin.ts"
+import { type ClientLogin, learnMechanism } from "./ClientLogin.ts"
 import { ConnectionWatch } from "./ConnectionWatch.ts"
 import { FrameAssembler } from "./FrameAssembler.ts"
 import { logIn, type Reauthentication } from "./Reauthentication.ts"
@@ -457,7 +457,15 @@ export class Connection {
 }
 
 /** Connects and negotiates versions. The connection is closed with the scope. */
-export const connect = Effect.fnUntraced(function* (
+export const connect = (options: ConnectionOptions): Effect.Effect<Connection, ClientError, Scope.Scope> =>
+  // A broker closes the connection after it has rejected a mechanism.
+  Effect.catchIf(
+    connectOnce(options),
+    (error) => options.login !== undefined && "user" in options.login && learnMechanism(options.login, error),
+    () => connectOnce(options)
+  )
+
+const connectOnce = Effect.fnUntraced(function* (
   options: ConnectionOptions
 ): Effect.fn.Return<Connection, ClientError, Scope.Scope> {
   const tooLong = tooLongIn(options.clientId)

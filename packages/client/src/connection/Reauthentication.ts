@@ -14,7 +14,7 @@ import * as Latch from "effect/Latch"
 import type * as Scope from "effect/Scope"
 import { type BearerLogin, fetchBearerToken } from "./BearerToken.ts"
 import { type ClientError, clientError } from "./ClientError.ts"
-import { authenticate, type ClientLogin, type Credentials, type SaslLifetime } from "./ClientLogin.ts"
+import { authenticate, type ClientLogin, type Credentials, mechanismOf, type SaslLifetime } from "./ClientLogin.ts"
 import type { Connection } from "./Connection.ts"
 
 /** Both are fractions of the session's lifetime. */
@@ -59,14 +59,15 @@ export class Reauthentication {
   run(
     connection: Connection,
     credentials: Effect.Effect<Credentials, ClientError>,
-    timeoutMs: number
+    timeoutMs: number,
+    mechanism?: string
   ): Effect.Effect<never, ClientError> {
     return Effect.gen({ self: this }, function* () {
       yield* this.#due.await
       const result = yield* Effect.result(credentials)
       if (result._tag === "Success") {
         this.#holdAtMs = 0
-        this.restart(yield* authenticate(connection, result.success))
+        this.restart(yield* authenticate(connection, result.success, mechanism))
       } else if (this.#clock.currentTimeMillisUnsafe() >= this.#heldSinceMs + timeoutMs) return yield* result.failure
       else if (this.#held.length === 0) this.#due.closeUnsafe()
       yield* Effect.sleep(INTERVAL_MS_MIN)
@@ -82,14 +83,16 @@ export const logIn = Effect.fnUntraced(function* (
 ): Effect.fn.Return<void, ClientError, Scope.Scope> {
   const credentials: Effect.Effect<Credentials, ClientError> =
     "fetchToken" in login ? fetchBearerToken(login, timeoutMs) : Effect.succeed(login)
+  // A session is renewed with the mechanism that it began with.
+  const mechanism = "fetchToken" in login ? undefined : mechanismOf(login)
   const close = (error: ClientError) => Effect.sync(() => connection.close(error))
   const lifetime = yield* credentials.pipe(
-    Effect.flatMap((current) => authenticate(connection, current)),
+    Effect.flatMap((current) => authenticate(connection, current, mechanism)),
     Effect.tapError(close)
   )
   if (lifetime === undefined) return
   connection.reauthentication = new Reauthentication(yield* Clock.Clock, lifetime)
-  yield* connection.reauthentication.run(connection, credentials, timeoutMs).pipe(
+  yield* connection.reauthentication.run(connection, credentials, timeoutMs, mechanism).pipe(
     Effect.raceFirst(connection.closed),
     // A new connection may succeed, for example if the token now names another user.
     Effect.catch((error) => close(error.with({ retriable: true }))),

@@ -7,7 +7,13 @@ const NOTICES: ReadonlyArray<string> = [
   "shift-without-offset",
   "time-in-minutes",
   "not-permitted",
-  "retention-without-delete"
+  "retention-without-delete",
+  "plain-users-listed",
+  "delegation-tokens",
+  "oauth-login",
+  "certificate-login",
+  "anonymous-listener",
+  "startup-file"
 ]
 
 interface Leveled {

@@ -33,6 +33,30 @@ export interface DelegationToken {
   readonly expiresMs: number
 }
 
+/** Something besides its stored password that decides whether a client can act as a user at one node. */
+export interface OtherLogin {
+  readonly user: string
+  readonly kind:
+    | "static-password"
+    | "plain-users-listed"
+    | "delegation-tokens"
+    | "oauth-login"
+    | "certificate-login"
+    | "anonymous-listener"
+    | "startup-file"
+  /** Empty if it applies to the whole node. */
+  readonly listener: string
+  /** The name of the config, the number of tokens, or the path of the file. */
+  readonly detail: string
+}
+
+/** Returns the principals that may read the token's secret without any permission. */
+export const partiesTo = ({ owner, requester, renewers }: DelegationToken): ReadonlyArray<string> => [
+  owner,
+  requester,
+  ...renewers
+]
+
 /** The folder in a data directory from which the broker imports new users (`PendingUser`). */
 export const PENDING_USERS = "new-users"
 

@@ -2,7 +2,8 @@
  * A pending user: a JSON file with SCRAM credentials that the host's administrator places in a broker's data directory.
  *
  * The file is `new-users/<name>.json` and contains `{ user, credentials: [{ mechanism, salt, storedKey, serverKey,
- * iterations }] }`, with bytes in base64. The broker imports the user into the metadata log and deletes the file.
+ * iterations }] }`, with bytes in base64. The broker imports the user into the metadata log and deletes the file. If the
+ * password will not take effect, it first writes the reason to `<name>.json.warning`.
  */
 import { Result, Schema } from "effect"
 import type { ScramCredential, ScramMechanism } from "./Credentials.ts"
@@ -30,6 +31,7 @@ export interface PendingUser {
 }
 
 export const pendingUserFile = (user: string): string => `${encodeURIComponent(user)}.json`
+export const warningFile = (user: string): string => `${pendingUserFile(user)}.warning`
 export const encodePendingUser = (user: PendingUser): string => `${Schema.encodeSync(PendingUserSchema)(user)}\n`
 /** Parses the file's content. Returns undefined if it is invalid. */
 export const decodePendingUser = (text: string): PendingUser | undefined =>

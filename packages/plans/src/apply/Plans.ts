@@ -9,6 +9,7 @@ import { failedChecks } from "../engine/Lists.ts"
 import type { Kind, Plan } from "../engine/Plan.ts"
 import { withOneSurvey } from "../engine/Readers.ts"
 import { KINDS } from "../kinds/Kinds.ts"
+import { loginCheck } from "../kinds/Logins.ts"
 import { AT_ONCE } from "./Observe.ts"
 import type { Remark } from "./Reasons.ts"
 import { stepText } from "./Report.ts"
@@ -93,6 +94,18 @@ export function plansOf(
       )
       plan([step], kind, { call: "alterQuotas", entity, set: { [step.limit.key]: step.limit.value } })
     }
+  }
+  for (const [kind, change] of [
+    ["createUser", "create"],
+    ["changePassword", "replace"]
+  ] as const) {
+    const own = ofKind(steps, kind)
+    if (own.length > 0)
+      plan(
+        own,
+        loginCheck(change),
+        own.map(({ name }) => name)
+      )
   }
   const deleted = ofKind(steps, "deleteAcl")
   const deleteAcls = expecting(KINDS.deleteAcls, ({ acls }) => ({ acls: acls && [...acls, ...added] }))

@@ -30,6 +30,7 @@ type ClusterCheck =
   | "acls"
   | "authorizer"
   | "users"
+  | "other-logins"
   | "quotas"
   | "nodes"
   | "node-replicas"
@@ -88,6 +89,7 @@ const SUBJECTS: Sentences<Check> = {
   acls: () => "the present ACLs",
   authorizer: () => "the authorizer's configs",
   users: () => "the present users",
+  "other-logins": () => "for other ways to log in",
   quotas: () => "the present quotas",
   nodes: () => "the nodes",
   "node-replicas": () => "the node's replicas",

@@ -5,20 +5,66 @@ import * as UserAdmin from "@chronik-effect/client/admin/UserAdmin.ts"
 import { brokerError, clientError } from "@chronik-effect/client/connection/ClientError.ts"
 import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
-import type { Sentences } from "@chronik-effect/core/model/Reason.ts"
+import { type Finding, findingOf, type Sentences } from "@chronik-effect/core/model/Reason.ts"
+import type { OtherLogin } from "@chronik-effect/core/security/Credentials.ts"
+import { loginFindings } from "@chronik-effect/core/security/LoginReasons.ts"
 import { samePrincipal, userPrincipal } from "@chronik-effect/core/security/Principal.ts"
 import * as Effect from "effect/Effect"
 import { identity } from "effect/Function"
-import { type Basis, type ChangeOf, counted, type Kind, warningsFrom } from "../engine/Plan.ts"
+import { type Basis, type ChangeOf, counted, type Kind, type Look, warningsFrom } from "../engine/Plan.ts"
 
 type Users = ReadonlyArray<UserAdmin.KnownUser>
 
-type UserReason = { readonly user: string } & ({ readonly _tag: "own-user" } | { readonly _tag: "last-user" })
+type UserReason =
+  | ({ readonly user: string } & ({ readonly _tag: "own-user" } | { readonly _tag: "last-user" }))
+  | { readonly _tag: "logins-not-reported"; readonly nodes: ReadonlyArray<number> }
 
 const SENTENCES: Sentences<UserReason> = {
   "own-user": ({ user }) => `You are authenticated as ${user}, so you may lock yourself out.`,
-  "last-user": ({ user }) => `${user} is the last user, so no client will be able to use a SCRAM password.`
+  "last-user": ({ user }) => `${user} is the last user, so no client will be able to use a stored SCRAM password.`,
+  "logins-not-reported": ({ nodes }) =>
+    `Could not check node ${nodes.join(", ")} for static passwords and other ways to log in. A node reports them only ` +
+    "while it runs chronik-effect 0.2.0 or later."
 }
+
+type Others = UserAdmin.OtherLogins | undefined
+
+/** The other logins that matter to each change. A leaked password may have been used to get a token. */
+const RELEVANT = {
+  create: ["static-password", "plain-users-listed"],
+  replace: ["static-password", "plain-users-listed", "delegation-tokens"],
+  remove: [
+    "static-password",
+    "delegation-tokens",
+    "oauth-login",
+    "certificate-login",
+    "anonymous-listener",
+    "startup-file"
+  ]
+} satisfies Readonly<Record<string, ReadonlyArray<OtherLogin["kind"]>>>
+
+/** Returns what keeps a change from deciding alone who can log in. A new user has no old login that could remain. */
+export function remainingLogins(others: Others, change: keyof typeof RELEVANT): ReadonlyArray<Finding> {
+  const kinds: ReadonlyArray<string> = RELEVANT[change]
+  const found = loginFindings(others?.logins.filter(({ kind }) => kinds.includes(kind)) ?? [])
+  const nodes = change === "create" ? [] : (others?.unknownNodes ?? [])
+  return nodes.length === 0
+    ? found
+    : [...found, findingOf("unknown", SENTENCES, { _tag: "logins-not-reported", nodes })]
+}
+
+export const staticPasswordIn = (findings: ReadonlyArray<Finding>): Finding | undefined =>
+  findings.find(({ reason }) => reason._tag === "static-password")
+
+const lookAtOthers = (client: KafkaClient, users: ReadonlyArray<string>, look: Look): Effect.Effect<Others> =>
+  look({ _tag: "other-logins" }, UserAdmin.otherLogins(client, users))
+
+/** Only finds the other logins of users, for a caller that sets their passwords itself. */
+export const loginCheck = (change: keyof typeof RELEVANT): Kind<ReadonlyArray<string>, Others> => ({
+  observe: lookAtOthers,
+  decide: (others, users) => ({ change: users, effects: [], warnings: remainingLogins(others, change), basis: {} }),
+  perform: () => Effect.void
+})
 
 const isCaller = ({ caller }: KafkaClient, user: string): boolean =>
   caller !== undefined && samePrincipal(caller.principal, userPrincipal(user))
@@ -30,23 +76,30 @@ function basisOf(users: Users | undefined, user: string): Basis {
   return { [`the credentials of user ${user}`]: users && (text.join(", ") || "none") }
 }
 
-export const deleteUser: Kind<ChangeOf<"deleteUser">, { readonly users: Users; readonly isSelf: boolean }> = {
-  observe: (client, { user }) =>
-    Effect.flatMap(UserAdmin.listUsers(client), (users) =>
-      users.some(({ name }) => name === user)
-        ? Effect.succeed({ users, isSelf: isCaller(client, user) })
-        : brokerError(ErrorCode.RESOURCE_NOT_FOUND, `Removing user ${user}`, "there is no such user")
-    ),
-  decide: ({ users, isSelf }, change) => {
+export const deleteUser: Kind<
+  ChangeOf<"deleteUser">,
+  { readonly users: Users; readonly isSelf: boolean; readonly others: Others }
+> = {
+  observe: Effect.fnUntraced(function* (client, { user }, look) {
+    const users = yield* UserAdmin.listUsers(client)
+    const others = yield* lookAtOthers(client, [user], look)
+    if (users.some(({ name }) => name === user)) return { users, isSelf: isCaller(client, user), others }
+    const why = staticPasswordIn(remainingLogins(others, "remove"))?.message ?? "there is no such user"
+    return yield* brokerError(ErrorCode.RESOURCE_NOT_FOUND, `Removing user ${user}`, why)
+  }),
+  decide: ({ users, isSelf, others }, change) => {
     const { user } = change
     const text = `The password of user ${user} will be deleted. The user's ACLs and quotas stay.`
     return {
       change,
       effects: [{ kind: "access", name: user, text }],
-      warnings: warningsFrom(SENTENCES, [
-        isSelf && { _tag: "own-user", user },
-        users.length === 1 && { _tag: "last-user", user }
-      ]),
+      warnings: [
+        ...warningsFrom(SENTENCES, [
+          isSelf && { _tag: "own-user", user },
+          users.length === 1 && { _tag: "last-user", user }
+        ]),
+        ...remainingLogins(others, "remove")
+      ],
       basis: basisOf(users, user)
     }
   },
@@ -54,19 +107,29 @@ export const deleteUser: Kind<ChangeOf<"deleteUser">, { readonly users: Users; r
   perform: (client, { user }) => UserAdmin.removeUserByName(client, user)
 }
 
-export const setPassword: Kind<ChangeOf<"setPassword">, Users | undefined> = {
+export const setPassword: Kind<
+  ChangeOf<"setPassword">,
+  { readonly users: Users | undefined; readonly others: Others }
+> = {
   observe: (client, { user }, look) => {
     const problem = UserAdmin.nameProblem(user)
     if (problem !== undefined) return Effect.fail(clientError("unsupported", problem))
-    return look({ _tag: "users" }, UserAdmin.listUsers(client))
+    return Effect.gen(function* () {
+      const users = yield* look({ _tag: "users" }, UserAdmin.listUsers(client))
+      return { users, others: users && (yield* lookAtOthers(client, [user], look)) }
+    })
   },
-  decide: (users, change) => {
+  decide: ({ users, others }, change) => {
     const { password: _, ...shown } = change
     const { user } = change
-    const text = users?.every(({ name }) => name !== user)
-      ? `User ${user} will be created.`
-      : `User ${user} will get a new password. Clients with the old password will no longer be able to authenticate.`
-    return { change, shown, effects: [{ kind: "access", name: user, text }], warnings: [], basis: basisOf(users, user) }
+    const isNew = users?.every(({ name }) => name !== user)
+    const warnings = remainingLogins(others, isNew ? "create" : "replace")
+    const text = staticPasswordIn(warnings)
+      ? `A password for user ${user} will be stored.`
+      : isNew
+        ? `User ${user} will be created.`
+        : `User ${user} will get a new password. Clients with the old password will no longer be able to authenticate.`
+    return { change, shown, effects: [{ kind: "access", name: user, text }], warnings, basis: basisOf(users, user) }
   },
   // A plan needs no password, and the broker never sees one.
   rehearsal: (change) => ({ ...change, password: "rehearsal" }),

@@ -72,7 +72,7 @@ export interface TlsOptions extends TlsSettings {
 }
 
 export interface SaslOptions {
-  /** Default: SCRAM-SHA-256. */
+  /** Default: SCRAM-SHA-256, or SCRAM-SHA-512 if the broker offers only that. */
   readonly mechanism?: "PLAIN" | "SCRAM-SHA-256" | "SCRAM-SHA-512" | undefined
   readonly username: string
   readonly password: string

@@ -19,7 +19,7 @@ type Tls = Omit<Plain.TlsSettings, "key" | "passphrase"> & {
 }
 
 type PasswordLogin<Mechanism> = {
-  /** Default: SCRAM-SHA-256. */
+  /** Default: SCRAM-SHA-256, or SCRAM-SHA-512 if the broker offers only that. */
   readonly mechanism?: Plain.SaslOptions["mechanism"] | Mechanism
   readonly username: string
   readonly password: Secret

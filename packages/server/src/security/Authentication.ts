@@ -7,10 +7,12 @@
 
 import { conditionOf } from "@chronik-effect/core/conditions/Conditions.ts"
 import { type BrokerConfig, listenerView } from "@chronik-effect/core/config/BrokerConfig.ts"
+import type { MetadataImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
+import { loginFindings } from "@chronik-effect/core/security/LoginReasons.ts"
 import { principalText } from "@chronik-effect/core/security/Principal.ts"
 import { SCRAM_MECHANISMS } from "@chronik-effect/platform/crypto/ScramKeys.ts"
 import { runtime } from "@chronik-effect/platform/runtime/Runtime.ts"
-import { Clock, Effect, type Fiber, Layer } from "effect"
+import { Clock, Effect, type Fiber, HashMap, Layer, Option } from "effect"
 import type { AccessControl } from "../access/AccessControl.ts"
 import { Deadlines } from "../actor/Deadlines.ts"
 import { NodeConfig } from "../config/NodeConfig.ts"
@@ -20,12 +22,13 @@ import { type AuthenticatingConnection, type Authenticator, CurrentAuthenticator
 import { deriveConditions } from "../observe/NodeHealth.ts"
 import type { Observability } from "../observe/Observability.ts"
 import { NodeIdentity } from "../storage/directory/NodeIdentity.ts"
-import { fixedUsers, listenerJaas } from "./FixedUsers.ts"
+import { type FixedUsers, fixedUsers } from "./FixedUsers.ts"
 import { logIn } from "./HttpLogin.ts"
 import type { KeySetFailure } from "./KeySet.ts"
 import { bytesOf, type Mechanism } from "./Mechanism.ts"
 import { nodeLogin } from "./NodeLogin.ts"
 import { type Environment, oauthBearer, tokenRules } from "./OAuthBearer.ts"
+import { otherLogins } from "./OtherLogins.ts"
 import { plain } from "./Plain.ts"
 import { type SaslRules, SaslSession } from "./SaslSession.ts"
 import { scram } from "./Scram.ts"
@@ -34,7 +37,7 @@ import { Users } from "./Users.ts"
 
 interface MechanismDependencies extends Environment {
   /** Returns the cluster's users together with the users in a JAAS configuration. */
-  readonly usersWith: (jaas: string) => Users
+  readonly usersWith: (fixed: FixedUsers) => Users
 }
 
 const mechanismsOf = (
@@ -49,9 +52,9 @@ const mechanismsOf = (
         const rules = tokenRules(listenerView(broker, listener, name))
         return rules === undefined ? [] : [oauthBearer(rules, dependencies)]
       }
-      const own = listenerJaas(broker, listener, name)
-      const users = usersWith(own ?? broker.text("sasl.jaas.config") ?? "")
-      if (name === "PLAIN") return [plain(users, own === undefined ? undefined : fixedUsers(own))]
+      const fixed = fixedUsers(broker, listener, name)
+      const users = usersWith(fixed)
+      if (name === "PLAIN") return [plain(users, fixed.isClosed ? fixed.passwords : undefined)]
       return [{ ...scram(name, SCRAM_MECHANISMS.get(name)!, users), withPassword: plain(users) }]
     })
 
@@ -68,6 +71,34 @@ const watchKeySets = Effect.gen(function* () {
     }
 })
 
+/**
+ * Warns whenever the stored password of a static user changes, whichever tool has changed it, and at the start if there
+ * is one. Returns that warning by user.
+ */
+const watchStaticUsers = Effect.gen(function* () {
+  const store = yield* MetadataStore
+  const config = yield* NodeConfig
+  const runFork = Effect.runForkWith(yield* Effect.context<never>())
+  const { fixed } = otherLogins(store.brokerConfig(), config)
+  const findings = loginFindings(fixed.map((login) => ({ ...login, node: config.nodeId })))
+  const warnings = new Map(findings.map(({ reason, message }) => [reason.user, message]))
+  let seen: MetadataImage["scramUsers"] = HashMap.empty()
+  const compare = ({ scramUsers }: MetadataImage): void => {
+    if (scramUsers === seen) return
+    for (const [user, warning] of warnings) {
+      const [before, now] = [seen, scramUsers].map((users) => Option.getOrUndefined(HashMap.get(users, user)))
+      if (before !== now) runFork(Effect.logWarning(warning))
+    }
+    seen = scramUsers
+  }
+  compare(store.image())
+  yield* Effect.acquireRelease(
+    Effect.sync(() => store.subscribe((_, image) => compare(image))),
+    (unsubscribe) => Effect.sync(unsubscribe)
+  )
+  return warnings
+})
+
 /** `directory` is the data directory, which is watched for new user files. It is undefined for an in-memory node. */
 export const layerAuthentication = (
   directory: string | undefined
@@ -79,7 +110,8 @@ export const layerAuthentication = (
   Layer.effect(
     CurrentAuthenticator,
     Effect.gen(function* () {
-      if (directory !== undefined) yield* importUsers(directory)
+      const overridden = yield* watchStaticUsers
+      if (directory !== undefined) yield* importUsers(directory, overridden)
       const store = yield* MetadataStore
       const deadlines = yield* Deadlines
       const clock = yield* Clock.Clock
@@ -94,8 +126,8 @@ export const layerAuthentication = (
       // clients that may also list its users.
       const saltSecret = clusterSecret ?? bytesOf((yield* NodeIdentity).directoryId)
       const usersByJaas = new Map<string, Users>()
-      const usersWith = (jaas: string): Users => {
-        const fixed = new Map(fixedUsers(jaas)).set(node.user, node.password)
+      const usersWith = ({ text: jaas, passwords }: FixedUsers): Users => {
+        const fixed = new Map(passwords).set(node.user, node.password)
         if (!usersByJaas.has(jaas))
           usersByJaas.set(jaas, new Users(store.image, fixed, { secretKey, nowMs }, saltSecret))
         return usersByJaas.get(jaas)!

@@ -1,6 +1,6 @@
 /**
- * The users that a listener's JAAS settings define for one mechanism, such as `PlainLoginModule required
- * user_alice="secret";`
+ * The static users, which a listener's JAAS settings define for one mechanism, such as `PlainLoginModule required
+ * user_alice="secret";` A static password takes precedence over a stored one.
  */
 import type { BrokerConfig } from "@chronik-effect/core/config/BrokerConfig.ts"
 import { jaasUsers, parseJaas } from "@chronik-effect/core/config/Jaas.ts"
@@ -9,9 +9,21 @@ import { Result } from "effect"
 
 const KEY = "sasl.jaas.config"
 
-/** Returns the listener's own JAAS configuration for a mechanism. SCRAM falls back to the configuration of PLAIN. */
-export const listenerJaas = ({ staticValues }: BrokerConfig, listener: string, mechanism: string): string | undefined =>
-  [mechanism, undefined, "plain"].map((one) => staticValues.get(listenerKey(listener, KEY, one))).find(Boolean)
+export interface FixedUsers {
+  /** The config that defines the users. */
+  readonly key: string
+  readonly text: string
+  readonly passwords: ReadonlyMap<string, string>
+  /** Whether the mechanism rejects all other users, as PLAIN does if its listener has a list of its own. */
+  readonly isClosed: boolean
+}
 
-/** Returns the passwords by user. The text was validated when the node's settings were read. */
-export const fixedUsers = (text: string): ReadonlyMap<string, string> => jaasUsers(Result.getOrThrow(parseJaas(text)))
+/** SCRAM falls back to the configuration of PLAIN. The text was validated when the node's settings were read. */
+export function fixedUsers(broker: BrokerConfig, listener: string, mechanism: string): FixedUsers {
+  const own = [mechanism, undefined, "plain"]
+    .map((one) => listenerKey(listener, KEY, one))
+    .find((key) => broker.staticValues.get(key))
+  const text = (own === undefined ? broker.text(KEY) : broker.staticValues.get(own)) ?? ""
+  const passwords = jaasUsers(Result.getOrThrow(parseJaas(text)))
+  return { key: own ?? KEY, text, passwords, isClosed: own !== undefined && mechanism === "PLAIN" }
+}

@@ -7,13 +7,13 @@ import { conditionOf } from "@chronik-effect/core/conditions/Conditions.ts"
 import type { NodeReason } from "@chronik-effect/core/conditions/NodeConditions.ts"
 import type { ReasonOf } from "@chronik-effect/core/model/Reason.ts"
 import { PENDING_USERS } from "@chronik-effect/core/security/Credentials.ts"
-import { decodePendingUser } from "@chronik-effect/core/security/PendingUser.ts"
+import { decodePendingUser, warningFile } from "@chronik-effect/core/security/PendingUser.ts"
 import { reasonOf } from "@chronik-effect/platform/runtime/Thrown.ts"
 import { Cause, Effect, Queue } from "effect"
 import { AccessControl } from "../access/AccessControl.ts"
 import { logAssertion } from "../actor/Assertions.ts"
 import { supervise, withBackoff } from "../actor/Supervisor.ts"
-import { Disk, DiskError, readWhole } from "../io/disk/Disk.ts"
+import { Disk, DiskError, readWhole, writeWhole } from "../io/disk/Disk.ts"
 import { watchFolder } from "../io/disk/FolderWatch.ts"
 import { MetadataStore } from "../metadata/MetadataStore.ts"
 import { deriveConditions } from "../observe/NodeHealth.ts"
@@ -21,7 +21,8 @@ import { deriveConditions } from "../observe/NodeHealth.ts"
 const _tag = "user-import-failing"
 type ImportFailure = ReasonOf<NodeReason, typeof _tag>
 
-export const importUsers = Effect.fnUntraced(function* (directory: string) {
+/** `overridden` says, by user, why a stored password does not take effect. */
+export const importUsers = Effect.fnUntraced(function* (directory: string, overridden: ReadonlyMap<string, string>) {
   const disk = yield* Disk
   const store = yield* MetadataStore
   const { audit } = yield* AccessControl
@@ -44,6 +45,8 @@ export const importUsers = Effect.fnUntraced(function* (directory: string) {
     const changes = found.credentials.map(({ mechanism, ...credential }) => ({ mechanism, credential }))
     yield* store.propose({ _tag: "AlterScramCredentials", user: found.user, changes })
     audit?.logChange(audit.node, "AlterUserScramCredentials", `${found.user} (from the data directory)`, "done")
+    const warning = overridden.get(found.user)
+    if (warning !== undefined) writeWhole(disk, folder, warningFile(found.user), new TextEncoder().encode(warning))
     // Delete the file only after the change is in the log. After a crash in between, the user is imported again.
     disk.remove(path)
     failures.delete(path)

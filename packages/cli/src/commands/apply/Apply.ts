@@ -88,9 +88,8 @@ const callerOf = Effect.fnUntraced(function* (
     }
   })
   yield* probe.atAny(() => Effect.void)
-  return isIgnored
-    ? undefined
-    : { user, mechanism: login.mechanism?.startsWith("SCRAM") ? login.mechanism : "SCRAM-SHA-256" }
+  const mechanism = probe.caller?.mechanism
+  return isIgnored ? undefined : { user, mechanism: mechanism?.startsWith("SCRAM") ? mechanism : "SCRAM-SHA-256" }
 })
 
 /** Adds the mistakes that only the broker finds, but does not wait for one. */

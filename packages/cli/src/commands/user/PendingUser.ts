@@ -2,17 +2,23 @@
  * `user add --data-dir`: writes a user's credentials into a data directory, where the broker picks them up. This needs
  * no authentication, because write access to the directory already gives full control over the broker.
  */
-import { existsSync, mkdirSync, statSync, watch, writeFileSync } from "node:fs"
+import { existsSync, mkdirSync, readFileSync, rmSync, statSync, watch, writeFileSync } from "node:fs"
 import { dirname, join } from "node:path"
+import { printable } from "@chronik-effect/core/base/Printable.ts"
 import { PENDING_USERS } from "@chronik-effect/core/security/Credentials.ts"
-import { encodePendingUser, pendingUserFile } from "@chronik-effect/core/security/PendingUser.ts"
+import { encodePendingUser, pendingUserFile, warningFile } from "@chronik-effect/core/security/PendingUser.ts"
 import { newSalt, SCRAM_MECHANISMS, scramCredential } from "@chronik-effect/platform/crypto/ScramKeys.ts"
 import { renameFile } from "@chronik-effect/platform/files/BusyFiles.ts"
 import { CliFailure } from "@chronik-effect/platform/terminal/CliFailure.ts"
+import { warn } from "@chronik-effect/platform/terminal/Output.ts"
 import * as Effect from "effect/Effect"
 
 /** How long to wait for the broker to pick up the file. A running broker does so immediately. */
 const PICKUP_MS = 1_000
+
+/** The result for a user whose static password is still the one that logs in. */
+export const notInEffect = (user: string): string =>
+  `Stored a password for user ${user}. It has no effect where the user has a static password.`
 
 export async function writePendingUser(
   directory: string,
@@ -31,14 +37,21 @@ export async function writePendingUser(
     const pickedUp = asOwnerOf(directory, (inside) => {
       const file = join(inside, PENDING_USERS, pendingUserFile(user))
       mkdirSync(dirname(file), { recursive: true, mode: 0o700 })
+      rmSync(join(inside, PENDING_USERS, warningFile(user)), { force: true })
       writeFileSync(`${file}.tmp`, encodePendingUser({ user, credentials }), { mode: 0o600 })
       const watching = untilPickedUp(dirname(file), path)
       renameFile(`${file}.tmp`, file)
       return watching
     })
-    return (await pickedUp)
-      ? `User ${user} can now authenticate.`
-      : `User ${user} can authenticate once the broker that uses ${directory} runs with a SASL listener.`
+    if (!(await pickedUp))
+      return `User ${user} can authenticate once the broker that uses ${directory} runs with a SASL listener.`
+    const warning = asOwnerOf(directory, (inside) => {
+      const file = join(inside, PENDING_USERS, warningFile(user))
+      return existsSync(file) ? printable(readFileSync(file, "utf8")) : undefined
+    })
+    if (warning === undefined) return `User ${user} can now authenticate.`
+    warn(warning)
+    return notInEffect(user)
   } catch (error) {
     throw new CliFailure(`Cannot write the user to ${folder}: ${error instanceof Error ? error.message : error}.`)
   }

@@ -3,7 +3,7 @@
  * empty list means all users.
  */
 import { makeApi } from "../codec/Api.ts"
-import { array, int8, int16, int32, message, string, type TypeOf } from "../codec/Descriptor.ts"
+import { array, bool, int8, int16, int32, message, string, type TypeOf } from "../codec/Descriptor.ts"
 
 export const DescribeUserScramCredentialsRequest = message(
   "DescribeUserScramCredentialsRequest",
@@ -15,7 +15,9 @@ export const DescribeUserScramCredentialsRequest = message(
         name: string("0+")
       },
       { nullable: true }
-    )
+    ),
+    /** Only in chronik-effect: asks the node for `otherLogins`. */
+    includeOtherLogins: bool("0+", { tag: 30_000, ignorable: true })
   }
 )
 export type DescribeUserScramCredentialsRequest = TypeOf<typeof DescribeUserScramCredentialsRequest>
@@ -35,7 +37,15 @@ export const DescribeUserScramCredentialsResponse = message(
         mechanism: int8("0+"),
         iterations: int32("0+")
       })
-    })
+    }),
+    /** The node that `otherLogins` is about, or -1 if the broker does not report them. */
+    otherLoginsNode: int32("0+", { default: -1, tag: 30_000, ignorable: true }),
+    /** See `OtherLogin`. For a request without users, it lists only the static passwords. */
+    otherLogins: array(
+      "0+",
+      { user: string("0+"), kind: string("0+"), listener: string("0+"), detail: string("0+") },
+      { tag: 30_001, ignorable: true }
+    )
   }
 )
 export type DescribeUserScramCredentialsResponse = TypeOf<typeof DescribeUserScramCredentialsResponse>

@@ -12,7 +12,7 @@ import {
   type DescribeDelegationTokenResponse
 } from "@chronik-effect/core/protocol/messages/41_DescribeDelegationToken.ts"
 import { Operation, ResourceType } from "@chronik-effect/core/security/Acl.ts"
-import type { DelegationToken } from "@chronik-effect/core/security/Credentials.ts"
+import { type DelegationToken, partiesTo } from "@chronik-effect/core/security/Credentials.ts"
 import { principalText } from "@chronik-effect/core/security/Principal.ts"
 import { Effect } from "effect"
 import { AccessControl } from "../../access/AccessControl.ts"
@@ -26,15 +26,12 @@ import type { Handler, RequestContext } from "../request/Handler.ts"
 
 const REQUESTER_FROM = 3
 
-const isPartyTo = ({ owner, requester, renewers }: DelegationToken, principal: string): boolean =>
-  owner === principal || requester === principal || renewers.includes(principal)
-
 export const make = Effect.gen(function* () {
   const tokens = yield* makeDelegationTokens
   const { authorizer } = yield* AccessControl
 
   const maySee = (token: DelegationToken, requester: RequestContext): boolean => {
-    if (isPartyTo(token, principalText(requester.principal)) || authorizer === undefined) return true
+    if (partiesTo(token).includes(principalText(requester.principal)) || authorizer === undefined) return true
     return (
       authorizer.authorize(requester, Operation.DESCRIBE, ResourceType.DELEGATION_TOKEN, token.tokenId) ||
       authorizer.authorize(requester, Operation.DESCRIBE_TOKENS, ResourceType.USER, token.owner)
@@ -48,7 +45,7 @@ export const make = Effect.gen(function* () {
       if (!mayRequestTokens(context.principal)) return rejected(ErrorCode.DELEGATION_TOKEN_REQUEST_NOT_ALLOWED)
       if (!tokens.enabled) return rejected(ErrorCode.DELEGATION_TOKEN_AUTH_DISABLED)
       const requested = owners?.map(({ principalType, principalName }) => `${principalType}:${principalName}`)
-      const isRequested = (token: DelegationToken) => requested?.some((name) => isPartyTo(token, name)) ?? true
+      const isRequested = (token: DelegationToken) => requested?.some((name) => partiesTo(token).includes(name)) ?? true
       const found = tokens.list((token) => isRequested(token) && maySee(token, context))
       return Effect.succeed({
         errorCode: ErrorCode.NONE,

@@ -1,0 +1,182 @@
+/** A change of a user takes effect, or names the login that remains. */
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs"
+import { tmpdir } from "node:os"
+import { join } from "node:path"
+import { connectAdmin } from "@chronik-effect/admin/promises.ts"
+import { startCluster } from "@chronik-effect/server/Cluster.ts"
+import { defaultNodeConfig } from "@chronik-effect/server/config/NodeConfig.ts"
+import type { NodeConfigValues } from "@chronik-effect/server/config/NodeSettings.ts"
+import { exportJWK, generateKeyPair } from "jose"
+import { Kafka, logLevel, type SASLOptions } from "kafkajs"
+import { afterAll, expect, it, onTestFinished, vi } from "vitest"
+import { signedCertificates } from "../../packages/cli/src/commands/cert/Cert.ts"
+import { commandLine } from "../../packages/cli/test/commands/CommandLine.ts"
+import { ANY_PORT, startNode } from "../../packages/server/test/admin/Node.ts"
+import { freePort } from "../support/Ports.ts"
+
+const directory = mkdtempSync(join(tmpdir(), "chronik-logins-"))
+afterAll(() => rmSync(directory, { recursive: true, force: true }))
+
+function file(name: string, text: string = name): string {
+  writeFileSync(join(directory, name), text)
+  return join(directory, name)
+}
+
+const listener = (name: string, protocol: "PLAINTEXT" | "SSL" | "SASL_PLAINTEXT") =>
+  ({ name, host: "127.0.0.1", port: 0, protocol }) as const
+const SASL = listener("CLIENTS", "SASL_PLAINTEXT")
+const ADMIN = 'user_admin="admin"'
+const SHOP = `${ADMIN} user_shop="leaked"`
+const STATIC = "User shop has a static password on the listener CLIENTS of node 1."
+
+const cliAt =
+  (bootstrap: string, user = "admin", password = user) =>
+  (line: string, ...more: ReadonlyArray<string>) =>
+    commandLine(...line.split(" "), ...more, "-b", bootstrap, "--user", user, "--password-file", file(password))
+const fresh = ["--new-password-file", file("fresh")]
+
+async function start(config: Readonly<Record<string, string>>, more: Partial<NodeConfigValues> = {}) {
+  const log: Array<string> = []
+  const quiet = { spans: undefined, sample: 0, metrics: undefined, attached: () => {} }
+  const node = await startNode({
+    listeners: [SASL],
+    broker: new Map(Object.entries({ "connection.failed.authentication.delay.ms": "0", ...config })),
+    logLevel: "warn",
+    observer: { ...quiet, log: ({ message }) => void log.push(message.join(" ")) },
+    ...more,
+    admin: ANY_PORT
+  })
+  onTestFinished(() => node.close())
+  return { node, log, cli: cliAt(node.bootstrap) }
+}
+
+async function logsIn(bootstrap: string, mechanism: string, username: string, password: string): Promise<boolean> {
+  const sasl = { mechanism, username, password } as SASLOptions
+  const admin = new Kafka({ brokers: [bootstrap], sasl, logLevel: logLevel.NOTHING, retry: { retries: 0 } }).admin()
+  const isConnected = await admin.connect().then(
+    () => true,
+    () => false
+  )
+  await admin.disconnect()
+  return isConnected
+}
+
+it.each(["sasl.jaas.config", "listener.name.clients.plain.sasl.jaas.config"])(
+  "no command claims to have ended a password from %s",
+  async (key) => {
+    const { node, log, cli } = await start({ [key]: SHOP })
+    const naming = expect.stringMatching(new RegExp(`${STATIC}.* where ${key} comes from`))
+    expect(await cli("user passwd shop", ...fresh)).toMatchObject({ code: 1, stdout: "", stderr: naming })
+    expect(await cli("user remove shop")).toMatchObject({ code: 1, stdout: "", stderr: naming })
+    expect((await cli("user list")).stderr).toContain("static passwords in the nodes' settings: admin, shop.")
+    const stored = { code: 0, stdout: expect.stringContaining("It has no effect"), stderr: naming }
+    expect(await cli("user add shop", ...fresh)).toMatchObject(stored)
+    expect(log).toContainEqual(naming)
+    expect(await cli("user passwd shop", ...fresh)).toMatchObject(stored)
+    const applied = await cli("apply --dry-run", file("users.yaml", "users: { shop: { passwordFile: fresh } }"))
+    expect(applied.stderr).toEqual(naming)
+    expect(await cli("user remove shop")).toMatchObject({
+      stdout: expect.stringContaining("still works"),
+      stderr: naming
+    })
+    expect(await logsIn(node.bootstrap, "scram-sha-256", "shop", "leaked")).toBe(true)
+  }
+)
+
+it("a password that is written to a data directory gets the node's warning", async () => {
+  const dataDir = join(directory, "data")
+  const { log } = await start({ "sasl.jaas.config": SHOP }, { dataDir, durability: defaultNodeConfig.durability })
+  // The command waits only a moment for the node.
+  await vi.waitFor(async () => {
+    const printed = await commandLine("user", "passwd", "shop", "--data-dir", dataDir, ...fresh)
+    expect(printed).toMatchObject({
+      stdout: expect.stringContaining("no effect"),
+      stderr: expect.stringContaining(STATIC)
+    })
+  }, 60_000)
+  expect(log).toContainEqual(expect.stringContaining(STATIC))
+})
+
+it("a new user is told of a list of PLAIN users that lacks it", async () => {
+  const { node, cli } = await start({ "listener.name.clients.plain.sasl.jaas.config": ADMIN })
+  expect((await cli("user add bob", ...fresh)).stderr).toContain("User bob cannot use PLAIN on the listener CLIENTS")
+  expect(await logsIn(node.bootstrap, "plain", "bob", "fresh")).toBe(false)
+})
+
+it("the plan of a removal names every login that remains, and asks about none that is intended", async () => {
+  const made = await signedCertificates([{ file: "node.pem", subject: "CN=node", names: ["127.0.0.1"] }], 1)
+  const keys = JSON.stringify({ keys: [await exportJWK((await generateKeyPair("ES256")).publicKey)] })
+  const config = {
+    "sasl.jaas.config": ADMIN,
+    "delegation.token.secret.key": "a key for tokens",
+    "sasl.oauthbearer.jwks.endpoint.url": `file://${file("keys.json", keys)}`,
+    "ssl.keystore.location": file("node.pem", made.get("node.pem")),
+    "ssl.truststore.location": file("ca.pem", made.get("ca.pem")),
+    "ssl.client.auth": "required",
+    "ssl.principal.mapping.rules": "RULE:^CN=(.*)$/$1/"
+  }
+  const listeners = [SASL, listener("MUTUAL", "SSL"), listener("OPEN", "PLAINTEXT")]
+  const { node, cli } = await start(config, { listeners, apply: "kafka.yaml" })
+  const admin = connectAdmin({ address: `127.0.0.1:${node.report.admin!.port}` })
+  for (const user of ["bob", "eve"]) await cli(`user add ${user}`, ...fresh)
+  await admin.createDelegationToken({ owner: "User:bob" })
+  await admin.createDelegationToken({ owner: "User:eve", renewers: ["User:bob"] })
+  await admin.createDelegationToken({ owner: "User:eve" })
+  expect(await admin.plan({ call: "deleteUser", user: "bob" })).toMatchObject({
+    warnings: [],
+    findings: [
+      { reason: { _tag: "startup-file", details: ["kafka.yaml"] } },
+      { reason: { _tag: "oauth-login", listeners: ["CLIENTS"] } },
+      { reason: { _tag: "certificate-login", listeners: ["MUTUAL"] } },
+      { reason: { _tag: "anonymous-listener", listeners: ["OPEN"] } },
+      { reason: { _tag: "delegation-tokens", details: ["2"] } }
+    ]
+  })
+  expect((await cli("user passwd bob", ...fresh)).stderr).toContain("may renew 2 delegation tokens")
+})
+
+it("a plan asks every node, and does not vouch for one that is down", async () => {
+  const peers = await Promise.all([1, 2, 3].map(async (node) => ({ node, host: "127.0.0.1", port: await freePort() })))
+  const nodes = await Promise.all(
+    peers.map(({ node }) =>
+      startCluster({
+        ...defaultNodeConfig,
+        nodeId: node,
+        peers,
+        durability: "ephemeral",
+        logLevel: "none",
+        clusterSecret: new TextEncoder().encode("in common"),
+        admin: ANY_PORT,
+        listeners: [SASL],
+        broker: new Map([["sasl.jaas.config", node === 3 ? SHOP : ADMIN]])
+      })
+    )
+  )
+  onTestFinished(async () => void (await Promise.all(nodes.map((node) => node.close()))))
+  const cli = cliAt(nodes[0]!.bootstrap)
+  const warns = (line: string, text: string) =>
+    vi.waitFor(async () => expect((await cli(line)).stderr).toContain(text), 60_000)
+  await warns("user add shop --dry-run", "static password on the listener CLIENTS of node 3.")
+  await cli("user add shop", ...fresh)
+  await nodes[2]!.close()
+  await warns("user remove shop --dry-run", "Could not check node 3 for static passwords")
+})
+
+it("a command uses the SCRAM mechanism on offer, and changes both of its own credentials", async () => {
+  const { node } = await start(
+    { "sasl.jaas.config": ADMIN, "listener.name.strict.sasl.enabled.mechanisms": "SCRAM-SHA-512" },
+    { listeners: [SASL, listener("STRICT", "SASL_PLAINTEXT")] }
+  )
+  const strict = `127.0.0.1:${node.report.listeners[1]!.port}`
+  await cliAt(strict)("user add bob", "--new-password-file", file("leaked"))
+  expect(await cliAt(strict, "bob", "leaked")("user passwd bob", ...fresh)).toMatchObject({ code: 0 })
+  for (const mechanism of ["scram-sha-256", "scram-sha-512"])
+    expect(await logsIn(node.bootstrap, mechanism, "bob", "fresh")).toBe(true)
+})
+
+it("a command sends a password in clear text only on request", async () => {
+  const { cli } = await start({ "sasl.jaas.config": ADMIN, "sasl.enabled.mechanisms": "PLAIN" })
+  expect((await cli("topic list")).stderr).toContain("it offers PLAIN, not SCRAM-SHA-256")
+  expect((await cli("topic list --sasl-mechanisms SCRAM-SHA-512,PLAIN")).code).toBe(0)
+  expect((await cli("topic list --sasl-mechanisms GSSAPI")).stderr).toContain("--sasl-mechanisms must be")
+})
