@@ -126,9 +126,6 @@ export class KafkaClient {
   ) {
     this.timeoutMs = options.timeoutMs ?? DEFAULT_TIMEOUT_MS
     this.clientId = options.clientId ?? "chronik-effect"
-    this.caller = options.caller ?? callerOf(options)
-    this.bootstrap = bootstrap
-    this.principal = this.caller && principalText(this.caller.principal)
     const given = options.login
     const onNoSasl = (address: string): void => {
       const caller = callerOf({ ...options, login: undefined })
@@ -136,6 +133,9 @@ export class KafkaClient {
       given?.onNoSasl?.(address)
     }
     const login = given?.onNoSasl === undefined ? given : { ...given, onNoSasl }
+    this.caller = options.caller ?? callerOf({ ...options, login })
+    this.bootstrap = bootstrap
+    this.principal = this.caller && principalText(this.caller.principal)
     this.transport = { login, tls: options.tls, connect: options.connect, passesPrivateCalls: new Map() }
     this.firstContact = options.connect === undefined ? new FirstContact(options, bootstrap) : undefined
     this.waitForBroker = options.waitForBroker ?? false

@@ -2,13 +2,14 @@
  * `user add --data-dir`: writes a user's credentials into a data directory, where the broker picks them up. This needs
  * no authentication, because write access to the directory already gives full control over the broker.
  */
-import { existsSync, mkdirSync, readFileSync, rmSync, statSync, watch, writeFileSync } from "node:fs"
+import { existsSync, mkdirSync, rmSync, statSync, watch, writeFileSync } from "node:fs"
 import { dirname, join } from "node:path"
 import { printable } from "@chronik-effect/core/base/Printable.ts"
 import { PENDING_USERS } from "@chronik-effect/core/security/Credentials.ts"
 import { encodePendingUser, pendingUserFile, warningFile } from "@chronik-effect/core/security/PendingUser.ts"
 import { newSalt, SCRAM_MECHANISMS, scramCredential } from "@chronik-effect/platform/crypto/ScramKeys.ts"
 import { renameFile } from "@chronik-effect/platform/files/BusyFiles.ts"
+import { readText } from "@chronik-effect/platform/input/InputFiles.ts"
 import { CliFailure } from "@chronik-effect/platform/terminal/CliFailure.ts"
 import { warn } from "@chronik-effect/platform/terminal/Output.ts"
 import * as Effect from "effect/Effect"
@@ -47,7 +48,7 @@ export async function writePendingUser(
       return `User ${user} can authenticate once the broker that uses ${directory} runs with a SASL listener.`
     const warning = asOwnerOf(directory, (inside) => {
       const file = join(inside, PENDING_USERS, warningFile(user))
-      return existsSync(file) ? printable(readFileSync(file, "utf8")) : undefined
+      return existsSync(file) ? printable(readText(file, "warning of the broker")) : undefined
     })
     if (warning === undefined) return `User ${user} can now authenticate.`
     warn(warning)
