@@ -8,7 +8,8 @@
  *
  * ```
  * dist/main.cjs     the program; small, loads each command's chunk on demand
- * dist/testing.cjs  the test kit for `require`; dist/testing.js wraps it for `import`, so both share one copy
+ * dist/testing.cjs  the test kit for `require`; dist/testing.js wraps it for `import`, so both share one copy,
+ *                   and first runs dist/testing/preload.cjs, which caches its compiled code
  * dist/testing/     the kit for Vitest, Jest and Effect; each imports the caller's copy of that package
  * dist/embedded.cjs a broker without the test kit; dist/embedded.js wraps it
  * dist/index.js     the layers for Effect programs; imports the caller's effect and embedded.js
@@ -24,11 +25,10 @@
 import { mkdirSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs"
 import { builtinModules } from "node:module"
 import { dirname, join, relative } from "node:path"
-import { tooOld } from "@chronik-effect/platform/runtime/NodeVersion.ts"
 import { type OutputChunk, rolldown } from "rolldown"
 import { buildAdmin, separateClient } from "./build/Admin.ts"
 import { checkImports, checkStart, NATIVE_EXTRAS, posixId } from "./build/Checks.ts"
-import { buildEntries, buildQueue, TYPED_ENTRIES } from "./build/Entries.ts"
+import { buildEntries, buildQueue, NODE_CHECK, TYPED_ENTRIES } from "./build/Entries.ts"
 import {
   builtins,
   builtinsWithoutRequire,
@@ -73,8 +73,6 @@ const NODE_MODULES = /\/server\/src\/Standalone\.ts|\/cli\/src\/commands\/serve\
  */
 const STREAM_MODULES =
   /\/effect\/dist\/(Stream|Channel|Sink|FileSystem|PlatformError|ByteSize|PathFilter|internal\/(glob|pathFilter|stream))\.js/
-/** Without this function, the chunks fail while they load, before `checkNode` can run. */
-const NODE_CHECK = `if (!process.getBuiltinModule) throw new Error(${JSON.stringify(tooOld("%s"))}.replace("%s", process.versions.node));`
 
 async function bundle(): Promise<ReadonlyArray<OutputChunk>> {
   const build = await rolldown({

@@ -1,6 +1,7 @@
 /** Builds the small entries around the bundle. */
 import { writeFileSync } from "node:fs"
 import { join, posix } from "node:path"
+import { tooOld } from "@chronik-effect/platform/runtime/NodeVersion.ts"
 import { type OutputChunk, rolldown } from "rolldown"
 import { posixId } from "./Checks.ts"
 import { builtinsWithoutRequire } from "./Plugins.ts"
@@ -8,6 +9,9 @@ import { realTime } from "./Timers.ts"
 import type { TypedEntry } from "./Types.ts"
 
 const SOURCE = join(import.meta.dirname, "../src/exports")
+
+/** Without this function, the chunks fail while they load, before `checkNode` can run. */
+export const NODE_CHECK = `if (!process.getBuiltinModule) throw new Error(${JSON.stringify(tooOld("%s"))}.replace("%s", process.versions.node));`
 
 /** The packages that have a bundle of their own, and its path in `dist`. */
 const BUNDLES: Readonly<Record<string, string>> = { embedded: "embedded", testkit: "testing", admin: "admin/index" }
@@ -28,13 +32,18 @@ export const TYPED_ENTRIES: ReadonlyArray<TypedEntry> = [
 ]
 
 /** Lets `import` load a CommonJS entry, so that both module systems share one copy of it. */
-function wrap(out: string, module: string, { exports }: OutputChunk): void {
-  const text = `import entry from "./${posix.basename(module)}.cjs"\nexport const { ${exports.join(", ")} } = entry\n`
+function wrap(out: string, module: string, { exports }: OutputChunk, first = ""): void {
+  const text = `${first}import entry from "./${posix.basename(module)}.cjs"\nexport const { ${exports.join(", ")} } = entry\n`
   writeFileSync(join(out, `${module}.js`), text)
 }
 
 /** Builds an entry that uses the caller's copy of a package, and the other entries. It bundles neither. */
-async function adapter(out: string, module: string, extension: "js" | "cjs"): Promise<OutputChunk> {
+async function adapter(
+  out: string,
+  module: string,
+  extension: "js" | "cjs",
+  frame: { banner?: string; footer?: string } = {}
+): Promise<OutputChunk> {
   const build = await rolldown({
     input: join(SOURCE, `${module}.ts`),
     external: (id) => /^(effect\/|node:|vitest$|@jest\/globals$)/.test(id) || bundleOf(id) !== undefined,
@@ -49,7 +58,13 @@ async function adapter(out: string, module: string, extension: "js" | "cjs"): Pr
     return posix.relative(posix.dirname(module), `${entry}.${extension}`).replace(/^(?!\.)/, "./")
   }
   const format = extension === "js" ? "esm" : "cjs"
-  const { output } = await build.write({ file: join(out, `${module}.${extension}`), format, paths, comments: false })
+  const { output } = await build.write({
+    file: join(out, `${module}.${extension}`),
+    format,
+    paths,
+    ...frame,
+    comments: false
+  })
   await build.close()
   const kit = output[0].moduleIds
     .concat(output[0].imports)
@@ -62,7 +77,11 @@ async function adapter(out: string, module: string, extension: "js" | "cjs"): Pr
 }
 
 export async function buildEntries(out: string, chunks: ReadonlyArray<OutputChunk>): Promise<void> {
-  for (const chunk of chunks) if (chunk.isEntry && chunk.name !== "main") wrap(out, chunk.name, chunk)
+  const [embedded, kit] = ["embedded", "testing"].map((name) => chunks.find((one) => one.isEntry && one.name === name)!)
+  wrap(out, "embedded", embedded!)
+  wrap(out, "testing", kit!, 'import "./testing/preload.cjs"\n')
+  const first = JSON.stringify(kit!.imports.filter((id) => id.startsWith("chunks/")))
+  await adapter(out, "testing/preload", "cjs", { banner: NODE_CHECK, footer: `exports.preload(module, ${first})` })
   for (const module of ["index", "testing/effect", "testing/vitest"]) await adapter(out, module, "js")
   wrap(out, "testing/jest", await adapter(out, "testing/jest", "cjs"))
 }

@@ -27,7 +27,7 @@ export class CodeCache {
   }
 
   /** Runs the file as `module`. The file must not use `import()`. Returns whether cached code was used. */
-  load(module: { exports: unknown }, file: string): boolean {
+  load(module: { exports: unknown }, file: string, require: NodeJS.Require = createRequire(file)): boolean {
     const source = readFileSync(file)
     const sourceCrc = crc32(source)
     const path = join(this.#directory, `chronik-effect-${basename(file)}.code`)
@@ -38,7 +38,7 @@ export class CodeCache {
     })
     const isFound = script.cachedDataRejected === false
     if (!isFound) this.#missed.push({ path, sourceCrc, code: () => script.createCachedData() })
-    script.runInThisContext().call(module.exports, module.exports, createRequire(file), module, file, dirname(file))
+    script.runInThisContext().call(module.exports, module.exports, require, module, file, dirname(file))
     return isFound
   }
 

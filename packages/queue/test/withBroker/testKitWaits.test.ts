@@ -33,3 +33,16 @@ it("a worker's start asks once for the features, and reuses the list of brokers"
     broker.requests({ api: "Metadata" }).filter(({ request }) => request.topics?.length === 0).length
   ).toBeLessThan(10)
 })
+
+it("a call that the controller rejects looks for the controller again", async () => {
+  const broker = await startBroker()
+  onTestFinished(() => broker.close())
+  const t = await setUp(broker)
+  broker.faults.on("IncrementalAlterConfigs").times(1).error("NOT_CONTROLLER")
+  await t.work()
+  const apis = broker.requests().map(({ api }) => api)
+  expect(apis.slice(apis.indexOf("IncrementalAlterConfigs")).slice(1, 3)).toEqual([
+    "Metadata",
+    "IncrementalAlterConfigs"
+  ])
+})

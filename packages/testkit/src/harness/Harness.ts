@@ -199,6 +199,8 @@ export class Harness {
         for (const hook of this.#closeHooks) await hook()
       } finally {
         await Promise.all(this.nodes.map((node) => node.close(options)))
+        // The bundle then saves the code that the test has compiled.
+        process.emit("chronik-effect:test-ended")
       }
     })
     return this.#closing

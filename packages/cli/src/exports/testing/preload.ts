@@ -1,0 +1,51 @@
+/**
+ * Loads the test kit's chunks from the code that an earlier test file has compiled. A runner starts a process per file,
+ * in which compiling would take half of the first test's CPU time. Only `import` of the kit runs this module.
+ */
+import { CodeCache } from "../../process/CodeCache.ts"
+
+const { mkdirSync } = process.getBuiltinModule("node:fs")
+const { createRequire, Module } = process.getBuiltinModule("node:module")
+const { tmpdir } = process.getBuiltinModule("node:os")
+const { dirname, join } = process.getBuiltinModule("node:path")
+
+/** Returns undefined if there is no folder, which only makes the tests slower. */
+function cacheFolder(): string | undefined {
+  try {
+    const folder = join(
+      process.env.NODE_COMPILE_CACHE || tmpdir(),
+      `chronik-effect-testing-${process.geteuid?.() ?? "user"}`
+    )
+    mkdirSync(folder, { recursive: true, mode: 0o700 })
+    return folder
+  } catch {
+    return undefined
+  }
+}
+
+/** `self` is this module. `chunks` are the paths of the kit's first chunks in `dist`. */
+export function preload(self: NodeJS.Module, chunks: ReadonlyArray<string>): void {
+  if (process.env.NODE_DISABLE_COMPILE_CACHE || process.versions.bun || process.versions.deno || !self.filename) return
+  const loaded = createRequire(self.filename).cache
+  // A bundler or a runner such as Jest has its own modules, and may run them in another context.
+  const folder = loaded[self.filename] === self ? cacheFolder() : undefined
+  if (folder === undefined) return
+  const cache = new CodeCache(folder)
+  const load = (file: string): unknown => {
+    if (loaded[file] !== undefined) return loaded[file].exports
+    const usual = createRequire(file)
+    const own = (id: string): unknown => (/^\.\/[^/]+\.cjs$/.test(id) ? load(join(dirname(file), id)) : usual(id))
+    const chunk = Object.assign(new Module(file), { filename: file, loaded: true })
+    loaded[file] = chunk
+    try {
+      cache.load(chunk, file, Object.assign(own, usual))
+    } catch (error) {
+      delete loaded[file]
+      throw error
+    }
+    return chunk.exports
+  }
+  for (const chunk of chunks) load(join(dirname(self.filename), "..", chunk))
+  // Vitest kills its workers, so their exit comes too late.
+  process.on("chronik-effect:test-ended", () => cache.save())
+}
