@@ -42,9 +42,10 @@ export class CodeCache {
     return isFound
   }
 
-  /** Saves the code compiled so far for the files that were not in the cache. */
-  save(): void {
-    for (const { path, sourceCrc, code } of this.#missed.splice(0)) {
+  /** Saves the code compiled so far for the files that were not in the cache. Returns whether it has saved any. */
+  save(): boolean {
+    const missed = this.#missed.splice(0)
+    for (const { path, sourceCrc, code } of missed) {
       const bytes = Buffer.concat([Buffer.alloc(CRC_BYTES), code()])
       bytes.writeUInt32BE(crc32(bytes.subarray(CRC_BYTES), sourceCrc))
       const temporary = `${path}.${process.pid}`
@@ -54,9 +55,10 @@ export class CodeCache {
         renameSync(temporary, path)
       } catch {
         // A full or read-only folder only makes the next start slower.
-        return
+        return false
       }
     }
+    return missed.length > 0
   }
 }
 

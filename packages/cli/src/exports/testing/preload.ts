@@ -4,22 +4,35 @@
  */
 import { CodeCache } from "../../process/CodeCache.ts"
 
-const { mkdirSync } = process.getBuiltinModule("node:fs")
+const { lstatSync, mkdirSync, readdirSync, rmSync } = process.getBuiltinModule("node:fs")
 const { createRequire, Module } = process.getBuiltinModule("node:module")
 const { tmpdir } = process.getBuiltinModule("node:os")
-const { dirname, join } = process.getBuiltinModule("node:path")
+const { dirname, join, resolve } = process.getBuiltinModule("node:path")
 
-/** Returns undefined if there is no folder, which only makes the tests slower. */
+/** Each build has other file names, so the code of earlier ones would pile up. Code that is still in use is saved again. */
+const AGE_MS_MAX = 7 * 86_400_000
+const OPEN_TO_OTHERS = 0o077
+
+/** Returns undefined if this user has no private folder, which only makes the tests slower. */
 function cacheFolder(): string | undefined {
   try {
-    const folder = join(
-      process.env.NODE_COMPILE_CACHE || tmpdir(),
-      `chronik-effect-testing-${process.geteuid?.() ?? "user"}`
-    )
+    const user = process.geteuid?.()
+    const folder = resolve(process.env.NODE_COMPILE_CACHE || tmpdir(), `chronik-effect-testing-${user ?? "user"}`)
     mkdirSync(folder, { recursive: true, mode: 0o700 })
-    return folder
+    const found = lstatSync(folder)
+    const isPrivate = user === undefined || (found.uid === user && (found.mode & OPEN_TO_OTHERS) === 0)
+    return found.isDirectory() && isPrivate ? folder : undefined
   } catch {
     return undefined
+  }
+}
+
+function deleteOldCode(folder: string): void {
+  try {
+    for (const name of readdirSync(folder).filter((one) => /^chronik-effect-.*\.code(\.\d+)?$/.test(one)))
+      if (lstatSync(join(folder, name)).mtimeMs < Date.now() - AGE_MS_MAX) rmSync(join(folder, name))
+  } catch {
+    // The folder is read-only, or another process is deleting the same files.
   }
 }
 
@@ -47,5 +60,5 @@ export function preload(self: NodeJS.Module, chunks: ReadonlyArray<string>): voi
   }
   for (const chunk of chunks) load(join(dirname(self.filename), "..", chunk))
   // Vitest kills its workers, so their exit comes too late.
-  process.on("chronik-effect:test-ended", () => cache.save())
+  process.on("chronik-effect:test-ended", () => cache.save() && deleteOldCode(folder))
 }
