@@ -50,6 +50,44 @@ it("the alerts fire when nodes are down, jobs are lost or certificates expire, a
   expect([stderr.trim(), status], stdout).toEqual(["", 0])
 })
 
+it("the guide's rule reports a new dead letter, but no counter that moves or pauses", { tags: ["promtool"] }, () => {
+  using folder = mkdtempDisposableSync(join(tmpdir(), "chronik-rules-"))
+  const series = (group: string, instance: string, values: string) => ({
+    series: `chronik_share_group_dead_letters_total{job="chronik",group="${group}",topic="t",instance="${instance}"}`,
+    values
+  })
+  const firing = (group: string) => ({
+    exp_labels: { job: "chronik", group, severity: "warning" },
+    exp_annotations: {
+      summary: `Group ${group} has new dead letters`,
+      description: `To list them, run "chronik-effect group jobs ${group}".`
+    }
+  })
+  const input_series = [
+    series("grows", "a", "2x99 3x99"),
+    series("appears", "a", "_x100 1x99"),
+    series("moves", "a", "2x99 stale"),
+    series("moves", "b", "_x100 2x99"),
+    series("pauses", "a", "2x40 stale _x20 2x140"),
+    series("healthy", "a", "_x100 0x99")
+  ]
+  const alert_rule_test = [
+    { eval_time: "110m", alertname: "NewDeadLetters", exp_alerts: ["grows", "appears"].map(firing) },
+    { eval_time: "170m", alertname: "NewDeadLetters", exp_alerts: [] }
+  ]
+  const cases = { rule_files: ["rules.yml"], tests: [{ interval: "1m", input_series, alert_rule_test }] }
+  writeFileSync(
+    join(folder.path, "rules.yml"),
+    /^groups:\n {2}- name: jobs\n[^`]*/m.exec(read("../docs/monitoring.md"))![0]
+  )
+  writeFileSync(join(folder.path, "cases.yml"), JSON.stringify(cases))
+  const { stdout, stderr, status } = spawnSync("promtool", ["test", "rules", "cases.yml"], {
+    cwd: folder.path,
+    encoding: "utf8"
+  })
+  expect([stderr.trim(), status], stdout).toEqual(["", 0])
+})
+
 it("Prometheus accepts every expression", { tags: ["promtool"] }, () => {
   using folder = mkdtempDisposableSync(join(tmpdir(), "chronik-rules-"))
   const check = (rules: string) => {
