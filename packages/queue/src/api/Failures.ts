@@ -123,8 +123,7 @@ function traceOf({ thrown, spans }: Failure, choose: FrameChoice): string {
   const [first, ...causes] = chainOf(thrown).map((one, at) =>
     orElse(() => linesOf(one, depthAt(at), choose), [UNPRINTABLE])
   )
-  const trace = [[...first!, ...spans], ...causes].map((lines) => lines.join("\n")).join("\nCaused by: ")
-  return trace === reasonOf(thrown) ? "" : trace
+  return [[...first!, ...spans], ...causes].map((lines) => lines.join("\n")).join("\nCaused by: ")
 }
 
 /** Gives each text the same share of a header, so that a long one cannot push out the others. */
@@ -162,7 +161,8 @@ export function renderFailure(
       traces = [...new Set(all.map((failure) => traceOf(failure, choose)))]
       if (traces.join("\n").length <= ERROR_LENGTH_MAX) break
     }
-    return inOneHeader(traces, "\n")
+    // A log prints the first error's message, and then the trace.
+    return traces.length === 1 && traces[0] === reasonOf(all[0]!.thrown) ? "" : inOneHeader(traces, "\n")
   }
   return { reason: inOneHeader([first, ...others], "; "), trace }
 }

@@ -24,7 +24,7 @@ it("keeps the fields of an error, and the errors that its cause combines", () =>
   const refused = Object.assign(new Error("connect"), { code: "ECONNREFUSED", socket: {} })
   const { reason, trace } = render(new TypeError("fetch failed", { cause: new AggregateError([refused, "slow"], "") }))
   expect(reason).toBe("fetch failed: connect; slow")
-  expect(trace).toMatch(/\nError: connect\n +at .*\n +{ code: 'ECONNREFUSED' }$/s)
+  expect(trace).toMatch(/\nError: connect\n +at .*\n +{ code: 'ECONNREFUSED' }\nslow$/s)
 })
 
 it.each([
