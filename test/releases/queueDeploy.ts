@@ -79,7 +79,7 @@ async function deploy(libraries: ReadonlyArray<typeof today>): Promise<void> {
     previous = queue
   }
   // A group is caught up while its delayed jobs are not due yet.
-  await eventually("the last delayed jobs", () => new Set(succeeded).size === ids.size, LOOK_MS)
+  await broker.clock.advance(HOUR_MS)
   await broker.group("shared").waitUntilCaughtUp()
   await previous?.close()
   assert.deepEqual(succeeded.sort(), [...ids.keys()].sort(), "Each job succeeds once.")
