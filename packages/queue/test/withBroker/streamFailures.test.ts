@@ -2,7 +2,7 @@
 
 import { startBroker } from "@chronik-effect/testkit/index.ts"
 import { expect, it } from "@effect/vitest"
-import { Effect, Latch, Schema, Stream } from "effect"
+import { Effect, Fiber, Latch, Schema, Stream } from "effect"
 import { afterAll } from "vitest"
 import { type ConnectedWorkerOptions, type EmittedJob, JobQueue, type QueueError, RejectJob } from "../../src/effect.ts"
 
@@ -27,7 +27,7 @@ const setUp = Effect.fnUntraced(function* (...values: Array<string>) {
       onDead: ({ value }) => note(`dead ${value}`),
       ...options
     })
-  return { stream, reported, list: Effect.promise(() => broker.adminClient.jobs({ group: name })) }
+  return { name, topic, stream, reported, list: Effect.promise(() => broker.adminClient.jobs({ group: name })) }
 })
 
 const book: Step = () => Effect.withSpan(Effect.die(new TypeError("no customer")), "book")
@@ -83,6 +83,24 @@ it.live("a job keeps the outcome that it got before the failure", () =>
       Stream.runForEach(stream({ retry: { attempts: 1 } }), (job) => Effect.andThen(job.accept, book(job)))
     )
     expect([reported, (yield* list).dead.count]).toEqual([[], 0])
+  }).pipe(provided)
+)
+
+it.live("a job that has arrived, but that the stream has not emitted, does not fail with it", () =>
+  Effect.gen(function* () {
+    const { name, topic, stream, reported, list } = yield* setUp("a")
+    const pipeline = Effect.gen(function* () {
+      const pull = yield* Stream.toPull(stream({ concurrency: 2, retry: { attempts: 1 } }))
+      const [job] = yield* pull
+      yield* Effect.flatMap(Effect.forkChild(pull, { startImmediately: true }), Fiber.interrupt)
+      yield* topic.send("b")
+      yield* Effect.promise(() => broker.group(name).waitForDeliveries({ inFlight: 2 }))
+      // The response that has the job arrives during this call.
+      yield* list
+      yield* book(job)
+    })
+    yield* Effect.exit(Effect.scoped(pipeline))
+    expect(reported).toEqual(["HANDLER_FAILED a#1", "dead a"])
   }).pipe(provided)
 )
 
