@@ -26,6 +26,7 @@ export const BENCHMARKS: ReadonlyMap<string, string> = new Map([
   ["steady", "steady/steady.ts"],
   ["sustained", "sustained.ts"],
   ["testkit", "testkit.ts"],
+  ["first-test", "firstTest.ts"],
   ["ticks", "ticks.ts"],
   ["tls", "tls.ts"],
   ["verifying", "verifying.ts"],
