@@ -115,7 +115,8 @@ const stateRow = (tag: StateTag, summary: string, alert: string): Row<StateReaso
   summary,
   remedy: STATES[tag].remedy,
   sentence: (reason) => {
-    const rhythm = WAITS.includes(reason._tag) ? ` ${rhythmAdvice(reason.group)}` : ""
+    // A longer wait would only hide a crash loop.
+    const rhythm = WAITS.includes(reason._tag) && !("joins" in reason.state) ? ` ${rhythmAdvice(reason.group)}` : ""
     return `${stateText(reason)}${rhythm} ${diagnosisOf(reason.state).remedy ?? STATES[tag].remedy}`
   },
   ...(tag === "unknown" && { effectOf: ["leaderless"] }),
