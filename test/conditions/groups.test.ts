@@ -156,7 +156,9 @@ it("a nightly job that states its rhythm raises nothing, neither while it is awa
   shiftClock(site, 23 * HOUR_MS)
   expect(await groupCodes(site)).toEqual(["group-gone"])
   const [, advised] = /"chronik-effect (config alter group [^"]+)"/.exec(await site.run("doctor"))!
+  expect(await site.run(...advised!.split(" "), "--dry-run")).toContain("from the default 900000")
   await site.run(...advised!.split(" "))
+  expect(await site.run("config", "describe", "group", group)).toContain("max.record.wait.ms")
   expect([await statesOf(site), await groupCodes(site)]).toEqual([["no-member"], []])
   expect(await site.run("doctor")).toMatch(/^ok +Group billing.* after 1d1h\.$/m)
   const { metrics } = await admin.metrics({ search: "chronik_group_condition_limit_seconds" })

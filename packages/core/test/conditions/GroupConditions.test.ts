@@ -40,8 +40,10 @@ it.each<[StateReason["_tag"], number, number]>([
 })
 
 it("a finding has the commands that state a rhythm, and that show the record of a crash loop", () => {
+  const rhythm = `"chronik-effect config alter group 'night job' --set max.record.wait.ms=25h"`
+  expect(conditionOf(reasonOf("group-gone")).message).toContain(rhythm)
   const { message } = conditionOf(reasonOf("group-gone", { _tag: "no-member", joins: 12, offset: 3 }))
-  expect(message).toContain(`"chronik-effect config alter group 'night job' --set max.record.wait.ms=25h"`)
+  expect(message).not.toContain(rhythm)
   expect(message).toContain("joined 12 times without passing offset 3.")
   expect(message).toContain('"chronik-effect consume orders --partition 2 --from 3 --count 1"')
   expect(message).not.toContain("group delete")

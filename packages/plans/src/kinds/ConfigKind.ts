@@ -11,6 +11,7 @@ import { type ClientError, clientError } from "@chronik-effect/client/connection
 import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 import { ConfigSource } from "@chronik-effect/core/config/BrokerConfig.ts"
 import { LOSS_CONFIGS, type Threat } from "@chronik-effect/core/config/DataLoss.ts"
+import { GROUP_CONFIGS } from "@chronik-effect/core/config/GroupConfig.ts"
 import { definitionOf } from "@chronik-effect/core/config/ListenerConfig.ts"
 import { toConfigUnit } from "@chronik-effect/core/config/Quantity.ts"
 import { durationInWords } from "@chronik-effect/core/config/RetentionChange.ts"
@@ -186,7 +187,8 @@ function wordsOf(name: string, { text, isOwn }: Value): string {
 
 function valueEffect({ before, after }: Transition, change: Change, name: string): PlanEffect | undefined {
   // A node does not describe the configs that Kafka lacks until they are set.
-  const fallback = (change.kind === "topic" && TOPIC_CONFIGS.get(name)?.default) || null
+  const definitions = change.kind === "topic" ? TOPIC_CONFIGS : change.kind === "group" ? GROUP_CONFIGS : undefined
+  const fallback = definitions?.get(name)?.default || null
   const shown = (value: Value): Value => (value.text === null ? { ...value, text: fallback } : value)
   const [from, to] = [shown(before(name)), shown(after(name))]
   const about = { kind: "value", name, ...(change.kind !== "broker" && { [change.kind]: change.name }) }

@@ -114,20 +114,22 @@ export const clusterDefaultEntries = (broker: BrokerConfig): ReadonlyArray<Confi
     .sort(([a], [b]) => (a < b ? -1 : 1))
     .map(([name, value]) => storedEntry(name, [{ name, value, source: ConfigSource.DYNAMIC_DEFAULT_BROKER }]))
 
-/** Returns all entries of a group with these overrides, sorted by name. */
+/** Returns all entries of a group with these overrides, sorted by name. As for a topic, those that Kafka lacks must be set. */
 export const groupEntries = (
   overrides: ReadonlyMap<string, string> | undefined,
   broker: BrokerConfig
 ): ReadonlyArray<ConfigEntry> =>
-  [...GROUP_CONFIGS.values()].map((definition) => {
-    const { name } = definition
-    const own = printed(definition, overrides?.get(name))
-    const [synonym] = definition.synonyms
-    const inherited = synonym === undefined ? defaultsOf(definition) : sourcesOf(synonym.name, broker)
-    return own === null
-      ? entry(definition, printed(definition, brokerValueOf(definition, broker)), inherited, false)
-      : entry(definition, own, [{ name, value: own, source: ConfigSource.GROUP }, ...inherited], false)
-  })
+  [...GROUP_CONFIGS.values()]
+    .filter(({ name, isInKafka }) => isInKafka || overrides?.has(name))
+    .map((definition) => {
+      const { name } = definition
+      const own = printed(definition, overrides?.get(name))
+      const [synonym] = definition.synonyms
+      const inherited = synonym === undefined ? defaultsOf(definition) : sourcesOf(synonym.name, broker)
+      return own === null
+        ? entry(definition, printed(definition, brokerValueOf(definition, broker)), inherited, false)
+        : entry(definition, own, [{ name, value: own, source: ConfigSource.GROUP }, ...inherited], false)
+    })
 
 /** Returns all entries of a client metrics subscription with these values, sorted by name. */
 export const clientMetricsEntries = (values: ReadonlyMap<string, string> | undefined): ReadonlyArray<ConfigEntry> =>

@@ -63,7 +63,7 @@ it("lists the groups with an offset or an assignment in a topic, and their lag i
     expect(await done("Groups", { topic: "orders", lag: true })).toMatchObject({
       groups: [
         { group: "both", lag: 3 },
-        { group: "uncommitted", state: "Stable", lag: 0, isLagPartial: true, lagMax: 4 }
+        { group: "uncommitted", state: "Stable", lag: 4, lagMin: 0, isLagPartial: true, lagMax: 4 }
       ]
     })
     expect(await done("Groups", { topic: "wide" })).toMatchObject({ groups: [{ group: "both" }, { group: "other" }] })
