@@ -9,6 +9,7 @@ export const BENCHMARKS: ReadonlyMap<string, string> = new Map([
   ["backup", "backup.ts"],
   ["budgets", "budgets.ts"],
   ["busy", "busy.ts"],
+  ["capacity", "../capacity/measure.ts"],
   ["cleaning", "cleaning.ts"],
   ["cost", "cost/cost.ts"],
   ["memory", "memory.ts"],

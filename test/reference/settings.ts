@@ -88,6 +88,10 @@ const OTHER_VARIABLES: ReadonlyArray<readonly [names: string, description: strin
     "UV_THREADPOOL_SIZE",
     "The size of Node's thread pool, which runs fsync calls. `serve` sets it to 16 if it is unset."
   ],
+  [
+    "NODE_OPTIONS",
+    "Node.js takes the size of its heap from it, which sets the [limit on stored state](limits.md#stored-state)."
+  ],
   ["NODE_EXTRA_CA_CERTS", "A PEM file with additional CAs for Node to trust, such as the CA of a collector."],
   [
     "NODE_COMPILE_CACHE NODE_DISABLE_COMPILE_CACHE",

@@ -32,6 +32,8 @@ export class BrokerProcess implements WatchedNode {
   entry: string
   /** Further flags for the next start. */
   flags: ReadonlyArray<string> = []
+  /** Further environment variables for the next start. */
+  env: Readonly<Record<string, string>> = {}
   /** The CA of the node's certificate, if its Kafka port uses TLS. */
   ca: string | undefined
   /** A file that gets the output of all starts. */
@@ -84,7 +86,10 @@ export class BrokerProcess implements WatchedNode {
     const started = performance.now()
     const address = this.#named ? ["--kafka-port", String(this.port)] : []
     const args = [this.entry, "serve", "--data-dir", this.dataDir, ...address, ...this.#args, ...this.flags]
-    const child = spawn(process.execPath, args, { stdio: ["ignore", "pipe", "pipe"] })
+    const child = spawn(process.execPath, args, {
+      stdio: ["ignore", "pipe", "pipe"],
+      env: { ...process.env, ...this.env }
+    })
     this.#child = child
     this.#unwatch = watchNode(this)
     this.output = ""

@@ -8,7 +8,7 @@ const PACKAGE_LAYERS: Readonly<Record<string, ReadonlyArray<string>>> = {
   core: [
     "base",
     "text model config purgatory quota security",
-    "protocol compatibility record wal proposer",
+    "protocol compatibility record wal proposer memory",
     "raft log",
     "replication coordinator share",
     "metadata",
@@ -24,7 +24,7 @@ const PACKAGE_LAYERS: Readonly<Record<string, ReadonlyArray<string>>> = {
   plans: ["compatibility engine", "kinds", "apply"],
   server: [
     "io actor observe",
-    "config storage network peer",
+    "config memory storage network peer",
     "metadata",
     "replication quota access security",
     "cluster coordinator share",

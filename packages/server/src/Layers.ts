@@ -7,7 +7,7 @@ import { FORMAT_BASE } from "@chronik-effect/core/metadata/MetadataImage.ts"
 import { isRestoring } from "@chronik-effect/core/metadata/RestoreVariables.ts"
 import { compress, decompress } from "@chronik-effect/platform/compression/Compression.ts"
 import { divideMemory, MEMORY } from "@chronik-effect/platform/memory/MemoryBudgets.ts"
-import { memoryBytes, openFilesMax } from "@chronik-effect/platform/runtime/Host.ts"
+import { heapBytesMax, memoryBytes, openFilesMax } from "@chronik-effect/platform/runtime/Host.ts"
 import type { ObjectStore } from "@chronik-effect/transfer/objects/ObjectStore.ts"
 import { Context, Effect, Layer } from "effect"
 import * as AccessControl from "./access/AccessControl.ts"
@@ -37,6 +37,7 @@ import * as DiskMemory from "./io/disk/DiskMemory.ts"
 import * as DiskNode from "./io/disk/DiskNode.ts"
 import { lastWriteMillis } from "./io/disk/LastWrite.ts"
 import { type DescriptorShares, lacksDescriptors, shareDescriptors } from "./io/process/Descriptors.ts"
+import { layerStoredState } from "./memory/StoredState.ts"
 import { layerLossWarnings } from "./metadata/LossWarnings.ts"
 import { MetadataLog, START_BLOCKS } from "./metadata/MetadataLog.ts"
 import { MetadataStore } from "./metadata/MetadataStore.ts"
@@ -235,6 +236,8 @@ export interface Platform {
   /** When the node's previous run last wrote to the WAL, if that is known. */
   readonly lastRunMillis?: number | undefined
   readonly memoryBytes: number
+  /** The size of the heap. Without it, only `memoryBytes` limits the stored state. */
+  readonly heapBytes?: number
   readonly descriptors: DescriptorShares | undefined
   /** Overrides of the WAL's sizes, for small logs. */
   readonly wal?: Partial<Omit<WalOptions, "directory" | "durability" | "startBlocks" | "lockLost">>
@@ -266,6 +269,7 @@ export const platformOf = (config: NodeConfigShape): Platform => {
     locks: !ephemeral,
     lastRunMillis: ephemeral ? undefined : lastWriteMillis(`${config.dataDir}/wal`),
     memoryBytes: memoryBytes(),
+    heapBytes: heapBytesMax(),
     descriptors: shareDescriptors(openFilesMax())
   }
 }
@@ -443,6 +447,7 @@ export const layerNode = <OM, EM, RM, EP, RP, OR, ER, RR, RS>(
     platform.registryPort?.(registry.Port) ?? registry.Port,
     platform.adminPort?.(nodeRef) ?? layerAdminPort(config, nodeRef),
     platform.disk,
+    layerStoredState(config, platform.memoryBytes, platform.heapBytes),
     Deadlines.layer,
     BatchProposer.layer,
     layerPort(config)

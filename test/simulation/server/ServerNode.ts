@@ -111,6 +111,8 @@ export class ServerNode {
   readonly suspicions: Array<string> = []
   /** Settings for the next start, which override the usual ones. */
   settings: Partial<NodeConfigValues> = {}
+  /** Broker configs of this node alone, for the next start. */
+  configs: ReadonlyMap<string, string> = new Map()
   /** The storage sizes and the object store for the next start. With `lastRunMillis`, the node stores its clock's jumps. */
   sizes: Pick<Platform, "wal" | "directBytesMin" | "objectStore" | "lastRunMillis"> = {
     wal: WAL,
@@ -187,7 +189,7 @@ export class ServerNode {
       dataDir: "/data",
       host: addressOf(node),
       kafkaPort: KAFKA_PORT,
-      broker,
+      broker: new Map([...broker, ...this.configs]),
       ...(peers === undefined ? {} : { peers, clusterSecret: new TextEncoder().encode("simulated") }),
       ...this.settings
     }

@@ -1,7 +1,6 @@
 import { alterConfigs } from "@chronik-effect/client/admin/ConfigAdmin.ts"
-import { deleteGroup, setGroupOffsets } from "@chronik-effect/client/admin/GroupAdmin.ts"
 import { clusterHealth } from "@chronik-effect/client/health/ClusterHealth.ts"
-import { limitUsages } from "@chronik-effect/server/handlers/configs/LimitUsage.ts"
+import { limitRatios } from "@chronik-effect/server/handlers/configs/LimitUsage.ts"
 import { type Context, Effect } from "effect"
 import { expect, it } from "vitest"
 import { playScene, type Scene } from "./scenes/Scene.ts"
@@ -17,15 +16,15 @@ it("a node counts what fills its limits, and warns from 80% on, but not every mi
     const change = { _tag: "Set", name: "share.auto.offset.reset", value: "earliest" } as const
     scene.ask("the config", (kafka) => alterConfigs(kafka, { kind: "group", name: "s" }, [change]))
     const { services, warnings } = scene.cluster.node(1)
-    const used = Effect.runSyncWith(services as Context.Context<unknown>)(limitUsages).filter(([, count]) => count > 0)
-    expect(Object.fromEntries(used)).toEqual({
-      memory: expect.any(Number),
-      producers: 2,
-      transactional_ids: 1,
-      groups: 1,
-      group_configs: 1,
-      connections: expect.any(Number)
-    })
+    const ratios = Effect.runSyncWith(services as Context.Context<unknown>)(limitRatios)
+    expect(
+      [...ratios]
+        .flatMap(([limit, ratio]) => (ratio > 0 ? [limit] : []))
+        .sort()
+        .join(" ")
+    ).toBe("configs connections group_configs groups memory partitions producers transactional_ids")
+    expect(ratios.get("group_configs")).toBe(1 / 10_000)
+    expect(ratios.get("producers")).toBe(2 / scene.partition(1, TOPIC)!.store.context.producerBudget.max)
 
     const budget = scene.partition(1, TOPIC)!.store.context.producerBudget
     const warningsAt = (ratio: number) => {
@@ -42,27 +41,4 @@ it("a node counts what fills its limits, and warns from 80% on, but not every mi
     ])
   }
   playScene({ name: "limits", nodes: 1, play })
-})
-
-it("the estimate of memory follows a group's offsets, also across a restart", () => {
-  const play = (scene: Scene): void => {
-    const volumes = new Volumes(scene, [1])
-    const bytes = (): number =>
-      Object.fromEntries(Effect.runSyncWith(scene.cluster.node(1).services as Context.Context<unknown>)(limitUsages))
-        .memory
-    const afterCommit = (metadata: string): number => {
-      scene.ask("the commit", (kafka) =>
-        setGroupOffsets(kafka, "g", [{ topic: TOPIC, partition: 0, offset: 0, metadata }])
-      )
-      return bytes()
-    }
-    const small = afterCommit("")
-    expect(afterCommit("x".repeat(4_000))).toBe(small + 4_000)
-    volumes.swap(1, volumes.stop(1))
-    volumes.mustServe(1)
-    expect(afterCommit("")).toBe(small)
-    scene.ask("the deletion", (kafka) => deleteGroup(kafka, "g"))
-    expect(bytes()).toBe(0)
-  }
-  playScene({ name: "memory", nodes: 1, play })
 })

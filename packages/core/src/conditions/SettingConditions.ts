@@ -67,7 +67,7 @@ export const SETTING_CONDITIONS: Rows<SettingReason> = {
       "Delete what is unused, or let it expire sooner. The message names the limit, and says how to make room in it.",
     sentence: ({ limit, used, max, advice }) =>
       `The limit "${limit}" is ${Math.floor((100 * used) / max)}% full (${used} of ${max}). ` +
-      `At 100%, the node ${limit === "memory" ? "can run out of memory" : "rejects requests that need more"}. ${advice}`,
+      `At 100%, the node rejects requests that need more. ${advice}`,
     alerts: ["ChronikLimitNear"]
   },
   "conditions-incomplete": {

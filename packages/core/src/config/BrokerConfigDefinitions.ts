@@ -88,6 +88,14 @@ const GENERAL: ReadonlyArray<ConfigDefinition> = [
   define("num.recovery.threads.per.data.dir", "int", 2, noEffect(), { ...KAFKA, min: 1, ...CLUSTER_WIDE }),
   define("num.replica.fetchers", "int", 1, noEffect(), { ...KAFKA, min: 1, ...CLUSTER_WIDE }),
   define(
+    "stored.state.max.bytes",
+    "long",
+    0,
+    'The limit "memory": the estimated heap of groups, offsets, transactional ids, partitions, schemas, ACLs, users ' +
+      "and quotas, above which the node rejects new ones. With 0, the limit follows from the node's memory and heap.",
+    { ...OWN, min: 0 }
+  ),
+  define(
     "num.tls.threads",
     "int",
     0,

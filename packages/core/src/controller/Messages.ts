@@ -58,6 +58,8 @@ export interface NodeHeartbeat {
   readonly wantsToStop: boolean
   /** Absent while the node's disk is healthy. */
   readonly disk?: DiskProblem
+  /** The most bytes of metadata that the node has room for (`MetadataMemory`). Earlier releases do not send it. */
+  readonly metadataBytesMax?: number
   /**
    * The reports that changed since the last acknowledged heartbeat, or all reports after a controller change or node
    * restart.

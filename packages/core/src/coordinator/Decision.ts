@@ -15,6 +15,7 @@
  * the earliest one, and `tick` handles those that have expired. Nothing here depends on fibers, clocks or partitions.
  */
 
+import type { BytesByKind } from "../memory/StateKinds.ts"
 import type { ErrorCode } from "../model/ErrorCode.ts"
 import type { Moment } from "../model/Moment.ts"
 
@@ -126,6 +127,8 @@ export interface CoordinatorMachine<Command, Record, Response> {
   readonly isStillValid?: (decision: Decision<Record, Response>) => boolean
   /** Returns the sweep that has the effect of `decide`, if the command concerns every key. */
   readonly sweepOf: (command: Command) => Sweep<Record, Response> | undefined
+  /** Estimates the heap that the state takes. It is called after each round, when nothing is uncommitted. */
+  readonly measure?: () => BytesByKind
   readonly nextDeadline: () => number | undefined
   /** Moves all deadlines by a time in which the coordinator could not take requests. Without it, that time counts. */
   readonly postpone?: (stalledMs: number) => void

@@ -24,6 +24,8 @@ import {
   sweepAtOnce,
   type Ticket
 } from "../coordinator/Decision.ts"
+import { type Problem, type Room, UNLIMITED_ROOM } from "../memory/MemoryAccount.ts"
+import type { BytesByKind } from "../memory/StateKinds.ts"
 import { ErrorCode } from "../model/ErrorCode.ts"
 import { type ExpiryTime, plainTime } from "../model/Expiry.ts"
 import type { Moment } from "../model/Moment.ts"
@@ -46,9 +48,13 @@ import {
 import { onAssignmentCommitted, onAssignmentLost, sync } from "./classic/Sync.ts"
 import { ConsumerGroups } from "./consumer/ConsumerGroups.ts"
 import { planConsumerExpiry, validateConsumerCommit } from "./consumer/ConsumerOffsets.ts"
+import { JOIN_EPOCH } from "./consumer/HeartbeatValidation.ts"
 import { checkTopics } from "./consumer/TopicWatch.ts"
+import { GroupMemory } from "./GroupMemory.ts"
 import {
   type CommitCommand,
+  type ConsumerHeartbeatCommand,
+  consumerHeartbeatError,
   type DeleteGroupCommand,
   type DeleteOffsetsCommand,
   type GroupCommand,
@@ -59,7 +65,7 @@ import {
   rejection,
   type SyncCommand
 } from "./model/Commands.ts"
-import { GROUPS_MAX, type GroupConfig } from "./model/GroupConfig.ts"
+import { emptyGroupBytes, type GroupConfig } from "./model/GroupConfig.ts"
 import type { GroupRecord } from "./model/GroupRecord.ts"
 import { isShareRecord } from "./model/ShareRecord.ts"
 import { planCommit, validateCommit } from "./offsets/CommitOffsets.ts"
@@ -69,12 +75,14 @@ import { planMirrorCommit } from "./offsets/MirrorCommit.ts"
 import { OffsetTransactions } from "./offsets/OffsetTransactions.ts"
 import { deleteShareGroup } from "./share/Administration.ts"
 import { decideShare, rejectOtherProtocol } from "./share/ShareDispatch.ts"
+import type { ShareGroup } from "./share/ShareGroup.ts"
 import { expireSessions } from "./share/ShareMembership.ts"
 import { ShareTable } from "./share/ShareTable.ts"
 import { removeDeletedTopics } from "./share/StoredState.ts"
 import { type ConsumerEnvironment, defaultConsumerEnvironment } from "./state/ConsumerEnvironment.ts"
 import type { ConsumerGroup } from "./state/ConsumerGroup.ts"
 import type { Group, GroupEntry } from "./state/GroupTable.ts"
+import { offsetBytes } from "./state/OffsetTable.ts"
 import { Tenures } from "./state/Tenures.ts"
 
 type MemberCommand = JoinCommand | SyncCommand | HeartbeatCommand | LeaveCommand
@@ -86,9 +94,6 @@ const ENDS_REBALANCE: ReadonlySet<string> = new Set<GroupRecord["_tag"]>([
   "ShareTargetEpoch"
 ])
 
-const GROUP_BYTES = 2_000
-const SHARE_PARTITION_BYTES = 300
-
 export class GroupMachine implements CoordinatorMachine<GroupCommand, GroupRecord, GroupResult> {
   readonly #config: GroupConfig
   readonly #context: ClassicContext
@@ -98,19 +103,25 @@ export class GroupMachine implements CoordinatorMachine<GroupCommand, GroupRecor
   readonly #transactions = new OffsetTransactions()
   /** The ids of the groups that an offset commit in flight will create. A share group must not take them meanwhile. */
   readonly #creating = new Set<string>()
+  readonly #memory: GroupMemory
   readonly shares: ShareTable
   readonly tenures = new Tenures()
   /** The environment, exposed for the read operations in `GroupViews.ts`. */
   readonly environment: ConsumerEnvironment
 
-  constructor(config: GroupConfig, environment: ConsumerEnvironment = defaultConsumerEnvironment) {
+  constructor(
+    config: GroupConfig,
+    environment: ConsumerEnvironment = defaultConsumerEnvironment,
+    room: Room = UNLIMITED_ROOM
+  ) {
     this.#config = config
     this.#context = { config, timers: this.#timers }
     this.#consumers = new ConsumerGroups(environment, this.#context)
     this.#groups = this.#consumers.table.entries
     this.environment = environment
     const isOtherGroup = (groupId: string): boolean => this.#groups.has(groupId) || this.#creating.has(groupId)
-    this.shares = new ShareTable(environment, this.#consumers.context.journal, isOtherGroup)
+    this.shares = new ShareTable(environment, this.#consumers.context.journal, isOtherGroup, room)
+    this.#memory = new GroupMemory(room, (groupId) => this.#anyGroup(groupId), this.tenures)
   }
 
   /** All classic and consumer groups, in creation order. */
@@ -118,11 +129,14 @@ export class GroupMachine implements CoordinatorMachine<GroupCommand, GroupRecor
     return this.#groups
   }
 
-  /** An estimate of the memory that the groups keep after their members have left. */
-  get memoryBytes(): number {
-    const { groups, partitions } = this.shares
-    const offsetBytes = this.#consumers.table.offsetMemory.bytes + partitions * SHARE_PARTITION_BYTES
-    return (this.#groups.size + groups.size) * GROUP_BYTES + offsetBytes
+  measure(): BytesByKind {
+    const { groups, share_groups } = this.#memory.measure()
+    const offsets = this.#consumers.table.offsetMemory.bytes
+    return { groups: groups + offsets, share_groups, share_partitions: this.shares.partitionBytes }
+  }
+
+  #anyGroup(groupId: string): Group | ShareGroup | undefined {
+    return this.#groups.get(groupId)?.group ?? this.shares.groups.get(groupId)
   }
 
   /** Returns undefined if the group does not exist or uses the consumer protocol. */
@@ -147,7 +161,10 @@ export class GroupMachine implements CoordinatorMachine<GroupCommand, GroupRecor
   loaded(now: Moment): GroupDecision {
     const builder: GroupDecisionBuilder = new DecisionBuilder(now)
     for (const groupId of [...this.#groups.keys()]) this.#dropIfUnused(groupId)
-    for (const groupId of this.groupIds()) this.#observe(groupId, now, true)
+    for (const groupId of this.groupIds()) {
+      this.#observe(groupId, now, true)
+      this.#memory.changed(groupId)
+    }
     this.#consumers.loaded(builder)
     builder.divisible = true
     for (const groupId of this.shares.groups.keys()) {
@@ -178,7 +195,7 @@ export class GroupMachine implements CoordinatorMachine<GroupCommand, GroupRecor
         builder.respond(ticket, { _tag: "Done" })
         return builder
       case "ConsumerHeartbeat":
-        this.#consumers.heartbeat(builder, ticket, command)
+        this.#consumerHeartbeat(builder, ticket, command)
         this.#consumers.dependOnInFlight(builder.records, command.groupId)
         this.#dropIfUnused(command.groupId)
         return builder
@@ -209,6 +226,7 @@ export class GroupMachine implements CoordinatorMachine<GroupCommand, GroupRecor
       case "Heartbeat":
       case "Leave":
         this.#member(builder, ticket, command)
+        if (command._tag !== "Heartbeat") this.#memory.changed(command.groupId)
         this.#consumers.dependOnInFlight(builder.records, command.groupId)
         this.#dropIfUnused(command.groupId)
         return builder
@@ -268,6 +286,7 @@ export class GroupMachine implements CoordinatorMachine<GroupCommand, GroupRecor
       this.#endTransaction(record)
       return builder
     }
+    if (record._tag !== "SharePartition" || record.value === null) this.#memory.changed(record.groupId)
     if (this.#consumers.confirm(record)) {
       if (record._tag === "SharePartition") this.shares.groups.get(record.groupId)?.noteMove(record, now.stampMs)
       else if (record.value === null || ENDS_REBALANCE.has(record._tag)) this.#observe(record.groupId, now)
@@ -296,7 +315,7 @@ export class GroupMachine implements CoordinatorMachine<GroupCommand, GroupRecor
 
   /** Notes a group's assignment, unless a rebalance is changing it. */
   #observe(groupId: string, now: Moment, isInherited = false): void {
-    const group = this.#groups.get(groupId)?.group ?? this.shares.groups.get(groupId)
+    const group = this.#anyGroup(groupId)
     if (group === undefined || (!isInherited && isRebalance(group.state))) return
     this.tenures.observe(groupId, assignedPartitions(group, this.environment.topics()), now.stampMs, isInherited)
   }
@@ -326,6 +345,7 @@ export class GroupMachine implements CoordinatorMachine<GroupCommand, GroupRecor
     this.#consumers.rollBack(builder, decision.records, errorCode)
     for (const groupId of new Set(decision.records.map((record) => record.groupId))) {
       this.#creating.delete(groupId)
+      this.#memory.changed(groupId)
       this.shares.restore(groupId, now.timerMs)
     }
     for (const record of decision.records) {
@@ -365,6 +385,7 @@ export class GroupMachine implements CoordinatorMachine<GroupCommand, GroupRecor
       else if (event._tag === "JoinPhase") joinPhaseExpired(this.#context, builder, group)
       else syncPhaseExpired(this.#context, builder, group)
       if (group.members.size < members) this.tenures.noteTimeout(event.groupId)
+      this.#memory.changed(event.groupId)
       this.#dropIfUnused(event.groupId)
     }
     for (let groupId = this.#consumers.tick(builder); groupId !== undefined; groupId = this.#consumers.tick(builder)) {
@@ -380,6 +401,13 @@ export class GroupMachine implements CoordinatorMachine<GroupCommand, GroupRecor
     return !this.#groups.has(groupId) && (this.shares.groups.has(groupId) || this.#consumers.isInFlight(groupId))
   }
 
+  #consumerHeartbeat(builder: GroupDecisionBuilder, ticket: Ticket, command: ConsumerHeartbeatCommand): void {
+    const joins = command.memberEpoch === JOIN_EPOCH
+    const problem = joins ? this.#memory.admitMember(command.groupId, command) : undefined
+    if (problem === undefined) this.#consumers.heartbeat(builder, ticket, command)
+    else builder.respond(ticket, consumerHeartbeatError(...problem))
+  }
+
   #member(builder: GroupDecisionBuilder, ticket: Ticket, command: MemberCommand): void {
     const error = command._tag === "Join" ? validateJoin(this.#context, command) : ErrorCode.NONE
     if (command.groupId === "" || error !== ErrorCode.NONE) {
@@ -387,14 +415,10 @@ export class GroupMachine implements CoordinatorMachine<GroupCommand, GroupRecor
       return
     }
     const creates = command._tag === "Join" && command.memberId === ""
-    const group = this.#groups.get(command.groupId)?.group ?? (creates ? this.#create(command.groupId) : undefined)
-    if (group === undefined) {
-      builder.respond(
-        ticket,
-        creates ? rejection(command, ErrorCode.COORDINATOR_NOT_AVAILABLE) : unknownGroupResult(command)
-      )
-      return
-    }
+    const problem = creates ? this.#memory.admitMember(command.groupId, command) : undefined
+    if (problem !== undefined) return builder.respond(ticket, rejection(command, problem[0]))
+    const group = (this.#groups.get(command.groupId) ?? (creates ? this.#addEntry(command.groupId) : undefined))?.group
+    if (group === undefined) return builder.respond(ticket, unknownGroupResult(command))
     if (group.type === "consumer") {
       this.#consumers.member(builder, ticket, group, command)
       return
@@ -428,10 +452,6 @@ export class GroupMachine implements CoordinatorMachine<GroupCommand, GroupRecor
       builder.respond(ticket, rejection(command, allowed))
       return
     }
-    if (entry === undefined && this.#groups.size >= GROUPS_MAX) {
-      builder.respond(ticket, rejection(command, ErrorCode.COORDINATOR_NOT_AVAILABLE))
-      return
-    }
     // Count the commit as a heartbeat. Commits are rejected while a group is completing a rebalance, so any member that
     // gets here is alive.
     if (group?.type === "classic") recordHeartbeat(this.#context, builder, group, command.memberId)
@@ -439,9 +459,28 @@ export class GroupMachine implements CoordinatorMachine<GroupCommand, GroupRecor
     const { records, errorCodes } = mirror
       ? planMirrorCommit(this.#config, command, mirror, builder.now.stampMs, entry, this.environment.topics())
       : planCommit(this.#config, command, builder.now.stampMs, check)
+    const problem = this.#admitOffsets(command.groupId, entry, records)
+    if (problem !== undefined) return builder.respond(ticket, rejection(command, problem[0]))
     for (const record of records) builder.append(record)
     if (entry === undefined && records.length > 0) this.#creating.add(command.groupId)
     builder.respond(ticket, { _tag: "Commit", errorCodes })
+  }
+
+  #admitOffsets(
+    groupId: string,
+    entry: GroupEntry | undefined,
+    records: ReadonlyArray<GroupRecord>
+  ): Problem | undefined {
+    let bytes = 0
+    for (const record of records) {
+      if (record._tag !== "Offset" || record.value === null) continue
+      bytes += entry?.offsets.growthBy(record.topic, record.partition, record.value) ?? offsetBytes(record.value)
+    }
+    if (bytes === 0) return undefined
+    const { room } = this.#memory
+    return entry
+      ? room.admit("groups", bytes, "growth")
+      : room.admit("groups", emptyGroupBytes(groupId) + bytes, "entry")
   }
 
   #deleteGroup(builder: GroupDecisionBuilder, ticket: Ticket, { groupId }: DeleteGroupCommand): void {
@@ -512,11 +551,8 @@ export class GroupMachine implements CoordinatorMachine<GroupCommand, GroupRecor
     else if (value !== null) this.#addEntry(groupId).offsets.set(topic, partition, value)
   }
 
-  #create(groupId: string): Group | undefined {
-    return this.#groups.size >= GROUPS_MAX ? undefined : this.#addEntry(groupId).group
-  }
-
   #addEntry(groupId: string): GroupEntry {
+    this.#memory.changed(groupId)
     return this.#consumers.table.create(groupId)
   }
 
@@ -526,6 +562,7 @@ export class GroupMachine implements CoordinatorMachine<GroupCommand, GroupRecor
     const { group, offsets } = entry
     if (group.type === "consumer") {
       if (group.isPersisted) return
+      this.#memory.changed(groupId)
       // If only committed offsets remain, the entry becomes a simple group (offsets but no members), which is always a
       // classic group.
       if (offsets.isEmpty) this.#groups.delete(groupId)
@@ -539,6 +576,7 @@ export class GroupMachine implements CoordinatorMachine<GroupCommand, GroupRecor
       "an empty group must have no join or sync timer"
     )
     this.#groups.delete(groupId)
+    this.#memory.changed(groupId)
   }
 }
 

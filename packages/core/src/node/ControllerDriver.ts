@@ -13,6 +13,7 @@ import type { Command, RegisterNode } from "../metadata/Command.ts"
 import { desiredMembershipOf } from "../metadata/DesiredMembership.ts"
 import type { MetadataDelta } from "../metadata/MetadataDelta.ts"
 import type { CommandResult, MetadataImage } from "../metadata/MetadataImage.ts"
+import type { MetadataMemory } from "../metadata/MetadataMemory.ts"
 import { replicasOn } from "../metadata/ReplayPartitions.ts"
 import { ErrorCode } from "../model/ErrorCode.ts"
 import type { DiskProblem, NodeDescription } from "../model/Registration.ts"
@@ -56,6 +57,8 @@ export interface DriverPorts extends AdminRequestPorts {
     readonly promise: (topicId: string, partition: number, epoch: number, reply: PromiseReply) => boolean
     readonly transfer: (topicId: string, partition: number, epoch: number, target: number) => void
   }
+  /** Absent if the node keeps no account of its memory. */
+  readonly memory?: Pick<MetadataMemory, "bytesMax" | "reported">
   /** Passes a message to peer discovery (`PeerDiscovery`). */
   readonly onDiscoveryMessage: (from: number, message: DiscoveryMessage) => void
   /** What this node registers about itself. */
@@ -248,7 +251,8 @@ export class ControllerDriver {
         const response: HeartbeatResponse =
           this.standby.heartbeat(this.#ports.image(), message.heartbeat) ??
           this.controller.heartbeat(nowMs, message.heartbeat)
-        const { incarnation } = message.heartbeat
+        const { incarnation, metadataBytesMax } = message.heartbeat
+        if (metadataBytesMax !== undefined) this.#ports.memory?.reported(from, metadataBytesMax)
         const askedMs = this.#echoedSendMs(from, message.heartbeat.askedMs ?? 0)
         const { offset: metadataOffset, brokers } = this.#ports.image()
         const isReplaced = (brokers.get(from) ?? message.heartbeat).directoryId !== message.heartbeat.directoryId
@@ -353,6 +357,7 @@ export class ControllerDriver {
         askedMs: nowMs(),
         wantsToStop: this.wantsToStop || asksForFence,
         ...(disk === undefined ? {} : { disk }),
+        ...(this.#ports.memory && { metadataBytesMax: this.#ports.memory.bytesMax }),
         partitions
       }
     })

@@ -96,6 +96,7 @@ const Heartbeat = Struct({
   askedMs: Schema.optionalKey(Schema.Finite),
   wantsToStop: Flag,
   disk: Schema.optionalKey(Schema.Literals(DISK_PROBLEMS)),
+  metadataBytesMax: Schema.optionalKey(Schema.Finite),
   partitions: List(ReportOfPartition)
 })
 

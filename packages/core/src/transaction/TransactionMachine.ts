@@ -26,6 +26,8 @@ import {
   sweepAtOnce,
   type Ticket
 } from "../coordinator/Decision.ts"
+import { type Room, UNLIMITED_ROOM } from "../memory/MemoryAccount.ts"
+import { type BytesByKind, textBytes } from "../memory/StateKinds.ts"
 import { ErrorCode } from "../model/ErrorCode.ts"
 import { type ExpiryTime, mayExpire } from "../model/Expiry.ts"
 import type { Moment } from "../model/Moment.ts"
@@ -57,8 +59,8 @@ import {
 } from "./Transaction.ts"
 import type { TransactionRecord } from "./TransactionRecord.ts"
 
-/** The maximum number of transactional ids per partition, the same as for groups. Each takes about 300 bytes. */
-export const TRANSACTIONAL_IDS_MAX = 100_000
+/** The estimated heap of an id without an open transaction. */
+const idBytes = (transactionalId: string): number => 300 + textBytes(transactionalId)
 /**
  * The delay before retrying the abort of a timed-out transaction, if the abort could not be written or no new producer
  * id was available.
@@ -110,9 +112,13 @@ export class TransactionMachine
   readonly #timers = new DeadlineHeap<Entry>()
   /** The entry's generation at the time each record was planned. */
   readonly #generations = new WeakMap<TransactionRecord, number>()
+  readonly #room: Room
   #endings: Array<Ending> = []
+  /** Invariant: the sum of `idBytes` over `#entries`. */
+  #bytes = 0
 
-  constructor(config: TransactionConfig, takeProducerId: TakeProducerId) {
+  constructor(config: TransactionConfig, takeProducerId: TakeProducerId, room: Room = UNLIMITED_ROOM) {
+    this.#room = room
     this.#config = config
     this.#takeProducerId = takeProducerId
   }
@@ -120,6 +126,10 @@ export class TransactionMachine
   /** The number of transactional ids. */
   get size(): number {
     return this.#entries.size
+  }
+
+  measure(): BytesByKind {
+    return { transactional_ids: this.#bytes }
   }
 
   /** Returns the committed state of a transactional id. */
@@ -147,7 +157,7 @@ export class TransactionMachine
 
   load({ transactionalId, value }: TransactionRecord): void {
     if (value === null) {
-      this.#entries.delete(transactionalId)
+      this.#remove(transactionalId)
       return
     }
     const entry = this.#entry(transactionalId)
@@ -201,7 +211,7 @@ export class TransactionMachine
     const opens = value?.state === TransactionState.Ongoing && entry.committed?.state !== TransactionState.Ongoing
     if (opens) entry.openedMs = now.timerMs
     entry.committed = value ?? undefined
-    if (value === null && entry.planned === undefined) this.#entries.delete(transactionalId)
+    if (value === null && entry.planned === undefined) this.#remove(transactionalId)
     this.#onCommitted(entry)
     return new DecisionBuilder(now)
   }
@@ -261,9 +271,8 @@ export class TransactionMachine
       return builder.respond(ticket, rejectedResult(command, ErrorCode.INVALID_TRANSACTION_TIMEOUT))
     }
     const known = this.#entries.get(transactionalId)
-    if (known === undefined && this.#entries.size >= TRANSACTIONAL_IDS_MAX) {
-      return builder.respond(ticket, rejectedResult(command, ErrorCode.COORDINATOR_NOT_AVAILABLE))
-    }
+    const problem = known ? undefined : this.#room.admit("transactional_ids", idBytes(transactionalId), "entry")
+    if (problem !== undefined) return builder.respond(ticket, rejectedResult(command, problem[0]))
     const step = initialize(known?.planned, timeoutMs, expected, builder.now.stampMs, this.#takeProducerId)
     if (typeof step === "number")
       return builder.respond(ticket, rejectedResult(command, this.#clientError(known, step)))
@@ -352,7 +361,7 @@ export class TransactionMachine
     const entry = this.#entries.get(transactionalId)!
     entry.generation++
     entry.planned = entry.committed
-    if (entry.committed === undefined) this.#entries.delete(transactionalId)
+    if (entry.committed === undefined) this.#remove(transactionalId)
     else this.#arm(entry, now.timerMs + ABORT_RETRY_MS)
   }
 
@@ -391,7 +400,12 @@ export class TransactionMachine
         timer: undefined
       }
       this.#entries.set(transactionalId, entry)
+      this.#bytes += idBytes(transactionalId)
     }
     return entry
+  }
+
+  #remove(transactionalId: string): void {
+    if (this.#entries.delete(transactionalId)) this.#bytes -= idBytes(transactionalId)
   }
 }

@@ -209,6 +209,7 @@ class World {
   }
 
   check(): void {
+    if (this.#held.length === 0) expect(this.machine.measure().groups! > 0).toBe(this.machine.groups.size > 0)
     const group = this.machine.classicGroup("g")
     if (group === undefined) {
       this.#generation = 0

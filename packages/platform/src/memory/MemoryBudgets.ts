@@ -2,7 +2,7 @@
  * Divides the process's memory among everything that clients can make grow.
  *
  * With `PLENTY_BYTES` or more, the budgets have their full size. With less, they shrink. The budgets are limits and not
- * reservations: no load fills all of them at once. The runtime and the metadata have no budget, and one
+ * reservations: no load fills all of them at once. The runtime has no budget, and one
  * request or batch may always exceed its budget. `docs/reference/limits.md` has the figures.
  */
 import { memoryBytes } from "../runtime/Host.ts"
@@ -46,8 +46,6 @@ export const divideMemory = (totalBytes: number) => {
     fetchTargets: share(4 * KIB, 262_144),
     /** Records of share groups that wait for a commit, and the same again for those read ahead from disk. */
     shareBytes: isPlenty ? share(16) : share(32),
-    /** Groups, offsets, transactional ids and schemas. Nothing enforces this budget, but an alert watches it. */
-    storedStateBytes: share(4),
 
     // ---- The admin port and the schema registry
     /** Unsent responses, per port. */
@@ -69,6 +67,8 @@ export const divideMemory = (totalBytes: number) => {
     producerBytes: share(8),
     /** Records that are unsent to one peer, and the same again for received records that wait for the WAL. */
     replicationBytes: Math.max(17 * MIB, scaled(64 * MIB)),
+    /** Applied metadata entries that are kept for lagging peers. Small ones take three times as much heap. */
+    metadataCacheBytes: share(128, 16 * MIB),
     /** The packs of 9 MiB that the archive uploads at once. */
     archivePacks: share(256 * MIB, 4),
     /** Downloaded records of tiered topics. */
@@ -92,6 +92,26 @@ export const divideMemory = (totalBytes: number) => {
     /** Garbage that may pile up before it is collected (`HeapGarbage.ts`). */
     garbageBytes: bytes >= 1024 * MIB ? Number.POSITIVE_INFINITY : share(16)
   } as const
+}
+
+/** The heap that a node needs beside its stored state, for its code and for requests. */
+const RUNTIME_HEAP_BYTES = 48 * MIB
+/** What a cluster node needs in addition, mostly for the results of the last 65,536 forwarded metadata commands. */
+const CLUSTER_HEAP_BYTES = 32 * MIB
+
+/**
+ * Returns the heap that stored state can take, and the limit for new entries below it (`core/memory/MemoryAccount`). A
+ * heap that is larger than the memory does not help.
+ */
+export const storedStateBudget = (
+  totalBytes: number,
+  heapBytes: number,
+  hasPeers: boolean
+): { readonly usableBytes: number; readonly limitBytes: number } => {
+  const reachableBytes = Math.min(heapBytes, 0.75 * totalBytes)
+  const otherBytes = RUNTIME_HEAP_BYTES + (hasPeers ? CLUSTER_HEAP_BYTES : 0)
+  const usableBytes = Math.max(reachableBytes - otherBytes, reachableBytes / 2)
+  return { usableBytes, limitBytes: Math.floor(0.8 * usableBytes) }
 }
 
 export type MemoryBudgets = ReturnType<typeof divideMemory>

@@ -20,11 +20,19 @@ export const memoryBytes = (): number => {
   return limit > 0 ? Math.min(limit, totalmem()) : totalmem()
 }
 
-/** Returns the size of the JavaScript heap at which the process exits. Bun has no such limit. */
-export const heapBytesMax = (): number =>
-  "Bun" in globalThis
-    ? Number.POSITIVE_INFINITY
-    : process.getBuiltinModule("node:v8").getHeapStatistics().heap_size_limit
+const OLD_SPACE_FLAG = /--max[-_]old[-_]space[-_]size=(\d+)/g
+
+/**
+ * Returns the size of long-lived objects at which the process exits. Bun has no such limit. V8's own figure includes the
+ * young generation, which is large beside a heap that a flag has made small.
+ */
+export const heapBytesMax = (): number => {
+  if ("Bun" in globalThis) return Number.POSITIVE_INFINITY
+  const flags = [process.env.NODE_OPTIONS ?? "", ...process.execArgv].join(" ")
+  const flaggedBytes = Number([...flags.matchAll(OLD_SPACE_FLAG)].at(-1)?.[1]) * 1024 * 1024
+  const { heap_size_limit: limitBytes } = process.getBuiltinModule("node:v8").getHeapStatistics()
+  return flaggedBytes > 0 ? Math.min(flaggedBytes, limitBytes) : limitBytes
+}
 
 export const coreCount = (): number => availableParallelism()
 

@@ -6,7 +6,7 @@ import { keyOf, type RegistryRecord, type Version } from "./Records.ts"
 import { type Md5, RegistryState } from "./RegistryState.ts"
 
 /** What a task may use. The compiler reports a new member that the draft lacks. */
-type Queries = Omit<RegistryState, "replay" | "indexSome">
+type Queries = Omit<RegistryState, "replay" | "indexSome" | "measure">
 
 export class Draft {
   readonly state: RegistryState
@@ -47,9 +47,6 @@ const unionOf = (committed: RegistryState, added: RegistryState): Queries => ({
   withId: (...query) => committed.withId(...query).concat(added.withId(...query)),
   withGuid: (...query) => committed.withGuid(...query).concat(added.withGuid(...query)),
   referrersOf: (...query) => committed.referrersOf(...query).concat(added.referrersOf(...query)),
-  get bytes() {
-    return committed.bytes + added.bytes
-  },
   get subjects() {
     const fresh = added.subjects.filter((subject) => committed.versions(subject, true).length === 0)
     return committed.subjects.concat(fresh).sort()

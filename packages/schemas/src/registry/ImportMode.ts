@@ -12,7 +12,7 @@ import {
   asGiven,
   candidateOf,
   checkName,
-  checkRoom,
+  checkNumbers,
   isSame,
   nextVersion,
   type Proposal,
@@ -104,6 +104,6 @@ export function* importVersion(state: RegistryState, proposal: Proposal, id: num
   const value = { ...placed, guid: guidFor(state, placed, request.guid) }
   if (known?.deleted === value.deleted && known.guid === value.guid) return { version: known, records }
   checkSize(value.schema)
-  checkRoom(state, value)
+  checkNumbers(value)
   return { version: value, records: [...records, { type: "SCHEMA", subject, version, value }] }
 }

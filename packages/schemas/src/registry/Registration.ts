@@ -21,15 +21,13 @@ import { equivalent } from "./Identity.ts"
 import { findVersion, versionsOf } from "./Queries.ts"
 import type { Content, JsonObject, Reference, RegistryRecord, Version } from "./Records.ts"
 import { Code, fail, UnparsedSchema } from "./RegistryError.ts"
-import { bytesOf, type RegistryState } from "./RegistryState.ts"
+import type { RegistryState } from "./RegistryState.ts"
 import { checkSize, type SchemaRequest } from "./SchemaRequest.ts"
 import { isImporting, modeOf, registrationProblem } from "./Settings.ts"
 import { referenced, sourceOf } from "./Sources.ts"
 import { checkSubject, contextOf, localName } from "./Subject.ts"
 import type { Task } from "./Task.ts"
 
-/** The estimated size of all versions, above which the registry accepts no more. */
-export const REGISTRY_BYTES_MAX = 256 * 1024 * 1024
 const INT32_MAX = 2 ** 31 - 1
 
 /** A schema that a request proposes for a subject. */
@@ -162,7 +160,7 @@ export function* register(state: RegistryState, proposal: Proposal): Task<Regist
   if (problem !== undefined) fail(Code.NOT_PERMITTED, problem)
   checkSize(candidate.content.schema)
   const value = { ...(yield* assigned(state, candidate)), subject, deleted: false }
-  checkRoom(state, value)
+  checkNumbers(value)
   return { version: value, records: [{ type: "SCHEMA", subject, version: value.version, value }] }
 }
 
@@ -171,10 +169,7 @@ export const checkName = (subject: string): void => {
   if (localName(subject) === "") fail(Code.INVALID_SUBJECT, "The subject's name is empty.")
 }
 
-export const checkRoom = (state: RegistryState, added: Version): void => {
-  if (state.bytes + bytesOf(added) > REGISTRY_BYTES_MAX) {
-    fail(Code.NOT_PERMITTED, `The registry is full (${REGISTRY_BYTES_MAX} bytes). Delete unused schemas permanently.`)
-  }
+export const checkNumbers = (added: Version): void => {
   if (Math.max(added.id, added.version) > INT32_MAX) {
     fail(Code.NOT_PERMITTED, `An import has used the last id or version, ${INT32_MAX}. Use another context.`)
   }

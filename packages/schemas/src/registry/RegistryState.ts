@@ -5,6 +5,8 @@
  */
 
 import { assert, costlyAssertions } from "@chronik-effect/core/base/Assert.ts"
+import type { Room } from "@chronik-effect/core/memory/MemoryAccount.ts"
+import { type BytesByKind, textBytes } from "@chronik-effect/core/memory/StateKinds.ts"
 import { confluentHashInput, hasContract, hashInput } from "./Guid.ts"
 import { copyOf } from "./LazyVersion.ts"
 import { Races } from "./Races.ts"
@@ -54,6 +56,26 @@ export const bytesOf = ({ schema, references, metadata, ruleSet }: Content): num
   return VERSION_BYTES + schema.length + (isPlain ? 0 : JSON.stringify([references, metadata, ruleSet]).length)
 }
 
+/** What a version's indexes and its subject take in the heap, beside `bytesOf`. */
+const INDEXED_BYTES = 700
+const SETTING_BYTES = 200
+
+const versionMemory = (version: Version): number =>
+  bytesOf(version) + INDEXED_BYTES + version.subject.length + textBytes(version.schema) - version.schema.length
+
+const settingMemory = (scope: Scope, value: JsonObject | undefined): number =>
+  value === undefined ? 0 : SETTING_BYTES + textBytes(scope) + textBytes(JSON.stringify(value))
+
+/** Returns the room that a record needs. The global settings need none, so a full registry can still be unlocked. */
+export function roomFor(state: RegistryState, record: RegistryRecord): Parameters<Room["admit"]> | undefined {
+  if (record.type === "SCHEMA" && record.value && state.version(record.subject, record.version) === undefined)
+    return ["schema_bytes", versionMemory(record.value), "entry"]
+  if ((record.type !== "CONFIG" && record.type !== "MODE") || record.subject === null) return undefined
+  const before = (record.type === "CONFIG" ? state.configs : state.modes).get(record.subject)
+  const bytes = settingMemory(record.subject, record.value) - settingMemory(record.subject, before)
+  return ["schema_settings", bytes, before === undefined ? "entry" : "growth"]
+}
+
 export class RegistryState {
   readonly configs = new Map<Scope, JsonObject>()
   readonly modes = new Map<Scope, JsonObject>()
@@ -67,6 +89,7 @@ export class RegistryState {
   /** Confluent's registry has two keys for a global setting. The one without a subject takes precedence. */
   readonly #globals: Record<"CONFIG" | "MODE", Array<JsonObject | undefined>> = { CONFIG: [], MODE: [] }
   #bytes = 0
+  #settingBytes = 0
   readonly #md5: Md5
   /** The versions of each subject in ascending order, including the soft-deleted ones. */
   readonly #subjects = new Map<string, Array<Version>>()
@@ -90,10 +113,9 @@ export class RegistryState {
     return guidOfHex(this.#md5(confluentHashInput(content)))
   }
 
-  /** The estimated size of all versions. */
-  get bytes(): number {
-    this.indexSome()
-    return this.#bytes
+  /** Estimates the heap of the state. It parses nothing, so a version counts without its text until it is indexed. */
+  measure(): BytesByKind {
+    return { schema_bytes: this.#bytes + this.#unindexed.size * VERSION_BYTES, schema_settings: this.#settingBytes }
   }
 
   /** All subjects in order, including the soft-deleted ones. */
@@ -183,6 +205,8 @@ export class RegistryState {
         const globals = this.#globals[record.type]
         if (record.subject === null) globals[storedKey.includes(GLOBAL_SCOPE) ? 1 : 0] = record.value
         const value = record.subject === null ? (globals[0] ?? globals[1]) : record.value
+        this.#settingBytes +=
+          settingMemory(record.subject, value) - settingMemory(record.subject, settings.get(record.subject))
         if (value === undefined) settings.delete(record.subject)
         else settings.set(record.subject, value)
       }
@@ -236,7 +260,7 @@ export class RegistryState {
   }
 
   #indexContent(change: "add" | "remove", version: Version): void {
-    this.#bytes += change === "add" ? bytesOf(version) : -bytesOf(version)
+    this.#bytes += change === "add" ? versionMemory(version) : -versionMemory(version)
     if (costlyAssertions) assert(this.#bytes >= 0, "the registry's size must not be negative")
     const hash = this.hashOf(version)
     const guids = new Set([hash, version.guid ?? hash, hasContract(version) ? this.#confluentHashOf(version) : hash])

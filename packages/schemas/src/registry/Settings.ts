@@ -12,8 +12,6 @@ import { type Outcome, outcome } from "./Task.ts"
 const LEVELS = ["NONE", ...["BACKWARD", "FORWARD", "FULL"].flatMap((level) => [level, `${level}_TRANSITIVE`])]
 const MODES = ["READWRITE", "READONLY", "READONLY_OVERRIDE", "IMPORT", "FORWARD"]
 const IMPORT_MODES = ["IMPORT", "FORWARD"]
-/** The number of subjects that may have their own config, and their own mode. */
-export const SCOPES_MAX = 500_000
 
 export const levelOf = (state: RegistryState, scope: Scope): string =>
   String(state.setting("configs", scope, "compatibilityLevel") ?? "BACKWARD")
@@ -103,12 +101,6 @@ const configValue = (name: string, value: unknown): unknown => {
   )
 }
 
-const checkScope = (settings: ReadonlyMap<Scope, unknown>, scope: Scope): void => {
-  if (scope !== null) checkSubject(scope)
-  if (settings.size < SCOPES_MAX || settings.has(scope)) return
-  fail(Code.NOT_PERMITTED, `At most ${SCOPES_MAX} subjects may have their own settings. Delete unused settings first.`)
-}
-
 /** With `inherited`, a subject without its own config gets the one that applies to it, instead of an error. */
 export const getConfig = (state: RegistryState, scope: Scope, inherited: boolean): JsonObject => {
   const own = state.configs.get(scope)
@@ -125,7 +117,7 @@ const KEPT_BY_NULL = ["compatibility", "compatibilityPolicy", "compatibilityGrou
 
 /** Changes the fields that the request has. Null removes a field, but one of `KEPT_BY_NULL` only if nothing is set. */
 export const putConfig = (state: RegistryState, scope: Scope, request: JsonObject): Outcome => {
-  checkScope(state.configs, scope)
+  if (scope !== null) checkSubject(scope)
   const kept = Object.values(request).some((value) => value !== null) ? KEPT_BY_NULL : []
   const given = Object.entries(request).filter(
     ([name, value]) => value !== null || (CONFIG_FIELDS.has(name) && !kept.includes(name))
@@ -156,7 +148,7 @@ export const getMode = (state: RegistryState, scope: Scope, inherited: boolean):
       fail(Code.MODE_NOT_FOUND, `Subject '${scope}' does not have subject-level mode configured`))
 
 export const putMode = (state: RegistryState, scope: Scope, request: JsonObject, force: boolean): Outcome => {
-  checkScope(state.modes, scope)
+  if (scope !== null) checkSubject(scope)
   if (request.mode === null) return outcome({}, [{ type: "MODE", subject: scope }])
   const mode = choice(Code.INVALID_MODE, "mode", MODES, request.mode)
   if (mode === "IMPORT" && !force && modeOf(state, scope) !== "IMPORT") {

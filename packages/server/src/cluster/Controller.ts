@@ -209,6 +209,7 @@ export class Controller implements Behavior<ControllerInput, ControllerInput | A
       term: shared.log.term,
       confirmedMs: shared.log.confirmedMs,
       image: metadata.image,
+      memory: shared.memory,
       proposeHere: (command, ended) => {
         this.#elections.proposed(command)
         report(shared.proposeHere(command), ended)

@@ -2,6 +2,7 @@
  * One request's call to a coordinator shard, from its arrival to its response. The call tells the request's `Stages`
  * what it is waiting for, and at the end what it waited for the longest.
  */
+import type { Caller } from "@chronik-effect/core/memory/RecentAdders.ts"
 import type { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { Deferred, type Effect, Exit } from "effect"
 import { monotonicMicros } from "../io/process/EventLoopTick.ts"
@@ -47,6 +48,10 @@ export class CoordinatorCall<A> implements Holder {
 
   get name(): string {
     return this.#callee.name
+  }
+
+  get caller(): Caller | undefined {
+    return this.#stages.caller
   }
 
   get isDone(): boolean {

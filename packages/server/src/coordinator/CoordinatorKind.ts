@@ -1,5 +1,6 @@
 /** The parts of a shard that differ between the group coordinator and the transaction coordinator. */
 import type { BatchOrigin, CoordinatorMachine } from "@chronik-effect/core/coordinator/Decision.ts"
+import type { Room } from "@chronik-effect/core/memory/MemoryAccount.ts"
 import type { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import type { Effect } from "effect"
 import type { CoordinatorLog } from "./CoordinatorLog.ts"
@@ -18,7 +19,7 @@ export interface MachineWatcher<Command> {
 }
 
 export interface CoordinatorKind<Machine, Command, Record, Response> {
-  readonly makeMachine: () => Machine & CoordinatorMachine<Command, Record, Response>
+  readonly makeMachine: (room: Room) => Machine & CoordinatorMachine<Command, Record, Response>
   /** Runs after loading, before the state machine serves requests. */
   readonly prepare: (machine: Machine) => Effect.Effect<void>
   /** Returns the group or transactional id that a command is for, so that unfinished sweeps visit it first. */

@@ -21,8 +21,9 @@
 import { makeUuid } from "@chronik-effect/core/base/Uuid.ts"
 import type { NodeReason } from "@chronik-effect/core/conditions/NodeConditions.ts"
 import { coordinatorPartition } from "@chronik-effect/core/coordinator/CoordinatorPartition.ts"
+import type { Tenancy } from "@chronik-effect/core/memory/MemoryAccount.ts"
 import type { MetadataDelta } from "@chronik-effect/core/metadata/MetadataDelta.ts"
-import type { TopicImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
+import type { MetadataImage, TopicImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
 import { isRestoring } from "@chronik-effect/core/metadata/RestoreVariables.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { Effect, Result, Semaphore } from "effect"
@@ -30,6 +31,7 @@ import { Actor } from "../actor/Actor.ts"
 import { Deadlines } from "../actor/Deadlines.ts"
 import { WallClock } from "../actor/WallClock.ts"
 import { NodeConfig } from "../config/NodeConfig.ts"
+import { StoredState } from "../memory/StoredState.ts"
 import { MetadataStore } from "../metadata/MetadataStore.ts"
 import { watchRestore } from "../metadata/RestoreWatch.ts"
 import { createTopic, decide } from "../metadata/TopicCreation.ts"
@@ -39,6 +41,7 @@ import { Partitions } from "../replication/Partitions.ts"
 import type { CoordinatorKind } from "./CoordinatorKind.ts"
 import { partitionLog } from "./CoordinatorLog.ts"
 import { CoordinatorShard } from "./CoordinatorShard.ts"
+import { ShardMemory } from "./ShardMemory.ts"
 
 /** How long a coordinator lookup waits for the topic to be created. */
 const TOPIC_CREATION_TIMEOUT_MS = 2_000
@@ -76,14 +79,12 @@ export const makeCoordinatorRuntime = Effect.fnUntraced(function* <Machine, Comm
   const { nodeId } = yield* NodeConfig
   const { now } = yield* WallClock
   const spawn = yield* Actor.spawner
+  const { account } = yield* StoredState
 
-  const hostedShards = new HostedShards(
-    topic,
-    nodeId,
-    metadata,
-    partitions,
-    (partition) => new CoordinatorShard(partitionLog(partition), kind, spawn, deadlines, now)
-  )
+  const hostedShards = new HostedShards(topic, nodeId, metadata, partitions, (partition) => {
+    const memory = new ShardMemory(account, () => tenancyOf(metadata.image(), partition, nodeId))
+    return new CoordinatorShard(partitionLog(partition), kind, { spawn, deadlines, now, memory })
+  })
   yield* watchRestore(() => hostedShards.startAll())
   const unsubscribe = metadata.subscribe((delta) => hostedShards.applied(delta))
   const unfollow = partitions.onLeadership((partition) => hostedShards.leadershipMoved(partition))
@@ -124,6 +125,12 @@ export const makeCoordinatorRuntime = Effect.fnUntraced(function* <Machine, Comm
   }
   return runtime
 })
+
+const tenancyOf = (image: MetadataImage, { topic, partition }: Partition, nodeId: number): Tenancy => {
+  const replicas = image.topic(topic)?.partitions[partition]?.replicas ?? []
+  if (replicas.length <= 1) return "fixed"
+  return replicas[0] === nodeId ? "own" : "inherited"
+}
 
 /**
  * Placeholder settings for creating the topic. `CoordinatorTopics` in the core package replaces them with the real

@@ -45,6 +45,7 @@ import { CoordinatorCall } from "./CoordinatorCall.ts"
 import type { CoordinatorKind, MachineWatcher } from "./CoordinatorKind.ts"
 import type { CoordinatorLog } from "./CoordinatorLog.ts"
 import { DecisionWriter } from "./DecisionWriter.ts"
+import type { ShardMemory } from "./ShardMemory.ts"
 
 type AnyCall = Pick<CoordinatorCall<never>, "isDone" | "received" | "reject">
 
@@ -69,6 +70,13 @@ export type ShardMessage<Machine, Command, Response> =
   /** Starts a round, which handles the expired deadlines. */
   | { readonly _tag: "Wake" }
 
+export interface ShardParts {
+  readonly spawn: Spawn
+  readonly deadlines: Deadlines["Service"]
+  readonly now: () => Moment
+  readonly memory: ShardMemory
+}
+
 /** The maximum number of waiting messages. Each request comes from a different connection or is pipelined. */
 export const MAILBOX_MAX = 16_384
 /** The maximum number of messages per round, which bounds how long the state machine blocks the event loop. */
@@ -83,6 +91,7 @@ export class CoordinatorShard<Machine, Command, Record, Response> {
   readonly #log: CoordinatorLog
   readonly #kind: CoordinatorKind<Machine, Command, Record, Response>
   readonly #now: () => Moment
+  readonly #memory: ShardMemory
   readonly #alarm: Alarm
   /** Open while there is a state machine, and once the shard is closed. */
   readonly #loaded = Latch.makeUnsafe(false)
@@ -110,10 +119,9 @@ export class CoordinatorShard<Machine, Command, Record, Response> {
   constructor(
     log: CoordinatorLog,
     kind: CoordinatorKind<Machine, Command, Record, Response>,
-    spawn: Spawn,
-    deadlines: Deadlines["Service"],
-    now: () => Moment
+    { spawn, deadlines, now, memory }: ShardParts
   ) {
+    this.#memory = memory
     this.#log = log
     this.#kind = kind
     this.#now = now
@@ -236,6 +244,7 @@ export class CoordinatorShard<Machine, Command, Record, Response> {
         attributes: { "messaging.destination.name": topic, "messaging.destination.partition.id": String(partition) }
       }),
       Effect.tapError(({ message }) => {
+        this.#memory.close()
         const isNew = this.#loadFailure === undefined
         this.#loadFailure = { _tag: "internal-log-unreadable", reader: "coordinator", topic, partition, cause: message }
         return isNew ? Effect.logError(conditionOf(this.#loadFailure).message) : Effect.void
@@ -249,6 +258,7 @@ export class CoordinatorShard<Machine, Command, Record, Response> {
         const now = this.#now()
         this.#lastRoundMs = now.timerMs
         writer.add(NO_TICKET, undefined, writer.machine.loaded(now))
+        this.#memory.settle(writer.machine.measure?.())
         this.#loaded.openUnsafe()
         return this.#persist(writer, [])
       })
@@ -257,7 +267,7 @@ export class CoordinatorShard<Machine, Command, Record, Response> {
 
   #load() {
     return Effect.gen({ self: this }, function* (this: CoordinatorShard<Machine, Command, Record, Response>) {
-      const machine = this.#kind.makeMachine()
+      const machine = this.#kind.makeMachine(this.#memory.open())
       yield* this.#log.replay((record, origin) => {
         const key = record.key()
         const decoded = key === null ? undefined : this.#kind.decode(key, record.value(), origin)
@@ -295,6 +305,7 @@ export class CoordinatorShard<Machine, Command, Record, Response> {
     const sweep = message._tag === "Tell" ? machine.sweepOf(command) : undefined
     if (sweep !== undefined) return this.#sweeps.add(sweep)
     const ticket = this.#nextTicket++
+    this.#memory.decidingFor(message._tag === "Ask" ? message.call.caller : undefined)
     const decision = machine.decide(ticket, command, this.#round.now)
     this.#decided(ticket, command, decision)
     this.#watcher?.decided(command)
@@ -338,6 +349,7 @@ export class CoordinatorShard<Machine, Command, Record, Response> {
     return Effect.flatMap(writer.persist, () => {
       for (const { call, respond } of reads) if (!call.isDone) respond(writer.machine)
       if (this.#writer !== writer) return Effect.void
+      this.#memory.settle(writer.machine.measure?.())
       this.#watcher?.roundEnded()
       const deadline = writer.machine.nextDeadline()
       const intervalMs = writer.machine.postpone === undefined ? Number.POSITIVE_INFINITY : ROUND_INTERVAL_MS
@@ -390,6 +402,7 @@ export class CoordinatorShard<Machine, Command, Record, Response> {
     this.#loaded.closeUnsafe()
     this.#writer?.discard()
     this.#writer = undefined
+    this.#memory.close()
     this.#watcher?.discarded(errorCode)
     this.#watcher = undefined
     this.#round = undefined

@@ -189,10 +189,11 @@ const groupKind = (
   spans: Spans,
   ages: Omit<OffsetRetention, "offsetsRetentionMs">
 ): CoordinatorKind<GroupMachine, GroupCommand, GroupRecord, GroupResult> => ({
-  makeMachine: () =>
+  makeMachine: (room) =>
     new GroupMachine(
       { ...groupConfig(metadata.brokerConfig()), ...ages },
-      groupEnvironment(metadata, expressions, authorizer)
+      groupEnvironment(metadata, expressions, authorizer),
+      room
     ),
   prepare: (machine) => (usesRegularExpressions(machine) ? expressions.load : Effect.void),
   keyOf: (command) => ("groupId" in command ? command.groupId : undefined),

@@ -193,7 +193,7 @@ const makeRuntime = Effect.fnUntraced(function* (ask: Ask, ending: Map<string, C
     skippedSinceMs: (yield* SkippedTime).sinceMs
   }
   const runtime: Runtime = yield* makeCoordinatorRuntime(TRANSACTIONS_TOPIC, {
-    makeMachine: () => new TransactionMachine(config, producerIds.takeNow),
+    makeMachine: (room) => new TransactionMachine(config, producerIds.takeNow, room),
     prepare: () => Effect.void,
     encode: encodeTransactionRecord,
     decode: decodeTransactionRecord,

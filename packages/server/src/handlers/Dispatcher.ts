@@ -162,6 +162,7 @@ const runHandler = (handler: AnyHandler, request: Request, services: Services): 
     host: request.connection.host,
     listener: request.connection.listener
   }
+  stages.caller = context
   // As in Kafka, the body of an ApiVersions request with an unknown version is ignored.
   const known = handler.api.serves(request.apiVersion)
   const body: unknown = known ? codecOf(handler.api.request, version).decode(bodyOf(request)) : {}

@@ -60,7 +60,11 @@ export const alterEach = <R extends ConfigResourceName & { readonly configs: Con
         if (Result.isFailure(decision)) return Effect.succeed(rejected(resource, decision.failure))
         // An empty change needs no log entry.
         const command = decision.success
-        if (validateOnly || command === null || command.changes.length === 0) return Effect.succeed(changed(resource))
+        if (command === null || command.changes.length === 0) return Effect.succeed(changed(resource))
+        if (validateOnly) {
+          const noRoom = store.lackOfRoom(command)
+          return Effect.succeed(noRoom ? rejected(resource, noRoom) : changed(resource))
+        }
         return Effect.tap(commit(store, resource, command), ({ errorCode }) =>
           errorCode === ErrorCode.NONE ? logLoweredSizes(resource.resourceName, resource.configs) : Effect.void
         )

@@ -22,6 +22,7 @@ import type { MetadataAcks } from "@chronik-effect/core/metadata/Acknowledgement
 import { type Configuration, type Member, sameMember } from "@chronik-effect/core/raft/Entry.ts"
 import type { Raft } from "@chronik-effect/core/raft/Raft.ts"
 import { defaultRaftOptions } from "@chronik-effect/core/raft/RaftOptions.ts"
+import { MEMORY } from "@chronik-effect/platform/memory/MemoryBudgets.ts"
 import { Context, Effect, Layer } from "effect"
 import { ClusterTiming } from "../actor/ClusterTiming.ts"
 import { Deadlines } from "../actor/Deadlines.ts"
@@ -149,7 +150,12 @@ const makeShared = Effect.fnUntraced(function* (options: SharedLogOptions) {
   const { voters } = bootstrap
   const isAlone = voters.length === 1 && sameMember(voters[0]!, self)
   const log = yield* recoverLog(wal, files, { bootstrap, isAlone: false })
-  const raftOptions = { ...defaultRaftOptions(self), ...(yield* ClusterTiming).raft, ...network.options }
+  const raftOptions = {
+    ...defaultRaftOptions(self),
+    cacheBytesMax: MEMORY.metadataCacheBytes,
+    ...(yield* ClusterTiming).raft,
+    ...network.options
+  }
   const node = yield* makeRaftNode({ log, files, directoryFormat, options: raftOptions, peers: { network, deadlines } })
   const others = node.shell.raft.configuration.voters.some((voter) => !sameMember(voter, self))
   if (isAlone && !others) yield* node.electSoleVoter()

@@ -14,6 +14,7 @@ import { commandProblem, type Formats } from "@chronik-effect/core/metadata/Form
 import { deltaBetween } from "@chronik-effect/core/metadata/ImageDifference.ts"
 import { EMPTY_DELTA, type MetadataDelta } from "@chronik-effect/core/metadata/MetadataDelta.ts"
 import type { CommandResult, MetadataImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
+import { additionOf, type MetadataMemory } from "@chronik-effect/core/metadata/MetadataMemory.ts"
 import { replay } from "@chronik-effect/core/metadata/Replay.ts"
 import { decodeSnapshot } from "@chronik-effect/core/metadata/Snapshot.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
@@ -74,6 +75,7 @@ interface StateParts {
   readonly spans: Spans
   readonly formats: Formats
   readonly history: MetadataHistory
+  readonly memory: MetadataMemory
 }
 
 export const timedOut = (timeoutMs: number): MetadataError =>
@@ -88,6 +90,7 @@ export const timedOut = (timeoutMs: number): MetadataError =>
 export class State {
   image: MetadataImage
   readonly history: MetadataHistory
+  readonly memory: MetadataMemory
   readonly #config: BrokerConfig
   readonly #log: MetadataLog["Service"]
   readonly #spans: Spans
@@ -101,7 +104,8 @@ export class State {
   #offsetWaiters: Array<{ readonly endOffset: number; readonly wake: () => void }> = []
   #stopped: string | undefined
 
-  constructor(image: MetadataImage, { config, log, spans, formats, history }: StateParts) {
+  constructor(image: MetadataImage, { config, log, spans, formats, history, memory }: StateParts) {
+    this.memory = memory
     this.image = image
     this.history = history
     this.#config = config
@@ -137,20 +141,26 @@ export class State {
   /** Appends a command to this node's log. Returns the proposal's ticket, unless it was rejected immediately. */
   propose(command: Command, acks: MetadataAcks, origin: Origin, end: OnOutcome): number | undefined {
     const problem = commandProblem(this.#formats, this.image, command)
-    if (problem !== undefined) {
-      // A new leader may not have applied the end of the upgrade yet.
-      if (this.#log.shared?.leadsAndCommittedBelow(this.image.offset) === false) end(Result.fail(notLeader()), -1)
-      else
-        end(
-          Result.succeed({ _tag: "Rejected", errorCode: ErrorCode.UNSUPPORTED_VERSION, message: problem }),
-          this.image.offset
-        )
-      return undefined
-    }
+    if (problem !== undefined)
+      return this.#reject({ _tag: "Rejected", errorCode: ErrorCode.UNSUPPORTED_VERSION, message: problem }, end)
+    const addition = additionOf(this.image, command)
+    const noRoom = addition && this.memory.problem(this.image, addition)
+    if (noRoom !== undefined) return this.#reject(noRoom, end)
+    const payload = encodeCommand(command, this.image.format)
+    if (addition !== undefined) this.memory.hold(addition)
     const change = origin.change ?? beginChange()
-    const waiter = this.#register(command._tag, encodeCommand(command, this.image.format), origin, end)
+    const waiter = this.#register(command._tag, payload, origin, (outcome, endOffset) => {
+      if (addition !== undefined) this.memory.release(addition)
+      end(outcome, endOffset)
+    })
     if (waiter !== undefined) this.#log.propose(waiter.payload, waiter.ticket, acks, change)
     return waiter?.ticket
+  }
+
+  #reject(rejection: CommandResult, end: OnOutcome): undefined {
+    // A new leader may not have applied the end of an upgrade, or a deletion, yet.
+    if (this.#log.shared?.leadsAndCommittedBelow(this.image.offset) === false) end(Result.fail(notLeader()), -1)
+    else end(Result.succeed(rejection), this.image.offset)
   }
 
   changeMembership(change: MembershipChange, end: OnOutcome): void {
@@ -217,7 +227,8 @@ export class State {
         if ("configuration" in entry) this.#restore(entry, problems)
         else if (entry.index >= this.image.offset) {
           const fromMicros = monotonicMicros()
-          const { image, delta, result } = applyEntry(this.image, entry)
+          const { image, delta, result, command } = applyEntry(this.image, entry)
+          if (command !== undefined) this.memory.applied(command, this.image, image)
           this.image = image
           this.#notify(delta, problems, false)
           this.history.applied(entry.index, fromMicros)
@@ -240,6 +251,7 @@ export class State {
     const before = this.image
     this.image = decodeSnapshot(snapshot.payload)
     assert(this.image.offset === snapshot.index + 1, "a snapshot's image must match its index")
+    this.memory.restored(this.image)
     this.#notify(deltaBetween(before, this.image), problems, true)
   }
 
@@ -319,12 +331,17 @@ export class State {
   }
 }
 
+interface AppliedEntry {
+  readonly image: MetadataImage
+  readonly delta: MetadataDelta
+  readonly command?: Command
+  readonly result: CommandResult | undefined
+}
+
 /** Applies one entry. An internal Raft entry has no command and no result, and only advances the image's offset. */
-export const applyEntry = (
-  image: MetadataImage,
-  { index, payload }: CommittedEntry
-): { readonly image: MetadataImage; readonly delta: MetadataDelta; readonly result: CommandResult | undefined } => {
-  if (payload !== undefined) return replay(image, decodeCommand(payload), index)
+export const applyEntry = (image: MetadataImage, { index, payload }: CommittedEntry): AppliedEntry => {
+  const command = payload && decodeCommand(payload)
+  if (command !== undefined) return { ...replay(image, command, index), command }
   assert(index >= image.offset, `metadata entry ${index} was already applied: the image is at offset ${image.offset}`)
   return { image: image.with({ offset: index + 1 }), delta: EMPTY_DELTA, result: undefined }
 }

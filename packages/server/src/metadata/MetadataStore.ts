@@ -18,6 +18,7 @@ import { assert } from "@chronik-effect/core/base/Assert.ts"
 import type { BrokerConfig } from "@chronik-effect/core/config/BrokerConfig.ts"
 import type { Command } from "@chronik-effect/core/metadata/Command.ts"
 import { type CommandResult, emptyImage, type MetadataImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
+import { additionOf, MetadataMemory, type Rejected } from "@chronik-effect/core/metadata/MetadataMemory.ts"
 import { decodeSnapshot, encodingSnapshot } from "@chronik-effect/core/metadata/Snapshot.ts"
 import { acceptsChanges } from "@chronik-effect/core/node/Standing.ts"
 import { inSlices } from "@chronik-effect/platform/runtime/Slices.ts"
@@ -28,6 +29,7 @@ import { supervise, withBackoff } from "../actor/Supervisor.ts"
 import { NodeConfig } from "../config/NodeConfig.ts"
 import { Release } from "../config/Release.ts"
 import type { DiskError } from "../io/disk/Disk.ts"
+import { StoredState } from "../memory/StoredState.ts"
 import { RegistryPort } from "../network/RegistryPort.ts"
 import { type MeasureSet, Measures } from "../observe/Measures.ts"
 import { beginChange, type MetadataChange } from "../observe/MetadataHistory.ts"
@@ -51,6 +53,7 @@ import {
   PROPOSE_TIMEOUT_MS,
   State
 } from "./MetadataState.ts"
+import { withRoom } from "./ProposalRoom.ts"
 import { MetadataUnreadable } from "./RaftRecovery.ts"
 import { type SharedStore, sharedStoreOf } from "./SharedStore.ts"
 import { StoreActor } from "./StoreActor.ts"
@@ -78,6 +81,8 @@ export class MetadataStore extends Context.Service<
      * check the image again.
      */
     readonly propose: (command: Command, timeoutMs?: number) => Effect.Effect<CommandResult, MetadataError>
+    /** Returns the rejection that a command would get for lack of memory, as far as this node knows. */
+    readonly lackOfRoom: (command: Command) => Rejected | undefined
     /** Returns the number of partitions that this node has proposed to create and that are not in the image yet. */
     readonly partitionsInFlight: () => number
     /** Undefined on a standalone node. */
@@ -136,11 +141,17 @@ const make = Effect.fnUntraced(function* ({ clusterId, listeners, host }: Metada
   const spawn = yield* Actor.spawner
   const { formats } = yield* Release
   const { metadata: history } = yield* FlightRecorder
-  const state = new State(yield* recoveredImage(log, clusterId), { config, log, spans, formats, history })
+  const { nodeId } = yield* NodeConfig
+  const stored = yield* StoredState
+  const image = yield* recoveredImage(log, clusterId)
+  const memory = new MetadataMemory(stored.account, nodeId, image)
+  yield* Effect.addFinalizer(() => Effect.sync(() => stored.account.close(memory.ledger)))
+  const state = new State(image, { config, log, spans, formats, history, memory })
   const store = new StoreActor({ state, log, host, snapshotDue, spawn })
   // A shutdown fails the waiting proposals, but does not complete `failure`.
   yield* Effect.addFinalizer(() => Effect.sync(() => store.stop("the node is stopping")))
-  const shared = host === undefined || log.shared === undefined ? undefined : sharedStoreOf(store, log.shared, host)
+  const shared =
+    host === undefined || log.shared === undefined ? undefined : sharedStoreOf(store, log.shared, host, memory)
   const snapshot = yield* makeSnapshots(state, log, snapshotDue)
   const health = yield* NodeHealth
   const creations = new Creations()
@@ -164,6 +175,7 @@ const make = Effect.fnUntraced(function* ({ clusterId, listeners, host }: Metada
   return MetadataStore.of({
     propose: (command, timeoutMs) =>
       timed(measures, store.holder, (change) => propose(command, timeoutMs, change)).pipe(
+        withRoom(state, stored, nodeId)(command, timeoutMs ?? timeout.ms),
         creations.count(command),
         Effect.withSpan(
           "metadata propose",
@@ -171,6 +183,10 @@ const make = Effect.fnUntraced(function* ({ clusterId, listeners, host }: Metada
           { captureStackTrace: false }
         )
       ),
+    lackOfRoom: (command) => {
+      const addition = additionOf(state.image, command)
+      return addition && memory.problem(state.image, addition)
+    },
     partitionsInFlight: () => creations.partitions,
     shared,
     image: () => state.image,

@@ -9,6 +9,7 @@
 
 import type { Command } from "@chronik-effect/core/metadata/Command.ts"
 import type { CommandResult } from "@chronik-effect/core/metadata/MetadataImage.ts"
+import type { MetadataMemory } from "@chronik-effect/core/metadata/MetadataMemory.ts"
 import type { MembershipChange } from "@chronik-effect/core/raft/Raft.ts"
 import { Deferred, Effect, type Scope } from "effect"
 import type { Recipient } from "../actor/Actor.ts"
@@ -25,6 +26,7 @@ import type { LeaderChanged } from "./StoreMessage.ts"
 
 export interface SharedStore {
   readonly log: SharedLog
+  readonly memory: MetadataMemory
   /** The recipient of forwarded writes and their responses. */
   readonly mailbox: Recipient<PeerEvents["forward"]>
   /** Proposes a command directly on this node, which must lead the log. The controller uses this. */
@@ -51,8 +53,14 @@ export interface SharedStore {
 
 const CATCH_UP: Wait = { ...METADATA_CATCH_UP, text: "Waiting for current metadata" }
 
-export const sharedStoreOf = ({ actor, leaderWatchers }: StoreActor, log: SharedLog, host: StoreHost): SharedStore => ({
+export const sharedStoreOf = (
+  { actor, leaderWatchers }: StoreActor,
+  log: SharedLog,
+  host: StoreHost,
+  memory: MetadataMemory
+): SharedStore => ({
   log,
+  memory,
   mailbox: actor,
   proposeHere: (command) => actor.ask((reply) => ({ _tag: "Propose", command, parent: undefined, reply })),
   propose: (command, timeoutMs, change, giveUp) =>

@@ -138,6 +138,7 @@ export class StoreActor implements Behavior<StoreMessage, StoreMessage> {
       case "Lost":
         return state.failLostProposals(message.fates)
       case "LeaderChanged":
+        state.memory.forgetReports()
         for (const watcher of this.leaderWatchers) watcher.tell(message)
         return this.#forwarder?.receive(message)
       default:

@@ -50,8 +50,6 @@ export class MeasureSet {
   readonly namedTopics: Set<string> = new Set()
   /** Each topic's bytes in and out as of the last scrape, and when a scrape last saw them change. */
   readonly topicActivity: Map<string, { readonly bytes: number; readonly changedMs: number }> = new Map()
-  /** Set by the schema registry, which most nodes do not load. */
-  registryLimits: () => ReadonlyArray<LimitUsage> = () => []
   readonly #requests: Array<Histogram | undefined> = []
   readonly #errors = new Map<number, Map<number, number>>()
 

@@ -2,6 +2,7 @@
  * The stage times of a request whose handler runs in its own fiber. The metadata log or the coordinator that the
  * handler calls records these times, and they are read when the response is ready.
  */
+import type { Caller } from "@chronik-effect/core/memory/RecentAdders.ts"
 import { Context, Effect } from "effect"
 import { monotonicMicros } from "../io/process/EventLoopTick.ts"
 import { beginChange, type MetadataChange } from "./MetadataHistory.ts"
@@ -28,6 +29,8 @@ const longer = <A extends Pick<TimedWait, "fromMicros" | "toMicros">>(known: A |
 
 export class Stages implements Handling {
   readonly isLongPoll = false
+  /** Who has sent the request. */
+  caller: Caller | undefined
   calledMicros = 0
   returnedMicros = 0
   dependency: Dependency = Dependency.none

@@ -7,6 +7,7 @@
  */
 
 import type { RegistryRequest, RegistryResponse } from "@chronik-effect/client/registry/RegistryTransport.ts"
+import type { RecentAdders } from "@chronik-effect/core/memory/RecentAdders.ts"
 import { SCHEMAS_TOPIC } from "@chronik-effect/core/model/TopicRoles.ts"
 import type { Requester } from "@chronik-effect/core/security/Authorizer.ts"
 import { UNRESTRICTED } from "@chronik-effect/schemas/registry/Call.ts"
@@ -15,6 +16,7 @@ import type { Plan, Step } from "@chronik-effect/schemas/registry/Route.ts"
 import { planOf } from "@chronik-effect/schemas/registry/Router.ts"
 import { Cause, Effect, Fiber, Option, type Scope, Semaphore } from "effect"
 import { AccessControl } from "../access/AccessControl.ts"
+import { StoredState } from "../memory/StoredState.ts"
 import { MetadataStore } from "../metadata/MetadataStore.ts"
 import { type Authenticator, CurrentAuthenticator } from "../network/Authenticator.ts"
 import type { RegistryHealth, RegistryPort } from "../network/RegistryPort.ts"
@@ -92,6 +94,11 @@ const makeForward = Effect.fnUntraced(function* (write: Write, clusterId: string
   return forward
 })
 
+/** The writer may be on another node, so the size of the request stands for what it has added. */
+const noteAdder = (adders: RecentAdders, { method, body }: RegistryRequest, requester: Requester | undefined): void => {
+  if (body !== undefined) adders.add(method === "POST" ? "schema_bytes" : "schema_settings", requester, body.length)
+}
+
 export const makeRegistry = Effect.fnUntraced(function* (highestIds: Map<string, number>) {
   const access = yield* AccessControl
   const store = yield* MetadataStore
@@ -106,6 +113,7 @@ export const makeRegistry = Effect.fnUntraced(function* (highestIds: Map<string,
   const writeAtLeader = yield* makeWrites(log, write, yield* makeForward(write, clusterId))
   const read = makeRead(log, runners.reads)
   const withinWriteLimits = makeWriteLimits()
+  const { adders } = (yield* StoredState).account
   const warnAboutParameters = makeParameterWarnings()
   const execute = Effect.fnUntraced(function* (plan: Plan, request: RegistryRequest, requester: Requester | undefined) {
     yield* warnAboutParameters(request.url)
@@ -126,6 +134,7 @@ export const makeRegistry = Effect.fnUntraced(function* (highestIds: Map<string,
       Effect.onInterrupt(() => Effect.sync(() => audit()))
     )
     audit(response.status)
+    if (response.status === 200) noteAdder(adders, request, requester)
     return response
   })
   const respond: Registry["respond"] = (request, requester) =>

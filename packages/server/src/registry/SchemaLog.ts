@@ -23,14 +23,11 @@ import { nextSlice } from "@chronik-effect/platform/runtime/Slices.ts"
 import { reasonOf } from "@chronik-effect/platform/runtime/Thrown.ts"
 import { recordProblem } from "@chronik-effect/schemas/registry/ForeignRecords.ts"
 import { decodeLazily } from "@chronik-effect/schemas/registry/LazyVersion.ts"
-import { REGISTRY_BYTES_MAX } from "@chronik-effect/schemas/registry/Registration.ts"
 import { RegistryState } from "@chronik-effect/schemas/registry/RegistryState.ts"
-import { SCOPES_MAX } from "@chronik-effect/schemas/registry/Settings.ts"
 import { Clock, Data, Deferred, Effect, Exit, Schedule } from "effect"
 import { supervise, withBackoff } from "../actor/Supervisor.ts"
 import { monotonicMicros } from "../io/process/EventLoopTick.ts"
 import { MetadataStore } from "../metadata/MetadataStore.ts"
-import { Measures } from "../observe/Measures.ts"
 import { deriveConditions } from "../observe/NodeHealth.ts"
 import { inProcessClients } from "../security/InProcessClient.ts"
 import { topicProblem } from "./SchemasTopic.ts"
@@ -94,14 +91,6 @@ export class SchemaLog {
       Effect.sync(() => store.subscribe(() => log.#place())),
       (unsubscribe) => Effect.sync(unsubscribe)
     )
-    const measures = yield* Measures
-    measures.registryLimits = () => {
-      const { bytes, configs, modes } = log.#replayed.state
-      return [
-        ["schema_bytes", bytes, REGISTRY_BYTES_MAX, "Delete unused schemas permanently."],
-        ["schema_settings", Math.max(configs.size, modes.size), SCOPES_MAX, "Delete the settings of unused subjects."]
-      ]
-    }
     yield* deriveConditions(() => log.#conditions())
     const onDown = () => log.#startOver(log.#placement?.topicId)
     const waitsFor = () =>

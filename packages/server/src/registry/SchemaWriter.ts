@@ -13,6 +13,7 @@
  */
 
 import { assert } from "@chronik-effect/core/base/Assert.ts"
+import type { Ledger } from "@chronik-effect/core/memory/MemoryAccount.ts"
 import { ErrorCode, errorName } from "@chronik-effect/core/model/ErrorCode.ts"
 import { SCHEMAS_TOPIC } from "@chronik-effect/core/model/TopicRoles.ts"
 import type { WriteFailed } from "@chronik-effect/core/peer/RequestRpcs.ts"
@@ -20,13 +21,15 @@ import { buildBatch } from "@chronik-effect/core/record/BatchBuilder.ts"
 import { md5 } from "@chronik-effect/platform/crypto/Secret.ts"
 import { pace } from "@chronik-effect/platform/runtime/Slices.ts"
 import { Draft } from "@chronik-effect/schemas/registry/Draft.ts"
-import { type EncodedRecord, encodeRecords } from "@chronik-effect/schemas/registry/Records.ts"
+import { type EncodedRecord, encodeRecords, type RegistryRecord } from "@chronik-effect/schemas/registry/Records.ts"
 import { Code, RegistryError } from "@chronik-effect/schemas/registry/RegistryError.ts"
+import { type RegistryState, roomFor } from "@chronik-effect/schemas/registry/RegistryState.ts"
 import type { Step } from "@chronik-effect/schemas/registry/Route.ts"
 import type { Outcome } from "@chronik-effect/schemas/registry/Task.ts"
 import { Clock, Data, Deferred, Effect, Result } from "effect"
 import { Actor } from "../actor/Actor.ts"
 import { withBackoff } from "../actor/Supervisor.ts"
+import { StoredState } from "../memory/StoredState.ts"
 import type { Partition } from "../replication/Partition.ts"
 import { Partitions } from "../replication/Partitions.ts"
 import type { SchemaLog } from "./SchemaLog.ts"
@@ -96,8 +99,10 @@ class Round {
   readonly #log: ReplayedLog
   readonly #runTask: RunTask
   readonly #partitions: Partitions["Service"]
+  readonly #ledger: Ledger
 
-  constructor(log: ReplayedLog, runTask: RunTask, partitions: Partitions["Service"]) {
+  constructor(log: ReplayedLog, runTask: RunTask, partitions: Partitions["Service"], ledger: Ledger) {
+    this.#ledger = ledger
     this.#log = log
     this.#runTask = runTask
     this.#partitions = partitions
@@ -107,7 +112,11 @@ class Round {
   readonly finish: Effect.Effect<void> = Effect.gen({ self: this }, function* () {
     const commitAll = Effect.whileLoop({
       while: () => this.messages.some(isWaiting),
-      body: () => this.#commitGroup(),
+      body: () =>
+        Effect.ensuring(
+          this.#commitGroup(),
+          Effect.sync(() => this.#ledger.settle())
+        ),
       step: () => {}
     })
     const result = yield* Effect.result(Effect.raceFirst(commitAll, Effect.forEach(this.messages, ended)))
@@ -168,14 +177,28 @@ class Round {
         groupBytes += bytes
         // The next group decides this write again. The sum is no less than the size of one batch with all the records.
         if (!isFirst && groupBytes > Math.min(batchBytesMax, GROUP_BYTES_MAX)) break
-        group.results.set(message, isTooLarge ? Result.fail(tooLarge(bytes)) : Result.map(decided, ({ body }) => body))
-        if (bytes > 0 && !isTooLarge) group.changes.set(message, encoded)
-        // Without a change, there is no commit to share.
-        if (group.changes.size === 0 || !draft.add(records)) break
+        const rejection = isTooLarge ? tooLarge(bytes) : this.#admit(state, records)
+        group.results.set(message, rejection ? Result.fail(rejection) : Result.map(decided, ({ body }) => body))
+        if (bytes > 0 && rejection === undefined) group.changes.set(message, encoded)
+        // Without a change, there is no commit to share. The draft must not get the records of a rejected write.
+        if (group.changes.size === 0 || rejection !== undefined || !draft.add(records)) break
         if ((yield* Clock.currentTimeMillis) - startMs >= GROUP_MS_MAX) break
       }
       return group
     })
+  }
+
+  #admit(state: RegistryState, records: ReadonlyArray<RegistryRecord>): RegistryError | undefined {
+    for (const record of records) {
+      const needed = roomFor(state, record)
+      const [errorCode, message] = (needed && this.#ledger.admit(...needed)) ?? []
+      if (message === undefined) continue
+      return new RegistryError(
+        errorCode === ErrorCode.POLICY_VIOLATION ? Code.NOT_PERMITTED : Code.UNAVAILABLE,
+        message
+      )
+    }
+    return undefined
   }
 }
 
@@ -201,7 +224,12 @@ const append = Effect.fnUntraced(function* (
 })
 
 export const makeWriter = Effect.fnUntraced(function* (log: ReplayedLog, runTask: RunTask) {
-  const round = new Round(log, runTask, yield* Partitions)
+  const { account } = yield* StoredState
+  const ledger = account.open(() => log.replayed.state.measure())
+  // The topic may have no leader for long, so the rest of the node does not wait for it.
+  account.loaded(ledger)
+  yield* Effect.addFinalizer(() => Effect.sync(() => account.close(ledger)))
+  const round = new Round(log, runTask, yield* Partitions, ledger)
   const actor = yield* Actor.make<Message>({
     name: "schema writer",
     part: "registry",

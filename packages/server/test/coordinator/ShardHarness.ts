@@ -16,6 +16,8 @@ import { Deadlines } from "../../src/actor/Deadlines.ts"
 import { makeWallClock } from "../../src/actor/WallClock.ts"
 import type { CoordinatorKind } from "../../src/coordinator/CoordinatorKind.ts"
 import { CoordinatorShard } from "../../src/coordinator/CoordinatorShard.ts"
+import { ShardMemory } from "../../src/coordinator/ShardMemory.ts"
+import { StoredState } from "../../src/memory/StoredState.ts"
 import { type Ambient, withAmbient } from "../Ambient.ts"
 import type { MemoryLog } from "./MemoryLog.ts"
 
@@ -37,7 +39,8 @@ export const openShard = <M, C, R, A>(
 ): Effect.Effect<CoordinatorShard<M, C, R, A>, never, Ambient | Deadlines | Scope.Scope> =>
   Effect.gen(function* () {
     const { now } = makeWallClock(yield* Effect.clockWith(Effect.succeed))
-    return new CoordinatorShard(log, kind, yield* Actor.spawner, yield* Deadlines, now)
+    const memory = new ShardMemory((yield* StoredState).account, () => "fixed")
+    return new CoordinatorShard(log, kind, { spawn: yield* Actor.spawner, deadlines: yield* Deadlines, now, memory })
   })
 
 export const open = (log: MemoryLog): Effect.Effect<Shard, never, Ambient | Deadlines | Scope.Scope> =>

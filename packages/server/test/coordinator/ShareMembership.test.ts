@@ -1,6 +1,5 @@
 /** The members of a share group, on a coordinator shard with a test clock. */
 
-import { SHARE_PARTITIONS_MAX } from "@chronik-effect/core/group/model/GroupConfig.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { Effect } from "effect"
 import { TestClock } from "effect/testing"
@@ -164,11 +163,10 @@ virtual("invalid heartbeats write nothing", () =>
   })
 )
 
-virtual("members, stored partitions and subscriptions are limited", () =>
+virtual("members and subscriptions are limited", () =>
   Effect.gen(function* () {
     const small = yield* openShare({ shareMembersMax: 1 })
-    small.topics.set("wide", SHARE_PARTITIONS_MAX - 1)
-    yield* small.steps(FIRST, [beat("b"), FULL], [beat("a", 2, ["wide"]), FULL], [beat("a", 2), "epoch 2"])
+    yield* small.steps(FIRST, [beat("b"), FULL], [beat("a", 2), "epoch 2"])
     const { steps } = yield* openShare({ assignmentIntervalMs: 1000 })
     yield* steps(...names(10).map((id, at): Step => [beat(id, 0, names(10_000)), `epoch ${at + 2} []`]), [
       beat("a"),

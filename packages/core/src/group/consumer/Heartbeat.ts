@@ -16,7 +16,6 @@ import {
   consumerHeartbeatError
 } from "../model/Commands.ts"
 import { type MemberMetadata, MemberState } from "../model/ConsumerRecord.ts"
-import { GROUPS_ADVICE, GROUPS_MAX } from "../model/GroupConfig.ts"
 import { isSubset, listOwned, sameOwned } from "../model/PartitionSets.ts"
 import type { ConsumerGroup } from "../state/ConsumerGroup.ts"
 import { type ConsumerContext, consumerGroup, currentAssignmentOf, renewSession, write } from "./ConsumerContext.ts"
@@ -119,12 +118,8 @@ const checkHeartbeat = (
   if (group === undefined) {
     // Return UNKNOWN_MEMBER_ID, which makes the consumer rejoin. Kafka returns GROUP_ID_NOT_FOUND, which is fatal for a
     // consumer, although a group can disappear just because its members paused too long or the broker was reset.
-    if (!joins) return consumerHeartbeatError(ErrorCode.UNKNOWN_MEMBER_ID, `Consumer group ${groupId} not found.`)
-    if (context.table.entries.size < GROUPS_MAX) return undefined
-    return consumerHeartbeatError(
-      ErrorCode.COORDINATOR_NOT_AVAILABLE,
-      `The coordinator has reached its maximum number of groups. ${GROUPS_ADVICE}`
-    )
+    if (joins) return undefined
+    return consumerHeartbeatError(ErrorCode.UNKNOWN_MEMBER_ID, `Consumer group ${groupId} not found.`)
   }
   if (group.type === "classic") {
     if (!joins) {

@@ -1,4 +1,5 @@
 /** The broker configs that the group state machine uses, and the limits that bound its memory. */
+import { textBytes } from "../../memory/StateKinds.ts"
 
 export interface GroupConfig {
   /** `group.initial.rebalance.delay.ms`: how long an empty group waits for more members. 0 disables the delay. */
@@ -35,17 +36,11 @@ export const MEMBERS_MAX = 100_000
 /** The maximum number of protocols that one member can offer. Real clients send one to four. */
 export const PROTOCOLS_MAX = 128
 
-/** The maximum number of groups per coordinator partition. By default, a broker leads up to 50 of these partitions. */
-export const GROUPS_MAX = 100_000
-
-/** The maximum number of partitions with delivery state, over all share groups of one coordinator partition. */
-export const SHARE_PARTITIONS_MAX = 100_000
+/** The estimated heap of a group of any type, without members and offsets. */
+export const emptyGroupBytes = (groupId: string): number => 2_400 + textBytes(groupId)
 
 /** The maximum number of subscribed topic names, summed over a share group's members. It bounds the assignor's work. */
 export const SHARE_SUBSCRIPTIONS_MAX = 100_000
 
 /** The maximum length of a share group's id, which is repeated in the key of each partition's state. */
 export const SHARE_GROUP_ID_LENGTH_MAX = 1_024
-
-export const GROUPS_ADVICE =
-  'Find unused groups with "chronik-effect group list", and remove them with "chronik-effect group delete".'

@@ -65,7 +65,7 @@ export const alterOffsets = (
 ): ShareResult => {
   const command = withoutRepeats(request)
   const { _tag, groupId } = command
-  const problem = emptyGroupProblem(table, groupId, true) ?? table.capacityProblem(countNewPartitions(table, command))
+  const problem = emptyGroupProblem(table, groupId, true) ?? table.admit(groupId, countNewPartitions(table, command))
   if (problem !== undefined) return shareRejection(command, problem)
   const responses = command.topics.map(({ topicName, partitions }) => {
     const topic = table.environment.topics().topic(topicName)

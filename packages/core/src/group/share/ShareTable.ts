@@ -7,15 +7,22 @@
 
 import { assert } from "../../base/Assert.ts"
 import { DeadlineHeap } from "../../base/DeadlineHeap.ts"
+import type { Room } from "../../memory/MemoryAccount.ts"
 import { ErrorCode } from "../../model/ErrorCode.ts"
 import type { GroupDecisionBuilder } from "../classic/Rebalance.ts"
-import { GROUPS_ADVICE, GROUPS_MAX, SHARE_GROUP_ID_LENGTH_MAX, SHARE_PARTITIONS_MAX } from "../model/GroupConfig.ts"
+import { emptyGroupBytes, SHARE_GROUP_ID_LENGTH_MAX } from "../model/GroupConfig.ts"
 import type { Problem } from "../model/ShareCommands.ts"
 import type { ShareRecord } from "../model/ShareRecord.ts"
 import type { ConsumerEnvironment } from "../state/ConsumerEnvironment.ts"
 import type { Journal } from "../state/Journal.ts"
 import { type MemberTimerEvent, MemberTimers } from "../state/MemberTimers.ts"
 import { ShareGroup } from "./ShareGroup.ts"
+
+/** A partition's delivery state and its moves, without the bytes of the state. */
+const PARTITION_BYTES = 500
+
+const partitionBytes = (value: ShareRecord["value"]): number =>
+  value !== null && "state" in value && value.state instanceof Uint8Array ? PARTITION_BYTES + value.state.length : 0
 
 export class ShareTable {
   /** A group exists for as long as it has a record. */
@@ -25,17 +32,24 @@ export class ShareTable {
   readonly environment: ConsumerEnvironment
   readonly #journal: Journal
   readonly #isOtherGroup: (groupId: string) => boolean
-  #partitions = 0
+  readonly #room: Room
+  #partitionBytes = 0
 
-  constructor(environment: ConsumerEnvironment, journal: Journal, isOtherGroup: (groupId: string) => boolean) {
+  constructor(
+    environment: ConsumerEnvironment,
+    journal: Journal,
+    isOtherGroup: (groupId: string) => boolean,
+    room: Room
+  ) {
+    this.#room = room
     this.environment = environment
     this.#journal = journal
     this.#isOtherGroup = isOtherGroup
   }
 
-  /** The number of partitions with delivery state, summed over the groups. */
-  get partitions(): number {
-    return this.#partitions
+  /** The estimated heap of all delivery states. */
+  get partitionBytes(): number {
+    return this.#partitionBytes
   }
 
   /** Applies a record, and returns the value that it replaces. */
@@ -43,8 +57,8 @@ export class ShareTable {
     const { groupId } = record
     const group = this.groups.get(groupId) ?? new ShareGroup(groupId)
     const before = group.apply(record)
-    if (record._tag === "SharePartition") this.#partitions += Number(before === null) - Number(record.value === null)
-    assert(this.#partitions >= 0, "the count of stored partitions must not be negative")
+    if (record._tag === "SharePartition") this.#partitionBytes += partitionBytes(record.value) - partitionBytes(before)
+    assert(this.#partitionBytes >= 0, "the size of the delivery states must not be negative")
     if (group.hasRecords) this.groups.set(groupId, group)
     else this.groups.delete(groupId)
     return before
@@ -62,21 +76,16 @@ export class ShareTable {
     if (groupId === "") return [ErrorCode.INVALID_GROUP_ID, "The group id is invalid."]
     if (this.#isOtherGroup(groupId)) return [ErrorCode.GROUP_ID_NOT_FOUND, `Group ${groupId} is not a share group.`]
     if (!creates) return [ErrorCode.GROUP_ID_NOT_FOUND, `${noun} ${groupId} not found.`]
-    if (groupId.length > SHARE_GROUP_ID_LENGTH_MAX) {
-      return [ErrorCode.INVALID_GROUP_ID, `A share group's id can have up to ${SHARE_GROUP_ID_LENGTH_MAX} characters.`]
-    }
-    if (this.groups.size < GROUPS_MAX) return undefined
-    return [ErrorCode.COORDINATOR_NOT_AVAILABLE, `The coordinator has ${GROUPS_MAX} share groups. ${GROUPS_ADVICE}`]
+    if (groupId.length <= SHARE_GROUP_ID_LENGTH_MAX) return undefined
+    return [ErrorCode.INVALID_GROUP_ID, `A share group's id can have up to ${SHARE_GROUP_ID_LENGTH_MAX} characters.`]
   }
 
-  /** Returns a problem if there is no room for the state of `count` more partitions. */
-  capacityProblem(count: number): Problem | undefined {
-    if (count === 0 || this.#partitions + count <= SHARE_PARTITIONS_MAX) return undefined
-    return [
-      ErrorCode.GROUP_MAX_SIZE_REACHED,
-      `The share groups of one coordinator can use up to ${SHARE_PARTITIONS_MAX} partitions, and never expire. ` +
-        `${GROUPS_ADVICE} Or subscribe to fewer topics.`
-    ]
+  /** Admits the state of `count` more partitions, and the group if it is new. */
+  admit(groupId: string, count: number): Problem | undefined {
+    const bytes = count * PARTITION_BYTES
+    if (this.groups.has(groupId)) return this.#room.admit("share_partitions", bytes, "growth")
+    const groupBytes = emptyGroupBytes(groupId)
+    return this.#room.admit(bytes > groupBytes ? "share_partitions" : "share_groups", groupBytes + bytes, "entry")
   }
 
   renewSession(groupId: string, memberId: string, timerMs: number): void {

@@ -9,6 +9,7 @@
  * pending offsets. This matches compaction, which keeps the newest record for each partition, so a coordinator that
  * loads the log later reaches the same state.
  */
+import { textBytes } from "../../memory/StateKinds.ts"
 import type { CommittedOffset } from "../model/GroupRecord.ts"
 import { firstMove, type MoveLog, movedTo } from "./Moves.ts"
 
@@ -38,10 +39,18 @@ export interface OffsetMemory {
 }
 
 const TOPIC_BYTES = 250
-const OFFSET_BYTES = 130
+const OFFSET_BYTES = 110
+const MOVES_BYTES = 180
+/** What an offset takes besides while its transaction is open. */
+const PENDING_BYTES = 300
+/** A commit may always replace an offset's metadata with this many characters. */
+const ORDINARY_METADATA_LENGTH = 128
 
-const bytesOf = (offset: CommittedOffset | null | undefined): number =>
-  offset == null ? 0 : OFFSET_BYTES + offset.metadata.length
+export const offsetBytes = (offset: CommittedOffset | null | undefined): number =>
+  offset == null ? 0 : OFFSET_BYTES + textBytes(offset.metadata)
+
+const pendingBytes = (pending: PendingOffset | undefined): number =>
+  pending === undefined ? 0 : PENDING_BYTES + offsetBytes(pending.value)
 
 export class OffsetTable {
   readonly #topics = new Map<string, Map<number, CommittedOffset>>()
@@ -75,6 +84,13 @@ export class OffsetTable {
     return this.#topics.get(topic)?.get(partition)
   }
 
+  /** Returns the bytes for which a commit needs room. An ordinary commit that replaces an offset needs none. */
+  growthBy(topic: string, partition: number, value: CommittedOffset): number {
+    const before = this.get(topic, partition)
+    if (before !== undefined && value.metadata.length <= ORDINARY_METADATA_LENGTH) return 0
+    return Math.max(0, offsetBytes(value) - offsetBytes(before))
+  }
+
   set(topic: string, partition: number, value: CommittedOffset | null): void {
     const at = key(topic, partition)
     const unstable = this.#unstable.get(at)
@@ -96,6 +112,7 @@ export class OffsetTable {
     if (before === undefined) return
     this.#moves ??= new Map()
     const logs = this.#moves.get(topic) ?? new Map<number, MoveLog<number>>()
+    this.#memory.bytes -= logs.size * MOVES_BYTES + this.#moves.size * TOPIC_BYTES
     if (value === null || value.offset < before.offset) logs.delete(partition)
     else {
       const log = logs.get(partition) ?? firstMove(before.offset, before.commitTimestamp)
@@ -103,22 +120,24 @@ export class OffsetTable {
     }
     if (logs.size === 0) this.#moves.delete(topic)
     else this.#moves.set(topic, logs)
+    this.#memory.bytes += logs.size * MOVES_BYTES + this.#moves.size * TOPIC_BYTES
   }
 
   #put(topic: string, partition: number, value: CommittedOffset | null): void {
     this.#noteMove(topic, partition, value)
     const partitions = this.#topics.get(topic)
-    this.#memory.bytes -= bytesOf(partitions?.get(partition)) + this.#topics.size * TOPIC_BYTES
+    this.#memory.bytes -= offsetBytes(partitions?.get(partition)) + this.#topics.size * TOPIC_BYTES
     if (value !== null) {
       if (partitions === undefined) this.#topics.set(topic, new Map([[partition, value]]))
       else partitions.set(partition, value)
     } else if (partitions?.delete(partition) && partitions.size === 0) this.#topics.delete(topic)
-    this.#memory.bytes += bytesOf(value) + this.#topics.size * TOPIC_BYTES
+    this.#memory.bytes += offsetBytes(value) + this.#topics.size * TOPIC_BYTES
   }
 
   #discardPending(at: string): void {
     this.#unstable.delete(at)
     for (const [producerId, pending] of this.#open) {
+      this.#memory.bytes -= pendingBytes(pending.get(at))
       if (pending.delete(at) && pending.size === 0) this.#open.delete(producerId)
     }
   }
@@ -141,7 +160,9 @@ export class OffsetTable {
       this.#unstable.set(at, unstable)
     }
     if (!pending.has(at)) unstable.writers++
-    pending.set(at, { value, order: ++this.#replayed })
+    const next = { value, order: ++this.#replayed }
+    this.#memory.bytes += pendingBytes(next) - pendingBytes(pending.get(at))
+    pending.set(at, next)
   }
 
   /** Applies or discards a transaction's pending offsets when its marker is replayed. */
@@ -150,6 +171,7 @@ export class OffsetTable {
     if (pending === undefined) return
     this.#open.delete(producerId)
     for (const [at, { value, order }] of pending) {
+      this.#memory.bytes -= pendingBytes({ value, order })
       const unstable = this.#unstable.get(at)!
       if (--unstable.writers === 0) this.#unstable.delete(at)
       if (!committed || order < unstable.countsFrom) continue

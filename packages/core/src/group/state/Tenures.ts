@@ -34,6 +34,11 @@ export class Tenures {
     return this.#departed.keys()
   }
 
+  /** The numbers of groups without an assignment, and of their entries. */
+  get departedCounts(): { readonly groups: number; readonly partitions: number } {
+    return { groups: this.#departed.size, partitions: this.#departedSize }
+  }
+
   /** The tenures that the group's next assignment ends will count as timed out. */
   noteTimeout(groupId: string): void {
     const topics = this.#groups.get(groupId)

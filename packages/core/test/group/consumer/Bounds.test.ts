@@ -4,7 +4,6 @@ import { expect, test } from "vitest"
 import { ZERO_UUID } from "../../../src/base/Uuid.ts"
 import { GroupMachine } from "../../../src/group/GroupMachine.ts"
 import type { ConsumerHeartbeatCommand, GroupResult } from "../../../src/group/model/Commands.ts"
-import { GROUPS_MAX } from "../../../src/group/model/GroupConfig.ts"
 import {
   defaultConsumerEnvironment,
   IDENTITY_LENGTH_MAX,
@@ -79,24 +78,6 @@ test("ids and regular expressions are limited in length", () => {
   }
   expect(codeOf({ subscribedTopicRegex: longest })).toBe(ErrorCode.NONE)
   expect(codeOf({ subscribedTopicRegex: `${longest}x` })).toBe(ErrorCode.INVALID_REGULAR_EXPRESSION)
-})
-
-test("a coordinator holds a limited number of groups", () => {
-  const machine = makeMachine()
-  const value = {
-    offset: 1,
-    leaderEpoch: -1,
-    metadata: "",
-    commitTimestamp: 0,
-    expireTimestamp: -1,
-    topicId: ZERO_UUID
-  }
-  for (let i = 0; i < GROUPS_MAX; i++)
-    machine.load({ _tag: "Offset", groupId: `g${i}`, topic: "t", partition: 0, value })
-  expect(machine.groups.size).toBe(GROUPS_MAX)
-  expect(ask(machine, { groupId: "one-more" })).toMatchObject({ errorCode: ErrorCode.COORDINATOR_NOT_AVAILABLE })
-  expect(ask(machine, { groupId: "g0" })).toMatchObject({ errorCode: ErrorCode.NONE })
-  expect(machine.groups.size).toBe(GROUPS_MAX)
 })
 
 test("no state is left after members come and go", () => {

@@ -261,6 +261,7 @@ export class ConsumerModel {
   check(): void {
     this.#checkOwners()
     if (this.inFlight) return
+    expect(this.machine.measure().groups).toBeGreaterThanOrEqual(this.machine.groups.size * 2_000)
     const group = this.machine.consumerGroup(GROUP)
     if (group !== undefined) {
       expect(group.epoch).toBeGreaterThanOrEqual(group.targetEpoch)

@@ -11,7 +11,7 @@ import { Archive } from "../../archive/service/Archive.ts"
 import { makeDiskReport, makeHealthReport, makeReleaseReport, makeWarningReport } from "../../cluster/HealthReport.ts"
 import { NodeConfig } from "../../config/NodeConfig.ts"
 import { makeArchiveReport } from "../../handlers/configs/ArchiveReport.ts"
-import { limitUsages } from "../../handlers/configs/LimitUsage.ts"
+import { limitRatios } from "../../handlers/configs/LimitUsage.ts"
 import { MetadataLog } from "../../metadata/MetadataLog.ts"
 import { MetadataStore } from "../../metadata/MetadataStore.ts"
 import { KafkaListener } from "../../network/KafkaListener.ts"
@@ -93,8 +93,8 @@ export const metricsMatching = Effect.fnUntraced(function* (search: string) {
   page.labelled(
     "chronik_limit_usage_ratio",
     "gauge",
-    "Used share of each limit that fills up over time. At 1, the node rejects requests that need more, or can run out of memory.",
-    (yield* limitUsages).map(([limit, used, max]) => [{ limit }, used / max] as const)
+    "Used share of each limit that fills up over time. At 1, the node rejects requests that need more. The kinds of stored state show their share of the limit memory.",
+    [...(yield* limitRatios)].map(([limit, ratio]) => [{ limit }, ratio] as const)
   )
   yield* pace
   yield* certificateMetrics(page, liveStores)

@@ -12,6 +12,7 @@
  */
 import { entityKey, type QuotaEntity } from "@chronik-effect/core/metadata/ClientQuotas.ts"
 import type { QuotaChange } from "@chronik-effect/core/metadata/Command.ts"
+import { APPLIED } from "@chronik-effect/core/metadata/Outcome.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import {
   AlterClientQuotasApi,
@@ -37,9 +38,11 @@ interface ValidatedEntry {
 export const make = Effect.gen(function* () {
   const store = yield* MetadataStore
 
-  const apply = (validated: ValidatedEntry): Effect.Effect<EntryResponse> => {
+  const apply = (validated: ValidatedEntry, validateOnly: boolean): Effect.Effect<EntryResponse> => {
     if (validated.apply === undefined || validated.apply.changes.length === 0) return Effect.succeed(respond(validated))
-    return store.propose({ _tag: "AlterClientQuotas", ...validated.apply }).pipe(
+    const command = { _tag: "AlterClientQuotas", ...validated.apply } as const
+    const outcome = validateOnly ? Effect.succeed(store.lackOfRoom(command) ?? APPLIED) : store.propose(command)
+    return outcome.pipe(
       Effect.map((result) =>
         result._tag === "Rejected" ? { ...respond(validated), ...rejected(result) } : respond(validated)
       ),
@@ -54,9 +57,7 @@ export const make = Effect.gen(function* () {
     handle: ({ entries, validateOnly }) =>
       Effect.suspend(() => {
         const validated = validateAll(entries)
-        return Effect.forEach(validated, (one) => (validateOnly ? Effect.succeed(respond(one)) : apply(one)), {
-          concurrency: "unbounded"
-        })
+        return Effect.forEach(validated, (one) => apply(one, validateOnly), { concurrency: "unbounded" })
       }).pipe(Effect.map((responses) => ({ throttleTimeMs: 0, entries: responses })))
   }
   return handler

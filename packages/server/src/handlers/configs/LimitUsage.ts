@@ -4,7 +4,8 @@
  */
 
 import { conditionOf } from "@chronik-effect/core/conditions/Conditions.ts"
-import { GROUPS_ADVICE, GROUPS_MAX, SHARE_PARTITIONS_MAX } from "@chronik-effect/core/group/model/GroupConfig.ts"
+import { LIMIT_CONFIG, type MemoryAccount } from "@chronik-effect/core/memory/MemoryAccount.ts"
+import { KIND_NAMES, STATE_KINDS, type StateKind } from "@chronik-effect/core/memory/StateKinds.ts"
 import {
   GROUP_CONFIGS_ADVICE,
   NAMED_RESOURCES_MAX,
@@ -12,16 +13,14 @@ import {
 } from "@chronik-effect/core/metadata/ConfigTarget.ts"
 import { ACLS_MAX } from "@chronik-effect/core/security/Acl.ts"
 import { hasExpired, TOKENS_MAX } from "@chronik-effect/core/security/Credentials.ts"
-import { TRANSACTIONAL_IDS_MAX } from "@chronik-effect/core/transaction/TransactionMachine.ts"
-import { MEMORY } from "@chronik-effect/platform/memory/MemoryBudgets.ts"
-import { heapBytesMax } from "@chronik-effect/platform/runtime/Host.ts"
+import { sizeText } from "@chronik-effect/core/text/Units.ts"
 import { Clock, Effect, HashMap, Layer } from "effect"
 import { Deadlines } from "../../actor/Deadlines.ts"
-import { GroupCoordinator, periodically } from "../../coordinator/GroupCoordinator.ts"
-import { TransactionCoordinator } from "../../coordinator/TransactionCoordinator.ts"
+import { periodically } from "../../coordinator/GroupCoordinator.ts"
+import { StoredState } from "../../memory/StoredState.ts"
 import { MetadataStore } from "../../metadata/MetadataStore.ts"
 import { KafkaListener } from "../../network/KafkaListener.ts"
-import { type LimitUsage, Measures } from "../../observe/Measures.ts"
+import type { LimitUsage } from "../../observe/Measures.ts"
 import { deriveConditions, type WarningReason } from "../../observe/NodeHealth.ts"
 import { producerUsage } from "../../storage/cleaning/IdleProducers.ts"
 import { PartitionStores } from "../../storage/log/PartitionStores.ts"
@@ -30,56 +29,44 @@ import { PartitionStores } from "../../storage/log/PartitionStores.ts"
 const WARNING_RATIO = 0.8
 const CHECK_INTERVAL_MS = 60_000
 const CHECKS_PER_WARNING = 60
-const TRANSACTIONAL_ID_BYTES = 600
 
-/** A coordinator's limits apply to each of its partitions. */
-const fullest = <M>(
-  shards: ReadonlyArray<{ readonly machine: M | undefined }>,
-  sizeOf: (machine: M) => number
-): number => shards.reduce((most, { machine }) => Math.max(most, machine === undefined ? 0 : sizeOf(machine)), 0)
+/** Names the kind that fills the account, who has recently added most to it, and how to make room. */
+const memoryAdvice = ({ adders }: MemoryAccount, charged: Record<StateKind, number>): string => {
+  const kind = KIND_NAMES.reduce((most, one) => (charged[one] > charged[most] ? one : most))
+  const { noun, advice } = STATE_KINDS[kind]
+  const adder = adders.largest(kind)
+  return (
+    `Most of it holds ${noun} (${sizeText(charged[kind])}). ` +
+    (adder === undefined ? "" : `Recently, ${adder} has added the most. `) +
+    `${advice} Or give the node more memory. The config ${LIMIT_CONFIG} sets the limit.`
+  )
+}
 
-export const limitUsages = Effect.gen(function* () {
-  const groups = (yield* GroupCoordinator).shards()
-  const transactions = (yield* TransactionCoordinator).shards()
+/** The limits that raise a condition. */
+const enforcedLimits = Effect.gen(function* () {
+  const { account } = yield* StoredState
   const image = (yield* MetadataStore).image()
   const nowMs = yield* Clock.currentTimeMillis
   const tokens = HashMap.reduce(image.delegationTokens, 0, (sum, token) => sum + Number(!hasExpired(token, nowMs)))
-  const registry = (yield* Measures).registryLimits()
-  const stateBytes =
-    groups.reduce((sum, { machine }) => sum + (machine?.memoryBytes ?? 0), 0) +
-    transactions.reduce((sum, { machine }) => sum + (machine?.size ?? 0) * TRANSACTIONAL_ID_BYTES, 0) +
-    (registry.find(([limit]) => limit === "schema_bytes")?.[1] ?? 0)
   const usages: ReadonlyArray<LimitUsage> = [
-    [
-      "memory",
-      stateBytes,
-      Math.min(MEMORY.storedStateBytes, heapBytesMax() / 2),
-      `It counts the bytes of groups, transactional ids and schemas. Add memory, or reuse ids. ${GROUPS_ADVICE}`
-    ],
+    ["memory", account.chargedBytes, account.limitBytes, memoryAdvice(account, account.chargedByKind())],
     producerUsage(yield* PartitionStores),
-    [
-      "transactional_ids",
-      fullest(transactions, ({ size }) => size),
-      TRANSACTIONAL_IDS_MAX,
-      "Reuse ids, or restart the nodes with a lower transactional.id.expiration.ms."
-    ],
-    [
-      "groups",
-      fullest(groups, (one) => one.groups.size),
-      GROUPS_MAX,
-      "Reuse group ids and delete unused groups, or restart the nodes with a lower offsets.retention.minutes. " +
-        "Any group that is inactive for that long loses its offsets."
-    ],
-    ["share_groups", fullest(groups, ({ shares }) => shares.groups.size), GROUPS_MAX, GROUPS_ADVICE],
-    ["share_partitions", fullest(groups, ({ shares }) => shares.partitions), SHARE_PARTITIONS_MAX, GROUPS_ADVICE],
     ["group_configs", HashMap.size(image.groupConfigs), NAMED_RESOURCES_MAX, GROUP_CONFIGS_ADVICE],
     ["client_metrics", HashMap.size(image.clientMetrics), NAMED_RESOURCES_MAX, SUBSCRIPTIONS_ADVICE],
     ["acls", HashMap.size(image.acls), ACLS_MAX, "Delete unused ACLs, or use prefixed ones."],
     ["delegation_tokens", tokens, TOKENS_MAX, "Expire unused tokens."],
-    (yield* KafkaListener).usage(),
-    ...registry
+    (yield* KafkaListener).usage()
   ]
   return usages
+})
+
+/** The used share of each limit, and each kind's share of the limit "memory". ACLs have both, and show the higher one. */
+export const limitRatios = Effect.gen(function* () {
+  const { account } = yield* StoredState
+  const ratios = new Map((yield* enforcedLimits).map(([limit, used, max]) => [limit, used / max]))
+  for (const [kind, bytes] of Object.entries(account.chargedByKind()))
+    ratios.set(kind, Math.max(ratios.get(kind) ?? 0, bytes / account.limitBytes))
+  return ratios as ReadonlyMap<string, number>
 })
 
 const isNearlyFull = ([, used, max]: LimitUsage): boolean => used >= max * WARNING_RATIO
@@ -95,13 +82,13 @@ const reasonOf = ([limit, used, max, advice]: LimitUsage): WarningReason => ({
 /** Adds each limit that is nearly full to the health report, and logs it once an hour. */
 export const layerLimitWarnings = Layer.effectDiscard(
   Effect.gen(function* () {
-    const run = Effect.runSyncWith(yield* Effect.context<Effect.Services<typeof limitUsages>>())
-    yield* deriveConditions(() => run(limitUsages).filter(isNearlyFull).map(reasonOf))
+    const run = Effect.runSyncWith(yield* Effect.context<Effect.Services<typeof enforcedLimits>>())
+    yield* deriveConditions(() => run(enforcedLimits).filter(isNearlyFull).map(reasonOf))
     const quietUntil = new Map<string, number>()
     let checks = 0
     const check = (): void => {
       checks++
-      for (const usage of run(limitUsages).filter(isNearlyFull)) {
+      for (const usage of run(enforcedLimits).filter(isNearlyFull)) {
         const [limit] = usage
         if (checks < (quietUntil.get(limit) ?? 0)) continue
         quietUntil.set(limit, checks + CHECKS_PER_WARNING)

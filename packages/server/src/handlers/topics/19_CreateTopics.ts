@@ -90,7 +90,10 @@ const makeSteps = Effect.gen(function* () {
     if (Result.isFailure(decision)) return respond(request, Result.fail(decision.failure), timeoutMs)
     const command = decision.success
     if (!quota.take(command.partitions.length)) return Effect.succeed(rejected(request.name, QUOTA_EXCEEDED))
-    if (validateOnly) return Effect.succeed(created(command, store.brokerConfig()))
+    if (validateOnly) {
+      const noRoom = store.lackOfRoom(command)
+      return Effect.succeed(noRoom ? rejected(request.name, noRoom) : created(command, store.brokerConfig()))
+    }
     return Effect.flatMap(commitOnce(command, timeoutMs), (made) => respond(request, made, timeoutMs))
   }
 

@@ -124,7 +124,8 @@ export const make = Effect.gen(function* () {
           if (Result.isFailure(decision)) return Effect.succeed(respond(requested.name, decision.failure))
           if (!quota.take(decision.success.partitions.length))
             return Effect.succeed(respond(requested.name, QUOTA_EXCEEDED))
-          if (request.validateOnly) return Effect.succeed(respond(requested.name, DONE))
+          if (request.validateOnly)
+            return Effect.succeed(respond(requested.name, store.lackOfRoom(decision.success) ?? DONE))
           return apply(requested, decision.success, timeoutMs)
         },
         { concurrency: CHANGES_AT_ONCE }

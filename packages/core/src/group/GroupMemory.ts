@@ -1,0 +1,130 @@
+/**
+ * Estimates the heap that the groups of one coordinator partition take, for the node's `MemoryAccount`. The sizes were
+ * measured with `npm run bench -- capacity`.
+ *
+ * Offsets and delivery states are counted as they change. Everything else in a group is counted again after its
+ * membership has changed, so a commit, an acknowledgement or a heartbeat that changes nothing costs no recount.
+ */
+import { assert, costlyAssertions } from "../base/Assert.ts"
+import type { Problem, Room } from "../memory/MemoryAccount.ts"
+import { textBytes } from "../memory/StateKinds.ts"
+import type { ClassicGroup } from "./classic/ClassicGroup.ts"
+import type { JoinProtocol } from "./model/ConsumerRecord.ts"
+import { emptyGroupBytes } from "./model/GroupConfig.ts"
+import type { ShareGroup } from "./share/ShareGroup.ts"
+import type { ConsumerGroup } from "./state/ConsumerGroup.ts"
+import type { Tenures } from "./state/Tenures.ts"
+
+const MEMBER_BYTES = 900
+const PENDING_MEMBER_BYTES = 300
+const NAME_BYTES = 40
+const TENURE_BYTES = 190
+/** A partition's tenure, and its place in the assignments. */
+const ASSIGNED_BYTES = 260
+const DEPARTED_GROUP_BYTES = 600
+/** A group whose members take less than this may always gain one, so that an application can always restart. */
+const SMALL_GROUP_BYTES = 1024 * 1024
+
+/** The fields of a member or of a request to join, under any protocol, whose size a client chooses. */
+interface MemberFields {
+  readonly clientId: string
+  readonly groupInstanceId?: string | null
+  readonly instanceId?: string | null
+  readonly rackId?: string | null
+  readonly subscribedTopicNames?: ReadonlyArray<string> | null
+  readonly subscribedTopicRegex?: string | null
+  readonly protocols?: ReadonlyArray<JoinProtocol>
+  readonly classic?: { readonly supportedProtocols: ReadonlyArray<JoinProtocol> } | null
+  readonly assignment?: Uint8Array
+}
+
+const namesBytes = (names: ReadonlyArray<string>): number =>
+  names.reduce((sum, name) => sum + NAME_BYTES + name.length, 0)
+
+function memberBytes(member: MemberFields): number {
+  const protocols = member.protocols ?? member.classic?.supportedProtocols ?? []
+  const { clientId, groupInstanceId, instanceId, rackId, subscribedTopicRegex } = member
+  // A classic member's id begins with its client id or its instance id.
+  const identityBytes = 2 * (textBytes(clientId) + textBytes(groupInstanceId ?? instanceId)) + textBytes(rackId)
+  return (
+    MEMBER_BYTES +
+    identityBytes +
+    namesBytes(member.subscribedTopicNames ?? []) +
+    textBytes(subscribedTopicRegex) +
+    protocols.reduce((sum, { name, metadata }) => sum + NAME_BYTES + textBytes(name) + metadata.length, 0) +
+    (member.assignment?.length ?? 0)
+  )
+}
+
+type AnyGroup = ClassicGroup | ConsumerGroup | ShareGroup
+
+function groupBytes(group: AnyGroup, tenures: Tenures): number {
+  let bytes = emptyGroupBytes(group.groupId)
+  for (const member of group.members.values()) bytes += memberBytes(member)
+  if (group.type === "classic") bytes += textBytes(group.protocolType) + group.pendingJoins.size * PENDING_MEMBER_BYTES
+  if (group.type === "consumer") for (const { topics } of group.regexes.values()) bytes += namesBytes(topics)
+  // The tenures of a group without members are counted together.
+  if (group.members.size === 0) return bytes
+  for (const partitions of tenures.of(group.groupId)?.values() ?? []) bytes += partitions.size * ASSIGNED_BYTES
+  return bytes
+}
+
+export class GroupMemory {
+  readonly room: Room
+  readonly #find: (groupId: string) => AnyGroup | undefined
+  readonly #tenures: Tenures
+  readonly #counted = { groups: new Map<string, number>(), share_groups: new Map<string, number>() }
+  /** Invariant: each is the sum of its map in `#counted`. */
+  readonly #sums = { groups: 0, share_groups: 0 }
+  readonly #changed = new Set<string>()
+
+  constructor(room: Room, find: (groupId: string) => AnyGroup | undefined, tenures: Tenures) {
+    this.room = room
+    this.#find = find
+    this.#tenures = tenures
+  }
+
+  /** Notes that a group was created or removed, or that its members may have changed. */
+  changed(groupId: string): void {
+    this.#changed.add(groupId)
+  }
+
+  /** Admits a new member of a classic or consumer group, and the group if the member creates it. */
+  admitMember(groupId: string, member: MemberFields): Problem | undefined {
+    const bytes = memberBytes(member)
+    if (this.#find(groupId) === undefined) return this.room.admit("groups", emptyGroupBytes(groupId) + bytes, "entry")
+    const isSmall = (this.#counted.groups.get(groupId) ?? 0) < SMALL_GROUP_BYTES
+    return isSmall ? undefined : this.room.admit("groups", bytes, "growth")
+  }
+
+  /** Returns the bytes of the groups, without their offsets and delivery states. */
+  measure(): { readonly groups: number; readonly share_groups: number } {
+    for (const groupId of this.#changed) {
+      const group = this.#find(groupId)
+      const bytes = group === undefined ? 0 : groupBytes(group, this.#tenures)
+      this.#count("groups", groupId, group?.type === "share" ? 0 : bytes)
+      this.#count("share_groups", groupId, group?.type === "share" ? bytes : 0)
+    }
+    if (this.#changed.size > 0) this.#changed.clear()
+    if (costlyAssertions) this.#assertCurrent()
+    const { groups, partitions } = this.#tenures.departedCounts
+    const departedBytes = groups * DEPARTED_GROUP_BYTES + partitions * TENURE_BYTES
+    return { groups: this.#sums.groups + departedBytes, share_groups: this.#sums.share_groups }
+  }
+
+  /** Checks the first group of each kind. */
+  #assertCurrent(): void {
+    for (const [[groupId, bytes] = ["", 0]] of [this.#counted.groups, this.#counted.share_groups]) {
+      const group = bytes === 0 ? undefined : this.#find(groupId)
+      assert(bytes === (group ? groupBytes(group, this.#tenures) : 0), "every change of a group must be counted")
+    }
+  }
+
+  #count(kind: "groups" | "share_groups", groupId: string, bytes: number): void {
+    const counted = this.#counted[kind]
+    this.#sums[kind] += bytes - (counted.get(groupId) ?? 0)
+    if (bytes === 0) counted.delete(groupId)
+    else counted.set(groupId, bytes)
+    assert(this.#sums[kind] >= 0, "the size of the groups must not be negative")
+  }
+}

@@ -1,0 +1,209 @@
+/**
+ * A node's account of the stored state that lives in its heap. It makes sure that a node accepts only what it can load
+ * and report again.
+ *
+ * Each holder of state (a coordinator shard, the metadata image, the schema registry) opens a `Ledger`, which measures
+ * what it holds. A holder asks before it stores more, and never asks before it loads or deletes anything. So the account
+ * can be above its limit, and it drops nothing.
+ *
+ * - A new **entry**, such as a group or a topic, must fit below the limit.
+ * - The **growth** of something that exists, such as a group's first offset in a partition, must fit below the ceiling,
+ *   which is higher. An established application therefore keeps working beside one that has filled the account.
+ *
+ * **Failover.** In a cluster, the limit leaves room for as much coordinator state as the node has of its own. The shards
+ * of a failed node use up that room first.
+ *
+ * **Loading.** The size of a shard is unknown until it has loaded. Meanwhile the account admits only a small allowance.
+ */
+import { assert, unreachable } from "../base/Assert.ts"
+import { ErrorCode } from "../model/ErrorCode.ts"
+import { sizeText } from "../text/Units.ts"
+import { type Caller, RecentAdders } from "./RecentAdders.ts"
+import { type BytesByKind, KIND_NAMES, STATE_KINDS, type StateKind } from "./StateKinds.ts"
+
+export const LIMIT_CONFIG = "stored.state.max.bytes"
+
+/** The ceiling is at least this multiple of the limit. */
+const CEILING_FACTOR = 1.25
+/** What may be added while a shard loads, as a share of the limit. Loaded state may always grow by this share too. */
+const ALLOWANCE_SHARE = 0.02
+
+export type Claim = "entry" | "growth"
+
+/** `loading` means that the answer is not known yet. */
+export type Verdict = "fits" | "loading" | "full"
+
+/**
+ * `fixed` state stays on this node. A coordinator shard of a cluster is the node's `own` if the node is its preferred
+ * leader, and is `inherited` otherwise.
+ */
+export type Tenancy = "fixed" | "own" | "inherited"
+
+export type Problem = readonly [errorCode: ErrorCode, message: string]
+
+/** The part of a ledger that a state machine needs. */
+export interface Room {
+  /** Holds the bytes until the holder's own measure includes them, or returns why the request must be rejected. */
+  readonly admit: (kind: StateKind, bytes: number, claim: Claim) => Problem | undefined
+}
+
+export const UNLIMITED_ROOM: Room = { admit: () => undefined }
+
+export interface AccountOptions {
+  readonly limitBytes: number
+  /** The heap that stored state can take before the node is in danger. The ceiling is never lower. */
+  readonly usableBytes?: number
+  readonly onRejected?: (kind: StateKind, caller: Caller | undefined) => void
+  /** Called when the last loading holder has finished. */
+  readonly onLoaded?: () => void
+}
+
+const sumOf = (bytes: BytesByKind): number => {
+  let sum = 0
+  for (const kind in bytes) sum += bytes[kind as StateKind]!
+  return sum
+}
+
+/** Returns what a client is told. It names no other client, because teams may share the node. */
+export const fullMessage = (kind: StateKind, node: string, limitBytes?: number): string =>
+  `There is no room for more ${STATE_KINDS[kind].noun}, because the limit "memory" of ${node} is ` +
+  `full${limitBytes === undefined ? "" : ` (${sizeText(limitBytes)})`}. "chronik-effect doctor" says what fills it. ` +
+  `Delete what is unused, or give the node more memory. The config ${LIMIT_CONFIG} sets the limit.`
+
+export class Ledger implements Room {
+  /** Whose request is being decided. */
+  caller: Caller | undefined
+  /** Admitted bytes that `measure` does not include yet. */
+  heldBytes = 0
+  readonly measure: () => BytesByKind
+  readonly tenancy: () => Tenancy
+  readonly #account: MemoryAccount
+
+  constructor(account: MemoryAccount, measure: () => BytesByKind, tenancy: () => Tenancy) {
+    this.#account = account
+    this.measure = measure
+    this.tenancy = tenancy
+  }
+
+  admit(kind: StateKind, bytes: number, claim: Claim): Problem | undefined {
+    if (bytes <= 0) return undefined
+    const account = this.#account
+    const verdict = account.judge(bytes, claim, this.tenancy())
+    switch (verdict) {
+      case "fits":
+        this.heldBytes += bytes
+        account.noteAdmitted(bytes)
+        account.adders.add(kind, this.caller, bytes)
+        return undefined
+      case "loading":
+        return [ErrorCode.COORDINATOR_LOAD_IN_PROGRESS, "The node is still loading its stored state."]
+      case "full":
+        account.noteRejected(kind, this.caller)
+        return [ErrorCode.POLICY_VIOLATION, fullMessage(kind, "the node", account.limitBytes)]
+      default:
+        return unreachable(verdict)
+    }
+  }
+
+  /** Called when `measure` includes everything that was admitted and has been stored. */
+  settle(): void {
+    this.heldBytes = 0
+  }
+}
+
+type Totals = Record<Tenancy, number>
+
+/** Returns the bytes that count toward the limit, which include the room for a failed node's shards. */
+const chargeOf = ({ fixed, own, inherited }: Totals): number => fixed + own + Math.max(own, inherited)
+
+export class MemoryAccount {
+  readonly limitBytes: number
+  readonly adders: RecentAdders
+  readonly #options: AccountOptions
+  /** Each holder, with the bytes that it has loaded. */
+  readonly #ledgers = new Map<Ledger, number>()
+  /** Invariant: a subset of `#ledgers`. */
+  readonly #loading = new Set<Ledger>()
+  #admittedWhileLoading = 0
+
+  constructor(options: AccountOptions) {
+    assert(options.limitBytes > 0, "the limit on stored state must be positive")
+    this.limitBytes = options.limitBytes
+    this.adders = new RecentAdders(options.limitBytes)
+    this.#options = options
+  }
+
+  /** Adds a holder that is loading until `loaded` or `close` is called. */
+  open(measure: () => BytesByKind, tenancy: () => Tenancy = () => "fixed"): Ledger {
+    const ledger = new Ledger(this, measure, tenancy)
+    this.#ledgers.set(ledger, 0)
+    this.#loading.add(ledger)
+    return ledger
+  }
+
+  loaded(ledger: Ledger): void {
+    if (!this.#loading.delete(ledger)) return
+    this.#ledgers.set(ledger, sumOf(ledger.measure()))
+    if (this.#loading.size > 0) return
+    this.#admittedWhileLoading = 0
+    this.#options.onLoaded?.()
+  }
+
+  close(ledger: Ledger): void {
+    this.loaded(ledger)
+    this.#ledgers.delete(ledger)
+  }
+
+  /** The bytes that count toward the limit. */
+  get chargedBytes(): number {
+    return chargeOf(this.#totals())
+  }
+
+  /** Divides the charged bytes among the kinds. The room for a failed node's shards goes to the kinds that need it. */
+  chargedByKind(): Record<StateKind, number> {
+    const { own, inherited } = this.#totals()
+    const ownFactor = own > inherited ? 2 - inherited / own : 1
+    const charged = Object.fromEntries(KIND_NAMES.map((kind) => [kind, 0])) as Record<StateKind, number>
+    for (const ledger of this.#ledgers.keys()) {
+      const bytes = ledger.measure()
+      const factor = ledger.tenancy() === "own" ? ownFactor : 1
+      for (const kind of KIND_NAMES) charged[kind] += Math.round((bytes[kind] ?? 0) * factor)
+    }
+    return charged
+  }
+
+  /** Decides whether more bytes fit. It changes nothing. */
+  judge(bytes: number, claim: Claim, tenancy: Tenancy): Verdict {
+    const totals = this.#totals()
+    totals[tenancy] += bytes
+    const isLoading = this.#loading.size > 0
+    if (claim === "entry") {
+      if (chargeOf(totals) > this.limitBytes) return "full"
+      return isLoading && this.#admittedWhileLoading + bytes > this.limitBytes * ALLOWANCE_SHARE ? "loading" : "fits"
+    }
+    if (totals.fixed + totals.own + totals.inherited <= this.#ceilingBytes) return "fits"
+    // The ceiling rises once the load has ended.
+    return isLoading ? "loading" : "full"
+  }
+
+  noteAdmitted(bytes: number): void {
+    if (this.#loading.size > 0) this.#admittedWhileLoading += bytes
+  }
+
+  noteRejected(kind: StateKind, caller: Caller | undefined): void {
+    this.#options.onRejected?.(kind, caller)
+  }
+
+  /** State that has been loaded fits in the heap, whatever the estimate says, so its applications may go on. */
+  get #ceilingBytes(): number {
+    const loadedBytes = [...this.#ledgers.values()].reduce((sum, bytes) => sum + bytes, 0)
+    const usableBytes = this.#options.usableBytes ?? 0
+    return Math.max(this.limitBytes * CEILING_FACTOR, usableBytes, loadedBytes * (1 + ALLOWANCE_SHARE))
+  }
+
+  #totals(): Totals {
+    const totals = { fixed: 0, own: 0, inherited: 0 }
+    for (const ledger of this.#ledgers.keys()) totals[ledger.tenancy()] += sumOf(ledger.measure()) + ledger.heldBytes
+    return totals
+  }
+}

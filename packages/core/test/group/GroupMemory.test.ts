@@ -1,0 +1,160 @@
+/** What the group state machine asks the account for, and what it measures. */
+import { expect, test } from "vitest"
+import { ZERO_UUID } from "../../src/base/Uuid.ts"
+import { GroupMachine } from "../../src/group/GroupMachine.ts"
+import type { GroupCommand, GroupResult } from "../../src/group/model/Commands.ts"
+import { defaultConsumerEnvironment } from "../../src/group/state/ConsumerEnvironment.ts"
+import type { Claim } from "../../src/memory/MemoryAccount.ts"
+import { ErrorCode } from "../../src/model/ErrorCode.ts"
+import { anonymous } from "../../src/security/Principal.ts"
+import { momentAt } from "../model/Moments.ts"
+import { FakeTopics } from "./consumer/FakeTopics.ts"
+import { defaultGroupConfig } from "./DefaultConfig.ts"
+
+const { NONE, POLICY_VIOLATION } = ErrorCode
+
+class Coordinator {
+  /** The claims that find no room. */
+  full: ReadonlyArray<Claim> = []
+  readonly topics = new FakeTopics()
+  readonly machine = new GroupMachine(
+    { ...defaultGroupConfig, initialRebalanceDelayMs: 0 },
+    { ...defaultConsumerEnvironment, topics: () => this.topics },
+    { admit: (_, bytes, claim) => (bytes > 0 && this.full.includes(claim) ? [POLICY_VIOLATION, "Full."] : undefined) }
+  )
+
+  constructor() {
+    this.topics.set("t", 4)
+    this.topics.set("u", 4)
+  }
+
+  get bytes(): number {
+    return Object.values(this.machine.measure()).reduce((sum, bytes) => sum + bytes, 0)
+  }
+
+  /** Returns the error code, or undefined if the request waits. */
+  ask(command: object): number | undefined {
+    const decision = this.machine.decide(1, command as GroupCommand, momentAt(1_000))
+    for (const record of decision.records) this.machine.replay(record, momentAt(1_000))
+    this.machine.measure()
+    const result = decision.responses.find(({ ticket }) => ticket === 1)?.response as GroupResult & {
+      errorCode?: number
+    }
+    return result?._tag === "Commit" ? result.errorCodes[0] : result?.errorCode
+  }
+}
+
+const CLIENT = { clientId: "c", clientHost: "/h" }
+const PRODUCER = { producerId: 1, producerEpoch: 0, transactionVersion: 2 }
+
+const commit = (
+  groupId: string,
+  { partition = 0, offset = 1, metadata = "", ...rest } = {} as Record<string, unknown>
+) => ({
+  _tag: "Commit",
+  ...{ groupId, generationId: -1, memberId: "", groupInstanceId: null, retentionTimeMs: -1, ...rest },
+  offsets: [{ topic: "t", topicId: ZERO_UUID, partition, offset, leaderEpoch: -1, metadata }]
+})
+
+const join = (groupId: string, metadataBytes = 10) => ({
+  _tag: "Join",
+  ...{ ...CLIENT, groupId, memberId: "", groupInstanceId: null, uuid: crypto.randomUUID(), protocolType: "p" },
+  ...{ sessionTimeoutMs: 10_000, rebalanceTimeoutMs: 10_000 },
+  protocols: [{ name: "range", metadata: new Uint8Array(metadataBytes) }]
+})
+
+const beat = (_tag: string, groupId: string, memberEpoch = 0, subscribedTopicNames: Array<string> | null = ["t"]) => ({
+  ...{ _tag, ...CLIENT, groupId, memberId: "m", memberEpoch, instanceId: null, rackId: null, uuid: "u" },
+  ...{ rebalanceTimeoutMs: 30_000, subscribedTopicNames, subscribedTopicRegex: null, serverAssignor: null },
+  topicPartitions: [],
+  asker: { principal: anonymous, host: "h" }
+})
+
+test.for([
+  ["a commit", commit("new")],
+  ["a transactional commit", commit("new", { producer: PRODUCER })],
+  ["a classic member", join("new")],
+  ["a consumer", beat("ConsumerHeartbeat", "new")],
+  ["a share consumer", beat("ShareHeartbeat", "new")],
+  [
+    "a reset of a share group",
+    {
+      _tag: "AlterShareOffsets",
+      groupId: "new",
+      topics: [{ topicName: "t", partitions: [{ partitionIndex: 0, startOffset: 0 }] }]
+    }
+  ]
+] as const)("at the limit, %s cannot create a group, but can use one", ([, command]) => {
+  const coordinator = new Coordinator()
+  coordinator.full = ["entry"]
+  expect([coordinator.ask(command), coordinator.bytes]).toEqual([POLICY_VIOLATION, 0])
+  coordinator.full = []
+  expect(coordinator.ask(command)).toBe(NONE)
+  expect(coordinator.bytes).toBeGreaterThan(2_000)
+  coordinator.full = ["entry"]
+  expect(coordinator.ask({ ...command, uuid: "second" })).toBe(command._tag === "Join" ? undefined : NONE)
+})
+
+test("at the ceiling, a commit can replace an offset, but can neither add one nor make its metadata long", () => {
+  const coordinator = new Coordinator()
+  coordinator.ask(commit("g", { partition: 1, metadata: "m".repeat(500) }))
+  coordinator.ask(commit("g"))
+  coordinator.full = ["entry", "growth"]
+  const commits = [
+    { metadata: "m".repeat(128) },
+    { partition: 1, metadata: "n".repeat(500) },
+    { partition: 2 },
+    { metadata: "m".repeat(129) }
+  ]
+  expect(commits.map((one) => coordinator.ask(commit("g", one)))).toEqual([
+    NONE,
+    NONE,
+    POLICY_VIOLATION,
+    POLICY_VIOLATION
+  ])
+  coordinator.full = ["entry"]
+  expect(coordinator.ask(commit("g", { partition: 2 }))).toBe(NONE)
+})
+
+test("at the ceiling, only a group whose members take over 1 MiB gains no member", () => {
+  const coordinator = new Coordinator()
+  coordinator.ask(join("g", 600_000))
+  coordinator.full = ["entry", "growth"]
+  expect([coordinator.ask(join("g", 600_000)), coordinator.ask(join("g"))]).toEqual([undefined, POLICY_VIOLATION])
+})
+
+test("at the limit, a share group can use a further topic, but not at the ceiling", () => {
+  const coordinator = new Coordinator()
+  coordinator.ask(beat("ShareHeartbeat", "g"))
+  coordinator.full = ["entry", "growth"]
+  expect(coordinator.ask(beat("ShareHeartbeat", "g", 0, ["t", "u"]))).toBe(POLICY_VIOLATION)
+  coordinator.full = ["entry"]
+  expect(coordinator.ask(beat("ShareHeartbeat", "g", 0, ["t", "u"]))).toBe(NONE)
+})
+
+test("moves, pending offsets, ids and members are counted, and deleting the groups frees all of it", () => {
+  const coordinator = new Coordinator()
+  const growthBy = (command: object): number => {
+    const before = coordinator.bytes
+    coordinator.ask(command)
+    return coordinator.bytes - before
+  }
+  const long = "g".repeat(1_001)
+  expect(growthBy(commit(long)) - growthBy(commit("g"))).toBe(1_000)
+  expect(growthBy(commit("g", { offset: 2 }))).toBeGreaterThan(100)
+  expect(growthBy(commit("g", { offset: 3 }))).toBe(0)
+  const pending = growthBy(commit("g", { offset: 4, producer: PRODUCER }))
+  expect(pending).toBeGreaterThan(100)
+  expect(growthBy({ _tag: "EndTransaction", producer: PRODUCER, committed: true, coordinatorEpoch: 0 })).toBe(-pending)
+  coordinator.ask(commit("g", { partition: 3, producer: PRODUCER }))
+  for (const [tag, groupId] of [
+    ["ConsumerHeartbeat", "c"],
+    ["ShareHeartbeat", "s"]
+  ] as const) {
+    expect(growthBy(beat(tag, groupId))).toBeGreaterThan(4_000)
+    expect(growthBy({ ...beat(tag, groupId, -1, null), topicPartitions: null })).toBeLessThan(0)
+  }
+  coordinator.full = ["entry", "growth"]
+  for (const groupId of [long, "g", "c", "s"]) expect(coordinator.ask({ _tag: "DeleteGroup", groupId })).toBe(NONE)
+  expect(coordinator.bytes).toBe(0)
+})
