@@ -22,6 +22,7 @@ const FURTHER_SEEDS = Array.from({ length: Number(process.env.SEEDS ?? 4) }, (_,
 const OTHER_KINDS: Readonly<Record<string, string>> = {
   "packages/cli/src/commands/cluster/ClusterMoves.ts": "test/acceptance/clusterGrowth.test.ts",
   "packages/plans/src/apply/Creations.ts": "packages/plans/test/apply/Checks.test.ts",
+  "packages/plans/src/kinds/GroupsByPrefix.ts": "packages/plans/test/kinds/GroupsByPrefix.test.ts",
   "packages/plans/src/kinds/Logins.ts": "test/security/otherLogins.test.ts",
   "packages/plans/src/kinds/Restore.ts": "test/archive/restorePlans.test.ts",
   "packages/plans/src/kinds/TopicCreation.ts": "packages/console/test/guards.test.ts"

@@ -167,6 +167,10 @@ export const group: Command = {
         YES,
         ...CLUSTER
       ],
+      flagGroups: {
+        Flags: "topic share execute json yes dry-run",
+        "New offsets": "to-earliest to-latest to-offset shift-by skip to-datetime copy-from"
+      },
       examples: [
         ["Preview a reset to the start", "chronik-effect group reset billing --to-earliest"],
         [
