@@ -191,8 +191,16 @@ export const KINDS: Readonly<Record<StateKind, Kind>> = {
   },
   quotas: {
     advice: "quota delete",
-    free: (nodes, name) => must(nodes, "quota", "delete", "--client-id", name),
-    rows: [{ label: "quota", what: "a quota", bug: Bugs.setQuota, sample: 5_000 }]
+    free: (nodes, name) => must(nodes, "quota", "delete", "--client-id", name.padEnd(LONG, "x")),
+    rows: [
+      {
+        label: "client",
+        what: "a quota with a name of 2,000 characters",
+        bug: Bugs.padded(Bugs.setQuota, LONG),
+        sample: 2_000
+      },
+      { label: "quota", what: "a quota", bug: Bugs.setQuota, sample: 5_000, isOnlyMeasured: true }
+    ]
   },
   configs: {
     advice: "kafka-client-metrics.sh --delete",

@@ -74,6 +74,9 @@ const expectWarning = async (nodes: SmallNodes, kind: StateKind): Promise<void> 
 const survivesFailures = async (nodes: SmallNodes): Promise<void> => {
   await expectWorking(nodes)
   await nodes.restart()
+  // A large topic must wait until the node has loaded everything, and then find no room.
+  const large = await withRetries(Bugs.createTopic(9_000), nodes, "large")
+  expect(large.errorCode).toBe(ErrorCode.POLICY_VIOLATION)
   await expectWorking(nodes)
   await watch(nodes)
   if (nodes.running.length === 1) return
@@ -86,7 +89,12 @@ const survivesFailures = async (nodes: SmallNodes): Promise<void> => {
 }
 
 const expectRoomAfterAdvice = async (nodes: SmallNodes, { kind, label, bug }: Row): Promise<void> => {
-  const before = (await watch(nodes)).fullest(kind)
+  // A node that has just started may still be reading its schemas.
+  const before = await untilSuccess(async () => {
+    const used = (await watch(nodes)).fullest(kind)
+    expect(used).toBeGreaterThan(kind.startsWith("schema") ? 0.95 : 0)
+    return used
+  })
   let removals = 0
   await untilSuccess(async () => {
     if (removals < (KINDS[kind].isCoordinated ? 1 : REMOVALS_MAX))

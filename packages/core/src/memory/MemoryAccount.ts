@@ -141,6 +141,11 @@ export class MemoryAccount {
     return ledger
   }
 
+  /** Marks an open holder as loading again. */
+  loading(ledger: Ledger): void {
+    if (this.#ledgers.has(ledger)) this.#loading.add(ledger)
+  }
+
   loaded(ledger: Ledger): void {
     if (!this.#loading.delete(ledger)) return
     this.#ledgers.set(ledger, sumOf(ledger.measure()))

@@ -15,7 +15,8 @@ const STILL_LOADING = Effect.failSync(
   () =>
     new MetadataError({
       reason: "busy",
-      message: "The node is still loading its groups, and cannot tell whether it has room for this. Try again."
+      message:
+        "The node is still loading its groups or schemas, and cannot tell whether it has room for this. Try again."
     })
 )
 

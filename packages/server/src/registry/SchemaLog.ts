@@ -15,6 +15,7 @@ import { printable } from "@chronik-effect/core/base/Printable.ts"
 import { conditionOf } from "@chronik-effect/core/conditions/Conditions.ts"
 import type { NodeReason } from "@chronik-effect/core/conditions/NodeConditions.ts"
 import { IMPORT_SOURCE } from "@chronik-effect/core/config/TopicConfig.ts"
+import type { Ledger, MemoryAccount } from "@chronik-effect/core/memory/MemoryAccount.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { SCHEMAS_TOPIC } from "@chronik-effect/core/model/TopicRoles.ts"
 import { baseOffset, partitionLeaderEpoch } from "@chronik-effect/core/record/RecordBatch.ts"
@@ -27,6 +28,7 @@ import { RegistryState } from "@chronik-effect/schemas/registry/RegistryState.ts
 import { Clock, Data, Deferred, Effect, Exit, Schedule } from "effect"
 import { supervise, withBackoff } from "../actor/Supervisor.ts"
 import { monotonicMicros } from "../io/process/EventLoopTick.ts"
+import { StoredState } from "../memory/StoredState.ts"
 import { MetadataStore } from "../metadata/MetadataStore.ts"
 import { deriveConditions } from "../observe/NodeHealth.ts"
 import { inProcessClients } from "../security/InProcessClient.ts"
@@ -66,6 +68,9 @@ interface Replayed {
 const text = new TextDecoder()
 
 export class SchemaLog {
+  /** It counts as loading only while the load makes progress, because the topic may be unreadable for long. */
+  readonly ledger: Ledger
+  readonly #account: MemoryAccount
   readonly #store: MetadataStore["Service"]
   readonly #client: KafkaClient
   #placement: Placement | undefined
@@ -85,7 +90,9 @@ export class SchemaLog {
   static readonly make = Effect.fnUntraced(function* (highestIds: Map<string, number>) {
     const store = yield* MetadataStore
     const clients = yield* inProcessClients({ clientId: "chronik-effect-registry", timeoutMs: TIMEOUT_MS })
-    const log = new SchemaLog(store, yield* clients.make, highestIds)
+    const { account } = yield* StoredState
+    const log = new SchemaLog(store, yield* clients.make, highestIds, account)
+    yield* Effect.addFinalizer(() => Effect.sync(() => account.close(log.ledger)))
     log.#place()
     yield* Effect.acquireRelease(
       Effect.sync(() => store.subscribe(() => log.#place())),
@@ -101,7 +108,14 @@ export class SchemaLog {
     return log
   })
 
-  private constructor(store: MetadataStore["Service"], client: KafkaClient, highestIds: Map<string, number>) {
+  private constructor(
+    store: MetadataStore["Service"],
+    client: KafkaClient,
+    highestIds: Map<string, number>,
+    account: MemoryAccount
+  ) {
+    this.#account = account
+    this.ledger = account.open(() => this.#replayed.state.measure())
     this.#store = store
     this.#client = client
     this.#replayed = {
@@ -219,8 +233,10 @@ export class SchemaLog {
       Effect.suspend(() => {
         const placement = this.#placement
         const moved = this.moved(placement)
-        if (placement === undefined || placement.leader < 0) return moved
+        const loaded = Effect.sync(() => this.#account.loaded(this.ledger))
+        if (placement === undefined || placement.leader < 0) return Effect.andThen(loaded, moved)
         const session = Effect.scoped(this.#session(placement)).pipe(
+          Effect.ensuring(loaded),
           Effect.tapError((error) => Effect.sync(() => this.#failed(error))),
           Effect.retry(RETRIES),
           Effect.orDie
@@ -289,11 +305,13 @@ export class SchemaLog {
         replayed.offset = next
         this.#failingSinceMicros = undefined
         for (const warning of this.#warnings.splice(0)) yield* Effect.logWarning(warning)
+        if (!replayed.isLoaded) this.#account.loading(this.ledger)
         if (next < fetched.highWatermark) yield* nextSlice
         else {
           replayed.isLoaded = true
           this.#notify()
           yield* this.indexed
+          this.#account.loaded(this.ledger)
         }
       }
     })

@@ -13,7 +13,6 @@
  */
 
 import { assert } from "@chronik-effect/core/base/Assert.ts"
-import type { Ledger } from "@chronik-effect/core/memory/MemoryAccount.ts"
 import { ErrorCode, errorName } from "@chronik-effect/core/model/ErrorCode.ts"
 import { SCHEMAS_TOPIC } from "@chronik-effect/core/model/TopicRoles.ts"
 import type { WriteFailed } from "@chronik-effect/core/peer/RequestRpcs.ts"
@@ -29,7 +28,6 @@ import type { Outcome } from "@chronik-effect/schemas/registry/Task.ts"
 import { Clock, Data, Deferred, Effect, Result } from "effect"
 import { Actor } from "../actor/Actor.ts"
 import { withBackoff } from "../actor/Supervisor.ts"
-import { StoredState } from "../memory/StoredState.ts"
 import type { Partition } from "../replication/Partition.ts"
 import { Partitions } from "../replication/Partitions.ts"
 import type { SchemaLog } from "./SchemaLog.ts"
@@ -41,7 +39,7 @@ class CommitFailed extends Data.TaggedError("CommitFailed")<{ readonly reason: s
 /** Commits a write, and returns the response's body. */
 export type Write = (run: Step<Outcome>) => Effect.Effect<string, RegistryError | WriteFailed>
 
-export type ReplayedLog = Pick<SchemaLog, "placement" | "replayed" | "reached" | "moved" | "indexed">
+export type ReplayedLog = Pick<SchemaLog, "placement" | "replayed" | "reached" | "moved" | "indexed" | "ledger">
 
 interface Message {
   readonly run: Step<Outcome>
@@ -99,10 +97,8 @@ class Round {
   readonly #log: ReplayedLog
   readonly #runTask: RunTask
   readonly #partitions: Partitions["Service"]
-  readonly #ledger: Ledger
 
-  constructor(log: ReplayedLog, runTask: RunTask, partitions: Partitions["Service"], ledger: Ledger) {
-    this.#ledger = ledger
+  constructor(log: ReplayedLog, runTask: RunTask, partitions: Partitions["Service"]) {
     this.#log = log
     this.#runTask = runTask
     this.#partitions = partitions
@@ -115,7 +111,7 @@ class Round {
       body: () =>
         Effect.ensuring(
           this.#commitGroup(),
-          Effect.sync(() => this.#ledger.settle())
+          Effect.sync(() => this.#log.ledger.settle())
         ),
       step: () => {}
     })
@@ -191,7 +187,7 @@ class Round {
   #admit(state: RegistryState, records: ReadonlyArray<RegistryRecord>): RegistryError | undefined {
     for (const record of records) {
       const needed = roomFor(state, record)
-      const [errorCode, message] = (needed && this.#ledger.admit(...needed)) ?? []
+      const [errorCode, message] = (needed && this.#log.ledger.admit(...needed)) ?? []
       if (message === undefined) continue
       return new RegistryError(
         errorCode === ErrorCode.POLICY_VIOLATION ? Code.NOT_PERMITTED : Code.UNAVAILABLE,
@@ -224,12 +220,7 @@ const append = Effect.fnUntraced(function* (
 })
 
 export const makeWriter = Effect.fnUntraced(function* (log: ReplayedLog, runTask: RunTask) {
-  const { account } = yield* StoredState
-  const ledger = account.open(() => log.replayed.state.measure())
-  // The topic may have no leader for long, so the rest of the node does not wait for it.
-  account.loaded(ledger)
-  yield* Effect.addFinalizer(() => Effect.sync(() => account.close(ledger)))
-  const round = new Round(log, runTask, yield* Partitions, ledger)
+  const round = new Round(log, runTask, yield* Partitions)
   const actor = yield* Actor.make<Message>({
     name: "schema writer",
     part: "registry",
