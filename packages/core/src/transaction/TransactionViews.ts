@@ -43,10 +43,11 @@ export interface TransactionFilter {
 export const unknownStates = (states: ReadonlyArray<string>): ReadonlyArray<string> =>
   states.filter((name) => !NAMES.has(name))
 
-export type TransactionListing = Pick<
-  TransactionDescription,
-  "transactionalId" | "producerId" | "stateName" | "timeoutMs"
->
+/** It has the fields of a ListTransactions response, so that a full node needs no second copy of the list. */
+export interface TransactionListing
+  extends Pick<TransactionDescription, "transactionalId" | "producerId" | "timeoutMs"> {
+  readonly transactionState: string
+}
 
 export function* listTransactions(
   machine: TransactionMachine,
@@ -62,7 +63,7 @@ export function* listTransactions(
     if (producerIds.size > 0 && !producerIds.has(producerId)) return
     if (filter.longerThanMs >= 0 && now - startedAt <= filter.longerThanMs) return
     if (filter.matches(transactionalId))
-      listed.set(transactionalId, { transactionalId, producerId, timeoutMs, stateName: stateName(state) })
+      listed.set(transactionalId, { transactionalId, producerId, timeoutMs, transactionState: stateName(state) })
   })
   return [...listed.values()]
 }

@@ -46,9 +46,9 @@ const abortTransactions = Effect.gen(function* () {
   const transactions = yield* TransactionCoordinator
   const states = ["Ongoing", "PrepareCommit", "PrepareAbort"]
   const open = yield* loaded(transactions.list({ states, producerIds: [], longerThanMs: -1, matches: () => true }))
-  for (const { transactionalId, timeoutMs, stateName } of open) {
+  for (const { transactionalId, timeoutMs, transactionState } of open) {
     // This is what a new producer with the same id does.
-    if (stateName === "Ongoing")
+    if (transactionState === "Ongoing")
       yield* transactions.ask({ _tag: "Initialize", transactionalId, timeoutMs, expected: undefined })
     yield* transactions.ending(transactionalId) ?? Effect.void
   }

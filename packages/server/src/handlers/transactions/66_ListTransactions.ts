@@ -39,11 +39,7 @@ export const make = Effect.gen(function* () {
         return {
           ...listed(errorCode),
           unknownStateFilters: [...unknownStates(stateFilters)],
-          transactionStates: value.map(({ transactionalId, producerId, stateName }) => ({
-            transactionalId,
-            producerId,
-            transactionState: stateName
-          }))
+          transactionStates: value
         }
       })
   }
