@@ -2,6 +2,7 @@
 
 import type { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
 import type { SettingAdvice } from "@chronik-effect/client/connection/Diagnosis.ts"
+import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { endSentence } from "@chronik-effect/core/text/Sentence.ts"
 import { isUntrusted } from "@chronik-effect/platform/net/NetClient.ts"
 import type { FlagPrefix } from "./LoginFlags.ts"
@@ -23,5 +24,8 @@ export function withFlagAdvice({ reason, message }: ClientError, prefix: FlagPre
     return `${sentence} Pass --${prefix}tls-ca with the PEM file of the CA that signed it.`
   // The source of a mirror may be another product, with other flags.
   if (reason._tag === "advertised-unreachable" && prefix === "") return `${sentence} Start it with --advertised-addr.`
+  // The responses to a commit, a join and InitProducerId have no field for a message.
+  if (reason._tag === "broker-error" && reason.code === ErrorCode.POLICY_VIOLATION && !reason.detail && prefix === "")
+    return `${sentence} A node rejects new groups and transactional ids while its limit "memory" is full. "chronik-effect doctor" says whether it is.`
   return sentence
 }

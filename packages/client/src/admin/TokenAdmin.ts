@@ -19,7 +19,8 @@ const DETAILS: Readonly<Record<number, string>> = {
     "delegation tokens are disabled. Start every node with the same delegation.token.secret.key.",
   [ErrorCode.DELEGATION_TOKEN_EXPIRED]: "the token has expired. Create a new token.",
   [ErrorCode.INVALID_PRINCIPAL_TYPE]: "a node cannot own a token, and a renewer must be a user, such as User:alice.",
-  [ErrorCode.POLICY_VIOLATION]: "the cluster has too many tokens. Expire the tokens that are no longer needed."
+  [ErrorCode.POLICY_VIOLATION]:
+    'the cluster has too many tokens, or its limit "memory" is full. Expire the tokens that are no longer needed.'
 }
 
 const checked = <A extends { readonly errorCode: number }>(what: string, request: Effect.Effect<A, ClientError>) =>

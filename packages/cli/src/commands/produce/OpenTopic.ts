@@ -3,11 +3,13 @@
 import { nodeCount } from "@chronik-effect/client/admin/ClusterAdmin.ts"
 import { describeConfigs } from "@chronik-effect/client/admin/ConfigAdmin.ts"
 import { creatingOnDemand } from "@chronik-effect/client/admin/Denials.ts"
+import { isChronik } from "@chronik-effect/client/admin/FeatureAdmin.ts"
 import { isPermitted, mayDescribeConfigs } from "@chronik-effect/client/admin/Permitted.ts"
 import { replicationFactorOf } from "@chronik-effect/client/admin/ReplicationFactors.ts"
 import { createTopic, listTopics } from "@chronik-effect/client/admin/TopicAdmin.ts"
 import { brokerError, type ClientError } from "@chronik-effect/client/connection/ClientError.ts"
 import type { KafkaClient, TopicMetadata } from "@chronik-effect/client/connection/KafkaClient.ts"
+import { RetryMsMax } from "@chronik-effect/client/connection/Retry.ts"
 import { fewReplicasFindings } from "@chronik-effect/client/health/FewReplicas.ts"
 import { didYouMean, nearest } from "@chronik-effect/core/base/Suggest.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
@@ -37,6 +39,19 @@ export const findOrCreate = (client: KafkaClient, topic: string): Effect.Effect<
     )
     .pipe(creatingOnDemand(client, topic))
 
+/**
+ * Fails if the node has no room for the topic, because a Metadata response only says that the topic is unknown.
+ * `findOrCreate` reports any other obstacle.
+ */
+const requireRoom = (client: KafkaClient, name: string): Effect.Effect<unknown, ClientError> =>
+  Effect.when(createTopic(client, { name }, true), isChronik(client)).pipe(
+    Effect.provideService(RetryMsMax, 1_000),
+    Effect.catchIf(
+      ({ code }) => code !== ErrorCode.POLICY_VIOLATION,
+      () => Effect.void
+    )
+  )
+
 /** Returns the topic's partition count, and warns if that creates the topic, because its name may be misspelled. */
 export const openTopic = Effect.fnUntraced(function* (
   client: KafkaClient,
@@ -44,6 +59,8 @@ export const openTopic = Effect.fnUntraced(function* (
 ): Effect.fn.Return<number, ClientError> {
   const [before] = (yield* client.atAny(() => client.metadata([topic]))).topics
   if (before?.errorCode === ErrorCode.NONE) return before.partitions.length
+  const [attempt] = (yield* client.atAny(() => client.metadata([topic], true))).topics
+  if (attempt?.errorCode === ErrorCode.UNKNOWN_TOPIC_OR_PARTITION) yield* requireRoom(client, topic)
   const found = yield* findOrCreate(client, topic)
   const all = found.partitions
   if (before?.errorCode !== ErrorCode.UNKNOWN_TOPIC_OR_PARTITION) return all.length
