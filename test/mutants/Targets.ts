@@ -99,6 +99,17 @@ export const TARGETS: Readonly<Record<string, Target>> = {
     sources: ["packages/server/src/registry/SchemaWriter.ts"],
     tests: ["packages/server/test/registry/*.test.ts", "test/registry/standalone.test.ts"]
   },
+  memory: {
+    sources: [
+      "packages/core/src/{memory/{MemoryAccount,RecentAdders},metadata/{Footprint,MetadataMemory},group/GroupMemory}.ts",
+      "packages/server/src/{coordinator/ShardMemory,metadata/ProposalRoom}.ts"
+    ],
+    tests: [
+      "packages/core/test/{memory/*,metadata/{Footprint,MetadataMemory},group/GroupMemory}.test.ts",
+      "packages/server/test/{coordinator/ShardMemory,metadata/ProposalRoom}.test.ts",
+      "test/simulation/server/storedState.test.ts"
+    ]
+  },
   health: {
     sources: ["packages/client/src/health/*.ts"],
     tests: ["packages/client/test/health/*.test.ts"]

@@ -69,7 +69,10 @@ it("data above the limit opens, its applications go on, and previews report what
     expect(outcome(scene, (kafka) => alterConfigs(kafka, { kind: "topic", name: TOPIC }, [retention]))).toBe("ok")
     expect(create(scene, { name: "queue.retry.old", partitions: 1 })).toBe("ok")
     const configs = new Map([["errors.deadletterqueue.group.enable", "true"]])
-    expect(create(scene, { name: "dead", partitions: 1, configs })).toBe("ok")
+    expect(create(scene, { name: "dlq.old", partitions: 1, configs }), "no group names it").toMatch(FULL)
+    const letters = { _tag: "Set", name: "errors.deadletterqueue.topic.name", value: "dlq.old" } as const
+    expect(outcome(scene, (kafka) => alterConfigs(kafka, { kind: "group", name: "old" }, [letters]))).toBe("ok")
+    expect(create(scene, { name: "dlq.old", partitions: 1, configs })).toBe("ok")
 
     expect(outcome(scene, (kafka) => deleteTopic(kafka, "wide"))).toBe("ok")
     expect([create(scene, { name: "new", partitions: 1 }), commit(scene, "new")]).toEqual(["ok", "ok"])

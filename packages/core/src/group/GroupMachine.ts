@@ -65,7 +65,7 @@ import {
   rejection,
   type SyncCommand
 } from "./model/Commands.ts"
-import { emptyGroupBytes, type GroupConfig } from "./model/GroupConfig.ts"
+import type { GroupConfig } from "./model/GroupConfig.ts"
 import type { GroupRecord } from "./model/GroupRecord.ts"
 import { isShareRecord } from "./model/ShareRecord.ts"
 import { planCommit, validateCommit } from "./offsets/CommitOffsets.ts"
@@ -477,10 +477,7 @@ export class GroupMachine implements CoordinatorMachine<GroupCommand, GroupRecor
       bytes += entry?.offsets.growthBy(record.topic, record.partition, record.value) ?? offsetBytes(record.value)
     }
     if (bytes === 0) return undefined
-    const { room } = this.#memory
-    return entry
-      ? room.admit("groups", bytes, "growth")
-      : room.admit("groups", emptyGroupBytes(groupId) + bytes, "entry")
+    return entry ? this.#memory.room.admit("groups", bytes, "growth") : this.#memory.admitGroup(groupId, bytes)
   }
 
   #deleteGroup(builder: GroupDecisionBuilder, ticket: Ticket, { groupId }: DeleteGroupCommand): void {

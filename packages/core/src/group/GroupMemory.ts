@@ -6,7 +6,7 @@
  * membership has changed, so a commit, an acknowledgement or a heartbeat that changes nothing costs no recount.
  */
 import { assert, costlyAssertions } from "../base/Assert.ts"
-import type { Problem, Room } from "../memory/MemoryAccount.ts"
+import { claimOfNewId, type Problem, type Room } from "../memory/MemoryAccount.ts"
 import { textBytes } from "../memory/StateKinds.ts"
 import type { ClassicGroup } from "./classic/ClassicGroup.ts"
 import type { JoinProtocol } from "./model/ConsumerRecord.ts"
@@ -89,10 +89,15 @@ export class GroupMemory {
     this.#changed.add(groupId)
   }
 
+  /** Admits a new classic or consumer group, with the bytes of its first member or offsets. */
+  admitGroup(groupId: string, bytes: number): Problem | undefined {
+    return this.room.admit("groups", emptyGroupBytes(groupId) + bytes, claimOfNewId(groupId))
+  }
+
   /** Admits a new member of a classic or consumer group, and the group if the member creates it. */
   admitMember(groupId: string, member: MemberFields): Problem | undefined {
     const bytes = memberBytes(member)
-    if (this.#find(groupId) === undefined) return this.room.admit("groups", emptyGroupBytes(groupId) + bytes, "entry")
+    if (this.#find(groupId) === undefined) return this.admitGroup(groupId, bytes)
     const isSmall = (this.#counted.groups.get(groupId) ?? 0) < SMALL_GROUP_BYTES
     return isSmall ? undefined : this.room.admit("groups", bytes, "growth")
   }

@@ -17,6 +17,7 @@
  */
 import { assert, unreachable } from "../base/Assert.ts"
 import { ErrorCode } from "../model/ErrorCode.ts"
+import { hasRole } from "../model/TopicRoles.ts"
 import { sizeText } from "../text/Units.ts"
 import { type Caller, RecentAdders } from "./RecentAdders.ts"
 import { type BytesByKind, KIND_NAMES, STATE_KINDS, type StateKind } from "./StateKinds.ts"
@@ -29,6 +30,12 @@ const CEILING_FACTOR = 1.25
 const ALLOWANCE_SHARE = 0.02
 
 export type Claim = "entry" | "growth"
+
+/**
+ * Returns the claim of a new group or transactional id. An established queue creates those of its movers and redrives
+ * when it first needs them, and names them after their topics.
+ */
+export const claimOfNewId = (id: string): Claim => (hasRole(id, "wait", "redrive") ? "growth" : "entry")
 
 /** `loading` means that the answer is not known yet. */
 export type Verdict = "fits" | "loading" | "full"

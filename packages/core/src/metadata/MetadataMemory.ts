@@ -5,6 +5,8 @@
  * The leader of the log decides. The other nodes report how much metadata they have room for. A node without a report,
  * because it is down or runs an earlier release, is assumed to have as much room as this one.
  */
+import { HashMap } from "effect"
+import { DEAD_LETTER_TOPIC } from "../config/GroupConfig.ts"
 import { type Claim, fullMessage, type Ledger, type MemoryAccount } from "../memory/MemoryAccount.ts"
 import { ErrorCode } from "../model/ErrorCode.ts"
 import { roleOf } from "../model/TopicRoles.ts"
@@ -24,6 +26,9 @@ export interface Addition {
 
 export type Rejected = Extract<CommandResult, { readonly _tag: "Rejected" }>
 
+const isNamedForDeadLetters = ({ groupConfigs }: MetadataImage, topic: string): boolean =>
+  HashMap.some(groupConfigs, (configs) => configs.get(DEAD_LETTER_TOPIC)?.trim() === topic)
+
 /** Returns undefined if the command needs no admission, because it changes or removes what exists. */
 function claimOf(image: MetadataImage, command: Command): Claim | undefined {
   // A restore loads stored data.
@@ -31,8 +36,10 @@ function claimOf(image: MetadataImage, command: Command): Claim | undefined {
   switch (command._tag) {
     case "CreateTopic": {
       if (command.internal) return undefined
-      // An established queue creates the topics for its retries and dead letters when it first needs them.
-      const serves = roleOf(command.name) !== undefined || isDeadLetterTopic({ configs: new Map(command.configs) })
+      // An established queue creates the topics for its retries and dead letters when it first needs them. A new worker
+      // creates its dead-letter topic before its group, and must not use up the room of the established ones.
+      const isForLetters = isDeadLetterTopic({ configs: new Map(command.configs) })
+      const serves = roleOf(command.name) !== undefined || (isForLetters && isNamedForDeadLetters(image, command.name))
       return serves ? "growth" : "entry"
     }
     case "CreatePartitions":

@@ -26,7 +26,7 @@ import {
   sweepAtOnce,
   type Ticket
 } from "../coordinator/Decision.ts"
-import { type Room, UNLIMITED_ROOM } from "../memory/MemoryAccount.ts"
+import { claimOfNewId, type Room, UNLIMITED_ROOM } from "../memory/MemoryAccount.ts"
 import { type BytesByKind, textBytes } from "../memory/StateKinds.ts"
 import { ErrorCode } from "../model/ErrorCode.ts"
 import { type ExpiryTime, mayExpire } from "../model/Expiry.ts"
@@ -271,7 +271,8 @@ export class TransactionMachine
       return builder.respond(ticket, rejectedResult(command, ErrorCode.INVALID_TRANSACTION_TIMEOUT))
     }
     const known = this.#entries.get(transactionalId)
-    const problem = known ? undefined : this.#room.admit("transactional_ids", idBytes(transactionalId), "entry")
+    const bytes = known ? 0 : idBytes(transactionalId)
+    const problem = this.#room.admit("transactional_ids", bytes, claimOfNewId(transactionalId))
     if (problem !== undefined) return builder.respond(ticket, rejectedResult(command, problem[0]))
     const step = initialize(known?.planned, timeoutMs, expected, builder.now.stampMs, this.#takeProducerId)
     if (typeof step === "number")

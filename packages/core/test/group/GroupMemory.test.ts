@@ -95,6 +95,14 @@ test.for([
   expect(coordinator.ask({ ...command, uuid: "second" })).toBe(command._tag === "Join" ? undefined : NONE)
 })
 
+test.for([commit, join])("the group of a queue's movers is rejected only at the ceiling (%#)", (commandOf) => {
+  const coordinator = new Coordinator()
+  coordinator.full = ["entry", "growth"]
+  expect(coordinator.ask(commandOf("queue.wait.t"))).toBe(POLICY_VIOLATION)
+  coordinator.full = ["entry"]
+  expect(coordinator.ask(commandOf("queue.wait.t"))).toBe(NONE)
+})
+
 test("at the ceiling, a commit can replace an offset, but can neither add one nor make its metadata long", () => {
   const coordinator = new Coordinator()
   coordinator.ask(commit("g", { partition: 1, metadata: "m".repeat(500) }))

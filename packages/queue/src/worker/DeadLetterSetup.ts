@@ -135,8 +135,11 @@ function prepareLater(
   const { group, warn, scope } = request
   const problem = `The dead-letter topic of group ${group} is not ready, so its dead jobs wait`
   warn(configError(problem, cause, "The worker keeps trying"))
+  const pauseMs = backoffMs(Number.POSITIVE_INFINITY)
   return prepareTopic(request, name, isOperators).pipe(
-    Effect.retry({ schedule: Schedule.spaced(backoffMs(Number.POSITIVE_INFINITY)), until: isFinal }),
+    Effect.retry({ schedule: Schedule.spaced(pauseMs), until: isFinal }),
+    // A worker whose group is rejected next must not leave the topic behind.
+    Effect.delay(pauseMs),
     recover((error) => warn(configError(problem, error, "Correct that, and restart the worker"))),
     Effect.forkIn(scope)
   )

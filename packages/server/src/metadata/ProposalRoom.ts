@@ -22,7 +22,7 @@ const STILL_LOADING = Effect.failSync(
 
 /** Delays a large addition until the node has loaded its other state, and notes the outcome for the caller. */
 export const withRoom =
-  (state: State, { account, nextLoaded }: StoredStateShape, nodeId: number) =>
+  (state: Pick<State, "image" | "memory">, { account, nextLoaded }: StoredStateShape, nodeId: number) =>
   (command: Command, timeoutMs: number) =>
   (proposal: Effect.Effect<CommandResult, MetadataError>): Effect.Effect<CommandResult, MetadataError> =>
     Effect.flatMap(RequestStages, ({ caller }) => {

@@ -1,11 +1,13 @@
 /** The schema writer on a real partition. The tests decide when the registry's state catches up with that partition. */
 
+import { MemoryAccount } from "@chronik-effect/core/memory/MemoryAccount.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { readAllRecords } from "@chronik-effect/core/record/Records.ts"
 import { decompress } from "@chronik-effect/platform/compression/Compression.ts"
 import { UNRESTRICTED } from "@chronik-effect/schemas/registry/Call.ts"
 import { Code } from "@chronik-effect/schemas/registry/RegistryError.ts"
 import { planOf } from "@chronik-effect/schemas/registry/Router.ts"
+import { StoredState } from "@chronik-effect/server/memory/StoredState.ts"
 import { FiberRegistry, Fibers } from "@chronik-effect/server/observe/Fibers.ts"
 import {
   GROUP_MS_MAX,
@@ -356,5 +358,21 @@ it.effect("a group waits for a quorum, and may be stored after a defect in its a
     const append = vi.spyOn(partition, "appendBatch").mockReturnValue(Effect.die("planted"))
     expect(yield* send(register("a"))).toEqual(failed("internal error", false))
     expect(append.mock.calls.map(([, acks]) => acks)).toEqual([-1])
+  })
+)
+
+it.effect("a write that finds no room is not stored, and a deletion makes room", () =>
+  Effect.gen(function* () {
+    const stored = { account: new MemoryAccount({ limitBytes: 2_000 }), nextLoaded: Effect.void }
+    const { sendAll, reader } = yield* Effect.provideService(setUp, StoredState, stored)
+    const full = { code: Code.NOT_PERMITTED, message: expect.stringContaining("no room for more schemas") }
+    expect((yield* sendAll([register("a"), register("b"), register("a")])).responses).toMatchObject([
+      { id: 1 },
+      full,
+      { id: 1 }
+    ])
+    expect(reader.registry.state.subjects).toEqual(["a"])
+    for (const url of ["/subjects/a", "/subjects/a?permanent=true"]) yield* sendAll([request("DELETE", url)])
+    expect((yield* sendAll([register("b")])).responses).toMatchObject([{ id: 2 }])
   })
 )
