@@ -197,11 +197,11 @@ template:
 {{- end }}
 {{- end }}
 
-{{/* Takes the root context and a broker config. Returns its value on the internal listener, as far as the values show it. */}}
+{{/* Takes the root context and a broker config. Returns its value on the internal listener, or "?" if the values hide it. */}}
 {{- define "chronik.internalConfig" -}}
 {{- $found := dict }}
 {{- range (first .).Values.env }}
-{{- $_ := set $found (trimPrefix "CHRONIK_BROKER_" .name | replace "_" "." | lower) .value }}
+{{- $_ := set $found (trimPrefix "CHRONIK_BROKER_" .name | replace "_" "." | lower) (hasKey . "valueFrom" | ternary "?" .value) }}
 {{- end }}
 {{- range $key, $value := include "chronik.config" (first .) | fromYaml }}
 {{- $_ := set $found (lower $key) $value }}
@@ -209,12 +209,14 @@ template:
 {{- get $found (print "listener.name.internal." (last .)) | default (get $found (last .)) | default "" | toString | trim }}
 {{- end }}
 
-{{/* Names the config with which the internal listener may reject the nodes' own certificate as a client's, if there is one. */}}
+{{/* Names the config with which the nodes' own certificate may not work as a client's, if there is one. */}}
 {{- define "chronik.certificateObstacle" -}}
 {{- $rules := include "chronik.internalConfig" (list . "ssl.principal.mapping.rules") }}
 {{- $store := include "chronik.internalConfig" (list . "ssl.truststore.location") }}
 {{- if and $store (ne $store (include "chronik.caFile" .)) }}ssl.truststore.location
 {{- else if include "chronik.internalConfig" (list . "ssl.truststore.certificates") }}ssl.truststore.certificates
+{{- else if include "chronik.internalConfig" (list . "ssl.key.password") }}ssl.key.password
+{{- else if include "chronik.internalConfig" (list . "ssl.keystore.password") }}ssl.keystore.password
 {{- else if and $rules (not .Values.auth.enabled) (not (regexMatch "(^|,)\\s*DEFAULT\\s*(,|$)" $rules)) }}ssl.principal.mapping.rules
 {{- end }}
 {{- end }}
@@ -227,7 +229,9 @@ of an upgrade has the new values, and logs in to nodes that have the old ones.
 {{- if .Values.auth.enabled }}
 - { name: CHRONIK_USER, value: admin }
 - { name: CHRONIK_PASSWORD_FILE, value: /etc/chronik/keys/admin-password }
-{{- if or .Values.tls.existingSecret (contains "PLAIN" (include "chronik.internalConfig" (list . "sasl.enabled.mechanisms") | upper)) }}
+{{- /* Without TLS, anyone who poses as a node could ask for PLAIN, so it is only a last resort. */}}
+{{- $mechanisms := include "chronik.internalConfig" (list . "sasl.enabled.mechanisms") | upper }}
+{{- if or .Values.tls.existingSecret (and (contains "PLAIN" $mechanisms) (not (contains "SCRAM" $mechanisms))) }}
 - { name: CHRONIK_SASL_MECHANISMS, value: "SCRAM-SHA-256,SCRAM-SHA-512,PLAIN" }
 {{- end }}
 {{- end }}

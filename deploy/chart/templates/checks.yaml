@@ -35,20 +35,20 @@
 {{- fail "tls.caSecret alone does not enable TLS. Set tls.existingSecret." }}
 {{- end }}
 
-{{- /* Unless the hooks have a login of their own, they need one of the chart's. */}}
+{{- /* Unless the hooks have a login or a listener of their own, they need one of the chart's. */}}
 {{- $hasLogin := false }}
 {{- range (.Values.hooks).env }}
-{{- $hasLogin = or $hasLogin (has .name (list "CHRONIK_COMMAND_CONFIG" "CHRONIK_CLIENT_CERT" "CHRONIK_TOKEN_FILE" "CHRONIK_TOKEN_COMMAND")) }}
+{{- $hasLogin = or $hasLogin (has .name (list "CHRONIK_BOOTSTRAP_SERVER" "CHRONIK_COMMAND_CONFIG" "CHRONIK_CLIENT_CERT" "CHRONIK_TOKEN_FILE" "CHRONIK_TOKEN_COMMAND")) }}
 {{- end }}
 {{- $mechanisms := include "chronik.internalConfig" (list . "sasl.enabled.mechanisms") }}
-{{- if and .Values.auth.enabled $mechanisms (not $hasLogin) (not (regexMatch "(?i)SCRAM|PLAIN" $mechanisms)) }}
+{{- if and .Values.auth.enabled $mechanisms (not $hasLogin) (not (regexMatch "(?i)SCRAM|PLAIN|[?$]" $mechanisms)) }}
 {{- fail "The hooks log in with a password, but sasl.enabled.mechanisms has neither SCRAM nor PLAIN. Add SCRAM-SHA-512, or restrict only listener.name.external.sasl.enabled.mechanisms." }}
 {{- end }}
 {{- /* As in Kafka, a listener with SASL obeys only the key with its prefix. */}}
 {{- $clientAuth := include "chronik.internalConfig" (list . (.Values.auth.enabled | default false | ternary "listener.name.internal.ssl.client.auth" "ssl.client.auth")) }}
 {{- $obstacle := include "chronik.certificateObstacle" . }}
 {{- if and .Values.tls.existingSecret (eq (lower $clientAuth) "required") $obstacle (not $hasLogin) }}
-{{- fail (printf "The hooks log in with the nodes' certificate, which the internal listener may reject because of %s. Set that config only for listener.name.external, end mapping rules with DEFAULT, or set CHRONIK_CLIENT_CERT in hooks.env." $obstacle) }}
+{{- fail (printf "The hooks log in with the nodes' certificate, which may not work because of %s. Set that config only for listener.name.external, end mapping rules with DEFAULT, or set CHRONIK_CLIENT_CERT or CHRONIK_COMMAND_CONFIG in hooks.env." $obstacle) }}
 {{- end }}
 
 {{- with .Values.external }}

@@ -242,3 +242,22 @@ it.each([
   ["config.listeners=x", "The chart sets listeners itself"],
   ["replicas=1,config.min.insync.replicas=2", "needs as many nodes"]
 ])("rejects %s", { tags: ["helm"] }, (values, reason) => expect(() => render(values)).toThrow(reason))
+
+const fromSecret = (config: string): string =>
+  `env[0].name=CHRONIK_BROKER_${config},env[0].valueFrom.secretKeyRef.name=a,env[0].valueFrom.secretKeyRef.key=b`
+const OAUTH_ONLY = "auth.enabled=true,config.sasl.enabled.mechanisms=OAUTHBEARER"
+
+it.each([
+  ["auth.enabled=true,config.sasl.enabled.mechanisms=PLAIN", ["CHRONIK_SASL_MECHANISMS"]],
+  ["auth.enabled=true,config.sasl.enabled.mechanisms=PLAIN\\,SCRAM-SHA-256", []],
+  ["tls.existingSecret=tls", ["CHRONIK_CLIENT_CERT"]],
+  [`tls.existingSecret=tls,${fromSecret("SSL_KEY_PASSWORD")}`, []],
+  [`tls.existingSecret=tls,${fromSecret("SSL_KEYSTORE_PASSWORD")}`, []],
+  [`${OAUTH_ONLY},${fromSecret("LISTENER_NAME_INTERNAL_SASL_ENABLED_MECHANISMS")}`, []],
+  [`${OAUTH_ONLY},hooks.env[0].name=CHRONIK_BOOTSTRAP_SERVER,hooks.env[0].value=kafka:9094`, []]
+])("accepts %s, and gives the hooks only the logins that are safe and usable", { tags: ["helm"] }, (values, names) => {
+  const [{ env }] = render(values)("Job", "kafka-pre-hook").spec.template.spec.containers
+  expect(env.map(({ name }: ApiObject) => name).filter((name: string) => /MECHANISMS|CLIENT_CERT/.test(name))).toEqual(
+    names
+  )
+})

@@ -51,7 +51,7 @@ const RULE = "config.ssl.principal.mapping.rules=RULE:^CN=app$/app/"
 it.each(
   [
     [`${AUTH},${only("SCRAM-SHA-512")}`, AUTH],
-    [`${AUTH},${only("PLAIN")}`, `${AUTH},${only("PLAIN\\,SCRAM-SHA-256")}`],
+    [`${AUTH},${only("PLAIN")}`, `${AUTH},hooks.env[0].name=CHRONIK_SASL_MECHANISMS,hooks.env[0].value=PLAIN`],
     [`${AUTH},config.listener.name.INTERNAL.sasl.enabled.mechanisms=PLAIN,config.connections.max.reauth.ms=60000`],
     [`${AUTH},${TLS},${only("PLAIN")},config.listener.name.internal.ssl.client.auth=required`, `${AUTH},${TLS}`],
     [`${TLS},${REQUIRED}`, TLS],
