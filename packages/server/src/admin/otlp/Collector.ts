@@ -123,7 +123,6 @@ const execute = Effect.fnUntraced(function* (
 export const makeCollector = Effect.fnUntraced(function* (target: OtlpTarget, items: "spans" | "data points") {
   const client = yield* HttpClient.HttpClient
   const warnOfRejection = makeWarner()
-  const who = `The collector at ${target.url}`
   /** The items lost since the last request that was accepted in full. */
   let dropped = 0
   let condition: NodeReason | undefined
@@ -131,6 +130,7 @@ export const makeCollector = Effect.fnUntraced(function* (target: OtlpTarget, it
   let lastReason: string | undefined
   // The query may hold a credential, and every client that may describe the cluster sees a condition.
   const { origin, pathname } = new URL(target.url)
+  const who = `The collector at ${origin}${pathname}`
   const failing = (cause: string): NodeReason => ({ _tag: "collector-failing", url: origin + pathname, items, cause })
 
   const post = (body: HttpBody.HttpBody): Effect.Effect<Failure | undefined> =>

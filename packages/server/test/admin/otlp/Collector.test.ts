@@ -15,7 +15,12 @@ const TARGET = {
 } as const
 
 /** Sends `exports` requests of 7 spans in virtual time to a collector that gives these responses. */
-async function exchange(exports: number, responses: ReadonlyArray<Response>, seen: Array<string> = []) {
+async function exchange(
+  exports: number,
+  responses: ReadonlyArray<Response>,
+  seen: Array<string> = [],
+  url: string = TARGET.url
+) {
   const [requestsAtMs, log]: [Array<number>, Array<string>] = [[], []]
   const client = HttpClient.make((request) =>
     Effect.map(Clock.currentTimeMillis, (nowMs) => {
@@ -24,7 +29,7 @@ async function exchange(exports: number, responses: ReadonlyArray<Response>, see
     })
   )
   const sent = await Effect.gen(function* () {
-    const { send } = yield* makeCollector(TARGET, "spans")
+    const { send } = yield* makeCollector({ ...TARGET, url }, "spans")
     const sending = yield* Effect.forkChild(Effect.replicateEffect(send(HttpBody.text("{}"), 7), exports))
     yield* TestClock.adjust(3_600_000)
     return yield* Fiber.join(sending)
@@ -73,6 +78,17 @@ it("follows only the redirects that repeat the request, and keeps its credential
   const { sent, log } = await exchange(2, [...moves, status(302, { location: "/login?state=1" })], seen)
   expect([sent, log]).toEqual([[true, false], [expect.stringContaining('302: "redirect to /login"')]])
   expect(seen.slice(1, 3)).toEqual(["POST http://collector/moved Bearer secret-token", "POST http://other/ undefined"])
+})
+
+it("gives up on a loop of redirects", async () => {
+  const { sent, requestsAtMs } = await exchange(1, Array(30).fill(status(307, { location: "/again" })))
+  expect([sent, requestsAtMs.length]).toEqual([[false], 21])
+})
+
+it("keeps a key in the URL out of the log", async () => {
+  const rejection = new Response("key-in-query is unknown", { status: 401 })
+  const { log } = await exchange(2, [rejection, status(200)], [], `${TARGET.url}?key=key-in-query`)
+  expect(log).toEqual([expect.stringContaining('"[hidden] is unknown"'), expect.stringContaining("v1/traces accepts")])
 })
 
 it("counts the items of a partial success as lost, and not as a recovery", async () => {
