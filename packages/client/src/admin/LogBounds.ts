@@ -71,10 +71,25 @@ export const everyBound = (
     })
   )
 
-/**
- * Like `boundsAt`, but fails if the topic is being restored, because its offsets then describe only a part of it. Unlike
- * the topic's configs, OffsetForLeaderEpoch shows a restore to every user who may read the topic.
- */
+function restoreIn(topic: string, probes: Bounds): ClientError | undefined {
+  const code = ErrorCode.OFFSET_NOT_AVAILABLE
+  if (![...probes.values()].some((probe) => probe instanceof ClientError && probe.code === code)) return undefined
+  const message = `Topic "${topic}" is being restored. Read it after the restore has finished.`
+  return new ClientError({ kind: "broker", code, retriable: false, message })
+}
+
+/** Unlike the topic's configs, OffsetForLeaderEpoch shows a restore to every user who may read the topic. */
+export const unfinishedRestore = (
+  client: KafkaClient,
+  topic: string,
+  partitions: ReadonlyArray<number>
+): Effect.Effect<ClientError | undefined, ClientError> =>
+  Effect.map(
+    epochEnds(client, topic, partitions, () => 0),
+    (probes) => restoreIn(topic, probes)
+  )
+
+/** Like `boundsAt`, but fails if the topic is being restored, because its offsets then describe only a part of it. */
 export const restoredBoundsAt = Effect.fnUntraced(function* (
   client: KafkaClient,
   topic: string,
@@ -82,11 +97,8 @@ export const restoredBoundsAt = Effect.fnUntraced(function* (
   timestamp: number
 ): Effect.fn.Return<Bounds, ClientError> {
   const probes = yield* epochEnds(client, topic, partitions, () => 0)
-  for (const probe of probes.values()) {
-    if (!(probe instanceof ClientError) || probe.code !== ErrorCode.OFFSET_NOT_AVAILABLE) continue
-    const message = `Topic "${topic}" is being restored. Read it after the restore has finished.`
-    return yield* new ClientError({ kind: "broker", code: probe.code, retriable: false, message })
-  }
+  const restore = restoreIn(topic, probes)
+  if (restore !== undefined) return yield* restore
   const served = partitions.filter((partition) => !(probes.get(partition) instanceof ClientError))
   return new Map([...probes, ...(yield* boundsAt(client, topic, served, timestamp))])
 })

@@ -28,6 +28,7 @@ export type GroupReason = { readonly group: string } & (
   | { readonly _tag: "source-is-share-group" }
   | { readonly _tag: "source-lacks-offsets"; readonly partitions: ReadonlyArray<TopicPartition> }
   | { readonly _tag: "time-before-1974"; readonly timeMs: number }
+  | { readonly _tag: "time-before-log"; readonly partitions: ReadonlyArray<TopicPartition> }
   | { readonly _tag: "time-in-future"; readonly timeMs: number }
 )
 
@@ -61,6 +62,8 @@ export const GROUP_SENTENCES: Sentences<GroupReason> = {
   "source-lacks-offsets": ({ group, partitions }) =>
     `Group ${group} has no offset in ${listed(partitions.map(keyOf))}, so the reset changes nothing there.`,
   "time-before-1974": ({ timeMs }) => `The time ${timeMs} is before 1974. If it is in seconds, multiply it by 1,000.`,
+  "time-before-log": ({ partitions }) =>
+    `The log of ${listed(partitions.map(keyOf))} has no record from before that time, and its first records have been deleted, so its start is used.`,
   "time-in-future": () =>
     "The time is in the future, so the group will skip every record until now. Check the date and the time zone."
 }

@@ -112,7 +112,8 @@ const isMoving = ({ from, to }: Move): boolean => from !== null && from !== to
 
 function targetReasons(
   { group, to, copyFrom, topics }: Change,
-  { moves, target, nowMs }: Seen
+  { moves, target, nowMs }: Seen,
+  logOf: ReadonlyMap<string, Span>
 ): ReadonlyArray<GroupReason | false> {
   const moved = [...new Set(moves.filter(isMoving).map(({ topic }) => topic))]
   const where = (applies: (move: Move) => boolean): ReadonlyArray<TopicPartition> =>
@@ -122,6 +123,7 @@ function targetReasons(
   )
   const limited = where(({ from, to }) => target._tag === "Shift" && from !== null && from + target.by !== to)
   const uncommitted = where(({ from }) => target._tag === "Shift" && from === null)
+  const cut = where((move) => target._tag === "Time" && move.to > 0 && move.to === logOf.get(keyOf(move))?.start)
   const timeMs = target._tag === "Time" ? target.timestampMs : 0
   return [
     topics === undefined &&
@@ -130,6 +132,7 @@ function targetReasons(
     partitions.length > 0 && { _tag: "offset-outside-log", group, partitions },
     limited.length > 0 && { _tag: "shift-limited", group, partitions: limited },
     uncommitted.length > 0 && { _tag: "shift-without-offset", group, partitions: uncommitted },
+    cut.length > 0 && { _tag: "time-before-log", group, partitions: cut },
     timeMs > SECONDS.min && timeMs < SECONDS.max && { _tag: "time-before-1974", group, timeMs },
     timeMs > nowMs + CLOCK_SKEW_MS && { _tag: "time-in-future", group, timeMs }
   ]
@@ -157,7 +160,7 @@ function lossReasons(
 interface Seen extends Moves {
   readonly state: GroupState
   readonly nowMs: number
-  /** The logs in which an offset moves. */
+  /** The logs in which an offset moves, or is found by its time. */
   readonly logs: ReadonlyArray<Span> | undefined
   readonly released: ReadonlyArray<PlanEffect>
   readonly ids: ReadonlyArray<readonly [topic: string, id: string]>
@@ -173,7 +176,8 @@ export const resetGroup: Kind<Change, Seen, ReadonlyArray<Move>> = {
     const ids = topics.map(({ name, topicId }) => [name ?? "", topicId] as const)
     const nowMs = yield* Clock.currentTimeMillis
     const state = yield* lookAtGroup(client, change.group, look)
-    const logs = yield* look({ _tag: "lag", group: change.group }, logsOf(client, moves.filter(isMoving)))
+    const checked = moves.filter((move) => isMoving(move) || (planned.target._tag === "Time" && move.to > 0))
+    const logs = yield* look({ _tag: "lag", group: change.group }, logsOf(client, checked))
     const ahead = moves.flatMap(({ from, ...move }) => (from !== null && move.to > from ? { ...move, from } : []))
     const released = yield* lookAtReleases(client, ref.isShare ? ahead : [], look)
     return { ...planned, ids, nowMs, state, logs, released }
@@ -191,8 +195,8 @@ export const resetGroup: Kind<Change, Seen, ReadonlyArray<Move>> = {
         membersReason(group, state),
         moverReason(group),
         ...seen.sourceReasons,
-        ...targetReasons(change, seen),
-        ...lossReasons(group, moves, logOf),
+        ...targetReasons(change, seen, logOf),
+        ...lossReasons(group, moves.filter(isMoving), logOf),
         !!state.waiting && { _tag: "jobs-outlive-reset", group, jobs: state.waiting }
       ]),
       basis: {

@@ -181,6 +181,8 @@ it("closes an unfinished topic to clients, and resumes it only from the same poi
   expect((await commandLine("doctor", bootstrap)).stdout).toContain("The restore of topic half is unfinished")
   const backup = await commandLine("backup", join(folder, "backup"), "--topic", topic, "-b", bootstrap)
   expect(backup).toEqual(failure("its restore is unfinished"))
+  const warning = 'warning: Topic "half" is being restored. Read it after the restore has finished.\n'
+  expect(await commandLine("consume", topic, "-b", bootstrap)).toEqual({ code: 0, stdout: "", stderr: warning })
 
   expect(await restore(archive, "--at", timeOf(2))).toEqual(failure(`of another topic or time (${timeOf(1)})`))
   expect(await restore(archive)).toEqual(RESTORED)
@@ -251,6 +253,20 @@ it("takes each topic from its own last point, also when it continues after a fai
   expect(points).toMatchObject(names.toReversed().map((topic, index) => ({ topic, time: timeOf(index + 1) })))
   expect(verified.points).toEqual(points)
   for (const [index, name] of names.entries()) expect((await logOf(name)).end).toBe(3 - index)
+})
+
+it("finishes a named topic of a failed restore, while another one stays damaged", async () => {
+  const archive = archiveOf("apart")
+  const topics = [topicOf("sound"), topicOf("rotten")]
+  await archive.add(topics, [{ topicId: "sound", batches: [batchAt([0])] }])
+  await archive.add(topics, [{ topicId: "rotten", batches: [batchAt([0])] }])
+  const pack = join(archive.store.location, keyOf(TIMELINE, "packs", packName(2, "a")))
+  writeFileSync(pack, Buffer.alloc(readFileSync(pack).length))
+  expect(await restore(archive)).toEqual(failure("Cannot read offsets 0 to 0 of rotten-0"))
+  expect(await restore(archive, "--topic", "sound")).toEqual(RESTORED)
+  expect(await logOf("sound")).toEqual({ start: 0, end: 1, offsets: [0] })
+  const backup = await commandLine("backup", join(folder, "all-but-one"), "-b", bootstrap)
+  expect(backup).toMatchObject({ code: 0, stderr: expect.stringContaining("Topic rotten cannot be backed up") })
 })
 
 it("verifies the records of a deleted topic, which the newest point lacks", async () => {

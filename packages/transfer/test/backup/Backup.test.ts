@@ -13,6 +13,7 @@ import { tmpdir } from "node:os"
 import { dirname, join } from "node:path"
 import { groupOffsets, setGroupOffsets } from "@chronik-effect/client/admin/GroupAdmin.ts"
 import * as Admin from "@chronik-effect/client/admin/TopicAdmin.ts"
+import { Connection } from "@chronik-effect/client/connection/Connection.ts"
 import { type KafkaClient, makeKafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 import { readPartition } from "@chronik-effect/client/consume/Fetch.ts"
 import { makeProducer } from "@chronik-effect/client/produce/Produce.ts"
@@ -487,6 +488,20 @@ describe("restore", () => {
     const { stderr } = await commandLine("restore", join(folder, "dead-a"), "--timeout", "1s", "-b", cluster.bootstrap)
     expect(stderr).toMatch(/INVALID_RECORD.*\(0% of the records\)/s)
     for (const topic of topics) expect(await configsOf(cluster, topic)).toHaveProperty(["import.source"])
+  })
+
+  it("does not rely on import.source in a broker without private calls, which may ignore it", async () => {
+    await backedUp("foreign", large(3))
+    await using cluster = await startCluster({ nodes: 1 })
+    const { requestIn } = Connection.prototype
+    vi.spyOn(Connection.prototype, "requestIn").mockImplementation(function (this: Connection, ...request) {
+      this.offeredPrivately = new Map()
+      return requestIn.apply(this, request)
+    })
+    interruptIn("Restoring")
+    await commandLine("restore", join(folder, "foreign"), "-b", cluster.bootstrap)
+    const configs = await configsOf(cluster, "foreign")
+    expect([configs["import.source"], configs["retention.ms"]]).toEqual([undefined, "-1"])
   })
 
   it("continues in an open topic, as an earlier build leaves it", async () => {

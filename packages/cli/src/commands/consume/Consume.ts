@@ -5,6 +5,7 @@
 
 import { randomUUID } from "node:crypto"
 import { groupOffsets } from "@chronik-effect/client/admin/GroupAdmin.ts"
+import { unfinishedRestore } from "@chronik-effect/client/admin/LogBounds.ts"
 import * as Admin from "@chronik-effect/client/admin/TopicAdmin.ts"
 import { brokerError, ClientError } from "@chronik-effect/client/connection/ClientError.ts"
 import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
@@ -204,7 +205,10 @@ const seek = Effect.fnUntraced(function* (
     const known = committed.find((one) => one.topic === topic && one.partition === partition)
     const offset = known?.offset ?? (yield* firstOffset(client, topic, partition, from, isolationLevel))
     positions.set(partition, offset)
-    starts.push({ partition, offset, isCommitted: known !== undefined })
+    const mayFollowGap = known === undefined && from._tag === "Time" && from.timestampMs >= 0 && offset > 0
+    const followsDeleted =
+      mayFollowGap && offset === (yield* Admin.listOffset(client, topic, partition, Admin.EARLIEST))
+    starts.push({ partition, offset, isCommitted: known !== undefined, followsDeleted })
   }
   for (const warning of startWarnings(topic, from, starts)) warn(warning)
 })
@@ -365,6 +369,10 @@ async function consumeInShareGroup(parsed: Parsed, topic: string, form: OutputFo
   return 0
 }
 
+/** An empty partition gets no fetch, which would show that its records are still to come. */
+const warnOfRestore = (client: KafkaClient, topic: string, partitions: ReadonlyArray<number>) =>
+  Effect.map(unfinishedRestore(client, topic, partitions), (restore) => restore && warn(restore.message))
+
 export async function consume(parsed: Parsed): Promise<number> {
   const topic = parsed.arguments[0]!
   const follow = isSet(parsed, "follow")
@@ -409,6 +417,7 @@ export async function consume(parsed: Parsed): Promise<number> {
           )
         )
         const hidden = yield* hiddenBeyond([...ends])
+        if (!follow && [...ends.values()].every((end) => end === 0)) yield* warnOfRestore(client, topic, read)
         const start = resolveEpochMs(from, ends.values())
         const state: ConsumeState = {
           client,

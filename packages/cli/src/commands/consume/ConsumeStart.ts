@@ -45,6 +45,8 @@ export interface Start {
   readonly offset: number
   /** Whether that is a group's committed offset. */
   readonly isCommitted: boolean
+  /** Whether a time has led to the start of a log that has lost its first records. */
+  readonly followsDeleted: boolean
 }
 
 /** Returns a warning for each way in which reading starts elsewhere than `--from` says. Offset 0 means the first record. */
@@ -66,11 +68,15 @@ export function startWarnings(
     ' To change them, use "group reset".'
   )
   if (from._tag === "Last") return overridden
-  if (from._tag === "Time")
+  if (from._tag === "Time") {
+    if (from.timestampMs > nowMs + CLOCK_SKEW_MS)
+      return [...overridden, ...say(own, "The time of --from is in the future")]
+    const cut = own.filter(({ followsDeleted }) => followsDeleted)
     return [
       ...overridden,
-      ...say(from.timestampMs > nowMs + CLOCK_SKEW_MS ? own : [], "The time of --from is in the future")
+      ...say(cut, "The log has no record from before --from, and its first records have been deleted")
     ]
+  }
   const asked = from.offset
   const later = own.filter(({ offset }) => offset > asked)
   const earlier = own.filter(({ offset }) => offset < asked)

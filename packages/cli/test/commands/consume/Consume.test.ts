@@ -64,6 +64,8 @@ describe("consume --from", () => {
       ["5", "", /^warning: Offset 5 is beyond the end, so reading starts at offset 4 of cut-0.\n$/],
       ["1798283833", "", /beyond the end.*epoch seconds, write it as 2026-12-26T11:17:13.000Z/],
       ["2999-01-01T00:00:00Z", "", /is in the future, so reading starts at offset 4/],
+      ["-1h", "c\nd\n", /its first records have been deleted, so reading starts at offset 2 of cut-0.\n$/],
+      ["-0s", "", /^$/],
       ["1 --group new", "c\nd\n", /Offset 1 has been deleted/],
       ["2 --group old --dry-run", "d\n", /take precedence over --from, so reading starts at offset 3/],
       ["-1h --group old --dry-run", "d\n", /take precedence/],
@@ -72,6 +74,15 @@ describe("consume --from", () => {
     ])("%s says if it starts elsewhere", async (flags, stdout, stderr) => {
       const printed = await consume("cut", "--from", ...flags.split(" "))
       expect(printed).toEqual({ code: 0, stdout, stderr: expect.stringMatching(stderr) })
+    })
+
+    it.each([
+      ["-1h", ["group-created", "time-before-log"]],
+      ["-0s", ["group-created"]]
+    ])("a reset to %s says if it may lie among the deleted records", async (time, tags) => {
+      const line = `group reset timed --topic cut --to-datetime ${time} --dry-run --json -b ${broker.bootstrap}`
+      const findings = tags.map((_tag) => ({ reason: { _tag } }))
+      expect(JSON.parse((await commandLine(...line.split(" "))).stdout)).toMatchObject({ findings })
     })
   })
 
