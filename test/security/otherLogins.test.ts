@@ -1,11 +1,17 @@
 /** A change of a user takes effect, or names the login that remains. */
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs"
+import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs"
 import { tmpdir } from "node:os"
 import { join } from "node:path"
 import { connectAdmin } from "@chronik-effect/admin/promises.ts"
+import { makeKafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
+import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
+import { DescribeUserScramCredentialsApi } from "@chronik-effect/core/protocol/messages/50_DescribeUserScramCredentials.ts"
+import { PENDING_USERS } from "@chronik-effect/core/security/Credentials.ts"
+import { warningFile } from "@chronik-effect/core/security/PendingUser.ts"
 import { startCluster } from "@chronik-effect/server/Cluster.ts"
 import { defaultNodeConfig } from "@chronik-effect/server/config/NodeConfig.ts"
 import type { NodeConfigValues } from "@chronik-effect/server/config/NodeSettings.ts"
+import { Effect } from "effect"
 import { exportJWK, generateKeyPair } from "jose"
 import { Kafka, logLevel, type SASLOptions } from "kafkajs"
 import { afterAll, expect, it, onTestFinished, vi } from "vitest"
@@ -50,6 +56,15 @@ async function start(config: Readonly<Record<string, string>>, more: Partial<Nod
   return { node, log, cli: cliAt(node.bootstrap) }
 }
 
+async function mutualTls(): Promise<Record<string, string>> {
+  const made = await signedCertificates([{ file: "node.pem", subject: "CN=node", names: ["127.0.0.1"] }], 1)
+  return {
+    "ssl.keystore.location": file("node.pem", made.get("node.pem")),
+    "ssl.truststore.location": file("ca.pem", made.get("ca.pem")),
+    "ssl.client.auth": "required"
+  }
+}
+
 async function logsIn(bootstrap: string, mechanism: string, username: string, password: string): Promise<boolean> {
   const sasl = { mechanism, username, password } as SASLOptions
   const admin = new Kafka({ brokers: [bootstrap], sasl, logLevel: logLevel.NOTHING, retry: { retries: 0 } }).admin()
@@ -75,6 +90,12 @@ it.each(["sasl.jaas.config", "listener.name.clients.plain.sasl.jaas.config"])(
     expect(await cli("user passwd shop", ...fresh)).toMatchObject(stored)
     const applied = await cli("apply --dry-run", file("users.yaml", "users: { shop: { passwordFile: fresh } }"))
     expect(applied.stderr).toEqual(naming)
+    // Such changes turn a static user into a stored one and back, so they need no confirmation.
+    const admin = connectAdmin({ address: `127.0.0.1:${node.report.admin!.port}` })
+    const findings = [{ reason: { _tag: "static-password" } }]
+    expect(await admin.plan({ call: "setPassword", user: "shop" })).toMatchObject({ warnings: [], findings })
+    await admin.setPassword({ user: "shop", password: "other" })
+    expect(log).toContainEqual(expect.stringContaining(`setPassword may be a mistake. ${STATIC}`))
     expect(await cli("user remove shop")).toMatchObject({
       stdout: expect.stringContaining("still works"),
       stderr: naming
@@ -97,6 +118,26 @@ it("a password that is written to a data directory gets the node's warning", asy
   expect(log).toContainEqual(expect.stringContaining(STATIC))
 })
 
+it("a warning ends with the static password that has caused it", async () => {
+  const dataDir = join(directory, "former")
+  mkdirSync(join(dataDir, PENDING_USERS), { recursive: true })
+  writeFileSync(join(dataDir, PENDING_USERS, warningFile("shop")), STATIC)
+  await start({ "sasl.jaas.config": ADMIN }, { dataDir, durability: defaultNodeConfig.durability })
+  await vi.waitFor(async () => {
+    const printed = await commandLine("user", "passwd", "shop", "--data-dir", dataDir, ...fresh)
+    expect(printed).toEqual({ code: 0, stdout: "User shop can now authenticate.\n", stderr: "" })
+  }, 60_000)
+})
+
+it("without a mapping rule, a certificate can only be a user with a distinguished name", async () => {
+  const config = { "sasl.jaas.config": ADMIN, ...(await mutualTls()) }
+  const { cli } = await start(config, { listeners: [SASL, listener("MUTUAL", "SSL")] })
+  for (const user of ["bob", "CN=bob"]) {
+    await cli(`user add ${user}`, ...fresh)
+    expect((await cli(`user remove ${user}`)).stderr.includes("A client certificate")).toBe(user === "CN=bob")
+  }
+})
+
 it("a new user is told of a list of PLAIN users that lacks it", async () => {
   const { node, cli } = await start({ "listener.name.clients.plain.sasl.jaas.config": ADMIN })
   expect((await cli("user add bob", ...fresh)).stderr).toContain("User bob cannot use PLAIN on the listener CLIENTS")
@@ -104,24 +145,23 @@ it("a new user is told of a list of PLAIN users that lacks it", async () => {
 })
 
 it("the plan of a removal names every login that remains, and asks about none that is intended", async () => {
-  const made = await signedCertificates([{ file: "node.pem", subject: "CN=node", names: ["127.0.0.1"] }], 1)
   const keys = JSON.stringify({ keys: [await exportJWK((await generateKeyPair("ES256")).publicKey)] })
   const config = {
     "sasl.jaas.config": ADMIN,
     "delegation.token.secret.key": "a key for tokens",
     "sasl.oauthbearer.jwks.endpoint.url": `file://${file("keys.json", keys)}`,
-    "ssl.keystore.location": file("node.pem", made.get("node.pem")),
-    "ssl.truststore.location": file("ca.pem", made.get("ca.pem")),
-    "ssl.client.auth": "required",
+    ...(await mutualTls()),
     "ssl.principal.mapping.rules": "RULE:^CN=(.*)$/$1/"
   }
   const listeners = [SASL, listener("MUTUAL", "SSL"), listener("OPEN", "PLAINTEXT")]
   const { node, cli } = await start(config, { listeners, apply: "kafka.yaml" })
   const admin = connectAdmin({ address: `127.0.0.1:${node.report.admin!.port}` })
-  for (const user of ["bob", "eve"]) await cli(`user add ${user}`, ...fresh)
   await admin.createDelegationToken({ owner: "User:bob" })
   await admin.createDelegationToken({ owner: "User:eve", renewers: ["User:bob"] })
   await admin.createDelegationToken({ owner: "User:eve" })
+  // This token expires while the users' keys are derived, and stays stored.
+  await admin.createDelegationToken({ owner: "User:bob", maxLifetimeMs: 1 })
+  for (const user of ["bob", "eve"]) await cli(`user add ${user}`, ...fresh)
   expect(await admin.plan({ call: "deleteUser", user: "bob" })).toMatchObject({
     warnings: [],
     findings: [
@@ -133,6 +173,18 @@ it("the plan of a removal names every login that remains, and asks about none th
     ]
   })
   expect((await cli("user passwd bob", ...fresh)).stderr).toContain("may renew 2 delegation tokens")
+})
+
+it("only a caller that may describe the cluster learns of other logins", async () => {
+  const { node } = await start({ "sasl.jaas.config": SHOP, "authorizer.class.name": "standard" })
+  const login = { user: "shop", password: "leaked" }
+  const request = { users: [], includeOtherLogins: true }
+  const response = await makeKafkaClient({ bootstrap: node.bootstrap, login }).pipe(
+    Effect.flatMap((client) => client.atAny((at) => at.request(DescribeUserScramCredentialsApi, request))),
+    Effect.scoped,
+    Effect.runPromise
+  )
+  expect(response).toMatchObject({ errorCode: ErrorCode.CLUSTER_AUTHORIZATION_FAILED, otherLogins: [] })
 })
 
 it("a plan asks every node, and does not vouch for one that is down", async () => {

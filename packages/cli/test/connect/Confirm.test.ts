@@ -83,12 +83,29 @@ describe.runIf(process.platform === "linux")("on a terminal", () => {
     expect({ code, output }).toEqual({ code: 0, output: expect.stringContaining("=6M means minutes") })
   })
 
+  it("apply asks before it sets a retention that has no effect", async () => {
+    const topic = await busyTopic()
+    await run(`topic alter ${topic} --config cleanup.policy=compact --yes`)
+    const configs = "{cleanup.policy: compact, retention.ms: 30d}"
+    const terminal = onTerminal(`apply ${fileWith(`topics: {${topic}: {configs: ${configs}}}`)}`)
+    await terminal.asked()
+    terminal.type("no\n")
+    expect(await terminal.ended).toEqual({ code: 1, output: expect.stringContaining("has no effect") })
+  })
+
   it("group reset corrects a shift without a question", async () => {
     const topic = await busyTopic()
     for (const notice of ["has no offset", "leads outside the log"]) {
       const { code, output } = await onTerminal(`group reset shifted --topic ${topic} --shift-by 5 --execute`).ended
       expect({ code, output }).toEqual({ code: 0, output: expect.stringContaining(notice) })
     }
+  })
+
+  it("group reset moves a time to the start of the log without a question", async () => {
+    const topic = await busyTopic()
+    await run(`topic delete-records ${topic} --before-offset 1 --yes`)
+    const { code, output } = await onTerminal(`group reset timed --topic ${topic} --to-datetime -1h --execute`).ended
+    expect({ code, output }).toEqual({ code: 0, output: expect.stringContaining("so its start is used") })
   })
 
   const NPM = "--no --offline chronik-effect"

@@ -174,9 +174,11 @@ const withTexts = (findings: ReadonlyArray<Finding>) => ({
   findings
 })
 
-/** A notice causes no question. */
+/** Only these notices cause a question: the run may stop halfway, or the file declares a retention that never runs. */
+const DOUBTS: ReadonlyArray<string> = ["not-permitted", "retention-without-delete"]
+
 const shownPlan = (findings: ReadonlyArray<Finding>) => ({
-  ...withTexts(findings.filter(isLikelyMistake)),
+  ...withTexts(findings.filter((one) => isLikelyMistake(one) || DOUBTS.includes(one.reason._tag))),
   effects: [],
   findings
 })

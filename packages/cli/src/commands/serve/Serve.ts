@@ -67,7 +67,7 @@ export async function serve(parsed: Parsed): Promise<number> {
     admin: needsKeys ? { ...admin, generated } : admin,
     dataDir,
     volatileStorage: values.durability === "ephemeral" ? undefined : volatileStorageOf(dataDir),
-    auditsAtEveryLevel: !isSet(parsed, "testing"),
+    auditsAtEveryLevel: true,
     dev: devLink()
   }
   for (const message of warnings) warn(message)
