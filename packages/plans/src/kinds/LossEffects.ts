@@ -92,25 +92,25 @@ export function lossEffect(loss: Loss): PlanEffect {
   })
   if (total === undefined) return effect("The number of such records is unknown.")
   if (total === 0) return effect("It has no records now.", 0)
-  const records = counted(total, "record")
+  const records = `at most ${counted(total, "record")}`
   const count = countOf(expired ?? []) + (compacted?.count ?? 0)
   if (count === 0)
     return expired && compacted?.isComplete
-      ? effect(`None of its ${records} will be deleted yet.`, 0)
-      : effect(`That may apply to any of its ${records}.`)
+      ? effect(`It has ${records}, and none will be deleted yet.`, 0)
+      : effect(`That may apply to any of its records. It has ${records}.`)
   const when = partsOf(loss).filter((part) => part.count > 0)
   const isEstimate = (part: Part): boolean => threat.bytes !== undefined && part.event === "segment-expiry"
   const subjectOf = (part: Part): string =>
     when.length === 1 ? (count === 1 ? "It" : "They") : `${isEstimate(part) ? "About " : ""}${digits(part.count)}`
   const times = when.map((part) => `${subjectOf(part)} ${timeOf(part, loss)}`).join(" ")
   if (expired === undefined || !compacted?.isComplete)
-    return effect(`That affects at least ${digits(count)} of its ${records}. ${times}`)
+    return effect(`That affects up to ${digits(count)} of ${records}, and maybe more that were not counted. ${times}`)
   const isBound =
     expired.some(({ preview }) => preview === undefined) ||
     when.some((part) => isEstimate(part) || part.event === "retention-check")
   const amount = `${when.some(isEstimate) ? "about " : "up to "}${digits(count)}`
   return {
-    ...effect(`That affects ${amount} of its ${records}. ${times}`, count),
+    ...effect(`That affects ${amount} of ${records}. ${times}`, count),
     when,
     ...(isBound && { isBound })
   }

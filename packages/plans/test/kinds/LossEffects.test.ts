@@ -35,13 +35,31 @@ const part = (event: string, count: number) => ({ event, count })
 it.each<[string, ReadonlyArray<Expired> | undefined, Partial<Loss>, number | undefined, string]>([
   ["the offsets are unknown", undefined, { total: undefined }, undefined, "unknown"],
   ["the topic is empty", undefined, { total: 0 }, 0, "no records"],
-  ["nothing goes", [logOf({}, { end: 10 })], {}, 0, "None of its 100 records"],
-  ["the expired records are unknown", undefined, {}, undefined, "any of its 100 records"],
+  ["nothing goes", [logOf({}, { end: 10 })], {}, 0, "at most 100 records, and none"],
+  ["the expired records are unknown", undefined, {}, undefined, "any of its records. It has at most 100"],
   ["the keys are unknown", [], { compacted: undefined }, undefined, "any of its"],
   ["only some keys were read", [], compacting(0, 0, false), undefined, "any of its"],
-  ["records expire, and the keys are unknown", [logOf()], { compacted: undefined }, undefined, "at least 30 of"],
-  ["only some keys were read, and repeat", [], compacting(2, 0, false), undefined, "at least 2 of"],
-  ["keys repeat, and the expired records are unknown", undefined, compacting(2, 0), undefined, "at least 2 of"]
+  [
+    "records expire, and the keys are unknown",
+    [logOf()],
+    { compacted: undefined },
+    undefined,
+    "30 of at most 100 records, and maybe more"
+  ],
+  [
+    "only some keys were read, and repeat",
+    [],
+    compacting(2, 0, false),
+    undefined,
+    "2 of at most 100 records, and maybe more"
+  ],
+  [
+    "keys repeat, and the expired records are unknown",
+    undefined,
+    compacting(2, 0),
+    undefined,
+    "2 of at most 100 records, and maybe more"
+  ]
 ])("has a count only if all records were considered: %s", (_, expired, change, count, words) => {
   expect(effectOf(expired, change)).toEqual({
     kind: "records",
@@ -102,7 +120,7 @@ it.each<[string, ReadonlyArray<Expired>, Partial<Loss>, Expected]>([
     "one record of a compacted topic",
     [logOf({ expiredOffset: 11 }, { end: 11 })],
     { hasGaps: true },
-    { when: [undo(1)], soon: 1, says: /up to 1 of .* It will/ }
+    { when: [undo(1)], soon: 1, says: /up to 1 of at most 100 records\. It will/ }
   ],
   [
     "the active segment",
