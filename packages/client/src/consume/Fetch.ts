@@ -232,20 +232,24 @@ export function recordsIn(
   return records
 }
 
-/** Returns every record in [from, end) of a partition, in order, or fails. For tests and small topics. */
+/**
+ * Returns every record in [from, end) of a partition, in order, or fails. For tests and small topics.
+ * With `enough`, it stops after the fetch that brings it to that many records.
+ */
 export const readPartition = (
   client: KafkaClient,
   topic: string,
   partition: number,
   from: number,
-  end: number
+  end: number,
+  enough: number = Number.POSITIVE_INFINITY
 ): Effect.Effect<ReadonlyArray<ReadRecord>, ClientError> =>
   Effect.gen(function* () {
     const records: Array<ReadRecord> = []
     const take = collectRecords(records, (offset) => offset >= from && offset < end)
     let offset = from
     let stalledMs: number | undefined
-    while (offset < end) {
+    while (offset < end && records.length < enough) {
       const fetched = yield* client.atLeader(topic, partition, (connection) =>
         Effect.flatMap(client.placement(topic), ({ topicId }) =>
           fetchOnce(connection, {

@@ -6,8 +6,6 @@ import type { ClientError } from "../connection/ClientError.ts"
 import type { KafkaClient } from "../connection/KafkaClient.ts"
 import { readPartition } from "./Fetch.ts"
 
-const OFFSETS_PER_READ = 1_000
-
 /** Stops early at the end of the log, or at an open transaction. */
 export const skipRecords = Effect.fnUntraced(function* (
   client: KafkaClient,
@@ -17,8 +15,9 @@ export const skipRecords = Effect.fnUntraced(function* (
 ): Effect.fn.Return<{ readonly to: number; readonly skipped: number }, ClientError> {
   const { stable } = yield* offsetsOf(client, { topic, partition }, { stable: STABLE })
   let [to, skipped] = [from, 0]
-  for (let at = from; at < stable && skipped < count; at += OFFSETS_PER_READ) {
-    const records = yield* readPartition(client, topic, partition, at, Math.min(stable, at + OFFSETS_PER_READ))
+  while (skipped < count) {
+    const records = yield* readPartition(client, topic, partition, to, stable, 1)
+    if (records.length === 0) break
     for (const { offset } of records.slice(0, count - skipped)) [to, skipped] = [offset + 1, skipped + 1]
   }
   return { to, skipped }
