@@ -46,6 +46,7 @@ describe("the console", { tags: ["chromium"], timeout: 120_000 }, () => {
   it("creates a topic, writes and tails records, shows a trace, and resets a group", async () => {
     const { page, errors, requestedUrls } = await openPage(browser, urlOf(node))
     await page.getByRole("heading", { name: "Ready for the first topic" }).waitFor()
+    expect(await page.getByText("does not cover consumers").getByRole("link").getAttribute("href")).toBe("#/groups")
 
     await page.keyboard.press("2")
     await page.getByRole("button", { name: "New topic" }).click()

@@ -57,6 +57,9 @@ export function ClusterPage() {
           {plural(value.nodes.length, "node")}, {plural(value.topics, "topic")}, {plural(value.partitions, "partition")}
           ; {value.controller === -1 ? "no controller" : `node ${value.controller} is the controller`}
         </p>
+        <p class="soft">
+          This status does not cover consumers. <a href={hrefOf("groups")}>See whether they keep up</a>
+        </p>
       </header>
       <Problem error={error} />
       <Conditions conditions={value.conditions ?? []} />
