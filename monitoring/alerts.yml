@@ -149,7 +149,7 @@ groups:
         labels: { severity: warning, code: group-stuck }
         annotations:
           summary: "{{ $labels.group }} has not advanced in {{ $labels.topic }} for {{ $value | humanizeDuration }}"
-          description: 'The likely causes, in order: 1. The member is still working on a long batch, and commits only after it. Its log then shows progress. In KafkaJS, set autoCommitInterval. 2. It retries one record. Look for an error in its log. 3. Its handler waits for something, such as a database. Take a stack dump. If the group runs or commits only now and then, raise its config max.record.wait.ms.'
+          description: 'The likely causes, in order: 1. The member is still working on a long batch, or commits only now and then. Its log then shows progress. In KafkaJS, set autoCommitInterval. 2. It retries one record. Look for an error in its log. 3. Its handler waits for something, such as a database. Take a stack dump. 4. It has paused the partition. Look for a missing resume. 5. It has stopped, and remains a member until its session times out. Check its process. If the group runs or commits only now and then, raise its config max.record.wait.ms.'
       - alert: ChronikGroupStuck
         expr: chronik_group_condition_seconds{code="group-blocked"} >= 300
         labels: { severity: warning, code: group-blocked }

@@ -15,7 +15,7 @@ export const groupStatesPage = (): string =>
     `A group is \`not advancing\` once records have waited for ${PAUSE_MS / 1_000} s without a change of its offset. ` +
       "A consumer that commits less often therefore has this state between its commits. While a member works off a backlog in one partition, its others are `advancing`, with the trend `waiting-turn`.",
     "If members have joined three times or more while records were waiting, the state says how often, and has the command that shows the next record.",
-    "A consumer that assigns its own partitions is no member. It counts as running from its third commit on, because one or two commits may be resets.",
+    "A consumer that assigns its own partitions is no member. It counts as running from its third commit on, because one or two commits may be resets. The protocol does not tell its commits from resets, so three resets within ten minutes count too, and the state then has `hasNoMember`.",
     "In `group describe --json` and the admin API, each position has a `diagnosis`. Its `reason._tag` is the tag, and its `remedy` is absent if there is nothing to do. " +
       "Without a commit, the position's `lag` is an upper bound, which `lagMax` repeats.",
     "Apache Kafka and older releases do not say when a group last moved, so `advancing` and `not advancing` are `unknown` there."

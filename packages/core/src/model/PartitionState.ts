@@ -5,7 +5,9 @@
  * A Fetch request names no group, so fetches count only against a member: if nobody has asked for the end of a log,
  * then the member has not either.
  */
+
 import type { LogSpan } from "./Lag.ts"
+import { type Departure, departure, type Tenure } from "./Tenure.ts"
 
 /** Twice the default interval of automatic commits. A shorter pause says nothing about a consumer. */
 export const PAUSE_MS = 10_000
@@ -40,20 +42,6 @@ export interface LogHistory {
   readonly lastMs: number
   /** Only a leader knows since when it counts fetches, and when any consumer last asked for the end (0 for never). */
   readonly fetches?: { readonly startMs: number; readonly atEndMs: number } | undefined
-}
-
-/** A time in which members had a partition. */
-export interface Tenure {
-  readonly assignedMs: number
-  /** Whether the coordinator found the assignment when it loaded the group, so that it is older than `assignedMs`. */
-  readonly isInherited: boolean
-  readonly leftMs?: number | undefined
-  /** Whether the coordinator removed the last member for its silence. It counts only with `leftMs`. */
-  readonly hasTimedOut?: boolean | undefined
-  /** When the partition last got a new member, or its old one back. */
-  readonly joinedMs?: ReadonlyArray<number> | undefined
-  /** What `arrivedUnread` has returned earlier. */
-  readonly unreadMs?: number | undefined
 }
 
 /** The changes of a committed offset. A commit that repeats the offset is none. */
@@ -114,6 +102,8 @@ export type PartitionState =
       readonly behindMs?: number
       /** Whether the member falls behind although it has no other backlog. */
       readonly isHot?: true
+      /** Whether the commits come from no member. The protocol does not tell such commits from resets. */
+      readonly hasNoMember?: true
     }
   /** With `isPassedOver`, the member has caught up elsewhere, and commits there. */
   | ({ readonly _tag: "not-advancing"; readonly isPassedOver?: true } & Wait)
@@ -126,12 +116,7 @@ export type PartitionState =
       readonly transactionalId?: string
       readonly timesOutAtMs?: number
     } & Span)
-  | ({
-      readonly _tag: "no-member"
-      /** How long ago the last member left, if the coordinator has seen that, and whether it fell silent. */
-      readonly leftForMs?: number
-      readonly hasTimedOut?: true
-    } & Wait)
+  | ({ readonly _tag: "no-member" } & Wait & Departure)
   | ({ readonly _tag: "rebalancing" } & Wait)
   | ({ readonly _tag: "no-commit" } & Wait)
   | { readonly _tag: "unknown"; readonly cause: "no-leader" | "no-history" | "just-loaded" }
@@ -184,14 +169,7 @@ function runsAlone(facts: PartitionFacts): boolean {
 /** Returns since when records have been waiting without a commit. A reset does not end that time. */
 export function waitingSince(facts: PartitionFacts): number | undefined {
   const { committed, hasMember, log, moves, tenure } = facts
-  // A member that timed out may have hung on its first record while other groups were at the end.
-  if (committed === undefined)
-    return (
-      shortOfEndSince(facts) ??
-      tenure?.unreadMs ??
-      arrivedUnread(facts) ??
-      (tenure?.hasTimedOut ? tenure.leftMs : undefined)
-    )
+  if (committed === undefined) return shortOfEndSince(facts) ?? tenure?.unreadMs ?? arrivedUnread(facts)
   const { lastMs = 0, secondMs = lastMs } = moves ?? {}
   const movedMs = hasMember || commitsAlone(facts) ? lastMs : Math.min(lastMs, tenure?.leftMs ?? secondMs)
   return log?.history && Math.max(log.history.nextMs, movedMs)
@@ -205,7 +183,9 @@ function waitOf(facts: PartitionFacts, records: number): { wait: Wait; hasNoTurn
   // A deployment has joins too. It is over once the member has worked for longer than the last joins took.
   const lastMs = joinedMs.at(-1)!
   const keepsJoining = joinedMs.length >= JOINS_MIN && busyMs - lastMs <= lastMs - joinedMs.at(-JOINS_MIN)!
-  const heldMs = ownMs && Math.max(ownMs, hasMember ? (tenure?.assignedMs ?? 0) : 0)
+  // A member that timed out may have hung on its first record while other groups were at the end.
+  const timedOutMs = committed === undefined && tenure?.hasTimedOut ? tenure.leftMs : undefined
+  const heldMs = ownMs === undefined ? timedOutMs : Math.max(ownMs, hasMember ? (tenure?.assignedMs ?? 0) : 0)
   const wait = {
     ...spanSince(heldMs && Math.max(heldMs, keepsJoining ? 0 : busyMs), nowMs),
     ...(committed !== undefined && { records }),
@@ -215,18 +195,15 @@ function waitOf(facts: PartitionFacts, records: number): { wait: Wait; hasNoTurn
   return { wait, hasNoTurn, isPassedOver: movedMs - (wait.sinceMs ?? nowMs) >= PAUSE_MS }
 }
 
-const departure = ({ nowMs, tenure }: PartitionFacts): { leftForMs?: number; hasTimedOut?: true } =>
-  tenure?.leftMs === undefined
-    ? {}
-    : { leftForMs: Math.max(0, nowMs - tenure.leftMs), ...(tenure.hasTimedOut && { hasTimedOut: true }) }
-
 function advancing(
-  { nowMs, committed = 0, moves, tenure, member }: PartitionFacts,
+  { nowMs, committed = 0, hasMember, moves, tenure, member }: PartitionFacts,
   end: number,
   history: LogHistory
 ): PartitionState {
   const behindMs = Math.max(0, nowMs - history.nextMs)
-  const state = { _tag: "advancing", behindMs } as const
+  const state = { _tag: "advancing", behindMs, ...(!hasMember && { hasNoMember: true as const }) } as const
+  // A consumer without membership may commit only every few minutes. What has arrived since then is no backlog.
+  const isLate = (hasMember ? nowMs : moves!.lastMs) - history.nextMs >= PAUSE_MS
   const earlier = moves?.earlier
   const isMeasured =
     earlier !== undefined &&
@@ -235,10 +212,10 @@ function advancing(
   if (isMeasured) {
     const readPerMs = (committed - earlier.offset) / (moves!.lastMs - earlier.atMs)
     const writtenPerMs = nowMs - history.lastMs < PAUSE_MS ? (end - history.earlierEnd) / (nowMs - earlier.atMs) : 0
-    if (readPerMs > writtenPerMs && (behindMs >= PAUSE_MS || writtenPerMs === 0))
+    if (readPerMs > writtenPerMs && (isLate || writtenPerMs === 0))
       return { ...state, trend: "catching-up", catchUpMs: Math.ceil((end - committed) / (readPerMs - writtenPerMs)) }
   }
-  if (behindMs < PAUSE_MS || !isMeasured) return { ...state, trend: behindMs < PAUSE_MS ? "keeping-up" : "unmeasured" }
+  if (!isLate || !isMeasured) return { ...state, trend: isLate ? "unmeasured" : "keeping-up" }
   return { ...state, trend: "falling-behind", ...(member?.backlogs === 1 && { isHot: true }) }
 }
 
@@ -253,8 +230,10 @@ export function partitionState(facts: PartitionFacts): PartitionState {
   // A group that has passed the last stable offset reads uncommitted records.
   const isAtStable = committed === undefined ? wait.forMs === undefined && log.stable < log.end : next === log.stable
   if (isRunning && isAtStable) return blocked(log, nowMs)
-  if (hasNoTurn && !runsAlone(facts)) return { _tag: "advancing", trend: "waiting-turn" }
-  if (!isRunning) return { _tag: "no-member", ...wait, ...departure(facts) }
+  if (hasNoTurn && !runsAlone(facts))
+    return { _tag: "advancing", trend: "waiting-turn", ...(!hasMember && { hasNoMember: true }) }
+  const unread = { sinceMs: isAtStable ? undefined : wait.sinceMs, hasCommit: committed !== undefined }
+  if (!isRunning) return { _tag: "no-member", ...wait, ...departure(tenure, unread, nowMs) }
   if (committed === undefined) return { _tag: "no-commit", ...wait }
   const isMoving = !hasMember || (moves !== undefined && nowMs - moves.lastMs < PAUSE_MS)
   if (log.history === undefined)

@@ -6,6 +6,7 @@ import { ageText } from "../text/Units.ts"
 import { JOINS_MAX, type PartitionState, type Span, type StateTag, type Wait } from "./PartitionState.ts"
 import type { ReasonOf } from "./Reason.ts"
 import { RECORD_WAIT } from "./RecordWait.ts"
+import type { Departure } from "./Tenure.ts"
 
 export interface StateRow<State extends PartitionState> {
   readonly label: string
@@ -30,17 +31,17 @@ export const rhythmAdvice = (group: string): string =>
   `If the group runs or commits only now and then, allow a longer wait, as in "${command("chronik-effect config alter group", group, { "--set": `${RECORD_WAIT}=25h` })}".`
 
 const RESTARTS =
-  "The likely causes, in order: 1. The consumer fails at that record, or at a later one of the same batch. Look for an error in its log. " +
+  "The likely causes, in order: 1. The consumer fails at its next record, or at a later one of the same batch. Look for an error in its log. " +
   "2. Its handler outlasts max.poll.interval.ms, or the sessionTimeout of KafkaJS. Its log then says that it has left the group. " +
-  "3. Something else restarts it. Check its exit code and its memory. " +
+  "3. Something else restarts or adds consumers, such as a deployment or a lack of memory. Check their exit codes. " +
   'To skip a record, stop the consumers, and run "chronik-effect group reset" with --skip 1.'
 
 const PASSED_OVER =
   "The likely causes, in order: 1. The member retries one record of this partition. Look for an error in its log. " +
-  "2. It has paused the partition. Look for a missing resume. 3. It has a handler per partition, and this one hangs. Take a stack dump."
+  "2. It has paused the partition. Look for a missing resume. 3. It has a handler per partition, and this one is slow or hangs. Take a stack dump."
 
 const HOT =
-  "More consumers cannot help, because one member reads a partition. Make its handler faster, or spread the records over more keys and partitions."
+  "More consumers cannot help with this partition, because one consumer reads it. They can only take over its other partitions. Make the handler faster, or spread the records over more keys and partitions."
 
 function blockedSentence(state: ReasonOf<PartitionState, "blocked">): string {
   const { transactionalId, producerId, timesOutAtMs, sinceMs, forMs = 0 } = state
@@ -54,6 +55,20 @@ function blockedSentence(state: ReasonOf<PartitionState, "blocked">): string {
   const end =
     leftMs === undefined ? "" : leftMs > 0 ? ` It times out in ${ageText(leftMs)}.` : " Its timeout has passed."
   return `${name} has been open${lasting(state)}, and read_committed consumers cannot pass it.${end}`
+}
+
+function departureSentence({ leftForMs, hasTimedOut }: Departure): string {
+  const ago = leftForMs === undefined ? "" : ` ${ageText(leftForMs)} ago`
+  return ago === "" && !hasTimedOut ? "" : ` The last member ${hasTimedOut ? "timed out" : "left"}${ago}.`
+}
+
+/** It says nothing of a consumer, because there may be none. */
+function memberlessSentence({ trend, catchUpMs, behindMs = 0 }: ReasonOf<PartitionState, "advancing">): string {
+  const where = trend === "waiting-turn" ? " in another partition" : ""
+  const moves = `No member is assigned, but the offset has moved several times${where}. A consumer that assigns its own partitions does that, and so do resets.`
+  if (catchUpMs !== undefined)
+    return `${moves} At that rate, it reaches the end in about ${ageText(Math.max(1_000, catchUpMs))}.`
+  return trend === "falling-behind" ? `${moves} It is ${ageText(behindMs)} behind and not catching up.` : moves
 }
 
 const UNKNOWN = {
@@ -75,10 +90,11 @@ export const STATES: { readonly [Tag in StateTag]: StateRow<ReasonOf<PartitionSt
     label: "not advancing",
     summary: "A member has the partition and records are waiting, but the group's offset does not move.",
     remedy:
-      "The likely causes, in order: 1. The member is still working on a long batch, and commits only after it. Its log then shows progress. In KafkaJS, set autoCommitInterval. " +
-      "2. It retries one record. Look for an error in its log. 3. Its handler waits for something, such as a database. Take a stack dump.",
+      "The likely causes, in order: 1. The member is still working on a long batch, or commits only now and then. Its log then shows progress. In KafkaJS, set autoCommitInterval. " +
+      "2. It retries one record. Look for an error in its log. 3. Its handler waits for something, such as a database. Take a stack dump. " +
+      "4. It has paused the partition. Look for a missing resume. 5. It has stopped, and remains a member until its session times out. Check its process.",
     sentence: (state) =>
-      `No commit${lasting(state)}; ${waiting(state)}.${state.isPassedOver ? " The member commits in other partitions." : ""}`,
+      `No commit${lasting(state)}; ${waiting(state)}.${state.isPassedOver ? " The member has committed in other partitions meanwhile." : ""}`,
     remedyOf: ({ isPassedOver }) => isPassedOver && PASSED_OVER
   },
   "no-member": {
@@ -90,9 +106,7 @@ export const STATES: { readonly [Tag in StateTag]: StateRow<ReasonOf<PartitionSt
       '3. The group no longer reads the topic. Only then run "chronik-effect group delete-offsets" or "chronik-effect group delete".',
     sentence: (state) =>
       `No member is assigned, and ${waiting(state)}${state.forMs === undefined ? "" : ` without a commit${lasting(state)}`}.` +
-      (state.leftForMs === undefined
-        ? ""
-        : ` The last member ${state.hasTimedOut ? "timed out" : "left"} ${ageText(state.leftForMs)} ago.`),
+      departureSentence(state),
     remedyOf: ({ hasTimedOut }) =>
       hasTimedOut &&
       "The likely causes, in order: 1. The consumer has crashed, or was killed. Check its process and its log, and start it. " +
@@ -129,7 +143,9 @@ export const STATES: { readonly [Tag in StateTag]: StateRow<ReasonOf<PartitionSt
     summary: "The group's offset moves, its records have only just arrived, or the partition is waiting its turn.",
     remedy:
       "If it does not catch up, add consumers or make them faster. Only a share group can use more consumers than partitions.",
-    sentence: ({ trend, catchUpMs, behindMs = 0, isHot }) => {
+    sentence: (state) => {
+      const { trend, catchUpMs, behindMs = 0, isHot } = state
+      if (state.hasNoMember) return memberlessSentence(state)
       if (catchUpMs !== undefined)
         return `The group is advancing, and will catch up in about ${ageText(Math.max(1_000, catchUpMs))}.`
       if (trend === "keeping-up") return "The group is keeping up: its unread records have only just arrived."
@@ -194,5 +210,14 @@ export function byConcern(a: Ranked, b: Ranked): number {
 }
 
 /** Returns a key that is equal for the states that one sentence can stand for. */
-export const causeOf = ({ _tag, trend, cause, producerId, hasTimedOut, leftForMs, forMs }: Ranked): string =>
-  [_tag, trend, cause, producerId, hasTimedOut, leftForMs === undefined, forMs === undefined].join(" ")
+export const causeOf = ({
+  _tag,
+  trend,
+  cause,
+  producerId,
+  hasTimedOut,
+  hasNoMember,
+  leftForMs,
+  forMs
+}: Ranked): string =>
+  [_tag, trend, cause, producerId, hasTimedOut, hasNoMember, leftForMs === undefined, forMs === undefined].join(" ")

@@ -105,3 +105,14 @@ it("notes the last 50 times at which a partition got a new member, or its old on
   for (let life = 0; life < 60; life++) tenures.observe("g", assigned(1, `m${life}`), T0 + HOUR_MS)
   expect(tenureOf(tenures)?.joinedMs).toEqual(Array(50).fill(T0 + HOUR_MS))
 })
+
+it.each([
+  [60_000, T0],
+  [HOUR_MS, undefined]
+])("after a gap of %i ms, the first unread record is from %s", (gapMs, unreadMs) => {
+  const tenures = new Tenures()
+  for (const count of [1, 0]) tenures.observe("g", assigned(count), T0)
+  tenureOf(tenures)!.unreadMs = T0
+  tenures.observe("g", assigned(1), T0 + gapMs)
+  expect(tenureOf(tenures)!.unreadMs).toBe(unreadMs)
+})

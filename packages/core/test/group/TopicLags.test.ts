@@ -101,6 +101,17 @@ describe("a partition whose offset has rested for 20 minutes", () => {
     expect(statesOf(resting, sibling)[0]).toEqual(state)
   })
 
+  it("waits its turn if its new member has just finished the records that it found elsewhere", () => {
+    const tenure = { assignedMs: ago(100), isInherited: false }
+    expect(statesOf({ ...resting, standing: { ...resting.standing, tenure } }, other(1, 90, 100))[0]).toEqual(TURN)
+  })
+
+  it("does not wait for the records of an open transaction", () => {
+    const { standing, found } = other(1, 3_000, 50)
+    const open = { standing, found: { ...found, stable: 50, history: { ...found.history, lastMs: ago(2) } } }
+    expect(statesOf(resting, open)[0]).toEqual(stuck(1_200, { isPassedOver: true }))
+  })
+
   it("waits its turn without a member, but not because another partition was reset", () => {
     const alone = { hasMember: false, memberId: undefined }
     const first = { ...resting, standing: { ...resting.standing, ...alone } }
@@ -118,6 +129,7 @@ describe("a partition whose offset has rested for 20 minutes", () => {
     const behind = other(0, 60, 50, { moves: { lastMs: NOW, earlier: { offset: 49, atMs: ago(30) } } })
     const slow = { ...behind, found: { ...behind.found, history: { ...behind.found.history, lastMs: NOW } } }
     expect(statesOf(slow)).toEqual([{ _tag: "advancing", trend: "falling-behind", behindMs: 60_000, isHot: true }])
+    expect(statesOf(slow, other(1, 2, 50, { partition: 2 }))[0]).toMatchObject({ isHot: true })
     expect(statesOf(slow, resting)[0]).toEqual({ _tag: "advancing", trend: "falling-behind", behindMs: 60_000 })
   })
 })

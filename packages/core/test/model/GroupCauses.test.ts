@@ -1,4 +1,4 @@
-import { repeatsState, summarizeStates } from "@chronik-effect/core/model/GroupCauses.ts"
+import { repeatsState, summarizeStates, worstOf } from "@chronik-effect/core/model/GroupCauses.ts"
 import type { PartitionState } from "@chronik-effect/core/model/PartitionState.ts"
 import { diagnosisOf, STATES } from "@chronik-effect/core/model/StateTexts.ts"
 import { expect, it } from "vitest"
@@ -49,4 +49,35 @@ it("adds up the most that the lag can be without commits, and so replaces the fi
   expect(causesOf(undefined)).toEqual([`t-0: ${diagnosis.message}`])
   const findings = ["lag-from-log-start", "lag-unknown", "lag-topics-hidden"].map((_tag) => ({ reason: { _tag } }))
   expect(findings.map(repeatsState)).toEqual([true, true, false])
+})
+
+it("gives each partition at which members keep joining its own offset", () => {
+  const [summary] = summarize(...[3, 7].map((offset) => ({ _tag: "no-member", joins: 4, offset }) as const))
+  expect(summary!.causes).toEqual([
+    expect.stringMatching(/^t-0: .*offset 3/),
+    expect.stringMatching(/^t-1: .*offset 7/)
+  ])
+})
+
+it("promises no progress of a consumer if the commits may be resets", () => {
+  const state = { _tag: "advancing", trend: "catching-up", catchUpMs: 60_000 } as const
+  expect(summarize(state, { ...state, hasNoMember: true })[0]!.causes).toEqual([
+    expect.stringMatching(/^t-0: The group is advancing/),
+    expect.stringMatching(/^t-1: No member is assigned.* so do resets\. At that rate/)
+  ])
+})
+
+it("says that a member has timed out, although an older coordinator does not say when", () => {
+  expect(diagnosisOf({ _tag: "no-member", hasTimedOut: true }).message).toMatch(/ The last member timed out\.$/)
+})
+
+it("calls a group caught up only if all partitions are, and its lag is complete", () => {
+  const [done, gone] = (["caught-up", "no-member"] as const).map((_tag) => ({ diagnosis: diagnosisOf({ _tag }) }))
+  expect(worstOf([done!, gone!], { isLagPartial: true })).toEqual(gone)
+  expect([worstOf([done!], {}), worstOf([done!], { isLagPartial: true })]).toEqual([done, {}])
+})
+
+it("counts the partitions of the causes that it omits", () => {
+  const blocked = (_: unknown, at: number) => ({ _tag: "blocked", offset: 0, producerId: at % 6 }) as const
+  expect(summarize(...Array.from({ length: 18 }, blocked))[0]!.causes.at(-1)).toContain("3 more partitions")
 })

@@ -45,6 +45,8 @@ const fresh = (history: Partial<LogHistory> = {}) => ({
 const unfetched = (since = 9 * DAY) => fresh({ fetches: { startMs: ago(since), atEndMs: 0 } })
 const since = (seconds: number) => ({ sinceMs: ago(seconds), forMs: 1_000 * seconds })
 const advancing = (trend: string, behind: number) => ({ _tag: "advancing", trend, behindMs: 1_000 * behind })
+const alone = (trend: string, behind: number) => ({ ...advancing(trend, behind), hasNoMember: true })
+const hung = { hasHung: true }
 const blocked = { _tag: "blocked", offset: 10, producerId: 7, ...since(600) }
 const waited = (seconds: number) => ({ ...since(seconds), records: 90 })
 const gone = (seconds: number) => ({ _tag: "no-member", leftForMs: 1_000 * seconds })
@@ -81,8 +83,18 @@ it.each<[string, Change, object]>([
   [
     "a consumer without membership",
     { moves: { ...moving.moves, thirdMs: ago(10) }, ...ALONE, history: { earlierEnd: 80, lastMs: NOW } },
-    advancing("falling-behind", 600)
+    alone("falling-behind", 600)
   ],
+  [
+    "such a consumer that keeps up, shortly before its commit of each minute",
+    {
+      moves: { ...commits(50, 110, 170).moves, earlier: { offset: 0, atMs: ago(110) } },
+      ...ALONE,
+      history: { earlierEnd: 80, nextMs: ago(50), lastMs: NOW }
+    },
+    alone("keeping-up", 50)
+  ],
+  ["such a consumer with a backlog elsewhere", { ...ALONE, ...BUSY }, { ...TURN, hasNoMember: true }],
   ["an open transaction at the offset", open, blocked],
   ["a marker, and then an open transaction", { ...open, committed: 9 }, blocked],
   ["a commit beyond an open transaction", { log: { stable: 5 } }, { _tag: "not-advancing", ...waited(60) }],
@@ -94,6 +106,18 @@ it.each<[string, Change, object]>([
     { moves: { lastMs: ago(DAY) }, ...held(60, 30) },
     { ...gone(30), ...waited(600) }
   ],
+  [
+    "a member that left after four minutes without a commit",
+    { moves: { lastMs: ago(300) }, ...held(2 * DAY, 60) },
+    { ...gone(60), ...hung, ...waited(300) }
+  ],
+  [
+    "such a member at an open transaction",
+    { moves: { lastMs: ago(300) }, ...open, ...held(3_600, 60) },
+    { ...gone(60), ...waited(300) }
+  ],
+  ["a member that left after a day", held(DAY + 59, 59), { ...gone(59), wasService: true, ...waited(60) }],
+  ["such a member that timed out", held(2 * DAY, 59, silent), { ...gone(59), ...silent, ...waited(60) }],
   ["a member that timed out", held(3_600, 30, silent), { ...gone(30), ...silent, ...waited(60) }],
   ["a member after a timeout", held(3_600, undefined, silent), { _tag: "not-advancing", ...waited(60) }],
   [
@@ -109,7 +133,8 @@ it.each<[string, Change, object]>([
   ],
   ["two resets", { ...commits(1, 40, 105), ...held(3_600, 90) }, { ...gone(90), ...waited(90) }],
   ["a second reset of a new group", { ...commits(1, 40), ...ALONE }, { _tag: "no-member", ...waited(40) }],
-  ["commits without a member every minute", { ...commits(50, 110, 170), ...ALONE }, advancing("unmeasured", 600)],
+  ["commits without a member every minute", { ...commits(50, 110, 170), ...ALONE }, alone("unmeasured", 600)],
+  ["such commits beside another backlog", { ...commits(50, 110, 170), ...ALONE, ...BUSY }, alone("unmeasured", 600)],
   ["such commits that have stopped", { ...commits(130, 190, 250), ...ALONE }, { _tag: "no-member", ...waited(130) }],
   ["three resets in an hour", { ...commits(1, 900, 3_600), ...ALONE }, { _tag: "no-member", ...waited(1) }],
   ["two joins since the last commit", joined(70, 40, 20), { _tag: "not-advancing", ...waited(60) }],
@@ -125,7 +150,17 @@ it.each<[string, Change, object]>([
     { ...gone(1), ...waited(60), joins: 3, offset: 10 }
   ],
   ["three joins without a commit", { ...fresh(), ...joined(50, 40, 20) }, { _tag: "no-commit", joins: 3 }],
+  [
+    "three joins without a commit, and a timeout before the next",
+    { ...fresh(), ...held(3_600, 5, { ...silent, joinedMs: [250, 150, 50].map(ago) }) },
+    { ...gone(5), ...silent, ...since(5), joins: 3 }
+  ],
   ["three deployments without a commit", { ...fresh(), ...joined(DAY, 40, 20) }, { _tag: "no-commit" }],
+  [
+    "a member whose last commit elsewhere came five seconds later",
+    { member: { movedMs: ago(55), busyMs: 0, backlogs: 1 } },
+    { _tag: "not-advancing", ...waited(60) }
+  ],
   ["a member with a backlog elsewhere", BUSY, TURN],
   ["such a member before the first commit", { ...fresh({ next: 90 }), ...BUSY }, TURN],
   ["such a member at an open transaction", { ...open, ...BUSY }, blocked],
@@ -145,7 +180,11 @@ it.each<[string, Change, object]>([
   ["a start at the end", fresh(), { _tag: "no-commit" }],
   ["a start at the end, and a departure", { ...fresh({ next: 90 }), ...held(3_600, 700) }, gone(700)],
   ["a record without a commit", fresh({ next: 90 }), { _tag: "no-commit", ...since(600) }],
-  ["such a record, and a departure", { ...fresh({ next: 90 }), ...held(3_600, 5) }, { ...gone(5), ...since(600) }],
+  [
+    "such a record, and a departure",
+    { ...fresh({ next: 90 }), ...held(3_600, 5) },
+    { ...gone(5), ...hung, ...since(600) }
+  ],
   [
     "such a record that the log has forgotten",
     { ...fresh(), ...held(3_600, undefined, { unreadMs: ago(900) }) },
@@ -183,7 +222,11 @@ it.each<[string, Change, object]>([
     { moves: undefined, ...held(2) },
     advancing("unmeasured", 600)
   ],
-  ["the same without a member", { moves: undefined, ...held(2 * DAY, DAY) }, { ...gone(DAY), ...waited(600) }],
+  [
+    "the same without a member",
+    { moves: undefined, ...held(2 * DAY, DAY) },
+    { ...gone(DAY), wasService: true, ...waited(600) }
+  ],
   ["a reset", { moves: { lastMs: NOW }, hasMember: false, tenure: undefined }, { _tag: "no-member", ...waited(0) }],
   [
     "two moves at one time",
@@ -229,7 +272,11 @@ it.each<[string, Change, object]>([
     blocked
   ],
   ["nobody at the end of a leader for ten seconds", unfetched(10), { _tag: "no-commit", ...since(10) }],
-  ["nobody at the end, and a departure", { ...unfetched(), ...held(3_600, 30) }, { ...gone(30), ...since(3_600) }],
+  [
+    "nobody at the end, and a departure",
+    { ...unfetched(), ...held(3_600, 30) },
+    { ...gone(30), ...hung, ...since(3_600) }
+  ],
   [
     "a fetch at the end as the member joined",
     fresh({ fetches: { startMs: 1, atEndMs: ago(3_600.5) } }),
