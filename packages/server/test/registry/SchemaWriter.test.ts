@@ -1,6 +1,6 @@
 /** The schema writer on a real partition. The tests decide when the registry's state catches up with that partition. */
 
-import { MemoryAccount } from "@chronik-effect/core/memory/MemoryAccount.ts"
+import { type Ledger, MemoryAccount } from "@chronik-effect/core/memory/MemoryAccount.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { readAllRecords } from "@chronik-effect/core/record/Records.ts"
 import { decompress } from "@chronik-effect/platform/compression/Compression.ts"
@@ -36,6 +36,12 @@ class ManualReader implements ReplayedLog {
   readonly #changed = Latch.makeUnsafe()
   placement = { topicId: "schemas", leader: 1, leaderEpoch: 0 }
   replayed = { topicId: "schemas", state: this.registry.state, offset: 0, lastBatch: undefined, isLoaded: true }
+  readonly ledger: Ledger
+
+  constructor(account: MemoryAccount) {
+    this.ledger = account.open(() => this.replayed.state.measure())
+    account.loaded(this.ledger)
+  }
 
   reached(offset: number): Effect.Effect<void> {
     return this.#until(() => this.replayed.offset >= offset)
@@ -73,7 +79,8 @@ const failed = (reason: string, isUnchanged = true) => ({
 const setUp = Effect.gen(function* () {
   const disk = new SimulatedDisk(1)
   const node = yield* startNode(disk)
-  const [partition, reader, fibers] = [node.partition(1), new ManualReader(), new FiberRegistry()]
+  const { account } = yield* StoredState
+  const [partition, reader, fibers] = [node.partition(1), new ManualReader(account), new FiberRegistry()]
   const serving = () => (partition.closedWith === ErrorCode.NONE ? partition : partition.closedWith)
   const scope = yield* Scope.fork(yield* Effect.scope)
   const { writes } = yield* makeRunners
