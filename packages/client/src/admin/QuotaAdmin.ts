@@ -2,6 +2,8 @@
 import {
   type ClientQuota,
   entityKey,
+  MatchType,
+  type QuotaEntity,
   type QuotaEntityType,
   sortedEntity
 } from "@chronik-effect/core/metadata/ClientQuotas.ts"
@@ -16,10 +18,19 @@ import * as Effect from "effect/Effect"
 import { brokerError, type ClientError } from "../connection/ClientError.ts"
 import type { KafkaClient } from "../connection/KafkaClient.ts"
 
-export const listQuotas = (client: KafkaClient) =>
+/** An address matches any name, because it may be stored in another spelling. */
+const componentOf = ([entityType, name]: QuotaEntity[number]) => {
+  if (name === null) return { entityType, matchType: MatchType.DEFAULT, match: null }
+  if (entityType === "ip") return { entityType, matchType: MatchType.SPECIFIED, match: null }
+  return { entityType, matchType: MatchType.EXACT, match: name }
+}
+
+/** With `like`, it leaves out quotas that cannot be that entity's, so that a node with too many can still be cleaned up. */
+export const listQuotas = (client: KafkaClient, like: QuotaEntity = []) =>
   client.atController((connection) =>
     Effect.gen(function* () {
-      const response = yield* connection.request(DescribeClientQuotasApi, { components: [], strict: false })
+      const filter = { components: like.map(componentOf), strict: false }
+      const response = yield* connection.request(DescribeClientQuotasApi, filter)
       if (response.errorCode === ErrorCode.NONE) return response.entries ?? []
       return yield* brokerError(response.errorCode, "Listing quotas", response.errorMessage, [
         onCluster("DESCRIBE_CONFIGS")
@@ -28,8 +39,11 @@ export const listQuotas = (client: KafkaClient) =>
   )
 
 /** Like `listQuotas`, but sorted, and in the form of the metadata. */
-export const clientQuotas = (client: KafkaClient): Effect.Effect<ReadonlyArray<ClientQuota>, ClientError> =>
-  Effect.map(listQuotas(client), (entries) =>
+export const clientQuotas = (
+  client: KafkaClient,
+  like: QuotaEntity = []
+): Effect.Effect<ReadonlyArray<ClientQuota>, ClientError> =>
+  Effect.map(listQuotas(client, like), (entries) =>
     entries
       .map(({ entity, values }) => ({
         entity: sortedEntity(entity.map(({ entityType, entityName }) => [entityType as QuotaEntityType, entityName])),

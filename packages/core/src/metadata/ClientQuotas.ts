@@ -32,6 +32,9 @@ export interface ClientQuota {
   readonly values: ReadonlyMap<string, number>
 }
 
+/** How a filter of DescribeClientQuotas matches one part of an entity: by its name, as the default, or with any name. */
+export const MatchType = { EXACT: 0, DEFAULT: 1, SPECIFIED: 2 } as const
+
 /** Returns a canonical string key for an entity. The keys sort in the order in which quotas are listed. */
 export const entityKey = (entity: QuotaEntity): string => JSON.stringify(entity)
 

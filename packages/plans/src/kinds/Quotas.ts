@@ -65,8 +65,11 @@ const alter = (client: KafkaClient, change: AlterQuotas, validateOnly: boolean):
 
 export const alterQuotas: Kind<AlterQuotas, Seen> = {
   validate: (client, change) => alter(client, change, true),
-  observe: (client, _, look) =>
-    Effect.all({ quotas: look({ _tag: "quotas" }, QuotaAdmin.clientQuotas(client)), logins: loginsOf(client) }),
+  observe: (client, change, look) => {
+    // Only a new limit is compared with the other quotas.
+    const quotas = QuotaAdmin.clientQuotas(client, limitsOf(change).length === 0 ? entityOf(change) : [])
+    return Effect.all({ quotas: look({ _tag: "quotas" }, quotas), logins: loginsOf(client) })
+  },
   decide: (seen, change) => {
     const [entity, limits] = [entityOf(change), limitsOf(change)]
     const old = seen.quotas?.find((one) => entityKey(one.entity) === entityKey(entity))?.values

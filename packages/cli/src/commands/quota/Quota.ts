@@ -69,7 +69,7 @@ export async function set(parsed: Parsed): Promise<number> {
   await withClient(
     parsed,
     Effect.fnUntraced(function* (client) {
-      const previous = find(yield* clientQuotas(client), wanted)
+      const previous = find(yield* clientQuotas(client, wanted), wanted)
       const entity = previous?.entity ?? wanted
       const change = { call: "alterQuotas", entity: fieldsOf(entity), set: Object.fromEntries(values) } as const
       if (!(yield* runChange(parsed, alterQuotas, client, change))) return
@@ -86,8 +86,8 @@ export async function remove(parsed: Parsed): Promise<number> {
   const keys = parsed.arguments.flatMap((text) => text.split(",")).map((text) => keyOf(text, typed))
   const removed = await withClient(parsed, (client) =>
     Effect.gen(function* () {
-      const all = yield* clientQuotas(client)
-      const found = find(all, typed) ?? find(all, canonical(typed))
+      const similar = yield* clientQuotas(client, typed)
+      const found = find(similar, typed) ?? find(similar, canonical(typed))
       const missing = keys.find((key) => !found?.values.has(key))
       if (found === undefined || missing !== undefined) {
         const message = `There is no ${missing ?? "quota"} for ${entityText(typed)}, so nothing was deleted. See "quota list".`

@@ -11,7 +11,7 @@
  * `KEY_ORDER`.
  * @see KIP-546
  */
-import type { ClientQuota, QuotaKey } from "@chronik-effect/core/metadata/ClientQuotas.ts"
+import { type ClientQuota, MatchType, type QuotaKey } from "@chronik-effect/core/metadata/ClientQuotas.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import {
   DescribeClientQuotasApi,
@@ -24,8 +24,6 @@ import type { Handler } from "../request/Handler.ts"
 import { isEntityType } from "./ClientQuotaEntities.ts"
 
 type Component = DescribeClientQuotasRequest["components"][number]
-
-const MatchType = { EXACT: 0, DEFAULT: 1, SPECIFIED: 2 } as const
 
 const KEY_ORDER: Readonly<Record<QuotaKey, number>> = {
   connection_creation_rate: 0,
