@@ -28,7 +28,7 @@ const inParts = (count: number, { name, command, needs }: Step): ReadonlyArray<S
 const CACHED = 'export NODE_COMPILE_CACHE="$PWD/node_modules/.cache/test-compile";'
 const VITEST = `${CACHED} npm run test:all --`
 /** Vitest would load every file to read its tags. A file of shared cases stands for its folder. */
-const WITH_FULL_TAG = `$(git grep -lE 'tags:.*"full"' -- '*.ts' ':!test/ci' ':!test/maintenance' ':!*/oldCluster.test.ts' | sed -E '/test.ts$/!s|[^/]*$||')`
+const WITH_FULL_TAG = `$(git grep -lE 'tags:.*"full"' -- '*.ts' ':!test/ci' ':!test/capacity' ':!test/maintenance' ':!*/oldCluster.test.ts' | sed -E '/test.ts$/!s|[^/]*$||')`
 const KILL = "npm run kill:cluster -- --seed 1"
 const LIBRDKAFKA = 'LIBRDKAFKA_PREFIX="$PROGRAMS_HOME/librdkafka"'
 const CONFORMANCE = "npm run conformance -- --nodes 3 --only"
@@ -37,6 +37,14 @@ const LIBRDKAFKA_PROGRAMS = ["compiler", "librdkafka-headers", "python", "java",
 const SANDBOX_PROGRAMS = ["root", "iproute2", "openssl"] as const
 /** The costly parts of the newest release's check, by their step in `--full`. */
 const COSTLY_PARTS = { "release-guides": ["guides", "examples"], "release-upgrade": ["upgrade"] }
+
+/** The tests that fill small nodes, by their step in `--full`. */
+const CAPACITY_PARTS = {
+  "capacity-estimates": "^the estimate",
+  "capacity-standalone": "^on 1 small",
+  "capacity-cluster-groups": "^on 3 small.* group",
+  "capacity-cluster-others": "^on 3 small(?!.* group)"
+}
 
 const release = (commit: string, flags: ReadonlyArray<string> = [], name = `release-${commit}`): Step =>
   step(name, [LIBRDKAFKA, "node test/releases/releases.ts", commit, ...flags].join(" "), ...EXAMPLE_PROGRAMS, "openssl")
@@ -105,6 +113,9 @@ export const FULL_STEPS: ReadonlyArray<Step> = [
   step("costly-simulations", `${VITEST} --project simulation --tagsFilter full ${WITH_FULL_TAG}`),
   step("old-cluster", `${VITEST} --tagsFilter full test/endurance/oldCluster.test.ts`, "chromium"),
   step("maintenance", `${VITEST} --tagsFilter full test/maintenance`),
+  ...Object.entries(CAPACITY_PARTS).map(([name, pattern]) =>
+    step(name, `${VITEST} --tagsFilter full test/capacity -t '${pattern}'`)
+  ),
   step("installed-projects", "npm run installed -- --projects"),
   ...Object.entries(COSTLY_PARTS).map(([name, parts]) => release(RELEASES.at(-1)!, withFlag("--only", parts), name)),
   ...RELEASES.slice(0, -1).map((commit) => release(commit)),
