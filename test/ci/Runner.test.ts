@@ -52,7 +52,7 @@ it("counts neither an interrupted step that exits with 0, nor the steps after it
   const running = run(steps, { signal: interrupted.signal })
   await expect.poll(() => existsSync(join(logs, "ready"))).toBe(true)
   interrupted.abort()
-  expect(await running).toEqual({ passed: false, output: expect.stringContaining("0 passed, 2 failed") })
+  expect(await running).toEqual({ passed: false, output: expect.stringContaining("0 passed, 3 failed") })
 })
 
 it("rejects an unknown step before it runs any", () => {
@@ -67,8 +67,8 @@ it("puts each case into exactly one part", () => {
 })
 
 it.each([
-  ["", 0, "Tests that were skipped because they need promtool: 2\n"],
-  ["true", 1, "0 passed, 2 failed"]
+  ["", 0, "Tests that were skipped because they need promtool: 3\n"],
+  ["true", 1, "0 passed, 3 failed"]
 ])("with CI=%s, a test whose program is missing ends with exit code %i", (CI, status, text) => {
   const args = ["node_modules/vitest/vitest.mjs", "run", "monitoring.test.ts", "--tagsFilter", "promtool"]
   const env = { CI, PATH: logs, XDG_CACHE_HOME: logs }
