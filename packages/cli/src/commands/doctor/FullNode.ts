@@ -8,9 +8,8 @@ import type { Parsed } from "../../args/Command.ts"
 import { withAdmin } from "../../connect/WithAdmin.ts"
 import { timeoutOf } from "../../connect/WithClient.ts"
 
-const ADVICE =
-  "A node also closes new connections if it has too many, or no file descriptors. Its log says so. " +
-  "To let this command check that, pass a node's admin port with --admin."
+const CAUSE = "A node also closes new connections if it has too many, or no file descriptors. Its log says so."
+const ADVICE = `${CAUSE} To let this command check that, pass a node's admin port with --admin.`
 
 /**
  * Returns the cluster's conditions if a node has too many connections, and otherwise none. The default admin port is
@@ -31,5 +30,8 @@ export async function conditionsIfFull(parsed: Parsed, isLocal: boolean): Promis
       warn(`${ADVICE} ${error.message}`)
     })
   }
-  return conditions.some(({ reason }) => isFullLimit(reason, "connections")) ? conditions : []
+  if (conditions.some(({ reason }) => isFullLimit(reason, "connections"))) return conditions
+  if (conditions.some(({ code }) => code === "unchecked"))
+    warn(`${CAUSE} To check that, this command needs the DescribeConfigs permission on the cluster.`)
+  return []
 }
