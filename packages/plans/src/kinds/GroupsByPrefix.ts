@@ -31,6 +31,8 @@ interface PrefixChange {
   readonly groups?: ReadonlyArray<string>
   /** The share groups whose finished retries may have to go with them. They are not in `groups`. */
   readonly withRetries?: ReadonlyArray<string>
+  /** A rehearsal must fail with its error, so that the plan shows it. */
+  readonly isRehearsal?: true
 }
 
 interface Seen {
@@ -74,9 +76,17 @@ const deleteAll = Effect.fnUntraced(function* (
   { groups = [], withRetries = [] }: PrefixChange,
   deletions: Deletions
 ): Effect.fn.Return<void, ClientError> {
-  const waiting = [...groups]
+  // A group that is moving can be listed by two brokers.
+  const waiting = [...new Set(groups)]
   while (waiting.length > 0) {
-    const results = yield* GroupAdmin.deleteGroups(client, waiting.splice(0, GROUPS_PER_REQUEST))
+    const batch = waiting.slice(0, GROUPS_PER_REQUEST)
+    // A user who may describe the cluster lists every group, but may lack the permission to find its coordinator.
+    const results = yield* Effect.catchIf(
+      GroupAdmin.deleteGroups(client, batch),
+      ({ code }) => code === ErrorCode.GROUP_AUTHORIZATION_FAILED,
+      (error) => Effect.succeed(new Map([[batch[0]!, error]]))
+    )
+    waiting.splice(0, results.size)
     // The first group of a request never comes back, so the loop ends.
     for (const [group, error] of results) {
       if (error?.retriable) waiting.push(group)
@@ -131,10 +141,10 @@ export const deleteGroupsByPrefix: Kind<PrefixChange, Seen, Deletions> = {
       basis: {}
     }
   },
-  rehearsal: (change) => change,
+  rehearsal: (change) => ({ ...change, isRehearsal: true }),
   perform: Effect.fnUntraced(function* (client, change) {
     const deletions: Deletions = { deleted: 0, active: [], error: undefined, warnings: [] }
     yield* Effect.catch(deleteAll(client, change, deletions), (error) => Effect.sync(() => (deletions.error = error)))
-    return deletions
+    return change.isRehearsal && deletions.error !== undefined ? yield* deletions.error : deletions
   })
 }

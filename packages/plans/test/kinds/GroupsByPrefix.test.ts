@@ -15,14 +15,21 @@ interface Situation {
   readonly groupType?: string
   readonly topics?: ReadonlyArray<string>
   readonly errors?: Readonly<Record<string, number>>
+  /** The groups that the user may list, but not describe. */
+  readonly hidden?: ReadonlyArray<string>
 }
 
-function remove(ids: ReadonlyArray<string>, { prefix = "g", groupType, topics = [], errors = {} }: Situation = {}) {
+function remove(ids: ReadonlyArray<string>, situation: Situation = {}) {
+  const { prefix = "g", groupType, topics = [], errors = {}, hidden = [] } = situation
   const homes = new Map(ids.map((id, at) => [id, (at % 3) + 1]))
   const handlers = [
     withTopics(Object.fromEntries(topics.map((name) => [name, ledBy(1)]))),
     on(FindCoordinatorApi, ({ coordinatorKeys }) => ({
-      coordinators: coordinatorKeys.map((key) => ({ key, ...BROKERS[homes.get(key)! - 1]! }))
+      coordinators: coordinatorKeys.map((key) => ({
+        key,
+        ...BROKERS[homes.get(key)! - 1]!,
+        errorCode: hidden.includes(key) ? ErrorCode.GROUP_AUTHORIZATION_FAILED : ErrorCode.NONE
+      }))
     })),
     on(ListGroupsApi, (_, node) => ({
       groups: ids
@@ -61,6 +68,21 @@ it("goes on after a group that has gained a member, is gone already, or may not 
     active: ["g2"],
     error: { code: GROUP_AUTHORIZATION_FAILED }
   })
+})
+
+it("goes on after a group whose coordinator the user may not look up", () => {
+  expect(remove(["g1", "g2", "g3", "g4"], { hidden: ["g1", "g2"] })).toMatchObject({
+    deleted: 2,
+    error: { code: ErrorCode.GROUP_AUTHORIZATION_FAILED }
+  })
+})
+
+it("says in the plan that the user may delete none of the groups", () => {
+  const { plan, deleted } = remove(["g1", "g2"], { hidden: ["g1", "g2"] })
+  expect([deleted, plan.findings.map(({ reason }) => reason._tag)]).toEqual([
+    0,
+    expect.arrayContaining(["not-permitted"])
+  ])
 })
 
 it("ends with the error of a coordinator that stays unavailable", () => {

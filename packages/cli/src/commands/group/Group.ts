@@ -138,6 +138,8 @@ const removeByPrefix = Effect.fnUntraced(function* (parsed: Parsed, client: Kafk
     if (groups.length > 0) warn(`Skipping ${counted(groups.length, "group")} with members: ${listed(groups)}.`)
   }
   warnAboutKept(active)
+  if (idle.length + active.length === 0 && prefix.endsWith("*"))
+    warn(`No group ID starts with "${prefix}". In --prefix, "*" is not a wildcard, so leave it out.`)
   const step = yield* confirm(parsed, [prepared.plan])
   if (step === undefined) return
   // The plan has no basis to check again.

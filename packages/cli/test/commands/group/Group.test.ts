@@ -190,6 +190,11 @@ describe("group delete", () => {
     })
   })
 
+  it("says that * is not a wildcard if such a prefix matches no group", async () => {
+    const { stdout, stderr } = await commandLine("group", "delete", "--prefix", "req-*", ...at)
+    expect([stdout, stderr]).toEqual([expect.stringContaining("Deleted 0"), expect.stringContaining("not a wildcard")])
+  })
+
   it.each([
     [["--prefix", ""], /--prefix.* (is empty|needs a value)/],
     [["billing", "--prefix", "b"], /either a group ID or --prefix/],
