@@ -5,7 +5,7 @@ import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { ProduceApi } from "@chronik-effect/core/protocol/messages/00_Produce.ts"
 import { buildBatch } from "@chronik-effect/core/record/BatchBuilder.ts"
 import { Effect } from "effect"
-import { expect, it } from "vitest"
+import { expect, it, vi } from "vitest"
 import { playScene, type Scene } from "./scenes/Scene.ts"
 
 const TOPIC = "clicks"
@@ -42,7 +42,11 @@ it.each([1, 3])("%i nodes forget idle producers, and only those", (nodes) => {
       expect.stringContaining(`Topic ${TOPIC} has the most producer states (${BUDGET})`)
     )
 
+    const uncommitted = ids.map((node) => vi.spyOn(storeOf(node).listener, "highWatermark").mockReturnValue(0))
     scene.pass(IDLE_MS)
+    for (const node of ids) expect(storeOf(node).producers.size, "with uncommitted batches").toBe(BUDGET)
+    for (const spy of uncommitted) spy.mockRestore()
+    scene.pass(IDLE_MS / 4)
     for (const node of ids) expect([0, 1, 2].map((id) => storeOf(node).producers.epochOf(id))).toEqual([-1, -1, 0])
     const crashed = scene.cluster.node(scene.leaderOf(TOPIC))
     crashed.crash("lost")

@@ -78,3 +78,16 @@ it("it puts off a requested flush of small segments", () =>
       yield* world.close
     })
   ))
+
+it("it writes the files after all if the WAL never gets space for the relocation", () =>
+  inVirtualTime(1, ({ disk }) =>
+    Effect.gen(function* () {
+      const world = yield* start(disk.service)
+      const { small } = yield* behind(world, 200)
+      vi.spyOn(world.stores.context.journal, "relocate").mockReturnValue(false)
+      Object.assign(world.wal, { awaitSpace: Effect.never })
+      yield* firstRelease(world)
+      expect(small.segments.files).toHaveLength(200)
+      yield* world.close
+    })
+  ))

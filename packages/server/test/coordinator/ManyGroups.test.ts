@@ -46,6 +46,23 @@ it.effect("loads, summarizes and sweeps a few groups per slice, in all shards to
   })
 )
 
+it.effect("a survey continues in the same shard after a full slice, and visits each group once", () =>
+  Effect.gen(function* () {
+    const node = new MemoryNode({ "offsets.topic.num.partitions": "1" })
+    node.createTopic("t", TOPIC_ID, 1)
+    yield* withGroups(node, (_, groups) =>
+      Effect.gen(function* () {
+        yield* groups.find("any")
+        const ids = Array.from({ length: GROUPS + 10 }, (_, index) => `g${index}`)
+        for (const groupId of ids) yield* groups.ask(commit(1, { groupId }))
+        const slices: Array<ReadonlyArray<string>> = []
+        yield* groups.visitStandings((slice) => Effect.sync(() => void slices.push(slice.map((one) => one.groupId))))
+        expect([slices.length, slices.flat().sort()]).toEqual([2, ids.sort()])
+      })
+    )
+  })
+)
+
 it.effect("an offset that a sweep has missed does not apply to a new topic of the same name", () =>
   Effect.gen(function* () {
     const node = new MemoryNode()

@@ -1,6 +1,7 @@
 import * as net from "node:net"
 import { Prng } from "@chronik-effect/core/base/Prng.ts"
 import { BrokerConfig } from "@chronik-effect/core/config/BrokerConfig.ts"
+import { userPrincipal } from "@chronik-effect/core/security/Principal.ts"
 import { Effect, Exit, Layer } from "effect"
 import { afterEach, describe, expect, it, vi } from "vitest"
 import { shareDescriptors } from "../../src/io/process/Descriptors.ts"
@@ -293,6 +294,18 @@ describe.each(["onread", "data"] as const)("the listener whose connections read 
     const fourth = await connect()
     fourth.send(requestFrame(1, Command.RESPOND))
     await until("it is served", () => fourth.responses.length === 1)
+  })
+
+  it("accepts an in-process connection beyond a limit, unless a limit of 0 forbids its address", async () => {
+    const overrides = new Map([["10.0.0.2", 0]])
+    const { listener } = await start({
+      connectionLimits: () => ({ connectionsMax: 1, connectionsPerIpMax: 1, overrides })
+    })
+    for (const host of ["10.0.0.1", "10.0.0.1", "10.0.0.2"])
+      listener.connectInProcess(userPrincipal("alice"), { data: () => {}, closed: () => {} }, host)
+    const { stats } = listener
+    await until("all are handled", () => stats.connectionsAccepted + stats.connectionsRejected === 3)
+    expect([stats.connectionsAccepted, stats.connectionsRejected]).toEqual([2, 1])
   })
 
   it("keeps an unadmitted connection waiting, unserved, until it is told to close it", async () => {

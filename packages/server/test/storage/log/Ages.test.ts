@@ -4,6 +4,8 @@ import { mkdtempDisposableSync } from "node:fs"
 import { tmpdir } from "node:os"
 import { join } from "node:path"
 import { BATCHES_REMEMBERED, PRODUCERS_PER_TABLE } from "@chronik-effect/core/log/ProducerState.ts"
+import { buildBatch } from "@chronik-effect/core/record/BatchBuilder.ts"
+import { buildMarkerBatch } from "@chronik-effect/core/record/ControlRecord.ts"
 import { answerOf } from "@chronik-effect/server/replication/ProducerAges.ts"
 import { expireAllProducers } from "@chronik-effect/server/storage/cleaning/Retention.ts"
 import { rebuildProducers, rewindProducers } from "@chronik-effect/server/storage/log/ProducerRecovery.ts"
@@ -117,6 +119,22 @@ it.effect("a replay after a deep truncation never loads the producers that were 
     const appended = vi.spyOn(store.producers, "appended")
     expect(rewindProducers(store, 3)).toBeUndefined()
     expect(appended.mock.calls.map(([, , baseOffset]) => baseOffset)).toEqual([0])
+    yield* world.close
+  })
+)
+
+it.effect("that replay keeps the aborted transactions of a forgotten producer", () =>
+  Effect.gen(function* () {
+    const world = yield* start(DiskMemory.make())
+    const store = openStream(world, 1)
+    const producer = { producerId: 8, producerEpoch: 0 }
+    const aborted = buildBatch([{ timestamp: 1, value: null }], { ...producer, baseSequence: 0, transactional: true })
+    const marker = buildMarkerBatch({ ...producer, committed: false, coordinatorEpoch: 0, timestamp: 1 })
+    for (const batch of [batchOf(7), aborted, marker]) yield* appendWaiting(world, store, batch)
+    store.producers.clear()
+    for (let i = 0; i <= BATCHES_REMEMBERED; i++) store.producers.appended(batchOf(7), 0, 3 * i, HOUR_MS)
+    expect(rewindProducers(store, 3)).toBeUndefined()
+    expect([store.producers.transactions.isAborted(8, 1), store.producers.epochOf(8)]).toEqual([true, -1])
     yield* world.close
   })
 )
