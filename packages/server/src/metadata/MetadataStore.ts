@@ -174,8 +174,11 @@ const make = Effect.fnUntraced(function* ({ clusterId, listeners, host }: Metada
     })
   return MetadataStore.of({
     propose: (command, timeoutMs) =>
-      timed(measures, store.holder, (change) => propose(command, timeoutMs, change)).pipe(
-        withRoom(state, stored, nodeId)(command, timeoutMs ?? timeout.ms),
+      Effect.suspend(() =>
+        timed(measures, store.holder, (change) => propose(command, timeoutMs, change)).pipe(
+          withRoom(state, stored, nodeId)(command, timeoutMs ?? timeout.ms)
+        )
+      ).pipe(
         creations.count(command),
         Effect.withSpan(
           "metadata propose",
