@@ -37,6 +37,10 @@ const AFTER_WRITING = [
   "topic delete other"
 ]
 
+/** Build 875cf4bd took two resets for a consumer that advances. The right state, `no-member`, has none of these fields. */
+const CORRECTED =
+  /^group describe billing --json: lacks \.positions\[\]\.diagnosis\.reason\.(behindMs|trend|catchUpMs)\b/
+
 interface Outcome {
   readonly code: number | null
   /** The paths of the fields with their types, such as `.partitions[].leader: number`. */
@@ -103,7 +107,11 @@ export async function checkScripts(checkout: string): Promise<void> {
       if (code !== before.code) return `${line}: exit code ${code} instead of ${before.code}`
       return [...new Set(before.fields)].filter((one) => !fields.includes(one)).map((one) => `${line}: lacks ${one}`)
     })
-    assert.deepEqual(changes, [], `The commands of ${commands} have changed with the broker of ${server}.`)
+    assert.deepEqual(
+      changes.filter((change) => !CORRECTED.test(change)),
+      [],
+      `The commands of ${commands} have changed with the broker of ${server}.`
+    )
   }
   console.log(`${released.length} command lines keep their exit codes and JSON fields.`)
 }
