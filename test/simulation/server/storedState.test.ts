@@ -122,3 +122,18 @@ it("a cluster node leaves room for a failed node's groups, which then cost nothi
   }
   playScene({ name: "failover", nodes: 3, play })
 })
+
+it("right after all nodes restart, a topic does not take the room of their groups", () => {
+  const play = (scene: Scene): void => {
+    const volumes = new Volumes(scene, [1, 2, 3])
+    const large = { name: "large", partitions: 108, replicationFactor: 3 }
+    expect(commit(scene, "first")).toBe("ok")
+    expect(create(scene, large, true), "it fits beside a small group").toBe("ok")
+    for (let index = 0; index < 90; index++) expect(commit(scene, `g${index}`, "m".repeat(4_000))).toBe("ok")
+    for (const node of [1, 2, 3]) volumes.stop(node)
+    for (const node of [1, 2, 3]) volumes.swap(node, volumes.stop(node))
+    expect(create(scene, large)).toMatch(FULL)
+    expect(create(scene, { ...large, partitions: 10 })).toBe("ok")
+  }
+  playScene({ name: "restart", nodes: 3, broker: { [LIMIT]: "2000000" }, play })
+})

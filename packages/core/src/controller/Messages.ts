@@ -60,6 +60,8 @@ export interface NodeHeartbeat {
   readonly disk?: DiskProblem
   /** The most bytes of metadata that the node has room for (`MetadataMemory`). Earlier releases do not send it. */
   readonly metadataBytesMax?: number
+  /** The number of coordinator shards that this figure takes into account. Earlier releases do not send it. */
+  readonly countedShards?: number
   /**
    * The reports that changed since the last acknowledged heartbeat, or all reports after a controller change or node
    * restart.

@@ -61,8 +61,6 @@ export interface AccountOptions {
   /** The heap that stored state can take before the node is in danger. The ceiling is never lower. */
   readonly usableBytes?: number
   readonly onRejected?: (kind: StateKind, caller: Caller | undefined) => void
-  /** Called when the last loading holder has finished. */
-  readonly onLoaded?: () => void
 }
 
 const sumOf = (bytes: BytesByKind): number => {
@@ -126,6 +124,8 @@ const chargeOf = ({ fixed, own, inherited }: Totals): number => fixed + own + Ma
 export class MemoryAccount {
   readonly limitBytes: number
   readonly adders: RecentAdders
+  /** Each coordinator counts the partitions that this node leads, and that are empty or have their state in the account. */
+  readonly shardCounters = new Set<() => number>()
   readonly #options: AccountOptions
   /** Each holder, with the bytes that it has loaded. */
   readonly #ledgers = new Map<Ledger, number>()
@@ -156,14 +156,17 @@ export class MemoryAccount {
   loaded(ledger: Ledger): void {
     if (!this.#loading.delete(ledger)) return
     this.#ledgers.set(ledger, sumOf(ledger.measure()))
-    if (this.#loading.size > 0) return
-    this.#admittedWhileLoading = 0
-    this.#options.onLoaded?.()
+    if (this.#loading.size === 0) this.#admittedWhileLoading = 0
   }
 
   close(ledger: Ledger): void {
     this.loaded(ledger)
     this.#ledgers.delete(ledger)
+  }
+
+  /** What may be added while the size of some state is unknown. */
+  get allowanceBytes(): number {
+    return this.limitBytes * ALLOWANCE_SHARE
   }
 
   /** The bytes that count toward the limit. */
@@ -191,7 +194,7 @@ export class MemoryAccount {
     const isLoading = this.#loading.size > 0
     if (claim === "entry") {
       if (chargeOf(totals) > this.limitBytes) return "full"
-      return isLoading && this.#admittedWhileLoading + bytes > this.limitBytes * ALLOWANCE_SHARE ? "loading" : "fits"
+      return isLoading && this.#admittedWhileLoading + bytes > this.allowanceBytes ? "loading" : "fits"
     }
     if (totals.fixed + totals.own + totals.inherited <= this.#ceilingBytes) return "fits"
     // The ceiling rises once the load has ended.

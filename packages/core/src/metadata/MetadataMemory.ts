@@ -4,12 +4,16 @@
  *
  * The leader of the log decides. The other nodes report how much metadata they have room for. A node without a report,
  * because it is down or runs an earlier release, is assumed to have as much room as this one.
+ *
+ * After a restart or a failover, some coordinator shards are in no node's account yet, so the nodes seem to have more
+ * room than they do. Until the reports cover every shard again, the leader admits only the account's allowance.
  */
 import { HashMap } from "effect"
 import { DEAD_LETTER_TOPIC } from "../config/GroupConfig.ts"
+import type { NodeHeartbeat } from "../controller/Messages.ts"
 import { type Claim, fullMessage, type Ledger, type MemoryAccount } from "../memory/MemoryAccount.ts"
 import { ErrorCode } from "../model/ErrorCode.ts"
-import { roleOf } from "../model/TopicRoles.ts"
+import { OFFSETS_TOPIC, roleOf, TRANSACTIONS_TOPIC } from "../model/TopicRoles.ts"
 import { type Command, ConfigResource } from "./Command.ts"
 import { changeBy, type Footprint, footprintOf, type MetadataKind, touchedBy } from "./Footprint.ts"
 import type { CommandResult, MetadataImage } from "./MetadataImage.ts"
@@ -25,6 +29,15 @@ export interface Addition {
 }
 
 export type Rejected = Extract<CommandResult, { readonly _tag: "Rejected" }>
+
+/** Earlier releases send neither field. */
+export type RoomReport = Pick<NodeHeartbeat, "metadataBytesMax" | "countedShards">
+
+export const STILL_LOADING: Rejected = {
+  _tag: "Rejected",
+  errorCode: ErrorCode.COORDINATOR_LOAD_IN_PROGRESS,
+  message: "A node is still loading its groups or schemas, and cannot tell whether it has room for this. Try again."
+}
 
 const isNamedForDeadLetters = ({ groupConfigs }: MetadataImage, topic: string): boolean =>
   HashMap.some(groupConfigs, (configs) => configs.get(DEAD_LETTER_TOPIC)?.trim() === topic)
@@ -74,8 +87,9 @@ export class MetadataMemory {
   /** Invariant: the footprint of the image, plus that of `#proposed`. */
   #footprint: Footprint
   readonly #proposed = new Set<Addition>()
-  /** The most bytes of metadata that each other node has room for. */
-  readonly #reports = new Map<number, number>()
+  readonly #reports = new Map<number, RoomReport>()
+  /** The bytes admitted since the reports last covered every shard. */
+  #admittedInDoubt = 0
 
   constructor(account: MemoryAccount, nodeId: number, image: MetadataImage) {
     this.#account = account
@@ -85,13 +99,17 @@ export class MetadataMemory {
     account.loaded(this.ledger)
   }
 
-  /** The most bytes of metadata that this node has room for, beside its other state. */
-  get bytesMax(): number {
-    return this.#account.limitBytes - this.#account.chargedBytes + this.#footprint.bytesOn(this.#nodeId)
+  get report(): Required<RoomReport> {
+    const { limitBytes, chargedBytes, shardCounters } = this.#account
+    return {
+      metadataBytesMax: limitBytes - chargedBytes + this.#footprint.bytesOn(this.#nodeId),
+      countedShards: [...shardCounters].reduce((sum, count) => sum + count(), 0)
+    }
   }
 
-  reported(node: number, bytesMax: number): void {
-    this.#reports.set(node, bytesMax)
+  reported(image: MetadataImage, node: number, report: RoomReport): void {
+    this.#reports.set(node, report)
+    if (this.#admittedInDoubt > 0 && this.#coversAllShards(image)) this.#admittedInDoubt = 0
   }
 
   /** Reports go to the leader of the log, so they are outdated once it has changed. */
@@ -109,35 +127,53 @@ export class MetadataMemory {
     for (const { footprint } of this.#proposed) this.#footprint.add(footprint)
   }
 
-  /** Whether this node should finish loading its other state before it proposes the addition. */
-  mustWait({ footprint, claim }: Addition): boolean {
-    return this.#account.judge(footprint.bytesOn(this.#nodeId), claim, "fixed") === "loading"
-  }
-
-  /** Returns why the addition does not fit, or undefined if it does. It changes nothing. */
+  /** Returns why the addition does not fit, or `STILL_LOADING`, or undefined if it fits. It changes nothing. */
   problem(image: MetadataImage, { kind, claim, footprint }: Addition): Rejected | undefined {
     const rejection = (node: number, limitBytes?: number): Rejected => ({
       _tag: "Rejected",
       errorCode: ErrorCode.POLICY_VIOLATION,
       message: fullMessage(kind, `node ${node}`, limitBytes)
     })
-    if (this.#account.judge(footprint.bytesOn(this.#nodeId), claim, "fixed") === "full")
-      return rejection(this.#nodeId, this.#account.limitBytes)
+    const bytes = footprint.bytesOn(this.#nodeId)
+    const verdict = this.#account.judge(bytes, claim, "fixed")
+    if (verdict === "full") return rejection(this.#nodeId, this.#account.limitBytes)
+    if (verdict === "loading") return STILL_LOADING
     if (claim === "growth") return undefined
     for (const { nodeId, fenced } of image.brokers.values()) {
       if (nodeId === this.#nodeId) continue
       // The groups of a fenced node have moved on, so its last report no longer holds.
-      const bytesMax = (fenced ? undefined : this.#reports.get(nodeId)) ?? this.bytesMax
+      const bytesMax =
+        (fenced ? undefined : this.#reports.get(nodeId)?.metadataBytesMax) ?? this.report.metadataBytesMax
       if (this.#footprint.bytesOn(nodeId) + footprint.bytesOn(nodeId) > bytesMax) return rejection(nodeId)
     }
-    return undefined
+    const isAllowed = this.#admittedInDoubt + bytes <= this.#account.allowanceBytes
+    return isAllowed || this.#coversAllShards(image) ? undefined : STILL_LOADING
+  }
+
+  /**
+   * A shard without a leader counts only while it waits for a replica to return to a live one, because otherwise it may
+   * never load. An earlier release is taken to have counted what it leads.
+   */
+  #coversAllShards(image: MetadataImage): boolean {
+    const isLive = (node: number): boolean => image.brokers.get(node)?.fenced === false
+    const shards = [OFFSETS_TOPIC, TRANSACTIONS_TOPIC]
+      .flatMap((name) => image.topic(name)?.partitions ?? [])
+      .filter(({ leader, replicas }) => leader >= 0 || (replicas.some(isLive) && !replicas.every(isLive)))
+    let counted = this.report.countedShards
+    for (const [node, { countedShards }] of this.#reports) {
+      if (node === this.#nodeId || !isLive(node)) continue
+      counted += countedShards ?? shards.filter(({ leader }) => leader === node).length
+    }
+    return counted >= shards.length
   }
 
   /** Counts a proposed addition until `release`. */
-  hold(addition: Addition): void {
+  hold(image: MetadataImage, addition: Addition): void {
+    const bytes = addition.footprint.bytesOn(this.#nodeId)
+    this.#admittedInDoubt = this.#coversAllShards(image) ? 0 : this.#admittedInDoubt + bytes
     this.#proposed.add(addition)
     this.#footprint.add(addition.footprint)
-    this.#account.noteAdmitted(addition.footprint.bytesOn(this.#nodeId))
+    this.#account.noteAdmitted(bytes)
   }
 
   release(addition: Addition): void {

@@ -58,7 +58,7 @@ export interface DriverPorts extends AdminRequestPorts {
     readonly transfer: (topicId: string, partition: number, epoch: number, target: number) => void
   }
   /** Absent if the node keeps no account of its memory. */
-  readonly memory?: Pick<MetadataMemory, "bytesMax" | "reported">
+  readonly memory?: Pick<MetadataMemory, "report" | "reported">
   /** Passes a message to peer discovery (`PeerDiscovery`). */
   readonly onDiscoveryMessage: (from: number, message: DiscoveryMessage) => void
   /** What this node registers about itself. */
@@ -251,8 +251,8 @@ export class ControllerDriver {
         const response: HeartbeatResponse =
           this.standby.heartbeat(this.#ports.image(), message.heartbeat) ??
           this.controller.heartbeat(nowMs, message.heartbeat)
-        const { incarnation, metadataBytesMax } = message.heartbeat
-        if (metadataBytesMax !== undefined) this.#ports.memory?.reported(from, metadataBytesMax)
+        const { incarnation } = message.heartbeat
+        this.#ports.memory?.reported(this.#ports.image(), from, message.heartbeat)
         const askedMs = this.#echoedSendMs(from, message.heartbeat.askedMs ?? 0)
         const { offset: metadataOffset, brokers } = this.#ports.image()
         const isReplaced = (brokers.get(from) ?? message.heartbeat).directoryId !== message.heartbeat.directoryId
@@ -357,7 +357,7 @@ export class ControllerDriver {
         askedMs: nowMs(),
         wantsToStop: this.wantsToStop || asksForFence,
         ...(disk === undefined ? {} : { disk }),
-        ...(this.#ports.memory && { metadataBytesMax: this.#ports.memory.bytesMax }),
+        ...this.#ports.memory?.report,
         partitions
       }
     })

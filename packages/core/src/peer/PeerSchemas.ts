@@ -97,6 +97,7 @@ const Heartbeat = Struct({
   wantsToStop: Flag,
   disk: Schema.optionalKey(Schema.Literals(DISK_PROBLEMS)),
   metadataBytesMax: Schema.optionalKey(Schema.Finite),
+  countedShards: Schema.optionalKey(Schema.Finite),
   partitions: List(ReportOfPartition)
 })
 

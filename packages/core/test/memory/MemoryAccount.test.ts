@@ -71,8 +71,7 @@ test("an own shard's entry needs room twice, and its growth once", () => {
 })
 
 test("while a shard loads, only an allowance is admitted, and the next load has a new one", () => {
-  let loads = 0
-  const account = accountOf({ onLoaded: () => loads++ })
+  const account = accountOf()
   const serving = holding(account, 0)
   for (const end of ["loaded", "close"] as const) {
     const [slow, quick] = [account.open(() => ({})), account.open(() => ({}))]
@@ -82,7 +81,6 @@ test("while a shard loads, only an allowance is admitted, and the next load has 
     account[end](slow)
     expect(serving.admit("groups", 100, "entry")).toBeUndefined()
   }
-  expect(loads).toBe(3)
 })
 
 test("state that was loaded above the ceiling can still grow a little, and further loads add nothing to that", () => {

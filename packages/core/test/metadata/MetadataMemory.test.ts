@@ -1,7 +1,7 @@
 import { expect, test } from "vitest"
 import { MemoryAccount } from "../../src/memory/MemoryAccount.ts"
 import { type Command, ConfigOp, ConfigResource } from "../../src/metadata/Command.ts"
-import { additionOf, MetadataMemory } from "../../src/metadata/MetadataMemory.ts"
+import { additionOf, MetadataMemory, STILL_LOADING } from "../../src/metadata/MetadataMemory.ts"
 import { replayAll, topicIdOf } from "./Arbitrary.ts"
 
 const register = (nodeId: number): Command => ({
@@ -55,10 +55,49 @@ test("another node's lack of room stops an entry, but neither growth nor anythin
   const image = replayAll([register(1), register(2), fence(2, false)])
   const memory = new MetadataMemory(new MemoryAccount({ limitBytes: 100_000 }), 1, image)
   const problemOf = (command: Command, on = image) => memory.problem(on, additionOf(on, command)!)?.message
-  memory.reported(2, 1_000)
+  memory.reported(image, 2, { metadataBytesMax: 1_000 })
   expect(problemOf(create("t"))).toContain('the limit "memory" of node 2 is full')
   expect(problemOf(create("queue.retry.t"))).toBeUndefined()
   expect(problemOf(create("t"), replayAll([fence(2, true)], image))).toBeUndefined()
   memory.forgetReports()
   expect(problemOf(create("t"))).toBeUndefined()
+})
+
+const withShard = (leader: number, live: ReadonlyArray<number>) =>
+  replayAll([
+    ...[1, 2, 3].map(register),
+    ...[1, 2, 3].map((node) => fence(node, !live.includes(node))),
+    {
+      ...{ _tag: "CreateTopic", name: "__consumer_offsets", topicId: topicIdOf(1), internal: true, configs: [] },
+      partitions: [{ replicas: [2, 3], isr: [2, 3], leader }]
+    }
+  ])
+
+test.for([
+  ["its leader has not reported", 2, [1, 2, 3], undefined, true],
+  ["its leader has not counted it", 2, [1, 2, 3], { countedShards: 0 }, true],
+  ["its leader has counted it", 2, [1, 2, 3], { countedShards: 1 }, false],
+  ["its leader runs an earlier release", 2, [1, 2, 3], {}, false],
+  ["only a fenced node has counted it", 3, [1, 3], { countedShards: 1 }, true],
+  ["it waits for a replica to return", -1, [1, 3], undefined, true],
+  ["none of its replicas is live", -1, [1], undefined, false],
+  ["none of its live replicas can lead", -1, [1, 2, 3], undefined, false]
+] as const)("whether a large addition waits for a shard if %s", ([, leader, live, report, waits]) => {
+  const image = withShard(leader, live)
+  const memory = new MetadataMemory(new MemoryAccount({ limitBytes: 100_000 }), 1, image)
+  if (report !== undefined) memory.reported(image, 2, report)
+  expect(memory.problem(image, additionOf(image, create("t"))!)).toBe(waits ? STILL_LOADING : undefined)
+})
+
+test("small additions share one allowance while a shard is in no report, and the next time has a new one", () => {
+  const image = withShard(2, [1, 2, 3])
+  const memory = new MetadataMemory(new MemoryAccount({ limitBytes: 1_000_000 }), 1, image)
+  const addition = additionOf(image, create("t"))!
+  for (let round = 0; round < 2; round++) {
+    memory.reported(image, 2, { countedShards: 0 })
+    expect(memory.problem(image, addition)).toBeUndefined()
+    memory.hold(image, addition)
+    expect(memory.problem(image, addition)).toBe(STILL_LOADING)
+    memory.reported(image, 2, { countedShards: 1 })
+  }
 })

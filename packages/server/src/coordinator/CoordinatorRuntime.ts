@@ -85,6 +85,7 @@ export const makeCoordinatorRuntime = Effect.fnUntraced(function* <Machine, Comm
     const memory = new ShardMemory(account, () => tenancyOf(metadata.image(), partition, nodeId))
     return new CoordinatorShard(partitionLog(partition), kind, { spawn, deadlines, now, memory })
   })
+  account.shardCounters.add(() => hostedShards.counted)
   yield* watchRestore(() => hostedShards.startAll())
   const unsubscribe = metadata.subscribe((delta) => hostedShards.applied(delta))
   const unfollow = partitions.onLeadership((partition) => hostedShards.leadershipMoved(partition))
@@ -172,6 +173,8 @@ const ensureTopic = Effect.fnUntraced(function* (
 const isStuck = ({ standing, isFullyCommitted }: Partition): boolean =>
   standing === "cut-off" || (standing === "blocked" && !isFullyCommitted)
 
+const isUsed = ({ logStartOffset, logEndOffset }: Partition): boolean => logEndOffset > logStartOffset
+
 class HostedShards<Machine, Command, Record, Response> {
   readonly #topic: string
   readonly #nodeId: number
@@ -242,6 +245,17 @@ class HostedShards<Machine, Command, Record, Response> {
     return [...this.#shards].sort(([a], [b]) => a - b).map(([, { shard }]) => shard)
   }
 
+  /** The number of partitions that this node leads, and that have nothing more to load. */
+  get counted(): number {
+    const led = this.#image()?.partitions.filter(({ leader }) => leader === this.#nodeId) ?? []
+    return led.filter(({ partition: number }) => {
+      const shard = this.#shards.get(number)?.shard
+      if (shard !== undefined) return shard.machine !== undefined || shard.loadFailure !== undefined
+      const partition = this.#partitions.find(this.#topic, number)
+      return partition?.closedWith !== ErrorCode.NONE || !isUsed(partition)
+    }).length
+  }
+
   get hasStuckShard(): boolean {
     return [...this.#shards.values()].some(({ partition }) => isStuck(partition))
   }
@@ -304,7 +318,7 @@ class HostedShards<Machine, Command, Record, Response> {
 
   #startIfUsed(topic: TopicImage, number: number): void {
     const partition = this.#partitions.find(this.#topic, number)
-    if (partition !== undefined && partition.logEndOffset > partition.logStartOffset) this.#shard(topic, number)
+    if (partition !== undefined && isUsed(partition)) this.#shard(topic, number)
   }
 
   #shard(topic: TopicImage, number: number): CoordinatorShard<Machine, Command, Record, Response> | undefined {

@@ -3,20 +3,18 @@ import { fullMessage, LIMIT_CONFIG, MemoryAccount } from "@chronik-effect/core/m
 import { type Caller, callerText } from "@chronik-effect/core/memory/RecentAdders.ts"
 import type { StateKind } from "@chronik-effect/core/memory/StateKinds.ts"
 import { storedStateBudget } from "@chronik-effect/platform/memory/MemoryBudgets.ts"
-import { Clock, Context, Effect, Latch, Layer } from "effect"
+import { Clock, Context, Effect, Layer } from "effect"
 import type { NodeConfigShape } from "../config/NodeConfig.ts"
 
 const LOG_INTERVAL_MS = 60_000
 
 export interface StoredStateShape {
   readonly account: MemoryAccount
-  /** Completes when the holders that are loading now have all finished. */
-  readonly nextLoaded: Effect.Effect<void>
 }
 
 /** A component that is built without a node, as in a test, has no limit. */
 export const StoredState: Context.Reference<StoredStateShape> = Context.Reference("chronik/StoredState", {
-  defaultValue: () => ({ account: new MemoryAccount({ limitBytes: Number.MAX_SAFE_INTEGER }), nextLoaded: Effect.void })
+  defaultValue: () => ({ account: new MemoryAccount({ limitBytes: Number.MAX_SAFE_INTEGER }) })
 })
 
 export const layerStoredState = (
@@ -41,9 +39,6 @@ export const layerStoredState = (
         const request = caller === undefined ? "a request" : `a request from ${callerText(caller)}`
         runFork(Effect.logWarning(`Rejected ${request}. ${fullMessage(kind, "this node", limitBytes)}`))
       }
-      const loaded = Latch.makeUnsafe(false)
-      const onLoaded = (): void => void runFork(loaded.release)
-      const account = new MemoryAccount({ limitBytes, usableBytes: budget.usableBytes, onRejected, onLoaded })
-      return { account, nextLoaded: loaded.await }
+      return { account: new MemoryAccount({ limitBytes, usableBytes: budget.usableBytes, onRejected }) }
     })
   )

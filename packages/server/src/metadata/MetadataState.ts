@@ -147,7 +147,7 @@ export class State {
     const noRoom = addition && this.memory.problem(this.image, addition)
     if (noRoom !== undefined) return this.#reject(noRoom, end)
     const payload = encodeCommand(command, this.image.format)
-    if (addition !== undefined) this.memory.hold(addition)
+    if (addition !== undefined) this.memory.hold(this.image, addition)
     const change = origin.change ?? beginChange()
     const waiter = this.#register(command._tag, payload, origin, (outcome, endOffset) => {
       if (addition !== undefined) this.memory.release(addition)

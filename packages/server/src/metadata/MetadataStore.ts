@@ -18,7 +18,12 @@ import { assert } from "@chronik-effect/core/base/Assert.ts"
 import type { BrokerConfig } from "@chronik-effect/core/config/BrokerConfig.ts"
 import type { Command } from "@chronik-effect/core/metadata/Command.ts"
 import { type CommandResult, emptyImage, type MetadataImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
-import { additionOf, MetadataMemory, type Rejected } from "@chronik-effect/core/metadata/MetadataMemory.ts"
+import {
+  additionOf,
+  MetadataMemory,
+  type Rejected,
+  STILL_LOADING
+} from "@chronik-effect/core/metadata/MetadataMemory.ts"
 import { decodeSnapshot, encodingSnapshot } from "@chronik-effect/core/metadata/Snapshot.ts"
 import { acceptsChanges } from "@chronik-effect/core/node/Standing.ts"
 import { inSlices } from "@chronik-effect/platform/runtime/Slices.ts"
@@ -176,7 +181,7 @@ const make = Effect.fnUntraced(function* ({ clusterId, listeners, host }: Metada
     propose: (command, timeoutMs) =>
       Effect.suspend(() =>
         timed(measures, store.holder, (change) => propose(command, timeoutMs, change)).pipe(
-          withRoom(state, stored, nodeId)(command, timeoutMs ?? timeout.ms)
+          withRoom(state, stored.account, nodeId)(command, timeoutMs ?? timeout.ms)
         )
       ).pipe(
         creations.count(command),
@@ -188,7 +193,8 @@ const make = Effect.fnUntraced(function* ({ clusterId, listeners, host }: Metada
       ),
     lackOfRoom: (command) => {
       const addition = additionOf(state.image, command)
-      return addition && memory.problem(state.image, addition)
+      const problem = addition && memory.problem(state.image, addition)
+      return problem === STILL_LOADING ? undefined : problem
     },
     partitionsInFlight: () => creations.partitions,
     shared,

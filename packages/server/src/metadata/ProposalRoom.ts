@@ -2,41 +2,36 @@
  * What the node that takes a request does about the room for it. The leader of the log decides whether it fits
  * (`core/metadata/MetadataMemory`), but only this node knows who has sent it.
  */
+import type { MemoryAccount } from "@chronik-effect/core/memory/MemoryAccount.ts"
 import type { Command } from "@chronik-effect/core/metadata/Command.ts"
 import type { CommandResult } from "@chronik-effect/core/metadata/MetadataImage.ts"
-import { additionOf } from "@chronik-effect/core/metadata/MetadataMemory.ts"
+import { additionOf, STILL_LOADING } from "@chronik-effect/core/metadata/MetadataMemory.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { Effect } from "effect"
-import type { StoredStateShape } from "../memory/StoredState.ts"
 import { RequestStages } from "../observe/RequestStages.ts"
 import { MetadataError, type State } from "./MetadataState.ts"
 
-const STILL_LOADING = Effect.failSync(
-  () =>
-    new MetadataError({
-      reason: "busy",
-      message:
-        "The node is still loading its groups or schemas, and cannot tell whether it has room for this. Try again."
-    })
-)
+const PAUSE_MS = 50
 
-/** Delays a large addition until the node has loaded its other state, and notes the outcome for the caller. */
+/** Repeats a proposal while the leader cannot tell whether it fits, and notes the outcome for the caller. */
 export const withRoom =
-  (state: Pick<State, "image" | "memory">, { account, nextLoaded }: StoredStateShape, nodeId: number) =>
+  (state: Pick<State, "image">, account: MemoryAccount, nodeId: number) =>
   (command: Command, timeoutMs: number) =>
-  (proposal: Effect.Effect<CommandResult, MetadataError>): Effect.Effect<CommandResult, MetadataError> =>
-    Effect.flatMap(RequestStages, ({ caller }) => {
-      const addition = additionOf(state.image, command)
-      if (addition === undefined) return proposal
-      const noted = Effect.map(proposal, (result) => {
-        if (result._tag === "Applied") account.adders.add(addition.kind, caller, addition.footprint.bytesOn(nodeId))
-        const isFull = result._tag === "Rejected" && result.errorCode === ErrorCode.POLICY_VIOLATION
-        if (isFull) account.noteRejected(addition.kind, caller)
-        return result
-      })
-      if (!state.memory.mustWait(addition)) return noted
-      return Effect.andThen(
-        Effect.timeoutOrElse(nextLoaded, { duration: timeoutMs, orElse: () => STILL_LOADING }),
-        noted
-      )
+  (proposal: Effect.Effect<CommandResult, MetadataError>): Effect.Effect<CommandResult, MetadataError> => {
+    const addition = additionOf(state.image, command)
+    if (addition === undefined) return proposal
+    return Effect.gen(function* () {
+      let result = yield* proposal
+      for (let waitedMs = 0; isRejected(result, STILL_LOADING.errorCode); waitedMs += PAUSE_MS) {
+        if (waitedMs >= timeoutMs) return yield* new MetadataError({ reason: "busy", message: STILL_LOADING.message })
+        result = yield* Effect.delay(proposal, PAUSE_MS)
+      }
+      const { caller } = yield* RequestStages
+      if (result._tag === "Applied") account.adders.add(addition.kind, caller, addition.footprint.bytesOn(nodeId))
+      if (isRejected(result, ErrorCode.POLICY_VIOLATION)) account.noteRejected(addition.kind, caller)
+      return result
     })
+  }
+
+const isRejected = (result: CommandResult, errorCode: number): boolean =>
+  result._tag === "Rejected" && result.errorCode === errorCode
