@@ -167,6 +167,10 @@ export const configureGroup: Bug = (nodes, name) =>
 export const subscribeToMetrics: Bug = (nodes, name) =>
   alterConfig(nodes, ConfigResource.CLIENT_METRICS, name, { name: "metrics", value: name.padEnd(30_000, "m") })
 
+/** Rewrites one subscription with 30 kB, which makes the metadata log grow, but not the image. */
+export const rewriteMetrics: Bug = (nodes, name) =>
+  alterConfig(nodes, ConfigResource.CLIENT_METRICS, "rewritten", { name: "metrics", value: name.padEnd(30_000, "m") })
+
 /** Sends what `kafka-client-metrics.sh --delete` sends. */
 export const unsubscribeFromMetrics: Bug = (nodes, name) =>
   alterConfig(nodes, ConfigResource.CLIENT_METRICS, name, { name: "metrics", configOperation: ConfigOp.DELETE })

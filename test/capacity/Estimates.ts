@@ -5,6 +5,7 @@ import { KINDS, type ROWS } from "./Kinds.ts"
 import { SmallNodes } from "./SmallNodes.ts"
 
 const LIMIT_BYTES = 2 ** 30
+const IN_IMAGE: ReadonlyArray<string> = ["acls", "users", "quotas", "configs"]
 
 export const startMeasured = async (count: 1 | 3): Promise<SmallNodes> => {
   const nodes = await SmallNodes.start({ count, mib: 2_048, args: ["--set", `stored.state.max.bytes=${LIMIT_BYTES}`] })
@@ -35,7 +36,8 @@ export const bytesPerEntry = async (
   const { accepted, rejection } = await repeat(nodes, label, bug, { first, end: first + sample })
   if (rejection !== undefined) throw new Error(`An entry of ${label} was rejected: ${JSON.stringify(rejection)}`)
   const after = await totals(nodes)
-  const copies = KINDS[kind].isCoordinated && nodes.running.length > 1 ? 2 : 1
+  const countsTwice = KINDS[kind].isCoordinated || IN_IMAGE.includes(kind)
+  const copies = countsTwice && nodes.running.length > 1 ? 2 : 1
   return {
     estimated: Math.round((after.estimated - before.estimated) / copies / accepted),
     measured: Math.round((after.measured - before.measured) / accepted)

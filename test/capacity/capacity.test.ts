@@ -19,6 +19,9 @@ const ESTIMATE_FACTOR_MAX = 1.5
 /** The entries that a command for a single entry may have to remove before a new one fits. */
 const REMOVALS_MAX = 100
 
+/** They take twice the default of `metadata.log.max.record.bytes.between.snapshots`. */
+const REWRITES = 1_400
+
 const ESTABLISHED_APPLICATION = Bugs.inTurn(
   Bugs.joinClassic(true, BILLING),
   Bugs.commit(PARTITIONS, { clientId: BILLING }),
@@ -32,6 +35,7 @@ const expectWorking = async (nodes: SmallNodes): Promise<void> =>
 const start = async (count: 1 | 3): Promise<SmallNodes> => {
   const nodes = await SmallNodes.start({ count, mib: 512 })
   await withRetries(Bugs.createTopic(PARTITIONS), nodes, TOPIC)
+  await withRetries(Bugs.rewriteMetrics, nodes, "first")
   await expectWorking(nodes)
   return nodes
 }
@@ -85,7 +89,10 @@ const survivesFailures = async (nodes: SmallNodes): Promise<void> => {
   await expectWorking(nodes)
   await watch(nodes)
   expect(nodes.running).toHaveLength(2)
+  // The node returns so far behind that it gets a snapshot, which it must hold beside its own image.
+  expect(await repeat(nodes, "later", Bugs.rewriteMetrics, { end: REWRITES })).toMatchObject({ accepted: REWRITES })
   await failed.start()
+  await watch(nodes)
 }
 
 const expectRoomAfterAdvice = async (nodes: SmallNodes, { kind, label, bug }: Row): Promise<void> => {

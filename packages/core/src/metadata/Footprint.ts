@@ -46,12 +46,16 @@ export class Footprint {
     else this.replicas.set(node, sum)
   }
 
-  byKindOn(node: number): Record<MetadataKind, number> {
-    return { ...this.shared, partitions: this.shared.partitions + (this.replicas.get(node) ?? 0) }
+  /** `images` is the number of images that the node may hold at once. */
+  byKindOn(node: number, images = 1): Record<MetadataKind, number> {
+    const bytes = { ...this.shared }
+    for (const kind of KINDS) bytes[kind] *= images
+    bytes.partitions += this.replicas.get(node) ?? 0
+    return bytes
   }
 
-  bytesOn(node: number): number {
-    return KINDS.reduce((sum, kind) => sum + this.shared[kind], this.replicas.get(node) ?? 0)
+  bytesOn(node: number, images = 1): number {
+    return KINDS.reduce((sum, kind) => sum + images * this.shared[kind], this.replicas.get(node) ?? 0)
   }
 
   /** The first kind that has any bytes. A single command concerns one kind. */

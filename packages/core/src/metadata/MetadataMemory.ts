@@ -84,6 +84,8 @@ export class MetadataMemory {
   readonly ledger: Ledger
   readonly #account: MemoryAccount
   readonly #nodeId: number
+  /** A cluster node that has fallen behind holds the leader's snapshot beside its own image. */
+  readonly #images: number
   /** Invariant: the footprint of the image, plus that of `#proposed`. */
   #footprint: Footprint
   readonly #proposed = new Set<Addition>()
@@ -91,18 +93,19 @@ export class MetadataMemory {
   /** The bytes admitted since the reports last covered every shard. */
   #admittedInDoubt = 0
 
-  constructor(account: MemoryAccount, nodeId: number, image: MetadataImage) {
+  constructor(account: MemoryAccount, nodeId: number, image: MetadataImage, hasPeers = false) {
     this.#account = account
+    this.#images = hasPeers ? 2 : 1
     this.#nodeId = nodeId
     this.#footprint = footprintOf(image)
-    this.ledger = account.open(() => this.#footprint.byKindOn(nodeId))
+    this.ledger = account.open(() => this.#footprint.byKindOn(nodeId, this.#images))
     account.loaded(this.ledger)
   }
 
   get report(): Required<RoomReport> {
     const { limitBytes, chargedBytes, shardCounters } = this.#account
     return {
-      metadataBytesMax: limitBytes - chargedBytes + this.#footprint.bytesOn(this.#nodeId),
+      metadataBytesMax: limitBytes - chargedBytes + this.#footprint.bytesOn(this.#nodeId, this.#images),
       countedShards: [...shardCounters].reduce((sum, count) => sum + count(), 0)
     }
   }
@@ -134,7 +137,7 @@ export class MetadataMemory {
       errorCode: ErrorCode.POLICY_VIOLATION,
       message: fullMessage(kind, `node ${node}`, limitBytes)
     })
-    const bytes = footprint.bytesOn(this.#nodeId)
+    const bytes = footprint.bytesOn(this.#nodeId, this.#images)
     const verdict = this.#account.judge(bytes, claim, "fixed")
     if (verdict === "full") return rejection(this.#nodeId, this.#account.limitBytes)
     if (verdict === "loading") return STILL_LOADING
@@ -144,7 +147,8 @@ export class MetadataMemory {
       // The groups of a fenced node have moved on, so its last report no longer holds.
       const bytesMax =
         (fenced ? undefined : this.#reports.get(nodeId)?.metadataBytesMax) ?? this.report.metadataBytesMax
-      if (this.#footprint.bytesOn(nodeId) + footprint.bytesOn(nodeId) > bytesMax) return rejection(nodeId)
+      if (this.#footprint.bytesOn(nodeId, this.#images) + footprint.bytesOn(nodeId, this.#images) > bytesMax)
+        return rejection(nodeId)
     }
     const isAllowed = this.#admittedInDoubt + bytes <= this.#account.allowanceBytes
     return isAllowed || this.#coversAllShards(image) ? undefined : STILL_LOADING
@@ -169,7 +173,7 @@ export class MetadataMemory {
 
   /** Counts a proposed addition until `release`. */
   hold(image: MetadataImage, addition: Addition): void {
-    const bytes = addition.footprint.bytesOn(this.#nodeId)
+    const bytes = addition.footprint.bytesOn(this.#nodeId, this.#images)
     this.#admittedInDoubt = this.#coversAllShards(image) ? 0 : this.#admittedInDoubt + bytes
     this.#proposed.add(addition)
     this.#footprint.add(addition.footprint)

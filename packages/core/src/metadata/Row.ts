@@ -81,10 +81,14 @@ export class Row {
     return read(new Row(this.#nextValue(), this.#what))
   }
 
+  /** Lets go of each element once it is read, so that a large snapshot is not in memory in both forms. */
   array<A>(read: (row: Row) => A): ReadonlyArray<A> {
     const value = this.#nextValue()
     if (!Array.isArray(value)) return this.#throwWrongType("an array", value)
-    return value.map((element) => read(new Row(element, this.#what)))
+    return value.map((element, index) => {
+      value[index] = undefined
+      return read(new Row(element, this.#what))
+    })
   }
 
   strings(): ReadonlyArray<string> {

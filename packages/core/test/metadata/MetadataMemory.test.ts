@@ -51,6 +51,16 @@ test("a replica takes more with each peer, and other nodes hold only the partiti
   expect(bytesOn(3, [1, 2])).toBeLessThan(bytesOn(1, [1]) / 2)
 })
 
+test("a cluster node leaves room for a second image, but not for second replicas", () => {
+  const image = replayAll([register(1), password(1), create("t", [1])])
+  const [alone, withPeers] = [false, true].map((hasPeers) => {
+    const account = new MemoryAccount({ limitBytes: 100_000 })
+    return new MetadataMemory(account, 1, image, hasPeers).ledger.measure()
+  })
+  expect(withPeers!.users).toBe(2 * alone!.users!)
+  expect(withPeers!.partitions! - alone!.partitions!).toBe(3_102)
+})
+
 test("another node's lack of room stops an entry, but neither growth nor anything after that node's failure", () => {
   const image = replayAll([register(1), register(2), fence(2, false)])
   const memory = new MetadataMemory(new MemoryAccount({ limitBytes: 100_000 }), 1, image)

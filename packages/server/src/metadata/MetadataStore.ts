@@ -149,7 +149,7 @@ const make = Effect.fnUntraced(function* ({ clusterId, listeners, host }: Metada
   const { nodeId } = yield* NodeConfig
   const stored = yield* StoredState
   const image = yield* recoveredImage(log, clusterId)
-  const memory = new MetadataMemory(stored.account, nodeId, image)
+  const memory = new MetadataMemory(stored.account, nodeId, image, log.shared !== undefined)
   yield* Effect.addFinalizer(() => Effect.sync(() => stored.account.close(memory.ledger)))
   const state = new State(image, { config, log, spans, formats, history, memory })
   const store = new StoreActor({ state, log, host, snapshotDue, spawn })
