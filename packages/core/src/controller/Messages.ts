@@ -2,7 +2,9 @@
  * The controller's inputs from nodes and operators, and its outputs, as plain data. Partitions are identified by topic
  * id, never by topic name (rule 30).
  */
+
 import type { Command } from "../metadata/Command.ts"
+import type { RoomReport } from "../metadata/MetadataMemory.ts"
 import type { DiskProblem } from "../model/Registration.ts"
 import type { OffsetAndEpoch } from "../replication/OffsetAndEpoch.ts"
 
@@ -47,7 +49,7 @@ export type Report =
    */
   | { readonly _tag: "Offline"; readonly reason: string; readonly replica?: "damaged" | "stopped" | "repaired" }
 
-export interface NodeHeartbeat {
+export interface NodeHeartbeat extends RoomReport {
   readonly nodeId: number
   readonly directoryId: string
   readonly incarnation: number
@@ -58,10 +60,6 @@ export interface NodeHeartbeat {
   readonly wantsToStop: boolean
   /** Absent while the node's disk is healthy. */
   readonly disk?: DiskProblem
-  /** The most bytes of metadata that the node has room for (`MetadataMemory`). Earlier releases do not send it. */
-  readonly metadataBytesMax?: number
-  /** The number of coordinator shards that this figure takes into account. Earlier releases do not send it. */
-  readonly countedShards?: number
   /**
    * The reports that changed since the last acknowledged heartbeat, or all reports after a controller change or node
    * restart.

@@ -10,7 +10,6 @@
  */
 import { HashMap } from "effect"
 import { DEAD_LETTER_TOPIC } from "../config/GroupConfig.ts"
-import type { NodeHeartbeat } from "../controller/Messages.ts"
 import { type Claim, fullMessage, type Ledger, type MemoryAccount } from "../memory/MemoryAccount.ts"
 import { ErrorCode } from "../model/ErrorCode.ts"
 import { OFFSETS_TOPIC, roleOf, TRANSACTIONS_TOPIC } from "../model/TopicRoles.ts"
@@ -30,8 +29,13 @@ export interface Addition {
 
 export type Rejected = Extract<CommandResult, { readonly _tag: "Rejected" }>
 
-/** Earlier releases send neither field. */
-export type RoomReport = Pick<NodeHeartbeat, "metadataBytesMax" | "countedShards">
+/** A part of a node's heartbeat. Earlier releases send neither field. */
+export interface RoomReport {
+  /** The most bytes of metadata that the node has room for. */
+  readonly metadataBytesMax?: number
+  /** The number of coordinator shards that this figure takes into account. */
+  readonly countedShards?: number
+}
 
 export const STILL_LOADING: Rejected = {
   _tag: "Rejected",
@@ -128,6 +132,13 @@ export class MetadataMemory {
   restored(image: MetadataImage): void {
     this.#footprint = footprintOf(image)
     for (const { footprint } of this.#proposed) this.#footprint.add(footprint)
+  }
+
+  /** Returns the rejection that a command would end with, as far as this node knows. */
+  preview(image: MetadataImage, command: Command): Rejected | undefined {
+    const addition = additionOf(image, command)
+    const problem = addition && this.problem(image, addition)
+    return problem === STILL_LOADING ? undefined : problem
   }
 
   /** Returns why the addition does not fit, or `STILL_LOADING`, or undefined if it fits. It changes nothing. */

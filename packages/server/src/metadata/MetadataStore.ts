@@ -18,12 +18,7 @@ import { assert } from "@chronik-effect/core/base/Assert.ts"
 import type { BrokerConfig } from "@chronik-effect/core/config/BrokerConfig.ts"
 import type { Command } from "@chronik-effect/core/metadata/Command.ts"
 import { type CommandResult, emptyImage, type MetadataImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
-import {
-  additionOf,
-  MetadataMemory,
-  type Rejected,
-  STILL_LOADING
-} from "@chronik-effect/core/metadata/MetadataMemory.ts"
+import { MetadataMemory, type Rejected } from "@chronik-effect/core/metadata/MetadataMemory.ts"
 import { decodeSnapshot, encodingSnapshot } from "@chronik-effect/core/metadata/Snapshot.ts"
 import { acceptsChanges } from "@chronik-effect/core/node/Standing.ts"
 import { inSlices } from "@chronik-effect/platform/runtime/Slices.ts"
@@ -191,11 +186,7 @@ const make = Effect.fnUntraced(function* ({ clusterId, listeners, host }: Metada
           { captureStackTrace: false }
         )
       ),
-    lackOfRoom: (command) => {
-      const addition = additionOf(state.image, command)
-      const problem = addition && memory.problem(state.image, addition)
-      return problem === STILL_LOADING ? undefined : problem
-    },
+    lackOfRoom: (command) => memory.preview(state.image, command),
     partitionsInFlight: () => creations.partitions,
     shared,
     image: () => state.image,
