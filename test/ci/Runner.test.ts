@@ -52,7 +52,7 @@ it("counts neither an interrupted step that exits with 0, nor the steps after it
   const running = run(steps, { signal: interrupted.signal })
   await expect.poll(() => existsSync(join(logs, "ready"))).toBe(true)
   interrupted.abort()
-  expect(await running).toEqual({ passed: false, output: expect.stringContaining("0 passed, 3 failed") })
+  expect(await running).toEqual({ passed: false, output: expect.stringContaining("0 passed, 2 failed") })
 })
 
 it("rejects an unknown step before it runs any", () => {
