@@ -23,7 +23,11 @@ it("gets an error instead of the old end from a leader that was cut off", async 
     const client = yield* makeKafkaClient({ bootstrap })
     const { leaderEpoch } = (yield* client.placement(topic)).partitions[0]!
     const connection = yield* client.dedicated(deposed)
-    expect(yield* offsetOn(connection, { topic, partition: 0 }, END)).toBe(1)
+    // Without an epoch, the node returns its old end until it notices that it is cut off.
+    const unfenced = yield* Effect.catch(offsetOn(connection, { topic, partition: 0 }, END), ({ code }) =>
+      Effect.succeed({ code })
+    )
+    expect([1, { code: ErrorCode.NOT_LEADER_OR_FOLLOWER }]).toContainEqual(unfenced)
     const error = yield* Effect.flip(offsetOn(connection, { topic, partition: 0, leaderEpoch }, END))
     expect(error.code).toBe(ErrorCode.UNKNOWN_LEADER_EPOCH)
     expect(yield* listOffset(client, topic, 0, LATEST)).toBe(2)
