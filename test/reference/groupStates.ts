@@ -18,5 +18,7 @@ export const groupStatesPage = (): string =>
     "A consumer that assigns its own partitions is no member. It counts as running from its third commit on, because one or two commits may be resets. The protocol does not tell its commits from resets, so three resets within ten minutes count too, and the state then has `hasNoMember`.",
     "In `group describe --json` and the admin API, each position has a `diagnosis`. Its `reason._tag` is the tag, and its `remedy` is absent if there is nothing to do. " +
       "Without a commit, the position's `lag` is an upper bound, which `lagMax` repeats.",
+    "The reason `no-member` can have `hasHung`, if the last member left with records that had waited for four minutes, or without any commit. " +
+      "It can have `wasService`, if members had the partition for a day or more. Neither affects a state, a remedy or an alert.",
     "Apache Kafka and older releases do not say when a group last moved, so `advancing` and `not advancing` are `unknown` there."
   )

@@ -273,7 +273,7 @@ it.each<[string, Change, object]>([
   ],
   ["nobody at the end of a leader for ten seconds", unfetched(10), { _tag: "no-commit", ...since(10) }],
   [
-    "nobody at the end, and a departure",
+    "no fetch at the log end, and a member that has left",
     { ...unfetched(), ...held(3_600, 30) },
     { ...gone(30), ...hung, ...since(3_600) }
   ],

@@ -11,7 +11,8 @@ import { Effect } from "effect"
 import { RequestStages } from "../observe/RequestStages.ts"
 import { MetadataError, type State } from "./MetadataState.ts"
 
-const PAUSE_MS = 50
+/** Only the leader learns when the load has ended, so the node asks it again after this long. */
+const RETRY_MS = 50
 
 /** Repeats a proposal while the leader cannot tell whether it fits, and notes the outcome for the caller. */
 export const withRoom =
@@ -22,9 +23,9 @@ export const withRoom =
     if (addition === undefined) return proposal
     return Effect.gen(function* () {
       let result = yield* proposal
-      for (let waitedMs = 0; isRejected(result, STILL_LOADING.errorCode); waitedMs += PAUSE_MS) {
+      for (let waitedMs = 0; isRejected(result, STILL_LOADING.errorCode); waitedMs += RETRY_MS) {
         if (waitedMs >= timeoutMs) return yield* new MetadataError({ reason: "busy", message: STILL_LOADING.message })
-        result = yield* Effect.delay(proposal, PAUSE_MS)
+        result = yield* Effect.delay(proposal, RETRY_MS)
       }
       const { caller } = yield* RequestStages
       if (result._tag === "Applied") account.adders.add(addition.kind, caller, addition.footprint.bytesOn(nodeId))
