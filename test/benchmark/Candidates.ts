@@ -7,7 +7,7 @@ import { mkdirSync, readFileSync } from "node:fs"
 import { connect } from "node:net"
 import { join } from "node:path"
 import { setTimeout as pause } from "node:timers/promises"
-import { createTopic, LATEST, listOffset } from "@chronik-effect/client/admin/TopicAdmin.ts"
+import { createTopic, deleteTopic, LATEST, listOffset } from "@chronik-effect/client/admin/TopicAdmin.ts"
 import { makeKafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 import { retrying } from "@chronik-effect/client/connection/Retry.ts"
 import * as Effect from "effect/Effect"
@@ -62,6 +62,9 @@ const START_MS_MAX = 60_000
 /** These settings make both brokers delete old segments while the benchmark runs. */
 export const RETENTION: Settings = { "log.retention.check.interval.ms": "1000", "log.segment.delete.delay.ms": "500" }
 export const KAFKA_RETENTION: Settings = { ...RETENTION, "log.initial.task.delay.ms": "1000" }
+
+/** With these settings, a new group reads at once, and the files of a deleted topic do not outlast a run. */
+export const FOR_CLIENTS: Settings = { "group.initial.rebalance.delay.ms": "0", "log.segment.delete.delay.ms": "500" }
 
 export const asProperties = (settings: Settings): ReadonlyArray<string> =>
   Object.entries(settings).map(([name, value]) => `${name}=${value}`)
@@ -164,6 +167,16 @@ export async function startOurs(
   return startNodePrograms(name, folder, clientPorts[0]!, start, launcher)
 }
 
+/**
+ * Lets the kernel size Kafka's socket buffers, as it does ours. With Kafka's small defaults, Linux can drop packets on the
+ * loopback interface, and the followers then stall.
+ */
+const SOCKET_BUFFERS: Settings = {
+  "socket.send.buffer.bytes": "-1",
+  "socket.receive.buffer.bytes": "-1",
+  "replica.socket.receive.buffer.bytes": "-1"
+}
+
 export async function startKafka(
   folder: string,
   nodes = 1,
@@ -175,7 +188,11 @@ export async function startKafka(
     ...tlsSettings(tls, `PLAINTEXT://127.0.0.1:${client}`, `CONTROLLER://127.0.0.1:${controller}`),
     "listener.security.protocol.map": "CONTROLLER:PLAINTEXT,PLAINTEXT:PLAINTEXT,SSL:SSL"
   }
-  const kafka = await launchKafka({ directory: folder, nodes: ports, settings: { ...settings, ...listeners } })
+  const kafka = await launchKafka({
+    directory: folder,
+    nodes: ports,
+    settings: { ...SOCKET_BUFFERS, ...settings, ...listeners }
+  })
   return { name: KAFKA, port: client, startMs: kafka.startMs, ...costsOf(kafka.pids), stop: kafka.stop }
 }
 
@@ -241,6 +258,31 @@ export const createTopics = (
       })
     )
   )
+
+export const deleteTopics = ({ port }: Candidate, names: ReadonlyArray<string>): Promise<void> =>
+  Effect.runPromise(
+    Effect.scoped(
+      Effect.flatMap(makeKafkaClient({ bootstrap: `127.0.0.1:${port}` }), (client) =>
+        Effect.forEach(names, (name) => deleteTopic(client, name), { discard: true })
+      )
+    )
+  )
+
+/** Gives each run of a load an empty topic. The previous one is deleted, so that a long warm-up cannot fill the disk. */
+export class FreshTopics {
+  readonly #current = new Map<Candidate, string>()
+  #count = 0
+
+  async renew(candidate: Candidate, partitions: number): Promise<void> {
+    if (this.#current.has(candidate)) await deleteTopics(candidate, [this.of(candidate)])
+    this.#current.set(candidate, `fresh-${this.#count++}`)
+    await createTopics(candidate, [[this.of(candidate), partitions]])
+  }
+
+  of(candidate: Candidate): string {
+    return this.#current.get(candidate)!
+  }
+}
 
 /** Creates the topics that the load generators use. */
 export async function prepareTopics(candidate: Candidate): Promise<void> {

@@ -11,8 +11,8 @@ import { promisify } from "node:util"
 import { signedCertificates } from "../../packages/cli/src/commands/cert/Cert.ts"
 import { missingForKafka } from "../kafka/Jars.ts"
 import { freePort } from "../support/Ports.ts"
-import { type Candidate, createTopics } from "./Candidates.ts"
-import { brokerStarts, type Comparison, runRounds, warmUp } from "./Comparison.ts"
+import { type Candidate, FOR_CLIENTS, FreshTopics } from "./Candidates.ts"
+import { brokerStarts, type Comparison, runWarm } from "./Comparison.ts"
 import { type Events, KEY_DELIMITER, writeEvents } from "./Events.ts"
 import { succeeds } from "./Host.ts"
 import { consumerPerformance, producerPerformance } from "./KafkaTools.ts"
@@ -108,7 +108,7 @@ async function startBrokers(comparison: Comparison): Promise<ReadonlyArray<Broke
   for (const start of brokerStarts(comparison)) {
     const tls = { port: await freePort(), keystore: join(comparison.folder, "broker.pem") }
     brokers.push({
-      ...(await start({ settings: { "group.initial.rebalance.delay.ms": "0" }, tls })),
+      ...(await start({ settings: FOR_CLIENTS, tls })),
       tlsPort: tls.port
     })
   }
@@ -119,35 +119,24 @@ export async function runClientLoads(rows: ReadonlyArray<ClientRow>, comparison:
   const { folder, options, report } = comparison
   const events = writeEvents(folder, options.megabytes)
   const brokers = await startBrokers(comparison)
-  let topics = 0
-  const newTopic = async (on: ReadonlyArray<Broker>): Promise<string> => {
-    const topic = `events-${topics++}`
-    for (const broker of on) await createTopics(broker, [[topic, PARTITIONS]])
-    return topic
-  }
-  const load = async ({ title, codec, tls, writeAndRead }: ClientRow, to: Broker, topic: string): Promise<Figures> => {
-    const [bootstrap, authority] = [`127.0.0.1:${tls ? to.tlsPort : to.port}`, tls ? join(folder, "ca.pem") : undefined]
-    const beganMs = performance.now()
-    const records = await writeAndRead({ bootstrap, topic, codec, events, authority })
-    if (records !== events.count)
-      throw new Error(`${title}: ${to.name} returned ${records} of ${events.count} records.`)
-    return { elapsedMs: performance.now() - beganMs }
-  }
-  // Every row runs once. The compressed rows then repeat until they alone have lasted as long as the warm-up.
-  const compressed = rows.filter(({ codec }) => codec !== "none")
-  const repeated = compressed.length > 0 ? compressed : rows
-  await warmUp(brokers, options, async (broker, seconds) => {
-    for (let i = 0, leftMs = 1_000 * seconds; i < rows.length || leftMs > 0; i++) {
-      const next = rows[i] ?? repeated[i % repeated.length]!
-      const { elapsedMs } = await load(next, broker, await newTopic([broker]))
-      if (repeated.includes(next)) leftMs -= elapsedMs!
-    }
-  })
-  for (const next of rows) {
-    const names: Array<string> = []
-    while (names.length < options.rounds) names.push(await newTopic(brokers))
-    const run = (broker: Broker, round: number): Promise<Figures> => load(next, broker, names[round]!)
-    report(next.title, LINES, await runRounds(brokers, comparison, run, () => 1 / events.megabytes))
+  const topics = new FreshTopics()
+  for (const { title, codec, tls, writeAndRead } of rows) {
+    const rounds = await runWarm(brokers, comparison, {
+      prepare: (broker) => topics.renew(broker, PARTITIONS),
+      run: async (to): Promise<Figures> => {
+        const [bootstrap, authority] = [
+          `127.0.0.1:${tls ? to.tlsPort : to.port}`,
+          tls ? join(folder, "ca.pem") : undefined
+        ]
+        const beganMs = performance.now()
+        const records = await writeAndRead({ bootstrap, topic: topics.of(to), codec, events, authority })
+        if (records !== events.count)
+          throw new Error(`${title}: ${to.name} returned ${records} of ${events.count} records.`)
+        return { elapsedMs: performance.now() - beganMs }
+      },
+      progressOf: ({ elapsedMs }) => ({ speed: (1_000 * events.megabytes) / elapsedMs!, work: events.megabytes })
+    })
+    report(title, LINES, rounds)
   }
   for (const broker of brokers) await broker.stop()
 }

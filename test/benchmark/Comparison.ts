@@ -1,5 +1,5 @@
 /**
- * The method that all rows of `npm run bench -- peers` share: which brokers run, how they warm up, and how rounds take turns.
+ * The method that the comparisons of brokers share: which brokers run, and how their warm-ups and rounds take turns.
  */
 import { mkdtempSync } from "node:fs"
 import { join } from "node:path"
@@ -14,8 +14,9 @@ import {
 } from "./Candidates.ts"
 import { type Generators, mainThreadMs, preciseCpuMs, untilIdle } from "./Host.ts"
 import type { Options } from "./PeerOptions.ts"
-import type { Line, Rounds } from "./Report.ts"
+import { errorsOf, type Line, type Rounds } from "./Report.ts"
 import type { Figures } from "./Rows.ts"
+import { type Progress, warmUp } from "./WarmUp.ts"
 
 /** One comparison, at one cluster size. */
 export interface Comparison {
@@ -26,9 +27,6 @@ export interface Comparison {
   /** Records and prints a finished row. */
   readonly report: (title: string, lines: ReadonlyArray<Line>, rounds: Rounds) => void
 }
-
-/** V8 compiles the hot paths within seconds, so chronik-effect gets a shorter warm-up than the JVM. */
-const OWN_WARM_UP_SECONDS_MAX = 10
 
 export const inOrderOf = <A>(round: number, items: ReadonlyArray<A>): ReadonlyArray<A> =>
   round % 2 === 0 ? items : items.toReversed()
@@ -43,35 +41,53 @@ export function brokerStarts(comparison: Comparison): ReadonlyArray<(setup?: Bro
   ]
 }
 
-/** Groups the candidates that are loaded at the same time. */
-const turnsOf = <A>(candidates: ReadonlyArray<A>, { together }: Options): ReadonlyArray<ReadonlyArray<A>> =>
-  together ? [candidates] : candidates.map((one) => [one])
+/** A row's load. */
+export interface Load<A> {
+  /** Runs before each `run`, and is not measured. */
+  readonly prepare?: (candidate: A) => Promise<unknown>
+  readonly run: (candidate: A) => Promise<Figures>
+  /** The unit of `work` is also that of the row's CPU times, which are in ms per unit. */
+  readonly progressOf: (figures: Figures) => Progress
+}
+
+export interface Method {
+  readonly options: Pick<Options, "rounds" | "warmUp" | "together">
+  readonly generators: Generators
+}
 
 const pidsOf = (candidates: ReadonlyArray<Candidate>): ReadonlyArray<number> => candidates.flatMap(({ pids }) => pids)
 
-/** Runs an unmeasured load on every broker, and waits for the work that the brokers deferred. */
-export async function warmUp<A extends Candidate>(
-  brokers: ReadonlyArray<A>,
-  options: Options,
-  load: (broker: A, seconds: number) => Promise<unknown>
-): Promise<void> {
-  const secondsOf = ({ name }: A): number =>
-    name === KAFKA ? options.warmUp : Math.min(options.warmUp, OWN_WARM_UP_SECONDS_MAX)
-  for (const turn of turnsOf(brokers, options)) {
-    await Promise.all(turn.map((broker) => load(broker, secondsOf(broker))))
-    await untilIdle(pidsOf(brokers))
+/** Warms up one candidate after another under the load, and then runs the rounds. Each round has the figure `warmUp`. */
+export async function runWarm<A extends Candidate>(
+  candidates: ReadonlyArray<A>,
+  method: Method,
+  load: Load<A>
+): Promise<Rounds> {
+  const seconds = new Map<string, number>()
+  for (const candidate of candidates) {
+    await untilIdle(pidsOf(candidates))
+    const step = async (): Promise<Progress> => {
+      await load.prepare?.(candidate)
+      const figures = await load.run(candidate)
+      if (errorsOf([figures]) > 0) throw new Error(`Requests to ${candidate.name} failed during its warm-up.`)
+      return load.progressOf(figures)
+    }
+    seconds.set(candidate.name, await warmUp(candidate, method.options.warmUp, step))
   }
+  const rounds = Object.entries(await runRounds(candidates, method, load))
+  return Object.fromEntries(
+    rounds.map(([name, all]) => [name, all.map((one) => ({ ...one, warmUp: seconds.get(name)! }))])
+  )
 }
 
 /**
- * Runs the rounds of a row, and adds the server's CPU time to the figures of each load: `cpu` for all threads, and `main`
- * for the leader's main thread. `scale` returns the factor that converts milliseconds to the row's unit.
+ * Runs the rounds of a row without a warm-up, and adds the server's CPU time to the figures of each load: `cpu` for all
+ * threads, and `main` for the leader's main thread.
  */
 export async function runRounds<A extends Candidate>(
   candidates: ReadonlyArray<A>,
-  { options, generators }: Comparison,
-  load: (candidate: A, round: number) => Promise<Figures>,
-  scale: (figures: Figures) => number
+  { options, generators }: Method,
+  { prepare, run, progressOf }: Load<A>
 ): Promise<Rounds> {
   const clocksOf = ({ name, pids }: A): { readonly cpu: number; readonly main: number } => ({
     cpu: preciseCpuMs(generators, pids),
@@ -81,14 +97,19 @@ export async function runRounds<A extends Candidate>(
   const rounds: Rounds = Object.fromEntries(candidates.map(({ name }) => [name, []]))
   await untilIdle(pidsOf(candidates))
   for (let round = 0; round < options.rounds; round++) {
-    for (const turn of turnsOf(inOrderOf(round, candidates), options)) {
+    const ordered = inOrderOf(round, candidates)
+    for (const turn of options.together ? [ordered] : ordered.map((one) => [one])) {
+      if (prepare !== undefined) {
+        for (const candidate of turn) await prepare(candidate)
+        await untilIdle(pidsOf(turn))
+      }
       const before = turn.map(clocksOf)
-      const figures = await Promise.all(turn.map((candidate) => load(candidate, round)))
+      const figures = await Promise.all(turn.map(run))
       // The CPU time includes work that a server defers until after its responses, such as flushing the WAL.
       await untilIdle(pidsOf(turn))
       for (const [i, candidate] of turn.entries()) {
-        const [start, end, factor] = [before[i]!, clocksOf(candidate), scale(figures[i]!)]
-        const costs = { cpu: (end.cpu - start.cpu) * factor, main: (end.main - start.main) * factor }
+        const [start, end, { work }] = [before[i]!, clocksOf(candidate), progressOf(figures[i]!)]
+        const costs = { cpu: (end.cpu - start.cpu) / work, main: (end.main - start.main) / work }
         rounds[candidate.name]!.push({ ...figures[i], ...costs })
       }
     }

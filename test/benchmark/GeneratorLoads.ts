@@ -4,9 +4,9 @@
 import { join } from "node:path"
 import * as Candidates from "./Candidates.ts"
 import { BASELINE, type Candidate, KAFKA, KAFKA_FSYNC } from "./Candidates.ts"
-import { brokerStarts, type Comparison, runRounds, warmUp } from "./Comparison.ts"
+import { brokerStarts, type Comparison, runWarm } from "./Comparison.ts"
 import type { Line } from "./Report.ts"
-import { fillFetchTopic, headline, measure, type Row, SMALL_RECORDS } from "./Rows.ts"
+import { fillFetchTopic, headline, measure, type Row } from "./Rows.ts"
 
 interface Contestant extends Candidate {
   readonly topic?: string
@@ -14,8 +14,6 @@ interface Contestant extends Candidate {
 
 /** The unmeasured start of every produce measurement. */
 const RAMP_UP_SECONDS = 0.5
-/** An unmeasured first read brings the data back into the page cache, in case it was evicted. */
-const FIRST_READ_SECONDS = 4
 
 const LATENCY: ReadonlyArray<Line> = [{ name: "p99us", label: "p99, µs" }]
 const COSTS: ReadonlyArray<Line> = [
@@ -25,18 +23,16 @@ const COSTS: ReadonlyArray<Line> = [
 
 async function runRow(row: Row, contestants: ReadonlyArray<Contestant>, comparison: Comparison): Promise<void> {
   const { generators, options, report } = comparison
-  // The warm-up has only produced, so the fetch path gets one unmeasured run.
-  for (const { port } of row.kind === "produce" ? [] : contestants) {
-    await measure(row, { generators, port, seconds: FIRST_READ_SECONDS, warmUpSeconds: 0 })
-  }
   const run = { generators, seconds: options.seconds, warmUpSeconds: RAMP_UP_SECONDS }
-  const rounds = await runRounds(
-    contestants,
-    comparison,
-    ({ port, topic }) => measure(row, { ...run, port, topic }),
-    ({ responses }) => 1_000 / (responses ?? Number.NaN)
-  )
-  report(row.title, [{ ...headline(row), ratio: true }, ...(row.kind === "e2e" ? LATENCY : COSTS)], rounds)
+  const main = headline(row)
+  const rounds = await runWarm(contestants, comparison, {
+    run: ({ port, topic }) => measure(row, { ...run, port, topic }),
+    progressOf: (figures) => ({
+      speed: main.name === "p50us" ? 1e6 / figures.p50us! : figures[main.name]!,
+      work: (row.kind === "e2e" ? figures.records! : figures.responses!) / 1_000
+    })
+  })
+  report(row.title, [{ ...main, ratio: true }, ...(row.kind === "e2e" ? LATENCY : COSTS)], rounds)
 }
 
 /** Runs the rows with all brokers up at the same time. An idle broker costs the others very little. */
@@ -45,9 +41,6 @@ export async function runGeneratorLoads(rows: ReadonlyArray<Row>, comparison: Co
   const brokers: Array<Candidate> = []
   for (const start of brokerStarts(comparison)) brokers.push(await start())
   for (const broker of brokers) await Candidates.prepareTopics(broker)
-  await warmUp(brokers, options, ({ port }, seconds) =>
-    measure(SMALL_RECORDS, { generators, port, seconds, warmUpSeconds: 0 })
-  )
   const baselines: { produce?: Candidate; fetch?: Candidate } = {}
   const baselineFor = async (row: Row): Promise<ReadonlyArray<Candidate>> => {
     if (options.without.has(BASELINE) || row.kind === "e2e") return []

@@ -2,7 +2,7 @@
  * The host that a benchmark runs on: its description, the programs that it needs, and its CPU, memory and disk counters.
  */
 import { execFileSync, spawnSync } from "node:child_process"
-import { existsSync, readFileSync, statSync } from "node:fs"
+import { existsSync, readdirSync, readFileSync, statSync } from "node:fs"
 import * as os from "node:os"
 import { join } from "node:path"
 import { setTimeout as pause } from "node:timers/promises"
@@ -98,6 +98,22 @@ const counter = (path: string, pattern: RegExp): number =>
 
 /** Returns the CPU time of a process's main thread in milliseconds, or NaN if the kernel does not report it. */
 export const mainThreadMs = (pid: number): number => counter(`/proc/${pid}/task/${pid}/schedstat`, /^(\d+)/) / 1e6
+
+/** Returns the CPU time of a process's JIT compiler threads in milliseconds. A JVM names those threads, and V8 does not. */
+export function compilerThreadsMs(pid: number): number {
+  let usedMs = 0
+  for (const thread of readdirSync(`/proc/${pid}/task`)) {
+    const task = `/proc/${pid}/task/${thread}`
+    try {
+      if (/^C\d Compiler/.test(readFileSync(`${task}/comm`, "utf8")))
+        usedMs += counter(`${task}/schedstat`, /^(\d+)/) / 1e6
+    } catch (error) {
+      // The thread may have ended since it was listed.
+      if (existsSync(task)) throw error
+    }
+  }
+  return usedMs
+}
 
 /** Returns how long the hypervisor has withheld the cores in milliseconds, summed over all cores, or NaN if unknown. */
 export const stealMs = (): number => counter("/proc/stat", /^cpu +(?:\d+ ){7}(\d+)/) * 10

@@ -5,6 +5,7 @@ import { tmpdir } from "node:os"
 import { join, resolve } from "node:path"
 import { parseArgs } from "node:util"
 import { PATHS } from "./Host.ts"
+import { WARM_UP_SECONDS_MIN } from "./WarmUp.ts"
 
 export interface Options {
   readonly nodes: ReadonlyArray<number>
@@ -41,9 +42,9 @@ export function readOptions(): Options {
   const { values } = parseArgs({
     options: {
       nodes: { type: "string", default: "1,3" },
-      rounds: { type: "string", default: "5" },
+      rounds: { type: "string", default: "3" },
       seconds: { type: "string", default: "2" },
-      "warm-up": { type: "string", default: "30" },
+      "warm-up": { type: "string", default: String(WARM_UP_SECONDS_MIN) },
       megabytes: { type: "string", default: "100" },
       only: { type: "string", default: KINDS.join(",") },
       without: { type: "string" },

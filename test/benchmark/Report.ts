@@ -3,7 +3,8 @@
  */
 import { KAFKA_VERSION } from "../kafka/Jars.ts"
 import { BASELINE, BEFORE, KAFKA, KAFKA_FSYNC, OURS } from "./Candidates.ts"
-import { type Figures, median } from "./Rows.ts"
+import { format, median } from "./Numbers.ts"
+import type { Figures } from "./Rows.ts"
 
 /** The figures of each round, by candidate. */
 export type Rounds = Record<string, Array<Figures>>
@@ -18,6 +19,9 @@ export interface Line {
   /** Adds each candidate's figure divided by that of chronik-effect. */
   readonly ratio?: boolean
 }
+
+/** How long each candidate needed the row's load before it was measured. */
+export const WARM_UP_LINE: Line = { name: "warmUp", label: "warm-up, s" }
 
 export interface Result {
   readonly nodes: number
@@ -42,11 +46,8 @@ A figure after × is the ratio to ${OURS}. CPU time and memory are summed over a
 
 const sum = (values: ReadonlyArray<number>): number => values.reduce((total, value) => total + value, 0)
 
-const format = (value: number): string =>
-  value.toLocaleString("en-US", value < 100 ? { maximumSignificantDigits: 3 } : { maximumFractionDigits: 0 })
-
 const withSpread = (center: number, values: ReadonlyArray<number>): string =>
-  values.length === 1
+  new Set(values).size === 1
     ? format(center)
     : `${format(center)} (${format(Math.min(...values))}–${format(Math.max(...values))})`
 
@@ -83,7 +84,8 @@ export function renderMarkdown(results: ReadonlyArray<Result>): string {
   const header = ["Workload", "Figure", ...names.map((name) => HEADINGS[name])]
   const rows = results.flatMap((result, i) => {
     const section = [result.nodes === 1 ? "**One node**" : "**Three nodes**", "", ...names.map(() => "")]
-    const lines = result.lines.map((line, j) => [
+    const measured = result.lines.filter((line) => names.some((name) => cell(result, line, name) !== ""))
+    const lines = measured.map((line, j) => [
       j === 0 ? result.title : "",
       line.label,
       ...names.map((name) => cell(result, line, name))

@@ -1,5 +1,6 @@
 import { expect, it } from "vitest"
-import { headline, median, parseFigures, ROWS } from "./Rows.ts"
+import { median } from "./Numbers.ts"
+import { headline, parseFigures, ROWS } from "./Rows.ts"
 
 it("reads what the generators print", () => {
   const line = "req_s=71648 msg_s=71648 MBps=12.5 p50us=674 lost=3 errors=2 last_error=-1"

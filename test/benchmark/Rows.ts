@@ -68,7 +68,7 @@ const STANDARD_CLUSTER_ROWS = [
   "end to end, 100 B"
 ]
 const CLUSTER_ROWS = [...STANDARD_CLUSTER_ROWS, "produce 1 x 1, 100 B"]
-const STANDARD_ROWS = [...CLUSTER_ROWS, "produce 256 x 1, 100 B", "fetch 16, 1 MiB responses"]
+const STANDARD_ROWS = [...CLUSTER_ROWS, "fetch 16, 1 MiB responses"]
 
 /** Returns the usual rows or, with `all`, every row that can run on this number of nodes. */
 export function rowsFor(nodes: number, all: boolean): ReadonlyArray<Row> {
@@ -152,14 +152,4 @@ export function headline(row: Row): { readonly name: string; readonly label: str
   }
   if (row.kind === "produce" && row.records === 1) return { name: "req_s", label: "requests/s" }
   return { name: "MBps", label: "MB/s" }
-}
-
-export const median = (values: ReadonlyArray<number>): number => {
-  const sorted = [...values].sort((a, b) => a - b)
-  const middle = sorted.length >> 1
-  return sorted.length === 0
-    ? Number.NaN
-    : sorted.length % 2 === 1
-      ? sorted[middle]!
-      : (sorted[middle - 1]! + sorted[middle]!) / 2
 }

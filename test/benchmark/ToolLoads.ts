@@ -4,8 +4,8 @@
  */
 import { execFileSync } from "node:child_process"
 import { missingForKafka } from "../kafka/Jars.ts"
-import { type Candidate, createTopics } from "./Candidates.ts"
-import { brokerStarts, type Comparison, runRounds, warmUp } from "./Comparison.ts"
+import { type Candidate, FOR_CLIENTS, FreshTopics } from "./Candidates.ts"
+import { brokerStarts, type Comparison, runWarm } from "./Comparison.ts"
 import { diskWork } from "./Host.ts"
 import { consumerPerformance, endToEndLatency, producerPerformance, type Target } from "./KafkaTools.ts"
 import type { Line } from "./Report.ts"
@@ -86,23 +86,21 @@ export async function runToolLoads(rows: ReadonlyArray<ToolRow>, comparison: Com
   const mebibytes = SIZE_FACTOR * options.megabytes
   const records = Math.ceil((mebibytes * 2 ** 20) / RECORD_BYTES)
   const brokers: Array<Candidate> = []
-  for (const start of brokerStarts(comparison)) {
-    brokers.push(await start({ settings: { "group.initial.rebalance.delay.ms": "0" } }))
-  }
-  const targetOf = ({ port }: Candidate, topic: string): Target => ({ bootstrap: `127.0.0.1:${port}`, topic, records })
-  await warmUp(brokers, options, async (broker) => {
-    await createTopics(broker, [["warm-up", TOOL.partitions]])
-    await produce(targetOf(broker, "warm-up"))
-  })
-  for (const [i, { title, partitions, lines, fill, load }] of rows.entries()) {
-    const topics = Array.from({ length: fill === undefined ? options.rounds : 1 }, (_, round) => `tools-${i}-${round}`)
-    for (const broker of brokers) {
-      for (const topic of topics) await createTopics(broker, [[topic, partitions]])
-      await fill?.(targetOf(broker, topics[0]!))
+  for (const start of brokerStarts(comparison)) brokers.push(await start({ settings: FOR_CLIENTS }))
+  const topics = new FreshTopics()
+  const targetOf = (to: Candidate): Target => ({ bootstrap: `127.0.0.1:${to.port}`, topic: topics.of(to), records })
+  for (const { title, partitions, lines, fill, load } of rows) {
+    const renew = (broker: Candidate): Promise<void> => topics.renew(broker, partitions)
+    for (const broker of fill === undefined ? [] : brokers) {
+      await renew(broker)
+      await fill!(targetOf(broker))
     }
-    const run = (broker: Candidate, round: number): Promise<Figures> =>
-      load(targetOf(broker, topics[round % topics.length]!), folder)
-    report(title, lines, await runRounds(brokers, comparison, run, () => 1 / mebibytes))
+    const rounds = await runWarm(brokers, comparison, {
+      ...(fill === undefined && { prepare: renew }),
+      run: (broker) => load(targetOf(broker), folder),
+      progressOf: ({ mibPerSecond, meanMs }) => ({ speed: mibPerSecond ?? 1_000 / meanMs!, work: mebibytes })
+    })
+    report(title, lines, rounds)
   }
   for (const broker of brokers) await broker.stop()
 }

@@ -29,7 +29,7 @@ import { quantile } from "../durability/cluster/Outages.ts"
 import { TransactionalProcessor } from "../durability/cluster/TransactionalProcessor.ts"
 import useBundle from "../support/bundleSetup.ts"
 import { cpuMs, mainThreadMs, untilIdle } from "./Host.ts"
-import { median } from "./Rows.ts"
+import { median } from "./Numbers.ts"
 
 const TOPIC = "orders"
 const PARTITIONS = 12

@@ -10,7 +10,8 @@ import { tmpdir } from "node:os"
 import { join, resolve } from "node:path"
 import { parseArgs } from "node:util"
 import { buildBundle } from "./Host.ts"
-import { type Figures, median, parseFigures } from "./Rows.ts"
+import { median } from "./Numbers.ts"
+import { type Figures, parseFigures } from "./Rows.ts"
 
 const CHECKOUT = resolve(import.meta.dirname, "../..")
 const VITEST = join(CHECKOUT, "node_modules/vitest")

@@ -2,19 +2,19 @@
  * `npm run bench -- peers`: compares chronik-effect with Apache Kafka and a baseline server on this host, in one run.
  *
  * Each round of a row measures every candidate once, in alternating order, so that changes in the host's speed affect all
- * of them alike. The run ends with a Markdown table.
+ * of them alike. Before that, each candidate gets the row's load until it is warm (`WarmUp.ts`). The run ends with a Markdown table.
  *
  *   --only KINDS          start, create, produce, fetch, e2e, bench, clients and tools (one node), and failover (three nodes, without Kafka)
  *   --nodes 1,3           cluster sizes                   --match TEXT       only rows whose title contains TEXT
- *   --rounds 5            rounds per row                  --all              adds more connection and partition counts
+ *   --rounds 3            rounds per row                  --all              adds more connection and partition counts
  *   --seconds 2           length of a measurement         --megabytes 100    per measurement of clients (tools: ten times as many)
- *   --warm-up 30          seconds of warm-up for Kafka    --without kafka,baseline         candidates to leave out
+ *   --warm-up 20          least seconds of each warm-up   --without kafka,baseline         candidates to leave out
  *   --dir FOLDER          where the servers store data    --out FILE         raw results (default: in .cache/bench)
  *   --before CHECKOUT     also measures the bundle that was built in another checkout, to show the effect of a change
  *   --cores 8             makes chronik-effect size its codec pool as on a host with that many cores. Compare the main thread
- *   --together            loads the candidates at the same time. Only their CPU times are meaningful then, but noise cancels
+ *   --together            runs the candidates' rounds at the same time. Only their CPU times are meaningful then, but noise cancels
  *
- * Exit codes: 0 on success, 1 if a request failed, 2 if an option is invalid or a program is missing.
+ * Exit codes: 0 on success, 1 if a request failed or a server never got warm, 2 if an option is invalid or a program is missing.
  */
 import { existsSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs"
 import { dirname, join } from "node:path"
@@ -29,7 +29,7 @@ import { FAILOVER_ROWS, type FailoverRow, runFailovers } from "./Failover.ts"
 import { runGeneratorLoads } from "./GeneratorLoads.ts"
 import { buildBundle, compileGenerators, describeHost, missingForGenerators, untilIdle } from "./Host.ts"
 import { type Options, readOptions } from "./PeerOptions.ts"
-import { errorsOf, type Line, type Result, type Rounds, renderMarkdown, renderText } from "./Report.ts"
+import { errorsOf, type Line, type Result, type Rounds, renderMarkdown, renderText, WARM_UP_LINE } from "./Report.ts"
 import { type Row, rowsFor } from "./Rows.ts"
 import { runToolLoads, TOOL_ROWS, type ToolRow } from "./ToolLoads.ts"
 
@@ -96,10 +96,10 @@ async function main(options: Options): Promise<void> {
   try {
     for (const { nodes, start, bench, create, loads, clients, tools, failovers } of plansOf(options)) {
       const report: Comparison["report"] = (title, lines, rounds) => {
-        const result = { nodes, title, lines, rounds }
+        const result = { nodes, title, lines: [...lines, WARM_UP_LINE], rounds }
         record.results.push(result)
         writeFileSync(options.out, `${JSON.stringify(record, null, 1)}\n`)
-        console.log(`\n${nodes === 1 ? "1 node" : `${nodes} nodes`}: ${renderText(result)}`)
+        console.log(`${nodes === 1 ? "1 node" : `${nodes} nodes`}: ${renderText(result)}\n`)
         if (errorsOf(Object.values(rounds).flat()) > 0) process.exitCode = 1
       }
       const comparison: Comparison = { nodes, folder: mkdtempSync(join(root, "nodes-")), options, generators, report }

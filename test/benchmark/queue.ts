@@ -23,20 +23,20 @@ import { inOrderOf } from "./Comparison.ts"
 import { buildBundle, describeHost } from "./Host.ts"
 import { listOf, positive } from "./PeerOptions.ts"
 import type { Command } from "./queue/client.ts"
-import { installPeers, startPostgres, startRedis } from "./queue/Peers.ts"
-import { type Line, type Result, type Rounds, renderMarkdown, renderText } from "./Report.ts"
+import { installPeers, type Served, startPostgres, startRedis } from "./queue/Peers.ts"
+import { type Line, type Result, type Rounds, renderMarkdown, renderText, WARM_UP_LINE } from "./Report.ts"
 import type { Figures } from "./Rows.ts"
+import { WARM_UP_SECONDS_MIN, warmUp } from "./WarmUp.ts"
 
 interface Contender {
   readonly name: string
-  /** Starts the server, and returns its port. */
-  readonly serve: (folder: string) => Promise<number>
+  readonly serve: (folder: string) => Promise<Served>
   /** The file of our library, if it is not this checkout's. */
   readonly library?: string
 }
 
 const CONTENDERS: ReadonlyArray<Contender> = [
-  { name: OURS, serve: async (folder) => (await startOurs(folder, 1, { settings: {} })).port },
+  { name: OURS, serve: (folder) => startOurs(folder, 1, { settings: {} }) },
   { name: "bullmq", serve: startRedis },
   { name: "pg-boss", serve: startPostgres }
 ]
@@ -45,7 +45,8 @@ const LINES: ReadonlyArray<Line> = [
   { name: "rate", label: "jobs/s", ratio: true },
   { name: "cpu", label: "worker's CPU, µs per job" },
   { name: "p50", label: "send to start, p50 ms" },
-  { name: "p99", label: "send to start, p99 ms" }
+  { name: "p99", label: "send to start, p99 ms" },
+  WARM_UP_LINE
 ]
 const BACKLOG_MAX = 50_000
 /** All delayed jobs are waiting before the first one is due. */
@@ -55,20 +56,36 @@ const SETTLE_MS = 3_000
 function contenderIn(checkout: string): Contender {
   const dist = resolve(checkout, "packages/cli/dist")
   const build = { name: BEFORE, bundle: join(dist, "main.cjs") }
-  const serve = async (folder: string) => (await startOurs(folder, 1, { settings: {} }, build)).port
+  const serve = (folder: string) => startOurs(folder, 1, { settings: {} }, build)
   return { name: BEFORE, serve, library: join(dist, "queue/index.js") }
 }
 
-function startClient(name: string, port: number, library?: string): (command: Command) => Promise<Figures> {
+interface Client {
+  readonly pid: number
+  readonly call: (command: Command) => Promise<Figures>
+}
+
+function startClient(name: string, port: number, library?: string): Client {
   const args = library === undefined ? [name, String(port)] : [OURS, String(port), pathToFileURL(library).href]
   const child = fork(join(import.meta.dirname, "queue/client.ts"), args, { execArgv: ["--expose-gc"] })
   // The client has printed its error.
   child.on("exit", () => process.exit(2))
   process.prependListener("exit", () => child.kill("SIGKILL"))
-  return async (command) => {
+  const call: Client["call"] = async (command) => {
     child.send(command)
     return (await once(child, "message"))[0]
   }
+  return { pid: child.pid!, call }
+}
+
+interface Contestant {
+  readonly name: string
+  readonly pids: ReadonlyArray<number>
+  readonly call: Client["call"]
+  /** The size of the next backlog. */
+  jobs: number
+  /** The seconds that the last warm-up took. */
+  warmUp: number
 }
 
 async function compare(
@@ -80,29 +97,35 @@ async function compare(
 ): Promise<number> {
   const names = contenders.map(({ name }) => name)
   if (names.some((name) => name !== OURS && name !== BEFORE)) installPeers()
-  const clients = []
-  for (const { name, serve, library } of contenders)
-    clients.push({ name, jobs: 0, call: startClient(name, await serve(join(root, name)), library) })
+  const clients: Array<Contestant> = []
+  for (const { name, serve, library } of contenders) {
+    const { port, pids } = await serve(join(root, name))
+    const { pid, call } = startClient(name, port, library)
+    // The library is part of what is compared, so its process must be warm too.
+    clients.push({ name, pids: [...pids, pid], call, jobs: 0, warmUp: 0 })
+  }
   const results: Array<Result> = []
   for (const concurrency of levels) {
+    const measure = async (client: Contestant): Promise<Figures> => {
+      const jobs = Math.ceil(client.jobs) + concurrency
+      const figures = await client.call({ type: "measure", concurrency, jobs, seconds })
+      client.jobs = Math.min(figures.rate! * seconds, BACKLOG_MAX)
+      return { ...figures, jobs, warmUp: client.warmUp }
+    }
+    for (const client of clients) {
+      client.jobs = (500 + 50 * concurrency) * seconds
+      client.warmUp = await warmUp(client, WARM_UP_SECONDS_MIN, async () => {
+        const { rate, jobs } = await measure(client)
+        return { speed: rate!, work: jobs! }
+      })
+    }
     const rounds: Rounds = Object.fromEntries(names.map((name) => [name, []]))
-    const warmUps = results.length === 0 ? 3 : 1
-    for (let round = 0; round < warmUps + count; round++) {
-      for (const client of inOrderOf(round, clients)) {
-        const jobs = round === 0 ? (500 + 50 * concurrency) * seconds : client.jobs
-        const figures = await client.call({
-          type: "measure",
-          concurrency,
-          jobs: Math.ceil(jobs) + concurrency,
-          seconds
-        })
-        client.jobs = Math.min(figures.rate! * seconds, BACKLOG_MAX)
-        if (round >= warmUps) rounds[client.name]!.push(figures)
-      }
+    for (let round = 0; round < count; round++) {
+      for (const client of inOrderOf(round, clients)) rounds[client.name]!.push(await measure(client))
     }
     const lines = names.includes(OURS) ? LINES : LINES.map((line) => ({ ...line, ratio: false }))
     results.push({ nodes: 1, title: `Concurrency ${concurrency}`, lines, rounds })
-    console.log(`\n${renderText(results.at(-1)!)}`)
+    console.log(`${renderText(results.at(-1)!)}\n`)
   }
   console.log(`\n${renderMarkdown(results)}`)
   return 0
@@ -110,7 +133,7 @@ async function compare(
 
 async function measureDelays(root: string, jobs: number): Promise<number> {
   const { port } = await startOurs(join(root, OURS), 3, { settings: { "default.replication.factor": "3" } })
-  const [sender, worker] = [startClient(OURS, port), startClient(OURS, port)]
+  const [sender, worker] = [startClient(OURS, port).call, startClient(OURS, port).call]
   await worker({ type: "watch" })
   let from = 0
   for (const end of [Math.ceil(jobs / 10), jobs]) {

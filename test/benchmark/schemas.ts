@@ -14,7 +14,7 @@ import { Prng } from "@chronik-effect/core/base/Prng.ts"
 import type * as Testing from "@chronik-effect/testkit/index.ts"
 import { BrokerProcess, freePort, temporaryDirectory } from "../support/BrokerProcess.ts"
 import { buildBundle, cpuMs, describeHost, PATHS, residentMb } from "./Host.ts"
-import { median } from "./Rows.ts"
+import { median } from "./Numbers.ts"
 import { call, storeVersions, versionWithId } from "./SchemaLoads.ts"
 
 const STARTS = 5

@@ -8,10 +8,10 @@
  *   --rounds 3            rounds per group size           --records 500000    records per round
  *   --partitions 4        partitions of the topic         --only NAME         chronik-effect or kafka
  *   --poll-records 500    the consumers' max.poll.records --batch-bytes 16384 the producer's batch.size
- *   --warm-up 30          seconds of load for Kafka before the first group size, and a third of it for chronik-effect
+ *   --warm-up 20          least seconds of each warm-up (`WarmUp.ts`)
  *   --profile FILE        writes a CPU profile of chronik-effect's first node, from an extra round with the largest group
  *
- * Exit codes: 0 on success, 1 if an acknowledgement failed or a record came twice, 2 if the benchmark cannot run.
+ * Exit codes: 0 on success, 1 if an acknowledgement failed or a record came twice, 2 if the benchmark cannot run or a broker never got warm.
  */
 import { spawn } from "node:child_process"
 import { mkdtempSync, rmSync } from "node:fs"
@@ -22,11 +22,12 @@ import { parseArgs } from "node:util"
 import { exitOnSignals } from "../kafka/Children.ts"
 import { kafkaJars, missingForKafka } from "../kafka/Jars.ts"
 import { type Candidate, createTopics, KAFKA, OURS, startKafka, startOurs } from "./Candidates.ts"
-import { inOrderOf } from "./Comparison.ts"
-import { buildBundle, compileGenerators, describeHost, type Generators, preciseCpuMs, untilIdle } from "./Host.ts"
+import { runWarm } from "./Comparison.ts"
+import { buildBundle, compileGenerators, describeHost, untilIdle } from "./Host.ts"
 import { listOf, positive } from "./PeerOptions.ts"
-import { errorsOf, type Line, type Result, type Rounds, renderMarkdown, renderText } from "./Report.ts"
+import { errorsOf, type Line, type Result, renderMarkdown, renderText, WARM_UP_LINE } from "./Report.ts"
 import type { Figures } from "./Rows.ts"
+import { WARM_UP_SECONDS_MIN } from "./WarmUp.ts"
 
 const TOPIC = "jobs"
 
@@ -41,7 +42,7 @@ function readOptions() {
       only: { type: "string", default: `${KAFKA},${OURS}` },
       "poll-records": { type: "string", default: "500" },
       "batch-bytes": { type: "string", default: "16384" },
-      "warm-up": { type: "string", default: "30" },
+      "warm-up": { type: "string", default: String(WARM_UP_SECONDS_MIN) },
       profile: { type: "string" }
     }
   })
@@ -87,26 +88,6 @@ async function startClients({ partitions, pollRecords, batchBytes }: Options): P
   }
 }
 
-async function warmUp(broker: Candidate, clients: Clients, records: number, seconds: number): Promise<void> {
-  // V8 compiles the hot paths much sooner than the JVM.
-  const endMs = performance.now() + (1_000 * seconds) / (broker.name === KAFKA ? 1 : 3)
-  do {
-    await clients(broker, "fill", records)
-    if ((await clients(broker, "drain", records)).errors !== 0) throw new Error(`${broker.name} failed in the warm-up.`)
-  } while (performance.now() < endMs)
-  await untilIdle(broker.pids)
-}
-
-async function measure(broker: Candidate, clients: Clients, records: number, clocks: Generators): Promise<Figures> {
-  await clients(broker, "fill", records)
-  await untilIdle(broker.pids)
-  const beforeMs = preciseCpuMs(clocks, broker.pids)
-  const figures = await clients(broker, "drain", records)
-  // The CPU time includes work that a broker defers until after its responses.
-  await untilIdle(broker.pids)
-  return { ...figures, cpu: ((preciseCpuMs(clocks, broker.pids) - beforeMs) * 1_000) / records }
-}
-
 async function profile(broker: Candidate, clients: Clients, records: number): Promise<void> {
   const toggle = (): Promise<void> => {
     process.kill(broker.pids[0]!, "SIGUSR2")
@@ -131,7 +112,8 @@ async function main(options: Options): Promise<number> {
     process.env.NODE_OPTIONS = `${process.env.NODE_OPTIONS ?? ""} --import=${import.meta.resolve("./ProfileOnSignal.ts")}`
   }
   console.log(JSON.stringify(describeHost()))
-  const [clocks, clients] = [compileGenerators(root), await startClients(options)]
+  const method = { options: { ...options, together: false }, generators: compileGenerators(root) }
+  const clients = await startClients(options)
   const brokers: Array<Candidate> = []
   for (const name of only) {
     brokers.push(await (name === KAFKA ? startKafka : startOurs)(join(root, name), nodes, { settings: {} }))
@@ -139,21 +121,19 @@ async function main(options: Options): Promise<number> {
   }
   const lines: ReadonlyArray<Line> = [
     { name: "rate", label: "acknowledged records/s", ratio: brokers.length > 1 },
-    { name: "cpu", label: "CPU, µs per record", ratio: brokers.length > 1 }
+    { name: "cpu", label: "CPU, µs per record", ratio: brokers.length > 1 },
+    WARM_UP_LINE
   ]
   const results: Array<Result> = []
   for (const count of options.consumers) {
-    for (const broker of brokers) {
-      await clients(broker, "join", count)
-      // A larger group runs some code for the first time, so it gets a short warm-up of its own.
-      await warmUp(broker, clients, records, options.warmUp / (results.length === 0 ? 1 : 3))
-    }
-    const rounds: Rounds = Object.fromEntries(only.map((name) => [name, []]))
-    for (let round = 0; round < options.rounds; round++) {
-      for (const one of inOrderOf(round, brokers)) rounds[one.name]!.push(await measure(one, clients, records, clocks))
-    }
+    for (const broker of brokers) await clients(broker, "join", count)
+    const rounds = await runWarm(brokers, method, {
+      prepare: (broker) => clients(broker, "fill", records),
+      run: (broker) => clients(broker, "drain", records),
+      progressOf: ({ rate }) => ({ speed: rate!, work: records / 1_000 })
+    })
     results.push({ nodes, title: count === 1 ? "1 share consumer" : `${count} share consumers`, lines, rounds })
-    console.log(`\n${renderText(results.at(-1)!)}`)
+    console.log(`${renderText(results.at(-1)!)}\n`)
   }
   if (options.profile !== undefined) await profile(brokers[only.indexOf(OURS)]!, clients, records)
   console.log(`\n${renderMarkdown(results)}`)

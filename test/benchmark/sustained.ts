@@ -13,7 +13,8 @@ import { join } from "node:path"
 import { parseArgs } from "node:util"
 import { prepareTopics, startKafka, startOurs, TOPICS } from "./Candidates.ts"
 import { buildBundle, compileGenerators, diskWork, type Generators } from "./Host.ts"
-import { type Figures, measure, median, ROWS, type Row } from "./Rows.ts"
+import { median } from "./Numbers.ts"
+import { type Figures, measure, ROWS, type Row } from "./Rows.ts"
 
 const SLICE_SECONDS = 5
 const FREE_BYTES_MIN = 20e9

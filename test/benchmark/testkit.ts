@@ -15,12 +15,15 @@ import { parseArgs } from "node:util"
 import type * as Testing from "@chronik-effect/testkit/index.ts"
 import kafkajs from "kafkajs"
 import { freeNodePorts, launchKafka } from "../kafka/Launcher.ts"
-import { type Figures, median, parseFigures } from "./Rows.ts"
+import { KAFKA, OURS } from "./Candidates.ts"
+import { median } from "./Numbers.ts"
+import { type Figures, parseFigures } from "./Rows.ts"
+import { WARM_UP_SECONDS_MIN, warmUp } from "./WarmUp.ts"
 
 const { Kafka, logLevel, Partitioners } = kafkajs
 const CHECKOUT = resolve(import.meta.dirname, "../..")
-const WARM_UP_RUNS = 20
 const RUNS = 50
+const STEP_MS = 2_000
 const KAFKA_RUNS = 3
 const PLAIN_RUNS = 15
 const FORK_RECORDS = 10_000
@@ -47,12 +50,23 @@ async function timed(run: () => Promise<unknown>): Promise<number> {
   return performance.now() - beganMs
 }
 
+/** Returns the time of the first run, and the times of `count` runs after the warm-up of process `pid`. */
+async function timesOf(name: string, pid: number, count: number, run: () => Promise<number>) {
+  const first = await run()
+  await warmUp({ name, pids: [pid] }, WARM_UP_SECONDS_MIN, async () => {
+    const times: Array<number> = []
+    for (const endMs = performance.now() + STEP_MS; performance.now() < endMs; ) times.push(await run())
+    return { speed: 1_000 / median(times), work: times.length }
+  })
+  const warm: Array<number> = []
+  while (warm.length < count) warm.push(await run())
+  return { first, warm }
+}
+
 /** Reports the median of the times that `run` returns. */
 async function repeat(title: string, run: () => Promise<number>, below?: number): Promise<void> {
-  const times: Array<number> = []
-  for (let i = 0; i < WARM_UP_RUNS + RUNS; i++) times.push(await run())
-  const warm = times.slice(WARM_UP_RUNS)
-  const note = `(first ${times[0]!.toFixed(1)}, slowest warm ${Math.max(...warm).toFixed(1)})`
+  const { first, warm } = await timesOf(OURS, process.pid, RUNS, run)
+  const note = `(first ${first.toFixed(1)}, slowest warm ${Math.max(...warm).toFixed(1)})`
   report(title, median(warm), "ms", { note, ...(below === undefined ? {} : { below }) })
 }
 
@@ -163,15 +177,12 @@ async function apacheKafka(): Promise<void> {
   const brokers = [`127.0.0.1:${nodes[0]!.client}`]
   try {
     const kafka = await launchKafka({ directory, nodes })
-    const times: Array<number> = []
-    try {
-      for (let i = 0; i <= KAFKA_RUNS; i++) times.push(await timed(() => oneRecord(brokers, `orders-${i}`)))
-    } finally {
-      await kafka.stop()
-    }
+    let topics = 0
+    const test = () => timed(() => oneRecord(brokers, `orders-${topics++}`))
+    const { first, warm } = await timesOf(KAFKA, kafka.pids[0]!, KAFKA_RUNS, test).finally(kafka.stop)
     const note = `(start ${kafka.startMs.toFixed(0)}; without formatting the storage and stopping)`
-    report("Apache Kafka: the whole test", kafka.startMs + times[0]!, "ms", { note })
-    report("Apache Kafka: the test on a broker that is already running", median(times.slice(1)), "ms")
+    report("Apache Kafka: the whole test", kafka.startMs + first, "ms", { note })
+    report("Apache Kafka: the test on a broker that is already running", median(warm), "ms")
   } finally {
     rmSync(directory, { recursive: true, force: true })
   }

@@ -2,7 +2,7 @@
  * Measures the cost of TLS for produce requests, in chronik-effect and in Apache Kafka. Each broker has a plaintext and
  * a TLS listener, and the rounds of the four are interleaved.
  *
- *   npm run bench -- tls [--rounds 5] [--seconds 1] [--warm-up 3]
+ *   npm run bench -- tls [--rounds 5] [--seconds 1] [--warm-up 20]
  *
  * Both brokers use the same certificate and the same TLS 1.3 cipher suite. Each connection has one request with
  * acks=all in flight. chronik-effect responds after an fsync, and Kafka without one. Each figure is the median of the
@@ -26,6 +26,7 @@ import { launchKafka, type Settings } from "../kafka/Launcher.ts"
 import { BrokerProcess, freePort, temporaryDirectory } from "../support/BrokerProcess.ts"
 import { asProperties, KAFKA_RETENTION, OURS, RETENTION } from "./Candidates.ts"
 import { buildBundle, cpuMs, describeHost, PATHS } from "./Host.ts"
+import { WARM_UP_SECONDS_MIN, warmUp } from "./WarmUp.ts"
 
 const HOST = "127.0.0.1"
 const LOADS = [
@@ -118,6 +119,7 @@ const measure = async ({ pid, lanes }: Side, { bytes, connections }: Load, secon
   }
   await Promise.all(lanes.slice(0, connections).map(drive))
   return {
+    requests: times.length,
     perSecond: (1_000 * times.length) / (performance.now() - startMs),
     processorMicros: (1_000 * (usedMs() - usedBeforeMs)) / times.length,
     p50Ms: quantile(times, 0.5),
@@ -148,7 +150,7 @@ const { values } = parseArgs({
   options: {
     rounds: { type: "string", default: "5" },
     seconds: { type: "string", default: "1" },
-    "warm-up": { type: "string", default: "3" }
+    "warm-up": { type: "string", default: String(WARM_UP_SECONDS_MIN) }
   }
 })
 for (const [name, value] of Object.entries(values)) {
@@ -156,7 +158,12 @@ for (const [name, value] of Object.entries(values)) {
 }
 
 const compare = async (sides: ReadonlyArray<Side>, load: Load): Promise<void> => {
-  for (const side of sides) await measure(side, load, Number(values["warm-up"]))
+  for (const side of sides) {
+    await warmUp({ name: side.name, pids: [side.pid] }, Number(values["warm-up"]), async () => {
+      const { perSecond, requests } = await measure(side, load, Number(values.seconds))
+      return { speed: perSecond, work: requests }
+    })
+  }
   const rounds = new Map(sides.map((side) => [side, [] as Array<Round>]))
   for (let round = 0; round < Number(values.rounds); round++) {
     // The order alternates, so that one broker's deferred disk writes do not always slow down the same successor.

@@ -1,6 +1,6 @@
 /**
- * Copies a backlog of JSON events from one Kafka node to a new chronik-effect node. The start lasts until the target has
- * a record, and is not part of the other times. Only `mirror` verifies its copy, which its CPU time includes.
+ * Copies backlogs of JSON events from one Kafka node to a chronik-effect node. A copier keeps running, so that it gets warm,
+ * and is suspended while its next backlog is written. Only `mirror` verifies its copy, which its CPU time includes.
  */
 import assert from "node:assert/strict"
 import { execFileSync } from "node:child_process"
@@ -9,21 +9,13 @@ import { listTopics } from "@chronik-effect/client/admin/TopicAdmin.ts"
 import { readBounds } from "@chronik-effect/transfer/mirror/source/Bounds.ts"
 import { Effect } from "effect"
 import { killAll } from "../../kafka/Children.ts"
-import { type Candidate, createTopics, OURS, startOurs } from "../Candidates.ts"
+import { type Candidate, createTopics, deleteTopics, OURS, startOurs } from "../Candidates.ts"
+import { type Method, runWarm } from "../Comparison.ts"
 import { type Events, KEY_DELIMITER } from "../Events.ts"
-import { cpuMs, peakResidentMb, untilIdle } from "../Host.ts"
-import type { Line } from "../Report.ts"
+import { peakResidentMb, untilIdle } from "../Host.ts"
+import { type Line, type Rounds, WARM_UP_LINE } from "../Report.ts"
 import type { Figures } from "../Rows.ts"
-import {
-  addressOf,
-  type Route,
-  type Running,
-  startMirror,
-  startMirrorMaker,
-  untilVerified,
-  waitFor,
-  withClient
-} from "./Processes.ts"
+import { addressOf, type Route, type Running, startMirror, startMirrorMaker, waitFor, withClient } from "./Processes.ts"
 
 interface Backlog {
   readonly source: Candidate
@@ -39,26 +31,20 @@ interface Copier {
   readonly start: (route: Route, topic: string, codec: string) => Running | Promise<Running>
 }
 
-export const COPIERS: ReadonlyArray<Copier> = [
-  { name: OURS, start: (route, topic) => startMirror(route, "--topic", topic) },
-  { name: "mirrormaker", start: startMirrorMaker }
+const COPIERS: ReadonlyArray<Copier> = [
+  { name: "mirrormaker", start: startMirrorMaker },
+  { name: OURS, start: (route, topic) => startMirror(route, "--topic", topic) }
 ]
 
 export const COPY_LINES: ReadonlyArray<Line> = [
   { name: "start", label: "start, s" },
-  { name: "startCpu", label: "CPU of the start, s" },
   { name: "rate", label: "uncompressed MB/s", ratio: true },
-  { name: "verifiedRate", label: "MB/s with verification" },
-  { name: "warmRate", label: "MB/s of the second half", ratio: true },
-  { name: "cpu", label: "CPU, s", ratio: true },
-  { name: "warmCpu", label: "CPU after the first half, s", ratio: true },
-  { name: "sourceCpu", label: "CPU of the source, s" },
-  { name: "targetCpu", label: "CPU of the target, s" },
-  { name: "memory", label: "peak memory, MiB" }
+  { name: "cpu", label: "CPU, s per GB, mean", mean: true, ratio: true },
+  { name: "memory", label: "peak memory, MiB" },
+  WARM_UP_LINE
 ]
 
-export async function fillBacklog({ source, topic, partitions, codec, batchBytes, events }: Backlog): Promise<void> {
-  await createTopics(source, [[topic, partitions]])
+function fillBacklog({ source, topic, codec, batchBytes, events }: Backlog): void {
   const settings = ["enable.idempotence=true", "linger.ms=100", `batch.size=${batchBytes}`].flatMap((one) => [
     "-X",
     one
@@ -84,38 +70,63 @@ const untilRecords = (running: Running, target: Candidate, { topic, partitions }
     })
   )
 
-export async function measureCopy(copier: Copier, backlog: Backlog, folder: string): Promise<Figures> {
-  const { source, topic, codec, events } = backlog
+/** A running copier. Its `pids` have only its own process. */
+interface Copy extends Candidate {
+  readonly prepare: () => Promise<void>
+  readonly run: () => Promise<Figures>
+}
+
+/** The start lasts until the target has a record. */
+async function startCopy({ name, start }: Copier, load: Omit<Backlog, "topic">, folder: string): Promise<Copy> {
+  const backlog = { ...load, topic: `${name}-${load.codec}` }
+  const { source, topic, partitions, codec, events } = backlog
+  await createTopics(source, [[topic, partitions]])
+  fillBacklog(backlog)
   const target = await startOurs(folder, 1, { settings: {} })
   await untilIdle([...source.pids, ...target.pids])
-  const running = await copier.start({ source, target, folder }, topic, codec)
-  const pids = [running.child.pid!, ...source.pids, ...target.pids]
-  const sample = () => ({ at: performance.now() / 1e3, cpu: pids.map((pid) => cpuMs(pid)! / 1e3) })
-  const spawned = sample()
-  const first = await untilRecords(running, target, backlog, 1)
-  const started = sample()
-  const half = await untilRecords(running, target, backlog, events.count / 2)
-  const warm = sample()
-  assert.equal(await untilRecords(running, target, backlog, events.count), events.count)
-  const copied = sample()
-  if (copier.name === OURS) await untilVerified(running)
-  const done = sample()
-  const memory = peakResidentMb(pids[0]!)
-  await killAll([running.child])
-  await target.stop()
-  rmSync(folder, { recursive: true })
-  const megabytesAfter = (count: number): number => events.megabytes * (1 - count / events.count)
-  const used = (i: number): number => done.cpu[i]! - started.cpu[i]!
-  return {
-    start: started.at - spawned.at,
-    startCpu: started.cpu[0]!,
-    rate: megabytesAfter(first) / (copied.at - started.at),
-    ...(copier.name === OURS && { verifiedRate: megabytesAfter(first) / (done.at - started.at) }),
-    warmRate: megabytesAfter(half) / (copied.at - warm.at),
-    cpu: used(0),
-    warmCpu: done.cpu[0]! - warm.cpu[0]!,
-    sourceCpu: used(1),
-    targetCpu: used(2),
-    memory
+  const running = await start({ source, target, folder }, topic, codec)
+  const spawnedMs = performance.now()
+  await untilRecords(running, target, backlog, 1)
+  const startMs = performance.now() - spawnedMs
+  let written = events.count
+  const untilCopied = async (): Promise<void> =>
+    assert.equal(await untilRecords(running, target, backlog, written), written)
+  await untilCopied()
+  const pid = running.child.pid!
+  const prepare = async (): Promise<void> => {
+    await untilIdle([pid])
+    running.child.kill("SIGSTOP")
+    fillBacklog(backlog)
+    written += events.count
   }
+  const run = async (): Promise<Figures> => {
+    const beganMs = performance.now()
+    running.child.kill("SIGCONT")
+    await untilCopied()
+    const rate = (1_000 * events.megabytes) / (performance.now() - beganMs)
+    return { start: startMs / 1_000, rate, memory: peakResidentMb(pid) }
+  }
+  const stop = async (): Promise<void> => {
+    await killAll([running.child])
+    await target.stop()
+    await deleteTopics(source, [topic])
+    rmSync(folder, { recursive: true })
+  }
+  return { ...target, name, pids: [pid], prepare, run, stop }
+}
+
+export async function compareCopiers(
+  load: Omit<Backlog, "topic">,
+  method: Method,
+  fresh: () => string
+): Promise<Rounds> {
+  const copies: Array<Copy> = []
+  for (const copier of COPIERS) copies.push(await startCopy(copier, load, fresh()))
+  const rounds = await runWarm(copies, method, {
+    prepare: (copy) => copy.prepare(),
+    run: (copy) => copy.run(),
+    progressOf: ({ rate }) => ({ speed: rate!, work: load.events.megabytes })
+  })
+  for (const { stop } of copies) await stop()
+  return rounds
 }

@@ -2,11 +2,11 @@
  * `npm run bench -- mirror`: copies from Apache Kafka with `mirror` and with MirrorMaker 2, and times `mirror cutover`.
  *
  *   --only copy,cutover   the parts to run                --rounds 3            rounds per row
- *   --megabytes 1000      uncompressed size of the copy   --codecs none,zstd    one row each
+ *   --megabytes 200       uncompressed size of a backlog  --codecs none,zstd    one row each
  *   --partitions 12       partitions of the copy          --batch-bytes 16384   the source producer's batch.size
  *   --topics 10,1000      topics that share the cutover's 1,000 partitions, one row each
  *
- * It needs Linux, Java, Maven and kcat.
+ * It needs Linux, a C compiler, Java, Maven and kcat.
  */
 import { mkdtempSync, rmSync } from "node:fs"
 import { tmpdir } from "node:os"
@@ -14,21 +14,21 @@ import { join } from "node:path"
 import { parseArgs } from "node:util"
 import { CODEC_NAMES } from "@chronik-effect/core/record/RecordBatch.ts"
 import { exitOnSignals } from "../../kafka/Children.ts"
-import { OURS, startKafka } from "../Candidates.ts"
-import { inOrderOf } from "../Comparison.ts"
+import { FOR_CLIENTS, OURS, startKafka } from "../Candidates.ts"
 import { writeEvents } from "../Events.ts"
-import { buildBundle, describeHost } from "../Host.ts"
+import { buildBundle, compileGenerators, describeHost } from "../Host.ts"
 import { listOf, positive } from "../PeerOptions.ts"
-import { type Rounds, renderText } from "../Report.ts"
+import { renderText } from "../Report.ts"
 import type { Figures } from "../Rows.ts"
-import { COPIERS, COPY_LINES, fillBacklog, measureCopy } from "./Copying.ts"
+import { WARM_UP_SECONDS_MIN } from "../WarmUp.ts"
+import { COPY_LINES, compareCopiers } from "./Copying.ts"
 import { CUTOVER_LINES, createSourceTopics, prepareCutover } from "./CuttingOver.ts"
 
 const { values } = parseArgs({
   options: {
     only: { type: "string", default: "copy,cutover" },
     rounds: { type: "string", default: "3" },
-    megabytes: { type: "string", default: "1000" },
+    megabytes: { type: "string", default: "200" },
     codecs: { type: "string", default: "none,zstd" },
     partitions: { type: "string", default: "12" },
     "batch-bytes": { type: "string", default: "16384" },
@@ -52,14 +52,11 @@ if (only.includes("copy")) {
     partitions: numberOf("partitions"),
     batchBytes: numberOf("batch-bytes")
   }
-  const source = await startKafka(fresh(), 1, { settings: {} })
+  const options = { rounds: numberOf("rounds"), warmUp: WARM_UP_SECONDS_MIN, together: false }
+  const method = { options, generators: compileGenerators(root) }
+  const source = await startKafka(fresh(), 1, { settings: FOR_CLIENTS })
   for (const codec of listOf("codecs", values.codecs, CODEC_NAMES)) {
-    const backlog = { ...load, source, codec, topic: `events-${codec}` }
-    await fillBacklog(backlog)
-    const rounds: Rounds = Object.fromEntries(COPIERS.map(({ name }) => [name, []]))
-    for (let round = 0; round < numberOf("rounds"); round++) {
-      for (const one of inOrderOf(round, COPIERS)) rounds[one.name]!.push(await measureCopy(one, backlog, fresh()))
-    }
+    const rounds = await compareCopiers({ ...load, source, codec }, method, fresh)
     console.log(renderText({ nodes: 1, title: `copy, compression ${codec}`, lines: COPY_LINES, rounds }))
   }
   await source.stop()

@@ -6,6 +6,7 @@ import { parseArgs } from "node:util"
 import { missingForKafka } from "../../kafka/Jars.ts"
 import { BEFORE, type Build, buildsOf, KAFKA, KAFKA_FSYNC, OURS } from "../Candidates.ts"
 import { listOf, positive } from "../PeerOptions.ts"
+import { WARM_UP_SECONDS_MIN } from "../WarmUp.ts"
 import { IS_CGROUP_V1 } from "./WriteLimit.ts"
 
 export interface Options {
@@ -14,7 +15,7 @@ export interface Options {
   /** Highest first. */
   readonly rates: ReadonlyArray<number>
   readonly seconds: number
-  readonly warmUp: number | undefined
+  readonly warmUp: number
   readonly rounds: number
   readonly candidates: ReadonlyArray<string>
   readonly builds: ReadonlyArray<Build>
@@ -32,7 +33,7 @@ const FLAGS = {
   partitions: { type: "string", default: "16" },
   rates: { type: "string", default: "10000" },
   seconds: { type: "string", default: "45" },
-  "warm-up": { type: "string" },
+  "warm-up": { type: "string", default: String(WARM_UP_SECONDS_MIN) },
   rounds: { type: "string", default: "1" },
   only: { type: "string" },
   before: { type: "string" },
@@ -77,7 +78,7 @@ export function readOptions(): Options {
     partitions: whole("partitions", values.partitions),
     rates: [...new Set(values.rates.split(",").map((rate) => whole("rates", rate)))].sort((a, b) => b - a),
     seconds: positive("seconds", values.seconds),
-    warmUp: warmUp === undefined ? undefined : positive("warm-up", warmUp),
+    warmUp: positive("warm-up", warmUp),
     rounds: whole("rounds", values.rounds),
     candidates: [...names].map((name) => (name === "ours" ? OURS : name)),
     builds: buildsOf(before),

@@ -1,6 +1,7 @@
 /** Draws end-to-end latency against rate as an SVG, with one panel per percentile and logarithmic axes. */
+
+import { median } from "../Numbers.ts"
 import { HEADINGS, type Rounds } from "../Report.ts"
-import { median } from "../Rows.ts"
 
 type Scale = (value: number) => number
 

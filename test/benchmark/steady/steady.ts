@@ -1,22 +1,21 @@
 /**
  * `npm run bench -- steady`: latency and cost at fixed rates, with a real producer and consumer. `Load.ts` describes the load.
  *
- * The candidates run in turn. In each round, a candidate starts once, warms up at the highest rate, and then serves the
- * rates from the highest to the lowest. The disk writes are those of the whole device, so the host must be otherwise idle.
+ * The candidates take turns at each rate, from the highest to the lowest: first to warm up (`WarmUp.ts`), and then in
+ * each round. The disk writes are those of the whole device, so the host must be otherwise idle.
  *
  *   --nodes 1             1 or 3, with spread leaders     --only ours,kafka    also: before, kafka-fsync
  *   --partitions 16       partitions of the topic         --before CHECKOUT    another built checkout
  *   --rates 10000         records/s, such as 300,10000    --client librdkafka  or java
  *   --seconds 45          length of a measurement         --rounds 1           rounds, in alternating order
  *   --dir FOLDER          where the brokers store data    --plot FILE.svg      draws latency against rate
- *   --warm-up SECONDS     default: 25 if the broker or the client runs on a JVM, and otherwise 10
+ *   --warm-up 20          least seconds of each warm-up
  *   --replay              a second consumer reads the topic from the start, beginning halfway through each measurement
  *   --iops N              limits each node to N disk writes per second. It needs root
  *   --traces              groups the requests that took at least --slow-ms (20) by cause. This costs the nodes CPU time
  *
- * Exit codes: 0 on success, 1 if a request failed or a record is missing, 2 if the benchmark cannot run as requested.
+ * Exit codes: 0 on success, 1 if a request failed, a record is missing or a broker never got warm, 2 if the benchmark cannot run as requested.
  */
-import { execFileSync } from "node:child_process"
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs"
 import { join } from "node:path"
 import { setTimeout as pause } from "node:timers/promises"
@@ -24,10 +23,11 @@ import { exitOnSignals } from "../../kafka/Children.ts"
 import { freePort } from "../../support/Ports.ts"
 import { type Candidate, createTopics, KAFKA_FSYNC, OURS, startKafka, startOurs } from "../Candidates.ts"
 import { inOrderOf } from "../Comparison.ts"
-import { buildBundle, cpuMs, describeHost, diskWork, stealMs } from "../Host.ts"
-import { type Line, type Rounds, renderMarkdown } from "../Report.ts"
+import { buildBundle, cpuMs, describeHost, diskWork, stealMs, untilIdle } from "../Host.ts"
+import { type Line, type Rounds, renderMarkdown, WARM_UP_LINE } from "../Report.ts"
 import type { Figures } from "../Rows.ts"
-import { type Command, compileLoad, startLoad } from "./Load.ts"
+import { type Progress, warmUp } from "../WarmUp.ts"
+import { type Command, compileLoad, type Load, startLoad } from "./Load.ts"
 import { type Options, readOptions } from "./Options.ts"
 import { renderPlot } from "./Plot.ts"
 import { followSlowRequests, renderTail } from "./Tail.ts"
@@ -40,9 +40,9 @@ interface Setup extends Options {
 }
 
 const TOPIC = "steady"
-const WARM_UP_SECONDS = 10
-const JVM_WARM_UP_SECONDS = 25
-/** After a change of the rate, the brokers have this long to finish the work of the previous rate. */
+/** The length of one step of a warm-up. */
+const STEP_SECONDS = 3
+/** The unmeasured start of each round. */
 const SETTLE_SECONDS = 2
 /** The first node polls the other nodes for their traces. */
 const LAST_TRACES_MS = 500
@@ -61,7 +61,8 @@ const linesOf = ({ replay, candidates }: Options): ReadonlyArray<Line> =>
     { name: "writes", label: "disk writes/s per node" },
     { name: "memory", label: "memory, MiB" },
     ...(replay ? [{ name: "replay", label: "replay, records/s" }] : []),
-    { name: "steal", label: "host's CPU steal time, % of a core", ratio: false }
+    { name: "steal", label: "host's CPU steal time, % of a core", ratio: false },
+    { ...WARM_UP_LINE, ratio: false }
   ].map((line) => ({ ratio: candidates.includes(OURS), ...line }))
 
 /** Returns a function that reports the brokers' costs and the host's steal time since this call. */
@@ -85,46 +86,68 @@ function meter({ pids, residentMb }: Candidate, folder: string): () => Figures {
   }
 }
 
-/** Runs one round of a candidate, and adds its figures to `byRate`. */
-async function runCandidate(name: string, setup: Setup, byRate: ReadonlyMap<number, Rounds>): Promise<void> {
-  const { nodes, partitions, rates, slowMs } = setup
+/** A broker with its own producer and consumer. All of them are idle while another one is measured. */
+interface Contestant extends Candidate {
+  readonly load: Load
+  /** The admin port, if the broker has traces. */
+  readonly adminPort: number | undefined
+}
+
+async function startContestant(name: string, setup: Setup): Promise<Contestant> {
+  const { nodes, partitions } = setup
   const build = setup.builds.find((one) => one.name === name)
-  const warmUp = setup.warmUp ?? (build && setup.client !== "java" ? WARM_UP_SECONDS : JVM_WARM_UP_SECONDS)
   const [folder, adminPort] = [join(setup.root, name), await freePort()]
-  console.log(`Starting ${name}.`)
-  execFileSync("sync")
   const broker = await (build
     ? startOurs(folder, nodes, { settings: {}, adminPort }, build)
     : startKafka(folder, nodes, { settings: {} }))
   const configs = new Map<string, string>(name === KAFKA_FSYNC ? [["flush.messages", "1"]] : [])
   await createTopics(broker, [[TOPIC, partitions, configs]], "spread")
   setup.limitWrites?.(broker.pids)
-  const following = new AbortController()
-  const slow = build && slowMs ? followSlowRequests(adminPort, slowMs, following.signal) : undefined
   const load = startLoad([...setup.command, `127.0.0.1:${broker.port}`, TOPIC, String(partitions)])
   // The clients connect during this stage, so the warm-up does not begin with a backlog.
   await load.run(100, 0.1)
-  const stages: Array<Readonly<Record<"rate" | "fromMs" | "toMs", number>>> = []
-  for (const [i, rate] of rates.entries()) {
-    if (i > 0) execFileSync("sync")
-    await load.run(rate, i === 0 ? warmUp : Math.min(warmUp, SETTLE_SECONDS))
-    const fromMs = Date.now()
-    const figures = await load.run(rate, setup.seconds, setup.replay, meter(broker, folder))
-    stages.push({ rate, fromMs, toMs: Date.now() })
-    byRate.get(rate)![name]!.push(figures)
-    console.log(`  ${rate}/s:`, ...linesOf(setup).map((line) => `${line.name}=${figures[line.name]!.toFixed(1)}`))
-  }
-  await load.stop()
+  return { ...broker, name, load, adminPort: build && adminPort }
+}
+
+async function runRound(contestant: Contestant, rate: number, setup: Setup): Promise<Figures> {
+  const { name, load, adminPort } = contestant
+  const { slowMs } = setup
+  const following = new AbortController()
+  const slow = adminPort && slowMs ? followSlowRequests(adminPort, slowMs, following.signal) : undefined
+  await load.run(rate, SETTLE_SECONDS)
+  const fromMs = Date.now()
+  const figures = await load.run(rate, setup.seconds, setup.replay, meter(contestant, setup.root))
   if (slow !== undefined) {
     await pause(LAST_TRACES_MS)
     following.abort()
-    for (const { rate, fromMs, toMs } of stages) {
-      const requests = (await slow).filter(({ atMs }) => fromMs <= atMs && atMs < toMs)
-      console.log(`\nRequests of at least ${slowMs} ms at ${rate} records/s:\n\n${renderTail(requests, fromMs)}\n`)
+    const requests = (await slow).filter(({ atMs }) => atMs >= fromMs)
+    console.log(`\nRequests to ${name} of at least ${slowMs} ms:\n\n${renderTail(requests, fromMs)}\n`)
+  }
+  return figures
+}
+
+async function runRate(contestants: ReadonlyArray<Contestant>, rate: number, setup: Setup): Promise<Rounds> {
+  console.log(`${rate.toLocaleString("en-US")} records/s:`)
+  const all = contestants.flatMap(({ pids }) => pids)
+  const warmUps = new Map<Contestant, number>()
+  for (const one of contestants) {
+    await untilIdle(all)
+    const step = async (): Promise<Progress> => ({
+      speed: 1_000 / (await one.load.run(rate, STEP_SECONDS)).e2e_p99!,
+      work: rate
+    })
+    warmUps.set(one, await warmUp(one, setup.warmUp, step))
+  }
+  const rounds: Rounds = Object.fromEntries(contestants.map(({ name }) => [name, []]))
+  for (let round = 0; round < setup.rounds; round++) {
+    for (const one of inOrderOf(round, contestants)) {
+      await untilIdle(all)
+      const figures: Figures = { ...(await runRound(one, rate, setup)), warmUp: warmUps.get(one)! }
+      rounds[one.name]!.push(figures)
+      console.log(`  ${one.name}:`, ...linesOf(setup).map((line) => `${line.name}=${figures[line.name]!.toFixed(1)}`))
     }
   }
-  await broker.stop()
-  rmSync(folder, { recursive: true })
+  return rounds
 }
 
 async function prepare(): Promise<Setup> {
@@ -139,12 +162,12 @@ async function prepare(): Promise<Setup> {
 async function main(setup: Setup): Promise<void> {
   const { nodes, partitions, candidates, client, iops, replay, plot } = setup
   console.log(JSON.stringify(describeHost()))
-  const byRate = new Map<number, Rounds>(
-    setup.rates.toReversed().map((rate) => [rate, Object.fromEntries(candidates.map((name) => [name, []]))])
-  )
-  for (let round = 0; round < setup.rounds; round++) {
-    for (const name of inOrderOf(round, candidates)) await runCandidate(name, setup, byRate)
-  }
+  const contestants: Array<Contestant> = []
+  for (const name of candidates) contestants.push(await startContestant(name, setup))
+  const measured: Array<readonly [number, Rounds]> = []
+  for (const rate of setup.rates) measured.push([rate, await runRate(contestants, rate, setup)])
+  for (const { load, stop } of contestants) await load.stop().then(stop)
+  const byRate = new Map(measured.toReversed())
   const workload = [
     partitions === 1 ? "1 partition" : `${partitions.toLocaleString("en-US")} partitions`,
     client === "java" ? "Java" : client,
