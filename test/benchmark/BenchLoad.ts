@@ -34,7 +34,7 @@ const LINES: ReadonlyArray<Line> = [
   { name: "brokerCpu", label: "CPU, µs per record", ratio: true },
   { name: "clientCpu", label: "CPU of bench, µs per record", ratio: true }
 ]
-/** All runs share one topic. Creating and deleting one for each run would make the brokers recompile code. */
+/** All runs share one topic, so that the warm-up does not also wait for the code that creates and deletes topics. */
 const TOPIC = "senders"
 const PARTITIONS = 16
 /** Each run starts a new process, whose own code must be compiled too. So a run lasts this many times `--seconds`. */

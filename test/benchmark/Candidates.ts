@@ -171,7 +171,7 @@ export async function startOurs(
  * Lets the kernel size Kafka's socket buffers, as it does ours. With Kafka's small defaults, Linux can drop packets on the
  * loopback interface, and the followers then stall.
  */
-const SOCKET_BUFFERS: Settings = {
+export const SOCKET_BUFFERS: Settings = {
   "socket.send.buffer.bytes": "-1",
   "socket.receive.buffer.bytes": "-1",
   "replica.socket.receive.buffer.bytes": "-1"

@@ -42,13 +42,11 @@ const produce = (
   partitions: ProduceRow["partitions"] = 64
 ): ProduceRow => ({ kind: "produce", title, connections, inFlight, recordBytes, records, partitions })
 
-export const SMALL_RECORDS = produce("produce 64 x 1, 100 B", 64, 1, 100, 1)
-
 /** A produce title gives connections x requests in flight, and then the contents of a batch. */
 export const ROWS: ReadonlyArray<Row> = [
   produce("produce 1 x 1, 100 B", 1, 1, 100, 1),
   produce("produce 16 x 1, 100 B", 16, 1, 100, 1),
-  SMALL_RECORDS,
+  produce("produce 64 x 1, 100 B", 64, 1, 100, 1),
   produce("produce 256 x 1, 100 B", 256, 1, 100, 1),
   produce("produce 64 x 5, 100 x 100 B", 64, 5, 100, 100),
   produce("produce 64 x 5, 16 x 1 KiB", 64, 5, 1_024, 16),

@@ -2,11 +2,10 @@
  * The rows of the kind `tools`: Kafka's own performance tools write records of 1 KiB to a topic on one node, and read them.
  * The bytes written are those of the whole device, so the host must be otherwise idle.
  */
-import { execFileSync } from "node:child_process"
 import { missingForKafka } from "../kafka/Jars.ts"
 import { type Candidate, FOR_CLIENTS, FreshTopics } from "./Candidates.ts"
 import { brokerStarts, type Comparison, runWarm } from "./Comparison.ts"
-import { diskWork } from "./Host.ts"
+import { diskWork, untilIdle } from "./Host.ts"
 import { consumerPerformance, endToEndLatency, producerPerformance, type Target } from "./KafkaTools.ts"
 import type { Line } from "./Report.ts"
 import type { Figures } from "./Rows.ts"
@@ -19,7 +18,7 @@ export interface ToolRow {
   readonly lines: ReadonlyArray<Line>
   /** Fills the topic once, and all rounds then share it. Without it, each round gets an empty topic. */
   readonly fill?: (target: Target) => Promise<unknown>
-  readonly load: (target: Target, folder: string) => Promise<Figures>
+  readonly load: (target: Target, writtenBytes: () => Promise<number>) => Promise<Figures>
 }
 
 const RECORD_BYTES = 1_024
@@ -38,9 +37,9 @@ function whole<A extends { readonly records: number }>({ topic, records }: Targe
 const produce = async (target: Target, settings: ReadonlyArray<string> = []): Promise<Figures> =>
   whole(target, await producerPerformance(target, ["--record-size", String(RECORD_BYTES)], settings))
 
-/** Includes what a broker has left in the page cache. */
-function writtenBytes(folder: string): number {
-  execFileSync("sync")
+/** Includes the flush that a broker has deferred, and what it has left in the page cache. */
+async function writtenBy({ pids }: Candidate, folder: string): Promise<number> {
+  await untilIdle(pids)
   return diskWork(folder).writtenMb * 1e6
 }
 
@@ -55,10 +54,10 @@ const producerRow = (title: string, ...settings: ReadonlyArray<string>): ToolRow
     CPU,
     { name: "written", label: "bytes written per byte" }
   ],
-  load: async (target, folder) => {
-    const before = writtenBytes(folder)
+  load: async (target, writtenBytes) => {
+    const before = await writtenBytes()
     const figures = await produce(target, settings)
-    return { ...figures, written: (writtenBytes(folder) - before) / (target.records * RECORD_BYTES) }
+    return { ...figures, written: ((await writtenBytes()) - before) / (target.records * RECORD_BYTES) }
   }
 })
 
@@ -97,7 +96,7 @@ export async function runToolLoads(rows: ReadonlyArray<ToolRow>, comparison: Com
     }
     const rounds = await runWarm(brokers, comparison, {
       ...(fill === undefined && { prepare: renew }),
-      run: (broker) => load(targetOf(broker), folder),
+      run: (broker) => load(targetOf(broker), () => writtenBy(broker, folder)),
       progressOf: ({ mibPerSecond, meanMs }) => ({ speed: mibPerSecond ?? 1_000 / meanMs!, work: mebibytes })
     })
     report(title, lines, rounds)

@@ -4,6 +4,8 @@ import { type Step, stepUntilWarm, verdictOf } from "./WarmUp.ts"
 const FLAT: Step = { seconds: 4, speed: 1_000, cost: 20, compiling: 0 }
 const stepsOf = (figure: keyof Step, ...values: ReadonlyArray<number>): Array<Step> =>
   values.map((value) => ({ ...FLAT, [figure]: value }))
+const thirds = (figure: keyof Step, ...values: ReadonlyArray<number>): Array<Step> =>
+  stepsOf(figure, ...values.flatMap((value) => [value, value, value]))
 
 const replay = (steps: ReadonlyArray<Step>) => {
   const left = [...steps]
@@ -11,14 +13,14 @@ const replay = (steps: ReadonlyArray<Step>) => {
 }
 
 it.each([
-  { verdict: "warm", steps: stepsOf("speed", 1, 2, 100, 100, 104, 104) },
-  { verdict: "warm", steps: stepsOf("speed", 1, 2, 100, 100, 80, 80) },
-  { verdict: "too short", steps: stepsOf("seconds", 9, 9, 9, 9, 9) },
-  { verdict: "too short", steps: stepsOf("seconds", 3, 3, 3, 3, 3, 3) },
-  { verdict: "getting faster", steps: stepsOf("speed", 100, 100, 100, 100, 106, 106) },
-  { verdict: "getting cheaper", steps: stepsOf("cost", 106, 106, 106, 106, 100, 100) },
-  { verdict: "compiling", steps: stepsOf("compiling", 0, 0, 0, 0, 0.04, 0.04) },
-  { verdict: "warm", steps: stepsOf("compiling", 1, 1, 1, 1, 0.02, 0.02) }
+  { verdict: "warm", steps: thirds("speed", 1, 100, 104) },
+  { verdict: "warm", steps: thirds("speed", 1, 100, 80) },
+  { verdict: "too short", steps: thirds("seconds", 9, 9, 9).slice(1) },
+  { verdict: "too short", steps: thirds("seconds", 2, 2, 2) },
+  { verdict: "getting faster", steps: thirds("speed", 100, 100, 106) },
+  { verdict: "getting cheaper", steps: thirds("cost", 106, 106, 100) },
+  { verdict: "compiling", steps: thirds("compiling", 0, 0, 0.04) },
+  { verdict: "warm", steps: thirds("compiling", 1, 1, 0.02) }
 ])("finds a server $verdict if only one figure says so (%#)", ({ verdict, steps }) => {
   expect(verdictOf(steps, 20)).toBe(verdict)
 })
@@ -46,7 +48,7 @@ it("fails if a server never gets warm, and says why", async () => {
   const steps = Array.from({ length: 9 }, (_, i) => ({ ...FLAT, seconds: 100, speed: 2 ** (i + 1) }))
   const warming = stepUntilWarm("kafka", 20, replay(steps))
   await expect(warming).rejects.toThrow(
-    "kafka is still getting faster after 700 s, with the speeds 2  4  8  16  32  64  128."
+    "kafka is still getting faster after 900 s, with the speeds 2  4  8  16  32  64  128  256  512."
   )
 })
 

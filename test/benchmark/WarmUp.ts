@@ -26,7 +26,8 @@ export interface Step {
 export const WARM_UP_SECONDS_MIN = 20
 /** How long a warm-up may last beyond its minimum. */
 const EXTRA_SECONDS_MAX = 600
-const STEPS_MIN = 6
+/** The median of a third must not depend on one stalled step. */
+const STEPS_MIN = 9
 const GAIN_MAX = 1.05
 /** A JVM can keep the same speed for half a minute while its compiler works off a queue, and then become twice as fast. */
 const COMPILING_MAX = 0.03
@@ -63,7 +64,7 @@ export async function stepUntilWarm(
     const verdict = verdictOf(steps, secondsMin)
     if (verdict === "warm") return steps
     if (verdict !== "too short" && secondsOf(steps) > secondsMin + EXTRA_SECONDS_MAX) {
-      const advice = "Repeat the run on a quiet host, or allow more time with --warm-up."
+      const advice = "Repeat the run on a quieter or faster host."
       throw new Error(`${name} is still ${verdict} after ${curveOf(steps)}. ${advice}`)
     }
   }

@@ -20,7 +20,7 @@ import { parseArgs } from "node:util"
 import { exitOnSignals } from "../kafka/Children.ts"
 import { BEFORE, OURS, startOurs } from "./Candidates.ts"
 import { inOrderOf } from "./Comparison.ts"
-import { buildBundle, describeHost } from "./Host.ts"
+import { buildBundle, describeHost, untilIdle } from "./Host.ts"
 import { listOf, positive } from "./PeerOptions.ts"
 import type { Command } from "./queue/client.ts"
 import { installPeers, type Served, startPostgres, startRedis } from "./queue/Peers.ts"
@@ -104,6 +104,7 @@ async function compare(
     // The library is part of what is compared, so its process must be warm too.
     clients.push({ name, pids: [...pids, pid], call, jobs: 0, warmUp: 0 })
   }
+  const pids = clients.flatMap((client) => client.pids)
   const results: Array<Result> = []
   for (const concurrency of levels) {
     const measure = async (client: Contestant): Promise<Figures> => {
@@ -113,6 +114,7 @@ async function compare(
       return { ...figures, jobs, warmUp: client.warmUp }
     }
     for (const client of clients) {
+      await untilIdle(pids)
       client.jobs = (500 + 50 * concurrency) * seconds
       client.warmUp = await warmUp(client, WARM_UP_SECONDS_MIN, async () => {
         const { rate, jobs } = await measure(client)
@@ -121,7 +123,10 @@ async function compare(
     }
     const rounds: Rounds = Object.fromEntries(names.map((name) => [name, []]))
     for (let round = 0; round < count; round++) {
-      for (const client of inOrderOf(round, clients)) rounds[client.name]!.push(await measure(client))
+      for (const client of inOrderOf(round, clients)) {
+        await untilIdle(pids)
+        rounds[client.name]!.push(await measure(client))
+      }
     }
     const lines = names.includes(OURS) ? LINES : LINES.map((line) => ({ ...line, ratio: false }))
     results.push({ nodes: 1, title: `Concurrency ${concurrency}`, lines, rounds })

@@ -2,7 +2,7 @@
  * `npm run bench -- share`: compares share groups in chronik-effect and Apache Kafka, with the same Java program.
  *
  * In each round, a producer writes a backlog of 100-byte records, and KafkaShareConsumers then accept all of them. Only the
- * consuming is measured. A record counts when the broker has confirmed its acknowledgement. Both brokers use their defaults.
+ * consuming is measured. A record counts when the broker has confirmed its acknowledgement.
  *
  *   --consumers 1,16,64   group sizes                     --nodes 1           1 or 3; node 1 leads all partitions
  *   --rounds 3            rounds per group size           --records 500000    records per round

@@ -24,8 +24,8 @@ import { renderTable } from "../../packages/cli/src/render/table.ts"
 import { missingForKafka } from "../kafka/Jars.ts"
 import { launchKafka, type Settings } from "../kafka/Launcher.ts"
 import { BrokerProcess, freePort, temporaryDirectory } from "../support/BrokerProcess.ts"
-import { asProperties, KAFKA_RETENTION, OURS, RETENTION } from "./Candidates.ts"
-import { buildBundle, cpuMs, describeHost, PATHS } from "./Host.ts"
+import { asProperties, KAFKA_RETENTION, OURS, RETENTION, SOCKET_BUFFERS } from "./Candidates.ts"
+import { buildBundle, cpuMs, describeHost, PATHS, untilIdle } from "./Host.ts"
 import { WARM_UP_SECONDS_MIN, warmUp } from "./WarmUp.ts"
 
 const HOST = "127.0.0.1"
@@ -77,6 +77,7 @@ const startKafka = Effect.fnUntraced(function* (folder: string) {
     "advertised.listeners": listeners,
     "listener.security.protocol.map": "CONTROLLER:PLAINTEXT,PLAINTEXT:PLAINTEXT,SSL:SSL",
     ...KAFKA_RETENTION,
+    ...SOCKET_BUFFERS,
     ...tlsOf(folder)
   }
   const options = { directory: join(folder, "kafka"), nodes: [{ client: ports.plain, controller }], settings }
@@ -158,7 +159,9 @@ for (const [name, value] of Object.entries(values)) {
 }
 
 const compare = async (sides: ReadonlyArray<Side>, load: Load): Promise<void> => {
+  const pids = sides.map(({ pid }) => pid)
   for (const side of sides) {
+    await untilIdle(pids)
     await warmUp({ name: side.name, pids: [side.pid] }, Number(values["warm-up"]), async () => {
       const { perSecond, requests } = await measure(side, load, Number(values.seconds))
       return { speed: perSecond, work: requests }
@@ -168,6 +171,7 @@ const compare = async (sides: ReadonlyArray<Side>, load: Load): Promise<void> =>
   for (let round = 0; round < Number(values.rounds); round++) {
     // The order alternates, so that one broker's deferred disk writes do not always slow down the same successor.
     for (const side of round % 2 === 0 ? sides : sides.toReversed()) {
+      await untilIdle(pids)
       rounds.get(side)!.push(await measure(side, load, Number(values.seconds)))
     }
   }

@@ -15,7 +15,16 @@ import { type Events, KEY_DELIMITER } from "../Events.ts"
 import { peakResidentMb, untilIdle } from "../Host.ts"
 import { type Line, type Rounds, WARM_UP_LINE } from "../Report.ts"
 import type { Figures } from "../Rows.ts"
-import { addressOf, type Route, type Running, startMirror, startMirrorMaker, waitFor, withClient } from "./Processes.ts"
+import {
+  addressOf,
+  type Route,
+  type Running,
+  startMirror,
+  startMirrorMaker,
+  untilVerified,
+  waitFor,
+  withClient
+} from "./Processes.ts"
 
 interface Backlog {
   readonly source: Candidate
@@ -104,6 +113,7 @@ async function startCopy({ name, start }: Copier, load: Omit<Backlog, "topic">, 
     running.child.kill("SIGCONT")
     await untilCopied()
     const rate = (1_000 * events.megabytes) / (performance.now() - beganMs)
+    if (name === OURS) await untilVerified(running)
     return { start: startMs / 1_000, rate, memory: peakResidentMb(pid) }
   }
   const stop = async (): Promise<void> => {

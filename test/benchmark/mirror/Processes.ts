@@ -46,15 +46,17 @@ export function startMirror({ source, target, folder }: Route, ...args: Readonly
   return { child: spawnLogged(process.execPath, command, log, { env }), log }
 }
 
-export const untilVerified = (mirror: Running): Promise<void> =>
-  waitFor(mirror, () => {
-    const line = readFileSync(mirror.log, "utf8")
-      .match(/^{"type":"progress".*\n/gm)
-      ?.at(-1)
+/** Waits for a report from after this call, because an earlier one may not know the latest records. */
+export function untilVerified(mirror: Running): Promise<void> {
+  const reports = (): ReadonlyArray<string> => readFileSync(mirror.log, "utf8").match(/^{"type":"progress".*\n/gm) ?? []
+  const earlier = reports().length
+  return waitFor(mirror, () => {
+    const line = reports().slice(earlier).at(-1)
     if (line === undefined) return false
     const { copiedBytes, unavailable, lag, unverified } = JSON.parse(line) as Progress
     return copiedBytes > 0 && unavailable + lag + unverified === 0
   })
+}
 
 /** Starts MirrorMaker 2 with the JVM options of its script, and tuned for throughput. It keeps the source's codec. */
 export async function startMirrorMaker(route: Route, topic: string, codec: string): Promise<Running> {

@@ -7,7 +7,7 @@
  *   --nodes 1             1 or 3, with spread leaders     --only ours,kafka    also: before, kafka-fsync
  *   --partitions 16       partitions of the topic         --before CHECKOUT    another built checkout
  *   --rates 10000         records/s, such as 300,10000    --client librdkafka  or java
- *   --seconds 45          length of a measurement         --rounds 1           rounds, in alternating order
+ *   --seconds 15          length of a measurement         --rounds 3           rounds, in alternating order
  *   --dir FOLDER          where the brokers store data    --plot FILE.svg      draws latency against rate
  *   --warm-up 20          least seconds of each warm-up
  *   --replay              a second consumer reads the topic from the start, beginning halfway through each measurement
@@ -133,7 +133,7 @@ async function runRate(contestants: ReadonlyArray<Contestant>, rate: number, set
   for (const one of contestants) {
     await untilIdle(all)
     const step = async (): Promise<Progress> => ({
-      speed: 1_000 / (await one.load.run(rate, STEP_SECONDS)).e2e_p99!,
+      speed: 1_000 / (await one.load.run(rate, STEP_SECONDS, setup.replay)).e2e_p99!,
       work: rate
     })
     warmUps.set(one, await warmUp(one, setup.warmUp, step))
