@@ -29,7 +29,7 @@ const EXTRA_SECONDS_MAX = 600
 /** The median of a third must not depend on one stalled step. */
 const STEPS_MIN = 9
 const GAIN_MAX = 1.05
-/** A JVM can keep the same speed for half a minute while its compiler works off a queue, and then become twice as fast. */
+/** A JVM's speed can stay level for several steps while its compiler is busy, and then double. */
 const COMPILING_MAX = 0.03
 
 const secondsOf = (steps: ReadonlyArray<Step>): number => steps.reduce((sum, { seconds }) => sum + seconds, 0)
