@@ -105,7 +105,7 @@ export class SimulatedDisk {
   readonly service: Disk["Service"]
   /**
    * Called before each operation. Returning an error code fails the operation. `ESHORT` on a write leaves its first
-   * half written.
+   * half written, not counting the zeros that pad it.
    */
   reject: (operation: DiskOperation, path: string) => string | undefined = () => undefined
   /** Called before a file grows. Returning false fails the operation with `ENOSPC`. */
@@ -225,7 +225,8 @@ export class SimulatedDisk {
   #write(operation: DiskOperation, path: string, inode: Inode, position: number, bytes: Uint8Array): void {
     const code = this.#dead ? "EIO" : this.reject(operation, path)
     if (code === "ESHORT") {
-      this.#change(inode, { _tag: "Write", operation, position, bytes: bytes.slice(0, bytes.length >> 1) })
+      const length = bytes.findLastIndex((byte) => byte !== 0) + 1 || bytes.length
+      this.#change(inode, { _tag: "Write", operation, position, bytes: bytes.slice(0, length >> 1) })
     }
     if (code !== undefined) throw this.#error(operation, path, code)
     const growth = position + bytes.length - inode.now.size

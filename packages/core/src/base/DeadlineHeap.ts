@@ -9,14 +9,15 @@ import { assert } from "./Assert.ts"
 
 /** The handle for one item. The heap owns it: callers may read it and pass it back, but must not modify it. */
 export interface DeadlineHandle<A> {
-  readonly item: A
+  /** Undefined once the item has expired or been removed. */
+  readonly item: A | undefined
   readonly deadline: number
   /** The position in the heap, or -1 once the item has expired or been removed. */
   readonly index: number
 }
 
 interface Entry<A> {
-  item: A
+  item: A | undefined
   deadline: number
   order: number
   index: number
@@ -70,8 +71,9 @@ export class DeadlineHeap<A extends {}> {
   popExpired(now: number): A | undefined {
     const first = this.entries[0]
     if (first === undefined || first.deadline > now) return undefined
+    const { item } = first
     this.removeEntry(first)
-    return first.item
+    return item
   }
 
   /** Returns the earliest deadline, or Infinity if the heap is empty. */
@@ -84,7 +86,7 @@ export class DeadlineHeap<A extends {}> {
    * iterating.
    */
   items(): Array<A> {
-    return this.entries.map((entry) => entry.item)
+    return this.entries.map((entry) => entry.item!)
   }
 
   private entryOf(handle: DeadlineHandle<A>): Entry<A> | undefined {
@@ -98,6 +100,8 @@ export class DeadlineHeap<A extends {}> {
     const index = entry.index
     const last = this.entries.pop()!
     entry.index = -1
+    // V8 may allocate entries in the old generation, where each would keep its request alive until a full collection.
+    entry.item = undefined
     if (last === entry) return
     last.index = index
     this.entries[index] = last

@@ -3,7 +3,7 @@
  *
  * A block is the unit of one write and one sync. It starts at a multiple of 512 bytes, so that a torn write cannot
  * touch a sector of the previous block, and it never crosses the end of a chunk, one of the fixed-size parts of a
- * segment file. All numbers are little-endian:
+ * segment file. The bytes after a block may be zeros or old data. All numbers are little-endian:
  * ```
  *  0 crc u32             covers byte 4 to the end of the block, except the parts described below
  *  4 magic u32           "CWAL"

@@ -52,6 +52,7 @@ describe("DeadlineHeap", () => {
             const waits = model.includes(target)
             if (step.op === "remove") {
               expect(heap.remove(target.handle)).toBe(waits)
+              expect(target.handle.item).toBeUndefined()
               model = model.filter((waiting) => waiting !== target)
             } else {
               expect(heap.move(target.handle, step.deadline)).toBe(waits)

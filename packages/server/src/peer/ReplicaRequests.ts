@@ -1,6 +1,9 @@
 /**
  * Batches the messages that this node's replicas send to one peer in one event-loop tick. All partitions share a frame,
  * which keeps the overhead per message small.
+ *
+ * A frame reuses the memory of the earlier frames once they are all sent. Small batches are copied into the frame, so
+ * new memory for each frame would cause frequent full garbage collections.
  */
 import { encodeReplicaMessage, encodeSenderAndReceiver, isCopied } from "@chronik-effect/core/peer/ReplicaCodec.ts"
 import { Writer } from "@chronik-effect/core/protocol/codec/Writer.ts"
@@ -24,6 +27,8 @@ export class ReplicaRequests implements EndOfTickTask {
   /** The first message of the frame that is being built, or undefined if there is no such frame. */
   #first: Message | undefined
   #sent: Array<() => void> = []
+  /** The number of finished frames whose bytes the link still needs. */
+  #unsentFrames = 0
   #scheduled = false
 
   /** `dropped` is called when messages are lost because the peer is not reading. */
@@ -40,6 +45,7 @@ export class ReplicaRequests implements EndOfTickTask {
     if (first !== undefined && (this.#writer.length >= BATCH_BYTES_MAX || !hasSameEnds(first, message))) this.#flush()
     if (this.#first === undefined) {
       this.#first = message
+      if (this.#unsentFrames === 0) this.#writer.rewind()
       encodeSenderAndReceiver(this.#writer, message)
     }
     encodeReplicaMessage(this.#writer, message)
@@ -63,10 +69,12 @@ export class ReplicaRequests implements EndOfTickTask {
     this.#first = undefined
     const parts = this.#writer.finish()
     const isOpen = this.#link.open
+    this.#unsentFrames++
     const done = () => {
+      this.#unsentFrames--
       for (const sent of callbacks) sent()
     }
-    if (!this.#link.send(parts, callbacks.length === 0 ? undefined : done) && isOpen) this.#dropped()
+    if (!this.#link.send(parts, done) && isOpen) this.#dropped()
   }
 }
 

@@ -1,6 +1,7 @@
 import { once } from "node:events"
 import { connect, createServer } from "node:net"
 import type { ToldTime } from "@chronik-effect/core/log/ClockJumps.ts"
+import { Addresses, type Connect } from "@chronik-effect/platform/net/NetClient.ts"
 import { Clock, Context, Deferred, Effect, Exit, Layer, Logger, Scope } from "effect"
 import { describe, expect, it, vi } from "vitest"
 import type { PeerLane, PeerLanes } from "../../../core/src/peer/PeerMessage.ts"
@@ -37,6 +38,10 @@ class TestNode {
   readonly clocks = new Map<number, number | undefined>()
   readonly gone: Array<number> = []
   readonly log: Array<string> = []
+  /** A copy of each batch that has arrived, because the next read overwrites those in `came`. */
+  readonly batches: Array<Uint8Array> = []
+  /** The memory that this node has passed to its sockets, apart from the heads of frames. */
+  readonly buffers = new Set<ArrayBufferLike>()
   readonly #watchers: Array<{ readonly until: () => boolean; readonly done: Deferred.Deferred<void> }> = []
   readonly #scope = Scope.makeUnsafe()
   peers!: Peers["Service"]
@@ -44,6 +49,7 @@ class TestNode {
   readonly handler: PeerHandler = {
     receive: (from, lane, message) => {
       this.came.push({ from, lane, message })
+      if (message._tag === "Frame") this.batches.push(...message.batches.map(({ data }) => data.slice()))
       this.#look()
     },
     connected: (peer) => {
@@ -82,7 +88,19 @@ class TestNode {
       secret: secret === undefined ? undefined : new TextEncoder().encode(secret),
       identity: () => ({ node, directoryId: `d${node}`, clusterId, holdsMetadata: false, incarnation, wallMs })
     }).pipe(Layer.provide(Layer.succeed(WallClock, wallClock)), Layer.provide(Logger.layer([logger])))
-    const built = Layer.build(layer).pipe(Scope.provide(self.#scope), Effect.provide(self.ambient))
+    const connect: Connect = (options, handlers) =>
+      Effect.map(Addresses.defaultValue()(options, handlers), (socket) => ({
+        ...socket,
+        write: (parts, sent) => {
+          for (const part of parts) if (part.length > 1_000) self.buffers.add(part.buffer)
+          socket.write(parts, sent)
+        }
+      }))
+    const built = Layer.build(layer).pipe(
+      Scope.provide(self.#scope),
+      Effect.provideService(Addresses, connect),
+      Effect.provide(self.ambient)
+    )
     const context = await Effect.runPromise(
       clock === undefined ? built : Effect.provideService(built, Clock.Clock, clock)
     )
@@ -213,6 +231,35 @@ describe("peers", () => {
         expect({ ...message, batches: [] }).toEqual({ ...frameOf(data), batches: [] })
       }
       expect(sent).toBe(3)
+    })
+  })
+
+  it("reuses the memory of frames with small batches, but only once they are sent", async () => {
+    const [one, two] = [await TestNode.start(1), await TestNode.start(2)]
+    await withNodes([one, two], async () => {
+      one.reach([2, two])
+      await one.until(() => one.connected.length > 0)
+      let count = 0
+      const batchOf = (number: number) => new Uint8Array(2_000).fill(number % 251)
+      const send = (batches: number) => {
+        for (let i = 0; i < batches; i++) one.peers.send(2, "replica", frameOf(batchOf(count++)))
+      }
+      for (let round = 0; round < 100; round++) {
+        send(20)
+        await two.until(() => two.batches.length === count)
+      }
+      expect(one.buffers.size).toBe(1)
+      // Another receiver ends the frame, which then waits for the end of the tick while the next one is built.
+      send(1)
+      one.peers.send(2, "replica", { ...frameOf(batchOf(count++)), to: { node: 2, directoryId: "new" } })
+      await two.until(() => two.batches.length === count)
+      // The kernel cannot take these at once, so later frames are built while earlier ones wait.
+      for (let tick = 0; tick < 4; tick++) {
+        send(2_000)
+        await new Promise(setImmediate)
+      }
+      await two.until(() => two.batches.length === count)
+      expect(two.batches.findIndex((batch, i) => Buffer.compare(batch, batchOf(i)) !== 0)).toBe(-1)
     })
   })
 

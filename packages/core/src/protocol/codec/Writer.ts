@@ -1,9 +1,9 @@
 /**
  * A writer that encodes Kafka's big-endian primitive types, one message at a time.
  *
- * Small values go into a chunk of memory that is filled from front to back and never reused. So the parts that `finish`
- * returns stay valid while the writer continues with the next message. `records` are never copied: they become external
- * slices between the parts, and their owner must keep them unchanged until the parts have been sent.
+ * Small values go into a chunk of memory that is filled from front to back, and only `rewind` reuses it. So the parts
+ * that `finish` returns stay valid while the writer continues with the next message. `records` are never copied: they
+ * become external slices between the parts, and their owner must keep them unchanged until the parts have been sent.
  *
  * A value that does not fit its type is a bug in the caller and fails an assertion.
  */
@@ -17,6 +17,8 @@ const CHUNK_BYTES = 64 * 1024
  * it grows.
  */
 const CHUNK_REST_BYTES = 512
+/** A chunk that has grown beyond this size is filled only once, so that one large message does not keep its memory. */
+const REUSED_BYTES_MAX = 1024 * 1024
 const SHORT_TEXT_MAX = 64
 const STRING_BYTES_MAX = 32767
 
@@ -70,6 +72,15 @@ export class Writer {
     this.splitPoints = []
     this.externalBytes = 0
     return this
+  }
+
+  /**
+   * Lets the next message overwrite the earlier ones, unless the chunk is very large. Call it between messages, once
+   * none of their parts is in use.
+   */
+  rewind(): void {
+    assert(this.length === 0, "a writer must not be rewound in the middle of a message")
+    if (this.bytes.length <= REUSED_BYTES_MAX) this.start = this.pos = 0
   }
 
   /** Returns the message as a list of parts, and prepares the writer for the next message. */

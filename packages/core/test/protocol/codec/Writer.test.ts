@@ -101,6 +101,32 @@ describe("values that do not fit are defects", () => {
   })
 })
 
+describe("rewind", () => {
+  const messageOf = (writer: Writer, bytes: number): Uint8Array => {
+    writer.copy(new Uint8Array(bytes))
+    return writer.finishBytes()
+  }
+
+  test.each([
+    [100, true],
+    [400_000, true],
+    [600_000, false]
+  ])("after a message of %i bytes, the next one overwrites it: %s", (bytes, isReused) => {
+    const writer = new Writer()
+    const first = messageOf(writer, bytes)
+    writer.rewind()
+    writer.int8(7)
+    expect(join(writer.finish())).toBe("07")
+    expect(first[0]).toBe(isReused ? 7 : 0)
+  })
+
+  test("is rejected in the middle of a message", () => {
+    const writer = new Writer()
+    writer.int8(7)
+    expect(() => writer.rewind()).toThrow("in the middle of a message")
+  })
+})
+
 describe("growth", () => {
   const uuid = "AQIDBAUGBwgJCgsMDQ4PEA"
   const kinds: ReadonlyArray<

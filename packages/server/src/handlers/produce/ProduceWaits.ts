@@ -40,10 +40,17 @@ const waitOf = (partition: Partition, append: Append): Wait => {
   return { stage: STAGES[stage], by: partition.name, text: waitsFor, nodes }
 }
 
-interface Submitted {
+/** A class, because V8 may allocate an object literal in the old generation, where it would keep its request alive. */
+class Submitted {
   readonly partition: Partition
   readonly append: Append
   readonly next: Submitted | undefined
+
+  constructor(partition: Partition, append: Append, next: Submitted | undefined) {
+    this.partition = partition
+    this.append = append
+    this.next = next
+  }
 }
 
 export class ProduceWaits implements Handling {
@@ -61,7 +68,7 @@ export class ProduceWaits implements Handling {
   }
 
   submitted(partition: Partition, append: Append): void {
-    this.#submitted = { partition, append, next: this.#submitted }
+    this.#submitted = new Submitted(partition, append, this.#submitted)
   }
 
   /** `stages` is set if the wait is a call to a coordinator, which can then say what it waits for. */

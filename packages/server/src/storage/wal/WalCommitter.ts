@@ -23,6 +23,7 @@ import type { WalSegments } from "./WalSegments.ts"
 import { Signal } from "./WalSignal.ts"
 
 const COMMITS_IN_FLIGHT_MAX = 2
+const PAGE_BYTES = 4096
 
 export interface CommitterOptions extends Pick<WalFolder, "disk" | "syncs"> {
   readonly geometry: Geometry
@@ -182,7 +183,19 @@ export class WalCommitter implements BlockWriter {
     const crc = blockCrc(bytes, place, place + length, block.gaps, block.gapCount, this.#disk.crc32) >>> 0
     view.setUint32(place, crc, true)
     header.previousCrc = crc
-    block.segment.file.write(bytes, place, length, block.start - block.segment.startAddress)
+    const paddedLength = length + this.#paddingOf(block)
+    bytes.fill(0, place + length, place + paddedLength)
+    block.segment.file.write(bytes, place, paddedLength, block.start - startAddress)
+  }
+
+  /**
+   * Returns how many zeros follow the block, up to the end of its last page or of the preallocated space. If a write
+   * ends inside a page that is not cached, the kernel first reads that page, and the event loop waits for the disk.
+   */
+  #paddingOf({ end, segment }: WalBlock): number {
+    // The zeros are written from the ring, where they would overwrite the next block if it has begun.
+    if (end < this.#appender.end) return 0
+    return Math.min(Math.ceil(end / PAGE_BYTES) * PAGE_BYTES, segment.startAddress + segment.filled) - end
   }
 
   #makeCommit(): GroupCommit {

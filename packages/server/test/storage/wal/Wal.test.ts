@@ -80,6 +80,38 @@ describe("group commit", () => {
     })
   )
 
+  it.effect("zeros follow a block to the end of its page, so that the kernel need not read that page", () =>
+    Effect.gen(function* () {
+      const disk = new SimulatedDisk(1)
+      const node = yield* startNode(disk.service)
+      node.onSealed = (sequence) => queueMicrotask(() => node.wal.release(sequence))
+      const ends: Array<number> = []
+      disk.onWrite = (_, position, bytes) => {
+        const view = Buffer.from(bytes)
+        if (view.toString("latin1", 4, 8) !== "CWAL") return
+        ends.push((position + bytes.length) % 4096)
+        expect(view.subarray(view.readUint32LE(40)).findIndex((byte) => byte !== 0)).toBe(-1)
+      }
+      // The ring is reused several times, so it has old records where the zeros belong.
+      for (const number of range(1, 150)) yield* writeAll(node, number, number, 100 + 13 * number)
+      expect(ends).toEqual(new Array(150).fill(0))
+      yield* node.close
+    })
+  )
+
+  it.effect("the zeros after a block spare the next block, which is already in the ring", () =>
+    Effect.gen(function* () {
+      const disk = new SimulatedDisk(1)
+      const node = yield* startNode(disk.service, { blockBytesMax: 1024 })
+      yield* writeAll(node, 1, 6, 700)
+      expect(node.blocks.length).toBe(6)
+      yield* node.close
+      const restarted = yield* startNode(disk.service)
+      expect(recoveredOf(restarted)).toEqual(range(1, 6))
+      yield* restarted.close
+    })
+  )
+
   it.effect("a group commit completes only after all earlier ones", () =>
     Effect.gen(function* () {
       const disk = manual()
