@@ -34,7 +34,8 @@ const counting = (disk: Disk["Service"]) => {
           return file.read(into, at, length, position)
         },
         write: (from, at, length, position) => {
-          bytes[kind] += length
+          // The zeros that follow a block to the end of its page do not count.
+          bytes[kind] += kind === "log" ? length : from.subarray(at, at + length).findLastIndex(Boolean) + 1
           file.write(from, at, length, position)
         }
       }
