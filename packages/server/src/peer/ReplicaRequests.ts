@@ -5,6 +5,7 @@
  * A frame reuses the memory of the earlier frames once they are all sent. Small batches are copied into the frame, so
  * new memory for each frame would cause frequent full garbage collections.
  */
+import { assert } from "@chronik-effect/core/base/Assert.ts"
 import { encodeReplicaMessage, encodeSenderAndReceiver, isCopied } from "@chronik-effect/core/peer/ReplicaCodec.ts"
 import { Writer } from "@chronik-effect/core/protocol/codec/Writer.ts"
 import { sameReplica } from "@chronik-effect/core/replication/Assignment.ts"
@@ -71,6 +72,7 @@ export class ReplicaRequests implements EndOfTickTask {
     const isOpen = this.#link.open
     this.#unsentFrames++
     const done = () => {
+      assert(this.#unsentFrames > 0, "a frame must be reported as sent only once")
       this.#unsentFrames--
       for (const sent of callbacks) sent()
     }
