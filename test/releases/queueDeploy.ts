@@ -78,8 +78,8 @@ async function deploy(libraries: ReadonlyArray<typeof today>): Promise<void> {
     await previous?.close()
     previous = queue
   }
-  // A group is caught up while its delayed jobs are not due yet.
-  await broker.clock.advance(HOUR_MS)
+  // The delays pass in real time. Skipping them would expire the locks of running jobs, which then run again.
+  await eventually("the last job", () => new Set(succeeded).size === ids.size, LOOK_MS)
   await broker.group("shared").waitUntilCaughtUp()
   await previous?.close()
   assert.deepEqual(succeeded.sort(), [...ids.keys()].sort(), "Each job succeeds once.")
