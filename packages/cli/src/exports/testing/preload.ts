@@ -36,12 +36,23 @@ function deleteOldCode(folder: string): void {
   }
 }
 
+/**
+ * A bundler or a runner has its own modules, and may run them in another context. Jest shows them in `require.cache`,
+ * but ignores a write to it, so that each chunk would be loaded again for each of its importers.
+ */
+function isNodesCache(loaded: NodeJS.Require["cache"], self: NodeJS.Module): boolean {
+  const probe = `${self.filename}?probe`
+  loaded[probe] = self
+  const isWritable = loaded[probe] === self
+  delete loaded[probe]
+  return isWritable && loaded[self.filename] === self
+}
+
 /** `self` is this module. `chunks` are the paths of the kit's first chunks in `dist`. */
 export function preload(self: NodeJS.Module, chunks: ReadonlyArray<string>): void {
   if (process.env.NODE_DISABLE_COMPILE_CACHE || process.versions.bun || process.versions.deno || !self.filename) return
   const loaded = createRequire(self.filename).cache
-  // A bundler or a runner such as Jest has its own modules, and may run them in another context.
-  const folder = loaded[self.filename] === self ? cacheFolder() : undefined
+  const folder = isNodesCache(loaded, self) ? cacheFolder() : undefined
   if (folder === undefined) return
   const cache = new CodeCache(folder)
   const load = (file: string): unknown => {
