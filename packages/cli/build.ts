@@ -17,31 +17,35 @@
  * dist/queue/       the job queue with its own copy of effect, and an adapter that imports the caller's
  * dist/chunks/      shared code and the commands
  * dist/LICENSES.txt the license notices of the bundled packages
+ * dist/sbom.cdx.json the list of the bundled packages, for scanners
  * ```
  * The output is CommonJS, because Jest and old TypeScript projects load nothing else without flags. Everything is
  * bundled, so the package has no dependencies; optional native addons are looked up at run time. The build fails if an
  * import remains that is neither a Node module nor such an addon. `npm run installed` checks the packed size.
  */
-import { mkdirSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs"
+import { mkdirSync, rmSync, writeFileSync } from "node:fs"
 import { builtinModules } from "node:module"
-import { dirname, join, relative } from "node:path"
-import { type OutputChunk, rolldown } from "rolldown"
+import { join, relative } from "node:path"
+import type { OutputChunk } from "rolldown"
 import { buildAdmin, separateClient } from "./build/Admin.ts"
+import { bundledModules, bundler } from "./build/Bundler.ts"
 import { checkImports, checkStart, NATIVE_EXTRAS, posixId } from "./build/Checks.ts"
 import { buildEntries, buildQueue, NODE_CHECK, TYPED_ENTRIES } from "./build/Entries.ts"
+import { licenseNotices } from "./build/Notices.ts"
+import { packagesOf, readManifest } from "./build/Packages.ts"
 import {
   builtins,
   builtinsWithoutRequire,
   consoleFiles,
   histogramWithoutEval,
   hoistImports,
-  inlinedModules,
   keepPrivateMethods,
   LAZY_BUILTINS,
   lazyBuiltins,
   STARTUP_BUILTINS,
   threadPrograms
 } from "./build/Plugins.ts"
+import { sbom } from "./build/Sbom.ts"
 import { realTime } from "./build/Timers.ts"
 import { buildTypes } from "./build/Types.ts"
 import { beginBuild, isCurrent } from "./buildStamp.cjs"
@@ -75,7 +79,7 @@ const STREAM_MODULES =
   /\/effect\/dist\/(Stream|Channel|Sink|FileSystem|PlatformError|ByteSize|PathFilter|internal\/(glob|pathFilter|stream))\.js/
 
 async function bundle(): Promise<ReadonlyArray<OutputChunk>> {
-  const build = await rolldown({
+  const build = await bundler({
     input: {
       main: join(ROOT, "src/Bundled.ts"),
       embedded: join(ROOT, "../embedded/src/index.ts"),
@@ -102,7 +106,8 @@ async function bundle(): Promise<ReadonlyArray<OutputChunk>> {
     preserveEntrySignatures: "allow-extension",
     // Otherwise an unused layer of platform-node is kept for reading `http.createServer`, and brings in WebSockets.
     treeshake: { propertyReadSideEffects: false },
-    logLevel: "warn"
+    // `serve` imports some modules of the `node` chunk on demand, which matters only when it runs from the sources.
+    checks: { ineffectiveDynamicImport: false }
   })
   const { output } = await build.write({
     dir: DIST,
@@ -138,23 +143,6 @@ async function bundle(): Promise<ReadonlyArray<OutputChunk>> {
   return output.filter((file) => file.type === "chunk")
 }
 
-/** Returns the folder of the npm package that contains a module. */
-function packageOf(moduleId: string): string | undefined {
-  const match = /^(.*\/node_modules\/(?:@[^/]+\/)?[^/]+)\//.exec(posixId(moduleId))
-  return match?.[1]
-}
-
-function licenses(folders: ReadonlyArray<string>): void {
-  const notices = folders.map((folder) => {
-    const { name, version, license } = JSON.parse(readFileSync(join(folder, "package.json"), "utf8"))
-    const file = readdirSync(folder).find((entry) => /^licen[cs]e/i.test(entry))
-    const text =
-      file === undefined ? "(the package has no license file)" : readFileSync(join(folder, file), "utf8").trim()
-    return `${name} ${version} (${license})\n${"-".repeat(60)}\n${text}\n`
-  })
-  writeFileSync(join(DIST, "LICENSES.txt"), `chronik-effect bundles these packages.\n\n${notices.join("\n")}`)
-}
-
 if (process.argv.includes("--if-changed") && isCurrent()) process.exit()
 const endBuild = beginBuild()
 rmSync(DIST, { recursive: true, force: true })
@@ -164,13 +152,11 @@ checkImports(chunks)
 checkStart(chunks)
 await buildEntries(DIST, chunks)
 buildTypes(DIST, TYPED_ENTRIES)
-const adminModules = await buildAdmin(join(DIST, "admin"))
-const queueModules = await buildQueue(DIST)
-const modules = [...chunks.flatMap(({ moduleIds }) => moduleIds), ...inlinedModules, ...adminModules, ...queueModules]
-const dependencies = [...new Set(modules.flatMap((id) => packageOf(id) ?? []))].sort()
-licenses(dependencies)
-endBuild(dependencies.map((folder) => relative(REPOSITORY, join(folder, "package.json"))))
-for (const chunk of chunks) {
-  const path = join(DIST, chunk.fileName)
-  console.log(`${(statSync(path).size / 1_000).toFixed(1).padStart(8)} kB  ${relative(dirname(DIST), path)}`)
-}
+await buildAdmin(join(DIST, "admin"))
+await buildQueue(DIST)
+const packages = packagesOf(bundledModules)
+const manifests = packages.map(({ manifest }) => manifest)
+writeFileSync(join(DIST, "LICENSES.txt"), licenseNotices(packages))
+writeFileSync(join(DIST, "sbom.cdx.json"), sbom(readManifest(REPOSITORY), manifests))
+endBuild(packages.map(({ folder }) => relative(REPOSITORY, join(folder, "package.json"))))
+console.error(`Built ${relative(REPOSITORY, DIST)}, which bundles ${packages.length} packages.`)

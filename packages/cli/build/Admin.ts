@@ -10,7 +10,8 @@
  * ```
  */
 import { join } from "node:path"
-import { type InputOptions, type Plugin, rolldown } from "rolldown"
+import type { InputOptions, Plugin } from "rolldown"
+import { bundler } from "./Bundler.ts"
 import { realTime } from "./Timers.ts"
 
 const SOURCE = join(import.meta.dirname, "../src/exports/admin")
@@ -31,15 +32,13 @@ export const separateClient: Plugin = {
   resolveId: (id) => (id.endsWith("/admin/NodeClient.ts") ? { id: "../admin/command.cjs", external: true } : undefined)
 }
 
-/** Returns the ids of the bundled modules, for the license notices. */
-export async function buildAdmin(out: string): Promise<ReadonlyArray<string>> {
-  const effects = await rolldown({ input: join(SOURCE, "index.ts"), external: [/^effect(\/|$)/], logLevel: "warn" })
+export async function buildAdmin(out: string): Promise<void> {
+  const effects = await bundler({ input: join(SOURCE, "index.ts"), external: [/^effect(\/|$)/] })
   await effects.write({ file: join(out, "index.js"), format: "esm", comments: false })
   await effects.close()
   const options = {
     plugins: [realTime, withoutUnusedImports],
-    treeshake: { propertyReadSideEffects: false },
-    logLevel: "warn"
+    treeshake: { propertyReadSideEffects: false }
   } satisfies InputOptions
   // Only local variables are renamed, so stack traces stay readable.
   const minify = {
@@ -48,12 +47,11 @@ export async function buildAdmin(out: string): Promise<ReadonlyArray<string>> {
     codegen: { removeWhitespace: true, asciiOnly: true }
   }
   const input = { promises: join(SOURCE, "promises.ts"), command: COMMAND_CLIENT }
-  const promises = await rolldown({ ...options, input: input.promises })
+  const promises = await bundler({ ...options, input: input.promises })
   await promises.write({ file: join(out, "promises.js"), format: "esm", minify, comments: false })
   await promises.close()
-  const both = await rolldown({ ...options, input, platform: "node" })
+  const both = await bundler({ ...options, input, platform: "node" })
   const names = { entryFileNames: "[name].cjs", chunkFileNames: "shared-[hash].cjs" }
-  const { output } = await both.write({ dir: out, format: "cjs", ...names, minify, comments: false })
+  await both.write({ dir: out, format: "cjs", ...names, minify, comments: false })
   await both.close()
-  return output.flatMap((file) => (file.type === "chunk" ? file.moduleIds : []))
 }

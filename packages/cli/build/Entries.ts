@@ -2,7 +2,8 @@
 import { writeFileSync } from "node:fs"
 import { join, posix } from "node:path"
 import { tooOld } from "@chronik-effect/platform/runtime/NodeVersion.ts"
-import { type OutputChunk, rolldown } from "rolldown"
+import type { OutputChunk } from "rolldown"
+import { bundler } from "./Bundler.ts"
 import { posixId } from "./Checks.ts"
 import { builtinsWithoutRequire } from "./Plugins.ts"
 import { realTime } from "./Timers.ts"
@@ -44,13 +45,12 @@ async function adapter(
   extension: "js" | "cjs",
   frame: { banner?: string; footer?: string } = {}
 ): Promise<OutputChunk> {
-  const build = await rolldown({
+  const build = await bundler({
     input: join(SOURCE, `${module}.ts`),
     external: (id) => /^(effect\/|node:|vitest$|@jest\/globals$)/.test(id) || bundleOf(id) !== undefined,
     makeAbsoluteExternalsRelative: false,
     // Otherwise the imports of unused modules remain.
-    treeshake: { moduleSideEffects: [{ test: /^effect\//, sideEffects: false }] },
-    logLevel: "warn"
+    treeshake: { moduleSideEffects: [{ test: /^effect\//, sideEffects: false }] }
   })
   const paths = (id: string): string => {
     const entry = bundleOf(id)
@@ -86,10 +86,10 @@ export async function buildEntries(out: string, chunks: ReadonlyArray<OutputChun
   wrap(out, "testing/jest", await adapter(out, "testing/jest", "cjs"))
 }
 
-/** Builds the queue library apart from the broker. Returns the ids of the bundled modules, for the license notices. */
-export async function buildQueue(out: string): Promise<ReadonlyArray<string>> {
-  const options = { platform: "node", treeshake: { propertyReadSideEffects: false }, logLevel: "warn" } as const
-  const promises = await rolldown({
+/** Builds the queue library apart from the broker. */
+export async function buildQueue(out: string): Promise<void> {
+  const options = { platform: "node", treeshake: { propertyReadSideEffects: false } } as const
+  const promises = await bundler({
     ...options,
     input: join(SOURCE, "queue/index.ts"),
     plugins: [realTime, builtinsWithoutRequire]
@@ -108,7 +108,7 @@ export async function buildQueue(out: string): Promise<ReadonlyArray<string>> {
   })
   await promises.close()
   wrap(out, "queue/index", output[0])
-  const effects = await rolldown({
+  const effects = await bundler({
     ...options,
     input: join(SOURCE, "queue/effect.ts"),
     external: [/^effect\//, "./index.ts"],
@@ -116,5 +116,4 @@ export async function buildQueue(out: string): Promise<ReadonlyArray<string>> {
   })
   await effects.write({ file: join(out, "queue/effect.js"), paths: { "./index.ts": "./index.js" }, comments: false })
   await effects.close()
-  return output[0].moduleIds
 }

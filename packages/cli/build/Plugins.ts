@@ -1,8 +1,9 @@
 /** The bundler plugins that make the program start faster, or inline its other parts. */
 import { createRequire, isBuiltin } from "node:module"
 import { dirname, join } from "node:path"
-import { type Plugin, rolldown } from "rolldown"
+import type { Plugin } from "rolldown"
 import { buildConsole } from "../../console/build.ts"
+import { bundledModules, bundler } from "./Bundler.ts"
 import { posixId } from "./Checks.ts"
 
 /** The Node modules that a broker loads at startup. */
@@ -69,9 +70,6 @@ export const histogramWithoutEval: Plugin = {
   }
 }
 
-/** The modules of the threads and the web console, for the license notices. Their plugins fill the list. */
-export const inlinedModules: Array<string> = []
-
 /**
  * Inlines the program of each kind of thread as a string: a separate file would be lost if a user bundles `testing.js`
  * again.
@@ -85,11 +83,10 @@ export const threadPrograms: Plugin = {
     // AWS's packages default to CommonJS, which cannot be tree-shaken, and whose `require` fails in a data URL.
     const resolve =
       kind === "Aws" ? { mainFields: ["module", "main"], conditionNames: ["module", "node", "import"] } : {}
-    const build = await rolldown({ input, platform: "node", resolve, treeshake: true, logLevel: "warn" })
+    const build = await bundler({ input, platform: "node", resolve, treeshake: true })
     const { output } = await build.generate({ format: "esm", minify: true, comments: false, codeSplitting: false })
     await build.close()
     if (output.length !== 1) throw new Error(`${input} must be bundled into one chunk.`)
-    inlinedModules.push(...output[0].moduleIds)
     // The plain text compresses better than the URL.
     const url = `"data:text/javascript," + encodeURIComponent(${JSON.stringify(output[0].code)})`
     return `export const ${kind.toLowerCase()}ThreadSource = new URL(${url})`
@@ -121,7 +118,7 @@ export const consoleFiles: Plugin = {
   load: async (id) => {
     if (!posixId(id).endsWith("/server/src/admin/http/ConsoleFiles.ts")) return undefined
     const { files, moduleIds } = await buildConsole()
-    inlinedModules.push(...moduleIds)
+    for (const moduleId of moduleIds) bundledModules.add(moduleId)
     return `const files = ${JSON.stringify(files)}\nexport const consoleFiles = () => Promise.resolve(files)`
   }
 }

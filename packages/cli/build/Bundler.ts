@@ -1,0 +1,16 @@
+/** The one way to run the bundler, so that the license notices and the SBOM miss no module of any output. */
+import { type InputOptions, type Plugin, type RolldownBuild, rolldown } from "rolldown"
+
+/** The ids of the modules in all outputs so far. */
+export const bundledModules: Set<string> = new Set()
+
+const recordModules: Plugin = {
+  name: "record-modules",
+  generateBundle(_, bundle) {
+    for (const file of Object.values(bundle))
+      if (file.type === "chunk") for (const id of file.moduleIds) bundledModules.add(id)
+  }
+}
+
+export const bundler = (options: InputOptions): Promise<RolldownBuild> =>
+  rolldown({ ...options, plugins: [options.plugins, recordModules], logLevel: "warn" })
