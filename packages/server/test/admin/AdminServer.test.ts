@@ -4,6 +4,7 @@ import { FetchHttpClient } from "effect/http"
 import { RpcClient, RpcSerialization } from "effect/rpc"
 import { afterAll, beforeAll, describe, expect, it } from "vitest"
 import type { RunningNode } from "../../src/config/StartReport.ts"
+import { VERSION } from "../../src/config/Version.ts"
 import { ANY_PORT, ask, call, startNode } from "./Node.ts"
 
 const KEY = "s3cret"
@@ -31,6 +32,7 @@ describe("the admin port", () => {
     const page = await ask(node, "/metrics")
     expect(page).toMatchObject({ status: 200, headers: { "content-type": "text/plain; version=0.0.4; charset=utf-8" } })
     expect(page.text).toContain(`\nchronik_node_info{node="1",cluster="${node.report.clusterId}"} 1\n`)
+    expect(page.text).toContain(`\nchronik_build_info{version="${VERSION}"} 1\n`)
   })
 
   it("serves the typed client of effect/rpc", async () => {

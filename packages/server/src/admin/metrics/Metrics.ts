@@ -10,6 +10,7 @@ import { Effect } from "effect"
 import { Archive } from "../../archive/service/Archive.ts"
 import { makeDiskReport, makeHealthReport, makeReleaseReport, makeWarningReport } from "../../cluster/HealthReport.ts"
 import { NodeConfig } from "../../config/NodeConfig.ts"
+import { VERSION } from "../../config/Version.ts"
 import { makeArchiveReport } from "../../handlers/configs/ArchiveReport.ts"
 import { limitRatios } from "../../handlers/configs/LimitUsage.ts"
 import { MetadataLog } from "../../metadata/MetadataLog.ts"
@@ -61,6 +62,9 @@ export const metricsMatching = Effect.fnUntraced(function* (search: string) {
   const partitions = yield* Partitions
   page.labelled("chronik_node_info", "gauge", "Always 1. The labels give the node id and the cluster id.", [
     [{ node: nodeId, cluster: metadata.image().clusterId }, 1]
+  ])
+  page.labelled("chronik_build_info", "gauge", "Always 1. The label gives the version of chronik-effect.", [
+    [{ version: VERSION }, 1]
   ])
   requestMetrics(page, measures)
   networkMetrics(page, (yield* KafkaListener).stats, (yield* ClientQuotas).muted())
