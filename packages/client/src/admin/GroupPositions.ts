@@ -17,7 +17,7 @@ import {
   setGroupOffsets,
   type TopicPartition
 } from "./GroupAdmin.ts"
-import { withStates } from "./GroupStates.ts"
+import { type GroupStates, withStates } from "./GroupStates.ts"
 import { END, offsetsOf, START } from "./LogOffsets.ts"
 import { readTopicLogs, type TopicLogs } from "./LogSpans.ts"
 import { lookUpShareGroup, setShareOffsets, shareOffsets } from "./ShareGroupAdmin.ts"
@@ -138,14 +138,15 @@ export const lagsOf = Effect.fnUntraced(function* (
 export const positionsOf = Effect.fnUntraced(function* (
   client: KafkaClient,
   group: DescribedGroup
-): Effect.fn.Return<GroupProgress<Position>, ClientError> {
+): Effect.fn.Return<GroupProgress<Position> & Pick<GroupStates<Position>, "rejectedMembers">, ClientError> {
   const progress = yield* lagsOf(client, group)
   const membersAt = membersOf(group)
-  const positions = (yield* withStates(client, group, progress.positions)).map((position) => {
+  const states = yield* withStates(client, group, progress.positions)
+  const positions = states.positions.map((position) => {
     const members = membersAt(position)
     return { ...position, members, member: members.at(-1) }
   })
-  return { ...progress, positions }
+  return { ...progress, ...states, positions }
 })
 
 export type ResetTarget =

@@ -2,8 +2,9 @@
  * Gets the state of a group's partitions from its coordinator. Apache Kafka and older releases cannot tell it, so the
  * client then applies the same rule to the facts that Kafka's protocol has.
  */
+import type { Rejection } from "@chronik-effect/core/group/RejectedMembers.ts"
 import type { StatePosition } from "@chronik-effect/core/group/TopicLags.ts"
-import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
+import { ErrorCode, errorName } from "@chronik-effect/core/model/ErrorCode.ts"
 import type { LagPosition } from "@chronik-effect/core/model/Lag.ts"
 import {
   isRebalance,
@@ -69,12 +70,32 @@ function positionIn(json: string): StatePosition {
   return position.lagMax === undefined ? position : { ...position, lag: undefined }
 }
 
+export interface RejectedMember extends Pick<Rejection, "clientId" | "attempts" | "ageMs"> {
+  readonly host: string
+  readonly error: string
+  readonly message: string
+}
+
+const rejectedMember = ({ clientId, clientHost, errorCode, reason, attempts, ageMs }: Rejection): RejectedMember => ({
+  clientId,
+  host: clientHost.replace(/^\//, ""),
+  error: errorName(errorCode),
+  attempts,
+  ageMs,
+  message: reason
+})
+
 /** Returns undefined if the coordinator does not offer the call. */
 const askCoordinator = (client: KafkaClient, groupId: string) =>
   client.atCoordinator(groupId, (connection) =>
     Effect.flatMap(connection.requestIfOffered(DescribeGroupStatesApi, { groupId }), (response) =>
       response === undefined || response.errorCode === ErrorCode.NONE
-        ? Effect.succeed(response?.items.map(({ json }) => positionIn(json)))
+        ? Effect.succeed(
+            response && {
+              positions: response.items.map(({ json }) => positionIn(json)),
+              rejections: response.rejections
+            }
+          )
         : brokerError(response.errorCode, `Group ${groupId}`)
     )
   )
@@ -125,6 +146,12 @@ const statesByProtocol = Effect.fnUntraced(function* (
   )
 })
 
+export interface GroupStates<P> {
+  readonly positions: ReadonlyArray<Diagnosed<P | LagPosition>>
+  /** Absent if the coordinator tells of none. */
+  readonly rejectedMembers?: ReadonlyArray<RejectedMember>
+}
+
 /**
  * Adds a diagnosis to each position. The coordinator's offsets replace those of a consumer group, so that they fit its
  * state. It may also know partitions that a member has left without a commit.
@@ -133,8 +160,9 @@ export const withStates = Effect.fnUntraced(function* <P extends LagPosition>(
   client: KafkaClient,
   group: DescribedGroup,
   positions: ReadonlyArray<P>
-): Effect.fn.Return<ReadonlyArray<Diagnosed<P | LagPosition>>, ClientError> {
-  const told = new Map((yield* askCoordinator(client, group.groupId))?.map((one) => [keyOf(one), one]))
+): Effect.fn.Return<GroupStates<P>, ClientError> {
+  const { positions: states = [], rejections = [] } = (yield* askCoordinator(client, group.groupId)) ?? {}
+  const told = new Map(states.map((one) => [keyOf(one), one]))
   const untold = yield* statesByProtocol(
     client,
     group,
@@ -152,20 +180,23 @@ export const withStates = Effect.fnUntraced(function* <P extends LagPosition>(
     client,
     sorted.map(({ state }) => state)
   )
-  return sorted.map((one) => ({
-    ...one,
-    diagnosis: diagnosisOf(name(known(one.state), one), { ...one, group: group.groupId })
-  }))
+  return {
+    positions: sorted.map((one) => ({
+      ...one,
+      diagnosis: diagnosisOf(name(known(one.state), one), { ...one, group: group.groupId })
+    })),
+    ...(rejections.length > 0 && { rejectedMembers: rejections.map(rejectedMember) })
+  }
 })
 
 /** Returns the states in each group whose coordinator tells them in time. It does not name transactions. */
 export const statesOfGroups = Effect.fnUntraced(function* (client: KafkaClient, groupIds: ReadonlyArray<string>) {
   const found = new Map<string, ReadonlyArray<Diagnosed<LagPosition>>>()
   const ask = (groupId: string): Effect.Effect<unknown> =>
-    Effect.map(optional(askCoordinator(client, groupId)), (positions = []) =>
+    Effect.map(optional(askCoordinator(client, groupId)), (told) =>
       found.set(
         groupId,
-        positions.map(({ state, ...position }) => ({
+        (told?.positions ?? []).map(({ state, ...position }) => ({
           ...position,
           diagnosis: diagnosisOf(known(state), { ...position, group: groupId })
         }))

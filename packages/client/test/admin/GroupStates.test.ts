@@ -6,6 +6,7 @@ import { DescribeProducersApi } from "@chronik-effect/core/protocol/messages/61_
 import { DescribeTransactionsApi } from "@chronik-effect/core/protocol/messages/65_DescribeTransactions.ts"
 import { ListTransactionsApi } from "@chronik-effect/core/protocol/messages/66_ListTransactions.ts"
 import { DescribeGroupStatesApi } from "@chronik-effect/core/protocol/private/DescribeGroupStates.ts"
+import { Effect } from "effect"
 import { describe, expect, it } from "vitest"
 import type { DescribedGroup } from "../../src/admin/GroupAdmin.ts"
 import { statesOfGroups, withStates } from "../../src/admin/GroupStates.ts"
@@ -40,7 +41,7 @@ const diagnose = (
   group: Partial<DescribedGroup> = {}
 ) =>
   play([withTopics({ t: ledBy(1, 2, -1) }), ...handlers], (client) =>
-    withStates(client, { ...GROUP, ...group }, positions)
+    Effect.map(withStates(client, { ...GROUP, ...group }, positions), (states) => states.positions)
   )
 const statesOf = ({ result }: ReturnType<typeof diagnose>) => result.map(({ diagnosis }) => diagnosis.reason)
 

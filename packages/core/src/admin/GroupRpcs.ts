@@ -146,6 +146,22 @@ const GroupDetails = Schema.Struct({
       partitions: Schema.Int
     })
   ),
+  /** Up to five clients that the group has refused to admit in the last 15 minutes. Absent if its coordinator knows of none. */
+  rejectedMembers: Schema.optional(
+    Schema.Array(
+      Schema.Struct({
+        clientId: Schema.String,
+        host: Schema.String,
+        /** The name of Kafka's error code, such as `INCONSISTENT_GROUP_PROTOCOL`. */
+        error: Schema.String,
+        attempts: Schema.Number,
+        /** The time since the last attempt. */
+        ageMs: Schema.Number,
+        /** Why the last attempt failed, and what to do. */
+        message: Schema.String
+      })
+    )
+  ),
   positions: Schema.Array(GroupPosition),
   ...lagTotal,
   /** For a share group: the sums over all partitions. */

@@ -6,6 +6,7 @@
  * random member ids, the periodic offset expiration check, and the removal of offsets for deleted topics.
  */
 
+import { shortened } from "@chronik-effect/core/base/Printable.ts"
 import { uuidFromBytes } from "@chronik-effect/core/base/Uuid.ts"
 import type { BrokerConfig } from "@chronik-effect/core/config/BrokerConfig.ts"
 import type { ConsumerGroupDescription } from "@chronik-effect/core/group/consumer/ConsumerViews.ts"
@@ -40,8 +41,14 @@ import type { GroupRecord, ProducerIdentity } from "@chronik-effect/core/group/m
 import { memberUuid } from "@chronik-effect/core/group/model/MemberId.ts"
 import type { OffsetRetention } from "@chronik-effect/core/group/offsets/Expiry.ts"
 import { decodeGroupRecord, encodeGroupRecord, originOf } from "@chronik-effect/core/group/RecordCodec.ts"
+import {
+  isJoinAttempt,
+  type JoinAttempt,
+  RejectedMembers,
+  type Rejection
+} from "@chronik-effect/core/group/RejectedMembers.ts"
 import { describeShareGroup, type ShareGroupDescription } from "@chronik-effect/core/group/share/ShareViews.ts"
-import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
+import { ErrorCode, errorName } from "@chronik-effect/core/model/ErrorCode.ts"
 import { OFFSETS_TOPIC } from "@chronik-effect/core/model/TopicRoles.ts"
 import type { Authorizer } from "@chronik-effect/core/security/Authorizer.ts"
 import { Context, Effect, Layer, Random } from "effect"
@@ -50,6 +57,7 @@ import { Deadlines } from "../actor/Deadlines.ts"
 import { SkippedTime } from "../actor/SkippedTime.ts"
 import type { WallClock } from "../actor/WallClock.ts"
 import type { NodeConfig } from "../config/NodeConfig.ts"
+import { monotonicMicros } from "../io/process/EventLoopTick.ts"
 import { liveBrokerViews } from "../metadata/ClusterView.ts"
 import { MetadataStore } from "../metadata/MetadataStore.ts"
 import { type EventLog, Events } from "../observe/EventLog.ts"
@@ -117,6 +125,8 @@ export class GroupCoordinator extends Context.Service<
       types: ReadonlyArray<string>
     ) => Effect.Effect<ReadResult<ReadonlyArray<GroupListing>>>
     readonly standing: (groupId: string) => Effect.Effect<ReadResult<GroupStanding | undefined>>
+    /** Returns the clients that the group has recently refused to admit on this node. */
+    readonly rejections: (groupId: string) => ReadonlyArray<Rejection>
     /**
      * Passes this node's groups to `visit`, one slice at a time, and those with members first. `isPartial` says that
      * those of a `__consumer_offsets` partition could not be read.
@@ -181,6 +191,21 @@ const logRebalance = (events: EventLog, { _tag, groupId: group, value }: GroupRe
   }
 }
 
+/** Returns the functions that take the result of each attempt to join, and that list a group's rejections. */
+function watchRejections(events: EventLog) {
+  const rejected = new RejectedMembers()
+  const nowMs = (): number => monotonicMicros() / 1_000
+  const noteAttempt = (attempt: JoinAttempt, result: GroupResult): void => {
+    const found = "errorCode" in result ? rejected.note(attempt, result.errorCode, nowMs()) : undefined
+    if (found === undefined) return
+    const { clientId, clientHost, errorCode, reason } = found
+    const group = shortened(attempt.groupId)
+    const text = `Group ${group} rejected the client ${clientId} ${clientHost} with ${errorName(errorCode)}. ${reason}`
+    events.add("member-rejected", text, { group })
+  }
+  return { noteAttempt, rejections: (groupId: string) => rejected.of(groupId, nowMs()) }
+}
+
 const groupKind = (
   metadata: MetadataStore["Service"],
   expressions: RegularExpressions,
@@ -237,7 +262,9 @@ const make = Effect.gen(function* () {
   const { authorizer } = yield* AccessControl
   const skipped = yield* SkippedTime
   const ages = { skippedSinceMs: (at: number): number => skipped.sinceMs(at, "offsets") }
-  const kind = groupKind(metadata, expressions, authorizer, yield* Events, yield* makeSpans, ages)
+  const events = yield* Events
+  const { noteAttempt, rejections } = watchRejections(events)
+  const kind = groupKind(metadata, expressions, authorizer, events, yield* makeSpans, ages)
   const runtime = yield* makeCoordinatorRuntime(OFFSETS_TOPIC, kind)
 
   yield* startHousekeeping(runtime.shards)
@@ -262,7 +289,8 @@ const make = Effect.gen(function* () {
       Effect.suspend(() => {
         const shard = runtime.shardOf(command.groupId)
         if (typeof shard === "number") return Effect.succeed(rejection(command, shard))
-        const ask = shard.ask(command)
+        let ask = shard.ask(command)
+        if (isJoinAttempt(command)) ask = Effect.tap(ask, (result) => Effect.sync(() => noteAttempt(command, result)))
         return hasRegularExpression(command) ? Effect.andThen(expressions.load, ask) : ask
       }) as Effect.Effect<never>,
     endTransaction: (partition, end) => Effect.suspend(() => endTransaction(runtime.shardAt(partition), end)),
@@ -276,6 +304,7 @@ const make = Effect.gen(function* () {
     leaderOf: runtime.leaderOf,
     list: (states, types) => Effect.suspend(() => listAll(runtime.servingShards(), states, types)),
     standing: (groupId) => read(groupId, (machine) => groupStanding(machine, groupId)),
+    rejections,
     visitStandings: (visit) => Effect.suspend(() => visitStandings(runtime.shards(), visit)),
     fetchOffsets: (groupId, topics, requireStable, reader = NO_MEMBER) =>
       Effect.map(

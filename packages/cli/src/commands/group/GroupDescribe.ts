@@ -3,6 +3,7 @@
 import { askingFirst } from "@chronik-effect/client/admin/AskingFirst.ts"
 import * as GroupAdmin from "@chronik-effect/client/admin/GroupAdmin.ts"
 import { type Position, positionsOf } from "@chronik-effect/client/admin/GroupPositions.ts"
+import type { RejectedMember } from "@chronik-effect/client/admin/GroupStates.ts"
 import { ifAllowed } from "@chronik-effect/client/admin/Permitted.ts"
 import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 import { withLagTimes } from "@chronik-effect/client/consume/GroupLagTimes.ts"
@@ -50,7 +51,7 @@ const timedPositions = Effect.fnUntraced(function* (client: KafkaClient, groupId
   const group = yield* GroupAdmin.describeGroup(client, groupId)
   const progress = yield* positionsOf(client, group)
   const positions = yield* withLagTimes(client, groupId, progress.positions, new LagTimes(), LAG_LIMITS)
-  return { group, positions, total: totalLag({ ...progress, positions }) }
+  return { group, positions, rejectedMembers: progress.rejectedMembers, total: totalLag({ ...progress, positions }) }
 })
 
 function printStates(positions: ReadonlyArray<Position>): void {
@@ -58,6 +59,11 @@ function printStates(positions: ReadonlyArray<Position>): void {
     const lines = [...causes, ...(remedy === undefined ? [] : [`Remedy: ${remedy}`])]
     print(["", `${label} (${plural(count, "partition")})`, ...lines.map((line) => `  ${printable(line)}`)])
   }
+}
+
+function printRejected({ clientId, host, error, attempts, ageMs, message }: RejectedMember): void {
+  const title = `rejected ${clientId} ${host} (${plural(attempts, "attempt")}, the last ${ageText(ageMs)} ago)`
+  print(["", printable(title), `  ${error}: ${printable(message)}`])
 }
 
 /** Losses are part of the description. The other findings qualify it, and go to stderr. */
@@ -71,7 +77,7 @@ function printFindings({ lag, lagMin = lag, isLagPartial, lagMax, findings = [] 
 
 export async function describe(parsed: Parsed): Promise<number> {
   const groupId = parsed.arguments[0]!
-  const [{ group, positions, total }, waiting] = await withClient(parsed, (client) =>
+  const [{ group, positions, rejectedMembers, total }, waiting] = await withClient(parsed, (client) =>
     Effect.all([
       timedPositions(client, groupId),
       isSet(parsed, "json") ? Effect.undefined : waitingJobs(client, groupId)
@@ -92,7 +98,7 @@ export async function describe(parsed: Parsed): Promise<number> {
       diagnosis: position.diagnosis
     }))
     const { subscribed: _, ...described } = group
-    print(JSON.stringify({ ...described, positions: shown, ...total }))
+    print(JSON.stringify({ ...described, rejectedMembers, positions: shown, ...total }))
     return 0
   }
   const { type, state, assignor, members } = group
@@ -102,6 +108,7 @@ export async function describe(parsed: Parsed): Promise<number> {
     print(`The group has no ${type === "share" ? "start" : "committed"} offsets and no assigned partitions.`)
   } else if (positions.length > 0) print(type === "share" ? shareTables(group, positions) : offsetsTable(positions))
   printStates(positions)
+  rejectedMembers?.forEach(printRejected)
   printFindings(total)
   if (waiting) print(["", `The lag does not include ${waiting}. See "group jobs".`])
   return 0

@@ -3,7 +3,7 @@
  * in all its groups.
  */
 import { makeApi } from "../codec/Api.ts"
-import { array, bool, int16, int32, message, string, type TypeOf } from "../codec/Descriptor.ts"
+import { array, bool, int16, int32, int64, message, string, type TypeOf } from "../codec/Descriptor.ts"
 import { DescribeGroupsApi } from "../messages/15_DescribeGroups.ts"
 
 export const DescribeGroupStatesRequest = message(
@@ -26,7 +26,20 @@ export const DescribeGroupStatesResponse = message(
       topic: string("0+"),
       /** For one group, a `StatePosition`. For all groups, a `Cause`. A newer node may add fields and tags. */
       json: string("0+")
-    })
+    }),
+    /** For one group: the clients that it has recently rejected. Older nodes omit it. */
+    rejections: array(
+      "0+",
+      {
+        clientId: string("0+"),
+        clientHost: string("0+"),
+        errorCode: int16("0+"),
+        reason: string("0+"),
+        attempts: int64("0+"),
+        ageMs: int32("0+")
+      },
+      { tag: 0 }
+    )
   }
 )
 export type DescribeGroupStatesResponse = TypeOf<typeof DescribeGroupStatesResponse>

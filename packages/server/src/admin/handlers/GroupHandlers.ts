@@ -116,7 +116,7 @@ const details = Effect.fnUntraced(function* (client: KafkaClient, sources: Sourc
     group.type === "share"
       ? yield* progressOfShares(client, sources, groupId)
       : yield* lagsOf(yield* Effect.orDie(sources.unrestricted(Effect.succeed)), group, visibleTo(sources))
-  const diagnosed = yield* withStates(client, group, progress.positions)
+  const { positions: diagnosed, rejectedMembers } = yield* withStates(client, group, progress.positions)
   const positions = yield* withLagTimes(client, groupId, diagnosed, times, LAG_LIMITS)
   const membersAt = GroupAdmin.membersOf(group)
   const total = totalLag({ ...progress, positions })
@@ -131,6 +131,7 @@ const details = Effect.fnUntraced(function* (client: KafkaClient, sources: Sourc
       host: clientHost.replace(/^\//, ""),
       partitions: assignment.length
     })),
+    ...(rejectedMembers && { rejectedMembers }),
     positions: positions.map((position) => positionView(position, membersAt(position))),
     ...total,
     ...worstOf(diagnosed, total),

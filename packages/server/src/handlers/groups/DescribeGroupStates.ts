@@ -32,7 +32,7 @@ export const make = Effect.gen(function* () {
     yield* forEachInSlices(positions, (one) =>
       items.push({ groupId, topic: one.topic, json: JSON.stringify({ ...one, lag: one.lag ?? one.lagMax }) })
     )
-    return { items, isPartial: topics === undefined }
+    return { items, isPartial: topics === undefined, rejections: coordinator.rejections(groupId) }
   })
   /** Only a second look tells a dead letter that cannot be written from one that is on its way. */
   const pendingLetters = Effect.fnUntraced(function* (groupIds: ReadonlySet<string>) {
