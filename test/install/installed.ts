@@ -12,6 +12,8 @@ import { pathToFileURL } from "node:url"
 import { parseArgs } from "node:util"
 import { backUpWithRole } from "../../packages/transfer/test/objects/RoleBackup.ts"
 import { isolateFromAws } from "../support/AwsIsolation.ts"
+import { DevCluster } from "../support/DevCluster.ts"
+import { linksOf } from "../tidy/Documents.ts"
 import {
   emptyProject,
   environment,
@@ -64,6 +66,28 @@ async function mainJob(cwd: string, node: string, major: string): Promise<void> 
   }
 }
 
+/** Three nodes accept records, and return them after one node is killed. */
+async function threeNodes(cwd: string, name: string): Promise<void> {
+  const beganMs = performance.now()
+  const launcher = join(cwd, "node_modules/.bin/chronik-effect")
+  const cluster = await DevCluster.start({ launcher })
+  const command = (script: string): Promise<string> =>
+    run("sh", ["-ec", script], {
+      cwd,
+      node: dirname(process.execPath),
+      variables: { C: launcher, CHRONIK_BOOTSTRAP_SERVER: cluster.bootstrap }
+    })
+  try {
+    match(await command('"$C" topic create orders --partitions 3'), /replication factor 3/)
+    await command('seq 100 | "$C" produce orders')
+    deepStrictEqual((await cluster.order("kill", 2)).code, 0)
+    deepStrictEqual(await command('"$C" consume orders | sort -n'), await command("seq 100"))
+  } finally {
+    await cluster.dispose()
+  }
+  pass(`from ${name}: three nodes, write, kill one, read back`, beganMs)
+}
+
 /** npm corrects or complains about what a registry would not take; that nobody is logged in here is no fault of the package. */
 async function publishable(): Promise<void> {
   const beganMs = performance.now()
@@ -82,6 +106,7 @@ async function onEachNode(setup: Platform, cwd: string, name: string): Promise<v
     await mainJob(cwd, folder, major)
     pass(`from ${name}, on Node ${major}: serve, write, read back, back up with a role, stop`, beganMs)
   }
+  await threeNodes(cwd, name)
 }
 
 /** Returns the project that has the package. */
@@ -118,7 +143,36 @@ function includesDocumentation(cwd: string): void {
     (file) => !existsSync(join(cwd, "node_modules/chronik-effect", file))
   )
   deepStrictEqual(missing, [], "the package includes the documentation and the monitoring and deployment files")
-  pass("the package includes docs/, monitoring/ and deploy/", beganMs)
+  const root = join(cwd, "node_modules/chronik-effect")
+  const pages = readdirSync(root, { recursive: true, encoding: "utf8" }).filter((name) => name.endsWith(".md"))
+  const outside = pages.flatMap((page) =>
+    linksOf(page, readFileSync(join(root, page), "utf8"))
+      .filter((link) => !existsSync(join(root, link.replace(/#.*/, ""))))
+      .map((link) => `${page}: ${link}`)
+  )
+  deepStrictEqual(outside, [], "no link leads outside the package")
+  pass("the package includes docs/, monitoring/ and deploy/, and the target of every link", beganMs)
+}
+
+/** The SBOM lists the packages that have a license notice. */
+async function describesItsContents(cwd: string): Promise<void> {
+  const beganMs = performance.now()
+  const read = (name: string): string =>
+    readFileSync(join(cwd, "node_modules/chronik-effect/packages/cli/dist", name), "utf8")
+  const components: ReadonlyArray<{ readonly purl: string }> = JSON.parse(read("sbom.cdx.json")).components
+  const listed = components.map(({ purl }) => decodeURIComponent(purl)).sort()
+  const noticed = Array.from(
+    read("LICENSES.txt").matchAll(/^(\S+) (\S+) \(.*\)\n-{60}$/gm),
+    ([, name, version]) => `pkg:npm/${name}@${version}`
+  )
+  deepStrictEqual(listed, noticed.sort())
+  // One package each of the broker, a worker thread and the console.
+  for (const name of ["effect", "@aws-sdk/core", "preact"])
+    ok(
+      listed.some((purl) => purl.startsWith(`pkg:npm/${name}@`)),
+      name
+    )
+  pass(`the SBOM lists ${listed.length} bundled packages`, beganMs)
 }
 
 /** Runs the example in a project that has no `effect`. */
@@ -135,6 +189,7 @@ async function fromFile(setup: Platform, packed: string): Promise<void> {
   await npmInstall(cwd, setup.nodes.get(OLDEST), packed)
   pass("npm install chronik-effect-….tgz", beganMs)
   includesDocumentation(cwd)
+  await describesItsContents(cwd)
   await jobQueue(cwd, setup.nodes.get(OLDEST))
   await onEachNode(setup, cwd, "the packed file")
 }

@@ -5,7 +5,7 @@
  * one. KafkaJS writes to each of these brokers, and reads from it.
  * The block that runs the project's tests is skipped, because CI runs the same commands. This file checks that it does.
  */
-import { deepStrictEqual, match, ok } from "node:assert"
+import { deepStrictEqual, doesNotMatch, match, ok } from "node:assert"
 import { type ChildProcess, spawn } from "node:child_process"
 import { once } from "node:events"
 import { mkdirSync, readFileSync, writeFileSync } from "node:fs"
@@ -166,6 +166,7 @@ export async function runReadme({ clone, project, node, whileClusterRuns }: Opti
         if (child.exitCode !== (serves ? null : 0))
           throw new Error(`README.md: this block exited with ${child.exitCode}:\n${script}`)
         await compare(block, printed, serves ? WAIT_MS : 0)
+        doesNotMatch(printed(), /^npm (warn|notice) /m, `README.md:${block.line}: npm must be quiet.`)
         if (serves) await useWithKafkaJs()
         if (script === CLUSTER) await whileClusterRuns()
       }

@@ -54,6 +54,8 @@ export interface DevClusterWishes {
   readonly config?: Readonly<Record<string, string>>
   readonly flags?: ReadonlyArray<string>
   readonly env?: Readonly<Record<string, string>>
+  /** The script of an installed package. Default: this repository's. */
+  readonly launcher?: string
 }
 
 /** Runs a command against the cluster at `bootstrap`. */
@@ -78,7 +80,11 @@ export class DevCluster {
   readonly terminal: ChildProcess
   shown = ""
 
-  private constructor(port: number, nodes: number, { config = {}, flags = [], env }: DevClusterWishes) {
+  private constructor(
+    port: number,
+    nodes: number,
+    { config = {}, flags = [], env, launcher = LAUNCHER }: DevClusterWishes
+  ) {
     this.port = port
     this.nodes = nodes
     const args = [
@@ -86,7 +92,7 @@ export class DevCluster {
       ...flags,
       ...Object.entries(config).flatMap(([name, value]) => ["--set", `${name}=${value}`])
     ]
-    this.terminal = spawn(process.execPath, [LAUNCHER, ...args], { env: { ...ENV, ...env } })
+    this.terminal = spawn(process.execPath, [launcher, ...args], { env: { ...ENV, ...env } })
     for (let i = 0; i < nodes; i++) {
       const locate = () => ({ address: `127.0.0.1:${port + i + ADMIN_DISTANCE}` })
       this.terminal.once("exit", watchNode({ name: `node ${i + 1} at 127.0.0.1:${port + i}`, locate }))
