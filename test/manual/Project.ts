@@ -44,7 +44,7 @@ export function makeProject(project: string, source: string, ports: PortMap): No
     LANG: "C.UTF-8",
     TZ: "UTC",
     NO_COLOR: "1",
-    // KafkaJS causes this warning. The tutorials clear the variable, and show the warning.
+    // KafkaJS causes this warning. The pages about it use that client, and so do the guides of earlier releases.
     NODE_OPTIONS: "--disable-warning=TimeoutNegativeWarning"
   }
 }
