@@ -61,6 +61,13 @@ export const PROGRAMS = {
       'CGO_ENABLED=0 go build -C test/monitoring/collector -gcflags "all=-N -l -dwarf=false" -ldflags "-s -w" ' +
       '-o "$PROGRAMS_HOME/bin/otelcol" .'
   },
+  // Without this setting, the installation would create a database cluster and start its server.
+  postgresql: {
+    probe: "ls /usr/lib/postgresql/*/bin/initdb",
+    install:
+      'setting=/etc/postgresql-common/createcluster.d/chronik-effect.conf; mkdir -p "$(dirname $setting)" && ' +
+      `echo "create_main_cluster = false" >$setting && { ${apt("postgresql")}; rm $setting; }`
+  },
   // The packages of Debian and conda-forge have no OTLP receiver. `go install` rejects this module's replace directive.
   prometheus: {
     probe: "prometheus --help 2>&1 | grep enable-otlp-receiver",
