@@ -38,14 +38,19 @@ const withCluster = async <A>(
   use: (broker: BrokerAddress) => Promise<A>
 ): Promise<A> => {
   const cluster = await DevCluster.start({ nodes, config: { "num.partitions": String(partitions), ...config } })
-  const end = () => cluster.terminal.kill("SIGKILL")
+  const end = (): void => {
+    cluster.terminal.kill("SIGKILL")
+    // The nodes may still create files while they exit.
+    rmSync(cluster.directory, { recursive: true, force: true, maxRetries: 5 })
+  }
   process.once("exit", end)
   try {
     return await use({
       bootstrap: cluster.bootstrap,
       nodes,
       dataDir: join(cluster.directory, "node-1"),
-      restart: undefined
+      restart: undefined,
+      cluster
     })
   } finally {
     process.off("exit", end)

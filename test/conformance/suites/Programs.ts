@@ -6,6 +6,7 @@ import { once } from "node:events"
 import { mkdirSync } from "node:fs"
 import { homedir } from "node:os"
 import { join } from "node:path"
+import { createInterface } from "node:readline"
 
 export interface RunOptions {
   readonly cwd?: string
@@ -110,6 +111,10 @@ export interface Running {
    * Resolves with the output so far as soon as it matches. Rejects if the program exits first or the timeout expires.
    */
   readonly waitForOutput: (expected: RegExp, timeoutMs?: number) => Promise<string>
+  /** Calls the listener with each further line of the standard output and the standard error. */
+  readonly onLine: (listener: (line: string) => void) => void
+  /** Writes lines to the standard input. */
+  readonly write: (lines: ReadonlyArray<string>) => void
   /** Stops the program with a signal, and resolves with all its output. */
   readonly end: (signal?: NodeJS.Signals) => Promise<string>
 }
@@ -128,6 +133,7 @@ export const background = (command: string, args: ReadonlyArray<string>): Runnin
   }
   child.stdout?.on("data", hear)
   child.stderr?.on("data", hear)
+  child.stdin?.on("error", (error) => hear(Buffer.from(`Cannot write to the program: ${error.message}\n`)))
   const closed = once(child, "close")
   closed.then(look, look)
   return {
@@ -150,6 +156,10 @@ export const background = (command: string, args: ReadonlyArray<string>): Runnin
         lookers.add(looker)
         looker()
       }),
+    onLine: (listener) => {
+      for (const input of [child.stdout!, child.stderr!]) createInterface({ input }).on("line", listener)
+    },
+    write: (lines) => void child.stdin?.write(lines.map((line) => `${line}\n`).join("")),
     end: async (signal = "SIGTERM") => {
       if (child.pid !== undefined && child.exitCode === null && child.signalCode === null) endGroup(child.pid, signal)
       await closed

@@ -5,6 +5,8 @@
  * cache directory, never in the repository.
  */
 import { maySkip } from "../../ci/Programs.ts"
+import type { DevCluster } from "../../support/DevCluster.ts"
+
 export type Outcome = "passed" | "failed" | "skipped"
 
 export interface Case {
@@ -23,6 +25,8 @@ export interface BrokerAddress {
   readonly dataDir: string | undefined
   /** Restarts the broker on the same data. Undefined for an external broker. */
   readonly restart: (() => Promise<void>) | undefined
+  /** The cluster, for a case that kills nodes. Absent for a single node and for an external broker. */
+  readonly cluster?: DevCluster
 }
 
 export interface BrokerOptions {

@@ -9,7 +9,7 @@ import type { BrokerAddress } from "../Suite.ts"
 import type { KafkaVersion } from "./Jars.ts"
 
 /** A small heap and only the C1 compiler, because these programs run for about a second. */
-const JVM = [
+export const JVM: ReadonlyArray<string> = [
   ...[
     "-XX:TieredStopAtLevel=1",
     "-XX:+UseSerialGC",

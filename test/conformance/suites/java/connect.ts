@@ -7,11 +7,12 @@ import { appendFileSync, mkdtempSync, rmSync, writeFileSync } from "node:fs"
 import { tmpdir } from "node:os"
 import { join } from "node:path"
 import { freePort } from "../../../support/BrokerProcess.ts"
+import { untilSuccess } from "../../../support/Until.ts"
 import { type Cases, missingProgram } from "../Suite.ts"
-import { readers, STEP_MS_MAX } from "./committed.ts"
+import { readers } from "./committed.ts"
 import type { JavaTools } from "./JavaTools.ts"
 
-const WORKER = "org.apache.kafka.connect.cli.ConnectDistributed"
+export const WORKER = "org.apache.kafka.connect.cli.ConnectDistributed"
 /** The number of lines that are appended to the file at a time. */
 const PART = 3_000
 const PARTS = 3
@@ -19,9 +20,10 @@ const PARTS = 3
 const lines = (part: number): ReadonlyArray<string> => Array.from({ length: PART }, (_, i) => `line${part * PART + i}`)
 const written = (text: ReadonlyArray<string>): string => text.map((line) => `${line}\n`).join("")
 
-const workerConfig = (tools: JavaTools, port: number): string => {
+/** Returns the properties of an exactly-once worker, whose group and internal topics are named after `name`. */
+export const workerConfig = (tools: JavaTools, name: string, port: number): string => {
   const topics = ["config", "offset", "status"].flatMap((kind) => [
-    `${kind}.storage.topic=connect-${kind}s`,
+    `${kind}.storage.topic=${name}-${kind}s`,
     `${kind}.storage.replication.factor=-1`
   ])
   const converters = ["key", "value"].map(
@@ -29,7 +31,7 @@ const workerConfig = (tools: JavaTools, port: number): string => {
   )
   return [
     `bootstrap.servers=${tools.bootstrap}`,
-    ...["group.id=copiers", "exactly.once.source.support=enabled", "plugin.discovery=service_load"],
+    ...[`group.id=${name}`, "exactly.once.source.support=enabled", "plugin.discovery=service_load"],
     ...["session.timeout.ms=6000", "heartbeat.interval.ms=1000", "scheduled.rebalance.max.delay.ms=0"],
     `listeners=http://127.0.0.1:${port}`,
     ...topics,
@@ -38,19 +40,12 @@ const workerConfig = (tools: JavaTools, port: number): string => {
 }
 
 /** Retries until the worker accepts the connector, because the worker responds before it is ready. */
-const configure = async (port: number, config: Readonly<Record<string, string>>): Promise<void> => {
-  const deadline = performance.now() + STEP_MS_MAX
-  const request = { method: "PUT", headers: { "content-type": "application/json" }, body: JSON.stringify(config) }
-  for (;;) {
-    const told = await fetch(`http://127.0.0.1:${port}/connectors/copier/config`, request).then(
-      async (response) => (response.ok ? undefined : `${response.status} ${await response.text()}`),
-      (error: unknown) => String(error)
-    )
-    if (told === undefined) return
-    if (performance.now() > deadline) throw new Error(`The worker did not accept the connector: ${told}`)
-    await new Promise((next) => setTimeout(next, 100))
-  }
-}
+export const configure = (port: number, config: Readonly<Record<string, string>>): Promise<void> =>
+  untilSuccess(async () => {
+    const request = { method: "PUT", headers: { "content-type": "application/json" }, body: JSON.stringify(config) }
+    const response = await fetch(`http://127.0.0.1:${port}/connectors/source/config`, request)
+    if (!response.ok) throw new Error(`the worker rejected the connector: ${response.status} ${await response.text()}`)
+  }, 100)
 
 export const connectCases = async (cases: Cases, tools: JavaTools): Promise<void> => {
   await cases.add("Kafka Connect copies each line exactly once if it is killed during a transaction", async () => {
@@ -60,7 +55,7 @@ export const connectCases = async (cases: Cases, tools: JavaTools): Promise<void
     await tools.admin("org.apache.kafka.tools.TopicCommand", ...create)
     const scratch = mkdtempSync(join(tmpdir(), "chronik-connect-"))
     const [file, properties, port] = [join(scratch, "lines"), join(scratch, "worker.properties"), await freePort()]
-    writeFileSync(properties, workerConfig(tools, port))
+    writeFileSync(properties, workerConfig(tools, "copiers", port))
     writeFileSync(file, written(lines(0)))
     const { committed, written: seen, end } = readers(tools, "copied")
     let copied = ""
