@@ -2,11 +2,10 @@
  * Keeps records flowing through an exactly-once application while a case injects faults, and checks its output topic.
  *
  * A read_uncommitted consumer sets the pace: as soon as it sees the end of one batch, the application gets the next.
- * The application therefore has an open transaction nearly all the time. A read_committed consumer checks each record.
+ * The application therefore always has a batch in progress. A read_committed consumer checks each record.
  */
 import { equal, ok } from "node:assert/strict"
-import { PATIENCE_MS } from "../../../support/DevCluster.ts"
-import { eventually, withinMs } from "../../../support/Until.ts"
+import { eventually, untilSuccess } from "../../../support/Until.ts"
 import { type Case, Cases, type Context, Skip } from "../Suite.ts"
 import { isRecord, Ledger } from "./Ledger.ts"
 import { Workspace } from "./Workspace.ts"
@@ -58,7 +57,7 @@ class Pipeline {
     await this.#ledger.received()
   }
 
-  /** Waits until the application writes another record, which is then in an open transaction. */
+  /** Waits until the application writes another record, so that a fault is likely to hit an open transaction. */
   nextWrite(): Promise<void> {
     const before = this.#written.size
     return eventually("the application's next record", () => this.#written.size > before)
@@ -127,8 +126,10 @@ async function killNodes(workspace: Workspace, start: Start): Promise<void> {
     await order("kill", node)
     await pipeline.advance()
     await order("restart", node)
-    const healthy = cluster.statusWhere(({ healthy }) => healthy)
-    await withinMs(healthy, PATIENCE_MS, `The return of node ${node}`)
+    await untilSuccess(async () => {
+      const { stdout } = await cluster.run("cluster", "status", "--json")
+      ok(JSON.parse(stdout).healthy, `the cluster is not healthy after the restart of node ${node}: ${stdout}`)
+    })
   }
   await pipeline.finish()
 }

@@ -35,18 +35,19 @@ interface Change {
 
 const ids = (first: number, count: number): ReadonlyArray<number> => Array.from({ length: count }, (_, i) => first + i)
 
-/** `op` is Debezium's code: `r` for a row of the snapshot, `c` for an insert, `u` for an update and `d` for a delete. */
+/** `op` is Debezium's code: `r` for a snapshot's row, `c` for an insert, `u` for an update and `d` for a delete. */
 const change = (op: "r" | "c" | "u" | "d", id: number): Change => {
   const insert = `INSERT INTO orders VALUES (${id}, ${id % CUSTOMERS}, 'open')`
-  const [statement, states] = {
-    r: [insert, "none open"],
-    c: [insert, "none open"],
-    u: [`UPDATE orders SET state = 'paid' WHERE id = ${id}`, "open paid"],
-    d: [`DELETE FROM orders WHERE id = ${id}`, "paid none"]
-  }[op] as [string, string]
+  const { statement, states } = {
+    r: { statement: insert, states: "none open" },
+    c: { statement: insert, states: "none open" },
+    u: { statement: `UPDATE orders SET state = 'paid' WHERE id = ${id}`, states: "open paid" },
+    d: { statement: `DELETE FROM orders WHERE id = ${id}`, states: "paid none" }
+  }[op]
   return { statement, record: `Struct{customer=${id % CUSTOMERS}}\t${op} ${id} ${states}` }
 }
 
+/** Reduces a change event to its operation, the row's id, and the row's state before and after the change. */
 const decode = (value: string): string => {
   const { op, before, after } = JSON.parse(value)
   return `${op} ${(after ?? before).id} ${before?.state ?? "none"} ${after?.state ?? "none"}`
