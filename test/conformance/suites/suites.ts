@@ -1,6 +1,9 @@
 /**
  * Every suite, in the order in which they run.
  */
+import { debeziumSuite } from "./applications/debezium.ts"
+import { flinkSuite } from "./applications/flink.ts"
+import { springKafkaSuite } from "./applications/springKafka.ts"
 import { goSuites } from "./go/GoSuite.ts"
 import { javaSuites } from "./java/JavaSuite.ts"
 import { confluentSuite } from "./javascript/ConfluentSuite.ts"
@@ -16,6 +19,9 @@ export const SUITES: ReadonlyArray<Suite> = [
   ...pythonSuites,
   ...goSuites,
   ...javaSuites,
+  debeziumSuite,
+  flinkSuite,
+  springKafkaSuite,
   loginSuite,
   librdkafkaClassic,
   librdkafkaConsumer

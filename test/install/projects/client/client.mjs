@@ -1,15 +1,15 @@
-import { Kafka, Partitioners } from "kafkajs"
+import { Consumer, Producer, stringDeserializers, stringSerializers } from "@platformatic/kafka"
 
-const kafka = new Kafka({ brokers: [process.argv[2] ?? "127.0.0.1:9092"] })
+const client = { clientId: "shop", bootstrapBrokers: [process.argv[2] ?? "127.0.0.1:9092"] }
 
-const producer = kafka.producer({ createPartitioner: Partitioners.DefaultPartitioner })
-await producer.connect()
-await producer.send({ topic: "orders", messages: [{ key: "carol", value: "chair" }] })
-await producer.disconnect()
+const producer = new Producer({ ...client, serializers: stringSerializers, idempotent: true })
+await producer.send({ messages: [{ topic: "orders", key: "carol", value: "chair" }] })
+await producer.close()
 
-const consumer = kafka.consumer({ groupId: "billing" })
-await consumer.connect()
-await consumer.subscribe({ topic: "orders", fromBeginning: true })
-await consumer.run({
-  eachMessage: async ({ message }) => console.log(`${message.key} ordered a ${message.value}`)
-})
+const consumer = new Consumer({ ...client, deserializers: stringDeserializers, groupId: "billing" })
+process.once("SIGINT", () => consumer.close(true))
+const start = { mode: "committed", fallbackMode: "earliest" }
+for await (const order of await consumer.consume({ topics: ["orders"], ...start, autocommit: false })) {
+  console.log(`${order.key} ordered a ${order.value}`)
+  await order.commit()
+}

@@ -4,7 +4,7 @@ import { spawn } from "node:child_process"
 import { createInterface } from "node:readline"
 import { startBroker } from "chronik-effect/testing"
 
-const broker = await startBroker()
+const broker = await startBroker({ topics: ["orders"] })
 const client = spawn(process.execPath, ["client.mjs", broker.bootstrap], { stdio: ["ignore", "pipe", "inherit"] })
 let isPrinted = false
 for await (const line of createInterface({ input: client.stdout })) {

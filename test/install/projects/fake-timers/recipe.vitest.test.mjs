@@ -1,5 +1,5 @@
+import { Producer, stringSerializers } from "@platformatic/kafka"
 import { clientSettings, startBroker } from "chronik-effect/testing"
-import { Kafka, logLevel } from "kafkajs"
 import { expect, onTestFinished, test, vi } from "vitest"
 
 test("sends a reminder after 10 seconds", async () => {
@@ -7,16 +7,15 @@ test("sends a reminder after 10 seconds", async () => {
   onTestFinished(() => vi.useRealTimers())
   const broker = await startBroker({ topics: ["reminders"] })
   onTestFinished(broker.close)
-  const kafka = new Kafka({ ...clientSettings.kafkajs.client, brokers: broker.brokers, logLevel: logLevel.ERROR })
-  const producer = kafka.producer()
-  await producer.connect()
+  const client = { ...clientSettings.platformatic.producer, clientId: "shop", bootstrapBrokers: broker.brokers }
+  const producer = new Producer({ ...client, serializers: stringSerializers, idempotent: true })
 
   const sent = new Promise((resolve) => {
-    setTimeout(() => resolve(producer.send({ topic: "reminders", messages: [{ value: "pay" }] })), 10_000)
+    setTimeout(() => resolve(producer.send({ messages: [{ topic: "reminders", value: "pay" }] })), 10_000)
   })
   vi.advanceTimersByTime(10_000)
   await sent
-  await producer.disconnect()
+  await producer.close()
 
   expect(await broker.topic("reminders").records()).toMatchObject([{ value: "pay" }])
 })

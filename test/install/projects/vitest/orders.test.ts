@@ -1,22 +1,20 @@
+import { Consumer, Producer, stringDeserializers, stringSerializers } from "@platformatic/kafka"
 import { expect, test } from "chronik-effect/testing/vitest"
-import { Kafka, logLevel } from "kafkajs"
 
 test.override({ brokerOptions: { topics: ["orders", "invoices"] } })
 
 test("bills an order", async ({ broker, onTestFinished }) => {
-  const kafka = new Kafka({ brokers: broker.brokers, logLevel: logLevel.NOTHING })
-  const producer = kafka.producer()
-  const consumer = kafka.consumer({ groupId: "billing" })
-  onTestFinished(() => producer.disconnect())
-  onTestFinished(() => consumer.disconnect())
-  await producer.connect()
-  await consumer.subscribe({ topic: "orders" })
-  await consumer.run({
-    eachMessage: async ({ message: { key, value } }) => {
-      await producer.send({ topic: "invoices", messages: [{ key, value }] })
-    }
+  const client = { clientId: "shop", bootstrapBrokers: broker.brokers }
+  const producer = new Producer({ ...client, serializers: stringSerializers, idempotent: true })
+  const consumer = new Consumer({ ...client, deserializers: stringDeserializers, groupId: "billing" })
+  onTestFinished(() => producer.close())
+  onTestFinished(() => consumer.close(true))
+  const start = { mode: "committed", fallbackMode: "earliest" } as const
+  const orders = await consumer.consume({ topics: ["orders"], ...start, autocommit: false })
+  void orders.forEach(async (order) => {
+    await producer.send({ messages: [{ topic: "invoices", key: order.key, value: order.value }] })
+    await order.commit()
   })
-  await broker.group("billing").waitUntilReady()
 
   await broker.produce("orders", { key: "alice", value: { item: "book" } })
 
