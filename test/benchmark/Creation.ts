@@ -25,8 +25,12 @@ const LINES: ReadonlyArray<Line> = [
 ]
 
 /** Adds the names of the new topics to `created`. */
-async function createInTurn(candidate: Candidate, prefix: string, created: Array<string>): Promise<Figures> {
-  using bootstrap = await Peer.connect(candidate.port)
+export async function createInTurn(
+  cluster: { readonly port: number; readonly nodes: number },
+  prefix: string,
+  created: Array<string>
+): Promise<Figures> {
+  using bootstrap = await Peer.connect(cluster.port)
   const { brokers } = await bootstrap.call(MetadataApi, 12, { topics: [] })
   const latenciesMs: Array<number> = []
   let errors = 0
@@ -34,7 +38,7 @@ async function createInTurn(candidate: Candidate, prefix: string, created: Array
     using peer = await Peer.connect(port)
     for (let i = 0; i < TOPICS_PER_ROUND / brokers.length; i++) {
       const name = `${prefix}-${nodeId}-${i}`
-      const topics = [{ name, numPartitions: PARTITIONS, replicationFactor: candidate.pids.length }]
+      const topics = [{ name, numPartitions: PARTITIONS, replicationFactor: cluster.nodes }]
       const beganMs = performance.now()
       const response = await peer.call(CreateTopicsApi, 7, { topics, timeoutMs: 10_000 })
       latenciesMs.push(performance.now() - beganMs)
@@ -54,7 +58,8 @@ function makeLoad(): Load<Candidate> {
       await deleteTopics(broker, created.get(broker) ?? [])
       created.set(broker, [])
     },
-    run: (broker) => createInTurn(broker, `created-${runs++}`, created.get(broker)!),
+    run: (broker) =>
+      createInTurn({ port: broker.port, nodes: broker.pids.length }, `created-${runs++}`, created.get(broker)!),
     progressOf: ({ p50 }) => ({ speed: 1_000 / p50!, work: TOPICS_PER_ROUND })
   }
 }

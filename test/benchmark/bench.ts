@@ -26,6 +26,7 @@ export const BENCHMARKS: ReadonlyMap<string, string> = new Map([
   ["share", "share.ts"],
   ["steady", "steady/steady.ts"],
   ["sustained", "sustained.ts"],
+  ["targets", "targets.ts"],
   ["testkit", "testkit.ts"],
   ["first-test", "firstTest.ts"],
   ["ticks", "ticks.ts"],

@@ -26,7 +26,7 @@ interface Block {
 
 /** Whether this runner checks the page, given as a path in the repository. */
 export const isGuide = (page: string): boolean =>
-  /^docs\/(testing\/)?(?!README\.|performance\.|troubleshooting\.)[^/]+$/.test(page)
+  /^docs\/(testing\/)?(?!README\.|evidence\.|performance\.|troubleshooting\.)[^/]+$/.test(page)
 
 const PART = /^( *)```(\w*).*\n([\s\S]*?)^\1```$|^ *<!--\s*([\s\S]*?)\s*-->/gm
 /** `file` belongs to test/tidy/Documents.ts. */

@@ -7,12 +7,13 @@
  */
 import { spawn } from "node:child_process"
 import { once } from "node:events"
-import { existsSync, mkdtempSync, rmSync } from "node:fs"
+import { existsSync, mkdtempSync, readFileSync, rmSync } from "node:fs"
 import { tmpdir } from "node:os"
 import { join } from "node:path"
 import { parseArgs } from "node:util"
+import { VERSION } from "@chronik-effect/server/config/Version.ts"
 import { hasRunnableGuides } from "./Blocks.ts"
-import { checkoutOf, hasClusters } from "./Checkout.ts"
+import { checkoutOf, hasClusters, packageOf } from "./Checkout.ts"
 import { RELEASES } from "./Commits.ts"
 import { checkHold } from "./Hold.ts"
 import { checkManual } from "./Manual.ts"
@@ -38,6 +39,14 @@ async function checkNames(checkout: string): Promise<void> {
   console.log(`names.txt has all names of the release, in ${new Map(groups).size} groups.`)
 }
 
+/** Otherwise operators could not tell the two builds apart, and npm would keep an older tarball of the same name. */
+async function checkVersion(checkout: string): Promise<void> {
+  const released: string = JSON.parse(readFileSync(join(packageOf(checkout), "package.json"), "utf8")).version
+  if (VERSION === released)
+    throw new Error(`A release already has the version ${VERSION}. Raise it, as CONTRIBUTING.md describes.`)
+  console.log(`The release has the version ${released}, and this build has ${VERSION}.`)
+}
+
 /** `project` installs the packed package on its first call. */
 type Part = (checkout: string, project: () => Promise<string>, commit: string) => Promise<void>
 
@@ -47,6 +56,7 @@ const withClusters =
     hasClusters(checkout) ? part(checkout, project, commit) : console.log("This release has no clusters.")
 
 const PARTS: Readonly<Record<string, Part>> = {
+  version: checkVersion,
   names: checkNames,
   types: async (checkout, project) => checkTypes(checkout, await project()),
   program: async (checkout, project, commit) => checkProgram(commit, checkout, await project()),

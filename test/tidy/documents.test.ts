@@ -23,8 +23,8 @@ const markdownIn = (folder: string, recursive: boolean) =>
     .map((name) => join(folder, name).replaceAll("\\", "/"))
 
 const PAGES = [...markdownIn(".", false), ...markdownIn("docs", true), "examples/README.md"]
-/** The pages for contributors, and the one on benchmarks, also name the flags of development scripts. */
-const USER_PAGES = PAGES.filter((page) => !/internals|CONTRIBUTING|performance/.test(page))
+/** The pages for contributors, and those on benchmarks and scanners, also name the flags of other programs. */
+const USER_PAGES = PAGES.filter((page) => !/internals|CONTRIBUTING|performance|SECURITY/.test(page))
 const INDEX = "docs/README.md"
 /** Only these pages tell what has changed between builds. */
 const UPGRADE_PAGES = ["CHANGELOG.md", "docs/reference/upgrades.md", "docs/reference/older-builds.md"]
