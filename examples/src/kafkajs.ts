@@ -1,5 +1,6 @@
 /** The order service on KafkaJS. */
 import { type ConsumerConfig, Kafka, type KafkaConfig, logLevel, type ProducerConfig } from "kafkajs"
+import { partitionAssigners } from "./assigners.ts"
 import { bill, type Send, type Service, type ServiceOptions } from "./billing.ts"
 
 /** Tests use these settings to shorten the client's timers. */
@@ -13,7 +14,12 @@ export async function startService(options: ServiceOptions, settings: Settings =
   const { brokers, name } = options
   const kafka = new Kafka({ logLevel: logLevel.NOTHING, ...settings.client, brokers, clientId: name })
   const producer = kafka.producer({ ...settings.producer, idempotent: true })
-  const consumer = kafka.consumer({ ...settings.consumer, groupId: "billing", allowAutoTopicCreation: false })
+  const consumer = kafka.consumer({
+    partitionAssigners,
+    ...settings.consumer,
+    groupId: "billing",
+    allowAutoTopicCreation: false
+  })
   const send: Send = (topic, message) => producer.send({ topic, messages: [message] })
 
   await producer.connect()

@@ -1,9 +1,10 @@
-/** Runs one instance of the order service. */
+/** Runs one instance of the order service. `KAFKA_CLIENT` is `platformatic`, `confluent` or `kafkajs`. */
 import { hostname } from "node:os"
 import { BilledOrders } from "./BilledOrders.ts"
-import { startService } from "./kafkajs.ts"
 
 const { KAFKA_BROKERS = "127.0.0.1:9092", INSTANCE = hostname(), BILLED_DIRECTORY = "billed" } = process.env
+const { KAFKA_CLIENT = "platformatic" } = process.env
+const { startService }: typeof import("./platformatic.ts") = await import(`./${KAFKA_CLIENT}.ts`)
 
 const service = await startService({
   brokers: KAFKA_BROKERS.split(","),

@@ -1,6 +1,8 @@
-/** The order service on @platformatic/kafka. */
-import { type BaseOptions, Consumer, Producer, stringDeserializers, stringSerializers } from "@platformatic/kafka"
+// platformatic.ts
+import { randomInt } from "node:crypto"
+import { type BaseOptions, compatibilityPartitioner, Producer, stringSerializers } from "@platformatic/kafka"
 import { bill, type Send, type Service, type ServiceOptions } from "./billing.ts"
+import { eachMessage } from "./eachMessage.ts"
 
 /** Tests use these settings to shorten the client's timers. */
 export interface Settings {
@@ -10,35 +12,30 @@ export interface Settings {
 
 export async function startService(options: ServiceOptions, settings: Settings = {}): Promise<Service> {
   const client = { bootstrapBrokers: options.brokers, clientId: options.name }
-  const producer = new Producer({ ...settings.producer, ...client, serializers: stringSerializers, idempotent: true })
-  const consumer = new Consumer({
-    ...settings.consumer,
+  const producer = new Producer({
+    ...settings.producer,
     ...client,
-    deserializers: stringDeserializers,
-    groupId: "billing"
+    serializers: stringSerializers,
+    idempotent: true, // This also selects acks=all.
+    partitioner: (message, key) => (key ? compatibilityPartitioner(message, key) : randomInt(2 ** 31))
   })
   const send: Send = (topic, message) => producer.send({ messages: [{ topic, ...message }] })
 
   await producer.initIdempotentProducer({})
-  // Automatic commits would include records that have been fetched but not yet billed.
-  const stream = await consumer.consume({
+  const stopping = new AbortController()
+  const consuming = eachMessage({
+    ...settings.consumer,
+    ...client,
+    groupId: "billing",
     topics: ["orders"],
-    mode: "committed",
-    fallbackMode: "earliest",
-    autocommit: false
+    handle: (message) => bill(String(message.value), send, options),
+    signal: stopping.signal
   })
-  const consuming = (async () => {
-    for await (const message of stream) {
-      await bill(String(message.value), send, options)
-      await message.commit()
-    }
-  })()
 
   return {
     async stop() {
-      await stream.close()
+      stopping.abort()
       await consuming
-      await consumer.close()
       await producer.close()
     }
   }

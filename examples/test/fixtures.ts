@@ -4,7 +4,8 @@ import { once } from "node:events"
 import { mkdtempSync, rmSync } from "node:fs"
 import { tmpdir } from "node:os"
 import { join } from "node:path"
-import { clientSettings } from "chronik-effect/testing"
+import { type GroupPartitionsAssigner, roundRobinAssigner } from "@platformatic/kafka"
+import { type Broker, clientSettings } from "chronik-effect/testing"
 import { test as base } from "chronik-effect/testing/vitest"
 import { inject } from "vitest"
 import { BilledOrders } from "../src/BilledOrders.ts"
@@ -22,6 +23,28 @@ declare module "vitest" {
 // Each project in vitest.config.ts selects a client.
 const client = inject("client")
 const { startService } = await import(`../src/${client}.ts`)
+
+/** The other two clients assign partitions in the order of their members' names, which the tests rely on. */
+const byName: GroupPartitionsAssigner = (leader, members, ...rest) =>
+  roundRobinAssigner(leader, new Map([...members].sort(([a], [b]) => a.localeCompare(b))), ...rest)
+/** With its default number of retries, Platformatic soon gives up on a deleted topic, and the service starts over. */
+const overrides = client === "platformatic" ? { partitionAssigner: byName, retries: 3 } : {}
+
+/** With these consumer settings, a handler that takes longer than about 300 ms costs an instance its partitions. */
+export const shortSession = {
+  kafkajs: { sessionTimeout: 300 },
+  platformatic: { sessionTimeout: 300 },
+  confluent: { "session.timeout.ms": 300, "max.poll.interval.ms": 300 }
+}[client]
+
+/** With these, KafkaJS looks for a rebalance after every record. The other clients look while a handler runs. */
+export const watchful = client === "kafkajs" ? { heartbeatInterval: 0 } : {}
+
+/** Waits until a `watchful` instance is sure to know of a rebalance before its next record. */
+export async function waitUntilNotified(broker: Broker, clientId: string): Promise<void> {
+  if (client === "kafkajs") await broker.group("billing").waitUntilRebalancing()
+  else await broker.waitForRequest({ api: "Heartbeat", clientId, error: "REBALANCE_IN_PROGRESS" })
+}
 
 type Kafka = { readonly brokers: Array<string> }
 
@@ -53,7 +76,10 @@ export const test = base
       await use(async ({ brokers }, name = "service", consumer = {}) => {
         const options: ServiceOptions = { brokers, name, priceOf: pricing.priceOf, billed }
         const settings = clientSettings[client]
-        const instance = startService(options, { ...settings, consumer: { ...settings.consumer, ...consumer } })
+        const instance = startService(options, {
+          ...settings,
+          consumer: { ...settings.consumer, ...overrides, ...consumer }
+        })
         instances.push(instance)
         await instance
       })
@@ -65,6 +91,7 @@ export const test = base
       await use(async ({ brokers }, name) => {
         const env = {
           ...process.env,
+          KAFKA_CLIENT: client,
           KAFKA_BROKERS: brokers.join(),
           INSTANCE: name,
           BILLED_DIRECTORY: billed.directory

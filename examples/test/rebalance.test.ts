@@ -1,15 +1,14 @@
-import { expect, orders, test } from "./fixtures.ts"
+import { expect, orders, test, waitUntilNotified, watchful } from "./fixtures.ts"
 
 test("hands over the rest of a batch in a rebalance", async ({ broker, start, pricing }) => {
   await broker.produce("orders", orders("a", "b", "c"))
   using call = pricing.hold("b")
-  // With this interval, KafkaJS looks for a rebalance after every record.
-  await start(broker, "old", { heartbeatInterval: 0 })
+  await start(broker, "old", watchful)
   await call.reached
 
-  // A second instance joins in the middle of the batch. KafkaJS assigns by name, so "new" gets the partition.
+  // A second instance joins in the middle of the batch. Partitions are assigned by name, so "new" gets this one.
   const joined = start(broker, "new")
-  await broker.group("billing").waitUntilRebalancing()
+  await waitUntilNotified(broker, "old")
   call.release()
   await joined
 

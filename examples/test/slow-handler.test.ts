@@ -1,18 +1,20 @@
-import { expect, orders, test } from "./fixtures.ts"
+import { expect, orders, shortSession, test } from "./fixtures.ts"
 
 test("sends no second invoice when a handler outlasts its session", async ({ broker, start, pricing }) => {
   await broker.produce("orders", orders("a"))
   using call = pricing.hold("a")
-  await start(broker, "slow", { sessionTimeout: 300 })
+  await start(broker, "slow", shortSession)
   await call.reached
 
-  // KafkaJS sends no heartbeats while a handler runs. The session expires, and another instance takes over.
+  // The slow instance loses its place in the group, and another instance takes over.
   await start(broker, "fast")
   await expect(broker.group("billing")).toBeCaughtUp()
+  expect((await broker.group("billing").describe()).members).toMatchObject([{ clientId: "fast" }])
 
-  // The slow handler finishes at last, and only then learns that it has left the group.
+  // The slow handler finishes at last, and only then does its instance join again.
+  broker.clearRequests()
   call.release()
-  await broker.waitForRequest({ clientId: "slow", error: "UNKNOWN_MEMBER_ID" })
+  await broker.waitForRequest({ api: "JoinGroup", clientId: "slow" })
 
   await expect(broker.topic("invoices")).toHaveRecords([{ key: "a", headers: { by: "fast" } }])
 })
