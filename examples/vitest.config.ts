@@ -1,7 +1,5 @@
 import { defineConfig } from "vitest/config"
 
-/** These tests run with every client. The others rely on when KafkaJS fetches, commits and sends heartbeats. */
-const EVERY_CLIENT = ["test/{lost-response,poison-message,leader-change,full-disk}.test.ts"]
 const QUIET = "--disable-warning=TimeoutNegativeWarning"
 
 export default defineConfig({
@@ -12,9 +10,10 @@ export default defineConfig({
     execArgv: [QUIET],
     env: { NODE_OPTIONS: QUIET, KAFKAJS_NO_PARTITIONER_WARNING: "1" },
     projects: [
-      { extends: true, test: { name: "kafkajs", provide: { client: "kafkajs" } } },
-      { extends: true, test: { name: "platformatic", provide: { client: "platformatic" }, include: EVERY_CLIENT } },
-      { extends: true, test: { name: "confluent", provide: { client: "confluent" }, include: EVERY_CLIENT } }
+      { extends: true, test: { name: "kafkajs", dir: "test", provide: { client: "kafkajs" } } },
+      { extends: true, test: { name: "platformatic", dir: "test", provide: { client: "platformatic" } } },
+      { extends: true, test: { name: "confluent", dir: "test", provide: { client: "confluent" } } },
+      { extends: true, test: { name: "leaving-kafkajs", dir: "leaving-kafkajs" } }
     ]
   }
 })
