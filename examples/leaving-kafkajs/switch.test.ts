@@ -5,6 +5,8 @@ import { expect, test } from "chronik-effect/testing/vitest"
 import kafkajs from "kafkajs"
 import { onTestFinished, vi } from "vitest"
 import type { Order, Service, ServiceOptions } from "../src/billing.ts"
+import { startService as startPlatformatic } from "../src/platformatic.ts"
+import { Pricing } from "../test/Pricing.ts"
 
 /** With a power of two, Platformatic's default partitioner would agree with KafkaJS. */
 const partitions = 3
@@ -141,4 +143,28 @@ test.for([PLATFORMATIC, CONFLUENT])("a group of unprepared members rejects $clie
 
   await broker.waitForRequest({ api: "JoinGroup", clientId: "new", error: "INCONSISTENT_GROUP_PROTOCOL" })
   expect(await broker.group("billing").describe()).toMatchObject({ state: "Stable", members: [{ clientId: "old" }] })
+})
+
+test("Platformatic fetches unhandled records again after a rebalance, even without a commit", async ({ broker }) => {
+  await broker.produce(
+    "orders",
+    ["a", "b", "c"].map((id, partition) => ({ partition, value: { id, quantity: 1 } }))
+  )
+  const pricing = new Pricing()
+  const start = async (name: string) => {
+    const options = { brokers: broker.brokers, name, priceOf: pricing.priceOf, billed: new Set<string>() }
+    const consumer = { ...clientSettings.platformatic.consumer, ...LONG_SESSION.platformatic }
+    onTestFinished((await startPlatformatic(options, { consumer })).stop)
+  }
+  using call = pricing.hold("a")
+  await start("first")
+  await call.reached
+
+  // The first instance has fetched all three orders, and keeps two of the partitions.
+  await start("second")
+  await broker.waitForRequest({ api: "Heartbeat", clientId: "first", error: "REBALANCE_IN_PROGRESS" })
+  call.release()
+
+  await expect(broker.group("billing")).toBeCaughtUp()
+  expect(pricing.calls.toSorted()).toEqual(["a", "b", "c"])
 })

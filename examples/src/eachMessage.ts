@@ -1,6 +1,6 @@
 // eachMessage.ts
 import { once } from "node:events"
-import { addAbortSignal } from "node:stream"
+import { addAbortSignal, type Readable } from "node:stream"
 import { setTimeout } from "node:timers/promises"
 import { type BaseOptions, Consumer, type GroupOptions, type Message } from "@platformatic/kafka"
 
@@ -29,13 +29,14 @@ async function consume({ topics, handle, signal, ...options }: Options): Promise
   const consumer = new Consumer({ ...options, protocolsMetadata })
   try {
     const stream = await consumer.consume({ topics, mode: "committed", fallbackMode: "earliest", autocommit: false })
+    addAbortSignal(signal, stream as Readable)
     consumer.on("error", (error) => stream.destroy(error))
     // After a rebalance, the stream still holds records and positions of the previous assignment.
     consumer.on("consumer:group:join", () => {
       stream.offsetsToFetch.clear()
       while (stream.read() !== null);
     })
-    for await (const message of addAbortSignal(signal, stream)) {
+    for await (const message of stream) {
       if (!consumer.isActive()) {
         await once(consumer, "consumer:group:join", { signal })
         continue
