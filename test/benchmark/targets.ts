@@ -16,7 +16,7 @@ const CREATION_ROUNDS = 5
 function report(what: string, measured: number, side: "at least" | "under", target: number): void {
   const isMet = side === "under" ? measured < target : measured >= target
   if (!isMet) process.exitCode = 1
-  const figure = measured.toLocaleString("en", { maximumSignificantDigits: 2 })
+  const figure = measured.toLocaleString("en", { maximumFractionDigits: 2 })
   console.log(`${isMet ? "met   " : "MISSED"} ${what}: ${figure} (${side} ${target.toLocaleString("en")})`)
 }
 

@@ -100,6 +100,10 @@ const askCoordinator = (client: KafkaClient, groupId: string) =>
     )
   )
 
+/** Also answers for a group that does not exist, for example because it has rejected its first member. */
+export const rejectedMembersOf = (client: KafkaClient, groupId: string): Effect.Effect<ReadonlyArray<RejectedMember>> =>
+  Effect.map(optional(askCoordinator(client, groupId)), (told) => told?.rejections.map(rejectedMember) ?? [])
+
 /** A newer node may know more states. */
 const known = (state: PartitionState): PartitionState =>
   state._tag in STATES ? state : { _tag: "unknown", cause: "no-history" }

@@ -3,7 +3,8 @@ import type { GroupCommand } from "../../src/group/model/Commands.ts"
 import { isJoinAttempt, type JoinAttempt, RejectedMembers } from "../../src/group/RejectedMembers.ts"
 import { ErrorCode } from "../../src/model/ErrorCode.ts"
 
-const { INCONSISTENT_GROUP_PROTOCOL: INCONSISTENT, GROUP_MAX_SIZE_REACHED: FULL } = ErrorCode
+const INCONSISTENT = { errorCode: ErrorCode.INCONSISTENT_GROUP_PROTOCOL }
+const FULL = { errorCode: ErrorCode.GROUP_MAX_SIZE_REACHED }
 const MINUTE_MS = 60_000
 
 const attempt = (fields: object = {}) =>
@@ -31,7 +32,7 @@ it.each(["NONE", "MEMBER_ID_REQUIRED", "UNKNOWN_MEMBER_ID", "REBALANCE_IN_PROGRE
   "ignores %s, which is part of an ordinary join",
   (name) => {
     const rejected = new RejectedMembers()
-    expect(rejected.note(attempt(), ErrorCode[name], 0)).toBeUndefined()
+    expect(rejected.note(attempt(), { errorCode: ErrorCode[name] }, 0)).toBeUndefined()
     expect(rejected.of("g", 0)).toEqual([])
   }
 )
@@ -71,4 +72,16 @@ it("keeps the 100 groups that have last rejected a client, and cuts a client's t
     rejected.note(attempt({ ...long, groupId }), INCONSISTENT, 0)
   expect(["0", "1", "2", "100"].map((groupId) => rejected.of(groupId, 0).length)).toEqual([1, 0, 1, 1])
   expect(JSON.stringify(rejected.of("0", 0)).length).toBeLessThan(1_000)
+})
+
+it("announces at most 50 rejections a minute for all groups, and a skipped one in the next minute", () => {
+  const rejected = new RejectedMembers()
+  const announced = Array.from({ length: 60 }, (_, at) => rejected.note(attempt({ groupId: `${at}` }), FULL, at))
+  expect(announced.filter(Boolean)).toHaveLength(50)
+  expect(rejected.note(attempt({ groupId: "59" }), FULL, MINUTE_MS)).toMatchObject({ attempts: 2 })
+})
+
+it("puts the coordinator's message before the advice", () => {
+  const outcome = { errorCode: ErrorCode.INVALID_REQUEST, errorMessage: "RackId can't be empty" }
+  expect(new RejectedMembers().note(attempt(), outcome, 0)?.reason).toMatch(/^RackId can't be empty\. Its request/)
 })

@@ -196,7 +196,7 @@ function watchRejections(events: EventLog) {
   const rejected = new RejectedMembers()
   const nowMs = (): number => monotonicMicros() / 1_000
   const noteAttempt = (attempt: JoinAttempt, result: GroupResult): void => {
-    const found = "errorCode" in result ? rejected.note(attempt, result.errorCode, nowMs()) : undefined
+    const found = "errorCode" in result ? rejected.note(attempt, result, nowMs()) : undefined
     if (found === undefined) return
     const { clientId, clientHost, errorCode, reason } = found
     const group = shortened(attempt.groupId)

@@ -7,7 +7,7 @@ await producer.send({ messages: [{ topic: "orders", key: "carol", value: "chair"
 await producer.close()
 
 const consumer = new Consumer({ ...client, deserializers: stringDeserializers, groupId: "billing" })
-process.once("SIGINT", () => consumer.close(true))
+for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"]) process.once(signal, () => consumer.close(true))
 const start = { mode: "committed", fallbackMode: "earliest" }
 for await (const order of await consumer.consume({ topics: ["orders"], ...start, autocommit: false })) {
   console.log(`${order.key} ordered a ${order.value}`)

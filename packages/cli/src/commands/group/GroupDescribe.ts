@@ -3,7 +3,7 @@
 import { askingFirst } from "@chronik-effect/client/admin/AskingFirst.ts"
 import * as GroupAdmin from "@chronik-effect/client/admin/GroupAdmin.ts"
 import { type Position, positionsOf } from "@chronik-effect/client/admin/GroupPositions.ts"
-import type { RejectedMember } from "@chronik-effect/client/admin/GroupStates.ts"
+import { type RejectedMember, rejectedMembersOf } from "@chronik-effect/client/admin/GroupStates.ts"
 import { ifAllowed } from "@chronik-effect/client/admin/Permitted.ts"
 import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 import { withLagTimes } from "@chronik-effect/client/consume/GroupLagTimes.ts"
@@ -11,6 +11,7 @@ import { LagTimes } from "@chronik-effect/client/consume/LagTimes.ts"
 import { countWaiting, jobGroupOf } from "@chronik-effect/client/jobs/GroupTopics.ts"
 import { retryTopicOf } from "@chronik-effect/client/jobs/JobTopics.ts"
 import { printable } from "@chronik-effect/core/base/Printable.ts"
+import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { repeatsState, summarizeStates } from "@chronik-effect/core/model/GroupCauses.ts"
 import { type LagTotal, totalLag } from "@chronik-effect/core/model/Lag.ts"
 import { plural } from "@chronik-effect/core/text/Plural.ts"
@@ -47,8 +48,27 @@ const waitingJobs = (client: KafkaClient, groupId: string): Effect.Effect<string
     Effect.catch(({ message }) => Effect.sync(() => void warn(`Cannot check for waiting jobs. ${message}`)))
   )
 
+const rejectionLines = ({ clientId, host, error, attempts, ageMs, message }: RejectedMember): ReadonlyArray<string> => [
+  `rejected ${printable(clientId)} ${host} (${plural(attempts, "attempt")}, the last ${ageText(ageMs)} ago)`,
+  `  ${error}: ${printable(message)}`
+]
+
+/** A group that has rejected its first member does not exist, and that rejection is then the reason. */
+const describeOrExplain = (client: KafkaClient, groupId: string) =>
+  Effect.tapError(GroupAdmin.describeGroup(client, groupId), ({ code }) =>
+    Effect.gen(function* () {
+      if (code !== ErrorCode.GROUP_ID_NOT_FOUND) return
+      for (const member of yield* rejectedMembersOf(client, groupId))
+        warn(
+          `The group has ${rejectionLines(member)
+            .map((line) => line.trim())
+            .join(". ")}`
+        )
+    })
+  )
+
 const timedPositions = Effect.fnUntraced(function* (client: KafkaClient, groupId: string) {
-  const group = yield* GroupAdmin.describeGroup(client, groupId)
+  const group = yield* describeOrExplain(client, groupId)
   const progress = yield* positionsOf(client, group)
   const positions = yield* withLagTimes(client, groupId, progress.positions, new LagTimes(), LAG_LIMITS)
   return { group, positions, rejectedMembers: progress.rejectedMembers, total: totalLag({ ...progress, positions }) }
@@ -59,11 +79,6 @@ function printStates(positions: ReadonlyArray<Position>): void {
     const lines = [...causes, ...(remedy === undefined ? [] : [`Remedy: ${remedy}`])]
     print(["", `${label} (${plural(count, "partition")})`, ...lines.map((line) => `  ${printable(line)}`)])
   }
-}
-
-function printRejected({ clientId, host, error, attempts, ageMs, message }: RejectedMember): void {
-  const title = `rejected ${clientId} ${host} (${plural(attempts, "attempt")}, the last ${ageText(ageMs)} ago)`
-  print(["", printable(title), `  ${error}: ${printable(message)}`])
 }
 
 /** Losses are part of the description. The other findings qualify it, and go to stderr. */
@@ -108,7 +123,7 @@ export async function describe(parsed: Parsed): Promise<number> {
     print(`The group has no ${type === "share" ? "start" : "committed"} offsets and no assigned partitions.`)
   } else if (positions.length > 0) print(type === "share" ? shareTables(group, positions) : offsetsTable(positions))
   printStates(positions)
-  rejectedMembers?.forEach(printRejected)
+  for (const member of rejectedMembers ?? []) print(["", ...rejectionLines(member)])
   printFindings(total)
   if (waiting) print(["", `The lag does not include ${waiting}. See "group jobs".`])
   return 0

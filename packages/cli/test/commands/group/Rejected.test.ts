@@ -75,3 +75,13 @@ it.each([
     expect.stringContaining(`rejected the client new\\u{a} /127.0.0.1 with ${error}.`)
   ])
 })
+
+it("explains that a group does not exist because it has rejected its first member", async () => {
+  const error = "INVALID_SESSION_TIMEOUT"
+  const joining = joinWith("first", { sessionTimeout: 100_001, rebalanceTimeout: 200_000 })
+  await expect(joining).rejects.toSatisfy((thrown) => thrown.findBy("apiId", error) !== null)
+
+  const { code, stdout, stderr } = await commandLine("group", "describe", "first", "-b", broker.bootstrap)
+  expect({ code, stdout }).toEqual({ code: 1, stdout: "" })
+  expect(stderr).toMatch(new RegExp(`^warning: The group has rejected new.* ago\\)\\. ${error}: .*\\n.*first`))
+})

@@ -23,7 +23,8 @@ export const make = Effect.gen(function* () {
   const [survey, reportOf] = [yield* makeGroupSurvey, yield* makeGroupReport]
   const ofGroup = Effect.fnUntraced(function* (groupId: string) {
     const { errorCode, value } = yield* coordinator.standing(groupId)
-    if (value === undefined) return { errorCode }
+    const rejections = coordinator.rejections(groupId)
+    if (value === undefined) return { errorCode, rejections }
     const surveys: Array<GroupSurvey> = []
     yield* survey("exact")([value], (one) => surveys.push(one))
     const { positions, topics } = surveys[0]!
@@ -32,7 +33,7 @@ export const make = Effect.gen(function* () {
     yield* forEachInSlices(positions, (one) =>
       items.push({ groupId, topic: one.topic, json: JSON.stringify({ ...one, lag: one.lag ?? one.lagMax }) })
     )
-    return { items, isPartial: topics === undefined, rejections: coordinator.rejections(groupId) }
+    return { items, isPartial: topics === undefined, rejections }
   })
   /** Only a second look tells a dead letter that cannot be written from one that is on its way. */
   const pendingLetters = Effect.fnUntraced(function* (groupIds: ReadonlySet<string>) {
