@@ -1,7 +1,7 @@
 /**
- * Server processes that log to a file, and that are killed when this process exits.
+ * Server processes that are killed when this process exits.
  */
-import { type ChildProcess, type SpawnOptions, spawn } from "node:child_process"
+import { type ChildProcess, type ChildProcessWithoutNullStreams, type SpawnOptions, spawn } from "node:child_process"
 import { once } from "node:events"
 import { closeSync, openSync } from "node:fs"
 
@@ -15,6 +15,12 @@ export const exitOnSignals = (): void => {
   for (const signal of ["SIGINT", "SIGTERM"] as const) process.on(signal, () => process.exit(130))
 }
 
+const track = <Child extends ChildProcess>(child: Child): Child => {
+  running.add(child)
+  return child.once("exit", () => running.delete(child))
+}
+
+/** Starts a process whose output goes to a file. */
 export const spawnLogged = (
   command: string,
   args: ReadonlyArray<string>,
@@ -24,8 +30,18 @@ export const spawnLogged = (
   const log = openSync(logFile, "a")
   const child = spawn(command, args, { ...options, stdio: ["ignore", log, log] })
   closeSync(log)
-  running.add(child)
-  return child.once("exit", () => running.delete(child))
+  return track(child)
+}
+
+/** Starts a process whose input and output are pipes. The caller must read both outputs. */
+export const spawnPiped = (
+  command: string,
+  args: ReadonlyArray<string>,
+  options: Pick<SpawnOptions, "env"> = {}
+): ChildProcessWithoutNullStreams => {
+  const child = spawn(command, args, options)
+  child.stdin.on("error", () => {}) // A write fails if the process has exited, which the end of its output shows too.
+  return track(child)
 }
 
 export const hasExited = (child: ChildProcess): boolean => child.exitCode !== null || child.signalCode !== null

@@ -76,7 +76,7 @@ const missingJava = (): string | undefined =>
     : "Java is not installed. Install Java 17 or later (Debian package openjdk-17-jdk) to run Apache Kafka and Maven."
 
 /** Returns why the jars cannot be obtained, or undefined if they can. Jars that are already there need no program. */
-const missingForJars = (set: JarSet): string | undefined => {
+export const missingForJars = (set: JarSet): string | undefined => {
   const directory = jarDirectory(set)
   if (existsSync(directory)) return undefined
   if (process.env.CHRONIK_KAFKA_JARS !== undefined) {
