@@ -1,5 +1,5 @@
 /**
- * Renders the final table: one line per suite, then the failed and skipped cases with their reasons.
+ * Renders the final table: one line per suite, then the cases that have a reason or a remark.
  */
 import type { Case, Outcome } from "./Suite.ts"
 
@@ -8,6 +8,8 @@ export interface Report {
   readonly cases: ReadonlyArray<Case>
   /** The missing prerequisite of the suite. Empty if the suite ran. */
   readonly missing: string
+  /** The result in the suite's own terms. Empty if the counts say it all. */
+  readonly figure: string
   readonly seconds: number
 }
 
@@ -29,12 +31,12 @@ export const summary = (reports: ReadonlyArray<Report>): { readonly text: string
     report.suite,
     ...(["passed", "failed", "skipped"] as const).map((outcome) => String(count(report, outcome))),
     report.seconds.toFixed(0),
-    report.missing === "" ? "" : `skipped: ${firstLine(report.missing)}`
+    report.missing === "" ? report.figure : `skipped: ${firstLine(report.missing)}`
   ])
   const details = (outcome: Outcome) =>
     reports.flatMap((report) =>
       report.cases
-        .filter((result) => result.outcome === outcome)
+        .filter((result) => result.outcome === outcome && (outcome !== "passed" || result.reason !== ""))
         .map((result) => `  ${report.suite} · ${result.name}: ${firstLine(result.reason)}`)
     )
   const totals = (["passed", "failed", "skipped"] as const).map((outcome) => ({
@@ -43,8 +45,8 @@ export const summary = (reports: ReadonlyArray<Report>): { readonly text: string
     total: reports.reduce((sum, report) => sum + count(report, outcome), 0)
   }))
   const sections = totals
-    .filter(({ outcome, lines }) => outcome !== "passed" && lines.length > 0)
-    .map(({ outcome, lines }) => `\n${outcome}:\n${lines.join("\n")}`)
+    .filter(({ lines }) => lines.length > 0)
+    .map(({ outcome, lines }) => `\n${outcome === "passed" ? "passed with a remark" : outcome}:\n${lines.join("\n")}`)
   const closing = totals.map(({ outcome, total }) => `${total} ${outcome}`).join(", ")
   return {
     text: [table([["suite", "passed", "failed", "skipped", "seconds", ""], ...rows]), ...sections, "", closing].join(
