@@ -165,6 +165,7 @@ export const FULL_STEPS: ReadonlyArray<Step> = [
     ...([...LIBRDKAFKA_PROGRAMS, "kcat", "go"] as const)
   ),
   ...["java-3.9", "java-4.3"].map((suite) => step(suite, `${CONFORMANCE} ${suite}`, "java")),
+  step("kafka-tests", "npm run conformance -- --only kafka-tests", "java"),
   step("debezium", `${CONFORMANCE} debezium`, "java", "postgresql"),
   ...["flink", "spring-kafka"].map((suite) => step(suite, `${CONFORMANCE} ${suite}`, "java")),
   ...["librdkafka", "librdkafka-consumer"].flatMap((suite) =>

@@ -7,6 +7,7 @@ import { springKafkaSuite } from "./applications/springKafka.ts"
 import { goSuites } from "./go/GoSuite.ts"
 import { javaSuites } from "./java/JavaSuite.ts"
 import { confluentSuite } from "./javascript/ConfluentSuite.ts"
+import { kafkaTests } from "./kafka/KafkaTests.ts"
 import { librdkafkaClassic, librdkafkaConsumer } from "./librdkafka/Librdkafka.ts"
 import { loginSuite } from "./logins/LoginSuite.ts"
 import { npmSuites } from "./NpmTests.ts"
@@ -24,5 +25,6 @@ export const SUITES: ReadonlyArray<Suite> = [
   springKafkaSuite,
   loginSuite,
   librdkafkaClassic,
-  librdkafkaConsumer
+  librdkafkaConsumer,
+  kafkaTests
 ]
