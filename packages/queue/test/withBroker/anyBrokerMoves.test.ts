@@ -33,9 +33,11 @@ it("skips the copy that a mover without transactions has left, and goes on with 
   )
   await t.work()
   await t.untilConfirmed("accept 1#1", "accept 2#1")
-  const stateAfterSend = async () => {
-    await t.queue.send(t.topic, 3, { delayMs: 1 })
-    return (await t.withClient((client) => describeTransaction(client, name))).transactionState
+  // Each send can begin a transaction, so a look after every send might never find one complete.
+  const sendUntilTransacted = async () => {
+    const { transactionState } = await t.withClient((client) => describeTransaction(client, name))
+    if (transactionState === "Empty") await t.queue.send(t.topic, 3, { delayMs: 1 })
+    return transactionState
   }
-  await expect.poll(stateAfterSend, { interval: 500 }).toBe("CompleteCommit")
+  await expect.poll(sendUntilTransacted, { interval: 500 }).toBe("CompleteCommit")
 })
