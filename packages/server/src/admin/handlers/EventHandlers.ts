@@ -50,7 +50,8 @@ export const eventHandlers = Effect.gen(function* () {
         }
         const from = log.idOfLast(last)
         const events = shouldFollow ? followLog(followed, from) : Stream.fromArray(log.from(from).events)
-        const wanted = kinds === undefined ? events : Stream.filter(events, ({ kind }) => kinds.includes(kind))
+        const wanted =
+          kinds === undefined ? events : Stream.filter(events, ({ kind }) => kinds.some((one) => one === kind))
         return Stream.map(wanted, toClusterEvent)
       })
   }
