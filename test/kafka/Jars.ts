@@ -92,7 +92,7 @@ export const missingForKafka = (version: KafkaVersion = KAFKA_VERSION): string |
 
 /** Downloads into a temporary directory and renames it, so that concurrent test files never see a partial download. */
 const download = async (set: JarSet, directory: string): Promise<void> => {
-  process.stderr.write(`Downloading Apache Kafka ${set.version} with Maven into ${directory}\n`)
+  process.stderr.write(`Downloading the jars of ${set.version} with Maven into ${directory}\n`)
   mkdirSync(CACHE, { recursive: true })
   const work = mkdtempSync(join(CACHE, "download-"))
   try {

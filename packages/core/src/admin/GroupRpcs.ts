@@ -146,7 +146,7 @@ const GroupDetails = Schema.Struct({
       partitions: Schema.Int
     })
   ),
-  /** Up to five clients that the group has refused to admit in the last 15 minutes. Absent if its coordinator knows of none. */
+  /** Up to five clients that the group has refused to admit in the last 15 minutes. Absent if its coordinator remembers none, as after a failover or on an older release. */
   rejectedMembers: Schema.optional(
     Schema.Array(
       Schema.Struct({

@@ -1,21 +1,29 @@
 import { expect, it } from "vitest"
-import type { GroupCommand } from "../../src/group/model/Commands.ts"
-import { isJoinAttempt, type JoinAttempt, RejectedMembers } from "../../src/group/RejectedMembers.ts"
+import type { GroupCommand, JoinCommand } from "../../src/group/model/Commands.ts"
+import { isJoinAttempt, RejectedMembers } from "../../src/group/RejectedMembers.ts"
 import { ErrorCode } from "../../src/model/ErrorCode.ts"
 
 const INCONSISTENT = { errorCode: ErrorCode.INCONSISTENT_GROUP_PROTOCOL }
 const FULL = { errorCode: ErrorCode.GROUP_MAX_SIZE_REACHED }
 const MINUTE_MS = 60_000
 
-const attempt = (fields: object = {}) =>
-  ({
-    _tag: "Join",
-    groupId: "g",
-    clientId: "c",
-    clientHost: "/h",
-    protocols: [{ name: "range" }],
-    ...fields
-  }) as unknown as JoinAttempt
+const attempt = (fields: Partial<JoinCommand> = {}): JoinCommand => ({
+  _tag: "Join",
+  groupId: "g",
+  memberId: "",
+  groupInstanceId: null,
+  clientId: "c",
+  clientHost: "/h",
+  sessionTimeoutMs: 10_000,
+  rebalanceTimeoutMs: 10_000,
+  protocolType: "consumer",
+  protocols: [{ name: "range", metadata: new Uint8Array() }],
+  requireKnownMemberId: true,
+  supportsSkippingAssignment: true,
+  uuid: "u",
+  kafkaUuid: "k",
+  ...fields
+})
 
 it("counts only joins as attempts", () => {
   const commands = ["Join", "Heartbeat", "ConsumerHeartbeat", "ShareHeartbeat"].flatMap((_tag) =>
@@ -67,7 +75,7 @@ it("bounds the entries and the events of a group whose clients keep changing, an
 
 it("keeps the 100 groups that have last rejected a client, and cuts a client's text", () => {
   const rejected = new RejectedMembers()
-  const long = { clientId: "c".repeat(30_000), protocols: [{ name: "p".repeat(30_000) }] }
+  const long = { clientId: "c".repeat(30_000), protocols: [{ name: "p".repeat(30_000), metadata: new Uint8Array() }] }
   for (const groupId of [...Array(100).keys(), 0, 100].map(String))
     rejected.note(attempt({ ...long, groupId }), INCONSISTENT, 0)
   expect(["0", "1", "2", "100"].map((groupId) => rejected.of(groupId, 0).length)).toEqual([1, 0, 1, 1])

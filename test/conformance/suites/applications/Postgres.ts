@@ -4,7 +4,7 @@ import { appendFileSync, chownSync, existsSync, globSync, rmSync } from "node:fs
 import { dirname, join } from "node:path"
 import { freePort, temporaryDirectory } from "../../../support/BrokerProcess.ts"
 
-/** PostgreSQL refuses to run as root, so root runs it as the user `nobody`. */
+/** PostgreSQL does not start as root, so root runs it as the user `nobody`. */
 const OWNER = process.getuid?.() === 0 ? { uid: 65_534, gid: 65_534 } : undefined
 
 /** Returns the folder with the programs of the newest installed version. */

@@ -53,7 +53,7 @@ const rejectionLines = ({ clientId, host, error, attempts, ageMs, message }: Rej
   `  ${error}: ${printable(message)}`
 ]
 
-/** A group that has rejected its first member does not exist, and that rejection is then the reason. */
+/** A group that has rejected its first member does not exist, so its rejections come before that error. */
 const describeOrExplain = (client: KafkaClient, groupId: string) =>
   Effect.tapError(GroupAdmin.describeGroup(client, groupId), ({ code }) =>
     Effect.gen(function* () {
