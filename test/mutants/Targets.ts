@@ -87,9 +87,9 @@ export const TARGETS: Readonly<Record<string, Target>> = {
     sources: ["packages/core/src/metadata/{DirectoryChange,NameCollisions,ReplicationFactor}.ts"],
     tests: ["packages/core/test/metadata/{DirectoryChange,NameCollisions,ReplicationFactor}.test.ts"]
   },
-  "topic-watch": {
-    sources: ["packages/core/src/group/consumer/TopicWatch.ts"],
-    tests: ["packages/core/test/group/consumer/{ConsumerScenarios,TopicWatch}.test.ts"]
+  "downgrade-watch": {
+    sources: ["packages/core/src/group/consumer/DowngradeWatch.ts"],
+    tests: ["packages/core/test/group/consumer/{ConsumerScenarios,DowngradeWatch}.test.ts"]
   },
   "bulk-reads": {
     sources: ["packages/server/src/storage/log/BulkReader.ts"],
@@ -116,12 +116,12 @@ export const TARGETS: Readonly<Record<string, Target>> = {
   },
   "group-states": {
     sources: [
-      "packages/core/src/{model/{PartitionState,GroupCauses},conditions/{Causes,Diagnosis,Expiring}}.ts",
+      "packages/core/src/{model/{GroupPartitionState,GroupCauses},conditions/{Causes,Diagnosis,Expiring}}.ts",
       "packages/core/src/group/{GroupStandings,TopicLags,state/{Moves,Tenures}}.ts",
       "packages/client/src/admin/GroupStates.ts"
     ],
     tests: [
-      "packages/core/test/{model/{PartitionState,GroupCauses},conditions/*}.test.ts",
+      "packages/core/test/{model/{GroupPartitionState,GroupCauses},conditions/*}.test.ts",
       "packages/core/test/group/{GroupStandings,TopicLags,Moves,Tenures}.test.ts",
       "packages/client/test/admin/GroupStates.test.ts"
     ]

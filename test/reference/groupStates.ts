@@ -1,5 +1,5 @@
 /** Renders the reference of the states that a group can have in a partition. */
-import { PAUSE_MS } from "@chronik-effect/core/model/PartitionState.ts"
+import { PAUSE_MS } from "@chronik-effect/core/model/GroupPartitionState.ts"
 import { STATE_TAGS, STATES } from "@chronik-effect/core/model/StateTexts.ts"
 import { code, page, prose, table } from "./markdown.ts"
 

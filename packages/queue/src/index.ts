@@ -52,7 +52,7 @@ import type {
 import { Delays } from "./mover/Delays.ts"
 import { Sender } from "./sender/Sender.ts"
 import { type Send, topicOf } from "./sender/Topic.ts"
-import { TopicWatch } from "./worker/TopicWatch.ts"
+import { TopicLookups } from "./worker/TopicLookups.ts"
 import { JobWorker } from "./worker/Worker.ts"
 
 export type {
@@ -186,7 +186,7 @@ async function runIn<A>(
 function queueOf(client: KafkaClient, scope: Scope.Closeable): ConnectedQueue {
   const producer = new BatchingProducer(client, scope, (topic) => beforeFirstJob(client, topic))
   const delays = new Delays(client, producer, scope)
-  const watch = new TopicWatch(client, scope)
+  const watch = new TopicLookups(client, scope)
   const workers = new Set<Worker>()
   const sender = new Sender({ delays, scope, onWaitTopic: watch.hurry })
   const redrives = Scope.makeUnsafe()

@@ -1,7 +1,7 @@
 /** Adds the command line's flags to the errors of the Kafka client, whose messages name none. */
 
 import type { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
-import type { SettingAdvice } from "@chronik-effect/client/connection/Diagnosis.ts"
+import type { SettingAdvice } from "@chronik-effect/client/connection/PortMismatch.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { endSentence } from "@chronik-effect/core/text/Sentence.ts"
 import { isUntrusted } from "@chronik-effect/platform/net/NetClient.ts"

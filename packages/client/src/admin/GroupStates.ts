@@ -5,13 +5,13 @@
 import type { Rejection } from "@chronik-effect/core/group/RejectedMembers.ts"
 import type { StatePosition } from "@chronik-effect/core/group/TopicLags.ts"
 import { ErrorCode, errorName } from "@chronik-effect/core/model/ErrorCode.ts"
-import type { LagPosition } from "@chronik-effect/core/model/Lag.ts"
 import {
+  type GroupPartitionState,
   isRebalance,
-  type PartitionState,
   partitionState,
   spanSince
-} from "@chronik-effect/core/model/PartitionState.ts"
+} from "@chronik-effect/core/model/GroupPartitionState.ts"
+import type { LagPosition } from "@chronik-effect/core/model/Lag.ts"
 import { type Diagnosis, diagnosisOf, STATES } from "@chronik-effect/core/model/StateTexts.ts"
 import { DescribeGroupStatesApi } from "@chronik-effect/core/protocol/private/DescribeGroupStates.ts"
 import * as Clock from "effect/Clock"
@@ -42,7 +42,7 @@ const optional = <A>(details: Effect.Effect<A, ClientError>): Effect.Effect<A | 
 /** Returns a function that adds to a blocked state what the client may describe of its transaction. */
 export const transactionNamer = Effect.fnUntraced(function* (
   client: KafkaClient,
-  states: ReadonlyArray<PartitionState>
+  states: ReadonlyArray<GroupPartitionState>
 ) {
   const producers = new Set(states.flatMap((state) => (state._tag === "blocked" ? (state.producerId ?? []) : [])))
   const listed =
@@ -53,7 +53,7 @@ export const transactionNamer = Effect.fnUntraced(function* (
     CONCURRENT
   )
   const nowMs = yield* Clock.currentTimeMillis
-  return (state: PartitionState, { topic, partition }: TopicPartition): PartitionState => {
+  return (state: GroupPartitionState, { topic, partition }: TopicPartition): GroupPartitionState => {
     const found = state._tag === "blocked" && described.find((one) => one?.producerId === state.producerId)
     if (!found) return state
     const { transactionalId, transactionStartTimeMs: startMs, transactionTimeoutMs, topics } = found
@@ -105,7 +105,7 @@ export const rejectedMembersOf = (client: KafkaClient, groupId: string): Effect.
   Effect.map(optional(askCoordinator(client, groupId)), (told) => told?.rejections.map(rejectedMember) ?? [])
 
 /** A newer node may know more states. */
-const known = (state: PartitionState): PartitionState =>
+const known = (state: GroupPartitionState): GroupPartitionState =>
   state._tag in STATES ? state : { _tag: "unknown", cause: "no-history" }
 
 const statesByProtocol = Effect.fnUntraced(function* (
@@ -172,7 +172,7 @@ export const withStates = Effect.fnUntraced(function* <P extends LagPosition>(
     group,
     positions.filter((one) => !told.has(keyOf(one)))
   )
-  const all = new Map<string, (P | LagPosition) & { readonly state: PartitionState }>()
+  const all = new Map<string, (P | LagPosition) & { readonly state: GroupPartitionState }>()
   for (const position of positions) {
     const own = told.get(keyOf(position))
     const isFresher = group.type !== "share" && own?.end !== undefined

@@ -4,7 +4,7 @@ import type { ClientTls, Connect } from "@chronik-effect/platform/net/NetClient.
 import type { ClientError } from "./ClientError.ts"
 import { mechanismOf } from "./ClientLogin.ts"
 import type { ConnectionOptions } from "./Connection.ts"
-import type { SettingAdvice } from "./Diagnosis.ts"
+import type { SettingAdvice } from "./PortMismatch.ts"
 
 /** A client as the broker sees it. Only a client inside a node knows its `host`. */
 export interface Caller {

@@ -9,7 +9,7 @@ import * as Effect from "effect/Effect"
 import type { ClientError } from "./ClientError.ts"
 import type { KafkaClientOptions } from "./ClientOptions.ts"
 import type { Connection } from "./Connection.ts"
-import { diagnose, isMismatch, missingLoginOf, withRemedy } from "./Diagnosis.ts"
+import { diagnose, isMismatch, missingLoginOf, withRemedy } from "./PortMismatch.ts"
 
 /** The errors of one round of attempts, by HOST:PORT. */
 export type Failures = Map<string, ClientError>

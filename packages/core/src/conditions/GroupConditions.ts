@@ -2,8 +2,9 @@
  * The lasting conditions of consumer groups and share groups. A group's coordinator finds their causes, and a cause is a
  * condition once it has lasted for its limit.
  */
+
+import { type GroupPartitionState, PAUSE_MS, type StateTag } from "../model/GroupPartitionState.ts"
 import { isLettersGroup } from "../model/LettersGroup.ts"
-import { PAUSE_MS, type PartitionState, type StateTag } from "../model/PartitionState.ts"
 import { RECORD_WAIT_MS } from "../model/RecordWait.ts"
 import { diagnosisOf, rhythmAdvice, STATES } from "../model/StateTexts.ts"
 import { WAIT_PREFIX } from "../model/TopicRoles.ts"
@@ -16,7 +17,7 @@ type InTopic<Tag> = { readonly _tag: Tag; readonly group: string; readonly topic
 type InState<Tag> = InTopic<Tag> & {
   readonly partition: number
   readonly partitions: number
-  readonly state: PartitionState
+  readonly state: GroupPartitionState
 }
 
 type Counted<Tag> = InTopic<Tag> & { readonly records: number }
@@ -92,7 +93,7 @@ const CODES: { readonly [Tag in StateTag]?: StateReason["_tag"] } = {
 export function stateCause(
   group: string,
   topic: string,
-  state: PartitionState
+  state: GroupPartitionState
 ): { readonly code: StateReason["_tag"]; readonly forMs: number } | undefined {
   if (state._tag === "caught-up" || waitsOnPurpose(group, topic)) return undefined
   if (state._tag === "unknown")

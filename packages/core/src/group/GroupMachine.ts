@@ -28,8 +28,8 @@ import { type Problem, type Room, UNLIMITED_ROOM } from "../memory/MemoryAccount
 import type { BytesByKind } from "../memory/StateKinds.ts"
 import { ErrorCode } from "../model/ErrorCode.ts"
 import { type ExpiryTime, plainTime } from "../model/Expiry.ts"
+import { isRebalance } from "../model/GroupPartitionState.ts"
 import type { Moment } from "../model/Moment.ts"
-import { isRebalance } from "../model/PartitionState.ts"
 import { assignedPartitions } from "./AssignedPartitions.ts"
 import { ClassicGroup, type GroupTimerEvent } from "./classic/ClassicGroup.ts"
 import { subscribedTopics } from "./classic/ConsumerSubscription.ts"
@@ -48,8 +48,8 @@ import {
 import { onAssignmentCommitted, onAssignmentLost, sync } from "./classic/Sync.ts"
 import { ConsumerGroups } from "./consumer/ConsumerGroups.ts"
 import { planConsumerExpiry, validateConsumerCommit } from "./consumer/ConsumerOffsets.ts"
+import { checkTopics } from "./consumer/DowngradeWatch.ts"
 import { JOIN_EPOCH } from "./consumer/HeartbeatValidation.ts"
-import { checkTopics } from "./consumer/TopicWatch.ts"
 import { GroupMemory } from "./GroupMemory.ts"
 import {
   type CommitCommand,

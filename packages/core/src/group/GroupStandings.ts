@@ -1,6 +1,6 @@
-/** What a coordinator knows of each partition of its groups. The logs' facts complete it (`model/PartitionState.ts`). */
+/** What a coordinator knows of each partition of its groups. The logs' facts complete it (`model/GroupPartitionState.ts`). */
 import { visiting, type Work } from "../base/Work.ts"
-import type { Moves } from "../model/PartitionState.ts"
+import type { Moves } from "../model/GroupPartitionState.ts"
 import { decodeDeliveryState, startOffsetOf } from "../share/DeliveryState.ts"
 import { assignedPartitions } from "./AssignedPartitions.ts"
 import type { GroupMachine } from "./GroupMachine.ts"

@@ -10,7 +10,7 @@ import {
   PAUSE_MS,
   type PartitionFacts,
   waitingSince
-} from "../model/PartitionState.ts"
+} from "../model/GroupPartitionState.ts"
 
 const hasUnread = ({ committed, log }: PartitionFacts): boolean =>
   log !== undefined && nextOffset(committed, log) < log.stable

@@ -1,17 +1,17 @@
 /** Judges each partition of a group, and adds up the verdicts by topic. */
 import { grouping, visiting, type Work } from "../base/Work.ts"
 import { type Cause, LAG_MIN, type StateReason, stateCause } from "../conditions/GroupConditions.ts"
-import { type LagPosition, lagIn } from "../model/Lag.ts"
 import {
   arrivedUnread,
+  type GroupPartitionState,
   isRebalance,
   type LogFacts,
   type MemberFacts,
   type PartitionFacts,
-  type PartitionState,
   partitionState,
   type StateTag
-} from "../model/PartitionState.ts"
+} from "../model/GroupPartitionState.ts"
+import { type LagPosition, lagIn } from "../model/Lag.ts"
 import type { GroupStanding, Standing } from "./GroupStandings.ts"
 import { memberFacts } from "./MemberFacts.ts"
 
@@ -19,7 +19,7 @@ import { memberFacts } from "./MemberFacts.ts"
 const LEFT_MS = 75 * 60_000
 
 export interface StatePosition extends LagPosition {
-  readonly state: PartitionState
+  readonly state: GroupPartitionState
 }
 
 /** A partition with the facts of its log. A share group's `position` comes from its coordinator, which knows the finished records. */

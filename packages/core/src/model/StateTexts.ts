@@ -1,14 +1,14 @@
-/** The words for a group's state in a partition (`PartitionState.ts`), which every front end shows. */
+/** The words for a group's state in a partition (`GroupPartitionState.ts`), which every front end shows. */
 
 import { command } from "../text/Command.ts"
 import { plural } from "../text/Plural.ts"
 import { ageText } from "../text/Units.ts"
-import { JOINS_MAX, type PartitionState, type Span, type StateTag, type Wait } from "./PartitionState.ts"
+import { type GroupPartitionState, JOINS_MAX, type Span, type StateTag, type Wait } from "./GroupPartitionState.ts"
 import type { ReasonOf } from "./Reason.ts"
 import { RECORD_WAIT } from "./RecordWait.ts"
 import type { Departure } from "./Tenure.ts"
 
-export interface StateRow<State extends PartitionState> {
+export interface StateRow<State extends GroupPartitionState> {
   readonly label: string
   /** What the state means, in a sentence that is true of every instance. */
   readonly summary: string
@@ -43,7 +43,7 @@ const PASSED_OVER =
 const HOT =
   "More consumers cannot help with this partition, because one consumer reads it. They can only take over its other partitions. Make the handler faster, or spread the records over more keys and partitions."
 
-function blockedSentence(state: ReasonOf<PartitionState, "blocked">): string {
+function blockedSentence(state: ReasonOf<GroupPartitionState, "blocked">): string {
   const { transactionalId, producerId, timesOutAtMs, sinceMs, forMs = 0 } = state
   const name =
     transactionalId !== undefined
@@ -63,7 +63,7 @@ function departureSentence({ leftForMs, hasTimedOut }: Departure): string {
 }
 
 /** It says nothing of a consumer, because there may be none. */
-function memberlessSentence({ trend, catchUpMs, behindMs = 0 }: ReasonOf<PartitionState, "advancing">): string {
+function memberlessSentence({ trend, catchUpMs, behindMs = 0 }: ReasonOf<GroupPartitionState, "advancing">): string {
   const where = trend === "waiting-turn" ? " in another partition" : ""
   const moves = `No member is assigned, but the offset has moved several times${where}. A consumer that assigns its own partitions does that, and so do resets.`
   if (catchUpMs !== undefined)
@@ -78,7 +78,7 @@ const UNKNOWN = {
 }
 
 /** From the state that most needs attention to the one that least does. */
-export const STATES: { readonly [Tag in StateTag]: StateRow<ReasonOf<PartitionState, Tag>> } = {
+export const STATES: { readonly [Tag in StateTag]: StateRow<ReasonOf<GroupPartitionState, Tag>> } = {
   blocked: {
     label: "blocked",
     summary: "The next record belongs to an open transaction, which read_committed consumers cannot pass.",
@@ -170,7 +170,7 @@ export const STATE_TAGS = Object.keys(STATES) as ReadonlyArray<StateTag>
 
 /** A state with its texts, as the admin API and the JSON output have it. */
 export interface Diagnosis {
-  readonly reason: PartitionState
+  readonly reason: GroupPartitionState
   readonly label: string
   readonly message: string
   /** Absent if there is nothing to do. */
@@ -188,9 +188,9 @@ function joinsSentence({ joins = 0, offset }: Wait, place: Place | undefined): s
   return `${joined} passing offset ${offset}.${show ?? ""}`
 }
 
-export function diagnosisOf(reason: PartitionState, place?: Place): Diagnosis {
+export function diagnosisOf(reason: GroupPartitionState, place?: Place): Diagnosis {
   // TypeScript cannot relate a union's tag to the same member's row.
-  const { label, sentence, remedy: usual, remedyOf } = STATES[reason._tag] as StateRow<PartitionState>
+  const { label, sentence, remedy: usual, remedyOf } = STATES[reason._tag] as StateRow<GroupPartitionState>
   if ("joins" in reason)
     return { reason, label, message: sentence(reason) + joinsSentence(reason, place), remedy: RESTARTS }
   const rhythm = reason._tag === "no-member" && place?.group !== undefined ? ` ${rhythmAdvice(place.group)}` : ""

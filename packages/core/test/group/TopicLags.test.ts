@@ -2,8 +2,8 @@ import { describe, expect, it } from "vitest"
 import { atOnce } from "../../src/base/Work.ts"
 import type { GroupStanding, Standing } from "../../src/group/GroupStandings.ts"
 import { judge, judgeAll, type StatePosition, TopicLag } from "../../src/group/TopicLags.ts"
+import type { GroupPartitionState, LogFacts } from "../../src/model/GroupPartitionState.ts"
 import type { LagPosition } from "../../src/model/Lag.ts"
-import type { LogFacts, PartitionState } from "../../src/model/PartitionState.ts"
 
 const NOW = 1e9
 const MINUTE_MS = 60_000
@@ -84,7 +84,7 @@ describe("a partition whose offset has rested for 20 minutes", () => {
     ...more
   })
   const statesOf = (...sightings: Parameters<typeof judgeAll>[1]) => {
-    const states: Array<PartitionState> = []
+    const states: Array<GroupPartitionState> = []
     atOnce(judgeAll(GROUP, sightings, NOW, ({ state }) => states.push(state)))
     return states
   }
@@ -176,7 +176,7 @@ describe("the sums of a topic", () => {
   })
 
   it("have each cause once, with the first partition in which it has lasted longest", () => {
-    const stuck = (minutes: number): PartitionState => ({ _tag: "not-advancing", forMs: minutes * MINUTE_MS })
+    const stuck = (minutes: number): GroupPartitionState => ({ _tag: "not-advancing", forMs: minutes * MINUTE_MS })
     const states = [stuck(1), stuck(3), { _tag: "unknown", cause: "no-leader" } as const, stuck(3), stuck(2)]
     const place = { group: "g", topic: "t" }
     expect(sumOf(...states.map((state) => ({ state }))).causes).toEqual([

@@ -1,9 +1,9 @@
 import { repeatsState, summarizeStates, worstOf } from "@chronik-effect/core/model/GroupCauses.ts"
-import type { PartitionState } from "@chronik-effect/core/model/PartitionState.ts"
+import type { GroupPartitionState } from "@chronik-effect/core/model/GroupPartitionState.ts"
 import { diagnosisOf, STATES } from "@chronik-effect/core/model/StateTexts.ts"
 import { expect, it } from "vitest"
 
-const summarize = (...states: ReadonlyArray<PartitionState>) =>
+const summarize = (...states: ReadonlyArray<GroupPartitionState>) =>
   summarizeStates(states.map((state, partition) => ({ topic: "t", partition, diagnosis: diagnosisOf(state) })))
 
 it("starts with the worst state, marks the partition that a time is from, and omits those that are caught up", () => {

@@ -30,7 +30,7 @@ import type { Delays } from "../mover/Delays.ts"
 import { Election } from "../mover/Election.ts"
 import { sendToWait } from "../mover/Mover.ts"
 import { Setup } from "../topics/Setup.ts"
-import type { TopicWatch } from "./TopicWatch.ts"
+import type { TopicLookups } from "./TopicLookups.ts"
 
 /** Brokers log each denied request. */
 const DENIED_INTERVAL_MS = 60_000
@@ -38,7 +38,7 @@ const DROP_REPORT_MS = 1_000
 
 export interface RetryTopicsOptions {
   readonly delays: Delays
-  readonly watch: TopicWatch
+  readonly watch: TopicLookups
   readonly doing: Doing
   readonly group: string
   readonly topic: string
@@ -167,7 +167,7 @@ export class RetryTopics {
     ]
     /** A worker with Read alone does not need these topics, so a look at them must not cause a denial. */
     const visible = new Set<string>()
-    const look = (lookUp: TopicWatch["now"]) =>
+    const look = (lookUp: TopicLookups["now"]) =>
       Effect.gen({ self: this }, function* () {
         const due = uses.filter(({ nextAtMs }) => nextAtMs <= performance.now())
         for (const { name } of due)

@@ -24,7 +24,7 @@ import { DEFAULT_RULES, prepareGroup } from "./GroupSetup.ts"
 import { retryPolicyOf } from "./Retry.ts"
 import { RetryTopics } from "./RetryTopics.ts"
 import { Runner, type RunnerContext } from "./Runner.ts"
-import type { TopicWatch } from "./TopicWatch.ts"
+import type { TopicLookups } from "./TopicLookups.ts"
 
 const UNSEEN_DEATHS =
   "onDead misses the jobs that reach the group's delivery limit, because this worker can neither read that limit nor " +
@@ -35,13 +35,13 @@ export class JobWorker<T> {
   readonly #handler: JobHandler<T>
   readonly #options: WorkerOptions<T>
   readonly #hooks: Hooks<T>
-  readonly #watch: TopicWatch
+  readonly #watch: TopicLookups
   readonly #stopping = Deferred.makeUnsafe<void>()
   readonly #abandoned = Deferred.makeUnsafe<void>()
   readonly #inContext: InContext = currentContext()
   #runner: Runner<T> | undefined
 
-  constructor(topic: string, handler: JobHandler<T>, options: ConnectedWorkOptions<T>, watch: TopicWatch) {
+  constructor(topic: string, handler: JobHandler<T>, options: ConnectedWorkOptions<T>, watch: TopicLookups) {
     this.#watch = watch
     this.#topic = topic
     this.#handler = handler

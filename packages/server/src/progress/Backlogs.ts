@@ -4,7 +4,7 @@
  * **Bounds** Only a log with transactions is ever read, and only to get past markers and aborted records. The result is
  * remembered, so that an offset at rest costs no further read, and its markers stay known after they have expired.
  */
-import type { LogFacts } from "@chronik-effect/core/model/PartitionState.ts"
+import type { LogFacts } from "@chronik-effect/core/model/GroupPartitionState.ts"
 import type { DescribeBacklogsRequest } from "@chronik-effect/core/protocol/private/DescribeBacklogs.ts"
 import * as Batch from "@chronik-effect/core/record/RecordBatch.ts"
 import { pace } from "@chronik-effect/platform/runtime/Slices.ts"

@@ -15,7 +15,7 @@ import type { GroupStanding, Standing } from "@chronik-effect/core/group/GroupSt
 import { judgeAll, type Sighting, type StatePosition, TopicLag } from "@chronik-effect/core/group/TopicLags.ts"
 import type { MetadataImage, PartitionImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
-import { type LogFacts, PAUSE_MS } from "@chronik-effect/core/model/PartitionState.ts"
+import { type LogFacts, PAUSE_MS } from "@chronik-effect/core/model/GroupPartitionState.ts"
 import { forEachInSlices, inSlices, pace } from "@chronik-effect/platform/runtime/Slices.ts"
 import { Clock, Duration, Effect } from "effect"
 import { NodeConfig } from "../config/NodeConfig.ts"

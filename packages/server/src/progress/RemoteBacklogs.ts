@@ -6,7 +6,7 @@ import { isError } from "@chronik-effect/client/connection/Leaders.ts"
 import { grouping } from "@chronik-effect/core/base/Work.ts"
 import type { MetadataImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
-import type { LogFacts } from "@chronik-effect/core/model/PartitionState.ts"
+import type { LogFacts } from "@chronik-effect/core/model/GroupPartitionState.ts"
 import {
   DescribeBacklogsApi,
   type DescribeBacklogsResponse

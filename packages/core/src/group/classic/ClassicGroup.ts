@@ -42,8 +42,8 @@ export type RebalanceEvent =
       readonly client: Pick<Member, "clientId" | "clientHost"> | undefined
     }
 
-/** What the coordinator knows of a group's topics while it watches them for the leader (`consumer/TopicWatch.ts`). */
-export interface TopicWatch {
+/** What the coordinator knows of a group's topics while it watches them for the leader (`consumer/DowngradeWatch.ts`). */
+export interface DowngradeWatch {
   /** The number of topic changes at the last check, or -1 if a check is due. */
   topicsSeen: number
   /** The hash of the topics that the assignment is for. It is unknown after a load. */
@@ -74,7 +74,7 @@ export class ClassicGroup {
   /** Whether the log has a record for this group. If so, dropping the group requires a tombstone. */
   persisted = false
   /** Set after a downgrade or a load, until the next generation tells a member that it leads. */
-  topicWatch: TopicWatch | undefined
+  downgradeWatch: DowngradeWatch | undefined
   lastEvent: RebalanceEvent | undefined
   joinTimer: GroupTimer | undefined
   syncTimer: GroupTimer | undefined
@@ -159,7 +159,7 @@ export class ClassicGroup {
     if (this.pendingSyncs.delete(oldMemberId)) this.pendingSyncs.add(successor.memberId)
     if (this.leader === oldMemberId) this.leader = successor.memberId
     // The successor may subscribe to other topics.
-    if (this.topicWatch !== undefined) this.topicWatch.topicsSeen = -1
+    if (this.downgradeWatch !== undefined) this.downgradeWatch.topicsSeen = -1
   }
 
   /**
@@ -259,7 +259,7 @@ export class ClassicGroup {
   /** Starts the next generation with the current members. */
   startGeneration(stampMs: number): void {
     this.generation = this.generation === 0x7fffffff ? 1 : this.generation + 1
-    this.topicWatch = undefined
+    this.downgradeWatch = undefined
     this.pendingSyncs.clear()
     if (this.members.size === 0) {
       this.protocolName = null

@@ -8,7 +8,7 @@
  *
  * A **downgrade** happens when the last consumer protocol member leaves, or restarts as a static member of the classic
  * protocol. The members become a classic group. None of them knows that it leads before the next rebalance, so the
- * coordinator watches their topics until then (`TopicWatch.ts`).
+ * coordinator watches their topics until then (`DowngradeWatch.ts`).
  *
  * A static member that only changes its protocol keeps its partitions. If the group was stable, it stays stable.
  *
@@ -213,7 +213,7 @@ export const downgrade = (
   deleteGroupRecords(context, builder, group)
   write(context, builder, { _tag: "GroupMetadata", groupId, value })
   const created = context.table.get(groupId)!.group as ClassicGroup
-  created.topicWatch = { topicsSeen: -1, metadataHash }
+  created.downgradeWatch = { topicsSeen: -1, metadataHash }
   for (const member of created.members.values()) {
     const { protocols, assignment } = classic.members.get(member.memberId)!
     // Restore all of the member's protocols. The record has metadata only for the selected protocol, but the next

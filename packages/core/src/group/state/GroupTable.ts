@@ -120,7 +120,7 @@ export class GroupTable {
 const fromRecord = (groupId: string, value: GroupMetadata): ClassicGroup => {
   const group = new ClassicGroup(groupId)
   group.persisted = true
-  group.topicWatch = { topicsSeen: -1, metadataHash: undefined }
+  group.downgradeWatch = { topicsSeen: -1, metadataHash: undefined }
   group.generation = value.generation
   group.protocolType = value.protocolType === "" ? null : value.protocolType
   group.enter(value.members.length === 0 ? "Empty" : "Stable", value.currentStateTimestamp)

@@ -5,7 +5,7 @@
  * **Bounds** One entry per assigned partition. Groups without members keep theirs for `KEPT_MS`, and at most
  * `DEPARTED_MAX` in total, besides those of the group that left last. A long group id counts as further entries.
  */
-import { JOINS_MAX } from "../../model/PartitionState.ts"
+import { JOINS_MAX } from "../../model/GroupPartitionState.ts"
 import type { Tenure } from "../../model/Tenure.ts"
 
 /** A partition that is assigned again within this time continues its tenure, so that a crash loop cannot hide a stall. */

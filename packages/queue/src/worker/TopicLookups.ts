@@ -16,7 +16,7 @@ interface Look {
   readonly hurried: Deferred.Deferred<void>
 }
 
-export class TopicWatch {
+export class TopicLookups {
   readonly #client: KafkaClient
   readonly #scope: Scope.Scope
   #next: Look | undefined

@@ -19,16 +19,16 @@ import { hashOf } from "./Subscriptions.ts"
 
 /** Starts a rebalance if the coordinator watches the group's topics, and they have changed. */
 export const checkTopics = (context: ConsumerContext, builder: GroupDecisionBuilder, group: ClassicGroup): void => {
-  const watch = group.topicWatch
+  const watch = group.downgradeWatch
   if (watch === undefined || group.state !== "Stable" || watch.topicsSeen === context.topicChanges) return
   const isLoaded = watch.metadataHash === undefined
   if (isLoaded && !mayBeDowngraded(group)) {
-    group.topicWatch = undefined
+    group.downgradeWatch = undefined
     return
   }
   const topics = context.environment.topics()
   const metadataHash = hashOf(subscribedTopics(group) ?? [], topics)
-  group.topicWatch = { topicsSeen: context.topicChanges, metadataHash }
+  group.downgradeWatch = { topicsSeen: context.topicChanges, metadataHash }
   const isCurrent = isLoaded ? assignmentsFit(group, topics) : metadataHash === watch.metadataHash
   if (!isCurrent) prepareRebalance(context.classic, builder, group)
 }

@@ -90,7 +90,7 @@ export type Wait = Span & {
   readonly offset?: number
 }
 
-export type PartitionState =
+export type GroupPartitionState =
   | { readonly _tag: "caught-up" }
   | {
       readonly _tag: "advancing"
@@ -121,12 +121,12 @@ export type PartitionState =
   | ({ readonly _tag: "no-commit" } & Wait)
   | { readonly _tag: "unknown"; readonly cause: "no-leader" | "no-history" | "just-loaded" }
 
-export type StateTag = PartitionState["_tag"]
+export type StateTag = GroupPartitionState["_tag"]
 
 export const spanSince = (sinceMs: number | undefined, nowMs: number): Span =>
   sinceMs === undefined ? {} : { sinceMs, forMs: Math.max(0, nowMs - sinceMs) }
 
-const blocked = ({ stable: offset, producerId, history }: LogFacts, nowMs: number): PartitionState => ({
+const blocked = ({ stable: offset, producerId, history }: LogFacts, nowMs: number): GroupPartitionState => ({
   _tag: "blocked",
   offset,
   ...(producerId !== undefined && { producerId }),
@@ -199,7 +199,7 @@ function advancing(
   { nowMs, committed = 0, hasMember, moves, tenure, member }: PartitionFacts,
   end: number,
   history: LogHistory
-): PartitionState {
+): GroupPartitionState {
   const behindMs = Math.max(0, nowMs - history.nextMs)
   const state = { _tag: "advancing", behindMs, ...(!hasMember && { hasNoMember: true as const }) } as const
   // A consumer without membership may commit only every few minutes. What has arrived since then is no backlog.
@@ -219,7 +219,7 @@ function advancing(
   return { ...state, trend: "falling-behind", ...(member?.backlogs === 1 && { isHot: true }) }
 }
 
-export function partitionState(facts: PartitionFacts): PartitionState {
+export function partitionState(facts: PartitionFacts): GroupPartitionState {
   const { nowMs, committed, hasMember, isRebalancing, log, moves, tenure } = facts
   if (log === undefined) return { _tag: "unknown", cause: "no-leader" }
   const next = nextOffset(committed, log)

@@ -1,5 +1,5 @@
 import { expect, it } from "vitest"
-import { type LogHistory, type PartitionFacts, partitionState } from "../../src/model/PartitionState.ts"
+import { type LogHistory, type PartitionFacts, partitionState } from "../../src/model/GroupPartitionState.ts"
 
 const NOW = 1_000_000_000
 const ago = (seconds: number): number => NOW - 1_000 * seconds
