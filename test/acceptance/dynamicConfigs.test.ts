@@ -8,10 +8,10 @@ import { IncrementalAlterConfigsApi } from "@chronik-effect/core/protocol/messag
 import { buildBatch } from "@chronik-effect/core/record/BatchBuilder.ts"
 import { startEmbedded } from "@chronik-effect/embedded/index.ts"
 import { expect, it } from "vitest"
-import { type OpenNode, openNode } from "../badinput/OpenNode.ts"
-import { Peer } from "../badinput/Peer.ts"
-import { batchOf, createTopic, NOW, produce, type Topic } from "../badinput/Requests.ts"
 import { temporaryDirectory } from "../support/BrokerProcess.ts"
+import { type OpenNode, openNode } from "../support/OpenNode.ts"
+import { Peer } from "../support/raw/Peer.ts"
+import { batchOf, createTopic, NOW, produce, type Topic } from "../support/raw/Requests.ts"
 
 const BROKER = 4
 

@@ -6,11 +6,11 @@ import { ListGroupsApi } from "@chronik-effect/core/protocol/messages/16_ListGro
 import { Consumer } from "@platformatic/kafka"
 import { Kafka, logLevel } from "kafkajs"
 import { afterAll, beforeAll, expect, test, vi } from "vitest"
-import { ConsumerClient } from "../badinput/ConsumerClient.ts"
-import { findCoordinator } from "../badinput/GroupClient.ts"
-import { type OpenNode, openNode } from "../badinput/OpenNode.ts"
-import { Peer } from "../badinput/Peer.ts"
-import { batchOf, createTopic, produce } from "../badinput/Requests.ts"
+import { type OpenNode, openNode } from "../support/OpenNode.ts"
+import { ConsumerClient } from "../support/raw/ConsumerClient.ts"
+import { findCoordinator } from "../support/raw/GroupClient.ts"
+import { Peer } from "../support/raw/Peer.ts"
+import { batchOf, createTopic, produce } from "../support/raw/Requests.ts"
 
 const IN_TIME = { timeout: 30_000, interval: 50 }
 

@@ -6,7 +6,7 @@ import { privateApis } from "@chronik-effect/core/protocol/private/PrivateApis.t
 import { type Connect, connectSocket } from "@chronik-effect/platform/net/NetClient.ts"
 import { Effect } from "effect"
 import { expect, it } from "vitest"
-import { openNode } from "../badinput/OpenNode.ts"
+import { openNode } from "../support/OpenNode.ts"
 
 /** Changes a membership three times, and returns the number of private calls that the proxy has seen. */
 async function privateCallsThrough(closesOn: (call: number) => boolean): Promise<number> {

@@ -14,9 +14,9 @@ import { AccessControl } from "@chronik-effect/server/access/AccessControl.ts"
 import { Measures } from "@chronik-effect/server/observe/Measures.ts"
 import { Context, Effect, Exit, Scope } from "effect"
 import { afterAll, beforeAll, describe, expect, it, vi } from "vitest"
-import { type OpenNode, openNode } from "../badinput/OpenNode.ts"
-import { Peer } from "../badinput/Peer.ts"
-import { batchOf, createTopic } from "../badinput/Requests.ts"
+import { type OpenNode, openNode } from "../support/OpenNode.ts"
+import { Peer } from "../support/raw/Peer.ts"
+import { batchOf, createTopic } from "../support/raw/Requests.ts"
 
 const run = Effect.runPromise
 const source = mirrorSource("mirror", "a:b", "id")

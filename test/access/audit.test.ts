@@ -12,9 +12,9 @@ import { RegistryPort } from "@chronik-effect/server/network/RegistryPort.ts"
 import { Started } from "@chronik-effect/server/Started.ts"
 import { Context, Effect } from "effect"
 import { expect, it, vi } from "vitest"
-import { openNode } from "../badinput/OpenNode.ts"
-import { Peer } from "../badinput/Peer.ts"
-import { batchOf, createTopic, produce, sequenced } from "../badinput/Requests.ts"
+import { openNode } from "../support/OpenNode.ts"
+import { Peer } from "../support/raw/Peer.ts"
+import { batchOf, createTopic, produce, sequenced } from "../support/raw/Requests.ts"
 import { IN_TIME } from "../support/Time.ts"
 
 interface Line {

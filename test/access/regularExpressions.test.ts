@@ -7,9 +7,9 @@ import { ConsumerGroupHeartbeatApi } from "@chronik-effect/core/protocol/message
 import { type Acl, Operation, PatternType, Permission, ResourceType } from "@chronik-effect/core/security/Acl.ts"
 import { Effect } from "effect"
 import { expect, it, vi } from "vitest"
-import { openNode } from "../badinput/OpenNode.ts"
-import { Peer } from "../badinput/Peer.ts"
-import { createTopic } from "../badinput/Requests.ts"
+import { openNode } from "../support/OpenNode.ts"
+import { Peer } from "../support/raw/Peer.ts"
+import { createTopic } from "../support/raw/Requests.ts"
 import { IN_TIME } from "../support/Time.ts"
 
 const allow = (resourceType: number, resourceName: string, operation: number): Acl => ({

@@ -18,9 +18,9 @@ import { DeleteShareGroupOffsetsApi } from "@chronik-effect/core/protocol/messag
 import { Operation, PatternType, Permission, ResourceType } from "@chronik-effect/core/security/Acl.ts"
 import { Effect } from "effect"
 import { afterAll, beforeAll, expect, it, onTestFinished, vi } from "vitest"
-import { type OpenNode, openNode } from "../badinput/OpenNode.ts"
-import { Peer } from "../badinput/Peer.ts"
-import { createTopic } from "../badinput/Requests.ts"
+import { type OpenNode, openNode } from "../support/OpenNode.ts"
+import { Peer } from "../support/raw/Peer.ts"
+import { createTopic } from "../support/raw/Requests.ts"
 import { IN_TIME } from "../support/Time.ts"
 
 const OK = { errorCode: ErrorCode.NONE }

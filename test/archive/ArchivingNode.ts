@@ -23,8 +23,8 @@ import type { ObjectStore } from "@chronik-effect/transfer/objects/ObjectStore.t
 import { Context, Effect, Exit, Layer, Scope, Stream } from "effect"
 import { expect } from "vitest"
 import type { MemoryStore } from "../../packages/transfer/test/objects/MemoryStore.ts"
-import { Peer } from "../badinput/Peer.ts"
-import { NOW, produce, type Topic, utf8 } from "../badinput/Requests.ts"
+import { Peer } from "../support/raw/Peer.ts"
+import { NOW, produce, type Topic, utf8 } from "../support/raw/Requests.ts"
 
 export const newDisk = () => DiskMemory.emptyImage()
 

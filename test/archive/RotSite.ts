@@ -12,7 +12,7 @@ import { reportDamage, verifyArchive } from "@chronik-effect/transfer/archive/Ve
 import { Context, Effect } from "effect"
 import { expect } from "vitest"
 import { MemoryStore } from "../../packages/transfer/test/objects/MemoryStore.ts"
-import { createTopic } from "../badinput/Requests.ts"
+import { createTopic } from "../support/raw/Requests.ts"
 import { archived, newDisk, pointOf, startNode } from "./ArchivingNode.ts"
 import { LARGE, TIERED } from "./TieredNode.ts"
 

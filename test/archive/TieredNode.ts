@@ -2,7 +2,7 @@
 import { Partitions } from "@chronik-effect/server/replication/Partitions.ts"
 import { Context } from "effect"
 import { MemoryStore } from "../../packages/transfer/test/objects/MemoryStore.ts"
-import { createTopic } from "../badinput/Requests.ts"
+import { createTopic } from "../support/raw/Requests.ts"
 import { newDisk, startNode } from "./ArchivingNode.ts"
 
 export const TIERED = {

@@ -3,7 +3,7 @@ import { MetadataStore } from "@chronik-effect/server/metadata/MetadataStore.ts"
 import { Context } from "effect"
 import { expect, test } from "vitest"
 import { MemoryStore, storeFailure } from "../../packages/transfer/test/objects/MemoryStore.ts"
-import { createTopic, deleteTopic } from "../badinput/Requests.ts"
+import { createTopic, deleteTopic } from "../support/raw/Requests.ts"
 import { newDisk, pointOf, startNode } from "./ArchivingNode.ts"
 
 type Node = Awaited<ReturnType<typeof startNode>>

@@ -7,7 +7,7 @@ import { verifyArchive } from "@chronik-effect/transfer/archive/Verify.ts"
 import { Context, Effect } from "effect"
 import { expect, test } from "vitest"
 import { MemoryStore } from "../../packages/transfer/test/objects/MemoryStore.ts"
-import { createTopic, deleteTopic, type Topic } from "../badinput/Requests.ts"
+import { createTopic, deleteTopic, type Topic } from "../support/raw/Requests.ts"
 import { archived, keysIn, newDisk, pointOf, startNode } from "./ArchivingNode.ts"
 import { LARGE, TIERED } from "./TieredNode.ts"
 

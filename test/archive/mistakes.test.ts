@@ -4,7 +4,7 @@ import { copyImage } from "@chronik-effect/server/io/disk/DiskMemory.ts"
 import { retireAdvice } from "@chronik-effect/transfer/archive/TimelineFacts.ts"
 import { expect, test } from "vitest"
 import { MemoryStore } from "../../packages/transfer/test/objects/MemoryStore.ts"
-import { createTopic } from "../badinput/Requests.ts"
+import { createTopic } from "../support/raw/Requests.ts"
 import { newDisk, pointOf, startNode } from "./ArchivingNode.ts"
 import { startTieredNode } from "./TieredNode.ts"
 

@@ -15,7 +15,7 @@ import { Retention } from "@chronik-effect/server/storage/cleaning/Retention.ts"
 import { Context, Effect } from "effect"
 import { describe, expect, test, vi } from "vitest"
 import { storeFailure } from "../../packages/transfer/test/objects/MemoryStore.ts"
-import { TransactionClient } from "../badinput/TransactionClient.ts"
+import { TransactionClient } from "../support/raw/TransactionClient.ts"
 import { archived, keysIn, pointOf, startNode } from "./ArchivingNode.ts"
 import { LARGE, startTieredNode } from "./TieredNode.ts"
 

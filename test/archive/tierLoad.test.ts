@@ -6,7 +6,7 @@ import { Partitions } from "@chronik-effect/server/replication/Partitions.ts"
 import { Context, Effect } from "effect"
 import { expect, test } from "vitest"
 import { MemoryStore } from "../../packages/transfer/test/objects/MemoryStore.ts"
-import { createTopic } from "../badinput/Requests.ts"
+import { createTopic } from "../support/raw/Requests.ts"
 import { startNode } from "./ArchivingNode.ts"
 
 const PARTITIONS = Array.from({ length: 6 }, (_, partition) => partition)

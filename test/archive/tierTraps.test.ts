@@ -7,7 +7,7 @@ import { Retention } from "@chronik-effect/server/storage/cleaning/Retention.ts"
 import { Context, Effect } from "effect"
 import { expect, test, vi } from "vitest"
 import { storeFailure } from "../../packages/transfer/test/objects/MemoryStore.ts"
-import { batchesIn, fetchOne } from "../badinput/Requests.ts"
+import { batchesIn, fetchOne } from "../support/raw/Requests.ts"
 import { archived } from "./ArchivingNode.ts"
 import { LARGE, startTieredNode } from "./TieredNode.ts"
 

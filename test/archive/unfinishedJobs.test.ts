@@ -3,7 +3,7 @@ import { MetadataStore } from "@chronik-effect/server/metadata/MetadataStore.ts"
 import { Context } from "effect"
 import { expect, test } from "vitest"
 import { MemoryStore } from "../../packages/transfer/test/objects/MemoryStore.ts"
-import { createTopic } from "../badinput/Requests.ts"
+import { createTopic } from "../support/raw/Requests.ts"
 import { newDisk, startNode } from "./ArchivingNode.ts"
 
 const KEEP = { "retention.unfinished": "keep", "retention.ms": "86400000" }

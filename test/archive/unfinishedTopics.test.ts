@@ -2,8 +2,8 @@
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { expect, test } from "vitest"
 import { MemoryStore } from "../../packages/transfer/test/objects/MemoryStore.ts"
-import { findCoordinator, GroupClient } from "../badinput/GroupClient.ts"
-import { createTopic } from "../badinput/Requests.ts"
+import { findCoordinator, GroupClient } from "../support/raw/GroupClient.ts"
+import { createTopic } from "../support/raw/Requests.ts"
 import { IN_TIME } from "../support/Time.ts"
 import { newDisk, startNode } from "./ArchivingNode.ts"
 

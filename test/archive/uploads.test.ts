@@ -13,7 +13,7 @@ import { startDamagingLink } from "../../packages/transfer/test/objects/Damaging
 import { KEYS } from "../../packages/transfer/test/objects/Endpoint.ts"
 import { MemoryStore } from "../../packages/transfer/test/objects/MemoryStore.ts"
 import { startRealServer } from "../../packages/transfer/test/objects/RealServers.ts"
-import { createTopic, deleteTopic } from "../badinput/Requests.ts"
+import { createTopic, deleteTopic } from "../support/raw/Requests.ts"
 import { archived, keysIn, newDisk, startNode } from "./ArchivingNode.ts"
 
 const KEPT = { "retention.ms": "-1" }

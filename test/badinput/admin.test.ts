@@ -10,7 +10,7 @@ import { type EmbeddedBroker, startEmbedded } from "@chronik-effect/embedded/ind
 import { afterAll, beforeAll, describe, expect, test } from "vitest"
 import { closeReasons } from "../support/CloseReasons.ts"
 import { rejectionOf } from "../support/Reasons.ts"
-import { Peer } from "./Peer.ts"
+import { Peer } from "../support/raw/Peer.ts"
 
 let broker: EmbeddedBroker
 beforeAll(async () => {

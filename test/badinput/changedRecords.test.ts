@@ -5,7 +5,7 @@ import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { afterAll, beforeAll, expect, test } from "vitest"
 import { configureGroup, connect, memberAt, subscribe } from "../share/ShareMember.ts"
 import { BrokerProcess, freePort, temporaryDirectory } from "../support/BrokerProcess.ts"
-import { batchOf, createTopic, fetchOne, produce } from "./Requests.ts"
+import { batchOf, createTopic, fetchOne, produce } from "../support/raw/Requests.ts"
 
 let broker: BrokerProcess
 

@@ -7,7 +7,7 @@ import { KafkaListener } from "@chronik-effect/server/network/KafkaListener.ts"
 import { layer } from "@chronik-effect/server/Standalone.ts"
 import { Context, Effect, Exit, Layer, Scope } from "effect"
 import { afterAll, beforeAll, expect, test, vi } from "vitest"
-import { Peer } from "./Peer.ts"
+import { Peer } from "../support/raw/Peer.ts"
 
 const lines: Array<string> = []
 const scope = Scope.makeUnsafe()

@@ -6,10 +6,10 @@ import { DescribeConfigsApi } from "@chronik-effect/core/protocol/messages/32_De
 import { DescribeLogDirsApi } from "@chronik-effect/core/protocol/messages/35_DescribeLogDirs.ts"
 import { IncrementalAlterConfigsApi } from "@chronik-effect/core/protocol/messages/44_IncrementalAlterConfigs.ts"
 import { afterAll, beforeAll, describe, expect, test, vi } from "vitest"
+import { type OpenNode, openNode } from "../support/OpenNode.ts"
+import { Peer } from "../support/raw/Peer.ts"
+import { batchesIn, batchOf, createTopic, fetchOne, produce, sequenced } from "../support/raw/Requests.ts"
 import { IN_TIME } from "../support/Time.ts"
-import { type OpenNode, openNode } from "./OpenNode.ts"
-import { Peer } from "./Peer.ts"
-import { batchesIn, batchOf, createTopic, fetchOne, produce, sequenced } from "./Requests.ts"
 
 const BROKER = 4
 let node: OpenNode

@@ -9,9 +9,9 @@ import { IncrementalAlterConfigsApi } from "@chronik-effect/core/protocol/messag
 import { DescribeClusterApi } from "@chronik-effect/core/protocol/messages/60_DescribeCluster.ts"
 import { ListConfigResourcesApi } from "@chronik-effect/core/protocol/messages/74_ListConfigResources.ts"
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from "vitest"
-import { expectNoLeaks, type OpenNode, openNode } from "./OpenNode.ts"
-import { Peer } from "./Peer.ts"
-import { createTopic } from "./Requests.ts"
+import { expectNoLeaks, type OpenNode, openNode } from "../support/OpenNode.ts"
+import { Peer } from "../support/raw/Peer.ts"
+import { createTopic } from "../support/raw/Requests.ts"
 
 const [TOPIC, BROKER, LOGGER, METRICS, GROUP] = [2, 4, 8, 16, 32] as const
 

@@ -7,8 +7,8 @@ import { MetadataApi } from "@chronik-effect/core/protocol/messages/03_Metadata.
 import { DescribeConfigsApi } from "@chronik-effect/core/protocol/messages/32_DescribeConfigs.ts"
 import { startEmbedded } from "@chronik-effect/embedded/index.ts"
 import { expect, test } from "vitest"
-import { Peer } from "./Peer.ts"
-import { createTopic } from "./Requests.ts"
+import { Peer } from "../support/raw/Peer.ts"
+import { createTopic } from "../support/raw/Requests.ts"
 
 const TOPICS = ["__consumer_offsets", "__transaction_state"]
 

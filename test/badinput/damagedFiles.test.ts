@@ -10,10 +10,10 @@ import { OffsetFetchApi } from "@chronik-effect/core/protocol/messages/09_Offset
 import { afterAll, beforeAll, expect, test, vi } from "vitest"
 import { BrokerProcess, freePort, temporaryDirectory } from "../support/BrokerProcess.ts"
 import { LAUNCHER } from "../support/Launcher.ts"
-import { findCoordinator } from "./GroupClient.ts"
-import { Peer } from "./Peer.ts"
-import { batchesIn, batchOf, createTopic, fetchOne, produce, type Topic } from "./Requests.ts"
-import { TransactionClient } from "./TransactionClient.ts"
+import { findCoordinator } from "../support/raw/GroupClient.ts"
+import { Peer } from "../support/raw/Peer.ts"
+import { batchesIn, batchOf, createTopic, fetchOne, produce, type Topic } from "../support/raw/Requests.ts"
+import { TransactionClient } from "../support/raw/TransactionClient.ts"
 
 const WAITED = { timeout: 30_000, interval: 20 }
 /** Enough offsets for one commit to have the partition of `__consumer_offsets` flushed to a file. */

@@ -30,7 +30,7 @@ import { decompress } from "@chronik-effect/platform/compression/Compression.ts"
 import { afterEach, describe, expect, test, vi } from "vitest"
 import { BrokerProcess, freePort, temporaryDirectory } from "../support/BrokerProcess.ts"
 import { LAUNCHER } from "../support/Launcher.ts"
-import { Peer } from "./Peer.ts"
+import { Peer } from "../support/raw/Peer.ts"
 import {
   batchesIn,
   batchOf,
@@ -40,7 +40,7 @@ import {
   latestOffset,
   produce,
   type Topic
-} from "./Requests.ts"
+} from "../support/raw/Requests.ts"
 
 const MIB = 1 << 20
 const QUIET = ["--log-level", "warn"]

@@ -6,9 +6,9 @@ import { Codec } from "@chronik-effect/core/record/RecordBatch.ts"
 import { compress } from "@chronik-effect/platform/compression/Compression.ts"
 import { expect, test } from "vitest"
 import { signedCertificates } from "../../packages/cli/src/commands/cert/Cert.ts"
-import { expectNoLeaks, openNode } from "./OpenNode.ts"
-import { Peer } from "./Peer.ts"
-import { batchOf, createTopic, latestOffset, NOW, produceRequest } from "./Requests.ts"
+import { expectNoLeaks, openNode } from "../support/OpenNode.ts"
+import { Peer } from "../support/raw/Peer.ts"
+import { batchOf, createTopic, latestOffset, NOW, produceRequest } from "../support/raw/Requests.ts"
 
 const files = await signedCertificates([{ file: "node", subject: "CN=node", names: ["127.0.0.1"] }], 1)
 const TLS = {

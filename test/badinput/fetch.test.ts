@@ -11,7 +11,7 @@ import * as RecordBatch from "@chronik-effect/core/record/RecordBatch.ts"
 import { type EmbeddedBroker, startEmbedded } from "@chronik-effect/embedded/index.ts"
 import { afterAll, beforeAll, describe, expect, test } from "vitest"
 import { BrokerProcess, freePort, temporaryDirectory } from "../support/BrokerProcess.ts"
-import { Peer } from "./Peer.ts"
+import { Peer } from "../support/raw/Peer.ts"
 import {
   batchesIn,
   batchOf,
@@ -24,7 +24,7 @@ import {
   latestOffset,
   produce,
   type Topic
-} from "./Requests.ts"
+} from "../support/raw/Requests.ts"
 
 let broker: EmbeddedBroker
 let peer: Peer

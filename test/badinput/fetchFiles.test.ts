@@ -9,8 +9,8 @@ import { setBaseOffset, setPartitionLeaderEpoch } from "@chronik-effect/core/rec
 import { sendFile } from "@chronik-effect/server/io/disk/SendFile.ts"
 import { expect, onTestFinished, test, vi } from "vitest"
 import { BrokerProcess, freePort, temporaryDirectory } from "../support/BrokerProcess.ts"
-import { Peer } from "./Peer.ts"
-import { batchOf, createTopic, fetchRequest, latestOffset, produce } from "./Requests.ts"
+import { Peer } from "../support/raw/Peer.ts"
+import { batchOf, createTopic, fetchRequest, latestOffset, produce } from "../support/raw/Requests.ts"
 
 const BATCHES = 24
 

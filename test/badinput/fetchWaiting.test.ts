@@ -10,9 +10,8 @@ import { MetadataApi } from "@chronik-effect/core/protocol/messages/03_Metadata.
 import { DeleteRecordsApi } from "@chronik-effect/core/protocol/messages/21_DeleteRecords.ts"
 import { Partition } from "@chronik-effect/server/replication/Partition.ts"
 import { afterAll, afterEach, beforeAll, describe, expect, test, vi } from "vitest"
-import { IN_TIME } from "../support/Time.ts"
-import { expectNoLeaks, type OpenNode, openNode } from "./OpenNode.ts"
-import { Peer } from "./Peer.ts"
+import { expectNoLeaks, type OpenNode, openNode } from "../support/OpenNode.ts"
+import { Peer } from "../support/raw/Peer.ts"
 import {
   batchesIn,
   batchOf,
@@ -23,7 +22,8 @@ import {
   fetchRequest,
   produce,
   type Topic
-} from "./Requests.ts"
+} from "../support/raw/Requests.ts"
+import { IN_TIME } from "../support/Time.ts"
 
 let broker: OpenNode
 let peer: Peer

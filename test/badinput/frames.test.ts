@@ -20,9 +20,9 @@ import fc from "fast-check"
 import { afterAll, beforeAll, describe, expect, test } from "vitest"
 import { valueArbitrary } from "../../packages/core/test/protocol/MessageArbitrary.ts"
 import { closeReasons } from "../support/CloseReasons.ts"
-import { expectNoLeaks, type OpenNode, openNode } from "./OpenNode.ts"
-import { ConnectionClosed, Peer } from "./Peer.ts"
-import { batchOf, createTopic, produce, produceRequest, type Topic } from "./Requests.ts"
+import { expectNoLeaks, type OpenNode, openNode } from "../support/OpenNode.ts"
+import { ConnectionClosed, Peer } from "../support/raw/Peer.ts"
+import { batchOf, createTopic, produce, produceRequest, type Topic } from "../support/raw/Requests.ts"
 
 let node: OpenNode
 let good: Peer

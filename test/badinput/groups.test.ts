@@ -16,10 +16,10 @@ import { ListGroupsApi } from "@chronik-effect/core/protocol/messages/16_ListGro
 import { DeleteGroupsApi } from "@chronik-effect/core/protocol/messages/42_DeleteGroups.ts"
 import { OffsetDeleteApi } from "@chronik-effect/core/protocol/messages/47_OffsetDelete.ts"
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } from "vitest"
-import { findCoordinator, GroupClient, stableGroup } from "./GroupClient.ts"
-import { expectNoLeaks, type OpenNode, openNode } from "./OpenNode.ts"
-import { Peer } from "./Peer.ts"
-import { createTopic, deleteTopic, type Topic, utf8 } from "./Requests.ts"
+import { expectNoLeaks, type OpenNode, openNode } from "../support/OpenNode.ts"
+import { findCoordinator, GroupClient, stableGroup } from "../support/raw/GroupClient.ts"
+import { Peer } from "../support/raw/Peer.ts"
+import { createTopic, deleteTopic, type Topic, utf8 } from "../support/raw/Requests.ts"
 
 let node: OpenNode
 let peer: Peer

@@ -10,11 +10,11 @@ import { SyncGroupApi } from "@chronik-effect/core/protocol/messages/14_SyncGrou
 import type { ConsumerGroupHeartbeatRequest } from "@chronik-effect/core/protocol/messages/68_ConsumerGroupHeartbeat.ts"
 import { ConsumerGroupDescribeApi } from "@chronik-effect/core/protocol/messages/69_ConsumerGroupDescribe.ts"
 import { afterAll, beforeAll, beforeEach, describe, expect, test, vi } from "vitest"
-import { ConsumerClient } from "./ConsumerClient.ts"
-import { findCoordinator, GroupClient } from "./GroupClient.ts"
-import { expectNoLeaks, type OpenNode, openNode } from "./OpenNode.ts"
-import { Peer } from "./Peer.ts"
-import { createTopic, type Topic, utf8 } from "./Requests.ts"
+import { expectNoLeaks, type OpenNode, openNode } from "../support/OpenNode.ts"
+import { ConsumerClient } from "../support/raw/ConsumerClient.ts"
+import { findCoordinator, GroupClient } from "../support/raw/GroupClient.ts"
+import { Peer } from "../support/raw/Peer.ts"
+import { createTopic, type Topic, utf8 } from "../support/raw/Requests.ts"
 
 let node: OpenNode
 let peer: Peer

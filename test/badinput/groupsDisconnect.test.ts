@@ -8,11 +8,11 @@ import { JoinGroupApi } from "@chronik-effect/core/protocol/messages/11_JoinGrou
 import { SyncGroupApi } from "@chronik-effect/core/protocol/messages/14_SyncGroup.ts"
 import { DeleteGroupsApi } from "@chronik-effect/core/protocol/messages/42_DeleteGroups.ts"
 import { afterAll, beforeAll, describe, expect, test, vi } from "vitest"
-import { ConsumerClient } from "./ConsumerClient.ts"
-import { findCoordinator, GroupClient, stableGroup } from "./GroupClient.ts"
-import { expectNoLeaks, type OpenNode, openNode } from "./OpenNode.ts"
-import { Peer } from "./Peer.ts"
-import { createTopic, utf8 } from "./Requests.ts"
+import { expectNoLeaks, type OpenNode, openNode } from "../support/OpenNode.ts"
+import { ConsumerClient } from "../support/raw/ConsumerClient.ts"
+import { findCoordinator, GroupClient, stableGroup } from "../support/raw/GroupClient.ts"
+import { Peer } from "../support/raw/Peer.ts"
+import { createTopic, utf8 } from "../support/raw/Requests.ts"
 
 /** The timeouts of the members that disconnect. The remaining members have one minute. */
 const SHORT = { sessionTimeoutMs: 500, rebalanceTimeoutMs: 1_000 }

@@ -12,11 +12,11 @@ import { ListGroupsApi } from "@chronik-effect/core/protocol/messages/16_ListGro
 import { DeleteGroupsApi } from "@chronik-effect/core/protocol/messages/42_DeleteGroups.ts"
 import { ConsumerGroupDescribeApi } from "@chronik-effect/core/protocol/messages/69_ConsumerGroupDescribe.ts"
 import { afterAll, beforeAll, expect, test } from "vitest"
-import { ConsumerClient } from "./ConsumerClient.ts"
-import { findCoordinator, GroupClient } from "./GroupClient.ts"
-import { expectNoLeaks, type OpenNode, openNode } from "./OpenNode.ts"
-import { Peer } from "./Peer.ts"
-import { createTopic, utf8 } from "./Requests.ts"
+import { expectNoLeaks, type OpenNode, openNode } from "../support/OpenNode.ts"
+import { ConsumerClient } from "../support/raw/ConsumerClient.ts"
+import { findCoordinator, GroupClient } from "../support/raw/GroupClient.ts"
+import { Peer } from "../support/raw/Peer.ts"
+import { createTopic, utf8 } from "../support/raw/Requests.ts"
 
 const GROUPS = 10_000
 const MEMBERS = 500

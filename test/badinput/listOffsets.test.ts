@@ -10,9 +10,9 @@ import { OffsetForLeaderEpochApi } from "@chronik-effect/core/protocol/messages/
 import { buildBatch } from "@chronik-effect/core/record/BatchBuilder.ts"
 import { compress } from "@chronik-effect/platform/compression/Compression.ts"
 import { afterAll, beforeAll, describe, expect, test } from "vitest"
-import { type OpenNode, openNode } from "./OpenNode.ts"
-import { Peer } from "./Peer.ts"
-import { createTopic, int64, NOW, produce, type Topic, utf8 } from "./Requests.ts"
+import { type OpenNode, openNode } from "../support/OpenNode.ts"
+import { Peer } from "../support/raw/Peer.ts"
+import { createTopic, int64, NOW, produce, type Topic, utf8 } from "../support/raw/Requests.ts"
 
 let node: OpenNode
 let peer: Peer

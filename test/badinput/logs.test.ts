@@ -10,9 +10,9 @@ import { AlterReplicaLogDirsApi } from "@chronik-effect/core/protocol/messages/3
 import { DescribeLogDirsApi } from "@chronik-effect/core/protocol/messages/35_DescribeLogDirs.ts"
 import { DescribeProducersApi } from "@chronik-effect/core/protocol/messages/61_DescribeProducers.ts"
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from "vitest"
-import { type OpenNode, openNode } from "./OpenNode.ts"
-import { Peer } from "./Peer.ts"
-import { batchOf, createTopic, fetchOne, NOW, produce, type Topic } from "./Requests.ts"
+import { type OpenNode, openNode } from "../support/OpenNode.ts"
+import { Peer } from "../support/raw/Peer.ts"
+import { batchOf, createTopic, fetchOne, NOW, produce, type Topic } from "../support/raw/Requests.ts"
 
 let node: OpenNode
 let peer: Peer

@@ -9,8 +9,8 @@ import { compress } from "@chronik-effect/platform/compression/Compression.ts"
 import { Deferred, Exit } from "effect"
 import { afterAll, beforeAll, describe, expect, test, vi } from "vitest"
 import { closeReasons } from "../support/CloseReasons.ts"
-import { type OpenNode, openNode } from "./OpenNode.ts"
-import { Peer } from "./Peer.ts"
+import { type OpenNode, openNode } from "../support/OpenNode.ts"
+import { Peer } from "../support/raw/Peer.ts"
 import {
   batchesIn,
   batchOf,
@@ -25,7 +25,7 @@ import {
   sequenced,
   type Topic,
   utf8
-} from "./Requests.ts"
+} from "../support/raw/Requests.ts"
 
 const { Codec } = RecordBatch
 const HOUR_MS = 3_600_000

@@ -9,7 +9,7 @@ import { type EmbeddedBroker, startEmbedded } from "@chronik-effect/embedded/ind
 import { compress } from "@chronik-effect/platform/compression/Compression.ts"
 import { CodecThread } from "@chronik-effect/server/io/threads/CodecThread.ts"
 import { afterAll, beforeAll, describe, expect, test, vi } from "vitest"
-import { Peer } from "./Peer.ts"
+import { Peer } from "../support/raw/Peer.ts"
 import {
   batchesIn,
   batchOf,
@@ -20,7 +20,7 @@ import {
   patched,
   produce,
   produceRequest
-} from "./Requests.ts"
+} from "../support/raw/Requests.ts"
 
 const { Codec } = RecordBatch
 const MIB = 1024 * 1024

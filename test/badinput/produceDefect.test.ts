@@ -7,9 +7,9 @@ import { compress } from "@chronik-effect/platform/compression/Compression.ts"
 import { CodecPool } from "@chronik-effect/server/io/threads/CodecPool.ts"
 import { Context } from "effect"
 import { expect, test } from "vitest"
-import { openNode } from "./OpenNode.ts"
-import { ConnectionClosed, Peer } from "./Peer.ts"
-import { createTopic, NOW, produce } from "./Requests.ts"
+import { openNode } from "../support/OpenNode.ts"
+import { ConnectionClosed, Peer } from "../support/raw/Peer.ts"
+import { createTopic, NOW, produce } from "../support/raw/Requests.ts"
 
 const batchOf = (bytes: number) =>
   buildBatch([{ timestamp: NOW, value: new Uint8Array(bytes) }], { codec: Codec.LZ4, compress })

@@ -9,8 +9,17 @@ import { buildBatch } from "@chronik-effect/core/record/BatchBuilder.ts"
 import { type EmbeddedBroker, startEmbedded } from "@chronik-effect/embedded/index.ts"
 import { afterAll, beforeAll, describe, expect, test } from "vitest"
 import { BrokerProcess, freePort, temporaryDirectory } from "../support/BrokerProcess.ts"
-import { Peer } from "./Peer.ts"
-import { batchOf, createTopic, latestOffset, produce, produceRequest, sequenced, type Topic, utf8 } from "./Requests.ts"
+import { Peer } from "../support/raw/Peer.ts"
+import {
+  batchOf,
+  createTopic,
+  latestOffset,
+  produce,
+  produceRequest,
+  sequenced,
+  type Topic,
+  utf8
+} from "../support/raw/Requests.ts"
 
 let broker: EmbeddedBroker
 let peer: Peer

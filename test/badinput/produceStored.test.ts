@@ -6,7 +6,7 @@ import { readAllRecords } from "@chronik-effect/core/record/Records.ts"
 import { type EmbeddedBroker, startEmbedded } from "@chronik-effect/embedded/index.ts"
 import { compress, decompress } from "@chronik-effect/platform/compression/Compression.ts"
 import { afterAll, beforeAll, describe, expect, test } from "vitest"
-import { Peer } from "./Peer.ts"
+import { Peer } from "../support/raw/Peer.ts"
 import {
   batchesIn,
   batchOf,
@@ -18,7 +18,7 @@ import {
   sequenced,
   type Topic,
   utf8
-} from "./Requests.ts"
+} from "../support/raw/Requests.ts"
 
 const { Codec } = RecordBatch
 const HOUR_MS = 3_600_000

@@ -15,9 +15,17 @@ import { DescribeClientQuotasApi } from "@chronik-effect/core/protocol/messages/
 import { AlterClientQuotasApi } from "@chronik-effect/core/protocol/messages/49_AlterClientQuotas.ts"
 import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest"
 import { BrokerProcess, freePort, temporaryDirectory } from "../support/BrokerProcess.ts"
-import { type OpenNode, openNode } from "./OpenNode.ts"
-import { ConnectionClosed, Peer } from "./Peer.ts"
-import { batchesIn, batchOf, createTopic, fetchRequest, latestOffset, produceRequest, type Topic } from "./Requests.ts"
+import { type OpenNode, openNode } from "../support/OpenNode.ts"
+import { ConnectionClosed, Peer } from "../support/raw/Peer.ts"
+import {
+  batchesIn,
+  batchOf,
+  createTopic,
+  fetchRequest,
+  latestOffset,
+  produceRequest,
+  type Topic
+} from "../support/raw/Requests.ts"
 
 let broker: OpenNode
 let root: Peer

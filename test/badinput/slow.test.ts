@@ -9,7 +9,7 @@ import { FetchApi } from "@chronik-effect/core/protocol/messages/01_Fetch.ts"
 import { MetadataApi } from "@chronik-effect/core/protocol/messages/03_Metadata.ts"
 import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest"
 import { BrokerProcess, freePort, temporaryDirectory } from "../support/BrokerProcess.ts"
-import { Peer } from "./Peer.ts"
+import { Peer } from "../support/raw/Peer.ts"
 import {
   batchesIn,
   batchOf,
@@ -19,7 +19,7 @@ import {
   latestOffset,
   produce,
   type Topic
-} from "./Requests.ts"
+} from "../support/raw/Requests.ts"
 
 const MIB = 1 << 20
 const RESIDENT_MIB_MAX = 1200

@@ -5,8 +5,16 @@ import { MetadataApi } from "@chronik-effect/core/protocol/messages/03_Metadata.
 import * as RecordBatch from "@chronik-effect/core/record/RecordBatch.ts"
 import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest"
 import { BrokerProcess, freePort, temporaryDirectory } from "../support/BrokerProcess.ts"
-import { Peer } from "./Peer.ts"
-import { batchesIn, batchOf, createTopic, fetchOne, fetchRequest, produce, type Topic } from "./Requests.ts"
+import { Peer } from "../support/raw/Peer.ts"
+import {
+  batchesIn,
+  batchOf,
+  createTopic,
+  fetchOne,
+  fetchRequest,
+  produce,
+  type Topic
+} from "../support/raw/Requests.ts"
 
 const MIB = 1 << 20
 const RESIDENT_MIB_MAX = 1200

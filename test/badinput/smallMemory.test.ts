@@ -4,7 +4,7 @@ import { FetchApi } from "@chronik-effect/core/protocol/messages/01_Fetch.ts"
 import { expect, onTestFinished, test, vi } from "vitest"
 import { connect } from "../share/ShareMember.ts"
 import { BrokerProcess, freePort, temporaryDirectory } from "../support/BrokerProcess.ts"
-import { batchesIn, batchOf, createTopic, fetchOne, fetchRequest, produce } from "./Requests.ts"
+import { batchesIn, batchOf, createTopic, fetchOne, fetchRequest, produce } from "../support/raw/Requests.ts"
 
 test.runIf(process.platform === "linux")(
   "stays below its limit with slow readers, and serves the largest batch",

@@ -11,9 +11,9 @@ import { DescribeConfigsApi } from "@chronik-effect/core/protocol/messages/32_De
 import { CreatePartitionsApi } from "@chronik-effect/core/protocol/messages/37_CreatePartitions.ts"
 import { IncrementalAlterConfigsApi } from "@chronik-effect/core/protocol/messages/44_IncrementalAlterConfigs.ts"
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from "vitest"
-import { type OpenNode, openNode } from "./OpenNode.ts"
-import { Peer } from "./Peer.ts"
-import { batchOf, createTopic, produce } from "./Requests.ts"
+import { type OpenNode, openNode } from "../support/OpenNode.ts"
+import { Peer } from "../support/raw/Peer.ts"
+import { batchOf, createTopic, produce } from "../support/raw/Requests.ts"
 
 let node: OpenNode
 let peer: Peer

@@ -6,9 +6,9 @@ import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { ProduceApi } from "@chronik-effect/core/protocol/messages/00_Produce.ts"
 import { type EmbeddedBroker, startEmbedded } from "@chronik-effect/embedded/index.ts"
 import { afterAll, beforeAll, expect, test } from "vitest"
-import { Peer } from "./Peer.ts"
-import { batchOf, createTopic, produce, produceRequest, sequenced, type Topic } from "./Requests.ts"
-import { committedValues, TransactionClient } from "./TransactionClient.ts"
+import { Peer } from "../support/raw/Peer.ts"
+import { batchOf, createTopic, produce, produceRequest, sequenced, type Topic } from "../support/raw/Requests.ts"
+import { committedValues, TransactionClient } from "../support/raw/TransactionClient.ts"
 
 let broker: EmbeddedBroker
 let peer: Peer

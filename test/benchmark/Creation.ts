@@ -8,7 +8,7 @@
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { MetadataApi } from "@chronik-effect/core/protocol/messages/03_Metadata.ts"
 import { CreateTopicsApi } from "@chronik-effect/core/protocol/messages/19_CreateTopics.ts"
-import { Peer } from "../badinput/Peer.ts"
+import { Peer } from "../support/raw/Peer.ts"
 import { type Candidate, deleteTopics, FOR_CLIENTS } from "./Candidates.ts"
 import { brokerStarts, type Comparison, inOrderOf, type Load, runRounds, runWarm } from "./Comparison.ts"
 import { median } from "./Numbers.ts"

@@ -23,10 +23,10 @@ import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { ProduceApi } from "@chronik-effect/core/protocol/messages/00_Produce.ts"
 import { buildBatch, type RecordInput } from "@chronik-effect/core/record/BatchBuilder.ts"
 import { Effect } from "effect"
-import { Peer } from "../badinput/Peer.ts"
-import { createTopic, produceRequest } from "../badinput/Requests.ts"
-import { TransactionClient } from "../badinput/TransactionClient.ts"
 import { BrokerProcess, freePort, temporaryDirectory } from "../support/BrokerProcess.ts"
+import { Peer } from "../support/raw/Peer.ts"
+import { createTopic, produceRequest } from "../support/raw/Requests.ts"
+import { TransactionClient } from "../support/raw/TransactionClient.ts"
 
 const LAUNCHER = join(import.meta.dirname, "../../packages/cli/bin/chronik-effect.js")
 const REPORT_USAGE = `data:text/javascript,process.on("exit",()=>console.log(JSON.stringify(process.resourceUsage())))`

@@ -7,10 +7,10 @@ import { execFileSync } from "node:child_process"
 import { setTimeout as pause } from "node:timers/promises"
 import { FetchApi } from "@chronik-effect/core/protocol/messages/01_Fetch.ts"
 import { startBroker } from "@chronik-effect/testkit/index.ts"
-import { Peer } from "../badinput/Peer.ts"
-import { batchOf, createTopic, fetchRequest, produce, type Topic } from "../badinput/Requests.ts"
 import { BrokerProcess, freePort, temporaryDirectory } from "../support/BrokerProcess.ts"
 import setUpBundle from "../support/bundleSetup.ts"
+import { Peer } from "../support/raw/Peer.ts"
+import { batchOf, createTopic, fetchRequest, produce, type Topic } from "../support/raw/Requests.ts"
 import { cpuMs } from "./Host.ts"
 
 const report = (what: string, measured: number, budget: number): void => {

@@ -16,9 +16,9 @@ import { IncrementalAlterConfigsApi } from "@chronik-effect/core/protocol/messag
 import { buildBatch } from "@chronik-effect/core/record/BatchBuilder.ts"
 import type { Codec } from "@chronik-effect/core/record/RecordBatch.ts"
 import { compress } from "@chronik-effect/platform/compression/Compression.ts"
-import { Peer } from "../badinput/Peer.ts"
-import { batchOf, createTopic, produce, type Topic } from "../badinput/Requests.ts"
 import { BrokerProcess, freePort, temporaryDirectory } from "../support/BrokerProcess.ts"
+import { Peer } from "../support/raw/Peer.ts"
+import { batchOf, createTopic, produce, type Topic } from "../support/raw/Requests.ts"
 import { readTicks } from "./LongestTick.ts"
 
 const SEGMENT_BYTES = 16 * 2 ** 20

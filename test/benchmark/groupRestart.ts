@@ -16,8 +16,8 @@ import { OffsetCommitApi } from "@chronik-effect/core/protocol/messages/08_Offse
 import { OffsetFetchApi } from "@chronik-effect/core/protocol/messages/09_OffsetFetch.ts"
 import { FindCoordinatorApi } from "@chronik-effect/core/protocol/messages/10_FindCoordinator.ts"
 import { CreateTopicsApi } from "@chronik-effect/core/protocol/messages/19_CreateTopics.ts"
-import { Peer } from "../badinput/Peer.ts"
 import { BrokerProcess, freePort, temporaryDirectory } from "../support/BrokerProcess.ts"
+import { Peer } from "../support/raw/Peer.ts"
 
 const GROUP = "history"
 const TOPIC = "t"

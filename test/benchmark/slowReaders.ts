@@ -25,7 +25,8 @@ import { ShareGroupHeartbeatApi } from "@chronik-effect/core/protocol/messages/7
 import { ShareFetchApi } from "@chronik-effect/core/protocol/messages/78_ShareFetch.ts"
 import { MEMORY_BYTES_MIN } from "@chronik-effect/platform/memory/MemoryBudgets.ts"
 import { signedCertificates } from "../../packages/cli/src/commands/cert/Cert.ts"
-import { Peer } from "../badinput/Peer.ts"
+import { BrokerProcess, freePort, temporaryDirectory } from "../support/BrokerProcess.ts"
+import { Peer } from "../support/raw/Peer.ts"
 import {
   batchesIn,
   batchOf,
@@ -35,8 +36,7 @@ import {
   produce,
   produceRequest,
   type Topic
-} from "../badinput/Requests.ts"
-import { BrokerProcess, freePort, temporaryDirectory } from "../support/BrokerProcess.ts"
+} from "../support/raw/Requests.ts"
 import { buildBundle, PATHS } from "./Host.ts"
 
 const HOST = "127.0.0.1"

@@ -15,7 +15,7 @@ import { AlterUserScramCredentialsApi } from "@chronik-effect/core/protocol/mess
 import { ConsumerGroupHeartbeatApi } from "@chronik-effect/core/protocol/messages/68_ConsumerGroupHeartbeat.ts"
 import { ShareGroupHeartbeatApi } from "@chronik-effect/core/protocol/messages/76_ShareGroupHeartbeat.ts"
 import { AlterShareGroupOffsetsApi } from "@chronik-effect/core/protocol/messages/91_AlterShareGroupOffsets.ts"
-import { batchOf } from "../badinput/Requests.ts"
+import { batchOf } from "../support/raw/Requests.ts"
 import { untilSuccess } from "../support/Until.ts"
 import { CULPRIT, type SmallNodes } from "./SmallNodes.ts"
 

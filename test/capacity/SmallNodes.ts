@@ -2,10 +2,10 @@
 import { join } from "node:path"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { FindCoordinatorApi } from "@chronik-effect/core/protocol/messages/10_FindCoordinator.ts"
-import { Peer } from "../badinput/Peer.ts"
 import { Nodes } from "../durability/cluster/Nodes.ts"
 import type { BrokerProcess } from "../support/BrokerProcess.ts"
 import { commandLine, type Ended } from "../support/DevCluster.ts"
+import { Peer } from "../support/raw/Peer.ts"
 import { eventually } from "../support/Until.ts"
 
 /** The client id of the application with the bug. */

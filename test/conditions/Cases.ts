@@ -6,8 +6,8 @@ import { metricsText } from "@chronik-effect/server/admin/metrics/Metrics.ts"
 import { Effect } from "effect"
 import { expect, it } from "vitest"
 import { commandLine } from "../../packages/cli/test/commands/CommandLine.ts"
+import { Site } from "../support/Site.ts"
 import { disagreementOf, evaluatesAlerts } from "./Alerts.ts"
-import { Site } from "./Site.ts"
 
 export interface Provoked {
   /** Fields that the condition's reason must have. */

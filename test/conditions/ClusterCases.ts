@@ -18,8 +18,8 @@ import { expect, vi } from "vitest"
 import { SELECTION_KEY } from "../../packages/cli/src/commands/mirror/MirrorSelection.ts"
 import { startMirror } from "../../packages/transfer/test/mirror/Commands.ts"
 import { freePort } from "../support/Ports.ts"
+import { Site } from "../support/Site.ts"
 import type { Case, Cases, Provoked } from "./Cases.ts"
-import { Site } from "./Site.ts"
 
 const TOPIC = "orders"
 

@@ -6,11 +6,11 @@ import { defaultLimitMs, type GroupReason, LAG_MIN } from "@chronik-effect/core/
 import { Effect, Exit, Scope } from "effect"
 import { expect } from "vitest"
 import { REJECT, shareMember } from "../../packages/testkit/test/ShareWire.ts"
-import { Peer } from "../badinput/Peer.ts"
-import { createTopic } from "../badinput/Requests.ts"
-import { TransactionClient } from "../badinput/TransactionClient.ts"
+import { Peer } from "../support/raw/Peer.ts"
+import { createTopic } from "../support/raw/Requests.ts"
+import { TransactionClient } from "../support/raw/TransactionClient.ts"
+import type { Site } from "../support/Site.ts"
 import type { Cases } from "./Cases.ts"
-import type { Site } from "./Site.ts"
 import { shiftClock } from "./StorageCases.ts"
 
 const [group, topic] = ["billing", "orders"]

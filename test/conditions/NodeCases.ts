@@ -36,10 +36,10 @@ import { signedCertificates } from "../../packages/cli/src/commands/cert/Cert.ts
 import { volatileStorageOf } from "../../packages/cli/src/commands/serve/DirectoryWarnings.ts"
 import { withFile } from "../../packages/cli/src/commands/serve/ServeApply.ts"
 import { commandLine } from "../../packages/cli/test/commands/CommandLine.ts"
-import { batchOf, createTopic, produce } from "../badinput/Requests.ts"
 import { configureGroup, connect, memberAt, subscribe } from "../share/ShareMember.ts"
+import { batchOf, createTopic, produce } from "../support/raw/Requests.ts"
+import { type NodeOptions, Site } from "../support/Site.ts"
 import type { Cases } from "./Cases.ts"
-import { type NodeOptions, Site } from "./Site.ts"
 
 const HOST = "127.0.0.1"
 const OFFSETS = "__consumer_offsets"

@@ -7,9 +7,9 @@ import { Wal } from "@chronik-effect/server/storage/wal/Wal.ts"
 import { Context } from "effect"
 import { expect, vi } from "vitest"
 import { commandLine } from "../../packages/cli/test/commands/CommandLine.ts"
+import type { Site } from "../support/Site.ts"
 import type { Cases } from "./Cases.ts"
 import { StallingDisk } from "./ProblemCases.ts"
-import type { Site } from "./Site.ts"
 
 const TOPIC = "orders"
 const TOPIC_FILE = /orders-0/

@@ -5,7 +5,7 @@ import { WallClock } from "@chronik-effect/server/actor/WallClock.ts"
 import { type Disk, DiskError } from "@chronik-effect/server/io/disk/Disk.ts"
 import { Context } from "effect"
 import { expect, it } from "vitest"
-import { Site } from "./Site.ts"
+import { Site } from "../support/Site.ts"
 import { shiftClock } from "./StorageCases.ts"
 
 const DAY_MS = 86_400_000

@@ -6,7 +6,7 @@ import { join } from "node:path"
 import { expect, it } from "vitest"
 import { commandLine } from "../../packages/cli/test/commands/CommandLine.ts"
 import { freePort } from "../support/Ports.ts"
-import { Site } from "./Site.ts"
+import { Site } from "../support/Site.ts"
 
 const LIMIT = 20
 const FULL = /The limit "connections" is \d+% full.*The address 127.0.0.1 holds the most/s

@@ -1,7 +1,7 @@
 import { expect, it } from "vitest"
 import { expectAccessible, openBrowser, openPage, urlOf } from "../../packages/console/test/Browser.ts"
+import { Site } from "../support/Site.ts"
 import { CLUSTER_CASES } from "./ClusterCases.ts"
-import { Site } from "./Site.ts"
 
 it("the console lists a condition with its remedy, until it clears", { tags: ["chromium"] }, async () => {
   await using site = new Site()

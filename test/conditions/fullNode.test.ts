@@ -6,7 +6,7 @@ import { pendingUserFile } from "@chronik-effect/core/security/PendingUser.ts"
 import { connectQueue } from "@chronik-effect/queue/index.ts"
 import { expect, it } from "vitest"
 import { commandLine } from "../../packages/cli/test/commands/CommandLine.ts"
-import { Site } from "./Site.ts"
+import { Site } from "../support/Site.ts"
 
 const ROOMY = { "offsets.topic.num.partitions": 1, "transaction.state.log.num.partitions": 1 }
 const FULL = { ...ROOMY, "stored.state.max.bytes": 1 }

@@ -3,7 +3,7 @@ import { join } from "node:path"
 import { connectQueue, type Queue, RejectJob } from "@chronik-effect/queue/index.ts"
 import { expect, it, onTestFinished, vi } from "vitest"
 import { commandLine } from "../../packages/cli/test/commands/CommandLine.ts"
-import { Site } from "./Site.ts"
+import { Site } from "../support/Site.ts"
 
 const FREQUENT = { config: { "log.retention.check.interval.ms": 50 } }
 const KEEP = { "retention.unfinished": "keep", "retention.ms": "1" }

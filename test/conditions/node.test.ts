@@ -3,9 +3,9 @@ import { NODE_CONDITIONS } from "@chronik-effect/core/conditions/NodeConditions.
 import { Peers } from "@chronik-effect/server/peer/Peers.ts"
 import { Context } from "effect"
 import { expect, it } from "vitest"
+import { Site } from "../support/Site.ts"
 import { testCases } from "./Cases.ts"
 import { NODE_CASES } from "./NodeCases.ts"
-import { Site } from "./Site.ts"
 
 it("a cluster has none of these conditions while it starts, loses a node and gets it back", async () => {
   await using site = new Site()

@@ -5,7 +5,7 @@ import { connectQueue, RejectJob } from "@chronik-effect/queue/index.ts"
 import { expect, it, onTestFinished } from "vitest"
 import { commandLine } from "../../packages/cli/test/commands/CommandLine.ts"
 import { wordsOf } from "../support/Shell.ts"
-import { Site } from "./Site.ts"
+import { Site } from "../support/Site.ts"
 
 async function paste(site: Site, line: string, ...flags: ReadonlyArray<string>): Promise<void> {
   const printed = await commandLine(...wordsOf(line).toSpliced(2, 0, "-b", site.bootstrap, ...flags))

@@ -4,7 +4,7 @@ import { DescribeConfigsApi } from "@chronik-effect/core/protocol/messages/32_De
 import { NodeHealth } from "@chronik-effect/server/observe/NodeHealth.ts"
 import { Context, Effect } from "effect"
 import { expect, it } from "vitest"
-import { Site } from "./Site.ts"
+import { Site } from "../support/Site.ts"
 
 it("a warning leaves the node healthy, and reaches older clients as a message", async () => {
   await using site = new Site()

@@ -1,6 +1,6 @@
 import { expect, it, vi } from "vitest"
+import { Site } from "../support/Site.ts"
 import { testCases } from "./Cases.ts"
-import { Site } from "./Site.ts"
 import { STORAGE_CASES } from "./StorageCases.ts"
 
 testCases(STORAGE_CASES)

@@ -7,8 +7,8 @@ import { expect, it } from "vitest"
 import { signedCertificates } from "../../packages/cli/src/commands/cert/Cert.ts"
 import { commandLine } from "../../packages/cli/test/commands/CommandLine.ts"
 import { freePort } from "../support/Ports.ts"
+import { Site } from "../support/Site.ts"
 import { startWithViewer } from "./ClusterCases.ts"
-import { Site } from "./Site.ts"
 
 const linesOf = (text: string) => text.trimEnd().split("\n")
 

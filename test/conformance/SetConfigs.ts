@@ -11,7 +11,7 @@ import {
   type DescribeConfigsResponse
 } from "@chronik-effect/core/protocol/messages/32_DescribeConfigs.ts"
 import { IncrementalAlterConfigsApi } from "@chronik-effect/core/protocol/messages/44_IncrementalAlterConfigs.ts"
-import type { Peer } from "../badinput/Peer.ts"
+import type { Peer } from "../support/raw/Peer.ts"
 
 export type Config = DescribeConfigsResponse["results"][number]["configs"][number]
 export type Kind = "topic" | "broker" | "clientMetrics" | "group"

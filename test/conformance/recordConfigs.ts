@@ -12,7 +12,7 @@
 import { writeFileSync } from "node:fs"
 import { setTimeout as sleep } from "node:timers/promises"
 import { ConfigSource } from "@chronik-effect/core/config/BrokerConfig.ts"
-import { Peer } from "../badinput/Peer.ts"
+import { Peer } from "../support/raw/Peer.ts"
 import { type Config, createTopic, describeAll, effectOf, settings, titleOf } from "./SetConfigs.ts"
 
 /** Kafka's controller confirms a change before its broker applies it. */

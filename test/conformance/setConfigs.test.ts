@@ -2,8 +2,8 @@
 import { readFileSync } from "node:fs"
 import { CONFIG_TYPE_ID } from "@chronik-effect/core/config/ConfigDefinition.ts"
 import { afterAll, beforeAll, expect, it } from "vitest"
-import { type OpenNode, openNode } from "../badinput/OpenNode.ts"
-import { Peer } from "../badinput/Peer.ts"
+import { type OpenNode, openNode } from "../support/OpenNode.ts"
+import { Peer } from "../support/raw/Peer.ts"
 import { alter, createTopic, describeAll, effectOf, kafkaConfigs, sampleOf, settings, titleOf } from "./SetConfigs.ts"
 
 const textOf = (path: string): string => readFileSync(new URL(path, import.meta.url), "utf8")

@@ -13,8 +13,8 @@ import { OffsetCommitApi } from "@chronik-effect/core/protocol/messages/08_Offse
 import { OffsetFetchApi } from "@chronik-effect/core/protocol/messages/09_OffsetFetch.ts"
 import { ConsumerGroupHeartbeatApi } from "@chronik-effect/core/protocol/messages/68_ConsumerGroupHeartbeat.ts"
 import { baseOffset, lastOffsetDelta } from "@chronik-effect/core/record/RecordBatch.ts"
-import { Peer } from "../badinput/Peer.ts"
-import { batchesIn } from "../badinput/Requests.ts"
+import { Peer } from "../support/raw/Peer.ts"
+import { batchesIn } from "../support/raw/Requests.ts"
 import type { GroupMember, MemberParts } from "./GroupMembers.ts"
 
 const FETCH_WAIT_MS = 50

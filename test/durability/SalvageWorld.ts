@@ -19,7 +19,7 @@ import { salvage } from "@chronik-effect/server/salvage/Salvage.ts"
 import { Flusher } from "@chronik-effect/server/storage/flush/Flusher.ts"
 import { Wal } from "@chronik-effect/server/storage/wal/Wal.ts"
 import { Context, Effect, Exit, Layer, Scope } from "effect"
-import { Peer } from "../badinput/Peer.ts"
+import { Peer } from "../support/raw/Peer.ts"
 import {
   batchesIn,
   batchOf,
@@ -31,8 +31,8 @@ import {
   sequenced,
   type Topic,
   utf8
-} from "../badinput/Requests.ts"
-import { TransactionClient } from "../badinput/TransactionClient.ts"
+} from "../support/raw/Requests.ts"
+import { TransactionClient } from "../support/raw/TransactionClient.ts"
 
 export const SOURCE = "/source"
 export const TARGET = "/target"

@@ -12,9 +12,9 @@ import { FindCoordinatorApi } from "@chronik-effect/core/protocol/messages/10_Fi
 import { DeleteRecordsApi } from "@chronik-effect/core/protocol/messages/21_DeleteRecords.ts"
 import { buildBatch } from "@chronik-effect/core/record/BatchBuilder.ts"
 import { afterEach, expect, it, vi } from "vitest"
-import { Peer } from "../badinput/Peer.ts"
-import { batchOf, createTopic, fetchOne, produce, utf8 } from "../badinput/Requests.ts"
 import { BrokerProcess, freePort, temporaryDirectory } from "../support/BrokerProcess.ts"
+import { Peer } from "../support/raw/Peer.ts"
+import { batchOf, createTopic, fetchOne, produce, utf8 } from "../support/raw/Requests.ts"
 import { readPartition } from "./readPartition.ts"
 
 /** Compacts immediately, even small logs, and removes the replaced files at once. */

@@ -12,8 +12,8 @@ import { type Disk, readWhole } from "@chronik-effect/server/io/disk/Disk.ts"
 import * as DiskMemory from "@chronik-effect/server/io/disk/DiskMemory.ts"
 import type { SalvageReport } from "@chronik-effect/server/salvage/Report.ts"
 import { HashMap } from "effect"
-import { batchOf, produce } from "../badinput/Requests.ts"
-import { committedValues } from "../badinput/TransactionClient.ts"
+import { batchOf, produce } from "../support/raw/Requests.ts"
+import { committedValues } from "../support/raw/TransactionClient.ts"
 import {
   buildWorld,
   fetchAll,

@@ -2,7 +2,7 @@
 import type { AdminApi } from "@chronik-effect/admin/api/AdminApi.ts"
 import { expect } from "vitest"
 import { commandLine } from "../../packages/cli/test/commands/CommandLine.ts"
-import { type NodeOptions, Site } from "../conditions/Site.ts"
+import { type NodeOptions, Site } from "../support/Site.ts"
 
 /** Only catches hangs. The queue library can pause for 30 s between two attempts. */
 export const PATIENCE = { timeout: 60_000, interval: 100 }

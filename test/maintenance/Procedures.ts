@@ -5,7 +5,7 @@ import { waitTopicOf } from "@chronik-effect/client/jobs/JobTopics.ts"
 import { connectQueue, type Job, type Queue } from "@chronik-effect/queue/index.ts"
 import type { Manifest } from "@chronik-effect/transfer/backup/Manifest.ts"
 import { expect, vi } from "vitest"
-import { Site } from "../conditions/Site.ts"
+import { Site } from "../support/Site.ts"
 import { type Cluster, PATIENCE } from "./Cluster.ts"
 import { type Outcome, readersOf, recordsOf, type TopicOutcome } from "./Outcome.ts"
 

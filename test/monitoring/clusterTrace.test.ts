@@ -6,9 +6,9 @@ import { startCluster } from "../../packages/server/src/Cluster.ts"
 import { defaultNodeConfig } from "../../packages/server/src/config/NodeConfig.ts"
 import { ANY_PORT } from "../../packages/server/test/admin/Node.ts"
 import { type LoggedSpan, SpanLog } from "../../packages/server/test/observe/SpanLog.ts"
-import { Peer } from "../badinput/Peer.ts"
-import { createTopic } from "../badinput/Requests.ts"
 import { freePort } from "../support/Ports.ts"
+import { Peer } from "../support/raw/Peer.ts"
+import { createTopic } from "../support/raw/Requests.ts"
 
 const nodeOf = ({ attributes }: LoggedSpan) => attributes.get("chronik.node")
 

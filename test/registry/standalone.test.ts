@@ -9,8 +9,8 @@ import { startBroker } from "@chronik-effect/testkit/index.ts"
 import { expect, it, onTestFinished, vi } from "vitest"
 import { commandLine } from "../../packages/cli/test/commands/CommandLine.ts"
 import { compiled, proto3, source } from "../../packages/schemas/test/protobuf/Samples.ts"
-import { Peer } from "../badinput/Peer.ts"
 import { freePort } from "../support/Ports.ts"
+import { Peer } from "../support/raw/Peer.ts"
 import { avro, restAt } from "./Rest.ts"
 
 const threadNames: Array<string | null> = []

@@ -8,8 +8,8 @@ import { type EmbeddedBroker, startEmbedded } from "@chronik-effect/embedded/ind
 import { compress } from "@chronik-effect/platform/compression/Compression.ts"
 import { startBroker } from "@chronik-effect/testkit/index.ts"
 import { afterAll, beforeAll, expect, it } from "vitest"
-import { Peer } from "../badinput/Peer.ts"
-import { batchesIn, createTopic, fetchOne, NOW, produce, produceRequest } from "../badinput/Requests.ts"
+import { Peer } from "../support/raw/Peer.ts"
+import { batchesIn, createTopic, fetchOne, NOW, produce, produceRequest } from "../support/raw/Requests.ts"
 import { restAt } from "./Rest.ts"
 
 const [KEYS, VALUES] = ["confluent.key.schema.validation", "confluent.value.schema.validation"]

@@ -7,8 +7,8 @@ import { ShareGroupHeartbeatApi } from "@chronik-effect/core/protocol/messages/7
 import { ShareFetchApi, type ShareFetchRequest } from "@chronik-effect/core/protocol/messages/78_ShareFetch.ts"
 import { ShareAcknowledgeApi } from "@chronik-effect/core/protocol/messages/79_ShareAcknowledge.ts"
 import { expect, onTestFinished } from "vitest"
-import { Peer } from "../badinput/Peer.ts"
-import type { Topic } from "../badinput/Requests.ts"
+import { Peer } from "../support/raw/Peer.ts"
+import type { Topic } from "../support/raw/Requests.ts"
 
 export const connect = async (port: number) => {
   const peer = await Peer.connect(port)

@@ -15,8 +15,8 @@ import { startEmbedded } from "@chronik-effect/embedded/index.ts"
 import { compress } from "@chronik-effect/platform/compression/Compression.ts"
 import { type BrokerOptions, startBroker, startCluster } from "@chronik-effect/testkit/index.ts"
 import { expect, onTestFinished, test, vi } from "vitest"
-import { batchesIn, batchOf, createTopic, deleteTopic, produce } from "../badinput/Requests.ts"
-import { TransactionClient } from "../badinput/TransactionClient.ts"
+import { batchesIn, batchOf, createTopic, deleteTopic, produce } from "../support/raw/Requests.ts"
+import { TransactionClient } from "../support/raw/TransactionClient.ts"
 import { configureGroup, connect, memberAt, subscribe } from "./ShareMember.ts"
 
 const { ACCEPT, RELEASE, REJECT } = AcknowledgeType

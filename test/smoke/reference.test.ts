@@ -5,8 +5,8 @@ import { apis } from "@chronik-effect/core/protocol/ApiKeys.ts"
 import { ApiVersionsApi } from "@chronik-effect/core/protocol/messages/18_ApiVersions.ts"
 import { type EmbeddedBroker, startEmbedded } from "@chronik-effect/embedded/index.ts"
 import { afterAll, beforeAll, expect, it } from "vitest"
-import { Peer } from "../badinput/Peer.ts"
 import { declaredMetrics } from "../reference/metrics.ts"
+import { Peer } from "../support/raw/Peer.ts"
 
 let broker: EmbeddedBroker
 beforeAll(async () => {

@@ -3,9 +3,9 @@
 import { startEmbedded } from "@chronik-effect/embedded/index.ts"
 import { Effect, Stream } from "effect"
 import { afterAll, expect, it, vi } from "vitest"
-import { Peer } from "../../../test/badinput/Peer.ts"
-import { createTopic } from "../../../test/badinput/Requests.ts"
-import { TransactionClient } from "../../../test/badinput/TransactionClient.ts"
+import { Peer } from "../../../test/support/raw/Peer.ts"
+import { createTopic } from "../../../test/support/raw/Requests.ts"
+import { TransactionClient } from "../../../test/support/raw/TransactionClient.ts"
 import { AdminClient } from "../src/index.ts"
 import { connectAdmin } from "../src/promises.ts"
 

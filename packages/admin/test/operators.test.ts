@@ -3,10 +3,10 @@
 import { startEmbedded } from "@chronik-effect/embedded/index.ts"
 import { Kafka, logLevel } from "kafkajs"
 import { expect, it, onTestFinished } from "vitest"
-import { Peer } from "../../../test/badinput/Peer.ts"
-import { createTopic, fetchOne } from "../../../test/badinput/Requests.ts"
-import { TransactionClient } from "../../../test/badinput/TransactionClient.ts"
 import { DevCluster } from "../../../test/support/DevCluster.ts"
+import { Peer } from "../../../test/support/raw/Peer.ts"
+import { createTopic, fetchOne } from "../../../test/support/raw/Requests.ts"
+import { TransactionClient } from "../../../test/support/raw/TransactionClient.ts"
 import { type AclAsked, type AdminErrorTag, connectAdmin } from "../src/promises.ts"
 
 const rejected = (call: Promise<unknown>, _tag: AdminErrorTag, words: string) =>

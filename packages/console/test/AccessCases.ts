@@ -3,9 +3,9 @@
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { SUBJECT_PREFIX } from "@chronik-effect/core/security/SubjectAcls.ts"
 import { expect, it } from "vitest"
-import { Peer } from "../../../test/badinput/Peer.ts"
-import { createTopic } from "../../../test/badinput/Requests.ts"
-import { TransactionClient } from "../../../test/badinput/TransactionClient.ts"
+import { Peer } from "../../../test/support/raw/Peer.ts"
+import { createTopic } from "../../../test/support/raw/Requests.ts"
+import { TransactionClient } from "../../../test/support/raw/TransactionClient.ts"
 import { expectAccessible, MARKUP, type Session } from "./Browser.ts"
 import { applyPlan } from "./ChangeCases.ts"
 

@@ -5,8 +5,8 @@ import { Effect, Exit, Layer, Logger, Metric, Option, References, Tracer } from 
 import { PrometheusMetrics } from "effect/observability"
 import { type Admin, Kafka, logLevel, type Producer } from "kafkajs"
 import { expect, it, onTestFinished, vi } from "vitest"
-import { Peer } from "../../../test/badinput/Peer.ts"
-import { batchOf, createTopic, produce } from "../../../test/badinput/Requests.ts"
+import { Peer } from "../../../test/support/raw/Peer.ts"
+import { batchOf, createTopic, produce } from "../../../test/support/raw/Requests.ts"
 import * as Chronik from "../src/effect.ts"
 
 const PRODUCER = { traceId: "0af7651916cd43dd8448eb211c80319c", spanId: "b7ad6b7169203331" }

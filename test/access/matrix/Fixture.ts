@@ -2,8 +2,8 @@
 import { ShareGroups } from "@chronik-effect/server/share/ShareGroups.ts"
 import { Context } from "effect"
 import { expect } from "vitest"
-import { batchOf } from "../../badinput/Requests.ts"
 import { avro } from "../../registry/Rest.ts"
+import { batchOf } from "../../support/raw/Requests.ts"
 import { type Call, errorsIn, type SecuredNode } from "./SecuredNode.ts"
 
 /** Part of the records, offsets, assignments and schemas. No denied response may contain it. */

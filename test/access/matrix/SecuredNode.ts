@@ -9,9 +9,9 @@ import { RegistryPort } from "@chronik-effect/server/network/RegistryPort.ts"
 import { Started } from "@chronik-effect/server/Started.ts"
 import { Context } from "effect"
 import { expect, vi } from "vitest"
-import { openNode } from "../../badinput/OpenNode.ts"
-import { Peer } from "../../badinput/Peer.ts"
 import { basic, restAt } from "../../registry/Rest.ts"
+import { openNode } from "../../support/OpenNode.ts"
+import { Peer } from "../../support/raw/Peer.ts"
 import { IN_TIME } from "../../support/Time.ts"
 
 export type ApiName = (KnownApi | PrivateApi)["name"]

@@ -1,7 +1,7 @@
 /** The permissions for records, topics and transactions. */
 
 import { IMPORT_ACKS } from "@chronik-effect/core/compatibility/OverloadedRequests.ts"
-import { batchOf } from "../../badinput/Requests.ts"
+import { batchOf } from "../../support/raw/Requests.ts"
 import { type Fixture, timeoutMs } from "./Fixture.ts"
 import { changes, type KafkaRow, reads } from "./KafkaRow.ts"
 

@@ -3,7 +3,7 @@ import { Upgrade } from "@chronik-effect/server/cluster/Upgrade.ts"
 import { Context, Effect } from "effect"
 import { expect, test } from "vitest"
 import { MemoryStore } from "../../../packages/transfer/test/objects/MemoryStore.ts"
-import { createTopic } from "../../badinput/Requests.ts"
+import { createTopic } from "../../support/raw/Requests.ts"
 import { archived, keysIn, newDisk, pointOf, startNode } from "../ArchivingNode.ts"
 
 const HELD = { holdsUpgrade: true }

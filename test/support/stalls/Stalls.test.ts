@@ -3,9 +3,9 @@ import { resolve } from "node:path"
 import { text } from "node:stream/consumers"
 import { FetchApi } from "@chronik-effect/core/protocol/messages/01_Fetch.ts"
 import { expect, it, onTestFinished } from "vitest"
-import { Peer } from "../../badinput/Peer.ts"
-import { createTopic } from "../../badinput/Requests.ts"
 import { BrokerProcess, freePort, temporaryDirectory } from "../BrokerProcess.ts"
+import { Peer } from "../raw/Peer.ts"
+import { createTopic } from "../raw/Requests.ts"
 import { describeNode } from "./NodeState.ts"
 
 it("prints every node once, before its teardown, when a test, a poll, a wait or a hook times out", async () => {

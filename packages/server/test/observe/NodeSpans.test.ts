@@ -1,8 +1,8 @@
 /** The spans of a running node: its background work, and requests that only the flight recorder sees. */
 import { Effect, Layer } from "effect"
 import { expect, it, onTestFinished } from "vitest"
-import { Peer } from "../../../../test/badinput/Peer.ts"
-import { batchOf, createTopic, fetchOne, produce } from "../../../../test/badinput/Requests.ts"
+import { Peer } from "../../../../test/support/raw/Peer.ts"
+import { batchOf, createTopic, fetchOne, produce } from "../../../../test/support/raw/Requests.ts"
 import { AlterClientQuotasApi } from "../../../core/src/protocol/messages/49_AlterClientQuotas.ts"
 import { buildBatch } from "../../../core/src/record/BatchBuilder.ts"
 import { layerLogging } from "../../src/config/Logging.ts"

@@ -14,8 +14,9 @@ import { LogCleaner } from "@chronik-effect/server/storage/cleaning/LogCleaner.t
 import { Retention } from "@chronik-effect/server/storage/cleaning/Retention.ts"
 import { Context, Effect, Exit, Scope } from "effect"
 import { afterAll, expect, it, onTestFinished } from "vitest"
-import { openNode } from "../../../../test/badinput/OpenNode.ts"
-import { Peer } from "../../../../test/badinput/Peer.ts"
+import { temporaryDirectory } from "../../../../test/support/BrokerProcess.ts"
+import { openNode } from "../../../../test/support/OpenNode.ts"
+import { Peer } from "../../../../test/support/raw/Peer.ts"
 import {
   batchesIn,
   createTopic,
@@ -24,8 +25,7 @@ import {
   sequenced,
   type Topic,
   utf8
-} from "../../../../test/badinput/Requests.ts"
-import { temporaryDirectory } from "../../../../test/support/BrokerProcess.ts"
+} from "../../../../test/support/raw/Requests.ts"
 import { commandLine } from "../../../cli/test/commands/CommandLine.ts"
 import { importBatches, placeholderFor } from "../../src/import/Importer.ts"
 import { setImportSources, swapImportSources } from "../../src/import/ImportState.ts"

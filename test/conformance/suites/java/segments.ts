@@ -9,7 +9,7 @@ import { tmpdir } from "node:os"
 import { join } from "node:path"
 import { OffsetCommitApi } from "@chronik-effect/core/protocol/messages/08_OffsetCommit.ts"
 import { FindCoordinatorApi } from "@chronik-effect/core/protocol/messages/10_FindCoordinator.ts"
-import { Peer } from "../../../badinput/Peer.ts"
+import { Peer } from "../../../support/raw/Peer.ts"
 import type { BrokerAddress, Cases } from "../Suite.ts"
 import type { JavaTools } from "./JavaTools.ts"
 

@@ -9,10 +9,10 @@ import { startEmbedded } from "@chronik-effect/embedded/index.ts"
 import { compress } from "@chronik-effect/platform/compression/Compression.ts"
 import { Effect } from "effect"
 import { afterAll, afterEach, expect, test } from "vitest"
-import { Peer } from "../../../../../test/badinput/Peer.ts"
-import { createTopic, produce, type Topic, utf8 } from "../../../../../test/badinput/Requests.ts"
-import { TransactionClient } from "../../../../../test/badinput/TransactionClient.ts"
 import { holdSleeps } from "../../../../../test/support/HeldSleeps.ts"
+import { Peer } from "../../../../../test/support/raw/Peer.ts"
+import { createTopic, produce, type Topic, utf8 } from "../../../../../test/support/raw/Requests.ts"
+import { TransactionClient } from "../../../../../test/support/raw/TransactionClient.ts"
 import { commandLine } from "../CommandLine.ts"
 
 const DAY_MS = 86_400_000

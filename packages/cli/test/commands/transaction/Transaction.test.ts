@@ -1,9 +1,9 @@
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { type EmbeddedBroker, startEmbedded } from "@chronik-effect/embedded/index.ts"
 import { afterAll, beforeAll, expect, test } from "vitest"
-import { Peer } from "../../../../../test/badinput/Peer.ts"
-import { createTopic, fetchOne, type Topic } from "../../../../../test/badinput/Requests.ts"
-import { TransactionClient } from "../../../../../test/badinput/TransactionClient.ts"
+import { Peer } from "../../../../../test/support/raw/Peer.ts"
+import { createTopic, fetchOne, type Topic } from "../../../../../test/support/raw/Requests.ts"
+import { TransactionClient } from "../../../../../test/support/raw/TransactionClient.ts"
 import { commandLine, rowsOf } from "../CommandLine.ts"
 
 let broker: EmbeddedBroker

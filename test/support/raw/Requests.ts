@@ -11,7 +11,7 @@ import { CreateTopicsApi } from "@chronik-effect/core/protocol/messages/19_Creat
 import { DeleteTopicsApi } from "@chronik-effect/core/protocol/messages/20_DeleteTopics.ts"
 import { type BatchOptions, buildBatch, type RecordInput } from "@chronik-effect/core/record/BatchBuilder.ts"
 import * as RecordBatch from "@chronik-effect/core/record/RecordBatch.ts"
-import { NOW } from "../support/Now.ts"
+import { NOW } from "../Now.ts"
 import type { Peer } from "./Peer.ts"
 
 export interface Topic {

@@ -24,7 +24,7 @@ import {
   type DescribeGroupsResponse
 } from "@chronik-effect/core/protocol/messages/15_DescribeGroups.ts"
 import { expect, vi } from "vitest"
-import { IN_TIME } from "../support/Time.ts"
+import { IN_TIME } from "../Time.ts"
 import { Peer } from "./Peer.ts"
 import { utf8 } from "./Requests.ts"
 

@@ -10,7 +10,7 @@ import { Partitions } from "@chronik-effect/server/replication/Partitions.ts"
 import { layer, layerWithoutCluster } from "@chronik-effect/server/Standalone.ts"
 import { Clock, Context, Effect, Exit, Layer, Scope } from "effect"
 import { expect, vi } from "vitest"
-import { IN_TIME, runningClock } from "../support/Time.ts"
+import { IN_TIME, runningClock } from "./Time.ts"
 
 export interface OpenNode extends AsyncDisposable {
   readonly port: number

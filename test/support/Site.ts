@@ -19,7 +19,7 @@ import type { Started } from "@chronik-effect/server/Started.ts"
 import { type Context, Effect, Layer } from "effect"
 import { expect } from "vitest"
 import { commandLine } from "../../packages/cli/test/commands/CommandLine.ts"
-import { freePort } from "../support/Ports.ts"
+import { freePort } from "./Ports.ts"
 
 export interface NodeOptions extends Partial<Omit<NodeConfigValues, "broker">> {
   /** Broker configs, by Kafka's names. */
