@@ -42,4 +42,4 @@ jobs:
         with: { persist-credentials: false, fetch-depth: 0 }
       - uses: ./.github/actions/checks
         with:
-          step: ${{ matrix.step }}
+          arguments: ${{ matrix.step }}

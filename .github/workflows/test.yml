@@ -11,12 +11,18 @@ permissions:
 
 jobs:
   checks:
+    strategy:
+      fail-fast: false
+      matrix:
+        shard: [1, 2, 3, 4]
     runs-on: ubuntu-24.04
-    timeout-minutes: 90
+    timeout-minutes: 45
     steps:
       - uses: actions/checkout@v6
         with: { persist-credentials: false, fetch-depth: 0 }
       - uses: ./.github/actions/checks
+        with:
+          arguments: --shard ${{ matrix.shard }}/${{ strategy.job-total }}
 
   platforms:
     strategy:

@@ -5,7 +5,7 @@ import { join } from "node:path"
 import { beforeEach, expect, it } from "vitest"
 import { inPart } from "./Part.ts"
 import { Runner, type RunnerOptions } from "./Runner.ts"
-import { each, type Step, step } from "./Steps.ts"
+import { COMMIT_LANES, each, type Step, shardOf, step } from "./Steps.ts"
 
 let logs: string
 beforeEach(() => {
@@ -55,9 +55,27 @@ it("counts neither an interrupted step that exits with 0, nor the steps after it
   expect(await running).toEqual({ passed: false, output: expect.stringContaining("0 passed, 2 failed") })
 })
 
-it("rejects an unknown step before it runs any", () => {
-  const result = spawnSync(join(import.meta.dirname, "../../.ci/run"), ["lint", "typos"], { encoding: "utf8" })
-  expect(result).toMatchObject({ status: 2, stdout: "", stderr: expect.stringContaining('There is no step "typos".') })
+it("reports the CPU time of a step's processes", async () => {
+  const spin = "const used = () => process.cpuUsage(); while (used().user + used().system < 1e6);"
+  const { output } = await run([step("a", `sh -c '"${process.execPath}" -e "${spin}"; true'`), step("b", "true")])
+  expect(output.match(/(?<=with )\d+(?= s of CPU time)/g)).toEqual(["1", "0"])
+})
+
+it.each([
+  ["lint typos", 'There is no step "typos".'],
+  ["--shard 5/4", '--shard must have a form such as 2/4, but is "5/4".'],
+  ["--shard 1/4 lint", 'but is "1/4 lint".']
+])("rejects the arguments %s before it runs any step", (args, reason) => {
+  const result = spawnSync(join(import.meta.dirname, "../../.ci/run"), args.split(" "), { encoding: "utf8" })
+  expect(result).toMatchObject({ status: 2, stdout: "", stderr: expect.stringContaining(reason) })
+})
+
+it.each([1, 4, 20])("%i shards run `npm test` and each step for a commit once, whole or in all its parts", (count) => {
+  const parts = Array.from({ length: count }, (_, i) => i + 1)
+  const inParts = (command: string) => parts.map((part) => `${command} --shard ${part}/${count}`)
+  const expected = COMMIT_LANES.flat().flatMap(({ command, splits }) => (splits ? inParts(command) : command))
+  const commands = parts.flatMap((part) => shardOf({ part, count }).flat()).map(({ command }) => command)
+  expect(commands.toSorted()).toEqual([...inParts("npm test --"), ...expected].toSorted())
 })
 
 it("puts each case into exactly one part", () => {

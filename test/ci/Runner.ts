@@ -2,7 +2,7 @@
 import { spawn } from "node:child_process"
 import { once } from "node:events"
 import { appendFileSync, closeSync, mkdirSync, openSync, readFileSync, writeFileSync } from "node:fs"
-import { join } from "node:path"
+import { join, resolve } from "node:path"
 import type { Program } from "./Programs.ts"
 import type { Step } from "./Steps.ts"
 
@@ -27,6 +27,13 @@ function signalGroup(pid: number, signal: NodeJS.Signals): void {
     if ((error as NodeJS.ErrnoException).code !== "ESRCH") throw error
   }
 }
+
+/** Returns the CPU time of a shell and of the processes that it has waited for, from the output of `times`. */
+const cpuSecondsIn = (times: string): number =>
+  Array.from(times.matchAll(/(\d+)m([\d.,]+)s/g), ([, m, s]) => Number(m) * 60 + Number(s!.replace(",", "."))).reduce(
+    (sum, seconds) => sum + seconds,
+    0
+  )
 
 export class Runner {
   readonly #options: RunnerOptions
@@ -68,12 +75,15 @@ export class Runner {
     const [log, beganMs] = [this.#logOf(step), performance.now()]
     writeFileSync(log, "")
     print(`=== ${step.name}: started, with its output in ${log}`)
-    const passed = (await this.#provide(step)) && (await this.#succeeds(step.command, log))
+    const times = resolve(this.#options.logs, `${step.name}.times`)
+    const timed = `trap "times >'${times}'" EXIT; (${step.command})`
+    const passed = (await this.#provide(step)) && (await this.#succeeds(timed, log))
     const seconds = Math.round((performance.now() - beganMs) / 1_000)
     if (passed) {
       this.#passed.add(step)
       const summary = readFileSync(log, "utf8").trimEnd().split("\n").slice(-SUMMARY_LINES)
-      print([`=== ${step.name}: passed in ${seconds} s`, ...summary].join("\n"))
+      const cpuSeconds = Math.round(cpuSecondsIn(readFileSync(times, "utf8")))
+      print([`=== ${step.name}: passed in ${seconds} s, with ${cpuSeconds} s of CPU time`, ...summary].join("\n"))
     } else {
       this.#failed.push(step)
       print(`=== ${step.name}: FAILED after ${seconds} s. Its output follows at the end.`)

@@ -1,6 +1,7 @@
 /** The steps of `.ci/run`. All seeds and numbers of rounds are fixed, so the same code gets the same result. */
 import { TARGETS } from "../mutants/Targets.ts"
 import { RELEASES } from "../releases/Commits.ts"
+import type { Part } from "./Part.ts"
 import type { ProgramName } from "./Programs.ts"
 
 export interface Step {
@@ -8,6 +9,8 @@ export interface Step {
   /** A Bash command, which runs in the repository's root. */
   readonly command: string
   readonly needs: ReadonlyArray<ProgramName>
+  /** Whether the command ends in a call of Vitest, which takes `--shard`. */
+  readonly splits?: true
 }
 
 export const step = (name: string, command: string, ...needs: ReadonlyArray<ProgramName>): Step => ({
@@ -15,6 +18,8 @@ export const step = (name: string, command: string, ...needs: ReadonlyArray<Prog
   command,
   needs
 })
+
+const splitting = (whole: Step): Step => ({ ...whole, splits: true })
 
 /** Runs all commands, and fails if any of them does. */
 export const each = (...commands: ReadonlyArray<string>): string =>
@@ -58,10 +63,12 @@ export const COMMIT_LANES: ReadonlyArray<ReadonlyArray<Step>> = [
     // The README's examples listen on the default ports, so they share a lane with the process tests.
     step("installed", "npm run installed"),
     step("smoke", "npm run smoke"),
-    step(
-      "process",
-      `${VITEST} --project process --project isolated --project testkit --tagsFilter '!full' --maxWorkers 3`,
-      ...(["root", "chromium", "helm", "java", "kcat", "openssl", "promtool", "pytest", "seaweedfs"] as const)
+    splitting(
+      step(
+        "process",
+        `${VITEST} --project process --project isolated --project testkit --tagsFilter '!full' --maxWorkers 3`,
+        ...(["root", "chromium", "helm", "java", "kcat", "openssl", "promtool", "pytest", "seaweedfs"] as const)
+      )
     ),
     // The examples keep their runner's default timeouts, so they run when the host is least busy.
     step("examples", `${LIBRDKAFKA} npm run examples`, ...EXAMPLE_PROGRAMS)
@@ -69,7 +76,7 @@ export const COMMIT_LANES: ReadonlyArray<ReadonlyArray<Step>> = [
   [
     step("types", "npm run typecheck"),
     step("lint", "npm run lint"),
-    step("simulation", `${VITEST} --project simulation --tagsFilter '!full' --maxWorkers 1`),
+    splitting(step("simulation", `${VITEST} --project simulation --tagsFilter '!full' --maxWorkers 1`)),
     step("kill-cluster", `${CACHED} ${KILL} --light --partitions 6 --stands-ms 3000 --rounds 10`),
     step(
       "kill-services",
@@ -91,6 +98,19 @@ export const COMMIT_LANES: ReadonlyArray<ReadonlyArray<Step>> = [
     )
   ]
 ]
+
+/** Returns one machine's share of `npm test` and the lanes: a part of each Vitest step's files, and some of the other steps. */
+export function shardOf({ part, count }: Part): ReadonlyArray<ReadonlyArray<Step>> {
+  const [first = [], ...others] = COMMIT_LANES
+  const lanes = [[splitting(step("test", "npm test --")), ...first], ...others]
+  const whole = lanes.flat().filter(({ splits }) => !splits)
+  return lanes.map((lane) =>
+    lane.flatMap((one) => {
+      if (one.splits) return { ...one, command: `${one.command} --shard ${part}/${count}` }
+      return whole.indexOf(one) % count === part - 1 ? one : []
+    })
+  )
+}
 
 /** The steps that `--full` adds. They run one at a time. */
 export const FULL_STEPS: ReadonlyArray<Step> = [

@@ -3,16 +3,17 @@ import { execFileSync } from "node:child_process"
 import { mkdirSync } from "node:fs"
 import { join } from "node:path"
 import { isolateFromAws } from "../support/AwsIsolation.ts"
+import { parsePart } from "./Part.ts"
 import { addProgramsToPath, PROGRAMS, PROGRAMS_HOME } from "./Programs.ts"
 import { Runner } from "./Runner.ts"
-import { COMMIT_LANES, FULL_STEPS, STEPS, type Step, WEEKLY_STEPS } from "./Steps.ts"
+import { COMMIT_LANES, FULL_STEPS, STEPS, type Step, shardOf, WEEKLY_STEPS } from "./Steps.ts"
 
 /** Only a step that hangs should reach this limit. */
 const STEP_MS_MAX = 60 * 60_000
 
 const namesOf = (steps: ReadonlyArray<Step>): ReadonlyArray<string> => steps.map(({ name }) => name)
 const LEVELS = { commit: namesOf(COMMIT_LANES.flat()), full: namesOf(FULL_STEPS), weekly: namesOf(WEEKLY_STEPS) }
-const USAGE = `Usage: .ci/run [--full | --weekly | --list | STEP...]
+const USAGE = `Usage: .ci/run [--full | --weekly | --shard 2/4 | --list | STEP...]
 
 Steps for every commit: ${LEVELS.commit.join(" ")}
 
@@ -32,12 +33,20 @@ function stepNamed(name: string): Step {
   process.exit(2)
 }
 
+function shardNamed(option: string): ReadonlyArray<ReadonlyArray<Step>> {
+  const part = parsePart(option)
+  if (part !== undefined) return shardOf(part)
+  console.error(`--shard must have a form such as 2/4, but is "${option}".\n${USAGE}`)
+  process.exit(2)
+}
+
 const args = process.argv.slice(2)
 const line = args.join(" ")
 if (["--list", "--help", "-h"].includes(line)) {
   console.log(line === "--list" ? JSON.stringify(LEVELS) : USAGE)
   process.exit()
 }
+if (args[0] === "--shard") PHASES.set(line, [shardNamed(args.slice(1).join(" "))])
 const phases = PHASES.get(line) ?? [[[...new Set(args)].map(stepNamed)]]
 
 addProgramsToPath()

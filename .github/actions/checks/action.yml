@@ -2,9 +2,9 @@ name: Checks
 description: Runs .ci/run as root, which installs the programs that its steps need.
 
 inputs:
-  step:
-    description: The step to run. The default is every check that gates a commit.
-    default: ""
+  arguments:
+    description: The arguments of .ci/run, such as the name of a step.
+    required: true
 
 runs:
   using: composite
@@ -17,9 +17,9 @@ runs:
       with: { init-shell: none }
     - shell: bash
       env:
-        STEP: ${{ inputs.step }}
+        ARGUMENTS: ${{ inputs.arguments }}
       # Some tests start Node as another user, who must be able to reach the checkout.
       run: |
         chmod o+x "$HOME"
         sudo git config --system --add safe.directory '*'
-        sudo env "PATH=$PATH" .ci/run ${STEP:+"$STEP"}
+        sudo env "PATH=$PATH" .ci/run $ARGUMENTS
