@@ -1,7 +1,17 @@
 /**
- * Decides which cluster was production, from what each timeline has stored at its start
- * (docs/internals/timelines.md, "Succession"). A fact that an older format lacks counts as a write or as a lack.
+ * Decides which cluster was production, from what each timeline has stored at its start. The numbered rules are those of
+ * docs/internals/timelines.md, "Succession". A fact that an older format lacks counts as a write or as a lack.
+ *
+ * Each timeline gets a `Role`. A writer and the attempts that stand in for it form a `Branch`. Two branches are compared
+ * by their `Precedence`, and the branch that supersedes all others is production.
+ *
+ * The facts come from the store, so they may contradict each other: a parent may be absent or its own descendant, and two
+ * branches may supersede each other. None of that is an error. Whatever the facts are:
+ * - A timeline that is known to have no point is not in the line of succession.
+ * - A timeline that was retired or has expired is neither in that line, nor a rival.
+ * - There are no rivals, or at least two. An operator is never asked to choose the only candidate.
  */
+import { assert } from "../base/Assert.ts"
 import { holdsAll, isGivenUp, parentHeadOf } from "./Expiry.ts"
 import type { LastWrite, Timeline } from "./Format.ts"
 import { type EntryName, parseEntryName } from "./Names.ts"
@@ -41,7 +51,31 @@ export const lineageOf = <A extends Timeline>(timeline: A, all: ReadonlyArray<A>
   return parent === undefined ? [timeline] : [timeline, ...lineageOf(parent, others)]
 }
 
+const childrenOf = <A extends Timeline>(parent: A, all: ReadonlyArray<A>): ReadonlyArray<A> =>
+  all.filter((one) => one.parent === parent.id)
+
 const isUsable = (one: Member): boolean => mayHavePoint(one) && !isGivenUp(one)
+
+/** What a timeline counts as (rule 1). */
+type Role =
+  /** It has taken writes, and can be restored. */
+  | "writer"
+  /** It has taken writes, but only its descendants still have them. */
+  | "gone-writer"
+  /** A fork after a conflict. The parent's last entries may be those of a clone, so it counts even without a point. */
+  | "possible-original"
+  /** A restore or a fork without writes, which can be restored. */
+  | "attempt"
+  /** It cannot be restored, and nothing shows that it has taken a write. */
+  | "empty"
+
+const roleOf = (one: Member, all: ReadonlyArray<Member>): Role => {
+  if (one.origin === "conflict" && !isGivenUp(one)) return "possible-original"
+  if (isUsable(one)) return isAttempt(one) ? "attempt" : "writer"
+  // Its own entries no longer tell, but each child has stored what it found.
+  const hadWrites = childrenOf(one, all).some(({ start }) => start?.isParentUnwritten !== true)
+  return hadWrites ? "gone-writer" : "empty"
+}
 
 /** Returns whether the parent's entry came after the child's start. Before format 3, only times tell. */
 const isAfterStart = (entry: LastWrite | undefined, child: Member, startMs = child.first?.timeMs): boolean => {
@@ -53,13 +87,29 @@ const isAfterStart = (entry: LastWrite | undefined, child: Member, startMs = chi
 /** Returns whether the parent's cluster went on after the child's had started. */
 export const hasOutlived = (parent: Member, child: Member): boolean => isAfterStart(parent.head, child)
 
+/** Returns the time of the point with which a timeline began, or 0 if that is unknown. */
+const pointMsOf = (one: Member | undefined): number => parseEntryName(one?.start?.point ?? "")?.timeMs ?? 0
+
 /** Returns the attempt that has the most: the newest complete one, or else the one with the latest point. */
 const bestAttempt = <A extends Member>(attempts: ReadonlyArray<A>): A | undefined => {
-  const pointMs = ({ start }: A): number => parseEntryName(start?.point ?? "")?.timeMs ?? 0
   const headOf = (one: A): number => parentHeadOf(one) ?? 0
   // An attempt was complete at its start. A sibling that saw more of the parent shows that it may no longer be.
   const isComplete = (one: A): boolean => holdsAll(one) && attempts.every((other) => headOf(other) <= headOf(one))
-  return attempts.findLast(isComplete) ?? attempts.toSorted((a, b) => pointMs(a) - pointMs(b)).at(-1)
+  return attempts.findLast(isComplete) ?? attempts.toSorted((a, b) => pointMsOf(a) - pointMsOf(b)).at(-1)
+}
+
+/** Returns whether the timeline is an attempt, or an empty link to one. */
+const leadsToAttempt = (one: Member, all: ReadonlyArray<Member>): boolean => {
+  const role = roleOf(one, all)
+  if (role === "empty") return childrenOf(one, all).some((child) => leadsToAttempt(child, all))
+  return role === "attempt"
+}
+
+/** Returns whether an attempt can take its parent's place (rule 2). */
+const mayStandIn = (child: Member, parent: Member): boolean => {
+  // Even an incomplete attempt has more than a parent that is gone.
+  if (!isUsable(parent)) return true
+  return holdsAll(child) && !hasOutlived(parent, child)
 }
 
 /** A timeline that has taken writes, and the attempts that continue it without a loss. */
@@ -69,26 +119,28 @@ interface Branch<A> {
   readonly line: ReadonlyArray<A>
 }
 
-const branchesOf = <A extends Member>(all: ReadonlyArray<A>): ReadonlyArray<Branch<A>> => {
-  const childrenOf = (parent: A): ReadonlyArray<A> => all.filter((one) => one.parent === parent.id)
-  // After a conflict, the parent's last entries may be those of a clone, and this cluster may be the original.
-  const mayBeOriginal = (one: A): boolean => one.origin === "conflict" && !isGivenUp(one)
-  // The writes of a timeline that is gone live on in its descendants.
-  const isWriter = (one: A): boolean =>
-    mayBeOriginal(one) ||
-    (isUsable(one) ? !isAttempt(one) : childrenOf(one).some(({ start }) => start?.isParentUnwritten !== true))
-  const leadsToPoint = (one: A): boolean => !isWriter(one) && (isUsable(one) || childrenOf(one).some(leadsToPoint))
-  const attemptsAfter = (one: A): ReadonlyArray<A> => {
-    const standsIn = (child: A): boolean => !isUsable(one) || (holdsAll(child) && !hasOutlived(one, child))
-    const next = bestAttempt(childrenOf(one).filter(leadsToPoint).filter(standsIn))
-    return next === undefined ? [] : [...attemptsAfter(next), next]
+const branchOf = <A extends Member>(writer: A, all: ReadonlyArray<A>): Branch<A> => {
+  const lineFrom = (one: A): ReadonlyArray<A> => {
+    const attempts = childrenOf(one, all).filter((child) => leadsToAttempt(child, all))
+    const next = bestAttempt(attempts.filter((child) => mayStandIn(child, one)))
+    return next === undefined ? [one] : [...lineFrom(next), one]
   }
-  const branchOf = (writer: A): Branch<A> => ({ writer, line: [...attemptsAfter(writer), writer].filter(isUsable) })
-  const written = all.filter(isWriter).map(branchOf)
-  const branches = written.filter(({ writer, line }) => line.length > 0 || mayBeOriginal(writer))
+  return { writer, line: lineFrom(writer).filter(isUsable) }
+}
+
+const branchesOf = <A extends Member>(all: ReadonlyArray<A>): ReadonlyArray<Branch<A>> => {
+  const branches = all.flatMap((one) => {
+    const role = roleOf(one, all)
+    if (role === "attempt" || role === "empty") return []
+    const branch = branchOf(one, all)
+    // Writes that no point has any more cannot be chosen.
+    return role === "gone-writer" && branch.line.length === 0 ? [] : [branch]
+  })
   if (branches.length > 0) return branches
-  const root = bestAttempt(all.filter((one) => !all.some(({ id }) => id === one.parent) && leadsToPoint(one)))
-  return root === undefined ? [] : [branchOf(root)]
+  // No writer is left, so the best of the attempts that lack a parent takes a writer's place.
+  const roots = all.filter((one) => !all.some(({ id }) => id === one.parent))
+  const root = bestAttempt(roots.filter((one) => leadsToAttempt(one, all)))
+  return root === undefined ? [] : [branchOf(root, all)]
 }
 
 /** Returns the last entry that may have been a write. That of a writer that is gone came before its successor's start. */
@@ -104,24 +156,33 @@ const isRestore = ({ origin, parent, start }: Member): boolean =>
 /** A copy may be stale, and may start without anyone's decision to give up the original. */
 const isCopy = ({ origin }: Member): boolean => isFork(origin) && origin !== "recovery"
 
-/** Returns whether the copy began with all of its parent's records. Before format 4, it has stored only its base. */
-const isWholeCopy = (copy: Member, parent: Member): boolean =>
-  copy.start === undefined && copy.origin !== "conflict"
-    ? (parent.newest?.sequence ?? Number.POSITIVE_INFINITY) <= (parseEntryName(copy.base ?? "")?.sequence ?? 0)
-    : holdsAll(copy)
-
-/** Returns whether `child` has taken over from the writer. Entry numbers decide, because two clocks may differ. */
-const hasTakenOver = (child: Member, from: Branch<Member>, startMs: number | undefined): boolean => {
-  const { writer } = from
-  if (isCopy(child) && !isWholeCopy(child, writer)) return false
-  return !isUsable(writer) || !isAfterStart(isCopy(child) ? writer.head : lastWriteIn(from), child, startMs)
+/** Returns whether the copy began with all of its parent's records. */
+const isWholeCopy = (copy: Member, parent: Member): boolean => {
+  if (copy.start !== undefined || copy.origin === "conflict") return holdsAll(copy)
+  // Before format 4, a copy has stored only its base, so the parent must still show that it has no later point.
+  if (parent.newest === undefined) return false
+  return parent.newest.sequence <= (parseEntryName(copy.base ?? "")?.sequence ?? 0)
 }
 
-/** Returns a time by which the cluster had begun. Its first entries may have expired, or all of them. */
-const begunByMs = ({ first, lastWrite }: Member, child: Member | undefined): number =>
-  first === undefined
-    ? (parseEntryName(child?.start?.point ?? "")?.timeMs ?? 0)
-    : Math.min(first.timeMs, lastWrite?.timeMs || Number.POSITIVE_INFINITY)
+/** Returns whether `child` has taken over from the writer (rule 3). Entry numbers decide, because two clocks may differ. */
+const hasTakenOver = (child: Member, from: Branch<Member>, startMs: number | undefined): boolean => {
+  const { writer } = from
+  // Nobody has decided to give up the records that a stale copy lacks.
+  if (isCopy(child) && !isWholeCopy(child, writer)) return false
+  // A parent that is gone has no entry to show that it went on.
+  if (!isUsable(writer)) return true
+  // A copy's original is still production while it runs. After a restore, the old cluster may stay up without writes.
+  const lastUse = isCopy(child) ? writer.head : lastWriteIn(from)
+  return !isAfterStart(lastUse, child, startMs)
+}
+
+/** Returns a time by which the cluster had begun. */
+const begunByMs = ({ first, lastWrite }: Member, child: Member | undefined): number => {
+  // All its entries have expired, but its child has stored the name of one.
+  if (first === undefined) return pointMsOf(child)
+  // Its first entries may have expired, and its last write may be among them. The time 0 means that there is no write.
+  return Math.min(first.timeMs, lastWrite?.timeMs || Number.POSITIVE_INFINITY)
+}
 
 const endedByMs = (branch: Branch<Member>): number => lastWriteIn(branch)?.timeMs ?? Number.POSITIVE_INFINITY
 
@@ -136,15 +197,34 @@ export const writeFloorMs = (all: ReadonlyArray<Member>, own: Timeline): number 
   return Math.max(0, ...all.map((one) => lineageOf(one, all)).map((path) => lastRestoreMs(path.filter(isOther), path)))
 }
 
-/** Returns whether `a` has taken over from `b`, or goes back to a restore that began after the last write of `b`. */
-const supersedes = (a: Branch<Member>, b: Branch<Member>, all: ReadonlyArray<Member>): boolean => {
+/** Why one branch supersedes another (rule 4). */
+type Precedence =
+  /** Its lineage has taken over from the other's writer. */
+  | "takeover"
+  /** Its lineage has a restore that began after the other's last write, by the times of both clusters. */
+  | "later-restore"
+  /** It does not supersede the other, which need not supersede it either. */
+  | "none"
+
+const precedenceOf = (a: Branch<Member>, b: Branch<Member>, all: ReadonlyArray<Member>): Precedence => {
+  // What both descend from cannot put them in order.
   const shared = lineageOf(b.writer, all)
-  const path = lineageOf(newestOf(a), all)
   const own = lineageOf(a.writer, all).filter((one) => !shared.includes(one))
   const child = own.find(({ parent }) => parent === b.writer.id)
-  if (child !== undefined && hasTakenOver(child, b, (child.first ?? a.writer.first)?.timeMs)) return true
+  if (child !== undefined && hasTakenOver(child, b, (child.first ?? a.writer.first)?.timeMs)) return "takeover"
+  // A child that has not taken over gets no second chance from its clock.
   const others = own.filter((one) => one !== child)
-  return lastRestoreMs(others, path) > endedByMs(b)
+  return lastRestoreMs(others, lineageOf(newestOf(a), all)) > endedByMs(b) ? "later-restore" : "none"
+}
+
+const supersedes = (a: Branch<Member>, b: Branch<Member>, all: ReadonlyArray<Member>): boolean =>
+  precedenceOf(a, b, all) !== "none"
+
+/** Returns the timelines to offer if none of the branches supersedes all others (rule 5). */
+const rivalsAmong = <A extends Member>(branches: ReadonlyArray<Branch<A>>, all: ReadonlyArray<A>): ReadonlyArray<A> => {
+  const open = branches.filter((b) => !branches.some((a) => a !== b && supersedes(a, b, all)))
+  // A single open branch has not superseded all others, so it must not look like the only choice.
+  return (open.length > 1 ? open : branches).map(newestOf)
 }
 
 export interface Succession<A> {
@@ -157,16 +237,18 @@ export interface Succession<A> {
 /** `all` is sorted by the time of each timeline's start. */
 export const successionOf = <A extends Member>(all: ReadonlyArray<A>): Succession<A> => {
   const line: Array<A> = []
-  for (let rest = branchesOf(all); ; ) {
-    const isSuperseded = (b: Branch<A>): boolean => rest.some((a) => a !== b && supersedes(a, b, all))
+  let rest = branchesOf(all)
+  while (true) {
     const last = rest.findLast((a) => rest.every((b) => a === b || supersedes(a, b, all)))
-    if (last === undefined) {
-      const open = rest.filter((one) => !isSuperseded(one))
-      return { line, rivals: (open.length > 1 ? open : rest).map(newestOf) }
-    }
+    if (last === undefined) break
     line.push(...last.line)
     rest = rest.filter((one) => one !== last)
   }
+  const rivals = rivalsAmong(rest, all)
+  assert(line.every(mayHavePoint), "a timeline without a point must not be production")
+  assert(![...line, ...rivals].some(isGivenUp), "a timeline that was given up must not be chosen or offered")
+  assert(rivals.length !== 1, "a rival must have another one")
+  return { line, rivals }
 }
 
 /** Returns the timelines because of which a restore without flags would not get what timeline `id` has. */
@@ -193,7 +275,10 @@ export const mayRepeat = (one: Member, { atMs, isNamed, timeline, point }: Repet
   const restore = one.start?.restore
   if (restore !== undefined)
     return restore.atMs === atMs && restore.isNamed === isNamed && (!isNamed || restore.timeline === timeline)
+  // Its settings are lost, so they may have been any.
   if (one.isUnreadable) return true
+  // Only a restore of the chosen timeline can have had these settings.
   if (one.parent !== timeline || one.origin === "repair" || isFork(one.origin)) return false
+  // The newest point changes over time, whereas one time always chooses the same point.
   return atMs === undefined || (one.base ?? point) === point
 }
