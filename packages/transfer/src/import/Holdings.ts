@@ -1,6 +1,8 @@
 /**
  * Compares what the points of an archive hold, from their catalogs. Two topics have the same record at an offset if both
  * descend from one topic that already had that offset. A count of offsets is an upper bound for the records.
+ *
+ * Invariant: a topic shares no offset beyond its own ends with any other, even if the catalogs contradict each other.
  */
 import { type Catalog, endOffsetOf } from "@chronik-effect/core/archive/Catalog.ts"
 import { isRestorable } from "@chronik-effect/core/archive/Deletions.ts"
@@ -8,9 +10,10 @@ import type { DeletedTopic } from "@chronik-effect/core/archive/Format.ts"
 import { type EntryName, parseEntryName } from "@chronik-effect/core/archive/Names.ts"
 import { isAttempt, lineageOf } from "@chronik-effect/core/archive/Succession.ts"
 import { endsOf } from "@chronik-effect/core/archive/Writes.ts"
+import { assert } from "@chronik-effect/core/base/Assert.ts"
 import type { Effect } from "effect"
 import type { ArchiveError } from "../archive/Documents.ts"
-import type { Timelines } from "../archive/TimelineChoice.ts"
+import type { TimelineHistory, Timelines } from "../archive/TimelineChoice.ts"
 import type { ObjectStore, StoreError } from "../objects/ObjectStore.ts"
 import { catalogAt } from "./DeletedTopics.ts"
 import type { Point } from "./Point.ts"
@@ -75,6 +78,8 @@ export const partOf = (holding: Holding, starts: Offsets = [], ends: Offsets = [
 
 /** Counts the offsets of `source` that none of the `others` has. */
 export const countMissing = (source: Holding, others: ReadonlyArray<Holding>): number => {
+  const isWithin = ({ ends }: Origin): boolean => ends.every((end, partition) => end <= source.ends[partition]!)
+  assert(source.origins.every(isWithin), "a topic must share only the offsets that it has reached")
   const related = others.map((one) => ({ starts: one.starts, ends: commonEnds(source, one)?.ends ?? [] }))
   const missingIn = (end: number, partition: number): number => {
     const ranges = related.map(({ starts, ends }) => [starts[partition] ?? 0, ends[partition] ?? 0] as const)
@@ -103,6 +108,32 @@ const summaryOf = (timeline: string, name: EntryName, catalog: Catalog): Summary
     users: catalog.state.users.map((user) => user.name),
     endsChecksum: endsOf(catalog)
   }
+}
+
+/** What the archive still shows of the records with which a timeline began. */
+type Evidence =
+  /** The parent's point from which it began. */
+  | "base"
+  /** Its own oldest point, which it had reached without a write. */
+  | "unwritten"
+  /** Its own oldest point, which may have later records too. */
+  | "upper-bound"
+  | "none"
+
+interface Handover {
+  readonly evidence: Evidence
+  /** The number of the parent's entry from which the timeline began, or 0 if that is unknown. */
+  readonly sequence: number
+  /** The point that `evidence` names. */
+  readonly start: Summary | undefined
+  /** A point of the parent from that entry on. It knows the ids that the topics had then. */
+  readonly later: Summary | undefined
+}
+
+/** Judges a timeline's oldest point as a stand-in for the point from which it began. */
+const evidenceIn = (oldest: Summary | undefined, child: TimelineHistory): Evidence => {
+  if (oldest === undefined) return "none"
+  return isAttempt(child) || oldest.endsChecksum === child.start?.restore?.ends ? "unwritten" : "upper-bound"
 }
 
 /** Reads each point at most once. */
@@ -144,6 +175,20 @@ export class Holdings {
     return this.#summaries.get(key)
   }
 
+  /** `parent` is undefined if the archive lacks it. */
+  *#handover(child: TimelineHistory, parent: TimelineHistory | undefined): Reading<Handover> {
+    // A repair continues all that its parent had.
+    const point = child.origin === "repair" ? parent?.newest : parseEntryName(child.start?.point ?? child.base ?? "")
+    const sequence = point?.sequence ?? 0
+    const isRetained = parent?.first !== undefined && sequence >= parent.first.sequence
+    const base = isRetained ? yield* this.at(parent.id, point) : undefined
+    if (base !== undefined) return { evidence: "base", sequence, start: base, later: base }
+    // Without that point, the child's oldest one comes closest, and the parent's newest knows the topic's id.
+    const start = yield* this.at(child.id, child.oldest)
+    const later = parent === undefined ? undefined : yield* this.at(parent.id, parent.newest)
+    return { evidence: evidenceIn(start, child), sequence, start, later }
+  }
+
   /** Follows a topic through the restores before its point. A restore keeps its name, and a fork also its id. */
   *trace(summary: Summary, topic: TopicRanges): Reading<Holding> {
     const origins: Array<Origin> = [{ key: `${summary.timeline} ${topic.topicId}`, ends: topic.ends, isExact: true }]
@@ -153,25 +198,20 @@ export class Holdings {
     let { topicId } = topic
     let isTraced = true
     for (const [index, child] of lineage.entries()) {
-      const parent = lineage[index + 1]
       const parentId = child.parent ?? child.start?.restore?.timeline
       if (parentId === undefined) break
-      const point = child.origin === "repair" ? parent?.newest : parseEntryName(child.start?.point ?? child.base ?? "")
-      const sequence = point?.sequence ?? 0
-      const base =
-        sequence >= (parent?.first?.sequence ?? Number.POSITIVE_INFINITY) ? yield* this.at(parentId, point) : undefined
-      // If that point has expired, the child's oldest one comes closest, and the parent's newest knows the topic's id.
-      const start = base ?? (yield* this.at(child.id, child.oldest))
-      const later = base ?? (yield* this.at(parentId, parent?.newest))
+      const { evidence, sequence, start, later } = yield* this.#handover(child, lineage[index + 1])
       const deleted = ofName(later?.deleted)
       const ancestor = deleted.find(({ lastPoint }) => lastPoint.sequence >= sequence) ?? later?.topics.get(topic.name)
-      const inherited = start?.topics.get(topic.name)
-      if ((hasPredecessor && ancestor?.topicId !== topicId) || (start !== undefined && inherited === undefined)) break
+      // The child has inherited an earlier topic of this name, unless the id shows that it is this one.
+      if (hasPredecessor && ancestor?.topicId !== topicId) break
+      // The child began without the name, so it has created the topic.
+      if (start !== undefined && !start.topics.has(topic.name)) break
       const { ends } = origins.at(-1)!
-      const isUnwritten = start === base || isAttempt(child) || start?.endsChecksum === child.start?.restore?.ends
-      const isExact = isTraced && start !== undefined && isUnwritten
+      const inherited = start?.topics.get(topic.name)?.ends ?? ends
+      const isExact = isTraced && (evidence === "base" || evidence === "unwritten")
       topicId = ancestor?.topicId ?? topic.name
-      origins.push({ key: `${parentId} ${topicId}`, ends: lower(ends, inherited?.ends ?? ends), isExact })
+      origins.push({ key: `${parentId} ${topicId}`, ends: lower(ends, inherited), isExact })
       hasPredecessor = deleted.some(({ lastPoint }) => lastPoint.sequence < sequence)
       // A timeline that is gone may have deleted the topic and created it again.
       isTraced &&= later !== undefined

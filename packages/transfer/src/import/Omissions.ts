@@ -1,7 +1,17 @@
-/** Lists what an archive has and a restore will lack, with the command that brings it (docs/internals/restore.md). */
+/**
+ * Lists what an archive has and a restore will lack, with the command that brings it (docs/internals/restore.md).
+ *
+ * Two searches run in turn. The first gives the last point of every topic a `Verdict`, newest first. The second looks
+ * below the start offsets of the result and of those points, and ends with a `Deletion` for each.
+ *
+ * - A point that adds nothing to the result and to the omissions before it is not listed.
+ * - A point that cannot be read makes its search incomplete, and does not stop the restore. An unavailable store does.
+ * - Each search reads at most `OPTIONAL_CATALOGS_MAX` catalogs, apart from those at which timelines begin and end.
+ */
 
 import { isGivenUp } from "@chronik-effect/core/archive/Expiry.ts"
 import type { EntryName } from "@chronik-effect/core/archive/Names.ts"
+import { assert } from "@chronik-effect/core/base/Assert.ts"
 import type { Flags } from "@chronik-effect/core/text/Command.ts"
 import { localCommand } from "@chronik-effect/platform/terminal/LocalCommand.ts"
 import { Effect } from "effect"
@@ -31,11 +41,13 @@ export type LeftRecords = {
 
 /** Something that the archive has, but the result will lack. */
 export type LeftOut =
+  /** The topic has taken records after the restored point. */
   | ({ readonly _tag: "later-records" } & LeftRecords)
   /** The topic was deleted after those records. */
   | ({ readonly _tag: "later-points" } & LeftRecords)
   /** Another cluster had the topic with other records. */
   | ({ readonly _tag: "later-timeline" } & LeftRecords)
+  /** The result has no topic of this name. */
   | ({ readonly _tag: "absent-topic" } & LeftRecords)
   /** The result has another topic of this name. */
   | ({ readonly _tag: "recreated-topic" } & LeftRecords)
@@ -72,6 +84,27 @@ export const restoreCommand = (store: ObjectStore, all: Timelines, place: Place,
   return localCommand("restore", store.location, { "--topic": place.name + target }, flagsFor(all, place))
 }
 
+/** The omission that a topic's last point is, or `covered` if it has no record that is not known yet. */
+type Verdict = Exclude<LeftOut["_tag"], "deleted-records" | "later-user"> | "covered"
+
+const isVersionOf = (topic: FoundTopic, { summary, holding }: Version): boolean =>
+  summary.timeline === topic.timeline && holding.topicId === topic.topicId
+
+/** What earlier points have of the records that retention or a user has deleted from a topic. */
+type Deletion =
+  /** No point has such a record that is not known yet. */
+  | { readonly _tag: "None" }
+  /** The timeline has had `deleted`, of which `records` are not known yet. `point` has `available` of those. */
+  | {
+      readonly _tag: "Found"
+      readonly deleted: Holding
+      readonly records: number
+      readonly point: EntryName
+      readonly available: number
+    }
+  /** A point cannot be read, or the search has read enough. */
+  | { readonly _tag: "Unknown" }
+
 class Finder {
   readonly omissions: Array<LeftOut> = []
   readonly incomplete = new Set<Search>()
@@ -79,7 +112,7 @@ class Finder {
   readonly #all: Timelines
   readonly #holdings: Holdings
   readonly #results = new Map<string, Version>()
-  /** By name, what the result and the omissions so far have. An omission that adds nothing to them is not listed. */
+  /** By name, what the result and the omissions so far have. Invariant: each list starts with the result's topic, if any. */
   readonly #known = new Map<string, ReadonlyArray<Holding>>()
   #catalogsLeft = 0
 
@@ -101,7 +134,8 @@ class Finder {
     const versions = [...this.#results.values()]
     this.#catalogsLeft = OPTIONAL_CATALOGS_MAX
     for (const topic of yield* this.#lastPoints(parts, scope)) {
-      const last = scope !== "named" || this.#results.has(topic.name) ? yield* this.#addTopic(topic) : undefined
+      if (scope === "named" && !this.#results.has(topic.name)) continue
+      const last = yield* this.#addTopic(topic)
       if (last !== undefined) versions.push(last)
     }
     // A topic's earlier points can only add the records below its start offsets.
@@ -116,7 +150,9 @@ class Finder {
     for (const history of this.#all) {
       const { id: timeline, newest: name } = history
       const own = parts.filter(({ point }) => point.timeline === timeline)
-      if (name === undefined || (own.length === 0 && isGivenUp(history))) continue
+      if (name === undefined) continue
+      // A retired timeline matters only to an operator who restores from it.
+      if (own.length === 0 && isGivenUp(history)) continue
       const loaded = own.find(({ point }) => point.name.id === name.id)?.point.catalog
       const catalog = loaded ?? (yield* catalogAt(this.#store, timeline, name))
       if (catalog === undefined) {
@@ -127,6 +163,7 @@ class Finder {
       if (scope === "cluster") this.#addUsers(users, name, parts[0]!.point)
       const { topics, isComplete } = yield* recordedTopics(this.#store, { timeline, name, catalog })
       const ids = new Set(topics.map(({ topicId }) => topicId))
+      // An older format may not have recorded that a restored topic was deleted, so its last point is unknown.
       const isUnrecorded = ({ summary, holding }: Version) => summary.timeline === timeline && !ids.has(holding.topicId)
       if ([...this.#results.values()].some(isUnrecorded)) this.incomplete.add("later-records")
       if (!isComplete && scope !== "named") this.incomplete.add("deleted-topics")
@@ -150,16 +187,25 @@ class Finder {
     return yield* this.#holdings.at(timeline, name)
   }
 
+  /** A topic's record has only the number and the time of its last point, so a listing must supply the name. */
   *#readLast({ timeline, lastPoint }: FoundTopic): Reading<Summary | undefined> {
     const { sequence, timeMs } = lastPoint
     const known = this.#holdings.known(timeline, lastPoint)
     if (known !== undefined) return known
-    for (const folder of this.#catalogsLeft > 0 ? (["journal", "checkpoints"] as const) : []) {
+    if (this.#catalogsLeft <= 0) return undefined
+    for (const folder of ["journal", "checkpoints"] as const) {
       const names = yield* listEntries(this.#store, timeline, folder, sequence, sequence)
       const name = names.find((one) => one.timeMs === timeMs && one.kind !== "progress")
       if (name !== undefined) return yield* this.#read(timeline, name)
     }
     return undefined
+  }
+
+  *#lastVersion(topic: FoundTopic): Reading<Version | undefined> {
+    const summary = yield* this.#readLast(topic)
+    const ranges = summary?.topics.get(topic.name)
+    if (summary === undefined || ranges === undefined) return undefined
+    return { summary, holding: yield* this.#holdings.trace(summary, ranges) }
   }
 
   #fieldsOf(topic: Place): Omit<LeftRecords, "records"> {
@@ -172,29 +218,41 @@ class Finder {
     this.#known.set(name, [...(this.#known.get(name) ?? []), ...holdings])
   }
 
+  /** `source` is what the topic's last point has of it, unless that point was not read. */
+  #verdictOf(topic: FoundTopic, source: Holding | undefined): Verdict {
+    const result = this.#results.get(topic.name)
+    const known = this.#known.get(topic.name)
+    assert(result === undefined || known?.[0] === result.holding, "the result's records must count as known")
+    // The first topic of a name is news even if it is empty.
+    if (source !== undefined && known !== undefined && countMissing(source, known) === 0) return "covered"
+    if (result === undefined) return "absent-topic"
+    if (isVersionOf(topic, result)) {
+      const isDeleted = topic.lastPoint.sequence !== this.#all.find(({ id }) => id === topic.timeline)!.newest!.sequence
+      return isDeleted ? "later-points" : "later-records"
+    }
+    // Within a timeline, another id is another topic. A restore changes the id, so elsewhere it may be the same one.
+    if (source === undefined) return result.summary.timeline === topic.timeline ? "recreated-topic" : "later-timeline"
+    return commonEnds(source, result.holding) === undefined ? "recreated-topic" : "later-timeline"
+  }
+
   /** Adds what a topic's last point has, and returns that version unless it is the result's, or was not read. */
   *#addTopic(topic: FoundTopic): Reading<Version | undefined> {
-    const { name, timeline, lastPoint } = topic
+    const { name, lastPoint } = topic
     const result = this.#results.get(name)
-    const isOwn = result?.summary.timeline === timeline
-    const isSame = isOwn && result.holding.topicId === topic.topicId
-    if (isSame && lastPoint.sequence <= result.summary.name.sequence) return undefined
-    const summary = yield* this.#readLast(topic)
-    const ranges = summary?.topics.get(name)
-    const source = summary && ranges && (yield* this.#holdings.trace(summary, ranges))
-    const version = summary && source && { summary, holding: source }
-    const common = source && result && commonEnds(source, result.holding)
-    if (source === undefined || common?.isExact === false) this.incomplete.add("later-records")
-    if (source && this.#known.has(name) && countMissing(source, this.#known.get(name)!) === 0) return version
+    const isRestored = result !== undefined && isVersionOf(topic, result)
+    if (isRestored && lastPoint.sequence <= result.summary.name.sequence) return undefined
+    const last = yield* this.#lastVersion(topic)
+    const source = last?.holding
+    // Even a point that seems covered may have more, if the two share fewer records than their catalogs suggest.
+    if (source === undefined || (result !== undefined && commonEnds(source, result.holding)?.isExact === false))
+      this.incomplete.add("later-records")
+    const verdict = this.#verdictOf(topic, source)
+    if (verdict === "covered") return last
+    // The count says what the command brings, so it includes the records that earlier omissions have too.
     const records = source === undefined ? null : countMissing(source, result ? [result.holding] : [])
-    const fields = { ...this.#fieldsOf(topic), records }
-    const isDeleted = lastPoint.sequence !== this.#all.find(({ id }) => id === timeline)!.newest!.sequence
-    const isUnrelated = source === undefined ? isOwn : common === undefined
-    if (result === undefined) this.omissions.push({ _tag: "absent-topic", ...fields })
-    else if (isSame) this.omissions.push({ _tag: isDeleted ? "later-points" : "later-records", ...fields })
-    else this.omissions.push({ _tag: isUnrelated ? "recreated-topic" : "later-timeline", ...fields })
+    this.omissions.push({ _tag: verdict, ...this.#fieldsOf(topic), records })
     this.#remember(name, source === undefined ? [] : [source])
-    return version
+    return last
   }
 
   /**
@@ -202,6 +260,7 @@ class Finder {
    * cheapest points first: those that have been read, then checkpoints.
    */
   *#bisect(low: Summary, high: Summary, holds: (summary: Summary) => boolean): Reading<readonly [Summary, Summary?]> {
+    assert(holds(low), "a search that ends early must still have a point to return")
     const { timeline } = low
     const read = this.#holdings.between(low, high)
     low = read.findLast(holds) ?? low
@@ -221,33 +280,40 @@ class Finder {
     return [low, high]
   }
 
-  /**
-   * Adds the records that retention or a user has deleted, and that earlier points still have. It names the last point with
-   * the middle one of them, so that it finds a large deletion among the small ones of retention.
-   */
-  *#addDeleted({ summary, holding }: Version): Reading<void> {
+  /** Finds the last point with the middle one of the deleted records, and so a large deletion among retention's small ones. */
+  *#findDeletion({ summary, holding }: Version): Reading<Deletion> {
     const { name, topicId } = holding
     const { timeline } = summary
     const known = [...this.#known.get(name)!]
     const rangesIn = ({ topics }: Summary) => (topics.get(name)?.topicId === topicId ? topics.get(name) : undefined)
     const deletedSince = (one?: Summary): Holding => partOf(holding, one && rangesIn(one)?.starts, holding.starts)
     const countSince = (one?: Summary): number => countMissing(deletedSince(one), known)
-    if (countSince() === 0) return
+    // Most topics have deleted nothing, and need no request.
+    if (countSince() === 0) return { _tag: "None" }
     const first = yield* this.#holdings.at(timeline, this.#all.find(({ id }) => id === timeline)!.oldest)
-    if (first === undefined) return void this.incomplete.add("earlier-records")
+    if (first === undefined) return { _tag: "Unknown" }
     for (let count = countSince(first); count > 0; count = countSince(first)) {
       const [last, next] = yield* this.#bisect(first, summary, (one) => 2 * countSince(one) >= count)
       const ends = rangesIn(last)?.ends
       // No point has the offsets that were deleted before they were archived, or before the topic was restored.
       if (next !== undefined) known.push(partOf(holding, ends, rangesIn(next)?.starts))
+      const records = countSince(first)
       const available = countMissing(partOf(deletedSince(), rangesIn(last)?.starts, ends), known)
-      if (available > 0) {
-        const fields = this.#fieldsOf({ name, timeline, lastPoint: last.name })
-        this.omissions.push({ _tag: "deleted-records", ...fields, records: countSince(first), available })
-        return this.#remember(name, [deletedSince(first)])
-      }
-      if (countSince(first) === count) return void this.incomplete.add("earlier-records")
+      if (available > 0) return { _tag: "Found", deleted: deletedSince(first), records, point: last.name, available }
+      // This round has ruled nothing out, so the next one would be the same.
+      if (records === count) return { _tag: "Unknown" }
     }
+    return { _tag: "None" }
+  }
+
+  *#addDeleted(version: Version): Reading<void> {
+    const deletion = yield* this.#findDeletion(version)
+    if (deletion._tag === "Unknown") this.incomplete.add("earlier-records")
+    if (deletion._tag !== "Found") return
+    const { deleted, records, point, available } = deletion
+    const fields = this.#fieldsOf({ name: deleted.name, timeline: version.summary.timeline, lastPoint: point })
+    this.omissions.push({ _tag: "deleted-records", ...fields, records, available })
+    this.#remember(deleted.name, [deleted])
   }
 }
 
