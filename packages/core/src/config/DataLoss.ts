@@ -1,9 +1,15 @@
-/** Decides what a change of its configs makes a topic delete. Plans and the node's undo delay both use this rule. */
+/**
+ * Decides what a change of its configs makes a topic delete. Plans and the node's undo delay both use this rule.
+ *
+ * Invariant: a threat has a text if and only if one of its fields names a loss. A node warns with the text, and a plan
+ * counts by the fields, so both notice the same changes.
+ */
+import { assert } from "../base/Assert.ts"
 import { booleanOf } from "./ConfigDefinition.ts"
 import { durationInWords, limitOf, newlyDeleted } from "./RetentionChange.ts"
 import { type EffectiveConfigs, TIERED } from "./TierConfigs.ts"
 import { IMPORT_SOURCE, UNFINISHED } from "./TopicConfig.ts"
-import { retentionRulesOf } from "./TopicSettings.ts"
+import { type RetentionRules, retentionRulesOf } from "./TopicSettings.ts"
 
 /** The topic configs that decide which records are deleted. */
 export const LOSS_CONFIGS: ReadonlyArray<string> = [
@@ -40,27 +46,43 @@ function protectionOf({ text, hasRetentionTime }: LossConfigs): (typeof PROTECTI
   return mode === "expire" || hasRetentionTime ? "none" : "auto"
 }
 
+/** Why a topic deletes more records by their age than before. */
+type AgeLoss =
+  /** The retention time is shorter. Its warning covers the unfinished records too. */
+  | "shorter-time"
+  /** `keep` no longer protects the unfinished records. */
+  | "keep-ends"
+  /** `auto` no longer protects them. It has done so only for share groups. */
+  | "auto-ends"
+  | "none"
+
+function ageLossOf(before: LossConfigs, after: LossConfigs, old: RetentionRules, next: RetentionRules): AgeLoss {
+  if (limitOf(next, "retentionMs") < limitOf(old, "retentionMs")) return "shorter-time"
+  // Records that never expire need no protection.
+  if (!Number.isFinite(limitOf(next, "retentionMs"))) return "none"
+  const protection = protectionOf(before)
+  if (PROTECTIONS.indexOf(protectionOf(after)) >= PROTECTIONS.indexOf(protection)) return "none"
+  return protection === "auto" ? "auto-ends" : "keep-ends"
+}
+
 export function threatOf(before: LossConfigs, after: LossConfigs): Threat | undefined {
-  const [old, next] = [retentionRulesOf(before.text), retentionRulesOf(after.text)]
-  const lowered = (name: "retentionMs" | "retentionBytes"): number | undefined =>
-    limitOf(next, name) < limitOf(old, name) ? next[name] : undefined
-  const releases =
-    PROTECTIONS.indexOf(protectionOf(after)) < PROTECTIONS.indexOf(protectionOf(before)) &&
-    Number.isFinite(limitOf(next, "retentionMs")) &&
-    lowered("retentionMs") === undefined
+  const old = retentionRulesOf(before.text)
+  const next = retentionRulesOf(after.text)
+  const ageLoss = ageLossOf(before, after, old, next)
+  const ms = ageLoss === "none" ? undefined : next.retentionMs
+  const bytes = limitOf(next, "retentionBytes") < limitOf(old, "retentionBytes") ? next.retentionBytes : undefined
+  const compacts = next.compacts && !old.compacts
   const losesTier = booleanOf(before.text(TIERED)) && !booleanOf(after.text(TIERED))
+  const releases = ageLoss === "keep-ends" || ageLoss === "auto-ends"
   const kinds = [
     releases && `unfinished records older than ${durationInWords(next.retentionMs)}`,
     newlyDeleted(old, next),
     losesTier && "the records that have left its disks"
   ].filter(Boolean)
-  if (kinds.length === 0) return undefined
-  return {
-    text: kinds.join(", and "),
-    ms: releases ? next.retentionMs : lowered("retentionMs"),
-    bytes: lowered("retentionBytes"),
-    compacts: next.compacts && !old.compacts,
-    losesTier,
-    needsShareGroups: releases && kinds.length === 1 && protectionOf(before) === "auto"
-  }
+  const hasLoss = ms !== undefined || bytes !== undefined || compacts || losesTier
+  const hasText = kinds.length > 0
+  assert(hasText === hasLoss, "the text of a threat must agree with its fields")
+  if (!hasLoss) return undefined
+  const needsShareGroups = ageLoss === "auto-ends" && kinds.length === 1
+  return { text: kinds.join(", and "), ms, bytes, compacts, losesTier, needsShareGroups }
 }

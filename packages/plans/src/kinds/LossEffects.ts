@@ -1,13 +1,38 @@
-/** States how many records a topic will lose to a change of configs, and when. It is pure. */
+/**
+ * States how many records a topic will lose to a change of configs, and when. It is pure.
+ *
+ * The `Coverage` of a loss says how much of it is known, and its parts say what each record waits for. An effect has a
+ * count only if all records were considered, and a count above 0 always comes with a time.
+ */
+import { assert, unreachable } from "@chronik-effect/core/base/Assert.ts"
 import { durationInWords } from "@chronik-effect/core/config/RetentionChange.ts"
 import { countOf } from "../engine/Logs.ts"
-import { counted, digits, type PlanEffect, present, sumOf } from "../engine/Plan.ts"
+import { counted, digits, type PlanEffect, sumOf } from "../engine/Plan.ts"
 import type { Expired, Loss } from "./Losses.ts"
 
-type Part = NonNullable<PlanEffect["when"]>[number] & { readonly count: number }
+type When = NonNullable<PlanEffect["when"]>[number]
+
+/** What some of the records wait for. */
+type Event =
+  /** Nothing: they go with the tier. */
+  | "change"
+  /** Their whole segment is beyond the new limit already. */
+  | "undo-delay"
+  /** Their segment also has records that stay for now. */
+  | "segment-expiry"
+  /** The node deletes them only once it trusts its clock. */
+  | "clock-trusted"
+  /** Their segments are unknown, or compaction may change them. */
+  | "retention-check"
+  /** The cleaner's next pass. Only a node's preview says when that is. */
+  | "compaction"
+  /** A later pass of the cleaner. */
+  | "segment-end"
+
+type Part = Omit<When, "event"> & { readonly event: Event; readonly count: number }
 
 /** Whether a part follows the change by itself, and soon. */
-const isSoon = ({ event, afterMs }: Omit<Part, "count">): boolean =>
+const isSoon = ({ event, afterMs }: When): boolean =>
   event === "change" || (afterMs !== undefined && (event === "undo-delay" || event === "compaction"))
 
 const between = (start: number, end: number): number => Math.max(0, end - start)
@@ -20,20 +45,24 @@ const goneOf = ({ tierEnd, end, preview }: Expired): number =>
 const mayMerge = ({ preview }: Expired): boolean =>
   preview !== undefined && preview.compactedOffset > preview.expiredOffset
 
+const waitingIn = (logs: ReadonlyArray<Expired>): number => sumOf(logs, (log) => log.end - goneOf(log))
+
+const longest = (times: ReadonlyArray<number>): number => times.reduce((a, b) => Math.max(a, b), 0)
+
 function partsOf({ threat, expired: all = [], compacted }: Loss): ReadonlyArray<Part> {
   const { count = 0, soon = 0 } = compacted ?? {}
   const previews = all.flatMap(({ preview }) => preview ?? [])
   const merging = threat.compacts ? all.filter(mayMerge) : []
   const expired = threat.compacts ? all.filter((log) => !mayMerge(log)) : all
-  const atOnce = { event: "change", count: sumOf(expired, ({ start, tierEnd }) => between(start, tierEnd)) }
+  const atOnce: Part = { event: "change", count: sumOf(expired, ({ start, tierEnd }) => between(start, tierEnd)) }
   const waiting = expired.filter((log) => goneOf(log) < log.end)
-  const waitingIn = (logs: ReadonlyArray<Expired>): number => sumOf(logs, (log) => log.end - goneOf(log))
-  const longest = (times: ReadonlyArray<number>): number => times.reduce((a, b) => Math.max(a, b), 0)
+  // A broker without previews reports neither its segments nor its delays.
   if (previews.length === 0)
     return [atOnce, { event: "retention-check", count: waitingIn(waiting) }, { event: "compaction", count }]
   const ifIdle = sumOf(expired, (log) => between(Math.max(log.tierEnd, log.preview?.activeOffset ?? 0), goneOf(log)))
   const trusted = waiting.filter(({ preview }) => !preview?.isInDoubt)
   const times = trusted.map(({ preview }) => preview?.nextExpiryMs ?? -1)
+  // New records, and not time, push a segment beyond a limit on the size.
   const isTimed = threat.bytes === undefined && times.every((ms) => ms >= 0)
   return [
     atOnce,
@@ -51,69 +80,114 @@ function partsOf({ threat, expired: all = [], compacted }: Loss): ReadonlyArray<
   ]
 }
 
-const SOONER = 'To delete them sooner, use "topic delete-records".'
-
-function timeOf({ event, afterMs, count, ifIdle = 0 }: Part, { threat, expired = [] }: Loss): string {
-  const time = durationInWords(afterMs ?? 0)
-  if (event === "change") return "will be deleted at once."
-  if (event === "compaction" && afterMs === undefined)
-    return "can be deleted from the broker's next compaction on. It takes only closed segments, so the number is an upper bound."
-  if (event === "compaction") return `will be deleted by the next compaction, which starts within ${time}.`
-  if (event === "clock-trusted") return 'will stay while the node doubts its clock. See "cluster accept-clock".'
-  if (event === "segment-end")
-    return "will stay until a later compaction, which takes only closed segments (segment.ms, segment.bytes), and keeps tombstones for delete.retention.ms."
-  if (event === "retention-check" && expired.some(mayMerge))
-    return "can be deleted from now on. Compaction may merge their segments with newer ones, so the number is an upper bound."
-  if (event === "retention-check")
-    return "can be deleted from the broker's next retention check on. It deletes only whole segments, and does not report them, so the number is an upper bound."
-  if (event === "undo-delay") {
-    const which = ifIdle === count ? "that" : `${digits(ifIdle)} of them`
-    const unless =
-      ifIdle > 0
-        ? ` New records can delay ${which} until the partition's last segment has closed (segment.ms) and expired.`
-        : ""
-    return `will be deleted ${time} after the change, unless it is undone.${unless}`
-  }
-  const condition = threat.bytes === undefined ? "has expired" : "is beyond the limit"
-  const when = afterMs === undefined ? "" : `, within ${time} if it gets no more records`
-  return `will stay until the whole segment ${condition}${when}. ${SOONER}`
+function idleNote({ count, ifIdle }: Part): string {
+  if (ifIdle === undefined) return ""
+  const which = ifIdle === count ? "that" : `${digits(ifIdle)} of them`
+  return ` New records can delay ${which} until the partition's last segment has closed (segment.ms) and expired.`
 }
 
-/** The effect has no count unless all records were considered. */
-export function lossEffect(loss: Loss): PlanEffect {
-  const { topic, threat, total, expired, compacted } = loss
-  const isHeld = threat.ms !== undefined && expired?.some(({ preview }) => (preview?.heldOffset ?? -1) >= 0)
-  const effect = (now: string, count?: number): PlanEffect => ({
-    kind: "records",
-    topic,
-    count,
-    total,
-    text: `From now on, topic ${topic} will delete ${threat.text}. ${now}${isHeld ? " Unfinished jobs do not expire by age." : ""}`
-  })
-  if (total === undefined) return effect("The number of such records is unknown.")
-  if (total === 0) return effect("It has no records now.", 0)
-  const records = `at most ${counted(total, "record")}`
-  const count = countOf(expired ?? []) + (compacted?.count ?? 0)
-  if (count === 0)
-    return expired && compacted?.isComplete
-      ? effect(`It has ${records}, and none will be deleted yet.`, 0)
-      : effect(`That may apply to any of its records. It has ${records}.`)
-  const when = partsOf(loss).filter((part) => part.count > 0)
-  const isEstimate = (part: Part): boolean => threat.bytes !== undefined && part.event === "segment-expiry"
-  const subjectOf = (part: Part): string =>
-    when.length === 1 ? (count === 1 ? "It" : "They") : `${isEstimate(part) ? "About " : ""}${digits(part.count)}`
-  const times = when.map((part) => `${subjectOf(part)} ${timeOf(part, loss)}`).join(" ")
-  if (expired === undefined || !compacted?.isComplete)
-    return effect(`That affects up to ${digits(count)} of ${records}, and maybe more that were not counted. ${times}`)
-  const isBound =
-    expired.some(({ preview }) => preview === undefined) ||
-    when.some((part) => isEstimate(part) || part.event === "retention-check")
-  const amount = `${when.some(isEstimate) ? "about " : "up to "}${digits(count)}`
-  return {
-    ...effect(`That affects ${amount} of ${records}. ${times}`, count),
-    when,
-    ...(isBound && { isBound })
+function timeOf(part: Part, { threat, expired = [] }: Loss): string {
+  const { event, afterMs } = part
+  const time = durationInWords(afterMs ?? 0)
+  switch (event) {
+    case "change":
+      return "will be deleted at once."
+    case "undo-delay":
+      return `will be deleted ${time} after the change, unless it is undone.${idleNote(part)}`
+    case "segment-expiry": {
+      const condition = threat.bytes === undefined ? "has expired" : "is beyond the limit"
+      const when = afterMs === undefined ? "" : `, within ${time} if it gets no more records`
+      return `will stay until the whole segment ${condition}${when}. To delete them sooner, use "topic delete-records".`
+    }
+    case "clock-trusted":
+      return 'will stay while the node doubts its clock. See "cluster accept-clock".'
+    case "retention-check":
+      return expired.some(mayMerge)
+        ? "can be deleted from now on. Compaction may merge their segments with newer ones, so the number is an upper bound."
+        : "can be deleted from the broker's next retention check on. It deletes only whole segments, and does not report them, so the number is an upper bound."
+    case "compaction":
+      return afterMs === undefined
+        ? "can be deleted from the broker's next compaction on. It takes only closed segments, so the number is an upper bound."
+        : `will be deleted by the next compaction, which starts within ${time}.`
+    case "segment-end":
+      return "will stay until a later compaction, which takes only closed segments (segment.ms, segment.bytes), and keeps tombstones for delete.retention.ms."
+    default:
+      return unreachable(event)
   }
+}
+
+/** Under a limit on the size, the count of the waiting records takes all records to have the same size. */
+const isEstimate = ({ event }: Part, { threat }: Loss): boolean =>
+  threat.bytes !== undefined && event === "segment-expiry"
+
+/** Returns a sentence for each part. A single part needs no number of its own. */
+function timesOf(parts: ReadonlyArray<Part>, count: number, loss: Loss): string {
+  if (parts.length === 1) return `${count === 1 ? "It" : "They"} ${timeOf(parts[0]!, loss)}`
+  const subjectOf = (part: Part): string => `${isEstimate(part, loss) ? "About " : ""}${digits(part.count)}`
+  return parts.map((part) => `${subjectOf(part)} ${timeOf(part, loss)}`).join(" ")
+}
+
+/** How much is known of the records that a topic loses. */
+type Coverage =
+  /** The topic's offsets could not be read. */
+  | "unknown"
+  | "empty-topic"
+  /** All records were considered, and none goes yet. */
+  | "none-yet"
+  /** None of the considered records goes, but others were not considered. */
+  | "none-found"
+  /** Some records go, and others were not considered. */
+  | "partial"
+  | "complete"
+
+function coverageOf({ total, expired, compacted }: Loss, count: number): Coverage {
+  if (total === undefined) return "unknown"
+  if (total === 0) return "empty-topic"
+  const isConsidered = expired !== undefined && compacted?.isComplete === true
+  if (count === 0) return isConsidered ? "none-yet" : "none-found"
+  return isConsidered ? "complete" : "partial"
+}
+
+/** Returns the part of an effect that is about the present records. */
+function presentLossOf(loss: Loss): Pick<PlanEffect, "text" | "count" | "when" | "isBound"> {
+  const { total = 0, expired = [], compacted } = loss
+  const count = countOf(expired) + (compacted?.count ?? 0)
+  const when = partsOf(loss).filter((part) => part.count > 0)
+  assert(count === 0 || when.length > 0, "records that go must have a time")
+  const records = `at most ${counted(total, "record")}`
+  const times = timesOf(when, count, loss)
+  const coverage = coverageOf(loss, count)
+  switch (coverage) {
+    case "unknown":
+      return { text: "The number of such records is unknown." }
+    case "empty-topic":
+      return { text: "It has no records now.", count: 0 }
+    case "none-yet":
+      return { text: `It has ${records}, and none will be deleted yet.`, count: 0 }
+    case "none-found":
+      return { text: `That may apply to any of its records. It has ${records}.` }
+    case "partial":
+      return {
+        text: `That affects up to ${digits(count)} of ${records}, and maybe more that were not counted. ${times}`
+      }
+    case "complete": {
+      const isEstimated = when.some((part) => isEstimate(part, loss))
+      const lacksSegments =
+        expired.some(({ preview }) => preview === undefined) || when.some(({ event }) => event === "retention-check")
+      const text = `That affects ${isEstimated ? "about" : "up to"} ${digits(count)} of ${records}. ${times}`
+      return isEstimated || lacksSegments ? { text, count, when, isBound: true } : { text, count, when }
+    }
+    default:
+      return unreachable(coverage)
+  }
+}
+
+export function lossEffect(loss: Loss): PlanEffect {
+  const { topic, threat, total, expired = [] } = loss
+  const { text: now, count, ...timing } = presentLossOf(loss)
+  const isHeld = threat.ms !== undefined && expired.some(({ preview }) => (preview?.heldOffset ?? -1) >= 0)
+  const text = `From now on, topic ${topic} will delete ${threat.text}. ${now}${isHeld ? " Unfinished jobs do not expire by age." : ""}`
+  return { kind: "records", topic, count, total, text, ...timing }
 }
 
 export const dependsOnIdle = (effects: ReadonlyArray<PlanEffect>): boolean =>
@@ -131,4 +205,4 @@ export const onFollower = (effect: PlanEffect, node: string): PlanEffect =>
 
 /** Returns how many of the effects' records go without a further event, such as the end of a segment. */
 export const soonOf = (effects: ReadonlyArray<PlanEffect>): number =>
-  sumOf(present(effects.flatMap(({ when = [] }) => when.map((part) => isSoon(part) && part))), ({ count = 0 }) => count)
+  sumOf(effects.flatMap(({ when = [] }) => when).filter(isSoon), ({ count = 0 }) => count)

@@ -97,6 +97,15 @@ const sizesOf = Effect.fnUntraced(function* (client: KafkaClient, logs: Readonly
   return logs.map((log) => sizes.get(keyOf(log))!)
 })
 
+/** Returns the offset below which a log of `size` bytes loses its records to a limit of `bytes`. */
+function endBySize({ start, end }: Span, size: number, bytes: number | undefined, isPreviewed: boolean): number {
+  if (bytes === undefined || size <= bytes) return 0
+  // Without its segments, the only bound is the whole log.
+  if (!isPreviewed) return end
+  // A node has counted the records that go soon. For those that wait, the estimate takes all to have the same size.
+  return end - Math.floor(((end - start) * bytes) / size)
+}
+
 const expiredOf = Effect.fnUntraced(function* (
   client: KafkaClient,
   logs: ReadonlyArray<Span>,
@@ -112,10 +121,7 @@ const expiredOf = Effect.fnUntraced(function* (
   return logs.map((log, at) => {
     const { heldOffset = -1, expiredOffset = 0, bytes: size = sizes?.[at] ?? 0 } = previews?.[at] ?? {}
     const byAge = Math.min(old?.[at]?.end ?? 0, heldOffset < 0 ? log.end : heldOffset)
-    const isOver = bytes !== undefined && size > bytes
-    // A node has counted the records that go soon. For those that wait, the estimate takes all to have the same size.
-    const kept = isOver && previews ? Math.floor(((log.end - log.start) * bytes) / size) : 0
-    const bySize = isOver ? log.end - kept : 0
+    const bySize = endBySize(log, size, bytes, previews !== undefined)
     const tierEnd = archived?.[at]?.end ?? log.start
     const end = Math.min(log.end, Math.max(tierEnd, byAge, bySize, expiredOffset))
     return { ...log, end, tierEnd, preview: previews?.[at] }
@@ -176,13 +182,13 @@ const lookAtThreat = Effect.fnUntraced(function* (
   }))
 })
 
-/** Without share groups, a topic that gets a retention time of its own loses nothing that it would have kept. */
-const matters = ({ client, look }: Sources, { topic, threat, expired = [] }: Loss): Effect.Effect<boolean> =>
-  !threat.needsShareGroups || countOf(expired) === 0
-    ? Effect.succeed(!threat.needsShareGroups)
-    : Effect.map(lookAtReaders(client, topic, look), (all) =>
-        all.some((one) => one.isShare && unreadBy(one, expired) > 0)
-      )
+function matters({ client, look }: Sources, { topic, threat, expired = [] }: Loss): Effect.Effect<boolean> {
+  if (!threat.needsShareGroups) return Effect.succeed(true)
+  // Such a topic loses only the expired records that a share group has not finished.
+  if (countOf(expired) === 0) return Effect.succeed(false)
+  const readers = lookAtReaders(client, topic, look)
+  return Effect.map(readers, (all) => all.some((one) => one.isShare && unreadBy(one, expired) > 0))
+}
 
 export const lookAtLosses = (sources: Sources, topics: ReadonlyArray<Affected>): Effect.Effect<ReadonlyArray<Loss>> =>
   Effect.forEach(Map.groupBy(topics, (one) => JSON.stringify(threatIn(one))).values(), (alike) => {

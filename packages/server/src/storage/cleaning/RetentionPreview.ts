@@ -26,6 +26,9 @@ interface Terms {
   readonly hold: Hold | undefined
 }
 
+/** The `nextExpiryMs` of a log whose first remaining segment does not go by time alone. */
+const NEVER = -1
+
 function previewRetention(
   log: RetainedLog,
   rules: RetentionRules,
@@ -34,10 +37,15 @@ function previewRetention(
   const startAfter = (ms: number, doubtedMs = time.doubtedMs): number =>
     rules.deletes ? planRetention(log, rules, { nowMs: time.nowMs + ms, doubtedMs }, hold?.offset) : log.startOffset
   const expiredOffset = startAfter(undoMs)
-  const next = log.segments.find(({ endOffset }) => endOffset > expiredOffset)
-  const nextMs = next && next.maxTimestamp + limitOf(rules, "retentionMs") + 1 - time.nowMs
-  const expires =
-    nextMs !== undefined && Number.isSafeInteger(nextMs + checkIntervalMs) && startAfter(nextMs) > expiredOffset
+  const nextExpiryMs = (): number => {
+    const next = log.segments.find(({ endOffset }) => endOffset > expiredOffset)
+    if (next === undefined) return NEVER
+    const dueMs = next.maxTimestamp + limitOf(rules, "retentionMs") + 1 - time.nowMs
+    // There is no retention time, or the response cannot carry one that is so long.
+    if (!Number.isSafeInteger(dueMs + checkIntervalMs)) return NEVER
+    // A hold or a doubt about the clock can keep a segment that is old enough.
+    return startAfter(dueMs) > expiredOffset ? dueMs + checkIntervalMs : NEVER
+  }
   return {
     bytes: log.segments.reduce((sum, { bytes }) => sum + bytes, 0),
     expiredOffset,
@@ -45,7 +53,7 @@ function previewRetention(
     heldOffset: hold?.offset ?? -1,
     // Such a hold keeps everything, but only until its coordinator responds.
     errorCode: hold?.areOffsetsKnown === false ? ErrorCode.COORDINATOR_NOT_AVAILABLE : ErrorCode.NONE,
-    nextExpiryMs: expires ? nextMs + checkIntervalMs : -1,
+    nextExpiryMs: nextExpiryMs(),
     isInDoubt: startAfter(undoMs, NO_DOUBT) > expiredOffset
   }
 }
