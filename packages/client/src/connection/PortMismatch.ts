@@ -11,7 +11,7 @@ import { isCertificateAlert, type PortAnswers, probePort } from "@chronik-effect
 import * as Effect from "effect/Effect"
 import { type ClientError, errorFor } from "./ClientError.ts"
 import { DEFAULT_MECHANISM } from "./ClientLogin.ts"
-import type { ClientReason, SpecificReason } from "./ClientReason.ts"
+import type { ClientReason } from "./ClientReason.ts"
 import type { Connection } from "./Connection.ts"
 
 /** How a front end tells its user to change the client's settings. Each is a phrase such as "pass --user". */
@@ -45,12 +45,10 @@ export function withRemedy(error: ClientError, advice: SettingAdvice | undefined
 const hasCertificate = (tls: ClientTls | undefined): boolean => (tls?.cert ?? tls?.pfx) !== undefined
 
 /** Returns the code of the operating system or of OpenSSL that has ended the connection. */
-const codeIn = (reason: ClientReason | undefined): string =>
-  reason?._tag === "connection-closed"
-    ? reason.detail
-    : reason?._tag === "tls-failed" || reason?._tag === "connect-failed"
-      ? reason.code
-      : ""
+function codeIn(reason: ClientReason | undefined): string {
+  if (reason?._tag === "connection-closed") return reason.detail
+  return reason?._tag === "tls-failed" || reason?._tag === "connect-failed" ? reason.code : ""
+}
 
 /** Returns whether the peer has closed the connection, which it may do during a TLS handshake. */
 export const wasDropped = ({ kind, reason }: ClientError): boolean =>
@@ -60,27 +58,35 @@ export const wasDropped = ({ kind, reason }: ClientError): boolean =>
 const wasAccepted = (error: ClientError): boolean =>
   wasDropped(error) || error.kind === "certificate" || error.kind === "protocol"
 
-function withoutTls({ plain, secure }: PortAnswers, address: string): SpecificReason | undefined {
-  if (plain === "kafka") return undefined
+/** What the answers of a port show. `ClientReason` has a sentence for each member except `none`. */
+type Mismatch =
+  | "tls-required"
+  | "tls-not-offered"
+  | "http-port"
+  | "client-certificate-required"
+  | "client-certificate-rejected"
+  /** The port fits the client, or has said too little. */
+  | "none"
+
+function withoutTls({ plain, secure }: PortAnswers): Mismatch {
+  if (plain === "kafka") return "none"
   // An ingress may pass TLS on to a broker, and answer plaintext with an HTTP error.
-  if (secure === "kafka") return { _tag: "tls-required", address }
-  if (plain === "http" || secure === "http") return { _tag: "http-port", address }
-  return plain === "tls" || secure === "certificate" ? { _tag: "tls-required", address } : undefined
+  if (secure === "kafka") return "tls-required"
+  if (plain === "http" || secure === "http") return "http-port"
+  // The port has not shown what it serves, but it has spoken TLS.
+  return plain === "tls" || secure === "certificate" ? "tls-required" : "none"
 }
 
-function withTls(
-  { plain, secure }: PortAnswers,
-  address: string,
-  tls: ClientTls,
-  error: ClientError | undefined
-): SpecificReason | undefined {
-  if (secure === "http" || (secure === "plaintext" && plain === "http")) return { _tag: "http-port", address }
-  if (secure !== "kafka" && secure !== "certificate")
-    return plain === "kafka" ? { _tag: "tls-not-offered", address } : undefined
-  if (error === undefined || !wasDropped(error)) return undefined
+function withTls({ plain, secure }: PortAnswers, tls: ClientTls, error: ClientError | undefined): Mismatch {
+  if (secure === "http") return "http-port"
+  // HTTP without TLS counts only if the port offers no TLS, because an ingress may serve both.
+  if (secure === "plaintext" && plain === "http") return "http-port"
+  if (secure !== "kafka" && secure !== "certificate") return plain === "kafka" ? "tls-not-offered" : "none"
+  // TLS is right for this port. Only a dropped connection points to the client's certificate.
+  if (error === undefined || !wasDropped(error)) return "none"
   // Node closes a connection without an alert if it rejects the certificate.
-  if (hasCertificate(tls)) return { _tag: "client-certificate-rejected", address }
-  return secure === "certificate" ? { _tag: "client-certificate-required", address } : undefined
+  if (hasCertificate(tls)) return "client-certificate-rejected"
+  return secure === "certificate" ? "client-certificate-required" : "none"
 }
 
 /** Returns the mismatch between a port and the client, if there is evidence. Without `error`, the attempt has not ended. */
@@ -89,7 +95,9 @@ export const diagnose = Effect.fnUntraced(function* (
   tls: ClientTls | undefined,
   error?: ClientError
 ): Effect.fn.Return<ClientError | undefined> {
-  const [address, code] = [`${host}:${port}`, codeIn(error?.reason)]
+  const address = `${host}:${port}`
+  const code = codeIn(error?.reason)
+  // An alert is the port's own word, so it needs no probe.
   if (isCertificateAlert(code)) {
     return errorFor(
       hasCertificate(tls)
@@ -99,24 +107,24 @@ export const diagnose = Effect.fnUntraced(function* (
   }
   if (error !== undefined && !wasAccepted(error)) return isMismatch(error) ? error : undefined
   const answers = yield* Effect.promise((signal) => probePort({ host, port, servername: tls?.servername }, signal))
-  const reason = tls === undefined ? withoutTls(answers, address) : withTls(answers, address, tls, error)
+  const mismatch = tls === undefined ? withoutTls(answers) : withTls(answers, tls, error)
+  if (mismatch === "none") return undefined
   // While a broker starts, a TLS proxy may close the connection without an alert too, or show a default certificate.
   const retriable =
-    reason?._tag === "client-certificate-rejected" || (error?.kind === "certificate" && answers.secure === "http")
-  return reason && errorFor(reason).with({ retriable })
+    mismatch === "client-certificate-rejected" || (error?.kind === "certificate" && answers.secure === "http")
+  return errorFor({ _tag: mismatch, address }).with({ retriable })
 })
 
 /**
  * Returns an error if the listener requires SASL. The request names a mechanism and no user. A listener without SASL
  * rejects it, and keeps the connection open.
  */
-export const missingLoginOf = (connection: Connection): Effect.Effect<ClientError | undefined, ClientError> =>
-  connection.offered.has(SaslHandshakeApi.key)
-    ? Effect.map(
-        connection.requestIn(SaslHandshakeApi, 1, { mechanism: DEFAULT_MECHANISM }),
-        ({ errorCode, mechanisms }) =>
-          (errorCode === ErrorCode.NONE || errorCode === ErrorCode.UNSUPPORTED_SASL_MECHANISM) && mechanisms.length > 0
-            ? errorFor({ _tag: "login-required", address: connection.address, offered: mechanisms })
-            : undefined
-      )
-    : Effect.undefined
+export const missingLoginOf = Effect.fnUntraced(function* (
+  connection: Connection
+): Effect.fn.Return<ClientError | undefined, ClientError> {
+  if (!connection.offered.has(SaslHandshakeApi.key)) return undefined
+  const { errorCode, mechanisms } = yield* connection.requestIn(SaslHandshakeApi, 1, { mechanism: DEFAULT_MECHANISM })
+  const usesSasl = errorCode === ErrorCode.NONE || errorCode === ErrorCode.UNSUPPORTED_SASL_MECHANISM
+  if (!usesSasl || mechanisms.length === 0) return undefined
+  return errorFor({ _tag: "login-required", address: connection.address, offered: mechanisms })
+})
