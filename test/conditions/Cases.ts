@@ -25,6 +25,8 @@ export type Cases<R extends { readonly _tag: ConditionCode }> = { readonly [Code
 
 type Entry = { readonly code?: string }
 
+const PARTS = { observation: expect.any(String), advice: expect.any(Array) }
+
 /** The first two entrances are lists, and the others are text. */
 async function readEntrances(site: Site, code: ConditionCode) {
   const output = async (...argv: ReadonlyArray<string>): Promise<string> => {
@@ -68,7 +70,7 @@ async function checkGroup(code: ConditionCode, provoke: Case): Promise<void> {
     found: (await readEntrances(site, code)).doctorJson,
     isCounted: (await scrape(site)).some((page) => page.includes(`,code="${code}",`))
   })
-  const found = [expect.objectContaining({ code, severity, remedy, reason })]
+  const found = [expect.objectContaining({ code, severity, remedy, reason, ...PARTS })]
   await expect.poll(read).toEqual({ found, isCounted: !isFoundByClient })
   if (evaluatesAlerts) await expect.poll(() => compareWithAlerts(site, code)).toBe("")
   await provoked.remedy()
@@ -82,7 +84,7 @@ async function check(code: ConditionCode, provoke: Case): Promise<void> {
   const { severity, remedy, isFoundByClient = false } = CONDITIONS[code]
   const readAdmin = async () => (await (provoked.admin ?? site.nodes[0]!.admin).cluster()).conditions
   const reason = expect.objectContaining({ _tag: code, ...provoked.reason })
-  const listed = expect.arrayContaining([expect.objectContaining({ code, severity, remedy, reason })])
+  const listed = expect.arrayContaining([expect.objectContaining({ code, severity, remedy, reason, ...PARTS })])
   const namesCode = new RegExp(`troubleshooting\\.md:.* ${code}[,.]`)
   const named = expect.stringMatching(namesCode)
   const isCounted = async () => (await readMetric(site, code)).some((value) => value !== undefined && value > 0)

@@ -9,7 +9,15 @@ export const UNCLASSIFIED = "unclassified"
 const FOLLOW_MESSAGE = "Follow the advice in the message."
 
 export const problemCondition = (
-  { item: _, kind, message, reason, ...place }: Extract<HealthItem, { readonly item: "problem" }>,
+  {
+    item: _,
+    kind,
+    message,
+    observation,
+    advice = [],
+    reason,
+    ...place
+  }: Extract<HealthItem, { readonly item: "problem" }>,
   node: number
 ): Condition => {
   const row = isProblemKind(kind) ? CONDITIONS[kind] : undefined
@@ -18,6 +26,7 @@ export const problemCondition = (
     severity: row?.severity ?? "problem",
     reason: reason ?? { _tag: kind, ...place },
     message,
+    ...(observation !== undefined && { observation, advice }),
     // A reason has the fields of its tag, and TypeScript cannot relate the tag to its row.
     remedy: (reason && row?.underWay?.(reason as never)) ?? row?.remedy ?? FOLLOW_MESSAGE,
     node

@@ -38,11 +38,12 @@ const CODES: ReadonlyMap<string, ArchiveReason["_tag"]> = new Map([
 ])
 
 /** A newer node may send a kind that this release does not know. Its message is then the only advice. */
-const conditionOfWarning = ({ kind, message, reason }: ArchiveWarning): Condition => {
+const conditionOfWarning = ({ kind, message, observation, advice = [], reason }: ArchiveWarning): Condition => {
   const known = CODES.get(kind)
   const code = reason?._tag ?? known ?? `archive-${kind}`
   const { severity = "warning", remedy = message } = known === undefined ? {} : ARCHIVE_CONDITIONS[known]
-  return { code, severity, reason: reason ?? { _tag: code }, message, remedy }
+  const parts = observation === undefined ? {} : { observation, advice }
+  return { code, severity, reason: reason ?? { _tag: code }, message, ...parts, remedy }
 }
 
 export const isReadOnly = (status: ArchiveStatus | null | undefined): boolean =>

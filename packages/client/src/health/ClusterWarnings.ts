@@ -31,4 +31,4 @@ export const warningConditions = (reports: Reports, controller: number): Readonl
 ]
 
 export const clusterWarnings = (reports: Reports, controller: number): ReadonlyArray<string> =>
-  mergedByNodes(warningConditions(reports, controller)).map(({ text }) => text)
+  mergedByNodes(warningConditions(reports, controller)).map(({ prefix, condition }) => prefix + condition.message)

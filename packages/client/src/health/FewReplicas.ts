@@ -1,6 +1,6 @@
 /** The warning about topics that cannot survive the loss of a node, for every operation that creates or finds one. */
 
-import { CLUSTER_CONDITIONS } from "@chronik-effect/core/conditions/ClusterConditions.ts"
+import { fewReplicasAdvice, fewReplicasSentence } from "@chronik-effect/core/conditions/ClusterConditions.ts"
 import { SAFE_REPLICAS } from "@chronik-effect/core/metadata/Replicas.ts"
 import type { Finding } from "@chronik-effect/core/model/Reason.ts"
 
@@ -10,7 +10,7 @@ export const hasFewReplicas = (replicas: number, nodes: number): boolean =>
 
 /** Returns the warning for topics with one or two replicas. */
 export const fewReplicasWarning = (topics: ReadonlyArray<string>, replicas: number, nodes: number): string =>
-  CLUSTER_CONDITIONS["few-replicas"].sentence({ _tag: "few-replicas", topics, replicas, nodes })
+  `${fewReplicasSentence({ topics, replicas })} ${fewReplicasAdvice({ topics, nodes })}`
 
 /** Returns the warning about a new topic, if it has too few replicas. Its reason is that of the lasting condition. */
 export const fewReplicasFindings = (topic: string, replicas: number, nodes: number): ReadonlyArray<Finding> => {

@@ -75,6 +75,10 @@ export const Condition = Schema.Struct({
   reason: Reason,
   /** The reason in words, which may change between releases. */
   message: Schema.String,
+  /** The part of the message that says what is wrong. Absent, like `advice`, if the node has sent only the message. */
+  observation: Schema.optional(Schema.String),
+  /** The part of the message that says what follows and what to do. Each entry has whole sentences. */
+  advice: Schema.optional(Schema.Array(Schema.String)),
   remedy: Schema.String,
   /** The node that has the condition. Absent if it belongs to the cluster. */
   node: Schema.optional(Schema.Int),

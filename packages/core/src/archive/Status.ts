@@ -25,6 +25,9 @@ import {
 export const ArchiveWarning = Struct({
   kind: Text,
   message: Text,
+  /** The parts of the message, as in a condition. Older nodes do not send them. */
+  observation: optionalKey(Text),
+  advice: optionalKey(List(Text)),
   /** The condition's code and its fields. Older nodes do not send it. */
   reason: optionalKey(StructWithRest(Struct({ _tag: Text }), [Table(Text, Unknown)]))
 })

@@ -100,25 +100,32 @@ const listed = <A>({ first, more }: Sample<A>, text: (item: A) => string): strin
 const rangesText = (ranges: Sample<Range>): string =>
   listed(ranges, (one) => `${one.topic}-${one.partition} (offsets ${one.baseOffset} to ${one.endOffset - 1})`)
 
-const lossSentence = ({ location, ranges, objects }: Damage, effect: string): string =>
-  `${location} has lost the only copy of records in ${rangesText(ranges)}, so consumers ${effect}. ` +
-  `Put ${listed(objects, String)} back, and run "archive sync".`
+const lossSentence = ({ location, ranges }: Damage, effect: string): string =>
+  `${location} has lost the only copy of records in ${rangesText(ranges)}, so consumers ${effect}.`
+
+const putBack = ({ objects }: Damage): string => `Put ${listed(objects, String)} back, and run "archive sync".`
 
 const termsText = ({ lagMaxMs, retentionMs }: Terms): string =>
   `archive.lag.max.ms=${lagMaxMs} and archive.retention.ms=${retentionMs}`
 
 const otherArchive = (node: number, setting: string, location: string | undefined): string =>
-  `Node ${node} ${setting}, but the cluster's archive is ${location}. Give all nodes the same --archive.`
+  `Node ${node} ${setting}, but the cluster's archive is ${location}.`
 
 const differenceSentence = (reason: ReasonOf<ArchiveReason, "archive-settings-differ">): string => {
   switch (reason.setting) {
     case "location":
       return otherArchive(reason.node, `archives to ${reason.own}`, reason.cluster)
     case "terms":
-      return `Node ${reason.node} has ${termsText(reason.own)}, but the cluster uses ${termsText(reason.cluster)}. Give all nodes the same values, because a node's own apply once it is the controller.`
+      return `Node ${reason.node} has ${termsText(reason.own)}, but the cluster uses ${termsText(reason.cluster)}.`
     case "read-only":
-      return `Node ${reason.node} has archive.read.only, but other nodes do not. Remove it for a complete backup, or set it on all nodes for a rehearsal.`
+      return `Node ${reason.node} has archive.read.only, but other nodes do not.`
   }
+}
+
+const ALIGN = {
+  location: "Give all nodes the same --archive.",
+  terms: "Give all nodes the same values, because a node's own apply once it is the controller.",
+  "read-only": "Remove it for a complete backup, or set it on all nodes for a rehearsal."
 }
 
 const statusCommand = (shellLocation: string): string => command("archive status", { quotedUnsafe: shellLocation })
@@ -156,17 +163,16 @@ const keptAdvice = (shellLocation: string, id: string, contents: KeptContents = 
   }
 }
 
-const lostSentence = ({ location, lost }: ReasonOf<ArchiveReason, "archive-points-lost">): string => {
-  const check = "Check that no lifecycle rule or other program deletes objects there."
-  if (lost === undefined)
-    return `Objects are missing from the archive ${location}, or are damaged. What the nodes have is uploaded again, but earlier restore points may be lost. ${check}`
-  const { timeline, shellLocation } = lost
-  const accept = shellLocation && ` To accept the loss, run "${retireCommand(shellLocation, timeline)}".`
-  return (
-    `The archive ${location} has lost this cluster's timeline ${timeline}, with all its restore points. What the nodes have is uploaded again. ` +
-    `${check} If the bucket keeps old versions, put the objects back before those versions expire.${accept ?? ""}`
-  )
-}
+const lostSentence = ({ location, lost }: ReasonOf<ArchiveReason, "archive-points-lost">): string =>
+  lost === undefined
+    ? `Objects are missing from the archive ${location}, or are damaged. What the nodes have is uploaded again, but earlier restore points may be lost.`
+    : `The archive ${location} has lost this cluster's timeline ${lost.timeline}, with all its restore points. What the nodes have is uploaded again.`
+
+const lostAdvice = ({ lost }: ReasonOf<ArchiveReason, "archive-points-lost">): ReadonlyArray<string> => [
+  "Check that no lifecycle rule or other program deletes objects there.",
+  ...(lost ? ["If the bucket keeps old versions, put the objects back before those versions expire."] : []),
+  ...(lost?.shellLocation ? [`To accept the loss, run "${retireCommand(lost.shellLocation, lost.timeline)}".`] : [])
+]
 
 const oldTimelineSentence = (shellLocation: string, old: OldTimeline): string => {
   const note = old.note === undefined ? "" : `${old.note} `
@@ -194,6 +200,7 @@ const continuedSentence = (
   )
 }
 
+/** Each timeline has its own advice, which must stay beside it. The condition therefore has none as a whole. */
 const perTimeline = <A>({ first, more }: Sample<A>, sentence: (timeline: A) => string): string =>
   [
     ...first.map(sentence),
@@ -209,10 +216,15 @@ export const ARCHIVE_CONDITIONS: Rows<ArchiveReason> = {
       "The cluster has had an archive or was restored from one, but a node runs without it. New records may have no backup.",
     remedy:
       'Restart the nodes with the same --archive. If you have turned the archive off on purpose, use "--archive off" on all nodes.',
-    sentence: ({ node, location }) =>
+    observation: ({ node, location }) =>
       node === undefined
-        ? 'This cluster had an archive or was restored from one, but no node runs with --archive, so nothing new is backed up. Set --archive on all nodes again. If you have turned the archive off on purpose, set it to "off".'
+        ? "This cluster had an archive or was restored from one, but no node runs with --archive, so nothing new is backed up."
         : otherArchive(node, "runs without --archive", location),
+    advice: ({ node }) => [
+      node === undefined
+        ? 'Set --archive on all nodes again. If you have turned the archive off on purpose, set it to "off".'
+        : ALIGN.location
+    ],
     alerts: ["ChronikArchiveNotConfigured"]
   },
   "archive-settings-differ": {
@@ -220,7 +232,8 @@ export const ARCHIVE_CONDITIONS: Rows<ArchiveReason> = {
     summary: "A node's archive settings differ from the controller's, and would apply if it became the controller.",
     remedy:
       "Restart the node with the same --archive, archive.lag.max.ms, archive.retention.ms and archive.read.only as the other nodes.",
-    sentence: differenceSentence,
+    observation: differenceSentence,
+    advice: ({ setting }) => [ALIGN[setting]],
     isFoundByClient: true
   },
   "archive-failing": {
@@ -228,31 +241,32 @@ export const ARCHIVE_CONDITIONS: Rows<ArchiveReason> = {
     summary: "The last attempts to make a restore point have failed, so the newest records have no backup.",
     remedy:
       'If the store denies access, renew the credentials, and allow reading, listing, writing and deleting. If it does not respond, check its address and the network. If a partition has no leader, start its nodes. The archiver retries automatically, and "chronik-effect archive sync" waits for it.',
-    sentence: ({ cause }) => cause,
+    observation: ({ cause }) => cause,
     alerts: ["ChronikArchiveFailing", "ChronikArchiveBehind", "ChronikArchiveIncomplete"]
   },
   "archive-behind": {
     severity: "problem",
     summary: "Uploads report no error, but the archive lacks records that are older than archive.lag.max.ms.",
     remedy: "Check that the store responds, and that the network is fast enough. Otherwise, raise archive.lag.max.ms.",
-    sentence: ({ lagMaxMs }) =>
-      `The archive is further behind than archive.lag.max.ms (${lagMaxMs}). Check the speed of the store, and the controller's log.`,
+    observation: ({ lagMaxMs }) => `The archive is further behind than archive.lag.max.ms (${lagMaxMs}).`,
+    advice: ["Check the speed of the store, and the controller's log."],
     alerts: ["ChronikArchiveBehind"]
   },
   "archive-incomplete": {
     severity: "warning",
     summary: "The archive has no complete restore point yet. The first upload of a large cluster can take hours.",
     remedy: 'Keep the nodes running. "chronik-effect archive sync" waits until the archive is complete.',
-    sentence: ({ location }) =>
-      `The archive ${location} has no complete restore point yet, so some records have no backup. "archive sync" waits for one.`,
+    observation: ({ location }) =>
+      `The archive ${location} has no complete restore point yet, so some records have no backup.`,
+    advice: ['"archive sync" waits for one.'],
     alerts: ["ChronikArchiveIncomplete"]
   },
   "archive-read-only": {
     severity: "warning",
     summary: "The nodes run with archive.read.only, so nothing new is backed up or offloaded.",
     remedy: "Unless this is a rehearsal, restart all nodes without archive.read.only.",
-    sentence: () =>
-      "The archive is read-only, so nothing new is backed up or offloaded. Unless this is a rehearsal, restart all nodes without archive.read.only.",
+    observation: () => "The archive is read-only, so nothing new is backed up or offloaded.",
+    advice: ["Unless this is a rehearsal, restart all nodes without archive.read.only."],
     alerts
   },
   "archive-unreadable": {
@@ -260,7 +274,7 @@ export const ARCHIVE_CONDITIONS: Rows<ArchiveReason> = {
     summary: "A node cannot read the archive, so it can neither serve tiered records nor check the backup.",
     remedy:
       "Give that node the same credentials and network access as the others, or mount the archive's directory on it. Every node needs permission to read and list the archive.",
-    sentence: ({ node, cause }) => `Node ${node} cannot read the archive. ${cause}`,
+    observation: ({ node, cause }) => `Node ${node} cannot read the archive. ${cause}`,
     alerts
   },
   "archive-damaged": {
@@ -268,10 +282,12 @@ export const ARCHIVE_CONDITIONS: Rows<ArchiveReason> = {
     summary: "Objects in the archive are damaged or missing, and the archiver has not replaced them yet.",
     remedy:
       'Check that the store accepts writes, and that all partitions have a leader with a readable disk. Then run "chronik-effect archive sync".',
-    sentence: ({ location, ranges, objects }) =>
+    observation: ({ location, ranges, objects }) =>
       `${location} has damaged or missing objects that are not repaired yet: ${listed(objects, String)}.` +
-      (ranges.first.length === 0 ? "" : ` This affects ${rangesText(ranges)}.`) +
-      " If this lasts, check that the store accepts writes, and that all partitions have a leader with a readable disk.",
+      (ranges.first.length === 0 ? "" : ` This affects ${rangesText(ranges)}.`),
+    advice: [
+      "If this lasts, check that the store accepts writes, and that all partitions have a leader with a readable disk."
+    ],
     alerts
   },
   "archive-points-lost": {
@@ -279,7 +295,8 @@ export const ARCHIVE_CONDITIONS: Rows<ArchiveReason> = {
     summary: "Objects were missing from the archive, or were damaged. Earlier restore points may be lost.",
     remedy:
       "Stop any lifecycle rule or other program that deletes objects there. The warning ends when the earlier points have expired after archive.retention.ms. If a whole timeline is lost, it also ends when you put the objects back, or retire that timeline.",
-    sentence: lostSentence,
+    observation: lostSentence,
+    advice: lostAdvice,
     alerts
   },
   "archive-upkeep-failing": {
@@ -288,7 +305,7 @@ export const ARCHIVE_CONDITIONS: Rows<ArchiveReason> = {
       "The archiver makes restore points, but cannot delete expired ones, check old objects, or store a catalog page or a checkpoint.",
     remedy:
       "Allow the nodes to read, list, write and delete objects, and check that the store responds and has space. The work is retried automatically.",
-    sentence: ({ task, cause }) => `${UPKEEP[task]} ${cause}`,
+    observation: ({ task, cause }) => `${UPKEEP[task]} ${cause}`,
     alerts
   },
   "archive-continued": {
@@ -297,7 +314,7 @@ export const ARCHIVE_CONDITIONS: Rows<ArchiveReason> = {
       "Another cluster has written to this cluster's archive. Once it has taken writes, a restore uses its records, or asks which cluster to use.",
     remedy:
       'If the other cluster was a rehearsal, stop it, and run "chronik-effect archive retire LOCATION --timeline ID" with its timeline. If it has replaced this cluster, stop this one instead, and keep that timeline.',
-    sentence: (reason) => perTimeline(reason.rivals, (id) => continuedSentence(reason, id)),
+    observation: (reason) => perTimeline(reason.rivals, (id) => continuedSentence(reason, id)),
     alerts
   },
   "archive-ambiguous": {
@@ -306,9 +323,11 @@ export const ARCHIVE_CONDITIONS: Rows<ArchiveReason> = {
       "Several clusters have written different records to the archive, and none has superseded the others. Every restore and check fails unless it names a timeline.",
     remedy:
       'Decide which cluster is production, and stop the others. Then run "chronik-effect archive retire LOCATION --timeline ID" for each of their timelines, once you need none of their records.',
-    sentence: ({ shellLocation, timeline, timelines }) =>
-      `A restore cannot tell which cluster is production, and would ask for one of the timelines ${listed(timelines, String)}. This cluster has timeline ${timeline}. ` +
-      `"${statusCommand(shellLocation)}" shows their times. Stop the clusters that are not production, and retire their timelines.`,
+    observation: ({ timeline, timelines }) =>
+      `A restore cannot tell which cluster is production, and would ask for one of the timelines ${listed(timelines, String)}. This cluster has timeline ${timeline}.`,
+    advice: ({ shellLocation }) => [
+      `"${statusCommand(shellLocation)}" shows their times. Stop the clusters that are not production, and retire their timelines.`
+    ],
     alerts
   },
   "archive-old-timelines": {
@@ -316,7 +335,7 @@ export const ARCHIVE_CONDITIONS: Rows<ArchiveReason> = {
     summary: "Other timelines keep their records in the archive, even those that this cluster has deleted.",
     remedy:
       'A replaced or retired timeline expires by itself. Any other one may have records that exist nowhere else. If no cluster uses it and you need none of them, run "chronik-effect archive retire LOCATION --timeline ID".',
-    sentence: ({ shellLocation, timelines }) =>
+    observation: ({ shellLocation, timelines }) =>
       perTimeline(timelines, (old) => oldTimelineSentence(shellLocation, old)),
     alerts
   },
@@ -324,8 +343,8 @@ export const ARCHIVE_CONDITIONS: Rows<ArchiveReason> = {
     severity: "problem",
     summary: "The archive has lost tiered records that are on no disk, so consumers stop at them.",
     remedy: `Put the objects back, and run "chronik-effect archive sync". To accept the loss, set ${SKIP_DAMAGED}=true on the topics.`,
-    sentence: (damage) =>
-      `${lossSentence(damage, "stop there")} To accept the loss, set ${SKIP_DAMAGED}=true on their topics.`,
+    observation: (damage) => lossSentence(damage, "stop there"),
+    advice: (damage) => [putBack(damage), `To accept the loss, set ${SKIP_DAMAGED}=true on their topics.`],
     alerts: ["ChronikTieredRecordsLost"]
   },
   "tiered-records-skipped": {
@@ -333,7 +352,8 @@ export const ARCHIVE_CONDITIONS: Rows<ArchiveReason> = {
     summary: `The archive has lost tiered records, and consumers skip them because their topic has ${SKIP_DAMAGED}=true.`,
     remedy:
       'Put the objects back, and run "chronik-effect archive sync". The warning also ends when the records are deleted.',
-    sentence: (damage) => lossSentence(damage, "skip the unreadable batches"),
+    observation: (damage) => lossSentence(damage, "skip the unreadable batches"),
+    advice: (damage) => [putBack(damage)],
     // An operator has accepted the loss.
     alerts: []
   },
@@ -342,7 +362,7 @@ export const ARCHIVE_CONDITIONS: Rows<ArchiveReason> = {
     summary: "A node has failed to read tiered records within the last minute, so their consumers wait.",
     remedy:
       "Check that the store responds from that node, and that its credentials may read the archive. The condition ends one minute after the last failure.",
-    sentence: ({ node, cause }) => `Node ${node} has failed to read tiered records within the last minute. ${cause}`,
+    observation: ({ node, cause }) => `Node ${node} has failed to read tiered records within the last minute. ${cause}`,
     alerts: ["ChronikTieredReadsFailing"]
   },
   "offload-behind": {
@@ -351,8 +371,9 @@ export const ARCHIVE_CONDITIONS: Rows<ArchiveReason> = {
       "Tiered topics stay on a node's disk beyond their local retention. The archive is behind, or they take more than a tenth of the free space.",
     remedy:
       'Resolve any other problem of the archive, and run "chronik-effect archive sync". Watch the node\'s free disk space until then.',
-    sentence: ({ node, bytes }) =>
-      `Node ${node} keeps ${sizeText(bytes)} beyond the local retention until the archive catches up. Watch its free disk space.`,
+    observation: ({ node, bytes }) =>
+      `Node ${node} keeps ${sizeText(bytes)} beyond the local retention until the archive catches up.`,
+    advice: ["Watch its free disk space."],
     effectOf: ["archive-failing", "archive-behind"],
     alerts: ["ChronikOffloadBehind"]
   }

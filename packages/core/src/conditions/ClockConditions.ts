@@ -40,9 +40,9 @@ const jumpedSentence = (reason: ReasonOf<ClockReason, "clock-jumped">): string =
   const { state, jumpedMs, nodesBehind } = reason
   const time = durationInWords(jumpedMs)
   if (state === "ahead-of-peers")
-    return `The clock of this node is ${time} ahead of all other nodes. Retention follows their time, and keeps ${keptText(reason)}. ${ADVICE[state]}`
+    return `The clock of this node is ${time} ahead of all other nodes. Retention follows their time, and keeps ${keptText(reason)}.`
   const dissent = nodesBehind.map((node) => ` The clock of node ${node} is a day or more behind.`).join("")
-  return `The clock has jumped ahead by ${time}, or this node was not running for that long.${dissent} Retention does not count that time, and keeps ${keptText(reason)}. ${ADVICE[state]}`
+  return `The clock has jumped ahead by ${time}, or this node was not running for that long.${dissent} Retention does not count that time, and keeps ${keptText(reason)}.`
 }
 
 export const CLOCK_CONDITIONS: Rows<ClockReason> = {
@@ -51,14 +51,16 @@ export const CLOCK_CONDITIONS: Rows<ClockReason> = {
     summary:
       "The node's clock has jumped ahead by a day or more, or the node was stopped for that long, and no other node has confirmed the time. Retention does not count that time, so it keeps records and restore points that would have expired.",
     remedy: `Compare the clocks of all nodes with the real time. If a clock is wrong, correct it. If this node's clock is right, run ${ACCEPT} with this node's admin address. The node can keep running, and its disk may be full.`,
-    sentence: jumpedSentence
+    observation: jumpedSentence,
+    advice: ({ state }) => [ADVICE[state]]
   },
   "clock-file-damaged": {
     severity: "warning",
     summary:
       "The node cannot read clock.json, so it does not know whether its clock has jumped. Retention counts the age of older data only from the node's start.",
     remedy: `Check the node's clock. If it is right, run ${ACCEPT} with this node's admin address. In a cluster, the warning also ends when another node confirms the time.`,
-    sentence: (kept) =>
-      `The file clock.json is damaged, so this node does not know whether its clock has jumped. Retention counts the age of older data only from the node's start${kept.bytes > 0 || kept.points ? `, and keeps ${keptText(kept)}` : ""}. If the clock is right, run ${ACCEPT}.`
+    observation: (kept) =>
+      `The file clock.json is damaged, so this node does not know whether its clock has jumped. Retention counts the age of older data only from the node's start${kept.bytes > 0 || kept.points ? `, and keeps ${keptText(kept)}` : ""}.`,
+    advice: [`If the clock is right, run ${ACCEPT}.`]
   }
 }

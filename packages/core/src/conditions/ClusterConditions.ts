@@ -5,7 +5,7 @@ import { subjectOf } from "../config/RetentionChange.ts"
 import { SAFE_REPLICAS } from "../metadata/Replicas.ts"
 import type { ReasonOf } from "../model/Reason.ts"
 import { command } from "../text/Command.ts"
-import { nodeList, plural } from "../text/Plural.ts"
+import { firstOf, nodeList, plural } from "../text/Plural.ts"
 import type { Rows } from "./Row.ts"
 
 /** `nodes` are those whose replicas are missing or lagging, or the leaders that reject writes by themselves. */
@@ -76,30 +76,31 @@ const replicateCommand = (topic?: string): string =>
 export const fewReplicasRemedy = (nodes: number, topic?: string): string =>
   `${nodes < SAFE_REPLICAS ? "Add a third node, and run" : "Run"} "${replicateCommand(topic)}".`
 
-const fewReplicasSentence = ({ topics, replicas, nodes }: ReasonOf<ClusterReason, "few-replicas">): string => {
-  const [only] = topics.length === 1 ? topics : []
-  const more = topics.length > NAMED_MAX ? ` and ${topics.length - NAMED_MAX} more` : ""
-  const subject =
-    only === undefined ? `Topics ${topics.slice(0, NAMED_MAX).join(", ")}${more} have` : `Topic ${only} has`
+type FewReplicas = ReasonOf<ClusterReason, "few-replicas">
+
+export const fewReplicasAdvice = ({ topics, nodes }: Pick<FewReplicas, "topics" | "nodes">): string =>
+  fewReplicasRemedy(nodes, topics.length === 1 ? topics[0] : undefined)
+
+export const fewReplicasSentence = ({ topics, replicas }: Pick<FewReplicas, "topics" | "replicas">): string => {
+  const subject = topics.length === 1 ? `Topic ${topics[0]} has` : `Topics ${firstOf(topics, NAMED_MAX)} have`
   const risk =
     replicas === 1
       ? "Such a partition is offline while its node is down, and its records are lost with that node's disk."
       : "Such a partition rejects writes while either node is down, even during a rolling restart."
-  return `${subject} only ${plural(replicas, "replica")}. ${risk} ${fewReplicasRemedy(nodes, only)}`
+  return `${subject} only ${plural(replicas, "replica")}. ${risk}`
 }
 
-const upgradeSentence = (reason: ReasonOf<ClusterReason, "unfinished-upgrade">): string => {
-  const { format, targetFormat, heldBy, older, lackingSpace } = reason
-  const isHeld = heldBy.length > 0
-  return [
-    `The upgrade from data format ${format} to ${targetFormat} ${isHeld ? `is held by ${nodeList(heldBy)}` : "has not ended"}.`,
-    ...(older.length > 0 ? [`Upgrade ${nodeList(older)}.`] : []),
-    ...(lackingSpace.length > 0 ? [`Free disk space on ${nodeList(lackingSpace)}.`] : []),
-    isHeld
-      ? 'To end it, run "chronik-effect cluster finish-upgrade".'
-      : 'If it does not end once all nodes run the new release, run "chronik-effect cluster finish-upgrade".'
-  ].join(" ")
-}
+const upgradeAdvice = ({
+  heldBy,
+  older,
+  lackingSpace
+}: ReasonOf<ClusterReason, "unfinished-upgrade">): ReadonlyArray<string> => [
+  ...(older.length > 0 ? [`Upgrade ${nodeList(older)}.`] : []),
+  ...(lackingSpace.length > 0 ? [`Free disk space on ${nodeList(lackingSpace)}.`] : []),
+  heldBy.length > 0
+    ? 'To end it, run "chronik-effect cluster finish-upgrade".'
+    : 'If it does not end once all nodes run the new release, run "chronik-effect cluster finish-upgrade".'
+]
 
 const START_VOTERS = "Start a majority of the voting nodes, and check that they reach each other's peer ports."
 const NO_COPY =
@@ -118,52 +119,56 @@ export const CLUSTER_CONDITIONS: Rows<ClusterReason> = {
     severity: "warning",
     summary: "The controller receives no heartbeats from a node. Other nodes now lead its partitions if they can.",
     remedy: "Start the node, or check its log and its network.",
-    sentence: () => "The controller receives no heartbeats from it. Start the node, or check its log and its network.",
+    observation: () => "The controller receives no heartbeats from it.",
+    advice: ["Start the node, or check its log and its network."],
     alerts: ["ChronikNodeFenced"]
   },
   unreachable: {
     severity: "unknown",
     summary: "The controller counts a node as up, but the node returns no health report, so its state is not known.",
     remedy: "Check that the node is running, and that clients can reach the address that it advertises.",
-    sentence: ({ address, cause }) => `Its health cannot be checked at ${address}. ${cause}`,
+    observation: ({ address, cause }) => `Its health cannot be checked at ${address}. ${cause}`,
     isFoundByClient: true
   },
   unchecked: {
     severity: "unknown",
     summary: "The user may not read a node's health report, so the state of its disk and replicas is not known.",
     remedy: "Give the user the DescribeConfigs permission on the cluster, or check as another user.",
-    sentence: () =>
-      "The disks and replicas were not checked, because that needs the DescribeConfigs permission on the cluster. An administrator can check them.",
+    observation: () =>
+      "The disks and replicas were not checked, because that needs the DescribeConfigs permission on the cluster.",
+    advice: ["An administrator can check them."],
     isFoundByClient: true
   },
   "topics-hidden": {
     severity: "unknown",
     summary: "The user may not describe all topics, so the state of the others is not known.",
     remedy: "Give the user the Describe permission on all topics, or check as another user.",
-    sentence: () => "Some topics were not checked, because that needs the Describe permission on them.",
+    observation: () => "Some topics were not checked, because that needs the Describe permission on them.",
     isFoundByClient: true
   },
   "no-quorum": {
     severity: "problem",
     summary: "The metadata log has no leader, so topics cannot be changed and no partition leaders are elected.",
     remedy: START_VOTERS,
-    sentence: () =>
-      `There is no controller: a majority of the voting nodes cannot reach each other. This status is the last known state. ${START_VOTERS}`,
+    observation: () =>
+      "There is no controller: a majority of the voting nodes cannot reach each other. This status is the last known state.",
+    advice: [START_VOTERS],
     alerts: ["ChronikNoMetadataLeader"]
   },
   "shared-address": {
     severity: "problem",
     summary: "Several nodes advertise the same address, so requests reach the wrong node.",
     remedy: "Restart each node with its own --advertised-addr.",
-    sentence: ({ address, nodes }) =>
-      `Brokers ${nodes.join(", ")} all advertise ${address}, so requests reach the wrong broker. Start each with its own --advertised-addr.`
+    observation: ({ address, nodes }) =>
+      `Brokers ${nodes.join(", ")} all advertise ${address}, so requests reach the wrong broker.`,
+    advice: ["Start each with its own --advertised-addr."]
   },
   leaderless: {
     severity: "problem",
     summary: "Partitions have no leader, so clients can neither read nor write them.",
     remedy: NO_COPY,
-    sentence: ({ topic, partitions }) =>
-      `Topic ${topic} has ${plural(partitions, "partition")} without a leader. ${NO_COPY}`,
+    observation: ({ topic, partitions }) => `Topic ${topic} has ${plural(partitions, "partition")} without a leader.`,
+    advice: [NO_COPY],
     effectOf: NODE_FAILURES,
     alerts: ["ChronikPartitionsWithoutLeader"]
   },
@@ -172,8 +177,10 @@ export const CLUSTER_CONDITIONS: Rows<ClusterReason> = {
     summary:
       "Partitions reject writes with acks=all, because their leader has a problem or too few replicas are in sync.",
     remedy: "Resolve the leader's problem, or start the nodes of the missing replicas.",
-    sentence: ({ topic, partitions, nodes }) =>
-      `Topic ${topic} has ${plural(partitions, "partition")} rejecting writes. Check ${nodeList(nodes)}, and that min.insync.replicas is not above the number of replicas.`,
+    observation: ({ topic, partitions }) => `Topic ${topic} has ${plural(partitions, "partition")} rejecting writes.`,
+    advice: ({ nodes }) => [
+      `Check ${nodeList(nodes)}, and that min.insync.replicas is not above the number of replicas.`
+    ],
     effectOf: NODE_FAILURES,
     alerts: ["ChronikPartitionsRejectWrites", "ChronikProduceRefused"]
   },
@@ -182,8 +189,9 @@ export const CLUSTER_CONDITIONS: Rows<ClusterReason> = {
     summary:
       "Partitions have replicas that are lagging or down, so they may not tolerate another failure. The additional copies of a reassignment do not count.",
     remedy: CATCH_UP,
-    sentence: ({ topic, partitions, nodes }) =>
-      `Topic ${topic} has ${plural(partitions, "partition")} with replicas that are lagging or down, on ${nodeList(nodes)}. ${CATCH_UP}`,
+    observation: ({ topic, partitions, nodes }) =>
+      `Topic ${topic} has ${plural(partitions, "partition")} with replicas that are lagging or down, on ${nodeList(nodes)}.`,
+    advice: [CATCH_UP],
     effectOf: NODE_FAILURES,
     alerts: ["ChronikUnderReplicated"]
   },
@@ -191,7 +199,8 @@ export const CLUSTER_CONDITIONS: Rows<ClusterReason> = {
     severity: "warning",
     summary: "Topics of a cluster have one or two replicas, so they reject writes while one of their nodes is down.",
     remedy: `With at least three nodes, run "${replicateCommand()}".`,
-    sentence: fewReplicasSentence
+    observation: fewReplicasSentence,
+    advice: (reason) => [fewReplicasAdvice(reason)]
   },
   "unfinished-restore": {
     severity: "problem",
@@ -199,10 +208,13 @@ export const CLUSTER_CONDITIONS: Rows<ClusterReason> = {
       "The restore of a topic has begun and has not finished. Clients cannot use the topic, or it has no retention and no compaction.",
     remedy:
       'If "chronik-effect restore" is not running, run it again. Delete the topic only if no producer has written to it.',
-    sentence: ({ topic, isOpen }) =>
+    observation: ({ topic, isOpen }) =>
+      `The restore of topic ${topic} is unfinished, so ${isOpen ? "it has no retention and no compaction" : "clients cannot use it"}.`,
+    advice: ({ isOpen }) => [
       isOpen
-        ? `The restore of topic ${topic} is unfinished, so it has no retention and no compaction. If "restore" is not running, stop the topic's producers and run it again. To keep the topic as it is, set its own configs, and unset ${OPEN_RESTORE.name}.`
-        : `The restore of topic ${topic} is unfinished, so clients cannot use it. If "restore" is not running, run it again, or delete the topic.`,
+        ? `If "restore" is not running, stop the topic's producers and run it again. To keep the topic as it is, set its own configs, and unset ${OPEN_RESTORE.name}.`
+        : 'If "restore" is not running, run it again, or delete the topic.'
+    ],
     isPartOfOperation: true
   },
   "unfinished-cutover": {
@@ -210,8 +222,8 @@ export const CLUSTER_CONDITIONS: Rows<ClusterReason> = {
     summary:
       "The cutover of mirrored topics has begun and has not finished, so they neither follow their source nor accept writes.",
     remedy: 'If "chronik-effect mirror cutover" is not running, run it again.',
-    sentence: ({ topics }) =>
-      `${subjectOf(topics)} has an unfinished cutover. If "mirror cutover" is not running, run it again.`,
+    observation: ({ topics }) => `${subjectOf(topics)} has an unfinished cutover.`,
+    advice: ['If "mirror cutover" is not running, run it again.'],
     isPartOfOperation: true
   },
   "unfinished-upgrade": {
@@ -220,7 +232,9 @@ export const CLUSTER_CONDITIONS: Rows<ClusterReason> = {
       "A node supports a newer data format than the cluster uses. Features that need the new format are rejected until the upgrade ends.",
     remedy:
       'Run the new release on every node, and free space on any full disk. If the upgrade is held, or does not end by itself, run "chronik-effect cluster finish-upgrade".',
-    sentence: upgradeSentence,
+    observation: ({ format, targetFormat, heldBy }) =>
+      `The upgrade from data format ${format} to ${targetFormat} ${heldBy.length > 0 ? `is held by ${nodeList(heldBy)}` : "has not ended"}.`,
+    advice: upgradeAdvice,
     isPartOfOperation: true
   },
   "session-timeouts-differ": {
@@ -228,18 +242,17 @@ export const CLUSTER_CONDITIONS: Rows<ClusterReason> = {
     summary:
       "The nodes have different values of broker.session.timeout.ms, so the failover time depends on which is the controller.",
     remedy: "Start all nodes with the same value.",
-    sentence: ({ values }) =>
-      `broker.session.timeout.ms is ${values.map(({ timeoutMs, nodes }) => `${timeoutMs} on ${nodeList(nodes)}`).join(" and ")}. ` +
-      "The failover time then depends on which node is the controller. Start all nodes with the same value.",
+    observation: ({ values }) =>
+      `broker.session.timeout.ms is ${values.map(({ timeoutMs, nodes }) => `${timeoutMs} on ${nodeList(nodes)}`).join(" and ")}.`,
+    advice: ["The failover time then depends on which node is the controller. Start all nodes with the same value."],
     isFoundByClient: true
   },
   "session-extended": {
     severity: "warning",
     summary: "A node was recently silent but had not failed, so the controller now waits longer before a failover.",
     remedy: "The timeout recovers by itself. If the condition stays, look for an overloaded host.",
-    sentence: ({ timeoutMs, extensionMs }) =>
-      "A node was recently silent but had not failed. The controller now waits " +
-      `${timeoutMs + extensionMs} ms instead of ${timeoutMs} ms before a failover. The timeout recovers by itself. ` +
-      "If this warning stays, look for an overloaded host."
+    observation: ({ timeoutMs, extensionMs }) =>
+      `A node was recently silent but had not failed. The controller now waits ${timeoutMs + extensionMs} ms instead of ${timeoutMs} ms before a failover.`,
+    advice: ["The timeout recovers by itself. If this warning stays, look for an overloaded host."]
   }
 }

@@ -43,7 +43,12 @@ export interface Condition {
   readonly code: string
   readonly severity: Severity
   readonly reason: Reason
+  /** The whole text, which includes the observation and the advice. */
   readonly message: string
+  /** What is wrong. Absent, like `advice`, if the node has sent only the message. */
+  readonly observation?: string
+  /** What follows from it, and what to do. Each entry has whole sentences. */
+  readonly advice?: ReadonlyArray<string>
   readonly remedy: string
   /** The node that has the condition. Absent if it belongs to the cluster. */
   readonly node?: number
@@ -53,10 +58,22 @@ export interface Condition {
   readonly omitted?: number
 }
 
-export const conditionOf = (reason: ConditionReason, node?: number): Condition => {
+/** A condition from this release's table. */
+type OwnCondition = Condition & Required<Pick<Condition, "observation" | "advice">>
+
+export const conditionOf = (reason: ConditionReason, node?: number): OwnCondition => {
   // TypeScript cannot relate a union's tag to the same member's row.
-  const { severity, sentence, ...row } = CONDITIONS[reason._tag] as Row<ConditionReason>
-  const remedy = row.underWay?.(reason) ?? row.remedy
-  const condition = { code: reason._tag, severity, reason: plainReason(reason), message: sentence(reason), remedy }
+  const row = CONDITIONS[reason._tag] as Row<ConditionReason>
+  const observation = row.observation(reason)
+  const advice = typeof row.advice === "function" ? row.advice(reason) : (row.advice ?? [])
+  const condition = {
+    code: reason._tag,
+    severity: row.severity,
+    reason: plainReason(reason),
+    message: [observation, ...advice].join(" "),
+    observation,
+    advice,
+    remedy: row.underWay?.(reason) ?? row.remedy
+  }
   return node === undefined ? condition : { ...condition, node }
 }

@@ -115,21 +115,18 @@ const stateRow = (tag: StateTag, summary: string, alert: string): Row<StateReaso
   severity: tag === "unknown" ? "unknown" : "warning",
   summary,
   remedy: STATES[tag].remedy,
-  sentence: (reason) => {
+  observation: stateText,
+  advice: ({ _tag, group, state }) => {
+    const remedy = diagnosisOf(state).remedy ?? STATES[tag].remedy
     // A longer wait would only hide a crash loop.
-    const rhythm = WAITS.includes(reason._tag) && !("joins" in reason.state) ? ` ${rhythmAdvice(reason.group)}` : ""
-    return `${stateText(reason)}${rhythm} ${diagnosisOf(reason.state).remedy ?? STATES[tag].remedy}`
+    return WAITS.includes(_tag) && !("joins" in state) ? [rhythmAdvice(group), remedy] : [remedy]
   },
   ...(tag === "unknown" && { effectOf: ["leaderless"] }),
   alerts: [alert],
   isOfGroup: true
 })
 
-const countRow = (row: Row<CountReason>): Row<CountReason> => ({
-  ...row,
-  sentence: (reason) => `${row.sentence(reason)} ${row.remedy}`,
-  isOfGroup: true
-})
+const countRow = (row: Row<CountReason>): Row<CountReason> => ({ ...row, advice: [row.remedy], isOfGroup: true })
 
 export const GROUP_CONDITIONS: Rows<GroupReason> = {
   "group-stuck": stateRow(
@@ -177,7 +174,7 @@ export const GROUP_CONDITIONS: Rows<GroupReason> = {
     summary: "Retention or DeleteRecords has removed records that a consumer group had not read.",
     remedy:
       'Raise the topic\'s retention or add consumers. The condition ends when the group commits, or with "chronik-effect group reset".',
-    sentence: ({ group, topic, records }) =>
+    observation: ({ group, topic, records }) =>
       `Up to ${plural(records, "record")} of ${topic} were deleted before group ${group} read them.`,
     alerts: ["ChronikUnreadRecordsDeleted"]
   }),
@@ -186,7 +183,7 @@ export const GROUP_CONDITIONS: Rows<GroupReason> = {
     summary: "Failed records of a share group cannot be written to its dead-letter topic.",
     remedy:
       "Check that the group's dead-letter topic exists, accepts writes, and has errors.deadletterqueue.group.enable=true.",
-    sentence: ({ group, topic, records }) =>
+    observation: ({ group, topic, records }) =>
       `Group ${group} has ${plural(records, "record")} of ${topic} waiting for its dead-letter topic.`,
     alerts: ["ChronikDeadLettersPending"]
   }),
@@ -195,7 +192,7 @@ export const GROUP_CONDITIONS: Rows<GroupReason> = {
     summary: "A share group without a dead-letter topic has discarded failed records.",
     remedy:
       "To keep such jobs, set the group's errors.deadletterqueue.topic.name to a topic that it does not read. The condition ends after an hour.",
-    sentence: ({ group, topic, records }) =>
+    observation: ({ group, topic, records }) =>
       `Group ${group} has discarded ${plural(records, "failed record")} of ${topic} since its creation or its last reset.`,
     alerts: ["ChronikJobsDiscarded"]
   }),
@@ -204,7 +201,7 @@ export const GROUP_CONDITIONS: Rows<GroupReason> = {
     summary: "Retention or DeleteRecords has removed records that a share group had not finished.",
     remedy:
       "Raise the topic's retention or add consumers, or delete the group if it is unused. The condition ends after an hour.",
-    sentence: ({ group, topic, records }) =>
+    observation: ({ group, topic, records }) =>
       `Group ${group} has lost ${plural(records, "unfinished record")} of ${topic} since its creation or its last reset.`,
     alerts: ["ChronikUnfinishedRecordsDeleted"]
   }),
@@ -212,7 +209,8 @@ export const GROUP_CONDITIONS: Rows<GroupReason> = {
     severity: "unknown",
     summary: "A node did not report on the groups that it coordinates, so one of them may be stuck unnoticed.",
     remedy: 'Check again once every node is up, or use "chronik-effect group describe".',
-    sentence: ({ cause }) => `Not all groups were checked. ${cause}`,
+    observation: () => "Not all groups were checked.",
+    advice: ({ cause }) => [cause],
     effectOf: ["unreachable", "down", "no-quorum"],
     isFoundByClient: true,
     isOfGroup: true

@@ -32,8 +32,8 @@ export const shortened = <C extends Listed>(conditions: ReadonlyArray<C>): Reado
 export interface Merged<C> {
   readonly condition: C
   readonly nodes: ReadonlyArray<number>
-  /** The message, after the nodes that have the condition. */
-  readonly text: string
+  /** Names the nodes before the message. Empty if the message needs none. */
+  readonly prefix: string
 }
 
 /** Merges the conditions that several nodes have alike. If a reason has a `node`, its message already names that node. */
@@ -47,6 +47,6 @@ export const mergedByNodes = <C extends Listed>(conditions: ReadonlyArray<C>): R
       const condition = alike[0]!
       const nodes = [...new Set(alike.flatMap(({ node }) => node ?? []))]
       const needsNodes = nodes.length > 0 && condition.reason.node === undefined
-      return { condition, nodes, text: needsNodes ? `On ${nodeList(nodes)}: ${condition.message}` : condition.message }
+      return { condition, nodes, prefix: needsNodes ? `On ${nodeList(nodes)}: ` : "" }
     }
   )

@@ -48,13 +48,19 @@ const conflictSentence = (reason: ReasonOf<ProblemReason, "records-conflict">): 
   if (reason.state === "unsaved")
     return `${LOST} The replica keeps trying to save them, and does not follow the leader until it succeeds. ${reason.cause}`
   const more = reason.files > 1 ? ` and ${reason.files - 1} more in that folder` : ""
-  return `${LOST} They are saved in ${reason.firstFile}${more}. "chronik-effect cluster conflict FILE" prints them for "produce --json". Afterward, "chronik-effect directory delete FILE" clears this problem.`
+  return `${LOST} They are saved in ${reason.firstFile}${more}.`
 }
+
+const RECOVER_SAVED =
+  '"chronik-effect cluster conflict FILE" prints them for "produce --json". Afterward, "chronik-effect directory delete FILE" clears this problem.'
 
 const HELD_RECORDS =
   "If a topic keeps unfinished records, delete an unused share group, or set retention.unfinished=expire on the topic. Workers, redrives and discards need free space."
 
 const FREE_SPACE = `Free space, delete a topic or lower its retention.ms, which deletes whole expired segments after a minute. Writes resume automatically. ${HELD_RECORDS}`
+
+const FIND_VOTERS =
+  "A controller needs a majority of the voters that is running, reachable and able to complete fsyncs. The log of each voter names lost connections and slow fsyncs."
 
 const alerts = ["ChronikNodeProblem"]
 
@@ -64,26 +70,31 @@ export const PROBLEM_CONDITIONS: Rows<ProblemReason> = {
     summary: "The node's disk or write-ahead log is full, so the node stores no records.",
     remedy: FREE_SPACE,
     underWay: whileExpiring,
-    sentence: ({ directory, lacksSpace, cause, ...expiring }) =>
-      lacksSpace
-        ? `The disk of ${directory} is full, so no records are stored. ${cause} ${whileExpiring(expiring) ?? FREE_SPACE}`
-        : `The write-ahead log in ${directory} is full, so no records are stored. ${cause} Writes resume automatically when that error is resolved.`,
+    observation: ({ directory, lacksSpace, cause }) =>
+      `The ${lacksSpace ? "disk of" : "write-ahead log in"} ${directory} is full, so no records are stored. ${cause}`,
+    advice: (reason) =>
+      reason.lacksSpace
+        ? [whileExpiring(reason) ?? FREE_SPACE]
+        : ["Writes resume automatically when that error is resolved."],
     alerts: [...alerts, "ChronikLogFull"]
   },
   "disk-stalled": {
     severity: "problem",
     summary: "A write or fsync has taken longer than disk.stall.timeout.ms, so the node stores no records.",
     remedy: "Check the volume. Writes resume automatically when it responds.",
-    sentence: ({ directory, stallMs }) =>
-      `A write or fsync in ${directory} has taken more than ${stallMs} ms (disk.stall.timeout.ms), so no records are stored. Check the volume; writes resume automatically when it responds.`,
+    observation: ({ directory, stallMs }) =>
+      `A write or fsync in ${directory} has taken more than ${stallMs} ms (disk.stall.timeout.ms), so no records are stored.`,
+    advice: ["Check the volume; writes resume automatically when it responds."],
     alerts
   },
   "out-of-descriptors": {
     severity: "problem",
     summary: "The node cannot open any more files, so it stores no records.",
     remedy: "Close client connections, or raise the limit of open files. Writes resume automatically.",
-    sentence: ({ cause }) =>
-      `No more files can be opened, so no records are stored. ${cause} Close client connections, or raise the limit (ulimit -n, or fs.file-max for ENFILE); writes resume automatically.`,
+    observation: ({ cause }) => `No more files can be opened, so no records are stored. ${cause}`,
+    advice: [
+      "Close client connections, or raise the limit (ulimit -n, or fs.file-max for ENFILE); writes resume automatically."
+    ],
     alerts: [...alerts, "ChronikLogFull"]
   },
   "replica-failed": {
@@ -91,18 +102,21 @@ export const PROBLEM_CONDITIONS: Rows<ProblemReason> = {
     summary: "One replica on the node is damaged, or has violated an invariant.",
     remedy:
       'If the partition has other replicas, keep their nodes running until this one is rebuilt. Otherwise, give up the unreadable records with "chronik-effect cluster reset-partition", or restore the damaged file while the node is stopped. After a restore, the next background scan clears the problem.',
-    sentence: (reason) =>
+    observation: (reason) =>
       reason.state === "rebuilding"
         ? `The replica failed and is being rebuilt from the leader. Its old files stay in ${reason.oldFiles} until the rebuild is complete.`
-        : `${reason.cause} ${NEXT_STEPS[reason.state]}`,
+        : reason.cause,
+    advice: ({ state }) => (state === "rebuilding" ? [] : [NEXT_STEPS[state]]),
     alerts: [...alerts, "ChronikPartitionsFailed"]
   },
   "directory-damaged": {
     severity: "problem",
     summary: "The data directory was corrupt at startup, and the node is being rebuilt from the other nodes.",
     remedy: "Keep the other nodes running until every replica is copied. Check the disk for hardware errors.",
-    sentence: ({ cause, oldFiles }) =>
-      `${cause} The node is being rebuilt from the other nodes. Its old files stay in ${oldFiles} until every replica is copied.`,
+    observation: ({ cause }) => cause,
+    advice: ({ oldFiles }) => [
+      `The node is being rebuilt from the other nodes. Its old files stay in ${oldFiles} until every replica is copied.`
+    ],
     alerts
   },
   "records-conflict": {
@@ -111,17 +125,19 @@ export const PROBLEM_CONDITIONS: Rows<ProblemReason> = {
       "Committed records on the node differed from the leader's log. The node saves them before it truncates them.",
     remedy:
       'Print the saved records with "chronik-effect cluster conflict FILE", and produce those that you need again. Then run "chronik-effect directory delete FILE --data-dir DIR --execute".',
-    sentence: conflictSentence,
+    observation: conflictSentence,
+    advice: ({ state }) => (state === "saved" ? [RECOVER_SAVED] : []),
     alerts
   },
   "no-controller": {
     severity: "problem",
     summary: "The node has had no contact with a controller for a session timeout, so it rejects writes.",
     remedy: "Start a majority of the voters, and check that they reach each other and that their disks accept writes.",
-    sentence: ({ state }) =>
+    observation: ({ state }) =>
       state === "cannot-follow"
         ? "This node cannot follow the controller until its disk accepts writes again, so it directs clients to other nodes."
-        : "No controller has confirmed this node within broker.session.timeout.ms, so it rejects writes. A controller needs a majority of the voters that is running, reachable and able to complete fsyncs. The log of each voter names lost connections and slow fsyncs.",
+        : "No controller has confirmed this node within broker.session.timeout.ms, so it rejects writes.",
+    advice: ({ state }) => (state === "cannot-follow" ? [] : [FIND_VOTERS]),
     effectOf: ["no-quorum", "disk-full", "disk-stalled"],
     alerts
   },
@@ -130,8 +146,10 @@ export const PROBLEM_CONDITIONS: Rows<ProblemReason> = {
     summary: "The controller has met a bug, and elects no leaders until a retry succeeds.",
     remedy:
       "Keep all nodes running while the controller is retried. Report the error in the node's log. The problem clears once the controller has run for a while without failing.",
-    sentence: () =>
-      "The controller has failed because of a bug, and is being retried. Partitions keep their leaders, but a leader that stops may not be replaced, so keep all nodes running. Report the error in this node's log.",
+    observation: () => "The controller has failed because of a bug, and is being retried.",
+    advice: [
+      "Partitions keep their leaders, but a leader that stops may not be replaced, so keep all nodes running. Report the error in this node's log."
+    ],
     alerts
   },
   "voters-changing": {
@@ -139,8 +157,8 @@ export const PROBLEM_CONDITIONS: Rows<ProblemReason> = {
     summary:
       "The controller is adding or replacing a voter of the metadata log, so the cluster may not tolerate a failure yet.",
     remedy: "Keep all nodes running until the new voters have caught up.",
-    sentence: () =>
-      "The voters of the metadata log are changing, so the cluster may not tolerate a failure yet. Wait until the new voters have caught up.",
+    observation: () => "The voters of the metadata log are changing, so the cluster may not tolerate a failure yet.",
+    advice: ["Wait until the new voters have caught up."],
     alerts
   }
 }

@@ -17,8 +17,13 @@ export interface Row<R extends Reason> {
   readonly remedy: string
   /** Replaces the remedy while it is under way. */
   readonly underWay?: (reason: R) => string | undefined
-  /** What failed, why, and what to do. It must be complete, because an older client shows nothing else. */
-  readonly sentence: (reason: R) => string
+  /** What is wrong in this instance. An effect of another condition shows nothing else. */
+  readonly observation: (reason: R) => string
+  /**
+   * What follows from the observation, and what to do. Several conditions show the entries that they all end with only
+   * once, so those that differ come first. The message consists of both fields, and an older client shows nothing else.
+   */
+  readonly advice?: ReadonlyArray<string> | ((reason: R) => ReadonlyArray<string>)
   /** The codes that can cause this condition, most likely first. If one holds on each of its nodes, it is shown as an effect. */
   readonly effectOf?: ReadonlyArray<string>
   /** The alerts in `monitoring/alerts.yml` that cover this fault with other metrics. If absent, a rule is generated. */

@@ -1,7 +1,7 @@
 /** The lasting conditions of a node's settings and capacity, and of its own checks. */
 
-import { ALLOW_PLAINTEXT, PLAINTEXT_WARNING } from "../config/PeerTls.ts"
-import { shortSessionWarning } from "../config/SessionTimeout.ts"
+import { PLAINTEXT_ADVICE, PLAINTEXT_WARNING } from "../config/PeerTls.ts"
+import { SHORT_SESSION_ADVICE, shortSessionWarning } from "../config/SessionTimeout.ts"
 import type { Reason } from "../model/Reason.ts"
 import { command } from "../text/Command.ts"
 import { plural } from "../text/Plural.ts"
@@ -54,8 +54,8 @@ export const SETTING_CONDITIONS: Rows<SettingReason> = {
     summary: `Less than ${100 * FREE_SHARE_MIN}% of a node's disk is free. A node with a full disk rejects writes.`,
     remedy: MAKE_SPACE,
     underWay: whileExpiring,
-    sentence: (space) =>
-      `${freeSpaceSentence(space)} A broker with a full disk rejects writes. ${whileExpiring(space) ?? MAKE_SPACE}`,
+    observation: freeSpaceSentence,
+    advice: (space) => ["A broker with a full disk rejects writes.", whileExpiring(space) ?? MAKE_SPACE],
     effectOf: ["disk-full"],
     alerts: ["ChronikDiskSoonFull", "ChronikDiskLow"]
   },
@@ -65,54 +65,58 @@ export const SETTING_CONDITIONS: Rows<SettingReason> = {
       "A limit that fills up over time, such as the number of groups or ACLs, is nearly full. A full limit rejects clients.",
     remedy:
       "Delete what is unused, or let it expire sooner. The message names the limit, and says how to make room in it.",
-    sentence: ({ limit, used, max, advice }) =>
-      `The limit "${limit}" is ${Math.floor((100 * used) / max)}% full (${used} of ${max}). ` +
-      `At 100%, the node rejects requests that need more. ${advice}`,
+    observation: ({ limit, used, max }) =>
+      `The limit "${limit}" is ${Math.floor((100 * used) / max)}% full (${used} of ${max}).`,
+    advice: ({ advice }) => ["At 100%, the node rejects requests that need more.", advice],
     alerts: ["ChronikLimitNear"]
   },
   "conditions-incomplete": {
     severity: "unknown",
     summary: "One of the node's checks for conditions has failed, so the list of its conditions may be incomplete.",
     remedy: "If the message names a file, check that the node can read it. Otherwise, report the message as a bug.",
-    sentence: ({ cause }) => `A check for conditions has failed, so some may be missing. ${endSentence(cause)}`
+    observation: ({ cause }) => `A check for conditions has failed, so some may be missing. ${endSentence(cause)}`
   },
   "acls-not-enforced": {
     severity: "warning",
     summary: "The cluster has ACLs, but the node has no authorizer, so its clients may do everything.",
     remedy:
       "Restart the node with authorizer.class.name=standard, and list the administrators in super.users. If you do not need the ACLs, delete them after that restart, and remove the authorizer.",
-    sentence: ({ acls }) =>
-      `The cluster has ${plural(acls, "ACL")}, but this node has no authorizer, so its clients may do everything. ` +
-      "Restart it with authorizer.class.name=standard, and list the administrators in super.users."
+    observation: ({ acls }) =>
+      `The cluster has ${plural(acls, "ACL")}, but this node has no authorizer, so its clients may do everything.`,
+    advice: ["Restart it with authorizer.class.name=standard, and list the administrators in super.users."]
   },
   "plaintext-peers": {
     severity: "warning",
     summary: "The peer port still accepts connections without TLS, which is meant only for the change to TLS.",
-    remedy: `When all nodes use TLS, restart each without ${ALLOW_PLAINTEXT}.`,
-    sentence: () => PLAINTEXT_WARNING
+    remedy: PLAINTEXT_ADVICE,
+    observation: () => PLAINTEXT_WARNING,
+    advice: [PLAINTEXT_ADVICE]
   },
   "only-own-peer": {
     severity: "warning",
     summary:
       "The --peer flags of a node in a cluster name no other node, so a start with an empty disk could create a second cluster.",
     remedy: "Add the other nodes to --peer and restart the node.",
-    sentence: () =>
-      "--peer names no other node, so a start with an empty disk could create a second cluster. Add the other nodes to --peer before the next start."
+    observation: () => "--peer names no other node, so a start with an empty disk could create a second cluster.",
+    advice: ["Add the other nodes to --peer before the next start."]
   },
   "short-session": {
     severity: "warning",
     summary: "One late heartbeat can end the node's session, so a healthy node may reject writes.",
     remedy: "Restart the node with a broker.session.timeout.ms of at least twice its broker.heartbeat.interval.ms.",
-    sentence: ({ timeoutMs, heartbeatMs }) => shortSessionWarning(timeoutMs, heartbeatMs)
+    observation: ({ timeoutMs, heartbeatMs }) => shortSessionWarning(timeoutMs, heartbeatMs),
+    advice: [SHORT_SESSION_ADVICE]
   },
   "reassignment-throttle": {
     severity: "warning",
     summary: "A replication throttle is set. It also slows down the rebuild of a failed replica.",
     remedy:
       'When the reassignment has ended, remove the throttle with "chronik-effect config alter broker --unset leader.replication.throttled.rate", and likewise for follower.replication.throttled.rate.',
-    sentence: ({ config, bytesPerSecond }) =>
-      `${config} limits reassignments and rebuilds to ${bytesPerSecond} bytes per second. To remove the limit, run ` +
-      `"${command("config alter broker", { "--unset": config })}", with the node's ID after "broker" if it was set for one node.`,
+    observation: ({ config, bytesPerSecond }) =>
+      `${config} limits reassignments and rebuilds to ${bytesPerSecond} bytes per second.`,
+    advice: ({ config }) => [
+      `To remove the limit, run "${command("config alter broker", { "--unset": config })}", with the node's ID after "broker" if it was set for one node.`
+    ],
     isPartOfOperation: true
   }
 }

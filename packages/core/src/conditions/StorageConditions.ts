@@ -33,8 +33,10 @@ export const STORAGE_CONDITIONS: Rows<StorageReason> = {
       "The node cannot move records from its write-ahead log to the partitions' files. It rejects writes once that log is full.",
     remedy:
       "Free some disk space, raise the limit of open files, or let the node's user write to the data directory, whichever the message asks for. The flush is retried every second.",
-    sentence: ({ cause }) =>
-      `Flushing to segment files is paused: ${cause} Records stay in the write-ahead log and are served from there. Correct that error before the log is full.`,
+    observation: ({ cause }) => `Flushing to segment files is paused: ${cause}`,
+    advice: [
+      "Records stay in the write-ahead log and are served from there. Correct that error before the log is full."
+    ],
     effectOf: ["disk-full", "out-of-descriptors"]
   },
   "writes-wait-for-flush": {
@@ -43,8 +45,11 @@ export const STORAGE_CONDITIONS: Rows<StorageReason> = {
       "The write-ahead log is full, and the node is slow to move one topic's records to their files. Writes to all topics wait, and can time out.",
     remedy:
       "If the topic has many small segments, raise its segment.ms or segment.bytes, or delete it. Otherwise, use a faster disk, or limit the producers with a quota. The writes continue when the flush ends.",
-    sentence: ({ topic }) =>
-      `Writes to all topics wait for the write-ahead log, because the flush of topic ${topic} is slow. If that topic has many small segments, raise its segment.ms or segment.bytes. Otherwise, the disk is too slow for the load.`,
+    observation: ({ topic }) =>
+      `Writes to all topics wait for the write-ahead log, because the flush of topic ${topic} is slow.`,
+    advice: [
+      "If that topic has many small segments, raise its segment.ms or segment.bytes. Otherwise, the disk is too slow for the load."
+    ],
     effectOf: ["disk-stalled"]
   },
   "compaction-failed": {
@@ -52,10 +57,15 @@ export const STORAGE_CONDITIONS: Rows<StorageReason> = {
     summary: "The node cannot compact a partition, so old values of its keys stay on disk. No record is lost.",
     remedy:
       "If the node lacks space, memory or file descriptors, give it more, and compaction resumes. After any other error, check the disk and the permissions of the partition's files, and restart the node.",
-    sentence: ({ topic, partition, isRetried, cause }) =>
+    observation: ({ topic, partition, isRetried, cause }) =>
       isRetried
-        ? `Compaction of ${topic}-${partition} is paused: ${cause} The log is unchanged, and compaction resumes when that shortage ends.`
-        : `Compaction of ${topic}-${partition} is disabled until the next start; other logs are not affected. ${cause} Correct that error, and restart the node.`
+        ? `Compaction of ${topic}-${partition} is paused: ${cause}`
+        : `Compaction of ${topic}-${partition} is disabled until the next start; other logs are not affected. ${cause}`,
+    advice: ({ isRetried }) => [
+      isRetried
+        ? "The log is unchanged, and compaction resumes when that shortage ends."
+        : "Correct that error, and restart the node."
+    ]
   },
   "stray-files": {
     severity: "warning",
@@ -63,15 +73,17 @@ export const STORAGE_CONDITIONS: Rows<StorageReason> = {
       "The node has set aside files that are damaged, or that it has no record of. They may hold the only copy of some records.",
     remedy:
       'If you need their records, read them with "chronik-effect salvage". Then list the files with "chronik-effect directory list --data-dir DIR", and delete each one with "chronik-effect directory delete FILE --data-dir DIR --execute".',
-    sentence: (files) =>
-      `Files that may hold the only copy of some records were set aside: ${filesText(files)}. If you need their records, run "chronik-effect salvage". Then "chronik-effect directory delete FILE" deletes each of them.`
+    observation: (files) => `Files that may hold the only copy of some records were set aside: ${filesText(files)}.`,
+    advice: [
+      'If you need their records, run "chronik-effect salvage". Then "chronik-effect directory delete FILE" deletes each of them.'
+    ]
   },
   "files-not-deleted": {
     severity: "warning",
     summary: "The node has failed to delete files, so deleted records stay on its disk and take up space.",
     remedy:
       "Make the node's user the owner of those files and their folders, check that the volume is writable, and restart the node.",
-    sentence: (files) =>
-      `Cannot remove ${filesText(files)}; the next start will try again: ${files.cause} Correct that error, and restart the node.`
+    observation: (files) => `Cannot remove ${filesText(files)}; the next start will try again: ${files.cause}`,
+    advice: ["Correct that error, and restart the node."]
   }
 }

@@ -27,6 +27,9 @@ export interface Problem {
   readonly kind: ProblemKind
   /** What failed, why, and what to do. Complete sentences that do not name the node. */
   readonly message: string
+  /** The parts of the message, as in a condition. Absent in the report of an older node. */
+  readonly observation?: string
+  readonly advice?: ReadonlyArray<string>
   readonly topic?: string
   readonly partition?: number
   /** Absent in the report of an older node. */

@@ -72,6 +72,19 @@ export type HealthItem =
   | ({ readonly item: "problem" } & Problem)
   | ({ readonly item: "partition"; readonly topic: string; readonly partition: number } & PartitionHealth)
 
+/** A value of a config has at most 32,767 bytes, and a character takes up to three. */
+const ITEM_LENGTH_MAX = 10_000
+
+/** A long item leaves out the parts of its messages, which repeat them. A client then shows the messages whole. */
+export function encodeHealthItem(item: HealthItem): string {
+  const json = JSON.stringify(item)
+  if (json.length <= ITEM_LENGTH_MAX) return json
+  return JSON.stringify(item, function (this: object, key, value) {
+    const isPart = "observation" in this && (key === "observation" || key === "advice")
+    return isPart ? undefined : value
+  })
+}
+
 /**
  * Returns the leader's current view of a partition. The in-sync set in the metadata can be up to
  * `replica.lag.time.max.ms` older.

@@ -10,6 +10,13 @@ const lagging = (topic: string, ...nodes: Array<number>) =>
 const many = <A>(make: (name: string) => A) => Array.from({ length: 200 }, (_, i) => make(`t${i}`))
 const causes = (...conditions: Array<Condition>) => withCauses(conditions).map(({ causedBy }) => causedBy)
 
+const saying = (observation: string, ...advice: Array<string>) => ({
+  message: [observation, ...advice].join(" "),
+  observation,
+  advice
+})
+const fromOlderNode = ({ observation: _, advice: __, ...condition }: Condition): Condition => condition
+
 const linesOf = (conditions: ReadonlyArray<Condition>) =>
   diagnosisOf(conditions).flatMap(({ lines, advice, effects }) => [
     ...lines.map(({ text }) => text),
@@ -39,7 +46,8 @@ it("an effect of an effect belongs to the first cause", () => {
 })
 
 it("a code of a newer release is a cause of its own", () => {
-  expect(linesOf(withCauses([{ ...down(1), code: "new", message: "It is new." }]))).toEqual(["On node 1: It is new."])
+  const newer = { ...down(1), ...saying("It is new.", "Wait."), code: "new" }
+  expect(linesOf(withCauses([newer]))).toEqual(["On node 1: It is new. Wait."])
 })
 
 it.each([
@@ -80,7 +88,7 @@ it("an effect is shown in full if the code of its cause belongs only to another 
 })
 
 it("only counts further cases that have no name", () => {
-  const nameless = [..."ABCDEFG"].map((message) => ({ ...conditionOf({ _tag: "no-quorum" }), message }))
+  const nameless = [..."ABCDEFG"].map((message) => ({ ...conditionOf({ _tag: "no-quorum" }), ...saying(message) }))
   expect(linesOf(nameless).at(-1)).toBe("2 more cases like this.")
 })
 
@@ -105,7 +113,7 @@ it("a node's problem names its partition, and further cases are named by their p
     ...down(node),
     code,
     reason: { _tag: code, ...place },
-    message: `Cause ${node}.`
+    ...saying(`Cause ${node}.`)
   })
   const nodes = [1, 2, 3, 4, 5, 6, 7]
   const failed = linesOf(nodes.map((partition) => of("replica-failed", 1, { topic: "t", partition })))
@@ -117,15 +125,48 @@ it("a node's problem names its partition, and further cases are named by their p
   expect([silent[0], silent[5]]).toEqual(["Node 1, unreachable: Cause 1.", "2 more cases like this: node 6, node 7."])
 })
 
-it("shares only the advice that every cause has", () => {
-  const saying = (...messages: ReadonlyArray<string>) =>
-    linesOf(messages.map((message) => ({ ...conditionOf({ _tag: "no-quorum" }), message })))
-  expect(saying("One. Wait. Look. Retry.", "Two. Stop. Look. Retry.")).toEqual([
+it("shares only the entries that the advice of every cause ends with", () => {
+  const cause = (...parts: Parameters<typeof saying>) => ({
+    ...conditionOf({ _tag: "no-quorum" }),
+    ...saying(...parts)
+  })
+  expect(linesOf([cause("One.", "Wait.", "Look.", "Retry."), cause("Two.", "Look.", "Retry.")])).toEqual([
     "One. Wait.",
-    "Two. Stop.",
+    "Two.",
     "Look. Retry."
   ])
-  expect(saying("One. Wait.", "Two. Stop.")).toEqual(["One. Wait.", "Two. Stop."])
+  expect(linesOf([cause("One.", "Wait.", "Go."), cause("Two.", "Wait.", "Stop.")])).toEqual([
+    "One. Wait. Go.",
+    "Two. Wait. Stop."
+  ])
+  expect(linesOf([cause("One. Wait."), cause("Two. Wait.")])).toEqual(["One. Wait.", "Two. Wait."])
+})
+
+it("stuck groups keep the command that names them, and share the remedy", () => {
+  const state = { _tag: "not-advancing", forMs: 1, records: 1 } as const
+  const stuck = (group: string) =>
+    conditionOf({ _tag: "group-stuck", group, topic: "t", partition: 0, partitions: 1, state })
+  expect(linesOf([stuck("a"), stuck("b")])).toEqual([
+    expect.stringMatching(/^Group a, .* alter group a --set \S+$/),
+    expect.stringMatching(/^Group b, .* alter group b --set \S+$/),
+    stuck("a").remedy
+  ])
+})
+
+it("shows the whole message of an older node, as a cause and as an effect", () => {
+  const [own, older] = [lagging("a", 3), fromOlderNode(lagging("b", 3))]
+  expect(linesOf([own, older])).toEqual([own.message, older.message])
+  expect(linesOf(withCauses([down(3), older])).at(-1)).toBe(`> warning: ${older.message}`)
+})
+
+it("an effect has its whole observation, even if a quoted error has several sentences", () => {
+  const full = conditionOf({ _tag: "out-of-descriptors", cause: "EMFILE." }, 1)
+  const paused = conditionOf({ _tag: "flush-paused", cause: "Cannot open a. Too many files are open." }, 1)
+  expect(linesOf(withCauses([full, paused])).at(-1)).toMatch(/^> warning: On node 1: .* Too many files are open\.$/)
+})
+
+it("counts the conditions that a list leaves out, even if it shows all the others", () => {
+  expect(linesOf([{ ...lagging("a", 3), omitted: 4 }]).at(-1)).toBe("4 more cases like this.")
 })
 
 it("advises waiting for a changed retention only while that is deleting something", () => {

@@ -11,8 +11,9 @@ export const announceProblems: Effect.Effect<void, never, NodeConfig | Scope.Sco
     const health = yield* NodeHealth
     const events = yield* Events
     const run = Effect.runForkWith(yield* Effect.context<never>())
-    const announce: ProblemListener = ({ kind, message, reason: _, ...place }, change) => {
-      const name = place.topic === undefined ? kind : `${kind} on ${place.topic}-${place.partition}`
+    const announce: ProblemListener = ({ kind, message, topic, partition }, change) => {
+      const name = topic === undefined ? kind : `${kind} on ${topic}-${partition}`
+      const place = { ...(topic !== undefined && { topic }), ...(partition !== undefined && { partition }) }
       const isCleared = change === "cleared"
       const text = isCleared ? `Node ${subject}, ${name}: resolved.` : `Node ${subject}, ${name}: ${message}`
       events.add(isCleared ? "problem-cleared" : "problem", text, { subject, ...place })

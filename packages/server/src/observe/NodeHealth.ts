@@ -37,12 +37,10 @@ const placeOf = ({ topic, partition }: Reason): Omit<ConditionKey, "kind"> => ({
 
 const isProblem = (reason: ConditionReason): reason is ProblemReason => isProblemKind(reason._tag)
 
-export const problemOf = (reason: ProblemReason): Problem => ({
-  kind: reason._tag,
-  ...placeOf(reason),
-  message: conditionOf(reason).message,
-  reason
-})
+export const problemOf = (reason: ProblemReason): Problem => {
+  const { message, observation, advice } = conditionOf(reason)
+  return { kind: reason._tag, ...placeOf(reason), message, observation, advice, reason }
+}
 
 /** A failing source must not fail the health report, which would hide the other conditions and make the node unhealthy. */
 const reasonsOf = (source: ConditionSource): ReadonlyArray<WarningReason> => {

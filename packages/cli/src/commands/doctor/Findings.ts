@@ -14,6 +14,8 @@ export interface Finding {
   /** Only the finding of a lasting condition has these fields. `nodes` is empty if it belongs to the cluster. */
   readonly code?: string
   readonly severity?: Condition["severity"]
+  readonly observation?: string
+  readonly advice?: ReadonlyArray<string>
   readonly remedy?: string
   readonly nodes?: ReadonlyArray<number>
   readonly causedBy?: string
@@ -87,7 +89,7 @@ export const conditionFindings = (conditions: ReadonlyArray<Condition>): Readonl
       isNodeProblem(code) ? alike.flatMap((one) => mergedByNodes([one])) : mergedByNodes(alike)
     )
     .map((merged) => {
-      const { code, severity, reason, remedy, causedBy, omitted } = merged.condition
+      const { code, severity, reason, observation, advice = [], remedy, causedBy, omitted } = merged.condition
       const optional = { ...(causedBy && { causedBy }), ...(omitted && { omitted }) }
       return {
         level: levelOf(severity),
@@ -95,6 +97,7 @@ export const conditionFindings = (conditions: ReadonlyArray<Condition>): Readonl
         reason,
         code,
         severity,
+        ...(observation !== undefined && { observation, advice }),
         remedy,
         nodes: merged.nodes,
         ...optional

@@ -5,6 +5,6 @@ import { conditionOf } from "@chronik-effect/core/conditions/Conditions.ts"
 
 /** `kind` is the label of `chronik_archive_warnings`, and what older clients go by. Several kinds may share a code. */
 export const warningOf = (kind: string, found: ArchiveReason): ArchiveWarning => {
-  const { message, reason } = conditionOf(found)
-  return { kind, message, reason }
+  const { message, observation, advice, reason } = conditionOf(found)
+  return { kind, message, observation, advice, reason }
 }

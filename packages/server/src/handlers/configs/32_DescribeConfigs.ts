@@ -20,7 +20,7 @@ import { effectiveConfigs } from "@chronik-effect/core/config/TopicSettings.ts"
 import { ConfigResource } from "@chronik-effect/core/metadata/Command.ts"
 import { topicNameProblem } from "@chronik-effect/core/metadata/Decide.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
-import { HEALTH_KEY, type HealthItem } from "@chronik-effect/core/node/HealthReport.ts"
+import { encodeHealthItem, HEALTH_KEY, type HealthItem } from "@chronik-effect/core/node/HealthReport.ts"
 import {
   DescribeConfigsApi,
   type DescribeConfigsRequest,
@@ -116,7 +116,7 @@ const asksForHealth = ({ resourceType, configurationKeys: keys }: Resource): boo
 
 const healthEntry = (item: HealthItem): ConfigEntry => ({
   name: HEALTH_KEY,
-  value: JSON.stringify(item),
+  value: encodeHealthItem(item),
   readOnly: true,
   configSource: ConfigSource.DEFAULT,
   isSensitive: false,
