@@ -43,7 +43,11 @@ it.each([
   'const sentenceFor = (name) => name + " is full"; text === sentenceFor(name)',
   'import { FULL } from "@chronik-effect/core/text/B.ts"; text.endsWith(FULL)',
   'import * as B from "../../../core/src/text/B.ts"; text === B.TEXTS.full',
-  'text.includes("given up")'
+  'text.includes("given up")',
+  'text.split(/(?<=\\.) (?=[A-Z"])/)',
+  "text.match(/[.?!]\\s+/)",
+  'text.indexOf(". ")',
+  'text.endsWith(". " + ending)'
 ])("detects %s", (text) => {
   expect(problemsOf(`\n${text}`)).toEqual([
     expect.stringMatching(/^packages\/cli\/src\/a\/A.ts:2 .*depends on wording/)
@@ -59,6 +63,7 @@ it.each([
   "message.slice(0, LENGTH_MAX)",
   'message.split("\\n")[0]',
   'topic.startsWith("__")',
+  'host.split(".")',
   '"name doc kind".split(" ")',
   'const line = name + " is full"; if (line !== logged) logged = line'
 ])("accepts %s", (text) => {

@@ -2,7 +2,8 @@
  * No code may decide from a message, or edit one, so that rewording a message changes no behavior.
  *
  * The check finds a comparison, search or edit of a **message**, which it knows by its name, and any that uses a **phrase**,
- * which is text with a word next to a space. It follows both through variables, callbacks and imported constants.
+ * which is text with a word next to a space, or the gap between two sentences. It follows both through variables,
+ * callbacks and imported constants.
  */
 import { parseAst } from "rolldown/parseAst"
 import type { Problems } from "./checks.ts"
@@ -55,6 +56,9 @@ const NOUNS =
   "message|warning|unknown|sentence|problem|reason|why|detail|hint|remedy|advice|explanation|complaint|refusal|failure|cause|note|description|summary"
 const MESSAGE_NAME = new RegExp(`(^|_)(${NOUNS})s?(_(of|text))?$|(^|_)error$|^(describe|explain)(_|$)|^pretty$`)
 const PHRASE = /^(?!\[object ).*([a-z]{2}[,.:;]? +([\w"'(-]|$)|(^|[\w"'),.:;]) +[a-z]{2})/s
+/** The end of a sentence and the space after it, at the start of a text or anywhere in a regular expression. */
+const GAP_IN_TEXT = /^[.?!] /
+const GAP_IN_PATTERN = /(\\\.|\[\\?[.?!]{2,}\])\)?(\(\?[=:])?( |\\s)/
 
 /** Methods that only strings have, and that read or change the text. */
 const OF_STRINGS = /^(startsWith|endsWith|match|matchAll|search|replace|replaceAll|split|substring|charAt)$/
@@ -206,6 +210,11 @@ function textOf(node: Node): string | undefined {
   return typeof node.value === "string" ? node.value : undefined
 }
 
+function isSentenceGap(node: Node): boolean {
+  const pattern = (node.regex as { pattern: string } | undefined)?.pattern
+  return pattern === undefined ? GAP_IN_TEXT.test(textOf(node) ?? "") : GAP_IN_PATTERN.test(pattern)
+}
+
 const resultsOf = (node: Node): ReadonlyArray<Node> =>
   child(node, "body").type === "BlockStatement"
     ? children(child(node, "body"), "body").flatMap((one) =>
@@ -216,6 +225,7 @@ const resultsOf = (node: Node): ReadonlyArray<Node> =>
 /** If the whole text is compared, the member of a literal type is a tag: the compiler keeps its uses equal. */
 function isPhrase(module: Module, node: Node, isWhole: boolean, depth = 0): boolean {
   if (depth > DEPTH_MAX) return false
+  if (isSentenceGap(node)) return true
   if (PHRASE.test(textOf(node) ?? "")) return !(isWhole && module.isTag(node.value))
   const callee = node.callee as Node | undefined
   const parts = [
