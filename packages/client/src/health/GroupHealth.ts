@@ -33,6 +33,13 @@ export interface GroupHealth {
 
 const unchecked = (cause: string, node?: number): Condition => conditionOf({ _tag: "groups-unchecked", cause }, node)
 
+function isExpectedAbsence({ limitMs }: Cause, { state }: StateReason): boolean {
+  // Only a limit of its own says that a group is meant to be away.
+  if (limitMs === undefined || state._tag !== "no-member") return false
+  // A job that has finished leaves once. A timeout or repeated joins mean that it has crashed.
+  return !state.hasTimedOut && !state.joins
+}
+
 const askNode = (client: KafkaClient, broker: BrokerAddress) =>
   client
     .unlessSilent(client.reach(broker), (connection) => connection.requestIfOffered(DescribeGroupStatesApi, {}))
@@ -72,15 +79,10 @@ export const groupHealth = Effect.fnUntraced(function* (
   const notes = causes.flatMap((cause) => {
     const reason = reasonOf(cause)
     if (isCondition(cause) || !("state" in reason)) return []
-    const isExpected =
-      cause.limitMs !== undefined &&
-      reason.state._tag === "no-member" &&
-      !reason.state.hasTimedOut &&
-      !reason.state.joins
     return {
       reason,
       message: `${stateText(reason)} That becomes a warning after ${ageText(limitOf(cause))}.`,
-      isExpected
+      isExpected: isExpectedAbsence(cause, reason)
     }
   })
   const gaps = [

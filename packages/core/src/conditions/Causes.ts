@@ -1,4 +1,4 @@
-/** Finds the conditions that only follow from another one. */
+/** Finds the conditions that only follow from another one. The table's `effectOf` has no cycle, so each chain has a root. */
 import { CONDITIONS, type Condition, type ConditionCode } from "./Conditions.ts"
 
 /** The nodes that a condition is about. Empty if it is about the whole cluster. */
@@ -15,14 +15,22 @@ const explains = (cause: Condition, effect: Condition, node: unknown): boolean =
 /** Sets `causedBy` on each condition that has a cause on every one of its nodes, by the table's `effectOf`. */
 export function withCauses(conditions: ReadonlyArray<Condition>): ReadonlyArray<Condition> {
   const byCode = Map.groupBy(conditions, ({ code }) => code)
+  const causeOf = (effect: Condition): Condition | undefined => {
+    const row = CONDITIONS[effect.code as ConditionCode]
+    // A newer node may send a code that the table lacks.
+    if (row?.effectOf === undefined) return undefined
+    const candidates = row.effectOf.flatMap((code) => byCode.get(code) ?? [])
+    const nodes = nodesOf(effect)
+    // A group belongs to no node, so a cause on any node explains it.
+    if (nodes.length === 0 && row.isOfGroup)
+      return candidates.find((cause) => explains(cause, effect, nodesOf(cause)[0]))
+    const causes = nodes.map((node) => candidates.find((cause) => explains(cause, effect, node)))
+    // A node without a cause has a fault of its own, which must not be hidden.
+    return causes.includes(undefined) ? undefined : causes[0]
+  }
   const rootOf = (effect: Condition): string | undefined => {
-    const candidates = CONDITIONS[effect.code as ConditionCode]?.effectOf?.flatMap((code) => byCode.get(code) ?? [])
-    const causes = nodesOf(effect).map((node) => candidates?.find((cause) => explains(cause, effect, node)))
-    // A group belongs to no node.
-    if (causes.length === 0 && CONDITIONS[effect.code as ConditionCode]?.isOfGroup)
-      causes.push(candidates?.find((cause) => explains(cause, effect, nodesOf(cause)[0])))
-    const [first] = causes
-    return first === undefined || !causes.every(Boolean) ? undefined : (rootOf(first) ?? first.code)
+    const cause = causeOf(effect)
+    return cause === undefined ? undefined : (rootOf(cause) ?? cause.code)
   }
   return conditions.map((condition) => {
     const causedBy = rootOf(condition)

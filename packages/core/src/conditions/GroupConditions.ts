@@ -81,13 +81,13 @@ export const LAG_MIN = 10_000
 /** Delayed jobs and dead letters wait on purpose. */
 const waitsOnPurpose = (group: string, topic: string): boolean => topic.startsWith(WAIT_PREFIX) || isLettersGroup(group)
 
-const CODES: { readonly [Tag in StateTag]?: StateReason["_tag"] } = {
+const STALLS = {
   "not-advancing": "group-stuck",
   blocked: "group-blocked",
   rebalancing: "group-rebalancing",
   "no-commit": "group-not-committing",
   "no-member": "group-without-member"
-}
+} as const
 
 /** Returns the condition that a partition's state is or will become, and for how long the state has lasted. */
 export function stateCause(
@@ -96,13 +96,16 @@ export function stateCause(
   state: GroupPartitionState
 ): { readonly code: StateReason["_tag"]; readonly forMs: number } | undefined {
   if (state._tag === "caught-up" || waitsOnPurpose(group, topic)) return undefined
+  // A state that is unknown after a load resolves itself within seconds.
   if (state._tag === "unknown")
     return state.cause === "just-loaded" ? undefined : { code: "group-lag-unknown", forMs: 0 }
   if (state._tag === "advancing")
     return state.trend === "falling-behind" ? { code: "group-falls-behind", forMs: state.behindMs ?? 0 } : undefined
   const { forMs = 0 } = state
-  const isGone = state._tag === "no-member" && state.leftForMs !== undefined
-  return forMs < PAUSE_MS ? undefined : { code: isGone ? "group-gone" : CODES[state._tag]!, forMs }
+  if (forMs < PAUSE_MS) return undefined
+  // The alerts tell a consumer that was seen to leave from one that never came.
+  if (state._tag === "no-member" && state.leftForMs !== undefined) return { code: "group-gone", forMs }
+  return { code: STALLS[state._tag], forMs }
 }
 
 /** Says where the group is in which state, without the remedy. */

@@ -15,10 +15,7 @@ import {
 const hasUnread = ({ committed, log }: PartitionFacts): boolean =>
   log !== undefined && nextOffset(committed, log) < log.stable
 
-/**
- * Takes the partitions of one member, or those without any. A commit was part of a backlog if it left older records
- * unread, or if its own records had arrived in the first half of the member's longest wait. A commit of new records is not.
- */
+/** Takes the partitions of one member, or those without any. */
 export function* memberFacts(partitions: ReadonlyArray<PartitionFacts>): Work<MemberFacts> {
   let [movedMs, busyMs, backlogs, oldestMs] = [0, 0, 0, Number.POSITIVE_INFINITY]
   for (const facts of partitions) {
@@ -33,10 +30,13 @@ export function* memberFacts(partitions: ReadonlyArray<PartitionFacts>): Work<Me
     const isBehind = hasUnread(facts)
     const arrivedMs = isBehind ? log.history.nextMs : log.history.lastMs
     if (isBehind && nowMs - arrivedMs >= PAUSE_MS) backlogs++
+    // Without a consumer, a move is a reset.
     if (moves === undefined || !(hasMember || commitsAlone(facts))) continue
     movedMs = Math.max(movedMs, moves.lastMs)
-    const wasBacklog = (isBehind && moves.lastMs - arrivedMs >= PAUSE_MS) || arrivedMs <= (oldestMs + moves.lastMs) / 2
-    if (wasBacklog) busyMs = Math.max(busyMs, moves.lastMs)
+    const leftOldRecords = isBehind && moves.lastMs - arrivedMs >= PAUSE_MS
+    // Records from the first half of the member's longest wait were a backlog too. Later ones were new.
+    const tookOldRecords = arrivedMs <= (oldestMs + moves.lastMs) / 2
+    if (leftOldRecords || tookOldRecords) busyMs = Math.max(busyMs, moves.lastMs)
   }
   return { movedMs, busyMs, backlogs }
 }

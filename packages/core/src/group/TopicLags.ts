@@ -74,8 +74,9 @@ export function judge(
   const state = partitionState(facts)
   if (group.share) return { end: undefined, lag: undefined, ...sighting.position, topic, partition, committed, state }
   if (committed === undefined && !hasMember) {
-    const hasUnread = ("sinceMs" in state || "joins" in state) && nowMs - (tenure?.leftMs ?? nowMs) < LEFT_MS
-    if (!hasUnread) return undefined
+    // Only a past member ties the partition to the group, which matters if it has left records unread, and not for ever.
+    const hasUnread = "sinceMs" in state || "joins" in state
+    if (!hasUnread || nowMs - (tenure?.leftMs ?? nowMs) >= LEFT_MS) return undefined
   }
   const own = log === undefined ? { lag: undefined } : lagIn(log, committed, log.history?.next)
   return { topic, partition, committed, end: log?.end, ...own, state }
@@ -115,12 +116,11 @@ export class TopicLag {
     const { code: _tag, forMs } = cause
     this.#causes ??= new Map()
     const before = this.#causes.get(_tag)
-    const longest =
-      before && before.forMs >= forMs ? before : { reason: { _tag, group, topic, partition, state }, forMs }
-    this.#causes.set(_tag, {
-      ...longest,
-      reason: { ...longest.reason, partitions: (before?.reason.partitions ?? 0) + 1 }
-    })
+    const partitions = (before?.reason.partitions ?? 0) + 1
+    // The partition in which the cause has lasted longest stands for all.
+    if (before !== undefined && before.forMs >= forMs)
+      this.#causes.set(_tag, { ...before, reason: { ...before.reason, partitions } })
+    else this.#causes.set(_tag, { reason: { _tag, group, topic, partition, state, partitions }, forMs })
   }
 
   /** The causes that follow from the partitions' states. */

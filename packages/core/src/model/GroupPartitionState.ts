@@ -4,8 +4,13 @@
  *
  * A Fetch request names no group, so fetches count only against a member: if nobody has asked for the end of a log,
  * then the member has not either.
+ *
+ * **Contract** Any facts have a state, even if they contradict each other, because they come from several nodes and clocks.
+ * A group is `not-advancing`, or has a measured trend, only if it has a commit and the log has a history, which together
+ * date its wait. Without a member, it counts as running only while its own commits keep their rhythm.
  */
 
+import { assert } from "../base/Assert.ts"
 import type { LogSpan } from "./Lag.ts"
 import { type Departure, departure, type Tenure } from "./Tenure.ts"
 
@@ -145,6 +150,7 @@ function shortOfEndSince({ nowMs, tenure, log }: PartitionFacts): number | undef
   const fetches = log?.history?.fetches
   if (tenure === undefined || fetches === undefined || log!.start >= log!.stable) return undefined
   const { assignedMs, isInherited, leftMs } = tenure
+  // An inherited assignment is older than `assignedMs`, so any fetch may have been the member's.
   if (fetches.atEndMs > (isInherited ? 0 : assignedMs - CLOCK_ERROR_MS)) return undefined
   // A member that has left may have been at the end before this node counted fetches.
   if (leftMs !== undefined) return isInherited || fetches.startMs > assignedMs ? undefined : assignedMs
@@ -160,89 +166,147 @@ export const nextOffset = (committed: number | undefined, { start, history }: Lo
 export const commitsAlone = ({ moves, tenure }: PartitionFacts): boolean =>
   (moves?.thirdMs ?? 0) > (tenure?.leftMs ?? 0)
 
-/** Returns whether such a consumer has committed as recently as its own rhythm suggests. */
-function runsAlone(facts: PartitionFacts): boolean {
-  const { lastMs = 0, thirdMs = 0 } = facts.moves ?? {}
-  return commitsAlone(facts) && lastMs - thirdMs < CYCLE_MS && facts.nowMs - lastMs < PAUSE_MS + lastMs - thirdMs
+/** Returns whether the next commit is not overdue by the rhythm of the last three. That is the only sign of such a consumer. */
+function keepsRhythm(facts: PartitionFacts): boolean {
+  if (facts.moves === undefined || !commitsAlone(facts)) return false
+  const { lastMs, thirdMs = 0 } = facts.moves
+  const cycleMs = lastMs - thirdMs
+  return cycleMs < CYCLE_MS && facts.nowMs - lastMs < PAUSE_MS + cycleMs
 }
 
 /** Returns since when records have been waiting without a commit. A reset does not end that time. */
 export function waitingSince(facts: PartitionFacts): number | undefined {
   const { committed, hasMember, log, moves, tenure } = facts
   if (committed === undefined) return shortOfEndSince(facts) ?? tenure?.unreadMs ?? arrivedUnread(facts)
+  if (log?.history === undefined) return undefined
   const { lastMs = 0, secondMs = lastMs } = moves ?? {}
+  // Without a consumer, the last move may have been a reset.
   const movedMs = hasMember || commitsAlone(facts) ? lastMs : Math.min(lastMs, tenure?.leftMs ?? secondMs)
-  return log?.history && Math.max(log.history.nextMs, movedMs)
+  return Math.max(log.history.nextMs, movedMs)
 }
 
-/** A partition's wait counts from its assignment, and from its member's last commit of a backlog, unless members keep joining. */
-function waitOf(facts: PartitionFacts, records: number): { wait: Wait; hasNoTurn: boolean; isPassedOver: boolean } {
-  const { nowMs, committed, hasMember, tenure, member: { busyMs = 0, movedMs = 0 } = {} } = facts
-  const ownMs = waitingSince(facts)
-  const joinedMs = tenure?.joinedMs?.filter((atMs) => atMs >= (ownMs ?? nowMs - CYCLE_MS)) ?? []
+/** Returns how often members have joined since that time, if they keep joining. */
+function repeatedJoins({ tenure, member }: PartitionFacts, sinceMs: number): number | undefined {
+  const joinedMs = tenure?.joinedMs?.filter((atMs) => atMs >= sinceMs) ?? []
+  if (joinedMs.length < JOINS_MIN) return undefined
   // A deployment has joins too. It is over once the member has worked for longer than the last joins took.
   const lastMs = joinedMs.at(-1)!
-  const keepsJoining = joinedMs.length >= JOINS_MIN && busyMs - lastMs <= lastMs - joinedMs.at(-JOINS_MIN)!
-  // A member that timed out may have hung on its first record while other groups were at the end.
-  const timedOutMs = committed === undefined && tenure?.hasTimedOut ? tenure.leftMs : undefined
-  const heldMs = ownMs === undefined ? timedOutMs : Math.max(ownMs, hasMember ? (tenure?.assignedMs ?? 0) : 0)
-  const wait = {
-    ...spanSince(heldMs && Math.max(heldMs, keepsJoining ? 0 : busyMs), nowMs),
-    ...(committed !== undefined && { records }),
-    ...(keepsJoining && { joins: joinedMs.length, ...(committed !== undefined && { offset: committed }) })
-  }
-  const hasNoTurn = nowMs - (heldMs ?? nowMs) >= PAUSE_MS && wait.forMs! < PAUSE_MS
-  return { wait, hasNoTurn, isPassedOver: movedMs - (wait.sinceMs ?? nowMs) >= PAUSE_MS }
+  const isOver = (member?.busyMs ?? 0) - lastMs > lastMs - joinedMs.at(-JOINS_MIN)!
+  return isOver ? undefined : joinedMs.length
 }
 
-function advancing(
-  { nowMs, committed = 0, hasMember, moves, tenure, member }: PartitionFacts,
+/** Returns since when the partition's consumer could have committed, if records have been waiting since `waitingMs`. */
+function dueSince({ committed, hasMember, tenure }: PartitionFacts, waitingMs: number | undefined): number | undefined {
+  // A member is not to blame for the time before its assignment.
+  if (waitingMs !== undefined) return Math.max(waitingMs, hasMember ? (tenure?.assignedMs ?? 0) : 0)
+  // A member that timed out may have hung on its first record while other groups were at the end.
+  return committed === undefined && tenure?.hasTimedOut ? tenure.leftMs : undefined
+}
+
+/**
+ * What the member's other partitions say about a wait.
+ * - `elsewhere`: the wait would be long, but the member has just committed a part of another backlog.
+ * - `passed-over`: the member has committed elsewhere well after the wait began.
+ * - `own`: they explain nothing.
+ */
+type Turn = "elsewhere" | "passed-over" | "own"
+
+function waitOf(facts: PartitionFacts, records: number): { readonly wait: Wait; readonly turn: Turn } {
+  const { nowMs, committed, member: { busyMs = 0, movedMs = 0 } = {} } = facts
+  const waitingMs = waitingSince(facts)
+  const joins = repeatedJoins(facts, waitingMs ?? nowMs - CYCLE_MS)
+  const counts = {
+    ...(committed !== undefined && { records }),
+    ...(joins !== undefined && { joins, ...(committed !== undefined && { offset: committed }) })
+  }
+  const dueMs = dueSince(facts, waitingMs)
+  if (dueMs === undefined) return { wait: counts, turn: "own" }
+  // Work on another backlog excuses the wait, unless members keep restarting.
+  const sinceMs = Math.max(dueMs, joins === undefined ? busyMs : 0)
+  const wait = { ...spanSince(sinceMs, nowMs), ...counts }
+  if (nowMs - dueMs >= PAUSE_MS && nowMs - sinceMs < PAUSE_MS) return { wait, turn: "elsewhere" }
+  return { wait, turn: movedMs - sinceMs >= PAUSE_MS ? "passed-over" : "own" }
+}
+
+/** Returns the offsets per millisecond that the group reads and that the producers write, if they are known. */
+function ratesOf(
+  { nowMs, committed = 0, moves, tenure }: PartitionFacts,
   end: number,
   history: LogHistory
-): GroupPartitionState {
+): { readonly read: number; readonly written: number } | undefined {
+  if (moves?.earlier === undefined || moves.lastMs <= moves.earlier.atMs) return undefined
+  const { offset, atMs } = moves.earlier
+  // The writes before the history are unknown, and the reads before the assignment were another consumer's.
+  if (atMs < Math.max(history.startMs, tenure?.assignedMs ?? 0)) return undefined
+  const isWritten = nowMs - history.lastMs < PAUSE_MS
+  return {
+    read: (committed - offset) / (moves.lastMs - atMs),
+    written: isWritten ? (end - history.earlierEnd) / (nowMs - atMs) : 0
+  }
+}
+
+function advancing(facts: PartitionFacts, end: number, history: LogHistory): GroupPartitionState {
+  const { nowMs, committed = 0, hasMember, moves, member } = facts
   const behindMs = Math.max(0, nowMs - history.nextMs)
   const state = { _tag: "advancing", behindMs, ...(!hasMember && { hasNoMember: true as const }) } as const
   // A consumer without membership may commit only every few minutes. What has arrived since then is no backlog.
-  const isLate = (hasMember ? nowMs : moves!.lastMs) - history.nextMs >= PAUSE_MS
-  const earlier = moves?.earlier
-  const isMeasured =
-    earlier !== undefined &&
-    moves!.lastMs > earlier.atMs &&
-    earlier.atMs >= Math.max(history.startMs, tenure?.assignedMs ?? 0)
-  if (isMeasured) {
-    const readPerMs = (committed - earlier.offset) / (moves!.lastMs - earlier.atMs)
-    const writtenPerMs = nowMs - history.lastMs < PAUSE_MS ? (end - history.earlierEnd) / (nowMs - earlier.atMs) : 0
-    if (readPerMs > writtenPerMs && (isLate || writtenPerMs === 0))
-      return { ...state, trend: "catching-up", catchUpMs: Math.ceil((end - committed) / (readPerMs - writtenPerMs)) }
-  }
-  if (!isLate || !isMeasured) return { ...state, trend: isLate ? "unmeasured" : "keeping-up" }
+  const seenMs = hasMember ? nowMs : moves?.lastMs
+  assert(seenMs !== undefined, "a group without a member must have commits to count as advancing")
+  const isLate = seenMs - history.nextMs >= PAUSE_MS
+  const rates = ratesOf(facts, end, history)
+  if (rates === undefined) return { ...state, trend: isLate ? "unmeasured" : "keeping-up" }
+  const { read, written } = rates
+  // A consumer that follows the producers closely is as fast as they are, so the difference of the rates is noise.
+  if (!isLate && written !== 0) return { ...state, trend: "keeping-up" }
+  if (read > written)
+    return { ...state, trend: "catching-up", catchUpMs: Math.ceil((end - committed) / (read - written)) }
+  if (!isLate) return { ...state, trend: "keeping-up" }
   return { ...state, trend: "falling-behind", ...(member?.backlogs === 1 && { isHot: true }) }
 }
 
+/** Judges a partition that has a commit, a running consumer and records that it can read. */
+function progressOf(facts: PartitionFacts, { end, history }: LogFacts, wait: Wait, turn: Turn): GroupPartitionState {
+  const { nowMs, hasMember, moves, tenure } = facts
+  // A consumer without membership counts as running only while it commits.
+  const isMoving = !hasMember || (moves !== undefined && nowMs - moves.lastMs < PAUSE_MS)
+  // Without a history, the records may have arrived a moment ago, so only a recent commit says anything.
+  if (history === undefined)
+    return isMoving ? { _tag: "advancing", trend: "unmeasured" } : { _tag: "unknown", cause: "no-history" }
+  assert(wait.forMs !== undefined, "a commit and a history must date the wait")
+  if (hasMember && wait.forMs >= PAUSE_MS)
+    return { _tag: "not-advancing", ...wait, ...(turn === "passed-over" && { isPassedOver: true }) }
+  // A wait that begins with the load of the log or the group may be much older than it seems.
+  const beginsAtLoad = wait.sinceMs === history.startMs || (tenure?.isInherited && wait.sinceMs === tenure.assignedMs)
+  if (beginsAtLoad && !isMoving) return { _tag: "unknown", cause: "just-loaded" }
+  return advancing(facts, end, history)
+}
+
 export function partitionState(facts: PartitionFacts): GroupPartitionState {
-  const { nowMs, committed, hasMember, isRebalancing, log, moves, tenure } = facts
+  const { nowMs, committed, hasMember, isRebalancing, log, tenure } = facts
   if (log === undefined) return { _tag: "unknown", cause: "no-leader" }
   const next = nextOffset(committed, log)
+  // Nothing is waiting, so a rebalance has no duration here.
   if (next >= log.end || facts.isFinished) return { _tag: isRebalancing ? "rebalancing" : "caught-up" }
-  const { wait, hasNoTurn, isPassedOver } = waitOf(facts, log.end - next)
+  const { wait, turn } = waitOf(facts, log.end - next)
+  // The assignment is changing, so it says nothing about the consumers.
   if (isRebalancing) return { _tag: "rebalancing", ...wait }
-  const isRunning = hasMember || runsAlone(facts)
+  const hasRhythm = keepsRhythm(facts)
+  const isRunning = hasMember || hasRhythm
   // A group that has passed the last stable offset reads uncommitted records.
   const isAtStable = committed === undefined ? wait.forMs === undefined && log.stable < log.end : next === log.stable
+  // If nobody reads, the missing consumer matters more than the transaction.
   if (isRunning && isAtStable) return blocked(log, nowMs)
-  if (hasNoTurn && !runsAlone(facts))
+  // A partition with regular commits of its own does not wait for another one.
+  if (turn === "elsewhere" && !hasRhythm)
     return { _tag: "advancing", trend: "waiting-turn", ...(!hasMember && { hasNoMember: true }) }
-  const unread = { sinceMs: isAtStable ? undefined : wait.sinceMs, hasCommit: committed !== undefined }
-  if (!isRunning) return { _tag: "no-member", ...wait, ...departure(tenure, unread, nowMs) }
+  if (!isRunning) {
+    // The last member could not have read the records of an open transaction.
+    const unread = { sinceMs: isAtStable ? undefined : wait.sinceMs, hasCommit: committed !== undefined }
+    return { _tag: "no-member", ...wait, ...departure(tenure, unread, nowMs) }
+  }
+  // Without an offset, the member's progress cannot be observed.
   if (committed === undefined) return { _tag: "no-commit", ...wait }
-  const isMoving = !hasMember || (moves !== undefined && nowMs - moves.lastMs < PAUSE_MS)
-  if (log.history === undefined)
-    return isMoving ? { _tag: "advancing", trend: "unmeasured" } : { _tag: "unknown", cause: "no-history" }
-  if (hasMember && wait.forMs! >= PAUSE_MS)
-    return { _tag: "not-advancing", ...wait, ...(isPassedOver && { isPassedOver }) }
-  const isUnwatched =
-    wait.sinceMs === log.history.startMs || (tenure?.isInherited && wait.sinceMs === tenure.assignedMs)
-  return isUnwatched && !isMoving ? { _tag: "unknown", cause: "just-loaded" } : advancing(facts, log.end, log.history)
+  return progressOf(facts, log, wait, turn)
 }
 
 const REBALANCE_STATES = ["PreparingRebalance", "CompletingRebalance", "Assigning", "Reconciling"]

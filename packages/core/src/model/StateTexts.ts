@@ -16,8 +16,8 @@ export interface StateRow<State extends GroupPartitionState> {
   readonly remedy: string
   /** It names no partition, so that it can stand for several. */
   readonly sentence: (state: State) => string
-  /** The remedy of this instance, or false if it needs none. Default: `remedy`. */
-  readonly remedyOf?: (state: State) => string | false | undefined
+  /** Returns the remedy of this instance, or undefined if it needs none. Default: the `usual` one. */
+  readonly remedyOf?: (state: State, usual: string) => string | undefined
 }
 
 const lasting = ({ forMs }: Span): string => (forMs === undefined ? "" : ` for ${ageText(forMs)}`)
@@ -43,23 +43,27 @@ const PASSED_OVER =
 const HOT =
   "More consumers cannot help with this partition, because one consumer reads it. They can only take over its other partitions. Make the handler faster, or spread the records over more keys and partitions."
 
+const TIMED_OUT =
+  "The likely causes, in order: 1. The consumer has crashed, or was killed. Check its process and its log, and start it. " +
+  "2. Its handler outlasts its timeout, as the sessionTimeout of KafkaJS. Its process then still runs. 3. It cannot reach the broker."
+
+function transactionName({ transactionalId, producerId }: ReasonOf<GroupPartitionState, "blocked">): string {
+  if (transactionalId !== undefined) return `The transaction of ${JSON.stringify(transactionalId)}`
+  return producerId === undefined ? "A transaction" : `A transaction of producer ${producerId}`
+}
+
 function blockedSentence(state: ReasonOf<GroupPartitionState, "blocked">): string {
-  const { transactionalId, producerId, timesOutAtMs, sinceMs, forMs = 0 } = state
-  const name =
-    transactionalId !== undefined
-      ? `The transaction of ${JSON.stringify(transactionalId)}`
-      : producerId !== undefined
-        ? `A transaction of producer ${producerId}`
-        : "A transaction"
-  const leftMs = timesOutAtMs === undefined || sinceMs === undefined ? undefined : timesOutAtMs - sinceMs - forMs
-  const end =
-    leftMs === undefined ? "" : leftMs > 0 ? ` It times out in ${ageText(leftMs)}.` : " Its timeout has passed."
-  return `${name} has been open${lasting(state)}, and read_committed consumers cannot pass it.${end}`
+  const { timesOutAtMs, sinceMs, forMs = 0 } = state
+  const open = `${transactionName(state)} has been open${lasting(state)}, and read_committed consumers cannot pass it.`
+  if (timesOutAtMs === undefined || sinceMs === undefined) return open
+  const leftMs = timesOutAtMs - sinceMs - forMs
+  return leftMs > 0 ? `${open} It times out in ${ageText(leftMs)}.` : `${open} Its timeout has passed.`
 }
 
 function departureSentence({ leftForMs, hasTimedOut }: Departure): string {
-  const ago = leftForMs === undefined ? "" : ` ${ageText(leftForMs)} ago`
-  return ago === "" && !hasTimedOut ? "" : ` The last member ${hasTimedOut ? "timed out" : "left"}${ago}.`
+  // An older coordinator says how the member left, but not when.
+  if (leftForMs === undefined) return hasTimedOut ? " The last member timed out." : ""
+  return ` The last member ${hasTimedOut ? "timed out" : "left"} ${ageText(leftForMs)} ago.`
 }
 
 /** It says nothing of a consumer, because there may be none. */
@@ -95,7 +99,7 @@ export const STATES: { readonly [Tag in StateTag]: StateRow<ReasonOf<GroupPartit
       "4. It has paused the partition. Look for a missing resume. 5. It has stopped, and remains a member until its session times out. Check its process.",
     sentence: (state) =>
       `No commit${lasting(state)}; ${waiting(state)}.${state.isPassedOver ? " The member has committed in other partitions meanwhile." : ""}`,
-    remedyOf: ({ isPassedOver }) => isPassedOver && PASSED_OVER
+    remedyOf: ({ isPassedOver }, usual) => (isPassedOver ? PASSED_OVER : usual)
   },
   "no-member": {
     label: "no member",
@@ -107,10 +111,7 @@ export const STATES: { readonly [Tag in StateTag]: StateRow<ReasonOf<GroupPartit
     sentence: (state) =>
       `No member is assigned, and ${waiting(state)}${state.forMs === undefined ? "" : ` without a commit${lasting(state)}`}.` +
       departureSentence(state),
-    remedyOf: ({ hasTimedOut }) =>
-      hasTimedOut &&
-      "The likely causes, in order: 1. The consumer has crashed, or was killed. Check its process and its log, and start it. " +
-        "2. Its handler outlasts its timeout, as the sessionTimeout of KafkaJS. Its process then still runs. 3. It cannot reach the broker."
+    remedyOf: ({ hasTimedOut }, usual) => (hasTimedOut ? TIMED_OUT : usual)
   },
   rebalancing: {
     label: "rebalancing",
@@ -136,7 +137,7 @@ export const STATES: { readonly [Tag in StateTag]: StateRow<ReasonOf<GroupPartit
       state.forMs === undefined
         ? "The group has not committed yet, which is normal for a consumer that starts at the end."
         : `The member has had records to read${lasting(state)}, but has never committed.`,
-    remedyOf: ({ forMs }) => (forMs === undefined ? false : undefined)
+    remedyOf: ({ forMs }, usual) => (forMs === undefined ? undefined : usual)
   },
   advancing: {
     label: "advancing",
@@ -155,14 +156,17 @@ export const STATES: { readonly [Tag in StateTag]: StateRow<ReasonOf<GroupPartit
         return "The group is advancing or has only just started, and its rate is not known yet."
       return `The group is advancing, but is ${ageText(behindMs)} behind and not catching up.${isHot ? " The consumer has no other backlog." : ""}`
     },
-    remedyOf: ({ trend, isHot }) => trend === "falling-behind" && isHot && HOT
+    remedyOf: ({ trend, isHot }, usual) => {
+      if (trend !== "falling-behind") return undefined
+      return isHot ? HOT : usual
+    }
   },
   "caught-up": {
     label: "caught up",
     summary: "No record is waiting for the group.",
     remedy: "None is needed.",
     sentence: () => "No record is waiting for the group.",
-    remedyOf: () => false
+    remedyOf: () => undefined
   }
 }
 
@@ -191,11 +195,12 @@ function joinsSentence({ joins = 0, offset }: Wait, place: Place | undefined): s
 export function diagnosisOf(reason: GroupPartitionState, place?: Place): Diagnosis {
   // TypeScript cannot relate a union's tag to the same member's row.
   const { label, sentence, remedy: usual, remedyOf } = STATES[reason._tag] as StateRow<GroupPartitionState>
+  // Members that keep restarting explain the wait, whichever state the group is in at this moment.
   if ("joins" in reason)
     return { reason, label, message: sentence(reason) + joinsSentence(reason, place), remedy: RESTARTS }
   const rhythm = reason._tag === "no-member" && place?.group !== undefined ? ` ${rhythmAdvice(place.group)}` : ""
-  const remedy = remedyOf?.(reason) ?? usual + rhythm
-  return { reason, label, message: sentence(reason), ...(remedy !== false && { remedy }) }
+  const remedy = remedyOf === undefined ? usual : remedyOf(reason, usual + rhythm)
+  return { reason, label, message: sentence(reason), ...(remedy !== undefined && { remedy }) }
 }
 
 /** What ranking needs of a state, which may come from a newer node. */

@@ -79,8 +79,10 @@ const readOn = Effect.fnUntraced(function* (log: Partition, search: Search) {
     }
     return false
   }
-  if (read.nextOffset <= from || read.slices.some(hasRecord)) search.isFound ||= search.next === from
-  else search.next = Math.max(search.next, read.nextOffset)
+  const isPassed = read.nextOffset > from && !read.slices.some(hasRecord)
+  // Another caller may have moved the same search during a cold read. What lies at `from` then says nothing about `next`.
+  if (isPassed) search.next = Math.max(search.next, read.nextOffset)
+  else if (search.next === from) search.isFound = true
   releaseRead(read)
 })
 

@@ -99,12 +99,17 @@ export class GroupReport {
     }
   }
 
-  #addPair({ groupId: group, members, topics }: GroupSurvey, { sums, omitted, causes, deliveries }: TopicSurvey): void {
+  #activityOf(members: number, { sums, deliveries }: TopicSurvey): Pair["activity"] {
+    if (members > 0) return "members"
+    if (deliveries === undefined) return this.#nowMs - sums.committedAtMs < RECENT_MS ? "recent" : "abandoned"
+    // A share group has no time of a commit. It counts as recent if an alert must see it.
+    return deliveries.deadLettersPending > 0 || hasLosses(deliveries) ? "recent" : "abandoned"
+  }
+
+  #addPair({ groupId: group, members, topics }: GroupSurvey, survey: TopicSurvey): void {
+    const { sums, omitted, causes, deliveries } = survey
     const { topic, lag, deleted, states, offsets } = sums
-    const isRecent = deliveries
-      ? deliveries.deadLettersPending > 0 || hasLosses(deliveries)
-      : this.#nowMs - sums.committedAtMs < RECENT_MS
-    const activity = members > 0 ? "members" : isRecent ? "recent" : "abandoned"
+    const activity = this.#activityOf(members, survey)
     const pair: LaggingPair = { group, topic, activity, lag, deleted, states, unknown: sums.unknown + omitted }
     this.pairs.add(pair)
     if (lag !== undefined) this.lags.add(pair)

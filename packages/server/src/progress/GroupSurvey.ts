@@ -1,6 +1,9 @@
 /**
  * Gives each partition of this node's groups its lag and its state, for the metrics and for DescribeGroupStates.
  *
+ * **Contract** Each partition is judged exactly once, with the best facts that arrive in time, or with none. Only a share group
+ * whose progress is unknown is left out, and then as a whole.
+ *
  * **Bounds** A survey holds one slice of the groups at a time. Its limits on requests and on waiting count for all
  * slices together. A partition with an in-sync replica on this node needs no request, unless the group has not
  * committed there. The other partitions of a slice take one request per leader and 2,000 partitions.
@@ -8,6 +11,7 @@
 
 import type { Place } from "@chronik-effect/client/connection/Leaders.ts"
 import { type Deliveries, sumDeliveries } from "@chronik-effect/core/admin/Deliveries.ts"
+import { assert } from "@chronik-effect/core/base/Assert.ts"
 import type { Work } from "@chronik-effect/core/base/Work.ts"
 import { type Cause, withLimit } from "@chronik-effect/core/conditions/GroupConditions.ts"
 import { ownRecordWaitMs } from "@chronik-effect/core/config/GroupConfig.ts"
@@ -73,6 +77,7 @@ interface Open {
   readonly draft: Draft
   readonly standing: Standing
   readonly query: BacklogQuery
+  /** The replica to search. Without one, the leader is asked. */
   readonly log: Partition | undefined
 }
 
@@ -82,6 +87,27 @@ function queryOf({ topic, partition, committed, moves, tenure }: Standing, depth
   const earlierMs = (committed === undefined ? tenure?.assignedMs : moves?.earlier?.atMs) ?? nowMs
   const searches = depth === "exact" || nowMs - (moves?.lastMs ?? 0) >= PAUSE_MS
   return { topic, partition, offset: committed ?? -1, earlierMs, searches }
+}
+
+/**
+ * Where the facts of a log come from.
+ * - `replica`: this node's replica has them now.
+ * - `search`: it has them once it has read past markers and aborted records.
+ * - `leader`: another node must be asked.
+ * - `offsets`: the survey may not wait, so it does without a history.
+ */
+type Source = "replica" | "search" | "leader" | "offsets"
+
+/** `found` is what an in-sync replica on this node knows without a read. */
+function sourceOf(found: LogFacts | undefined, leads: boolean, query: BacklogQuery, depth: Depth): Source {
+  const remote = depth === "local" ? "offsets" : "leader"
+  if (found === undefined) return remote
+  // A follower's offsets lag.
+  if (!leads && depth === "exact") return remote
+  // A member without a commit is judged by the fetches, and only the leader sees them all.
+  if (!leads && query.offset < 0 && found.start !== found.end) return remote
+  if (found.history !== undefined) return "replica"
+  return depth === "local" ? "offsets" : "search"
 }
 
 function settle({ sightings, shared }: Draft, standing: Standing, found: LogFacts | undefined): void {
@@ -175,9 +201,11 @@ class Logs {
   }
 
   #of(topic: string): TopicLogs {
-    if (!this.#topics.has(topic))
-      this.#topics.set(topic, { partitions: this.#image().topic(topic)?.partitions ?? [], asked: new Map() })
-    return this.#topics.get(topic)!
+    const known = this.#topics.get(topic)
+    if (known !== undefined) return known
+    const logs: TopicLogs = { partitions: this.#image().topic(topic)?.partitions ?? [], asked: new Map() }
+    this.#topics.set(topic, logs)
+    return logs
   }
 
   here({ topic, partition }: Place): Partition | undefined {
@@ -260,19 +288,23 @@ export const makeGroupSurvey = Effect.gen(function* () {
       const nowMs = yield* Clock.currentTimeMillis
       const [held, unheld]: [Array<Open>, Array<Open>] = [[], []]
       const topics = new Set<string>()
-      for (const draft of drafts) {
-        if (draft.group.share && !draft.shared) continue
+      const surveyed = drafts.filter(({ group, shared }) => group.share === undefined || shared !== undefined)
+      for (const draft of surveyed) {
         yield* forEachInSlices(draft.group.standings, (standing) => {
           const query = queryOf(standing, depth, nowMs)
           const log = logs.here(standing)
           const found = log && backlogIn(log, query, nowMs)
-          // Only the leader sees all fetches.
-          const needsLeader = depth === "exact" || (query.offset < 0 && found?.start !== found?.end)
-          const usable = log?.leads || !needsLeader ? log : undefined
+          const source = sourceOf(found, log?.leads === true, query, depth)
           if (!draft.group.share) topics.add(standing.topic)
-          if (usable && found?.history) settle(draft, standing, found)
-          else if (depth === "local") settle(draft, standing, logs.offsets(standing))
-          else (standing.hasMember ? held : unheld).push({ draft, standing, query, log: usable })
+          if (source === "replica") settle(draft, standing, found)
+          else if (source === "offsets") settle(draft, standing, logs.offsets(standing))
+          else
+            (standing.hasMember ? held : unheld).push({
+              draft,
+              standing,
+              query,
+              log: source === "search" ? log : undefined
+            })
         })
       }
       const open = held.concat(unheld)
@@ -284,6 +316,8 @@ export const makeGroupSurvey = Effect.gen(function* () {
       yield* forEachInSlices(open, ({ draft, standing, query, log }) => {
         settle(draft, standing, log ? backlogIn(log, query, nowMs) : (answers.get(query) ?? logs.offsets(query)))
       })
+      const isSettled = surveyed.every(({ group, sightings }) => sightings.length === group.standings.length)
+      assert(isSettled, "each partition must be judged exactly once")
       yield* inSlices(visitEach(drafts, { logs, nowMs, depth, image: metadata.image() }, visit))
     })
   }

@@ -48,10 +48,10 @@ const waitingJobs = (client: KafkaClient, groupId: string): Effect.Effect<string
     Effect.catch(({ message }) => Effect.sync(() => void warn(`Cannot check for waiting jobs. ${message}`)))
   )
 
-const rejectionLines = ({ clientId, host, error, attempts, ageMs, message }: RejectedMember): ReadonlyArray<string> => [
-  `rejected ${printable(clientId)} ${host} (${plural(attempts, "attempt")}, the last ${ageText(ageMs)} ago)`,
-  `  ${error}: ${printable(message)}`
-]
+const rejectedText = ({ clientId, host, attempts, ageMs }: RejectedMember): string =>
+  `rejected ${printable(clientId)} ${host} (${plural(attempts, "attempt")}, the last ${ageText(ageMs)} ago)`
+
+const errorText = ({ error, message }: RejectedMember): string => `${error}: ${printable(message)}`
 
 /** A group that has rejected its first member does not exist, so its rejections come before that error. */
 const describeOrExplain = (client: KafkaClient, groupId: string) =>
@@ -59,11 +59,7 @@ const describeOrExplain = (client: KafkaClient, groupId: string) =>
     Effect.gen(function* () {
       if (code !== ErrorCode.GROUP_ID_NOT_FOUND) return
       for (const member of yield* rejectedMembersOf(client, groupId))
-        warn(
-          `The group has ${rejectionLines(member)
-            .map((line) => line.trim())
-            .join(". ")}`
-        )
+        warn(`The group has ${rejectedText(member)}. ${errorText(member)}`)
     })
   )
 
@@ -123,7 +119,7 @@ export async function describe(parsed: Parsed): Promise<number> {
     print(`The group has no ${type === "share" ? "start" : "committed"} offsets and no assigned partitions.`)
   } else if (positions.length > 0) print(type === "share" ? shareTables(group, positions) : offsetsTable(positions))
   printStates(positions)
-  for (const member of rejectedMembers ?? []) print(["", ...rejectionLines(member)])
+  for (const member of rejectedMembers ?? []) print(["", rejectedText(member), `  ${errorText(member)}`])
   printFindings(total)
   if (waiting) print(["", `The lag does not include ${waiting}. See "group jobs".`])
   return 0
