@@ -81,13 +81,13 @@ export const LAG_MIN = 10_000
 /** Delayed jobs and dead letters wait on purpose. */
 const waitsOnPurpose = (group: string, topic: string): boolean => topic.startsWith(WAIT_PREFIX) || isLettersGroup(group)
 
-const CODES: { readonly [Tag in StateTag]?: StateReason["_tag"] } = {
+const STALLS = {
   "not-advancing": "group-stuck",
   blocked: "group-blocked",
   rebalancing: "group-rebalancing",
   "no-commit": "group-not-committing",
   "no-member": "group-without-member"
-}
+} as const
 
 /** Returns the condition that a partition's state is or will become, and for how long the state has lasted. */
 export function stateCause(
@@ -96,13 +96,16 @@ export function stateCause(
   state: GroupPartitionState
 ): { readonly code: StateReason["_tag"]; readonly forMs: number } | undefined {
   if (state._tag === "caught-up" || waitsOnPurpose(group, topic)) return undefined
+  // A state that is unknown after a load resolves itself within seconds.
   if (state._tag === "unknown")
     return state.cause === "just-loaded" ? undefined : { code: "group-lag-unknown", forMs: 0 }
   if (state._tag === "advancing")
     return state.trend === "falling-behind" ? { code: "group-falls-behind", forMs: state.behindMs ?? 0 } : undefined
   const { forMs = 0 } = state
-  const isGone = state._tag === "no-member" && state.leftForMs !== undefined
-  return forMs < PAUSE_MS ? undefined : { code: isGone ? "group-gone" : CODES[state._tag]!, forMs }
+  if (forMs < PAUSE_MS) return undefined
+  // The alerts tell a consumer that was seen to leave from one that never came.
+  if (state._tag === "no-member" && state.leftForMs !== undefined) return { code: "group-gone", forMs }
+  return { code: STALLS[state._tag], forMs }
 }
 
 /** Says where the group is in which state, without the remedy. */
@@ -115,21 +118,18 @@ const stateRow = (tag: StateTag, summary: string, alert: string): Row<StateReaso
   severity: tag === "unknown" ? "unknown" : "warning",
   summary,
   remedy: STATES[tag].remedy,
-  sentence: (reason) => {
+  observation: stateText,
+  advice: ({ _tag, group, state }) => {
+    const remedy = diagnosisOf(state).remedy ?? STATES[tag].remedy
     // A longer wait would only hide a crash loop.
-    const rhythm = WAITS.includes(reason._tag) && !("joins" in reason.state) ? ` ${rhythmAdvice(reason.group)}` : ""
-    return `${stateText(reason)}${rhythm} ${diagnosisOf(reason.state).remedy ?? STATES[tag].remedy}`
+    return WAITS.includes(_tag) && !("joins" in state) ? [rhythmAdvice(group), remedy] : [remedy]
   },
   ...(tag === "unknown" && { effectOf: ["leaderless"] }),
   alerts: [alert],
   isOfGroup: true
 })
 
-const countRow = (row: Row<CountReason>): Row<CountReason> => ({
-  ...row,
-  sentence: (reason) => `${row.sentence(reason)} ${row.remedy}`,
-  isOfGroup: true
-})
+const countRow = (row: Row<CountReason>): Row<CountReason> => ({ ...row, advice: [row.remedy], isOfGroup: true })
 
 export const GROUP_CONDITIONS: Rows<GroupReason> = {
   "group-stuck": stateRow(
@@ -177,7 +177,7 @@ export const GROUP_CONDITIONS: Rows<GroupReason> = {
     summary: "Retention or DeleteRecords has removed records that a consumer group had not read.",
     remedy:
       'Raise the topic\'s retention or add consumers. The condition ends when the group commits, or with "chronik-effect group reset".',
-    sentence: ({ group, topic, records }) =>
+    observation: ({ group, topic, records }) =>
       `Up to ${plural(records, "record")} of ${topic} were deleted before group ${group} read them.`,
     alerts: ["ChronikUnreadRecordsDeleted"]
   }),
@@ -186,7 +186,7 @@ export const GROUP_CONDITIONS: Rows<GroupReason> = {
     summary: "Failed records of a share group cannot be written to its dead-letter topic.",
     remedy:
       "Check that the group's dead-letter topic exists, accepts writes, and has errors.deadletterqueue.group.enable=true.",
-    sentence: ({ group, topic, records }) =>
+    observation: ({ group, topic, records }) =>
       `Group ${group} has ${plural(records, "record")} of ${topic} waiting for its dead-letter topic.`,
     alerts: ["ChronikDeadLettersPending"]
   }),
@@ -195,7 +195,7 @@ export const GROUP_CONDITIONS: Rows<GroupReason> = {
     summary: "A share group without a dead-letter topic has discarded failed records.",
     remedy:
       "To keep such jobs, set the group's errors.deadletterqueue.topic.name to a topic that it does not read. The condition ends after an hour.",
-    sentence: ({ group, topic, records }) =>
+    observation: ({ group, topic, records }) =>
       `Group ${group} has discarded ${plural(records, "failed record")} of ${topic} since its creation or its last reset.`,
     alerts: ["ChronikJobsDiscarded"]
   }),
@@ -204,7 +204,7 @@ export const GROUP_CONDITIONS: Rows<GroupReason> = {
     summary: "Retention or DeleteRecords has removed records that a share group had not finished.",
     remedy:
       "Raise the topic's retention or add consumers, or delete the group if it is unused. The condition ends after an hour.",
-    sentence: ({ group, topic, records }) =>
+    observation: ({ group, topic, records }) =>
       `Group ${group} has lost ${plural(records, "unfinished record")} of ${topic} since its creation or its last reset.`,
     alerts: ["ChronikUnfinishedRecordsDeleted"]
   }),
@@ -212,7 +212,8 @@ export const GROUP_CONDITIONS: Rows<GroupReason> = {
     severity: "unknown",
     summary: "A node did not report on the groups that it coordinates, so one of them may be stuck unnoticed.",
     remedy: 'Check again once every node is up, or use "chronik-effect group describe".',
-    sentence: ({ cause }) => `Not all groups were checked. ${cause}`,
+    observation: () => "Not all groups were checked.",
+    advice: ({ cause }) => [cause],
     effectOf: ["unreachable", "down", "no-quorum"],
     isFoundByClient: true,
     isOfGroup: true
