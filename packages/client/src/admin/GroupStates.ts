@@ -3,7 +3,7 @@
  * client then applies the same rule to the facts that Kafka's protocol has.
  */
 import type { Rejection } from "@chronik-effect/core/group/RejectedMembers.ts"
-import type { StatePosition } from "@chronik-effect/core/group/TopicLags.ts"
+import { positionIn } from "@chronik-effect/core/group/StateItems.ts"
 import { ErrorCode, errorName } from "@chronik-effect/core/model/ErrorCode.ts"
 import {
   type GroupPartitionState,
@@ -64,12 +64,6 @@ export const transactionNamer = Effect.fnUntraced(function* (
   }
 })
 
-/** Without a commit, a coordinator repeats `lagMax` as `lag`, for older clients. */
-function positionIn(json: string): StatePosition {
-  const position: StatePosition = JSON.parse(json)
-  return position.lagMax === undefined ? position : { ...position, lag: undefined }
-}
-
 export interface RejectedMember extends Pick<Rejection, "clientId" | "attempts" | "ageMs"> {
   readonly host: string
   readonly error: string
@@ -92,7 +86,7 @@ const askCoordinator = (client: KafkaClient, groupId: string) =>
       response === undefined || response.errorCode === ErrorCode.NONE
         ? Effect.succeed(
             response && {
-              positions: response.items.map(({ json }) => positionIn(json)),
+              positions: response.items.flatMap(({ json }) => positionIn(json) ?? []),
               rejections: response.rejections
             }
           )

@@ -7,6 +7,7 @@ import {
   type StateReason,
   stateText
 } from "@chronik-effect/core/conditions/GroupConditions.ts"
+import { causeIn } from "@chronik-effect/core/group/StateItems.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { byConcern } from "@chronik-effect/core/model/StateTexts.ts"
 import { DescribeGroupStatesApi } from "@chronik-effect/core/protocol/private/DescribeGroupStates.ts"
@@ -61,8 +62,11 @@ export const groupHealth = Effect.fnUntraced(function* (
 ): Effect.fn.Return<GroupHealth, ClientError> {
   const { brokers } = yield* client.metadata([])
   const answers = yield* Effect.forEach(brokers, (broker) => askNode(client, broker), { concurrency: "unbounded" })
-  const all = answers.flatMap(({ response }) => response?.items ?? []).map(({ json }): Cause => JSON.parse(json))
-  const causes = all.filter(({ reason }) => reason._tag in CONDITIONS).sort((a, b) => b.forMs - a.forMs)
+  const all = answers.flatMap(({ response }) => response?.items ?? [])
+  const causes = all
+    .flatMap(({ json }) => causeIn(json) ?? [])
+    .filter(({ reason }) => reason._tag in CONDITIONS)
+    .sort((a, b) => b.forMs - a.forMs)
   const name = yield* transactionNamer(
     client,
     causes.flatMap(({ reason }) => ("state" in reason ? reason.state : []))

@@ -216,3 +216,11 @@ describe("a blocking transaction", () => {
     expect(requestsOf(played, ListTransactionsApi)[0]!.producerIdFilters).toEqual(producers.slice(0, 20))
   })
 })
+
+it.each([{ topic: 1 }, { partition: "0" }, { state: undefined }, { state: {} }])(
+  "asks the leader if the coordinator's item has %j",
+  (damage) => {
+    const played = diagnose([telling({ ...at(1), state: BLOCKED, ...damage }), logs(100)], [at(1)])
+    expect(statesOf(played)).toEqual([{ _tag: "no-member", records: 90 }])
+  }
+)

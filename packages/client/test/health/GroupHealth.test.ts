@@ -53,6 +53,8 @@ describe.each([1, 2])("says that groups are unchecked, and keeps the other nodes
     ["does not respond", "silent", new RegExp(`node:${node}`), node],
     ["returns an error", { errorCode: ErrorCode.COORDINATOR_NOT_AVAILABLE }, /COORDINATOR_NOT_AVAILABLE/, node],
     ["responds in part", { isPartial: true }, /still loading/, undefined],
+    ["has an item without a reason", listing({ forMs: 0 }), /does not know/, undefined],
+    ["has an item without a duration", listing({ reason: DELETED.reason }), /does not know/, undefined],
     ["has a code of a newer release", listing({ reason: { _tag: "new" }, forMs: 0 }), /does not know/, undefined]
   ])("%s", (_, response, cause, named) => {
     const { conditions } = check({ [node]: response, 3: listing(stuck("a", 20)) }).result
