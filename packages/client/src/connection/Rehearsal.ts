@@ -9,9 +9,6 @@ import * as Effect from "effect/Effect"
 import { brokerError, type ClientError } from "./ClientError.ts"
 import { type Connection, RequestGate } from "./Connection.ts"
 
-/** Kafka's APIs that change nothing. Any other request counts as a change, so a new one is never sent by mistake. */
-const READS = /^(Describe|List|Sasl)|Describe$|^(Metadata|Fetch|FindCoordinator|OffsetFetch|ValidateRequest)$/
-
 const validate = Effect.fnUntraced(function* <Req>(
   connection: Connection,
   api: Api<Req>,
@@ -38,12 +35,12 @@ export const rehearse = Effect.fnUntraced(function* (
 ): Effect.fn.Return<ClientError | undefined, ClientError> {
   const verdict = yield* Deferred.make<ClientError | undefined>()
   const gated = Effect.provideService(operation, RequestGate, (connection, api, version, value) =>
-    READS.test(api.name)
-      ? undefined
-      : validate(connection, api, version, value).pipe(
+    api.changesState
+      ? validate(connection, api, version, value).pipe(
           Effect.flatMap((found) => Deferred.succeed(verdict, found)),
           Effect.andThen(Effect.never)
         )
+      : undefined
   )
   const ended = Effect.catch(Effect.as(gated, undefined), (error) =>
     error.retriable ? Effect.fail(error) : Effect.succeed(error)

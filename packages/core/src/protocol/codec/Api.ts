@@ -9,6 +9,11 @@ import { includes, type Message, OPEN, type VersionRange } from "./Descriptor.ts
 export interface Api<out Req = unknown, out Res = unknown> {
   readonly key: number
   readonly name: string
+  /**
+   * Whether the purpose of a request is to change something, even if only a member's session. A dry run sends no such
+   * request. A lookup that creates a missing topic on the way, as Metadata and FindCoordinator can, does not count.
+   */
+  readonly changesState: boolean
   readonly request: Message<Req>
   readonly response: Message<Res>
   /** Lowest version that ApiVersions advertises. */
@@ -41,25 +46,31 @@ export interface ApiOptions {
 
 const flexibleFrom = (range: VersionRange): number | undefined => (range.last === OPEN ? range.first : undefined)
 
-export const makeApi = <Req, Res, Name extends string>(
-  key: number,
-  name: Name,
-  request: Message<Req>,
-  response: Message<Res>,
-  options: ApiOptions = {}
-): Api<Req, Res> & { readonly name: Name } => {
-  const maxVersion = options.maxVersion ?? request.versions.last
-  return {
-    key,
-    name,
-    request,
-    response,
-    minVersion: options.minVersion ?? request.versions.first,
-    maxVersion,
-    flexibleFrom: flexibleFrom(request.flexible),
-    serves: (version) => version >= request.versions.first && version <= maxVersion,
-    requestHeaderVersion: (version) => (includes(request.flexible, version) ? 2 : 1),
-    responseHeaderVersion: (version) =>
-      options.plainResponseHeader !== true && includes(response.flexible, version) ? 1 : 0
+const apiMaker =
+  (changesState: boolean) =>
+  <Req, Res, Name extends string>(
+    key: number,
+    name: Name,
+    request: Message<Req>,
+    response: Message<Res>,
+    options: ApiOptions = {}
+  ): Api<Req, Res> & { readonly name: Name } => {
+    const maxVersion = options.maxVersion ?? request.versions.last
+    return {
+      key,
+      name,
+      changesState,
+      request,
+      response,
+      minVersion: options.minVersion ?? request.versions.first,
+      maxVersion,
+      flexibleFrom: flexibleFrom(request.flexible),
+      serves: (version) => version >= request.versions.first && version <= maxVersion,
+      requestHeaderVersion: (version) => (includes(request.flexible, version) ? 2 : 1),
+      responseHeaderVersion: (version) =>
+        options.plainResponseHeader !== true && includes(response.flexible, version) ? 1 : 0
+    }
   }
-}
+
+export const readingApi = apiMaker(false)
+export const changingApi = apiMaker(true)

@@ -13,7 +13,7 @@
  *
  * `records` can be null on the wire; the handler rejects that with INVALID_RECORD. With acks=0 there is no response.
  */
-import { makeApi } from "../codec/Api.ts"
+import { changingApi } from "../codec/Api.ts"
 import { array, int16, int32, int64, message, records, string, struct, type TypeOf, uuid } from "../codec/Descriptor.ts"
 
 export const ProduceRequest = message(
@@ -84,4 +84,4 @@ export type ProduceResponse = TypeOf<typeof ProduceResponse>
 
 // Versions 0-2 are advertised because librdkafka before 2.11.1 silently stops compressing if the minimum is above 0
 // (KAFKA-18659). They are not decoded, because they use the older record formats.
-export const ProduceApi = makeApi(0, "Produce", ProduceRequest, ProduceResponse, { minVersion: 0 })
+export const ProduceApi = changingApi(0, "Produce", ProduceRequest, ProduceResponse, { minVersion: 0 })

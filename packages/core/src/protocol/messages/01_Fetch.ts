@@ -13,7 +13,7 @@
  *
  * If there is no data, Kafka returns empty `records`, not null. `abortedTransactions` is null for read_uncommitted.
  */
-import { makeApi } from "../codec/Api.ts"
+import { readingApi } from "../codec/Api.ts"
 import {
   array,
   INT64_MAX,
@@ -139,4 +139,4 @@ export const FetchResponse = message(
 )
 export type FetchResponse = TypeOf<typeof FetchResponse>
 
-export const FetchApi = makeApi(1, "Fetch", FetchRequest, FetchResponse)
+export const FetchApi = readingApi(1, "Fetch", FetchRequest, FetchResponse)

@@ -8,7 +8,7 @@
  * - v10: a timeout for remote storage lookups (KIP-1075).
  * - v11: -6 for the earliest offset that is pending upload (KIP-1023).
  */
-import { makeApi } from "../codec/Api.ts"
+import { readingApi } from "../codec/Api.ts"
 import { array, int8, int16, int32, int64, message, string, type TypeOf } from "../codec/Descriptor.ts"
 
 export const ListOffsetsRequest = message(
@@ -49,4 +49,4 @@ export const ListOffsetsResponse = message(
 )
 export type ListOffsetsResponse = TypeOf<typeof ListOffsetsResponse>
 
-export const ListOffsetsApi = makeApi(2, "ListOffsets", ListOffsetsRequest, ListOffsetsResponse)
+export const ListOffsetsApi = readingApi(2, "ListOffsets", ListOffsetsRequest, ListOffsetsResponse)

@@ -9,7 +9,7 @@
  * - v9: flexible. v10: topic ids in the response, and from v12 in the request (KIP-516).
  * - v13: a top-level error code that sends clients back to their bootstrap servers (KIP-1102).
  */
-import { makeApi } from "../codec/Api.ts"
+import { readingApi } from "../codec/Api.ts"
 import { array, bool, int16, int32, message, string, type TypeOf, uuid } from "../codec/Descriptor.ts"
 
 export const MetadataRequest = message(
@@ -74,4 +74,4 @@ export const MetadataResponse = message(
 )
 export type MetadataResponse = TypeOf<typeof MetadataResponse>
 
-export const MetadataApi = makeApi(3, "Metadata", MetadataRequest, MetadataResponse)
+export const MetadataApi = readingApi(3, "Metadata", MetadataRequest, MetadataResponse)

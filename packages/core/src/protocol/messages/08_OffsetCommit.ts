@@ -8,7 +8,7 @@
  *
  * Generation -1 with an empty member id is a commit from a non-member, which is allowed if the group is empty.
  */
-import { makeApi } from "../codec/Api.ts"
+import { changingApi } from "../codec/Api.ts"
 import { array, int16, int32, int64, message, string, type TypeOf, uuid } from "../codec/Descriptor.ts"
 
 export const OffsetCommitRequest = message(
@@ -51,4 +51,4 @@ export const OffsetCommitResponse = message(
 )
 export type OffsetCommitResponse = TypeOf<typeof OffsetCommitResponse>
 
-export const OffsetCommitApi = makeApi(8, "OffsetCommit", OffsetCommitRequest, OffsetCommitResponse)
+export const OffsetCommitApi = changingApi(8, "OffsetCommit", OffsetCommitRequest, OffsetCommitResponse)

@@ -8,7 +8,7 @@
  *
  * A partition without a commit has offset -1 and no error.
  */
-import { makeApi } from "../codec/Api.ts"
+import { readingApi } from "../codec/Api.ts"
 import { array, bool, int16, int32, int64, message, string, type TypeOf, uuid } from "../codec/Descriptor.ts"
 
 export const OffsetFetchRequest = message(
@@ -78,4 +78,4 @@ export const OffsetFetchResponse = message(
 )
 export type OffsetFetchResponse = TypeOf<typeof OffsetFetchResponse>
 
-export const OffsetFetchApi = makeApi(9, "OffsetFetch", OffsetFetchRequest, OffsetFetchResponse)
+export const OffsetFetchApi = readingApi(9, "OffsetFetch", OffsetFetchRequest, OffsetFetchResponse)

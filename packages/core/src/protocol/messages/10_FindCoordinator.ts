@@ -4,7 +4,7 @@
  * - v1: key type. v3: flexible. v4: multiple keys, each with its own error (KIP-699).
  * - v5: TRANSACTION_ABORTABLE (KIP-890). v6: share groups, with the key "group:topicId:partition" (KIP-932).
  */
-import { makeApi } from "../codec/Api.ts"
+import { readingApi } from "../codec/Api.ts"
 import { array, int8, int16, int32, message, string, type TypeOf } from "../codec/Descriptor.ts"
 
 export const FindCoordinatorRequest = message(
@@ -40,4 +40,4 @@ export const FindCoordinatorResponse = message(
 )
 export type FindCoordinatorResponse = TypeOf<typeof FindCoordinatorResponse>
 
-export const FindCoordinatorApi = makeApi(10, "FindCoordinator", FindCoordinatorRequest, FindCoordinatorResponse)
+export const FindCoordinatorApi = readingApi(10, "FindCoordinator", FindCoordinatorRequest, FindCoordinatorResponse)

@@ -9,7 +9,7 @@
  *
  * Only the response to the leader lists the members.
  */
-import { makeApi } from "../codec/Api.ts"
+import { changingApi } from "../codec/Api.ts"
 import { array, bool, bytes, int16, int32, message, string, type TypeOf } from "../codec/Descriptor.ts"
 
 export const JoinGroupRequest = message(
@@ -52,4 +52,4 @@ export const JoinGroupResponse = message(
 )
 export type JoinGroupResponse = TypeOf<typeof JoinGroupResponse>
 
-export const JoinGroupApi = makeApi(11, "JoinGroup", JoinGroupRequest, JoinGroupResponse)
+export const JoinGroupApi = changingApi(11, "JoinGroup", JoinGroupRequest, JoinGroupResponse)

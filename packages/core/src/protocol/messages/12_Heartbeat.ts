@@ -3,7 +3,7 @@
  *
  * - v3: static membership (KIP-345). v4: flexible.
  */
-import { makeApi } from "../codec/Api.ts"
+import { changingApi } from "../codec/Api.ts"
 import { int16, int32, message, string, type TypeOf } from "../codec/Descriptor.ts"
 
 export const HeartbeatRequest = message(
@@ -28,4 +28,4 @@ export const HeartbeatResponse = message(
 )
 export type HeartbeatResponse = TypeOf<typeof HeartbeatResponse>
 
-export const HeartbeatApi = makeApi(12, "Heartbeat", HeartbeatRequest, HeartbeatResponse)
+export const HeartbeatApi = changingApi(12, "Heartbeat", HeartbeatRequest, HeartbeatResponse)

@@ -4,7 +4,7 @@
  * - v0-2: one member. v3: multiple members, by member id or instance id, each with its own error (KIP-345).
  * - v4: flexible. v5: a reason for leaving (KIP-800).
  */
-import { makeApi } from "../codec/Api.ts"
+import { changingApi } from "../codec/Api.ts"
 import { array, int16, int32, message, string, type TypeOf } from "../codec/Descriptor.ts"
 
 export const LeaveGroupRequest = message(
@@ -37,4 +37,4 @@ export const LeaveGroupResponse = message(
 )
 export type LeaveGroupResponse = TypeOf<typeof LeaveGroupResponse>
 
-export const LeaveGroupApi = makeApi(13, "LeaveGroup", LeaveGroupRequest, LeaveGroupResponse)
+export const LeaveGroupApi = changingApi(13, "LeaveGroup", LeaveGroupRequest, LeaveGroupResponse)

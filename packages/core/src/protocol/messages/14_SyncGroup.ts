@@ -4,7 +4,7 @@
  * - v3: static membership (KIP-345). v4: flexible.
  * - v5: both sides send the protocol type and name, which must match (KIP-559).
  */
-import { makeApi } from "../codec/Api.ts"
+import { changingApi } from "../codec/Api.ts"
 import { array, bytes, int16, int32, message, string, type TypeOf } from "../codec/Descriptor.ts"
 
 export const SyncGroupRequest = message(
@@ -38,4 +38,4 @@ export const SyncGroupResponse = message(
 )
 export type SyncGroupResponse = TypeOf<typeof SyncGroupResponse>
 
-export const SyncGroupApi = makeApi(14, "SyncGroup", SyncGroupRequest, SyncGroupResponse)
+export const SyncGroupApi = changingApi(14, "SyncGroup", SyncGroupRequest, SyncGroupResponse)

@@ -4,7 +4,7 @@
  * - v3: authorized operations (KIP-430). v4: instance ids (KIP-345). v5: flexible.
  * - v6: an unknown group gets GROUP_ID_NOT_FOUND and a message (KIP-1043). Earlier versions report it as Dead.
  */
-import { makeApi } from "../codec/Api.ts"
+import { readingApi } from "../codec/Api.ts"
 import { array, bool, bytes, int16, int32, message, string, type TypeOf } from "../codec/Descriptor.ts"
 
 export const DescribeGroupsRequest = message(
@@ -43,4 +43,4 @@ export const DescribeGroupsResponse = message(
 )
 export type DescribeGroupsResponse = TypeOf<typeof DescribeGroupsResponse>
 
-export const DescribeGroupsApi = makeApi(15, "DescribeGroups", DescribeGroupsRequest, DescribeGroupsResponse)
+export const DescribeGroupsApi = readingApi(15, "DescribeGroups", DescribeGroupsRequest, DescribeGroupsResponse)

@@ -3,7 +3,7 @@
  *
  * - v3: flexible. v4: filter by state (KIP-518). v5: filter by type (KIP-848).
  */
-import { makeApi } from "../codec/Api.ts"
+import { readingApi } from "../codec/Api.ts"
 import { array, bool, int16, int32, message, string, type TypeOf } from "../codec/Descriptor.ts"
 
 export const ListGroupsRequest = message(
@@ -34,4 +34,4 @@ export const ListGroupsResponse = message(
 )
 export type ListGroupsResponse = TypeOf<typeof ListGroupsResponse>
 
-export const ListGroupsApi = makeApi(16, "ListGroups", ListGroupsRequest, ListGroupsResponse)
+export const ListGroupsApi = readingApi(16, "ListGroups", ListGroupsRequest, ListGroupsResponse)

@@ -5,7 +5,7 @@
  *
  * No version is flexible, because the client may not know the broker's versions yet (KAFKA-9577).
  */
-import { makeApi } from "../codec/Api.ts"
+import { readingApi } from "../codec/Api.ts"
 import { array, int16, message, string, type TypeOf } from "../codec/Descriptor.ts"
 
 export const SaslHandshakeRequest = message(
@@ -27,4 +27,4 @@ export const SaslHandshakeResponse = message(
 )
 export type SaslHandshakeResponse = TypeOf<typeof SaslHandshakeResponse>
 
-export const SaslHandshakeApi = makeApi(17, "SaslHandshake", SaslHandshakeRequest, SaslHandshakeResponse)
+export const SaslHandshakeApi = readingApi(17, "SaslHandshake", SaslHandshakeRequest, SaslHandshakeResponse)

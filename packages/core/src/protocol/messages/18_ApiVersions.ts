@@ -8,7 +8,7 @@
  * The response uses the plain header in every version. For an unknown request version, the broker ignores the body and
  * sends a v0 response with UNSUPPORTED_VERSION and only API key 18.
  */
-import { makeApi } from "../codec/Api.ts"
+import { readingApi } from "../codec/Api.ts"
 import { array, bool, int16, int32, int64, message, string, type TypeOf } from "../codec/Descriptor.ts"
 
 export const ApiVersionsRequest = message(
@@ -58,6 +58,6 @@ export const ApiVersionsResponse = message(
 )
 export type ApiVersionsResponse = TypeOf<typeof ApiVersionsResponse>
 
-export const ApiVersionsApi = makeApi(18, "ApiVersions", ApiVersionsRequest, ApiVersionsResponse, {
+export const ApiVersionsApi = readingApi(18, "ApiVersions", ApiVersionsRequest, ApiVersionsResponse, {
   plainResponseHeader: true
 })

@@ -5,7 +5,7 @@
  * - v5: flexible; the response includes the new topic's configs (KIP-525).
  * - v6: THROTTLING_QUOTA_EXCEEDED (KIP-599). v7: topic ids in the response (KIP-516).
  */
-import { makeApi } from "../codec/Api.ts"
+import { changingApi } from "../codec/Api.ts"
 import { array, bool, int8, int16, int32, message, string, type TypeOf, uuid } from "../codec/Descriptor.ts"
 
 export const CreateTopicsRequest = message(
@@ -60,4 +60,4 @@ export const CreateTopicsResponse = message(
 )
 export type CreateTopicsResponse = TypeOf<typeof CreateTopicsResponse>
 
-export const CreateTopicsApi = makeApi(19, "CreateTopics", CreateTopicsRequest, CreateTopicsResponse)
+export const CreateTopicsApi = changingApi(19, "CreateTopics", CreateTopicsRequest, CreateTopicsResponse)

@@ -4,7 +4,7 @@
  * - v4: flexible. v5: an error message and THROTTLING_QUOTA_EXCEEDED (KIP-599).
  * - v6: `topics` replaces `topicNames` (KIP-516).
  */
-import { makeApi } from "../codec/Api.ts"
+import { changingApi } from "../codec/Api.ts"
 import { array, int16, int32, message, string, type TypeOf, uuid } from "../codec/Descriptor.ts"
 
 export const DeleteTopicsRequest = message(
@@ -36,4 +36,4 @@ export const DeleteTopicsResponse = message(
 )
 export type DeleteTopicsResponse = TypeOf<typeof DeleteTopicsResponse>
 
-export const DeleteTopicsApi = makeApi(20, "DeleteTopics", DeleteTopicsRequest, DeleteTopicsResponse)
+export const DeleteTopicsApi = changingApi(20, "DeleteTopics", DeleteTopicsRequest, DeleteTopicsResponse)

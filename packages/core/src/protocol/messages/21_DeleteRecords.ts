@@ -4,7 +4,7 @@
  *
  * - v2: flexible.
  */
-import { makeApi } from "../codec/Api.ts"
+import { changingApi } from "../codec/Api.ts"
 import { array, int16, int32, int64, message, string, type TypeOf } from "../codec/Descriptor.ts"
 
 export const DeleteRecordsRequest = message(
@@ -40,4 +40,4 @@ export const DeleteRecordsResponse = message(
 )
 export type DeleteRecordsResponse = TypeOf<typeof DeleteRecordsResponse>
 
-export const DeleteRecordsApi = makeApi(21, "DeleteRecords", DeleteRecordsRequest, DeleteRecordsResponse)
+export const DeleteRecordsApi = changingApi(21, "DeleteRecords", DeleteRecordsRequest, DeleteRecordsResponse)

@@ -4,7 +4,7 @@
  * - v2: flexible. v3: a producer can send its current id to bump the epoch (KIP-360).
  * - v4: PRODUCER_FENCED (KIP-588). v5: TRANSACTION_ABORTABLE (KIP-890). v6: two-phase commit (KIP-939).
  */
-import { makeApi } from "../codec/Api.ts"
+import { changingApi } from "../codec/Api.ts"
 import { bool, int16, int32, int64, message, string, type TypeOf } from "../codec/Descriptor.ts"
 
 export const InitProducerIdRequest = message(
@@ -36,6 +36,6 @@ export const InitProducerIdResponse = message(
 export type InitProducerIdResponse = TypeOf<typeof InitProducerIdResponse>
 
 // Version 6 (two-phase commit) is not advertised, because it is unstable in Kafka.
-export const InitProducerIdApi = makeApi(22, "InitProducerId", InitProducerIdRequest, InitProducerIdResponse, {
+export const InitProducerIdApi = changingApi(22, "InitProducerId", InitProducerIdRequest, InitProducerIdResponse, {
   maxVersion: 5
 })

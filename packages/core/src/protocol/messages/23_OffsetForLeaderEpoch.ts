@@ -3,7 +3,7 @@
  *
  * - v2: the client's current leader epoch (KIP-320). v3: replica id, or -2 for a client. v4: flexible.
  */
-import { makeApi } from "../codec/Api.ts"
+import { readingApi } from "../codec/Api.ts"
 import { array, int16, int32, int64, message, string, type TypeOf } from "../codec/Descriptor.ts"
 
 export const OffsetForLeaderEpochRequest = message(
@@ -41,7 +41,7 @@ export const OffsetForLeaderEpochResponse = message(
 )
 export type OffsetForLeaderEpochResponse = TypeOf<typeof OffsetForLeaderEpochResponse>
 
-export const OffsetForLeaderEpochApi = makeApi(
+export const OffsetForLeaderEpochApi = readingApi(
   23,
   "OffsetForLeaderEpoch",
   OffsetForLeaderEpochRequest,

@@ -7,7 +7,7 @@
  *
  * The @platformatic/kafka client also sends v4 and v5.
  */
-import { makeApi } from "../codec/Api.ts"
+import { changingApi } from "../codec/Api.ts"
 import { array, bool, int16, int32, int64, message, string, type TypeOf } from "../codec/Descriptor.ts"
 
 const addPartitionsToTxnTopic = {
@@ -59,7 +59,7 @@ export const AddPartitionsToTxnResponse = message(
 )
 export type AddPartitionsToTxnResponse = TypeOf<typeof AddPartitionsToTxnResponse>
 
-export const AddPartitionsToTxnApi = makeApi(
+export const AddPartitionsToTxnApi = changingApi(
   24,
   "AddPartitionsToTxn",
   AddPartitionsToTxnRequest,

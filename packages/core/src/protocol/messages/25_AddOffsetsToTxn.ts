@@ -3,7 +3,7 @@
  *
  * - v2: PRODUCER_FENCED (KIP-588). v3: flexible. v4: TRANSACTION_ABORTABLE (KIP-890).
  */
-import { makeApi } from "../codec/Api.ts"
+import { changingApi } from "../codec/Api.ts"
 import { int16, int32, int64, message, string, type TypeOf } from "../codec/Descriptor.ts"
 
 export const AddOffsetsToTxnRequest = message(
@@ -28,4 +28,4 @@ export const AddOffsetsToTxnResponse = message(
 )
 export type AddOffsetsToTxnResponse = TypeOf<typeof AddOffsetsToTxnResponse>
 
-export const AddOffsetsToTxnApi = makeApi(25, "AddOffsetsToTxn", AddOffsetsToTxnRequest, AddOffsetsToTxnResponse)
+export const AddOffsetsToTxnApi = changingApi(25, "AddOffsetsToTxn", AddOffsetsToTxnRequest, AddOffsetsToTxnResponse)

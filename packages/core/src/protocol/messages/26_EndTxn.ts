@@ -4,7 +4,7 @@
  * - v2: PRODUCER_FENCED (KIP-588). v3: flexible. v4: TRANSACTION_ABORTABLE (KIP-890).
  * - v5: bumps the epoch, and returns the producer id and epoch to use next (transactions v2, KIP-890).
  */
-import { makeApi } from "../codec/Api.ts"
+import { changingApi } from "../codec/Api.ts"
 import { bool, int16, int32, int64, message, string, type TypeOf } from "../codec/Descriptor.ts"
 
 export const EndTxnRequest = message(
@@ -31,4 +31,4 @@ export const EndTxnResponse = message(
 )
 export type EndTxnResponse = TypeOf<typeof EndTxnResponse>
 
-export const EndTxnApi = makeApi(26, "EndTxn", EndTxnRequest, EndTxnResponse)
+export const EndTxnApi = changingApi(26, "EndTxn", EndTxnRequest, EndTxnResponse)

@@ -4,7 +4,7 @@
  *
  * - v1: flexible. v2: the marker's transaction protocol version (KIP-1228).
  */
-import { makeApi } from "../codec/Api.ts"
+import { changingApi } from "../codec/Api.ts"
 import { array, bool, int8, int16, int32, int64, message, string, type TypeOf } from "../codec/Descriptor.ts"
 
 export const WriteTxnMarkersRequest = message(
@@ -44,4 +44,4 @@ export const WriteTxnMarkersResponse = message(
 )
 export type WriteTxnMarkersResponse = TypeOf<typeof WriteTxnMarkersResponse>
 
-export const WriteTxnMarkersApi = makeApi(27, "WriteTxnMarkers", WriteTxnMarkersRequest, WriteTxnMarkersResponse)
+export const WriteTxnMarkersApi = changingApi(27, "WriteTxnMarkers", WriteTxnMarkersRequest, WriteTxnMarkersResponse)

@@ -6,7 +6,7 @@
  * - v5: implicitly adds the offsets to the transaction (transactions v2, KIP-890).
  * - v6: topic ids instead of names (KIP-1319).
  */
-import { makeApi } from "../codec/Api.ts"
+import { changingApi } from "../codec/Api.ts"
 import { array, int16, int32, int64, message, string, type TypeOf, uuid } from "../codec/Descriptor.ts"
 
 export const TxnOffsetCommitRequest = message(
@@ -51,4 +51,4 @@ export const TxnOffsetCommitResponse = message(
 )
 export type TxnOffsetCommitResponse = TypeOf<typeof TxnOffsetCommitResponse>
 
-export const TxnOffsetCommitApi = makeApi(28, "TxnOffsetCommit", TxnOffsetCommitRequest, TxnOffsetCommitResponse)
+export const TxnOffsetCommitApi = changingApi(28, "TxnOffsetCommit", TxnOffsetCommitRequest, TxnOffsetCommitResponse)

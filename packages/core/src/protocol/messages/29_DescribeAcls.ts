@@ -6,7 +6,7 @@
  *
  * kafka-python 2.0.2 identifies a broker that supports v2 as Kafka 2.5.
  */
-import { makeApi } from "../codec/Api.ts"
+import { readingApi } from "../codec/Api.ts"
 import { array, int8, int16, int32, message, string, type TypeOf } from "../codec/Descriptor.ts"
 
 export const DescribeAclsRequest = message(
@@ -46,4 +46,4 @@ export const DescribeAclsResponse = message(
 )
 export type DescribeAclsResponse = TypeOf<typeof DescribeAclsResponse>
 
-export const DescribeAclsApi = makeApi(29, "DescribeAcls", DescribeAclsRequest, DescribeAclsResponse)
+export const DescribeAclsApi = readingApi(29, "DescribeAcls", DescribeAclsRequest, DescribeAclsResponse)

@@ -3,7 +3,7 @@
  *
  * - v1: pattern types (KIP-290). v2: flexible. v3: user resources (KIP-373).
  */
-import { makeApi } from "../codec/Api.ts"
+import { changingApi } from "../codec/Api.ts"
 import { array, int8, int16, int32, message, string, type TypeOf } from "../codec/Descriptor.ts"
 
 export const CreateAclsRequest = message(
@@ -36,4 +36,4 @@ export const CreateAclsResponse = message(
 )
 export type CreateAclsResponse = TypeOf<typeof CreateAclsResponse>
 
-export const CreateAclsApi = makeApi(30, "CreateAcls", CreateAclsRequest, CreateAclsResponse)
+export const CreateAclsApi = changingApi(30, "CreateAcls", CreateAclsRequest, CreateAclsResponse)

@@ -3,7 +3,7 @@
  *
  * - v1: pattern types (KIP-290). v2: flexible. v3: user resources (KIP-373).
  */
-import { makeApi } from "../codec/Api.ts"
+import { changingApi } from "../codec/Api.ts"
 import { array, int8, int16, int32, message, string, type TypeOf } from "../codec/Descriptor.ts"
 
 export const DeleteAclsRequest = message(
@@ -47,4 +47,4 @@ export const DeleteAclsResponse = message(
 )
 export type DeleteAclsResponse = TypeOf<typeof DeleteAclsResponse>
 
-export const DeleteAclsApi = makeApi(31, "DeleteAcls", DeleteAclsRequest, DeleteAclsResponse)
+export const DeleteAclsApi = changingApi(31, "DeleteAcls", DeleteAclsRequest, DeleteAclsResponse)

@@ -3,7 +3,7 @@
  *
  * - v1: source and synonyms of a value (KIP-226). v3: types and documentation (KIP-569). v4: flexible.
  */
-import { makeApi } from "../codec/Api.ts"
+import { readingApi } from "../codec/Api.ts"
 import { array, bool, int8, int16, int32, message, string, type TypeOf } from "../codec/Descriptor.ts"
 
 export const DescribeConfigsRequest = message(
@@ -54,4 +54,4 @@ export const DescribeConfigsResponse = message(
 )
 export type DescribeConfigsResponse = TypeOf<typeof DescribeConfigsResponse>
 
-export const DescribeConfigsApi = makeApi(32, "DescribeConfigs", DescribeConfigsRequest, DescribeConfigsResponse)
+export const DescribeConfigsApi = readingApi(32, "DescribeConfigs", DescribeConfigsRequest, DescribeConfigsResponse)

@@ -3,7 +3,7 @@
  *
  * - v2: flexible.
  */
-import { makeApi } from "../codec/Api.ts"
+import { changingApi } from "../codec/Api.ts"
 import { array, bool, int8, int16, int32, message, string, type TypeOf } from "../codec/Descriptor.ts"
 
 export const AlterConfigsRequest = message(
@@ -38,4 +38,4 @@ export const AlterConfigsResponse = message(
 )
 export type AlterConfigsResponse = TypeOf<typeof AlterConfigsResponse>
 
-export const AlterConfigsApi = makeApi(33, "AlterConfigs", AlterConfigsRequest, AlterConfigsResponse)
+export const AlterConfigsApi = changingApi(33, "AlterConfigs", AlterConfigsRequest, AlterConfigsResponse)

@@ -3,7 +3,7 @@
  *
  * - v2: flexible.
  */
-import { makeApi } from "../codec/Api.ts"
+import { changingApi } from "../codec/Api.ts"
 import { array, int16, int32, message, string, type TypeOf } from "../codec/Descriptor.ts"
 
 export const AlterReplicaLogDirsRequest = message(
@@ -37,7 +37,7 @@ export const AlterReplicaLogDirsResponse = message(
 )
 export type AlterReplicaLogDirsResponse = TypeOf<typeof AlterReplicaLogDirsResponse>
 
-export const AlterReplicaLogDirsApi = makeApi(
+export const AlterReplicaLogDirsApi = changingApi(
   34,
   "AlterReplicaLogDirs",
   AlterReplicaLogDirsRequest,

@@ -5,7 +5,7 @@
  * - v2: flexible. v3: a top-level error code (KIP-784).
  * - v4: total and free space, or -1 if unknown (KIP-827). v5: cordoned disks (KIP-1066).
  */
-import { makeApi } from "../codec/Api.ts"
+import { readingApi } from "../codec/Api.ts"
 import { array, bool, int16, int32, int64, message, string, type TypeOf } from "../codec/Descriptor.ts"
 
 export const DescribeLogDirsRequest = message(
@@ -50,4 +50,4 @@ export const DescribeLogDirsResponse = message(
 )
 export type DescribeLogDirsResponse = TypeOf<typeof DescribeLogDirsResponse>
 
-export const DescribeLogDirsApi = makeApi(35, "DescribeLogDirs", DescribeLogDirsRequest, DescribeLogDirsResponse)
+export const DescribeLogDirsApi = readingApi(35, "DescribeLogDirs", DescribeLogDirsRequest, DescribeLogDirsResponse)

@@ -4,7 +4,7 @@
  * - v1: the session lifetime. If it is above 0, the client must re-authenticate before it ends (KIP-368).
  * - v2: flexible.
  */
-import { makeApi } from "../codec/Api.ts"
+import { readingApi } from "../codec/Api.ts"
 import { bytes, int16, int64, message, string, type TypeOf } from "../codec/Descriptor.ts"
 
 export const SaslAuthenticateRequest = message(
@@ -28,4 +28,4 @@ export const SaslAuthenticateResponse = message(
 )
 export type SaslAuthenticateResponse = TypeOf<typeof SaslAuthenticateResponse>
 
-export const SaslAuthenticateApi = makeApi(36, "SaslAuthenticate", SaslAuthenticateRequest, SaslAuthenticateResponse)
+export const SaslAuthenticateApi = readingApi(36, "SaslAuthenticate", SaslAuthenticateRequest, SaslAuthenticateResponse)

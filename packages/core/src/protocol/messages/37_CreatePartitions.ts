@@ -3,7 +3,7 @@
  *
  * - v2: flexible. v3: THROTTLING_QUOTA_EXCEEDED (KIP-599).
  */
-import { makeApi } from "../codec/Api.ts"
+import { changingApi } from "../codec/Api.ts"
 import { array, bool, int16, int32, message, string, type TypeOf } from "../codec/Descriptor.ts"
 
 export const CreatePartitionsRequest = message(
@@ -41,4 +41,9 @@ export const CreatePartitionsResponse = message(
 )
 export type CreatePartitionsResponse = TypeOf<typeof CreatePartitionsResponse>
 
-export const CreatePartitionsApi = makeApi(37, "CreatePartitions", CreatePartitionsRequest, CreatePartitionsResponse)
+export const CreatePartitionsApi = changingApi(
+  37,
+  "CreatePartitions",
+  CreatePartitionsRequest,
+  CreatePartitionsResponse
+)

@@ -3,7 +3,7 @@
  *
  * - v2: flexible. v3: tokens for other users, and the requester in the response (KIP-373).
  */
-import { makeApi } from "../codec/Api.ts"
+import { changingApi } from "../codec/Api.ts"
 import { array, bytes, int16, int32, int64, message, string, type TypeOf } from "../codec/Descriptor.ts"
 
 export const CreateDelegationTokenRequest = message(
@@ -40,7 +40,7 @@ export const CreateDelegationTokenResponse = message(
 )
 export type CreateDelegationTokenResponse = TypeOf<typeof CreateDelegationTokenResponse>
 
-export const CreateDelegationTokenApi = makeApi(
+export const CreateDelegationTokenApi = changingApi(
   38,
   "CreateDelegationToken",
   CreateDelegationTokenRequest,

@@ -3,7 +3,7 @@
  *
  * - v2: flexible.
  */
-import { makeApi } from "../codec/Api.ts"
+import { changingApi } from "../codec/Api.ts"
 import { bytes, int16, int32, int64, message, type TypeOf } from "../codec/Descriptor.ts"
 
 export const RenewDelegationTokenRequest = message(
@@ -27,7 +27,7 @@ export const RenewDelegationTokenResponse = message(
 )
 export type RenewDelegationTokenResponse = TypeOf<typeof RenewDelegationTokenResponse>
 
-export const RenewDelegationTokenApi = makeApi(
+export const RenewDelegationTokenApi = changingApi(
   39,
   "RenewDelegationToken",
   RenewDelegationTokenRequest,

@@ -3,7 +3,7 @@
  *
  * - v2: flexible.
  */
-import { makeApi } from "../codec/Api.ts"
+import { changingApi } from "../codec/Api.ts"
 import { bytes, int16, int32, int64, message, type TypeOf } from "../codec/Descriptor.ts"
 
 export const ExpireDelegationTokenRequest = message(
@@ -27,7 +27,7 @@ export const ExpireDelegationTokenResponse = message(
 )
 export type ExpireDelegationTokenResponse = TypeOf<typeof ExpireDelegationTokenResponse>
 
-export const ExpireDelegationTokenApi = makeApi(
+export const ExpireDelegationTokenApi = changingApi(
   40,
   "ExpireDelegationToken",
   ExpireDelegationTokenRequest,

@@ -3,7 +3,7 @@
  *
  * - v2: flexible. v3: the token's requester (KIP-373).
  */
-import { makeApi } from "../codec/Api.ts"
+import { readingApi } from "../codec/Api.ts"
 import { array, bytes, int16, int32, int64, message, string, type TypeOf } from "../codec/Descriptor.ts"
 
 export const DescribeDelegationTokenRequest = message(
@@ -47,7 +47,7 @@ export const DescribeDelegationTokenResponse = message(
 )
 export type DescribeDelegationTokenResponse = TypeOf<typeof DescribeDelegationTokenResponse>
 
-export const DescribeDelegationTokenApi = makeApi(
+export const DescribeDelegationTokenApi = readingApi(
   41,
   "DescribeDelegationToken",
   DescribeDelegationTokenRequest,

@@ -3,7 +3,7 @@
  *
  * - v2: flexible. v3: an error message per group.
  */
-import { makeApi } from "../codec/Api.ts"
+import { changingApi } from "../codec/Api.ts"
 import { array, int16, int32, message, string, type TypeOf } from "../codec/Descriptor.ts"
 
 export const DeleteGroupsRequest = message(
@@ -29,4 +29,4 @@ export const DeleteGroupsResponse = message(
 )
 export type DeleteGroupsResponse = TypeOf<typeof DeleteGroupsResponse>
 
-export const DeleteGroupsApi = makeApi(42, "DeleteGroups", DeleteGroupsRequest, DeleteGroupsResponse)
+export const DeleteGroupsApi = changingApi(42, "DeleteGroups", DeleteGroupsRequest, DeleteGroupsResponse)

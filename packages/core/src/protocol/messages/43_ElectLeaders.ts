@@ -3,7 +3,7 @@
  *
  * - v1: election type and a top-level error (KIP-460). v2: flexible.
  */
-import { makeApi } from "../codec/Api.ts"
+import { changingApi } from "../codec/Api.ts"
 import { array, int8, int16, int32, message, string, type TypeOf } from "../codec/Descriptor.ts"
 
 export const ElectLeadersRequest = message(
@@ -42,4 +42,4 @@ export const ElectLeadersResponse = message(
 )
 export type ElectLeadersResponse = TypeOf<typeof ElectLeadersResponse>
 
-export const ElectLeadersApi = makeApi(43, "ElectLeaders", ElectLeadersRequest, ElectLeadersResponse)
+export const ElectLeadersApi = changingApi(43, "ElectLeaders", ElectLeadersRequest, ElectLeadersResponse)

@@ -3,7 +3,7 @@
  *
  * - v1: flexible.
  */
-import { makeApi } from "../codec/Api.ts"
+import { changingApi } from "../codec/Api.ts"
 import { array, bool, int8, int16, int32, message, string, type TypeOf } from "../codec/Descriptor.ts"
 
 export const IncrementalAlterConfigsRequest = message(
@@ -39,7 +39,7 @@ export const IncrementalAlterConfigsResponse = message(
 )
 export type IncrementalAlterConfigsResponse = TypeOf<typeof IncrementalAlterConfigsResponse>
 
-export const IncrementalAlterConfigsApi = makeApi(
+export const IncrementalAlterConfigsApi = changingApi(
   44,
   "IncrementalAlterConfigs",
   IncrementalAlterConfigsRequest,

@@ -4,7 +4,7 @@
  *
  * - v1: whether the replication factor is allowed to change (KIP-860).
  */
-import { makeApi } from "../codec/Api.ts"
+import { changingApi } from "../codec/Api.ts"
 import { array, bool, int16, int32, message, string, type TypeOf } from "../codec/Descriptor.ts"
 
 export const AlterPartitionReassignmentsRequest = message(
@@ -44,7 +44,7 @@ export const AlterPartitionReassignmentsResponse = message(
 )
 export type AlterPartitionReassignmentsResponse = TypeOf<typeof AlterPartitionReassignmentsResponse>
 
-export const AlterPartitionReassignmentsApi = makeApi(
+export const AlterPartitionReassignmentsApi = changingApi(
   45,
   "AlterPartitionReassignments",
   AlterPartitionReassignmentsRequest,

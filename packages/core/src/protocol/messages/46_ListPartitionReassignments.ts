@@ -1,7 +1,7 @@
 /**
  * ListPartitionReassignments: lists the reassignments in progress (KIP-455). Null topics means all topics.
  */
-import { makeApi } from "../codec/Api.ts"
+import { readingApi } from "../codec/Api.ts"
 import { array, int16, int32, message, string, type TypeOf } from "../codec/Descriptor.ts"
 
 export const ListPartitionReassignmentsRequest = message(
@@ -41,7 +41,7 @@ export const ListPartitionReassignmentsResponse = message(
 )
 export type ListPartitionReassignmentsResponse = TypeOf<typeof ListPartitionReassignmentsResponse>
 
-export const ListPartitionReassignmentsApi = makeApi(
+export const ListPartitionReassignmentsApi = readingApi(
   46,
   "ListPartitionReassignments",
   ListPartitionReassignmentsRequest,

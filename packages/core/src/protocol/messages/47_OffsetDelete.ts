@@ -2,7 +2,7 @@
  * OffsetDelete: deletes a group's committed offsets for topics that it does not subscribe to (KIP-496). No version is
  * flexible.
  */
-import { makeApi } from "../codec/Api.ts"
+import { changingApi } from "../codec/Api.ts"
 import { array, int16, int32, message, string, type TypeOf } from "../codec/Descriptor.ts"
 
 export const OffsetDeleteRequest = message(
@@ -37,4 +37,4 @@ export const OffsetDeleteResponse = message(
 )
 export type OffsetDeleteResponse = TypeOf<typeof OffsetDeleteResponse>
 
-export const OffsetDeleteApi = makeApi(47, "OffsetDelete", OffsetDeleteRequest, OffsetDeleteResponse)
+export const OffsetDeleteApi = changingApi(47, "OffsetDelete", OffsetDeleteRequest, OffsetDeleteResponse)

@@ -4,7 +4,7 @@
  *
  * - v1: flexible.
  */
-import { makeApi } from "../codec/Api.ts"
+import { readingApi } from "../codec/Api.ts"
 import { array, bool, float64, int8, int16, int32, message, string, type TypeOf } from "../codec/Descriptor.ts"
 
 export const DescribeClientQuotasRequest = message(
@@ -46,7 +46,7 @@ export const DescribeClientQuotasResponse = message(
 )
 export type DescribeClientQuotasResponse = TypeOf<typeof DescribeClientQuotasResponse>
 
-export const DescribeClientQuotasApi = makeApi(
+export const DescribeClientQuotasApi = readingApi(
   48,
   "DescribeClientQuotas",
   DescribeClientQuotasRequest,

@@ -3,7 +3,7 @@
  *
  * - v1: flexible.
  */
-import { makeApi } from "../codec/Api.ts"
+import { changingApi } from "../codec/Api.ts"
 import { array, bool, float64, int16, int32, message, string, type TypeOf } from "../codec/Descriptor.ts"
 
 export const AlterClientQuotasRequest = message(
@@ -43,7 +43,7 @@ export const AlterClientQuotasResponse = message(
 )
 export type AlterClientQuotasResponse = TypeOf<typeof AlterClientQuotasResponse>
 
-export const AlterClientQuotasApi = makeApi(
+export const AlterClientQuotasApi = changingApi(
   49,
   "AlterClientQuotas",
   AlterClientQuotasRequest,

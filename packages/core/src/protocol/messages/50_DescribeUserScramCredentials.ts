@@ -2,7 +2,7 @@
  * DescribeUserScramCredentials: returns the SCRAM mechanisms of users, but never their secrets (KIP-554). A null or
  * empty list means all users.
  */
-import { makeApi } from "../codec/Api.ts"
+import { readingApi } from "../codec/Api.ts"
 import { array, bool, int8, int16, int32, message, string, type TypeOf } from "../codec/Descriptor.ts"
 
 export const DescribeUserScramCredentialsRequest = message(
@@ -50,7 +50,7 @@ export const DescribeUserScramCredentialsResponse = message(
 )
 export type DescribeUserScramCredentialsResponse = TypeOf<typeof DescribeUserScramCredentialsResponse>
 
-export const DescribeUserScramCredentialsApi = makeApi(
+export const DescribeUserScramCredentialsApi = readingApi(
   50,
   "DescribeUserScramCredentials",
   DescribeUserScramCredentialsRequest,

@@ -2,7 +2,7 @@
  * AlterUserScramCredentials: adds, replaces or removes SCRAM credentials (KIP-554). The client sends a salted hash,
  * never the password itself.
  */
-import { makeApi } from "../codec/Api.ts"
+import { changingApi } from "../codec/Api.ts"
 import { array, bytes, int8, int16, int32, message, string, type TypeOf } from "../codec/Descriptor.ts"
 
 export const AlterUserScramCredentialsRequest = message(
@@ -38,7 +38,7 @@ export const AlterUserScramCredentialsResponse = message(
 )
 export type AlterUserScramCredentialsResponse = TypeOf<typeof AlterUserScramCredentialsResponse>
 
-export const AlterUserScramCredentialsApi = makeApi(
+export const AlterUserScramCredentialsApi = changingApi(
   51,
   "AlterUserScramCredentials",
   AlterUserScramCredentialsRequest,

@@ -4,7 +4,7 @@
  * - v1: each replica's last fetch time and last caught-up time (KIP-836).
  * - v2: directory ids, error messages and addresses (KIP-853).
  */
-import { makeApi } from "../codec/Api.ts"
+import { readingApi } from "../codec/Api.ts"
 import { array, int16, int32, int64, message, string, type TypeOf, uint16, uuid } from "../codec/Descriptor.ts"
 
 export const DescribeQuorumRequest = message(
@@ -60,4 +60,4 @@ export const DescribeQuorumResponse = message(
 )
 export type DescribeQuorumResponse = TypeOf<typeof DescribeQuorumResponse>
 
-export const DescribeQuorumApi = makeApi(55, "DescribeQuorum", DescribeQuorumRequest, DescribeQuorumResponse)
+export const DescribeQuorumApi = readingApi(55, "DescribeQuorum", DescribeQuorumRequest, DescribeQuorumResponse)

@@ -4,7 +4,7 @@
  * - v1: validate-only mode; upgrade types replace `allowDowngrade` (KIP-778).
  * - v2: one result for the whole request instead of one per feature (KIP-1022).
  */
-import { makeApi } from "../codec/Api.ts"
+import { changingApi } from "../codec/Api.ts"
 import { array, bool, int8, int16, int32, message, string, type TypeOf } from "../codec/Descriptor.ts"
 
 export const UpdateFeaturesRequest = message(
@@ -43,4 +43,4 @@ export const UpdateFeaturesResponse = message(
 )
 export type UpdateFeaturesResponse = TypeOf<typeof UpdateFeaturesResponse>
 
-export const UpdateFeaturesApi = makeApi(57, "UpdateFeatures", UpdateFeaturesRequest, UpdateFeaturesResponse)
+export const UpdateFeaturesApi = changingApi(57, "UpdateFeatures", UpdateFeaturesRequest, UpdateFeaturesResponse)

@@ -3,7 +3,7 @@
  *
  * - v1: endpoint type, 1 for brokers or 2 for controllers (KIP-919). v2: optionally, fenced brokers (KIP-1073).
  */
-import { makeApi } from "../codec/Api.ts"
+import { readingApi } from "../codec/Api.ts"
 import { array, bool, int8, int16, int32, message, string, type TypeOf } from "../codec/Descriptor.ts"
 
 export const DescribeClusterRequest = message(
@@ -43,4 +43,4 @@ export const DescribeClusterResponse = message(
 )
 export type DescribeClusterResponse = TypeOf<typeof DescribeClusterResponse>
 
-export const DescribeClusterApi = makeApi(60, "DescribeCluster", DescribeClusterRequest, DescribeClusterResponse)
+export const DescribeClusterApi = readingApi(60, "DescribeCluster", DescribeClusterRequest, DescribeClusterResponse)

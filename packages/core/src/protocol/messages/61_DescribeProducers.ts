@@ -1,7 +1,7 @@
 /**
  * DescribeProducers: returns the active producers of partitions (KIP-664).
  */
-import { makeApi } from "../codec/Api.ts"
+import { readingApi } from "../codec/Api.ts"
 import { array, int16, int32, int64, message, string, type TypeOf } from "../codec/Descriptor.ts"
 
 export const DescribeProducersRequest = message(
@@ -41,7 +41,7 @@ export const DescribeProducersResponse = message(
 )
 export type DescribeProducersResponse = TypeOf<typeof DescribeProducersResponse>
 
-export const DescribeProducersApi = makeApi(
+export const DescribeProducersApi = readingApi(
   61,
   "DescribeProducers",
   DescribeProducersRequest,

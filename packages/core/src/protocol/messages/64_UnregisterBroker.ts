@@ -1,7 +1,7 @@
 /**
  * UnregisterBroker: unregisters a broker that has been permanently removed (KIP-500).
  */
-import { makeApi } from "../codec/Api.ts"
+import { changingApi } from "../codec/Api.ts"
 import { int16, int32, message, string, type TypeOf } from "../codec/Descriptor.ts"
 
 export const UnregisterBrokerRequest = message(
@@ -22,4 +22,9 @@ export const UnregisterBrokerResponse = message(
 )
 export type UnregisterBrokerResponse = TypeOf<typeof UnregisterBrokerResponse>
 
-export const UnregisterBrokerApi = makeApi(64, "UnregisterBroker", UnregisterBrokerRequest, UnregisterBrokerResponse)
+export const UnregisterBrokerApi = changingApi(
+  64,
+  "UnregisterBroker",
+  UnregisterBrokerRequest,
+  UnregisterBrokerResponse
+)

@@ -1,7 +1,7 @@
 /**
  * DescribeTransactions: returns the state and partitions of transactions, by transactional id (KIP-664).
  */
-import { makeApi } from "../codec/Api.ts"
+import { readingApi } from "../codec/Api.ts"
 import { array, int16, int32, int64, message, string, type TypeOf } from "../codec/Descriptor.ts"
 
 export const DescribeTransactionsRequest = message(
@@ -35,7 +35,7 @@ export const DescribeTransactionsResponse = message(
 )
 export type DescribeTransactionsResponse = TypeOf<typeof DescribeTransactionsResponse>
 
-export const DescribeTransactionsApi = makeApi(
+export const DescribeTransactionsApi = readingApi(
   65,
   "DescribeTransactions",
   DescribeTransactionsRequest,

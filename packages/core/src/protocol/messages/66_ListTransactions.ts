@@ -3,7 +3,7 @@
  *
  * - v1: filter by minimum duration, or -1 for all (KIP-994). v2: filter by transactional id pattern (KIP-1152).
  */
-import { makeApi } from "../codec/Api.ts"
+import { readingApi } from "../codec/Api.ts"
 import { array, int16, int32, int64, message, string, type TypeOf } from "../codec/Descriptor.ts"
 
 export const ListTransactionsRequest = message(
@@ -34,4 +34,4 @@ export const ListTransactionsResponse = message(
 )
 export type ListTransactionsResponse = TypeOf<typeof ListTransactionsResponse>
 
-export const ListTransactionsApi = makeApi(66, "ListTransactions", ListTransactionsRequest, ListTransactionsResponse)
+export const ListTransactionsApi = readingApi(66, "ListTransactions", ListTransactionsRequest, ListTransactionsResponse)

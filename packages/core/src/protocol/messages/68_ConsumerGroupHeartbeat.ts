@@ -7,7 +7,7 @@
  * The member epoch is 0 to join, -1 to leave, and -2 for a static member to leave temporarily. Null fields mean
  * "unchanged".
  */
-import { makeApi } from "../codec/Api.ts"
+import { changingApi } from "../codec/Api.ts"
 import { array, int16, int32, message, string, struct, type TypeOf, uuid } from "../codec/Descriptor.ts"
 
 export const ConsumerGroupHeartbeatRequest = message(
@@ -61,7 +61,7 @@ export const ConsumerGroupHeartbeatResponse = message(
 )
 export type ConsumerGroupHeartbeatResponse = TypeOf<typeof ConsumerGroupHeartbeatResponse>
 
-export const ConsumerGroupHeartbeatApi = makeApi(
+export const ConsumerGroupHeartbeatApi = changingApi(
   68,
   "ConsumerGroupHeartbeat",
   ConsumerGroupHeartbeatRequest,

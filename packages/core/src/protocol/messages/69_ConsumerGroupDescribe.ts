@@ -3,7 +3,7 @@
  *
  * - v1: whether each member uses the classic protocol (KIP-1099).
  */
-import { makeApi } from "../codec/Api.ts"
+import { readingApi } from "../codec/Api.ts"
 import { array, bool, int8, int16, int32, message, string, struct, type TypeOf, uuid } from "../codec/Descriptor.ts"
 
 export const ConsumerGroupDescribeRequest = message(
@@ -58,7 +58,7 @@ export const ConsumerGroupDescribeResponse = message(
 )
 export type ConsumerGroupDescribeResponse = TypeOf<typeof ConsumerGroupDescribeResponse>
 
-export const ConsumerGroupDescribeApi = makeApi(
+export const ConsumerGroupDescribeApi = readingApi(
   69,
   "ConsumerGroupDescribe",
   ConsumerGroupDescribeRequest,

@@ -4,7 +4,7 @@
  * - v0: only client metrics subscriptions (KIP-714).
  * - v1: any resource type (KIP-1142). An empty list means all types.
  */
-import { makeApi } from "../codec/Api.ts"
+import { readingApi } from "../codec/Api.ts"
 import { array, int8, int16, int32, message, string, type TypeOf } from "../codec/Descriptor.ts"
 
 export const ListConfigResourcesRequest = message(
@@ -30,7 +30,7 @@ export const ListConfigResourcesResponse = message(
 )
 export type ListConfigResourcesResponse = TypeOf<typeof ListConfigResourcesResponse>
 
-export const ListConfigResourcesApi = makeApi(
+export const ListConfigResourcesApi = readingApi(
   74,
   "ListConfigResources",
   ListConfigResourcesRequest,

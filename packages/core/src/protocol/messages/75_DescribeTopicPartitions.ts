@@ -1,7 +1,7 @@
 /**
  * DescribeTopicPartitions: describes topics, paginated with a cursor (KIP-966).
  */
-import { makeApi } from "../codec/Api.ts"
+import { readingApi } from "../codec/Api.ts"
 import { array, bool, int16, int32, message, string, struct, type TypeOf, uuid } from "../codec/Descriptor.ts"
 
 export const DescribeTopicPartitionsRequest = message(
@@ -59,7 +59,7 @@ export const DescribeTopicPartitionsResponse = message(
 )
 export type DescribeTopicPartitionsResponse = TypeOf<typeof DescribeTopicPartitionsResponse>
 
-export const DescribeTopicPartitionsApi = makeApi(
+export const DescribeTopicPartitionsApi = readingApi(
   75,
   "DescribeTopicPartitions",
   DescribeTopicPartitionsRequest,

@@ -3,7 +3,7 @@
  *
  * The member epoch is 0 to join and -1 to leave. Null fields mean "unchanged".
  */
-import { makeApi } from "../codec/Api.ts"
+import { changingApi } from "../codec/Api.ts"
 import { array, int16, int32, message, string, struct, type TypeOf, uuid } from "../codec/Descriptor.ts"
 
 export const ShareGroupHeartbeatRequest = message(
@@ -43,7 +43,7 @@ export const ShareGroupHeartbeatResponse = message(
 )
 export type ShareGroupHeartbeatResponse = TypeOf<typeof ShareGroupHeartbeatResponse>
 
-export const ShareGroupHeartbeatApi = makeApi(
+export const ShareGroupHeartbeatApi = changingApi(
   76,
   "ShareGroupHeartbeat",
   ShareGroupHeartbeatRequest,

@@ -1,5 +1,5 @@
 /** ShareGroupDescribe: describes share groups, with their members and assignments (KIP-932). */
-import { makeApi } from "../codec/Api.ts"
+import { readingApi } from "../codec/Api.ts"
 import { array, bool, int16, int32, message, string, struct, type TypeOf, uuid } from "../codec/Descriptor.ts"
 
 export const ShareGroupDescribeRequest = message(
@@ -46,7 +46,7 @@ export const ShareGroupDescribeResponse = message(
 )
 export type ShareGroupDescribeResponse = TypeOf<typeof ShareGroupDescribeResponse>
 
-export const ShareGroupDescribeApi = makeApi(
+export const ShareGroupDescribeApi = readingApi(
   77,
   "ShareGroupDescribe",
   ShareGroupDescribeRequest,

@@ -6,7 +6,7 @@
  * The session epoch is 0 to open a session and -1 to close it. The response has whole batches, and the member owns only
  * the offsets in `acquiredRecords`.
  */
-import { makeApi } from "../codec/Api.ts"
+import { changingApi } from "../codec/Api.ts"
 import {
   array,
   bool,
@@ -96,4 +96,4 @@ export const ShareFetchResponse = message(
 )
 export type ShareFetchResponse = TypeOf<typeof ShareFetchResponse>
 
-export const ShareFetchApi = makeApi(78, "ShareFetch", ShareFetchRequest, ShareFetchResponse)
+export const ShareFetchApi = changingApi(78, "ShareFetch", ShareFetchRequest, ShareFetchResponse)

@@ -5,7 +5,7 @@
  *
  * It shares its session epoch with ShareFetch.
  */
-import { makeApi } from "../codec/Api.ts"
+import { changingApi } from "../codec/Api.ts"
 import {
   array,
   bool,
@@ -75,4 +75,9 @@ export const ShareAcknowledgeResponse = message(
 )
 export type ShareAcknowledgeResponse = TypeOf<typeof ShareAcknowledgeResponse>
 
-export const ShareAcknowledgeApi = makeApi(79, "ShareAcknowledge", ShareAcknowledgeRequest, ShareAcknowledgeResponse)
+export const ShareAcknowledgeApi = changingApi(
+  79,
+  "ShareAcknowledge",
+  ShareAcknowledgeRequest,
+  ShareAcknowledgeResponse
+)

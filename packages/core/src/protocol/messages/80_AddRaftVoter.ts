@@ -3,7 +3,7 @@
  *
  * - v1: whether the response waits until the new voter set is committed (KIP-1186).
  */
-import { makeApi } from "../codec/Api.ts"
+import { changingApi } from "../codec/Api.ts"
 import { array, bool, int16, int32, message, string, type TypeOf, uint16, uuid } from "../codec/Descriptor.ts"
 
 export const AddRaftVoterRequest = message(
@@ -31,4 +31,4 @@ export const AddRaftVoterResponse = message(
 )
 export type AddRaftVoterResponse = TypeOf<typeof AddRaftVoterResponse>
 
-export const AddRaftVoterApi = makeApi(80, "AddRaftVoter", AddRaftVoterRequest, AddRaftVoterResponse)
+export const AddRaftVoterApi = changingApi(80, "AddRaftVoter", AddRaftVoterRequest, AddRaftVoterResponse)

@@ -1,7 +1,7 @@
 /**
  * RemoveRaftVoter: removes a voter from the metadata quorum (KIP-853).
  */
-import { makeApi } from "../codec/Api.ts"
+import { changingApi } from "../codec/Api.ts"
 import { int16, int32, message, string, type TypeOf, uuid } from "../codec/Descriptor.ts"
 
 export const RemoveRaftVoterRequest = message(
@@ -22,4 +22,4 @@ export const RemoveRaftVoterResponse = message(
 )
 export type RemoveRaftVoterResponse = TypeOf<typeof RemoveRaftVoterResponse>
 
-export const RemoveRaftVoterApi = makeApi(81, "RemoveRaftVoter", RemoveRaftVoterRequest, RemoveRaftVoterResponse)
+export const RemoveRaftVoterApi = changingApi(81, "RemoveRaftVoter", RemoveRaftVoterRequest, RemoveRaftVoterResponse)

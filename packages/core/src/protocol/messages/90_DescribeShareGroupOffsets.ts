@@ -3,7 +3,7 @@
  *
  * - v1: the lag (KIP-1226).
  */
-import { makeApi } from "../codec/Api.ts"
+import { readingApi } from "../codec/Api.ts"
 import { array, int16, int32, int64, message, string, type TypeOf, uuid } from "../codec/Descriptor.ts"
 
 export const DescribeShareGroupOffsetsRequest = message(
@@ -53,7 +53,7 @@ export const DescribeShareGroupOffsetsResponse = message(
 )
 export type DescribeShareGroupOffsetsResponse = TypeOf<typeof DescribeShareGroupOffsetsResponse>
 
-export const DescribeShareGroupOffsetsApi = makeApi(
+export const DescribeShareGroupOffsetsApi = readingApi(
   90,
   "DescribeShareGroupOffsets",
   DescribeShareGroupOffsetsRequest,

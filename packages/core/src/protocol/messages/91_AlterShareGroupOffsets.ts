@@ -1,5 +1,5 @@
 /** AlterShareGroupOffsets: sets the start offsets of an empty share group (KIP-932). */
-import { makeApi } from "../codec/Api.ts"
+import { changingApi } from "../codec/Api.ts"
 import { array, int16, int32, int64, message, string, type TypeOf, uuid } from "../codec/Descriptor.ts"
 
 export const AlterShareGroupOffsetsRequest = message(
@@ -38,7 +38,7 @@ export const AlterShareGroupOffsetsResponse = message(
 )
 export type AlterShareGroupOffsetsResponse = TypeOf<typeof AlterShareGroupOffsetsResponse>
 
-export const AlterShareGroupOffsetsApi = makeApi(
+export const AlterShareGroupOffsetsApi = changingApi(
   91,
   "AlterShareGroupOffsets",
   AlterShareGroupOffsetsRequest,

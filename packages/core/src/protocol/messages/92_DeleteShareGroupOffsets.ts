@@ -1,5 +1,5 @@
 /** DeleteShareGroupOffsets: deletes an empty share group's state for some topics (KIP-932). */
-import { makeApi } from "../codec/Api.ts"
+import { changingApi } from "../codec/Api.ts"
 import { array, int16, int32, message, string, type TypeOf, uuid } from "../codec/Descriptor.ts"
 
 export const DeleteShareGroupOffsetsRequest = message(
@@ -31,7 +31,7 @@ export const DeleteShareGroupOffsetsResponse = message(
 )
 export type DeleteShareGroupOffsetsResponse = TypeOf<typeof DeleteShareGroupOffsetsResponse>
 
-export const DeleteShareGroupOffsetsApi = makeApi(
+export const DeleteShareGroupOffsetsApi = changingApi(
   92,
   "DeleteShareGroupOffsets",
   DeleteShareGroupOffsetsRequest,

@@ -1,5 +1,5 @@
 /** AlterMembership: sets a node's desired membership (`metadata/DesiredMembership`). */
-import { makeApi } from "../codec/Api.ts"
+import { changingApi } from "../codec/Api.ts"
 import { bool, int16, int32, int64, message, string, type TypeOf } from "../codec/Descriptor.ts"
 import { IncrementalAlterConfigsApi } from "../messages/44_IncrementalAlterConfigs.ts"
 
@@ -28,6 +28,6 @@ export const AlterMembershipResponse = message(
 export type AlterMembershipResponse = TypeOf<typeof AlterMembershipResponse>
 
 export const AlterMembershipApi = {
-  ...makeApi(30_004, "AlterMembership", AlterMembershipRequest, AlterMembershipResponse),
+  ...changingApi(30_004, "AlterMembership", AlterMembershipRequest, AlterMembershipResponse),
   reportedAs: IncrementalAlterConfigsApi
 }

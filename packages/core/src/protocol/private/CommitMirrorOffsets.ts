@@ -1,5 +1,5 @@
 /** CommitMirrorOffsets: stores a group's offsets from another cluster (docs/internals/mirror.md). */
-import { makeApi } from "../codec/Api.ts"
+import { changingApi } from "../codec/Api.ts"
 import { array, int16, int32, int64, message, string, type TypeOf } from "../codec/Descriptor.ts"
 import { OffsetCommitApi } from "../messages/08_OffsetCommit.ts"
 
@@ -40,6 +40,6 @@ export const CommitMirrorOffsetsResponse = message(
 export type CommitMirrorOffsetsResponse = TypeOf<typeof CommitMirrorOffsetsResponse>
 
 export const CommitMirrorOffsetsApi = {
-  ...makeApi(30_002, "CommitMirrorOffsets", CommitMirrorOffsetsRequest, CommitMirrorOffsetsResponse),
+  ...changingApi(30_002, "CommitMirrorOffsets", CommitMirrorOffsetsRequest, CommitMirrorOffsetsResponse),
   reportedAs: OffsetCommitApi
 }

@@ -2,7 +2,7 @@
  * DescribeBacklogs: a group's coordinator asks a partition's leader what lies beyond an offset, and since when. The
  * fields are those of `LogFacts`. All times are by the coordinator's clock.
  */
-import { makeApi } from "../codec/Api.ts"
+import { readingApi } from "../codec/Api.ts"
 import { array, bool, int16, int32, int64, message, string, type TypeOf } from "../codec/Descriptor.ts"
 import { ListOffsetsApi } from "../messages/02_ListOffsets.ts"
 
@@ -55,6 +55,6 @@ export const DescribeBacklogsResponse = message(
 export type DescribeBacklogsResponse = TypeOf<typeof DescribeBacklogsResponse>
 
 export const DescribeBacklogsApi = {
-  ...makeApi(30_008, "DescribeBacklogs", DescribeBacklogsRequest, DescribeBacklogsResponse),
+  ...readingApi(30_008, "DescribeBacklogs", DescribeBacklogsRequest, DescribeBacklogsResponse),
   reportedAs: ListOffsetsApi
 }

@@ -2,7 +2,7 @@
  * DescribeGroupStates: asks a coordinator for the state of each partition of one group, or for the causes of conditions
  * in all its groups.
  */
-import { makeApi } from "../codec/Api.ts"
+import { readingApi } from "../codec/Api.ts"
 import { array, bool, int16, int32, int64, message, string, type TypeOf } from "../codec/Descriptor.ts"
 import { DescribeGroupsApi } from "../messages/15_DescribeGroups.ts"
 
@@ -45,6 +45,6 @@ export const DescribeGroupStatesResponse = message(
 export type DescribeGroupStatesResponse = TypeOf<typeof DescribeGroupStatesResponse>
 
 export const DescribeGroupStatesApi = {
-  ...makeApi(30_007, "DescribeGroupStates", DescribeGroupStatesRequest, DescribeGroupStatesResponse),
+  ...readingApi(30_007, "DescribeGroupStates", DescribeGroupStatesRequest, DescribeGroupStatesResponse),
   reportedAs: DescribeGroupsApi
 }

@@ -1,5 +1,5 @@
 /** DescribePermission: asks a node whether the caller has a permission. Only a node with an authorizer offers it. */
-import { makeApi } from "../codec/Api.ts"
+import { readingApi } from "../codec/Api.ts"
 import { bool, int8, int32, message, string, type TypeOf } from "../codec/Descriptor.ts"
 import { DescribeClusterApi } from "../messages/60_DescribeCluster.ts"
 
@@ -18,6 +18,6 @@ export const DescribePermissionResponse = message(
 export type DescribePermissionResponse = TypeOf<typeof DescribePermissionResponse>
 
 export const DescribePermissionApi = {
-  ...makeApi(30_009, "DescribePermission", DescribePermissionRequest, DescribePermissionResponse),
+  ...readingApi(30_009, "DescribePermission", DescribePermissionRequest, DescribePermissionResponse),
   reportedAs: DescribeClusterApi
 }

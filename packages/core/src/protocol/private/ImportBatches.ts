@@ -1,5 +1,5 @@
 /** ImportBatches: appends batches to one partition, at the offsets in their headers (docs/internals/restore.md). */
-import { makeApi } from "../codec/Api.ts"
+import { changingApi } from "../codec/Api.ts"
 import { int16, int32, int64, message, records, string, type TypeOf, uuid } from "../codec/Descriptor.ts"
 import { ProduceApi } from "../messages/00_Produce.ts"
 
@@ -32,6 +32,6 @@ export const ImportBatchesResponse = message(
 export type ImportBatchesResponse = TypeOf<typeof ImportBatchesResponse>
 
 export const ImportBatchesApi = {
-  ...makeApi(30_000, "ImportBatches", ImportBatchesRequest, ImportBatchesResponse),
+  ...changingApi(30_000, "ImportBatches", ImportBatchesRequest, ImportBatchesResponse),
   reportedAs: ProduceApi
 }

@@ -2,7 +2,7 @@
  * PreviewConfigs: asks a node what retention and compaction would do to its replicas after a change of configs, if no
  * record were written meanwhile. It changes nothing.
  */
-import { makeApi } from "../codec/Api.ts"
+import { readingApi } from "../codec/Api.ts"
 import { array, bool, int8, int16, int32, int64, message, string, type TypeOf } from "../codec/Descriptor.ts"
 import { DescribeConfigsApi } from "../messages/32_DescribeConfigs.ts"
 
@@ -53,6 +53,6 @@ export const PreviewConfigsResponse = message(
 export type PreviewConfigsResponse = TypeOf<typeof PreviewConfigsResponse>
 
 export const PreviewConfigsApi = {
-  ...makeApi(30_005, "PreviewConfigs", PreviewConfigsRequest, PreviewConfigsResponse),
+  ...readingApi(30_005, "PreviewConfigs", PreviewConfigsRequest, PreviewConfigsResponse),
   reportedAs: DescribeConfigsApi
 }

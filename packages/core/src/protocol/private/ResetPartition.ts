@@ -1,5 +1,5 @@
 /** ResetPartition: restarts a partition whose replicas are all lost, or repairs its damaged only replica. */
-import { makeApi } from "../codec/Api.ts"
+import { changingApi } from "../codec/Api.ts"
 import { bool, int16, int32, int64, message, string, type TypeOf } from "../codec/Descriptor.ts"
 import { ElectLeadersApi } from "../messages/43_ElectLeaders.ts"
 
@@ -32,6 +32,6 @@ export const ResetPartitionResponse = message(
 export type ResetPartitionResponse = TypeOf<typeof ResetPartitionResponse>
 
 export const ResetPartitionApi = {
-  ...makeApi(30_003, "ResetPartition", ResetPartitionRequest, ResetPartitionResponse),
+  ...changingApi(30_003, "ResetPartition", ResetPartitionRequest, ResetPartitionResponse),
   reportedAs: ElectLeadersApi
 }

@@ -1,5 +1,5 @@
 /** ValidateRequest: asks a node whether it would reject one of Kafka's changing requests, without performing it. */
-import { makeApi } from "../codec/Api.ts"
+import { readingApi } from "../codec/Api.ts"
 import { bytes, int16, int32, message, string, type TypeOf } from "../codec/Descriptor.ts"
 import { DescribeClusterApi } from "../messages/60_DescribeCluster.ts"
 
@@ -30,6 +30,6 @@ export const ValidateRequestResponse = message(
 export type ValidateRequestResponse = TypeOf<typeof ValidateRequestResponse>
 
 export const ValidateRequestApi = {
-  ...makeApi(30_006, "ValidateRequest", ValidateRequestRequest, ValidateRequestResponse),
+  ...readingApi(30_006, "ValidateRequest", ValidateRequestRequest, ValidateRequestResponse),
   reportedAs: DescribeClusterApi
 }
