@@ -14,13 +14,11 @@ import { Context } from "effect"
 import { afterAll, beforeAll, describe, expect, it, vi } from "vitest"
 import { adminUserCases } from "./AdminUserCases.ts"
 import { ADMIN_ROWS, type AdminRow } from "./matrix/AdminRows.ts"
-import { CLUSTER_ROWS } from "./matrix/ClusterRows.ts"
 import { type Fixture, prepare, SECRET } from "./matrix/Fixture.ts"
-import { aclOf, type Resource, type Trial, trialsOf } from "./matrix/Grants.ts"
-import { GROUP_ROWS } from "./matrix/GroupRows.ts"
+import { aclOf, type Trial, trialsOf } from "./matrix/Grants.ts"
 import { ADMIN_POSTS, ADMIN_READS, REGISTRY_ROWS } from "./matrix/HttpRows.ts"
 import type { KafkaRow } from "./matrix/KafkaRow.ts"
-import { PRIVATE_ROWS } from "./matrix/PrivateRows.ts"
+import { denialOf, KAFKA_ROWS, titleOf, versionsOf } from "./matrix/KafkaRows.ts"
 import {
   ADMIN_KEY,
   type ApiName,
@@ -31,7 +29,6 @@ import {
   startSecuredNode,
   textOf
 } from "./matrix/SecuredNode.ts"
-import { TOPIC_ROWS } from "./matrix/TopicRows.ts"
 
 let node: SecuredNode
 
@@ -109,32 +106,35 @@ const runTrials = async <T extends Trial>(
   for (const trial of others) await run(changes ? await prepare(node, given) : fixture, trial)
 }
 
-const titleOf = (name: string, { variant, needs }: Pick<KafkaRow, "variant" | "needs">): string =>
-  `${variant === undefined ? name : `${name} ${variant}`} needs ${needs.map((need) => [need].flat().join(" or ")).join(", and ") || "no ACL"}`
-
 describe("the Kafka API", () => {
-  const ROWS = [...TOPIC_ROWS, ...GROUP_ROWS, ...CLUSTER_ROWS, ...PRIVATE_ROWS]
-  const ERRORS: Partial<Record<Resource, string>> = {
-    topic: "TOPIC_AUTHORIZATION_FAILED",
-    group: "GROUP_AUTHORIZATION_FAILED",
-    transaction: "TRANSACTIONAL_ID_AUTHORIZATION_FAILED",
-    cluster: "CLUSTER_AUTHORIZATION_FAILED",
-    user: "DELEGATION_TOKEN_AUTHORIZATION_FAILED"
-  }
-  const versionsOf = ({ api, from = 0, upTo = apiNamed(api).maxVersion }: Pick<KafkaRow, "api" | "from" | "upTo">) =>
-    Array.from({ length: upTo - from + 1 }, (_, i) => from + i).filter(apiNamed(api).serves)
-
   it("has a row for every version of every API, except those that authenticate", async () => {
     const served = (await node.guest("ApiVersions", {}, 0)).apiKeys.map(
       ({ apiKey }) => apis.get(apiKey)!.name as ApiName
     )
     const hasRows = (api: ApiName) =>
-      versionsOf({ api }).every((version) => ROWS.some((row) => row.api === api && versionsOf(row).includes(version)))
+      versionsOf({ api }).every((version) =>
+        KAFKA_ROWS.some((row) => row.api === api && versionsOf(row).includes(version))
+      )
     expect(served.filter((api) => !hasRows(api))).toEqual(["SaslHandshake", "SaslAuthenticate"])
     expect([...privateApis.values()].filter(({ name }) => !hasRows(name as ApiName))).toEqual([])
   })
 
-  for (const row of ROWS) {
+  it("shows a user without ACLs no resource in response to an empty list, which can mean all", async () => {
+    const f = await prepare(node, ["topic", "record", "offset", "producer", "transaction", "token"])
+    const names = [f.topic, f.topicId, f.group, f.transaction, f.token]
+    for (const api of new Set(KAFKA_ROWS.map((row) => row.api))) {
+      if (apiNamed(api).changesState) continue
+      for (const version of versionsOf({ api })) {
+        const text = textOf(await node.guest(api, {}, version))
+        expect(
+          names.filter((name) => text.includes(name)),
+          `${api} v${version}`
+        ).toEqual([])
+      }
+    }
+  })
+
+  for (const row of KAFKA_ROWS) {
     it(titleOf(row.api, row), async () => {
       const { basic, single } = trialsOf(row.needs)
       const versions = versionsOf(row)
@@ -145,8 +145,8 @@ describe("the Kafka API", () => {
         const response = await node.guest(row.api, row.request(f, version), version)
         const [text, errors] = [textOf(response), errorsIn(response).join()]
         row.after?.(f, response)
-        if (row.lists === undefined)
-          return { text, actual: errors, expected: (lacks ? (row.denied ?? ERRORS[lacks]) : row.allowed) ?? "" }
+        if (row.lists === undefined || (lacks !== undefined && lacks === row.names))
+          return { text, actual: errors, expected: (lacks ? denialOf(row, lacks) : row.allowed) ?? "" }
         return {
           text,
           actual: errors || (text.includes(row.lists(f)) ? "listed" : "hidden"),

@@ -28,12 +28,34 @@ export const TARGETS: Readonly<Record<string, Target>> = {
     tests: ["packages/server/test/storage/{cleaning/Scrub*,segment/FileCheck}.test.ts"]
   },
   guards: {
-    sources: ["packages/server/src/handlers/access/*.ts", "packages/server/src/registry/Access.ts"],
-    tests: [
-      "packages/server/test/handlers/access/*.test.ts",
-      "test/access/!(cluster|users).test.ts",
-      "test/registry/security.test.ts"
-    ]
+    sources: [
+      "packages/server/src/handlers/access/*.ts",
+      "packages/server/src/registry/Access.ts",
+      "packages/core/src/group/StateItems.ts"
+    ],
+    tests: ["packages/server/test/handlers/access/*.test.ts"]
+  },
+  acls: {
+    sources: ["packages/core/src/security/{Acl,Authorizer,HostAddress,Principal,SubjectMapping}.ts"],
+    tests: ["packages/core/test/security/*.test.ts"]
+  },
+  logins: {
+    sources: [
+      "packages/core/src/security/ScramMessages.ts",
+      "packages/server/src/security/{Authentication,FixedUsers,HttpLogin,Mechanism,OAuthBearer,Plain,SaslSession,Scram,Users}.ts",
+      "packages/server/src/peer/PeerAuthentication.ts"
+    ],
+    tests: ["packages/server/test/{security/logins/*,handlers/access/RegistryLogin,peer/PeerAuthentication}.test.ts"]
+  },
+  "delegation-tokens": {
+    sources: ["packages/server/src/{access/DelegationTokens,handlers/security/*DelegationToken}.ts"],
+    tests: ["packages/server/test/handlers/security/38_CreateDelegationToken.test.ts"]
+  },
+  "admin-access": {
+    sources: [
+      "packages/server/src/admin/{caller/Permissions,calls/Login,handlers/AllowedCalls,http/{Guard,RequestPlaces}}.ts"
+    ],
+    tests: ["packages/server/test/admin/{access/*,http/{Guard,RequestPlaces}}.test.ts"]
   },
   proposer: {
     sources: [

@@ -58,6 +58,12 @@ const aclFilter = (f: Fixture) => ({
   operation: 1,
   permissionType: 1
 })
+const aclsOfHost = (f: Fixture) => ({
+  ...aclFilter(f),
+  resourceNameFilter: null,
+  principalFilter: null,
+  hostFilter: "192.0.2.1"
+})
 const credential = { mechanism: 1, iterations: 4096, salt: Buffer.alloc(16, 1), saltedPassword: Buffer.alloc(32, 1) }
 const voter = { clusterId: null, voterId: 99, voterDirectoryId: "kkkkkkkkTTTTTTTTaaaaaQ" }
 
@@ -72,8 +78,31 @@ export const CLUSTER_ROWS: ReadonlyArray<KafkaRow> = [
   // KIP-412
   reads("DescribeConfigs", ["DESCRIBE_CONFIGS cluster"], loggers),
   reads("IncrementalAlterConfigs", ["ALTER_CONFIGS cluster"], loggers),
+  reads("DescribeConfigs", ["DESCRIBE_CONFIGS topic"], {
+    variant: "for all keys",
+    given,
+    request: (f) => ({ resources: [{ resourceType: 2, resourceName: f.topic, configurationKeys: null }] })
+  }),
   reads("ListConfigResources", ["DESCRIBE_CONFIGS cluster"], { request: () => ({}) }),
+  reads("ListConfigResources", ["DESCRIBE_CONFIGS cluster"], {
+    variant: "by type",
+    from: 1,
+    request: () => ({ resourceTypes: [2] })
+  }),
   reads("DescribeClientQuotas", ["DESCRIBE_CONFIGS cluster"], { request: () => ({}) }),
+  reads("DescribeClientQuotas", ["DESCRIBE_CONFIGS cluster"], {
+    variant: "for one user and any client",
+    request: () => ({
+      components: [
+        { entityType: "user", matchType: 0, match: "guest" },
+        { entityType: "client-id", matchType: 2, match: null }
+      ]
+    })
+  }),
+  reads("AlterClientQuotas", ["ALTER_CONFIGS cluster"], {
+    variant: "for all users",
+    request: () => ({ entries: [{ entity: [{ entityType: "user", entityName: null }] }], validateOnly: true })
+  }),
   changes("AlterClientQuotas", ["ALTER_CONFIGS cluster"], {
     request: (f) => ({
       entries: [
@@ -84,14 +113,26 @@ export const CLUSTER_ROWS: ReadonlyArray<KafkaRow> = [
 
   reads("ApiVersions", [], { request: () => ({ clientSoftwareName: "test", clientSoftwareVersion: "1" }) }),
   reads("DescribeAcls", DESCRIBE, { request: aclFilter }),
+  reads("DescribeAcls", DESCRIBE, { variant: "for all of a host", request: aclsOfHost }),
+  reads("DeleteAcls", ALTER, { variant: "for all of a host", request: (f) => ({ filters: [aclsOfHost(f)] }) }),
   changes("CreateAcls", ALTER, { request: aclCreation }),
   changes("DeleteAcls", ALTER, {
     given: [(f) => f.root("CreateAcls", aclCreation(f))],
     request: (f) => ({ filters: [aclFilter(f)] })
   }),
   reads("DescribeUserScramCredentials", DESCRIBE, { request: () => ({ users: null }) }),
+  reads("DescribeUserScramCredentials", DESCRIBE, {
+    variant: "by name",
+    allowed: "RESOURCE_NOT_FOUND",
+    request: () => ({ users: [{ name: "nobody" }] })
+  }),
   changes("AlterUserScramCredentials", ALTER, { request: (f) => ({ upsertions: [{ name: f.group, ...credential }] }) }),
   changes("CreateDelegationToken", [], { request: () => ({}) }),
+  changes("CreateDelegationToken", [], {
+    variant: "without an owner",
+    from: 3,
+    request: () => ({ ownerPrincipalType: null, ownerPrincipalName: null })
+  }),
   changes("CreateDelegationToken", ["CREATE_TOKENS user"], {
     variant: "for another user",
     from: 3,
@@ -107,6 +148,12 @@ export const CLUSTER_ROWS: ReadonlyArray<KafkaRow> = [
     given: ["token"],
     lists: (f) => f.token,
     request: () => ({ owners: null })
+  }),
+  reads("DescribeDelegationToken", [["DESCRIBE token", "DESCRIBE_TOKENS user"]], {
+    variant: "by owner",
+    given: ["token"],
+    lists: (f) => f.token,
+    request: () => ({ owners: [{ principalType: "User", principalName: "root" }] })
   }),
   ...(["RenewDelegationToken", "ExpireDelegationToken"] as const).flatMap((api) => {
     const request = ({ hmac }: Fixture) => ({ hmac, renewPeriodMs: timeoutMs, expiryTimePeriodMs: timeoutMs })
@@ -125,7 +172,13 @@ export const CLUSTER_ROWS: ReadonlyArray<KafkaRow> = [
 
   // Kafka's table says DESCRIBE, but its broker needs that only for the authorized operations.
   reads("DescribeCluster", [], { request: () => ({}) }),
-  reads("DescribeLogDirs", DESCRIBE, { from: 3, request: () => ({}) }),
+  reads("DescribeLogDirs", DESCRIBE, { from: 3, request: () => ({ topics: null }) }),
+  reads("DescribeLogDirs", DESCRIBE, {
+    variant: "by topic",
+    given,
+    from: 3,
+    request: (f) => ({ topics: [{ topic: f.topic, partitions: [0] }] })
+  }),
   reads("DescribeLogDirs", DESCRIBE, {
     variant: "without an error code",
     upTo: 2,
@@ -143,12 +196,18 @@ export const CLUSTER_ROWS: ReadonlyArray<KafkaRow> = [
     allowed: "ELECTION_NOT_NEEDED",
     request: (f) => ({ topicPartitions: [{ topic: f.topic, partitions: [0] }] })
   }),
+  reads("ElectLeaders", ALTER, { variant: "for all topics", from: 1, request: () => ({ topicPartitions: null }) }),
   reads("AlterPartitionReassignments", ALTER, {
     given,
     allowed: "NO_REASSIGNMENT_IN_PROGRESS",
     request: (f) => ({ topics: [{ name: f.topic, partitions: [{ replicas: null }] }] })
   }),
   reads("ListPartitionReassignments", DESCRIBE, { request: () => ({ topics: null }) }),
+  reads("ListPartitionReassignments", DESCRIBE, {
+    variant: "by topic",
+    given,
+    request: (f) => ({ topics: [{ name: f.topic, partitionIndexes: [0] }] })
+  }),
   reads("DescribeQuorum", DESCRIBE, {
     request: () => ({ topics: [{ topicName: "__cluster_metadata", partitions: [{}] }] })
   }),

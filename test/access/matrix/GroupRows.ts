@@ -26,11 +26,36 @@ export const GROUP_ROWS: ReadonlyArray<KafkaRow> = [
     request: (f, v) => (v >= 4 ? { coordinatorKeys: [f.group] } : { key: f.group })
   }),
   reads("ListGroups", [["DESCRIBE group", "DESCRIBE cluster"]], { given, lists: (f) => f.group, request: () => ({}) }),
+  reads("ListGroups", [["DESCRIBE group", "DESCRIBE cluster"]], {
+    variant: "by state and type",
+    given,
+    from: 5,
+    lists: (f) => f.group,
+    request: () => ({ statesFilter: ["CompletingRebalance"], typesFilter: ["classic"] })
+  }),
+  reads("ListGroups", ["DESCRIBE group"], {
+    variant: "for the describable groups",
+    given,
+    from: 3,
+    lists: (f) => f.group,
+    request: () => ({ onlyDescribable: true })
+  }),
   changes("OffsetCommit", READ, { given: ["topic"], request: (f) => ({ groupId: f.group, topics: f.offsets }) }),
   reads("OffsetFetch", DESCRIBE, {
     given: committed,
     request: (f, v) => {
       const group = { groupId: f.group, topics: [{ ...f.named, partitionIndexes: [0] }] }
+      return v >= 8 ? { groups: [group] } : group
+    }
+  }),
+  reads("OffsetFetch", DESCRIBE, {
+    variant: "for all topics",
+    given: committed,
+    from: 2,
+    names: "group",
+    lists: () => SECRET,
+    request: (f, v) => {
+      const group = { groupId: f.group, topics: null }
       return v >= 8 ? { groups: [group] } : group
     }
   }),
@@ -67,11 +92,28 @@ export const GROUP_ROWS: ReadonlyArray<KafkaRow> = [
     given: ["topic"],
     request: (f) => f.consumerSubscription
   }),
+  // The coordinator matches a pattern only with the topics that the member may describe (`regularExpressions.test.ts`).
+  changes("ConsumerGroupHeartbeat", ["READ group"], {
+    variant: "with a pattern",
+    given: ["topic"],
+    from: 1,
+    request: (f) => ({ ...f.consumerSubscription, subscribedTopicNames: null, subscribedTopicRegex: f.topic })
+  }),
+  reads("ConsumerGroupHeartbeat", ["READ group"], {
+    variant: "with an unchanged subscription",
+    allowed: "UNKNOWN_MEMBER_ID",
+    request: (f) => ({ groupId: f.group, memberId: "m", memberEpoch: 1 })
+  }),
   // Kafka's table says READ, but its broker checks DESCRIBE.
   reads("ConsumerGroupDescribe", DESCRIBE, { given: ["topic", "consumer"], request: (f) => ({ groupIds: [f.group] }) }),
   changes("ShareGroupHeartbeat", ["READ group", "DESCRIBE topic"], {
     given: ["topic"],
     request: (f) => f.subscription
+  }),
+  reads("ShareGroupHeartbeat", ["READ group"], {
+    variant: "with an unchanged subscription",
+    allowed: "GROUP_ID_NOT_FOUND",
+    request: (f) => ({ groupId: f.group, memberId: "m", memberEpoch: 1 })
   }),
   reads("ShareGroupDescribe", DESCRIBE, { given: ["topic", "shareMember"], request: (f) => ({ groupIds: [f.group] }) }),
   // KIP-932
@@ -87,6 +129,13 @@ export const GROUP_ROWS: ReadonlyArray<KafkaRow> = [
   reads("DescribeShareGroupOffsets", DESCRIBE, {
     given: queued,
     request: (f) => ({ groups: [{ groupId: f.group, topics: [{ topicName: f.topic, partitions: [0] }] }] })
+  }),
+  reads("DescribeShareGroupOffsets", DESCRIBE, {
+    variant: "for all topics",
+    given: queued,
+    names: "group",
+    lists: (f) => f.topic,
+    request: (f) => ({ groups: [{ groupId: f.group, topics: null }] })
   }),
   changes("AlterShareGroupOffsets", READ, {
     given: queued,

@@ -5,7 +5,7 @@
  */
 import type { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import type { Fixture, Step } from "./Fixture.ts"
-import type { Needs } from "./Grants.ts"
+import type { Needs, Resource } from "./Grants.ts"
 import type { ApiName, RequestOf, ResponseOf } from "./SecuredNode.ts"
 
 interface Details<Name> {
@@ -22,6 +22,8 @@ interface Details<Name> {
   readonly allowed?: keyof typeof ErrorCode
   /** For a response that is filtered without an error: the text that only an allowed response contains. */
   readonly lists?: (f: Fixture) => string
+  /** The resource whose denial is an error although the response is filtered, because the request names it. */
+  readonly names?: Resource
   after?(f: Fixture, response: ResponseOf<Name>): void
 }
 

@@ -1,11 +1,14 @@
 /** The permissions of the private calls. Even with all of them, a topic must be one that is restored or mirrored. */
 import { MIRROR_GENERATION } from "@chronik-effect/core/compatibility/OverloadedRequests.ts"
+import { type Step, timeoutMs } from "./Fixture.ts"
 import { changes, type KafkaRow, reads } from "./KafkaRow.ts"
 
 const given = ["topic"] as const
 const IMPORT = ["ALTER cluster", "WRITE topic"] as const
 const COMMIT = ["ALTER cluster", "READ group", "READ topic"] as const
 const allowed = "INVALID_TOPIC_EXCEPTION"
+const deleteUnread: Step = (f) =>
+  f.root("DeleteRecords", { timeoutMs, topics: [{ name: f.topic, partitions: [{ offset: 2 }] }] })
 
 export const PRIVATE_ROWS: ReadonlyArray<KafkaRow> = [
   reads("ImportBatches", IMPORT, { given, allowed, request: ({ topicId }) => ({ topicId }) }),
@@ -50,7 +53,18 @@ export const PRIVATE_ROWS: ReadonlyArray<KafkaRow> = [
       replicas: [topic, "hidden"].map((name) => ({ topic: name, partition: 0 }))
     })
   }),
-  reads("DescribeGroupStates", ["DESCRIBE group"], { given, request: ({ group }) => ({ groupId: group }) }),
+  reads("DescribeGroupStates", ["DESCRIBE group", "DESCRIBE topic"], {
+    given: ["topic", "offset"],
+    names: "group",
+    lists: (f) => f.topic,
+    request: ({ group }) => ({ groupId: group })
+  }),
+  reads("DescribeGroupStates", ["DESCRIBE group", "DESCRIBE topic"], {
+    variant: "for all groups",
+    given: ["topic", "record", "record", "offset", deleteUnread],
+    lists: (f) => f.group,
+    request: () => ({ groupId: null })
+  }),
   reads("DescribeBacklogs", ["CLUSTER_ACTION cluster"], {
     given,
     request: ({ topic }) => ({ backlogs: [{ topic, partition: 0 }] })

@@ -61,6 +61,12 @@ export const TOPIC_ROWS: ReadonlyArray<KafkaRow> = [
     request: (f) => ({ topics: [{ name: "", topicId: f.topicId }] })
   }),
   reads("Metadata", ["DESCRIBE topic"], {
+    variant: "by id, without a name",
+    given,
+    from: 12,
+    request: (f) => ({ topics: [{ name: null, topicId: f.topicId }] })
+  }),
+  reads("Metadata", ["DESCRIBE topic"], {
     variant: "for all topics",
     given,
     lists: (f) => f.topic,
@@ -161,5 +167,16 @@ export const TOPIC_ROWS: ReadonlyArray<KafkaRow> = [
     given: ["producer"],
     lists: (f) => f.transaction,
     request: () => ({})
+  }),
+  reads("ListTransactions", ["DESCRIBE transaction"], {
+    variant: "by state, producer and pattern",
+    given: ["producer"],
+    from: 2,
+    lists: (f) => f.transaction,
+    request: (f) => ({
+      stateFilters: ["Empty"],
+      producerIdFilters: [f.producer.producerId],
+      transactionalIdPattern: "transaction-.*"
+    })
   })
 ]

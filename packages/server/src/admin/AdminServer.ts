@@ -135,7 +135,7 @@ const withFaults = (response: ReturnType<Handler>) =>
   Effect.catch(response, (failure) => Effect.succeed(replyWithFault(failure)))
 
 /** Returns the middleware that checks access before it runs a handler, and turns faults into responses. */
-const makeGuarded = (keys: AdminKeys, nodeRef: NodeRef, places: RequestPlaces) => {
+export const makeGuarded = (keys: AdminKeys, nodeRef: NodeRef, places: RequestPlaces) => {
   const [guard, logIn] = [makeGuard(keys), makeLogIn()]
   let hasWarned = false
   const userOf = Effect.fnUntraced(function* (request: HttpServerRequest, exposure: Exposure) {

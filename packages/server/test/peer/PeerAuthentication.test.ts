@@ -1,7 +1,12 @@
 import { pack, unpack } from "@chronik-effect/core/metadata/Row.ts"
 import { encodeHandshake, type HandshakeMessage } from "@chronik-effect/core/peer/Handshake.ts"
-import { expect, it } from "vitest"
-import { type Credentials, HandshakeAcceptor, HandshakeInitiator } from "../../src/peer/PeerAuthentication.ts"
+import { describe, expect, it } from "vitest"
+import {
+  type Credentials,
+  HandshakeAcceptor,
+  HandshakeInitiator,
+  type Step
+} from "../../src/peer/PeerAuthentication.ts"
 
 interface Side {
   readonly secret?: string
@@ -48,4 +53,59 @@ it("accepts no third secret, and no peer without one, while it changes between t
   const called = new HandshakeAcceptor(credentials(2, during))
   called.receive(encodeHandshake(new HandshakeInitiator(credentials(1, {}), 2).hello("calls")))
   expect(called.receive(encodeHandshake({ _tag: "Proof", proof: new Uint8Array(0) }))._tag).toBe("Refused")
+})
+
+describe("with the same secret", () => {
+  /** Delivers the first messages of a handshake, and returns the next. Node 1 calls, and each side can learn its cluster. */
+  const after = (count: number, { to = 2, clusters = {} as Record<number, string> } = {}) => {
+    const side = (node: number): Credentials => {
+      const own = credentials(node, { secret: "s" })
+      return { ...own, identity: () => ({ ...own.identity(), clusterId: clusters[node] ?? null }) }
+    }
+    const [caller, called] = [new HandshakeInitiator(side(1), to), new HandshakeAcceptor(side(2))]
+    const sent = [caller.hello("calls")]
+    for (let at = 0; at < count; at++) {
+      const step = (at % 2 === 0 ? called : caller).receive(encodeHandshake(sent[at]!))
+      sent.push(step._tag === "Answer" ? step.message : step.answer!)
+    }
+    return { caller, called, sent, next: sent.at(-1)! }
+  }
+  const outcome = (side: { receive(bytes: Uint8Array): Step }, message: HandshakeMessage): string => {
+    const step = side.receive(encodeHandshake(message))
+    return step._tag === "Refused" ? step.sentence : step._tag
+  }
+  const STEPS = ["Hello", "Welcome", "Proof", "Accepted"]
+
+  it.each([0, 1, 2, 3])("accepts only the message that is due after %i others", (count) => {
+    for (const [at, message] of after(3).sent.entries()) {
+      const { caller, called, next } = after(count)
+      const result = outcome(count % 2 === 0 ? called : caller, at === count ? next : message)
+      expect(result, STEPS[at]).toMatch(at !== count ? /unexpected message/ : count < 2 ? /^Answer$/ : /^Done$/)
+    }
+  })
+
+  it("accepts no proof from another handshake, and not its own", () => {
+    expect(outcome(after(1).caller, after(1).next)).toMatch(/secrets of node 1 and node 2 differ/)
+    expect(outcome(after(2).called, after(2).next)).toMatch(/secrets of node 2 and node 1 differ/)
+    const { called, next } = after(1)
+    expect(outcome(called, { _tag: "Proof", proof: Reflect.get(next, "proof") })).toMatch(/differ/)
+  })
+
+  it("rejects a call that was meant for another node, and tells the caller why", () => {
+    const { caller, next } = after(1, { to: 3 })
+    expect(outcome(caller, next)).toMatch(/tried to reach node 3/)
+  })
+
+  it("rejects another cluster at once", () => {
+    expect(after(1, { clusters: { 1: "theirs", 2: "ours" } }).next).toMatchObject({
+      sentence: expect.stringContaining("theirs")
+    })
+  })
+
+  it.each([1, 2])("rejects another cluster if node %i learns its own during the handshake", (node) => {
+    const clusters = { [3 - node]: "theirs" }
+    const { caller, called, next } = after(4 - node, { clusters })
+    clusters[node] = "ours"
+    expect(outcome(node === 1 ? caller : called, next)).toContain("theirs")
+  })
 })

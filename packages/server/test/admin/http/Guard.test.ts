@@ -9,6 +9,9 @@ import { RequestsInProgress } from "../../../src/io/http/HttpServer.ts"
 const key = Buffer.from("key")
 const generated = { accepted: [key], prove: () => undefined, onBound: () => {}, onServing: () => {} }
 const CONSOLE = { origin: "http://kafka.example.com", "x-chronik-console": "1", authorization: "Bearer key" }
+const BOTH = { key, metricsKey: Buffer.from("metrics") }
+const LINK = { "sec-fetch-site": "cross-site", "sec-fetch-mode": "navigate", "sec-fetch-dest": "document" }
+const bearer = (token: string) => ({ authorization: `Bearer ${token}` })
 
 it.each<[AdminKeys, Exposure, Record<string, string>, string]>([
   [{ key }, "private", CONSOLE, "accepted"],
@@ -23,7 +26,36 @@ it.each<[AdminKeys, Exposure, Record<string, string>, string]>([
   [{ generated }, "metrics", {}, "accepted"],
   [{ generated, host: "0.0.0.0" }, "metrics", {}, "requires its admin key"],
   [{ generated, host: "0.0.0.0" }, "private", { ...CONSOLE, host: "kafka.example.com" }, "accepted"],
-  [{ metricsKey: key }, "metrics", {}, "requires the metrics key"]
+  [{ metricsKey: key }, "metrics", {}, "requires the metrics key"],
+  [BOTH, "private", bearer("key"), "accepted"],
+  [BOTH, "private", bearer("metrics"), "opens only /metrics"],
+  [BOTH, "private", bearer("other"), "not the admin key"],
+  [BOTH, "private", { authorization: "NotBearer key" }, "requires its admin key"],
+  [BOTH, "private", { authorization: "Bearer key more" }, "requires its admin key"],
+  [BOTH, "private", { authorization: "bearer  key " }, "accepted"],
+  [BOTH, "metrics", bearer("key"), "accepted"],
+  [BOTH, "metrics", bearer("metrics"), "accepted"],
+  [BOTH, "metrics", bearer("other"), "requires the metrics key"],
+  [BOTH, "public", {}, "accepted"],
+  [{ key: Buffer.alloc(0) }, "private", {}, "requires its admin key"],
+  [{ key }, "metrics", {}, "requires its admin key"],
+  [{ key: Buffer.from("own"), generated }, "private", bearer("key"), "not the admin key"],
+  [{ generated }, "private", {}, "The node generated the key"],
+  [{ generated }, "private", { ...bearer("key"), host: "kafka.example.com" }, "accepts only localhost"],
+  [{ key }, "private", { ...bearer("key"), host: "kafka.example.com" }, "accepted"],
+  [{ host: "0.0.0.0" }, "private", { host: "kafka.example.com" }, "accepts only localhost"],
+  [{}, "private", { host: "localhost.example.com" }, "accepts only localhost"],
+  [{}, "private", { host: "example.localhost" }, "accepts only localhost"],
+  [{}, "private", { host: "127.10.0.1" }, "accepted"],
+  [{}, "private", { origin: "http://127.0.0.1:9094" }, "accepted"],
+  [{}, "private", { origin: "http://127.0.0.1:1" }, "Cross-origin"],
+  [{}, "private", { "sec-fetch-site": "cross-site" }, "Cross-origin"],
+  [{}, "public", LINK, "accepted"],
+  [{}, "private", LINK, "Cross-origin"],
+  [{}, "metrics", LINK, "Cross-origin"],
+  [{}, "public", { ...LINK, origin: "https://example.com" }, "Cross-origin"],
+  [{}, "public", { ...LINK, "sec-fetch-mode": "cors" }, "Cross-origin"],
+  [{}, "public", { ...LINK, "sec-fetch-dest": "iframe" }, "Cross-origin"]
 ])("guards a request (%#)", (keys, exposure, headers, outcome) => {
   const rejection = makeGuard(keys)(Headers.fromInput({ host: "127.0.0.1:9094", ...headers }), exposure)
   expect(rejection?.message ?? "accepted").toContain(outcome)

@@ -4,7 +4,10 @@ import { defaultBrokerConfig } from "@chronik-effect/core/config/BrokerConfig.ts
 import { emptyImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
 import { replay } from "@chronik-effect/core/metadata/Replay.ts"
 import type { Api } from "@chronik-effect/core/protocol/codec/Api.ts"
-import type { Partially } from "@chronik-effect/core/protocol/codec/Descriptor.ts"
+import type { Message, Partially } from "@chronik-effect/core/protocol/codec/Descriptor.ts"
+import { codecOf } from "@chronik-effect/core/protocol/codec/Message.ts"
+import { Reader } from "@chronik-effect/core/protocol/codec/Reader.ts"
+import { Writer } from "@chronik-effect/core/protocol/codec/Writer.ts"
 import { type Acl, ResourceType } from "@chronik-effect/core/security/Acl.ts"
 import { Authorizer } from "@chronik-effect/core/security/Authorizer.ts"
 import { Access } from "@chronik-effect/server/handlers/access/Access.ts"
@@ -39,16 +42,26 @@ export const may = (operation: number, resourceName: string, resourceType: numbe
   permission: 3
 })
 
+/** Returns a message as a peer would decode it. */
+export const onWire = (message: Message<unknown>, version: number, value: object): object => {
+  const writer = new Writer()
+  codecOf(message, version).encode(writer, value)
+  const bytes = Buffer.concat(writer.finish())
+  return codecOf(message, version).decode(new Reader(bytes, 0, bytes.length)) as object
+}
+
+const BROKER = defaultBrokerConfig()
+
+export const accessOf = (version: number, acls: ReadonlyArray<Acl>, metadata = image, broker = BROKER): Access =>
+  new Access(new Authorizer({ superUsers: new Set(), allowUnlisted: false }, acls), callerOf(version), metadata, broker)
+
 /** Returns the request that reaches the handler, and the final response. */
-export const check = <Req extends object, Res extends object>(
+export const checkWith = <Req extends object, Res extends object>(
+  access: Access,
   api: Api<Req, Res>,
-  version: number,
   request: object,
-  acls: ReadonlyArray<Acl>,
   handled: Partially<Res> = {} as Partially<Res>
 ): { readonly request: object | undefined; readonly response: Partially<Res> } => {
-  const authorizer = new Authorizer({ superUsers: new Set(), allowUnlisted: false }, acls)
-  const access = new Access(authorizer, callerOf(version), image, defaultBrokerConfig())
   const verdict = GUARDS.get(api.key)!.check(request as never, access) as Verdict<Req, Res>
   if (verdict === undefined) return { request, response: handled }
   if ("response" in verdict) return { request: undefined, response: verdict.response }
@@ -57,3 +70,11 @@ export const check = <Req extends object, Res extends object>(
     response: "finish" in verdict ? verdict.finish(handled) : atOnce(verdict.finishing(handled))
   }
 }
+
+export const check = <Req extends object, Res extends object>(
+  api: Api<Req, Res>,
+  version: number,
+  request: object,
+  acls: ReadonlyArray<Acl>,
+  handled?: Partially<Res>
+) => checkWith(accessOf(version, acls), api, request, handled)

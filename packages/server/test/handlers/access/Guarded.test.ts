@@ -91,9 +91,15 @@ const registry = (use: (permissions: Permissions) => unknown) =>
     return yield* Effect.catch(served, ({ message }) => Effect.succeed(message))
   })
 
-it("exactly the requests that return data are authorized again", () => {
-  const returnsData = /Describe|Preview|List|Fetch|Find|Heartbeat|Metadata|LeaderEpoch|JoinGroup|SyncGroup/
-  for (const guard of GUARDS.values()) expect(guard.returnsData, guard.api.name).toBe(returnsData.test(guard.api.name))
+it("every read is authorized again after a wait, but of the changes only those that return a member's assignment", () => {
+  const others = [...GUARDS.values()].filter(({ api, returnsData }) => returnsData === api.changesState)
+  expect(others.map(({ api }) => api.name)).toEqual([
+    "JoinGroup",
+    "Heartbeat",
+    "SyncGroup",
+    "ConsumerGroupHeartbeat",
+    "ShareGroupHeartbeat"
+  ])
 })
 
 it("a topic id that becomes known during the wait is authorized", async () => {

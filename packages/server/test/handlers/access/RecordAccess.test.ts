@@ -5,7 +5,12 @@ import { buildBatch } from "@chronik-effect/core/record/BatchBuilder.ts"
 import { type Acl, CLUSTER_NAME, Operation, ResourceType } from "@chronik-effect/core/security/Acl.ts"
 import { Authorizer } from "@chronik-effect/core/security/Authorizer.ts"
 import { Audit } from "@chronik-effect/server/access/Audit.ts"
-import { readAccessCheck, writeAccessCheck } from "@chronik-effect/server/handlers/access/RecordAccess.ts"
+import {
+  importAccessError,
+  readAccessCheck,
+  shareAccessCheck,
+  writeAccessCheck
+} from "@chronik-effect/server/handlers/access/RecordAccess.ts"
 import type { Connection } from "@chronik-effect/server/network/RequestHandler.ts"
 import { expect, it } from "vitest"
 import { callerOf } from "../Caller.ts"
@@ -86,4 +91,53 @@ it("one transactional batch anywhere in a request needs the transactional id", (
   expect(produce("t", ...topics)).toBeUndefined()
   for (const id of ["other", null])
     expect(produce(id, ...topics)?.(byName("a"))).toBe(TRANSACTIONAL_ID_AUTHORIZATION_FAILED)
+})
+
+it("a follower needs ClusterAction, even for a topic that it may read", () => {
+  expect(readAccessCheck(accessWith(), connection, true, false)(byName("a"))).toBe(DENIED)
+  const access = accessWith(may(Operation.CLUSTER_ACTION, CLUSTER_NAME, ResourceType.CLUSTER))
+  expect(readAccessCheck(access, connection, false, false)(byName("b"))).toBe(DENIED)
+})
+
+it("a transactional batch needs its topic too, and any other batch needs no transactional id", () => {
+  const batch = buildBatch([{ timestamp: 1 }], {
+    producerId: 1,
+    producerEpoch: 0,
+    baseSequence: 0,
+    transactional: true
+  })
+  expect(produce("t", topicOf("b", batch))?.(byName("b"))).toBe(DENIED)
+  const others = [buildBatch([{ timestamp: 1 }]), batch.subarray(0, 60), batch.with(16, 1)]
+  expect(produce("other", topicOf("a", ...others))).toBeUndefined()
+  expect(produce("other", topicOf("a", batch.subarray(0, 61)))?.(byName("a"))).toBe(
+    TRANSACTIONAL_ID_AUTHORIZATION_FAILED
+  )
+})
+
+it("reading a topic is not writing it, nor the reverse", () => {
+  const access = accessWith(may(Operation.READ, "b"), may(Operation.WRITE, "c"))
+  const request = { transactionalId: null, topicData: [topicOf("b"), topicOf("c")], acks: 1, timeoutMs: 0 }
+  expect([..."bc"].map(byName).map(writeAccessCheck(access, connection, request, false)!)).toEqual([DENIED, NONE])
+  expect([..."bc"].map(byName).map(readAccessCheck(access, connection, false, false))).toEqual([NONE, DENIED])
+})
+
+it.each([byName, byId])("an import needs both the cluster and the topic (%#)", (topic) => {
+  const access = accessWith(may(Operation.ALTER, CLUSTER_NAME, ResourceType.CLUSTER), may(Operation.READ, "b"))
+  expect([..."ab"].map((name) => importAccessError(access, connection, topic(name)))).toEqual([NONE, DENIED])
+  expect(importAccessError(accessWith(), connection, topic("a"))).toBe(ErrorCode.CLUSTER_AUTHORIZATION_FAILED)
+})
+
+it.each([
+  ["g", "a", true],
+  ["g", undefined, true],
+  ["g", "b", false],
+  ["h", "a", false],
+  ["h", undefined, false]
+])("a share request of the group %s for the topic %s is allowed: %s", (group, topic, isAllowed) => {
+  const access = accessWith(
+    may(Operation.READ, "g", ResourceType.GROUP),
+    may(Operation.DESCRIBE, "h", ResourceType.GROUP),
+    may(Operation.WRITE, "b")
+  )
+  expect(shareAccessCheck(access, connection, 78, group)(topic && byId(topic).topicId)).toBe(isAllowed)
 })

@@ -4,12 +4,10 @@
  */
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { apis } from "@chronik-effect/core/protocol/ApiKeys.ts"
-import { codecOf, type Message } from "@chronik-effect/core/protocol/codec/Message.ts"
-import { Reader } from "@chronik-effect/core/protocol/codec/Reader.ts"
-import { Writer } from "@chronik-effect/core/protocol/codec/Writer.ts"
+import type { Message } from "@chronik-effect/core/protocol/codec/Message.ts"
 import { Operation, ResourceType } from "@chronik-effect/core/security/Acl.ts"
 import { expect, it } from "vitest"
-import { check, image, may } from "./GuardCheck.ts"
+import { check, image, may, onWire } from "./GuardCheck.ts"
 
 const ACLS = [
   may(Operation.ALL, "a"),
@@ -35,12 +33,7 @@ const exchange = (title: string, request: object, response: object, passed?: obj
   it(title, () => {
     const [, name, digits] = /^(\w+) v(\d+)/.exec(title)!
     const [api, version] = [[...apis.values()].find((one) => one.name === name)!, Number(digits)]
-    const wire = (message: Message<unknown>, value: object) => {
-      const writer = new Writer()
-      codecOf(message, version).encode(writer, value)
-      const bytes = Buffer.concat(writer.finish())
-      return codecOf(message, version).decode(new Reader(bytes, 0, bytes.length)) as object
-    }
+    const wire = (message: Message<unknown>, value: object) => onWire(message, version, value)
     const actual = check<object, object>(api as never, version, wire(api.request, request), ACLS, handled)
     expect(actual.request && wire(api.request, actual.request)).toEqual(passed && wire(api.request, passed))
     expect(wire(api.response, actual.response)).toEqual(wire(api.response, response))

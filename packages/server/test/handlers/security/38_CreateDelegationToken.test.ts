@@ -1,15 +1,19 @@
 import { makeBrokerConfig } from "@chronik-effect/core/config/BrokerConfig.ts"
-import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
+import { ErrorCode, errorName } from "@chronik-effect/core/model/ErrorCode.ts"
 import { INT64_MAX } from "@chronik-effect/core/protocol/codec/Descriptor.ts"
-import { anonymous, type Principal, userPrincipal } from "@chronik-effect/core/security/Principal.ts"
+import { type Acl, Operation, ResourceType } from "@chronik-effect/core/security/Acl.ts"
+import { Authorizer } from "@chronik-effect/core/security/Authorizer.ts"
+import { anonymous, nodePrincipal, type Principal, userPrincipal } from "@chronik-effect/core/security/Principal.ts"
 import { tokenSecret } from "@chronik-effect/platform/crypto/StoredSecrets.ts"
 import { describe, expect, it } from "@effect/vitest"
 import { Effect, Result } from "effect"
 import { TestClock } from "effect/testing"
+import { AccessControl } from "../../../src/access/AccessControl.ts"
 import { make as makeCreate } from "../../../src/handlers/security/38_CreateDelegationToken.ts"
 import { make as makeRenew } from "../../../src/handlers/security/39_RenewDelegationToken.ts"
 import { make as makeExpire } from "../../../src/handlers/security/40_ExpireDelegationToken.ts"
 import { make as makeDescribe } from "../../../src/handlers/security/41_DescribeDelegationToken.ts"
+import { may } from "../access/GuardCheck.ts"
 import { ask, onCluster } from "../ClusterHarness.ts"
 
 const broker = Result.getOrThrow(
@@ -166,6 +170,74 @@ describe("delegation tokens", () => {
         expect(yield* expire(new Uint8Array(1), alice)).toMatchObject(rejected)
         const early = { errorCode: ErrorCode.DELEGATION_TOKEN_REQUEST_NOT_ALLOWED, expiryTimestampMs: -1 }
         expect(yield* renew(new Uint8Array(1), anonymous)).toMatchObject(early)
+      })
+    )
+  )
+})
+
+describe("with an authorizer, a token that alice has requested for bob, with the renewer carol", () => {
+  const user = (principalName: string) => ({ principalType: "User", principalName })
+  const FOR_BOB = { ownerPrincipalType: "User", ownerPrincipalName: "bob", renewers: [user("carol")] }
+  const dave = userPrincipal("dave")
+  const onUser = (operation: number, name = "User:bob"): Acl => may(operation, name, ResourceType.USER)
+  const withAcls = (acls: ReadonlyArray<Acl>) =>
+    Effect.provideService(AccessControl, {
+      authorizer: new Authorizer({ superUsers: new Set(), allowUnlisted: false }, acls),
+      audit: undefined
+    })
+  const config = { broker: broker.staticValues }
+
+  it.effect.each<[string, Principal, ReadonlyArray<Acl>, object, string]>([
+    ["CreateTokens", alice, [onUser(Operation.CREATE_TOKENS)], {}, "NONE"],
+    ["its owner", bob, [], {}, "NONE"],
+    ["another operation", alice, [onUser(Operation.DESCRIBE_TOKENS)], {}, "AUTHORIZATION_FAILED"],
+    ["another user", alice, [onUser(Operation.CREATE_TOKENS, "User:alice")], {}, "AUTHORIZATION_FAILED"],
+    ["a namesake of another type", bob, [], { ownerPrincipalType: "Group" }, "AUTHORIZATION_FAILED"],
+    ["a token's login", { ...bob, token: true }, [onUser(Operation.ALL)], {}, "REQUEST_NOT_ALLOWED"],
+    ["a node as the owner", alice, [onUser(Operation.ALL, "*")], { ownerPrincipalType: "Node" }, "PRINCIPAL_TYPE"],
+    ["a node in the type", alice, [onUser(Operation.ALL, "*")], { ownerPrincipalType: "Node:1" }, "PRINCIPAL_TYPE"],
+    ["one renewer that is no user", bob, [], { renewers: [user("x"), { principalType: "Node" }] }, "PRINCIPAL_TYPE"]
+  ])("is requested with %s", ([, who, acls, fields, error]) =>
+    onCluster({ config }, () =>
+      Effect.gen(function* () {
+        const { errorCode, hmac } = yield* ask(yield* withAcls(acls)(makeCreate), 3, { ...FOR_BOB, ...fields }, who)
+        expect([errorName(errorCode), hmac.length > 0]).toEqual([expect.stringContaining(error), error === "NONE"])
+      })
+    )
+  )
+
+  it.effect.each<[string, Principal, ReadonlyArray<Acl>, boolean, string]>([
+    ["its requester", alice, [], true, "OWNER_MISMATCH"],
+    ["its owner", bob, [], true, "NONE"],
+    ["its renewer", carol, [], true, "NONE"],
+    ["a node", nodePrincipal(1), [], true, "NONE"],
+    ["its owner's token", { ...bob, token: true }, [], false, "REQUEST_NOT_ALLOWED"],
+    ["an anonymous client", anonymous, [onUser(Operation.ALL)], false, "REQUEST_NOT_ALLOWED"],
+    [
+      "another user",
+      dave,
+      [onUser(Operation.CREATE_TOKENS), onUser(Operation.ALL, "User:alice")],
+      false,
+      "OWNER_MISMATCH"
+    ],
+    ["a user who may describe the owner's tokens", dave, [onUser(Operation.DESCRIBE_TOKENS)], true, "OWNER_MISMATCH"],
+    [
+      "a user who may describe it",
+      dave,
+      [may(Operation.DESCRIBE, "*", ResourceType.DELEGATION_TOKEN)],
+      true,
+      "OWNER_MISMATCH"
+    ]
+  ])("is listed, renewed and expired by %s", ([, who, acls, isListed, error]) =>
+    onCluster({ config }, () =>
+      Effect.gen(function* () {
+        const { hmac } = yield* ask(yield* makeCreate, 3, FOR_BOB, alice)
+        const show = yield* withAcls(acls)(makeDescribe)
+        for (const owners of [null, [user("nobody"), user("bob")]])
+          expect((yield* ask(show, 3, { owners }, who)).tokens).toHaveLength(isListed ? 1 : 0)
+        const { renew, expire } = yield* withAcls(acls)(apis)
+        const results = [yield* renew(hmac, who), yield* expire(hmac, who, 1), yield* expire(hmac, who)]
+        for (const { errorCode } of results) expect(errorName(errorCode)).toContain(error)
       })
     )
   )

@@ -1,0 +1,127 @@
+/** What a user of the admin port may do and see, where no Kafka request is checked in its place. */
+import { CONTROL, INSPECT } from "@chronik-effect/core/admin/Needs.ts"
+import { type Acl, CLUSTER_NAME, Operation, ResourceType } from "@chronik-effect/core/security/Acl.ts"
+import { Authorizer } from "@chronik-effect/core/security/Authorizer.ts"
+import { type Need, onCluster, onTopic } from "@chronik-effect/core/security/Denial.ts"
+import { userPrincipal } from "@chronik-effect/core/security/Principal.ts"
+import { describe, expect, it } from "@effect/vitest"
+import { Effect } from "effect"
+import { AccessControl } from "../../../src/access/AccessControl.ts"
+import { allowsOf } from "../../../src/admin/caller/Permissions.ts"
+import type { AdminUser } from "../../../src/admin/calls/Login.ts"
+import { demand } from "../../../src/admin/calls/UserCalls.ts"
+import { allowedCallHandlers } from "../../../src/admin/handlers/AllowedCalls.ts"
+import { topicHandlers } from "../../../src/admin/handlers/TopicHandlers.ts"
+import { may } from "../../handlers/access/GuardCheck.ts"
+import { onCluster as withStore } from "../../handlers/ClusterHarness.ts"
+import { creation, registration } from "../../metadata/MetadataHarness.ts"
+
+const { ALTER, CREATE, DESCRIBE, DESCRIBE_CONFIGS, READ, WRITE } = Operation
+const user: AdminUser = { principal: userPrincipal("ann"), host: "10.0.0.1", isValid: () => true }
+const mayCluster = (operation: number): Acl => may(operation, CLUSTER_NAME, ResourceType.CLUSTER)
+const authorizerOf = (acls: ReadonlyArray<Acl>, allowUnlisted = false, superUser = "User:root") =>
+  new Authorizer({ superUsers: new Set([superUser]), allowUnlisted }, acls)
+
+describe("a need", () => {
+  const either: Need = { ...onTopic("CREATE", "a"), alternative: onCluster("CREATE") }
+
+  it.each<[string, Need, Authorizer | undefined, boolean]>([
+    ["without an authorizer", onCluster("DESCRIBE"), undefined, true],
+    ["without any ACL", onCluster("DESCRIBE"), authorizerOf([]), false],
+    ["on an open resource", onCluster("DESCRIBE"), authorizerOf([], true), true],
+    ["that is explicit, without an authorizer", INSPECT, undefined, false],
+    ["that is explicit, on an open resource", INSPECT, authorizerOf([], true), false],
+    ["that is explicit, with an ACL", INSPECT, authorizerOf([mayCluster(DESCRIBE)], true), true],
+    ["that is explicit, with another ACL", CONTROL, authorizerOf([mayCluster(DESCRIBE)], true), false],
+    ["that is explicit, of a super user", CONTROL, authorizerOf([], false, "User:ann"), true],
+    ["with an alternative, by itself", either, authorizerOf([may(CREATE, "a")]), true],
+    ["with an alternative, by that", either, authorizerOf([mayCluster(CREATE)]), true],
+    ["with an alternative, by neither", either, authorizerOf([may(CREATE, "b"), mayCluster(ALTER)]), false]
+  ])("%s", (_, need, authorizer, isMet) => expect(allowsOf(authorizer, user)(need)).toBe(isMet))
+})
+
+describe("a call at the time 0", () => {
+  const BOTH = [may(READ, "a"), may(WRITE, "a")]
+
+  it.effect.each<[string, Partial<AdminUser>, ReadonlyArray<Acl>, string]>([
+    ["with both permissions", { expiresMs: 1 }, BOTH, "allowed"],
+    ["without the first", {}, BOTH.slice(1), "Forbidden: read"],
+    ["without the second", {}, BOTH.slice(0, 1), "Forbidden: write"],
+    ["of a removed user", { isValid: () => false }, BOTH, "Unauthorized: credentials-revoked"],
+    [
+      "of a removed user whose token has not expired",
+      { isValid: () => false, expiresMs: 1 },
+      BOTH,
+      "Unauthorized: credentials-revoked"
+    ],
+    ["with an expired token", { expiresMs: 0 }, BOTH, "Unauthorized: credentials-revoked"]
+  ])("%s", ([, fields, acls, expected]) =>
+    demand({ ...user, ...fields }, "ResendRecord", [onTopic("READ", "a"), onTopic("WRITE", "a")]).pipe(
+      Effect.match({
+        onSuccess: () => "allowed",
+        onFailure: ({ _tag, reason }) => `${_tag}: ${reason?.operation ?? reason?._tag}`
+      }),
+      Effect.provideService(AccessControl, { authorizer: authorizerOf(acls), audit: undefined }),
+      Effect.map((outcome) => expect(outcome).toBe(expected))
+    )
+  )
+})
+
+describe("the list of topics", () => {
+  const listed = may(DESCRIBE, "a")
+
+  it.effect.each<[string, ReadonlyArray<Acl>, ReadonlyArray<object>]>([
+    ["the other permissions", [may(DESCRIBE_CONFIGS, "a"), mayCluster(DESCRIBE)], []],
+    ["Describe", [listed], [{ topic: "a", bytesHere: -1 }]],
+    [
+      "DescribeConfigs too",
+      [listed, may(DESCRIBE_CONFIGS, "a")],
+      [{ topic: "a", bytesHere: -1, cleanupPolicy: "delete" }]
+    ],
+    ["Describe on the cluster too", [listed, mayCluster(DESCRIBE)], [{ topic: "a", bytesHere: 0 }]]
+  ])("with %s", ([, acls, expected]) =>
+    withStore({ commands: [registration(), creation("a", 1), creation("b", 2)] }, () =>
+      Effect.gen(function* () {
+        const { Topics } = yield* topicHandlers(undefined as never, allowsOf(authorizerOf(acls), user))
+        const { topics } = yield* Topics({})
+        expect(topics.map(({ topic, bytesHere, cleanupPolicy }) => ({ topic, bytesHere, cleanupPolicy }))).toEqual(
+          expected
+        )
+      })
+    )
+  )
+})
+
+describe("the console offers", () => {
+  const group = may(DESCRIBE, "g", ResourceType.GROUP)
+  const prefix = (operation: number, name: string): Acl => ({ ...may(operation, name), patternType: 4 })
+
+  it.effect.each<["cluster" | "topic" | "group" | "subject", ReadonlyArray<Acl>, string, "external"?]>([
+    ["topic", [may(READ, "g")], "Records"],
+    ["topic", [may(WRITE, "g")], "Produce"],
+    ["topic", [may(READ, "g"), may(WRITE, "g")], "Records Produce ResendRecord"],
+    ["group", [group, may(READ, "*"), may(WRITE, "*")], "Redrive Discard"],
+    ["group", [group, may(READ, "*")], ""],
+    ["group", [group, may(WRITE, "*")], ""],
+    ["group", [may(READ, "*"), may(WRITE, "*")], ""],
+    ["subject", [may(DESCRIBE, "/subjects/g"), mayCluster(ALTER)], "Subject"],
+    ["subject", [may(WRITE, "/subjects/g")], "Subject RegisterSchema"],
+    ["subject", [may(Operation.DELETE, "/subjects/g")], "Subject DeleteSubject"],
+    ["subject", [may(Operation.ALL, "/subjects/g"), mayCluster(DESCRIBE)], "Subject", "external"],
+    ["subject", [mayCluster(ALTER)], "Subject RegisterSchema DeleteSubject", "external"],
+    ["cluster", [may(READ, "*")], ""],
+    ["cluster", [mayCluster(CREATE)], "CreateTopic"],
+    ["cluster", [may(CREATE, "a")], "CreateTopic"],
+    ["cluster", [{ ...prefix(CREATE, "a"), principal: "User:ann" }], "CreateTopic"],
+    ["cluster", [prefix(CREATE, "a"), { ...may(CREATE, "a"), permission: 2 }], "CreateTopic"],
+    ["cluster", [prefix(WRITE, "/subjects/a")], "RegisterSchema"]
+  ])("the calls on a %s (%#)", ([kind, acls, expected, registry]) =>
+    withStore({ commands: [{ _tag: "CreateAcls", acls }] }, () =>
+      Effect.gen(function* () {
+        const allows = allowsOf(authorizerOf(acls), user)
+        const { AllowedCalls } = yield* allowedCallHandlers(user, allows, { kind: registry } as never)
+        expect((yield* AllowedCalls({ kind, name: "g" })).join(" ")).toBe(expected)
+      })
+    )
+  )
+})
