@@ -45,7 +45,10 @@ export const TARGETS: Readonly<Record<string, Target>> = {
       "packages/server/src/security/{Authentication,FixedUsers,HttpLogin,Mechanism,OAuthBearer,Plain,SaslSession,Scram,Users}.ts",
       "packages/server/src/peer/PeerAuthentication.ts"
     ],
-    tests: ["packages/server/test/{security/logins/*,handlers/access/RegistryLogin,peer/PeerAuthentication}.test.ts"]
+    tests: [
+      "packages/core/test/security/ScramMessages.test.ts",
+      "packages/server/test/{security/logins/*,handlers/access/RegistryLogin,peer/PeerAuthentication}.test.ts"
+    ]
   },
   "delegation-tokens": {
     sources: ["packages/server/src/{access/DelegationTokens,handlers/security/*DelegationToken}.ts"],

@@ -8,7 +8,7 @@ import {
   ResourceType
 } from "@chronik-effect/core/security/Acl.ts"
 import { Authorizer, type Requester } from "@chronik-effect/core/security/Authorizer.ts"
-import { userPrincipal } from "@chronik-effect/core/security/Principal.ts"
+import { nodePrincipal, userPrincipal } from "@chronik-effect/core/security/Principal.ts"
 import * as fc from "fast-check"
 import { describe, expect, it, vi } from "vitest"
 import { acl } from "../metadata/Arbitrary.ts"
@@ -129,6 +129,12 @@ it.each([
   ["10.0.0.7", "::ffff:10.0.0.7", true],
   ["::ffff:a00:7", "10.0.0.7", true],
   ["0:0:0:0:0:0:0:1", "1::", false],
+  ["[::1]", "::1", true],
+  ["::ffff:100.200.130.140", "100.200.130.140", true],
+  ["::1:a00:7", "10.0.0.7", false],
+  ["1:2:3", "1:2:03", false],
+  ["::1x", "::1", false],
+  ["::00001", "::1", false],
   ["1::2::3", "1::2", false]
 ])("a denial for the host %s and a client from %s: denied is %s", (host, client, isDenied) => {
   const authorizer = new Authorizer(none, [everything, { ...everything, host, permission: DENY }])
@@ -142,4 +148,47 @@ it("does not cache the result for a long name", () => {
   for (const name of ["orders", "orders", long, long])
     expect(authorizer.authorize(alice, Operation.READ, TOPIC, name)).toBe(true)
   expect(explain.mock.calls.map(([, , , name]) => name)).toEqual(["orders", long, long])
+})
+
+it("applies an ACL, and a cached decision, only if the principal, the host, the operation and the resource all fit", () => {
+  const own = { ...everything, resourceName: "a", principal: "User:alice", host: "10.0.0.1", operation: Operation.READ }
+  const authorizer = new Authorizer(none, [own])
+  const alice = from("alice")
+  const namesake = { ...alice, principal: { ...alice.principal, type: "Group" } }
+  const { READ, WRITE } = Operation
+  expect(authorizer.authorize(alice, READ, TOPIC, "a")).toBe(true)
+  expect([
+    authorizer.authorize(from("bob"), READ, TOPIC, "a"),
+    authorizer.authorize(namesake, READ, TOPIC, "a"),
+    authorizer.authorize({ ...alice, host: "10.0.0.2" }, READ, TOPIC, "a"),
+    authorizer.authorize(alice, WRITE, TOPIC, "a"),
+    authorizer.authorize(alice, READ, ResourceType.GROUP, "a"),
+    authorizer.authorize(alice, READ, TOPIC, "ab")
+  ]).not.toContain(true)
+  expect(authorizer.operations(alice, TOPIC, "a")).toEqual([READ, Operation.DESCRIBE])
+})
+
+it.each<[string, (authorizer: Authorizer) => void]>([
+  ["a denial is added", (authorizer) => authorizer.add({ ...everything, permission: DENY })],
+  ["its ACL is removed", (authorizer) => authorizer.remove(everything)],
+  ["all ACLs are replaced", (authorizer) => authorizer.reset([])]
+])("forgets a decision if %s", (_, change) => {
+  const [authorizer, alice] = [new Authorizer(none, [everything]), from("alice")]
+  expect(authorizer.authorize(alice, Operation.READ, TOPIC, "a")).toBe(true)
+  change(authorizer)
+  expect(authorizer.authorize(alice, Operation.READ, TOPIC, "a")).toBe(false)
+})
+
+it.each([
+  [nodePrincipal(1), true],
+  [userPrincipal("root"), true],
+  [{ ...userPrincipal("root"), type: "Group" }, false],
+  [userPrincipal("1"), false]
+])("%j overrides a denial: %s", (principal, overrides) => {
+  const authorizer = new Authorizer({ ...none, superUsers: new Set(["User:root"]) }, [
+    { ...everything, permission: DENY }
+  ])
+  const requester = { principal, host: "10.0.0.1" }
+  expect(authorizer.authorize(requester, Operation.READ, TOPIC, "a")).toBe(overrides)
+  expect(authorizer.authorizeSome(requester, Operation.READ, TOPIC)).toBe(overrides)
 })

@@ -19,4 +19,5 @@ it("an incomplete principal is rejected with a message", () => {
 it("token authentication does not change the principal", () => {
   expect(samePrincipal(anonymous, { ...anonymous, token: true })).toBe(true)
   expect(samePrincipal(anonymous, { ...anonymous, type: "Group" })).toBe(false)
+  expect(samePrincipal(anonymous, { ...anonymous, name: "alice" })).toBe(false)
 })

@@ -55,6 +55,17 @@ it("accepts no third secret, and no peer without one, while it changes between t
   expect(called.receive(encodeHandshake({ _tag: "Proof", proof: new Uint8Array(0) }))._tag).toBe("Refused")
 })
 
+it.each([1, 2])("says so if only node %i has a secret", (owner) => {
+  const sideOf = (node: number) => credentials(node, node === owner ? { secret: "s" } : {})
+  const [caller, called] = [new HandshakeInitiator(sideOf(1), 2), new HandshakeAcceptor(sideOf(2))]
+  const welcome = called.receive(encodeHandshake(caller.hello("calls")))
+  const steps = [
+    caller.receive(encodeHandshake(Reflect.get(welcome, "message"))),
+    called.receive(encodeHandshake({ _tag: "Proof", proof: new Uint8Array(owner === 1 ? 32 : 0) }))
+  ]
+  expect(steps).toMatchObject(Array(2).fill({ sentence: expect.stringContaining(`Only node ${owner} has`) }))
+})
+
 describe("with the same secret", () => {
   /** Delivers the first messages of a handshake, and returns the next. Node 1 calls, and each side can learn its cluster. */
   const after = (count: number, { to = 2, clusters = {} as Record<number, string> } = {}) => {
@@ -94,6 +105,14 @@ describe("with the same secret", () => {
   it("rejects a call that was meant for another node, and tells the caller why", () => {
     const { caller, next } = after(1, { to: 3 })
     expect(outcome(caller, next)).toMatch(/tried to reach node 3/)
+  })
+
+  it("ends if the caller rejects the response", () => {
+    const { caller, called, next } = after(1)
+    const fromItself = { ...next, claims: { ...Reflect.get(next, "claims"), node: 1 } }
+    const sentence = outcome(caller, fromItself)
+    expect(sentence).toContain("Two nodes have the id 1")
+    expect(called.receive(encodeHandshake({ _tag: "Refused", sentence }))).toEqual({ _tag: "Refused", sentence })
   })
 
   it("rejects another cluster at once", () => {

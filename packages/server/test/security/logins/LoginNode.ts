@@ -29,12 +29,16 @@ import { layerManual, ManualLog } from "../../metadata/MetadataHarness.ts"
 
 export type Settings = Readonly<Record<string, string>>
 
+const LONG_MS = 1_000
 export const LISTENER = "SASL_PLAINTEXT"
 const DEFAULTS: Settings = {
   listeners: `${LISTENER}://127.0.0.1:0`,
   "sasl.jaas.config": 'user_alice="secret" user_bob="secret"',
   "delegation.token.secret.key": "key"
 }
+
+/** Stands for the bytes before a request's body. */
+const HEADER = Buffer.from("header")
 
 interface ScramOptions {
   readonly mechanism?: string
@@ -78,7 +82,7 @@ export class Client {
   sendBytes(apiKey: number, apiVersion: number, bytes: Uint8Array): Promise<Buffer | string> {
     return new Promise((resolve) => {
       const respond = (parts: ReadonlyArray<Uint8Array>) => resolve(Buffer.concat(parts))
-      const body = { bytes, start: 0, end: bytes.length }
+      const body = { bytes: Buffer.concat([HEADER, bytes]), start: HEADER.length, end: HEADER.length + bytes.length }
       this.#handle({ apiKey, apiVersion, correlationId: 1, ...body, respond, close: resolve } as never)
     })
   }
@@ -151,7 +155,10 @@ export async function startLoginNode(settings: Settings = {}, config: Partial<No
     currentTimeMillis: { value: Effect.sync(() => time.nowMs) }
   })
   const delays: Array<number> = []
-  const add = (delayMs: number, callback: () => void) => delays.push(delayMs) && callback()
+  const add = (delayMs: number, callback: () => void): void => {
+    delays.push(delayMs)
+    if (delayMs < LONG_MS) callback()
+  }
   const log: Array<string> = []
   const layer = layerAuthentication(undefined).pipe(
     Layer.provideMerge(layerAccess),
@@ -174,7 +181,7 @@ export async function startLoginNode(settings: Settings = {}, config: Partial<No
   return Object.assign(time, {
     services,
     authenticator,
-    /** The delays that the node has asked for. They end at once. */
+    /** The delays that the node has asked for. A short one ends at once, and a long one never. */
     delays,
     log,
     commit,

@@ -1,11 +1,12 @@
 /** Logins with signed tokens. Each rejected token has exactly one thing wrong. */
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs"
+import { copyFileSync, mkdtempSync, rmSync, writeFileSync } from "node:fs"
 import { tmpdir } from "node:os"
 import { join } from "node:path"
 import { pathToFileURL } from "node:url"
-import { Effect } from "effect"
+import { Context, Effect } from "effect"
 import { exportJWK, generateKeyPair, SignJWT } from "jose"
 import { afterAll, beforeAll, expect, it } from "vitest"
+import { NodeHealth } from "../../../src/observe/NodeHealth.ts"
 import { LISTENER, type LoginNode, type Settings, startLoginNode } from "./LoginNode.ts"
 
 let directory: string
@@ -108,4 +109,15 @@ it.each([
   const client = node.connect()
   await client.once("OAUTHBEARER", messageOf(await tokenOf(node)))
   expect(client.last.sessionLifetimeMs).toBe(seconds * 1_000)
+})
+
+it("accepts no token while it has no keys, and warns of that once", async () => {
+  const path = join(directory, `${crypto.randomUUID()}.json`)
+  await using node = await start({ "jwks.endpoint.url": pathToFileURL(path).href })
+  const logIn = async () => node.connect().once("OAUTHBEARER", messageOf(await tokenOf(node)))
+  const conditions = () => Context.get(node.services, NodeHealth).all.length
+  for (let attempt = 0; attempt < 2; attempt++) expect(await logIn()).toContain("the token was rejected")
+  expect([node.log, conditions()]).toEqual([[expect.stringContaining(path)], 1])
+  copyFileSync(join(directory, "keys.json"), path)
+  expect([await logIn(), conditions()]).toEqual(["User:carol", 0])
 })

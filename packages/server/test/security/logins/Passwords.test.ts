@@ -3,7 +3,7 @@ import { NEVER_MS } from "@chronik-effect/core/security/Credentials.ts"
 import { principalText } from "@chronik-effect/core/security/Principal.ts"
 import { parseScramChallenge } from "@chronik-effect/core/security/ScramMessages.ts"
 import { Effect } from "effect"
-import { afterAll, beforeAll, describe, expect, it } from "vitest"
+import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from "vitest"
 import type { Credentials } from "../../../src/network/Authenticator.ts"
 import { nodeLogin } from "../../../src/security/NodeLogin.ts"
 import { type Client, LISTENER, type LoginNode, startLoginNode } from "./LoginNode.ts"
@@ -20,6 +20,13 @@ const overHttp = ({ authenticator }: LoginNode, credentials: Credentials, listen
       onFailure: ({ reason }) => reason
     })
   )
+
+const challengeOf = async (node: LoginNode, user: string) => {
+  const client = node.connect()
+  await client.handshake("SCRAM-SHA-256")
+  const { salt, iterations } = parseScramChallenge((await client.token(`n,,n=${user},r=own`))!)!
+  return { salt, iterations }
+}
 
 describe("on a node with static and stored users", () => {
   let node: LoginNode
@@ -90,28 +97,33 @@ describe("on a node with static and stored users", () => {
       expect(unknown.last.errorMessage).toContain("wrong")
     }
   })
-
-  it("warns that the stored password of a static user has no effect", () => {
-    expect(node.log.filter((line) => /alice|bob/.test(line))).toEqual([expect.stringContaining("bob")])
-  })
 })
 
 it("challenges an unknown user with a lasting salt of its own, and the most common iteration count", async () => {
   await using node = await startLoginNode()
-  const challengeOf = async (user: string) => {
-    const client = node.connect()
-    await client.handshake("SCRAM-SHA-256")
-    const { salt, iterations } = parseScramChallenge((await client.token(`n,,n=${user},r=own`))!)!
-    return { salt, iterations }
-  }
-  const counts = [(await challengeOf("x")).iterations]
+  const counts = [(await challengeOf(node, "x")).iterations]
   for (const [user, iterations] of Object.entries({ a: 4_098, b: 4_097, c: 4_098 })) {
     await node.setPassword(user, "secret", 1, iterations)
-    counts.push((await challengeOf("x")).iterations)
+    counts.push((await challengeOf(node, "x")).iterations)
   }
   expect(counts).toEqual([8_192, 4_098, 4_097, 4_098])
-  const [x, again, y, known] = await Promise.all([..."xxya"].map(challengeOf))
+  const [x, again, y, known] = await Promise.all([..."xxya"].map((user) => challengeOf(node, user)))
   expect([x!.salt === again!.salt, x!.salt === y!.salt, x!.salt.length]).toEqual([true, false, known!.salt.length])
+})
+
+it("warns each time that a static user gets a stored password, which has no effect", async () => {
+  await using node = await startLoginNode()
+  for (const user of ["bob", "carol", "bob"]) await node.setPassword(user, "stored")
+  expect(node.log).toEqual(Array(2).fill(expect.stringContaining("bob")))
+})
+
+it("the nodes of a cluster give an unknown user the same salt, which depends on their secret", async () => {
+  const salts: Array<string> = []
+  for (const secret of [clusterSecret, clusterSecret, Buffer.from("the secret of another cluster")]) {
+    await using node = await startLoginNode({}, { clusterSecret: secret })
+    salts.push((await challengeOf(node, "x")).salt)
+  }
+  expect(salts.map((salt) => salt === salts[0])).toEqual([true, true, false])
 })
 
 describe("a delegation token", () => {
@@ -158,11 +170,11 @@ describe("each listener has its own users", () => {
     "listener.name.c.connection.failed.authentication.delay.ms": "7"
   }
   let node: LoginNode
-  beforeAll(async () => {
+  beforeEach(async () => {
     node = await startLoginNode(settings)
     await node.setPassword("carol", "secret")
   })
-  afterAll(() => node[Symbol.asyncDispose]())
+  afterEach(() => node[Symbol.asyncDispose]())
 
   it.each([
     ["A", "plain", "own", WRONG],
@@ -176,6 +188,12 @@ describe("each listener has its own users", () => {
     ["C", "scram", "long", WRONG]
   ] as const)("%s with %s for %s: %s", async (listener, method, user, outcome) => {
     expect(await node.connect(listener)[method](user)).toContain(outcome)
+  })
+
+  it("and SCRAM's list does not keep out the stored users", async () => {
+    await node.setPassword("erin", "secret", 2)
+    for (const user of ["long", "erin"])
+      expect(await node.connect("C").scram(user, "secret", SHA_512)).toBe(`User:${user}`)
   })
 
   it("and a listed user still needs the password", async () => {

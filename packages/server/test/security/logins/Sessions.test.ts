@@ -57,6 +57,19 @@ describe("before a login", () => {
   })
 })
 
+it("a token without a header gets a response without a header", async () => {
+  await using node = await startLoginNode()
+  const client = node.connect()
+  await client.handshake("SCRAM-SHA-256", 0)
+  const frame = Buffer.from(await client.sendBytes(SaslAuthenticateApi.key, -1, Buffer.from("n,,n=alice,r=own")))
+  expect([frame.readInt32BE(), frame.toString("latin1", 4, 9)]).toEqual([frame.length - 4, "r=own"])
+})
+
+it("a client's text reaches the log short, and without control characters", async () => {
+  await using node = await startLoginNode()
+  expect(await node.connect().plain(`a\n${"b".repeat(400)}`)).toMatch(/"a\?b{200,300}\.$/)
+})
+
 describe("a session", () => {
   it.each([
     ["the node's limit", { [REAUTH]: "2000" }, 2_000],
