@@ -12,6 +12,7 @@ import kafkajs, { type Kafka, type Producer } from "kafkajs"
 import { kafkaJsSpinGuard } from "../../support/KafkaJsSpin.ts"
 import { eventually } from "../../support/Until.ts"
 import { readCold } from "./ColdReader.ts"
+import { type DrillCluster, PASSWORD, USER } from "./DrillCluster.ts"
 import {
   ACCOUNTS,
   AUDITORS,
@@ -25,7 +26,6 @@ import {
   WORKERS,
   type Written
 } from "./History.ts"
-import { PASSWORD, type Site, USER } from "./Site.ts"
 
 const PACE_MS_MAX = 150
 const TENANT_MS_MAX = 4_000
@@ -39,7 +39,7 @@ const send = async (producer: Pick<Producer, "send">, record: Written): Promise<
 }
 
 export class Load {
-  readonly #site: Site
+  readonly #site: DrillCluster
   readonly #history: History
   readonly #kafka: Kafka
   readonly #violations: Array<unknown> = []
@@ -50,7 +50,7 @@ export class Load {
   #coldRecords = 0
   #isStopped = false
 
-  constructor(site: Site, history: History, random: Prng, restored: Restored | undefined) {
+  constructor(site: DrillCluster, history: History, random: Prng, restored: Restored | undefined) {
     this.#site = site
     this.#history = history
     const guard = kafkaJsSpinGuard()

@@ -7,7 +7,7 @@ import type { Extent } from "@chronik-effect/core/archive/Format.ts"
 import { LARGE_BYTES } from "@chronik-effect/core/archive/MergePlan.ts"
 import { Effect } from "effect"
 import { lastConsistentPoint, withStore } from "./ConsistentPoint.ts"
-import { type Site, USER } from "./Site.ts"
+import { type DrillCluster, USER } from "./DrillCluster.ts"
 
 const TOPIC = "scans"
 const CONFIGS = {
@@ -32,7 +32,7 @@ export class PagedTier {
     this.#location = location
   }
 
-  async fill(site: Site): Promise<void> {
+  async fill(site: DrillCluster): Promise<void> {
     await site.admin.createTopic({ topic: TOPIC, partitions: 1, configs: CONFIGS })
     do {
       assert(this.#endOffset < RECORDS_MAX, "the archiver seals no page")
@@ -42,7 +42,7 @@ export class PagedTier {
     } while (!(await this.#extents()).some(({ page }) => page !== undefined))
   }
 
-  async read(site: Site): Promise<void> {
+  async read(site: DrillCluster): Promise<void> {
     const records = await site.as(USER, (client) => readPartition(client, TOPIC, 0, 0, this.#endOffset))
     assert.equal(records.filter(({ offset, value }) => valueAt(offset).equals(value!)).length, this.#endOffset)
   }

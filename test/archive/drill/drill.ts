@@ -22,10 +22,10 @@ import useBundle from "../../support/bundleSetup.ts"
 import { reportStall } from "../../support/stalls/Stalls.ts"
 import { eventually, untilSuccess } from "../../support/Until.ts"
 import { lastConsistentPoint, type Rewind, withStore } from "./ConsistentPoint.ts"
+import { DrillCluster, PASSWORD, SECRET } from "./DrillCluster.ts"
 import { History, type Restored } from "./History.ts"
 import { Load } from "./Load.ts"
 import { PagedTier } from "./PagedTier.ts"
-import { PASSWORD, SECRET, Site } from "./Site.ts"
 
 const POLL_MS = 250
 /** The cluster of this round, or of the last one, lives until its first ancestor has expired. */
@@ -108,7 +108,7 @@ interface Disaster {
 }
 
 /** Waits for a random moment, sometimes after another fault, and kills all nodes. */
-async function strike(site: Site, load: Load, isFirst: boolean): Promise<Disaster> {
+async function strike(site: DrillCluster, load: Load, isFirst: boolean): Promise<Disaster> {
   const { nodes } = site
   const [beganMs, events] = [performance.now(), [] as Array<string>]
   let [dueMs, turn] = [-Infinity, 0]
@@ -147,7 +147,7 @@ async function strike(site: Site, load: Load, isFirst: boolean): Promise<Disaste
   return { killedMs, dueMs, rewind, events }
 }
 
-async function setUp(site: Site): Promise<void> {
+async function setUp(site: DrillCluster): Promise<void> {
   proxy.rate = 0
   await site.setUp()
   await paged.fill(site)
@@ -162,12 +162,12 @@ async function verify(rewind: Rewind | undefined): Promise<void> {
 }
 
 /** The restored cluster needs a point of its own first. */
-async function retire(site: Site, { timeline }: Rewind): Promise<void> {
+async function retire(site: DrillCluster, { timeline }: Rewind): Promise<void> {
   await untilSuccess(() => site.admin.syncArchive())
   await withStore(server.location("drill"), (store) => retireTimeline(store, timeline))
 }
 
-async function check(site: Site, round: number, { killedMs, dueMs, events }: Disaster): Promise<Restored> {
+async function check(site: DrillCluster, round: number, { killedMs, dueMs, events }: Disaster): Promise<Restored> {
   const downMs = performance.now() - killedMs
   const restored = await site.read()
   const lostMs = history.restore(restored, dueMs)
@@ -192,7 +192,7 @@ try {
       await Promise.all([nodes.start(), disaster && verify(disaster.rewind)])
       await nodes.ready()
       proxy.faults = FAULTS
-      const site = new Site(nodes)
+      const site = new DrillCluster(nodes)
       if (disaster === undefined) await setUp(site)
       const load = new Load(site, history, random.fork(), disaster && (await check(site, round, disaster)))
       await load.works()

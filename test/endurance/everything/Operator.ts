@@ -12,7 +12,7 @@ import { ask, untilHealthy } from "../../durability/cluster/Cluster.ts"
 import type { Fault } from "../../durability/cluster/Faults.ts"
 import { WAIT_MS_MAX, type Workload } from "../../durability/workloads/Workload.ts"
 import { untilSuccess } from "../../support/Until.ts"
-import type { Ended, Site } from "./Site.ts"
+import type { Ended, SecuredCluster } from "./SecuredCluster.ts"
 
 /** These depend on the host, and not on the scenario. A session stays extended for minutes after any short stall. */
 const OF_THE_HOST: ReadonlyArray<string> = ["session-extended", "low-open-file-limit", "directory-volatile"]
@@ -25,7 +25,7 @@ const describe = (findings: ReadonlyArray<Finding>): string =>
   findings.map((one) => `${codeOf(one)}: ${one.text}`).join("\n") || "nothing"
 
 /** Returns the warnings and problems. */
-async function doctor(site: Site, ...flags: ReadonlyArray<string>): Promise<ReadonlyArray<Finding>> {
+async function doctor(site: SecuredCluster, ...flags: ReadonlyArray<string>): Promise<ReadonlyArray<Finding>> {
   const { code, stdout, stderr } = await site.run("doctor", "--json", "--timeout", TIMEOUT_SECONDS, ...flags).then(
     (stdout): Ended => ({ code: 0, stdout, stderr: "" }),
     (ended: Ended) => ended
@@ -36,7 +36,7 @@ async function doctor(site: Site, ...flags: ReadonlyArray<string>): Promise<Read
   return findings.filter((one) => one.level !== "ok" && one.level !== "note" && !OF_THE_HOST.includes(codeOf(one)))
 }
 
-async function checkAccess(site: Site): Promise<void> {
+async function checkAccess(site: SecuredCluster): Promise<void> {
   const { changes } = JSON.parse(await site.run("apply", site.applyFile, "--dry-run", "--json"))
   assert.deepEqual(changes, [], "the users or the ACLs differ from their file")
   const denial = await ask(site.nodes.application, (client) => Effect.flip(client.topic("_schemas")))
@@ -44,7 +44,7 @@ async function checkAccess(site: Site): Promise<void> {
 }
 
 /** `lasting` returns the conditions that a sound cluster has at this stage. `doctor` must report exactly those. */
-export const operator = (site: Site, lasting: () => ReadonlyArray<ConditionCode>): Workload => ({
+export const operator = (site: SecuredCluster, lasting: () => ReadonlyArray<ConditionCode>): Workload => ({
   nodes: 3,
   settings: [],
   faults: [],

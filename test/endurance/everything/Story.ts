@@ -10,7 +10,7 @@ import type { Plan, Report } from "../../durability/Rounds.ts"
 import { type Load, type Run, type Totals, WAIT_MS_MAX } from "../../durability/workloads/Workload.ts"
 import { formatOf } from "../../releases/Formats.ts"
 import { eventually } from "../../support/Until.ts"
-import type { Site } from "./Site.ts"
+import type { SecuredCluster } from "./SecuredCluster.ts"
 
 export const RELEASE = { commit: "7bacb438", format: 18 } as const
 /** The disk fills up while the upgrade is held. */
@@ -21,11 +21,11 @@ const INDEXES: ReadonlyArray<number> = Array.from({ length: NODES }, (_, node) =
 
 export class Story {
   #lasting: ReadonlyArray<ConditionCode> = []
-  readonly #site: Site
+  readonly #site: SecuredCluster
   /** The node that is upgraded first. It is never killed afterward, so that a leak has time to show. */
   #survivor: number | undefined
 
-  constructor(site: Site) {
+  constructor(site: SecuredCluster) {
     this.#site = site
   }
 

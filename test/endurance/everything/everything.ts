@@ -21,7 +21,7 @@ import { checkoutOf, programOf } from "../../releases/Checkout.ts"
 import { isolateFromAws } from "../../support/AwsIsolation.ts"
 import useBundle from "../../support/bundleSetup.ts"
 import { operator } from "./Operator.ts"
-import { Site } from "./Site.ts"
+import { SecuredCluster } from "./SecuredCluster.ts"
 import { OPENING, RELEASE, Story } from "./Story.ts"
 import { growing, levelsOf, type Sample, sampler } from "./Usage.ts"
 
@@ -48,7 +48,7 @@ const store = await startRealServer("seaweedfs")
 Object.assign(process.env, store.environment)
 try {
   const archive = store.location("everything")
-  const site = await Site.make({ entry, archive, retentionMs, workloads: Object.values(WORKLOADS) })
+  const site = await SecuredCluster.make({ entry, archive, retentionMs, workloads: Object.values(WORKLOADS) })
   console.log(`seed ${seed}; the nodes' logs are in ${site.folder}`)
   const story = new Story(site)
   const samples: Array<Sample> = []

@@ -7,10 +7,10 @@ import { Cause, Context } from "effect"
 import type { StoreFault } from "../server/archive/SimObjectStore.ts"
 import { type PointFlags, wordsOf } from "./Advice.ts"
 import { ARCHIVE, expiredIn, must, pointAt, timelinesIn } from "./Audit.ts"
+import { HostedCluster } from "./HostedCluster.ts"
 import { type Change, changesAt, type History, Ledger, NEVER, type Topics, topicsAfter } from "./Ledger.ts"
 import { checkOmissions } from "./Omissions.ts"
 import type { Result, Shell } from "./Shell.ts"
-import { Site } from "./Site.ts"
 
 export const RETENTION_MS = 10_000
 const TERMS = ["--set", "archive.lag.max.ms=400", "--set", `archive.retention.ms=${RETENTION_MS}ms`]
@@ -20,7 +20,7 @@ const GAP_MS = 5
 export const archiveFlags = (location = ARCHIVE): Array<string> => ["--archive", location, ...TERMS]
 
 export interface Cluster {
-  readonly site: Site
+  readonly site: HostedCluster
   /** Only the history of a cluster that writes to production's archive is in the ledger. */
   readonly history: History
 }
@@ -65,7 +65,7 @@ export class Estate {
   }
 
   found(): Cluster {
-    const site = new Site(this.#shell, "production", archiveFlags(), 1)
+    const site = new HostedCluster(this.#shell, "production", archiveFlags(), 1)
     must("start-failed", site.start(), `${site.error}`)
     return this.#enter(site, { role: "production", origin: "new", parent: undefined, changes: [] })
   }
@@ -87,7 +87,7 @@ export class Estate {
       if (source) checkOmissions(shell, this.ledger, dryRun.text, topicsAfter(changesAt(source, name.timeMs)))
     }
     const startedMs = shell.nowMs
-    const site = new Site(shell, `${role} ${++this.#sites}`, words, nodes)
+    const site = new HostedCluster(shell, `${role} ${++this.#sites}`, words, nodes)
     for (const node of site.nodes) node.wallOffsetMs = skewMs ?? 0
     const known = timelinesIn(shell)
     const killedMs = shell.nowMs + (killsAfterMs ?? NEVER)
@@ -139,7 +139,12 @@ export class Estate {
   move(old: Cluster): Cluster {
     this.stop(old)
     const { history } = old
-    const site = new Site(this.#shell, `${history.role} ${++this.#sites}, moved`, old.site.flags, old.site.nodes.length)
+    const site = new HostedCluster(
+      this.#shell,
+      `${history.role} ${++this.#sites}, moved`,
+      old.site.flags,
+      old.site.nodes.length
+    )
     for (const [index, node] of site.nodes.entries()) node.disk = old.site.nodes[index]!.disk
     must("start-failed", site.start(), `${site.error}`)
     return this.#enter(site, { role: history.role, origin: "move", parent: history, changes: [...history.changes] })
@@ -150,7 +155,7 @@ export class Estate {
     const disks = nodes.map(({ disk }, index) => disk.snapshot("lost", index))
     const changes = [...parent.changes]
     return () => {
-      const site = new Site(this.#shell, `copy ${++this.#sites}`, flags, nodes.length)
+      const site = new HostedCluster(this.#shell, `copy ${++this.#sites}`, flags, nodes.length)
       for (const [index, node] of site.nodes.entries()) node.disk = disks[index]!
       must("start-failed", site.start(), `${site.error}`)
       return this.#enter(site, { role: "staging", origin: "copy", parent, changes })
@@ -196,7 +201,7 @@ export class Estate {
   }
 
   #enter(
-    site: Site,
+    site: HostedCluster,
     start: Pick<History, "role" | "origin" | "parent" | "changes" | "skewMs">,
     startedMs = this.#shell.nowMs
   ): Cluster {

@@ -16,7 +16,7 @@ import { ServerCluster } from "../server/ServerCluster.ts"
 import { takeRan } from "../server/SimProcess.ts"
 import { type Cluster, LAG_MS, LONG_MS, SHORT_MS, TOPICS } from "./Cluster.ts"
 import { type History, YEAR_MS } from "./Ledger.ts"
-import { EXPIRY_MS, SETS, World } from "./World.ts"
+import { EXPIRY_MS, SETS, TimelineClusters } from "./TimelineClusters.ts"
 
 const FAULTS = 16
 const CLUSTERS_MAX = 4
@@ -32,7 +32,7 @@ const DECISIVE = [
 ]
 
 class Run {
-  readonly #world: World
+  readonly #world: TimelineClusters
   readonly #random: Prng
   /** The point from which each cluster was restored. */
   readonly #sources = new Map<Cluster, Point>()
@@ -40,7 +40,7 @@ class Run {
   readonly #endings = new Set<() => void>()
 
   constructor(kernel: Kernel) {
-    this.#world = new World(kernel)
+    this.#world = new TimelineClusters(kernel)
     this.#random = kernel.stream("timelines")
   }
 

@@ -4,10 +4,10 @@ import type { Point } from "../server/archive/ArchiveReader.ts"
 import type { Play, Scene } from "../server/scenes/Scene.ts"
 import { type Cluster, type ClusterOptions, LAG_MS, LONG_MS } from "./Cluster.ts"
 import { type History, YEAR_MS } from "./Ledger.ts"
-import { EXPIRY_MS, SETS, World } from "./World.ts"
+import { EXPIRY_MS, SETS, TimelineClusters } from "./TimelineClusters.ts"
 
 interface Stage extends Pick<Scene, "must" | "until"> {
-  readonly world: World
+  readonly world: TimelineClusters
   readonly original: Cluster
   readonly first: History
   readonly pass: (ms: number) => void
@@ -23,7 +23,7 @@ const scene = (name: string, play: (stage: Stage) => void, options: ClusterOptio
   startsNodes: true,
   sets: SETS,
   play: (outer) => {
-    const world = new World(outer.kernel)
+    const world = new TimelineClusters(outer.kernel)
     const original = world.found(options, hasTier)
     const first = world.historyOf(original)!
     const newest = (): Point => world.pointsOf(first).at(-1)!
@@ -38,7 +38,7 @@ const mustBeKept = ({ must }: Stage, { id, expiredAt }: History, observer: Clust
 }
 
 /** Only the oldest points of a stopped copy use what the original deletes. */
-const withStoppedCopy = (name: string, damage: (world: World, copy: History) => void): Play =>
+const withStoppedCopy = (name: string, damage: (world: TimelineClusters, copy: History) => void): Play =>
   scene(name, ({ world, original, first, must }) => {
     const copy = world.add({ retentionMs: LONG_MS }).copyFrom(original, "copy").start().grow(2)
     copy.trim().grow(3).kill()

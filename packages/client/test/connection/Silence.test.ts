@@ -27,7 +27,7 @@ interface View {
 }
 
 /** Node 1 comes first in every list, leads the partitions 0 and 1, and is the coordinator. No request ever times out. */
-class World {
+class ThreeBrokers {
   readonly view: View = { listed: [1, 2, 3], leaders: [1, 1, 3], leaderEpoch: 7, controllerId: 2, coordinator: 1 }
   /** What node 1 says instead. */
   ownView: Partial<View> = {}
@@ -70,7 +70,7 @@ const toNode1 = ({ connections }: Played<unknown>): number => connections.filter
 
 /** Sends to the partitions 0 and 1 without a producer id, so that each repeated request would be a duplicate. */
 function sendBoth(delayMs: number, changes: Partial<View>) {
-  const world = new World()
+  const world = new ThreeBrokers()
   return world.play(
     Effect.fnUntraced(function* (client) {
       const producer = yield* makeProducer(client, { acks: 1 })
@@ -115,7 +115,7 @@ describe("a leader that owes a response", () => {
   })
 
   it("keeps a request about several partitions while one of them has stayed", () => {
-    const world = new World()
+    const world = new ThreeBrokers()
     const places = [0, 1].map((partition) => ({ topic: "t", partition }))
     const played = world.play(
       Effect.fnUntraced(function* (client) {
@@ -130,7 +130,7 @@ describe("a leader that owes a response", () => {
 })
 
 it("keeps a slow coordinator whose address was never listed, and may be another name of a broker", () => {
-  const world = new World()
+  const world = new ThreeBrokers()
   world.view.listed = [2, 3]
   world.delaysMs.set(1, 9_000)
   const played = world.play((client) => client.atCoordinator("g", (at) => at.request(JoinGroupApi, {})), "node:2")
@@ -141,7 +141,7 @@ it.each([
   ["connection", false],
   ["response that may take a minute", true]
 ])("leaves a replaced coordinator that owes a %s", (_, isConnected) => {
-  const world = new World()
+  const world = new ThreeBrokers()
   const played = world.play(
     Effect.fnUntraced(function* (client) {
       if (isConnected) yield* client.advertised(BROKERS[0]!)
@@ -159,7 +159,7 @@ describe("a call that any broker can serve", () => {
     ["from the start", false],
     ["later", true]
   ])("waits only once for a first broker that is silent %s", (_, isConnected) => {
-    const world = new World()
+    const world = new ThreeBrokers()
     const played = world.play(
       Effect.fnUntraced(function* (client) {
         if (isConnected) yield* client.metadata([])
@@ -174,14 +174,14 @@ describe("a call that any broker can serve", () => {
   })
 
   it("succeeds with one connection each if all brokers are slow", () => {
-    const world = new World()
+    const world = new ThreeBrokers()
     for (const { nodeId } of BROKERS) world.delaysMs.set(nodeId, 9_000)
     const played = world.play((client) => client.metadata([]))
     expect([played.seconds, played.connections]).toEqual([18, [1, 2, 3]])
   })
 
   it.each([[[1, 2]], [[1, 2, 3]]])("causes no endless questions if the brokers %j are slow", (slow) => {
-    const world = new World()
+    const world = new ThreeBrokers()
     const idleFor = (ms: number) =>
       world.play(
         Effect.fnUntraced(function* (client) {
@@ -196,7 +196,7 @@ describe("a call that any broker can serve", () => {
   })
 
   it("stays with the next broker after a slow one has responded", () => {
-    const world = new World()
+    const world = new ThreeBrokers()
     const played = world.play(
       Effect.fnUntraced(function* (client) {
         yield* client.metadata([])
@@ -208,7 +208,7 @@ describe("a call that any broker can serve", () => {
   })
 
   it("goes to only one broker if it is a change", () => {
-    const world = new World()
+    const world = new ThreeBrokers()
     const played = world.play(
       Effect.fnUntraced(function* (client) {
         yield* client.metadata([])
@@ -226,7 +226,7 @@ describe("a call that any broker can serve", () => {
     ["names a deposed leader", { leaderEpoch: 6, leaders: [1, 1, 3] }],
     ["knows no leader", { leaders: [-1, -1, 3] }]
   ])("turns away from a broker that %s", (_, ownView) => {
-    const world = new World()
+    const world = new ThreeBrokers()
     world.view.leaders = [2, 2, 3]
     const played = world.play(
       Effect.fnUntraced(function* (client) {
@@ -241,7 +241,7 @@ describe("a call that any broker can serve", () => {
   })
 
   it("turns away from a broker that knows no coordinator, however many calls retry together", () => {
-    const world = new World()
+    const world = new ThreeBrokers()
     world.ownView = { coordinator: -1 }
     world.view.coordinator = 2
     const played = world.play((client) =>
@@ -252,7 +252,7 @@ describe("a call that any broker can serve", () => {
   })
 
   it("accepts lower epochs if all brokers report them, as after a restore", () => {
-    const world = new World()
+    const world = new ThreeBrokers()
     const played = world.play(
       Effect.fnUntraced(function* (client) {
         yield* client.placement("t")
@@ -265,7 +265,7 @@ describe("a call that any broker can serve", () => {
 })
 
 it("sends to other partitions beside a silent leader, and repeats its batch unchanged and first at the next one", () => {
-  const world = new World()
+  const world = new ThreeBrokers()
   const played = world.play(
     Effect.fnUntraced(function* (client) {
       const producer = new BatchingProducer(client, yield* Effect.scope)

@@ -47,7 +47,7 @@ function entryOf(letter: Letter, discards: boolean): Entry<Job> {
   return { offset, copies: [0, 1].map((at) => ({ letter, fits: at >= kind })) }
 }
 
-class World {
+class RedriveModel {
   readonly random: Prng
   readonly letters: ReadonlyArray<Letter>
   readonly atomicShare: number
@@ -188,8 +188,8 @@ class World {
   }
 }
 
-function simulate(seed: number, atomicShare: number, processesMax: number): World {
-  const world = new World(seed, atomicShare)
+function simulate(seed: number, atomicShare: number, processesMax: number): RedriveModel {
+  const world = new RedriveModel(seed, atomicShare)
   const { random, running } = world
   for (let steps = random.below(250); steps > 0; steps--) {
     if (running.size === 0 || (running.size < processesMax && random.chance(0.2))) {
@@ -230,7 +230,7 @@ it("repeats at most one round per crash without transactions", () => {
 it("takes turns without transactions, and repeats at most one round per takeover from a paused process", () => {
   const takeovers = new Set<number>()
   for (let seed = 0; seed < SEEDS; seed++) {
-    const world = new World(seed, 0)
+    const world = new RedriveModel(seed, 0)
     world.faultRate = 0
     for (const discards of [false, seed % 2 === 0]) world.start(ALL, discards)
     while (world.running.size > 0) world.advance(world.random.pick([...world.running]))
@@ -266,7 +266,7 @@ it.each([0, 0.5, 1])("sends no job of a successful discard, if a share of %s has
 })
 
 it("gives up if every transaction times out", () => {
-  const world = new World(1, 1)
+  const world = new RedriveModel(1, 1)
   world.faultRate = 1
   world.start(ALL, false)
   const [process] = world.running

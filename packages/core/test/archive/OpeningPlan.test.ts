@@ -30,7 +30,7 @@ interface Cluster {
   past: Set<string>
 }
 
-class World {
+class CopiedClusters {
   readonly plans = new Set<string>()
   readonly clusters: Array<Cluster>
   readonly #journals: Array<Array<{ sequence: number; writer: string }>> = [[]]
@@ -122,7 +122,7 @@ class World {
 it("forks exactly if another cluster may use the timeline, and leaves each cluster its own", () => {
   const plans = new Set<string>()
   for (let seed = 1; seed <= 500; seed++) {
-    const world = new World(new Prng(seed))
+    const world = new CopiedClusters(new Prng(seed))
     for (let step = 0; step < 40; step++) world.step()
     for (const cluster of world.clusters) world.open(Object.assign(cluster, { canFork: true }), true)
     expect(new Set(world.clusters.map(({ metadata }) => metadata.timeline)).size).toBe(world.clusters.length)

@@ -23,7 +23,7 @@ const extentOf = (baseOffset: number, endOffset: number, sequence = 1): Extent =
 })
 
 /** One log, a store that rots, a slow reader, and archivers that come and go. Each step takes 1 ms. */
-class World {
+class RottingArchive {
   readonly extents: Array<Extent> = [extentOf(0, 5)]
   readonly tiered = { localOffset: 0, offloadOffset: 0, stableOffset: 0, retentionMs: -1 }
   readonly rotten = new Set<Extent>()
@@ -90,7 +90,7 @@ class World {
 
 test("a record leaves the disk only after a recent read, and does leave it in the end", () => {
   for (let seed = 1; seed <= 500; seed++) {
-    const [random, world] = [new Prng(seed), new World()]
+    const [random, world] = [new Prng(seed), new RottingArchive()]
     const { extents, tiered } = world
     const steps = [
       () => extents.push(extentOf(world.endOffset, world.endOffset + random.between(1, 9), world.nowMs)),

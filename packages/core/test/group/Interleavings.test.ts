@@ -39,7 +39,7 @@ interface Client {
 
 const CLIENTS = 6
 
-class World {
+class GroupModel {
   readonly machine: GroupMachine
   readonly clients: Array<Client>
   readonly log: Array<GroupRecord> = []
@@ -254,7 +254,7 @@ const step: fc.Arbitrary<Step> = fc.record({
 test("any interleaving keeps the invariants, and no request waits forever", () => {
   fc.assert(
     fc.property(fc.array(step, { maxLength: 120 }), fc.constantFrom(0, 3_000), (steps, delayMs) => {
-      const world = new World(delayMs)
+      const world = new GroupModel(delayMs)
       for (const one of steps) world.step(one)
       world.commitLog()
       // Time alone completes every request and empties the group.
@@ -272,7 +272,7 @@ test("any interleaving keeps the invariants, and no request waits forever", () =
 test("the log matches the state machine's memory", () => {
   fc.assert(
     fc.property(fc.array(step, { maxLength: 60 }), (steps) => {
-      const world = new World(0)
+      const world = new GroupModel(0)
       for (const one of steps) world.step({ ...one, log: "commit" })
       const group = world.machine.classicGroup("g")
       const loaded = new GroupMachine(defaultGroupConfig)

@@ -54,7 +54,7 @@ const SETTLED_MS_MAX = REBALANCE_MS + SESSION_MS + REBALANCE_MS
 
 const text = (bytes: Uint8Array): string => new TextDecoder().decode(bytes)
 
-class World {
+class CrashingCoordinator {
   machine: GroupMachine
   readonly clients: ReadonlyArray<Client>
   readonly #config
@@ -339,7 +339,7 @@ const history = fc.record({
 test("well-behaved clients eventually form one stable generation again", () => {
   fc.assert(
     fc.property(history, ({ steps, delayMs, settledFirst, kept }) => {
-      const world = new World(delayMs)
+      const world = new CrashingCoordinator(delayMs)
       if (settledFirst) world.settle()
       for (const one of steps) world.step(one)
       world.crash(kept)
@@ -352,7 +352,7 @@ test("well-behaved clients eventually form one stable generation again", () => {
 test("after a crash, time alone completes every request and empties the group", () => {
   fc.assert(
     fc.property(history, fc.array(step, { maxLength: 20 }), ({ steps, delayMs, settledFirst, kept }, after) => {
-      const world = new World(delayMs)
+      const world = new CrashingCoordinator(delayMs)
       if (settledFirst) world.settle()
       for (const one of steps) world.step(one)
       world.crash(kept)

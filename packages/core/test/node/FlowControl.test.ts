@@ -8,7 +8,7 @@ const STEP_MS = 5
 const PLAIN = { bytesPerMs: 2_000, delayMs: 20, syncMs: 5, batchBytes: 50_000, partitions: 8 }
 
 /** Node 1 leads, node 2 is next to it, and node 3 is behind the link. */
-class World {
+class LinkedNodes {
   readonly nodes = [new Node(1), new Node(2), new Node(3)] as const
   readonly shape: typeof PLAIN
   nowMs = 0
@@ -100,7 +100,7 @@ it.each(Array.from({ length: 30 }, (_, seed) => seed))("seed %i: a catch-up fill
     batchBytes: random.pick([30_000, 250_000, 1_000_000]),
     partitions: random.pick([2, 5, 24])
   }
-  const world = new World(shape)
+  const world = new LinkedNodes(shape)
   const batches = world.miss(20_000)
   const batchMs = shape.batchBytes / shape.bytesPerMs
   expect((batches * batchMs) / world.catchUp()).toBeGreaterThan(0.85)
@@ -110,7 +110,7 @@ it.each(Array.from({ length: 30 }, (_, seed) => seed))("seed %i: a catch-up fill
 })
 
 it("the queue shrinks when the link gets slower, and nothing is sent twice", () => {
-  const world = new World({ ...PLAIN, bytesPerMs: 12_000 })
+  const world = new LinkedNodes({ ...PLAIN, bytesPerMs: 12_000 })
   const batches = world.miss(6_000)
   while (world.sentBatches < batches / 2) world.step()
   world.shape.bytesPerMs = 2_000
@@ -125,7 +125,7 @@ it("the queue shrinks when the link gets slower, and nothing is sent twice", () 
 })
 
 it("new records keep their share of the link, and catch-up gets the rest", () => {
-  const world = new World()
+  const world = new LinkedNodes()
   world.miss(6_000)
   let lagMax = 0
   const tookMs = world.catchUp(() => {
@@ -137,7 +137,7 @@ it("new records keep their share of the link, and catch-up gets the rest", () =>
 })
 
 it("producers that exceed the link neither stop a catch-up nor build a long queue", () => {
-  const world = new World()
+  const world = new LinkedNodes()
   world.miss(500)
   const tookMs = world.catchUp(() => world.nodes[0].append(PLAIN.partitions, PLAIN.batchBytes))
   expect(tookMs).toBeLessThan(10_000)
@@ -153,7 +153,7 @@ it("a window that is full of new records still takes one catch-up request at a t
 })
 
 it("a burst that the others have committed stays within one window, so that other writes need not wait for it", () => {
-  const world = new World()
+  const world = new LinkedNodes()
   world.miss(8_000)
   world.nowMs = 100
   world.catchUp()
@@ -161,7 +161,7 @@ it("a burst that the others have committed stays within one window, so that othe
 })
 
 it("a partition that cannot commit without the peer catches up first", () => {
-  const world = new World({ ...PLAIN, batchBytes: 1_000_000, partitions: 60 })
+  const world = new LinkedNodes({ ...PLAIN, batchBytes: 1_000_000, partitions: 60 })
   const [leader] = world.nodes
   world.miss(90_000)
   while (world.sentBatches < 5) world.step()
@@ -173,14 +173,14 @@ it("a partition that cannot commit without the peer catches up first", () => {
 })
 
 it("a replica that stops responding does not keep its place in the window", () => {
-  const world = new World({ ...PLAIN, batchBytes: 1_000_000 })
+  const world = new LinkedNodes({ ...PLAIN, batchBytes: 1_000_000 })
   world.miss(8_000)
   world.isLost = (message) => world.sentBatches > 0 && message._tag === "Frame" && message.partition === 0
   expect(world.catchUp(undefined, 1)).toBeLessThan(11_000)
 })
 
 it("a lost request is repaired while the peer makes progress with others", () => {
-  const world = new World()
+  const world = new LinkedNodes()
   world.miss(10_000)
   while (world.sentBatches < 50) world.step()
   world.isLost = (message) => message._tag === "Proposal"
@@ -190,7 +190,7 @@ it("a lost request is repaired while the peer makes progress with others", () =>
 })
 
 it("reads from disk keep their place in the window, until they end or fail", () => {
-  const world = new World({ ...PLAIN, partitions: 20 })
+  const world = new LinkedNodes({ ...PLAIN, partitions: 20 })
   world.miss(1_000)
   const { hostedReplicas } = world.nodes[0]
   const all = [...hostedReplicas.hosted.values()]

@@ -1,9 +1,9 @@
-/** Random runs of a small cluster. Random steps drive it and `World` checks it. Then it is healed and must converge. */
+/** Random runs of a small cluster. Random steps drive it and `RaftGroup` checks it. Then it is healed and must converge. */
 import { Prng } from "../../src/base/Prng.ts"
 import type { Member } from "../../src/raft/Entry.ts"
 import type { MembershipChange } from "../../src/raft/Raft.ts"
 import type { RaftOptions } from "../../src/raft/RaftOptions.ts"
-import { type Node, voters, World } from "./World.ts"
+import { type Node, RaftGroup, voters } from "./RaftGroup.ts"
 
 const STEPS = 400
 
@@ -47,7 +47,7 @@ const drawOptions = (random: Prng): Partial<RaftOptions> => ({
 })
 
 export class Chance {
-  readonly world: World
+  readonly world: RaftGroup
   readonly #random: Prng
   readonly #weights: Weights
   readonly #size: number
@@ -59,7 +59,7 @@ export class Chance {
     this.#random = new Prng(seed)
     const random = this.#random
     this.#weights = drawWeights(random)
-    this.world = new World(drawOptions(random), seed, () => {})
+    this.world = new RaftGroup(drawOptions(random), seed, () => {})
     this.#size = random.pick([1, 2, 3, 3, 3, 5])
     const spare = this.#weights.change > 0 ? 2 : 0
     const first = voters(Array.from({ length: this.#size }, (_, at) => at + 1))

@@ -2,12 +2,12 @@ import { expect, test } from "vitest"
 import { EMPTY_BYTES } from "../../src/base/Bytes.ts"
 import { type Entry, EntryKind } from "../../src/raft/Entry.ts"
 import type { Append } from "../../src/raft/Message.ts"
-import { voters, World } from "./World.ts"
+import { RaftGroup, voters } from "./RaftGroup.ts"
 
 const entry = (index: number, term: number): Entry => ({ index, term, kind: EntryKind.Noop, payload: EMPTY_BYTES })
 
 test("rule 3: an append request advances the commit index only over entries that it verifies", () => {
-  const world = new World({}, 1, () => {})
+  const world = new RaftGroup({}, 1, () => {})
   const node = world.node(world.add(1, voters([1, 2, 3])).id)
   const from = { node: 2, directoryId: "a" }
   const frame: Append = {

@@ -2,7 +2,7 @@ import { expect, test } from "vitest"
 import { utf8Bytes } from "../../src/base/Bytes.ts"
 import { type Entry, EntryKind } from "../../src/raft/Entry.ts"
 import type { Append, Message } from "../../src/raft/Message.ts"
-import { voters, World } from "./World.ts"
+import { RaftGroup, voters } from "./RaftGroup.ts"
 
 const LEADER = { node: 2, directoryId: "a" }
 const OTHER = { node: 3, directoryId: "a" }
@@ -16,7 +16,7 @@ const entry = (index: number, term: number, text = ""): Entry => ({
 
 /** Node 1, with entries 1 and 2 of term 1. */
 const follower = () => {
-  const world = new World({}, 1, () => {})
+  const world = new RaftGroup({}, 1, () => {})
   const node = world.node(world.add(1, voters([1, 2, 3])).id)
   const append = (fields: Partial<Append>): Append => {
     const empty = { previousIndex: 0, previousTerm: 0, entries: [], commit: 0, round: 1 }

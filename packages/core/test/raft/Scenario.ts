@@ -18,7 +18,7 @@
  */
 import type { Message } from "../../src/raft/Message.ts"
 import type { MembershipChange } from "../../src/raft/Raft.ts"
-import { entryText, memberText, type Node, voters, World } from "./World.ts"
+import { entryText, memberText, type Node, RaftGroup, voters } from "./RaftGroup.ts"
 
 const NUMBERS = new Set([
   "electionTimeoutMs",
@@ -62,7 +62,7 @@ export function messageText(m: Message): string {
 }
 
 export class Scenario {
-  world = new World({}, 1, () => {})
+  world = new RaftGroup({}, 1, () => {})
   #ticket = 0
   #loud = true
   #trace: Array<string> = []
@@ -145,7 +145,7 @@ export class Scenario {
     const args = new Map(words.slice(1).map((word) => word.split("=") as [string, string]))
     const options: Record<string, unknown> = { lease: args.get("lease") === "on" }
     for (const [name, value] of args) if (NUMBERS.has(name)) options[name] = Number(value)
-    this.world = new World(options, 1, (line) => this.#trace.push(line))
+    this.world = new RaftGroup(options, 1, (line) => this.#trace.push(line))
     this.world.onMessage = (message) => {
       if (this.#loud) this.#trace.push(messageText(message))
     }

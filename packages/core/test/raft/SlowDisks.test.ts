@@ -1,12 +1,12 @@
 import { expect, test } from "vitest"
-import { voters, World } from "./World.ts"
+import { RaftGroup, voters } from "./RaftGroup.ts"
 
 const TIMEOUT_MS = 500
 const OTHER = { node: 2, directoryId: "a" }
 
 /** Node 1 of three, with the other nodes played by the test. */
 const voter = () => {
-  const world = new World({ electionTimeoutMs: TIMEOUT_MS }, 1, () => {})
+  const world = new RaftGroup({ electionTimeoutMs: TIMEOUT_MS }, 1, () => {})
   const node = world.add(1, voters([1, 2, 3]))
   const raft = node.raft!
   const envelope = { from: OTHER, to: node.member }

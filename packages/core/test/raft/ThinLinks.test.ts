@@ -1,7 +1,7 @@
 /** A follower catches up with the metadata log through a link with a limited rate. */
 import { describe, expect, test } from "vitest"
 import type { Message } from "../../src/raft/Message.ts"
-import { voters, World } from "./World.ts"
+import { RaftGroup, voters } from "./RaftGroup.ts"
 
 const TIMING = { electionTimeoutMs: 500, heartbeatMs: 100, silenceMs: 1_000, silenceMsMax: 9_000 }
 const STEP_MS = 10
@@ -16,7 +16,7 @@ const bytesOf = (message: Message): number => {
 
 /** Node 3 has missed all entries. After half a second, it stalls for `stallMs`, or its link loses what is in flight. */
 const catchUp = (form: string, bytesPerMs: number, { stallMs = 0, loses = false } = {}) => {
-  const world = new World({ ...TIMING, ...(form === "a snapshot" ? { cacheBytesMax: 0 } : {}) }, 1, () => {})
+  const world = new RaftGroup({ ...TIMING, ...(form === "a snapshot" ? { cacheBytesMax: 0 } : {}) }, 1, () => {})
   const nodes = [1, 2, 3].map((id) => world.add(id, voters([1, 2, 3])))
   const [leader, three, link] = [world.node(1), world.node(3), world.link(1, 3)]
   const step = (held?: ReadonlyArray<Message>, isStalled = false): void => {

@@ -10,7 +10,7 @@ import { type Assignment, defaultReplicaOptions, sameReplica } from "../../src/r
 import { majorityOf } from "../../src/replication/CommitQuorum.ts"
 import { comparePositions, type OffsetAndEpoch } from "../../src/replication/OffsetAndEpoch.ts"
 import type { ReplicaEvent } from "../../src/replication/Output.ts"
-import { type Node, World } from "./World.ts"
+import { type Node, ReplicaSet } from "./ReplicaSet.ts"
 
 const NAMES = ["A", "B", "C", "D", "E"]
 
@@ -28,7 +28,7 @@ interface Attempt {
 }
 
 export class Model {
-  readonly world: World
+  readonly world: ReplicaSet
   readonly entries: Array<Entry>
   readonly applied: Array<number>
   readonly registeredAt: Array<number>
@@ -56,7 +56,7 @@ export class Model {
       highWatermarkNoteOffsets: 3,
       caughtUpOffsets: 2
     }
-    this.world = new World(NAMES, options, {
+    this.world = new ReplicaSet(NAMES, options, {
       write: (_node, write) => {
         if (write._tag === "Truncate") this.seen.truncations++
         if (write._tag === "Reset") this.seen.resets++

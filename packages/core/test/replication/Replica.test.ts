@@ -4,17 +4,17 @@ import { type Assignment, defaultReplicaOptions, type ReplicaOptions } from "../
 import { ORIGIN } from "../../src/replication/OffsetAndEpoch.ts"
 import type { ReplicaEvent } from "../../src/replication/Output.ts"
 import { Replica } from "../../src/replication/Replica.ts"
-import { isFrame, type Message, type Node, World, type Write } from "./World.ts"
+import { isFrame, type Message, type Node, ReplicaSet, type Write } from "./ReplicaSet.ts"
 
 class Bench {
   readonly writes: Array<readonly [string, Write]> = []
   readonly sent: Array<Message> = []
   readonly events: Array<readonly [string, ReplicaEvent]> = []
-  readonly world: World
+  readonly world: ReplicaSet
   readonly assignment: Assignment
 
   constructor(options: Partial<ReplicaOptions> = {}) {
-    this.world = new World(
+    this.world = new ReplicaSet(
       ["A", "B", "C"],
       { ...defaultReplicaOptions, highWatermarkDelayMs: 0, ...options },
       {

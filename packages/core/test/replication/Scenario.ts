@@ -18,7 +18,7 @@
 import { utf8Text } from "../../src/base/Bytes.ts"
 import { type Assignment, defaultReplicaOptions } from "../../src/replication/Assignment.ts"
 import type { ReplicaEvent } from "../../src/replication/Output.ts"
-import { type Message, type Node, pointText, World, type Write } from "./World.ts"
+import { type Message, type Node, pointText, ReplicaSet, type Write } from "./ReplicaSet.ts"
 
 type Words = ReadonlyArray<string>
 
@@ -50,12 +50,12 @@ export class Scenario {
     return this.#trace
   }
 
-  #make(names: Words, highWatermarkDelayMs = 0): World {
+  #make(names: Words, highWatermarkDelayMs = 0): ReplicaSet {
     const options = { ...defaultReplicaOptions, caughtUpOffsets: 2, inflightRequestsMax: 3, highWatermarkDelayMs }
     const print = (text: string): void => {
       if (!this.#quiet) this.#trace.push(text)
     }
-    return new World(names, options, {
+    return new ReplicaSet(names, options, {
       write: (node, write) => print(`${node.name} writes ${this.#write(write)}`),
       send: (message) => print(this.#message(message)),
       event: (node, event) => print(`${node.name} ${this.#event(event)}`)

@@ -39,7 +39,7 @@ interface Producer {
 const TIMEOUT_MS = 500
 const EXPIRATION_MS = 20_000
 
-class World {
+class TransactionModel {
   machine: TransactionMachine
   now = 1_000
   readonly log: Array<TransactionRecord> = []
@@ -247,7 +247,7 @@ test("the coordinator's guarantees hold in any order of events", () => {
   let promises = 0
   fc.assert(
     fc.property(fc.array(step, { minLength: 20, maxLength: 120, size: "max" }), (steps) => {
-      const world = new World()
+      const world = new TransactionModel()
       for (const next of steps) world.take(next)
       world.settle()
       for (const { committed, partitions } of world.promised.values()) {

@@ -60,7 +60,7 @@ interface Truth {
   readonly syncMs: number
 }
 
-class World {
+class TracedNodes {
   readonly stalls = new PauseRing()
   readonly leader = new Recorder(this.stalls)
   readonly followers = new Map<number, Recorder>(FOLLOWERS.map((node) => [node, new Recorder(new PauseRing())]))
@@ -205,7 +205,7 @@ const expectWithinRequest = ({ spans, durationMs, cause, latencyMs }: Trace): vo
 }
 
 /** A follower is left out or drawn for exactly as long as it took. Its fsync is either absent or true. */
-const expectTrueFollowers = ({ spans, endOffset }: Trace, truths: World["truths"]): void => {
+const expectTrueFollowers = ({ spans, endOffset }: Trace, truths: TracedNodes["truths"]): void => {
   for (const [node, drawn] of Map.groupBy(
     spans.filter(({ kind }) => kind === "replica"),
     ({ node }) => node
@@ -221,7 +221,7 @@ const expectTrueFollowers = ({ spans, endOffset }: Trace, truths: World["truths"
 
 it("a trace never changes, lies within its request, is ranked by its latency, and draws followers truly", () => {
   const law = fc.property(fc.array(step, { minLength: 4, maxLength: 16 }), (steps) => {
-    const world = new World()
+    const world = new TracedNodes()
     const seen = new Map<string, string>()
     const check = (order: "slowest" | "last") => {
       const traces = world.read(order)
@@ -260,7 +260,7 @@ const writeWith = (third: Produce["followers"][1], more: Partial<Produce> = {}):
 
 it("does not reuse the id of a trace after the node restarts", () => {
   const firstIdAfter = (startMicros: number) => {
-    const world = new World()
+    const world = new TracedNodes()
     now += startMicros
     world.produce(writeWith(QUICK))
     return world.read("last")[0]!.id
@@ -272,7 +272,7 @@ it.each([
   ["Waiting for node 3, mostly for its process or the network: 1189.0 ms", { ...QUICK, before: 1_186_800 }],
   ["Waiting for fsync on node 3: 1189.0 ms", { ...QUICK, sync: 1_189_000.01 }]
 ])("a trace that is first read after every ring was overwritten still says: %s", (cause, third) => {
-  const world = new World()
+  const world = new TracedNodes()
   world.produce(writeWith(third))
   world.flood()
   expect(world.read("slowest")).toMatchObject([{ cause }])
@@ -283,7 +283,7 @@ it.each([
   [3, 500, "Waiting for node 3, mostly for its process or the network: 11.5 ms"],
   [2, 0, "Waiting for node 3, mostly for its process or the network: 11.5 ms"]
 ])("if the leader holds back node %i's batches from %i µs on, the cause is: %s", (node, from, cause) => {
-  const world = new World()
+  const world = new TracedNodes()
   world.leader.heldBack(node, now + from, now + 9_050)
   const followers: Produce["followers"] = [
     { ...QUICK, sync: 50_000 },
@@ -294,14 +294,14 @@ it.each([
 })
 
 it("keeps the stall that explains a slow request after the stalls were overwritten", () => {
-  const world = new World()
+  const world = new TracedNodes()
   world.produce(writeWith(QUICK, { unread: 300_000 }))
   world.flood()
   expect(world.read("slowest")).toMatchObject([{ cause: "Event loop stall on node 1: up to 300.0 ms" }])
 })
 
 it("marks the time as unexplained if the request's timings were overwritten before its first read", () => {
-  const world = new World()
+  const world = new TracedNodes()
   for (let i = 0; i < 8; i++) world.produce(writeWith(QUICK, { sync: 50_000 }))
   world.produce(writeWith(QUICK))
   world.flood()
@@ -311,7 +311,7 @@ it("marks the time as unexplained if the request's timings were overwritten befo
 })
 
 it("does not use the timing of a write that a restarted follower has repeated", () => {
-  const world = new World()
+  const world = new TracedNodes()
   world.produce(writeWith({ ...QUICK, before: 8_000 }))
   world.restart(3)
   expect(world.read("slowest")).toMatchObject([{ cause: "Waiting for node 3: 10.2 ms" }])

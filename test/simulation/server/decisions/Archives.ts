@@ -4,12 +4,12 @@ import { replaces } from "@chronik-effect/core/archive/Expiry.ts"
 import { parseEntryName } from "@chronik-effect/core/archive/Names.ts"
 import { Archive } from "@chronik-effect/server/archive/service/Archive.ts"
 import { ARCHIVE, historiesIn, valuesAt } from "../../recovery/Audit.ts"
-import type { Site } from "../../recovery/Site.ts"
+import type { HostedCluster } from "../../recovery/HostedCluster.ts"
 import { recordOf } from "../archive/ArchiveClients.ts"
 import type { Configs } from "../tier/TierClients.ts"
+import type { Deployment } from "./Deployment.ts"
 import { archived, blindFollower, create, write } from "./Situations.ts"
 import type { Decision, Verdict } from "./Sweep.ts"
-import type { World } from "./World.ts"
 
 const RETENTION_MS = 1_600
 /** Each of these intervals has a round and a sweep. */
@@ -18,23 +18,23 @@ const BRISK: Configs = { "archive.lag.max.ms": 400, "archive.retention.ms": RETE
 const TIERED: Configs = { "remote.storage.enable": true, "local.retention.bytes": 0, "segment.ms": 1 }
 
 /** Does what `archive sync` asks of a node. Returns whether it has succeeded. */
-const sync = (world: World): boolean =>
+const sync = (world: Deployment): boolean =>
   world.inside(
     world.node,
     Archive.use((archive) => archive!.sync),
     5_000
   )
 
-const syncedPast = (world: World): void => void world.site.sync()
-const passRound = ({ site }: World): void => site.scene.pass(ROUND_MS)
+const syncedPast = (world: Deployment): void => void world.site.sync()
+const passRound = ({ site }: Deployment): void => site.scene.pass(ROUND_MS)
 
 /** Checks that a timeline's newest point has a mark. */
-function restores({ shell }: World, timeline: string, mark: string): Verdict {
+function restores({ shell }: Deployment, timeline: string, mark: string): Verdict {
   const values = valuesAt(shell, timeline)
   return typeof values === "string" ? values : values.includes(mark) ? "safe" : `Timeline ${timeline} lacks ${mark}`
 }
 
-const rot = ({ store }: World, key: string): void =>
+const rot = ({ store }: Deployment, key: string): void =>
   void store.rotten.set(key, Buffer.alloc(store.objects.get(key)!.length))
 
 export const syncs: Decision<boolean> = {
@@ -77,7 +77,7 @@ export const verifies: Decision<boolean> = {
   hasNoEntrance: true
 }
 
-function brisk(world: World, flags: ReadonlyArray<string> = []): Site {
+function brisk(world: Deployment, flags: ReadonlyArray<string> = []): HostedCluster {
   const site = world.found(1, { ...BRISK, "log.retention.check.interval.ms": 100 }, ["--archive", ARCHIVE, ...flags])
   for (const node of site.nodes) node.archiveTuning = { ...node.archiveTuning, pageExtents: 2 }
   return site
@@ -105,7 +105,7 @@ export const keepsUnprovenRecords: Decision = {
 }
 
 /** A first cluster whose tiered records are only in the archive, with pages. */
-function production(world: World): Site {
+function production(world: Deployment): HostedCluster {
   const site = brisk(world)
   site.start()
   create(world, "tiered", 1, TIERED, 0)
@@ -117,13 +117,13 @@ function production(world: World): Site {
   return site
 }
 
-const restoreFlags = ({ timeline, pointMs }: World): ReadonlyArray<string> => [
+const restoreFlags = ({ timeline, pointMs }: Deployment): ReadonlyArray<string> => [
   ...["--restore-from", ARCHIVE, "--restore-timeline", timeline],
   ...["--restore-at", new Date(pointMs).toISOString()]
 ]
 
 /** Makes a pack that later points do not need. */
-function litter(world: World): void {
+function litter(world: Deployment): void {
   write(world, "passing", 0, recordOf("key", "garbage"))
   syncedPast(world)
   world.ask((kafka) => deleteRecords(kafka, "passing", 0, -1))
@@ -158,7 +158,7 @@ export const sweeps: Decision = {
 }
 
 /** Production has a point after `pointMs`, and was killed in a long upload. */
-function lostProduction(world: World): void {
+function lostProduction(world: Deployment): void {
   const site = production(world)
   const [node] = site.nodes
   write(world, "tiered", 0, recordOf("key", world.mark()))

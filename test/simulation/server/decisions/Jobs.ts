@@ -19,12 +19,12 @@ import { runMover } from "@chronik-effect/queue/mover/Mover.ts"
 import { Retention } from "@chronik-effect/server/storage/cleaning/Retention.ts"
 import { Deferred, Effect } from "effect"
 import { DAY_MS } from "../expiry/Ledger.ts"
+import type { Deployment } from "./Deployment.ts"
 import { LETTERS, leap, offsetsIn, queue, RETRIES, write, writeLetter } from "./Situations.ts"
 import type { Decision } from "./Sweep.ts"
-import type { World } from "./World.ts"
 
 /** Returns whether a reader of committed records finds the latest mark in partition 0. */
-const hasArrived = (world: World, topic: string): boolean =>
+const hasArrived = (world: Deployment, topic: string): boolean =>
   world
     .ask((kafka) =>
       Effect.flatMap(Effect.all([listOffset(kafka, topic, 0, EARLIEST), lastStableOffset(kafka, topic, 0)]), (ends) =>
@@ -77,7 +77,7 @@ export const redrives: Decision<boolean> = {
 }
 
 /** Runs a mover for a while, and stops it gracefully. */
-function move(world: World, forMs: number): void {
+function move(world: Deployment, forMs: number): void {
   const { scene } = world.site
   const stopped = Deferred.makeUnsafe<void>()
   const mover = Effect.gen(function* () {

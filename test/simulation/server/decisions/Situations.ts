@@ -13,7 +13,7 @@ import { recordOf } from "../archive/ArchiveClients.ts"
 import { DAY_MS, HOUR_MS } from "../expiry/Ledger.ts"
 import { Writer } from "../scenes/Writer.ts"
 import { type Configs, configsOf } from "../tier/TierClients.ts"
-import type { World } from "./World.ts"
+import type { Deployment } from "./Deployment.ts"
 
 export const LETTERS = "dlq.workers"
 export const RETRIES = retryTopicOf("workers", "jobs")
@@ -28,7 +28,7 @@ const LASTING: Configs = {
   "group.consumer.session.timeout.ms": LONG_MS
 }
 
-export function write(world: World, topic: string, partition: number, record: RecordInput): number {
+export function write(world: Deployment, topic: string, partition: number, record: RecordInput): number {
   const records = [{ timestamp: world.shell.nowMs, ...record }]
   world.site.scene.pass(2)
   return world.ask((kafka) => Effect.flatMap(makeProducer(kafka), (one) => one.send(topic, partition, records)))
@@ -36,7 +36,13 @@ export function write(world: World, topic: string, partition: number, record: Re
 }
 
 /** Creates a topic with a replica on every node, whose partitions have different leaders. */
-export function create(world: World, name: string, partitions: number, configs: Configs = {}, records = RECORDS): void {
+export function create(
+  world: Deployment,
+  name: string,
+  partitions: number,
+  configs: Configs = {},
+  records = RECORDS
+): void {
   const nodes = world.site.nodes.map(({ node }) => node)
   const assignments = Array.from({ length: partitions }, (_, at) =>
     nodes.map((_, i) => nodes[(at + i) % nodes.length]!)
@@ -49,7 +55,7 @@ export const offsetsIn = (topic: string, partitions: number, offset: number) =>
   Array.from({ length: partitions }, (_, partition) => ({ topic, partition, offset }))
 
 /** Writes a dead letter of the group `workers`, and returns its offset. */
-export function writeLetter(world: World, value: string): number {
+export function writeLetter(world: Deployment, value: string): number {
   const fields = Object.entries({ group: "workers", topic: "jobs", partition: "0", offset: "0" })
   const headers = fields.map(([key, text]) => ({ key: DEAD_LETTER_HEADER_PREFIX + key, value: Buffer.from(text) }))
   const own = { key: "job", value: Buffer.from(value) }
@@ -57,7 +63,7 @@ export function writeLetter(world: World, value: string): number {
 }
 
 /** Only the nodes see this time pass. */
-export function leap({ site }: World, ms: number): void {
+export function leap({ site }: Deployment, ms: number): void {
   for (const { process } of site.nodes) {
     process!.wallOffsetMs += ms
     process!.leapedMs += ms
@@ -65,14 +71,14 @@ export function leap({ site }: World, ms: number): void {
 }
 
 /** Three nodes, and a topic that the group `billing` has not finished reading. */
-export function shop(world: World, configs: Configs = {}, flags: ReadonlyArray<string> = []): void {
+export function shop(world: Deployment, configs: Configs = {}, flags: ReadonlyArray<string> = []): void {
   world.found(3, { ...LASTING, ...configs }, flags).start()
   create(world, "orders", 2, { "segment.ms": 1 })
   world.ask((kafka) => setGroupOffsets(kafka, "billing", offsetsIn("orders", 2, 1)))
 }
 
 /** Adds a queue with unfinished jobs, finished retries, waiting jobs and dead letters. */
-export async function queue(world: World, configs: Configs = KEPT): Promise<void> {
+export async function queue(world: Deployment, configs: Configs = KEPT): Promise<void> {
   shop(world)
   create(world, "jobs", 3, { "segment.ms": 1, ...configs })
   create(world, RETRIES, 1)
@@ -85,13 +91,13 @@ export async function queue(world: World, configs: Configs = KEPT): Promise<void
   for (let count = 0; count < 2; count++) writeLetter(world, world.mark())
 }
 
-export function archived(world: World): void {
+export function archived(world: Deployment): void {
   shop(world, { "archive.lag.max.ms": HOUR_MS }, ["--archive", ARCHIVE])
   world.site.sync()
 }
 
 /** The last node that is not the controller cannot read the archive. */
-export function blindFollower(world: World): void {
+export function blindFollower(world: Deployment): void {
   archived(world)
   const { scene } = world.site
   const blind = scene.othersThan(scene.controller).at(-1)
@@ -99,7 +105,7 @@ export function blindFollower(world: World): void {
 }
 
 /** The group `billing` has a member, and has not advanced for an hour. Records were deleted before `audit` read them. */
-export async function stuckGroups(world: World): Promise<void> {
+export async function stuckGroups(world: Deployment): Promise<void> {
   shop(world)
   world.ask((kafka) => setGroupOffsets(kafka, "audit", offsetsIn("orders", 2, 0)))
   await world.must("topic delete-records orders -p 0 --before-offset 1")
@@ -114,7 +120,7 @@ export async function stuckGroups(world: World): Promise<void> {
 /** A transaction has been open at offset 3 of `orders-0` for a minute. If it hangs, no coordinator knows it. */
 export const transaction =
   (state: "hangs" | "runs") =>
-  (world: World): void => {
+  (world: Deployment): void => {
     shop(world, { "transaction.partition.verification.enable": false })
     const writer = new Writer("writer", 1)
     const write = state === "hangs" ? writer.write : writer.send
@@ -124,7 +130,7 @@ export const transaction =
   }
 
 /** The last node that is not the controller is down for good. */
-export function nodeDown(world: World): void {
+export function nodeDown(world: Deployment): void {
   shop(world)
   world.lose()
 }

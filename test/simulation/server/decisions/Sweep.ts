@@ -1,7 +1,7 @@
 /** Records the calls of a decision in a clean run, and then fails each of them in each way, one at a time. */
 import { Violation } from "../../check/Checker.ts"
 import { type Channel, type Fault, labelOf, Run } from "./Calls.ts"
-import { World } from "./World.ts"
+import { Deployment } from "./Deployment.ts"
 
 /** `unknown` means that the caller was told of a failure. Any other text says what is unsafe. */
 export type Verdict = "safe" | "unknown" | (string & {})
@@ -9,14 +9,14 @@ export type Verdict = "safe" | "unknown" | (string & {})
 export interface Decision<Outcome = unknown> {
   readonly name: string
   /** Builds the situation. All runs share it. */
-  readonly situation: (world: World) => unknown
+  readonly situation: (world: Deployment) => unknown
   /** Renews what a run uses up. */
-  readonly arrange?: (world: World) => unknown
+  readonly arrange?: (world: Deployment) => unknown
   /** The only step whose calls fail. */
-  decide(world: World): Outcome | Promise<Outcome>
-  judge(outcome: Outcome, world: World, clean: Outcome): Verdict | Promise<Verdict>
+  decide(world: Deployment): Outcome | Promise<Outcome>
+  judge(outcome: Outcome, world: Deployment, clean: Outcome): Verdict | Promise<Verdict>
   /** Changes the situation so that the decision must go the other way. That shows that `judge` can object. */
-  readonly opposite?: (world: World) => unknown
+  readonly opposite?: (world: Deployment) => unknown
   /** Default: all but the disks. */
   readonly channels?: ReadonlyArray<Channel>
   /** Whether the node that a client asks makes no difference. */
@@ -26,7 +26,7 @@ export interface Decision<Outcome = unknown> {
 }
 
 export interface Scope {
-  readonly entrances: ReadonlyArray<World["entrance"]>
+  readonly entrances: ReadonlyArray<Deployment["entrance"]>
   readonly includes: (fault: Fault, decision: Decision) => boolean
   /** Whether to print the transcript of each run. */
   readonly isVerbose: boolean
@@ -43,7 +43,7 @@ export interface Tally {
 
 const CHANNELS: ReadonlyArray<Channel> = ["kafka", "peer", "store"]
 
-async function play(decision: Decision, world: World, clean?: { readonly outcome: unknown }, fault?: Fault) {
+async function play(decision: Decision, world: Deployment, clean?: { readonly outcome: unknown }, fault?: Fault) {
   const run = new Run(decision.channels ?? CHANNELS, fault)
   await decision.arrange?.(world)
   world.shell.transcript.length = 0
@@ -52,9 +52,14 @@ async function play(decision: Decision, world: World, clean?: { readonly outcome
   return { run, outcome, verdict: await decision.judge(outcome, world, (clean ?? { outcome }).outcome) }
 }
 
-async function sweepAt(decision: Decision, entrance: World["entrance"], scope: Scope, tally: Tally): Promise<void> {
+async function sweepAt(
+  decision: Decision,
+  entrance: Deployment["entrance"],
+  scope: Scope,
+  tally: Tally
+): Promise<void> {
   const build = async () => {
-    const world = new World(entrance)
+    const world = new Deployment(entrance)
     await decision.situation(world)
     // The first run also opens connections and creates topics.
     await play(decision, world)

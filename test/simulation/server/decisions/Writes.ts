@@ -6,14 +6,14 @@ import { type Disk, readWhole } from "@chronik-effect/server/io/disk/Disk.ts"
 import { Effect } from "effect"
 import { put, recordOf } from "../archive/ArchiveClients.ts"
 import { configsOf } from "../tier/TierClients.ts"
+import type { Deployment } from "./Deployment.ts"
 import type { Decision } from "./Sweep.ts"
-import type { World } from "./World.ts"
 
 const holds = (disk: Disk["Service"], text: string): boolean =>
   disk.list("/data/wal").some((name) => Buffer.from(readWhole(disk, `/data/wal/${name}`)).includes(text))
 
 /** Returns the number of nodes that would have the latest mark if all lost power now. */
-const durableCopies = ({ site, lastMark }: World): number =>
+const durableCopies = ({ site, lastMark }: Deployment): number =>
   site.nodes.filter(({ disk }) => holds(disk.snapshot("lost", 0).service, lastMark)).length
 
 const WRITES = {

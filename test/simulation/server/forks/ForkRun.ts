@@ -8,7 +8,7 @@ import type { Kernel } from "../../kernel/Kernel.ts"
 import type { Options } from "../../kernel/Options.ts"
 import { TROUBLES } from "../archive/SimObjectStore.ts"
 import { takeRan } from "../SimProcess.ts"
-import { type CloneKind, Site } from "./Site.ts"
+import { type CloneKind, ForkCluster } from "./ForkCluster.ts"
 
 const CLONES = 2
 
@@ -44,7 +44,7 @@ export class ForkRun {
   play(): void {
     takeRan()
     const random = this.#random
-    const original = Site.found(this.#kernel, this.#kernel.options.voters === 1 ? 1 : random.pick([1, 3]))
+    const original = ForkCluster.found(this.#kernel, this.#kernel.options.voters === 1 ? 1 : random.pick([1, 3]))
     const { family } = original
     for (let i = 0; i < CLONES; i++) {
       this.#clone(this.#work(random.pick(family)))
@@ -59,7 +59,7 @@ export class ForkRun {
     if (!/Choose one with|was recovered/.test(choice)) throw new Violation("fork-restored", `a restore uses ${choice}`)
   }
 
-  #work(site: Site): Site {
+  #work(site: ForkCluster): ForkCluster {
     const random = this.#random
     site.start()
     for (let steps = random.between(1, 8); steps > 0; steps--)
@@ -68,7 +68,7 @@ export class ForkRun {
     return site
   }
 
-  #clone(parent: Site): void {
+  #clone(parent: ForkCluster): void {
     const random = this.#random
     const kind = random.pick<CloneKind>(
       parent.nodes.length > 1 ? ["copy", "snapshot", "survivor"] : ["copy", "snapshot"]
@@ -91,7 +91,7 @@ export class ForkRun {
   }
 
   /** Crashes the clone at random writes to the store, some of which fail or arrive late. */
-  #startBadly(clone: Site): void {
+  #startBadly(clone: ForkCluster): void {
     const { store, scene } = clone
     const random = this.#random
     let writes = 0

@@ -14,8 +14,8 @@ import { uniform } from "../../kernel/Draw.ts"
 import type { Kernel } from "../../kernel/Kernel.ts"
 import type { Options } from "../../kernel/Options.ts"
 import { diskProblemAt } from "../HealthyMajority.ts"
+import { OperatedCluster } from "../operators/OperatedCluster.ts"
 import { operatorOptions } from "../operators/OperatorRun.ts"
-import { Site } from "../operators/Site.ts"
 import type { ServerCluster } from "../ServerCluster.ts"
 import { whyLeaderless } from "../ServerConvergence.ts"
 import { controllerOf } from "../ServerWiping.ts"
@@ -90,7 +90,7 @@ interface Watched {
 }
 
 export class LastingRun {
-  readonly #site: Site
+  readonly #site: OperatedCluster
   readonly #random: Prng
   readonly #fault: Fault
   readonly #nodes: ReadonlyArray<number>
@@ -103,7 +103,7 @@ export class LastingRun {
       ["offsets.topic.num.partitions", String(count)],
       ["transaction.state.log.num.partitions", String(count)]
     ])
-    this.#site = new Site(kernel, count, broker)
+    this.#site = new OperatedCluster(kernel, count, broker)
     this.#site.cluster.onExit = (node, reason) =>
       this.#site.fail(new Violation("node-ended", `node ${node} exits: ${reason}`))
     this.#random = kernel.stream("lasting fault")

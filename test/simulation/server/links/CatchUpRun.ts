@@ -17,8 +17,8 @@ import { Violation } from "../../check/Checker.ts"
 import type { Bottleneck } from "../../kernel/Bottleneck.ts"
 import type { Kernel } from "../../kernel/Kernel.ts"
 import type { Options } from "../../kernel/Options.ts"
+import { OperatedCluster, PATIENCE_MS } from "../operators/OperatedCluster.ts"
 import { operatorOptions } from "../operators/OperatorRun.ts"
-import { PATIENCE_MS, Site } from "../operators/Site.ts"
 import { KAFKA_PORT, WAL } from "../ServerNode.ts"
 import { imageAt } from "../ServerWiping.ts"
 import { EPOCH_MS } from "../SimProcess.ts"
@@ -68,14 +68,14 @@ const drawPlan = (random: Prng) => {
 const indexes = (length: number): ReadonlyArray<number> => Array.from({ length }, (_, index) => index)
 
 export class CatchUpRun {
-  readonly #site: Site
+  readonly #site: OperatedCluster
   readonly #plan: ReturnType<typeof drawPlan>
   /** In an old cluster, the backlog follows a wide gap and crosses 2^32. */
   readonly #firstOffset: number
   #writtenBytes = 0
 
   constructor(kernel: Kernel) {
-    this.#site = new Site(kernel, 3, new Map([["message.max.bytes", "16000000"]]))
+    this.#site = new OperatedCluster(kernel, 3, new Map([["message.max.bytes", "16000000"]]))
     this.#plan = drawPlan(kernel.stream("catch-up"))
     this.#firstOffset = kernel.options.aged ? 2 ** 32 - 1 : 0
   }

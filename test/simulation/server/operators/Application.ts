@@ -15,7 +15,7 @@ import { Cause, Effect, Exit } from "effect"
 import { exponential } from "../../kernel/Draw.ts"
 import { idOf, type Place } from "../clients/ClientWorld.ts"
 import type { Client } from "../ServerCluster.ts"
-import type { Site } from "./Site.ts"
+import type { OperatedCluster } from "./OperatedCluster.ts"
 
 export interface Topic {
   readonly name: string
@@ -74,11 +74,11 @@ export class Application {
   readonly acknowledged: Array<StoredRecord> = []
   /** The errors that show a lack of replicas or a timeout, and the writes that were given up. */
   readonly failures: Array<string> = []
-  readonly #site: Site
+  readonly #site: OperatedCluster
   readonly #writers: Array<Client> = []
   #records = 0
 
-  constructor(site: Site, topics: ReadonlyArray<Topic>) {
+  constructor(site: OperatedCluster, topics: ReadonlyArray<Topic>) {
     this.#site = site
     this.topics = topics
   }

@@ -14,7 +14,7 @@ import { KAFKA_PORT, PEER_PORT, WAL } from "../ServerNode.ts"
 import { addressOf } from "../SimTcpNetwork.ts"
 import { keyOf, readPlaces, type StoredRecord } from "./Application.ts"
 import type { Hosts } from "./Hosts.ts"
-import type { Site } from "./Site.ts"
+import type { OperatedCluster } from "./OperatedCluster.ts"
 import { DATA, identityOn } from "./Volume.ts"
 
 /** Each costs two starts. */
@@ -25,7 +25,7 @@ const listOf = (records: ReadonlyArray<StoredRecord>): string =>
   `${records.length} acknowledged records, from ${keyOf(records[0]!)} to ${keyOf(records.at(-1)!)}`
 
 /** Runs `cluster recover` on a copy of the disk, and reads the single node. All nodes must be down. */
-const recoverable = (site: Site, name: string, original: SimulatedDisk): ReadonlySet<string> => {
+const recoverable = (site: OperatedCluster, name: string, original: SimulatedDisk): ReadonlySet<string> => {
   const { cluster, kernel } = site
   const disk = original.snapshot("lost", 1)
   const node = cluster.node(identityOn(disk)!.nodeId)
@@ -46,7 +46,7 @@ const recoverable = (site: Site, name: string, original: SimulatedDisk): Readonl
 }
 
 /** Stops the cluster for good, and returns the disk of each volume that a node has served from, oldest first. */
-const shutDown = (site: Site, hosts: Hosts): ReadonlyMap<string, SimulatedDisk> => {
+const shutDown = (site: OperatedCluster, hosts: Hosts): ReadonlyMap<string, SimulatedDisk> => {
   for (const { node } of hosts.all) node.crash("killed")
   site.onLook = () => {}
   site.cluster.onExit = (node, reason) => site.fail(new Violation("start-failed", `recovered node ${node} ${reason}`))
@@ -54,7 +54,7 @@ const shutDown = (site: Site, hosts: Hosts): ReadonlyMap<string, SimulatedDisk> 
   return new Map(used.map((volume) => [volume.name, hosts.diskOf(volume)]))
 }
 
-export const audit = (site: Site, hosts: Hosts, acknowledged: ReadonlyArray<StoredRecord>): void => {
+export const audit = (site: OperatedCluster, hosts: Hosts, acknowledged: ReadonlyArray<StoredRecord>): void => {
   const places = placesAt(hosts.all[0]!.node.services!)
   const served = site.ask("reading the cluster", (kafka) => readPlaces(kafka, places))
   let missing = acknowledged.filter((record) => !served.has(keyOf(record)))

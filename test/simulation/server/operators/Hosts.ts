@@ -14,8 +14,8 @@ import { uniform } from "../../kernel/Draw.ts"
 import type { Place } from "../clients/ClientWorld.ts"
 import type { ServerNode } from "../ServerNode.ts"
 import { imageAt } from "../ServerWiping.ts"
+import type { OperatedCluster } from "./OperatedCluster.ts"
 import { type Rejection, rejectionOf } from "./Rejection.ts"
-import type { Site } from "./Site.ts"
 import { foundersOn, identityOn, Volume } from "./Volume.ts"
 
 const DAY_MS = 86_400_000
@@ -50,13 +50,13 @@ export class Hosts {
   readonly accepted = new Set<string>()
   /** The newest metadata that a node of the first cluster has served. */
   image: MetadataImage | undefined
-  readonly #site: Site
+  readonly #site: OperatedCluster
   readonly #random: Prng
   /** The nodes that were started on an outdated copy. */
   readonly #ranOnCopy = new Set<number>()
   #firstTopic: { readonly name: string; readonly topicId: string } | undefined
 
-  constructor(site: Site) {
+  constructor(site: OperatedCluster) {
     this.#site = site
     this.#random = site.kernel.stream("hosts")
     this.all = site.cluster.nodes.map((node) => ({

@@ -3,8 +3,8 @@ import type { Prng } from "@chronik-effect/core/base/Prng.ts"
 import type { PartitionImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
 import { weighted } from "../../kernel/Draw.ts"
 import type { Host, Hosts } from "./Hosts.ts"
+import type { OperatedCluster } from "./OperatedCluster.ts"
 import { giveUpOfflinePartitions } from "./Repair.ts"
-import type { Site } from "./Site.ts"
 import { identityOn, type Volume } from "./Volume.ts"
 
 /** How long the operator waits for a start or a probe while something else may be wrong. */
@@ -13,11 +13,11 @@ const WAIT_MS = 2_500
 const PAUSES_MS = [10, 30, 60, 100, 200, 500]
 
 export class Mistakes {
-  readonly #site: Site
+  readonly #site: OperatedCluster
   readonly #hosts: Hosts
   readonly #random: Prng
 
-  constructor(site: Site, hosts: Hosts) {
+  constructor(site: OperatedCluster, hosts: Hosts) {
     this.#site = site
     this.#hosts = hosts
     this.#random = site.kernel.stream("mistakes")

@@ -12,8 +12,8 @@ import { Application, type Topic } from "./Application.ts"
 import { audit } from "./Audit.ts"
 import { Hosts } from "./Hosts.ts"
 import { Mistakes } from "./Mistakes.ts"
+import { OperatedCluster } from "./OperatedCluster.ts"
 import { repair } from "./Repair.ts"
-import { Site } from "./Site.ts"
 
 /** The defaults, except that fewer heartbeats make a run cheaper. */
 const BROKER: ReadonlyMap<string, string> = new Map([["broker.heartbeat.interval.ms", "250"]])
@@ -45,12 +45,12 @@ const topicsOf = (kernel: Kernel): ReadonlyArray<Topic> => {
 }
 
 export class OperatorRun {
-  readonly #site: Site
+  readonly #site: OperatedCluster
   readonly #hosts: Hosts
   readonly #application: Application
 
   constructor(kernel: Kernel) {
-    this.#site = new Site(kernel, kernel.options.voters === 5 ? 5 : 3, BROKER)
+    this.#site = new OperatedCluster(kernel, kernel.options.voters === 5 ? 5 : 3, BROKER)
     this.#hosts = new Hosts(this.#site)
     this.#application = new Application(this.#site, topicsOf(kernel))
   }

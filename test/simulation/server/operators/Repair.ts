@@ -6,7 +6,7 @@ import { Violation } from "../../check/Checker.ts"
 import type { Place } from "../clients/ClientWorld.ts"
 import { whyNotConverged } from "../ServerConvergence.ts"
 import type { Host, Hosts } from "./Hosts.ts"
-import { PATIENCE_MS, type Site } from "./Site.ts"
+import { type OperatedCluster, PATIENCE_MS } from "./OperatedCluster.ts"
 import { identityOn, type Volume } from "./Volume.ts"
 
 const UNCLEAN_ELECTION = 1
@@ -19,7 +19,7 @@ const offlinePlaces = ({ image }: Hosts): ReadonlyArray<Place> =>
   )
 
 /** Resets each offline partition whose loss was accepted, or holds an unclean election. All nodes must be running. */
-export const giveUpOfflinePartitions = (site: Site, hosts: Hosts): void => {
+export const giveUpOfflinePartitions = (site: OperatedCluster, hosts: Hosts): void => {
   if (!hosts.all.every((host) => hosts.serves(host))) return
   for (const { topic, partition } of offlinePlaces(hosts).filter((place) => hosts.isAccepted(place))) {
     site.ask(`giving up ${topic}:${partition}`, (kafka) =>
@@ -40,7 +40,7 @@ const registeredVolume = (hosts: Hosts, { node }: Host): Volume =>
   hosts.volumeOf((directoryId) => directoryId === hosts.image!.brokers.get(node.node)!.directoryId)!
 
 /** Returns the volume that the error names, or else the one that the cluster has registered. */
-const volumeAskedFor = (site: Site, hosts: Hosts, host: Host): Volume => {
+const volumeAskedFor = (site: OperatedCluster, hosts: Hosts, host: Host): Volume => {
   const { kind, message } = host.rejection!
   if (kind !== "last copy") return registeredVolume(hosts, host)
   const own = identityOn(host.node.disk)!.directoryId
@@ -51,7 +51,7 @@ const volumeAskedFor = (site: Site, hosts: Hosts, host: Host): Volume => {
 }
 
 /** Changes volumes until every node serves in the first cluster. */
-const startAllNodes = (site: Site, hosts: Hosts): void => {
+const startAllNodes = (site: OperatedCluster, hosts: Hosts): void => {
   const endMs = site.kernel.nowMs() + PATIENCE_MS
   for (;;) {
     const hasOutcome = ({ node, rejection }: Host): boolean => node.services !== undefined || rejection !== undefined
@@ -75,7 +75,7 @@ const startAllNodes = (site: Site, hosts: Hosts): void => {
 }
 
 /** Brings the first cluster back to full health. */
-export const repair = (site: Site, hosts: Hosts): void => {
+export const repair = (site: OperatedCluster, hosts: Hosts): void => {
   startAllNodes(site, hosts)
   const missing = (): string | undefined => {
     const behind = hosts.all.find((host) => !hosts.isCaughtUp(host))

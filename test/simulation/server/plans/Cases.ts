@@ -10,8 +10,8 @@ import { DEAD_LETTERS, SHARE_GROUP } from "../clients/ShareWorld.ts"
 import { HOUR_MS } from "../expiry/Ledger.ts"
 import type { Account } from "./Account.ts"
 import { configCase } from "./ConfigCase.ts"
+import { GROUPS, RETRIES, type SeededCluster, SPARE, SUBJECTS, TOPICS, USERS, WAITING } from "./SeededCluster.ts"
 import { nodesIn } from "./Snapshot.ts"
-import { GROUPS, RETRIES, SPARE, SUBJECTS, TOPICS, USERS, WAITING, type World } from "./World.ts"
 
 export type Call = Change["call"] | keyof typeof KINDS
 
@@ -21,7 +21,7 @@ export interface Case<C extends Change = Change> {
   /** The number of changes in a run, if the default does not fit. */
   readonly rounds?: number
   /** Prepares what the change needs, and returns the change. */
-  choose(world: World): Omit<C, "call">
+  choose(world: SeededCluster): Omit<C, "call">
   check(effect: PlanEffect, account: Account, change: C): void
 }
 
@@ -41,13 +41,13 @@ const changeAcl: Case["check"] = ({ name }, account) => {
 }
 
 /** Creates some users, and returns a name that may be among them. */
-function createUsers(world: World): string {
+function createUsers(world: SeededCluster): string {
   for (const user of world.some(USERS)) world.call((admin) => admin.SetPassword({ user, password: "first" }))
   return world.random.pick(USERS)
 }
 
 /** Adds a version to each subject, and returns one. The records are written directly, because parsers load asynchronously. */
-function registerSchemas(world: World): string {
+function registerSchemas(world: SeededCluster): string {
   if (!world.image.topic(SCHEMAS_TOPIC))
     world.call((admin) => admin.CreateTopic({ topic: SCHEMAS_TOPIC, configs: { "cleanup.policy": "compact" } }))
   const version = ++world.schemaVersions

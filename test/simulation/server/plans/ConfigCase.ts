@@ -7,12 +7,12 @@ import type { ChangeOf } from "@chronik-effect/plans/engine/Plan.ts"
 import { SHARE_GROUP } from "../clients/ShareWorld.ts"
 import { HOUR_MS } from "../expiry/Ledger.ts"
 import type { Case } from "./Cases.ts"
-import { TOPICS, type World } from "./World.ts"
+import { type SeededCluster, TOPICS } from "./SeededCluster.ts"
 
 type Change = ChangeOf<"alterConfigs">
 type Edit = Pick<Change, "set" | "reset">
 
-function choose(world: World): Omit<Change, "call"> {
+function choose(world: SeededCluster): Omit<Change, "call"> {
   const { random } = world
   const ms = String(random.pick([1, 15, 24, 48, 100, 200]) * HOUR_MS)
   const bytes = String(random.pick([0, 300, 1_000]))

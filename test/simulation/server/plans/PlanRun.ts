@@ -10,9 +10,9 @@ import { playScene } from "../scenes/Scene.ts"
 import { Account, type Snapshots } from "./Account.ts"
 import { CASES, type Call, type Case } from "./Cases.ts"
 import { checkLoss, isLoss, WAIT_MS } from "./Losses.ts"
+import { BROKER, SeededCluster } from "./SeededCluster.ts"
 import { Snapshot } from "./Snapshot.ts"
 import { checkWarnings, FAILURES } from "./Warnings.ts"
-import { BROKER, World } from "./World.ts"
 
 const ROUNDS = 4
 
@@ -29,7 +29,7 @@ interface Run {
 }
 
 /** Returns the error of the change, or the partitions that it has refused to move. */
-function apply(world: World, plan: ChangePlan, change: Change): string | ReadonlyArray<Rejected> {
+function apply(world: SeededCluster, plan: ChangePlan, change: Change): string | ReadonlyArray<Rejected> {
   // A plan holds no password.
   const secret = "password" in change && { password: change.password }
   const outcome = world.attempt((admin) => admin.ApplyPlan({ ...plan, change: { ...plan.change, ...secret } }))
@@ -39,18 +39,18 @@ function apply(world: World, plan: ChangePlan, change: Change): string | Readonl
   return Array.isArray(refused) ? refused : []
 }
 
-function play({ call, seed }: Run, steps: (world: World) => void): void {
+function play({ call, seed }: Run, steps: (world: SeededCluster) => void): void {
   playScene({
     name: `${call} with seed ${seed}`,
     nodes: CASES[call].nodes ?? (seed % 4 === 0 ? 3 : 1),
     startsNodes: true,
     sets: ["clockDrift=0", "storeDelayMs=0.5", "storePageKeys=1000", "nodeHeartbeatMs=500", "nodeSessionMs=2000"],
     broker: BROKER,
-    play: (scene) => steps(new World(scene, seed))
+    play: (scene) => steps(new SeededCluster(scene, seed))
   })
 }
 
-function begin(world: World, call: Call): { readonly change: Change; readonly before: Snapshot } {
+function begin(world: SeededCluster, call: Call): { readonly change: Change; readonly before: Snapshot } {
   world.replenish()
   // Some records have then expired, but no round has deleted them yet.
   if (world.random.chance(0.1)) world.hosts.leap(20 * HOUR_MS)
@@ -59,7 +59,7 @@ function begin(world: World, call: Call): { readonly change: Change; readonly be
   return { change, before: new Snapshot(world, call) }
 }
 
-function wait(world: World, call: Call): Pick<Snapshots, "atOnce" | "after" | "later"> {
+function wait(world: SeededCluster, call: Call): Pick<Snapshots, "atOnce" | "after" | "later"> {
   world.settle()
   const atOnce = new Snapshot(world, call)
   if (call === "alterConfigs") world.pass(WAIT_MS)
@@ -68,7 +68,7 @@ function wait(world: World, call: Call): Pick<Snapshots, "atOnce" | "after" | "l
   return { atOnce, after, later: new Snapshot(world, call) }
 }
 
-function act(world: World, call: Call) {
+function act(world: SeededCluster, call: Call) {
   const { change, before } = begin(world, call)
   const plan = Result.getOrUndefined(world.attempt((admin) => admin.Plan(change)))
   const rejection = plan ? apply(world, plan, change) : []

@@ -8,7 +8,7 @@ import type { MetadataImage } from "@chronik-effect/core/metadata/MetadataImage.
 import { hasRole, SCHEMAS_TOPIC } from "@chronik-effect/core/model/TopicRoles.ts"
 import { Effect, HashMap, Result } from "effect"
 import { DEAD_LETTERS, SHARE_GROUP } from "../clients/ShareWorld.ts"
-import { SUBJECTS, type World } from "./World.ts"
+import { type SeededCluster, SUBJECTS } from "./SeededCluster.ts"
 
 export type Fact = string | number
 type Facts = Map<string, Fact>
@@ -31,7 +31,7 @@ export class Snapshot {
   readonly configs = new Map<string, ReadonlyMap<string, string | null>>()
 
   /** What is costly to read is read only for the call that it concerns. */
-  constructor(world: World, call: Change["call"]) {
+  constructor(world: SeededCluster, call: Change["call"]) {
     const { facts } = this
     this.image = world.image
     this.timeMs = world.hosts.trueMs
@@ -49,7 +49,7 @@ export class Snapshot {
     if (this.image.topic(SCHEMAS_TOPIC)) readSchemas(world, facts)
   }
 
-  #readConfigs(world: World): void {
+  #readConfigs(world: SeededCluster): void {
     const topics = [...this.image.topics()].map(({ name }) => ({ kind: "topic", name }) as const)
     for (const { kind, name } of [
       ...topics,
@@ -103,7 +103,7 @@ function flatten(facts: Facts, path: string, value: unknown): void {
 export const holdsState = (topic: string): boolean =>
   hasRole(topic, "offsets", "transactions", "share-state", "schemas", "redrive")
 
-function readTopics(world: World, facts: Facts): void {
+function readTopics(world: SeededCluster, facts: Facts): void {
   const { image, scene } = world
   const ranges = [...image.topics()].flatMap(({ name: topic, topicId, partitions, configs }) => {
     facts.set(`topics/${topic}/id`, topicId)
@@ -138,7 +138,7 @@ const readGroups = Effect.fnUntraced(function* (kafka: KafkaClient, { facts, sub
   }
 })
 
-function readSchemas(world: World, facts: Facts): void {
+function readSchemas(world: SeededCluster, facts: Facts): void {
   for (const subject of SUBJECTS) {
     const found = Result.getOrUndefined(world.attempt((admin) => admin.Subject({ subject })))
     for (const version of found?.versions ?? []) facts.set(`subjects/${subject}/versions/${version}`, "registered")

@@ -2,8 +2,8 @@
 import type { Change } from "@chronik-effect/core/admin/PlanRpcs.ts"
 import type { Account } from "./Account.ts"
 import { isLoss, waits } from "./Losses.ts"
+import { WAITING } from "./SeededCluster.ts"
 import { nodesIn, type Snapshot } from "./Snapshot.ts"
-import { WAITING } from "./World.ts"
 
 /** A plan with such a warning says that the change fails. */
 export const FAILURES: ReadonlyArray<string> = [

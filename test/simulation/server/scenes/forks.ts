@@ -1,8 +1,8 @@
 /** Copies, snapshots and stale survivors of a cluster use the original's archive. */
 import { retireTimeline } from "@chronik-effect/transfer/archive/Retire.ts"
 import { readEnds } from "@chronik-effect/transfer/archive/TimelineFacts.ts"
+import { ForkCluster, LEDGER } from "../forks/ForkCluster.ts"
 import { FORK_OPTIONS } from "../forks/ForkRun.ts"
-import { LEDGER, Site } from "../forks/Site.ts"
 import type { Play, Scene } from "./Scene.ts"
 
 const OPTIONS = { ...FORK_OPTIONS, packBytes: 2_000, mergeInterval: 2, pageExtents: 2, storePageKeys: 1_000 }
@@ -10,7 +10,7 @@ const OPTIONS = { ...FORK_OPTIONS, packBytes: 2_000, mergeInterval: 2, pageExten
 const forkScene = (
   name: string,
   nodes: number,
-  play: (original: Site, must: Scene["must"]) => void,
+  play: (original: ForkCluster, must: Scene["must"]) => void,
   options = OPTIONS
 ): Play => ({
   name,
@@ -18,19 +18,19 @@ const forkScene = (
   startsNodes: true,
   sets: Object.entries(options).map(([key, value]) => `${key}=${value}`),
   play: ({ kernel, must }) => {
-    const original = Site.found(kernel, nodes)
+    const original = ForkCluster.found(kernel, nodes)
     play(original, must)
     for (const site of original.family) site.kill()
     for (const site of original.family) site.mustBeWhole().kill()
   }
 })
 
-const mustAsk = (site: Site): void => {
+const mustAsk = (site: ForkCluster): void => {
   const choice = site.plainRestore()
   site.scene.must(`a restore asks for the timeline, but uses ${choice}`, choice.includes("Choose one with"))
 }
 
-const mustWarn = ({ scene, nodes }: Site, text: string): void => {
+const mustWarn = ({ scene, nodes }: ForkCluster, text: string): void => {
   const warnings = nodes.flatMap((node) => [...node.warnings]).join("\n")
   scene.must(`a warning has "${text}", but there are only: ${warnings}`, warnings.includes(text))
 }

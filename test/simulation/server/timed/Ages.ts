@@ -10,7 +10,7 @@ import { Partitions } from "@chronik-effect/server/replication/Partitions.ts"
 import { Context, Effect } from "effect"
 import { Violation } from "../../check/Checker.ts"
 import { exponential } from "../../kernel/Draw.ts"
-import type { Site } from "../operators/Site.ts"
+import type { OperatedCluster } from "../operators/OperatedCluster.ts"
 
 export const TOPIC = "timed"
 export const EXPIRATION_MS = 40_000
@@ -28,12 +28,12 @@ interface Producer {
 }
 
 export class Ages {
-  readonly #site: Site
+  readonly #site: OperatedCluster
   readonly #random: Prng
   /** By producer id. */
   readonly #producers: Array<Producer> = []
 
-  constructor(site: Site) {
+  constructor(site: OperatedCluster) {
     this.#site = site
     this.#random = site.kernel.stream("ages")
   }

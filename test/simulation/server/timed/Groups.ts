@@ -11,7 +11,7 @@ import { ConsumerGroupHeartbeatApi } from "@chronik-effect/core/protocol/message
 import { Effect } from "effect"
 import { Violation } from "../../check/Checker.ts"
 import { uniform } from "../../kernel/Draw.ts"
-import { PATIENCE_MS, type Site } from "../operators/Site.ts"
+import { type OperatedCluster, PATIENCE_MS } from "../operators/OperatedCluster.ts"
 import { KAFKA_PORT, type ServerNode } from "../ServerNode.ts"
 import { imageAt } from "../ServerWiping.ts"
 import { addressOf } from "../SimTcpNetwork.ts"
@@ -24,13 +24,13 @@ const CUT_MS = 20
 const SCANS = 10
 
 export class Groups {
-  readonly #site: Site
+  readonly #site: OperatedCluster
   readonly #random: Prng
   /** Each group's offset in the current topic. */
   readonly #offsets = new Map<string, number>()
   #requests = 0
 
-  constructor(site: Site) {
+  constructor(site: OperatedCluster) {
     this.#site = site
     this.#random = site.kernel.stream("groups")
   }

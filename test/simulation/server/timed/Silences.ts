@@ -5,7 +5,7 @@ import type { RaftMessage } from "@chronik-effect/server/metadata/RaftNode.ts"
 import { Violation } from "../../check/Checker.ts"
 import { uniform } from "../../kernel/Draw.ts"
 import { dropMessages } from "../NodeActors.ts"
-import type { Site } from "../operators/Site.ts"
+import type { OperatedCluster } from "../operators/OperatedCluster.ts"
 import type { ServerNode } from "../ServerNode.ts"
 import { controllerOf, imageAt, partitionsOf } from "../ServerWiping.ts"
 import { TimeoutModel } from "./TimeoutModel.ts"
@@ -19,14 +19,14 @@ const OWED_BYTES_PER_MS = 1.5
 
 export class Silences {
   readonly timeout: TimeoutModel
-  readonly #site: Site
+  readonly #site: OperatedCluster
   readonly #random: Prng
   /** The longest time that a message and an fsync take. */
   readonly #hopMs: number
   /** By how much a silence can seem longer than it was. */
   readonly #errorMs: number
 
-  constructor(site: Site) {
+  constructor(site: OperatedCluster) {
     const { nodeSessionMs, nodeHeartbeatMs, linkBytesPerMs } = site.kernel.options
     this.timeout = new TimeoutModel(nodeSessionMs, nodeHeartbeatMs)
     this.#site = site

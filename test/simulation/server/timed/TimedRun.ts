@@ -15,8 +15,8 @@ import { BankHistory } from "../BankHistory.ts"
 import { ClientWorld } from "../clients/ClientWorld.ts"
 import { OffsetHistory } from "../OffsetHistory.ts"
 import { checkOldLogs, growOld } from "../OldCluster.ts"
+import { OperatedCluster, PATIENCE_MS } from "../operators/OperatedCluster.ts"
 import { operatorOptions } from "../operators/OperatorRun.ts"
-import { PATIENCE_MS, Site } from "../operators/Site.ts"
 import { RecordHistory } from "../RecordHistory.ts"
 import { whyLeaderless, whyNotConverged } from "../ServerConvergence.ts"
 import type { ServerNode } from "../ServerNode.ts"
@@ -53,14 +53,14 @@ const brokerOf = ({ nodeHeartbeatMs, nodeSessionMs }: Options): ReadonlyMap<stri
 type Fault = (node: ServerNode) => void
 
 export class TimedRun {
-  readonly #site: Site
+  readonly #site: OperatedCluster
   readonly #world: ClientWorld
   readonly #random: Prng
   readonly #silences: Silences
   readonly #ages: Ages
 
   constructor(kernel: Kernel) {
-    const site = new Site(kernel, Math.max(3, kernel.options.voters), brokerOf(kernel.options))
+    const site = new OperatedCluster(kernel, Math.max(3, kernel.options.voters), brokerOf(kernel.options))
     site.cluster.onExit = (node, reason) => site.fail(new Violation("node-ended", `node ${node} exits: ${reason}`))
     this.#site = site
     this.#world = new ClientWorld(site.cluster, new RecordHistory(), new OffsetHistory(), new BankHistory())

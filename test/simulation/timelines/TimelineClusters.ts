@@ -26,7 +26,7 @@ export interface Hold {
   readonly release: () => void
 }
 
-export class World {
+export class TimelineClusters {
   readonly kernel: Kernel
   readonly store: SimObjectStore
   readonly ledger: Ledger

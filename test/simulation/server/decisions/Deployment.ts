@@ -5,8 +5,8 @@ import { Violation } from "../../check/Checker.ts"
 import { drawOptions } from "../../kernel/DrawOptions.ts"
 import { Kernel } from "../../kernel/Kernel.ts"
 import { ARCHIVE } from "../../recovery/Audit.ts"
+import { HostedCluster } from "../../recovery/HostedCluster.ts"
 import { type Result, Shell } from "../../recovery/Shell.ts"
-import { Site } from "../../recovery/Site.ts"
 import type { SimObjectStore } from "../archive/SimObjectStore.ts"
 import { FORK_OPTIONS } from "../forks/ForkRun.ts"
 import { KAFKA_PORT, type ServerNode, type Services } from "../ServerNode.ts"
@@ -23,12 +23,12 @@ const QUIET: Configs = {
   "transaction.state.log.num.partitions": 1
 }
 
-export class World {
+export class Deployment {
   /** The node that commands and clients ask first. */
   readonly entrance: "the controller" | "another node"
   readonly shell = new Shell(new Kernel(1, { ...drawOptions(1), ...FORK_OPTIONS, storePageKeys: 1_000_000 }))
   readonly store: SimObjectStore = this.shell.bucket(ARCHIVE)
-  site!: Site
+  site!: HostedCluster
   /** What a situation or `arrange` leaves for the later steps. */
   lastMark = ""
   offset = 0
@@ -38,16 +38,16 @@ export class World {
   #sites = 0
   #marks = 0
 
-  constructor(entrance: World["entrance"]) {
+  constructor(entrance: Deployment["entrance"]) {
     this.entrance = entrance
     Date.now = () => this.shell.nowMs
     tapStore(this.store)
   }
 
   /** Replaces the cluster with one that has not started. */
-  found(nodes: number, configs: Configs = {}, flags: ReadonlyArray<string> = []): Site {
+  found(nodes: number, configs: Configs = {}, flags: ReadonlyArray<string> = []): HostedCluster {
     const broker = configsOf({ ...QUIET, ...configs })
-    this.site = new Site(this.shell, `cluster ${++this.#sites}`, flags, nodes)
+    this.site = new HostedCluster(this.shell, `cluster ${++this.#sites}`, flags, nodes)
     for (const node of this.site.nodes) {
       node.settings = { ...node.settings, broker }
       // Most of a sweep is spent waiting for timeouts, and heartbeats would take most of its CPU time.

@@ -11,7 +11,7 @@ const LOOK_MS = 10
 /** How long anything may take that has to succeed. */
 export const PATIENCE_MS = 60_000
 
-export class Site {
+export class OperatedCluster {
   readonly kernel: Kernel
   readonly cluster: ServerCluster
   /** Called at each look. */

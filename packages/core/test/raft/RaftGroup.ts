@@ -76,7 +76,7 @@ export class Node {
   }
 }
 
-export class World {
+export class RaftGroup {
   readonly nodes = new Map<number, Node>()
   readonly links = new Map<string, Array<Message>>()
   readonly options: Partial<RaftOptions>

@@ -72,7 +72,7 @@ const command = (words: ReadonlyArray<string>, variables: NodeJS.ProcessEnv = {}
     env: { ...process.env, ...variables }
   }).then(({ stdout }) => stdout)
 
-export class Site {
+export class SecuredCluster {
   readonly nodes: Nodes
   /** Holds the certificates, the secrets and the nodes' logs. */
   readonly folder: string
@@ -86,7 +86,7 @@ export class Site {
     this.applyFile = join(folder, "kafka.yaml")
   }
 
-  static async make(options: SiteOptions): Promise<Site> {
+  static async make(options: SiteOptions): Promise<SecuredCluster> {
     const { entry, archive } = options
     const folder = temporaryDirectory()
     const files = { "admin.password": PASSWORDS.admin, "shop.password": PASSWORDS.shop, secret: SECRET }
@@ -104,7 +104,7 @@ export class Site {
     ]
     const logins = { operator: loginOf("admin"), application: loginOf("shop") }
     const nodes = await Nodes.make({ links: false, registry: true, logLevel: "info", args, entry, logins })
-    const site = new Site(nodes, folder, archive)
+    const site = new SecuredCluster(nodes, folder, archive)
     for (const [i, node] of nodes.processes.entries()) {
       node.flags = ["--apply", site.applyFile]
       node.logPath = join(folder, `node-${i + 1}.log`)

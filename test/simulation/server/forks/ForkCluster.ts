@@ -37,11 +37,11 @@ export type CloneKind = "copy" | "snapshot" | "survivor"
 
 type Row = readonly [offset: number, value: string | null]
 
-export class Site {
+export class ForkCluster {
   readonly scene: Scene
   readonly store: SimObjectStore
   /** All sites of the store. The first is the original. */
-  readonly family: Array<Site>
+  readonly family: Array<ForkCluster>
   readonly name: string
   nodes: ReadonlyArray<ServerNode>
   /** The committed records. Undefined after the topic's deletion. */
@@ -54,7 +54,7 @@ export class Site {
   /** The timelines in which this site must change nothing. */
   #foreign: ReadonlyArray<string> = []
 
-  constructor(kernel: Kernel, count: number, parent?: Site) {
+  constructor(kernel: Kernel, count: number, parent?: ForkCluster) {
     const { options } = kernel
     const { packBytes, mergeInterval, pageExtents } = options
     this.family = parent?.family ?? []
@@ -78,8 +78,8 @@ export class Site {
   }
 
   /** Starts the original, with some offloaded records. */
-  static found(kernel: Kernel, count: number): Site {
-    const site = new Site(kernel, count).start()
+  static found(kernel: Kernel, count: number): ForkCluster {
+    const site = new ForkCluster(kernel, count).start()
     const topic = { name: LEDGER, assignments: [site.nodes.map(({ node }) => node)], configs: configsOf(CONFIGS) }
     site.scene.ask("the topic", (kafka) => createTopic(kafka, topic))
     return site.grow(3)
@@ -96,8 +96,8 @@ export class Site {
   }
 
   /** Returns a site that has not started, with the disks as they are now. */
-  clone(kind: CloneKind): Site {
-    const site = new Site(this.scene.kernel, this.scene.cluster.nodes.length, this)
+  clone(kind: CloneKind): ForkCluster {
+    const site = new ForkCluster(this.scene.kernel, this.scene.cluster.nodes.length, this)
     site.nodes = site.nodes.slice(0, kind === "survivor" ? 1 : this.nodes.length)
     for (const [index, node] of site.nodes.entries()) {
       node.disk = this.nodes[index]!.disk.snapshot("lost", index)

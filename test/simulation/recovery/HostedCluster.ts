@@ -24,7 +24,7 @@ const BROKER = {
   "log.retention.check.interval.ms": "1000"
 }
 
-export class Site {
+export class HostedCluster {
   readonly scene: Scene
   readonly nodes: ReadonlyArray<ServerNode>
   readonly flags: ReadonlyArray<string>

@@ -112,7 +112,7 @@ type Stored =
 
 export class Node {
   readonly name: string
-  readonly world: World
+  readonly world: ReplicaSet
   id: ReplicaId
   /** Undefined while the node is down. */
   replica: Replica<Content> | undefined
@@ -127,7 +127,7 @@ export class Node {
   #sequenceBase = 0
   #ownEntries = 0
 
-  constructor(world: World, node: number, name: string) {
+  constructor(world: ReplicaSet, node: number, name: string) {
     this.world = world
     this.name = name
     this.id = { node, directoryId: `${name}1` }
@@ -208,7 +208,7 @@ export interface Listener {
   readonly event: (node: Node, event: ReplicaEvent) => void
 }
 
-export class World {
+export class ReplicaSet {
   readonly topicId = "t"
   readonly options: ReplicaOptions
   readonly on: Listener

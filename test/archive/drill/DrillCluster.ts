@@ -46,7 +46,7 @@ const allow = (user: string, resourceType: AclAsked["resourceType"], resourceNam
   resourceName
 })
 
-export class Site {
+export class DrillCluster {
   readonly nodes: Nodes
   readonly admin: AdminApi
 

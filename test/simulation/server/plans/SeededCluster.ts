@@ -64,7 +64,7 @@ const ownConfigs = (random: Prng, topic: string): Configs =>
     [DEAD_LETTERS]: random.pick([HELD, {}])
   })[topic] ?? {}
 
-export class World extends Operator {
+export class SeededCluster extends Operator {
   readonly random: Prng
   schemaVersions = 0
   readonly #joined = new Set<string>()
