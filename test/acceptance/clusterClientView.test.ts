@@ -28,7 +28,7 @@ import { UnregisterBrokerApi } from "@chronik-effect/core/protocol/messages/64_U
 import { buildBatch } from "@chronik-effect/core/record/BatchBuilder.ts"
 import { Effect, Exit, Scope } from "effect"
 import { afterAll, beforeAll, describe, expect, it, vi } from "vitest"
-import { ADMIN_DISTANCE, DevCluster, PATIENCE_MS } from "../support/DevCluster.ts"
+import { ADMIN_DISTANCE, DevCluster, PATIENCE_MS } from "../support/cluster/DevCluster.ts"
 
 const TOPIC = "orders"
 const ROUNDS = 30

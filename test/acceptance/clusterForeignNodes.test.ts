@@ -10,7 +10,7 @@ import { claimsWith, encodeHandshake } from "@chronik-effect/core/peer/Handshake
 import { FrameType, frame } from "@chronik-effect/server/peer/PeerFrames.ts"
 import { afterAll, afterEach, beforeAll, describe, expect, it } from "vitest"
 import { BrokerProcess, freePort, temporaryDirectory } from "../support/BrokerProcess.ts"
-import { commandLine, PATIENCE_MS } from "../support/DevCluster.ts"
+import { commandLine, PATIENCE_MS } from "../support/cluster/DevCluster.ts"
 
 const MEMBER = 1
 let member: BrokerProcess

@@ -15,9 +15,9 @@ import { initProducerId } from "@chronik-effect/client/produce/Produce.ts"
 import { Effect } from "effect"
 import { afterAll, beforeAll, expect, it } from "vitest"
 import { Writer } from "../durability/cluster/Writer.ts"
-import { readPartition } from "../durability/readPartition.ts"
 import { BrokerProcess, freePort, temporaryDirectory } from "../support/BrokerProcess.ts"
-import { commandLine, PATIENCE_MS, STATUS_PAUSE_MS } from "../support/DevCluster.ts"
+import { commandLine, PATIENCE_MS, STATUS_PAUSE_MS } from "../support/cluster/DevCluster.ts"
+import { readPartition } from "../support/readPartition.ts"
 import { WRITER_PACE_MS } from "./Pace.ts"
 
 const NODES = 5

@@ -1,6 +1,6 @@
 /** Every way to ask about a cluster's health gives the same result, on real processes. */
 import { afterAll, beforeAll, expect, it } from "vitest"
-import { commandLine, DevCluster, PATIENCE_MS } from "../support/DevCluster.ts"
+import { commandLine, DevCluster, PATIENCE_MS } from "../support/cluster/DevCluster.ts"
 
 const ADMIN_DISTANCE = 2_000
 

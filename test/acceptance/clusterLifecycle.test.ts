@@ -10,9 +10,9 @@ import { Effect } from "effect"
 import { afterAll, beforeAll, describe, expect, it } from "vitest"
 import { ask, balanced, makeTopic, statusOf, untilHealthy } from "../durability/cluster/Cluster.ts"
 import { compareDisks } from "../durability/cluster/Disks.ts"
-import { NODES, Nodes } from "../durability/cluster/Nodes.ts"
 import { clusterFailover } from "../durability/clusterFailover.ts"
-import { readPartition } from "../durability/readPartition.ts"
+import { NODES, Nodes } from "../support/cluster/Nodes.ts"
+import { readPartition } from "../support/readPartition.ts"
 
 const PATIENCE_MS = 120_000
 

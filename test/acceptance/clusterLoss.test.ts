@@ -6,9 +6,9 @@
 import { createTopic } from "@chronik-effect/client/admin/TopicAdmin.ts"
 import { afterAll, beforeAll, expect, it } from "vitest"
 import { ask, makeWriters, statusOf, untilHealthy } from "../durability/cluster/Cluster.ts"
-import { Nodes } from "../durability/cluster/Nodes.ts"
-import { readPartition } from "../durability/readPartition.ts"
-import { commandLine, PATIENCE_MS } from "../support/DevCluster.ts"
+import { commandLine, PATIENCE_MS } from "../support/cluster/DevCluster.ts"
+import { Nodes } from "../support/cluster/Nodes.ts"
+import { readPartition } from "../support/readPartition.ts"
 import { WRITER_PACE_MS, WRITES_PER_STEP } from "./Pace.ts"
 
 const TOPIC = "orders"

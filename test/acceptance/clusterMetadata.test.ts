@@ -9,8 +9,8 @@ import { IncrementalAlterConfigsApi } from "@chronik-effect/core/protocol/messag
 import { Effect } from "effect"
 import { afterAll, beforeAll, expect, it } from "vitest"
 import { ask, untilHealthy } from "../durability/cluster/Cluster.ts"
-import { NODES, Nodes } from "../durability/cluster/Nodes.ts"
-import { PATIENCE_MS } from "../support/DevCluster.ts"
+import { PATIENCE_MS } from "../support/cluster/DevCluster.ts"
+import { NODES, Nodes } from "../support/cluster/Nodes.ts"
 
 const PATIENT = { timeout: 60_000 }
 

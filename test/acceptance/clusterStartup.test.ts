@@ -5,7 +5,7 @@
 import { writeFileSync } from "node:fs"
 import { join } from "node:path"
 import { afterAll, beforeAll, describe, expect, it } from "vitest"
-import { DevCluster, PATIENCE_MS } from "../support/DevCluster.ts"
+import { DevCluster, PATIENCE_MS } from "../support/cluster/DevCluster.ts"
 
 let cluster: DevCluster
 beforeAll(async () => {

@@ -13,7 +13,7 @@ import { CreateTopicsApi } from "@chronik-effect/core/protocol/messages/19_Creat
 import { BatchBuilder } from "@chronik-effect/core/record/BatchBuilder.ts"
 import { Effect } from "effect"
 import { afterAll, beforeAll, expect, it } from "vitest"
-import { DevCluster, PATIENCE_MS } from "../support/DevCluster.ts"
+import { DevCluster, PATIENCE_MS } from "../support/cluster/DevCluster.ts"
 
 const TOPICS = 1_000
 const NODES = 3

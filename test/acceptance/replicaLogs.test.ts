@@ -4,7 +4,7 @@
 import { writeFileSync } from "node:fs"
 import { join } from "node:path"
 import { afterAll, beforeAll, describe, expect, it, vi } from "vitest"
-import { DevCluster, PATIENCE_MS } from "../support/DevCluster.ts"
+import { DevCluster, PATIENCE_MS } from "../support/cluster/DevCluster.ts"
 
 let cluster: DevCluster
 

@@ -1,7 +1,7 @@
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { MetadataApi } from "@chronik-effect/core/protocol/messages/03_Metadata.ts"
 import { expect, it } from "vitest"
-import { DevCluster, PATIENCE_MS } from "../support/DevCluster.ts"
+import { DevCluster, PATIENCE_MS } from "../support/cluster/DevCluster.ts"
 import { Peer } from "../support/raw/Peer.ts"
 
 /** A resource without ACLs is open to all, so a topic's first ACL restricts it. */

@@ -11,7 +11,7 @@ import { startEmbedded } from "@chronik-effect/embedded/index.ts"
 import { connectQueue } from "@chronik-effect/queue/index.ts"
 import { Effect } from "effect"
 import { afterAll, beforeAll, expect, it } from "vitest"
-import { commandLine } from "../../packages/cli/test/commands/CommandLine.ts"
+import { commandLine } from "../support/CommandLine.ts"
 
 const PASSWORD = "correct-horse"
 

@@ -8,7 +8,7 @@ import { startEmbedded } from "@chronik-effect/embedded/index.ts"
 import { connectQueue } from "@chronik-effect/queue/index.ts"
 import { Audit } from "@chronik-effect/server/access/Audit.ts"
 import { afterEach, beforeEach, expect, it, vi } from "vitest"
-import { commandLine } from "../../packages/cli/test/commands/CommandLine.ts"
+import { commandLine } from "../support/CommandLine.ts"
 import { read } from "../tidy/Documents.ts"
 
 const PASSWORD = "correct-horse"

@@ -5,8 +5,8 @@ import { makeKafkaClient } from "@chronik-effect/client/connection/KafkaClient.t
 import { makeProducer } from "@chronik-effect/client/produce/Produce.ts"
 import { Effect, Fiber } from "effect"
 import { expect, onTestFinished, test, vi } from "vitest"
-import { commandLine } from "../../packages/cli/test/commands/CommandLine.ts"
 import { BrokerProcess, freePort, temporaryDirectory } from "../support/BrokerProcess.ts"
+import { commandLine } from "../support/CommandLine.ts"
 import { eventually } from "../support/Until.ts"
 
 vi.setConfig({ testTimeout: 180_000 })

@@ -9,11 +9,11 @@ import { WriteTxnMarkersApi } from "@chronik-effect/core/protocol/messages/27_Wr
 import { TxnOffsetCommitApi } from "@chronik-effect/core/protocol/messages/28_TxnOffsetCommit.ts"
 import { ConsumerGroupHeartbeatApi } from "@chronik-effect/core/protocol/messages/68_ConsumerGroupHeartbeat.ts"
 import { afterAll, beforeAll, describe, expect, test, vi } from "vitest"
-import { readPartition } from "../durability/readPartition.ts"
 import { type OpenNode, openNode } from "../support/OpenNode.ts"
 import { Peer } from "../support/raw/Peer.ts"
 import { createTopic, fetchOne, latestOffset, type Topic } from "../support/raw/Requests.ts"
 import { committedValues, TransactionClient } from "../support/raw/TransactionClient.ts"
+import { readPartition } from "../support/readPartition.ts"
 
 const IN_TIME = { timeout: 10_000, interval: 5 }
 

@@ -11,9 +11,9 @@ import { createTopic, deleteTopic, LATEST, listOffset } from "@chronik-effect/cl
 import { makeKafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 import { retrying } from "@chronik-effect/client/connection/Retry.ts"
 import * as Effect from "effect/Effect"
-import { hasExited, killAll, spawnLogged } from "../kafka/Children.ts"
 import { freeNodePorts, launchKafka, type Settings } from "../kafka/Launcher.ts"
 import { untilReady } from "../kafka/Ready.ts"
+import { hasExited, killAll, spawnLogged } from "../support/Children.ts"
 import { freePort } from "../support/Ports.ts"
 import { PATHS, residentMb } from "./Host.ts"
 

@@ -15,7 +15,7 @@ import { MetadataApi } from "@chronik-effect/core/protocol/messages/03_Metadata.
 import { AlterPartitionReassignmentsApi } from "@chronik-effect/core/protocol/messages/45_AlterPartitionReassignments.ts"
 import { buildBatch } from "@chronik-effect/core/record/BatchBuilder.ts"
 import { Effect } from "effect"
-import { DevCluster } from "../support/DevCluster.ts"
+import { DevCluster } from "../support/cluster/DevCluster.ts"
 
 const { values } = parseArgs({
   options: {

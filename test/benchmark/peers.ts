@@ -18,8 +18,8 @@
  */
 import { existsSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs"
 import { dirname, join } from "node:path"
-import { exitOnSignals } from "../kafka/Children.ts"
 import { missingForKafka } from "../kafka/Jars.ts"
+import { exitOnSignals } from "../support/Children.ts"
 import { BENCH_ROWS, type BenchRow, runBenchLoad } from "./BenchLoad.ts"
 import { KAFKA } from "./Candidates.ts"
 import { CLIENT_ROWS, type ClientRow, runClientLoads } from "./ClientLoads.ts"

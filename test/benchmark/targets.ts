@@ -5,7 +5,7 @@
  * Prints each measurement beside its target, and exits with 1 if one is missed.
  */
 import { BrokerProcess, freePort, temporaryDirectory } from "../support/BrokerProcess.ts"
-import { commandLine, DevCluster } from "../support/DevCluster.ts"
+import { commandLine, DevCluster } from "../support/cluster/DevCluster.ts"
 import { createInTurn } from "./Creation.ts"
 import { median } from "./Numbers.ts"
 

@@ -14,10 +14,10 @@ import { MetadataApi } from "@chronik-effect/core/protocol/messages/03_Metadata.
 import { DescribeLogDirsApi } from "@chronik-effect/core/protocol/messages/35_DescribeLogDirs.ts"
 import { DIRECT_BYTES_MIN } from "@chronik-effect/server/storage/log/DirectWrites.ts"
 import { Effect, type Scope } from "effect"
-import { Nodes } from "../durability/cluster/Nodes.ts"
 import { YEAR } from "../endurance/OldHistory.ts"
 import { makeOldNodes } from "../endurance/OldNodes.ts"
 import { temporaryDirectory } from "../support/BrokerProcess.ts"
+import { Nodes } from "../support/cluster/Nodes.ts"
 import { eventually } from "../support/Until.ts"
 import type { TickReport } from "./TickProbe.ts"
 

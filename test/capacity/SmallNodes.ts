@@ -2,9 +2,9 @@
 import { join } from "node:path"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { FindCoordinatorApi } from "@chronik-effect/core/protocol/messages/10_FindCoordinator.ts"
-import { Nodes } from "../durability/cluster/Nodes.ts"
 import type { BrokerProcess } from "../support/BrokerProcess.ts"
-import { commandLine, type Ended } from "../support/DevCluster.ts"
+import { commandLine, type Ended } from "../support/cluster/DevCluster.ts"
+import { Nodes } from "../support/cluster/Nodes.ts"
 import { Peer } from "../support/raw/Peer.ts"
 import { eventually } from "../support/Until.ts"
 

@@ -5,8 +5,8 @@
 import { Kafka, logLevel, Partitioners } from "kafkajs"
 import { afterAll, beforeAll, expect, it } from "vitest"
 import { makeTopic, untilHealthy } from "../durability/cluster/Cluster.ts"
-import { Nodes } from "../durability/cluster/Nodes.ts"
-import { readPartition } from "../durability/readPartition.ts"
+import { Nodes } from "../support/cluster/Nodes.ts"
+import { readPartition } from "../support/readPartition.ts"
 
 const PATIENCE_MS = 120_000
 const PARTITIONS = 3

@@ -5,7 +5,7 @@ import { CONDITIONS, type ConditionCode } from "@chronik-effect/core/conditions/
 import { metricsText } from "@chronik-effect/server/admin/metrics/Metrics.ts"
 import { Effect } from "effect"
 import { expect, it } from "vitest"
-import { commandLine } from "../../packages/cli/test/commands/CommandLine.ts"
+import { commandLine } from "../support/CommandLine.ts"
 import { Site } from "../support/Site.ts"
 import { disagreementOf, evaluatesAlerts } from "./Alerts.ts"
 

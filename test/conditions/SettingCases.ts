@@ -9,7 +9,7 @@ import { IncrementalAlterConfigsApi } from "@chronik-effect/core/protocol/messag
 import { NodeHealth } from "@chronik-effect/server/observe/NodeHealth.ts"
 import { Context, Effect } from "effect"
 import { expect } from "vitest"
-import { commandLine } from "../../packages/cli/test/commands/CommandLine.ts"
+import { commandLine } from "../support/CommandLine.ts"
 import type { Case, Cases } from "./Cases.ts"
 
 const THROTTLE = "leader.replication.throttled.rate"

@@ -4,7 +4,7 @@ import { writeFileSync } from "node:fs"
 import { connect } from "node:net"
 import { join } from "node:path"
 import { expect, it } from "vitest"
-import { commandLine } from "../../packages/cli/test/commands/CommandLine.ts"
+import { commandLine } from "../support/CommandLine.ts"
 import { freePort } from "../support/Ports.ts"
 import { Site } from "../support/Site.ts"
 

@@ -5,7 +5,7 @@ import { PENDING_USERS } from "@chronik-effect/core/security/Credentials.ts"
 import { pendingUserFile } from "@chronik-effect/core/security/PendingUser.ts"
 import { connectQueue } from "@chronik-effect/queue/index.ts"
 import { expect, it } from "vitest"
-import { commandLine } from "../../packages/cli/test/commands/CommandLine.ts"
+import { commandLine } from "../support/CommandLine.ts"
 import { Site } from "../support/Site.ts"
 
 const ROOMY = { "offsets.topic.num.partitions": 1, "transaction.state.log.num.partitions": 1 }

@@ -2,7 +2,7 @@
 import { join } from "node:path"
 import { connectQueue, type Queue, RejectJob } from "@chronik-effect/queue/index.ts"
 import { expect, it, onTestFinished, vi } from "vitest"
-import { commandLine } from "../../packages/cli/test/commands/CommandLine.ts"
+import { commandLine } from "../support/CommandLine.ts"
 import { Site } from "../support/Site.ts"
 
 const FREQUENT = { config: { "log.retention.check.interval.ms": 50 } }

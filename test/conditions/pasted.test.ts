@@ -3,7 +3,7 @@ import { writeFileSync } from "node:fs"
 import { join } from "node:path"
 import { connectQueue, RejectJob } from "@chronik-effect/queue/index.ts"
 import { expect, it, onTestFinished } from "vitest"
-import { commandLine } from "../../packages/cli/test/commands/CommandLine.ts"
+import { commandLine } from "../support/CommandLine.ts"
 import { wordsOf } from "../support/Shell.ts"
 import { Site } from "../support/Site.ts"
 

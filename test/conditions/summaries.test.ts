@@ -5,7 +5,7 @@ import { PartitionStores } from "@chronik-effect/server/storage/log/PartitionSto
 import { Context } from "effect"
 import { expect, it } from "vitest"
 import { signedCertificates } from "../../packages/cli/src/commands/cert/Cert.ts"
-import { commandLine } from "../../packages/cli/test/commands/CommandLine.ts"
+import { commandLine } from "../support/CommandLine.ts"
 import { freePort } from "../support/Ports.ts"
 import { Site } from "../support/Site.ts"
 import { startWithViewer } from "./ClusterCases.ts"

@@ -7,8 +7,8 @@
  */
 import { Consumer } from "@platformatic/kafka"
 import { Kafka, logLevel } from "kafkajs"
+import { type Cluster, kafkaJsOptions, patienceOf, saslOptions } from "../support/cluster/Contact.ts"
 import { kafkaJsSpinGuard } from "../support/KafkaJsSpin.ts"
-import { type Cluster, kafkaJsOptions, patienceOf, saslOptions } from "./cluster/Contact.ts"
 
 /**
  * The session timeout. Both clients request a new member id after a broker crash, so their group is complete again only

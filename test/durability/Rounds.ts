@@ -2,10 +2,10 @@
 import assert from "node:assert/strict"
 import { setTimeout as pause } from "node:timers/promises"
 import { Prng } from "@chronik-effect/core/base/Prng.ts"
+import { NODES, type Nodes } from "../support/cluster/Nodes.ts"
 import { reportStall } from "../support/stalls/Stalls.ts"
 import { statusOf, untilHealthy, viewsOf } from "./cluster/Cluster.ts"
 import type { Fault } from "./cluster/Faults.ts"
-import { NODES, type Nodes } from "./cluster/Nodes.ts"
 import { type Forget, forgetAll } from "./cluster/Receipts.ts"
 import { type Load, type LoadOptions, type Run, type Totals, WAIT_MS_MAX, type Workload } from "./workloads/Workload.ts"
 

@@ -10,9 +10,9 @@
 
 import { setTimeout as pause } from "node:timers/promises"
 import { parseArgs } from "node:util"
+import { NODES, Nodes } from "../support/cluster/Nodes.ts"
 import { reportStall } from "../support/stalls/Stalls.ts"
 import { balanced, makeTopic, makeWriters, statusOf } from "./cluster/Cluster.ts"
-import { NODES, Nodes } from "./cluster/Nodes.ts"
 import { Outages, quantile } from "./cluster/Outages.ts"
 import { verify } from "./cluster/Verify.ts"
 import type { Writer } from "./cluster/Writer.ts"

@@ -13,9 +13,9 @@ import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.
 import { Effect } from "effect"
 import { readTicks, type SecondOfTicks } from "../benchmark/LongestTick.ts"
 import type { BrokerProcess } from "../support/BrokerProcess.ts"
+import { NODES, Nodes } from "../support/cluster/Nodes.ts"
 import { reportStall } from "../support/stalls/Stalls.ts"
 import { ask, balanced, statusOf } from "./cluster/Cluster.ts"
-import { NODES, Nodes } from "./cluster/Nodes.ts"
 
 const IDLE_MS = 10_000
 const WHOLE_MS_MAX = 120_000

@@ -14,9 +14,9 @@ import { Peers } from "@chronik-effect/server/peer/Peers.ts"
 import { Deferred, Effect } from "effect"
 import { afterEach, describe, expect, it } from "vitest"
 import { withAmbient } from "../../packages/server/test/Ambient.ts"
+import { Nodes } from "../support/cluster/Nodes.ts"
 import { ask, makeWriters, statusOf, untilHealthy } from "./cluster/Cluster.ts"
 import { compareDisks } from "./cluster/Disks.ts"
-import { Nodes } from "./cluster/Nodes.ts"
 import { heldByAll, produced } from "./cluster/Produced.ts"
 
 const MIB = 1024 * 1024

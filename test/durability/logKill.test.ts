@@ -15,7 +15,7 @@ import { afterEach, expect, it, vi } from "vitest"
 import { BrokerProcess, freePort, temporaryDirectory } from "../support/BrokerProcess.ts"
 import { Peer } from "../support/raw/Peer.ts"
 import { batchOf, createTopic, fetchOne, produce, utf8 } from "../support/raw/Requests.ts"
-import { readPartition } from "./readPartition.ts"
+import { readPartition } from "../support/readPartition.ts"
 
 /** Compacts immediately, even small logs, and removes the replaced files at once. */
 const EAGER = [

@@ -12,9 +12,9 @@ import { DeleteRecordsApi } from "@chronik-effect/core/protocol/messages/21_Dele
 import { buildBatch } from "@chronik-effect/core/record/BatchBuilder.ts"
 import { Effect, Fiber } from "effect"
 import { expect, it } from "vitest"
+import { Nodes } from "../support/cluster/Nodes.ts"
 import { makeTopic, statusOf, untilHealthy } from "./cluster/Cluster.ts"
 import { compareDisks } from "./cluster/Disks.ts"
-import { Nodes } from "./cluster/Nodes.ts"
 import { heldByAll, produced } from "./cluster/Produced.ts"
 
 const PATIENCE_MS = 120_000

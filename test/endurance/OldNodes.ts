@@ -5,7 +5,7 @@ import { cpSync, existsSync, mkdirSync, mkdtempSync, readFileSync, renameSync, r
 import { join, resolve } from "node:path"
 import { promisify } from "node:util"
 import { FORMATS } from "@chronik-effect/core/metadata/Formats.ts"
-import { NODES, Nodes, type NodesOptions } from "../durability/cluster/Nodes.ts"
+import { NODES, Nodes, type NodesOptions } from "../support/cluster/Nodes.ts"
 import type { Age } from "./OldHistory.ts"
 import type { OldLog } from "./OldLogs.ts"
 

@@ -12,7 +12,7 @@ import { pathToFileURL } from "node:url"
 import { parseArgs } from "node:util"
 import { backUpWithRole } from "../../packages/transfer/test/objects/RoleBackup.ts"
 import { isolateFromAws } from "../support/AwsIsolation.ts"
-import { DevCluster } from "../support/DevCluster.ts"
+import { DevCluster } from "../support/cluster/DevCluster.ts"
 import { linksOf } from "../tidy/Documents.ts"
 import {
   emptyProject,

@@ -7,7 +7,7 @@ import { connect } from "node:net"
 import { setTimeout as pause } from "node:timers/promises"
 import { decodeResponse, encodeRequestFrame } from "@chronik-effect/core/protocol/Frame.ts"
 import { MetadataApi } from "@chronik-effect/core/protocol/messages/03_Metadata.ts"
-import { hasExited } from "./Children.ts"
+import { hasExited } from "../support/Children.ts"
 
 const START_MS_MAX = 180_000
 const RESPONSE_MS_MAX = 10_000

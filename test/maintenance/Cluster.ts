@@ -1,7 +1,7 @@
 /** The cluster on which procedures run in one state. It remembers its nodes' options, so that any of them can restart a node. */
 import type { AdminApi } from "@chronik-effect/admin/api/AdminApi.ts"
 import { expect } from "vitest"
-import { commandLine } from "../../packages/cli/test/commands/CommandLine.ts"
+import { commandLine } from "../support/CommandLine.ts"
 import { type NodeOptions, Site } from "../support/Site.ts"
 
 /** Only catches hangs. The queue library can pause for 30 s between two attempts. */

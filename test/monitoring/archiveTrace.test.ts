@@ -10,7 +10,7 @@ import type { OtlpSpan } from "@chronik-effect/server/admin/otlp/OtlpTraces.ts"
 import { startCluster } from "@chronik-effect/server/Cluster.ts"
 import { defaultNodeConfig } from "@chronik-effect/server/config/NodeDefaults.ts"
 import { afterAll, expect, it, onTestFinished } from "vitest"
-import { ANY_PORT, startNode } from "../../packages/server/test/admin/Node.ts"
+import { ANY_PORT, startNode } from "../support/AdminPort.ts"
 import { freePort } from "../support/Ports.ts"
 
 const spans: Array<OtlpSpan> = []

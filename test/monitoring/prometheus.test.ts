@@ -10,7 +10,7 @@ import { Kafka, logLevel } from "kafkajs"
 import { describe, expect, it, onTestFinished, vi } from "vitest"
 import { resolveSettings } from "../../packages/cli/src/settings/Sources.ts"
 import type { Observer } from "../../packages/server/src/observe/Observer.ts"
-import { ANY_PORT, ask, startNode } from "../../packages/server/test/admin/Node.ts"
+import { ANY_PORT, ask, startNode } from "../support/AdminPort.ts"
 import { freePort } from "../support/Ports.ts"
 
 const PATIENT = { timeout: 60_000, interval: 200 }

@@ -7,7 +7,7 @@ import { type EmbeddedBroker, startEmbedded } from "@chronik-effect/embedded/ind
 import { exportJWK, generateKeyPair, SignJWT } from "jose"
 import { afterAll, beforeAll, describe, expect, it } from "vitest"
 import { signedCertificates } from "../../packages/cli/src/commands/cert/Cert.ts"
-import { commandLine } from "../../packages/cli/test/commands/CommandLine.ts"
+import { commandLine } from "../support/CommandLine.ts"
 import { rejectionOf } from "../support/Reasons.ts"
 import { avro, basic, restAt } from "./Rest.ts"
 

@@ -1,8 +1,8 @@
 /** The formats of data directories. */
 import { readFileSync } from "node:fs"
 import { resolve } from "node:path"
-import { Nodes } from "../durability/cluster/Nodes.ts"
 import type { BrokerProcess } from "../support/BrokerProcess.ts"
+import { Nodes } from "../support/cluster/Nodes.ts"
 
 /** A node can return to a release with this format or a later one. */
 export const RETURN_FORMAT = 14

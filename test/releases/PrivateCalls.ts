@@ -7,10 +7,10 @@ import { connectAdmin } from "@chronik-effect/admin/promises.ts"
 import { Effect, Schedule } from "effect"
 import { buildBundle, PATHS } from "../benchmark/Host.ts"
 import { untilHealthy } from "../durability/cluster/Cluster.ts"
-import { Nodes } from "../durability/cluster/Nodes.ts"
-import { readPartition } from "../durability/readPartition.ts"
 import { REPOSITORY, run } from "../install/InstallEnvironment.ts"
 import { temporaryDirectory } from "../support/BrokerProcess.ts"
+import { Nodes } from "../support/cluster/Nodes.ts"
+import { readPartition } from "../support/readPartition.ts"
 
 const STEP_MS_MAX = 120_000
 const VALUES = ["a", "b", "c"]

@@ -8,8 +8,8 @@ import { connect } from "node:tls"
 import { startCluster } from "@chronik-effect/server/Cluster.ts"
 import { defaultNodeConfig } from "@chronik-effect/server/config/NodeConfig.ts"
 import { expect, it, onTestFinished } from "vitest"
-import { commandLine } from "../../packages/cli/test/commands/CommandLine.ts"
 import { freePort } from "../support/BrokerProcess.ts"
+import { commandLine } from "../support/CommandLine.ts"
 import { authority, type Issued, leaf, pemOf } from "./Issuer.ts"
 
 const NODES = [0, 1, 2]

@@ -14,7 +14,7 @@ import { exportJWK, generateKeyPair, SignJWT } from "jose"
 import { afterAll, afterEach, expect, it, vi } from "vitest"
 import { readCommandConfig } from "../../packages/cli/src/connect/CommandConfig.ts"
 import { sourceOf, tokenFile, tokenLogin } from "../../packages/cli/src/connect/TokenSources.ts"
-import { commandLine } from "../../packages/cli/test/commands/CommandLine.ts"
+import { commandLine } from "../support/CommandLine.ts"
 
 const directory = mkdtempSync(join(tmpdir(), "chronik-tokens-"))
 let files = 0

@@ -12,7 +12,7 @@ import { connectQueue } from "@chronik-effect/queue/index.ts"
 import { Effect } from "effect"
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from "vitest"
 import { signedCertificates } from "../../packages/cli/src/commands/cert/Cert.ts"
-import { commandLine } from "../../packages/cli/test/commands/CommandLine.ts"
+import { commandLine } from "../support/CommandLine.ts"
 
 const PASSWORD = "correct-horse-battery"
 /** Longer than a test may take, so a client that retries in vain fails its test. */

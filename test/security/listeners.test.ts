@@ -11,10 +11,10 @@ import { startEmbedded } from "@chronik-effect/embedded/index.ts"
 import { Effect } from "effect"
 import { Kafka, logLevel } from "kafkajs"
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from "vitest"
-import { commandLine } from "../../packages/cli/test/commands/CommandLine.ts"
 import { startCluster } from "../../packages/server/src/Cluster.ts"
 import { defaultNodeConfig } from "../../packages/server/src/config/NodeConfig.ts"
 import { BrokerProcess, freePort, temporaryDirectory } from "../support/BrokerProcess.ts"
+import { commandLine } from "../support/CommandLine.ts"
 
 let broker: Awaited<ReturnType<typeof startEmbedded>>
 beforeAll(async () => {

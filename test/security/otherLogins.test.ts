@@ -16,8 +16,8 @@ import { exportJWK, generateKeyPair } from "jose"
 import { Kafka, logLevel, type SASLOptions } from "kafkajs"
 import { afterAll, expect, it, onTestFinished, vi } from "vitest"
 import { signedCertificates } from "../../packages/cli/src/commands/cert/Cert.ts"
-import { commandLine } from "../../packages/cli/test/commands/CommandLine.ts"
-import { ANY_PORT, startNode } from "../../packages/server/test/admin/Node.ts"
+import { ANY_PORT, startNode } from "../support/AdminPort.ts"
+import { commandLine } from "../support/CommandLine.ts"
 import { freePort } from "../support/Ports.ts"
 
 const directory = mkdtempSync(join(tmpdir(), "chronik-logins-"))

@@ -22,7 +22,7 @@ import { Effect, Exit, Result, type Scope } from "effect"
 import { exportJWK, generateKeyPair, SignJWT } from "jose"
 import { afterAll, beforeAll, describe, expect, it } from "vitest"
 import { signedCertificates } from "../../packages/cli/src/commands/cert/Cert.ts"
-import { commandLine } from "../../packages/cli/test/commands/CommandLine.ts"
+import { commandLine } from "../support/CommandLine.ts"
 
 type Broker = Awaited<ReturnType<typeof startEmbedded>>
 

@@ -17,8 +17,8 @@ import { Effect, Result } from "effect"
 import { Kafka, logLevel } from "kafkajs"
 import { afterAll, beforeAll, expect, it, onTestFinished, vi } from "vitest"
 import { signedCertificates } from "../../packages/cli/src/commands/cert/Cert.ts"
-import { commandLine } from "../../packages/cli/test/commands/CommandLine.ts"
 import { freePort } from "../support/BrokerProcess.ts"
+import { commandLine } from "../support/CommandLine.ts"
 
 const root = mkdtempSync(join(tmpdir(), "rolling-tls-"))
 const secret = new TextEncoder().encode("the secret of three nodes")

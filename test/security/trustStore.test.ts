@@ -21,7 +21,7 @@ import { type ClientCertificates, makeTlsServer } from "@chronik-effect/server/i
 import { TlsThreads } from "@chronik-effect/server/io/tls/TlsThreads.ts"
 import { Effect, Exit, Scope } from "effect"
 import { beforeAll, describe, expect, it, onTestFinished, vi } from "vitest"
-import { ANY_PORT, startNode } from "../../packages/server/test/admin/Node.ts"
+import { ANY_PORT, startNode } from "../support/AdminPort.ts"
 import { freePort } from "../support/BrokerProcess.ts"
 import { authority, chained, distrusted, fromKeytool, type Issued, leaf, pemOf, type Wanted } from "./Issuer.ts"
 

@@ -11,9 +11,9 @@ import type { Diagnosis } from "@chronik-effect/core/model/StateTexts.ts"
 import { startBroker } from "@chronik-effect/testkit/index.ts"
 import { Kafka, logLevel, Partitioners } from "kafkajs"
 import { addProgramsToPath } from "../ci/Programs.ts"
-import { exitOnSignals } from "../kafka/Children.ts"
 import { kafkaJars } from "../kafka/Jars.ts"
 import { LIGHT_JVM } from "../kafka/Launcher.ts"
+import { exitOnSignals } from "../support/Children.ts"
 import { CLIENTS, SITUATIONS } from "./Answers.ts"
 
 /** A killed member keeps its partition for 45 s, and the third life of a crash loop must have begun. */

@@ -18,7 +18,7 @@ import { layerStandaloneNode, start } from "@chronik-effect/server/Standalone.ts
 import type { Started } from "@chronik-effect/server/Started.ts"
 import { type Context, Effect, Layer } from "effect"
 import { expect } from "vitest"
-import { commandLine } from "../../packages/cli/test/commands/CommandLine.ts"
+import { commandLine } from "./CommandLine.ts"
 import { freePort } from "./Ports.ts"
 
 export interface NodeOptions extends Partial<Omit<NodeConfigValues, "broker">> {

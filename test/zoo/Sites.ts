@@ -2,7 +2,7 @@
 import assert from "node:assert/strict"
 import { statusOf } from "../durability/cluster/Cluster.ts"
 import { BrokerProcess, freePort, temporaryDirectory } from "../support/BrokerProcess.ts"
-import { ADMIN_DISTANCE, commandLine, DevCluster } from "../support/DevCluster.ts"
+import { ADMIN_DISTANCE, commandLine, DevCluster } from "../support/cluster/DevCluster.ts"
 import { untilSuccess } from "../support/Until.ts"
 
 /** Lets some minutes of traffic pass, as a period with this name. */

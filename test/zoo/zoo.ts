@@ -16,9 +16,9 @@ import { join, resolve } from "node:path"
 import { setTimeout as pause } from "node:timers/promises"
 import { parseArgs } from "node:util"
 import { addProgramsToPath } from "../ci/Programs.ts"
-import { exitOnSignals } from "../kafka/Children.ts"
 import { programOf } from "../releases/Checkout.ts"
 import useBundle from "../support/bundleSetup.ts"
+import { exitOnSignals } from "../support/Children.ts"
 import { Clock } from "./Clock.ts"
 import { type Period, Series } from "./Series.ts"
 import { judge, needsSecondLook, type Raised, raisedByAlert, raisedByDoctor, SICK_PERIOD } from "./Verdict.ts"
@@ -48,7 +48,7 @@ const { temporaryDirectory } = await import("../support/BrokerProcess.ts")
 const folder = temporaryDirectory()
 // `DevCluster.ts` copies the environment when it loads, and the clock must be in it.
 const clock = new Clock(folder)
-const { commandLine } = await import("../support/DevCluster.ts")
+const { commandLine } = await import("../support/cluster/DevCluster.ts")
 const { Applications, SICK_GROUPS } = await import("./Applications.ts")
 const { SITES } = await import("./Sites.ts")
 

@@ -3,7 +3,7 @@
 import { startEmbedded } from "@chronik-effect/embedded/index.ts"
 import { Kafka, logLevel } from "kafkajs"
 import { expect, it, onTestFinished } from "vitest"
-import { DevCluster } from "../../../test/support/DevCluster.ts"
+import { DevCluster } from "../../../test/support/cluster/DevCluster.ts"
 import { Peer } from "../../../test/support/raw/Peer.ts"
 import { createTopic, fetchOne } from "../../../test/support/raw/Requests.ts"
 import { TransactionClient } from "../../../test/support/raw/TransactionClient.ts"

@@ -13,7 +13,7 @@ import { importBatches } from "@chronik-effect/transfer/import/Importer.ts"
 import { Effect } from "effect"
 import { CompressionTypes, Kafka, logLevel } from "kafkajs"
 import { afterAll, expect, it } from "vitest"
-import { commandLine } from "../../cli/test/commands/CommandLine.ts"
+import { commandLine } from "../../../test/support/CommandLine.ts"
 import { limitedSource } from "../../transfer/test/mirror/LimitedSource.ts"
 
 const broker = await startBroker({ schemaRegistry: true })

@@ -2,11 +2,11 @@
 
 import { existsSync } from "node:fs"
 import { describe, expect, it } from "vitest"
+import { commandLine } from "../../../test/support/CommandLine.ts"
 import { commandsOf, type Groups, HELP, parse, shownSubcommands } from "../src/args/Command.ts"
 import { ROOT } from "../src/Commands.ts"
 import { GUIDES } from "../src/render/guides.ts"
 import { renderHelp } from "../src/render/help.ts"
-import { commandLine } from "./commands/CommandLine.ts"
 
 /** Returns the arguments that a shell passes to the program in an example line. */
 function argumentsOf(line: string): ReadonlyArray<string> {

@@ -5,7 +5,7 @@ import type { RunningNode } from "@chronik-effect/server/config/StartReport.ts"
 import axe from "axe-core"
 import { type Browser, chromium, type Locator, type Page } from "playwright-core"
 import { expect } from "vitest"
-import { call } from "../../server/test/admin/Node.ts"
+import { call } from "../../../test/support/AdminPort.ts"
 
 const PROGRAM = ["/usr/bin/chromium", "/usr/bin/chromium-browser", "/usr/bin/google-chrome"].find(existsSync)
 

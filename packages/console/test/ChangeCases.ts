@@ -1,6 +1,6 @@
 /** Browser tests for plans, and for the defaults that keep a change safe. `console.test.ts` runs them in a shared tab. */
 import { expect, it, onTestFinished } from "vitest"
-import { call } from "../../server/test/admin/Node.ts"
+import { call } from "../../../test/support/AdminPort.ts"
 import type { Session } from "./Browser.ts"
 
 const click = ({ page }: Session, name: string) => page.getByRole("button", { name, exact: true }).click()

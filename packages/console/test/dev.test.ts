@@ -1,6 +1,6 @@
 /** Injects faults into the nodes of `cluster dev` from the console, and recovers them. */
 import { expect, it } from "vitest"
-import { DevCluster, PATIENCE_MS } from "../../../test/support/DevCluster.ts"
+import { DevCluster, PATIENCE_MS } from "../../../test/support/cluster/DevCluster.ts"
 import { openBrowser, openPage } from "./Browser.ts"
 
 /** The offset from a node's Kafka port to its admin port. */

@@ -1,8 +1,8 @@
 /** A change that a denied lookup stops is never sent, but it still leaves a denial in the audit log. */
 import { connectAdmin } from "@chronik-effect/admin/promises.ts"
 import { expect, it } from "vitest"
-import { commandLine } from "../../../packages/cli/test/commands/CommandLine.ts"
 import { fileWith } from "../../../packages/plans/test/apply/Files.ts"
+import { commandLine } from "../../support/CommandLine.ts"
 import { startSite, TEAM } from "../lists/Site.ts"
 
 it.each([

@@ -2,9 +2,9 @@
 
 import { redriveLogOf } from "@chronik-effect/client/jobs/JobTopics.ts"
 import { afterAll, beforeAll, expect, it, onTestFinished, vi } from "vitest"
-import { commandLine } from "../../../packages/cli/test/commands/CommandLine.ts"
 import { BrokerProcess, freePort, temporaryDirectory } from "../../support/BrokerProcess.ts"
-import { PATIENCE_MS } from "../../support/DevCluster.ts"
+import { commandLine } from "../../support/CommandLine.ts"
+import { PATIENCE_MS } from "../../support/cluster/DevCluster.ts"
 import { eventually } from "../../support/Until.ts"
 import { AuditedCluster } from "./AuditedCluster.ts"
 

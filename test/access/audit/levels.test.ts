@@ -1,7 +1,7 @@
 /** No log level turns off the audit log, in any mode of `serve`. */
 import { spawn } from "node:child_process"
 import { expect, it, onTestFinished } from "vitest"
-import { commandLine } from "../../../packages/cli/test/commands/CommandLine.ts"
+import { commandLine } from "../../support/CommandLine.ts"
 import { LAUNCHER } from "../../support/Launcher.ts"
 import { freePort } from "../../support/Ports.ts"
 

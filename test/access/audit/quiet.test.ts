@@ -5,7 +5,7 @@ import { Operation } from "@chronik-effect/core/security/Acl.ts"
 import { Effect } from "effect"
 import { Kafka, logLevel, Partitioners } from "kafkajs"
 import { afterAll, beforeAll, describe, expect, it } from "vitest"
-import { PATIENCE_MS } from "../../support/DevCluster.ts"
+import { PATIENCE_MS } from "../../support/cluster/DevCluster.ts"
 import { AuditedCluster, SECRET } from "./AuditedCluster.ts"
 
 const cluster = new AuditedCluster()

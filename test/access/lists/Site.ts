@@ -3,8 +3,8 @@ import { type KafkaClient, makeKafkaClient } from "@chronik-effect/client/connec
 import { startBroker } from "@chronik-effect/testkit/index.ts"
 import { Effect } from "effect"
 import { expect, onTestFinished, vi } from "vitest"
-import { commandLine } from "../../../packages/cli/test/commands/CommandLine.ts"
 import { fileWith } from "../../../packages/plans/test/apply/Files.ts"
+import { commandLine } from "../../support/CommandLine.ts"
 
 export const TEAM = ["all --topic shop.*", "all --group shop.*"]
 

@@ -5,7 +5,7 @@
  */
 import { RejectJob } from "@chronik-effect/queue/index.ts"
 import { afterAll, beforeAll, describe, expect, it } from "vitest"
-import { PATIENCE_MS } from "../../support/DevCluster.ts"
+import { PATIENCE_MS } from "../../support/cluster/DevCluster.ts"
 import { untilSuccess } from "../../support/Until.ts"
 import { tour } from "./ConsoleTour.ts"
 import { RECIPES, schemaOf } from "./Recipes.ts"

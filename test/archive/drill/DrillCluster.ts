@@ -7,7 +7,7 @@ import { LATEST, lastStableOffset, listOffset } from "@chronik-effect/client/adm
 import { type KafkaClient, makeKafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 import { readPartition } from "@chronik-effect/client/consume/Fetch.ts"
 import { Effect } from "effect"
-import type { Nodes } from "../../durability/cluster/Nodes.ts"
+import type { Nodes } from "../../support/cluster/Nodes.ts"
 import {
   ACCOUNTS,
   AUDITORS,

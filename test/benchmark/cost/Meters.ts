@@ -3,7 +3,7 @@ import { execFileSync } from "node:child_process"
 import { once } from "node:events"
 import { existsSync, readFileSync, rmSync } from "node:fs"
 import { join } from "node:path"
-import { spawnLogged } from "../../kafka/Children.ts"
+import { spawnLogged } from "../../support/Children.ts"
 import { allThreads, until } from "./Processes.ts"
 
 export type Counts = ReadonlyArray<readonly [name: string, count: number]>

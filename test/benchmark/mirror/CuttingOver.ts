@@ -14,7 +14,7 @@ import { ProduceApi } from "@chronik-effect/core/protocol/messages/00_Produce.ts
 import { buildBatch } from "@chronik-effect/core/record/BatchBuilder.ts"
 import { readBounds } from "@chronik-effect/transfer/mirror/source/Bounds.ts"
 import { Effect } from "effect"
-import { killAll } from "../../kafka/Children.ts"
+import { killAll } from "../../support/Children.ts"
 import { type Candidate, startOurs } from "../Candidates.ts"
 import { cpuMs, peakResidentMb } from "../Host.ts"
 import type { Line } from "../Report.ts"

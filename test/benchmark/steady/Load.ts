@@ -10,8 +10,8 @@
 import { execFileSync, spawn } from "node:child_process"
 import { delimiter, join } from "node:path"
 import { createInterface } from "node:readline"
-import { killAll } from "../../kafka/Children.ts"
 import { kafkaJars } from "../../kafka/Jars.ts"
+import { killAll } from "../../support/Children.ts"
 import { type Figures, parseFigures } from "../Rows.ts"
 
 export type Command = readonly [program: string, ...args: Array<string>]

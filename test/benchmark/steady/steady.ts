@@ -19,7 +19,7 @@
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs"
 import { join } from "node:path"
 import { setTimeout as pause } from "node:timers/promises"
-import { exitOnSignals } from "../../kafka/Children.ts"
+import { exitOnSignals } from "../../support/Children.ts"
 import { freePort } from "../../support/Ports.ts"
 import { type Candidate, createTopics, KAFKA_FSYNC, OURS, startKafka, startOurs } from "../Candidates.ts"
 import { inOrderOf } from "../Comparison.ts"

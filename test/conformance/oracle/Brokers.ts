@@ -8,7 +8,7 @@ import { join } from "node:path"
 import { ORACLE_VERSION } from "../../kafka/Jars.ts"
 import { freeNodePorts, LIGHT_JVM, launchKafka, type NodePorts, type Settings } from "../../kafka/Launcher.ts"
 import { BrokerProcess, freePort, temporaryDirectory } from "../../support/BrokerProcess.ts"
-import { ADMIN_DISTANCE, DevCluster } from "../../support/DevCluster.ts"
+import { ADMIN_DISTANCE, DevCluster } from "../../support/cluster/DevCluster.ts"
 import { kafkaLoginSettings, loginSettings } from "./ScramUsers.ts"
 import { Side } from "./Wire.ts"
 

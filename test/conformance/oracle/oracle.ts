@@ -18,8 +18,8 @@
  */
 import { closeSync, openSync, writeFileSync, writeSync } from "node:fs"
 import { parseArgs } from "node:util"
-import { exitOnSignals } from "../../kafka/Children.ts"
 import { missingForKafka, ORACLE_VERSION } from "../../kafka/Jars.ts"
+import { exitOnSignals } from "../../support/Children.ts"
 import { AUTHORIZED, runAccessScenario } from "./Access.ts"
 import { type Running, runningAt, startKafka, startOurs } from "./Brokers.ts"
 import { DOCUMENT_PATH, renderDocument } from "./Document.ts"

@@ -5,7 +5,7 @@
 import { rmSync } from "node:fs"
 import { join } from "node:path"
 import { BrokerProcess, freePort, temporaryDirectory } from "../../support/BrokerProcess.ts"
-import { DevCluster } from "../../support/DevCluster.ts"
+import { DevCluster } from "../../support/cluster/DevCluster.ts"
 import type { BrokerAddress, BrokerOptions, Context } from "./Suite.ts"
 
 const argumentsOf = (wishes: BrokerOptions): ReadonlyArray<string> => [

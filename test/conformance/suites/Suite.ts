@@ -5,7 +5,7 @@
  * cache directory, never in the repository.
  */
 import { maySkip } from "../../ci/Programs.ts"
-import type { DevCluster } from "../../support/DevCluster.ts"
+import type { DevCluster } from "../../support/cluster/DevCluster.ts"
 
 export type Outcome = "passed" | "failed" | "skipped"
 

@@ -14,7 +14,7 @@ import { type KafkaClient, makeKafkaClient } from "@chronik-effect/client/connec
 import { readPartition } from "@chronik-effect/client/consume/Fetch.ts"
 import { Prng } from "@chronik-effect/core/base/Prng.ts"
 import { Effect } from "effect"
-import { type Cluster, clientOptions, patienceOf } from "./Contact.ts"
+import { type Cluster, clientOptions, patienceOf } from "../../support/cluster/Contact.ts"
 import { ACCOUNTS_PARTITIONS, BankViolation, Ledger, sidesOf, VOID } from "./Ledger.ts"
 import { type Forget, forgetAll, Receipts } from "./Receipts.ts"
 import { TRANSACTION_MS_MAX, TransactionalProcessor } from "./TransactionalProcessor.ts"

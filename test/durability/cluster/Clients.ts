@@ -9,12 +9,19 @@ import { groupOffsets } from "@chronik-effect/client/admin/GroupAdmin.ts"
 import { makeKafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 import { Producer, stringSerializers } from "@platformatic/kafka"
 import { Effect } from "effect"
+import {
+  type Cluster,
+  type Contact,
+  clientOptions,
+  clusterOf,
+  patienceOf,
+  saslOptions
+} from "../../support/cluster/Contact.ts"
+import { readPartition } from "../../support/readPartition.ts"
 import { withinMs } from "../../support/Until.ts"
 import { CommitHistory, type FoundOffset, UnexplainedOffset } from "../CommitHistory.ts"
 import { type GroupMember, kafkaJsMember, type MemberEvents, platformaticMember } from "../GroupMembers.ts"
-import { readPartition } from "../readPartition.ts"
 import { commitsOf } from "./Commits.ts"
-import { type Cluster, type Contact, clientOptions, clusterOf, patienceOf, saslOptions } from "./Contact.ts"
 import { type Forget, forgetAll, Receipts } from "./Receipts.ts"
 
 export const CLIENTS_TOPIC = "clients"

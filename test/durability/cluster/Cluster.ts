@@ -7,9 +7,9 @@ import { createTopic } from "@chronik-effect/client/admin/TopicAdmin.ts"
 import { type KafkaClient, makeKafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 import { initProducerId } from "@chronik-effect/client/produce/Produce.ts"
 import { Effect } from "effect"
+import { type Contact, clientOptions, clusterOf } from "../../support/cluster/Contact.ts"
+import { NODES, type Nodes } from "../../support/cluster/Nodes.ts"
 import { giveUp } from "../../support/stalls/Stalls.ts"
-import { type Contact, clientOptions, clusterOf } from "./Contact.ts"
-import { NODES, type Nodes } from "./Nodes.ts"
 import { Writer } from "./Writer.ts"
 
 export const ask = <A, E>(

@@ -4,8 +4,8 @@ import { EARLIEST, LATEST, listOffset } from "@chronik-effect/client/admin/Topic
 import { readPartition } from "@chronik-effect/client/consume/Fetch.ts"
 import { decodeGroupRecord } from "@chronik-effect/core/group/RecordCodec.ts"
 import { Effect } from "effect"
+import type { Contact } from "../../support/cluster/Contact.ts"
 import { ask } from "./Cluster.ts"
-import type { Contact } from "./Contact.ts"
 
 const OFFSETS = "__consumer_offsets"
 const LAST = 20

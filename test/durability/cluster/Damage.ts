@@ -8,9 +8,9 @@ import { setTimeout as pause } from "node:timers/promises"
 import { makeProducer } from "@chronik-effect/client/produce/Produce.ts"
 import type { Prng } from "@chronik-effect/core/base/Prng.ts"
 import { Effect } from "effect"
+import type { Nodes } from "../../support/cluster/Nodes.ts"
 import { ask, makeTopic, untilHealthy } from "./Cluster.ts"
 import type { Fault } from "./Faults.ts"
-import type { Nodes } from "./Nodes.ts"
 
 /** Settings for every node that make a scrub pass take about one second. */
 export const QUICK_SCRUB = ["log.scrub.interval.ms=1000", "log.scrub.bytes.per.second=200000000"]

@@ -9,9 +9,9 @@ import { createTopic, deleteTopic } from "@chronik-effect/client/admin/TopicAdmi
 import { makeProducer } from "@chronik-effect/client/produce/Produce.ts"
 import { Effect } from "effect"
 import type { BrokerProcess } from "../../support/BrokerProcess.ts"
+import { NODES, type Nodes } from "../../support/cluster/Nodes.ts"
 import { eventually } from "../../support/Until.ts"
 import { ask, untilHealthy } from "./Cluster.ts"
-import { NODES, type Nodes } from "./Nodes.ts"
 
 export const FAULTY_NODE = resolve(import.meta.dirname, "../../insight/FaultyNode.js")
 export const STALL_MS = 2_000

@@ -3,10 +3,10 @@
  */
 import type { Prng } from "@chronik-effect/core/base/Prng.ts"
 import type { ConditionCode } from "@chronik-effect/core/conditions/Conditions.ts"
+import { NODES, type Nodes } from "../../support/cluster/Nodes.ts"
 import { withinMs } from "../../support/Until.ts"
 import { deleteFile, flipBit } from "./Damage.ts"
 import { fillDisk, setDisk, stallDisk } from "./DiskFaults.ts"
-import { NODES, type Nodes } from "./Nodes.ts"
 import { laggingReassignment } from "./Reassignments.ts"
 import { restore } from "./Restore.ts"
 

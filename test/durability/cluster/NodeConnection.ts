@@ -6,7 +6,7 @@
 import { type Connection, connect } from "@chronik-effect/client/connection/Connection.ts"
 import { ProduceApi, type ProduceResponse } from "@chronik-effect/core/protocol/messages/00_Produce.ts"
 import { Effect, Exit, Scope } from "effect"
-import { type Login, transportOf } from "./Contact.ts"
+import { type Login, transportOf } from "../../support/cluster/Contact.ts"
 
 /** The timeout for connecting, and for a response beyond the request's own timeout. */
 const TIMEOUT_MS = 2_000

@@ -7,7 +7,7 @@ import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { ProduceApi } from "@chronik-effect/core/protocol/messages/00_Produce.ts"
 import { buildBatch } from "@chronik-effect/core/record/BatchBuilder.ts"
 import { Effect } from "effect"
-import { NODES } from "./Nodes.ts"
+import { NODES } from "../../support/cluster/Nodes.ts"
 
 /** Retries one batch until a quorum acknowledges it. The batch may be duplicated unless it is idempotent. */
 export const produced = (

@@ -6,9 +6,9 @@
 
 import { reassign } from "@chronik-effect/client/admin/ClusterAdmin.ts"
 import type { Prng } from "@chronik-effect/core/base/Prng.ts"
+import { NODES, type Nodes } from "../../support/cluster/Nodes.ts"
 import { ask, statusOf, untilHealthy } from "./Cluster.ts"
 import type { Fault } from "./Faults.ts"
-import { NODES, type Nodes } from "./Nodes.ts"
 
 /** The topic of the checked writers. */
 export const TOPIC = "replicated"

@@ -1,6 +1,7 @@
 /** The records that one partition must have, each at its offset. */
-import { readPartition } from "../readPartition.ts"
-import type { Contact } from "./Contact.ts"
+
+import type { Contact } from "../../support/cluster/Contact.ts"
+import { readPartition } from "../../support/readPartition.ts"
 
 /** Drops what an audit has checked from its checker's memory, so that retention may delete it. */
 export type Forget = () => void | Promise<void>

@@ -5,8 +5,8 @@
 import { cp, lstat, rename, rm } from "node:fs/promises"
 import { setTimeout as pause } from "node:timers/promises"
 import type { Prng } from "@chronik-effect/core/base/Prng.ts"
+import type { Nodes } from "../../support/cluster/Nodes.ts"
 import type { Fault } from "./Faults.ts"
-import type { Nodes } from "./Nodes.ts"
 
 const AGE_MS_MAX = 1_500
 

@@ -2,9 +2,9 @@
 import { deepStrictEqual } from "node:assert"
 import { setTimeout as pause } from "node:timers/promises"
 import type { Prng } from "@chronik-effect/core/base/Prng.ts"
+import type { Contact, Login } from "../../support/cluster/Contact.ts"
+import { readPartition } from "../../support/readPartition.ts"
 import { withinMs } from "../../support/Until.ts"
-import { readPartition } from "../readPartition.ts"
-import type { Contact, Login } from "./Contact.ts"
 import type { Forget } from "./Receipts.ts"
 
 const CLIENTS_PER_NODE = 3

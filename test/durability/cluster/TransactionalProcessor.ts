@@ -16,7 +16,7 @@ import { EndTxnApi } from "@chronik-effect/core/protocol/messages/26_EndTxn.ts"
 import { TxnOffsetCommitApi } from "@chronik-effect/core/protocol/messages/28_TxnOffsetCommit.ts"
 import { buildBatch } from "@chronik-effect/core/record/BatchBuilder.ts"
 import { Effect } from "effect"
-import { type Contact, clientOptions } from "./Contact.ts"
+import { type Contact, clientOptions } from "../../support/cluster/Contact.ts"
 
 const PRODUCE_VERSION = 12
 const COMMIT_VERSION = 5

@@ -1,6 +1,7 @@
 /** Checks a writer's acknowledgments against the partition's log. */
-import { readPartition } from "../readPartition.ts"
-import type { Contact } from "./Contact.ts"
+
+import type { Contact } from "../../support/cluster/Contact.ts"
+import { readPartition } from "../../support/readPartition.ts"
 import type { Forget } from "./Receipts.ts"
 import type { Writer } from "./Writer.ts"
 

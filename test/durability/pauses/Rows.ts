@@ -1,7 +1,8 @@
 /** The rows of the table: each fault, and the limits of its cells. */
+
+import type { Link } from "../../support/cluster/Link.ts"
+import type { Nodes } from "../../support/cluster/Nodes.ts"
 import { fillDisk, setDisk, stallDisk } from "../cluster/DiskFaults.ts"
-import type { Link } from "../cluster/Link.ts"
-import type { Nodes } from "../cluster/Nodes.ts"
 import type { Library, Role } from "./Application.ts"
 import { dropPort } from "./Blackhole.ts"
 

@@ -6,8 +6,8 @@ import { type Content, splitHistory } from "@chronik-effect/client/jobs/JobHeade
 import { retryTopicOf } from "@chronik-effect/client/jobs/JobTopics.ts"
 import type { ReadRecord } from "@chronik-effect/core/record/Records.ts"
 import { Effect } from "effect"
+import type { Contact } from "../../support/cluster/Contact.ts"
 import { ask } from "../cluster/Cluster.ts"
-import type { Contact } from "../cluster/Contact.ts"
 import type { Forget } from "../cluster/Receipts.ts"
 import { endsOf } from "./Backlog.ts"
 import {

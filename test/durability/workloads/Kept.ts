@@ -3,14 +3,14 @@
  * `n` is at offset `n`, and its whole history can be checked without remembering it.
  */
 import { EARLIEST_LOCAL, listOffset } from "@chronik-effect/client/admin/TopicAdmin.ts"
+import type { Contact } from "../../support/cluster/Contact.ts"
+import { NODES } from "../../support/cluster/Nodes.ts"
+import { readPartition } from "../../support/readPartition.ts"
 import { eventually, untilSuccess } from "../../support/Until.ts"
 import { ask, makeTopic, makeWriters } from "../cluster/Cluster.ts"
-import type { Contact } from "../cluster/Contact.ts"
-import { NODES } from "../cluster/Nodes.ts"
 import { forgetAll } from "../cluster/Receipts.ts"
 import { verify } from "../cluster/Verify.ts"
 import type { Writer } from "../cluster/Writer.ts"
-import { readPartition } from "../readPartition.ts"
 import { fitWriter, type Load, type Run, type Workload } from "./Workload.ts"
 
 export const TIERED_TOPIC = "tiered"

@@ -6,12 +6,12 @@
  * and consumer groups as users would, and `cluster/Bank` processes their records in transactions.
  */
 import { setTimeout as pause } from "node:timers/promises"
+import { NODES } from "../../support/cluster/Nodes.ts"
 import { type AbandonedTransaction, ACCOUNTS_TOPIC, Bank } from "../cluster/Bank.ts"
 import { CLIENTS_PARTITIONS, CLIENTS_TOPIC, Clients } from "../cluster/Clients.ts"
 import { makeTopic, makeWriters, untilHealthy, viewsOf } from "../cluster/Cluster.ts"
 import { FAULTS } from "../cluster/Faults.ts"
 import { ACCOUNTS_PARTITIONS } from "../cluster/Ledger.ts"
-import { NODES } from "../cluster/Nodes.ts"
 import { Outages } from "../cluster/Outages.ts"
 import { TOPIC } from "../cluster/Reassignments.ts"
 import { type Forget, forgetAll } from "../cluster/Receipts.ts"

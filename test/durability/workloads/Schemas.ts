@@ -4,11 +4,11 @@
  */
 import { setTimeout as pause } from "node:timers/promises"
 import { alterConfigs } from "@chronik-effect/client/admin/ConfigAdmin.ts"
+import type { Contact } from "../../support/cluster/Contact.ts"
+import { NODES } from "../../support/cluster/Nodes.ts"
 import { eventually } from "../../support/Until.ts"
 import { ask, leaderOf } from "../cluster/Cluster.ts"
-import type { Contact } from "../cluster/Contact.ts"
 import { killAll, killNodes, pauseNode } from "../cluster/Faults.ts"
-import { NODES } from "../cluster/Nodes.ts"
 import { SchemaClients } from "../cluster/SchemaClients.ts"
 import { WAIT_MS_MAX, type Workload } from "./Workload.ts"
 

@@ -1,7 +1,7 @@
 /** The contract between `Rounds.ts`, which injects faults, and the workloads, which check the results. */
 import type { Prng } from "@chronik-effect/core/base/Prng.ts"
+import type { Nodes } from "../../support/cluster/Nodes.ts"
 import type { Fault, FaultName } from "../cluster/Faults.ts"
-import type { Nodes } from "../cluster/Nodes.ts"
 import type { Forget } from "../cluster/Receipts.ts"
 import type { Writer } from "../cluster/Writer.ts"
 

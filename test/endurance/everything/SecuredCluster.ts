@@ -4,9 +4,9 @@ import { readFileSync, writeFileSync } from "node:fs"
 import { join } from "node:path"
 import { setDefaultCACertificates } from "node:tls"
 import { promisify } from "node:util"
-import { Nodes } from "../../durability/cluster/Nodes.ts"
 import type { Workload } from "../../durability/workloads/Workload.ts"
 import { temporaryDirectory } from "../../support/BrokerProcess.ts"
+import { Nodes } from "../../support/cluster/Nodes.ts"
 
 const PASSWORDS = { admin: "admin-password-83d1", shop: "shop-password-4be7" }
 const SECRET = "scenario-secret-7c20f9a1d5e3"

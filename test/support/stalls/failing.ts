@@ -4,7 +4,7 @@ import { join } from "node:path"
 import { startCluster } from "@chronik-effect/testkit/index.ts"
 import { afterAll, afterEach, beforeAll, describe, expect, it } from "vitest"
 import { BrokerProcess, freePort, temporaryDirectory } from "../BrokerProcess.ts"
-import { DevCluster } from "../DevCluster.ts"
+import { DevCluster } from "../cluster/DevCluster.ts"
 import { withinMs } from "../Until.ts"
 
 const never = (): Promise<never> => new Promise(() => {})

@@ -1,8 +1,8 @@
 import { describe, expect, it } from "vitest"
+import { commandLine } from "../../../../test/support/CommandLine.ts"
 import { commandsOf } from "../../src/args/Command.ts"
 import { type DurationRule, readDuration, readTimeAgo } from "../../src/args/Time.ts"
 import { ROOT } from "../../src/Commands.ts"
-import { commandLine } from "../commands/CommandLine.ts"
 
 const rule = (unit: DurationRule["unit"]): DurationRule => ({ unit, minMs: 100, maxMs: 86_400_000 })
 

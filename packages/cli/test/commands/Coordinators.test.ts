@@ -3,7 +3,7 @@ import { rmSync } from "node:fs"
 import { startCluster } from "@chronik-effect/testkit/index.ts"
 import { expect, it, onTestFinished } from "vitest"
 import { temporaryDirectory } from "../../../../test/support/BrokerProcess.ts"
-import { commandLine } from "./CommandLine.ts"
+import { commandLine } from "../../../../test/support/CommandLine.ts"
 
 const config = {
   "offsets.topic.num.partitions": "3",

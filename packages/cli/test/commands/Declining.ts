@@ -3,7 +3,7 @@ import { Readable } from "node:stream"
 import tty from "node:tty"
 import { stderr } from "@chronik-effect/platform/terminal/Output.ts"
 import { vi } from "vitest"
-import { commandLine, type Printed } from "./CommandLine.ts"
+import { commandLine, type Printed } from "../../../../test/support/CommandLine.ts"
 
 export async function declining(...argv: ReadonlyArray<string>): Promise<Printed> {
   using _input = vi.spyOn(tty, "isatty").mockReturnValue(true)

@@ -8,9 +8,9 @@ import { type Broker, startBroker } from "@chronik-effect/testkit/index.ts"
 import { Effect } from "effect"
 import { afterAll, beforeAll, expect, it } from "vitest"
 import { BrokerProcess, freePort, temporaryDirectory } from "../../../../test/support/BrokerProcess.ts"
+import { commandLine, type Printed } from "../../../../test/support/CommandLine.ts"
 import { commandsOf, findSubcommand } from "../../src/args/Command.ts"
 import { ROOT } from "../../src/Commands.ts"
-import { commandLine, type Printed } from "./CommandLine.ts"
 
 const files = temporaryDirectory()
 let node: BrokerProcess

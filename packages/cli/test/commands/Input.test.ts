@@ -4,11 +4,11 @@ import { tmpdir } from "node:os"
 import { join } from "node:path"
 import { startBroker } from "@chronik-effect/testkit/index.ts"
 import { afterAll, describe, expect, it } from "vitest"
+import { commandLine, type Printed } from "../../../../test/support/CommandLine.ts"
 import { type Command, commandsOf } from "../../src/args/Command.ts"
 import { ROOT } from "../../src/Commands.ts"
 import { signedCertificates } from "../../src/commands/cert/Cert.ts"
 import { readCommandConfig } from "../../src/connect/CommandConfig.ts"
-import { commandLine, type Printed } from "./CommandLine.ts"
 
 const [home, folder] = [process.cwd(), mkdtempSync(join(tmpdir(), "chronik-input-"))]
 process.chdir(folder)

@@ -10,11 +10,11 @@ import type { NodeConfigValues } from "@chronik-effect/server/config/NodeSetting
 import type { LogLine } from "@chronik-effect/server/observe/Observer.ts"
 import { startStandalone } from "@chronik-effect/server/Standalone.ts"
 import { afterEach, expect, it, onTestFinished, vi } from "vitest"
+import { commandLine } from "../../../../test/support/CommandLine.ts"
 import { Peer } from "../../../../test/support/raw/Peer.ts"
 import { batchOf, createTopic, produce, utf8 } from "../../../../test/support/raw/Requests.ts"
 import { fileWith } from "../../../plans/test/apply/Files.ts"
 import { SpanLog } from "../../../server/test/observe/SpanLog.ts"
-import { commandLine } from "./CommandLine.ts"
 
 const YEAR_MS = 365 * 86_400_000
 const realNow = Date.now

@@ -24,8 +24,8 @@ import { DescribeQuorumApi } from "@chronik-effect/core/protocol/messages/55_Des
 import { DescribeClusterApi } from "@chronik-effect/core/protocol/messages/60_DescribeCluster.ts"
 import { AddRaftVoterApi } from "@chronik-effect/core/protocol/messages/80_AddRaftVoter.ts"
 import { describe, expect, it } from "vitest"
+import { commandLine, rowsOf } from "../../../../test/support/CommandLine.ts"
 import { type Asked, startFakeBroker } from "../../../client/test/FakeBroker.ts"
-import { commandLine, rowsOf } from "./CommandLine.ts"
 
 const OFFERED = [
   ...[ProduceApi, FetchApi, ListOffsetsApi, MetadataApi, DescribeGroupsApi, DescribeConfigsApi, DescribeLogDirsApi],

@@ -1,8 +1,8 @@
 /** With `--json`, a failed command adds its reason to stderr, and changes nothing else. */
 import { type Broker, startBroker } from "@chronik-effect/testkit/index.ts"
 import { afterAll, beforeAll, expect, it } from "vitest"
+import { commandLine } from "../../../../test/support/CommandLine.ts"
 import { fileWith } from "../../../plans/test/apply/Files.ts"
-import { commandLine } from "./CommandLine.ts"
 
 let open: Broker
 let secured: Broker

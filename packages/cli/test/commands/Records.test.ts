@@ -5,10 +5,10 @@ import { join } from "node:path"
 import { type EmbeddedBroker, startEmbedded } from "@chronik-effect/embedded/index.ts"
 import { CliFailure } from "@chronik-effect/platform/terminal/CliFailure.ts"
 import { afterAll, beforeAll, describe, expect, it, vi } from "vitest"
+import { commandLine } from "../../../../test/support/CommandLine.ts"
 import { LAUNCHER } from "../../../../test/support/Launcher.ts"
 import { startOf } from "../../src/commands/consume/ConsumeStart.ts"
 import { type InputFormat, Lines, recordOfLine } from "../../src/records/RecordInput.ts"
-import { commandLine } from "./CommandLine.ts"
 
 // Each test starts several processes, which share the host with other tests.
 vi.setConfig({ testTimeout: 120_000 })

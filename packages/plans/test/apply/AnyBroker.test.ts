@@ -9,7 +9,7 @@ import { Effect } from "effect"
 import { afterAll, beforeAll, describe, expect, test } from "vitest"
 import { freeNodePorts, LIGHT_JVM, launchKafka } from "../../../../test/kafka/Launcher.ts"
 import { freePort, temporaryDirectory } from "../../../../test/support/BrokerProcess.ts"
-import { commandLine } from "../../../cli/test/commands/CommandLine.ts"
+import { commandLine } from "../../../../test/support/CommandLine.ts"
 import { fileWith, manyTopics, SAMPLE } from "./Files.ts"
 
 const ADMIN = `users: { admin: { passwordFile: admin.txt } }

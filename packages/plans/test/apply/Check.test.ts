@@ -2,7 +2,7 @@
 import { startEmbedded } from "@chronik-effect/embedded/index.ts"
 import { type Broker, startBroker } from "@chronik-effect/testkit/index.ts"
 import { afterAll, beforeAll, expect, test } from "vitest"
-import { commandLine } from "../../../cli/test/commands/CommandLine.ts"
+import { commandLine } from "../../../../test/support/CommandLine.ts"
 import { directoryWith } from "./Files.ts"
 
 const AUTHORIZER = { "authorizer.class.name": "standard" }

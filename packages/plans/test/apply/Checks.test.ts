@@ -3,8 +3,8 @@ import { execFile } from "node:child_process"
 import { promisify } from "node:util"
 import { startBroker, startCluster } from "@chronik-effect/testkit/index.ts"
 import { expect, test } from "vitest"
+import { commandLine } from "../../../../test/support/CommandLine.ts"
 import { LAUNCHER } from "../../../../test/support/Launcher.ts"
-import { commandLine } from "../../../cli/test/commands/CommandLine.ts"
 import { fileWith, manyTopics } from "./Files.ts"
 
 test("every entrance names the topic config for a broker config", async () => {

@@ -11,9 +11,9 @@ import { startBroker, startCluster } from "@chronik-effect/testkit/index.ts"
 import * as Effect from "effect/Effect"
 import { expect, onTestFinished, test } from "vitest"
 import { BrokerProcess, freePort, temporaryDirectory } from "../../../../test/support/BrokerProcess.ts"
+import { commandLine } from "../../../../test/support/CommandLine.ts"
 import { LAUNCHER } from "../../../../test/support/Launcher.ts"
 import { eventually } from "../../../../test/support/Until.ts"
-import { commandLine } from "../../../cli/test/commands/CommandLine.ts"
 import { fileWith, manyTopics, SAMPLE } from "./Files.ts"
 
 const REPLICATED = SAMPLE.replace("  007:", "  007: { replicationFactor: 3, configs: { min.insync.replicas: 2 } }")

@@ -2,7 +2,7 @@
 import { startBroker } from "@chronik-effect/testkit/index.ts"
 import { expect, test } from "vitest"
 import { freePort } from "../../../../test/support/BrokerProcess.ts"
-import { commandLine } from "../../../cli/test/commands/CommandLine.ts"
+import { commandLine } from "../../../../test/support/CommandLine.ts"
 import { fileWith, manyTopics } from "./Files.ts"
 
 const BEFORE = `topics: { orders: { configs: { retention.ms: 1h } }, scratch: {}, app-changelog: {} }

@@ -2,7 +2,7 @@
 
 import { startBroker, startCluster } from "@chronik-effect/testkit/index.ts"
 import { expect, test } from "vitest"
-import { commandLine } from "../../../cli/test/commands/CommandLine.ts"
+import { commandLine } from "../../../../test/support/CommandLine.ts"
 import { fileWith } from "./Files.ts"
 
 test("pruning keeps the state of Kafka Streams, Kafka Connect, MirrorMaker and Debezium", async () => {

@@ -2,8 +2,8 @@
 import { relative } from "node:path"
 import { startBroker, startCluster } from "@chronik-effect/testkit/index.ts"
 import { expect, onTestFinished, test } from "vitest"
-import { DevCluster } from "../../../../test/support/DevCluster.ts"
-import { commandLine } from "../../../cli/test/commands/CommandLine.ts"
+import { commandLine } from "../../../../test/support/CommandLine.ts"
+import { DevCluster } from "../../../../test/support/cluster/DevCluster.ts"
 import { fileWith } from "./Files.ts"
 
 const ORDERS = "topics:\n  orders: { replicationFactor: 3, configs: { min.insync.replicas: 2 } }\n"

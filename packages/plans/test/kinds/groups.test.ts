@@ -5,7 +5,7 @@ import { groupLags } from "@chronik-effect/server/admin/handlers/GroupLags.ts"
 import { startBroker } from "@chronik-effect/testkit/index.ts"
 import { Effect } from "effect"
 import { expect, it } from "vitest"
-import { commandLine } from "../../../cli/test/commands/CommandLine.ts"
+import { commandLine } from "../../../../test/support/CommandLine.ts"
 import { fileWith } from "../apply/Files.ts"
 
 const commit = (bootstrap: string, topic: string, groups: ReadonlyArray<string>): Promise<unknown> =>

@@ -3,9 +3,9 @@ import { Effect, Layer } from "effect"
 import { FetchHttpClient } from "effect/http"
 import { RpcClient, RpcSerialization } from "effect/rpc"
 import { afterAll, beforeAll, describe, expect, it } from "vitest"
+import { ANY_PORT, ask, call, startNode } from "../../../../test/support/AdminPort.ts"
 import type { RunningNode } from "../../src/config/StartReport.ts"
 import { VERSION } from "../../src/config/Version.ts"
-import { ANY_PORT, ask, call, startNode } from "./Node.ts"
 
 const KEY = "s3cret"
 

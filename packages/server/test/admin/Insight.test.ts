@@ -2,9 +2,9 @@
 import * as http from "node:http"
 import { Kafka, logLevel } from "kafkajs"
 import { afterAll, beforeAll, describe, expect, it, vi } from "vitest"
+import { ANY_PORT, ask, call, startNode } from "../../../../test/support/AdminPort.ts"
 import { IN_TIME } from "../../../../test/support/Time.ts"
 import type { RunningNode } from "../../src/config/StartReport.ts"
-import { ANY_PORT, ask, call, startNode } from "./Node.ts"
 
 let node: RunningNode
 beforeAll(async () => {

@@ -12,8 +12,8 @@ import { pathToFileURL } from "node:url"
 import { connectAdmin } from "@chronik-effect/admin/promises.ts"
 import { exportJWK, generateKeyPair, SignJWT } from "jose"
 import { afterAll, beforeAll, expect, it, onTestFinished, vi } from "vitest"
+import { ANY_PORT, ask, startNode } from "../../../../test/support/AdminPort.ts"
 import { signedCertificates } from "../../../cli/src/commands/cert/Cert.ts"
-import { ANY_PORT, ask, startNode } from "./Node.ts"
 
 const directory = mkdtempSync(join(tmpdir(), "chronik-login-"))
 const wanted = [{ file: "own.pem", subject: "CN=carol", names: ["127.0.0.1"] }]

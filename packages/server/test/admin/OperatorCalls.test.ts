@@ -7,9 +7,9 @@ import { makeProducer } from "@chronik-effect/client/produce/Produce.ts"
 import { AdminRpcs } from "@chronik-effect/core/admin/AdminRpcs.ts"
 import { Effect } from "effect"
 import { afterAll, beforeAll, expect, it, vi } from "vitest"
+import { type AdminRpcClient, ANY_PORT, ask, call, overRpc, startNode } from "../../../../test/support/AdminPort.ts"
 import type { RunningNode } from "../../src/config/StartReport.ts"
 import { inputsOf } from "./ExtremeInputs.ts"
-import { type AdminRpcClient, ANY_PORT, ask, call, overRpc, startNode } from "./Node.ts"
 
 const ROOT = { user: "root", password: "root-password" }
 const log: Array<string> = []

@@ -2,9 +2,9 @@
 import { once } from "node:events"
 import { connect, type Socket } from "node:net"
 import { afterAll, afterEach, beforeAll, expect, it, vi } from "vitest"
+import { ANY_PORT, ask, call, startNode } from "../../../../test/support/AdminPort.ts"
 import type { RunningNode } from "../../src/config/StartReport.ts"
 import { CONNECTIONS_MAX, REQUESTS_MAX } from "../../src/io/http/HttpPort.ts"
-import { ANY_PORT, ask, call, startNode } from "./Node.ts"
 
 const HOST = "Host: localhost\r\n"
 const FOLLOW = `GET /api/Records?topic=followed&follow=true&from=earliest HTTP/1.1\r\n${HOST}\r\n`

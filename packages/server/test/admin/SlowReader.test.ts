@@ -2,7 +2,7 @@
 import { once } from "node:events"
 import * as http from "node:http"
 import { expect, it } from "vitest"
-import { ANY_PORT, ask, call, startNode } from "./Node.ts"
+import { ANY_PORT, ask, call, startNode } from "../../../../test/support/AdminPort.ts"
 
 const RECORDS = 50
 const VALUE_BYTES = 900_000

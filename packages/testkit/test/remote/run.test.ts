@@ -8,9 +8,9 @@ import { join } from "node:path"
 import { text } from "node:stream/consumers"
 import { afterAll, expect, it, onTestFinished } from "vitest"
 import { freePort, temporaryDirectory } from "../../../../test/support/BrokerProcess.ts"
+import { commandLine } from "../../../../test/support/CommandLine.ts"
 import { LAUNCHER } from "../../../../test/support/Launcher.ts"
 import { runCommand } from "../../../cli/src/commands/run/Run.ts"
-import { commandLine } from "../../../cli/test/commands/CommandLine.ts"
 import { connectBroker } from "../../src/index.ts"
 
 const folder = temporaryDirectory()

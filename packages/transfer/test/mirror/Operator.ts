@@ -1,10 +1,10 @@
 /** Runs commands as an operator does, including those that a message or the manual prints. */
 import { execFile } from "node:child_process"
 import { expect } from "vitest"
+import { commandLine, type Printed } from "../../../../test/support/CommandLine.ts"
 import { LAUNCHER } from "../../../../test/support/Launcher.ts"
 import type { Plan } from "../../../cli/src/commands/mirror/MirrorPlan.ts"
 import { SELECTION_KEY } from "../../../cli/src/commands/mirror/MirrorSelection.ts"
-import { commandLine, type Printed } from "../../../cli/test/commands/CommandLine.ts"
 import { mirrorOnce } from "./Commands.ts"
 import { type Pair, run } from "./Pair.ts"
 

@@ -15,6 +15,7 @@ import { Retention } from "@chronik-effect/server/storage/cleaning/Retention.ts"
 import { Context, Effect, Exit, Scope } from "effect"
 import { afterAll, expect, it, onTestFinished } from "vitest"
 import { temporaryDirectory } from "../../../../test/support/BrokerProcess.ts"
+import { commandLine } from "../../../../test/support/CommandLine.ts"
 import { openNode } from "../../../../test/support/OpenNode.ts"
 import { Peer } from "../../../../test/support/raw/Peer.ts"
 import {
@@ -26,7 +27,6 @@ import {
   type Topic,
   utf8
 } from "../../../../test/support/raw/Requests.ts"
-import { commandLine } from "../../../cli/test/commands/CommandLine.ts"
 import { importBatches, placeholderFor } from "../../src/import/Importer.ts"
 import { setImportSources, swapImportSources } from "../../src/import/ImportState.ts"
 import { makeDirectoryStore } from "../../src/objects/DirectoryStore.ts"

@@ -6,9 +6,9 @@ import { tmpdir } from "node:os"
 import { join } from "node:path"
 import { startBroker } from "@chronik-effect/testkit/index.ts"
 import { expect, it, onTestFinished } from "vitest"
+import { commandLine } from "../../../../test/support/CommandLine.ts"
 import { LAUNCHER } from "../../../../test/support/Launcher.ts"
 import { eventually } from "../../../../test/support/Until.ts"
-import { commandLine } from "../../../cli/test/commands/CommandLine.ts"
 
 function start(flags: ReadonlyArray<string>, env: NodeJS.ProcessEnv = {}) {
   const child = spawn(process.execPath, [LAUNCHER, "mirror", ...flags], { env: { ...process.env, ...env } })

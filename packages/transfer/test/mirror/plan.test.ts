@@ -1,7 +1,7 @@
 /** What the plan says about clients, and the fence that it prints. */
 import { command } from "@chronik-effect/core/text/Command.ts"
 import { expect, it, onTestFinished, vi } from "vitest"
-import { commandLine } from "../../../cli/test/commands/CommandLine.ts"
+import { commandLine } from "../../../../test/support/CommandLine.ts"
 import { lacksSuperUsers, OPEN } from "../../src/mirror/fence/Fence.ts"
 import { chooseFence } from "../../src/mirror/fence/FencePlan.ts"
 import { aclFollower } from "../../src/mirror/settings/Acls.ts"

@@ -6,7 +6,7 @@
 import { isDeepStrictEqual } from "node:util"
 import { connectAdmin } from "@chronik-effect/admin/promises.ts"
 import { MetadataApi } from "@chronik-effect/core/protocol/messages/03_Metadata.ts"
-import { commandLine } from "../../../support/DevCluster.ts"
+import { commandLine } from "../../../support/cluster/DevCluster.ts"
 import type { Side } from "../Wire.ts"
 import type { Nodes, Stage } from "./Stage.ts"
 

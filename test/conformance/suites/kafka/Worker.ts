@@ -8,7 +8,7 @@ import { once } from "node:events"
 import { mkdtempSync } from "node:fs"
 import { join } from "node:path"
 import { createInterface } from "node:readline"
-import { hasExited, killAll, spawnPiped } from "../../../kafka/Children.ts"
+import { hasExited, killAll, spawnPiped } from "../../../support/Children.ts"
 import { freePorts } from "../../../support/Ports.ts"
 import { JVM_FLAGS, type Method } from "./Adapter.ts"
 

@@ -6,7 +6,7 @@ import type { AdminApi } from "@chronik-effect/admin/api/AdminApi.ts"
 import { openClients } from "@chronik-effect/admin/NodeClient.ts"
 import { type EmbeddedBroker, startEmbedded } from "@chronik-effect/embedded/index.ts"
 import { afterEach, beforeEach, expect, it, onTestFinished } from "vitest"
-import { commandLine, type Printed } from "../CommandLine.ts"
+import { commandLine, type Printed } from "../../../../../test/support/CommandLine.ts"
 
 const READ = { principal: "User:bob", operation: "read", resourceType: "topic", resourceName: "orders" } as const
 const ALTER = { ...READ, operation: "alter", resourceType: "cluster", resourceName: "kafka-cluster" } as const

@@ -3,7 +3,7 @@ import { tmpdir } from "node:os"
 import { join } from "node:path"
 import { type EmbeddedBroker, startEmbedded } from "@chronik-effect/embedded/index.ts"
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest"
-import { commandLine, rowsOf } from "../CommandLine.ts"
+import { commandLine, rowsOf } from "../../../../../test/support/CommandLine.ts"
 
 let broker: EmbeddedBroker
 const acl = async (...words: ReadonlyArray<string>) =>

@@ -6,8 +6,8 @@ import type { NodeConfigValues } from "@chronik-effect/server/config/NodeSetting
 import type { LogLine } from "@chronik-effect/server/observe/Observer.ts"
 import { startStandalone } from "@chronik-effect/server/Standalone.ts"
 import { expect, it, onTestFinished, vi } from "vitest"
+import { commandLine } from "../../../../../test/support/CommandLine.ts"
 import { SpanLog } from "../../../../server/test/observe/SpanLog.ts"
-import { commandLine } from "../CommandLine.ts"
 import { declining } from "../Declining.ts"
 
 async function start(values: Partial<NodeConfigValues>) {

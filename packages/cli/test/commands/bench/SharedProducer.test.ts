@@ -6,9 +6,9 @@ import { startCluster } from "@chronik-effect/server/Cluster.ts"
 import { defaultNodeConfig } from "@chronik-effect/server/config/NodeConfig.ts"
 import { startBroker } from "@chronik-effect/testkit/index.ts"
 import { afterAll, afterEach, beforeEach, expect, it, onTestFinished, vi } from "vitest"
+import { commandLine } from "../../../../../test/support/CommandLine.ts"
 import { freePort } from "../../../../../test/support/Ports.ts"
 import { Meter } from "../../../src/commands/bench/Meter.ts"
-import { commandLine } from "../CommandLine.ts"
 
 const broker = await startBroker({ port: await freePort() })
 afterAll(() => broker.close())

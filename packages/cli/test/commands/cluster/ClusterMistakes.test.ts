@@ -7,7 +7,7 @@ import { defaultNodeConfig } from "@chronik-effect/server/config/NodeConfig.ts"
 import type { RunningNode } from "@chronik-effect/server/config/StartReport.ts"
 import { afterAll, beforeAll, expect, it, vi } from "vitest"
 import { freePort } from "../../../../../test/support/BrokerProcess.ts"
-import { commandLine } from "../CommandLine.ts"
+import { commandLine } from "../../../../../test/support/CommandLine.ts"
 import { declining } from "../Declining.ts"
 
 const root = mkdtempSync(join(tmpdir(), "mistakes-"))

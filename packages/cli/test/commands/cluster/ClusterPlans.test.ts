@@ -9,8 +9,8 @@ import { defaultNodeConfig } from "@chronik-effect/server/config/NodeConfig.ts"
 import type { RunningNode } from "@chronik-effect/server/config/StartReport.ts"
 import { Kafka, logLevel } from "kafkajs"
 import { afterAll, beforeAll, expect, it, onTestFinished, vi } from "vitest"
+import { commandLine } from "../../../../../test/support/CommandLine.ts"
 import { freePort } from "../../../../../test/support/Ports.ts"
-import { commandLine } from "../CommandLine.ts"
 
 const root = mkdtempSync(join(tmpdir(), "cluster-plans-"))
 const clients = openClients(undefined)

@@ -1,6 +1,6 @@
 import { startBroker, startCluster } from "@chronik-effect/testkit/index.ts"
 import { expect, it } from "vitest"
-import { commandLine } from "../CommandLine.ts"
+import { commandLine } from "../../../../../test/support/CommandLine.ts"
 
 const THROTTLE = "leader.replication.throttled.rate"
 

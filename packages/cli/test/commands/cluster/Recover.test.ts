@@ -6,8 +6,8 @@ import { buildBatch } from "@chronik-effect/core/record/BatchBuilder.ts"
 import { setBaseOffset } from "@chronik-effect/core/record/RecordBatch.ts"
 import { startEmbedded } from "@chronik-effect/embedded/index.ts"
 import { afterAll, expect, it } from "vitest"
+import { commandLine, rowsOf } from "../../../../../test/support/CommandLine.ts"
 import { recoveryText } from "../../../src/commands/cluster/ClusterRecover.ts"
-import { commandLine, rowsOf } from "../CommandLine.ts"
 
 const root = mkdtempSync(join(tmpdir(), "recover-"))
 afterAll(() => rmSync(root, { recursive: true }))

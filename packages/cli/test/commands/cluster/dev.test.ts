@@ -3,7 +3,7 @@
  */
 import { once } from "node:events"
 import { afterAll, beforeAll, describe, expect, it } from "vitest"
-import { DevCluster, PATIENCE_MS } from "../../../../../test/support/DevCluster.ts"
+import { DevCluster, PATIENCE_MS } from "../../../../../test/support/cluster/DevCluster.ts"
 import { isFree } from "../../../../../test/support/Ports.ts"
 
 let cluster: DevCluster

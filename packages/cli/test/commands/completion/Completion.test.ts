@@ -1,9 +1,9 @@
 import { spawnSync } from "node:child_process"
 import { describe, expect, it } from "vitest"
+import { commandLine } from "../../../../../test/support/CommandLine.ts"
 import { commandsOf } from "../../../src/args/Command.ts"
 import { ROOT } from "../../../src/Commands.ts"
 import { renderHelp } from "../../../src/render/help.ts"
-import { commandLine } from "../CommandLine.ts"
 
 const COMMANDS = Array.from(commandsOf(ROOT), ([path, command]) => [path.join(" "), command] as const)
 

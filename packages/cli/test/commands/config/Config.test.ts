@@ -1,6 +1,6 @@
 import { type EmbeddedBroker, startEmbedded } from "@chronik-effect/embedded/index.ts"
 import { afterAll, beforeAll, describe, expect, it } from "vitest"
-import { commandLine, rowsOf } from "../CommandLine.ts"
+import { commandLine, rowsOf } from "../../../../../test/support/CommandLine.ts"
 
 let broker: EmbeddedBroker
 let at: ReadonlyArray<string>

@@ -1,8 +1,8 @@
 import { type EmbeddedBroker, startEmbedded } from "@chronik-effect/embedded/index.ts"
 import { Kafka, logLevel } from "kafkajs"
 import { afterAll, beforeAll, describe, expect, it } from "vitest"
+import { commandLine, type Printed } from "../../../../../test/support/CommandLine.ts"
 import { resolveEpochMs, startOf } from "../../../src/commands/consume/ConsumeStart.ts"
-import { commandLine, type Printed } from "../CommandLine.ts"
 
 const HOUR_MS = 3_600_000
 const NOW_MS = Date.now()

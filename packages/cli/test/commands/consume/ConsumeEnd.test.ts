@@ -3,8 +3,8 @@ import { ListOffsetsApi, type ListOffsetsRequest } from "@chronik-effect/core/pr
 import { MetadataApi } from "@chronik-effect/core/protocol/messages/03_Metadata.ts"
 import { DescribeConfigsApi } from "@chronik-effect/core/protocol/messages/32_DescribeConfigs.ts"
 import { expect, it } from "vitest"
+import { commandLine } from "../../../../../test/support/CommandLine.ts"
 import { startFakeBroker } from "../../../../client/test/FakeBroker.ts"
-import { commandLine } from "../CommandLine.ts"
 
 const OFFERED = [MetadataApi, ListOffsetsApi, DescribeConfigsApi, FetchApi].map((api) => ({
   api,

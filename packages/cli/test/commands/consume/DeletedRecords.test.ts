@@ -1,7 +1,7 @@
 import { connectAdmin } from "@chronik-effect/admin/promises.ts"
 import { startEmbedded } from "@chronik-effect/embedded/index.ts"
 import { expect, it, onTestFinished } from "vitest"
-import { commandLine } from "../CommandLine.ts"
+import { commandLine } from "../../../../../test/support/CommandLine.ts"
 
 it("a group whose unread records were deleted gets a reset that works at once, and repeats nothing", async () => {
   const broker = await startEmbedded({ adminPort: 0 })

@@ -4,10 +4,10 @@ import { connectAdmin } from "@chronik-effect/admin/promises.ts"
 import { waitTopicOf } from "@chronik-effect/client/jobs/JobTopics.ts"
 import { startEmbedded } from "@chronik-effect/embedded/index.ts"
 import { afterAll, expect, it, onTestFinished, vi } from "vitest"
+import { commandLine } from "../../../../../test/support/CommandLine.ts"
 import { Peer } from "../../../../../test/support/raw/Peer.ts"
 import { createTopic } from "../../../../../test/support/raw/Requests.ts"
 import { TransactionClient } from "../../../../../test/support/raw/TransactionClient.ts"
-import { commandLine } from "../CommandLine.ts"
 
 const broker = await startEmbedded({ adminPort: 0 })
 const admin = connectAdmin({ address: broker.admin })

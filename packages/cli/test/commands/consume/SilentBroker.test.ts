@@ -3,7 +3,7 @@ import { makeKafkaClient } from "@chronik-effect/client/connection/KafkaClient.t
 import { startCluster } from "@chronik-effect/testkit/index.ts"
 import { Effect } from "effect"
 import { expect, it } from "vitest"
-import { commandLine } from "../CommandLine.ts"
+import { commandLine } from "../../../../../test/support/CommandLine.ts"
 
 it.each([
   [

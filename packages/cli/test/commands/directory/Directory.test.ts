@@ -9,9 +9,9 @@ import { defaultNodeConfig } from "@chronik-effect/server/config/NodeConfig.ts"
 import { Effect } from "effect"
 import { afterEach, beforeEach, expect, it } from "vitest"
 import { freePort } from "../../../../../test/support/BrokerProcess.ts"
+import { commandLine } from "../../../../../test/support/CommandLine.ts"
 import { Peer } from "../../../../../test/support/raw/Peer.ts"
 import { batchOf, createTopic, produce } from "../../../../../test/support/raw/Requests.ts"
-import { commandLine } from "../CommandLine.ts"
 import { declining } from "../Declining.ts"
 
 const SEGMENT = `${"0".repeat(20)}.log`

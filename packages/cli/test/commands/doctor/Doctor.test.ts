@@ -4,7 +4,7 @@ import { join } from "node:path"
 import { type EmbeddedBroker, startEmbedded } from "@chronik-effect/embedded/index.ts"
 import { startBroker } from "@chronik-effect/testkit/index.ts"
 import { afterAll, beforeAll, describe, expect, it } from "vitest"
-import { commandLine } from "../CommandLine.ts"
+import { commandLine } from "../../../../../test/support/CommandLine.ts"
 
 const dataDir = mkdtempSync(join(tmpdir(), "chronik-doctor-"))
 let broker: EmbeddedBroker

@@ -8,8 +8,8 @@ import { startBroker } from "@chronik-effect/testkit/index.ts"
 import { Effect } from "effect"
 import { Kafka, logLevel } from "kafkajs"
 import { afterAll, beforeEach, expect, it, onTestFinished } from "vitest"
+import { commandLine } from "../../../../../test/support/CommandLine.ts"
 import { fileWith } from "../../../../plans/test/apply/Files.ts"
-import { commandLine } from "../CommandLine.ts"
 
 const broker = await startBroker()
 const admin = broker.adminClient

@@ -6,7 +6,7 @@ import { type EmbeddedBroker, startEmbedded } from "@chronik-effect/embedded/ind
 import * as Effect from "effect/Effect"
 import { Kafka, logLevel } from "kafkajs"
 import { afterAll, beforeAll, describe, expect, it } from "vitest"
-import { commandLine, rowsOf } from "../CommandLine.ts"
+import { commandLine, rowsOf } from "../../../../../test/support/CommandLine.ts"
 
 let broker: EmbeddedBroker
 let at: ReadonlyArray<string>

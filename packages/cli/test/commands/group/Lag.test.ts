@@ -11,7 +11,7 @@ import { startBroker, startCluster } from "@chronik-effect/testkit/index.ts"
 import * as Effect from "effect/Effect"
 import { Kafka, logLevel } from "kafkajs"
 import { afterAll, describe, expect, it } from "vitest"
-import { commandLine } from "../CommandLine.ts"
+import { commandLine } from "../../../../../test/support/CommandLine.ts"
 
 const broker = await startBroker()
 const admin = broker.adminClient

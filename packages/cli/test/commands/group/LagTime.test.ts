@@ -9,11 +9,11 @@ import { startEmbedded } from "@chronik-effect/embedded/index.ts"
 import { compress } from "@chronik-effect/platform/compression/Compression.ts"
 import { Effect } from "effect"
 import { afterAll, afterEach, expect, test } from "vitest"
+import { commandLine } from "../../../../../test/support/CommandLine.ts"
 import { holdSleeps } from "../../../../../test/support/HeldSleeps.ts"
 import { Peer } from "../../../../../test/support/raw/Peer.ts"
 import { createTopic, produce, type Topic, utf8 } from "../../../../../test/support/raw/Requests.ts"
 import { TransactionClient } from "../../../../../test/support/raw/TransactionClient.ts"
-import { commandLine } from "../CommandLine.ts"
 
 const DAY_MS = 86_400_000
 const CONFIGS = { "retention.ms": "-1", "message.timestamp.after.max.ms": `${9 * DAY_MS}` }

@@ -3,7 +3,7 @@ import { clientSettings, startBroker } from "@chronik-effect/testkit/index.ts"
 import { Consumer } from "@platformatic/kafka"
 import { Kafka, logLevel } from "kafkajs"
 import { afterAll, expect, it, onTestFinished } from "vitest"
-import { commandLine } from "../CommandLine.ts"
+import { commandLine } from "../../../../../test/support/CommandLine.ts"
 
 const broker = await startBroker({
   adminPort: 0,

@@ -3,7 +3,7 @@
 import { STATE_TAGS } from "@chronik-effect/core/model/StateTexts.ts"
 import { startBroker } from "@chronik-effect/testkit/index.ts"
 import { afterAll, describe, expect, it } from "vitest"
-import { commandLine, rowsOf } from "../CommandLine.ts"
+import { commandLine, rowsOf } from "../../../../../test/support/CommandLine.ts"
 import { Application, SCENES, stageScenes } from "./StateScenes.ts"
 
 const broker = await startBroker({ adminPort: 0, waitTimeout: "90 seconds" })

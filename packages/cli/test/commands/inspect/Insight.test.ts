@@ -10,10 +10,10 @@ import { tracesOfNode } from "@chronik-effect/server/admin/traces/RemoteTraces.t
 import { FetchContext } from "@chronik-effect/server/handlers/fetch/FetchContext.ts"
 import { Effect } from "effect"
 import { afterAll, beforeAll, describe, expect, it, vi } from "vitest"
+import { commandLine } from "../../../../../test/support/CommandLine.ts"
 import { Peer } from "../../../../../test/support/raw/Peer.ts"
 import { batchOf, fetchRequest, produce } from "../../../../../test/support/raw/Requests.ts"
 import { supportedFilter } from "../../../src/commands/inspect/Trace.ts"
-import { commandLine } from "../CommandLine.ts"
 
 let broker: EmbeddedBroker
 let at: ReadonlyArray<string>

@@ -2,7 +2,7 @@ import { connectAdmin } from "@chronik-effect/admin/promises.ts"
 import { startEmbedded } from "@chronik-effect/embedded/index.ts"
 import { quotaWarnings } from "@chronik-effect/plans/kinds/QuotaWarnings.ts"
 import { afterAll, expect, onTestFinished, test } from "vitest"
-import { commandLine, rowsOf } from "../CommandLine.ts"
+import { commandLine, rowsOf } from "../../../../../test/support/CommandLine.ts"
 
 const broker = await startEmbedded({ adminPort: 0 })
 afterAll(() => broker.close())

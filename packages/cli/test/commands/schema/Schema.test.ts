@@ -4,9 +4,9 @@ import { tmpdir } from "node:os"
 import { join } from "node:path"
 import { type Broker, startBroker } from "@chronik-effect/testkit/index.ts"
 import { afterAll, beforeAll, describe, expect, it } from "vitest"
+import { commandLine } from "../../../../../test/support/CommandLine.ts"
 import { rejectionOf } from "../../../../../test/support/Reasons.ts"
 import { discoveredAuthorization } from "../../../src/connect/RegistrySettings.ts"
-import { commandLine } from "../CommandLine.ts"
 
 const directory = mkdtempSync(join(tmpdir(), "chronik-schema-"))
 let broker: Broker

@@ -1,6 +1,6 @@
 import { type EmbeddedBroker, startEmbedded } from "@chronik-effect/embedded/index.ts"
 import { afterAll, beforeAll, describe, expect, it } from "vitest"
-import { commandLine, type Printed, rowsOf } from "../CommandLine.ts"
+import { commandLine, type Printed, rowsOf } from "../../../../../test/support/CommandLine.ts"
 
 let broker: EmbeddedBroker
 const run = (line: string): Promise<Printed> => commandLine(...line.split(" "), "-b", broker.bootstrap)

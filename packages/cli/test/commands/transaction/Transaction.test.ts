@@ -1,10 +1,10 @@
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { type EmbeddedBroker, startEmbedded } from "@chronik-effect/embedded/index.ts"
 import { afterAll, beforeAll, expect, test } from "vitest"
+import { commandLine, rowsOf } from "../../../../../test/support/CommandLine.ts"
 import { Peer } from "../../../../../test/support/raw/Peer.ts"
 import { createTopic, fetchOne, type Topic } from "../../../../../test/support/raw/Requests.ts"
 import { TransactionClient } from "../../../../../test/support/raw/TransactionClient.ts"
-import { commandLine, rowsOf } from "../CommandLine.ts"
 
 let broker: EmbeddedBroker
 let peer: Peer

@@ -5,8 +5,8 @@ import { type EmbeddedBroker, startEmbedded } from "@chronik-effect/embedded/ind
 import { Kafka, logLevel } from "kafkajs"
 import { afterAll, beforeAll, describe, expect, it } from "vitest"
 import { closeReasons } from "../../../../../test/support/CloseReasons.ts"
+import { commandLine, rowsOf } from "../../../../../test/support/CommandLine.ts"
 import { rejectionOf } from "../../../../../test/support/Reasons.ts"
-import { commandLine, rowsOf } from "../CommandLine.ts"
 
 let directory: string
 let dataDir: string

@@ -5,8 +5,8 @@ import { makeKafkaClient } from "@chronik-effect/client/connection/KafkaClient.t
 import { Effect } from "effect"
 import { Kafka, logLevel } from "kafkajs"
 import { afterAll, beforeAll, expect, it } from "vitest"
+import { ANY_PORT, call, startNode } from "../../../../../test/support/AdminPort.ts"
 import type { RunningNode } from "../../../src/config/StartReport.ts"
-import { ANY_PORT, call, startNode } from "../Node.ts"
 
 let node: RunningNode
 

@@ -5,9 +5,9 @@ import { json } from "node:stream/consumers"
 import { parseTraceparent } from "@chronik-effect/core/base/Traceparent.ts"
 import { Kafka, logLevel } from "kafkajs"
 import { expect, it, vi } from "vitest"
+import { ANY_PORT, startNode } from "../../../../../test/support/AdminPort.ts"
 import type { OtlpMetric } from "../../../src/admin/otlp/OtlpMetrics.ts"
 import type { OtlpSpan } from "../../../src/admin/otlp/OtlpTraces.ts"
-import { ANY_PORT, startNode } from "../Node.ts"
 
 const PARENT = "00f067aa0ba902b7"
 const idOf = (n: number): string => n.toString(16).padStart(32, "0")

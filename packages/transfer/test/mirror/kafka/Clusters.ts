@@ -1,8 +1,8 @@
 /** Three nodes of Apache Kafka or of chronik-effect, behind one interface. */
 import { appendFileSync } from "node:fs"
-import { NODES, Nodes } from "../../../../../test/durability/cluster/Nodes.ts"
 import type { KafkaVersion } from "../../../../../test/kafka/Jars.ts"
 import { freeNodePorts, LIGHT_JVM, launchKafka, type Settings } from "../../../../../test/kafka/Launcher.ts"
+import { NODES, Nodes } from "../../../../../test/support/cluster/Nodes.ts"
 
 /** Node ids start at 1. */
 export interface Cluster {

@@ -4,10 +4,10 @@ import { AdminRpcs } from "@chronik-effect/core/admin/AdminRpcs.ts"
 import { Effect, Layer } from "effect"
 import { FetchHttpClient } from "effect/http"
 import { RpcClient, type RpcClientError, RpcSerialization } from "effect/rpc"
-import { defaultNodeConfig } from "../../src/config/NodeConfig.ts"
-import type { AdminSetting, NodeConfigValues } from "../../src/config/NodeSettings.ts"
-import type { RunningNode } from "../../src/config/StartReport.ts"
-import { startStandalone } from "../../src/Standalone.ts"
+import { defaultNodeConfig } from "../../packages/server/src/config/NodeConfig.ts"
+import type { AdminSetting, NodeConfigValues } from "../../packages/server/src/config/NodeSettings.ts"
+import type { RunningNode } from "../../packages/server/src/config/StartReport.ts"
+import { startStandalone } from "../../packages/server/src/Standalone.ts"
 
 export const ANY_PORT: AdminSetting = { host: "127.0.0.1", port: 0, exactly: true }
 

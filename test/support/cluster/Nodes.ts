@@ -2,9 +2,9 @@
  * A cluster of three node processes, with a link between each pair that a test can cut.
  */
 import { mkdirSync, rmSync } from "node:fs"
-import { BrokerProcess, freePort, temporaryDirectory } from "../../support/BrokerProcess.ts"
-import { pendingReport } from "../../support/stalls/Stalls.ts"
-import { eventually } from "../../support/Until.ts"
+import { BrokerProcess, freePort, temporaryDirectory } from "../BrokerProcess.ts"
+import { pendingReport } from "../stalls/Stalls.ts"
+import { eventually } from "../Until.ts"
 import type { Cluster, Login } from "./Contact.ts"
 import { Link } from "./Link.ts"
 

@@ -8,9 +8,9 @@ import { once } from "node:events"
 import { mkdtempSync, rmSync } from "node:fs"
 import { tmpdir } from "node:os"
 import { join } from "node:path"
-import { LAUNCHER } from "./Launcher.ts"
-import { takePort } from "./Ports.ts"
-import { pendingReport, watchNode } from "./stalls/Stalls.ts"
+import { LAUNCHER } from "../Launcher.ts"
+import { takePort } from "../Ports.ts"
+import { pendingReport, watchNode } from "../stalls/Stalls.ts"
 
 /** Below the ephemeral port range, so that no outgoing connection takes the port of a node that restarts. */
 const PORTS = { first: 20_000, last: 28_000 }

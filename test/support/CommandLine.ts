@@ -1,5 +1,5 @@
 /** Runs a command line in this process, as the launcher would, and captures its output. */
-import { run } from "../../src/Cli.ts"
+import { run } from "../../packages/cli/src/Cli.ts"
 
 export interface Printed {
   readonly code: number
