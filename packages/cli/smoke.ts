@@ -4,19 +4,18 @@
  *
  * Run `node packages/cli/smoke.ts` after `npm run build`. It exits with 1 if a check fails.
  */
-import { type ChildProcess, execFileSync, spawn } from "node:child_process"
+import { execFileSync, spawn } from "node:child_process"
 import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs"
 import * as net from "node:net"
 import { tmpdir } from "node:os"
 import { join, resolve } from "node:path"
 import { setTimeout as pause } from "node:timers/promises"
 import { Kafka, logLevel } from "kafkajs"
+import { BrokerProcess } from "../../test/support/BrokerProcess.ts"
 import { freePort } from "../../test/support/Ports.ts"
 
 /** Far longer than a shutdown takes. A broker that is still running by then has missed the signal. */
 const STOP_MS_MAX = 20_000
-/** ApiVersions v0: the smallest request that only a Kafka server responds to. */
-const API_VERSIONS_REQUEST = Buffer.from([0, 0, 0, 10, 0, 18, 0, 0, 0, 0, 0, 1, 0xff, 0xff])
 
 const REPOSITORY = resolve(import.meta.dirname, "../..")
 const folder = mkdtempSync(join(tmpdir(), "chronik-smoke-"))
@@ -46,24 +45,6 @@ function check(holds: boolean, message: string): asserts holds {
   if (!holds) throw new Error(`Check failed: ${message}.`)
 }
 
-async function waitUntilResponding(port: number, child: ChildProcess): Promise<void> {
-  while (child.exitCode === null) {
-    const hasResponded = await new Promise<boolean>((settle) => {
-      const socket = net.connect(port, "127.0.0.1", () => socket.write(API_VERSIONS_REQUEST))
-      const done = (response: boolean) => {
-        socket.destroy()
-        settle(response)
-      }
-      socket.once("data", () => done(true))
-      socket.once("error", () => done(false))
-    })
-    if (hasResponded) return
-    // Pause between attempts, because a busy loop would take a CPU core from the starting broker.
-    await pause(1)
-  }
-  throw new Error(`The broker exited with code ${child.exitCode} before it responded.`)
-}
-
 const accepts = (at: number): Promise<boolean> =>
   new Promise((settle) => {
     const socket = net.connect(at, "127.0.0.1", () => {
@@ -75,19 +56,19 @@ const accepts = (at: number): Promise<boolean> =>
 
 const launcher = join(folder, "node_modules/.bin/chronik-effect")
 
-const exit = (child: ChildProcess): Promise<number | null> =>
-  child.exitCode !== null ? Promise.resolve(child.exitCode) : new Promise((settle) => child.once("exit", settle))
-
 /**
  * Starts a broker with npx, produces and consumes with kafkajs, runs a short benchmark, and stops the broker
  * gracefully.
  */
 async function testWithNpx(): Promise<void> {
   const port = await freePort()
-  const args = ["--offline", "chronik-effect", "serve", "--kafka-port", String(port)]
-  const child = spawn("npx", args, { cwd: folder, stdio: "ignore", detached: true })
+  const broker = new BrokerProcess({
+    port,
+    entry: "chronik-effect",
+    spawn: (...command) => spawn("npx", ["--offline", ...command], { cwd: folder, stdio: "ignore", detached: true })
+  })
   try {
-    await waitUntilResponding(port, child)
+    await broker.start()
     const kafka = new Kafka({ brokers: [`127.0.0.1:${port}`], logLevel: logLevel.NOTHING })
     const producer = kafka.producer()
     await producer.connect()
@@ -116,15 +97,14 @@ async function testWithNpx(): Promise<void> {
     // bench exits with 1, and so this throws, if the records read back differ from the records written.
     execFileSync(process.execPath, [launcher, "bench", "-b", `127.0.0.1:${port}`, ...flags], { timeout: 60_000 })
     // Signal only npx, as a script does with `kill $!`. The broker must exit too.
-    child.kill("SIGTERM")
-    await exit(child)
+    await broker.end("SIGTERM")
     const deadline = performance.now() + STOP_MS_MAX
     while (await accepts(port)) {
       check(performance.now() < deadline, "the broker exits when the npx process that started it is terminated")
       await pause(10)
     }
   } finally {
-    if (child.exitCode === null && child.signalCode === null) process.kill(-child.pid!, "SIGKILL")
+    if (broker.running) process.kill(-broker.pid, "SIGKILL")
   }
 }
 

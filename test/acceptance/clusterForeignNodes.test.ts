@@ -10,7 +10,8 @@ import { claimsWith, encodeHandshake } from "@chronik-effect/core/peer/Handshake
 import { FrameType, frame } from "@chronik-effect/server/peer/PeerFrames.ts"
 import { afterAll, afterEach, beforeAll, describe, expect, it } from "vitest"
 import { BrokerProcess, freePort, temporaryDirectory } from "../support/BrokerProcess.ts"
-import { commandLine, PATIENCE_MS } from "../support/cluster/DevCluster.ts"
+import { runCommandAt } from "../support/CommandProcess.ts"
+import { PATIENCE_MS } from "../support/cluster/DevCluster.ts"
 
 const MEMBER = 1
 let member: BrokerProcess
@@ -21,10 +22,12 @@ let secrets: string
 const node = async (id: number, secret: string, ownPort?: number): Promise<BrokerProcess> => {
   const port = ownPort ?? (await freePort())
   const others = id === MEMBER ? [] : ["--peer", `${MEMBER}@127.0.0.1:${memberPort}`]
-  const made = new BrokerProcess(await freePort(), temporaryDirectory(), [
-    ...["--node-id", `${id}`, "--peer", `${id}@127.0.0.1:${port}`, ...others],
-    ...["--cluster-secret-file", join(secrets, secret)]
-  ])
+  const made = await BrokerProcess.make({
+    args: [
+      ...["--node-id", `${id}`, "--peer", `${id}@127.0.0.1:${port}`, ...others],
+      ...["--cluster-secret-file", join(secrets, secret)]
+    ]
+  })
   made.readyMsMax = PATIENCE_MS
   return made
 }
@@ -60,10 +63,13 @@ const begin = (one: BrokerProcess): BrokerProcess => {
 
 /** Creates node `id` as the first node of a cluster, with its own address and `others` as peers. */
 const first = async (id: number, port: number, dataDir: string, ...others: ReadonlyArray<string>) =>
-  new BrokerProcess(await freePort(), dataDir, [
-    ...["--node-id", `${id}`, "--peer", `${id}@127.0.0.1:${port}`, ...others.flatMap((peer) => ["--peer", peer])],
-    ...["--cluster-secret-file", join(secrets, "ours")]
-  ])
+  BrokerProcess.make({
+    dataDir,
+    args: [
+      ...["--node-id", `${id}`, "--peer", `${id}@127.0.0.1:${port}`, ...others.flatMap((peer) => ["--peer", peer])],
+      ...["--cluster-secret-file", join(secrets, "ours")]
+    ]
+  })
 
 describe("a cluster rejects", { timeout: PATIENCE_MS }, () => {
   it("a node with a different secret", async () => {
@@ -87,7 +93,7 @@ describe("a cluster rejects", { timeout: PATIENCE_MS }, () => {
     const second = await node(2, "ours")
     try {
       // An observer, so that the first node does not depend on it.
-      const adding = commandLine(member.bootstrap, ["cluster", "add-node", "2", "--observer", "--timeout", "200"])
+      const adding = runCommandAt(member.bootstrap, ["cluster", "add-node", "2", "--observer", "--timeout", "200"])
       await second.start()
       expect(await adding).toMatchObject({ code: 0, stderr: "" })
       stranger = begin(await node(2, "ours"))
@@ -123,7 +129,7 @@ describe("a cluster rejects", { timeout: PATIENCE_MS }, () => {
     try {
       await Promise.all([other.start(), moved.start()])
       await moved.end("SIGKILL")
-      const alone = new BrokerProcess(moved.port, moved.dataDir, ["--node-id", "9"])
+      const alone = new BrokerProcess({ port: moved.port, dataDir: moved.dataDir, args: ["--node-id", "9"] })
       await expect(alone.start()).rejects.toThrow("start it with --peer")
       stranger = begin(await first(9, await freePort(), moved.dataDir, `8@127.0.0.1:${port}`))
       await says(stranger, "This node can connect to node 8 but receives no connection in return")
@@ -158,10 +164,12 @@ it("an empty node with --join-only creates no cluster, and joins the existing on
   timeout: PATIENCE_MS
 }, async () => {
   const [own, other] = [await freePort(), await freePort()]
-  const joining = new BrokerProcess(await freePort(), temporaryDirectory(), [
-    ...["--node-id", "12", "--peer", `12@127.0.0.1:${own},11@127.0.0.1:${other}`, "--join-only"],
-    ...["--cluster-secret-file", join(secrets, "ours")]
-  ])
+  const joining = await BrokerProcess.make({
+    args: [
+      ...["--node-id", "12", "--peer", `12@127.0.0.1:${own},11@127.0.0.1:${other}`, "--join-only"],
+      ...["--cluster-secret-file", join(secrets, "ours")]
+    ]
+  })
   joining.readyMsMax = PATIENCE_MS
   const empty = begin(await first(11, other, temporaryDirectory(), `12@127.0.0.1:${own}`))
   const founder = await first(11, other, temporaryDirectory())
@@ -175,9 +183,9 @@ it("an empty node with --join-only creates no cluster, and joins the existing on
     await founder.start()
     await Promise.all([
       joined,
-      commandLine(founder.bootstrap, ["cluster", "add-node", "12", "--observer", "--timeout", "200"])
+      runCommandAt(founder.bootstrap, ["cluster", "add-node", "12", "--observer", "--timeout", "200"])
     ])
-    const { stdout, stderr } = await commandLine(founder.bootstrap, ["cluster", "status"])
+    const { stdout, stderr } = await runCommandAt(founder.bootstrap, ["cluster", "status"])
     expect(stdout + stderr).toContain("On node 11: --peer names no other node")
   } finally {
     await Promise.all([joining, empty, founder].map((one) => one.dispose()))

@@ -1,6 +1,7 @@
 /** Every way to ask about a cluster's health gives the same result, on real processes. */
 import { afterAll, beforeAll, expect, it } from "vitest"
-import { commandLine, DevCluster, PATIENCE_MS } from "../support/cluster/DevCluster.ts"
+import { runCommandAt } from "../support/CommandProcess.ts"
+import { DevCluster, PATIENCE_MS } from "../support/cluster/DevCluster.ts"
 
 const ADMIN_DISTANCE = 2_000
 
@@ -29,7 +30,7 @@ it(
         return [response.status, await response.json()]
       })
       .toEqual([503, { status: "unavailable", node: 3, problems: ["no-controller"] }])
-    const fromCutOff = (...args: Array<string>) => commandLine(`127.0.0.1:${cluster.port + 2}`, args)
+    const fromCutOff = (...args: Array<string>) => runCommandAt(`127.0.0.1:${cluster.port + 2}`, args)
     await expect
       .poll(async () => {
         const { code, stdout } = await fromCutOff("cluster", "status")

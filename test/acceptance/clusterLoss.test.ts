@@ -6,7 +6,8 @@
 import { createTopic } from "@chronik-effect/client/admin/TopicAdmin.ts"
 import { afterAll, beforeAll, expect, it } from "vitest"
 import { ask, makeWriters, statusOf, untilHealthy } from "../durability/cluster/Cluster.ts"
-import { commandLine, PATIENCE_MS } from "../support/cluster/DevCluster.ts"
+import { runCommandAt } from "../support/CommandProcess.ts"
+import { PATIENCE_MS } from "../support/cluster/DevCluster.ts"
 import { Nodes } from "../support/cluster/Nodes.ts"
 import { readPartition } from "../support/readPartition.ts"
 import { WRITER_PACE_MS, WRITES_PER_STEP } from "./Pace.ts"
@@ -48,7 +49,7 @@ it(
     await untilHealthy(nodes.bootstrap, PATIENCE_MS)
     await nodes.processes[LOST - 1]!.end()
 
-    const removed = await commandLine(nodes.bootstraps[0]!, [
+    const removed = await runCommandAt(nodes.bootstraps[0]!, [
       "cluster",
       "remove-node",
       String(LOST),

@@ -5,7 +5,7 @@ import { makeKafkaClient } from "@chronik-effect/client/connection/KafkaClient.t
 import { makeProducer } from "@chronik-effect/client/produce/Produce.ts"
 import { Effect } from "effect"
 import { afterAll, beforeAll, describe, expect, it } from "vitest"
-import { BrokerProcess, freePort, temporaryDirectory } from "../support/BrokerProcess.ts"
+import { BrokerProcess } from "../support/BrokerProcess.ts"
 import { SOURCE_LAUNCHER } from "../support/Launcher.ts"
 
 const TOPICS = 100
@@ -15,7 +15,7 @@ let broker: BrokerProcess
 
 beforeAll(async () => {
   // The memory limit is relative to an empty broker that was started from the sources.
-  broker = new BrokerProcess(await freePort(), temporaryDirectory(), ["--log-level", "warn"], SOURCE_LAUNCHER)
+  broker = await BrokerProcess.make({ args: ["--log-level", "warn"], entry: SOURCE_LAUNCHER })
   await broker.start()
 })
 afterAll(() => broker.dispose())

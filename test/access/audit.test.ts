@@ -9,7 +9,6 @@ import { WriteTxnMarkersApi } from "@chronik-effect/core/protocol/messages/27_Wr
 import { IncrementalAlterConfigsApi } from "@chronik-effect/core/protocol/messages/44_IncrementalAlterConfigs.ts"
 import { AlterUserScramCredentialsApi } from "@chronik-effect/core/protocol/messages/51_AlterUserScramCredentials.ts"
 import { RegistryPort } from "@chronik-effect/server/network/RegistryPort.ts"
-import { Started } from "@chronik-effect/server/Started.ts"
 import { Context, Effect } from "effect"
 import { expect, it, vi } from "vitest"
 import { openNode } from "../support/OpenNode.ts"
@@ -140,7 +139,7 @@ it("logs a change in an external registry, but no check", async () => {
   await using node = await openNode(config, "info", undefined, {
     admin: { host: "127.0.0.1", port: 0, exactly: true, key: Buffer.from(key) }
   })
-  const admin = connectAdmin({ address: `127.0.0.1:${Context.get(node.services, Started).report(0).admin!.port}`, key })
+  const admin = connectAdmin({ address: `127.0.0.1:${node.report.admin!.port}`, key })
   await admin.registerSchema({ subject: "s", schema: '"int"' })
   await admin.checkSchema({ subject: "s", schema: '"long"' })
   await admin.deleteSubject({ subject: "s" })
@@ -168,7 +167,7 @@ it("logs the error of an admin call that has failed", async () => {
   await using node = await openNode({ "audit.log.enable": "true" }, "info", undefined, {
     admin: { host: "127.0.0.1", port: 0, exactly: true, key: Buffer.from(key) }
   })
-  const admin = connectAdmin({ address: `127.0.0.1:${Context.get(node.services, Started).report(0).admin!.port}`, key })
+  const admin = connectAdmin({ address: `127.0.0.1:${node.report.admin!.port}`, key })
   await expect(admin.syncArchive()).rejects.toThrow("has no archive")
   await expect(admin.devOrder({ node: 2, action: "kill" })).rejects.toThrow("Only the nodes of")
   await vi.waitFor(() => expect(auditOf(node)).toHaveLength(2), IN_TIME)

@@ -41,7 +41,7 @@ const setUp = async ({ creates = false } = {}) => {
   const [port, adminPort] = [await freePort(), await freePort()]
   const serve = async (flags: ReadonlyArray<string>, ports = [port, adminPort]): Promise<BrokerProcess> => {
     const settings = ["--admin-port", `${ports[1]}`, "--archive", archive, "--set", "archive.lag.max.ms=400"]
-    const node = new BrokerProcess(ports[0]!, temporaryDirectory(), [...settings, ...flags])
+    const node = new BrokerProcess({ port: ports[0]!, dataDir: temporaryDirectory(), args: [...settings, ...flags] })
     onTestFinished(() => node.dispose())
     await node.start()
     return node

@@ -4,14 +4,14 @@ import { join } from "node:path"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { afterAll, beforeAll, expect, test } from "vitest"
 import { configureGroup, connect, memberAt, subscribe } from "../share/ShareMember.ts"
-import { BrokerProcess, freePort, temporaryDirectory } from "../support/BrokerProcess.ts"
+import { BrokerProcess, freePort } from "../support/BrokerProcess.ts"
 import { batchOf, createTopic, fetchOne, produce } from "../support/raw/Requests.ts"
 
 let broker: BrokerProcess
 
 beforeAll(async () => {
   const flags = ["--admin-port", String(await freePort()), "--set", "log.verify.recent.reads=true"]
-  broker = new BrokerProcess(await freePort(), temporaryDirectory(), flags)
+  broker = await BrokerProcess.make({ args: flags })
   await broker.start()
 })
 afterAll(() => broker.dispose())

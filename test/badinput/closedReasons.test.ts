@@ -2,32 +2,21 @@
  * The log message for a client that uses another protocol or an unsupported version. It must name the setting to
  * change.
  */
-import { defaultNodeConfig } from "@chronik-effect/server/config/NodeConfig.ts"
-import { KafkaListener } from "@chronik-effect/server/network/KafkaListener.ts"
-import { layer } from "@chronik-effect/server/Standalone.ts"
-import { Context, Effect, Exit, Layer, Scope } from "effect"
 import { afterAll, beforeAll, expect, test, vi } from "vitest"
 import { Peer } from "../support/raw/Peer.ts"
+import { type SiteNode, startNode } from "../support/Site.ts"
 
 const lines: Array<string> = []
-const scope = Scope.makeUnsafe()
-let port = 0
+let node: SiteNode
 
 beforeAll(async () => {
   for (const stream of ["log", "error", "warn"] as const) {
     vi.spyOn(console, stream).mockImplementation((line) => void lines.push(String(line)))
   }
-  const node = layer({
-    ...defaultNodeConfig,
-    kafkaPort: 0,
-    durability: "ephemeral",
-    logFormat: "json",
-    logLevel: "warn"
-  })
-  port = Context.get(await Effect.runPromise(Layer.build(node).pipe(Scope.provide(scope))), KafkaListener).port
+  node = await startNode({ logFormat: "json", logLevel: "warn" })
 })
 afterAll(async () => {
-  await Effect.runPromise(Scope.close(scope, Exit.void))
+  await node.close()
   vi.restoreAllMocks()
 })
 
@@ -45,7 +34,7 @@ test.each([
   ]
 ])("logs a specific reason for %s", async (_, bytes, message) => {
   lines.length = 0
-  using peer = await Peer.connect(port)
+  using peer = await Peer.connect(node.port)
   peer.send(bytes)
   await vi.waitFor(() => expect(lines.join("\n")).toMatch(message), { timeout: 10_000, interval: 5 })
 })

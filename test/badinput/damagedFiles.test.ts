@@ -1,6 +1,5 @@
 /** A single node's segment files are damaged or deleted by hand. What do clients see, and what can the operator do? */
 
-import { execFile, spawnSync } from "node:child_process"
 import { globSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs"
 import { join } from "node:path"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
@@ -8,8 +7,8 @@ import { ListOffsetsApi } from "@chronik-effect/core/protocol/messages/02_ListOf
 import { OffsetCommitApi } from "@chronik-effect/core/protocol/messages/08_OffsetCommit.ts"
 import { OffsetFetchApi } from "@chronik-effect/core/protocol/messages/09_OffsetFetch.ts"
 import { afterAll, beforeAll, expect, test, vi } from "vitest"
-import { BrokerProcess, freePort, temporaryDirectory } from "../support/BrokerProcess.ts"
-import { LAUNCHER } from "../support/Launcher.ts"
+import { BrokerProcess, freePort } from "../support/BrokerProcess.ts"
+import { runCommand } from "../support/CommandProcess.ts"
 import { findCoordinator } from "../support/raw/GroupClient.ts"
 import { Peer } from "../support/raw/Peer.ts"
 import { batchesIn, batchOf, createTopic, fetchOne, produce, type Topic } from "../support/raw/Requests.ts"
@@ -25,12 +24,10 @@ let topic: Topic
 
 const files = (pattern: string) => globSync(join(broker.dataDir, "topics", pattern)).sort()
 
-const cli = (...words: ReadonlyArray<string>) =>
-  new Promise<{ readonly code: unknown; readonly text: string }>((resolve) =>
-    execFile(process.execPath, [LAUNCHER, ...words, "-b", broker.bootstrap], (error, stdout, stderr) =>
-      resolve({ code: error?.code ?? 0, text: stdout + stderr })
-    )
-  )
+const cli = async (...words: ReadonlyArray<string>) => {
+  const { code, stdout, stderr } = await runCommand([...words, "-b", broker.bootstrap])
+  return { code, text: stdout + stderr }
+}
 
 const commit = (groupId: string, indexes: ReadonlyArray<number>, committedMetadata: string) =>
   vi.waitFor(async () => {
@@ -39,17 +36,17 @@ const commit = (groupId: string, indexes: ReadonlyArray<number>, committedMetada
     expect((await peer.call(OffsetCommitApi, 8, request)).topics[0]!.partitions[0]!.errorCode).toBe(0)
   }, WAITED)
 
-const restart = async (meanwhile: () => void = () => {}) => {
+const restart = async (meanwhile: () => unknown = () => {}) => {
   peer[Symbol.dispose]()
   await broker.end("SIGTERM")
-  meanwhile()
+  await meanwhile()
   await broker.start()
   peer = await Peer.connect(broker.port)
 }
 
 beforeAll(async () => {
   const settings = ["--admin-port", String(await freePort())]
-  broker = new BrokerProcess(await freePort(), temporaryDirectory(), [...settings, "--set", "log.cleaner.enable=false"])
+  broker = await BrokerProcess.make({ args: [...settings, "--set", "log.cleaner.enable=false"] })
   await broker.start()
   peer = await Peer.connect(broker.port)
   topic = await createTopic(peer, "orders", { "segment.bytes": "1048576" }, 40)
@@ -107,10 +104,10 @@ const loseOpenTransaction = async (ledger: Topic): Promise<number> => {
   await producer.add(ledger)
   expect(await producer.send(ledger, "never committed")).toBe(ErrorCode.NONE)
   const logOf = () => files("__transaction_state-*/*.log")[0]!
-  await restart(() => {
+  await restart(async () => {
     // This moves the coordinator's few records from the WAL to a file.
     const { dataDir } = broker
-    spawnSync(process.execPath, [LAUNCHER, "salvage", "--data-dir", dataDir, "--to", `${dataDir}.new`])
+    await runCommand(["salvage", "--data-dir", dataDir, "--to", `${dataDir}.new`])
     rmSync(dataDir, { recursive: true })
     renameSync(`${dataDir}.new`, dataDir)
     writeFileSync(logOf(), readFileSync(logOf(), "latin1").replace(ledger.name, ledger.name.toUpperCase()), "latin1")

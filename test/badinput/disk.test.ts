@@ -3,7 +3,7 @@
  *
  * The full disk is a small tmpfs.
  */
-import { execFileSync, spawn } from "node:child_process"
+import { execFileSync } from "node:child_process"
 import { once } from "node:events"
 import {
   closeSync,
@@ -29,7 +29,7 @@ import { readAllRecords } from "@chronik-effect/core/record/Records.ts"
 import { decompress } from "@chronik-effect/platform/compression/Compression.ts"
 import { afterEach, describe, expect, test, vi } from "vitest"
 import { BrokerProcess, freePort, temporaryDirectory } from "../support/BrokerProcess.ts"
-import { LAUNCHER } from "../support/Launcher.ts"
+import { runCommand } from "../support/CommandProcess.ts"
 import { Peer } from "../support/raw/Peer.ts"
 import {
   batchesIn,
@@ -57,7 +57,7 @@ const directory = (): string => {
 }
 
 const brokerOn = async (dataDir: string, args: ReadonlyArray<string> = []): Promise<BrokerProcess> => {
-  const broker = new BrokerProcess(await freePort(), dataDir, [...QUIET, ...args])
+  const broker = await BrokerProcess.make({ dataDir, args: [...QUIET, ...args] })
   cleanups.push(() => broker.end())
   return broker
 }
@@ -102,18 +102,10 @@ const expectServing = async (peer: Peer, topic: Topic): Promise<void> => {
 }
 
 /** Runs `serve` until it exits, and returns its exit code and output. */
-const serve = async (
-  dataDir: string,
-  port: number
-): Promise<{ readonly code: number | null; readonly output: string }> => {
-  const child = spawn(process.execPath, [LAUNCHER, "serve", "--data-dir", dataDir, "--kafka-port", String(port)])
-  let output = ""
-  for (const stream of [child.stdout, child.stderr]) stream.on("data", (text: Buffer) => (output += text))
-  cleanups.push(() => child.kill("SIGKILL"))
-  // The banner means that a start that should have failed has succeeded.
-  child.stdout.on("data", () => output.includes(" ready in ") && child.kill("SIGKILL"))
-  const [code] = (await once(child, "exit")) as [number | null]
-  return { code, output }
+const serve = async (dataDir: string, port: number) => {
+  const args = ["serve", "--data-dir", dataDir, "--kafka-port", String(port)]
+  const { code, stdout, stderr } = await runCommand(args, { timeoutMs: 60_000 })
+  return { code, output: stdout + stderr }
 }
 
 const tmpfs = (mebibytes: number): string => {

@@ -10,7 +10,7 @@ import { CreatePartitionsApi } from "@chronik-effect/core/protocol/messages/37_C
 import * as RecordBatch from "@chronik-effect/core/record/RecordBatch.ts"
 import { type EmbeddedBroker, startEmbedded } from "@chronik-effect/embedded/index.ts"
 import { afterAll, beforeAll, describe, expect, test } from "vitest"
-import { BrokerProcess, freePort, temporaryDirectory } from "../support/BrokerProcess.ts"
+import { BrokerProcess } from "../support/BrokerProcess.ts"
 import { Peer } from "../support/raw/Peer.ts"
 import {
   batchesIn,
@@ -152,7 +152,7 @@ describe("a single fetch", () => {
 })
 
 test("after an unsafe crash: a new leader epoch starts, old epochs are fenced, and divergence is reported", async () => {
-  const node = new BrokerProcess(await freePort(), temporaryDirectory(), ["--log-level", "error", "--unsafe-no-fsync"])
+  const node = await BrokerProcess.make({ args: ["--log-level", "error", "--unsafe-no-fsync"] })
   try {
     await node.start()
     using before = await Peer.connect(node.port)

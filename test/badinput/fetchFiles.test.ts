@@ -8,7 +8,7 @@ import { FetchApi } from "@chronik-effect/core/protocol/messages/01_Fetch.ts"
 import { setBaseOffset, setPartitionLeaderEpoch } from "@chronik-effect/core/record/RecordBatch.ts"
 import { sendFile } from "@chronik-effect/server/io/disk/SendFile.ts"
 import { expect, onTestFinished, test, vi } from "vitest"
-import { BrokerProcess, freePort, temporaryDirectory } from "../support/BrokerProcess.ts"
+import { BrokerProcess } from "../support/BrokerProcess.ts"
 import { Peer } from "../support/raw/Peer.ts"
 import { batchOf, createTopic, fetchRequest, latestOffset, produce } from "../support/raw/Requests.ts"
 
@@ -18,7 +18,7 @@ test.runIf(process.platform === "linux")("this Node has sendfile", () => expect(
 
 test.each(["", "--no-experimental-ffi"])("fast, slow and disconnected consumers %s", async (options) => {
   vi.stubEnv("NODE_OPTIONS", options)
-  const broker = new BrokerProcess(await freePort(), temporaryDirectory())
+  const broker = await BrokerProcess.make()
   onTestFinished(async () => {
     vi.unstubAllEnvs()
     await broker.end()

@@ -8,7 +8,7 @@ import { InitProducerIdApi } from "@chronik-effect/core/protocol/messages/22_Ini
 import { buildBatch } from "@chronik-effect/core/record/BatchBuilder.ts"
 import { type EmbeddedBroker, startEmbedded } from "@chronik-effect/embedded/index.ts"
 import { afterAll, beforeAll, describe, expect, test } from "vitest"
-import { BrokerProcess, freePort, temporaryDirectory } from "../support/BrokerProcess.ts"
+import { BrokerProcess, temporaryDirectory } from "../support/BrokerProcess.ts"
 import { Peer } from "../support/raw/Peer.ts"
 import {
   batchOf,
@@ -141,7 +141,7 @@ describe("idempotent producers", () => {
 
   test("state survives a clean shutdown and a kill -9", async () => {
     const dataDir = temporaryDirectory()
-    const node = new BrokerProcess(await freePort(), dataDir, ["--log-level", "error"])
+    const node = await BrokerProcess.make({ dataDir, args: ["--log-level", "error"] })
     try {
       await node.start()
       let client = await Peer.connect(node.port)

@@ -14,7 +14,7 @@ import { CreatePartitionsApi } from "@chronik-effect/core/protocol/messages/37_C
 import { DescribeClientQuotasApi } from "@chronik-effect/core/protocol/messages/48_DescribeClientQuotas.ts"
 import { AlterClientQuotasApi } from "@chronik-effect/core/protocol/messages/49_AlterClientQuotas.ts"
 import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest"
-import { BrokerProcess, freePort, temporaryDirectory } from "../support/BrokerProcess.ts"
+import { BrokerProcess } from "../support/BrokerProcess.ts"
 import { type OpenNode, openNode } from "../support/OpenNode.ts"
 import { ConnectionClosed, Peer } from "../support/raw/Peer.ts"
 import {
@@ -316,7 +316,7 @@ test("connection_creation_rate: a connection over the quota is closed after a de
 })
 
 test("quotas still apply after a restart", async () => {
-  const node = new BrokerProcess(await freePort(), temporaryDirectory(), ["--log-level", "error"])
+  const node = await BrokerProcess.make({ args: ["--log-level", "error"] })
   try {
     await node.start()
     using before = await Peer.connect(node.port)

@@ -8,7 +8,7 @@ import { readFileSync, rmSync } from "node:fs"
 import { FetchApi } from "@chronik-effect/core/protocol/messages/01_Fetch.ts"
 import { MetadataApi } from "@chronik-effect/core/protocol/messages/03_Metadata.ts"
 import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest"
-import { BrokerProcess, freePort, temporaryDirectory } from "../support/BrokerProcess.ts"
+import { BrokerProcess } from "../support/BrokerProcess.ts"
 import { Peer } from "../support/raw/Peer.ts"
 import {
   batchesIn,
@@ -40,7 +40,7 @@ const residentMib = (): number => {
 }
 
 beforeAll(async () => {
-  broker = new BrokerProcess(await freePort(), temporaryDirectory(), ["--log-level", "error"])
+  broker = await BrokerProcess.make({ args: ["--log-level", "error"] })
   await broker.start()
   peer = await Peer.connect(broker.port)
   small = await createTopic(peer, "small")

@@ -4,7 +4,7 @@ import { FetchApi } from "@chronik-effect/core/protocol/messages/01_Fetch.ts"
 import { MetadataApi } from "@chronik-effect/core/protocol/messages/03_Metadata.ts"
 import * as RecordBatch from "@chronik-effect/core/record/RecordBatch.ts"
 import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest"
-import { BrokerProcess, freePort, temporaryDirectory } from "../support/BrokerProcess.ts"
+import { BrokerProcess } from "../support/BrokerProcess.ts"
 import { Peer } from "../support/raw/Peer.ts"
 import {
   batchesIn,
@@ -30,7 +30,7 @@ let ticks: Topic
 const opened: Array<Peer> = []
 
 beforeAll(async () => {
-  broker = new BrokerProcess(await freePort(), temporaryDirectory(), ["--log-level", "error"])
+  broker = await BrokerProcess.make({ args: ["--log-level", "error"] })
   await broker.start()
   peer = await Peer.connect(broker.port)
   old = await createTopic(peer, "old")

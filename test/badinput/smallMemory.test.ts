@@ -3,14 +3,14 @@ import { readFileSync } from "node:fs"
 import { FetchApi } from "@chronik-effect/core/protocol/messages/01_Fetch.ts"
 import { expect, onTestFinished, test, vi } from "vitest"
 import { connect } from "../share/ShareMember.ts"
-import { BrokerProcess, freePort, temporaryDirectory } from "../support/BrokerProcess.ts"
+import { BrokerProcess } from "../support/BrokerProcess.ts"
 import { batchesIn, batchOf, createTopic, fetchOne, fetchRequest, produce } from "../support/raw/Requests.ts"
 
 test.runIf(process.platform === "linux")(
   "stays below its limit with slow readers, and serves the largest batch",
   async () => {
     vi.stubEnv("NODE_OPTIONS", "--import=data:text/javascript,process.constrainedMemory=()=>2**28")
-    const broker = new BrokerProcess(await freePort(), temporaryDirectory(), ["--unsafe-no-fsync"])
+    const broker = await BrokerProcess.make({ args: ["--unsafe-no-fsync"] })
     onTestFinished(() => {
       vi.unstubAllEnvs()
       return broker.dispose()

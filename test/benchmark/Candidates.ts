@@ -13,6 +13,7 @@ import { retrying } from "@chronik-effect/client/connection/Retry.ts"
 import * as Effect from "effect/Effect"
 import { freeNodePorts, launchKafka, type Settings } from "../kafka/Launcher.ts"
 import { untilReady } from "../kafka/Ready.ts"
+import { BrokerProcess } from "../support/BrokerProcess.ts"
 import { hasExited, killAll, spawnLogged } from "../support/Children.ts"
 import { freePort } from "../support/Ports.ts"
 import { PATHS, residentMb } from "./Host.ts"
@@ -154,13 +155,14 @@ export async function startOurs(
   const clientPorts = ports.map(({ client }) => client)
   const peers = ports.flatMap(({ controller }, i) => ["--peer", `${i + 1}@127.0.0.1:${controller}`])
   const flagsOf = (some: Settings): ReadonlyArray<string> => asProperties(some).flatMap((one) => ["--set", one])
-  const serve = [bundle, "serve", "--log-level", "warn", ...flagsOf(settings)]
-  const start = (spawnNode: SpawnNode): Promise<void> => {
+  const start = (spawn: SpawnNode): Promise<void> => {
     const children = clientPorts.map((port, i) => {
-      const listen = tls ? flagsOf(tlsSettings(tls, `PLAINTEXT://127.0.0.1:${port}`)) : ["--kafka-port", String(port)]
+      const listen = tls ? flagsOf(tlsSettings(tls, `PLAINTEXT://127.0.0.1:${port}`)) : []
       const cluster = nodes === 1 ? [] : ["--node-id", String(i + 1), ...peers]
       const admin = ["--admin-port", String(i === 0 ? adminPort : 0)]
-      return spawnNode(...serve, ...listen, ...admin, "--data-dir", join(folder, `data-${i + 1}`), ...cluster)
+      const args = ["--log-level", "warn", ...flagsOf(settings), ...listen, ...admin, ...cluster]
+      const dataDir = join(folder, `data-${i + 1}`)
+      return new BrokerProcess({ port, dataDir, args, entry: bundle, hasListeners: tls !== undefined, spawn }).launch()
     })
     return untilReady(clientPorts, children)
   }

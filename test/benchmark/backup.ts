@@ -23,7 +23,7 @@ import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { ProduceApi } from "@chronik-effect/core/protocol/messages/00_Produce.ts"
 import { buildBatch, type RecordInput } from "@chronik-effect/core/record/BatchBuilder.ts"
 import { Effect } from "effect"
-import { BrokerProcess, freePort, temporaryDirectory } from "../support/BrokerProcess.ts"
+import { BrokerProcess, temporaryDirectory } from "../support/BrokerProcess.ts"
 import { Peer } from "../support/raw/Peer.ts"
 import { createTopic, produceRequest } from "../support/raw/Requests.ts"
 import { TransactionClient } from "../support/raw/TransactionClient.ts"
@@ -146,8 +146,8 @@ async function complete(args: ReadonlyArray<string>, share: () => Promise<number
 
 const folder = temporaryDirectory()
 const quiet = ["--log-level", "warn"]
-const source = new BrokerProcess(await freePort(), temporaryDirectory(), quiet)
-const target = new BrokerProcess(await freePort(), temporaryDirectory(), quiet)
+const source = await BrokerProcess.make({ args: quiet })
+const target = await BrokerProcess.make({ args: quiet })
 try {
   await Promise.all([source.start(), target.start()])
   const expected = await fill(source)

@@ -7,7 +7,7 @@ import { execFileSync } from "node:child_process"
 import { setTimeout as pause } from "node:timers/promises"
 import { FetchApi } from "@chronik-effect/core/protocol/messages/01_Fetch.ts"
 import { startBroker } from "@chronik-effect/testkit/index.ts"
-import { BrokerProcess, freePort, temporaryDirectory } from "../support/BrokerProcess.ts"
+import { BrokerProcess } from "../support/BrokerProcess.ts"
 import setUpBundle from "../support/bundleSetup.ts"
 import { Peer } from "../support/raw/Peer.ts"
 import { batchOf, createTopic, fetchRequest, produce, type Topic } from "../support/raw/Requests.ts"
@@ -33,7 +33,7 @@ const median = async (times: number, measure: () => Promise<number>): Promise<nu
 
 const withBroker = async <A>(use: (broker: BrokerProcess) => Promise<A>): Promise<A> => {
   const args = ["--log-level", "warn"]
-  const broker = new BrokerProcess(await freePort(), temporaryDirectory(), args, process.env.TEST_LAUNCHER)
+  const broker = await BrokerProcess.make({ args, entry: process.env.TEST_LAUNCHER })
   try {
     await broker.start()
     return await use(broker)

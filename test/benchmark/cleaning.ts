@@ -16,7 +16,7 @@ import { IncrementalAlterConfigsApi } from "@chronik-effect/core/protocol/messag
 import { buildBatch } from "@chronik-effect/core/record/BatchBuilder.ts"
 import type { Codec } from "@chronik-effect/core/record/RecordBatch.ts"
 import { compress } from "@chronik-effect/platform/compression/Compression.ts"
-import { BrokerProcess, freePort, temporaryDirectory } from "../support/BrokerProcess.ts"
+import { BrokerProcess, temporaryDirectory } from "../support/BrokerProcess.ts"
 import { Peer } from "../support/raw/Peer.ts"
 import { batchOf, createTopic, produce, type Topic } from "../support/raw/Requests.ts"
 import { readTicks } from "./LongestTick.ts"
@@ -91,11 +91,13 @@ const seconds = Number(values.seconds)
 const turnsFile = join(temporaryDirectory(), "turns")
 process.env.LONGEST_TURN_FILE = turnsFile
 process.env.NODE_OPTIONS = `--import ${new URL("./LongestTick.ts", import.meta.url).href}`
-const broker = new BrokerProcess(await freePort(), temporaryDirectory(), [
-  // The size of the files shows the progress only if replaced files are removed at once.
-  ...["--set", "log.cleaner.backoff.ms=50", "--set", "log.segment.delete.delay.ms=0"],
-  ...["--set", `log.cleaner.dedupe.buffer.size=${values["dedupe-bytes"]}`]
-])
+const broker = await BrokerProcess.make({
+  args: [
+    // The size of the files shows the progress only if replaced files are removed at once.
+    ...["--set", "log.cleaner.backoff.ms=50", "--set", "log.segment.delete.delay.ms=0"],
+    ...["--set", `log.cleaner.dedupe.buffer.size=${values["dedupe-bytes"]}`]
+  ]
+})
 await broker.start()
 try {
   const peer = await Peer.connect(broker.port)

@@ -16,7 +16,7 @@ import { OffsetCommitApi } from "@chronik-effect/core/protocol/messages/08_Offse
 import { OffsetFetchApi } from "@chronik-effect/core/protocol/messages/09_OffsetFetch.ts"
 import { FindCoordinatorApi } from "@chronik-effect/core/protocol/messages/10_FindCoordinator.ts"
 import { CreateTopicsApi } from "@chronik-effect/core/protocol/messages/19_CreateTopics.ts"
-import { BrokerProcess, freePort, temporaryDirectory } from "../support/BrokerProcess.ts"
+import { BrokerProcess } from "../support/BrokerProcess.ts"
 import { Peer } from "../support/raw/Peer.ts"
 
 const GROUP = "history"
@@ -142,7 +142,7 @@ export interface RestartReport {
 
 export const restartWithHistory = async (commits: number, partitions: number): Promise<RestartReport> => {
   const settings = SETTINGS.flatMap((setting) => ["--set", setting])
-  const broker = new BrokerProcess(await freePort(), temporaryDirectory(), ["--log-level", "warn", ...settings])
+  const broker = await BrokerProcess.make({ args: ["--log-level", "warn", ...settings] })
   const history = { broker, commits, partitions }
   try {
     await broker.start()

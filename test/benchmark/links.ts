@@ -18,8 +18,7 @@ import { makeKafkaClient } from "@chronik-effect/client/connection/KafkaClient.t
 import { makeProducer } from "@chronik-effect/client/produce/Produce.ts"
 import { MetadataApi } from "@chronik-effect/core/protocol/messages/03_Metadata.ts"
 import { Effect, Schedule } from "effect"
-import { temporaryDirectory } from "../support/BrokerProcess.ts"
-import { LAUNCHER } from "../support/Launcher.ts"
+import { BrokerProcess, temporaryDirectory } from "../support/BrokerProcess.ts"
 import { eventually } from "../support/Until.ts"
 import { ADDRESSES, ThinLink } from "./ThinLink.ts"
 
@@ -47,13 +46,21 @@ let log = ""
 const sideOf = (node: number) => (node === 3 ? "far" : "near")
 
 const serve = (node: number): ChildProcess => {
-  const child = link.spawn(
-    ...([sideOf(node), process.execPath, LAUNCHER, "serve", `--node-id=${node}`] as const),
-    ...[`--host=${ADDRESSES[sideOf(node)]}`, `--data-dir=${join(directory, `${node}`)}`],
-    ...[`--kafka-port=1900${node}`, `--peer-port=1901${node}`, `--admin-port=1902${node}`],
-    `--cluster-secret-file=${join(directory, "secret")}`,
-    ...[1, 2, 3].map((peer) => `--peer=${peer}@${ADDRESSES[sideOf(peer)]}:1901${peer}`)
-  )
+  const child = new BrokerProcess({
+    port: 19_000 + node,
+    dataDir: join(directory, `${node}`),
+    args: [
+      ...[
+        `--node-id=${node}`,
+        `--host=${ADDRESSES[sideOf(node)]}`,
+        `--peer-port=1901${node}`,
+        `--admin-port=1902${node}`
+      ],
+      `--cluster-secret-file=${join(directory, "secret")}`,
+      ...[1, 2, 3].map((peer) => `--peer=${peer}@${ADDRESSES[sideOf(peer)]}:1901${peer}`)
+    ],
+    spawn: (...command) => link.spawn(sideOf(node), process.execPath, ...command)
+  }).launch()
   for (const stream of [child.stdout!, child.stderr!]) stream.on("data", (line) => (log += line))
   return child
 }

@@ -12,7 +12,7 @@ import { createTopic } from "@chronik-effect/client/admin/TopicAdmin.ts"
 import { makeKafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 import { makeProducer } from "@chronik-effect/client/produce/Produce.ts"
 import { Effect } from "effect"
-import { BrokerProcess, freePort, temporaryDirectory } from "../support/BrokerProcess.ts"
+import { BrokerProcess } from "../support/BrokerProcess.ts"
 
 const RECORDS_A_BATCH = 1_000
 const RECORD_BYTES = 100
@@ -23,7 +23,7 @@ const IDLE_READINGS_MAX = 20
 const SETTLED_MB = 1
 
 const batches = (Number(process.argv[2] ?? 10) * 1_000_000) / RECORDS_A_BATCH
-const broker = new BrokerProcess(await freePort(), temporaryDirectory(), ["--log-level", "warn"], process.argv[3])
+const broker = await BrokerProcess.make({ args: ["--log-level", "warn"], entry: process.argv[3] })
 
 /** Returns the current (`VmRSS`) or the peak (`VmHWM`) resident memory in MB. */
 function resident(field: "VmRSS" | "VmHWM"): number {

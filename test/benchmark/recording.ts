@@ -13,7 +13,7 @@ import { makeKafkaClient } from "@chronik-effect/client/connection/KafkaClient.t
 import { type ProduceLane, produceLane } from "@chronik-effect/client/produce/Produce.ts"
 import { buildBatch } from "@chronik-effect/core/record/BatchBuilder.ts"
 import { Effect } from "effect"
-import { BrokerProcess, freePort, temporaryDirectory } from "../support/BrokerProcess.ts"
+import { BrokerProcess } from "../support/BrokerProcess.ts"
 
 const CONNECTIONS = 16
 const IN_FLIGHT = 4
@@ -27,12 +27,10 @@ const median = (values: ReadonlyArray<number>): number => [...values].sort((a, b
 const processorMicros = (pid: number): number =>
   Number(readFileSync(`/proc/${pid}/task/${pid}/schedstat`, "utf8").split(" ")[0]) / 1_000
 
-const broker = new BrokerProcess(
-  await freePort(),
-  temporaryDirectory(),
-  ["--admin-port", "off"],
-  join(import.meta.dirname, "RecordingNode.js")
-)
+const broker = await BrokerProcess.make({
+  args: ["--admin-port", "off"],
+  entry: join(import.meta.dirname, "RecordingNode.js")
+})
 await broker.start()
 let responded = 0
 let stopped = false

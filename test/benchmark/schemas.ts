@@ -100,7 +100,7 @@ async function manySchemas(): Promise<void> {
   const [port, registryPort, cache] = [await freePort(), await freePort(), temporaryDirectory()]
   const url = `http://127.0.0.1:${registryPort}`
   const args = ["--admin-port", "0", "--schema-registry", "--schema-registry-port", String(registryPort)]
-  const broker = new BrokerProcess(port, temporaryDirectory(), args, PATHS.bundle)
+  const broker = new BrokerProcess({ port, dataDir: temporaryDirectory(), args, entry: PATHS.bundle })
   // The launcher of the published package enables this cache.
   process.env.NODE_COMPILE_CACHE = cache
   try {

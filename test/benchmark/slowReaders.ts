@@ -138,7 +138,13 @@ const startNode = async (folder: string, ports: Node["ports"]): Promise<BrokerPr
     `ssl.keystore.location=${join(folder, "broker.pem")}`
   ].flatMap((setting) => ["--set", setting])
   const flags = ["--admin-port", ports.admin, "--schema-registry", "--schema-registry-port", ports.registry].map(String)
-  const broker = new BrokerProcess(ports.kafka, join(folder, "data"), [...settings, ...flags], PATHS.bundle, false)
+  const broker = new BrokerProcess({
+    port: ports.kafka,
+    dataDir: join(folder, "data"),
+    args: [...settings, ...flags],
+    entry: PATHS.bundle,
+    hasListeners: true
+  })
   await broker.start()
   return broker
 }

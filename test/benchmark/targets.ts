@@ -4,8 +4,9 @@
  *
  * Prints each measurement beside its target, and exits with 1 if one is missed.
  */
-import { BrokerProcess, freePort, temporaryDirectory } from "../support/BrokerProcess.ts"
-import { commandLine, DevCluster } from "../support/cluster/DevCluster.ts"
+import { BrokerProcess } from "../support/BrokerProcess.ts"
+import { runCommandAt } from "../support/CommandProcess.ts"
+import { DevCluster } from "../support/cluster/DevCluster.ts"
 import { createInTurn } from "./Creation.ts"
 import { median } from "./Numbers.ts"
 
@@ -23,7 +24,7 @@ function report(what: string, measured: number, side: "at least" | "under", targ
 }
 
 async function produce(bootstrap: string): Promise<{ readonly rate: number; readonly p99Ms: number }> {
-  const { code, stdout, stderr } = await commandLine(bootstrap, LOAD.split(" "))
+  const { code, stdout, stderr } = await runCommandAt(bootstrap, LOAD.split(" "))
   if (code !== 0) throw new Error(`"${LOAD}" exited with ${code}:\n${stderr}`)
   const [{ recordsPerSecond, latency }] = JSON.parse(stdout).runs
   return { rate: recordsPerSecond, p99Ms: latency.p99Ms }
@@ -40,7 +41,7 @@ async function createTopics(where: string, port: number, nodes: number): Promise
   report(`${where}, median time to create a topic when warm, ms`, median(medians.slice(WARM_UP_ROUNDS)), "under", 10)
 }
 
-const broker = new BrokerProcess(await freePort(), temporaryDirectory(), [])
+const broker = await BrokerProcess.make()
 try {
   await broker.start()
   await createTopics("one node", broker.port, 1)

@@ -62,7 +62,13 @@ const startOurs = Effect.fnUntraced(function* (folder: string) {
   const file = join(folder, "ours.properties")
   const settings = asProperties({ listeners: listenersOf(ports), ...RETENTION, ...tlsOf(folder) })
   writeFileSync(file, settings.join("\n"))
-  const broker = new BrokerProcess(ports.plain, join(folder, "ours"), ["--config", file], PATHS.bundle, false)
+  const broker = new BrokerProcess({
+    port: ports.plain,
+    dataDir: join(folder, "ours"),
+    args: ["--config", file],
+    entry: PATHS.bundle,
+    hasListeners: true
+  })
   yield* Effect.addFinalizer(() => Effect.promise(() => broker.end()))
   yield* Effect.promise(() => broker.start())
   return { name: OURS, pid: broker.pid, ports }

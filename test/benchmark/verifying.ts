@@ -46,7 +46,7 @@ const median = (values: ReadonlyArray<number>): number => values.toSorted((a, b)
 
 const brokerWith = async (verifies: boolean): Promise<BrokerProcess> => {
   const flags = ["--admin-port", String(await freePort()), "--set", `log.verify.recent.reads=${verifies}`]
-  return new BrokerProcess(await freePort(), temporaryDirectory(), [...flags, "--unsafe-no-fsync"])
+  return BrokerProcess.make({ args: [...flags, "--unsafe-no-fsync"] })
 }
 
 const brokers = [await brokerWith(false), await brokerWith(true)]

@@ -3,7 +3,7 @@ import { join } from "node:path"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { FindCoordinatorApi } from "@chronik-effect/core/protocol/messages/10_FindCoordinator.ts"
 import type { BrokerProcess } from "../support/BrokerProcess.ts"
-import { commandLine, type Ended } from "../support/cluster/DevCluster.ts"
+import { type Ended, runCommandAt } from "../support/CommandProcess.ts"
 import { Nodes } from "../support/cluster/Nodes.ts"
 import { Peer } from "../support/raw/Peer.ts"
 import { eventually } from "../support/Until.ts"
@@ -97,7 +97,7 @@ export class SmallNodes implements AsyncDisposable {
   }
 
   command(...args: ReadonlyArray<string>): Promise<Ended> {
-    return commandLine(this.running.map(({ bootstrap }) => bootstrap).join(","), args)
+    return runCommandAt(this.running.map(({ bootstrap }) => bootstrap).join(","), args)
   }
 
   async [Symbol.asyncDispose](): Promise<void> {

@@ -3,12 +3,12 @@
  */
 import { Kafka, logLevel } from "kafkajs"
 import { afterEach, beforeEach, describe, expect, it } from "vitest"
-import { BrokerProcess, freePort, temporaryDirectory } from "../support/BrokerProcess.ts"
+import { BrokerProcess } from "../support/BrokerProcess.ts"
 
 let broker: BrokerProcess
 
 beforeEach(async () => {
-  broker = new BrokerProcess(await freePort(), temporaryDirectory(), ["--log-level", "warn"])
+  broker = await BrokerProcess.make({ args: ["--log-level", "warn"] })
   await broker.start()
 })
 afterEach(() => broker.dispose())

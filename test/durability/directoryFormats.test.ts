@@ -1,11 +1,10 @@
 /** Data directories in older formats must open with all their data, and `salvage` must read all of it. */
-import { execFileSync } from "node:child_process"
 import { existsSync, readFileSync, rmSync, writeFileSync } from "node:fs"
 import { join } from "node:path"
 import { FORMAT } from "@chronik-effect/server/storage/directory/NodeFile.ts"
 import { beforeAll, expect, it, onTestFinished } from "vitest"
-import { BrokerProcess, freePort, temporaryDirectory } from "../support/BrokerProcess.ts"
-import { LAUNCHER } from "../support/Launcher.ts"
+import { BrokerProcess, temporaryDirectory } from "../support/BrokerProcess.ts"
+import { expectSuccess } from "../support/CommandProcess.ts"
 import { Peer } from "../support/raw/Peer.ts"
 import { batchOf, createTopic, latestOffset, produce } from "../support/raw/Requests.ts"
 import { imageOf } from "./DirectoryImage.ts"
@@ -14,7 +13,7 @@ import { NO_EXPIRATION, OLD_FORMATS, setClockBack, TIMES, unpack } from "./OldDi
 beforeAll(setClockBack)
 
 const servedFrom = async (directory: string, end: NodeJS.Signals) => {
-  const broker = new BrokerProcess(await freePort(), directory, NO_EXPIRATION)
+  const broker = await BrokerProcess.make({ dataDir: directory, args: NO_EXPIRATION })
   try {
     await broker.start()
     return await imageOf(broker.port, TIMES)
@@ -31,7 +30,7 @@ const keepsItsData = async (oldFormat: number, name: string) => {
   const root = temporaryDirectory()
   onTestFinished(() => rmSync(root, { recursive: true }))
   const { directory, image } = unpack(oldFormat, root, name)
-  execFileSync(process.execPath, [LAUNCHER, "salvage", "--data-dir", directory, "--to", join(root, "new")])
+  await expectSuccess(["salvage", "--data-dir", directory, "--to", join(root, "new")])
   expect(await servedFrom(join(root, "new"), "SIGKILL")).toEqual(image)
   for (const end of ["SIGKILL", "SIGTERM"] as const) expect(await servedFrom(directory, end)).toEqual(image)
   expect(await servedFrom(directory, "SIGKILL")).toEqual(image)
@@ -46,7 +45,7 @@ it.each([[2, "clean"] as const, ...released.map(killed)])(KEEPS_ITS_DATA, keepsI
 it.each(UNRELEASED.map(killed))(KEEPS_ITS_DATA, { tags: ["full"] }, keepsItsData)
 
 it.each([8, 10])("a format %i directory opens although it was killed before its first checkpoint", async (format) => {
-  const broker = new BrokerProcess(await freePort(), temporaryDirectory())
+  const broker = await BrokerProcess.make()
   try {
     await broker.start()
     using before = await Peer.connect(broker.port)

@@ -1,11 +1,10 @@
 /** A held upgrade of a real process, on directories that earlier builds wrote. */
-import { spawnSync } from "node:child_process"
 import { readFileSync, rmSync } from "node:fs"
 import { join } from "node:path"
 import { FORMAT } from "@chronik-effect/server/storage/directory/NodeFile.ts"
 import { beforeAll, expect, it, onTestFinished } from "vitest"
 import { BrokerProcess, freePort, temporaryDirectory } from "../support/BrokerProcess.ts"
-import { LAUNCHER } from "../support/Launcher.ts"
+import { expectSuccess } from "../support/CommandProcess.ts"
 import { imageOf } from "./DirectoryImage.ts"
 import { NO_EXPIRATION, setClockBack, TIMES, unpack } from "./OldDirectories.ts"
 
@@ -15,18 +14,14 @@ const PREVIOUS = FORMAT - 1
 const nodeFileIn = (directory: string): string => readFileSync(join(directory, "node.json"), "utf8")
 const formatOf = (directory: string): number => JSON.parse(nodeFileIn(directory)).format
 
-const run = (...args: ReadonlyArray<string>): string => {
-  const { status, stdout, stderr } = spawnSync(process.execPath, [LAUNCHER, ...args], { encoding: "utf8" })
-  expect(status, stdout + stderr).toBe(0)
-  return stdout
-}
+const run = async (...args: ReadonlyArray<string>): Promise<string> => (await expectSuccess(args)).stdout
 
 const holding = async (format: number) => {
   const root = temporaryDirectory()
   const { directory, image } = unpack(format, root)
   const adminPort = await freePort()
   const flags = [...NO_EXPIRATION, "--hold-upgrade", "--admin-port", `${adminPort}`]
-  const broker = new BrokerProcess(await freePort(), directory, flags)
+  const broker = await BrokerProcess.make({ dataDir: directory, args: flags })
   onTestFinished(async () => {
     await broker.end()
     rmSync(root, { recursive: true })
@@ -37,28 +32,28 @@ const holding = async (format: number) => {
 it("keeps the previous format through restarts and a salvage, until one command ends the upgrade", async () => {
   const { root, directory, image, broker, admin } = await holding(PREVIOUS)
   const status = (...flags: ReadonlyArray<string>) => run("cluster", "status", "-b", broker.bootstrap, ...flags)
-  const finish = () => JSON.parse(run("cluster", "finish-upgrade", "--admin", admin, "--json"))
+  const finish = async () => JSON.parse(await run("cluster", "finish-upgrade", "--admin", admin, "--json"))
   await broker.start()
-  const text = status()
+  const text = await status()
   expect(text).toContain(`(format ${FORMAT})`)
   expect(text).toContain(`The upgrade from data format ${PREVIOUS} to ${FORMAT} is held by node 1.`)
   await broker.end("SIGTERM")
-  run("salvage", "--data-dir", directory, "--to", join(root, "salvaged"))
+  await run("salvage", "--data-dir", directory, "--to", join(root, "salvaged"))
   for (const path of [directory, join(root, "salvaged")]) {
-    const withoutFlag = new BrokerProcess(await freePort(), path, NO_EXPIRATION)
+    const withoutFlag = await BrokerProcess.make({ dataDir: path, args: NO_EXPIRATION })
     await withoutFlag.start().finally(() => withoutFlag.end("SIGTERM"))
     expect(withoutFlag.output).toContain(`The upgrade to data format ${FORMAT} is held`)
   }
   expect([formatOf(directory), formatOf(join(root, "salvaged"))]).toEqual([PREVIOUS, PREVIOUS])
 
   await broker.start()
-  expect(finish()).toEqual({ format: FORMAT, changed: true })
+  expect(await finish()).toEqual({ format: FORMAT, changed: true })
   await broker.end("SIGKILL")
   expect(formatOf(directory)).toBe(FORMAT)
 
   await broker.start()
-  expect(finish()).toEqual({ format: FORMAT, changed: false })
-  expect(JSON.parse(status("--json"))).toMatchObject({
+  expect(await finish()).toEqual({ format: FORMAT, changed: false })
+  expect(JSON.parse(await status("--json"))).toMatchObject({
     nodes: [{ release: { format: FORMAT, directoryFormat: FORMAT, holdsUpgrade: true } }],
     upgrade: { state: "none", format: FORMAT, heldBy: [] }
   })
@@ -74,11 +69,10 @@ it("rejects a hold on a directory that it would have to convert", async () => {
 
 it("keeps the previous format without a hold if the start fails late", async () => {
   const { root, directory } = await holding(PREVIOUS)
-  const broker = new BrokerProcess(await freePort(), directory, [
-    ...NO_EXPIRATION,
-    "--restore-from",
-    join(root, "archive")
-  ])
+  const broker = await BrokerProcess.make({
+    dataDir: directory,
+    args: [...NO_EXPIRATION, "--restore-from", join(root, "archive")]
+  })
   onTestFinished(() => broker.dispose())
   await expect(broker.start()).rejects.toThrow("--restore-from needs a new cluster")
   expect(formatOf(directory)).toBe(PREVIOUS)

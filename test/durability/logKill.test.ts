@@ -12,7 +12,7 @@ import { FindCoordinatorApi } from "@chronik-effect/core/protocol/messages/10_Fi
 import { DeleteRecordsApi } from "@chronik-effect/core/protocol/messages/21_DeleteRecords.ts"
 import { buildBatch } from "@chronik-effect/core/record/BatchBuilder.ts"
 import { afterEach, expect, it, vi } from "vitest"
-import { BrokerProcess, freePort, temporaryDirectory } from "../support/BrokerProcess.ts"
+import { BrokerProcess } from "../support/BrokerProcess.ts"
 import { Peer } from "../support/raw/Peer.ts"
 import { batchOf, createTopic, fetchOne, produce, utf8 } from "../support/raw/Requests.ts"
 import { readPartition } from "../support/readPartition.ts"
@@ -34,7 +34,7 @@ afterEach(async () => {
 })
 
 const begin = async (args: ReadonlyArray<string> = []): Promise<BrokerProcess> => {
-  broker = new BrokerProcess(await freePort(), temporaryDirectory(), args)
+  broker = await BrokerProcess.make({ args })
   await broker.start()
   return broker
 }

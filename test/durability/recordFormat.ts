@@ -8,7 +8,7 @@ import { execFileSync } from "node:child_process"
 import { readFileSync, rmSync, writeFileSync } from "node:fs"
 import { join, resolve } from "node:path"
 import { brotliCompressSync, constants } from "node:zlib"
-import { BrokerProcess, freePort, temporaryDirectory } from "../support/BrokerProcess.ts"
+import { BrokerProcess, temporaryDirectory } from "../support/BrokerProcess.ts"
 import { Peer } from "../support/raw/Peer.ts"
 import { batchOf, createTopic, deleteTopic, produce } from "../support/raw/Requests.ts"
 import { imageOf } from "./DirectoryImage.ts"
@@ -21,7 +21,7 @@ setClockBack()
 const root = temporaryDirectory()
 const { directory, image: before } = unpack(previous, root)
 const entry = resolve(process.argv[3], "packages/cli/bin/chronik-effect.js")
-const broker = new BrokerProcess(await freePort(), directory, NO_EXPIRATION, entry)
+const broker = await BrokerProcess.make({ dataDir: directory, args: NO_EXPIRATION, entry })
 try {
   await broker.start()
   assert.deepEqual(await imageOf(broker.port, TIMES), before)

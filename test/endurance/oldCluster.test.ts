@@ -1,8 +1,6 @@
 /** What operators do, on real nodes that are old. The tests of one age share a cluster, and each leaves it healthy. */
-import { execFile } from "node:child_process"
 import { rmSync } from "node:fs"
 import { join } from "node:path"
-import { promisify } from "node:util"
 import { reassign } from "@chronik-effect/client/admin/ClusterAdmin.ts"
 import { listGroups } from "@chronik-effect/client/admin/GroupAdmin.ts"
 import { LATEST, listOffset } from "@chronik-effect/client/admin/TopicAdmin.ts"
@@ -13,8 +11,8 @@ import { afterAll, beforeAll, describe, expect, it, onTestFinished } from "vites
 import { openBrowser, openPage } from "../../packages/console/test/Browser.ts"
 import { ask, balanced, leaderOf, untilHealthy } from "../durability/cluster/Cluster.ts"
 import { temporaryDirectory } from "../support/BrokerProcess.ts"
+import { CommandProcess, expectSuccess } from "../support/CommandProcess.ts"
 import { Nodes } from "../support/cluster/Nodes.ts"
-import { LAUNCHER } from "../support/Launcher.ts"
 import { differenceFrom, differenceInRecords } from "./OldChecks.ts"
 import { type Age, MONTH, YEAR } from "./OldHistory.ts"
 import type { OldLog } from "./OldLogs.ts"
@@ -29,11 +27,8 @@ interface Site extends OldNodes {
   readonly directory: string
 }
 
-const run = (...args: ReadonlyArray<string>) =>
-  promisify(execFile)(process.execPath, [LAUNCHER, ...args], { maxBuffer: 2 ** 28 })
-
 const command = async ({ bootstrap }: Nodes, ...args: ReadonlyArray<string>): Promise<string> =>
-  (await run(...args, "-b", bootstrap)).stdout
+  (await expectSuccess([...args, "-b", bootstrap])).stdout
 
 async function expectGroups({ bootstrap }: Nodes, { groups }: Age): Promise<void> {
   const listed = await ask(bootstrap, listGroups, TIMEOUT_MS)
@@ -113,7 +108,7 @@ const OPERATIONS: Readonly<Record<string, (site: Site) => Promise<void>>> = {
     expect(output.trim().split("\n")).toEqual(values)
   },
   async "is restored from its archive"(site) {
-    await run("archive", "sync", "--admin", site.nodes.adminAddresses[0]!)
+    await expectSuccess(["archive", "sync", "--admin", site.nodes.adminAddresses[0]!])
     await expectIntact(site, await startEmptyNode("--restore-from", join(site.directory, "archive")))
   },
   async "is restored from a backup"({ nodes, logs, age, directory }) {
@@ -134,13 +129,14 @@ const OPERATIONS: Readonly<Record<string, (site: Site) => Promise<void>>> = {
   },
   async "is mirrored"(site) {
     const target = await startEmptyNode()
-    const mirror = run("mirror", "--from", site.nodes.bootstrap, "-b", target.bootstrap)
+    using mirror = new CommandProcess(["mirror", "--from", site.nodes.bootstrap, "-b", target.bootstrap])
     const { child } = mirror
-    onTestFinished(() => void child.kill("SIGKILL"))
-    for (const stream of [child.stdout!, child.stderr!]) {
+    for (const stream of [child.stdout, child.stderr]) {
       stream.on("data", (text: string) => text.includes("ready for cutover") && child.kill("SIGTERM"))
     }
-    await expect(mirror).rejects.toThrow("Stopped. Run the same command again to resume.")
+    const { code, stderr } = await mirror.ended
+    expect(stderr).toContain("Stopped. Run the same command again to resume.")
+    expect(code).not.toBe(0)
     await command(target, "mirror", "cutover", "--from", site.nodes.bootstrap)
     await expectIntact(site, target)
   }

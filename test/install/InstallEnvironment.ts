@@ -2,8 +2,7 @@
  * The environment for the installation checks: a temporary folder, the Node versions that users have, and commands that
  * run with one of those versions first on the PATH, as with a version manager.
  */
-import { execFile, spawn } from "node:child_process"
-import { once } from "node:events"
+import { execFile } from "node:child_process"
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs"
 import { tmpdir } from "node:os"
 import { delimiter, join, resolve } from "node:path"
@@ -91,35 +90,3 @@ export async function makeInstallEnvironment(): Promise<Platform> {
 
 export const removeInstallEnvironment = (setup: Platform): void =>
   rmSync(setup.folder, { recursive: true, force: true })
-
-/** Starts a broker with a command, as a user would, and resolves when it logs that it is ready. */
-export async function serve(
-  program: string,
-  args: ReadonlyArray<string>,
-  options: Place
-): Promise<{ readonly bootstrap: string; readonly stop: () => Promise<number | null> }> {
-  const serveArgs = [...args, "serve", "--kafka-port", "0", "--log-format", "json"]
-  const child = spawn(program, serveArgs, { cwd: options.cwd, env: environment(options.node) })
-  const ended = once(child, "exit").then(([code]) => code as number | null)
-  let printed = ""
-  const ready = new Promise<{ host: string; port: number }>((settle) => {
-    child.stdout.on("data", (text: Buffer) => {
-      printed += text
-      const line = printed.split("\n").find((one) => one.includes('"message":"ready"'))
-      if (line !== undefined && printed.endsWith("\n")) settle(JSON.parse(line))
-    })
-  })
-  child.stderr.on("data", (text: Buffer) => {
-    printed += text
-  })
-  const early = ended.then((code) => {
-    throw new Error(`The broker exited with ${code} before it was ready:\n${printed}`)
-  })
-  early.catch(() => {})
-  const { host, port } = await Promise.race([ready, early])
-  const stop = () => {
-    child.kill("SIGTERM")
-    return ended
-  }
-  return { bootstrap: `${host}:${port}`, stop }
-}

@@ -6,12 +6,14 @@
  * anything is off. `npm run smoke` is the short form, without a registry.
  */
 import { deepStrictEqual, match, ok } from "node:assert"
+import { spawn } from "node:child_process"
 import { cpSync, existsSync, readdirSync, readFileSync } from "node:fs"
 import { delimiter, dirname, join } from "node:path"
 import { pathToFileURL } from "node:url"
 import { parseArgs } from "node:util"
 import { backUpWithRole } from "../../packages/transfer/test/objects/RoleBackup.ts"
 import { isolateFromAws } from "../support/AwsIsolation.ts"
+import { BrokerProcess } from "../support/BrokerProcess.ts"
 import { DevCluster } from "../support/cluster/DevCluster.ts"
 import { linksOf } from "../tidy/Documents.ts"
 import {
@@ -22,8 +24,7 @@ import {
   type Platform,
   REPOSITORY,
   removeInstallEnvironment,
-  run,
-  serve
+  run
 } from "./InstallEnvironment.ts"
 import { runImage } from "./image.ts"
 import { cloneRepository, runReadme } from "./readme.ts"
@@ -51,7 +52,9 @@ async function pack(setup: Platform): Promise<string> {
 async function mainJob(cwd: string, node: string, major: string): Promise<void> {
   deepStrictEqual(readdirSync(join(cwd, "node_modules/.bin")), ["chronik-effect"], "the command, and no other")
   const command = join(cwd, "node_modules/.bin/chronik-effect")
-  const broker = await serve(command, [], { cwd, node })
+  const broker = await BrokerProcess.start({
+    spawn: (_, ...args) => spawn(command, args, { cwd, env: environment(node) })
+  })
   const at = ["-b", broker.bootstrap]
   try {
     await run(command, ["topic", "create", `orders-${major}`, ...at], { cwd, node })
@@ -62,7 +65,7 @@ async function mainJob(cwd: string, node: string, major: string): Promise<void> 
       run(command, ["backup", location, "--topic", `orders-${major}`, ...at], { cwd, node, variables })
     )
   } finally {
-    deepStrictEqual(await broker.stop(), 0, "the exit code of a stop in order")
+    deepStrictEqual(await broker.end("SIGTERM"), 0, "the exit code of a stop in order")
   }
 }
 

@@ -2,35 +2,24 @@
 
 import { connectAdmin } from "@chronik-effect/admin/promises.ts"
 import { afterAll, expect, it } from "vitest"
-import { startCluster } from "../../packages/server/src/Cluster.ts"
-import { defaultNodeConfig } from "../../packages/server/src/config/NodeConfig.ts"
 import { type LoggedSpan, SpanLog } from "../../packages/server/test/observe/SpanLog.ts"
-import { ANY_PORT } from "../support/AdminPort.ts"
-import { freePort } from "../support/Ports.ts"
 import { Peer } from "../support/raw/Peer.ts"
 import { createTopic } from "../support/raw/Requests.ts"
+import { ANY_PORT, Site } from "../support/Site.ts"
 
 const nodeOf = ({ attributes }: LoggedSpan) => attributes.get("chronik.node")
 
 const log = new SpanLog()
-const ports = [await freePort(), await freePort(), await freePort()]
-const peers = ports.map((port, i) => ({ node: i + 1, host: "127.0.0.1", port }))
-const values = { ...defaultNodeConfig, peers, kafkaPort: 0, observer: log.observer }
-const nodes = await Promise.all(
-  peers.map(({ node }) =>
-    startCluster({
-      ...values,
-      nodeId: node,
-      admin: node === 1 ? ANY_PORT : "off",
-      durability: "ephemeral",
-      logLevel: "none"
-    })
-  )
-)
-afterAll(async () => void (await Promise.all(nodes.map((node) => node.close()))))
+const site = new Site()
+afterAll(() => site[Symbol.asyncDispose]())
+await site.startCluster(3, (id) => ({
+  admin: id === 1 ? ANY_PORT : "off",
+  durability: "ephemeral",
+  observer: log.observer
+}))
 
 it("a CreateTopics request and its commit on the controller are one trace", async () => {
-  for (const [i, { port }] of nodes.entries()) {
+  for (const [i, { port }] of site.nodes.entries()) {
     const peer = await Peer.connect(port)
     await createTopic(peer, `orders-${i}`)
     peer.end()
@@ -56,7 +45,7 @@ it("a CreateTopics request and its commit on the controller are one trace", asyn
 })
 
 it("the lag as time covers partitions that only another node has", async () => {
-  const admin = connectAdmin({ address: `127.0.0.1:${nodes[0]!.report.admin!.port}` })
+  const admin = connectAdmin({ address: `127.0.0.1:${site.node().report.admin!.port}` })
   await admin.createTopic({ topic: "spread", partitions: 3, replicationFactor: 1 })
   for (const partition of [0, 1, 2]) await admin.produce({ topic: "spread", records: [{ value: "v", partition }] })
   // Consecutive names have different coordinators.
@@ -70,13 +59,13 @@ it("the lag as time covers partitions that only another node has", async () => {
 })
 
 it("one node lists and follows the traces of another, and names a node that does not respond", async () => {
-  const admin = connectAdmin({ address: `127.0.0.1:${nodes[0]!.report.admin!.port}` })
-  await nodes.pop()!.close()
+  const admin = connectAdmin({ address: `127.0.0.1:${site.node().report.admin!.port}` })
+  await site.shutDown(3)
   const missing = [{ node: 3, problem: expect.stringContaining("Node 3") }]
   const followed = admin.followClusterTraces({ api: "CreateTopics", clientId: "followed" })[Symbol.asyncIterator]()
   expect((await followed.next()).value).toEqual({ traces: [], missing })
   for (const [i, node] of [2, 1, 2].entries()) {
-    using peer = await Peer.connect(nodes[node - 1]!.port)
+    using peer = await Peer.connect(site.node(node).port)
     await createTopic(peer, `ignored-${i}`)
     peer.clientId = "followed"
     await createTopic(peer, `followed-${i}`)

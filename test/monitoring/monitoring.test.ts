@@ -5,11 +5,10 @@ import { tmpdir } from "node:os"
 import { join } from "node:path"
 import { fileURLToPath } from "node:url"
 import { metricsText } from "@chronik-effect/server/admin/metrics/Metrics.ts"
-import { defaultNodeConfig } from "@chronik-effect/server/config/NodeConfig.ts"
-import { layer } from "@chronik-effect/server/Standalone.ts"
-import { Effect, Layer } from "effect"
+import { Effect } from "effect"
 import parse from "parse-prometheus-text-format"
 import { expect, it } from "vitest"
+import { startNode } from "../support/Site.ts"
 
 const read = (name: string) => readFileSync(new URL(`../../monitoring/${name}`, import.meta.url), "utf8")
 const alerts = read("alerts.yml")
@@ -30,10 +29,8 @@ const named = (text: string): ReadonlyArray<string> =>
 it("uses only metrics that a node exports", async () => {
   // A real disk is needed for the disk space metrics.
   using dataDir = mkdtempDisposableSync(join(tmpdir(), "chronik-monitoring-"))
-  const node = layer({ ...defaultNodeConfig, kafkaPort: 0, dataDir: dataDir.path, logLevel: "error" })
-  const page = await Effect.runPromise(
-    Effect.scoped(Effect.flatMap(Layer.build(node), (services) => Effect.provide(metricsText, services)))
-  )
+  await using node = await startNode({ dataDir: dataDir.path, logLevel: "error" })
+  const page = await Effect.runPromiseWith(node.services)(metricsText)
   const measured = new Set(parse(page).map(({ name }) => name))
   expect(measured.size).toBeGreaterThan(40)
   const missing = (text: string) => named(text).filter((name) => !measured.has(name))

@@ -6,8 +6,9 @@ import { join } from "node:path"
 import { Kafka, logLevel } from "kafkajs"
 import { expect, it, vi } from "vitest"
 import { resolveSettings } from "../../packages/cli/src/settings/Sources.ts"
-import { ANY_PORT, ask, startNode } from "../support/AdminPort.ts"
+import { ask } from "../support/AdminPort.ts"
 import { freePort } from "../support/Ports.ts"
+import { ANY_PORT, startNode } from "../support/Site.ts"
 
 /** Starts a collector that receives OTLP on `port`, and writes the traces and the metrics to two files. */
 function startCollector(folder: string, port: number): ChildProcess {

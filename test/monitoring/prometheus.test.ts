@@ -10,8 +10,9 @@ import { Kafka, logLevel } from "kafkajs"
 import { describe, expect, it, onTestFinished, vi } from "vitest"
 import { resolveSettings } from "../../packages/cli/src/settings/Sources.ts"
 import type { Observer } from "../../packages/server/src/observe/Observer.ts"
-import { ANY_PORT, ask, startNode } from "../support/AdminPort.ts"
+import { ask } from "../support/AdminPort.ts"
 import { freePort } from "../support/Ports.ts"
+import { ANY_PORT, startNode } from "../support/Site.ts"
 
 const PATIENT = { timeout: 60_000, interval: 200 }
 const PATH = "/api/v1/otlp/v1/metrics"

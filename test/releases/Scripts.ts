@@ -6,7 +6,7 @@ import assert from "node:assert/strict"
 import { spawnSync } from "node:child_process"
 import { Kafka } from "kafkajs"
 import { buildBundle, PATHS } from "../benchmark/Host.ts"
-import { BrokerProcess, freePort, temporaryDirectory } from "../support/BrokerProcess.ts"
+import { BrokerProcess } from "../support/BrokerProcess.ts"
 import { programOf } from "./Checkout.ts"
 
 /** Only catches hangs. */
@@ -73,7 +73,7 @@ async function write(bootstrap: string): Promise<void> {
 }
 
 async function runScript(commands: string, server: string): Promise<ReadonlyMap<string, Outcome>> {
-  const broker = new BrokerProcess(await freePort(), temporaryDirectory(), [], server)
+  const broker = await BrokerProcess.make({ entry: server })
   const runAll = (lines: ReadonlyArray<string>) =>
     lines.map((line) => [line, runLine(commands, line, broker.bootstrap)] as const)
   // The first release has no admin port, and would reject the flag.

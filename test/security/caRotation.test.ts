@@ -1,15 +1,13 @@
 /** The guide's change of the CA on three running nodes, with a new CA that has the old name. */
 import { X509Certificate } from "node:crypto"
 import { once } from "node:events"
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs"
-import { tmpdir } from "node:os"
+import { writeFileSync } from "node:fs"
 import { join } from "node:path"
 import { connect } from "node:tls"
-import { startCluster } from "@chronik-effect/server/Cluster.ts"
-import { defaultNodeConfig } from "@chronik-effect/server/config/NodeConfig.ts"
-import { expect, it, onTestFinished } from "vitest"
+import { expect, it } from "vitest"
 import { freePort } from "../support/BrokerProcess.ts"
 import { commandLine } from "../support/CommandLine.ts"
+import { Site } from "../support/Site.ts"
 import { authority, type Issued, leaf, pemOf } from "./Issuer.ts"
 
 const NODES = [0, 1, 2]
@@ -28,7 +26,8 @@ const responds = (port: number, own: Issued) =>
 it("changes the CA one node at a time, and serves both generations of clients meanwhile", {
   tags: ["openssl"]
 }, async () => {
-  const root = mkdtempSync(join(tmpdir(), "ca-rotation-"))
+  await using site = new Site()
+  const root = site.folder
   const save = (name: string, text: string): string => {
     writeFileSync(join(root, name), text)
     return join(root, name)
@@ -47,25 +46,21 @@ it("changes the CA one node at a time, and serves both generations of clients me
     save(`trust${node}.pem`, old.cert)
   }
   const start = (node: number) =>
-    startCluster({
-      ...defaultNodeConfig,
+    site.start({
       nodeId: node,
-      dataDir: join(root, `${node}`),
       kafkaPort: peers[node]!.kafkaPort,
       admin: "off",
-      logLevel: "none",
       peers,
       clusterSecret: new TextEncoder().encode("the secret of three nodes"),
-      broker: new Map([
-        ["listeners", `SSL://127.0.0.1:${peers[node]!.kafkaPort}`],
-        ["security.inter.broker.protocol", "SSL"],
-        ["ssl.client.auth", "required"],
-        ["ssl.keystore.location", join(root, `node${node}.pem`)],
-        ["ssl.truststore.location", join(root, `trust${node}.pem`)]
-      ])
+      config: {
+        listeners: `SSL://127.0.0.1:${peers[node]!.kafkaPort}`,
+        "security.inter.broker.protocol": "SSL",
+        "ssl.client.auth": "required",
+        "ssl.keystore.location": join(root, `node${node}.pem`),
+        "ssl.truststore.location": join(root, `trust${node}.pem`)
+      }
     })
-  const nodes = await Promise.all(NODES.map(start))
-  onTestFinished(() => Promise.all(nodes.map((node) => node.close())).then(() => rmSync(root, { recursive: true })))
+  await Promise.all(NODES.map(start))
 
   const clientOf = (name: string, by: Issued) => {
     const own = certify(name, by)
@@ -75,7 +70,7 @@ it("changes the CA one node at a time, and serves both generations of clients me
         `ssl.keystore.type=PEM\nssl.keystore.location=${join(root, `${name}.pem`)}\n`
     )
     const run = (line: string, node = 0) =>
-      commandLine(...line.split(" "), "-b", nodes[node]!.bootstrap, "--command-config", config)
+      commandLine(...line.split(" "), "-b", site.node(node).bootstrap, "--command-config", config)
     return { own, run, status: async (node: number) => (await run("cluster status", node)).code }
   }
   const [before, after] = [clientOf("before", old), clientOf("after", renewed)]
@@ -99,8 +94,8 @@ it("changes the CA one node at a time, and serves both generations of clients me
       await expect.poll(() => shownBy(port), PATIENCE).toBe(serialNumber)
     // The restart makes the next node connect to nodes of both generations, and them to it.
     const next = (node + 1) % NODES.length
-    await nodes[next]!.close()
-    nodes[next] = await start(next)
+    await site.shutDown(next)
+    await start(next)
     for (const client of [after, before]) await expect.poll(() => client.status(next), PATIENCE).toBe(0)
   }
   for (const node of NODES) {

@@ -1,27 +1,23 @@
 /** Three nodes with TLS between nodes and SASL_SSL for clients, and the admin port, which queries all nodes. */
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs"
+import { readFileSync, writeFileSync } from "node:fs"
 import { get } from "node:http"
-import { tmpdir } from "node:os"
 import { join } from "node:path"
 import { text } from "node:stream/consumers"
 import { connect as connectTls } from "node:tls"
 import { connectAdmin } from "@chronik-effect/admin/promises.ts"
 import { connect } from "@chronik-effect/client/connection/Connection.ts"
 import { DescribeQuorumApi } from "@chronik-effect/core/protocol/messages/55_DescribeQuorum.ts"
-import { defaultNodeConfig } from "@chronik-effect/server/config/NodeConfig.ts"
-import type { NodeConfigValues } from "@chronik-effect/server/config/NodeSettings.ts"
 import type { RunningNode } from "@chronik-effect/server/config/StartReport.ts"
 import { Effect } from "effect"
 import { Kafka, logLevel } from "kafkajs"
 import { afterAll, beforeAll, expect, it, vi } from "vitest"
 import { signedCertificates } from "../../packages/cli/src/commands/cert/Cert.ts"
-import { startCluster } from "../../packages/server/src/Cluster.ts"
-import { freePort } from "../support/BrokerProcess.ts"
+import { type NodeOptions, Site } from "../support/Site.ts"
 
-let directory: string
+const site = new Site()
+const directory = site.folder
 let ca: string
 let nodes: ReadonlyArray<RunningNode>
-let ports: ReadonlyArray<number>
 
 const certificates = async (days: number, prefix: string) => {
   const wanted = [{ file: "node.pem", subject: "CN=node", names: ["127.0.0.1"] }]
@@ -30,40 +26,32 @@ const certificates = async (days: number, prefix: string) => {
   return made.get("ca.pem")!
 }
 
-const valuesOf = (node: number, ports: ReadonlyArray<number>, prefix = ""): NodeConfigValues => ({
-  ...defaultNodeConfig,
-  nodeId: node,
+const OPTIONS: NodeOptions = {
   durability: "ephemeral",
   logLevel: "error",
-  peers: ports.map((port, i) => ({ node: i + 1, host: "127.0.0.1", port })),
   clusterSecret: new TextEncoder().encode("in common"),
-  admin: { host: "127.0.0.1", port: 0, exactly: true },
   listeners: [{ name: "CLIENTS", host: "127.0.0.1", port: 0, protocol: "SASL_SSL" }],
-  broker: new Map([
-    ["ssl.keystore.location", join(directory, `${prefix}node.pem`)],
-    ["ssl.truststore.location", join(directory, `${prefix}ca.pem`)],
-    ["security.inter.broker.protocol", "SSL"],
-    ["sasl.jaas.config", 'user_alice="secret" user_bob="secret"'],
-    ["authorizer.class.name", "standard"],
-    ["super.users", "User:alice"]
-  ])
-})
+  config: {
+    "ssl.keystore.location": join(directory, "node.pem"),
+    "ssl.truststore.location": join(directory, "ca.pem"),
+    "security.inter.broker.protocol": "SSL",
+    "sasl.jaas.config": 'user_alice="secret" user_bob="secret"',
+    "authorizer.class.name": "standard",
+    "super.users": "User:alice"
+  }
+}
 
 beforeAll(async () => {
-  directory = mkdtempSync(join(tmpdir(), "chronik-cluster-"))
   ca = await certificates(30, "")
-  ports = [await freePort(), await freePort(), await freePort()]
-  nodes = await Promise.all([1, 2, 3].map((node) => startCluster(valuesOf(node, ports))))
+  await site.startCluster(3, () => OPTIONS)
+  nodes = site.nodes
 })
-afterAll(async () => {
-  await Promise.all(nodes.map((node) => node.close()))
-  rmSync(directory, { recursive: true, force: true })
-})
+afterAll(() => site[Symbol.asyncDispose]())
 
 it("uses mutual TLS between nodes", async () => {
   const ask = (shown: object) =>
     new Promise<string>((resolve) => {
-      const socket = connectTls({ host: "127.0.0.1", port: ports[0]!, ca, ...shown })
+      const socket = connectTls({ host: "127.0.0.1", port: site.peers![0]!.port, ca, ...shown })
       socket.on("error", (error) => resolve(error.message))
       socket.on("end", () => resolve("ended"))
       // Anything but a peer handshake closes the connection. A client without a certificate fails earlier.

@@ -52,7 +52,7 @@ describe("a node with an authorizer and no --admin-key-file", () => {
       "--tls-cert",
       join(folder, "node.pem")
     ]
-    broker = new BrokerProcess(await freePort(), join(folder, "data"), args)
+    broker = await BrokerProcess.make({ dataDir: join(folder, "data"), args })
     await broker.start()
     await vi.waitFor(() => expect(broker.output).toContain(keyFile), { timeout: 30_000 })
   })

@@ -11,10 +11,9 @@ import { startEmbedded } from "@chronik-effect/embedded/index.ts"
 import { Effect } from "effect"
 import { Kafka, logLevel } from "kafkajs"
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from "vitest"
-import { startCluster } from "../../packages/server/src/Cluster.ts"
-import { defaultNodeConfig } from "../../packages/server/src/config/NodeConfig.ts"
 import { BrokerProcess, freePort, temporaryDirectory } from "../support/BrokerProcess.ts"
 import { commandLine } from "../support/CommandLine.ts"
+import { Site } from "../support/Site.ts"
 
 let broker: Awaited<ReturnType<typeof startEmbedded>>
 beforeAll(async () => {
@@ -68,22 +67,15 @@ describe("a broker with two listeners", () => {
 })
 
 it("doctor detects two brokers that advertise the same address", async () => {
-  const [kafkaPort, ...ports] = [await freePort(), await freePort(), await freePort()]
-  const peers = ports.map((port, i) => ({ node: i + 1, host: "127.0.0.1", port }))
-  const advertised = { host: "127.0.0.1", port: kafkaPort! }
-  const start = (nodeId: number) =>
-    startCluster({
-      ...{ ...defaultNodeConfig, nodeId, peers, advertised, durability: "ephemeral", logLevel: "error" },
-      kafkaPort: nodeId === 1 ? kafkaPort! : 0
-    })
-  const nodes = await Promise.all(peers.map(({ node }) => start(node)))
-  try {
-    const { code, stdout } = await commandLine("doctor", `127.0.0.1:${kafkaPort}`)
-    expect(stdout).toContain(`Brokers 1, 2 all advertise 127.0.0.1:${kafkaPort},`)
-    expect(code).toBe(1)
-  } finally {
-    await Promise.all(nodes.map((node) => node.close()))
-  }
+  const kafkaPort = await freePort()
+  const advertised = { host: "127.0.0.1", port: kafkaPort }
+  const peers = await Promise.all([1, 2].map(async (node) => ({ node, host: "127.0.0.1", port: await freePort() })))
+  const shared = { peers, advertised, durability: "ephemeral", logLevel: "error" } as const
+  await using site = new Site()
+  await Promise.all([site.start({ ...shared, kafkaPort }), site.start({ ...shared, nodeId: 2 })])
+  const { code, stdout } = await commandLine("doctor", `127.0.0.1:${kafkaPort}`)
+  expect(stdout).toContain(`Brokers 1, 2 all advertise 127.0.0.1:${kafkaPort},`)
+  expect(code).toBe(1)
 })
 
 it("the manual's two listeners advertise the documented addresses", async () => {
@@ -94,7 +86,7 @@ it("the manual's two listeners advertise the documented addresses", async () => 
   const flags = example
     .match(/--listener \S+/g)!
     .flatMap((flag, i) => flag.replace(/0\.0\.0\.0:\d+/, `${host}:${ports[i]}`).split(" "))
-  const node = new BrokerProcess(ports[0]!, temporaryDirectory(), flags, undefined, false)
+  const node = new BrokerProcess({ port: ports[0]!, dataDir: temporaryDirectory(), args: flags, hasListeners: true })
   onTestFinished(() => node.dispose())
   await node.start()
   // Uses plain connections, because a full client would connect to the advertised addresses.

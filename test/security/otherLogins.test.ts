@@ -8,17 +8,13 @@ import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { DescribeUserScramCredentialsApi } from "@chronik-effect/core/protocol/messages/50_DescribeUserScramCredentials.ts"
 import { PENDING_USERS } from "@chronik-effect/core/security/Credentials.ts"
 import { warningFile } from "@chronik-effect/core/security/PendingUser.ts"
-import { startCluster } from "@chronik-effect/server/Cluster.ts"
-import { defaultNodeConfig } from "@chronik-effect/server/config/NodeConfig.ts"
-import type { NodeConfigValues } from "@chronik-effect/server/config/NodeSettings.ts"
 import { Effect } from "effect"
 import { exportJWK, generateKeyPair } from "jose"
 import { Kafka, logLevel, type SASLOptions } from "kafkajs"
 import { afterAll, expect, it, onTestFinished, vi } from "vitest"
 import { signedCertificates } from "../../packages/cli/src/commands/cert/Cert.ts"
-import { ANY_PORT, startNode } from "../support/AdminPort.ts"
 import { commandLine } from "../support/CommandLine.ts"
-import { freePort } from "../support/Ports.ts"
+import { ANY_PORT, type NodeOptions, Site, startNode } from "../support/Site.ts"
 
 const directory = mkdtempSync(join(tmpdir(), "chronik-logins-"))
 afterAll(() => rmSync(directory, { recursive: true, force: true }))
@@ -41,12 +37,12 @@ const cliAt =
     commandLine(...line.split(" "), ...more, "-b", bootstrap, "--user", user, "--password-file", file(password))
 const fresh = ["--new-password-file", file("fresh")]
 
-async function start(config: Readonly<Record<string, string>>, more: Partial<NodeConfigValues> = {}) {
+async function start(config: Readonly<Record<string, string>>, more: NodeOptions = {}) {
   const log: Array<string> = []
   const quiet = { spans: undefined, sample: 0, metrics: undefined, attached: () => {} }
   const node = await startNode({
     listeners: [SASL],
-    broker: new Map(Object.entries({ "connection.failed.authentication.delay.ms": "0", ...config })),
+    config: { "connection.failed.authentication.delay.ms": "0", ...config },
     logLevel: "warn",
     observer: { ...quiet, log: ({ message }) => void log.push(message.join(" ")) },
     ...more,
@@ -106,7 +102,7 @@ it.each(["sasl.jaas.config", "listener.name.clients.plain.sasl.jaas.config"])(
 
 it("a password that is written to a data directory gets the node's warning", async () => {
   const dataDir = join(directory, "data")
-  const { log } = await start({ "sasl.jaas.config": SHOP }, { dataDir, durability: defaultNodeConfig.durability })
+  const { log } = await start({ "sasl.jaas.config": SHOP }, { dataDir })
   // The command waits only a moment for the node.
   await vi.waitFor(async () => {
     const printed = await commandLine("user", "passwd", "shop", "--data-dir", dataDir, ...fresh)
@@ -122,7 +118,7 @@ it("a warning ends with the static password that has caused it", async () => {
   const dataDir = join(directory, "former")
   mkdirSync(join(dataDir, PENDING_USERS), { recursive: true })
   writeFileSync(join(dataDir, PENDING_USERS, warningFile("shop")), STATIC)
-  await start({ "sasl.jaas.config": ADMIN }, { dataDir, durability: defaultNodeConfig.durability })
+  await start({ "sasl.jaas.config": ADMIN }, { dataDir })
   await vi.waitFor(async () => {
     const printed = await commandLine("user", "passwd", "shop", "--data-dir", dataDir, ...fresh)
     expect(printed).toEqual({ code: 0, stdout: "User shop can now authenticate.\n", stderr: "" })
@@ -188,29 +184,19 @@ it("only a caller that may describe the cluster learns of other logins", async (
 })
 
 it("a plan asks every node, and does not vouch for one that is down", async () => {
-  const peers = await Promise.all([1, 2, 3].map(async (node) => ({ node, host: "127.0.0.1", port: await freePort() })))
-  const nodes = await Promise.all(
-    peers.map(({ node }) =>
-      startCluster({
-        ...defaultNodeConfig,
-        nodeId: node,
-        peers,
-        durability: "ephemeral",
-        logLevel: "none",
-        clusterSecret: new TextEncoder().encode("in common"),
-        admin: ANY_PORT,
-        listeners: [SASL],
-        broker: new Map([["sasl.jaas.config", node === 3 ? SHOP : ADMIN]])
-      })
-    )
-  )
-  onTestFinished(async () => void (await Promise.all(nodes.map((node) => node.close()))))
-  const cli = cliAt(nodes[0]!.bootstrap)
+  await using site = new Site()
+  await site.startCluster(3, (node) => ({
+    durability: "ephemeral",
+    clusterSecret: new TextEncoder().encode("in common"),
+    listeners: [SASL],
+    config: { "sasl.jaas.config": node === 3 ? SHOP : ADMIN }
+  }))
+  const cli = cliAt(site.node().bootstrap)
   const warns = (line: string, text: string) =>
     vi.waitFor(async () => expect((await cli(line)).stderr).toContain(text), 60_000)
   await warns("user add shop --dry-run", "static password on the listener CLIENTS of node 3.")
   await cli("user add shop", ...fresh)
-  await nodes[2]!.close()
+  await site.shutDown(3)
   await warns("user remove shop --dry-run", "Could not check node 3 for static passwords")
 })
 

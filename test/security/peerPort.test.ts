@@ -4,46 +4,36 @@ import { connect, type Socket } from "node:net"
 import { connectAdmin } from "@chronik-effect/admin/promises.ts"
 import { ScramMechanism } from "@chronik-effect/core/security/Credentials.ts"
 import { newSalt, scramCredential } from "@chronik-effect/platform/crypto/ScramKeys.ts"
-import { defaultNodeConfig } from "@chronik-effect/server/config/NodeConfig.ts"
-import type { RunningNode } from "@chronik-effect/server/config/StartReport.ts"
 import * as PeerLinks from "@chronik-effect/server/peer/PeerLinks.ts"
 import { Peers, PeerTunnels } from "@chronik-effect/server/peer/Peers.ts"
 import { Effect, Logger } from "effect"
 import { afterAll, beforeAll, expect, it, vi } from "vitest"
-import { startCluster } from "../../packages/server/src/Cluster.ts"
 import { withAmbient } from "../../packages/server/test/Ambient.ts"
-import { freePort } from "../support/BrokerProcess.ts"
+import { Site } from "../support/Site.ts"
 
 const HOST = "127.0.0.1"
 const SECRET = new TextEncoder().encode("the secret of this cluster")
 const PATIENCE = { timeout: 20_000 }
-let nodes: ReadonlyArray<RunningNode>
-let ports: ReadonlyArray<number>
+const site = new Site()
 
 const adminOf = (node: number) =>
-  connectAdmin({ address: `${HOST}:${nodes[node - 1]!.report.admin!.port}`, key: `key-of-${node}` })
+  connectAdmin({ address: `${HOST}:${site.node(node).report.admin!.port}`, key: `key-of-${node}` })
 
 beforeAll(async () => {
-  ports = [await freePort(), await freePort()]
-  const start = (nodeId: number) =>
-    startCluster({
-      ...defaultNodeConfig,
-      nodeId,
-      durability: "ephemeral",
-      logLevel: "error",
-      peers: ports.map((port, i) => ({ node: i + 1, host: HOST, port })),
-      clusterSecret: SECRET,
-      admin: { host: HOST, port: 0, exactly: true, key: new TextEncoder().encode(`key-of-${nodeId}`) },
-      // This listener has no authentication, and anonymous clients have no permissions.
-      listeners: [{ name: "CLIENTS", host: HOST, port: 0, protocol: "PLAINTEXT" }],
-      broker: new Map([["authorizer.class.name", "standard"]])
-    })
-  nodes = await Promise.all([start(1), start(2)])
+  await site.startCluster(2, (nodeId) => ({
+    durability: "ephemeral",
+    logLevel: "error",
+    clusterSecret: SECRET,
+    admin: { host: HOST, port: 0, exactly: true, key: new TextEncoder().encode(`key-of-${nodeId}`) },
+    // This listener has no authentication, and anonymous clients have no permissions.
+    listeners: [{ name: "CLIENTS", host: HOST, port: 0, protocol: "PLAINTEXT" }],
+    config: { "authorizer.class.name": "standard" }
+  }))
   await vi.waitFor(async () => {
     expect((await adminOf(1).cluster()).nodes.filter(({ alive }) => alive)).toHaveLength(2)
   }, PATIENCE)
 })
-afterAll(() => Promise.all(nodes.map((node) => node.close())))
+afterAll(() => site[Symbol.asyncDispose]())
 
 it("forwards admin calls and traces between nodes that have different admin keys", async () => {
   const admin = adminOf(1)
@@ -59,7 +49,7 @@ it("accepts no write and opens no tunnel for a process that is not a member", as
   const identity = () => ({ node: 99, directoryId: "AAAAAAAAAAAAAAAAAAAAAQ", clusterId: null, holdsMetadata: false })
   const outsider = Effect.gen(function* () {
     const peers = yield* Peers
-    peers.reach(ports.map((port, i) => ({ node: i + 1, host: HOST, port })))
+    peers.reach(site.peers!)
     yield* Effect.promise(() => vi.waitFor(() => expect([1, 2].every(peers.isConnected)).toBe(true), PATIENCE))
     const received: Array<string> = []
     const ignore = () => {}
@@ -102,7 +92,7 @@ it("keeps only the newest connections that have not authenticated", async () => 
   const sockets: Array<Socket> = []
   for (let i = 0; i < PeerLinks.UNAUTHENTICATED_MAX + 8; i++) {
     sockets.push(
-      connect(ports[0]!, HOST)
+      connect(site.peers![0]!.port, HOST)
         .on("error", () => {})
         .resume()
     )

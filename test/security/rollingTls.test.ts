@@ -1,30 +1,27 @@
 /** Three nodes switch to TLS between nodes, one at a time, while a producer writes. */
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs"
+import { writeFileSync } from "node:fs"
 import { connect } from "node:net"
-import { tmpdir } from "node:os"
 import { join } from "node:path"
 import { ALLOW_PLAINTEXT } from "@chronik-effect/core/config/PeerTls.ts"
 import { encodeHandshake } from "@chronik-effect/core/peer/Handshake.ts"
 import { connectSocket } from "@chronik-effect/platform/net/NetClient.ts"
-import { startCluster } from "@chronik-effect/server/Cluster.ts"
 import { defaultNodeConfig, makeNodeConfig } from "@chronik-effect/server/config/NodeConfig.ts"
-import type { NodeConfigValues } from "@chronik-effect/server/config/NodeSettings.ts"
-import type { RunningNode } from "@chronik-effect/server/config/StartReport.ts"
 import { layerPeerSecurity } from "@chronik-effect/server/network/PeerSecurity.ts"
 import { HandshakeInitiator } from "@chronik-effect/server/peer/PeerAuthentication.ts"
 import { FrameType, frame } from "@chronik-effect/server/peer/PeerFrames.ts"
 import { Effect, Result } from "effect"
 import { Kafka, logLevel } from "kafkajs"
-import { afterAll, beforeAll, expect, it, onTestFinished, vi } from "vitest"
+import { afterAll, beforeAll, expect, it, vi } from "vitest"
 import { signedCertificates } from "../../packages/cli/src/commands/cert/Cert.ts"
 import { freePort } from "../support/BrokerProcess.ts"
 import { commandLine } from "../support/CommandLine.ts"
+import { Site } from "../support/Site.ts"
 
-const root = mkdtempSync(join(tmpdir(), "rolling-tls-"))
+const site = new Site()
+const root = site.folder
 const secret = new TextEncoder().encode("the secret of three nodes")
 const peers: Array<{ node: number; host: string; port: number; kafkaPort: number }> = []
 const PATIENCE = { timeout: 60_000 }
-let nodes: Array<RunningNode> = []
 
 const tls = (ca: string, allowsPlaintext: boolean) => ({
   "ssl.keystore.location": join(root, `${ca}-node.pem`),
@@ -33,19 +30,16 @@ const tls = (ca: string, allowsPlaintext: boolean) => ({
   ...(allowsPlaintext && { [ALLOW_PLAINTEXT]: "true" })
 })
 
-const valuesOf = (node: number, configs: Record<string, string>): NodeConfigValues => ({
-  ...defaultNodeConfig,
-  nodeId: node,
-  dataDir: join(root, `${node}`),
-  kafkaPort: peers[node]!.kafkaPort,
-  admin: "off",
-  logLevel: "none",
-  peers,
-  clusterSecret: secret,
-  broker: new Map(Object.entries(configs))
-})
+const start = (nodeId: number, config: Record<string, string> = {}) =>
+  site.start({ nodeId, kafkaPort: peers[nodeId]!.kafkaPort, admin: "off", peers, clusterSecret: secret, config })
 
-const run = (line: string) => commandLine(...line.split(" "), "-b", nodes[0]!.bootstrap)
+/** Returns the layer with which node 1 connects to its peers. */
+const securityWith = (config: Record<string, string>) => {
+  const values = { ...defaultNodeConfig, peers, clusterSecret: secret, broker: new Map(Object.entries(config)) }
+  return layerPeerSecurity(Result.getOrThrow(makeNodeConfig(values)))
+}
+
+const run = (line: string) => commandLine(...line.split(" "), "-b", site.node(0).bootstrap)
 const healthy = () => vi.waitUntil(async () => (await run("cluster status")).code === 0, PATIENCE)
 const output = (line: string) => run(line).then(({ stdout, stderr }) => stdout + stderr)
 
@@ -67,19 +61,16 @@ beforeAll(async () => {
   }
   for (const node of [0, 1, 2])
     peers.push({ node, host: "127.0.0.1", port: await freePort(), kafkaPort: await freePort() })
-  nodes = await Promise.all(peers.map(({ node }) => startCluster(valuesOf(node, {}))))
+  await Promise.all(peers.map(({ node }) => start(node)))
   await healthy()
   await run("topic create orders --partitions 3 --replication-factor 3")
 })
-afterAll(async () => {
-  await Promise.all(nodes.map((node) => node.close()))
-  rmSync(root, { recursive: true })
-})
+afterAll(() => site[Symbol.asyncDispose]())
 
 async function startWriter() {
   const retry = { retries: 500, initialRetryTime: 20, maxRetryTime: 100 }
   const producer = new Kafka({
-    brokers: nodes.map(({ bootstrap }) => bootstrap),
+    brokers: site.nodes.map(({ bootstrap }) => bootstrap),
     retry,
     logLevel: logLevel.NOTHING
   }).producer()
@@ -109,9 +100,9 @@ it("switches to TLS in two rolling restarts under writes, and warns until no nod
   await using writer = await startWriter()
   for (const allowsPlaintext of [true, false]) {
     for (const { node } of peers) {
-      await nodes[node]!.close()
+      await site.shutDown(node)
       await writer.progress()
-      nodes[node] = await startCluster(valuesOf(node, tls("ours", allowsPlaintext)))
+      await start(node, tls("ours", allowsPlaintext))
       await healthy()
       await writer.progress()
       expect(await acceptsPlaintext(node)).toBe(allowsPlaintext)
@@ -127,22 +118,17 @@ it("switches to TLS in two rolling restarts under writes, and warns until no nod
 }, 300_000)
 
 it("does not fall back to plaintext if a node's certificate is not trusted", async () => {
-  const layer = layerPeerSecurity(Result.getOrThrow(makeNodeConfig(valuesOf(1, tls("other", true)))))
+  const layer = securityWith(tls("other", true))
   const connecting = connectSocket({ ...peers[0]!, timeoutMs: PATIENCE.timeout }, { data: () => {}, closed: () => {} })
   await expect(Effect.runPromise(Effect.provide(connecting, layer))).rejects.toThrow("not signed by a trusted CA")
 })
 
 it("connects to a node without TLS only while plaintext is allowed", async () => {
   const peer = { node: 0, host: "127.0.0.1", port: await freePort() }
-  const plain = await startCluster({
-    ...valuesOf(0, {}),
-    dataDir: join(root, "plain"),
-    kafkaPort: await freePort(),
-    peers: [peer]
-  })
-  onTestFinished(() => plain.close())
+  await using plain = new Site()
+  await plain.start({ nodeId: 0, admin: "off", peers: [peer], clusterSecret: secret })
   const connectWith = (allowsPlaintext: boolean) => {
-    const layer = layerPeerSecurity(Result.getOrThrow(makeNodeConfig(valuesOf(1, tls("ours", allowsPlaintext)))))
+    const layer = securityWith(tls("ours", allowsPlaintext))
     const connecting = connectSocket({ ...peer, timeoutMs: PATIENCE.timeout }, { data: () => {}, closed: () => {} })
     return Effect.runPromise(Effect.provide(Effect.asVoid(connecting), layer))
   }

@@ -21,8 +21,8 @@ import { type ClientCertificates, makeTlsServer } from "@chronik-effect/server/i
 import { TlsThreads } from "@chronik-effect/server/io/tls/TlsThreads.ts"
 import { Effect, Exit, Scope } from "effect"
 import { beforeAll, describe, expect, it, onTestFinished, vi } from "vitest"
-import { ANY_PORT, startNode } from "../support/AdminPort.ts"
 import { freePort } from "../support/BrokerProcess.ts"
+import { ANY_PORT, startNode } from "../support/Site.ts"
 import { authority, chained, distrusted, fromKeytool, type Issued, leaf, pemOf, type Wanted } from "./Issuer.ts"
 
 const VERSIONS = ["TLSv1.2", "TLSv1.3"] as const
@@ -471,14 +471,14 @@ describe("a trust store", { tags: ["openssl"] }, () => {
     writeFileSync(join(directory, "ca.pem"), both)
     const node = await startNode({
       admin: { ...ANY_PORT, key: Buffer.from("key") },
-      broker: new Map([
-        ["listeners", "SSL://127.0.0.1:0"],
-        ["ssl.client.auth", "required"],
-        ["schema.registry.enable", "true"],
-        ["schema.registry.port", `${await freePort()}`],
-        ["ssl.keystore.location", join(directory, "own.pem")],
-        ["ssl.truststore.location", join(directory, "ca.pem")]
-      ])
+      config: {
+        listeners: "SSL://127.0.0.1:0",
+        "ssl.client.auth": "required",
+        "schema.registry.enable": "true",
+        "schema.registry.port": `${await freePort()}`,
+        "ssl.keystore.location": join(directory, "own.pem"),
+        "ssl.truststore.location": join(directory, "ca.pem")
+      }
     })
     onTestFinished(() => node.close())
     const get = (origin: string, path: string, peer: Issued) =>

@@ -1,11 +1,11 @@
 /** The end-to-end test of `npm test`: the command line in its own process, on a real disk, with an unmodified Kafka client. */
 import { Kafka, logLevel, Partitioners } from "kafkajs"
 import { expect, it, onTestFinished } from "vitest"
-import { BrokerProcess, freePort, temporaryDirectory } from "../support/BrokerProcess.ts"
+import { BrokerProcess } from "../support/BrokerProcess.ts"
 import { SOURCE_LAUNCHER } from "../support/Launcher.ts"
 
 it("a consumer group reads what kafkajs produced before the broker was killed", async () => {
-  const broker = new BrokerProcess(await freePort(), temporaryDirectory(), [], SOURCE_LAUNCHER)
+  const broker = await BrokerProcess.make({ entry: SOURCE_LAUNCHER })
   onTestFinished(() => broker.dispose())
   await broker.start()
   const kafka = new Kafka({ brokers: [broker.bootstrap], connectionTimeout: 30_000, logLevel: logLevel.NOTHING })

@@ -1,20 +1,10 @@
-/** A node in this process with an admin port, and requests to it as curl or a browser would send them. Tests only. */
+/** Requests to a node's admin port, as curl or a browser would send them. */
 import * as http from "node:http"
 import { AdminRpcs } from "@chronik-effect/core/admin/AdminRpcs.ts"
+import type { RunningNode } from "@chronik-effect/server/config/StartReport.ts"
 import { Effect, Layer } from "effect"
 import { FetchHttpClient } from "effect/http"
 import { RpcClient, type RpcClientError, RpcSerialization } from "effect/rpc"
-import { defaultNodeConfig } from "../../packages/server/src/config/NodeConfig.ts"
-import type { AdminSetting, NodeConfigValues } from "../../packages/server/src/config/NodeSettings.ts"
-import type { RunningNode } from "../../packages/server/src/config/StartReport.ts"
-import { startStandalone } from "../../packages/server/src/Standalone.ts"
-
-export const ANY_PORT: AdminSetting = { host: "127.0.0.1", port: 0, exactly: true }
-
-export const startNode = (
-  values: Partial<NodeConfigValues> & { readonly admin: AdminSetting | "off" }
-): Promise<RunningNode> =>
-  startStandalone({ ...defaultNodeConfig, kafkaPort: 0, durability: "ephemeral", logLevel: "none", ...values })
 
 export interface Response {
   readonly status: number

@@ -1,20 +1,16 @@
 /**
  * An in-process node that exposes its internals, such as the memory that requests hold.
  */
-import { defaultNodeConfig } from "@chronik-effect/server/config/NodeConfig.ts"
-import type { NodeConfigValues } from "@chronik-effect/server/config/NodeSettings.ts"
 import { GroupCoordinator } from "@chronik-effect/server/coordinator/GroupCoordinator.ts"
 import { MetadataStore } from "@chronik-effect/server/metadata/MetadataStore.ts"
 import { KafkaListener } from "@chronik-effect/server/network/KafkaListener.ts"
 import { Partitions } from "@chronik-effect/server/replication/Partitions.ts"
-import { layer, layerWithoutCluster } from "@chronik-effect/server/Standalone.ts"
-import { Clock, Context, Effect, Exit, Layer, Scope } from "effect"
+import { Clock, Context } from "effect"
 import { expect, vi } from "vitest"
+import { type NodeOptions, type SiteNode, startNode } from "./Site.ts"
 import { IN_TIME, runningClock } from "./Time.ts"
 
-export interface OpenNode extends AsyncDisposable {
-  readonly port: number
-  readonly services: Context.Context<Layer.Success<ReturnType<typeof layer>>>
+export interface OpenNode extends SiteNode {
   readonly listener: KafkaListener["Service"]
   readonly metadata: MetadataStore["Service"]
   readonly partitions: Partitions["Service"]
@@ -25,43 +21,30 @@ export interface OpenNode extends AsyncDisposable {
 
 /** Starts a node whose clock stops while the event loop is busy, so that short sessions and quotas cannot outrun the test. */
 export const openNode = async (
-  broker: Readonly<Record<string, string>> = {},
+  config: Readonly<Record<string, string>> = {},
   logLevel: "error" | "info" = "error",
   overrides: Context.Context<never> = Context.empty(),
-  values: Partial<NodeConfigValues> = {}
+  options: NodeOptions = {}
 ): Promise<OpenNode> => {
   const errors: Array<string> = []
   const spy = vi.spyOn(console, "error").mockImplementation((line) => void errors.push(String(line)))
-  const scope = Scope.makeUnsafe()
-  const node = layer(
-    {
-      ...defaultNodeConfig,
-      kafkaPort: 0,
-      durability: "ephemeral",
-      logFormat: "json",
-      logLevel,
-      broker: new Map(Object.entries(broker)),
-      ...values
-    },
-    Layer.merge(layerWithoutCluster, Layer.succeedContext(overrides))
-  )
-  const services = await Effect.runPromise(
-    Layer.build(node).pipe(
-      Scope.provide(scope),
-      Effect.provideContext(Context.add(overrides, Clock.Clock, runningClock()))
-    )
-  )
-  const listener = Context.get(services, KafkaListener)
+  const node = await startNode({
+    config,
+    logFormat: "json",
+    logLevel,
+    overrides: Context.add(overrides, Clock.Clock, runningClock()),
+    ...options
+  })
+  const { services } = node
   return {
-    port: listener.port,
-    services,
-    listener,
+    ...node,
+    listener: Context.get(services, KafkaListener),
     metadata: Context.get(services, MetadataStore),
     partitions: Context.get(services, Partitions),
     groups: Context.get(services, GroupCoordinator),
     errors,
     [Symbol.asyncDispose]: async () => {
-      await Effect.runPromise(Scope.close(scope, Exit.void))
+      await node.close()
       spy.mockRestore()
     }
   }

@@ -1,22 +1,23 @@
-/** The nodes of one test. They run in this process, with real ports and directories that outlast a restart. */
-
+/**
+ * Real nodes in the test's process. `startNode` starts one node. A `Site` has the nodes of one test, with ports and
+ * directories that outlast a restart.
+ */
 import { mkdtempSync, rmSync } from "node:fs"
 import { tmpdir } from "node:os"
 import { join } from "node:path"
 import type { AdminApi } from "@chronik-effect/admin/api/AdminApi.ts"
 import { embeddedBrokerOf } from "@chronik-effect/embedded/broker/Started.ts"
-import type { MetricServices } from "@chronik-effect/server/admin/metrics/Metrics.ts"
 import { layerClusterNode, makeLifecycle } from "@chronik-effect/server/Cluster.ts"
 import { layerLogging } from "@chronik-effect/server/config/Logging.ts"
 import type { LogLevels } from "@chronik-effect/server/config/LogLevels.ts"
 import { defaultNodeConfig, NodeConfig, type NodeConfigShape } from "@chronik-effect/server/config/NodeConfig.ts"
-import type { NodeConfigValues, PeerSetting } from "@chronik-effect/server/config/NodeSettings.ts"
+import type { AdminSetting, NodeConfigValues, PeerSetting } from "@chronik-effect/server/config/NodeSettings.ts"
 import type { RunningNode } from "@chronik-effect/server/config/StartReport.ts"
 import { Disk } from "@chronik-effect/server/io/disk/Disk.ts"
 import { type Platform, platformOf } from "@chronik-effect/server/Layers.ts"
-import { layerStandaloneNode, start } from "@chronik-effect/server/Standalone.ts"
+import { layerStandaloneNode, layerWithoutCluster, start } from "@chronik-effect/server/Standalone.ts"
 import type { Started } from "@chronik-effect/server/Started.ts"
-import { type Context, Effect, Layer } from "effect"
+import { Context, Effect, Layer } from "effect"
 import { expect } from "vitest"
 import { commandLine } from "./CommandLine.ts"
 import { freePort } from "./Ports.ts"
@@ -27,48 +28,80 @@ export interface NodeOptions extends Partial<Omit<NodeConfigValues, "broker">> {
   /** Wraps the real disk, to inject faults. */
   readonly disk?: (real: Disk["Service"]) => Disk["Service"]
   readonly platform?: Partial<Platform>
+  /** Replaces services that have a default, such as the clock, and those that a standalone node has in place of peers. */
+  readonly overrides?: Context.Context<never>
   /** Wraps the node's layer, for example to provide a clock or a tunable. */
   readonly around?: <E>(node: Layer.Layer<Started, E>) => Layer.Layer<Started, E>
 }
 
-export interface SiteNode extends RunningNode {
+/** The services that both kinds of node have. */
+export type NodeServices =
+  | Extract<Layer.Success<ReturnType<typeof layerStandaloneNode>>, Layer.Success<ReturnType<typeof layerClusterNode>>>
+  | NodeConfig
+
+/** `close` stops the node without moving its leaderships first. */
+export interface SiteNode extends RunningNode, AsyncDisposable {
   readonly admin: AdminApi
-  readonly services: Context.Context<MetricServices>
+  readonly services: Context.Context<NodeServices>
+  /** Moves the node's leaderships and then stops it, as SIGTERM does. */
+  readonly shutDown: () => Promise<void>
 }
+
+export const ANY_PORT: AdminSetting = { host: "127.0.0.1", port: 0, exactly: true }
 
 /** No case may depend on how full the host's disk is. */
 const SPACE = { totalBytes: 100 * 2 ** 30, usableBytes: 50 * 2 ** 30 }
+/** As long as `serve` waits. */
+const LEADERSHIP_TRANSFER_MS = 1_000
 
-const platformWith = (config: NodeConfigShape, { disk = (real) => real, platform }: NodeOptions): Platform => {
+const platformWith = (config: NodeConfigShape, { disk, platform }: NodeOptions): Platform => {
   const usual = platformOf(config)
-  const wrapped = Effect.map(Disk, (real) => disk({ ...real, space: () => SPACE }))
-  return { ...usual, disk: Layer.provide(Layer.effect(Disk, wrapped), usual.disk), ...platform }
+  const wrapped = disk && Layer.provide(Layer.effect(Disk, Effect.map(Disk, disk)), usual.disk)
+  return { ...usual, disk: wrapped ?? usual.disk, ...platform }
 }
 
-async function startNode(values: NodeConfigValues, options: NodeOptions): Promise<SiteNode> {
-  let services: Context.Context<MetricServices> | undefined
+/** Starts a node that the caller must close. By default it picks a port, logs nothing, and without `dataDir` is in memory. */
+export async function startNode(options: NodeOptions = {}): Promise<SiteNode> {
+  const { config = {}, overrides = Context.empty(), around, disk: _disk, platform: _platform, ...given } = options
+  const values: NodeConfigValues = {
+    ...defaultNodeConfig,
+    kafkaPort: 0,
+    durability: given.dataDir === undefined ? "ephemeral" : "durable",
+    logLevel: "none",
+    broker: new Map(Object.entries(config).map(([name, value]) => [name, String(value)])),
+    ...given
+  }
+  const lifecycle = makeLifecycle()
+  const replaced = Layer.succeedContext(overrides)
+  let services: Context.Context<NodeServices> | undefined
   const layerOf = (
     config: NodeConfigShape
-  ): Layer.Layer<Started | Exclude<MetricServices, NodeConfig>, unknown, LogLevels | NodeConfig> =>
+  ): Layer.Layer<Exclude<NodeServices, NodeConfig>, unknown, LogLevels | NodeConfig> =>
     config.peers === undefined
-      ? layerStandaloneNode(config, platformWith(config, options))
-      : layerClusterNode(config, makeLifecycle(), platformWith(config, options))
+      ? layerStandaloneNode(config, platformWith(config, options), Layer.merge(layerWithoutCluster, replaced))
+      : layerClusterNode(config, lifecycle, platformWith(config, options))
   const layer = Layer.unwrap(Effect.map(NodeConfig, layerOf)).pipe(
     Layer.provideMerge(NodeConfig.layer(values)),
-    Layer.provide(layerLogging(values)),
+    Layer.provide([layerLogging(values), replaced]),
     Layer.tap((built) =>
       Effect.sync(() => {
         services = built
       })
     )
   )
-  const node = await start(values, options.around?.(layer) ?? layer)
-  return { ...node, admin: embeddedBrokerOf(node).adminClient, services: services! }
+  const node = await start(values, around?.(layer) ?? layer)
+  return {
+    ...node,
+    admin: embeddedBrokerOf(node).adminClient,
+    services: services!,
+    shutDown: () => Effect.runPromise(lifecycle.leave(LEADERSHIP_TRANSFER_MS)).then(node.close),
+    [Symbol.asyncDispose]: node.close
+  }
 }
 
 export class Site implements AsyncDisposable {
   /** For the nodes' data directories, and for any other files of the test. */
-  readonly folder: string = mkdtempSync(join(tmpdir(), "chronik-conditions-"))
+  readonly folder: string = mkdtempSync(join(tmpdir(), "chronik-site-"))
   /** Added to every command, for example to log in. */
   flags: ReadonlyArray<string> = []
   /** Runs its callbacks before the nodes stop. It removes the faults that would keep them from stopping. */
@@ -104,20 +137,17 @@ export class Site implements AsyncDisposable {
 
   /** Starts a node, by default node 1. It is standalone unless `startCluster` was called. Earlier options do not carry over. */
   async start(options: NodeOptions = {}): Promise<SiteNode> {
-    const { nodeId = 1, config = {}, disk: _disk, platform: _platform, around: _around, ...given } = options
+    const { nodeId = 1, disk = (real) => real } = options
     if (!this.#ports.has(nodeId)) this.#ports.set(nodeId, await freePort())
-    const values: NodeConfigValues = {
-      ...defaultNodeConfig,
+    const node = await startNode({
       nodeId,
       dataDir: this.dataDir(nodeId),
       kafkaPort: this.#ports.get(nodeId)!,
-      admin: { host: "127.0.0.1", port: 0, exactly: true },
+      admin: ANY_PORT,
       peers: this.#peers,
-      logLevel: "none",
-      broker: new Map(Object.entries(config).map(([name, value]) => [name, String(value)])),
-      ...given
-    }
-    const node = await startNode(values, options)
+      ...options,
+      disk: (real) => disk({ ...real, space: () => SPACE })
+    })
     this.#running.set(nodeId, node)
     return node
   }
@@ -142,6 +172,12 @@ export class Site implements AsyncDisposable {
     const node = this.node(id)
     this.#running.delete(id)
     await node.close()
+  }
+
+  /** Moves a node's leaderships and then stops it. */
+  async shutDown(id = 1): Promise<void> {
+    await this.node(id).shutDown()
+    this.#running.delete(id)
   }
 
   async restart(options: NodeOptions = {}): Promise<SiteNode> {

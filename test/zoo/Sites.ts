@@ -1,8 +1,9 @@
 /** The brokers that the zoo runs on, and the planned work that their operator does. */
 import assert from "node:assert/strict"
 import { statusOf } from "../durability/cluster/Cluster.ts"
-import { BrokerProcess, freePort, temporaryDirectory } from "../support/BrokerProcess.ts"
-import { ADMIN_DISTANCE, commandLine, DevCluster } from "../support/cluster/DevCluster.ts"
+import { BrokerProcess, freePort } from "../support/BrokerProcess.ts"
+import { runCommandAt } from "../support/CommandProcess.ts"
+import { ADMIN_DISTANCE, DevCluster } from "../support/cluster/DevCluster.ts"
 import { untilSuccess } from "../support/Until.ts"
 
 /** Lets some minutes of traffic pass, as a period with this name. */
@@ -23,7 +24,7 @@ const MOVE_MINUTES = 20
 
 /** Runs a command that must succeed, and returns its output. */
 export async function command(bootstrap: string, line: string): Promise<string> {
-  const { code, stdout, stderr } = await commandLine(bootstrap, line.split(" "))
+  const { code, stdout, stderr } = await runCommandAt(bootstrap, line.split(" "))
   assert.equal(code, 0, `"${line}" has failed: ${stdout}${stderr}`)
   return stdout
 }
@@ -31,12 +32,7 @@ export async function command(bootstrap: string, line: string): Promise<string> 
 async function nodeWith(flags: ReadonlyArray<string>): Promise<{ node: BrokerProcess; target: string }> {
   const adminPort = String(await freePort())
   const settings = Object.entries(CONFIG).flatMap(([name, value]) => ["--set", `${name}=${value}`])
-  const node = new BrokerProcess(await freePort(), temporaryDirectory(), [
-    ...flags,
-    ...settings,
-    "--admin-port",
-    adminPort
-  ])
+  const node = await BrokerProcess.make({ args: [...flags, ...settings, "--admin-port", adminPort] })
   return { node, target: `127.0.0.1:${adminPort}` }
 }
 

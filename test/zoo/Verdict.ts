@@ -2,7 +2,7 @@
 import assert from "node:assert/strict"
 import { readFileSync } from "node:fs"
 import type { Finding } from "../../packages/cli/src/commands/doctor/Findings.ts"
-import type { Ended } from "../support/cluster/DevCluster.ts"
+import type { Ended } from "../support/CommandProcess.ts"
 import type { Alert } from "./Series.ts"
 
 /** An alert, or a warning or problem of `doctor`. */

@@ -46,9 +46,8 @@ exitOnSignals()
 // These modules read TEST_LAUNCHER when they load.
 const { temporaryDirectory } = await import("../support/BrokerProcess.ts")
 const folder = temporaryDirectory()
-// `DevCluster.ts` copies the environment when it loads, and the clock must be in it.
 const clock = new Clock(folder)
-const { commandLine } = await import("../support/cluster/DevCluster.ts")
+const { runCommandAt } = await import("../support/CommandProcess.ts")
 const { Applications, SICK_GROUPS } = await import("./Applications.ts")
 const { SITES } = await import("./Sites.ts")
 
@@ -66,7 +65,7 @@ const raised: Array<Raised> = []
 async function observe(period: string, withDoctor: boolean): Promise<void> {
   await Promise.all(site.targets.map((target) => series.scrape(clock.minute, target)))
   if (!withDoctor) return
-  const doctor = async () => raisedByDoctor(await commandLine(site.bootstrap, ["doctor", "--json"]), period)
+  const doctor = async () => raisedByDoctor(await runCommandAt(site.bootstrap, ["doctor", "--json"]), period)
   const found = await doctor()
   const later = found.some(needsSecondLook) ? await pause(PACE_MS).then(doctor) : found
   raised.push(...found.map((one) => ({ ...one, isBrief: !later.some(({ name }) => name === one.name) })))

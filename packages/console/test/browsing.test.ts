@@ -2,10 +2,11 @@
 import { Kafka, logLevel } from "kafkajs"
 import type { Browser, Page } from "playwright-core"
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from "vitest"
-import { ANY_PORT, call, startNode } from "../../../test/support/AdminPort.ts"
+import { call } from "../../../test/support/AdminPort.ts"
 import { Peer } from "../../../test/support/raw/Peer.ts"
 import { createTopic } from "../../../test/support/raw/Requests.ts"
 import { committedValues, TransactionClient } from "../../../test/support/raw/TransactionClient.ts"
+import { ANY_PORT, startNode } from "../../../test/support/Site.ts"
 import { expectAccessible, openBrowser, openPage, Session, urlOf } from "./Browser.ts"
 import { applyPlan } from "./ChangeCases.ts"
 

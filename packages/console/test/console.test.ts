@@ -7,7 +7,7 @@ import type { RunningNode } from "@chronik-effect/server/config/StartReport.ts"
 import { Kafka, logLevel } from "kafkajs"
 import type { Browser, Route } from "playwright-core"
 import { afterAll, afterEach, beforeAll, describe, expect, it } from "vitest"
-import { ANY_PORT, startNode } from "../../../test/support/AdminPort.ts"
+import { ANY_PORT, startNode } from "../../../test/support/Site.ts"
 import { accessCases } from "./AccessCases.ts"
 import { MARKUP, openBrowser, openPage, Session, urlOf } from "./Browser.ts"
 import { applyPlan, changeCases } from "./ChangeCases.ts"
@@ -142,15 +142,15 @@ describe("the console", { tags: ["chromium"], timeout: 120_000 }, () => {
   describe("with a schema registry and an authorizer", () => {
     let session: Session
     beforeAll(async () => {
-      const broker = new Map([
-        ["schema.registry.enable", "true"],
-        ["schema.registry.port", "0"],
-        ["authorizer.class.name", "standard"],
-        ["super.users", "User:ANONYMOUS"],
+      const config = {
+        "schema.registry.enable": "true",
+        "schema.registry.port": "0",
+        "authorizer.class.name": "standard",
+        "super.users": "User:ANONYMOUS",
         // Without verification, a producer can start a transaction that its coordinator does not know.
-        ["transaction.partition.verification.enable", "false"]
-      ])
-      const full = await startNode({ admin: ANY_PORT, broker })
+        "transaction.partition.verification.enable": "false"
+      }
+      const full = await startNode({ admin: ANY_PORT, config })
       session = new Session(full, await openPage(browser, urlOf(full)))
       await session.page.context().grantPermissions(["clipboard-read", "clipboard-write"])
     })
@@ -187,8 +187,8 @@ describe("the console", { tags: ["chromium"], timeout: 120_000 }, () => {
   })
 
   it("distinguishes a hidden config from an unset one", async () => {
-    const broker = new Map([["ssl.key.password", KEY]])
-    const configured = await startNode({ admin: ANY_PORT, broker })
+    const config = { "ssl.key.password": KEY }
+    const configured = await startNode({ admin: ANY_PORT, config })
     try {
       const { page } = await openPage(browser, `${urlOf(configured)}#/configs`)
       const shown = (name: string) => page.locator(`td:text-is("${name}") + td`).textContent()

@@ -6,7 +6,7 @@ import { Effect } from "effect"
 import { Kafka, logLevel } from "kafkajs"
 import type { Page } from "playwright-core"
 import { expect, it } from "vitest"
-import { ANY_PORT, startNode } from "../../../test/support/AdminPort.ts"
+import { ANY_PORT, startNode } from "../../../test/support/Site.ts"
 import { openBrowser, openPage, urlOf } from "./Browser.ts"
 
 const MANY = 10_000

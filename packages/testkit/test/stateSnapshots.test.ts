@@ -155,7 +155,7 @@ describe("save", () => {
     expect(filesIn(directory).reduce((sum, { size }) => sum + size, 0)).toBeLessThan(200_000)
 
     const adminPort = await freePort()
-    const serve = new BrokerProcess(await freePort(), directory, ["--admin-port", String(adminPort)])
+    const serve = await BrokerProcess.make({ dataDir: directory, args: ["--admin-port", String(adminPort)] })
     onTestFinished(() => serve.dispose())
     await serve.start()
     expect((await fetch(`http://127.0.0.1:${adminPort}/`)).headers.get("content-type")).toContain("text/html")

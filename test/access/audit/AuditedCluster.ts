@@ -3,9 +3,9 @@ import { rmSync, writeFileSync } from "node:fs"
 import { join } from "node:path"
 import { connectQueue } from "@chronik-effect/queue/index.ts"
 import { expect } from "vitest"
-import { BrokerProcess, freePort, temporaryDirectory } from "../../support/BrokerProcess.ts"
+import { temporaryDirectory } from "../../support/BrokerProcess.ts"
 import { commandLine, type Printed } from "../../support/CommandLine.ts"
-import { LAUNCHER } from "../../support/Launcher.ts"
+import { Nodes } from "../../support/cluster/Nodes.ts"
 import { eventually, untilSuccess } from "../../support/Until.ts"
 
 /** Every user's password, the admin key and the cluster's secret. */
@@ -20,17 +20,14 @@ const FILES: Readonly<Record<string, string>> = {
   "node.properties": "authorizer.class.name=standard\nsuper.users=User:root\ngroup.initial.rebalance.delay.ms=0"
 }
 
-type Ports = Readonly<Record<"kafka" | "peer" | "admin" | "registry", number>>
-
 export class AuditedCluster {
   readonly #directory = temporaryDirectory()
-  readonly #ports: Array<Ports> = []
-  #nodes: ReadonlyArray<BrokerProcess> = []
+  #nodes!: Nodes
   #reads = 0
   follower = 1
 
-  address(port: keyof Ports, node: number = this.follower): string {
-    return `127.0.0.1:${this.#ports[node - 1]![port]}`
+  address(port: "kafka" | "admin", node: number = this.follower): string {
+    return (port === "kafka" ? this.#nodes.bootstraps : this.#nodes.adminAddresses)[node - 1]!
   }
 
   /** Splits a command line. `@NAME` is a file of the test. */
@@ -40,24 +37,13 @@ export class AuditedCluster {
 
   async start(): Promise<void> {
     for (const [name, text] of Object.entries(FILES)) writeFileSync(join(this.#directory, name), text, { mode: 0o600 })
-    while (this.#ports.length < 3)
-      this.#ports.push({
-        kafka: await freePort(),
-        peer: await freePort(),
-        admin: await freePort(),
-        registry: await freePort()
-      })
-    this.#nodes = this.#ports.map(({ kafka, admin, registry }, at) => {
-      const flags = [
-        `--node-id ${at + 1} --listener clients=127.0.0.1:${kafka},protocol=SASL_PLAINTEXT --admin-port ${admin}`,
-        `--schema-registry --schema-registry-port ${registry} --config @node.properties --apply @start.yaml`,
-        "--cluster-secret-file @secret --admin-key-file @secret --archive @archive",
-        ...[1, 2, 3].map((node) => `--peer ${node}@${this.address("peer", node)}`)
-      ]
-      return new BrokerProcess(kafka, temporaryDirectory(), this.words(flags.join(" ")), LAUNCHER, false)
-    })
-    await commandLine(...this.words("user add root --new-password-file @secret --data-dir"), this.#nodes[0]!.dataDir)
-    await Promise.all(this.#nodes.map((node) => node.start()))
+    const args = this.words(
+      "--config @node.properties --apply @start.yaml --cluster-secret-file @secret --admin-key-file @secret --archive @archive"
+    )
+    this.#nodes = await Nodes.make({ links: false, sasl: true, registry: true, logLevel: "info", args })
+    const { dataDir } = this.#nodes.processes[0]!
+    await commandLine(...this.words("user add root --new-password-file @secret --data-dir"), dataDir)
+    await this.#nodes.start()
     await untilSuccess(async () => {
       this.follower = (JSON.parse((await this.run("root", "cluster status --json")).stdout).controller % 3) + 1
     })
@@ -103,7 +89,7 @@ export class AuditedCluster {
   /** Returns the audit lines since the last call. A real denial on each node proves that they have all arrived. */
   async newLines(): Promise<ReadonlyArray<string>> {
     const [start, end] = [`end-${this.#reads}-of-log`, `end-${++this.#reads}-of-log`]
-    const parts = this.#nodes.map(async (node, at) => {
+    const parts = this.#nodes.processes.map(async (node, at) => {
       await untilSuccess(async () => expect(await this.call("nobody", "Topic", { topic: end }, at + 1)).toMatch(/^403/))
       await eventually("the denial in the audit log", () => node.output.includes(end))
       const lines = node.output.match(/(?<=audit: ).*/g)!.map((line) => line.replace(" from 127.0.0.1", ""))
@@ -115,11 +101,11 @@ export class AuditedCluster {
 
   /** Kills every node but `follower`. */
   async loseQuorum(): Promise<void> {
-    await Promise.all(this.#nodes.filter((_, at) => at + 1 !== this.follower).map((node) => node.end()))
+    await Promise.all(this.#nodes.processes.filter((_, at) => at + 1 !== this.follower).map((node) => node.end()))
   }
 
   async dispose(): Promise<void> {
-    await Promise.all(this.#nodes.map((node) => node.dispose()))
+    await this.#nodes.dispose()
     rmSync(this.#directory, { recursive: true, force: true })
   }
 }

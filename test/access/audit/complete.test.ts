@@ -2,7 +2,7 @@
 
 import { redriveLogOf } from "@chronik-effect/client/jobs/JobTopics.ts"
 import { afterAll, beforeAll, expect, it, onTestFinished, vi } from "vitest"
-import { BrokerProcess, freePort, temporaryDirectory } from "../../support/BrokerProcess.ts"
+import { BrokerProcess } from "../../support/BrokerProcess.ts"
 import { commandLine } from "../../support/CommandLine.ts"
 import { PATIENCE_MS } from "../../support/cluster/DevCluster.ts"
 import { eventually } from "../../support/Until.ts"
@@ -121,7 +121,7 @@ it(
   async () => {
     await cluster.run("root", "archive sync")
     const flags = cluster.words("--restore-from @archive --set audit.log.enable=true --admin-port off")
-    const node = new BrokerProcess(await freePort(), temporaryDirectory(), flags)
+    const node = await BrokerProcess.make({ args: flags })
     onTestFinished(() => node.dispose())
     await node.start()
     await eventually("the audit line", () => /audit: Node:1 from \S+ Restore the point of .*: done/.test(node.output))

@@ -1,8 +1,7 @@
 /** No log level turns off the audit log, in any mode of `serve`. */
-import { spawn } from "node:child_process"
-import { expect, it, onTestFinished } from "vitest"
+import { expect, it } from "vitest"
+import { BrokerProcess } from "../../support/BrokerProcess.ts"
 import { commandLine } from "../../support/CommandLine.ts"
-import { LAUNCHER } from "../../support/Launcher.ts"
 import { freePort } from "../../support/Ports.ts"
 
 it.each([
@@ -11,15 +10,9 @@ it.each([
   ["a test broker", async () => "--testing"]
 ])("%s logs a change at the log level warn", async (_, modeOf) => {
   const port = await freePort()
-  const line = `serve --kafka-port ${port} --admin-port 0 --log-level warn --set audit.log.enable=true ${await modeOf()}`
-  const node = spawn(process.execPath, [LAUNCHER, ...line.split(" ")])
-  onTestFinished(() => void node.kill("SIGKILL"))
-  let output = ""
-  for (const stream of [node.stdout, node.stderr])
-    stream.on("data", (text) => {
-      output += text
-    })
-  await expect.poll(() => output).toContain(`127.0.0.1:${port}`)
+  const args = `--admin-port 0 --log-level warn --set audit.log.enable=true ${await modeOf()}`.split(" ")
+  await using node = await BrokerProcess.start({ port, args })
+  await expect.poll(() => node.output).toContain(`127.0.0.1:${port}`)
   expect(await commandLine("topic", "create", "orders", "-b", `127.0.0.1:${port}`)).toMatchObject({ code: 0 })
-  await expect.poll(() => output).toMatch(/audit: .*CreateTopics.*orders/)
+  await expect.poll(() => node.output).toMatch(/audit: .*CreateTopics.*orders/)
 })

@@ -6,7 +6,6 @@ import type { Api } from "@chronik-effect/core/protocol/codec/Api.ts"
 import type { Partially } from "@chronik-effect/core/protocol/codec/Descriptor.ts"
 import { type PrivateApi, privateApis } from "@chronik-effect/core/protocol/private/PrivateApis.ts"
 import { RegistryPort } from "@chronik-effect/server/network/RegistryPort.ts"
-import { Started } from "@chronik-effect/server/Started.ts"
 import { Context } from "effect"
 import { expect, vi } from "vitest"
 import { basic, restAt } from "../../registry/Rest.ts"
@@ -92,7 +91,7 @@ export const startSecuredNode = async (overrides?: Context.Context<never>) => {
     await root("InitProducerId", { transactionalId: "first", transactionTimeoutMs: 1_000 })
   ]
   await vi.waitFor(async () => expect(errorsIn(await probe())).toEqual([]), IN_TIME)
-  const adminUrl = `http://127.0.0.1:${Context.get(node.services, Started).report(0).admin!.port}`
+  const adminUrl = `http://127.0.0.1:${node.report.admin!.port}`
   const adminWith = (authorization: string) =>
     restAt(adminUrl, { agent, headers: { authorization, "content-type": "application/json" } })
   return {

@@ -77,7 +77,7 @@ export class SharedCluster {
       ...["--metrics-key-file", join(this.#directory, "metrics.key")],
       ...["--config", join(this.#directory, "node.properties")]
     ]
-    return new BrokerProcess(kafka, temporaryDirectory(), flags, LAUNCHER, false)
+    return new BrokerProcess({ port: kafka, dataDir: temporaryDirectory(), args: flags, hasListeners: true })
   }
 
   async #followGuide(): Promise<void> {

@@ -6,11 +6,10 @@
  *   npm run drill -- [--rounds 20] [--seed 1] [--store seaweedfs|minio|garage] [--versioning] [--lag-ms 10000] [--failures 0.1]
  */
 import assert from "node:assert/strict"
-import { execFile } from "node:child_process"
 import { rmSync, writeFileSync } from "node:fs"
 import { join } from "node:path"
 import { setTimeout as pause } from "node:timers/promises"
-import { parseArgs, promisify } from "node:util"
+import { parseArgs } from "node:util"
 import { Prng } from "@chronik-effect/core/base/Prng.ts"
 import { retireTimeline } from "@chronik-effect/transfer/archive/Retire.ts"
 import { KEYS } from "../../../packages/transfer/test/objects/Endpoint.ts"
@@ -18,6 +17,7 @@ import { FAULTS, startFailingProxy, TRANSIENT_FAULTS } from "../../../packages/t
 import { REAL_SERVERS, startRealServer } from "../../../packages/transfer/test/objects/RealServers.ts"
 import { temporaryDirectory } from "../../support/BrokerProcess.ts"
 import useBundle from "../../support/bundleSetup.ts"
+import { expectSuccess } from "../../support/CommandProcess.ts"
 import { NODES, Nodes } from "../../support/cluster/Nodes.ts"
 import { reportStall } from "../../support/stalls/Stalls.ts"
 import { eventually, untilSuccess } from "../../support/Until.ts"
@@ -155,9 +155,9 @@ async function setUp(site: DrillCluster): Promise<void> {
 }
 
 async function verify(rewind: Rewind | undefined): Promise<void> {
-  const args = [process.env.TEST_LAUNCHER!, "archive", "verify", server.location("drill")]
+  const args = ["archive", "verify", server.location("drill")]
   if (rewind !== undefined) args.push("--at", rewind.at)
-  const { stdout, stderr } = await promisify(execFile)(process.execPath, args)
+  const { stdout, stderr } = await expectSuccess(args, { entry: process.env.TEST_LAUNCHER })
   checkOutput(stdout + stderr)
 }
 

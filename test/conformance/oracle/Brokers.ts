@@ -109,13 +109,12 @@ export const startOurs = async (nodes: number, more: Settings = {}, logins = fal
     "--set",
     `${name}=${value}`
   ])
-  const broker = new BrokerProcess(
+  const broker = new BrokerProcess({
     port,
-    temporaryDirectory(),
-    [...settings, "--admin-port", String(adminPort)],
-    undefined,
-    !logins
-  )
+    dataDir: temporaryDirectory(),
+    args: [...settings, "--admin-port", String(adminPort)],
+    hasListeners: Boolean(logins)
+  })
   await broker.start()
   const side = sideAt("ours", broker.bootstrap)
   return {

@@ -167,13 +167,12 @@ export const runListenerScenario = async (say: (text: string) => void): Promise<
       .map((pair) => pair.join("="))
       .join("\n")
   )
-  const ours = new BrokerProcess(
-    ourPorts.PLAINTEXT,
-    temporaryDirectory(),
-    ["--node-id", "1", "--config", config],
-    undefined,
-    false
-  )
+  const ours = new BrokerProcess({
+    port: ourPorts.PLAINTEXT,
+    dataDir: temporaryDirectory(),
+    args: ["--node-id", "1", "--config", config],
+    hasListeners: true
+  })
   const node = { client: kafkaPorts.PLAINTEXT, controller: kafkaPorts.CONTROLLER }
   const kafka = await startKafka(1, settingsOf(kafkaPorts, directory), false, [node])
   try {

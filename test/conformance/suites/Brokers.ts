@@ -4,7 +4,7 @@
  */
 import { rmSync } from "node:fs"
 import { join } from "node:path"
-import { BrokerProcess, freePort, temporaryDirectory } from "../../support/BrokerProcess.ts"
+import { BrokerProcess } from "../../support/BrokerProcess.ts"
 import { DevCluster } from "../../support/cluster/DevCluster.ts"
 import type { BrokerAddress, BrokerOptions, Context } from "./Suite.ts"
 
@@ -59,7 +59,7 @@ const withCluster = async <A>(
 }
 
 const withNode: Context["withBroker"] = async (wishes, use) => {
-  const broker = new BrokerProcess(await freePort(), temporaryDirectory(), argumentsOf(wishes))
+  const broker = await BrokerProcess.make({ args: argumentsOf(wishes) })
   try {
     await broker.start()
     live.add(broker)

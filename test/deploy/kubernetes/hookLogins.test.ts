@@ -1,13 +1,12 @@
 /** Starts a node with the chart's security flags, and runs the hooks' command with the hooks' variables. */
-import { execFile, execFileSync } from "node:child_process"
+import { execFileSync } from "node:child_process"
 import { mkdirSync, rmSync, writeFileSync } from "node:fs"
 import { dirname, join, resolve } from "node:path"
-import { promisify } from "node:util"
 import { afterAll, beforeAll, expect, it, onTestFinished } from "vitest"
 import { parseAllDocuments } from "yaml"
 import { signedCertificates } from "../../../packages/cli/src/commands/cert/Cert.ts"
 import { BrokerProcess, freePort, temporaryDirectory } from "../../support/BrokerProcess.ts"
-import { LAUNCHER } from "../../support/Launcher.ts"
+import { expectSuccess } from "../../support/CommandProcess.ts"
 
 interface Container {
   readonly args: ReadonlyArray<string>
@@ -17,8 +16,6 @@ interface Container {
 const CHART = resolve(import.meta.dirname, "../../../deploy/chart")
 const root = temporaryDirectory()
 const local = (text: string): string => text.replaceAll("/etc/chronik", root)
-const run = (args: ReadonlyArray<string>, env: object = {}) =>
-  promisify(execFile)(process.execPath, [LAUNCHER, ...args], { env: { ...process.env, ...env } })
 
 beforeAll(async () => {
   const made = await signedCertificates([{ file: "node", subject: "CN=kafka", names: ["127.0.0.1"] }], 1)
@@ -66,14 +63,29 @@ it.each(
   // The test's support code finds out on a second listener that the node has started.
   const internal = `127.0.0.1:${await freePort()}`
   const listeners = [`--listener=internal=${internal},${protocol}`, `--listener=probe=127.0.0.1:${port}`]
-  const node = new BrokerProcess(port, dataDir, [...listeners, "--admin-port", "0", ...flags], LAUNCHER, false)
+  const node = new BrokerProcess({
+    port,
+    dataDir,
+    args: [...listeners, "--admin-port", "0", ...flags],
+    hasListeners: true
+  })
   onTestFinished(() => node.dispose())
-  await run(["user", "add", "admin", "--data-dir", dataDir, "--new-password-file", join(root, "keys/admin-password")])
+  await expectSuccess([
+    "user",
+    "add",
+    "admin",
+    "--data-dir",
+    dataDir,
+    "--new-password-file",
+    join(root, "keys/admin-password")
+  ])
   await node.start()
   for (const values of all) {
     const variables = containerOf(values, "kafka-pre-hook").env.filter(({ name }) => name.startsWith("CHRONIK_"))
     const env = Object.fromEntries(variables.map(({ name, value }) => [name, local(value)]))
-    const { stdout } = await run(["cluster", "status", "--json"], { ...env, CHRONIK_BOOTSTRAP_SERVER: internal })
+    const { stdout } = await expectSuccess(["cluster", "status", "--json"], {
+      env: { ...env, CHRONIK_BOOTSTRAP_SERVER: internal }
+    })
     expect(JSON.parse(stdout).controller).toBe(1)
   }
 })

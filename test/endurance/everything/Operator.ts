@@ -11,8 +11,9 @@ import type { Finding } from "../../../packages/cli/src/commands/doctor/Findings
 import { ask, untilHealthy } from "../../durability/cluster/Cluster.ts"
 import type { Fault } from "../../durability/cluster/Faults.ts"
 import { WAIT_MS_MAX, type Workload } from "../../durability/workloads/Workload.ts"
+import type { Ended } from "../../support/CommandProcess.ts"
 import { untilSuccess } from "../../support/Until.ts"
-import type { Ended, SecuredCluster } from "./SecuredCluster.ts"
+import type { SecuredCluster } from "./SecuredCluster.ts"
 
 /** These depend on the host, and not on the scenario. A session stays extended for minutes after any short stall. */
 const OF_THE_HOST: ReadonlyArray<string> = ["session-extended", "low-open-file-limit", "directory-volatile"]

@@ -1,11 +1,10 @@
 /** The scenario's secured cluster: its files, its nodes, and the commands of its operator. */
-import { execFile } from "node:child_process"
 import { readFileSync, writeFileSync } from "node:fs"
 import { join } from "node:path"
 import { setDefaultCACertificates } from "node:tls"
-import { promisify } from "node:util"
 import type { Workload } from "../../durability/workloads/Workload.ts"
 import { temporaryDirectory } from "../../support/BrokerProcess.ts"
+import { expectSuccess } from "../../support/CommandProcess.ts"
 import { Nodes } from "../../support/cluster/Nodes.ts"
 
 const PASSWORDS = { admin: "admin-password-83d1", shop: "shop-password-4be7" }
@@ -60,17 +59,9 @@ const settingsOf = ({ retentionMs, workloads }: SiteOptions, folder: string): Re
   "metadata.log.max.record.bytes.between.snapshots=262144"
 ]
 
-export interface Ended {
-  readonly code: number
-  readonly stdout: string
-  readonly stderr: string
-}
-
 /** Runs today's command line. Rejects with an `Ended` if it fails. */
 const command = (words: ReadonlyArray<string>, variables: NodeJS.ProcessEnv = {}): Promise<string> =>
-  promisify(execFile)(process.execPath, [process.env.TEST_LAUNCHER!, ...words], {
-    env: { ...process.env, ...variables }
-  }).then(({ stdout }) => stdout)
+  expectSuccess(words, { env: variables, entry: process.env.TEST_LAUNCHER }).then(({ stdout }) => stdout)
 
 export class SecuredCluster {
   readonly nodes: Nodes

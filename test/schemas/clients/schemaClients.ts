@@ -12,9 +12,9 @@
 import { join } from "node:path"
 import { isDeepStrictEqual } from "node:util"
 import { Kafka } from "kafkajs"
-import { must, run } from "../../conformance/suites/Programs.ts"
-import { BrokerProcess, freePort, temporaryDirectory } from "../../support/BrokerProcess.ts"
-import { LAUNCHER } from "../../support/Launcher.ts"
+import { must } from "../../conformance/suites/Programs.ts"
+import { BrokerProcess, freePort } from "../../support/BrokerProcess.ts"
+import { runCommand } from "../../support/CommandProcess.ts"
 import { CASES, type Case } from "./Cases.ts"
 import { CACHE, FRANZ, install, PYTHON, withDescriptors } from "./Install.ts"
 
@@ -35,7 +35,7 @@ interface Client {
 await install()
 const registryPort = String(await freePort())
 const flags = ["--admin-port", "off", "--schema-registry", "--schema-registry-port", registryPort]
-const broker = new BrokerProcess(await freePort(), temporaryDirectory(), flags)
+const broker = await BrokerProcess.make({ args: flags })
 
 const parseLines = (text: string) => text.split("\n").flatMap((line) => (line === "" ? [] : [JSON.parse(line)]))
 
@@ -47,7 +47,7 @@ const program =
   }
 
 const cli = (args: ReadonlyArray<string>, input = "") =>
-  run(process.execPath, [LAUNCHER, ...args, "-b", broker.bootstrap], { input })
+  runCommand([...args, "-b", broker.bootstrap], { input, timeoutMs: 180_000 })
 
 const writeWithCli = async ({ topic, type, steps, message, reference }: Job): Promise<Array<string>> => {
   const register = ["schema", "register", "--type", type.toLowerCase()]

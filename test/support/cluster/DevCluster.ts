@@ -8,6 +8,7 @@ import { once } from "node:events"
 import { mkdtempSync, rmSync } from "node:fs"
 import { tmpdir } from "node:os"
 import { join } from "node:path"
+import { type Ended, runCommandAt } from "../CommandProcess.ts"
 import { LAUNCHER } from "../Launcher.ts"
 import { takePort } from "../Ports.ts"
 import { pendingReport, watchNode } from "../stalls/Stalls.ts"
@@ -17,18 +18,11 @@ const PORTS = { first: 20_000, last: 28_000 }
 export const ADMIN_DISTANCE = 2_000
 /** Offsets from a node's Kafka port to its Kafka, peer and admin ports. */
 const DISTANCES = [0, 1_000, ADMIN_DISTANCE]
-const ENV = { ...process.env, NO_COLOR: "1" }
 
 /** The timeout for tests that need a cluster. It only catches hangs. */
 export const PATIENCE_MS = 240_000
 /** The pause between two `cluster status` commands, each of which starts a process. */
 export const STATUS_PAUSE_MS = 500
-
-export interface Ended {
-  readonly code: number | null
-  readonly stdout: string
-  readonly stderr: string
-}
 
 export interface Status {
   readonly healthy: boolean
@@ -58,21 +52,6 @@ export interface DevClusterWishes {
   readonly launcher?: string
 }
 
-/** Runs a command against the cluster at `bootstrap`. */
-export const commandLine = async (bootstrap: string, args: ReadonlyArray<string>): Promise<Ended> => {
-  const child = spawn(process.execPath, [LAUNCHER, ...args], { env: { ...ENV, CHRONIK_BOOTSTRAP_SERVER: bootstrap } })
-  let stdout = ""
-  let stderr = ""
-  child.stdout.on("data", (text) => {
-    stdout += text
-  })
-  child.stderr.on("data", (text) => {
-    stderr += text
-  })
-  const [code] = await once(child, "close")
-  return { code, stdout, stderr }
-}
-
 export class DevCluster {
   readonly port: number
   readonly nodes: number
@@ -92,7 +71,7 @@ export class DevCluster {
       ...flags,
       ...Object.entries(config).flatMap(([name, value]) => ["--set", `${name}=${value}`])
     ]
-    this.terminal = spawn(process.execPath, [launcher, ...args], { env: { ...ENV, ...env } })
+    this.terminal = spawn(process.execPath, [launcher, ...args], { env: { ...process.env, NO_COLOR: "1", ...env } })
     for (let i = 0; i < nodes; i++) {
       const locate = () => ({ address: `127.0.0.1:${port + i + ADMIN_DISTANCE}` })
       this.terminal.once("exit", watchNode({ name: `node ${i + 1} at 127.0.0.1:${port + i}`, locate }))
@@ -121,7 +100,7 @@ export class DevCluster {
 
   /** Runs a command against this cluster. */
   run(...args: ReadonlyArray<string>): Promise<Ended> {
-    return commandLine(this.bootstrap, args)
+    return runCommandAt(this.bootstrap, args)
   }
 
   order(action: string, node: number): Promise<Ended> {

@@ -77,7 +77,13 @@ export class Nodes {
       if (registry) flags.push("--schema-registry", "--schema-registry-port", String(registryPorts[node]))
       if (admin) flags.push("--admin-port", String(adminPorts[node]))
       if (sasl) flags.push("--listener", `clients=127.0.0.1:${ports[node]},protocol=${protocol}`)
-      const broker = new BrokerProcess(ports[node]!, temporaryDirectory(), flags, entry, !sasl)
+      const broker = new BrokerProcess({
+        port: ports[node]!,
+        dataDir: temporaryDirectory(),
+        args: flags,
+        entry,
+        hasListeners: sasl
+      })
       // Three nodes start at once, and a node that starts alone waits for its links to heal.
       broker.readyMsMax *= NODES
       broker.ca = logins?.operator.ca

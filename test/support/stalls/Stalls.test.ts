@@ -3,7 +3,7 @@ import { resolve } from "node:path"
 import { text } from "node:stream/consumers"
 import { FetchApi } from "@chronik-effect/core/protocol/messages/01_Fetch.ts"
 import { expect, it, onTestFinished } from "vitest"
-import { BrokerProcess, freePort, temporaryDirectory } from "../BrokerProcess.ts"
+import { BrokerProcess } from "../BrokerProcess.ts"
 import { Peer } from "../raw/Peer.ts"
 import { createTopic } from "../raw/Requests.ts"
 import { describeNode } from "./NodeState.ts"
@@ -35,7 +35,7 @@ it("prints every node once, before its teardown, when a test, a poll, a wait or 
 })
 
 it("shows a waiting request, and does not wait for a paused or a dead node", async () => {
-  const node = new BrokerProcess(await freePort(), temporaryDirectory(), ["--admin-port", "0"])
+  const node = await BrokerProcess.make({ args: ["--admin-port", "0"] })
   onTestFinished(() => node.dispose())
   await node.start()
   using peer = await Peer.connect(node.port)

@@ -17,8 +17,8 @@ describe("secured processes", () => {
     writeFileSync(keyFile, "the-admin-key-of-this-test\n")
     const generatesKey = ["--admin-port", "0", "--set", "authorizer.class.name=standard"]
     const hasKey = ["--admin-port", String(await freePort()), "--admin-key-file", keyFile]
-    nodes.push(new BrokerProcess(await freePort(), temporaryDirectory(), generatesKey))
-    nodes.push(new BrokerProcess(await freePort(), temporaryDirectory(), hasKey))
+    nodes.push(await BrokerProcess.make({ args: generatesKey }))
+    nodes.push(await BrokerProcess.make({ args: hasKey }))
     await Promise.all(nodes.map((node) => node.start()))
   })
   afterEach(() => Promise.all(nodes.map((node) => node.end())))

@@ -77,7 +77,7 @@ beforeAll(async () => {
     ...["--set", "authorizer.class.name=standard", "--set", "super.users=User:ANONYMOUS"]
   ]
   writeFileSync(join(files, "secret"), "s".repeat(40))
-  node = new BrokerProcess(port, dataDir, [...flags, "--archive", join(files, "archive")])
+  node = new BrokerProcess({ port, dataDir, args: [...flags, "--archive", join(files, "archive")] })
   await node.start()
   await must(
     "ready",
@@ -103,7 +103,7 @@ beforeAll(async () => {
   for (const packs of globSync(`${files}/damaged/**/packs`)) rmSync(packs, { recursive: true })
   mkdirSync(join(files, "stopped/conflicts/orders"), { recursive: true })
   writeFileSync(join(files, "stopped/conflicts/orders/0.1-2.3.log"), "")
-  node = new BrokerProcess(port, dataDir, [...flags, "--archive", "off"])
+  node = new BrokerProcess({ port, dataDir, args: [...flags, "--archive", "off"] })
   await node.start()
   await must("ready", "schema list", "group describe billing", "group describe workers")
 })

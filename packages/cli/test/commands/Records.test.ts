@@ -1,4 +1,3 @@
-import { spawn } from "node:child_process"
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs"
 import { tmpdir } from "node:os"
 import { join } from "node:path"
@@ -6,7 +5,7 @@ import { type EmbeddedBroker, startEmbedded } from "@chronik-effect/embedded/ind
 import { CliFailure } from "@chronik-effect/platform/terminal/CliFailure.ts"
 import { afterAll, beforeAll, describe, expect, it, vi } from "vitest"
 import { commandLine } from "../../../../test/support/CommandLine.ts"
-import { LAUNCHER } from "../../../../test/support/Launcher.ts"
+import { CommandProcess, runCommand } from "../../../../test/support/CommandProcess.ts"
 import { startOf } from "../../src/commands/consume/ConsumeStart.ts"
 import { type InputFormat, Lines, recordOfLine } from "../../src/records/RecordInput.ts"
 
@@ -24,37 +23,21 @@ afterAll(async () => {
   rmSync(folder, { recursive: true, force: true })
 })
 
-interface Ended {
-  readonly code: number | null
-  readonly out: Buffer
-  readonly err: string
-}
-
-const run = (args: ReadonlyArray<string>, input: string | Uint8Array = ""): Promise<Ended> =>
-  new Promise((settle) => {
-    const child = spawn(process.execPath, [LAUNCHER, ...args, "-b", broker.bootstrap], {
-      env: { ...process.env, NO_COLOR: "1" }
-    })
-    const out: Array<Uint8Array> = []
-    let err = ""
-    child.stdout.on("data", (chunk) => out.push(chunk))
-    child.stderr.on("data", (chunk) => (err += chunk))
-    child.on("close", (code) => settle({ code, out: Buffer.concat(out), err }))
-    child.stdin.end(input)
-  })
+const run = (args: ReadonlyArray<string>, input?: string | Uint8Array) =>
+  runCommand([...args, "-b", broker.bootstrap], { input })
 
 const consumed = async (...args: ReadonlyArray<string>): Promise<string> => {
-  const { code, out, err } = await run(["consume", ...args])
-  expect(err).toBe("")
+  const { code, stdout, stderr } = await run(["consume", ...args])
+  expect(stderr).toBe("")
   expect(code).toBe(0)
-  return out.toString()
+  return stdout
 }
 
 describe("produce and consume", () => {
   it("deliver lines in order and count them", async () => {
     await run(["topic", "create", "lines"])
-    const { code, err } = await run(["produce", "lines"], "one\ntwo\n\nfour")
-    expect({ code, err }).toEqual({ code: 0, err: "4 records written to lines.\n" })
+    const { code, stderr } = await run(["produce", "lines"], "one\ntwo\n\nfour")
+    expect({ code, stderr }).toEqual({ code: 0, stderr: "4 records written to lines.\n" })
     expect(await consumed("lines")).toBe("one\ntwo\n\nfour\n")
     expect(await consumed("lines", "--from", "-2")).toBe("\nfour\n")
     expect(await consumed("lines", "--from", "1", "--count", "1")).toBe("two\n")
@@ -66,8 +49,8 @@ describe("produce and consume", () => {
     const path = join(folder, "bytes")
     writeFileSync(path, bytes)
     expect((await run(["produce", "bytes", "--whole", "--file", path])).code).toBe(0)
-    const { out } = await run(["consume", "bytes", "--raw"])
-    expect(Buffer.compare(out, Buffer.from(bytes))).toBe(0)
+    const raw = await runCommand(["consume", "bytes", "--raw", "-b", broker.bootstrap], { encoding: "latin1" })
+    expect(Buffer.compare(Buffer.from(raw.stdout, "latin1"), Buffer.from(bytes))).toBe(0)
   })
 
   it("use the same JSON format, so that a topic can be copied", async () => {
@@ -104,18 +87,15 @@ describe("produce and consume", () => {
 
   it("exit cleanly when the reader closes the pipe", async () => {
     await run(["produce", "long"], "x".repeat(99).concat("\n").repeat(20_000))
-    const code = await new Promise((settle) => {
-      const child = spawn(process.execPath, [LAUNCHER, "consume", "long", "-b", broker.bootstrap])
-      child.stdout.once("data", () => child.stdout.destroy())
-      child.on("close", settle)
-    })
-    expect(code).toBe(0)
+    const { child, ended } = new CommandProcess(["consume", "long", "-b", broker.bootstrap])
+    child.stdout.once("data", () => child.stdout.destroy())
+    expect((await ended).code).toBe(0)
   })
 
   it("report which line is invalid", async () => {
-    const { code, err } = await run(["produce", "wrong", "--json"], '{"value":"a"}\n{"valu":"b"}\n')
+    const { code, stderr } = await run(["produce", "wrong", "--json"], '{"value":"a"}\n{"valu":"b"}\n')
     expect(code).toBe(2)
-    expect(err).toContain('Line 2 of standard input is not a valid JSON record: there is no field "valu"')
+    expect(stderr).toContain('Line 2 of standard input is not a valid JSON record: there is no field "valu"')
   })
 })
 

@@ -1,9 +1,6 @@
 /** One file through the command, the test kit, `run` and `serve`. */
-import { execFile, spawn } from "node:child_process"
-import { once } from "node:events"
 import { writeFileSync } from "node:fs"
 import { dirname, join } from "node:path"
-import { promisify } from "node:util"
 import { makeKafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 import { SaslHandshakeApi } from "@chronik-effect/core/protocol/messages/17_SaslHandshake.ts"
 import { SaslAuthenticateApi } from "@chronik-effect/core/protocol/messages/36_SaslAuthenticate.ts"
@@ -12,6 +9,7 @@ import * as Effect from "effect/Effect"
 import { expect, onTestFinished, test } from "vitest"
 import { BrokerProcess, freePort, temporaryDirectory } from "../../../../test/support/BrokerProcess.ts"
 import { commandLine } from "../../../../test/support/CommandLine.ts"
+import { CommandProcess, expectSuccess } from "../../../../test/support/CommandProcess.ts"
 import { LAUNCHER } from "../../../../test/support/Launcher.ts"
 import { eventually } from "../../../../test/support/Until.ts"
 import { fileWith, manyTopics, SAMPLE } from "./Files.ts"
@@ -27,9 +25,8 @@ test("a run of 1,000 topics resumes after a kill, in a few requests", async () =
   const gate = broker.faults
     .on("CreateTopics", { topic: "topic-500", where: ({ request }) => !request.validateOnly })
     .hold()
-  const child = spawn(process.execPath, [LAUNCHER, ...words], { stdio: "ignore" })
-  await gate.waitUntilHeld().finally(() => child.kill("SIGKILL"))
-  await once(child, "exit")
+  const applying = new CommandProcess(words)
+  await gate.waitUntilHeld().finally(() => applying.stop("SIGKILL"))
   await broker.restart({ crash: true })
   broker.faults.clear()
   expect((await commandLine(...words)).stdout).toBe("Made 600 changes.\n")
@@ -130,21 +127,15 @@ test.each([
     "all/team/kafka.yaml": REPLICATED.replace("alice.txt", "../../alice.txt"),
     "compose.yaml": JSON.stringify({ services: { kafka: service } })
   })
-  const words = [LAUNCHER, "run", flag, flag === "--apply" ? file : join(dirname(file), "compose.yaml")]
-  const { stdout, stderr } = await promisify(execFile)(process.execPath, [
-    ...words,
-    process.execPath,
-    LAUNCHER,
-    "apply",
-    "--export"
-  ])
+  const words = ["run", flag, flag === "--apply" ? file : join(dirname(file), "compose.yaml")]
+  const { stdout, stderr } = await expectSuccess([...words, process.execPath, LAUNCHER, "apply", "--export"])
   expect(stdout).toMatch(/orders:.*alice/s)
   expect(stderr).toMatch(/lowered to 1.*ACLs are skipped/s)
 })
 
 async function nodeWith(...flags: Array<string>) {
   const adminPort = await freePort()
-  const node = new BrokerProcess(await freePort(), temporaryDirectory(), ["--admin-port", String(adminPort), ...flags])
+  const node = await BrokerProcess.make({ args: ["--admin-port", String(adminPort), ...flags] })
   onTestFinished(() => node.dispose())
   return Object.assign(node, { status: async () => (await fetch(`http://127.0.0.1:${adminPort}/ready`)).status })
 }
@@ -167,25 +158,17 @@ test("serve admits clients after the file is applied, starts despite drift, and 
 
 test("a restart keeps a password that an operator has set, and warns when it restores access", async () => {
   const file = fileWith("users: { alice: { passwordFile: p }, bob: { passwordFile: p } }", { p: "one" })
-  const [plain, sasl] = [`127.0.0.1:${await freePort()}`, `127.0.0.1:${await freePort()}`]
-  const words = [
-    "serve",
-    "--data-dir",
-    join(dirname(file), "data"),
-    "--admin-port",
-    String(await freePort()),
-    "--apply",
-    file
-  ]
-  words.push("--listener", `plain=${plain},protocol=PLAINTEXT`, "--listener", `sasl=${sasl},protocol=SASL_PLAINTEXT`)
+  const port = await freePort()
+  const [plain, sasl] = [`127.0.0.1:${port}`, `127.0.0.1:${await freePort()}`]
+  const args = ["--admin-port", String(await freePort()), "--apply", file]
+  args.push("--listener", `plain=${plain},protocol=PLAINTEXT`, "--listener", `sasl=${sasl},protocol=SASL_PLAINTEXT`)
+  await using node = new BrokerProcess({ port, dataDir: temporaryDirectory(), args, hasListeners: true })
   const logOfRun = async (...commands: Array<Array<string>>): Promise<string> => {
-    const running = promisify(execFile)(process.execPath, [LAUNCHER, ...words])
-    onTestFinished(() => void running.child.kill("SIGKILL"))
+    node.launch()
     for (const command of [["ready", "-b", plain, "--timeout", "60"], ...commands])
       expect(await commandLine(...command)).toMatchObject({ code: 0 })
-    running.child.kill()
-    const { stdout, stderr } = await running
-    return stdout + stderr
+    expect(await node.end("SIGTERM")).toBe(0)
+    return node.stdout + node.stderr
   }
   const login = (user: string, password: string) => [
     "ready",

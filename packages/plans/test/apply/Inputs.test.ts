@@ -1,11 +1,10 @@
 /** Directories, several files and standard input. */
-import { execFile } from "node:child_process"
 import { mkdirSync, symlinkSync } from "node:fs"
 import { join } from "node:path"
 import { startBroker } from "@chronik-effect/testkit/index.ts"
 import { expect, test } from "vitest"
-import { commandLine, type Printed } from "../../../../test/support/CommandLine.ts"
-import { LAUNCHER } from "../../../../test/support/Launcher.ts"
+import { commandLine } from "../../../../test/support/CommandLine.ts"
+import { runCommand } from "../../../../test/support/CommandProcess.ts"
 import { INPUT_BYTES_MAX } from "../../src/apply/Inputs.ts"
 import { remarkLines } from "../../src/apply/Report.ts"
 import { readStateFile } from "../../src/apply/StateFile.ts"
@@ -133,13 +132,7 @@ test("standard input deletes only with an end marker and --yes", async () => {
   await using broker = await startBroker({ topics: ["a", "b"] })
   await broker.produce("a", { value: "kept" })
   const apply = (input: string, ...words: Array<string>) =>
-    new Promise<Printed>((resolve) => {
-      const line = [LAUNCHER, "apply", "-", ...words, "-b", broker.bootstrap]
-      const child = execFile(process.execPath, line, (_, stdout, stderr) =>
-        resolve({ code: child.exitCode ?? -1, stdout, stderr })
-      )
-      child.stdin?.end(input)
-    })
+    runCommand(["apply", "-", ...words, "-b", broker.bootstrap], { input })
   const exported = async () => (await commandLine("apply", "--export", "-b", broker.bootstrap)).stdout
   const before = await exported()
   for (const [input, words, code, reason] of [

@@ -3,7 +3,8 @@ import { Effect, Layer } from "effect"
 import { FetchHttpClient } from "effect/http"
 import { RpcClient, RpcSerialization } from "effect/rpc"
 import { afterAll, beforeAll, describe, expect, it } from "vitest"
-import { ANY_PORT, ask, call, startNode } from "../../../../test/support/AdminPort.ts"
+import { ask, call } from "../../../../test/support/AdminPort.ts"
+import { ANY_PORT, startNode } from "../../../../test/support/Site.ts"
 import type { RunningNode } from "../../src/config/StartReport.ts"
 import { VERSION } from "../../src/config/Version.ts"
 
@@ -146,18 +147,16 @@ describe("an admin port with a key", () => {
 
 describe("a port in use", () => {
   it("prevents startup only if it was configured explicitly", async () => {
-    await using first = closing(await startNode({ admin: ANY_PORT }))
-    const { port } = first.node.report.admin!
+    await using first = await startNode({ admin: ANY_PORT })
+    const { port } = first.report.admin!
     await expect(startNode({ admin: { ...ANY_PORT, port } })).rejects.toThrow(String(port))
-    await using second = closing(await startNode({ admin: { ...ANY_PORT, port, exactly: false } }))
-    expect(second.node.report.admin!.port).not.toBe(port)
-    expect((await ask(second.node, "/ready")).status).toBe(200)
+    await using second = await startNode({ admin: { ...ANY_PORT, port, exactly: false } })
+    expect(second.report.admin!.port).not.toBe(port)
+    expect((await ask(second, "/ready")).status).toBe(200)
   })
 
   it("does not matter if the node has no admin port", async () => {
-    await using off = closing(await startNode({ admin: "off" }))
-    expect(off.node.report.admin).toBeUndefined()
+    await using off = await startNode({ admin: "off" })
+    expect(off.report.admin).toBeUndefined()
   })
 })
-
-const closing = (node: RunningNode) => ({ node, [Symbol.asyncDispose]: () => node.close() })

@@ -9,7 +9,8 @@ import { apis } from "@chronik-effect/core/protocol/ApiKeys.ts"
 import { API_NAMES } from "@chronik-effect/core/protocol/ApiNames.ts"
 import { Effect, Schema, Stream } from "effect"
 import { afterAll, beforeAll, describe, expect, expectTypeOf, it } from "vitest"
-import { type AdminRpcClient, ANY_PORT, ask, call, overRpc, startNode } from "../../../../test/support/AdminPort.ts"
+import { type AdminRpcClient, ask, call, overRpc } from "../../../../test/support/AdminPort.ts"
+import { ANY_PORT, startNode } from "../../../../test/support/Site.ts"
 import type { RunningNode } from "../../src/config/StartReport.ts"
 
 let node: RunningNode

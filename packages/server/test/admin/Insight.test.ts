@@ -2,7 +2,8 @@
 import * as http from "node:http"
 import { Kafka, logLevel } from "kafkajs"
 import { afterAll, beforeAll, describe, expect, it, vi } from "vitest"
-import { ANY_PORT, ask, call, startNode } from "../../../../test/support/AdminPort.ts"
+import { ask, call } from "../../../../test/support/AdminPort.ts"
+import { ANY_PORT, startNode } from "../../../../test/support/Site.ts"
 import { IN_TIME } from "../../../../test/support/Time.ts"
 import type { RunningNode } from "../../src/config/StartReport.ts"
 

@@ -12,7 +12,8 @@ import { pathToFileURL } from "node:url"
 import { connectAdmin } from "@chronik-effect/admin/promises.ts"
 import { exportJWK, generateKeyPair, SignJWT } from "jose"
 import { afterAll, beforeAll, expect, it, onTestFinished, vi } from "vitest"
-import { ANY_PORT, ask, startNode } from "../../../../test/support/AdminPort.ts"
+import { ask } from "../../../../test/support/AdminPort.ts"
+import { ANY_PORT, startNode } from "../../../../test/support/Site.ts"
 import { signedCertificates } from "../../../cli/src/commands/cert/Cert.ts"
 
 const directory = mkdtempSync(join(tmpdir(), "chronik-login-"))
@@ -36,7 +37,7 @@ const start = async (config: Readonly<Record<string, string>>) => {
   }
   const node = await startNode({
     admin: { ...ANY_PORT, key: Buffer.from("key") },
-    broker: new Map(Object.entries({ ...stores, ...config }))
+    config: { ...stores, ...config }
   })
   onTestFinished(() => node.close())
   return (tag: string, options: object) =>
@@ -97,7 +98,7 @@ const startBeside = async (registry: Server, logLevel: "none" | "info" = "none")
   }
   const node = await startNode({
     admin: { ...ANY_PORT, key: Buffer.from("key") },
-    broker: new Map(Object.entries(config)),
+    config,
     logLevel,
     logFormat: "json"
   })
@@ -148,7 +149,7 @@ it("neither logs nor returns a denial if a write cannot look for its subject in 
 
 it("checks the admin client's password at a port without a key, but not a proxy's", async () => {
   const config = { listeners: "SASL_PLAINTEXT://127.0.0.1:0", "sasl.jaas.config": 'user_alice="secret"' }
-  const node = await startNode({ admin: ANY_PORT, broker: new Map(Object.entries(config)) })
+  const node = await startNode({ admin: ANY_PORT, config })
   onTestFinished(() => node.close())
   const status = (password: string) =>
     connectAdmin({ address: `127.0.0.1:${node.report.admin!.port}`, user: "alice", password }).status()

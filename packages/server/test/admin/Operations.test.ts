@@ -4,7 +4,8 @@ import { type KafkaClient, makeKafkaClient } from "@chronik-effect/client/connec
 import { makeProducer } from "@chronik-effect/client/produce/Produce.ts"
 import { Effect } from "effect"
 import { afterAll, beforeAll, describe, expect, it } from "vitest"
-import { ANY_PORT, ask, call, startNode } from "../../../../test/support/AdminPort.ts"
+import { ask, call } from "../../../../test/support/AdminPort.ts"
+import { ANY_PORT, startNode } from "../../../../test/support/Site.ts"
 import type { RunningNode } from "../../src/config/StartReport.ts"
 
 let node: RunningNode

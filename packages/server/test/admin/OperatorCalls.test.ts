@@ -7,7 +7,8 @@ import { makeProducer } from "@chronik-effect/client/produce/Produce.ts"
 import { AdminRpcs } from "@chronik-effect/core/admin/AdminRpcs.ts"
 import { Effect } from "effect"
 import { afterAll, beforeAll, expect, it, vi } from "vitest"
-import { type AdminRpcClient, ANY_PORT, ask, call, overRpc, startNode } from "../../../../test/support/AdminPort.ts"
+import { type AdminRpcClient, ask, call, overRpc } from "../../../../test/support/AdminPort.ts"
+import { ANY_PORT, startNode } from "../../../../test/support/Site.ts"
 import type { RunningNode } from "../../src/config/StartReport.ts"
 import { inputsOf } from "./ExtremeInputs.ts"
 
@@ -29,13 +30,13 @@ beforeAll(async () => {
     logLevel: "debug",
     logFormat: "json",
     listeners: [{ name: "CLIENT", host: "127.0.0.1", port: 0, protocol: "SASL_PLAINTEXT" }],
-    broker: new Map([
-      ["authorizer.class.name", "standard"],
-      ["schema.registry.enable", "true"],
-      ["schema.registry.port", "0"],
-      ["super.users", "User:root"],
-      ["delegation.token.secret.key", "the-key-of-all-tokens"]
-    ])
+    config: {
+      "authorizer.class.name": "standard",
+      "schema.registry.enable": "true",
+      "schema.registry.port": "0",
+      "super.users": "User:root",
+      "delegation.token.secret.key": "the-key-of-all-tokens"
+    }
   })
   await admin((client) => client.SetPassword({ ...ROOT, iterations: 4_096 }))
   await admin((client) => client.CreateTopic({ topic: "orders", partitions: 2 }))

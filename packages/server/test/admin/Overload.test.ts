@@ -2,7 +2,8 @@
 import { once } from "node:events"
 import { connect, type Socket } from "node:net"
 import { afterAll, afterEach, beforeAll, expect, it, vi } from "vitest"
-import { ANY_PORT, ask, call, startNode } from "../../../../test/support/AdminPort.ts"
+import { ask, call } from "../../../../test/support/AdminPort.ts"
+import { ANY_PORT, startNode } from "../../../../test/support/Site.ts"
 import type { RunningNode } from "../../src/config/StartReport.ts"
 import { CONNECTIONS_MAX, REQUESTS_MAX } from "../../src/io/http/HttpPort.ts"
 

@@ -2,7 +2,8 @@
 import { once } from "node:events"
 import * as http from "node:http"
 import { expect, it } from "vitest"
-import { ANY_PORT, ask, call, startNode } from "../../../../test/support/AdminPort.ts"
+import { ask, call } from "../../../../test/support/AdminPort.ts"
+import { ANY_PORT, startNode } from "../../../../test/support/Site.ts"
 
 const RECORDS = 50
 const VALUE_BYTES = 900_000

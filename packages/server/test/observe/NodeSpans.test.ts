@@ -1,31 +1,17 @@
 /** The spans of a running node: its background work, and requests that only the flight recorder sees. */
-import { Effect, Layer } from "effect"
 import { expect, it, onTestFinished } from "vitest"
 import { Peer } from "../../../../test/support/raw/Peer.ts"
 import { batchOf, createTopic, fetchOne, produce } from "../../../../test/support/raw/Requests.ts"
+import { startNode } from "../../../../test/support/Site.ts"
 import { AlterClientQuotasApi } from "../../../core/src/protocol/messages/49_AlterClientQuotas.ts"
 import { buildBatch } from "../../../core/src/record/BatchBuilder.ts"
-import { layerLogging } from "../../src/config/Logging.ts"
-import { defaultNodeConfig, NodeConfig } from "../../src/config/NodeConfig.ts"
-import type { NodeConfigValues } from "../../src/config/NodeSettings.ts"
-import { platformOf } from "../../src/Layers.ts"
-import { layerStandaloneNode, start } from "../../src/Standalone.ts"
 import { SpanLog } from "./SpanLog.ts"
 
 /** Starts a node whose WAL segments hold 256 KiB. */
-const startNode = async (broker: Record<string, string> = {}) => {
+const start = async (config: Record<string, string> = {}) => {
   const log = new SpanLog()
-  const values: NodeConfigValues = {
-    ...defaultNodeConfig,
-    kafkaPort: 0,
-    durability: "ephemeral",
-    logLevel: "none",
-    observer: log.observer,
-    broker: new Map(Object.entries(broker))
-  }
   const wal = { chunkBytes: 64 * 1024, segmentChunks: 4, blockBytesMax: 64 * 1024, pendingBytesMax: 128 * 1024 }
-  const layer = Effect.map(NodeConfig, (config) => layerStandaloneNode(config, { ...platformOf(config), wal }))
-  const node = await start(values, Layer.provide(Layer.unwrap(layer), [NodeConfig.layer(values), layerLogging(values)]))
+  const node = await startNode({ config, observer: log.observer, platform: { wal } })
   const peer = await Peer.connect(node.port)
   onTestFinished(() => {
     peer.end()
@@ -35,7 +21,7 @@ const startNode = async (broker: Record<string, string> = {}) => {
 }
 
 it("has spans for flushes, checkpoints, compaction and retention, outside the trace of any request", async () => {
-  const { log, peer } = await startNode({ "log.cleaner.backoff.ms": "20", "log.retention.check.interval.ms": "20" })
+  const { log, peer } = await start({ "log.cleaner.backoff.ms": "20", "log.retention.check.interval.ms": "20" })
   const topic = await createTopic(peer, "prices", { "cleanup.policy": "compact", "segment.bytes": "1048576" })
   for (let i = 0; i < 80; i++) await produce(peer, topic, batchOf(["x".repeat(30_000)]))
   const WORK = ["wal flush", "checkpoint", "log compaction", "log retention"]
@@ -48,7 +34,7 @@ it("has spans for flushes, checkpoints, compaction and retention, outside the tr
 })
 
 it("exports a request that began before the previous export", async () => {
-  const { log, peer, port } = await startNode()
+  const { log, peer, port } = await start()
   const [quiet, other] = [await createTopic(peer, "quiet"), await createTopic(peer, "other")]
   const consumer = await Peer.connect(port)
   const fetched = fetchOne(consumer, quiet, { maxWaitMs: 100_000, minBytes: 1 })
@@ -61,7 +47,7 @@ it("exports a request that began before the previous export", async () => {
 })
 
 it("exports a throttled request once, and its throttle time as a separate span", async () => {
-  const { log, peer } = await startNode()
+  const { log, peer } = await start()
   const topic = await createTopic(peer, "orders")
   const ops = [{ key: "producer_byte_rate", value: 2_500, remove: false }]
   await peer.call(AlterClientQuotasApi, 1, { entries: [{ entity: [{ entityType: "user", entityName: null }], ops }] })
@@ -72,7 +58,7 @@ it("exports a throttled request once, and its throttle time as a separate span",
 })
 
 it("puts the throttle time into the trace of each record", async () => {
-  const { log, peer } = await startNode()
+  const { log, peer } = await start()
   const topic = await createTopic(peer, "orders")
   const ops = [{ key: "producer_byte_rate", value: 2_500, remove: false }]
   await peer.call(AlterClientQuotasApi, 1, { entries: [{ entity: [{ entityType: "user", entityName: null }], ops }] })

@@ -26,7 +26,7 @@ beforeAll(async () => {
 })
 beforeEach(() => broker.reset())
 afterAll(async () => {
-  expect(await served.stop("SIGINT")).toBe(0)
+  expect(await served.end("SIGINT")).toBe(0)
 })
 
 const testing = (...words: ReadonlyArray<string>) => commandLine("testing", ...words, "--admin", served.admin)
@@ -52,7 +52,7 @@ describe("reset and restart", () => {
     expect(await values()).toEqual([])
     expect((await broker.adminClient.topic({ topic: "payments" })).partitions).toHaveLength(3)
     expect((await commandLine("ready", "-b", served.bootstrap)).code).toBe(0)
-    expect(served.log()).not.toMatch(/"level":"(WARN|ERROR)"/)
+    expect(served.stderr).not.toMatch(/"level":"(WARN|ERROR)"/)
   })
 
   it("end the streams of the old node", async () => {
@@ -74,7 +74,7 @@ describe("reset and restart", () => {
       timers.setTimeout = setTimeout = (run, ms, ...rest) => set(run, ms === ${UNREAD_MS_MAX} ? 2 ** 30 : ms, ...rest)`
     vi.stubEnv("NODE_OPTIONS", `--import=data:text/javascript,${encodeURIComponent(patient)}`)
     const served = await serve("--testing", "--topic", "orders").finally(() => vi.unstubAllEnvs())
-    onTestFinished(async () => void (await served.stop("SIGKILL")))
+    onTestFinished(async () => void (await served.end("SIGKILL")))
     const broker = await connectBroker(served.admin)
     const records = Array.from({ length: 10 }, () => ({ value: "x".repeat(60_000) }))
     for (let batch = 0; batch < 40; batch++) await broker.produce("orders", records)
@@ -239,7 +239,7 @@ describe("the commands", () => {
       ])
     const before = files()
     const copy = await serve("--testing", "--strict", "--from", directory)
-    onTestFinished(async () => void (await copy.stop()))
+    onTestFinished(async () => void (await copy.end("SIGTERM")))
     const { produce, reset, topic } = await connectBroker(copy.admin)
     // Only --strict rejects a timestamp that is a day ahead.
     const early = { value: "lamp", timestamp: Date.now() + 86_400_000 }
@@ -248,7 +248,7 @@ describe("the commands", () => {
     await produce("orders", { value: "pen" })
     await reset()
     expect(await topic("orders").records()).toMatchObject([{ value: "book" }])
-    expect(await copy.stop()).toBe(0)
+    expect(await copy.end("SIGTERM")).toBe(0)
     expect(files()).toEqual(before)
   })
 })

@@ -7,10 +7,11 @@ import { TestingRpcs } from "@chronik-effect/core/admin/TestingRpcs.ts"
 import { afterAll, expect, it, onTestFinished, vi } from "vitest"
 import { temporaryDirectory } from "../../../../test/support/BrokerProcess.ts"
 import { commandLine } from "../../../../test/support/CommandLine.ts"
+import { runCommand } from "../../../../test/support/CommandProcess.ts"
 import { LAUNCHER } from "../../../../test/support/Launcher.ts"
 import { renderBanner } from "../../../cli/src/render/banner.ts"
 import { connectBroker, startBroker } from "../../src/index.ts"
-import { FREE_PORTS, serve } from "./TestingProcess.ts"
+import { serve } from "./TestingProcess.ts"
 
 const run = promisify(execFile)
 const folder = temporaryDirectory()
@@ -32,15 +33,15 @@ it.each([
   ["--testing --from data", {}, 1, "it does not exist"],
   ["--topic orders", {}, 2, "Add --testing"]
 ])("serve %s does not start with %j", async (flags, env, code, message) => {
-  const options = { cwd: folder, env: { ...process.env, ...env }, timeout: 60_000 }
-  const started = run(process.execPath, [LAUNCHER, "serve", ...FREE_PORTS, ...flags.split(" ")], options)
-  await expect(started).rejects.toMatchObject({ code, stderr: expect.stringContaining(message) })
+  const args = `serve --kafka-port 0 --admin-port 0 ${flags}`.split(" ")
+  const ended = await runCommand(args, { cwd: folder, env, timeoutMs: 60_000 })
+  expect(ended).toMatchObject({ code, stderr: expect.stringContaining(message) })
   expect(["data", "chronik-data"].filter((name) => existsSync(join(folder, name)))).toEqual([])
 })
 
 it("has no testing calls without the flag", async () => {
   const served = await serve("--ephemeral")
-  onTestFinished(async () => void (await served.stop()))
+  onTestFinished(async () => void (await served.end("SIGTERM")))
   const listed = await (await fetch(`http://${served.admin}/api`)).text()
   for (const call of TestingRpcs.requests.keys()) {
     expect(listed).not.toContain(`"${call}"`)
@@ -71,7 +72,7 @@ it("serves them from startBroker only with remoteControl", async () => {
 
 it("generates an admin key if the admin port listens beyond loopback", async () => {
   const served = await serve("--testing", "--admin-host", "0.0.0.0")
-  onTestFinished(async () => void (await served.stop()))
+  onTestFinished(async () => void (await served.end("SIGTERM")))
   const address = `127.0.0.1:${served.report.admin!.port}`
   for (const path of ["metrics", "api/Topics"])
     expect(await (await fetch(`http://${address}/${path}`)).text()).toContain("requires its admin key")
@@ -88,7 +89,7 @@ it("requires the generated admin key if clients must authenticate, also after a 
     "--set",
     "super.users=User:root"
   )
-  onTestFinished(async () => void (await served.stop()))
+  onTestFinished(async () => void (await served.end("SIGTERM")))
   expect(renderBanner(served.report).join("\n")).toContain("FOR TESTS ONLY")
   const keyFile = served.report.admin!.keyFile!
   const authorization = `Bearer ${readFileSync(keyFile, "utf8").trim()}`
@@ -104,7 +105,7 @@ it("requires the generated admin key if clients must authenticate, also after a 
   vi.stubEnv("CHRONIK_USER", "root")
   onTestFinished(() => void vi.unstubAllEnvs())
   expect((await commandLine("testing", "reset", "--admin", served.admin)).code).toBe(0)
-  expect(await served.stop()).toBe(0)
+  expect(await served.end("SIGTERM")).toBe(0)
   expect(existsSync(keyFile)).toBe(false)
 })
 

@@ -1,31 +1,16 @@
 /** `mirror` and `mirror cutover`, as an operator runs them. */
-import { spawn } from "node:child_process"
-import { once } from "node:events"
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs"
 import { tmpdir } from "node:os"
 import { join } from "node:path"
 import { startBroker } from "@chronik-effect/testkit/index.ts"
 import { expect, it, onTestFinished } from "vitest"
 import { commandLine } from "../../../../test/support/CommandLine.ts"
-import { LAUNCHER } from "../../../../test/support/Launcher.ts"
-import { eventually } from "../../../../test/support/Until.ts"
+import { CommandProcess } from "../../../../test/support/CommandProcess.ts"
 
 function start(flags: ReadonlyArray<string>, env: NodeJS.ProcessEnv = {}) {
-  const child = spawn(process.execPath, [LAUNCHER, "mirror", ...flags], { env: { ...process.env, ...env } })
-  onTestFinished(() => void child.kill("SIGKILL"))
-  const closed = once(child, "close")
-  const printed = { stdout: "", stderr: "" }
-  for (const name of ["stdout", "stderr"] as const) child[name].on("data", (bytes) => (printed[name] += bytes))
-  return {
-    prints: async (text: string) => {
-      await eventually(text, () => (printed.stdout + printed.stderr).includes(text) || child.exitCode !== null)
-      expect(printed.stdout + printed.stderr).toContain(text)
-    },
-    stop: async (signal: NodeJS.Signals) => {
-      child.kill(signal)
-      return { code: (await closed)[0], ...printed }
-    }
-  }
+  const mirror = new CommandProcess(["mirror", ...flags], { env })
+  onTestFinished(() => mirror[Symbol.dispose]())
+  return mirror
 }
 
 const failure = (code: number, reason: RegExp) => ({ code, stderr: expect.stringMatching(reason) })

@@ -1,13 +1,12 @@
 /** Whole moves from sources that are old, or that lack or refuse optional APIs. */
-import { spawn } from "node:child_process"
 import { createAcls, listAcls } from "@chronik-effect/client/admin/AclAdmin.ts"
 import { alterConfigs } from "@chronik-effect/client/admin/ConfigAdmin.ts"
 import { groupOffsets, setGroupOffsets } from "@chronik-effect/client/admin/GroupAdmin.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { EVERY_ACL, Operation, PatternType, Permission, ResourceType } from "@chronik-effect/core/security/Acl.ts"
-import { expect, it, onTestFinished } from "vitest"
+import { expect, it } from "vitest"
 import { commandLine } from "../../../../test/support/CommandLine.ts"
-import { LAUNCHER } from "../../../../test/support/Launcher.ts"
+import { CommandProcess } from "../../../../test/support/CommandProcess.ts"
 import { eventually } from "../../../../test/support/Until.ts"
 import { readConfigs } from "../../src/import/TopicRequests.ts"
 import { withStandIns } from "../../src/mirror/topics/UnknownConfigs.ts"
@@ -56,14 +55,11 @@ type Case = [name: string, limits: Limits, unknowns: Array<RegExp | undefined>]
 const without = (name: string): Limits => ({ newest: (api) => (api === name ? -1 : undefined) })
 
 async function mirrorUntilCaughtUp(flags: ReadonlyArray<string>) {
-  const child = spawn(process.execPath, [LAUNCHER, "mirror", ...flags])
-  onTestFinished(() => void child.kill("SIGKILL"))
-  let printed = ""
-  for (const stream of [child.stdout, child.stderr]) stream.on("data", (bytes) => (printed += bytes))
-  await eventually("the mirror", () => /"isCaughtUp":true|"problems":\["/.test(printed) || child.exitCode !== null)
-  child.kill("SIGKILL")
-  expect(printed).toContain('"isCaughtUp":true')
-  return printed
+  using mirror = new CommandProcess(["mirror", ...flags])
+  const hasReported = () => /"isCaughtUp":true|"problems":\["/.test(mirror.output)
+  await eventually("the mirror", () => hasReported() || mirror.child.exitCode !== null)
+  expect(mirror.output).toContain('"isCaughtUp":true')
+  return mirror.output
 }
 
 it.each<Case>([

@@ -1,6 +1,5 @@
 /** Each case provokes a message of the plan or the cutover, does what it says, and expects it to go away. */
 
-import { spawn } from "node:child_process"
 import { rmSync, writeFileSync } from "node:fs"
 import { join } from "node:path"
 import { createAcls } from "@chronik-effect/client/admin/AclAdmin.ts"
@@ -16,7 +15,7 @@ import { Effect } from "effect"
 import { describe, expect, it, onTestFinished } from "vitest"
 import { temporaryDirectory } from "../../../../test/support/BrokerProcess.ts"
 import { commandLine } from "../../../../test/support/CommandLine.ts"
-import { LAUNCHER } from "../../../../test/support/Launcher.ts"
+import { CommandProcess } from "../../../../test/support/CommandProcess.ts"
 import { SELECTION_KEY } from "../../../cli/src/commands/mirror/MirrorSelection.ts"
 import { chooseFence } from "../../src/mirror/fence/FencePlan.ts"
 import { aclFollower } from "../../src/mirror/settings/Acls.ts"
@@ -367,14 +366,11 @@ it.for(["--for-user ANONYMOUS", "--client-id chronik-effect"])("overrides the so
 
 it("continues when the target's full disk has space again", async () => {
   const { pair, both } = await start()
-  const child = spawn(process.execPath, [LAUNCHER, "mirror", ...both])
-  onTestFinished(() => void child.kill("SIGKILL"))
-  let printed = ""
-  for (const stream of [child.stdout, child.stderr]) stream.on("data", (bytes) => (printed += bytes))
-  await expect.poll(() => printed).toContain("Caught up")
+  using mirror = new CommandProcess(["mirror", ...both])
+  await mirror.prints("Caught up")
   const fault = pair.target.faults.fillDisk()
   await write(pair.source, "orders", "b")
-  await expect.poll(() => printed).toContain("Check whether a disk is full")
+  await mirror.prints("Check whether a disk is full")
   fault.remove()
   await expectSame(pair, "orders")
 })

@@ -1,12 +1,10 @@
 /** Access to buckets with real programs: the bundled command, MinIO and SeaweedFS. */
-import { execFile } from "node:child_process"
-import { promisify } from "node:util"
 import { startEmbedded } from "@chronik-effect/embedded/index.ts"
 import aws4 from "aws4"
 import { Effect } from "effect"
 import { expect, it, onTestFinished } from "vitest"
 import { commandLine } from "../../../../test/support/CommandLine.ts"
-import { LAUNCHER } from "../../../../test/support/Launcher.ts"
+import { expectSuccess } from "../../../../test/support/CommandProcess.ts"
 import { openStore } from "../../src/objects/Open.ts"
 import { textOf } from "../../src/objects/S3Xml.ts"
 import { startDamagingLink } from "./DamagingLink.ts"
@@ -27,10 +25,8 @@ const roundTrips = (location: string, variables: Readonly<Record<string, string 
 it("backs up with a role through a proxy's tunnels, and checks the certificate inside them", async () => {
   await using broker = await startEmbedded({})
   await commandLine("topic", "create", "orders", "-b", broker.bootstrap)
-  const backUp = (location: string, variables: object) =>
-    promisify(execFile)(process.execPath, [LAUNCHER, "backup", location, "-b", broker.bootstrap], {
-      env: { ...process.env, ...variables }
-    })
+  const backUp = (location: string, env: NodeJS.ProcessEnv) =>
+    expectSuccess(["backup", location, "-b", broker.bootstrap], { env })
   await backUpWithRole(backUp, { hasTlsProxy: true })
   await backUpWithRole(backUp, { hasTlsProxy: true, caVariable: "AWS_CA_BUNDLE" })
   await expect(backUpWithRole(backUp, { certifiedName: "other.test" })).rejects.toThrow("ERR_TLS_CERT_ALTNAME_INVALID")

@@ -6,7 +6,7 @@
 import { isDeepStrictEqual } from "node:util"
 import { connectAdmin } from "@chronik-effect/admin/promises.ts"
 import { MetadataApi } from "@chronik-effect/core/protocol/messages/03_Metadata.ts"
-import { commandLine } from "../../../support/cluster/DevCluster.ts"
+import { runCommandAt } from "../../../support/CommandProcess.ts"
 import type { Side } from "../Wire.ts"
 import type { Nodes, Stage } from "./Stage.ts"
 
@@ -60,7 +60,7 @@ const check = ({ run }: Stage, view: string, kafka: unknown, ours: unknown): voi
 /** Runs a command against both brokers, compares the results, and returns the one from Kafka. */
 const compareCommand = async <A>(stage: Stage, words: string, view: (json: A) => unknown): Promise<A> => {
   const runAt = async ({ host, ports }: Side): Promise<A> => {
-    const { stdout, stderr } = await commandLine(`${host}:${ports[0]}`, [...words.split(" "), "--json"])
+    const { stdout, stderr } = await runCommandAt(`${host}:${ports[0]}`, [...words.split(" "), "--json"])
     if (stdout === "") throw new Error(`"${words}" failed at ${host}:${ports[0]}: ${stderr}`)
     return JSON.parse(stdout) as A
   }

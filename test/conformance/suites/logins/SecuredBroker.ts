@@ -69,7 +69,7 @@ export const withSecuredBroker = async <A>(
     const listeners = `listeners=${protocol}://127.0.0.1:${client},PLAINTEXT://127.0.0.1:${plain}`
     const args = ["--config", at("server.properties"), "--set", listeners, "--admin-port", "0"]
     if (nodes > 1) args.push("--node-id", String(i + 1), "--cluster-secret-file", at("cluster.secret"), ...peers)
-    brokers.push(new BrokerProcess(plain, at(`data-${i + 1}`), args, undefined, false))
+    brokers.push(new BrokerProcess({ port: plain, dataDir: at(`data-${i + 1}`), args, hasListeners: true }))
   }
   const end = (): Promise<unknown> => Promise.all(brokers.map((broker) => broker.end()))
   process.once("exit", end)

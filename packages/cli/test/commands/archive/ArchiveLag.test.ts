@@ -1,24 +1,15 @@
 import { mkdtempDisposableSync, readdirSync, renameSync, rmSync, truncateSync, writeFileSync } from "node:fs"
 import { tmpdir } from "node:os"
 import { join } from "node:path"
-import { defaultNodeConfig } from "@chronik-effect/server/config/NodeConfig.ts"
-import type { NodeConfigValues } from "@chronik-effect/server/config/NodeSettings.ts"
 import type { LogLine } from "@chronik-effect/server/observe/Observer.ts"
-import { startStandalone } from "@chronik-effect/server/Standalone.ts"
 import { expect, it, onTestFinished, vi } from "vitest"
 import { commandLine } from "../../../../../test/support/CommandLine.ts"
+import { ANY_PORT, type NodeOptions, startNode } from "../../../../../test/support/Site.ts"
 import { SpanLog } from "../../../../server/test/observe/SpanLog.ts"
 import { declining } from "../Declining.ts"
 
-async function start(values: Partial<NodeConfigValues>) {
-  const node = await startStandalone({
-    ...defaultNodeConfig,
-    kafkaPort: 0,
-    admin: { host: "127.0.0.1", port: 0, exactly: true },
-    logLevel: "none",
-    broker: new Map([["archive.lag.max.ms", "3600000"]]),
-    ...values
-  })
+async function start(options: NodeOptions) {
+  const node = await startNode({ admin: ANY_PORT, config: { "archive.lag.max.ms": "3600000" }, ...options })
   const admin = `127.0.0.1:${node.report.admin!.port}`
   const http = (path: string, init?: RequestInit) => fetch(`http://${admin}/${path}`, init)
   return {
@@ -190,9 +181,9 @@ it("a read-only rehearsal starts no timeline, and a restore that would start one
   for (const isReadOnly of [true, false]) {
     const lines: Array<string> = []
     const observer = { ...new SpanLog().observer, log: ({ message }: LogLine) => void lines.push(message.join(" ")) }
-    const broker = new Map([["archive.read.only", `${isReadOnly}`]])
+    const config = { "archive.read.only": `${isReadOnly}` }
     const dataDir = join(folder.path, `${isReadOnly}`)
-    await using node = await start({ dataDir, archive, restore: { from: archive }, broker, observer, logLevel: "info" })
+    await using node = await start({ dataDir, archive, restore: { from: archive }, config, observer, logLevel: "info" })
     await node.archive("sync")
     const { timelines } = JSON.parse((await commandLine("archive", "status", archive, "--json")).stdout)
     expect(timelines).toHaveLength(isReadOnly ? 1 : 2)

@@ -1,9 +1,6 @@
 /** The three results of `archive verify`, against an S3 server in this process. */
-import { spawn } from "node:child_process"
-import { once } from "node:events"
-import { text } from "node:stream/consumers"
 import { beforeEach, expect, it } from "vitest"
-import { LAUNCHER } from "../../../../../test/support/Launcher.ts"
+import { CommandProcess } from "../../../../../test/support/CommandProcess.ts"
 import { archiveOf } from "../../../../transfer/test/archive/TestArchive.ts"
 import { sendError } from "../../../../transfer/test/objects/Endpoint.ts"
 import { type S3Server, startS3Server } from "../../../../transfer/test/objects/S3Server.ts"
@@ -18,13 +15,9 @@ beforeEach(async () => {
   return server.close
 })
 
-const start = (command: ReadonlyArray<string>) => {
-  const child = spawn(process.execPath, [LAUNCHER, ...command], { env: { ...process.env, ...server.environment } })
-  const ended = Promise.all([once(child, "exit"), text(child.stdout), text(child.stderr)])
-  return { child, result: ended.then(([[code, signal], stdout, stderr]) => ({ code, signal, stdout, stderr })) }
-}
+const start = (command: ReadonlyArray<string>) => new CommandProcess(command, { env: server.environment })
 const startVerify = (...flags: ReadonlyArray<string>) => start(["archive", "verify", server.location("p"), ...flags])
-const verify = (...flags: ReadonlyArray<string>) => startVerify(...flags).result
+const verify = (...flags: ReadonlyArray<string>) => startVerify(...flags).ended
 const reasonIn = (stderr: string) => JSON.parse(stderr.trim().split("\n").at(-1)!).error.reason
 
 const denyLastPack = (): void => {
@@ -43,7 +36,7 @@ it("exits with 4 if it could not check, and resumes", async () => {
   denyLastPack()
   const { code, stdout, stderr } = await verify("--json")
   expect([code, stdout, reasonIn(stderr)._tag]).toEqual([4, "", "not-checked"])
-  const restore = await start(["restore", server.location("p"), "--verify-only", "--json"]).result
+  const restore = await start(["restore", server.location("p"), "--verify-only", "--json"]).ended
   expect([restore.code, reasonIn(restore.stderr)._tag]).toEqual([4, "not-checked"])
   server.intercept = undefined
   server.requests.length = 0
@@ -60,8 +53,9 @@ it("exits with 1 if it found damage before the store failed", async () => {
 })
 
 it("says how to continue when it is interrupted", async () => {
-  const { child, result } = startVerify()
+  const { child, ended } = startVerify()
   server.intercept = ({ url }, _, proceed) =>
     /list-type.*packs/.test(url!) && server.requests.some((one) => LAST_PACK.test(one.url!)) ? child.kill() : proceed()
-  expect(await result).toMatchObject({ signal: "SIGTERM", stderr: expect.stringMatching(/--resume \S+-90\.\w+\n/) })
+  expect((await ended).stderr).toMatch(/--resume \S+-90\.\w+\n/)
+  expect(child.signalCode).toBe("SIGTERM")
 })

@@ -1,13 +1,9 @@
 /** Runs `bench --shared-producer` against real brokers, and compares its report with their requests and logs. */
-import { mkdtempSync, rmSync } from "node:fs"
-import { tmpdir } from "node:os"
-import { join } from "node:path"
-import { startCluster } from "@chronik-effect/server/Cluster.ts"
-import { defaultNodeConfig } from "@chronik-effect/server/config/NodeConfig.ts"
 import { startBroker } from "@chronik-effect/testkit/index.ts"
-import { afterAll, afterEach, beforeEach, expect, it, onTestFinished, vi } from "vitest"
+import { afterAll, afterEach, beforeEach, expect, it, vi } from "vitest"
 import { commandLine } from "../../../../../test/support/CommandLine.ts"
 import { freePort } from "../../../../../test/support/Ports.ts"
+import { Site } from "../../../../../test/support/Site.ts"
 import { Meter } from "../../../src/commands/bench/Meter.ts"
 
 const broker = await startBroker({ port: await freePort() })
@@ -50,22 +46,10 @@ it("shares batches and requests among senders, and stores every acknowledged rec
 })
 
 it("sends each record to its leader in a cluster", async () => {
-  const root = mkdtempSync(join(tmpdir(), "shared-producer-"))
-  const peers = await Promise.all([1, 2, 3].map(async (node) => ({ node, host: "127.0.0.1", port: await freePort() })))
-  const config = { ...defaultNodeConfig, admin: undefined, logLevel: "none", peers } as const
-  const nodes = await Promise.all(
-    peers.map(async ({ node }) =>
-      startCluster({ ...config, nodeId: node, kafkaPort: await freePort(), dataDir: join(root, String(node)) })
-    )
-  )
-  onTestFinished(async () => {
-    await Promise.all(nodes.map((node) => node.close()))
-    rmSync(root, { recursive: true })
-  })
-  const { bootstrap } = nodes[0]!
-  await vi.waitUntil(async () => (await commandLine("cluster", "status", "-b", bootstrap)).code === 0, 60_000)
+  await using site = new Site()
+  await site.startCluster()
   // Each node leads one partition, so each request has the records of four senders.
-  const result = await bench("--shared-producer --idempotent -n 12 -p 3 -r 3", bootstrap)
+  const result = await bench("--shared-producer --idempotent -n 12 -p 3 -r 3", site.node().bootstrap)
   expect(result).toMatchObject({ code: 0, records: RECORDS, requests: RECORDS / 4, check: { ok: true } })
 })
 

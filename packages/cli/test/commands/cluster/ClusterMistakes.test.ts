@@ -1,35 +1,20 @@
 /** Ordinary mistakes of an operator, made with the command line against a real cluster of three nodes. */
-import { mkdtempSync, rmSync } from "node:fs"
-import { tmpdir } from "node:os"
-import { join } from "node:path"
-import { startCluster } from "@chronik-effect/server/Cluster.ts"
-import { defaultNodeConfig } from "@chronik-effect/server/config/NodeConfig.ts"
-import type { RunningNode } from "@chronik-effect/server/config/StartReport.ts"
-import { afterAll, beforeAll, expect, it, vi } from "vitest"
-import { freePort } from "../../../../../test/support/BrokerProcess.ts"
+import { afterAll, beforeAll, expect, it } from "vitest"
 import { commandLine } from "../../../../../test/support/CommandLine.ts"
+import { Site } from "../../../../../test/support/Site.ts"
 import { declining } from "../Declining.ts"
 
-const root = mkdtempSync(join(tmpdir(), "mistakes-"))
-let running: Array<RunningNode> = []
-const run = (line: string) => commandLine(...line.split(" "), "-b", running[0]!.bootstrap)
-const previewRecovery = () => commandLine("cluster", "recover", "--data-dir", join(root, "3"))
-const stopAll = () => Promise.all(running.splice(0).map((node) => node.close()))
+const site = new Site()
+const run = (line: string) => commandLine(...line.split(" "), "-b", site.node().bootstrap)
+const previewRecovery = () => commandLine("cluster", "recover", "--data-dir", site.dataDir(3))
+const stopAll = () => Promise.all(site.nodes.map(({ report }) => site.shutDown(report.nodeId)))
 
 beforeAll(async () => {
-  const peers = await Promise.all([1, 2, 3].map(async (node) => ({ node, host: "127.0.0.1", port: await freePort() })))
-  const shared = { ...defaultNodeConfig, kafkaPort: 0, admin: "off", logLevel: "none", peers } as const
-  running = await Promise.all(
-    peers.map(({ node }) => startCluster({ ...shared, nodeId: node, dataDir: join(root, String(node)) }))
-  )
-  await vi.waitUntil(async () => (await run("cluster status")).code === 0, { timeout: 60_000 })
+  await site.startCluster(3, () => ({ admin: "off" }))
   await run("topic create orders payments --replication-factor 3")
-  await running.pop()!.close()
+  await site.shutDown(3)
 })
-afterAll(async () => {
-  await stopAll()
-  rmSync(root, { recursive: true })
-})
+afterAll(() => site[Symbol.asyncDispose]())
 
 it("cluster reassign warns if --replicas lowers the replication factor", async () => {
   expect(await run("cluster reassign payments --replicas 2,1,3")).toMatchObject({
@@ -48,7 +33,7 @@ it("cluster remove-node names the node that is down, if it is asked to remove an
 
 it("cluster recover asks on a terminal before it splits a running cluster", async () => {
   const stderr = expect.stringMatching(/still accepts connections.*Continue\?.*was not made/s)
-  expect(await declining("cluster", "recover", "--data-dir", join(root, "3"), "--execute")).toMatchObject({
+  expect(await declining("cluster", "recover", "--data-dir", site.dataDir(3), "--execute")).toMatchObject({
     code: 1,
     stderr
   })

@@ -1,43 +1,24 @@
 /** The plans for replicas and nodes. One cluster with a held upgrade loses a node, in the order of these tests. */
-import { mkdtempSync, rmSync } from "node:fs"
-import { tmpdir } from "node:os"
-import { join } from "node:path"
 import type { AdminApi } from "@chronik-effect/admin/api/AdminApi.ts"
 import { openClients } from "@chronik-effect/admin/NodeClient.ts"
-import { startCluster } from "@chronik-effect/server/Cluster.ts"
-import { defaultNodeConfig } from "@chronik-effect/server/config/NodeConfig.ts"
-import type { RunningNode } from "@chronik-effect/server/config/StartReport.ts"
 import { Kafka, logLevel } from "kafkajs"
-import { afterAll, beforeAll, expect, it, onTestFinished, vi } from "vitest"
+import { afterAll, beforeAll, expect, it, onTestFinished } from "vitest"
 import { commandLine } from "../../../../../test/support/CommandLine.ts"
-import { freePort } from "../../../../../test/support/Ports.ts"
+import { Site } from "../../../../../test/support/Site.ts"
 
-const root = mkdtempSync(join(tmpdir(), "cluster-plans-"))
+const site = new Site()
 const clients = openClients(undefined)
-let running: Array<RunningNode> = []
 let admin: AdminApi
-const run = (line: string) => commandLine(...line.split(" "), "-b", running[0]!.bootstrap)
-const adminAddress = (): string => `127.0.0.1:${running[0]!.report.admin!.port}`
+const run = (line: string) => commandLine(...line.split(" "), "-b", site.node().bootstrap)
+const adminAddress = (): string => `127.0.0.1:${site.node().report.admin!.port}`
 const json = async (line: string) => JSON.parse((await run(`${line} --json`)).stdout)
 const settled = () => expect.poll(() => admin.cluster()).toMatchObject({ healthy: true, moves: [] })
 const offsetsOf = async (group: string): Promise<ReadonlyArray<number>> =>
   (await json(`group describe ${group}`)).positions.map(({ committed }: { committed: number }) => committed)
 
 beforeAll(async () => {
-  const peers = await Promise.all([1, 2, 3].map(async (node) => ({ node, host: "127.0.0.1", port: await freePort() })))
-  const shared = {
-    ...defaultNodeConfig,
-    kafkaPort: 0,
-    admin: { host: "127.0.0.1", port: 0, exactly: false },
-    logLevel: "none",
-    holdsUpgrade: true,
-    peers
-  } as const
-  running = await Promise.all(
-    peers.map(({ node }) => startCluster({ ...shared, nodeId: node, dataDir: join(root, String(node)) }))
-  )
+  await site.startCluster(3, () => ({ holdsUpgrade: true }))
   admin = clients.connect({ address: adminAddress() })
-  await vi.waitUntil(async () => (await run("cluster status")).code === 0, { timeout: 60_000 })
   await run("topic create orders lost -p 2 -r 3")
   for (const partition of [0, 1]) await admin.produce({ topic: "lost", records: [{ value: "a", partition }] })
   await run("group reset billing --topic lost --to-latest --execute")
@@ -46,8 +27,7 @@ beforeAll(async () => {
 })
 afterAll(async () => {
   await clients.close()
-  await Promise.all(running.map((node) => node.close()))
-  rmSync(root, { recursive: true })
+  await site[Symbol.asyncDispose]()
 })
 
 it("a reassignment to one node warns before it happens", async () => {
@@ -85,7 +65,7 @@ it("the end of an upgrade, a feature flag and a forgotten node have plans", asyn
 })
 
 it("moving replicas warns during an upgrade, if a node may run an older release", async () => {
-  await running.pop()!.close()
+  await site.shutDown(3)
   await expect.poll(async () => (await run("cluster status")).stdout).toContain("Node 3, down")
   for (const line of [
     "reassign orders --replicas 1",
@@ -110,7 +90,7 @@ it("reset-partition moves groups back, and names a group that it cannot move", a
   expect(await json("cluster reset-partition lost -p 0")).toMatchObject({ possible: false, done: false })
   await admin.applyPlan(await admin.plan({ call: "removeNode", node: 3, fewerReplicas: true }))
   await run("topic create other -r 2")
-  const consumer = new Kafka({ brokers: [running[0]!.bootstrap], logLevel: logLevel.NOTHING }).consumer({
+  const consumer = new Kafka({ brokers: [site.node().bootstrap], logLevel: logLevel.NOTHING }).consumer({
     groupId: "active",
     maxWaitTimeInMs: 100
   })

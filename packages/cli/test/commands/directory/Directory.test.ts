@@ -3,15 +3,14 @@
 import { existsSync, globSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs"
 import { tmpdir } from "node:os"
 import { dirname, join } from "node:path"
-import { startCluster } from "@chronik-effect/server/Cluster.ts"
 import { editDirectory } from "@chronik-effect/server/cluster/DirectoryEdits.ts"
-import { defaultNodeConfig } from "@chronik-effect/server/config/NodeConfig.ts"
 import { Effect } from "effect"
 import { afterEach, beforeEach, expect, it } from "vitest"
 import { freePort } from "../../../../../test/support/BrokerProcess.ts"
 import { commandLine } from "../../../../../test/support/CommandLine.ts"
 import { Peer } from "../../../../../test/support/raw/Peer.ts"
 import { batchOf, createTopic, produce } from "../../../../../test/support/raw/Requests.ts"
+import { startNode } from "../../../../../test/support/Site.ts"
 import { declining } from "../Declining.ts"
 
 const SEGMENT = `${"0".repeat(20)}.log`
@@ -32,17 +31,9 @@ const fail = (folder: string) => put(`${folder}/${MARKER}`, '{"kind":"incomplete
 
 async function start() {
   const peers = [{ node: 1, host: "127.0.0.1", port: await freePort() }]
-  const node = await startCluster({
-    ...defaultNodeConfig,
-    nodeId: 1,
-    kafkaPort: 0,
-    admin: "off",
-    logLevel: "none",
-    dataDir,
-    peers
-  })
+  const node = await startNode({ admin: "off", dataDir, peers })
   const run = async (line: string) => (await commandLine(...line.split(" "), "-b", node.bootstrap)).stdout
-  return { port: node.port, run, [Symbol.asyncDispose]: () => node.close() }
+  return { port: node.port, run, [Symbol.asyncDispose]: node.shutDown }
 }
 
 beforeEach(async () => {

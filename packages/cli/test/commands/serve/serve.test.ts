@@ -1,12 +1,13 @@
 /**
  * The program as a user starts it: real processes, started through the launcher.
  */
-import { type ChildProcess, spawn, spawnSync } from "node:child_process"
+import { spawnSync } from "node:child_process"
 import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs"
 import { tmpdir } from "node:os"
 import { join } from "node:path"
 import { afterAll, describe, expect, it, vi } from "vitest"
-import { freePort } from "../../../../../test/support/BrokerProcess.ts"
+import { BrokerProcess, freePort } from "../../../../../test/support/BrokerProcess.ts"
+import { runCommand } from "../../../../../test/support/CommandProcess.ts"
 import { LAUNCHER } from "../../../../../test/support/Launcher.ts"
 
 // Each test starts several processes, which share the host with other tests.
@@ -15,55 +16,7 @@ vi.setConfig({ testTimeout: 120_000 })
 const folder = mkdtempSync(join(tmpdir(), "chronik-cli-"))
 afterAll(() => rmSync(folder, { recursive: true, force: true }))
 
-interface Ended {
-  readonly code: number | null
-  readonly stdout: string
-  readonly stderr: string
-}
-
-const start = (args: ReadonlyArray<string>, env: Record<string, string> = {}): ChildProcess =>
-  spawn(process.execPath, [LAUNCHER, ...args], { env: { ...process.env, NO_COLOR: "1", ...env } })
-
-const ended = (child: ChildProcess): Promise<Ended> =>
-  new Promise((settle) => {
-    let stdout = ""
-    let stderr = ""
-    child.stdout!.on("data", (chunk) => (stdout += chunk))
-    child.stderr!.on("data", (chunk) => (stderr += chunk))
-    child.on("close", (code) => settle({ code, stdout, stderr }))
-  })
-
-const run = (args: ReadonlyArray<string>, env?: Record<string, string>): Promise<Ended> => ended(start(args, env))
-
-interface Serving extends AsyncDisposable {
-  readonly child: ChildProcess
-  readonly bootstrap: string
-  readonly end: Promise<Ended>
-}
-
-/** Starts a broker in its own process and waits until it is ready. */
-async function serve(...args: ReadonlyArray<string>): Promise<Serving> {
-  const child = start(["serve", "--kafka-port", "0", "--log-format", "json", ...args])
-  const end = ended(child)
-  const ready = await new Promise<{ host: string; port: number }>((settle, fail) => {
-    let text = ""
-    child.stdout!.on("data", (chunk) => {
-      text += chunk
-      const line = text.split("\n").find((one) => one.includes('"message":"ready"'))
-      if (line !== undefined && text.endsWith("\n")) settle(JSON.parse(line))
-    })
-    end.then((result) => fail(new Error(`the broker ended: ${result.stderr}`)))
-  })
-  return {
-    child,
-    bootstrap: `${ready.host}:${ready.port}`,
-    end,
-    [Symbol.asyncDispose]: async () => {
-      child.kill("SIGKILL")
-      await end
-    }
-  }
-}
+const serve = (...args: ReadonlyArray<string>): Promise<BrokerProcess> => BrokerProcess.start({ args })
 
 describe("chronik-effect", () => {
   it.runIf(process.platform === "linux")("logs a data directory in memory, and doctor names it", async () => {
@@ -71,52 +24,62 @@ describe("chronik-effect", () => {
     const parent = cleanup.adopt(mkdtempSync("/dev/shm/chronik-"), (path) => rmSync(path, { recursive: true }))
     const directory = join(parent, "data")
     await using broker = await serve("--data-dir", directory)
-    const { code, stdout } = await run(["doctor", "--json", "-b", broker.bootstrap])
+    const { code, stdout } = await runCommand(["doctor", "--json", "-b", broker.bootstrap])
     expect(code).toBe(0)
     expect(JSON.parse(stdout)).toContainEqual(
       expect.objectContaining({ reason: { _tag: "directory-volatile", directory, storage: "memory" } })
     )
-    broker.child.kill("SIGTERM")
-    const end = await broker.end
-    expect(`${end.stdout}${end.stderr}`).toContain("a reboot erases it")
+    await broker.end("SIGTERM")
+    expect(broker.output).toContain("a reboot erases it")
   })
 
   it("serves, and topics are created, listed, described and deleted", async () => {
     await using broker = await serve("--ephemeral")
     const at = ["-b", broker.bootstrap]
-    expect(await run(["topic", "create", "orders", "-p", "2", "--config", "retention.ms=5000", ...at])).toMatchObject({
+    expect(
+      await runCommand(["topic", "create", "orders", "-p", "2", "--config", "retention.ms=5000", ...at])
+    ).toMatchObject({
       code: 0,
       stdout: "Topic orders created with 2 partitions and replication factor 1.\n"
     })
-    const again = await run(["topic", "create", "orders", ...at])
+    const again = await runCommand(["topic", "create", "orders", ...at])
     expect(again.code).toBe(1)
     expect(again.stderr).toContain("TOPIC_ALREADY_EXISTS")
-    expect((await run(["topic", "create", "orders", "--if-not-exists", ...at])).code).toBe(0)
-    expect(JSON.parse((await run(["topic", "list", "--json", ...at])).stdout)).toEqual([
+    expect((await runCommand(["topic", "create", "orders", "--if-not-exists", ...at])).code).toBe(0)
+    expect(JSON.parse((await runCommand(["topic", "list", "--json", ...at])).stdout)).toEqual([
       { name: "orders", partitions: 2 }
     ])
-    const described = JSON.parse((await run(["topic", "describe", "orders", "--json", ...at])).stdout)
+    const described = JSON.parse((await runCommand(["topic", "describe", "orders", "--json", ...at])).stdout)
     expect(described).toMatchObject({ name: "orders", configs: { "retention.ms": "5000" } })
     expect(described.partitions).toHaveLength(2)
-    expect((await run(["topic", "delete", "orders", ...at])).code).toBe(0)
-    expect(await run(["topic", "describe", "orders", ...at])).toMatchObject({
+    expect((await runCommand(["topic", "delete", "orders", ...at])).code).toBe(0)
+    expect(await runCommand(["topic", "describe", "orders", ...at])).toMatchObject({
       code: 1,
       stderr: expect.stringContaining("UNKNOWN_TOPIC_OR_PARTITION")
     })
-    expect((await run(["topic", "delete", "orders", "--if-exists", ...at])).code).toBe(0)
+    expect((await runCommand(["topic", "delete", "orders", "--if-exists", ...at])).code).toBe(0)
   })
 
   it("warns about open access in a JSON log", async () => {
     await using broker = await serve("--ephemeral", "--host", "0.0.0.0", "--admin-port", "off")
-    broker.child.kill()
-    expect((await broker.end).stderr).toMatch(/"level":"WARN".*no authentication on 0.0.0.0/)
+    await broker.end("SIGTERM")
+    expect(broker.stderr).toMatch(/"level":"WARN".*no authentication on 0.0.0.0/)
   })
 
   it.each([
     [folder, "Cannot remove"],
     [join(folder, "missing/ready"), "Cannot write"]
   ])("exits if it cannot use the ready file (%#)", async (path, reason) => {
-    const result = await run(["serve", "--ephemeral", "--kafka-port", "0", "--admin-port", "off", "--ready-file", path])
+    const result = await runCommand([
+      "serve",
+      "--ephemeral",
+      "--kafka-port",
+      "0",
+      "--admin-port",
+      "off",
+      "--ready-file",
+      path
+    ])
     expect(result).toMatchObject({ code: 1, stderr: expect.stringContaining(`${reason} the --ready-file`) })
   })
 
@@ -143,7 +106,7 @@ describe("chronik-effect", () => {
       "3",
       "-q"
     ]
-    const result = await run(["bench", "-b", broker.bootstrap, "-m", modes, ...flags, "--json", "-"])
+    const result = await runCommand(["bench", "-b", broker.bootstrap, "-m", modes, ...flags, "--json", "-"])
     expect(result.stderr).toContain("CHECK")
     expect(result.code).toBe(0)
     const { runs } = JSON.parse(result.stdout)
@@ -153,19 +116,18 @@ describe("chronik-effect", () => {
       expect(one.requests).toBeGreaterThan(0)
       if (one.mode !== "metadata") expect(one.check.read).toBe(one.check.confirmed)
     }
-    expect(JSON.parse((await run(["topic", "list", "--json", "-b", broker.bootstrap])).stdout)).toEqual([])
+    expect(JSON.parse((await runCommand(["topic", "list", "--json", "-b", broker.bootstrap])).stdout)).toEqual([])
   })
 
   it("stops gracefully on SIGTERM, and keeps its data", async () => {
     const dataDir = join(folder, "stop")
     {
       await using broker = await serve("--data-dir", dataDir)
-      expect((await run(["topic", "create", "kept", "-b", broker.bootstrap])).code).toBe(0)
-      broker.child.kill("SIGTERM")
-      expect((await broker.end).code).toBe(0)
+      expect((await runCommand(["topic", "create", "kept", "-b", broker.bootstrap])).code).toBe(0)
+      expect(await broker.end("SIGTERM")).toBe(0)
     }
     await using again = await serve("--data-dir", dataDir)
-    expect((await run(["topic", "describe", "kept", "-b", again.bootstrap])).code).toBe(0)
+    expect((await runCommand(["topic", "describe", "kept", "-b", again.bootstrap])).code).toBe(0)
   })
 
   it("prints one line that says what is wrong and what to do", async () => {
@@ -185,38 +147,37 @@ describe("chronik-effect", () => {
       [["serve", "--efemeral"], 'Did you mean "--ephemeral"?'],
       [["topic", "list", "-b", "http://x"], "must be a comma-separated list of HOST:PORT"]
     ]
-    const results = await Promise.all(cases.map(([args]) => run(args)))
+    const results = await Promise.all(cases.map(([args]) => runCommand(args)))
     for (const [i, result] of results.entries()) {
       expect(result.stderr).toContain(cases[i]![1])
       expect(result.stderr.trim().split("\n")).toHaveLength(1)
       expect(result.code).toBeGreaterThan(0)
     }
-    const nobody = await run(["topic", "list", "-b", "127.0.0.1:1", "--timeout", "2"])
+    const nobody = await runCommand(["topic", "list", "-b", "127.0.0.1:1", "--timeout", "2"])
     expect(nobody.stderr).toContain("Waiting up to 2 s")
     expect(nobody.stderr).toContain("Is a broker running at 127.0.0.1:1?")
     expect(nobody.code).toBe(1)
   })
 
   it("lets a script continue as soon as its broker is ready", async () => {
-    const port = String(await freePort())
+    const port = await freePort()
     const readyFile = join(folder, "ready")
     writeFileSync(readyFile, "of a process that was killed")
     // Both start at once, as in `serve & topic create`: the command waits for the broker.
-    const child = start(["serve", "--ephemeral", "--kafka-port", port, "--ready-file", readyFile])
-    const end = ended(child)
-    const created = await run(["topic", "create", "orders", "-b", `127.0.0.1:${port}`])
+    await using broker = new BrokerProcess({ port, args: ["--ephemeral", "--ready-file", readyFile] })
+    broker.launch()
+    const created = await runCommand(["topic", "create", "orders", "-b", `127.0.0.1:${port}`])
     expect(created).toMatchObject({ code: 0 })
     expect(readFileSync(readyFile, "utf8")).toBe(`127.0.0.1:${port}\n`)
-    expect(await run(["ready", "-b", `127.0.0.1:${port}`])).toMatchObject({ code: 0 })
-    child.kill("SIGTERM")
-    expect((await end).code).toBe(0)
+    expect(await runCommand(["ready", "-b", `127.0.0.1:${port}`])).toMatchObject({ code: 0 })
+    expect(await broker.end("SIGTERM")).toBe(0)
     expect(existsSync(readyFile)).toBe(false)
   })
 
   it("says that the advertised address is wrong, not that no broker runs", async () => {
     await using broker = await serve("--ephemeral", "--advertised-addr", "127.0.0.1:1")
     const [, port] = broker.bootstrap.split(":")
-    const result = await run(["topic", "create", "orders", "-b", `127.0.0.1:${port}`, "--timeout", "1"])
+    const result = await runCommand(["topic", "create", "orders", "-b", `127.0.0.1:${port}`, "--timeout", "1"])
     expect(result.stderr).toContain("The cluster advertises 127.0.0.1:1")
     expect(result.stderr).toContain("--advertised-addr")
     expect(result.stderr).not.toContain("Is a broker running")
@@ -225,15 +186,15 @@ describe("chronik-effect", () => {
   it("rejects a data directory that another process uses", async () => {
     const dataDir = join(folder, "locked")
     await using first = await serve("--data-dir", dataDir)
-    const second = await run(["serve", "--data-dir", dataDir, "--kafka-port", "0"])
+    const second = await runCommand(["serve", "--data-dir", dataDir, "--kafka-port", "0"])
     expect(second.code).toBe(1)
     expect(second.stderr).toContain(dataDir)
     expect(first.child.exitCode).toBeNull()
   })
 
   it("shows its version and its help", async () => {
-    expect((await run(["--version"])).stdout).toMatch(/^\d+\.\d+\.\d+\n$/)
-    const help = await run(["serve", "--help"])
+    expect((await runCommand(["--version"])).stdout).toMatch(/^\d+\.\d+\.\d+\n$/)
+    const help = await runCommand(["serve", "--help"])
     expect(help.code).toBe(0)
     for (const flag of [
       "--data-dir",

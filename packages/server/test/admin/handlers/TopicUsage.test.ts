@@ -5,7 +5,8 @@ import { makeKafkaClient } from "@chronik-effect/client/connection/KafkaClient.t
 import { Effect } from "effect"
 import { Kafka, logLevel } from "kafkajs"
 import { afterAll, beforeAll, expect, it } from "vitest"
-import { ANY_PORT, call, startNode } from "../../../../../test/support/AdminPort.ts"
+import { call } from "../../../../../test/support/AdminPort.ts"
+import { ANY_PORT, startNode } from "../../../../../test/support/Site.ts"
 import type { RunningNode } from "../../../src/config/StartReport.ts"
 
 let node: RunningNode

@@ -5,27 +5,17 @@
 import { spawnSync } from "node:child_process"
 import { metricsText } from "@chronik-effect/server/admin/metrics/Metrics.ts"
 import { TOPICS_MAX } from "@chronik-effect/server/admin/metrics/TopicMetrics.ts"
-import { defaultNodeConfig } from "@chronik-effect/server/config/NodeConfig.ts"
-import { KafkaListener } from "@chronik-effect/server/network/KafkaListener.ts"
-import { layer } from "@chronik-effect/server/Standalone.ts"
-import { Context, Effect, Layer, Scope } from "effect"
+import { Effect } from "effect"
 import { Kafka, logLevel } from "kafkajs"
 import parse from "parse-prometheus-text-format"
-import { afterAll, beforeAll, expect, it } from "vitest"
+import { afterAll, expect, it } from "vitest"
 import { rejectionOf } from "../../../../../test/support/Reasons.ts"
+import { startNode } from "../../../../../test/support/Site.ts"
 
-const scope = Scope.makeUnsafe()
-const build = Layer.build(layer({ ...defaultNodeConfig, kafkaPort: 0, durability: "ephemeral", logLevel: "error" }))
-let page: () => Promise<string>
-let kafka: Kafka
-
-beforeAll(async () => {
-  const services = await Effect.runPromise(Scope.provide(build, scope))
-  page = () => Effect.runPromiseWith(services)(metricsText)
-  const brokers = [`127.0.0.1:${Context.get(services, KafkaListener).port}`]
-  kafka = new Kafka({ brokers, logLevel: logLevel.NOTHING, retry: { retries: 2 } })
-})
-afterAll(() => Effect.runPromise(Scope.close(scope, Effect.exit(Effect.void).pipe(Effect.runSync))))
+const node = await startNode({ logLevel: "error" })
+afterAll(() => node.close())
+const page = () => Effect.runPromiseWith(node.services)(metricsText)
+const kafka = new Kafka({ brokers: [node.bootstrap], logLevel: logLevel.NOTHING, retry: { retries: 2 } })
 
 const samples = async (name: string) => parse(await page()).find((family) => family.name === name)!.metrics
 

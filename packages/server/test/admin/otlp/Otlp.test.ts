@@ -5,7 +5,7 @@ import { json } from "node:stream/consumers"
 import { parseTraceparent } from "@chronik-effect/core/base/Traceparent.ts"
 import { Kafka, logLevel } from "kafkajs"
 import { expect, it, vi } from "vitest"
-import { ANY_PORT, startNode } from "../../../../../test/support/AdminPort.ts"
+import { ANY_PORT, startNode } from "../../../../../test/support/Site.ts"
 import type { OtlpMetric } from "../../../src/admin/otlp/OtlpMetrics.ts"
 import type { OtlpSpan } from "../../../src/admin/otlp/OtlpTraces.ts"
 

@@ -3,7 +3,7 @@ import { createServer } from "node:http"
 import { text } from "node:stream/consumers"
 import { Prng } from "@chronik-effect/core/base/Prng.ts"
 import { expect, it, onTestFinished } from "vitest"
-import { BrokerProcess, freePort, temporaryDirectory } from "../../../../../test/support/BrokerProcess.ts"
+import { BrokerProcess, freePort } from "../../../../../test/support/BrokerProcess.ts"
 import { Peer } from "../../../../../test/support/raw/Peer.ts"
 import { batchOf, createTopic, produce } from "../../../../../test/support/raw/Requests.ts"
 import { sampleOf } from "../../../src/admin/otlp/Sample.ts"
@@ -41,7 +41,7 @@ it("--otlp-sample 1 sends every request, and 2 is rejected", async () => {
   await once(collector, "listening")
   const started = async (share: string) => {
     const args = ["--otlp-url", `http://127.0.0.1:${port}`, "--otlp-sample", share, "--admin-port", "0"]
-    const broker = new BrokerProcess(await freePort(), temporaryDirectory(), args)
+    const broker = await BrokerProcess.make({ args })
     onTestFinished(() => broker.dispose())
     await broker.start()
     return broker
