@@ -18,7 +18,7 @@ import { type Platform, platformOf } from "@chronik-effect/server/Layers.ts"
 import { layerStandaloneNode, layerWithoutCluster, start } from "@chronik-effect/server/Standalone.ts"
 import type { Started } from "@chronik-effect/server/Started.ts"
 import { Context, Effect, Layer } from "effect"
-import { expect } from "vitest"
+import { expect, vi } from "vitest"
 import { commandLine } from "./CommandLine.ts"
 import { freePort } from "./Ports.ts"
 
@@ -158,7 +158,9 @@ export class Site implements AsyncDisposable {
     for (let node = 1; node <= count; node++) peers.push({ node, host: "127.0.0.1", port: await freePort() })
     this.#peers = peers
     await Promise.all(peers.map(({ node }) => this.start({ nodeId: node, ...optionsOf(node) })))
-    await expect.poll(() => this.node().admin.cluster()).toMatchObject({ healthy: true, nodes: { length: count } })
+    const healthy = { healthy: true, nodes: { length: count } }
+    // `expect.poll` does not work in a hook.
+    await vi.waitFor(async () => expect(await this.node().admin.cluster()).toMatchObject(healthy), 60_000)
   }
 
   /** Starts a node that is new to the cluster. Nodes that start later have it among their peers. */
