@@ -5,8 +5,8 @@ import { makeKafkaClient } from "@chronik-effect/client/connection/KafkaClient.t
 import { makeProducer } from "@chronik-effect/client/produce/Produce.ts"
 import { Effect, Fiber } from "effect"
 import { expect, onTestFinished, test, vi } from "vitest"
-import { commandLine } from "../../packages/cli/test/commands/CommandLine.ts"
 import { BrokerProcess, freePort, temporaryDirectory } from "../support/BrokerProcess.ts"
+import { commandLine } from "../support/CommandLine.ts"
 import { eventually } from "../support/Until.ts"
 
 vi.setConfig({ testTimeout: 180_000 })
@@ -41,7 +41,7 @@ const setUp = async ({ creates = false } = {}) => {
   const [port, adminPort] = [await freePort(), await freePort()]
   const serve = async (flags: ReadonlyArray<string>, ports = [port, adminPort]): Promise<BrokerProcess> => {
     const settings = ["--admin-port", `${ports[1]}`, "--archive", archive, "--set", "archive.lag.max.ms=400"]
-    const node = new BrokerProcess(ports[0]!, temporaryDirectory(), [...settings, ...flags])
+    const node = new BrokerProcess({ port: ports[0]!, dataDir: temporaryDirectory(), args: [...settings, ...flags] })
     onTestFinished(() => node.dispose())
     await node.start()
     return node

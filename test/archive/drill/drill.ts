@@ -6,26 +6,26 @@
  *   npm run drill -- [--rounds 20] [--seed 1] [--store seaweedfs|minio|garage] [--versioning] [--lag-ms 10000] [--failures 0.1]
  */
 import assert from "node:assert/strict"
-import { execFile } from "node:child_process"
 import { rmSync, writeFileSync } from "node:fs"
 import { join } from "node:path"
 import { setTimeout as pause } from "node:timers/promises"
-import { parseArgs, promisify } from "node:util"
+import { parseArgs } from "node:util"
 import { Prng } from "@chronik-effect/core/base/Prng.ts"
 import { retireTimeline } from "@chronik-effect/transfer/archive/Retire.ts"
 import { KEYS } from "../../../packages/transfer/test/objects/Endpoint.ts"
 import { FAULTS, startFailingProxy, TRANSIENT_FAULTS } from "../../../packages/transfer/test/objects/FailingProxy.ts"
 import { REAL_SERVERS, startRealServer } from "../../../packages/transfer/test/objects/RealServers.ts"
-import { NODES, Nodes } from "../../durability/cluster/Nodes.ts"
 import { temporaryDirectory } from "../../support/BrokerProcess.ts"
 import useBundle from "../../support/bundleSetup.ts"
+import { expectSuccess } from "../../support/CommandProcess.ts"
+import { NODES, Nodes } from "../../support/cluster/Nodes.ts"
 import { reportStall } from "../../support/stalls/Stalls.ts"
 import { eventually, untilSuccess } from "../../support/Until.ts"
 import { lastConsistentPoint, type Rewind, withStore } from "./ConsistentPoint.ts"
+import { DrillCluster, PASSWORD, SECRET } from "./DrillCluster.ts"
 import { History, type Restored } from "./History.ts"
 import { Load } from "./Load.ts"
 import { PagedTier } from "./PagedTier.ts"
-import { PASSWORD, SECRET, Site } from "./Site.ts"
 
 const POLL_MS = 250
 /** The cluster of this round, or of the last one, lives until its first ancestor has expired. */
@@ -108,7 +108,7 @@ interface Disaster {
 }
 
 /** Waits for a random moment, sometimes after another fault, and kills all nodes. */
-async function strike(site: Site, load: Load, isFirst: boolean): Promise<Disaster> {
+async function strike(site: DrillCluster, load: Load, isFirst: boolean): Promise<Disaster> {
   const { nodes } = site
   const [beganMs, events] = [performance.now(), [] as Array<string>]
   let [dueMs, turn] = [-Infinity, 0]
@@ -147,7 +147,7 @@ async function strike(site: Site, load: Load, isFirst: boolean): Promise<Disaste
   return { killedMs, dueMs, rewind, events }
 }
 
-async function setUp(site: Site): Promise<void> {
+async function setUp(site: DrillCluster): Promise<void> {
   proxy.rate = 0
   await site.setUp()
   await paged.fill(site)
@@ -155,19 +155,19 @@ async function setUp(site: Site): Promise<void> {
 }
 
 async function verify(rewind: Rewind | undefined): Promise<void> {
-  const args = [process.env.TEST_LAUNCHER!, "archive", "verify", server.location("drill")]
+  const args = ["archive", "verify", server.location("drill")]
   if (rewind !== undefined) args.push("--at", rewind.at)
-  const { stdout, stderr } = await promisify(execFile)(process.execPath, args)
+  const { stdout, stderr } = await expectSuccess(args, { entry: process.env.TEST_LAUNCHER })
   checkOutput(stdout + stderr)
 }
 
 /** The restored cluster needs a point of its own first. */
-async function retire(site: Site, { timeline }: Rewind): Promise<void> {
+async function retire(site: DrillCluster, { timeline }: Rewind): Promise<void> {
   await untilSuccess(() => site.admin.syncArchive())
   await withStore(server.location("drill"), (store) => retireTimeline(store, timeline))
 }
 
-async function check(site: Site, round: number, { killedMs, dueMs, events }: Disaster): Promise<Restored> {
+async function check(site: DrillCluster, round: number, { killedMs, dueMs, events }: Disaster): Promise<Restored> {
   const downMs = performance.now() - killedMs
   const restored = await site.read()
   const lostMs = history.restore(restored, dueMs)
@@ -192,7 +192,7 @@ try {
       await Promise.all([nodes.start(), disaster && verify(disaster.rewind)])
       await nodes.ready()
       proxy.faults = FAULTS
-      const site = new Site(nodes)
+      const site = new DrillCluster(nodes)
       if (disaster === undefined) await setUp(site)
       const load = new Load(site, history, random.fork(), disaster && (await check(site, round, disaster)))
       await load.works()

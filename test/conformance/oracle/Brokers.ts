@@ -8,7 +8,7 @@ import { join } from "node:path"
 import { ORACLE_VERSION } from "../../kafka/Jars.ts"
 import { freeNodePorts, LIGHT_JVM, launchKafka, type NodePorts, type Settings } from "../../kafka/Launcher.ts"
 import { BrokerProcess, freePort, temporaryDirectory } from "../../support/BrokerProcess.ts"
-import { ADMIN_DISTANCE, DevCluster } from "../../support/DevCluster.ts"
+import { ADMIN_DISTANCE, DevCluster } from "../../support/cluster/DevCluster.ts"
 import { kafkaLoginSettings, loginSettings } from "./ScramUsers.ts"
 import { Side } from "./Wire.ts"
 
@@ -109,13 +109,12 @@ export const startOurs = async (nodes: number, more: Settings = {}, logins = fal
     "--set",
     `${name}=${value}`
   ])
-  const broker = new BrokerProcess(
+  const broker = new BrokerProcess({
     port,
-    temporaryDirectory(),
-    [...settings, "--admin-port", String(adminPort)],
-    undefined,
-    !logins
-  )
+    dataDir: temporaryDirectory(),
+    args: [...settings, "--admin-port", String(adminPort)],
+    hasListeners: Boolean(logins)
+  })
   await broker.start()
   const side = sideAt("ours", broker.bootstrap)
   return {

@@ -4,8 +4,9 @@ import { type KafkaClient, makeKafkaClient } from "@chronik-effect/client/connec
 import { makeProducer } from "@chronik-effect/client/produce/Produce.ts"
 import { Effect } from "effect"
 import { afterAll, beforeAll, describe, expect, it } from "vitest"
+import { ask, call } from "../../../../test/support/AdminPort.ts"
+import { ANY_PORT, startNode } from "../../../../test/support/Site.ts"
 import type { RunningNode } from "../../src/config/StartReport.ts"
-import { ANY_PORT, ask, call, startNode } from "./Node.ts"
 
 let node: RunningNode
 beforeAll(async () => {

@@ -1,12 +1,11 @@
 /** The scenario's secured cluster: its files, its nodes, and the commands of its operator. */
-import { execFile } from "node:child_process"
 import { readFileSync, writeFileSync } from "node:fs"
 import { join } from "node:path"
 import { setDefaultCACertificates } from "node:tls"
-import { promisify } from "node:util"
-import { Nodes } from "../../durability/cluster/Nodes.ts"
 import type { Workload } from "../../durability/workloads/Workload.ts"
 import { temporaryDirectory } from "../../support/BrokerProcess.ts"
+import { expectSuccess } from "../../support/CommandProcess.ts"
+import { Nodes } from "../../support/cluster/Nodes.ts"
 
 const PASSWORDS = { admin: "admin-password-83d1", shop: "shop-password-4be7" }
 const SECRET = "scenario-secret-7c20f9a1d5e3"
@@ -60,19 +59,11 @@ const settingsOf = ({ retentionMs, workloads }: SiteOptions, folder: string): Re
   "metadata.log.max.record.bytes.between.snapshots=262144"
 ]
 
-export interface Ended {
-  readonly code: number
-  readonly stdout: string
-  readonly stderr: string
-}
-
 /** Runs today's command line. Rejects with an `Ended` if it fails. */
 const command = (words: ReadonlyArray<string>, variables: NodeJS.ProcessEnv = {}): Promise<string> =>
-  promisify(execFile)(process.execPath, [process.env.TEST_LAUNCHER!, ...words], {
-    env: { ...process.env, ...variables }
-  }).then(({ stdout }) => stdout)
+  expectSuccess(words, { env: variables, entry: process.env.TEST_LAUNCHER }).then(({ stdout }) => stdout)
 
-export class Site {
+export class SecuredCluster {
   readonly nodes: Nodes
   /** Holds the certificates, the secrets and the nodes' logs. */
   readonly folder: string
@@ -86,7 +77,7 @@ export class Site {
     this.applyFile = join(folder, "kafka.yaml")
   }
 
-  static async make(options: SiteOptions): Promise<Site> {
+  static async make(options: SiteOptions): Promise<SecuredCluster> {
     const { entry, archive } = options
     const folder = temporaryDirectory()
     const files = { "admin.password": PASSWORDS.admin, "shop.password": PASSWORDS.shop, secret: SECRET }
@@ -104,7 +95,7 @@ export class Site {
     ]
     const logins = { operator: loginOf("admin"), application: loginOf("shop") }
     const nodes = await Nodes.make({ links: false, registry: true, logLevel: "info", args, entry, logins })
-    const site = new Site(nodes, folder, archive)
+    const site = new SecuredCluster(nodes, folder, archive)
     for (const [i, node] of nodes.processes.entries()) {
       node.flags = ["--apply", site.applyFile]
       node.logPath = join(folder, `node-${i + 1}.log`)

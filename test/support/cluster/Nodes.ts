@@ -2,9 +2,9 @@
  * A cluster of three node processes, with a link between each pair that a test can cut.
  */
 import { mkdirSync, rmSync } from "node:fs"
-import { BrokerProcess, freePort, temporaryDirectory } from "../../support/BrokerProcess.ts"
-import { pendingReport } from "../../support/stalls/Stalls.ts"
-import { eventually } from "../../support/Until.ts"
+import { BrokerProcess, freePort, temporaryDirectory } from "../BrokerProcess.ts"
+import { pendingReport } from "../stalls/Stalls.ts"
+import { eventually } from "../Until.ts"
 import type { Cluster, Login } from "./Contact.ts"
 import { Link } from "./Link.ts"
 
@@ -77,7 +77,13 @@ export class Nodes {
       if (registry) flags.push("--schema-registry", "--schema-registry-port", String(registryPorts[node]))
       if (admin) flags.push("--admin-port", String(adminPorts[node]))
       if (sasl) flags.push("--listener", `clients=127.0.0.1:${ports[node]},protocol=${protocol}`)
-      const broker = new BrokerProcess(ports[node]!, temporaryDirectory(), flags, entry, !sasl)
+      const broker = new BrokerProcess({
+        port: ports[node]!,
+        dataDir: temporaryDirectory(),
+        args: flags,
+        entry,
+        hasListeners: sasl
+      })
       // Three nodes start at once, and a node that starts alone waits for its links to heal.
       broker.readyMsMax *= NODES
       broker.ca = logins?.operator.ca
