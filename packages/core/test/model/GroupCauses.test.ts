@@ -34,6 +34,14 @@ it("names the oldest of many transactions, and gives their remedy once", () => {
   ])
 })
 
+it.each([
+  { _tag: "not-advancing", isPassedOver: false },
+  { _tag: "no-member", hasTimedOut: false },
+  { _tag: "advancing", trend: "falling-behind", isHot: false }
+] as const)("gives the usual remedy if another node sends a flag of $_tag as false", (state) => {
+  expect(diagnosisOf(JSON.parse(JSON.stringify(state))).remedy).toBe(STATES[state._tag].remedy)
+})
+
 it("does not put a remedy under the partitions that need none", () => {
   expect(summarize({ _tag: "no-commit" }, { _tag: "no-commit", forMs: 60_000 })).toMatchObject([
     { causes: [expect.stringMatching(/^t-1: /)], remedy: STATES["no-commit"].remedy },

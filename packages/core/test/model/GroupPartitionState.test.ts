@@ -162,6 +162,11 @@ it.each<[string, Change, object]>([
     { _tag: "not-advancing", ...waited(60) }
   ],
   ["a member with a backlog elsewhere", BUSY, TURN],
+  [
+    "such a member whose wait began at the time 0",
+    { ...BUSY, moves: undefined, tenure: undefined, history: { startMs: 0, nextMs: 0 } },
+    TURN
+  ],
   ["such a member before the first commit", { ...fresh({ next: 90 }), ...BUSY }, TURN],
   ["such a member at an open transaction", { ...open, ...BUSY }, blocked],
   [
