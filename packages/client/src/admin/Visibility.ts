@@ -1,4 +1,9 @@
-/** Finds out whether a list that the client gets is the whole list. */
+/**
+ * Finds out whether a list that the client gets is the whole list.
+ *
+ * A list is `whole` only on evidence. A broker that does not report its rules makes it `unknown`, and one that does not
+ * respond makes the call fail.
+ */
 
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { MetadataApi } from "@chronik-effect/core/protocol/messages/03_Metadata.ts"
@@ -49,6 +54,21 @@ function reportAt(at: Connection, list: List): Effect.Effect<Report | undefined,
     : ifOffered(at.request(DescribeClusterApi, { ...asked, list }))
 }
 
+/** Returns true only if the broker has reported the permissions on the cluster. */
+function lacks(report: Report | undefined, operation: Operation): boolean {
+  const bits = report?.clusterAuthorizedOperations ?? -1
+  return bits >= 0 && (bits & operationBits([operation])) === 0
+}
+
+function byReport(list: List, report: Report | undefined): Visibility | "depends-on-acls" {
+  if (report?.listVisibility === "whole" || report?.listVisibility === "filtered") return report.listVisibility
+  // Without this permission, the client may neither list every group nor read the ACLs.
+  if (lacks(report, Operation.DESCRIBE)) return "filtered"
+  if (list !== "group-ids") return "depends-on-acls"
+  // The same permission shows every group id, whatever the ACLs of the groups say.
+  return report === undefined || report.clusterAuthorizedOperations < 0 ? "unknown" : "whole"
+}
+
 /** The client knows neither the address that the broker sees nor the authorizer's configs, so it assumes the worst. */
 function byAcls(list: List, principal: Principal, acls: ReadonlyArray<Acl>): Effect.Effect<boolean> {
   const strict = acls.map((acl) => (acl.permission === Permission.DENY ? { ...acl, host: WILDCARD } : acl))
@@ -57,21 +77,24 @@ function byAcls(list: List, principal: Principal, acls: ReadonlyArray<Acl>): Eff
 }
 
 /** Any broker checks the permission on a name before it looks for the resource, or for its coordinator. */
-const byAsking = Effect.fnUntraced(function* (
+const describeNames = Effect.fnUntraced(function* (
   at: Connection,
   list: List,
-  acls: ReadonlyArray<Acl>
-): Effect.fn.Return<boolean, ClientError> {
-  const names = [...new Set([otherNameIn(list), ...acls.flatMap((acl) => nameUnder(acl, list) ?? [])])]
+  names: ReadonlyArray<string>
+): Effect.fn.Return<ReadonlyArray<{ readonly errorCode: number }>, ClientError> {
+  if (list === "transactions")
+    return (yield* at.request(DescribeTransactionsApi, { transactionalIds: names })).transactionStates
+  if (RESOURCE_TYPE_OF[list] !== ResourceType.TOPIC)
+    return (yield* at.request(DescribeGroupsApi, { groups: names })).groups
   const topics = names.map((name) => ({ name }))
-  const results: ReadonlyArray<{ readonly errorCode: number }> =
-    RESOURCE_TYPE_OF[list] === ResourceType.TOPIC
-      ? (yield* at.request(MetadataApi, { topics, allowAutoTopicCreation: false })).topics
-      : list === "transactions"
-        ? (yield* at.request(DescribeTransactionsApi, { transactionalIds: names })).transactionStates
-        : (yield* at.request(DescribeGroupsApi, { groups: names })).groups
-  return results.some(({ errorCode }) => deniedTypeOf(errorCode) !== undefined)
+  return (yield* at.request(MetadataApi, { topics, allowAutoTopicCreation: false })).topics
 })
+
+function byAsking(at: Connection, list: List, acls: ReadonlyArray<Acl>): Effect.Effect<boolean, ClientError> {
+  const names = [...new Set([otherNameIn(list), ...acls.flatMap((acl) => nameUnder(acl, list) ?? [])])]
+  const results = describeNames(at, list, names)
+  return Effect.map(results, (all) => all.some(({ errorCode }) => deniedTypeOf(errorCode) !== undefined))
+}
 
 /**
  * A node answers exactly, and logs no denial. With Apache Kafka or an older node, the answer comes from the ACLs, and a
@@ -83,19 +106,19 @@ export const visibilityOf = Effect.fnUntraced(function* (
   list: List
 ): Effect.fn.Return<Visibility, ClientError> {
   const report = yield* client.atAny((at) => reportAt(at, list))
-  if (report?.listVisibility === "whole" || report?.listVisibility === "filtered") return report.listVisibility
-  const bits = report?.clusterAuthorizedOperations ?? -1
-  const lacks = (operation: Operation): boolean => bits >= 0 && (bits & operationBits([operation])) === 0
-  if (lacks(Operation.DESCRIBE)) return "filtered"
-  if (list === "group-ids") return bits < 0 ? "unknown" : "whole"
+  const reported = byReport(list, report)
+  if (reported !== "depends-on-acls") return reported
   const acls = yield* orRefusal(listAcls(client, { ...EVERY_ACL, resourceType: RESOURCE_TYPE_OF[list] }))
   if ("code" in acls) return acls.code === ErrorCode.SECURITY_DISABLED ? "whole" : "unknown"
   const principal = client.caller?.principal
-  const isOrdinary = principal && principalText(principal) === client.principal && lacks(Operation.CLUSTER_ACTION)
+  // A super user has every permission, so a client that lacks one is subject to the ACLs.
+  const isOrdinary =
+    principal && principalText(principal) === client.principal && lacks(report, Operation.CLUSTER_ACTION)
   const hides = yield* isOrdinary
     ? byAcls(list, principal, acls)
     : ifOffered(client.atAny((at) => byAsking(at, list, acls)))
-  return hides === undefined ? "unknown" : hides ? "filtered" : "whole"
+  if (hides === undefined) return "unknown"
+  return hides ? "filtered" : "whole"
 })
 
 export const seesWhole = (client: KafkaClient, list: List): Effect.Effect<boolean, ClientError> =>
