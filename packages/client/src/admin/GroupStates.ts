@@ -8,6 +8,7 @@ import { ErrorCode, errorName } from "@chronik-effect/core/model/ErrorCode.ts"
 import {
   type GroupPartitionState,
   isRebalance,
+  type LogFacts,
   partitionState,
   spanSince
 } from "@chronik-effect/core/model/GroupPartitionState.ts"
@@ -81,17 +82,15 @@ const rejectedMember = ({ clientId, clientHost, errorCode, reason, attempts, age
 
 /** Returns undefined if the coordinator does not offer the call. */
 const askCoordinator = (client: KafkaClient, groupId: string) =>
-  client.atCoordinator(groupId, (connection) =>
-    Effect.flatMap(connection.requestIfOffered(DescribeGroupStatesApi, { groupId }), (response) =>
-      response === undefined || response.errorCode === ErrorCode.NONE
-        ? Effect.succeed(
-            response && {
-              positions: response.items.flatMap(({ json }) => positionIn(json) ?? []),
-              rejections: response.rejections
-            }
-          )
-        : brokerError(response.errorCode, `Group ${groupId}`)
-    )
+  client.atCoordinator(
+    groupId,
+    Effect.fnUntraced(function* (connection) {
+      const response = yield* connection.requestIfOffered(DescribeGroupStatesApi, { groupId })
+      if (response === undefined) return undefined
+      const { errorCode, items, rejections } = response
+      if (errorCode !== ErrorCode.NONE) return yield* brokerError(errorCode, `Group ${groupId}`)
+      return { positions: items.flatMap(({ json }) => positionIn(json) ?? []), rejections }
+    })
   )
 
 /** Also answers for a group that does not exist, for example because it has rejected its first member. */
@@ -101,6 +100,19 @@ export const rejectedMembersOf = (client: KafkaClient, groupId: string): Effect.
 /** A newer node may know more states. */
 const known = (state: GroupPartitionState): GroupPartitionState =>
   state._tag in STATES ? state : { _tag: "unknown", cause: "no-history" }
+
+/** `read` is the leader's response, if the client has asked for it and got one in time. */
+function logOf(
+  { type }: DescribedGroup,
+  { lag, end }: LagPosition,
+  read: LogFacts | ClientError | undefined
+): LogFacts | undefined {
+  // A group without a lag has caught up, whatever the log's other offsets are.
+  if (lag === 0 && end !== undefined) return { start: end, stable: end, end }
+  if (read === undefined || isError(read)) return undefined
+  // A share group reads uncommitted records by default.
+  return type === "share" ? { ...read, stable: read.end } : read
+}
 
 const statesByProtocol = Effect.fnUntraced(function* (
   client: KafkaClient,
@@ -123,16 +135,13 @@ const statesByProtocol = Effect.fnUntraced(function* (
   return yield* Effect.forEach(
     positions,
     Effect.fnUntraced(function* (position) {
-      const { topic, partition, committed, end, lag } = position
-      const found = lag === 0 && end !== undefined ? { start: end, stable: end, end } : logs.get(position)
-      const log = found === undefined || isError(found) ? undefined : found
+      const { topic, partition, committed } = position
       const state = partitionState({
         nowMs: 0,
         committed,
         hasMember: membersAt(position).length > 0,
         isRebalancing: isRebalance(group.state),
-        // A share group reads uncommitted records by default.
-        log: log && group.type === "share" ? { ...log, stable: log.end } : log
+        log: logOf(group, position, logs.get(position))
       })
       if (state._tag !== "blocked" || named++ >= NAMED_MAX) return { ...position, state }
       const open = yield* optional(openTransactions(client, topic, partition))

@@ -54,9 +54,9 @@ export const atLeadersIn = Effect.fnUntraced(function* <A>(
   yield* forEachInSlices(places.entries(), ([at, place]) => {
     const { topic, partition } = place
     const found = partitionIn(metadata, place)
-    const led = found && byLeader.get(found.leaderId)
-    if (found && led) led.push({ topic, partition, leaderEpoch: found.leaderEpoch, at })
-    else results[at] = found ? noLeader(topic, found) : notPlaced(metadata, place)
+    if (found === undefined) results[at] = notPlaced(metadata, place)
+    else if (!byLeader.has(found.leaderId)) results[at] = noLeader(topic, found)
+    else byLeader.get(found.leaderId)!.push({ topic, partition, leaderEpoch: found.leaderEpoch, at })
   })
   const ask = (broker: BrokerAddress): Effect.Effect<void> => {
     const [led, address] = [byLeader.get(broker.nodeId)!, client.reach(broker)]
