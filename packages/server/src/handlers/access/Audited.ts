@@ -1,4 +1,8 @@
-/** Logs the changes that a handler makes (`Changes.ts`), with their outcomes. */
+/**
+ * Logs the changes that a handler makes (`Changes.ts`), with their outcomes.
+ *
+ * The log names every item of a request that may have changed something. Any other request gets a single line.
+ */
 import { ErrorCode, errorName } from "@chronik-effect/core/model/ErrorCode.ts"
 import { Effect } from "effect"
 import type { Audit } from "../../access/Audit.ts"
@@ -13,11 +17,25 @@ function codesIn(part: object): ReadonlyArray<number> {
   return codes.length > 0 ? codes : [ErrorCode.NONE]
 }
 
-function outcomeOf(codes: ReadonlyArray<number>, isPreview: boolean): string {
+/** How much of a request has taken effect. */
+type Extent = "preview" | "all" | "some" | "unknown" | "none"
+
+/** `codes` is undefined if the handler has ended without a response. */
+function extentOf(codes: ReadonlyArray<number> | undefined, isPreview: boolean): Extent {
+  if (isPreview) return "preview"
+  if (codes === undefined) return "unknown"
+  if (codes.every((code) => code === ErrorCode.NONE)) return "all"
+  if (codes.includes(ErrorCode.NONE)) return "some"
+  // A change that has timed out can still be committed.
+  return codes.includes(ErrorCode.REQUEST_TIMED_OUT) ? "unknown" : "none"
+}
+
+function outcomeOf(codes: ReadonlyArray<number> | undefined, extent: Extent): string {
+  if (codes === undefined) return "interrupted"
   const error = codes.find((code) => code !== ErrorCode.NONE)
-  if (error === undefined) return isPreview ? "validated only" : "done"
-  if (isPreview) return `${errorName(error)}, validated only`
-  return codes.includes(ErrorCode.NONE) ? `${errorName(error)}, partly done` : errorName(error)
+  if (error === undefined) return extent === "preview" ? "validated only" : "done"
+  if (extent === "preview") return `${errorName(error)}, validated only`
+  return extent === "some" ? `${errorName(error)}, partly done` : errorName(error)
 }
 
 export const withAudit = (handler: AnyHandler, audit: Audit, topicName: TopicName): AnyHandler => {
@@ -33,13 +51,11 @@ export const withAudit = (handler: AnyHandler, audit: Audit, topicName: TopicNam
       if (about === undefined) return handle(request, context)
       return Effect.onExit(handle(request, context), (exit) =>
         Effect.sync(() => {
-          const isPreview = change.isPreview(request)
           const codes = exit._tag === "Success" ? codesIn(exit.value as object) : undefined
-          const outcome = codes === undefined ? "interrupted" : outcomeOf(codes, isPreview)
+          const extent = extentOf(codes, change.isPreview(request))
+          const outcome = outcomeOf(codes, extent)
           // A client without permissions must not be able to fill the log with one request.
-          const mayHaveChanged =
-            !isPreview &&
-            (codes?.some((code) => code === ErrorCode.NONE || code === ErrorCode.REQUEST_TIMED_OUT) ?? true)
+          const mayHaveChanged = extent !== "preview" && extent !== "none"
           for (const what of linesOf(about, mayHaveChanged))
             audit.logChange(context, name, what, outcome, isFrequentChange(key, context.clientId))
         })
