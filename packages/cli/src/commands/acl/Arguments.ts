@@ -61,11 +61,11 @@ const patternOf = (resourceType: ResourceType, text: string): Resource => {
   }
 }
 
-/** Whether a flag's value names a resource. `--user` names the SASL user, unless its value is a principal or a pattern. */
-const isResource = (flag: string, text: string): boolean => flag !== "user" || /:|\*$/.test(text)
+/** `--user` names the SASL user, unless its value is a principal or a pattern. */
+const isUserName = (text: string): boolean => !/:|\*$/.test(text)
 
 export function withSaslUserOnly(parsed: Parsed): Parsed {
-  const logins = (parsed.flags.get("user") ?? []).filter((text) => !isResource("user", text))
+  const logins = (parsed.flags.get("user") ?? []).filter(isUserName)
   if (logins.length > 1) {
     throw usage(
       `--user is given twice, but the command can authenticate as only one user. To name a user as a resource, use ${flagText({ "--user-principal": `User:${logins[1]}` })}.`
@@ -74,17 +74,20 @@ export function withSaslUserOnly(parsed: Parsed): Parsed {
   return { ...parsed, flags: new Map(parsed.flags).set("user", logins) }
 }
 
+/** Returns the pattern that a flag's value has in an ACL, or undefined if the value names no resource. */
+function patternTextOf(flag: string, text: string): string | undefined {
+  if (flag === "user" && isUserName(text)) return undefined
+  if (text === "") throw usage(`--${flag} is empty. Give a name, a prefix such as orders-*, or * for all.`)
+  if (flag === "subject") return SUBJECT_PREFIX + text
+  return flag === "user-principal" && isUserName(text) ? `${USER}:${text}` : text
+}
+
 /** Returns the resources that the flags name. */
 export function resourcesOf(parsed: Parsed): ReadonlyArray<Resource> {
   const named = FLAGS.flatMap(([flag, type]) =>
     (parsed.flags.get(flag) ?? [])
-      .filter((text) => isResource(flag, text))
-      .map((text) => {
-        if (text === "") throw usage(`--${flag} is empty. Give a name, a prefix such as orders-*, or * for all.`)
-        if (flag === "subject") return patternOf(type, SUBJECT_PREFIX + text)
-        const isBareUser = flag === "user-principal" && !isResource("user", text)
-        return patternOf(type, isBareUser ? `${USER}:${text}` : text)
-      })
+      .flatMap((text) => patternTextOf(flag, text) ?? [])
+      .map((text) => patternOf(type, text))
   )
   return isSet(parsed, "cluster") ? [...named, patternOf(ResourceType.CLUSTER, CLUSTER_NAME)] : named
 }
@@ -110,11 +113,14 @@ export function operationsOfText(text: string): ReadonlyArray<Operation> {
   })
 }
 
+const supports = (resourceType: ResourceType, operation: Operation): boolean =>
+  operation === Operation.ALL || operationsOf(resourceType).includes(operation)
+
 /** Rejects a resource that supports none of the operations, because such an ACL would have no effect. */
 export function checkSupported(operations: ReadonlyArray<Operation>, resources: ReadonlyArray<Resource>): void {
   for (const { resourceType } of resources) {
+    if (operations.some((operation) => supports(resourceType, operation))) continue
     const possible = operationsOf(resourceType)
-    if (operations.some((operation) => operation === Operation.ALL || possible.includes(operation))) continue
     const wanted = operations.map((operation) => cliNameOf(Operation, operation)).join(", ")
     throw usage(
       `A ${cliNameOf(ResourceType, resourceType)} does not support ${wanted}. It supports: ` +
@@ -182,8 +188,7 @@ export function aclsOf(parsed: Parsed): ReadonlyArray<Acl> {
   checkSupported(operations, others)
   const resources = [...named, ...ofTasks]
   for (const operation of operations) {
-    if (operation === Operation.ALL || resources.some((one) => operationsOf(one.resourceType).includes(operation)))
-      continue
+    if (resources.some(({ resourceType }) => supports(resourceType, operation))) continue
     warn(`No ACL is added for ${cliNameOf(Operation, operation)}, because none of these resources supports it.`)
   }
   const host = parsed.flags.get("host")?.[0] ?? WILDCARD
@@ -191,9 +196,10 @@ export function aclsOf(parsed: Parsed): ReadonlyArray<Acl> {
   const ofOperations = resources.flatMap((resource) =>
     operations
       // With several resources, each gets only the operations that it supports.
-      .filter((operation) => operation === Operation.ALL || operationsOf(resource.resourceType).includes(operation))
+      .filter((operation) => supports(resource.resourceType, operation))
       .map((operation) => ({ ...resource, operation }))
   )
+  // ALL on the resources of the tasks already includes their permissions.
   const wanted = operations.includes(Operation.ALL) ? ofOperations : [...ofOperations, ...ofTasks]
   const acls = wanted.map((one): Acl => ({ ...one, principal, host, permission }))
   return [...new Map(acls.map((acl) => [aclKey(acl), acl])).values()]
