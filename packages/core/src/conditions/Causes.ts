@@ -26,7 +26,7 @@ export function withCauses(conditions: ReadonlyArray<Condition>): ReadonlyArray<
       return candidates.find((cause) => explains(cause, effect, nodesOf(cause)[0]))
     const causes = nodes.map((node) => candidates.find((cause) => explains(cause, effect, node)))
     // A node without a cause has a fault of its own, which must not be hidden.
-    return causes.includes(undefined) ? undefined : causes[0]
+    return causes.every((cause) => cause !== undefined) ? causes[0] : undefined
   }
   const rootOf = (effect: Condition): string | undefined => {
     const cause = causeOf(effect)
