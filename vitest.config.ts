@@ -91,7 +91,7 @@ export default defineConfig({
     sequence: { sequencer: ClustersFirst },
     reporters: ["default", new ClosingLine(missing)],
     projects: [
-      { test: { ...native, name: "unit", include: UNIT, exclude: [...UNIT_ISOLATED, ...MODELS], isolate: false } },
+      { test: { ...native, ...longLived, name: "unit", include: UNIT, exclude: [...UNIT_ISOLATED, ...MODELS] } },
       { test: { ...shared, name: "unit-isolated", include: UNIT_ISOLATED } },
       { test: { ...native, name: "smoke", include: SMOKE } },
       { test: { ...native, ...longLived, name: "testkit", include: TEST_KIT, exclude: ISOLATED } },

@@ -17,7 +17,7 @@ export interface DeclaredMetric {
   readonly labels: ReadonlyMap<string, ReadonlyArray<string>>
 }
 
-const nodesOf = (node: Node): ReadonlyArray<Node> => Array.from(walk(node, undefined), ([one]) => one)
+const nodesOf = (node: Node): ReadonlyArray<Node> => walk(node).map(([one]) => one)
 const nameOf = (node: unknown): string => String((node as Node | undefined)?.name)
 
 /** Returns the initializer of the variable that `identifier` refers to: the last one with that name before it. */

@@ -51,13 +51,20 @@ export type Node = { readonly type: string; readonly start: number; readonly end
 const isNode = (value: unknown): value is Node =>
   typeof value === "object" && value !== null && typeof (value as { type?: unknown }).type === "string"
 
-/** Walks every node under `node`, with its parent. */
-export function* walk(node: Node, parent: Node | undefined): Generator<readonly [Node, Node | undefined]> {
-  yield [node, parent]
-  for (const value of Object.values(node)) {
-    if (isNode(value)) yield* walk(value, node)
-    else if (Array.isArray(value)) for (const item of value) if (isNode(item)) yield* walk(item, node)
+/** Returns `root` and every node under it in source order, each with its parent. */
+export function walk(root: Node): ReadonlyArray<readonly [Node, Node | undefined]> {
+  const found: Array<readonly [Node, Node | undefined]> = []
+  const visit = (node: Node, parent: Node | undefined): void => {
+    found.push([node, parent])
+    for (const field in node) {
+      const value = node[field]
+      if (Array.isArray(value)) {
+        for (const item of value) if (isNode(item)) visit(item, node)
+      } else if (isNode(value)) visit(value, node)
+    }
   }
+  visit(root, undefined)
+  return found
 }
 
 const nameOf = (node: unknown): string => {
@@ -151,7 +158,7 @@ function handlerOf(node: Node, text: string, lineAt: (position: number) => numbe
     line: lineAt(handler.start),
     parameter: nameOf(handler.param ?? (handler.params as Array<Node> | undefined)?.[0]),
     text: text.slice(handler.start, handler.end).replace(/\/\/ .*/g, ""),
-    calls: guarded && [...walk(guarded, undefined)].flatMap(callOf)
+    calls: guarded && walk(guarded).flatMap(callOf)
   }
 }
 
@@ -174,7 +181,7 @@ export function sourceOf(path: string, text: string): Source {
   const publicMutables: Array<{ name: string; line: number }> = []
   const handlers: Array<Handler> = []
   const program = parseAst(text, { lang: path.endsWith("x") ? "tsx" : "ts" }) as unknown as Node
-  for (const [node, parent] of walk(program, undefined)) {
+  for (const [node, parent] of walk(program)) {
     const found = importOf(node, lineAt)
     if (found !== undefined) imports.push(found)
     const handler = handlerOf(node, text, lineAt)

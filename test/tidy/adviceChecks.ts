@@ -84,7 +84,7 @@ export function unquotedAdvice(path: string, text: string): ReadonlyArray<string
   const program = parseAst(text, { lang: path.endsWith("x") ? "tsx" : "ts" }) as unknown as Node
   const found: Array<string> = []
   let reportedEnd = 0
-  for (const [node] of walk(program, undefined)) {
+  for (const [node] of walk(program)) {
     if (node.start < reportedEnd) continue
     const bypass = bypassIn(node)
     if (bypass === undefined) continue

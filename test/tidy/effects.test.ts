@@ -62,7 +62,7 @@ function failureOf(node: Node | undefined): Node | undefined {
 function* findingsIn(path: string, text: string): Generator<Finding> {
   const textOf = (node: unknown): string => (node ? text.slice((node as Node).start, (node as Node).end) : "")
   // The walk treats all kinds of syntax nodes alike.
-  for (const [node, parent] of walk(parseAst(text, { lang: "ts" }) as unknown as Node, undefined)) {
+  for (const [node, parent] of walk(parseAst(text, { lang: "ts" }) as unknown as Node)) {
     if (node.type !== "CallExpression" && node.type !== "TSTypeReference") continue
     const name = textOf(node.callee ?? node.typeName)
     const last = (node.arguments as Array<Node> | undefined)?.at(-1)

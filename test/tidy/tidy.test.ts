@@ -10,8 +10,8 @@ import { inSource, PACKAGES } from "./Layers.ts"
 import { listFiles, REPOSITORY, readSource, type Source, sourceOf } from "./Source.ts"
 import * as Storage from "./storageChecks.ts"
 
-const product = listFiles(...PACKAGES.map(inSource)).map(readSource)
 const everything = listFiles("packages", "test").map(readSource)
+const product = everything.filter(({ path }) => Checks.withinAny(path, PACKAGES.map(inSource)))
 const paths = everything.map((source) => source.path)
 const handlers = listFiles("packages/server/src/handlers")
 const messages = listFiles("packages/core/src/protocol/messages")

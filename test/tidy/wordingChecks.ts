@@ -109,7 +109,7 @@ class Module {
     // The checks read all kinds of syntax node through one loose type, instead of the parser's union.
     this.program = parseAst(file.text, { lang: file.path.endsWith("x") ? "tsx" : "ts" }) as unknown as Node
     const parents = new Map<Node, Node | undefined>()
-    for (const [node, parent] of walk(this.program, undefined)) {
+    for (const [node, parent] of walk(this.program)) {
       parents.set(node, parent)
       if (parent?.type === "TSLiteralType") this.literals.push(node.value)
       if (
@@ -263,7 +263,7 @@ function isMessage(module: Module, node: Node, depth = 0): boolean {
 
 /** The variables that a statement stores. To compare a text with its stored copy only suppresses repetitions. */
 function storedNames(statement: Node): ReadonlySet<string> {
-  const stored = [...walk(statement, undefined)].flatMap(([node]) => {
+  const stored = walk(statement).flatMap(([node]) => {
     const value = node.type === "AssignmentExpression" ? child(node, "right") : undefined
     if (value !== undefined) return [value, ...children(value, "properties").map((one) => (one.value ?? one) as Node)]
     return /^(add|set|push)$/.test(nameOf(node.callee as Node)) ? children(node, "arguments") : []
@@ -322,7 +322,7 @@ export function wordingProblems(files: ReadonlyArray<File>, exceptions: Exceptio
     const { text } = module.file
     const short = path.replace(/packages\/|src\//g, "")
     for (const statement of children(module.program, "body"))
-      for (const [node] of walk(statement, undefined)) {
+      for (const [node] of walk(statement)) {
         if (!readsWording(module, node, statement)) continue
         const exception = `${short}#${declaredName(statement)}`
         const line = text.slice(0, node.start).split("\n").length
