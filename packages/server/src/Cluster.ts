@@ -10,7 +10,6 @@ import { startsOf } from "@chronik-effect/core/metadata/Incarnation.ts"
 import { sharedAddresses } from "@chronik-effect/core/metadata/SharedAddresses.ts"
 import { STARTS_PER_MOVE } from "@chronik-effect/core/node/AddressChange.ts"
 import { campaignsFirst } from "@chronik-effect/core/raft/Bootstrap.ts"
-import { nodePrincipal } from "@chronik-effect/core/security/Principal.ts"
 import { Deferred, Effect, Exit, Layer, Scope } from "effect"
 import { checkStoredAcls } from "./access/OpenPeerPort.ts"
 import { ClusterTiming } from "./actor/ClusterTiming.ts"
@@ -75,7 +74,7 @@ import { BatchProposer } from "./replication/BatchProposer.ts"
 import * as Partitions from "./replication/Partitions.ts"
 import * as ReplicatedPartitions from "./replication/ReplicatedPartitions.ts"
 import { start } from "./Standalone.ts"
-import { acceptUserTunnel } from "./security/UserTunnel.ts"
+import { serveKafkaTunnels } from "./security/UserTunnel.ts"
 import { NodeIdentity } from "./storage/directory/NodeIdentity.ts"
 import { PartitionStores } from "./storage/log/PartitionStores.ts"
 
@@ -305,9 +304,7 @@ const PeerServices = Layer.effectDiscard(
   Effect.gen(function* () {
     const { connectInProcess } = yield* KafkaListener
     const { isMember } = yield* PeerSwitch
-    const { serve } = yield* PeerTunnels
-    serve("kafka", (from, handlers) => (isMember(from) ? connectInProcess(nodePrincipal(from), handlers) : undefined))
-    serve("user", (from, handlers) => (isMember(from) ? acceptUserTunnel(connectInProcess, handlers) : undefined))
+    serveKafkaTunnels(yield* PeerTunnels, isMember, connectInProcess)
     yield* serveTraces
     yield* serveRebuildPlans
   })

@@ -6,6 +6,7 @@
 
 import { TunnelUser } from "@chronik-effect/core/peer/PeerSchemas.ts"
 import type { Requester } from "@chronik-effect/core/security/Authorizer.ts"
+import { nodePrincipal } from "@chronik-effect/core/security/Principal.ts"
 import type { ClientSocket, ClientSocketHandlers, ConnectFailed } from "@chronik-effect/platform/net/NetClient.ts"
 import { Effect, Schema } from "effect"
 import { SchemaBinary } from "effect/encoding"
@@ -24,7 +25,7 @@ export const openUserTunnel = (
     Effect.sync(() => socket.write([Schema.encodeSync(Header)({ principal, host })]))
   )
 
-export const acceptUserTunnel = (
+const acceptUserTunnel = (
   connect: KafkaListener["Service"]["connectInProcess"],
   handlers: ClientSocketHandlers
 ): ClientSocket => {
@@ -39,4 +40,14 @@ export const acceptUserTunnel = (
     bufferedBytes: () => socket?.bufferedBytes() ?? 0,
     close: () => socket?.close()
   }
+}
+
+/** Lets the members of the cluster open Kafka connections to this node, for themselves and for their users. */
+export const serveKafkaTunnels = (
+  { serve }: PeerTunnels["Service"],
+  isMember: (node: number) => boolean,
+  connect: KafkaListener["Service"]["connectInProcess"]
+): void => {
+  serve("kafka", (from, handlers) => (isMember(from) ? connect(nodePrincipal(from), handlers) : undefined))
+  serve("user", (from, handlers) => (isMember(from) ? acceptUserTunnel(connect, handlers) : undefined))
 }
