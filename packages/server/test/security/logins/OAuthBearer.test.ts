@@ -115,7 +115,7 @@ it("accepts no token while it has no keys, and warns of that once", async () => 
   const path = join(directory, `${crypto.randomUUID()}.json`)
   await using node = await start({ "jwks.endpoint.url": pathToFileURL(path).href })
   const logIn = async () => node.connect().once("OAUTHBEARER", messageOf(await tokenOf(node)))
-  const conditions = () => Context.get(node.services, NodeHealth).all.length
+  const conditions = () => Context.get(node.services, NodeHealth).warnings.length
   for (let attempt = 0; attempt < 2; attempt++) expect(await logIn()).toContain("the token was rejected")
   expect([node.log, conditions()]).toEqual([[expect.stringContaining(path)], 1])
   copyFileSync(join(directory, "keys.json"), path)
