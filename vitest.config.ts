@@ -20,9 +20,11 @@ const UNIT = [
   "packages/testkit/test/rules/*.test.ts",
   "packages/transfer/test/{archive/Documents,import/{DiskSpace,Holdings,Omissions}}.test.ts",
   "packages/platform/test/terminal/*.test.ts",
-  "packages/server/test/{admin/{access/*,http/{Guard,RequestPlaces}},peer/PeerAuthentication,security/logins/*}.test.ts",
+  "packages/server/test/{admin/{access/*,http/{Guard,RequestPlaces}},peer/PeerAuthentication}.test.ts",
+  "packages/server/test/{access,security/{logins,ports}}/*.test.ts",
   "packages/server/test/archive/{{proof,timeline,upload}/*,tier/TierRetention}.test.ts",
   "packages/server/test/{actor,cluster,coordinator,handlers,metadata,progress,quota,registry,replication,restore,share,storage}/**/*.test.ts",
+  "packages/cli/test/commands/serve/GeneratedKeys.test.ts",
   "packages/cli/test/{args,render,commands/run,settings}/**/*.test.ts",
   "test/{manual,tidy}/**/*.test.ts"
 ]

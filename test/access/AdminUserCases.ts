@@ -1,15 +1,11 @@
-/** Users at the admin port, beyond the permissions of single calls. `matrix.test.ts` runs them on its node. */
+/** Users at the admin port, beyond the permissions of single calls. `test/smoke/permissions.test.ts` runs them on its node. */
 import { mkdtempDisposableSync, writeFileSync } from "node:fs"
 import { get } from "node:http"
 import { tmpdir } from "node:os"
 import { join } from "node:path"
 import { Readable } from "node:stream"
 import { connectAdmin } from "@chronik-effect/admin/promises.ts"
-import { needsOf } from "@chronik-effect/core/admin/Needs.ts"
-import { Authorizer } from "@chronik-effect/core/security/Authorizer.ts"
-import { userPrincipal } from "@chronik-effect/core/security/Principal.ts"
 import { AccessControl } from "@chronik-effect/server/access/AccessControl.ts"
-import { allowsOf } from "@chronik-effect/server/admin/caller/Permissions.ts"
 import { Context, Effect } from "effect"
 import { expect, it, onTestFinished, vi } from "vitest"
 import { commandLine } from "../support/CommandLine.ts"
@@ -97,6 +93,28 @@ const CASES: Readonly<Record<string, (node: SecuredNode) => Promise<void>>> = {
       failure("Forbidden", 'The call needs "read"')
     )
     await expect(guest.redrive({ group })).rejects.toMatchObject(failure("Forbidden", 'The call needs "read"'))
+  },
+
+  "hides a consumer group's offsets in a hidden topic, and says that lists are filtered": async (node) => {
+    const [f, guest] = [await prepare(node, ["topic", "record", "offset"]), clientOf(node, "guest")]
+    const { topic, group } = f
+    const shown = async () => [await guest.group({ group }), ...(await guest.groups({ lag: true })).groups]
+    await grant(f, ["DESCRIBE group"])
+    expect(await shown()).toMatchObject([{ positions: [], isLagPartial: true }, { isLagPartial: true }])
+    await grant(f, ["DESCRIBE topic"])
+    expect(await shown()).toMatchObject([{ positions: [{ topic }] }, { group, lag: 0 }])
+    expect(JSON.stringify(await shown())).not.toContain("isLagPartial")
+    expect((await guest.status()).filteredLists).toContain("topics")
+    expect((await clientOf(node, "root").status()).filteredLists).toBeUndefined()
+  },
+
+  "names no hidden group in the warning of a change": async (node) => {
+    const f = await prepare(node, ["topic", "record", "record", "offset", "consumer"])
+    await grant(f, ["DELETE topic"])
+    const call = { _tag: "Request", id: "1", tag: "DeleteTopic", payload: { topic: f.topic }, headers: [] }
+    const { body } = await node.adminAs("guest").send("POST /rpc", call)
+    expect(body).toContain("may be a mistake. The node's log has the reasons.")
+    expect(body).not.toContain(f.group)
   },
 
   "runs a command as the user of --user or CHRONIK_USER": async (node) => {
@@ -190,17 +208,13 @@ const CASES: Readonly<Record<string, (node: SecuredNode) => Promise<void>>> = {
       body: expect.stringContaining("per user")
     })
     expect(await statusOf(node, "guest", "/api/Status")).toBe(200)
-  },
-
-  "gives users only Kafka's calls if everything is allowed by default": async () => {
-    const user = { principal: userPrincipal("guest"), host: "127.0.0.1" }
-    for (const authorizer of [undefined, new Authorizer({ superUsers: new Set(), allowUnlisted: true })]) {
-      const tags = ["Users", "Traces", "Events", "Fibers", "Metrics", "InFlight", "DevOrder"] as const
-      expect(tags.filter((tag) => needsOf(tag, {}, "").every(allowsOf(authorizer, user)))).toEqual(["Users"])
-    }
   }
 }
 
 export function adminUserCases(node: () => SecuredNode): void {
-  for (const [title, run] of Object.entries(CASES)) it(title, () => run(node()))
+  for (const [title, run] of Object.entries(CASES)) {
+    // macOS has only one loopback address.
+    const skip = title === "applies the host of an ACL" && process.platform === "darwin"
+    it(title, { skip }, () => run(node()))
+  }
 }

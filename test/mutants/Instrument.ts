@@ -11,6 +11,8 @@ export const CACHE = resolve(import.meta.dirname, "../../node_modules/.cache/mut
 export interface Mutant {
   readonly id: number
   readonly file: string
+  /** The text of the line on which the mutant starts. */
+  readonly line: string
   /** The line number and the change. */
   readonly description: string
   /** Identifies the mutant across edits of other lines. */
@@ -79,7 +81,8 @@ export const instrument = async (
     const change = `${shorten(original)}  ->  ${shorten(mutant.replacement)}`
     const key = `${file} ${shorten(lines[0]!)} ${change}`
     repeats.set(key, (repeats.get(key) ?? 0) + 1)
-    return [{ id: Number(id), file, description: `${start.line + 1}: ${change}`, key: `${key} ${repeats.get(key)}` }]
+    const description = `${start.line + 1}: ${change}`
+    return [{ id: Number(id), file, line: lines[0]!, description, key: `${key} ${repeats.get(key)}` }]
   })
   const sources = Object.fromEntries(
     result.files.map(({ name, content }) => [resolve(name), withFastSwitches(content)])

@@ -1,6 +1,8 @@
 /** The code that `npm run mutants` mutates, and the tests that may kill its mutants. The tests must load that code in their own process. */
 export interface Target {
   readonly sources: ReadonlyArray<string>
+  /** Files that mostly do other work, each with the lines that belong to the target. */
+  readonly parts?: Readonly<Record<string, RegExp>>
   readonly tests: ReadonlyArray<string>
 }
 
@@ -33,18 +35,105 @@ export const TARGETS: Readonly<Record<string, Target>> = {
       "packages/server/src/registry/Access.ts",
       "packages/core/src/group/StateItems.ts"
     ],
-    tests: ["packages/server/test/handlers/access/*.test.ts"]
+    tests: ["packages/server/test/handlers/access/*.test.ts", "packages/core/test/group/StateItems.test.ts"]
   },
   acls: {
     sources: ["packages/core/src/security/{Acl,Authorizer,HostAddress,Principal,SubjectMapping}.ts"],
     tests: ["packages/core/test/security/*.test.ts"]
   },
+  "acl-changes": {
+    sources: [
+      "packages/server/src/access/{AccessControl,OpenPeerPort}.ts",
+      "packages/server/src/handlers/security/{*Acls,AclFields,51_*,DescribePermission}.ts"
+    ],
+    parts: {
+      "packages/server/src/access/SecurityChanges.ts": /result\b/,
+      "packages/server/src/coordinator/GroupEnvironment.ts": /mayDescribe|authorizer/
+    },
+    tests: ["packages/server/test/access/Acls.test.ts"]
+  },
+  audit: {
+    sources: ["packages/server/src/{access/Audit,admin/handlers/AuditedCalls,handlers/produce/MarkAudit}.ts"],
+    tests: ["packages/server/test/access/Audit.test.ts"]
+  },
+  subjects: {
+    sources: ["packages/core/src/security/{JavaPattern,Subject}.ts"],
+    tests: ["packages/core/test/security/{JavaPattern,Subject,SubjectMapping}.test.ts"]
+  },
+  ports: {
+    sources: ["packages/server/src/{network/{HostCheck,PeerSecurity},security/UserTunnel}.ts"],
+    parts: {
+      "packages/core/src/config/ListenerConfig.ts": /SSL|ssl\.client\.auth/,
+      "packages/server/src/io/tls/SecuredSocket.ts": /trustedCertificate|onSecured|subjectOf/,
+      "packages/server/src/io/tls/TlsServer.ts": /requestCert|\.authorized|hasUntrustedCertificate/,
+      "packages/server/src/network/Certificates.ts": /principal|subject/i,
+      "packages/server/src/network/KafkaListener.ts":
+        /\.principal|principal ===.*\)$|needsLogin =|usesSasl|authenticator\?|markAuth/,
+      "packages/server/src/peer/InboundPeer.ts": /isRejected|step\._tag|#handshake|#service ===|#checked|message ===/,
+      "packages/server/src/registry/RegistryServer.ts":
+        /principal =|principalOf|usesSasl|certificate\b|origin|isForeignHost/,
+      "packages/server/src/security/NodeClient.ts": /user\b|secret/
+    },
+    tests: ["packages/server/test/security/ports/*.test.ts"]
+  },
+  protection: {
+    sources: ["packages/cli/src/settings/Protection.ts"],
+    parts: {
+      "packages/admin/src/transport/LocalKey.ts": /mode &|proofOf|createHmac/,
+      "packages/cli/src/commands/serve/GeneratedKeys.ts": /newKey|\{16,\}|accepted|challenge/,
+      "packages/cli/src/settings/PeerChecks.ts": /isExposed|restrictsClients|hasAuthorizer|SECRET_BYTES_MIN\)/
+    },
+    tests: ["packages/cli/test/{settings/{PeerChecks,Protection,KafkaCluster},commands/serve/GeneratedKeys}.test.ts"]
+  },
+  "registry-access": {
+    sources: [],
+    parts: Object.fromEntries(
+      ["Call", "Router", "SchemaRoutes", "SubjectRoutes", "Views"].map((name) => [
+        `packages/schemas/src/registry/${name}.ts`,
+        /permissions\.|mayRead|\.subject\("|scope\w*\(call, "/
+      ])
+    ),
+    tests: ["packages/schemas/test/registry/{Permissions,Routes}.test.ts"]
+  },
+  // These lines apply the decisions of the targets above, so their tests need a whole node.
+  enforcement: {
+    sources: [],
+    parts: {
+      "packages/server/src/admin/AdminServer.ts": /INSPECT|user === undefined \? ofNode/,
+      "packages/server/src/admin/caller/InternalClient.ts": /isDenial =|isUser/,
+      "packages/server/src/admin/calls/UserCalls.ts":
+        /INSPECT : CONTROL|user\.isValid|allows\(need|missing ===|onDenial \}/,
+      "packages/server/src/admin/handlers/AdminHandlers.ts": /const (unrestricted|allows)/,
+      "packages/server/src/admin/handlers/GroupHandlers.ts": /allows\(|visibleTo|readable\.has/,
+      "packages/server/src/admin/handlers/PlanHandlers.ts": /user\?\.principal|FOR_USER\}|const own = user/,
+      "packages/server/src/admin/handlers/TopicHandlers.ts": /allows\(/,
+      "packages/server/src/admin/handlers/TopicUsage.ts": /mayDescribe\(/,
+      "packages/server/src/admin/handlers/TransactionHandlers.ts": /allows\(/,
+      "packages/server/src/handlers/ValidateRequest.ts": /GUARDS|audit:|validator\.handle/,
+      "packages/server/src/handlers/fetch/FetchRead.ts": /accessError/,
+      "packages/server/src/handlers/fetch/PendingFetch.ts": /readAccessCheck/,
+      "packages/server/src/handlers/groups/68_ConsumerGroupHeartbeat.ts": /asker/,
+      "packages/server/src/handlers/produce/ImportCall.ts": /denied/,
+      "packages/server/src/handlers/produce/PendingProduce.ts": /#rejection|#accessError|rejected !==/,
+      "packages/server/src/handlers/share/ShareHandler.ts": /mayRead/,
+      "packages/server/src/network/AdminPort.ts": /clientAuthOf/,
+      "packages/server/src/registry/RegistryLayers.ts": /wanted|requiresTls|hostNames = /,
+      "packages/server/src/registry/Registry.ts": /logSchemaChange|withPermissions/,
+      "packages/server/src/security/InProcessClient.ts": /user\?/
+    },
+    tests: ["test/smoke/{permissions,revocation}.test.ts", "packages/server/test/admin/access/Permissions.test.ts"]
+  },
   logins: {
     sources: [
       "packages/core/src/security/ScramMessages.ts",
-      "packages/server/src/security/{Authentication,FixedUsers,HttpLogin,Mechanism,OAuthBearer,Plain,SaslSession,Scram,Users}.ts",
-      "packages/server/src/peer/PeerAuthentication.ts"
+      "packages/server/src/security/{Authentication,FixedUsers,HttpLogin,KeySet,Mechanism,NodeLogin,OAuthBearer,Plain,SaslSession,Scram,Users}.ts",
+      "packages/server/src/peer/PeerAuthentication.ts",
+      "packages/platform/src/crypto/{ScramKeys,StoredSecrets}.ts"
     ],
+    parts: {
+      "packages/client/src/connection/ClientLogin.ts": /parsed|signature/,
+      "packages/platform/src/crypto/Secret.ts": /sameHash|timingSafeEqual|keyedHash/
+    },
     tests: [
       "packages/core/test/security/ScramMessages.test.ts",
       "packages/server/test/{security/logins/*,handlers/access/RegistryLogin,peer/PeerAuthentication}.test.ts"
@@ -52,12 +141,18 @@ export const TARGETS: Readonly<Record<string, Target>> = {
   },
   "delegation-tokens": {
     sources: ["packages/server/src/{access/DelegationTokens,handlers/security/*DelegationToken}.ts"],
+    parts: { "packages/core/src/security/Credentials.ts": /partiesTo|hasExpired|maxMs/ },
     tests: ["packages/server/test/handlers/security/38_CreateDelegationToken.test.ts"]
   },
   "admin-access": {
     sources: [
       "packages/server/src/admin/{caller/Permissions,calls/Login,handlers/AllowedCalls,http/{Guard,RequestPlaces}}.ts"
     ],
+    parts: {
+      "packages/core/src/security/Denial.ts": /Operation\[|kind ===/,
+      "packages/server/src/admin/AdminServer.ts":
+        /"private"|KEY_ONLY\)|rejection|claim ===|asksForLogin|node === undefined\) return yield/
+    },
     tests: ["packages/server/test/admin/{access/*,http/{Guard,RequestPlaces}}.test.ts"]
   },
   proposer: {

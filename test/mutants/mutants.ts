@@ -33,11 +33,13 @@ const { values, positionals } = parseArgs({
 const target = TARGETS[positionals[0] ?? ""]
 if (target === undefined) throw new Error(`Name one of these targets: ${Object.keys(TARGETS).join(", ")}.`)
 
-const { mutants, ...setup } = await instrument(
-  globSync(target.sources)
-    .filter((path) => new RegExp(values.file).test(path))
-    .sort()
-)
+const { parts = {} } = target
+const paths = [...globSync(target.sources), ...Object.keys(parts)].filter((path) => new RegExp(values.file).test(path))
+const { mutants: all, ...setup } = await instrument(paths.sort())
+const mutants = all.filter(({ file, line }) => parts[file]?.test(line) ?? true)
+for (const path of paths)
+  if (path in parts && !mutants.some(({ file }) => file === path))
+    throw new Error(`No line of ${path} that matches ${parts[path]} has a mutant. Update test/mutants/Targets.ts.`)
 const killersPath = resolve(CACHE, `${positionals[0]}.json`)
 /** The name of the test that last killed each mutant. */
 const killers: Record<string, string> = existsSync(killersPath) ? JSON.parse(readFileSync(killersPath, "utf8")) : {}

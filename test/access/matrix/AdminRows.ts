@@ -200,3 +200,7 @@ function planRowsOf(row: AdminRow): ReadonlyArray<AdminRow> {
 }
 
 export const ADMIN_ROWS: ReadonlyArray<AdminRow> = [...CALL_ROWS, ...CALL_ROWS.flatMap(planRowsOf)]
+
+/** Whether `core/admin/Needs.ts` has all needs of the row. Lists are filtered, and the registry checks subjects. */
+export const isDecidedByNeeds = ({ lists, needs }: AdminRow): boolean =>
+  lists === undefined && !needs.join().includes("subject")

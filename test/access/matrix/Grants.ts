@@ -54,8 +54,9 @@ export interface Trial {
 }
 
 /**
- * Returns the `basic` trials: no grant, exactly the needed grants, and all but one of them. The `single` trials replace
- * one needed grant with each operation on its resource and on the cluster, and with ALL on each other resource.
+ * Returns the `basic` trials: no grant, exactly the needed grants with each alternative, and all but one of them. The
+ * `single` trials replace one needed grant with each operation on its resource and on the cluster, and with ALL on each
+ * other resource.
  */
 export const trialsOf = (needs: Needs): { readonly basic: Array<Trial>; readonly single: Array<Trial> } => {
   const choices = needs.map((need) => (typeof need === "string" ? [need] : need))
@@ -70,6 +71,12 @@ export const trialsOf = (needs: Needs): { readonly basic: Array<Trial>; readonly
       return (isNamed ? OPERATIONS : ["ALL"]).map((operation) => exact.with(at, `${operation} ${resource}` as Grant))
     })
   )
-  const basic = [exact, ...exact.map((_, at) => exact.toSpliced(at, 1)), ...(exact.length > 1 ? [[]] : [])]
+  const alternatives = choices.flatMap((choice, at) => choice.slice(1).map((need) => exact.with(at, need)))
+  const basic = [
+    exact,
+    ...alternatives,
+    ...exact.map((_, at) => exact.toSpliced(at, 1)),
+    ...(exact.length > 1 ? [[]] : [])
+  ]
   return { basic: basic.map(trialOf), single: single.map(trialOf) }
 }

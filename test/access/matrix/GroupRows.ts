@@ -92,7 +92,7 @@ export const GROUP_ROWS: ReadonlyArray<KafkaRow> = [
     given: ["topic"],
     request: (f) => f.consumerSubscription
   }),
-  // The coordinator matches a pattern only with the topics that the member may describe (`regularExpressions.test.ts`).
+  // The coordinator matches a pattern only with the topics that the member may describe (`test/smoke/permissions.test.ts`).
   changes("ConsumerGroupHeartbeat", ["READ group"], {
     variant: "with a pattern",
     given: ["topic"],

@@ -1,4 +1,5 @@
 /** All rows for Kafka's APIs and the private calls. A node runs them, and so do its guards alone. */
+import { GUARDS } from "@chronik-effect/server/handlers/access/Guards.ts"
 import { CLUSTER_ROWS } from "./ClusterRows.ts"
 import type { Resource } from "./Grants.ts"
 import { GROUP_ROWS } from "./GroupRows.ts"
@@ -28,3 +29,9 @@ export const versionsOf = ({
 
 export const titleOf = (name: string, { variant, needs }: Pick<KafkaRow, "variant" | "needs">): string =>
   `${variant === undefined ? name : `${name} ${variant}`} needs ${needs.map((need) => [need].flat().join(" or ")).join(", and ") || "no ACL"}`
+
+/** Whether a guard decides the row before the handler runs. `Filters.test.ts` has the decisions on a response. */
+export const decidesOnRequest = ({ api, variant, lists }: KafkaRow): boolean =>
+  GUARDS.has(apiNamed(api).key) &&
+  lists === undefined &&
+  !/^(CreateTopics with the configs|(Consumer|Share)GroupDescribe)/.test(`${api} ${variant}`)

@@ -10,6 +10,7 @@ import { Context } from "effect"
 import { expect, vi } from "vitest"
 import { basic, restAt } from "../../registry/Rest.ts"
 import { openNode } from "../../support/OpenNode.ts"
+import { freePorts } from "../../support/Ports.ts"
 import { Peer } from "../../support/raw/Peer.ts"
 import { IN_TIME } from "../../support/Time.ts"
 
@@ -46,27 +47,27 @@ export const textOf = (response: unknown): string =>
   })
 
 const CONFIG = {
-  listeners: "SASL_PLAINTEXT://127.0.0.1:0",
   "sasl.jaas.config": 'required user_root="root-secret" user_guest="guest-secret";',
   "authorizer.class.name": "standard",
   "super.users": "User:root",
   "delegation.token.secret.key": "key",
   "schema.registry.enable": "true",
-  "schema.registry.port": "0",
   "group.initial.rebalance.delay.ms": "0",
   "offsets.topic.num.partitions": "1",
   "transaction.state.log.num.partitions": "1"
 }
 
 export const startSecuredNode = async (overrides?: Context.Context<never>) => {
+  const port = await freePorts([0, 1, 2])
+  const ports = { listeners: `SASL_PLAINTEXT://127.0.0.1:${port}`, "schema.registry.port": String(port + 1) }
   const admin = {
     host: "127.0.0.1",
-    port: 0,
+    port: port + 2,
     exactly: true,
     key: Buffer.from(ADMIN_KEY),
     metricsKey: Buffer.from(METRICS_KEY)
   }
-  const node = await openNode(CONFIG, "error", overrides, { admin })
+  const node = await openNode({ ...CONFIG, ...ports }, "error", overrides, { admin })
   const agent = new Agent({ keepAlive: true })
   const peers: Array<Peer> = []
   /** Opens a connection. Its calls use the latest version by default. */

@@ -89,3 +89,12 @@ it.each(["required", "requested"])("warns if client certificates are %s without 
   expect(warnings()).toEqual([expect.stringContaining("accepts a certificate from any public CA")])
   expect(warnings("listener.name.a.ssl.truststore.location=ca.pem")).toEqual([])
 })
+
+it.each([
+  ["its own address", "0.0.0.0", "127.0.0.1"],
+  ["one other node", "127.0.0.1", "10.0.0.2"]
+])("requires a cluster secret if %s is beyond loopback", (_, peerHost, host) => {
+  const { values } = settled({})
+  const peers = [...values.peers!, { node: 2, host, port: 9093 }]
+  expect(() => checkPeers({ ...values, peerHost, peers })).toThrow("other hosts can reach need a shared secret")
+})

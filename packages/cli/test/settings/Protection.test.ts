@@ -42,3 +42,19 @@ it("needs no cluster secret on loopback if every client is a super user", () => 
   expect(() => valuesOf(authorizer, flags)).toThrow("--cluster-secret-file")
   expect(() => valuesOf(`${open}\nlisteners=SASL_PLAINTEXT://127.0.0.1:9092`, flags)).toThrow("--cluster-secret-file")
 })
+
+it.each([
+  ["", false],
+  ["authorizer.class.name= ", false],
+  ["authorizer.class.name=standard", true],
+  ["authorizer.class.name=standard\nsuper.users=User:root", true],
+  ["authorizer.class.name=standard\nsuper.users=User:root; User:ANONYMOUS", false],
+  ["listeners=PLAINTEXT://:9092,SASL_PLAINTEXT://:9093", true],
+  ["listeners=SSL://:9093", false],
+  ["listeners=SSL://:9093\nssl.client.auth=none\nother=required", false],
+  ["listeners=SSL://:9093\nlistener.name.ssl.ssl.client.auth= Requested ", true],
+  ["listeners=PLAINTEXT://:9092\nssl.client.auth=required", false]
+])("a node with %j restricts its clients: %s", (file, expected) => {
+  const broker = new Map(file.split("\n").map((line) => line.split("=") as [string, string]))
+  expect(restrictsClients({ ...valuesOf("", {}), broker })).toBe(expected)
+})

@@ -1,4 +1,4 @@
-/** The rules that depend on a call's input. `test/access/matrix.test.ts` tries every call at a node. */
+/** The rules that depend on a call's input. `test/smoke/permissions.test.ts` tries every call at a node. */
 import { expect, it } from "vitest"
 import { needsOf } from "../../src/admin/Needs.ts"
 import { lackOf, type Need } from "../../src/security/Denial.ts"

@@ -192,3 +192,41 @@ it.each([
   expect(authorizer.authorize(requester, Operation.READ, TOPIC, "a")).toBe(overrides)
   expect(authorizer.authorizeSome(requester, Operation.READ, TOPIC)).toBe(overrides)
 })
+
+const literal = (resourceName: string, permission: number = ALLOW): Acl => ({ ...everything, resourceName, permission })
+const prefixed = (name: string, permission: number = ALLOW): Acl => ({
+  ...literal(name, permission),
+  patternType: PatternType.PREFIXED
+})
+
+it.each<[string, boolean, ReadonlyArray<Acl>]>([
+  ["a name", true, [literal("ab")]],
+  ["a name, and a denial of all", false, [literal("ab"), literal("*", DENY)]],
+  ["a name, and its denial", false, [literal("ab"), literal("ab", DENY)]],
+  ["a name, and a denial of another", true, [literal("ab"), literal("a", DENY)]],
+  ["a name, and a denial of its prefix", false, [literal("ab"), prefixed("a", DENY)]],
+  ["a name, and its denial as a prefix", false, [literal("ab"), prefixed("ab", DENY)]],
+  ["a name, and a denial of other prefixes", true, [literal("ab"), prefixed("b", DENY), prefixed("abc", DENY)]],
+  ["a prefix, and a denial of a shorter one", false, [prefixed("ab"), prefixed("a", DENY)]],
+  ["a prefix, and a denial of a longer one", true, [prefixed("a"), prefixed("ab", DENY)]],
+  ["all names, and a denial of the prefix *", true, [literal("*"), prefixed("*", DENY)]]
+])("with %s, some topic is allowed: %s", (_, isAllowed, acls) => {
+  expect(new Authorizer(none, acls).authorizeSome(from("alice"), Operation.READ, TOPIC)).toBe(isAllowed)
+})
+
+it("a prefix still applies after another prefix of its length was removed", () => {
+  const authorizer = new Authorizer(none, [literal("*"), prefixed("a", DENY), prefixed("b", DENY), literal("c")])
+  for (const removed of [prefixed("b", DENY), literal("c")]) authorizer.remove(removed)
+  const allowed = ["a1", "b1"].filter((name) => authorizer.authorize(from("alice"), Operation.READ, TOPIC, name))
+  expect(allowed).toEqual(["b1"])
+})
+
+it("remembers a decision only for its own operation and resource type", () => {
+  const pairs = Object.values(Operation).flatMap((operation) =>
+    Object.values(ResourceType).map((resourceType) => ({ operation, resourceType }))
+  )
+  const [authorizer, alice] = [new Authorizer(none), from("alice")]
+  using decisions = vi.spyOn(authorizer, "explain")
+  for (const { operation, resourceType } of pairs) authorizer.authorize(alice, operation, resourceType, "a")
+  expect(decisions).toHaveBeenCalledTimes(pairs.length)
+})

@@ -1,6 +1,7 @@
 import { Result } from "effect"
 import { expect, it } from "vitest"
 import { failureOf } from "../../../../test/support/Reasons.ts"
+import { javaPattern, javaReplacement } from "../../src/security/JavaPattern.ts"
 import { subjectMapping } from "../../src/security/SubjectMapping.ts"
 
 it.each([
@@ -21,3 +22,30 @@ it.each(["[a-z&&[^b]]+", "[a[b]]", "a*+", "a)|(b", String.raw`\h`])(
     expect(failureOf(subjectMapping(`RULE:${pattern}/x/`))).toContain("is invalid or uses unsupported syntax")
   }
 )
+
+it.each([
+  [String.raw`\x{41}`, "A", "x"],
+  [String.raw`a\s`, "a ", "a\u00a0"],
+  [String.raw`a\S`, "a\u00a0", "a "],
+  [String.raw`\P{Lower}`, "é", "e"],
+  [String.raw`[\p{Digit}x]`, "x", "["],
+  [String.raw`[\S]`, "a", " "],
+  [String.raw`[\P{Lu}]`, "a", "A"],
+  [String.raw`[\da-c]`, "b", "-"],
+  [String.raw`[\dx]`, "x", "-"],
+  [String.raw`[a]\d-`, "a1-", "a1"],
+  ["[]a]", "]", "b"],
+  ["[a][b]]", "ab]", "ab"],
+  ["(?is)a.", "A\n", "B\n"],
+  ["a|b", "b", "ab"]
+])("%s matches %j, but not %j", (pattern, matching, other) => {
+  expect([matching, other].map((text) => javaPattern(pattern)!.test(text))).toEqual([true, false])
+})
+
+it.each(["[a&&b]", "[a[^b]]", "a(?i)b"])("does not translate %s", (pattern) => {
+  expect(javaPattern(pattern)).toBeUndefined()
+})
+
+it("keeps an escaped space and a group with a leading zero in a replacement", () => {
+  expect(javaReplacement(String.raw`$0a\ $01`)).toBe("$&a $01")
+})

@@ -1,4 +1,11 @@
-import { anonymous, parsePrincipal, principalText, samePrincipal } from "@chronik-effect/core/security/Principal.ts"
+import {
+  anonymous,
+  nodePrincipal,
+  parsePrincipal,
+  principalText,
+  samePrincipal,
+  userPrincipal
+} from "@chronik-effect/core/security/Principal.ts"
 import { Result } from "effect"
 import { expect, it } from "vitest"
 import { failureOf } from "../../../../test/support/Reasons.ts"
@@ -20,4 +27,12 @@ it("token authentication does not change the principal", () => {
   expect(samePrincipal(anonymous, { ...anonymous, token: true })).toBe(true)
   expect(samePrincipal(anonymous, { ...anonymous, type: "Group" })).toBe(false)
   expect(samePrincipal(anonymous, { ...anonymous, name: "alice" })).toBe(false)
+})
+
+it("only a login with a token marks a principal, which then may not manage tokens", () => {
+  expect([userPrincipal("a"), Result.getOrThrow(parsePrincipal("Group:b")), nodePrincipal(1)]).toEqual([
+    { type: "User", name: "a", token: false },
+    { type: "Group", name: "b", token: false },
+    { type: "Node", name: "1", token: false }
+  ])
 })

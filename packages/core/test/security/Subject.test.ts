@@ -38,3 +38,19 @@ it("returns no name for a subject that it can only partly read", () => {
   for (let end = 0; end < whole.length; end++) expect(subjectOf(whole.subarray(0, end))).toBeUndefined()
   expect(subjectOf(certificate(name.replace("13024445", "13034445")))).toBeUndefined()
 })
+
+it.each([
+  ["an indefinite length", "30800000"],
+  ["an attribute without a value", "3009310730050603550403"],
+  ["an empty attribute", "300431023000"],
+  ["a part that ends early", "3003310130"]
+])("returns no name for a subject with %s", (_, name) => expect(subjectOf(certificate(name))).toBeUndefined())
+
+it.each([
+  ["a byte order mark, which would make it another user's", "efbbbf616c", "\ufeffal"],
+  ["more than 255 bytes", "61".repeat(300), "a".repeat(300)]
+])("keeps a name with %s", (_, bytes, text) => {
+  const value = sequence(bytes).replace("30", "0c")
+  const part = sequence(sequence(`0603550403${value}`)).replace("30", "31")
+  expect(subjectOf(certificate(sequence(part)))).toBe(`CN=${text}`)
+})

@@ -20,9 +20,9 @@ export class MemoryRegistry {
   readonly denied = new Set<string | null>()
   readonly #permissions: Permissions = {
     allows: (action, subject) => !this.denied.has(subject) && !this.denied.has(`${action} ${subject}`),
-    demand: (action, subject) => {
+    demand: (action, subject, message) => {
       if (this.denied.has(subject) || this.denied.has(`${action} ${subject}`))
-        fail(Code.FORBIDDEN, `may not ${action} ${subject}`)
+        fail(Code.FORBIDDEN, message ?? `may not ${action} ${subject}`)
     }
   }
 

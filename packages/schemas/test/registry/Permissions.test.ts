@@ -29,9 +29,16 @@ it.each<[string, object | undefined, ReadonlyArray<string>]>([
   ["PUT /config/d", { alias: "b" }, ["alter-configs d", "alter-configs b"]],
   ["PUT /config/:.eu:d", { alias: "c" }, ["alter-configs :.eu:d", "alter-configs :.eu:c"]],
   ["PUT /config/:.eu:", { compatibility: "NONE" }, ["alter-configs null"]],
+  ["GET /config/old", undefined, ["describe old"]],
+  ["GET /mode/new", undefined, ["describe new"]],
+  ["DELETE /config/old", undefined, ["alter-configs old"]],
+  ["DELETE /mode/new", undefined, ["alter-configs new"]],
+  ["DELETE /contexts/empty", undefined, ["alter-configs null"]],
+  ["GET /subjects/a/versions/1/referencedby", undefined, ["read a"]],
+  ["POST /subjects/a", { schema: X }, ["read a"]],
   ["PUT /mode/d", { mode: "import" }, ["alter-configs d", "alter-configs null"]]
 ])("%s with %j needs each of %j", (request, body, needs) => {
-  expect(JSON.parse(registryWithout().text(request, body)).error_code).toBeUndefined()
+  expect(registryWithout().text(request, body)).not.toContain("error_code")
   for (const need of needs)
     expect(JSON.parse(registryWithout(need).text(request, body)).message).toBe(`may not ${need}`)
 })
@@ -55,4 +62,21 @@ it("a schema needs the permission to read any one of its subjects", () => {
     registryWithout(...denied).call("GET /schemas/ids/1")
   )
   expect(results).toMatchObject([{ schema: X }, { schema: X }, 40301])
+})
+
+it.each<[string, object | undefined, string]>([
+  ["GET /config", undefined, "describe null"],
+  ["PUT /mode/d", { mode: "READONLY" }, "alter-configs null"],
+  ["POST /subjects/d/versions", { schema: X }, "read d"]
+])("%s with %j does not need %s", (request, body, other) => {
+  expect(registryWithout(other).text(request, body)).not.toContain("error_code")
+})
+
+it.each([
+  ["", ["describe a"], "may not read b"],
+  ["", ["describe a", "describe b"], "one of its subjects"],
+  ["?subject=b", ["describe a", "describe b"], "may not read b"]
+])("the denial of the schema 1%s without %j names only a known subject", (query, denied, message) => {
+  const registry = registryWithout("read a", "read b", ":.eu:c", ...denied)
+  expect(registry.text(`GET /schemas/ids/1${query}`)).toContain(message)
 })

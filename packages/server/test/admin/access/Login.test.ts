@@ -41,6 +41,9 @@ interface Case {
   readonly listeners?: ReadonlyArray<string>
   readonly settings?: Readonly<Record<string, string>>
   readonly isStarting?: boolean
+  readonly from?: string
+  /** Receives the warnings. The request is sent twice, to show a repeated one. */
+  readonly warnings?: Array<string>
 }
 
 /** Returns the user's name, "full access", or the tag of the rejection. */
@@ -57,14 +60,17 @@ async function callerOf(given: Case): Promise<string> {
   )
   const guarded = makeGuarded(keys, { node: given.isStarting ? undefined : (node as never) }, new RequestPlaces())
   const headers = Headers.fromInput({ host: "localhost", ...given.headers })
-  const request = { headers, source: { socket }, remoteAddress: Option.some("127.0.0.1") }
+  const request = { headers, source: { socket }, remoteAddress: Option.some(given.from ?? "127.0.0.1") }
   const handle = guarded(exposure, (_, user) =>
-    Effect.succeed(HttpServerResponse.text(user?.principal.name ?? "full access"))
+    Effect.succeed(
+      HttpServerResponse.text(user === undefined ? "full access" : user.isValid() ? user.principal.name : "revoked")
+    )
   )
   const response = await handle(request as never).pipe(
     Effect.scoped,
+    Effect.repeat({ times: given.warnings ? 1 : 0 }),
     Effect.provideService(RequestsInProgress, () => 0),
-    Effect.provide(Logger.layer([])),
+    Effect.provide(Logger.layer([Logger.make(({ message }) => given.warnings?.push(String(message)))])),
     Effect.runPromise
   )
   const text = await HttpServerResponse.toWeb(response).text()
@@ -87,6 +93,7 @@ describe("with an admin key", () => {
     ["a token", bearer("a.b.c"), "bearer@SASL_PLAINTEXT"],
     ["a wrong token", bearer("a.b.x"), "401 token-rejected"],
     ["a key that contains a token", bearer("+a.b.c"), "401 key-rejected"],
+    ["another scheme", { headers: { authorization: "Digest key" } }, "401 key-required"],
     ["a node's password", basic("node:secret"), "401 password-rejected"],
     ["a password from another site", basic("alice:secret", { origin: "http://other" }), "403 origin-not-allowed"],
     ["a password without SASL", { ...ALICE, listeners: ["PLAINTEXT"] }, "401 login-not-offered"],
@@ -139,4 +146,15 @@ describe("the listener decides", () => {
     ["the first listener with SASL", { ...ALICE, listeners: two, settings: required("b") }, "alice@A"],
     ["the registry's listener", { ...ALICE, listeners: two, settings: ofB }, "alice@B"]
   ])("%s", async (_, given, caller) => expect(await callerOf(given)).toBe(caller))
+})
+
+it.each<[string, Case, ReadonlyArray<string>]>([
+  ["a password over the network", { from: "10.0.0.1" }, ["over plain HTTP"]],
+  ["a password over TLS", { from: "10.0.0.1", socket: { encrypted: true } }, []],
+  ["a password over loopback", {}, []],
+  ["an ignored login", { ...basic("alice:secret", ASKS), keys: {}, listeners: ["PLAINTEXT"] }, ["has full access"]]
+])("warns at most once of %s", async (_, given, expected) => {
+  const warnings: Array<string> = []
+  await callerOf({ ...ALICE, ...given, warnings })
+  expect(warnings).toEqual(expected.map((text) => expect.stringContaining(text)))
 })

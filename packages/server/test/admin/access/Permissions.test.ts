@@ -7,11 +7,12 @@ import { userPrincipal } from "@chronik-effect/core/security/Principal.ts"
 import { describe, expect, it } from "@effect/vitest"
 import { Effect } from "effect"
 import { AccessControl } from "../../../src/access/AccessControl.ts"
-import { allowsOf } from "../../../src/admin/caller/Permissions.ts"
+import { allowsOf, denialMessage, furtherNeedsOf } from "../../../src/admin/caller/Permissions.ts"
 import type { AdminUser } from "../../../src/admin/calls/Login.ts"
 import { demand } from "../../../src/admin/calls/UserCalls.ts"
-import { allowedCallHandlers } from "../../../src/admin/handlers/AllowedCalls.ts"
+import { allowedCallHandlers, OFFERED } from "../../../src/admin/handlers/AllowedCalls.ts"
 import { topicHandlers } from "../../../src/admin/handlers/TopicHandlers.ts"
+import { transactionHandlers } from "../../../src/admin/handlers/TransactionHandlers.ts"
 import { may } from "../../handlers/access/GuardCheck.ts"
 import { onCluster as withStore } from "../../handlers/ClusterHarness.ts"
 import { creation, registration } from "../../metadata/MetadataHarness.ts"
@@ -54,7 +55,8 @@ describe("a call at the time 0", () => {
       BOTH,
       "Unauthorized: credentials-revoked"
     ],
-    ["with an expired token", { expiresMs: 0 }, BOTH, "Unauthorized: credentials-revoked"]
+    ["with a token that expires now", { expiresMs: 0 }, BOTH, "Unauthorized: credentials-revoked"],
+    ["with an expired token", { expiresMs: -1 }, BOTH, "Unauthorized: credentials-revoked"]
   ])("%s", ([, fields, acls, expected]) =>
     demand({ ...user, ...fields }, "ResendRecord", [onTopic("READ", "a"), onTopic("WRITE", "a")]).pipe(
       Effect.match({
@@ -125,3 +127,41 @@ describe("the console offers", () => {
     )
   )
 })
+
+it.effect("the console offers every call to the holder of the admin key", () =>
+  withStore({}, () =>
+    Effect.gen(function* () {
+      const { AllowedCalls } = yield* allowedCallHandlers(undefined, () => false, undefined)
+      expect(yield* AllowedCalls({ kind: "subject", name: "g" })).toEqual(OFFERED.subject)
+    })
+  )
+)
+
+it.each<[Parameters<typeof furtherNeedsOf>[0], object, string | undefined]>([
+  ["Topic", {}, undefined],
+  ["ResetGroup", {}, '"read" on the topics of the group'],
+  ["Plan", { call: "resetGroup" }, '"read" on the topics of the group'],
+  ["ApplyPlan", { change: { call: "resetGroup" } }, '"read" on the topics of the group']
+])("a denial of %s with %j names its further needs", (tag, input, expected) => {
+  expect(furtherNeedsOf(tag, input)).toBe(expected)
+})
+
+it("a denial says how to get the permission, also without an authorizer", () => {
+  expect(denialMessage(user, [INSPECT], true)).toMatch(/^User:ann lacks .*acl add/)
+  expect(denialMessage(user, [INSPECT], false)).toMatch(/^User:ann lacks .*no authorizer/)
+})
+
+it.effect("a search for hanging transactions covers only the topics that the user may read", () =>
+  Effect.gen(function* () {
+    const searched: Array<string> = []
+    const client = {
+      metadata: () => Effect.succeed({ topics: [..."abc"].map((name) => ({ name, partitions: [{}] })) }),
+      atLeader: (topic: string) => Effect.sync(() => searched.push(topic)).pipe(Effect.as([])),
+      atEach: () => Effect.succeed([])
+    }
+    const unrestricted = { request: (call: (own: object) => unknown) => call(client) }
+    const allows = allowsOf(authorizerOf([may(READ, "a"), may(WRITE, "b"), mayCluster(Operation.ALL)]), user)
+    yield* transactionHandlers(undefined as never, unrestricted as never, allows).HangingTransactions({})
+    expect(searched).toEqual(["a"])
+  })
+)

@@ -1,8 +1,13 @@
 /** The audit log's descriptions of changes. */
+import { MEMBERSHIP_CONFIG } from "@chronik-effect/core/metadata/DesiredMembership.ts"
 import { apis } from "@chronik-effect/core/protocol/ApiKeys.ts"
+import { privateApis } from "@chronik-effect/core/protocol/private/PrivateApis.ts"
+import { ADMIN_CLIENT_ID } from "@chronik-effect/server/access/Audit.ts"
 import { changeOf, isFrequentChange, linesOf } from "@chronik-effect/server/handlers/access/Changes.ts"
 import { expect, it } from "vitest"
 
+const keyOf = (name: string): number =>
+  [...apis.values(), ...privateApis.values()].find((api) => api.name === name)!.key
 const topics = [
   { name: "a", topicName: "a" },
   { name: "b", topicName: "b" }
@@ -54,15 +59,22 @@ it.each<[string, string | undefined, object]>([
   ["UnregisterBroker", "7", { brokerId: 7 }],
   ["AddRaftVoter", "7", { voterId: 7 }],
   ["RemoveRaftVoter", "7", { voterId: 7 }],
+  ["AlterReplicaLogDirs", "a, b", { dirs: [{ topics }] }],
+  ["WriteTxnMarkers", "abort of producer 7 in a b", { markers: [{ producerId: 7, topics }] }],
+  ["OffsetCommit", "group g, id", { groupId: "g", generationIdOrMemberEpoch: -1, topics: [{ topicId: "id" }] }],
+  ["CommitMirrorOffsets", "group g, a, b", ofGroup],
+  ["ResetPartition", "a (reset of partition 7)", { topic: "a", partition: 7 }],
+  ["AlterMembership", `broker 7 (${MEMBERSHIP_CONFIG})`, { nodeId: 7 }],
   ["Metadata", undefined, { topics }]
 ])("describes %s as %s", (name, text, request) => {
-  const { key } = [...apis.values()].find((api) => api.name === name)!
+  const key = keyOf(name)
   expect(
     changeOf(key)
       ?.about(request as never)
       ?.join(", ")
   ).toBe(text)
   expect(isFrequentChange(key, null)).toBe(name === "OffsetCommit")
+  expect(isFrequentChange(key, ADMIN_CLIENT_ID)).toBe(false)
 })
 
 it("names each resource of a large change once, and only counts those of a denied request", () => {
@@ -71,4 +83,14 @@ it("names each resource of a large change once, and only counts those of a denie
   expect(lines.flatMap((line) => line.replace("(continued) ", "").split(", "))).toEqual(names)
   expect(lines).toHaveLength(4)
   expect(linesOf(names, false)).toEqual([`${lines[0]} and 21 more`])
+})
+
+it.each([
+  ["CreateTopics", { validateOnly: true }, true],
+  ["CreateTopics", { validateOnly: false }, false],
+  ["ResetPartition", { execute: false }, true],
+  ["ResetPartition", { execute: true }, false],
+  ["ElectLeaders", { electionType: 0, topicPartitions: null }, false]
+])("%s with %j is only a preview: %s", (name, request, isPreview) => {
+  expect(changeOf(keyOf(name))!.isPreview(request as never)).toBe(isPreview)
 })

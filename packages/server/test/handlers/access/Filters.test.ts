@@ -73,6 +73,11 @@ describe("the states of groups", () => {
     handled: { rejections: [{ clientId: "client" }] }
   })
 
+  it("denies a named group, so that it does not look healthy", () => {
+    const { response } = send("DescribeGroupStates v0", ["DESCRIBE topic"], { request: { groupId: "g" } })
+    expect(errorsIn(response)).toEqual(["GROUP_AUTHORIZATION_FAILED"])
+  })
+
   it("hides a producer however its key is written", () => {
     const handled = listing(JSON.stringify(position).replace("producerId", "\\u0070roducerId"))
     const { response } = send("DescribeGroupStates v0", BOTH, { handled })
@@ -130,6 +135,15 @@ describe("lists", () => {
       }
     }
   )
+
+  it.each([
+    [["a", "b"], ["TOPIC_AUTHORIZATION_FAILED"]],
+    [[], []]
+  ])("a group whose member has the topics %j gets the errors %j", (names, errors) => {
+    const members = [{ assignment: { topicPartitions: names.map((topicName) => ({ topicName })) } }]
+    const exchange = { request: { groupIds: ["g"] }, handled: { groups: [{ groupId: "g", members }] } }
+    expect(errorsIn(send("ConsumerGroupDescribe v1", BOTH, exchange).response)).toEqual(errors)
+  })
 
   it("OffsetFetch omits the offsets of a deleted topic, whose name it cannot check", () => {
     const handled = { groups: [{ topics: [{ topicId: `${"z".repeat(21)}A` }] }] }

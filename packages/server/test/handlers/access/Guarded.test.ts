@@ -9,6 +9,7 @@ import type { Permissions } from "@chronik-effect/schemas/registry/Call.ts"
 import { AccessControl, layer } from "@chronik-effect/server/access/AccessControl.ts"
 import { Audit } from "@chronik-effect/server/access/Audit.ts"
 import { GUARDS, guarded } from "@chronik-effect/server/handlers/access/Guards.ts"
+import { makeRecordAccess } from "@chronik-effect/server/handlers/access/RecordAccess.ts"
 import { MetadataStore } from "@chronik-effect/server/metadata/MetadataStore.ts"
 import { withPermissions } from "@chronik-effect/server/registry/Access.ts"
 import { attempt } from "@chronik-effect/server/registry/Tasks.ts"
@@ -182,11 +183,47 @@ it("requests are denied without an audit log too", async () => {
 })
 
 it("the audit log has the outcome of each change", async () => {
-  const requests = [{ generationIdOrMemberEpoch: 1 }, {}, { validateOnly: true }, { groupId: "h" }]
+  const requests = [
+    { generationIdOrMemberEpoch: 1 },
+    {},
+    { validateOnly: true },
+    { groupId: "h" },
+    { groupId: "h", validateOnly: true }
+  ]
   const { lines } = await during(UNRELATED, () => Effect.forEach(requests, commit))
   expect(lines.flatMap((line) => line.split(": ").slice(2))).toEqual([
     "done",
     "validated only",
-    "GROUP_AUTHORIZATION_FAILED"
+    "GROUP_AUTHORIZATION_FAILED",
+    "GROUP_AUTHORIZATION_FAILED, validated only"
   ])
+})
+
+it("the registry leaves a denial to a caller that logs it itself", async () => {
+  const denials: Array<object> = []
+  const caller = { ...callerOf(0), onDenial: (need: object) => void denials.push(need) }
+  const serve = ({ demand }: Permissions) => attempt(() => demand("alter-configs", null))
+  const { lines } = await during(UNRELATED, () =>
+    Effect.gen(function* () {
+      return yield* Effect.exit(withPermissions(yield* AccessControl, yield* MetadataStore, caller, serve))
+    })
+  )
+  expect(lines).toEqual([])
+  expect(denials).toEqual([
+    { operation: Operation.ALTER_CONFIGS, resourceType: ResourceType.CLUSTER, name: "kafka-cluster" }
+  ])
+})
+
+it("requests and records are checked only on a node with an authorizer", async () => {
+  const checks = Effect.all([commit({ groupId: "h" }), makeRecordAccess])
+  const open = Effect.provideService(checks, AccessControl, { authorizer: undefined, audit: undefined })
+  const { result } = await during(UNRELATED, () => Effect.all({ checks, open }))
+  expect(result.open).toEqual([{}, undefined])
+  expect(result.checks[1]).toMatchObject({ authorizer: expect.any(Object), audit: expect.any(Audit) })
+})
+
+it("the audit log names a topic that a request gives by its id", async () => {
+  const topics = [1, 2].map((number) => ({ name: "", topicId: topicId(number), partitions: [] }))
+  const { lines } = await during(creation("a", 1), (wait) => Effect.andThen(wait, commit({ topics })))
+  expect(lines).toEqual([expect.stringContaining(`group g, a, ${topicId(2)}`)])
 })

@@ -3,12 +3,17 @@ import { ZERO_UUID } from "@chronik-effect/core/base/Uuid.ts"
 import type { Api } from "@chronik-effect/core/protocol/codec/Api.ts"
 import { type Field, type Fields, NO_VERSIONS } from "@chronik-effect/core/protocol/codec/Descriptor.ts"
 import { changeOf } from "@chronik-effect/server/handlers/access/Changes.ts"
-import { GUARDS } from "@chronik-effect/server/handlers/access/Guards.ts"
 import { expect, it } from "vitest"
 import { Fixture } from "../../../../../test/access/matrix/Fixture.ts"
 import { aclOf, trialsOf } from "../../../../../test/access/matrix/Grants.ts"
 import type { KafkaRow } from "../../../../../test/access/matrix/KafkaRow.ts"
-import { denialOf, KAFKA_ROWS, titleOf, versionsOf } from "../../../../../test/access/matrix/KafkaRows.ts"
+import {
+  decidesOnRequest,
+  denialOf,
+  KAFKA_ROWS,
+  titleOf,
+  versionsOf
+} from "../../../../../test/access/matrix/KafkaRows.ts"
 import { apiNamed, errorsIn } from "../../../../../test/access/matrix/SecuredNode.ts"
 import { accessOf, checkWith, image, onWire } from "./GuardCheck.ts"
 
@@ -21,12 +26,6 @@ const fixtureOf = ({ given = [] }: KafkaRow): Fixture =>
 
 const requestOf = (row: KafkaRow, version: number): object =>
   onWire(apiNamed(row.api).request, version, row.request(fixtureOf(row), version))
-
-/** `Filters.test.ts` has the decisions that depend on the handler's response. */
-const decidesOnRequest = ({ api, variant, lists }: KafkaRow): boolean =>
-  GUARDS.has(apiNamed(api).key) &&
-  lists === undefined &&
-  !/^(CreateTopics with the configs|(Consumer|Share)GroupDescribe)/.test(`${api} ${variant}`)
 
 /** A guard takes a denied part out of the request, which then has fewer values. */
 const leavesOf = (value: unknown): number =>

@@ -33,3 +33,11 @@ it.each([undefined, "Bearer", "Bearer a b", "NotBearer a", ...malformed.map((tex
 it("rejects every client on a node without an authenticator", () => {
   expect(Effect.runSync(Effect.flip(logIn(undefined, "Bearer a"))).message).toContain("requires a user of the broker")
 })
+
+it("tells the client of a wrong password, and only the log of the reason", () => {
+  const warnings: Array<string> = []
+  const rejecting: Authenticator = { ...echo, logIn: () => Effect.fail({ message: "failed", reason: "no such user" }) }
+  const login = authenticate(rejecting, "CLIENTS", "Bearer a", (reason) => Effect.sync(() => warnings.push(reason)))
+  expect(Effect.runSync(Effect.flip(login))).toMatchObject({ code: 401, message: "failed" })
+  expect(warnings).toEqual(["no such user"])
+})

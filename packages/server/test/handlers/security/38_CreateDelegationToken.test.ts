@@ -9,10 +9,12 @@ import { describe, expect, it } from "@effect/vitest"
 import { Effect, Result } from "effect"
 import { TestClock } from "effect/testing"
 import { AccessControl } from "../../../src/access/AccessControl.ts"
+import { Audit } from "../../../src/access/Audit.ts"
 import { make as makeCreate } from "../../../src/handlers/security/38_CreateDelegationToken.ts"
 import { make as makeRenew } from "../../../src/handlers/security/39_RenewDelegationToken.ts"
 import { make as makeExpire } from "../../../src/handlers/security/40_ExpireDelegationToken.ts"
 import { make as makeDescribe } from "../../../src/handlers/security/41_DescribeDelegationToken.ts"
+import { MetadataStore } from "../../../src/metadata/MetadataStore.ts"
 import { may } from "../access/GuardCheck.ts"
 import { ask, onCluster } from "../ClusterHarness.ts"
 
@@ -202,6 +204,69 @@ describe("with an authorizer, a token that alice has requested for bob, with the
       Effect.gen(function* () {
         const { errorCode, hmac } = yield* ask(yield* withAcls(acls)(makeCreate), 3, { ...FOR_BOB, ...fields }, who)
         expect([errorName(errorCode), hmac.length > 0]).toEqual([expect.stringContaining(error), error === "NONE"])
+      })
+    )
+  )
+
+  it.effect("is shown with its parties, and without an authorizer to every user", () =>
+    onCluster({ config }, () =>
+      Effect.gen(function* () {
+        yield* TestClock.adjust(5)
+        expect(yield* ask(yield* makeCreate, 3, FOR_BOB, alice)).toMatchObject({ issueTimestampMs: 5 })
+        const requester = { tokenRequesterPrincipalType: "User", tokenRequesterPrincipalName: "alice" }
+        const { tokens } = yield* ask(yield* makeDescribe, 3, { owners: null }, dave)
+        expect(tokens).toMatchObject([{ ...user("bob"), ...requester, renewers: [user("carol")] }])
+      })
+    )
+  )
+
+  it.effect("is denied with a line in the audit log", () =>
+    onCluster({ config }, () =>
+      Effect.gen(function* () {
+        const lines: Array<string> = []
+        const audit = new Audit((line) => lines.push(line), Number, 1)
+        const { authorizer } = yield* withAcls([])(AccessControl)
+        const create = yield* Effect.provideService(makeCreate, AccessControl, { authorizer, audit })
+        expect(yield* ask(create, 3, FOR_BOB, alice)).toMatchObject({ tokenId: "", issueTimestampMs: -1 })
+        expect(lines).toEqual([expect.stringMatching(/^User:alice .* denied CREATE_TOKENS on USER User:bob/)])
+      })
+    )
+  )
+
+  it.effect("outlasts the creation of another token, and an expiry with the period 0 keeps it listed", () =>
+    onCluster({ config }, () =>
+      Effect.gen(function* () {
+        const { create, expire, ids } = yield* apis
+        const { hmac, tokenId } = yield* ask(yield* makeCreate, 3, FOR_BOB, alice)
+        yield* create(dave)
+        yield* TestClock.adjust(5)
+        expect(yield* expire(hmac, bob, 0)).toMatchObject({ expiryTimestampMs: 5 })
+        expect(yield* ids(bob)).toContain(tokenId)
+        expect(yield* expire(hmac, bob)).toMatchObject({ errorCode: ErrorCode.NONE, expiryTimestampMs: 5 })
+      })
+    )
+  )
+
+  it.effect("is not reported as created, renewed or expired if the metadata log rejects that", () =>
+    onCluster({ config }, ({ store }) =>
+      Effect.gen(function* () {
+        const { hmac } = yield* ask(yield* makeCreate, 3, FOR_BOB, alice)
+        const errorCode = ErrorCode.POLICY_VIOLATION
+        const propose = () => Effect.succeed({ _tag: "Rejected", errorCode, message: "" } as const)
+        const { create, renew, expire } = yield* Effect.provideService(apis, MetadataStore, { ...store, propose })
+        const responses = [yield* create(bob), yield* renew(hmac, bob), yield* expire(hmac, bob)]
+        expect(responses).toMatchObject([{ errorCode, hmac: { length: 0 } }, { errorCode }, { errorCode }])
+      })
+    )
+  )
+
+  it.effect.each<[Principal, string]>([
+    [bob, "DELEGATION_TOKEN_AUTH_DISABLED"],
+    [anonymous, "DELEGATION_TOKEN_REQUEST_NOT_ALLOWED"]
+  ])("is not listed by a node without a key (%#)", ([who, error]) =>
+    onCluster({}, () =>
+      Effect.gen(function* () {
+        expect(errorName((yield* ask(yield* makeDescribe, 3, { owners: null }, who)).errorCode)).toBe(error)
       })
     )
   )

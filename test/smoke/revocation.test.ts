@@ -6,10 +6,10 @@ import type { Partition } from "@chronik-effect/server/replication/Partition.ts"
 import { Flusher } from "@chronik-effect/server/storage/flush/Flusher.ts"
 import { Context, Effect } from "effect"
 import { afterAll, beforeAll, expect, it, onTestFinished, vi } from "vitest"
+import { type Fixture, prepare, SCHEMA, SECRET, timeoutMs } from "../access/matrix/Fixture.ts"
+import { aclOf, type Grant } from "../access/matrix/Grants.ts"
+import { errorsIn, type SecuredNode, startSecuredNode, textOf } from "../access/matrix/SecuredNode.ts"
 import { IN_TIME } from "../support/Time.ts"
-import { type Fixture, prepare, SCHEMA, SECRET, timeoutMs } from "./matrix/Fixture.ts"
-import { aclOf, type Grant } from "./matrix/Grants.ts"
-import { errorsIn, type SecuredNode, startSecuredNode, textOf } from "./matrix/SecuredNode.ts"
 
 let node: SecuredNode
 /** What happens while the next request waits for a failover. */

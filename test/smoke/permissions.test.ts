@@ -1,24 +1,29 @@
 /**
- * The permission matrix. Each row of the tables in `matrix/` is tried with one operation at a time on each resource. A
- * denied request must get the right error, reveal nothing and change nothing. An allowed request must succeed, log no
- * denial, and leave one line with its user in the audit log if it is an administrative change.
+ * The permission matrix. Each row of the tables in `test/access/matrix` is tried with one operation at a time on each
+ * resource. A denied request must get the right error, reveal nothing and change nothing. An allowed request must succeed,
+ * log no denial, and leave one line with its user in the audit log if it is an administrative change.
+ *
+ * If a guard or the table of needs decides a row, unit tests try its single operations there, which costs far less.
  */
 
 import { AdminRpcs } from "@chronik-effect/core/admin/AdminRpcs.ts"
+import { errorName } from "@chronik-effect/core/model/ErrorCode.ts"
 import { apis } from "@chronik-effect/core/protocol/ApiKeys.ts"
+import { codecOf } from "@chronik-effect/core/protocol/codec/Message.ts"
+import { Writer } from "@chronik-effect/core/protocol/codec/Writer.ts"
 import { privateApis } from "@chronik-effect/core/protocol/private/PrivateApis.ts"
 import { ROUTES } from "@chronik-effect/schemas/registry/Router.ts"
 import { AccessControl } from "@chronik-effect/server/access/AccessControl.ts"
 import { OFFERED } from "@chronik-effect/server/admin/handlers/AllowedCalls.ts"
-import { Context } from "effect"
+import { Context, Effect } from "effect"
 import { afterAll, beforeAll, describe, expect, it, vi } from "vitest"
-import { adminUserCases } from "./AdminUserCases.ts"
-import { ADMIN_ROWS, type AdminRow } from "./matrix/AdminRows.ts"
-import { type Fixture, prepare, SECRET } from "./matrix/Fixture.ts"
-import { aclOf, type Trial, trialsOf } from "./matrix/Grants.ts"
-import { ADMIN_POSTS, ADMIN_READS, REGISTRY_ROWS } from "./matrix/HttpRows.ts"
-import type { KafkaRow } from "./matrix/KafkaRow.ts"
-import { denialOf, KAFKA_ROWS, titleOf, versionsOf } from "./matrix/KafkaRows.ts"
+import { adminUserCases } from "../access/AdminUserCases.ts"
+import { ADMIN_ROWS, type AdminRow, isDecidedByNeeds } from "../access/matrix/AdminRows.ts"
+import { type Fixture, prepare, SECRET } from "../access/matrix/Fixture.ts"
+import { aclOf, type Trial, trialsOf } from "../access/matrix/Grants.ts"
+import { ADMIN_POSTS, ADMIN_READS, REGISTRY_ROWS } from "../access/matrix/HttpRows.ts"
+import type { KafkaRow } from "../access/matrix/KafkaRow.ts"
+import { decidesOnRequest, denialOf, KAFKA_ROWS, titleOf, versionsOf } from "../access/matrix/KafkaRows.ts"
 import {
   ADMIN_KEY,
   type ApiName,
@@ -28,7 +33,9 @@ import {
   type SecuredNode,
   startSecuredNode,
   textOf
-} from "./matrix/SecuredNode.ts"
+} from "../access/matrix/SecuredNode.ts"
+import { portCases } from "../access/PortCases.ts"
+import { IN_TIME } from "../support/Time.ts"
 
 let node: SecuredNode
 
@@ -107,6 +114,22 @@ const runTrials = async <T extends Trial>(
 }
 
 describe("the Kafka API", () => {
+  // The first API is validated by its handler too, and the second only by its guard. The validators are made at the
+  // start, and the mutants of that code meet only the first test of a file.
+  it.each(["DeleteTopics", "DeleteGroups"])("validates %s with its permissions, and changes nothing", async (name) => {
+    const row = KAFKA_ROWS.find(({ api }) => api === name)!
+    const [api, apiVersion] = [apiNamed(row.api), versionsOf(row).at(-1)!]
+    const f = await prepare(node, row.given)
+    const writer = new Writer()
+    codecOf(api.request, apiVersion).encode(writer, row.request(f, apiVersion))
+    const request = { apiKey: api.key, apiVersion, body: Buffer.concat(writer.finish()) }
+    const before = await f.state()
+    using lines = vi.spyOn(Context.get(node.services, AccessControl).audit!, "logChange")
+    expect(errorName((await node.guest("ValidateRequest", request)).rejectionCode)).toMatch(/AUTHORIZATION_FAILED$/)
+    expect(await node.root("ValidateRequest", request)).toMatchObject({ errorCode: 0, rejectionCode: 0 })
+    expect([await f.state(), lines.mock.calls]).toEqual([before, []])
+  })
+
   it("has a row for every version of every API, except those that authenticate", async () => {
     const served = (await node.guest("ApiVersions", {}, 0)).apiKeys.map(
       ({ apiKey }) => apis.get(apiKey)!.name as ApiName
@@ -134,12 +157,37 @@ describe("the Kafka API", () => {
     }
   })
 
+  it("subscribes a member by a pattern only to the topics that it may describe", async () => {
+    const [f, hidden] = [await prepare(node, ["topic"]), await prepare(node, ["topic"])]
+    const acls = [aclOf("READ group", f), aclOf("DESCRIBE topic", f)]
+    await Effect.runPromise(node.metadata.propose({ _tag: "CreateAcls", acls }))
+    const subscription = { subscribedTopicNames: null, subscribedTopicRegex: `${f.topic}|${hidden.topic}` }
+    await vi.waitFor(async () => {
+      const { assignment } = await node.guest("ConsumerGroupHeartbeat", { ...f.consumerSubscription, ...subscription })
+      expect(assignment?.topicPartitions.map(({ topicId }) => topicId)).toEqual([f.topicId])
+    }, IN_TIME)
+    await Effect.runPromise(node.metadata.propose({ _tag: "DeleteAcls", acls }))
+  })
+
+  it("adds no denied topic to a transaction", async () => {
+    const f = await prepare(node, ["topic", "producer"])
+    const acls = [aclOf("WRITE transaction", f)]
+    await Effect.runPromise(node.metadata.propose({ _tag: "CreateAcls", acls }))
+    const before = await f.state()
+    const response = await node.guest("Produce", { ...f.produce(f.transactionalBatch), transactionalId: f.transaction })
+    expect([errorsIn(response), await f.state()]).toEqual([["TOPIC_AUTHORIZATION_FAILED"], before])
+    await Effect.runPromise(node.metadata.propose({ _tag: "DeleteAcls", acls }))
+  })
+
   for (const row of KAFKA_ROWS) {
     it(titleOf(row.api, row), async () => {
       const { basic, single } = trialsOf(row.needs)
       const versions = versionsOf(row)
       const trials = versions.flatMap((version, at, all) =>
-        [...basic, ...(at === all.length - 1 ? single : [])].map((trial) => ({ ...trial, version }))
+        [...basic, ...(at === all.length - 1 && !decidesOnRequest(row) ? single : [])].map((trial) => ({
+          ...trial,
+          version
+        }))
       )
       await runTrials(row, trials, async (f, { lacks, version }) => {
         const response = await node.guest(row.api, row.request(f, version), version)
@@ -193,17 +241,21 @@ describe("the admin API", () => {
     it(titleOf(row.tag, row), async () => {
       const { basic, single } = trialsOf(row.needs)
       // The row of a plan's call tries the single permissions.
-      await runTrials(row, row.variant ? basic : [...basic, ...single], async (f, { lacks }) => {
-        const { status, body: text } = await node.adminAs("guest").send(`POST /api/${row.tag}`, row.input(f))
-        const expected = lacks === undefined ? "allowed" : row.lists ? "hidden" : `denied on ${lacks}`
-        const named = /"Forbidden".*the permission (?:\S+ on the|to read one of its) (transaction|subject|\w+)/.exec(
-          text
-        )?.[1]
-        if (status === 403 || named !== undefined) return { text, expected, actual: `denied on ${named}` }
-        const isAllowed = row.allowed === undefined ? status === 200 : text.includes(row.allowed)
-        const success = row.lists && !text.includes(row.lists(f)) ? "hidden" : "allowed"
-        return { text, expected, actual: isAllowed ? success : String(status) }
-      })
+      await runTrials(
+        row,
+        row.variant || isDecidedByNeeds(row) ? basic : [...basic, ...single],
+        async (f, { lacks }) => {
+          const { status, body: text } = await node.adminAs("guest").send(`POST /api/${row.tag}`, row.input(f))
+          const expected = lacks === undefined ? "allowed" : row.lists ? "hidden" : `denied on ${lacks}`
+          const named = /"Forbidden".*the permission (?:\S+ on the|to read one of its) (transaction|subject|\w+)/.exec(
+            text
+          )?.[1]
+          if (status === 403 || named !== undefined) return { text, expected, actual: `denied on ${named}` }
+          const isAllowed = row.allowed === undefined ? status === 200 : text.includes(row.allowed)
+          const success = row.lists && !text.includes(row.lists(f)) ? "hidden" : "allowed"
+          return { text, expected, actual: isAllowed ? success : String(status) }
+        }
+      )
     })
   }
 
@@ -215,7 +267,7 @@ describe("the admin API", () => {
       for (const { tag, needs } of ADMIN_ROWS.filter(isComparable)) {
         // The user chooses the topics of a reset later.
         const { basic, single } = trialsOf(tag === "ResetGroup" ? needs.slice(0, 1) : needs)
-        await runTrials({ given: [] }, [...basic, ...single], async (f, { lacks }) => {
+        await runTrials({ given: [] }, kind === "subject" ? [...basic, ...single] : basic, async (f, { lacks }) => {
           const { body: text } = await node.adminAs("guest").send("POST /api/AllowedCalls", { kind, name: f[kind] })
           return { text, actual: text.includes(`"${tag}"`) ? tag : "none", expected: lacks ? "none" : tag }
         })
@@ -250,3 +302,5 @@ describe("the admin API", () => {
       expect(await right.send(`GET /api/${tag}`)).toEqual({ status: 405, body: expect.stringContaining("POST") })
   })
 })
+
+describe("other settings", portCases)
