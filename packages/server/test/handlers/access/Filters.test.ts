@@ -145,6 +145,11 @@ describe("lists", () => {
     expect(errorsIn(send("ConsumerGroupDescribe v1", BOTH, exchange).response)).toEqual(errors)
   })
 
+  it("DescribeTopicPartitions continues within a topic that the client may only describe", () => {
+    const request = { cursor: { topicName: "a", partitionIndex: 1 } }
+    expect(send("DescribeTopicPartitions v0", ["DESCRIBE topic"], { request }).request).toMatchObject(request)
+  })
+
   it("OffsetFetch omits the offsets of a deleted topic, whose name it cannot check", () => {
     const handled = { groups: [{ topics: [{ topicId: `${"z".repeat(21)}A` }] }] }
     const { response } = send("OffsetFetch v10", BOTH, { request: { groups: [all] }, handled })
