@@ -16,7 +16,7 @@ import { Effect } from "effect"
 import { afterAll, beforeAll, expect, it } from "vitest"
 import { Writer } from "../durability/cluster/Writer.ts"
 import { BrokerProcess, freePort, temporaryDirectory } from "../support/BrokerProcess.ts"
-import { runCommandAt } from "../support/CommandProcess.ts"
+import { commandLine, type Printed } from "../support/CommandLine.ts"
 import { PATIENCE_MS, STATUS_PAUSE_MS } from "../support/cluster/DevCluster.ts"
 import { readPartition } from "../support/readPartition.ts"
 import { WRITER_PACE_MS } from "./Pace.ts"
@@ -67,8 +67,10 @@ const start = async (id: number, ...peers: ReadonlyArray<number>): Promise<void>
   await node.start()
 }
 
+const command = (...args: ReadonlyArray<string>): Promise<Printed> => commandLine(...args, "-b", bootstrap)
+
 const run = async (...args: ReadonlyArray<string>): Promise<string> => {
-  const { code, stdout, stderr } = await runCommandAt(bootstrap, args)
+  const { code, stdout, stderr } = await command(...args)
   expect({ args, code, stderr: code === 0 ? "" : stderr, stdout: code === 0 ? "" : stdout }).toEqual({
     args,
     code: 0,
@@ -84,7 +86,7 @@ const cluster = (...args: ReadonlyArray<string>): Promise<string> => run("cluste
 const settled = async (replicas: Readonly<Record<number, number>>): Promise<void> => {
   const wanted = Object.entries(replicas).map(([node, count]) => ({ node: Number(node), alive: true, replicas: count }))
   while (true) {
-    const { stdout } = await runCommandAt(bootstrap, ["cluster", "status", "--json"])
+    const { stdout } = await command("cluster", "status", "--json")
     const { healthy, moves, nodes } = JSON.parse(stdout) as Status
     const found = nodes.map(({ node, alive, replicas: count }) => ({ node, alive, replicas: count }))
     if (healthy && moves.length === 0 && isDeepStrictEqual(found, wanted)) return
@@ -136,12 +138,12 @@ it(
     for (const id of [2, 3]) {
       await Promise.all([start(id, id, 1), cluster("add-node", String(id))])
     }
-    const { stdout: findings } = await runCommandAt(bootstrap, ["doctor"])
+    const { stdout: findings } = await command("doctor")
     expect(findings).toMatch(/^warning .*orders ha\w+ only 1 replica\..* --replication-factor 3"\.$/m)
-    expect((await runCommandAt(bootstrap, ["cluster", "status"])).stdout).toContain("orders-2  only on node 1")
+    expect((await command("cluster", "status")).stdout).toContain("orders-2  only on node 1")
     await cluster("rebalance", "--replication-factor", "3")
     await settled({ 1: all, 2: all, 3: all })
-    const { stderr: warning } = await runCommandAt(bootstrap, ["topic", "create", "pair", "-r", "2"])
+    const { stderr: warning } = await command("topic", "create", "pair", "-r", "2")
     expect(warning).toMatch(/^warning: Topic pair has only 2 replicas\..*cluster reassign pair --replication-factor 3/)
     await run("topic", "delete", "pair")
     await flows()
@@ -162,7 +164,7 @@ it(
     }
     await settled(Object.fromEntries(LAST.map((id) => [id, all])))
 
-    const narrow = await runCommandAt(bootstrap, ["cluster", "remove-node", "3"])
+    const narrow = await command("cluster", "remove-node", "3")
     expect(narrow).toMatchObject({ code: 1, stderr: expect.stringContaining("--fewer-replicas") })
     for (const id of LAST.slice(0, 2)) {
       await cluster("remove-node", String(id), "--fewer-replicas")
