@@ -22,15 +22,16 @@ export const TIMES = {
   settled: [0, 17, 39, 40].map((ms) => FIRST + ms)
 }
 /** The records are as old as the archives. */
-export const NO_EXPIRATION = ["offsets.retention.minutes=100000000", "producer.id.expiration.ms=2147483647"].flatMap(
-  (setting) => ["--set", setting]
-)
+export const UNEXPIRING = { "offsets.retention.minutes": 100_000_000, "producer.id.expiration.ms": 2_147_483_647 }
+export const NO_EXPIRATION = Object.entries(UNEXPIRING).flatMap(([name, value]) => ["--set", `${name}=${value}`])
+
+/** The time since the day of the recording. */
+export const AGE_MS = Date.now() - Date.UTC(2026, 11, 28, 12)
 
 /** Makes child processes run on the day of the recording, because no setting keeps a producer id for over 25 days. Returns the undo. */
 export const setClockBack = () => {
-  const shiftMs = Date.now() - Date.UTC(2026, 11, 28, 12)
   // The bundle ignores a `Date.now` that does not look built in.
-  const source = `const { now } = Date; Date.now = () => now() - (${shiftMs}); Date.now.toString = () => String(now)`
+  const source = `const { now } = Date; Date.now = () => now() - (${AGE_MS}); Date.now.toString = () => String(now)`
   const before = process.env.NODE_OPTIONS ?? ""
   process.env.NODE_OPTIONS = `--import data:text/javascript,${encodeURIComponent(source)}`
   return () => {

@@ -1,14 +1,16 @@
 /** Data directories in older formats must open with all their data, and `salvage` must read all of it. */
-import { existsSync, readFileSync, rmSync, writeFileSync } from "node:fs"
+import { existsSync, readFileSync, writeFileSync } from "node:fs"
 import { join } from "node:path"
 import { FORMAT } from "@chronik-effect/server/storage/directory/NodeFile.ts"
-import { beforeAll, expect, it, onTestFinished } from "vitest"
-import { BrokerProcess, temporaryDirectory } from "../support/BrokerProcess.ts"
-import { expectSuccess } from "../support/CommandProcess.ts"
+import { beforeAll, expect, it } from "vitest"
+import { shiftClock } from "../conditions/StorageCases.ts"
+import { BrokerProcess } from "../support/BrokerProcess.ts"
+import { commandLine } from "../support/CommandLine.ts"
 import { Peer } from "../support/raw/Peer.ts"
 import { batchOf, createTopic, latestOffset, produce } from "../support/raw/Requests.ts"
+import { Site } from "../support/Site.ts"
 import { imageOf } from "./DirectoryImage.ts"
-import { NO_EXPIRATION, OLD_FORMATS, setClockBack, TIMES, unpack } from "./OldDirectories.ts"
+import { AGE_MS, NO_EXPIRATION, OLD_FORMATS, setClockBack, TIMES, UNEXPIRING, unpack } from "./OldDirectories.ts"
 
 beforeAll(setClockBack)
 
@@ -27,13 +29,14 @@ const KEEPS_ITS_DATA = "a format %i directory (%s) keeps all its data in a salva
 const UNRELEASED = [4, 5, 7, 8, 9, 11, 12, 13, 15, 16, 17]
 
 const keepsItsData = async (oldFormat: number, name: string) => {
-  const root = temporaryDirectory()
-  onTestFinished(() => rmSync(root, { recursive: true }))
-  const { directory, image } = unpack(oldFormat, root, name)
-  await expectSuccess(["salvage", "--data-dir", directory, "--to", join(root, "new")])
-  expect(await servedFrom(join(root, "new"), "SIGKILL")).toEqual(image)
+  await using site = new Site()
+  shiftClock(site, -AGE_MS)
+  const { directory, image } = unpack(oldFormat, site.folder, name)
+  expect(await commandLine("salvage", "--data-dir", directory, "--to", site.dataDir())).toMatchObject({ code: 0 })
+  expect(await imageOf((await site.start({ config: UNEXPIRING })).port, TIMES)).toEqual(image)
+  await site.stop()
   for (const end of ["SIGKILL", "SIGTERM"] as const) expect(await servedFrom(directory, end)).toEqual(image)
-  expect(await servedFrom(directory, "SIGKILL")).toEqual(image)
+  expect(await imageOf((await site.start({ dataDir: directory, config: UNEXPIRING })).port, TIMES)).toEqual(image)
   const { format, upgradingFrom } = JSON.parse(readFileSync(join(directory, "node.json"), "utf8"))
   expect({ format, upgradingFrom }).toEqual({ format: FORMAT })
 }
