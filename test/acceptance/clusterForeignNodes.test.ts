@@ -10,7 +10,7 @@ import { claimsWith, encodeHandshake } from "@chronik-effect/core/peer/Handshake
 import { FrameType, frame } from "@chronik-effect/server/peer/PeerFrames.ts"
 import { afterAll, afterEach, beforeAll, describe, expect, it } from "vitest"
 import { BrokerProcess, freePort, temporaryDirectory } from "../support/BrokerProcess.ts"
-import { runCommandAt } from "../support/CommandProcess.ts"
+import { commandLine } from "../support/CommandLine.ts"
 import { PATIENCE_MS } from "../support/cluster/DevCluster.ts"
 
 const MEMBER = 1
@@ -71,6 +71,9 @@ const first = async (id: number, port: number, dataDir: string, ...others: Reado
     ]
   })
 
+const addObserver = (id: number, { bootstrap }: BrokerProcess) =>
+  commandLine("cluster", "add-node", `${id}`, "--observer", "--timeout", "200", "-b", bootstrap)
+
 describe("a cluster rejects", { timeout: PATIENCE_MS }, () => {
   it("a node with a different secret", async () => {
     stranger = begin(await node(2, "theirs"))
@@ -93,7 +96,7 @@ describe("a cluster rejects", { timeout: PATIENCE_MS }, () => {
     const second = await node(2, "ours")
     try {
       // An observer, so that the first node does not depend on it.
-      const adding = runCommandAt(member.bootstrap, ["cluster", "add-node", "2", "--observer", "--timeout", "200"])
+      const adding = addObserver(2, member)
       await second.start()
       expect(await adding).toMatchObject({ code: 0, stderr: "" })
       stranger = begin(await node(2, "ours"))
@@ -181,11 +184,8 @@ it("an empty node with --join-only creates no cluster, and joins the existing on
     ])
     await empty.end("SIGKILL")
     await founder.start()
-    await Promise.all([
-      joined,
-      runCommandAt(founder.bootstrap, ["cluster", "add-node", "12", "--observer", "--timeout", "200"])
-    ])
-    const { stdout, stderr } = await runCommandAt(founder.bootstrap, ["cluster", "status"])
+    await Promise.all([joined, addObserver(12, founder)])
+    const { stdout, stderr } = await commandLine("cluster", "status", "-b", founder.bootstrap)
     expect(stdout + stderr).toContain("On node 11: --peer names no other node")
   } finally {
     await Promise.all([joining, empty, founder].map((one) => one.dispose()))

@@ -6,7 +6,7 @@
 import { createTopic } from "@chronik-effect/client/admin/TopicAdmin.ts"
 import { afterAll, beforeAll, expect, it } from "vitest"
 import { ask, makeWriters, statusOf, untilHealthy } from "../durability/cluster/Cluster.ts"
-import { runCommandAt } from "../support/CommandProcess.ts"
+import { commandLine } from "../support/CommandLine.ts"
 import { PATIENCE_MS } from "../support/cluster/DevCluster.ts"
 import { Nodes } from "../support/cluster/Nodes.ts"
 import { readPartition } from "../support/readPartition.ts"
@@ -49,13 +49,15 @@ it(
     await untilHealthy(nodes.bootstrap, PATIENCE_MS)
     await nodes.processes[LOST - 1]!.end()
 
-    const removed = await runCommandAt(nodes.bootstraps[0]!, [
+    const removed = await commandLine(
       "cluster",
       "remove-node",
-      String(LOST),
+      `${LOST}`,
       "--timeout",
-      "200"
-    ])
+      "200",
+      "-b",
+      nodes.bootstraps[0]!
+    )
     expect(removed).toMatchObject({ code: 0, stdout: expect.stringContaining(`Node ${LOST} has left the cluster`) })
     await flows()
     stopped.abort()

@@ -22,7 +22,7 @@ import { ask, balanced, makeTopic, makeWriters, statusOf, untilHealthy } from ".
 import { compareDisks } from "../durability/cluster/Disks.ts"
 import { heldByAll } from "../durability/cluster/Produced.ts"
 import type { Writer } from "../durability/cluster/Writer.ts"
-import { runCommandAt } from "../support/CommandProcess.ts"
+import { commandLine } from "../support/CommandLine.ts"
 import { PATIENCE_MS } from "../support/cluster/DevCluster.ts"
 import { Nodes } from "../support/cluster/Nodes.ts"
 import { WRITER_PACE_MS, WRITES_PER_STEP } from "./Pace.ts"
@@ -130,7 +130,7 @@ it(
     const acknowledged = writers[partition]!.offsets.slice()
     for (let i = 0; i < 3; i++) expect(PASSING).toContain(await produceToFirst(partition))
     // No controller is left to mark nodes as down, but the status must still not look healthy.
-    const status = await runCommandAt(nodes.bootstraps[0]!, ["cluster", "status"])
+    const status = await commandLine("cluster", "status", "-b", nodes.bootstraps[0]!)
     expect(status).toMatchObject({ code: 1, stdout: expect.stringContaining("There is no controller") })
     const values = await fetchFromFirst(partition)
     expect(acknowledged.map((offset) => values[offset])).toEqual(acknowledged.map((_, i) => `${partition}:${i}`))

@@ -3,7 +3,7 @@ import { join } from "node:path"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { FindCoordinatorApi } from "@chronik-effect/core/protocol/messages/10_FindCoordinator.ts"
 import type { BrokerProcess } from "../support/BrokerProcess.ts"
-import { type Ended, runCommandAt } from "../support/CommandProcess.ts"
+import { commandLine, type Printed } from "../support/CommandLine.ts"
 import { Nodes } from "../support/cluster/Nodes.ts"
 import { Peer } from "../support/raw/Peer.ts"
 import { eventually } from "../support/Until.ts"
@@ -96,8 +96,8 @@ export class SmallNodes implements AsyncDisposable {
     return Object.fromEntries([...lines].map(([, limit, ratio]) => [limit, Number(ratio)]))
   }
 
-  command(...args: ReadonlyArray<string>): Promise<Ended> {
-    return runCommandAt(this.running.map(({ bootstrap }) => bootstrap).join(","), args)
+  command(...args: ReadonlyArray<string>): Promise<Printed> {
+    return commandLine(...args, "-b", this.running.map(({ bootstrap }) => bootstrap).join(","))
   }
 
   async [Symbol.asyncDispose](): Promise<void> {

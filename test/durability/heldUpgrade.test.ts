@@ -4,6 +4,7 @@ import { join } from "node:path"
 import { FORMAT } from "@chronik-effect/server/storage/directory/NodeFile.ts"
 import { beforeAll, expect, it, onTestFinished } from "vitest"
 import { BrokerProcess, freePort, temporaryDirectory } from "../support/BrokerProcess.ts"
+import { commandLine } from "../support/CommandLine.ts"
 import { expectSuccess } from "../support/CommandProcess.ts"
 import { imageOf } from "./DirectoryImage.ts"
 import { NO_EXPIRATION, setClockBack, TIMES, unpack } from "./OldDirectories.ts"
@@ -14,7 +15,11 @@ const PREVIOUS = FORMAT - 1
 const nodeFileIn = (directory: string): string => readFileSync(join(directory, "node.json"), "utf8")
 const formatOf = (directory: string): number => JSON.parse(nodeFileIn(directory)).format
 
-const run = async (...args: ReadonlyArray<string>): Promise<string> => (await expectSuccess(args)).stdout
+const run = async (...args: ReadonlyArray<string>): Promise<string> => {
+  const printed = await commandLine(...args)
+  expect(printed).toMatchObject({ code: 0 })
+  return printed.stdout
+}
 
 const holding = async (format: number) => {
   const root = temporaryDirectory()
@@ -38,7 +43,7 @@ it("keeps the previous format through restarts and a salvage, until one command 
   expect(text).toContain(`(format ${FORMAT})`)
   expect(text).toContain(`The upgrade from data format ${PREVIOUS} to ${FORMAT} is held by node 1.`)
   await broker.end("SIGTERM")
-  await run("salvage", "--data-dir", directory, "--to", join(root, "salvaged"))
+  await expectSuccess(["salvage", "--data-dir", directory, "--to", join(root, "salvaged")])
   for (const path of [directory, join(root, "salvaged")]) {
     const withoutFlag = await BrokerProcess.make({ dataDir: path, args: NO_EXPIRATION })
     await withoutFlag.start().finally(() => withoutFlag.end("SIGTERM"))

@@ -5,6 +5,7 @@ import { holderOf } from "@chronik-effect/platform/files/DirectoryClaim.ts"
 import { Effect } from "effect"
 import { expect, it, onTestFinished } from "vitest"
 import { BrokerProcess, freePort, temporaryDirectory } from "../support/BrokerProcess.ts"
+import { commandLine } from "../support/CommandLine.ts"
 import { runCommand } from "../support/CommandProcess.ts"
 import { unpack } from "./OldDirectories.ts"
 
@@ -15,7 +16,7 @@ const setUp = (name: string) => {
 }
 
 const salvage = (source: string, target: string, ...flags: ReadonlyArray<string>) =>
-  runCommand(["salvage", "--data-dir", source, "--to", target, ...flags])
+  commandLine("salvage", "--data-dir", source, "--to", target, ...flags)
 
 /** Any change to a file or folder changes its ctime. */
 const changeTimes = (directory: string) =>
@@ -27,7 +28,7 @@ const changeTimes = (directory: string) =>
 it("leaves its source unchanged, and rejects a source that is in use", async () => {
   const { root, source, target } = setUp("killed")
   const before = changeTimes(source)
-  const { code, stdout } = await salvage(source, target)
+  const { code, stdout } = await runCommand(["salvage", "--data-dir", source, "--to", target])
   expect(stdout).toContain("Nothing is lost.")
   expect(code).toBe(0)
   expect(changeTimes(source)).toEqual(before)
@@ -65,7 +66,7 @@ it("writes a directory that starts with the node as its only peer", async () => 
   const broker = await BrokerProcess.make({ dataDir: target, args: flags })
   try {
     await broker.start()
-    const { stdout } = await runCommand(["cluster", "status", "-b", broker.bootstrap])
+    const { stdout } = await commandLine("cluster", "status", "-b", broker.bootstrap)
     expect(stdout).toContain(`Cluster ${clusterId}`)
   } finally {
     await broker.end()

@@ -1,5 +1,7 @@
 /** The cluster on which procedures run in one state. It remembers its nodes' options, so that any of them can restart a node. */
 import type { AdminApi } from "@chronik-effect/admin/api/AdminApi.ts"
+import { Retention } from "@chronik-effect/server/storage/cleaning/Retention.ts"
+import { Context, Effect } from "effect"
 import { expect } from "vitest"
 import { commandLine } from "../support/CommandLine.ts"
 import { type NodeOptions, Site } from "../support/Site.ts"
@@ -11,11 +13,12 @@ export const OFFSETS_RETENTION_MS = 12 * 3_600_000
 const CONFIG = {
   // The nodes share one event loop.
   "broker.session.timeout.ms": 9_000,
+  "broker.heartbeat.interval.ms": 500,
   // One coordinator has all groups, so one group shows that its check for expired offsets has run.
   "offsets.topic.num.partitions": 1,
   "offsets.retention.minutes": OFFSETS_RETENTION_MS / 60_000,
   "offsets.retention.check.interval.ms": 200,
-  "log.retention.check.interval.ms": 200,
+  "log.retention.check.interval.ms": 1_000,
   "transaction.state.log.num.partitions": 2,
   "group.initial.rebalance.delay.ms": 0
 }
@@ -86,6 +89,11 @@ export class Cluster implements AsyncDisposable {
 
   async untilCalm(): Promise<void> {
     await expect.poll(() => this.admin.cluster(), PATIENCE).toMatchObject({ healthy: true, moves: [], trouble: [] })
+  }
+
+  /** Runs a round of retention on each node, so that no outcome depends on whether the periodic check was due. */
+  async checkRetention(): Promise<void> {
+    for (const { services } of this.site.nodes) await Effect.runPromise(Context.get(services, Retention).check)
   }
 
   /** Runs a command against node 1, and returns its output. */

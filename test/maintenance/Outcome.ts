@@ -1,6 +1,8 @@
 /** What a procedure has left in a cluster, without what may differ between two right runs, such as ids and placement. */
+import { listTopics } from "@chronik-effect/client/admin/TopicAdmin.ts"
 import { roleOf } from "@chronik-effect/core/model/TopicRoles.ts"
 import { expect } from "vitest"
+import { ask } from "../durability/cluster/Cluster.ts"
 import { type Cluster, PATIENCE } from "./Cluster.ts"
 
 /** The value of the records that a state writes. The state checks them itself. */
@@ -46,13 +48,12 @@ async function topicOutcome(cluster: Cluster, topic: string): Promise<TopicOutco
 /** Describes every topic whose name contains that of the procedure's topic. */
 export async function outcomeOf(cluster: Cluster, topic: string, result: unknown): Promise<Outcome> {
   const { admin } = cluster
+  const listed = await ask(cluster.site.node(1).bootstrap, listTopics, PATIENCE.timeout)
+  const named = (part: string) => listed.filter(({ name }) => name!.includes(part))
   const topics: Record<string, TopicOutcome> = {}
-  for (const one of (await admin.topics({ search: topic })).topics)
-    topics[one.topic] = await topicOutcome(cluster, one.topic)
-  const internalReplicas = new Set<number>()
-  for (const one of (await admin.topics({ search: "__" })).topics)
-    for (const { replicas } of (await admin.topic({ topic: one.topic })).partitions)
-      internalReplicas.add(replicas.length)
+  for (const { name } of named(topic)) topics[name!] = await topicOutcome(cluster, name!)
+  const internalPartitions = named("__").flatMap(({ partitions }) => partitions)
+  const internalReplicas = new Set(internalPartitions.map(({ replicaNodes }) => replicaNodes.length))
   const group = readersOf(topic)
   const { groups, findings } = await admin.groups({ search: group })
   expect(findings).toBeUndefined()

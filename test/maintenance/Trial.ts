@@ -73,11 +73,13 @@ export async function trial(state: State, procedures: ReadonlyArray<Procedure>, 
 
   const lasting = await state.begin(cluster, topics)
   for (const run of runs) await runInState(cluster, run)
+  await cluster.checkRetention()
   await lasting.check?.()
   await lasting.end?.()
   if (runs.some(({ ending }) => "error" in ending)) await cluster.untilCalm()
   for (const run of runs) await finish(run)
   await cluster.untilCalm()
+  await cluster.checkRetention()
   await Promise.all(runs.map((run) => settle(cluster, run, calm?.get(run.procedure)?.outcome)))
 
   await cluster.clients.disposeAsync()
@@ -86,6 +88,7 @@ export async function trial(state: State, procedures: ReadonlyArray<Procedure>, 
   await Promise.all(nodes.map((node) => cluster.start(node)))
   await cluster.untilCalm()
   await untilOffsetsChecked(cluster, topics[0]!)
-  for (const { procedure, ending, result } of runs) ending.restarted = await outcomeOf(cluster, procedure.topic, result)
-  return new Map(runs.map(({ procedure, ending }) => [procedure, ending]))
+  await cluster.checkRetention()
+  const restarted = await Promise.all(runs.map(({ procedure, result }) => outcomeOf(cluster, procedure.topic, result)))
+  return new Map(runs.map(({ procedure, ending }, i) => [procedure, { ...ending, restarted: restarted[i]! }]))
 }

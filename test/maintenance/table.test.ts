@@ -1,8 +1,6 @@
 /**
  * Every procedure in every state. A pair must have the outcome that the procedure has on a calm cluster, also after a
  * restart of all nodes. Only the pairs in `ERRORS` fail first, and they must get that outcome when they are repeated.
- *
- * @isolated A state moves the clock of this process.
  */
 import { describe, expect, it } from "vitest"
 import { renewCertificate, replaceNode, restoreFromArchive, upgrade } from "./NodeProcedures.ts"

@@ -63,7 +63,7 @@ const isHealthy = ({ nodes, partitions, moves }: ClusterStatus): boolean =>
   (moves ?? []).length === 0 &&
   partitions.every(({ leader, replicas, inSync }) => leader > 0 && inSync.length === replicas.length)
 
-const LOOK_MS = 50
+const LOOK_MS = 150
 /** Each look has a new client, whose login costs more than its requests. */
 const SECURED_LOOK_MS = 500
 
