@@ -1,12 +1,14 @@
-/** Three secured processes whose audit logs a test reads. Its commands and calls go to a node that is not the controller. */
-import { rmSync, writeFileSync } from "node:fs"
+/** Three secured nodes whose audit logs a test reads. Its commands and calls go to a node that is not the controller. */
+import { writeFileSync } from "node:fs"
 import { join } from "node:path"
 import { connectQueue } from "@chronik-effect/queue/index.ts"
+import { defaultNodeConfig } from "@chronik-effect/server/config/NodeConfig.ts"
 import { expect } from "vitest"
-import { temporaryDirectory } from "../../support/BrokerProcess.ts"
+import { withFile } from "../../../packages/cli/src/commands/serve/ServeApply.ts"
 import { commandLine, type Printed } from "../../support/CommandLine.ts"
-import { Nodes } from "../../support/cluster/Nodes.ts"
+import { ANY_PORT, Site, type SiteNode } from "../../support/Site.ts"
 import { eventually, untilSuccess } from "../../support/Until.ts"
+import { NodeLog } from "../NodeLog.ts"
 
 /** Every user's password, the admin key and the cluster's secret. */
 export const SECRET = "the-secret-of-this-test"
@@ -16,34 +18,46 @@ const FILES: Readonly<Record<string, string>> = {
   records: "one\ntwo\n",
   "schema.avsc": '"string"',
   "start.yaml": "topics: { declared: {} }",
-  "shop.yaml": "topics: { shop.applied: {} }",
-  "node.properties": "authorizer.class.name=standard\nsuper.users=User:root\ngroup.initial.rebalance.delay.ms=0"
+  "shop.yaml": "topics: { shop.applied: {} }"
+}
+
+const CONFIG = {
+  "authorizer.class.name": "standard",
+  "super.users": "User:root",
+  "group.initial.rebalance.delay.ms": 0,
+  "schema.registry.enable": true,
+  "schema.registry.port": 0
 }
 
 export class AuditedCluster {
-  readonly #directory = temporaryDirectory()
-  #nodes!: Nodes
+  readonly #site = new Site()
+  readonly #logs = [new NodeLog(), new NodeLog(), new NodeLog()]
   #reads = 0
   follower = 1
 
   address(port: "kafka" | "admin", node: number = this.follower): string {
-    return (port === "kafka" ? this.#nodes.bootstraps : this.#nodes.adminAddresses)[node - 1]!
+    const { report } = this.#site.node(node)
+    return `127.0.0.1:${port === "kafka" ? report.port : report.admin!.port}`
   }
 
   /** Splits a command line. `@NAME` is a file of the test. */
   words(line: string): Array<string> {
-    return line.split(" ").map((word) => (word.startsWith("@") ? join(this.#directory, word.slice(1)) : word))
+    return line.split(" ").map((word) => (word.startsWith("@") ? join(this.#site.folder, word.slice(1)) : word))
   }
 
   async start(): Promise<void> {
-    for (const [name, text] of Object.entries(FILES)) writeFileSync(join(this.#directory, name), text, { mode: 0o600 })
-    const args = this.words(
-      "--config @node.properties --apply @start.yaml --cluster-secret-file @secret --admin-key-file @secret --archive @archive"
-    )
-    this.#nodes = await Nodes.make({ links: false, sasl: true, registry: true, logLevel: "info", args })
-    const { dataDir } = this.#nodes.processes[0]!
-    await commandLine(...this.words("user add root --new-password-file @secret --data-dir"), dataDir)
-    await this.#nodes.start()
+    for (const [name, text] of Object.entries(FILES))
+      writeFileSync(join(this.#site.folder, name), text, { mode: 0o600 })
+    await commandLine(...this.words("user add root --new-password-file @secret --data-dir"), this.#site.dataDir(1))
+    await this.#site.startCluster(3, (id) => ({
+      ...this.#logs[id - 1]!.options,
+      listeners: [{ name: "CLIENTS", host: "127.0.0.1", port: 0, protocol: "SASL_PLAINTEXT" }],
+      admin: { ...ANY_PORT, key: Buffer.from(SECRET) },
+      clusterSecret: Buffer.from(SECRET),
+      archive: join(this.#site.folder, "archive"),
+      config: CONFIG
+    }))
+    await Promise.all(this.#site.nodes.map((node) => this.#applyStartFile(node)))
     await untilSuccess(async () => {
       this.follower = (JSON.parse((await this.run("root", "cluster status --json")).stdout).controller % 3) + 1
     })
@@ -89,23 +103,29 @@ export class AuditedCluster {
   /** Returns the audit lines since the last call. A real denial on each node proves that they have all arrived. */
   async newLines(): Promise<ReadonlyArray<string>> {
     const [start, end] = [`end-${this.#reads}-of-log`, `end-${++this.#reads}-of-log`]
-    const parts = this.#nodes.processes.map(async (node, at) => {
+    const parts = this.#logs.map(async ({ messages }, at) => {
       await untilSuccess(async () => expect(await this.call("nobody", "Topic", { topic: end }, at + 1)).toMatch(/^403/))
-      await eventually("the denial in the audit log", () => node.output.includes(end))
-      const lines = node.output.match(/(?<=audit: ).*/g)!.map((line) => line.replace(" from 127.0.0.1", ""))
+      await eventually("the denial in the audit log", () => messages.some((line) => line.includes(end)))
+      const lines = messages.flatMap((line) => /(?<=audit: ).*/.exec(line)?.[0].replace(" from 127.0.0.1", "") ?? [])
       const indexOf = (mark: string): number => lines.findIndex((line) => line.includes(mark))
       return lines.slice(indexOf(start) + 1, indexOf(end))
     })
     return (await Promise.all(parts)).flat()
   }
 
-  /** Kills every node but `follower`. */
+  /** Stops every node but `follower`. */
   async loseQuorum(): Promise<void> {
-    await Promise.all(this.#nodes.processes.filter((_, at) => at + 1 !== this.follower).map((node) => node.end()))
+    await Promise.all([1, 2, 3].filter((id) => id !== this.follower).map((id) => this.#site.stop(id)))
   }
 
-  async dispose(): Promise<void> {
-    await this.#nodes.dispose()
-    rmSync(this.#directory, { recursive: true, force: true })
+  dispose(): Promise<void> {
+    return this.#site[Symbol.asyncDispose]()
+  }
+
+  /** Does what `serve --apply` does once its node has started. */
+  async #applyStartFile(node: SiteNode): Promise<void> {
+    const values = { ...defaultNodeConfig, peers: this.#site.peers, broker: new Map() }
+    const path = join(this.#site.folder, "start.yaml")
+    await withFile({ values, startNode: async () => node }, path, { warn: () => {}, info: () => {} }).startNode(values)
   }
 }

@@ -1,9 +1,9 @@
 /** A change that enters a cluster at a follower leaves one line with its user. The permission matrix tries every call on one node. */
 
 import { redriveLogOf } from "@chronik-effect/client/jobs/JobTopics.ts"
-import { afterAll, beforeAll, expect, it, onTestFinished, vi } from "vitest"
+import { afterAll, beforeAll, expect, it, onTestFinished } from "vitest"
 import { BrokerProcess } from "../../support/BrokerProcess.ts"
-import { commandLine } from "../../support/CommandLine.ts"
+import { runCommand } from "../../support/CommandProcess.ts"
 import { PATIENCE_MS } from "../../support/cluster/DevCluster.ts"
 import { eventually } from "../../support/Until.ts"
 import { AuditedCluster } from "./AuditedCluster.ts"
@@ -106,10 +106,8 @@ it(
 )
 
 it("says so if the admin key takes the place of CHRONIK_USER", async () => {
-  vi.stubEnv("CHRONIK_USER", "nobody")
-  onTestFinished(() => void vi.unstubAllEnvs())
   const words = cluster.words(`archive sync --admin ${cluster.address("admin")} --admin-key-file @secret`)
-  expect(await commandLine(...words)).toMatchObject({
+  expect(await runCommand(words, { env: { CHRONIK_USER: "nobody" } })).toMatchObject({
     code: 0,
     stderr: expect.stringContaining("ignores CHRONIK_USER")
   })

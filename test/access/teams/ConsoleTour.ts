@@ -1,4 +1,5 @@
 /** Reads the console's pages as a user. */
+import type { Browser } from "playwright-core"
 import { expect } from "vitest"
 import { openBrowser, openPage } from "../../../packages/console/test/Browser.ts"
 import type { User } from "./User.ts"
@@ -16,11 +17,16 @@ const pagesOf = ({ name, marker }: User): Readonly<Record<string, string>> => ({
   [`#/transactions/${name}.checkout`]: "CompleteCommit"
 })
 
+/** All tours share the browser. Each has a page with its own storage. */
+let browser: Promise<Browser> | undefined
+
+export const closeBrowser = async (): Promise<void> => (await browser)?.close()
+
 /** Opens the pages of the navigation, and those of `owner`, which must show any other user a denial. */
 export async function tour(user: User, owner: User): Promise<void> {
-  await using browser = await openBrowser()
+  browser ??= openBrowser()
   const url = `http://127.0.0.1:${user.nodes[2]!.admin}/`
-  const { page } = await openPage(browser, url)
+  await using page = (await openPage(await browser, url)).page
   page.setDefaultTimeout(60_000)
   await page.getByLabel("User").fill(user.name)
   await page.getByLabel("Password").fill(user.password)
@@ -28,10 +34,10 @@ export async function tour(user: User, owner: User): Promise<void> {
   await page.locator("nav").getByText(`User:${user.name}`).waitFor()
   // The navigation has every page until it knows the user's permissions.
   await page.locator("nav").getByText("ACLs").waitFor({ state: "detached" })
+  let visits = 0
   const read = async (route: string, text: string | RegExp): Promise<void> => {
-    // Otherwise, the text could come from the previous page.
-    await page.goto("about:blank")
-    await page.goto(url + route)
+    // A new query reloads the console. Otherwise, the text could come from the previous page.
+    await page.goto(`${url}?visit=${++visits}${route}`)
     const loaded = page.locator("nav + main:not(:has([aria-busy=true]))")
     await expect.poll(() => loaded.textContent(), { message: route }).toMatch(text)
     user.see(`console ${route}`, await page.content())

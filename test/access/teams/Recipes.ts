@@ -148,14 +148,14 @@ async function changes(team: User): Promise<void> {
 
 async function backups(team: User): Promise<void> {
   const { name, marker } = team
-  await team.run(`backup ${name}-backup`)
+  await team.run(`backup @${name}-backup`)
   for (const file of globSync(`${name}-backup/**`, { cwd: team.directory, withFileTypes: true }))
     if (file.isFile()) team.see("the backup's files", readFileSync(join(file.parentPath, file.name), "latin1"))
   expect(team.sourcesOf(marker)).toContain("the backup's files")
   for (const topic of await team.topics()) await team.result("DeleteTopic", { topic })
-  await team.run(`restore ${name}-backup`)
+  await team.run(`restore @${name}-backup`)
   expect(await team.run(`group jobs ${name}.workers`)).toMatch(/2 waiting jobs.*1 dead job/s)
-  await team.run(`restore ${name}-backup --topic ${name}.orders=${name}.restored`)
+  await team.run(`restore @${name}-backup --topic ${name}.orders=${name}.restored`)
   expect(await team.run(`consume ${name}.restored`)).toContain(marker)
 }
 

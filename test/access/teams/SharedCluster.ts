@@ -1,53 +1,55 @@
-/** Three secured processes, on which a super user has run the commands of docs/teams.md. */
+/** Three secured nodes, on which a super user has run the commands of docs/teams.md. */
 import { execFile } from "node:child_process"
-import { readFileSync, rmSync, writeFileSync } from "node:fs"
+import { readFileSync, writeFileSync } from "node:fs"
 import { join } from "node:path"
 import { promisify } from "node:util"
 import { expect } from "vitest"
 import { stepsOf } from "../../manual/Page.ts"
-import { BrokerProcess, freePort, temporaryDirectory } from "../../support/BrokerProcess.ts"
 import { LAUNCHER } from "../../support/Launcher.ts"
+import { freePort } from "../../support/Ports.ts"
+import { type NodeOptions, Site } from "../../support/Site.ts"
 import { eventually, untilSuccess } from "../../support/Until.ts"
+import { NodeLog } from "../NodeLog.ts"
 import { type NodePorts, User } from "./User.ts"
 
 const GUIDE = new URL("../../../docs/teams.md", import.meta.url)
-const CONFIGS = [
-  "authorizer.class.name=standard",
-  "super.users=User:admin",
-  "group.initial.rebalance.delay.ms=0",
-  "delegation.token.secret.key=shared-by-all-nodes"
-]
+const CONFIG = {
+  "authorizer.class.name": "standard",
+  "super.users": "User:admin",
+  "group.initial.rebalance.delay.ms": 0,
+  "delegation.token.secret.key": "shared-by-all-nodes",
+  "schema.registry.enable": true
+}
+
+const secretOf = (name: string): Buffer => Buffer.from(`the-long-text-of-the-${name}`)
 
 const takePorts = async (): Promise<NodePorts> => ({
   kafka: await freePort(),
-  peer: await freePort(),
   admin: await freePort(),
   registry: await freePort()
 })
 
 export class SharedCluster {
-  readonly #directory = temporaryDirectory()
+  readonly #site = new Site()
   readonly #ports: Array<NodePorts> = []
-  #nodes: ReadonlyArray<BrokerProcess> = []
+  readonly #logs = [new NodeLog(), new NodeLog(), new NodeLog()]
   readonly admin: User = this.user("admin")
 
   user(name: string): User {
-    return new User(name, this.#directory, this.#ports)
+    return new User(name, this.#site.folder, this.#ports)
   }
 
   get log(): string {
-    return this.#nodes.map(({ output }) => output).join("\n")
+    return this.#logs.map(({ text }) => text).join("\n")
   }
 
   async start(): Promise<void> {
-    for (const name of ["admin.password", "cluster.secret", "metrics.key"])
-      writeFileSync(join(this.#directory, name), `the-long-text-of-the-file-${name}`, { mode: 0o600 })
-    writeFileSync(join(this.#directory, "node.properties"), CONFIGS.join("\n"), { mode: 0o600 })
-    this.#ports.push(await takePorts(), await takePorts(), await takePorts())
-    this.#nodes = this.#ports.map((ports, i) => this.#nodeOf(i + 1, ports))
-    for (const { dataDir } of this.#nodes)
-      await this.admin.run(`user add admin --data-dir ${dataDir} --new-password-file admin.password`)
-    await Promise.all(this.#nodes.map((node) => node.start()))
+    writeFileSync(join(this.#site.folder, "admin.password"), secretOf("password"), { mode: 0o600 })
+    for (const id of [1, 2, 3]) {
+      this.#ports.push(await takePorts())
+      await this.admin.run(`user add admin --data-dir ${this.#site.dataDir(id)} --new-password-file @admin.password`)
+    }
+    await this.#site.startCluster(3, (id) => this.#optionsOf(id))
     await untilSuccess(() => this.admin.run("cluster status"))
     await this.#followGuide()
   }
@@ -55,29 +57,28 @@ export class SharedCluster {
   /** Returns the denials in the audit logs. Each node first logs one for `user`, which proves that the earlier lines have arrived. */
   async denials(user: User): Promise<ReadonlyArray<string>> {
     const topic = "end-of-the-log"
-    const denials = (log: string): Array<string> => log.match(/audit: .* was denied .*/g) ?? []
-    for (const [i, node] of this.#nodes.entries()) {
+    const denials = ({ messages }: NodeLog) => messages.filter((line) => /audit: .* was denied /.test(line))
+    for (const [i, log] of this.#logs.entries()) {
       expect((await user.call("Topic", { topic }, i)).status).toBe(403)
-      await eventually("a denial in the audit log", () => denials(node.output).some((line) => line.includes(topic)))
+      await eventually("a denial in the audit log", () => denials(log).some((line) => line.includes(topic)))
     }
-    return [...new Set(denials(this.log))].filter((line) => !line.includes(topic))
+    return [...new Set(this.#logs.flatMap(denials))].filter((line) => !line.includes(topic))
   }
 
-  async dispose(): Promise<void> {
-    await Promise.all(this.#nodes.map((node) => node.dispose()))
-    rmSync(this.#directory, { recursive: true, force: true })
+  dispose(): Promise<void> {
+    return this.#site[Symbol.asyncDispose]()
   }
 
-  #nodeOf(id: number, { kafka, admin, registry }: NodePorts): BrokerProcess {
-    const flags = [
-      ...["--node-id", `${id}`, "--listener", `clients=127.0.0.1:${kafka},protocol=SASL_PLAINTEXT`],
-      ...["--admin-port", `${admin}`, "--schema-registry", "--schema-registry-port", `${registry}`],
-      ...["--cluster-secret-file", join(this.#directory, "cluster.secret")],
-      ...this.#ports.flatMap(({ peer }, i) => ["--peer", `${i + 1}@127.0.0.1:${peer}`]),
-      ...["--metrics-key-file", join(this.#directory, "metrics.key")],
-      ...["--config", join(this.#directory, "node.properties")]
-    ]
-    return new BrokerProcess({ port: kafka, dataDir: temporaryDirectory(), args: flags, hasListeners: true })
+  #optionsOf(id: number): NodeOptions {
+    const { kafka, admin, registry } = this.#ports[id - 1]!
+    const host = "127.0.0.1"
+    return {
+      ...this.#logs[id - 1]!.options,
+      listeners: [{ name: "CLIENTS", host, port: kafka, protocol: "SASL_PLAINTEXT" }],
+      admin: { host, port: admin, exactly: true, key: secretOf("admin-key"), metricsKey: secretOf("metrics-key") },
+      clusterSecret: secretOf("cluster-secret"),
+      config: { ...CONFIG, "schema.registry.port": registry }
+    }
   }
 
   async #followGuide(): Promise<void> {
@@ -85,7 +86,7 @@ export class SharedCluster {
       step.kind === "command" && step.text.includes("acl add") ? step.text : []
     )
     const script = ['npx() { "$NODE" "$LAUNCHER" "$@"; }', ...blocks].join("\n").replaceAll("npx chronik-effect", "npx")
-    const env = { ...this.admin.env, NODE: process.execPath, LAUNCHER }
-    await promisify(execFile)("bash", ["-ec", script], { cwd: this.#directory, env })
+    const env = { ...process.env, ...this.admin.env, NODE: process.execPath, LAUNCHER }
+    await promisify(execFile)("bash", ["-ec", script], { cwd: this.#site.folder, env })
   }
 }

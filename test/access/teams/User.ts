@@ -1,15 +1,13 @@
 /** A user's ways into the cluster. The user remembers everything that it was shown, so that a test can search it. */
-import { spawn } from "node:child_process"
-import { once } from "node:events"
 import { readFileSync, writeFileSync } from "node:fs"
 import { join } from "node:path"
-import { text } from "node:stream/consumers"
+import { Readable } from "node:stream"
 import { type ConnectedQueue, connectQueue } from "@chronik-effect/queue/index.ts"
 import { Kafka, logLevel } from "kafkajs"
-import { expect } from "vitest"
-import { LAUNCHER } from "../../support/Launcher.ts"
+import { expect, vi } from "vitest"
+import { commandLine, type Printed } from "../../support/CommandLine.ts"
 
-export type NodePorts = Readonly<Record<"kafka" | "peer" | "admin" | "registry", number>>
+export type NodePorts = Readonly<Record<"kafka" | "admin" | "registry", number>>
 
 export interface Reply {
   /** An exit code or an HTTP status. */
@@ -23,6 +21,20 @@ interface CommandOptions {
 }
 
 export const NO_REGISTRY_URL: NodeJS.ProcessEnv = { CHRONIK_SCHEMA_REGISTRY_URL: undefined }
+
+let previousCommand: Promise<unknown> = Promise.resolve()
+
+/** Commands take turns, because they share this process's environment and streams. */
+function runInTurn(argv: ReadonlyArray<string>, { input = "", env = {} }: CommandOptions): Promise<Printed> {
+  const printed = previousCommand.then(async () => {
+    const stdin = Readable.from([Buffer.from(input)]) as typeof process.stdin
+    using _stdin = vi.spyOn(process, "stdin", "get").mockReturnValue(stdin)
+    for (const [name, value] of Object.entries(env)) vi.stubEnv(name, value)
+    return await commandLine(...argv).finally(vi.unstubAllEnvs)
+  })
+  previousCommand = printed
+  return printed
+}
 
 export class User {
   readonly name: string
@@ -42,21 +54,24 @@ export class User {
     this.nodes = nodes
   }
 
+  get #passwordFile(): string {
+    return join(this.directory, `${this.name}.password`)
+  }
+
   get password(): string {
-    return readFileSync(join(this.directory, `${this.name}.password`), "utf8").trim()
+    return readFileSync(this.#passwordFile, "utf8").trim()
   }
 
   get env(): NodeJS.ProcessEnv {
     return {
-      ...process.env,
       NO_COLOR: "1",
       CHRONIK_BOOTSTRAP_SERVER: this.#brokers.join(),
       CHRONIK_ADMIN: `127.0.0.1:${this.nodes[0]!.admin}`,
       CHRONIK_USER: this.name,
-      CHRONIK_PASSWORD_FILE: `${this.name}.password`,
+      CHRONIK_PASSWORD_FILE: this.#passwordFile,
       CHRONIK_SCHEMA_REGISTRY_URL: `http://127.0.0.1:${this.nodes[0]!.registry}`,
       CHRONIK_SCHEMA_REGISTRY_USER: this.name,
-      CHRONIK_SCHEMA_REGISTRY_PASSWORD_FILE: `${this.name}.password`
+      CHRONIK_SCHEMA_REGISTRY_PASSWORD_FILE: this.#passwordFile
     }
   }
 
@@ -74,19 +89,17 @@ export class User {
     return [...new Set(this.#seen.flatMap(({ source, text }) => (text.includes(wanted) ? source : [])))]
   }
 
-  /** Writes a file for a command, and returns its name. */
+  /** Writes a file for a command, and returns its argument. */
   file(extension: string, content: unknown): string {
     const name = `${this.name}.${extension}`
     writeFileSync(join(this.directory, name), JSON.stringify(content))
-    return name
+    return `@${name}`
   }
 
-  /** Runs a command whose arguments contain no spaces. */
+  /** Runs a command whose arguments contain no spaces. `@NAME` is a file in `directory`. */
   async attempt(command: string, { input, env }: CommandOptions = {}): Promise<Reply> {
-    const options = { cwd: this.directory, env: { ...this.env, ...env } }
-    const child = spawn(process.execPath, [LAUNCHER, ...command.split(" ")], options)
-    child.stdin.end(input)
-    const [stdout, stderr, [status]] = await Promise.all([text(child.stdout), text(child.stderr), once(child, "close")])
+    const argv = command.split(" ").map((word) => (word.startsWith("@") ? join(this.directory, word.slice(1)) : word))
+    const { code: status, stdout, stderr } = await runInTurn(argv, { input, env: { ...this.env, ...env } })
     return { status, text: this.see(command, stdout + stderr) }
   }
 

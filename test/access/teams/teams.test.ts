@@ -1,13 +1,9 @@
-/**
- * Two teams share three nodes, with exactly the permissions of docs/teams.md. The tests run in order, and build on each other.
- *
- * @isolated The queue library emits each of its warnings once per process.
- */
+/** Two teams share three nodes, with exactly the permissions of docs/teams.md. The tests run in order, and build on each other. */
 import { RejectJob } from "@chronik-effect/queue/index.ts"
 import { afterAll, beforeAll, describe, expect, it } from "vitest"
 import { PATIENCE_MS } from "../../support/cluster/DevCluster.ts"
 import { untilSuccess } from "../../support/Until.ts"
-import { tour } from "./ConsoleTour.ts"
+import { closeBrowser, tour } from "./ConsoleTour.ts"
 import { RECIPES, schemaOf } from "./Recipes.ts"
 import { SharedCluster } from "./SharedCluster.ts"
 import { changeEverything, readEverything, samplesOf } from "./Sweep.ts"
@@ -26,13 +22,19 @@ async function asEachTeam(run: (team: User, other: User) => Promise<void>): Prom
   await Promise.all(runs)
 }
 
+function onWarning({ code, message }: NodeJS.ErrnoException): void {
+  if (code?.startsWith("CHRONIK")) warnings.push(message)
+}
+
 beforeAll(() => {
-  process.on("warning", ({ code, message }: NodeJS.ErrnoException) => {
-    if (code?.startsWith("CHRONIK")) warnings.push(message)
-  })
+  process.on("warning", onWarning)
   return cluster.start()
 }, PATIENCE_MS)
-afterAll(() => cluster.dispose())
+afterAll(async () => {
+  process.off("warning", onWarning)
+  await closeBrowser()
+  await cluster.dispose()
+})
 
 describe("within its prefix, each team", () => {
   for (const [title, recipe] of Object.entries(RECIPES)) it(title, () => asEachTeam(recipe))
@@ -84,7 +86,7 @@ describe("outside its prefix, each team", () => {
         `group jobs ${name}.workers --dead-letter dlq.${other}.workers`,
         `group redrive ${name}.workers --dead-letter dlq.${other}.workers`,
         `group discard ${name}.workers --all --dead-letter dlq.${other}.workers`,
-        `restore ${name}-backup --topic ${name}.orders=${other}.copy`
+        `restore @${name}-backup --topic ${name}.orders=${other}.copy`
       ])
         expect
           .soft(await team.attempt(command), command)
