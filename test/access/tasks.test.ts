@@ -1,5 +1,4 @@
 /** The permissions of a task are enough for it, cause no denial, and open no job of another team. */
-import { execFileSync } from "node:child_process"
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs"
 import { tmpdir } from "node:os"
 import { join } from "node:path"
@@ -9,6 +8,7 @@ import { connectQueue } from "@chronik-effect/queue/index.ts"
 import { Audit } from "@chronik-effect/server/access/Audit.ts"
 import { afterEach, beforeEach, expect, it, vi } from "vitest"
 import { commandLine } from "../support/CommandLine.ts"
+import { wordsOf } from "../support/Shell.ts"
 import { read } from "../tidy/Documents.ts"
 
 const PASSWORD = "correct-horse"
@@ -30,10 +30,12 @@ afterEach(async () => {
   rmSync(directory, { recursive: true, force: true })
 })
 
+/** A real shell splits every line that has more than plain words and simple quotes. */
+const split = (line: string): ReadonlyArray<string> =>
+  /^(([\w.,:=-]+|'[^' ]+')( |$))+$/.test(line) ? line.replaceAll("'", "").trim().split(" ") : wordsOf(line)
+
 function as(user: string, line: string) {
-  const words = execFileSync("sh", ["-c", `printf '%s\\n' ${line}`], { encoding: "utf8" })
-    .split("\n")
-    .slice(0, -1)
+  const words = split(line)
   return commandLine(...words, "-b", broker.bootstrap, "--user", user, "--password-file", join(directory, "password"))
 }
 

@@ -8,7 +8,7 @@ import { OffsetCommitApi } from "@chronik-effect/core/protocol/messages/08_Offse
 import { OffsetFetchApi } from "@chronik-effect/core/protocol/messages/09_OffsetFetch.ts"
 import { afterAll, beforeAll, expect, test, vi } from "vitest"
 import { BrokerProcess, freePort } from "../support/BrokerProcess.ts"
-import { runCommand } from "../support/CommandProcess.ts"
+import { commandLine } from "../support/CommandLine.ts"
 import { findCoordinator } from "../support/raw/GroupClient.ts"
 import { Peer } from "../support/raw/Peer.ts"
 import { batchesIn, batchOf, createTopic, fetchOne, produce, type Topic } from "../support/raw/Requests.ts"
@@ -25,7 +25,7 @@ let topic: Topic
 const files = (pattern: string) => globSync(join(broker.dataDir, "topics", pattern)).sort()
 
 const cli = async (...words: ReadonlyArray<string>) => {
-  const { code, stdout, stderr } = await runCommand([...words, "-b", broker.bootstrap])
+  const { code, stdout, stderr } = await commandLine(...words, "-b", broker.bootstrap)
   return { code, text: stdout + stderr }
 }
 
@@ -107,7 +107,7 @@ const loseOpenTransaction = async (ledger: Topic): Promise<number> => {
   await restart(async () => {
     // This moves the coordinator's few records from the WAL to a file.
     const { dataDir } = broker
-    await runCommand(["salvage", "--data-dir", dataDir, "--to", `${dataDir}.new`])
+    await commandLine("salvage", "--data-dir", dataDir, "--to", `${dataDir}.new`)
     rmSync(dataDir, { recursive: true })
     renameSync(`${dataDir}.new`, dataDir)
     writeFileSync(logOf(), readFileSync(logOf(), "latin1").replace(ledger.name, ledger.name.toUpperCase()), "latin1")

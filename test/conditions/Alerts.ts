@@ -63,6 +63,8 @@ export function disagreementOf(
   }
   const file = join(folder, "alerts.test.json")
   writeFileSync(file, JSON.stringify({ rule_files: [RULES], evaluation_interval: "1h", tests: [test] }))
-  const { status, stdout, stderr, error } = spawnSync("promtool", ["test", "rules", file], { encoding: "utf8" })
+  // With Go's defaults, garbage collection and idle threads take a third of the CPU time.
+  const env = { ...process.env, GOGC: "400", GOMAXPROCS: "1" }
+  const { status, stdout, stderr, error } = spawnSync("promtool", ["test", "rules", file], { encoding: "utf8", env })
   return status === 0 ? "" : `${error ?? ""}${stdout}${stderr}`
 }

@@ -27,6 +27,9 @@ type Entry = { readonly code?: string }
 
 const PARTS = { observation: expect.any(String), advice: expect.any(Array) }
 
+/** Some conditions take many seconds to appear or to clear, and each poll asks every node. */
+const SLOWLY = { interval: 250 }
+
 /** The first two entrances are lists, and the others are text. */
 async function readEntrances(site: Site, code: ConditionCode) {
   const output = async (...argv: ReadonlyArray<string>): Promise<string> => {
@@ -71,10 +74,10 @@ async function checkGroup(code: ConditionCode, provoke: Case): Promise<void> {
     isCounted: (await scrape(site)).some((page) => page.includes(`,code="${code}",`))
   })
   const found = [expect.objectContaining({ code, severity, remedy, reason, ...PARTS })]
-  await expect.poll(read).toEqual({ found, isCounted: !isFoundByClient })
+  await expect.poll(read, SLOWLY).toEqual({ found, isCounted: !isFoundByClient })
   if (evaluatesAlerts) await expect.poll(() => compareWithAlerts(site, code)).toBe("")
   await provoked.remedy()
-  await expect.poll(read).toEqual({ found: [], isCounted: false })
+  await expect.poll(read, SLOWLY).toEqual({ found: [], isCounted: false })
 }
 
 async function check(code: ConditionCode, provoke: Case): Promise<void> {
@@ -89,19 +92,19 @@ async function check(code: ConditionCode, provoke: Case): Promise<void> {
   const named = expect.stringMatching(namesCode)
   const isCounted = async () => (await readMetric(site, code)).some((value) => value !== undefined && value > 0)
 
-  await expect.poll(readAdmin).toEqual(listed)
+  await expect.poll(readAdmin, SLOWLY).toEqual(listed)
   await expect
-    .poll(() => readEntrances(site, code))
+    .poll(() => readEntrances(site, code), SLOWLY)
     .toEqual({ doctorJson: listed, statusJson: listed, doctor: named, status: named })
   await expect.poll(isCounted, { message: "the metric counts the condition" }).toBe(!isFoundByClient)
   if (evaluatesAlerts) await expect.poll(() => compareWithAlerts(site, code)).toBe("")
 
   await provoked.remedy()
 
-  await expect.poll(async () => (await readAdmin())?.filter((one) => one.code === code)).toEqual([])
+  await expect.poll(async () => (await readAdmin())?.filter((one) => one.code === code), SLOWLY).toEqual([])
   const unnamed = expect.not.stringMatching(namesCode)
   await expect
-    .poll(() => readEntrances(site, code))
+    .poll(() => readEntrances(site, code), SLOWLY)
     .toEqual({ doctorJson: [], statusJson: [], doctor: unnamed, status: unnamed })
   await expect.poll(() => readMetric(site, code)).toEqual(site.nodes.map(() => (isFoundByClient ? undefined : 0)))
 }

@@ -338,6 +338,7 @@ export const NODE_CASES: Cases<NodeReason> = {
       }
     }
   },
+  // A process remembers only the first such directory, so any other test of this fault needs a process of its own.
   "sync-unsupported": async (site) => {
     const directory = join(site.folder, "share")
     mkdirSync(directory)

@@ -1,4 +1,3 @@
-// @isolated: a process remembers the first directory that it could not sync.
 import { NODE_CONDITIONS } from "@chronik-effect/core/conditions/NodeConditions.ts"
 import { Peers } from "@chronik-effect/server/peer/Peers.ts"
 import { Context } from "effect"

@@ -58,10 +58,13 @@ export const authority = (name: string, wanted: Wanted = {}): Issued =>
 export const leaf = (name: string, wanted: Wanted = {}): Issued =>
   issue(name, { ...wanted, extensions: ["subjectAltName=IP:127.0.0.1", ...(wanted.extensions ?? [])] })
 
+/** For so short a run, the JVM's optimizing compiler costs more than it saves. */
+const KEYTOOL = "keytool -J-XX:TieredStopAtLevel=1 -J-XX:+UseSerialGC"
+
 export const fromKeytool = (name: string, algorithm: "EC" | "RSA"): Issued =>
   made(
     {},
-    `keytool -genkeypair -keyalg ${algorithm} -dname CN=${name} -ext san=ip:127.0.0.1 -keystore store -storepass secret`,
+    `${KEYTOOL} -genkeypair -keyalg ${algorithm} -dname CN=${name} -ext san=ip:127.0.0.1 -keystore store -storepass secret`,
     "openssl pkcs12 -in store -passin pass:secret -nodes -out both",
     "openssl x509 -in both -out cert",
     "openssl pkey -in both -out key"

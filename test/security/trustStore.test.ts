@@ -20,7 +20,7 @@ import { trustedCertificateOf } from "@chronik-effect/server/io/tls/SecuredSocke
 import { type ClientCertificates, makeTlsServer } from "@chronik-effect/server/io/tls/TlsServer.ts"
 import { TlsThreads } from "@chronik-effect/server/io/tls/TlsThreads.ts"
 import { Effect, Exit, Scope } from "effect"
-import { beforeAll, describe, expect, it, onTestFinished, vi } from "vitest"
+import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from "vitest"
 import { freePort } from "../support/BrokerProcess.ts"
 import { ANY_PORT, startNode } from "../support/Site.ts"
 import { authority, chained, distrusted, fromKeytool, type Issued, leaf, pemOf, type Wanted } from "./Issuer.ts"
@@ -71,19 +71,18 @@ const relay = (port: number, between: Between): Promise<number> =>
     })
   )
 
+/** Listeners share their default certificate and their thread, because both are costly to make. */
+let nodeLeaf: Issued
+let report: (verdict: string) => void
+const rejected = (message: string) => report(/rejected: (\w+)/.exec(message)?.[1] ?? message)
+const pool = new TlsThreads({ count: 1, warn: rejected, onFailure: expect.unreachable })
+
 /** Returns a function that connects. Its `verdict` is the subject that the listener saw, or the code of its rejection. */
-async function listener(
-  store: () => string,
-  { clients = "requested", threads = 0, own = leaf("node") }: Listener = {}
-) {
-  let report: (verdict: string) => void
-  const rejected = (message: string) => report(/rejected: (\w+)/.exec(message)?.[1] ?? message)
+async function listener(store: () => string, { clients = "requested", threads = 0, own = nodeLeaf }: Listener = {}) {
   const read = () => ({ ...own, ca: anchorsOf(store()) })
   const server = makeTlsServer({ read, generation: store, clients, warn: rejected })
-  const pool = new TlsThreads({ count: threads, warn: rejected, onFailure: expect.unreachable })
   const scope = Scope.makeUnsafe()
-  onTestFinished(() => Effect.runPromise(Scope.close(scope, Exit.void)).then(() => pool.close()))
-  await pool.start()
+  onTestFinished(() => Effect.runPromise(Scope.close(scope, Exit.void)))
   const { port, accept } = await Effect.runPromise(Scope.provide(listen({ host: "127.0.0.1", port: 0 }), scope))
   accept((plain) => {
     const socket = threads === 0 ? server.secure(plain) : pool.secure(server, plain)
@@ -163,12 +162,20 @@ describe("a trust store", { tags: ["openssl"] }, () => {
   /** The store in which OpenSSL finds the wrong CA for `ann`. */
   let both: string
   let ann: Issued
+  let bob: Issued
+  /** It is from a third CA of the same name. */
+  let forged: Issued
   beforeAll(() => {
     old = authority("ca")
     renewed = authority("ca")
     both = pemOf(old, renewed)
     ann = leaf("ann", { by: renewed })
+    bob = leaf("bob", { by: old })
+    forged = leaf("ann", { by: authority("ca") })
+    nodeLeaf = leaf("node")
+    return pool.start()
   })
+  afterAll(() => pool.close())
 
   describe("trusts", () => {
     it("each of three CAs with one subject", async () => {
@@ -323,14 +330,14 @@ describe("a trust store", { tags: ["openssl"] }, () => {
         expect((await connect({ ...ann, maxVersion })).verdict).toBe("CN=ann")
         expect((await connect({ maxVersion })).verdict).toBe(withoutCertificate)
       }
-      expect((await connect(leaf("ann", { by: authority("ca") }))).verdict).toBe(withForged)
+      expect((await connect(forged)).verdict).toBe(withForged)
     })
 
     it.each(VERSIONS)("resumes a %s session only if it asks for no certificate", async (maxVersion) => {
-      const bob = { ...leaf("bob", { by: old }), maxVersion }
+      const peer = { ...bob, maxVersion }
       for (const clients of ["none", "optional", "requested", "required"] as const) {
         const connect = await listener(() => pemOf(old), { clients, threads })
-        const { isResumed } = await connect({ ...bob, session: (await connect(bob)).session })
+        const { isResumed } = await connect({ ...peer, session: (await connect(peer)).session })
         expect([clients, isResumed]).toEqual([clients, clients === "none"])
       }
     })
@@ -338,8 +345,8 @@ describe("a trust store", { tags: ["openssl"] }, () => {
     it.each(VERSIONS)("serves a client that offers its %s session, until its CA is removed", async (maxVersion) => {
       let store = both
       const connect = await listener(() => store, { clients: "required", threads })
-      const bob = { ...leaf("bob", { by: old }), maxVersion }
-      expect(await connect({ ...bob, session: (await connect(bob)).session })).toMatchObject({
+      const peer = { ...bob, maxVersion }
+      expect(await connect({ ...peer, session: (await connect(peer)).session })).toMatchObject({
         verdict: "CN=bob",
         isResumed: false
       })
@@ -353,7 +360,7 @@ describe("a trust store", { tags: ["openssl"] }, () => {
       }
       store = pemOf(old)
       expect((await connect({ ...carol, session })).verdict).toBe(FORGED)
-      expect((await connect({ ...bob, session: (await connect(bob)).session })).isResumed).toBe(false)
+      expect((await connect({ ...peer, session: (await connect(peer)).session })).isResumed).toBe(false)
     })
   })
 
@@ -385,7 +392,7 @@ describe("a trust store", { tags: ["openssl"] }, () => {
       server.settings()
     }
     expect(await isTrusted(ann, await relay(port, removeOld))).toBe("true")
-    expect([await isTrusted(leaf("bob", { by: old })), await isTrusted(ann)]).toEqual(["false", "true"])
+    expect([await isTrusted(bob), await isTrusted(ann)]).toEqual(["false", "true"])
   })
 
   it("ends a handshake although two entries have signed each other", async () => {
@@ -409,7 +416,6 @@ describe("a trust store", { tags: ["openssl"] }, () => {
     })
     const secured = Promise.withResolvers<tls.TLSSocket>()
     const port = await portOf(createPlainServer((plain) => server.wrap(plain, secured.resolve)))
-    const bob = leaf("bob", { by: old })
     const client = tls.connect(port, "127.0.0.1", { ...bob, ca: renewed.cert, maxVersion: "TLSv1.2" })
     onTestFinished(() => void client.destroy())
     await once(client, "secureConnect")
@@ -436,9 +442,9 @@ describe("a trust store", { tags: ["openssl"] }, () => {
       while (issuers.length < length) issuers.unshift(authority(`level${issuers.length}`, { by: issuers[0]! }))
       return chained(leaf("deep", { by: issuers[0]! }), ...issuers.slice(0, -1))
     }
-    expect(await checksFor(leaf("bob", { by: old }))).toEqual(["CN=bob", 0])
+    expect(await checksFor(bob)).toEqual(["CN=bob", 0])
     expect(await checksFor(ann)).toEqual(["CN=ann", 1])
-    expect(await checksFor(leaf("ann", { by: authority("ca") }))).toEqual([FORGED, 0])
+    expect(await checksFor(forged)).toEqual([FORGED, 0])
     expect(await checksFor(chainOf(10))).toEqual(["CN=deep", 1])
     expect(await checksFor(chainOf(11))).toEqual([FORGED, 0])
   })
@@ -492,7 +498,6 @@ describe("a trust store", { tags: ["openssl"] }, () => {
         responseBytesMax: 1e6
       }).pipe(Effect.match({ onSuccess: ({ body }) => body, onFailure: ({ code }) => code }), Effect.runPromise)
     const [admin, registry] = [`https://127.0.0.1:${node.report.admin!.port}`, node.report.schemaRegistryUrl!]
-    const forged = leaf("ann", { by: authority("ca") })
     expect(await get(admin, "/api/Status", ann)).toContain('"principal":"User:CN=ann"')
     expect(await get(admin, "/api/Status", forged)).toContain("requires its admin key")
     expect(await get(registry, "/subjects", ann)).toBe("[]")

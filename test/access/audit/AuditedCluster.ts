@@ -8,7 +8,7 @@ import { withFile } from "../../../packages/cli/src/commands/serve/ServeApply.ts
 import { commandLine, type Printed } from "../../support/CommandLine.ts"
 import { ANY_PORT, Site, type SiteNode } from "../../support/Site.ts"
 import { eventually, untilSuccess } from "../../support/Until.ts"
-import { NodeLog } from "../NodeLog.ts"
+import { CALM_CONFIG, NodeLog } from "../LoggedCluster.ts"
 
 /** Every user's password, the admin key and the cluster's secret. */
 export const SECRET = "the-secret-of-this-test"
@@ -22,9 +22,9 @@ const FILES: Readonly<Record<string, string>> = {
 }
 
 const CONFIG = {
+  ...CALM_CONFIG,
   "authorizer.class.name": "standard",
   "super.users": "User:root",
-  "group.initial.rebalance.delay.ms": 0,
   "schema.registry.enable": true,
   "schema.registry.port": 0
 }

@@ -9,14 +9,14 @@ import { LAUNCHER } from "../../support/Launcher.ts"
 import { freePort } from "../../support/Ports.ts"
 import { type NodeOptions, Site } from "../../support/Site.ts"
 import { eventually, untilSuccess } from "../../support/Until.ts"
-import { NodeLog } from "../NodeLog.ts"
+import { CALM_CONFIG, NodeLog } from "../LoggedCluster.ts"
 import { type NodePorts, User } from "./User.ts"
 
 const GUIDE = new URL("../../../docs/teams.md", import.meta.url)
 const CONFIG = {
+  ...CALM_CONFIG,
   "authorizer.class.name": "standard",
   "super.users": "User:admin",
-  "group.initial.rebalance.delay.ms": 0,
   "delegation.token.secret.key": "shared-by-all-nodes",
   "schema.registry.enable": true
 }

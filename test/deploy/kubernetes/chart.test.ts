@@ -17,9 +17,12 @@ const EVERYTHING =
   "monitoring.podMonitor=true,monitoring.alerts=true,monitoring.dashboard=true,monitoring.labels.release=prometheus"
 const MUTUAL_TLS = "tls.existingSecret=tls,config.ssl.client.auth=required"
 
+/** With Go's defaults, garbage collection and idle threads take half of Helm's CPU time. */
+const HELM_ENV = { ...process.env, GOGC: "400", GOMAXPROCS: "1" }
+
 const read = (path: string): ApiObject => parse(readFileSync(join(CHART, path), "utf8"))
 const helm = (command: string): string =>
-  execFileSync("helm", [...command.split(" "), CHART], { encoding: "utf8", stdio: "pipe" })
+  execFileSync("helm", [...command.split(" "), CHART], { encoding: "utf8", stdio: "pipe", env: HELM_ENV })
 
 function render(values: string): (kind: string, name?: string) => ApiObject {
   const objects = parseAllDocuments(helm(`template kafka -n shop --set ${values}`)).map((one) => one.toJS())
