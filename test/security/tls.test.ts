@@ -24,8 +24,9 @@ reportCores(4)
 const threadNames: Array<string | null> = []
 process.on("worker", ({ threadName }) => threadNames.push(threadName))
 
+/** Each thread loads the sources, so a broker has only one unless it serves several connections at once. */
 const startEmbedded: typeof startWithDefaults = (options) =>
-  startWithDefaults({ ...options, config: { "num.tls.threads": 2, ...options?.config } })
+  startWithDefaults({ ...options, config: { "num.tls.threads": 1, ...options?.config } })
 
 type Broker = Awaited<ReturnType<typeof startEmbedded>>
 
@@ -59,6 +60,7 @@ beforeAll(async () => {
     users: { bob: "secret" },
     config: {
       listeners: LISTENERS,
+      "num.tls.threads": 2,
       "ssl.keystore.location": path("broker"),
       "ssl.truststore.location": path("ca"),
       "ssl.client.auth": "requested",
@@ -204,7 +206,7 @@ describe("a renewed certificate", () => {
   it("is presented to new clients and does not affect existing connections", async () => {
     writeFileSync(path("renewed"), pem.broker!)
     await using renewing = await startEmbedded({
-      config: { listeners: "SSL://127.0.0.1:0", "ssl.keystore.location": path("renewed") }
+      config: { listeners: "SSL://127.0.0.1:0", "ssl.keystore.location": path("renewed"), "num.tls.threads": 2 }
     })
     const quiet = { logLevel: logLevel.NOTHING, retry: { retries: 0 } }
     const admin = new Kafka({ brokers: [renewing.bootstrap], ssl: trusting, ...quiet }).admin()
