@@ -9,9 +9,17 @@ import { call } from "../../../test/support/AdminPort.ts"
 
 const PROGRAM = ["/usr/bin/chromium", "/usr/bin/chromium-browser", "/usr/bin/google-chrome"].find(existsSync)
 
+/** Each window would otherwise load two pages for its address bar and start a spare process, which takes a second. */
+const UNUSED_FEATURES = "WebUIOmniboxPopup,WebUIOmniboxAimPopup,SpareRendererForSitePerProcess"
+/** Playwright disables these. Chromium reads only the last `--disable-features`, so that must repeat them. */
+const PLAYWRIGHT_FEATURES =
+  "AimEnabled,AvoidCorsURLLoaderRestartOnRedirect,AvoidUnnecessaryBeforeUnloadCheckSync,DestroyProfileOnBrowserClose," +
+  "HttpsFirstBalancedModeAutoEnable,HttpsUpgrades,LensOverlay,MediaRouter,NetworkTimeServiceQuerying," +
+  "OptimizationHints,PaintHolding,PreconnectToSearch,SuppressFullscreenFromUnfocusedView,ThirdPartyStoragePartitioning"
+const FLAGS = ["--no-sandbox", "--disable-gpu", `--disable-features=${PLAYWRIGHT_FEATURES},${UNUSED_FEATURES}`]
+
 /** Launches the browser without its sandbox, which the system does not allow for root in a container. */
-export const openBrowser = (): Promise<Browser> =>
-  chromium.launch({ executablePath: PROGRAM!, args: ["--no-sandbox", "--disable-gpu"] })
+export const openBrowser = (): Promise<Browser> => chromium.launch({ executablePath: PROGRAM!, args: FLAGS })
 
 export interface WatchedPage {
   readonly page: Page
@@ -56,7 +64,7 @@ export const MARKUP = '<img src="/x" onerror="document.title = 1"><b>bold</b>'
 
 export const urlOf = (node: RunningNode): string => `http://localhost:${node.report.admin!.port}/`
 
-/** A node, and a browser tab with its console. Many tests share one, because a new tab takes a second. */
+/** A node, and a browser tab with its console. Many tests share one, because a new tab is costly. */
 export class Session {
   readonly node: RunningNode
   readonly page: Page

@@ -6,10 +6,10 @@ import { partitionOfKey } from "@chronik-effect/core/record/Partitioner.ts"
 import type { RunningNode } from "@chronik-effect/server/config/StartReport.ts"
 import { Kafka, logLevel } from "kafkajs"
 import type { Browser, Route } from "playwright-core"
-import { afterAll, afterEach, beforeAll, describe, expect, it } from "vitest"
+import { afterAll, afterEach, beforeAll, describe, expect, it, onTestFinished } from "vitest"
 import { ANY_PORT, startNode } from "../../../test/support/Site.ts"
 import { accessCases } from "./AccessCases.ts"
-import { MARKUP, openBrowser, openPage, Session, urlOf } from "./Browser.ts"
+import { MARKUP, openBrowser, openPage, Session, urlOf, type WatchedPage } from "./Browser.ts"
 import { applyPlan, changeCases } from "./ChangeCases.ts"
 import { recordCases } from "./RecordCases.ts"
 import { schemaCases } from "./SchemaCases.ts"
@@ -43,8 +43,15 @@ describe("the console", { tags: ["chromium"], timeout: 120_000 }, () => {
     await node?.close()
   })
 
+  /** An open console keeps polling, so the tab closes with its test. */
+  async function openTab(url: string): Promise<WatchedPage> {
+    const tab = await openPage(browser, url)
+    onTestFinished(() => tab.page.close())
+    return tab
+  }
+
   it("creates a topic, writes and tails records, shows a trace, and resets a group", async () => {
-    const { page, errors, requestedUrls } = await openPage(browser, urlOf(node))
+    const { page, errors, requestedUrls } = await openTab(urlOf(node))
     await page.getByRole("heading", { name: "Ready for the first topic" }).waitFor()
     expect(await page.getByText("does not cover consumers").getByRole("link").getAttribute("href")).toBe("#/groups")
 
@@ -109,7 +116,7 @@ describe("the console", { tags: ["chromium"], timeout: 120_000 }, () => {
   })
 
   it("shows every page without errors", async () => {
-    const { page, errors } = await openPage(browser, urlOf(node))
+    const { page, errors } = await openTab(urlOf(node))
     const pages = [
       ["cluster", "Nodes"],
       ["topics/orders/partitions", "orders"],
@@ -126,7 +133,7 @@ describe("the console", { tags: ["chromium"], timeout: 120_000 }, () => {
   })
 
   it("explains what to do on a node without a schema registry or an authorizer", async () => {
-    const session = new Session(node, await openPage(browser, urlOf(node)))
+    const session = new Session(node, await openTab(urlOf(node)))
     const framed = { value: "AAAAAAcCYQ==", base64: ["value"], partition: 0 }
     await session.call("Produce", { topic: "orders", records: [framed] })
     const page = await session.open("schemas")
@@ -136,7 +143,6 @@ describe("the console", { tags: ["chromium"], timeout: 120_000 }, () => {
     await session.open("topics", "orders")
     await page.getByRole("button", { name: "00 00 00 00 07 02 61" }).click()
     await page.getByText("The value may use schema 7, but this node has no schema registry.").waitFor()
-    await page.close()
   })
 
   describe("with a schema registry and an authorizer", () => {
@@ -173,7 +179,7 @@ describe("the console", { tags: ["chromium"], timeout: 120_000 }, () => {
   describe("with users", () => signInCases(() => browser))
 
   it("does not show the previous filter's requests while it loads the new ones", async () => {
-    const { page } = await openPage(browser, `${urlOf(node)}#/requests`)
+    const { page } = await openTab(`${urlOf(node)}#/requests`)
     await page.locator(".traces li").first().waitFor()
     const held = Promise.withResolvers<Route>()
     await page.route("**/api/ClusterTraces", (route) =>
@@ -190,7 +196,7 @@ describe("the console", { tags: ["chromium"], timeout: 120_000 }, () => {
     const config = { "ssl.key.password": KEY }
     const configured = await startNode({ admin: ANY_PORT, config })
     try {
-      const { page } = await openPage(browser, `${urlOf(configured)}#/configs`)
+      const { page } = await openTab(`${urlOf(configured)}#/configs`)
       const shown = (name: string) => page.locator(`td:text-is("${name}") + td`).textContent()
       expect(await shown("ssl.key.password")).toBe("(hidden)")
       expect(await shown("ssl.keystore.password")).toBe("(not set)")
@@ -202,7 +208,7 @@ describe("the console", { tags: ["chromium"], timeout: 120_000 }, () => {
 
   it("rejects requests from a page of another origin", async () => {
     const foreign = await serve("<!doctype html><title>foreign</title>")
-    const { page } = await openPage(browser, `http://localhost:${(foreign.address() as AddressInfo).port}/`)
+    const { page } = await openTab(`http://localhost:${(foreign.address() as AddressInfo).port}/`)
     const attempts = await page.evaluate(async (url) => {
       const outcome = (request: Promise<Response>) =>
         request.then(
@@ -231,7 +237,7 @@ describe("the console", { tags: ["chromium"], timeout: 120_000 }, () => {
 
   it("asks for the admin key if the node has one", async () => {
     const locked = await startNode({ admin: { ...ANY_PORT, key: new TextEncoder().encode(KEY) } })
-    const { page } = await openPage(browser, urlOf(locked))
+    const { page } = await openTab(urlOf(locked))
     await page.getByLabel("Admin key").fill("wrong")
     await page.getByRole("button", { name: "Open" }).click()
     await page.getByText("This is not the admin key of this node.").waitFor()

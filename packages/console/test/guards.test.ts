@@ -31,8 +31,8 @@ const nextName = (): string => `guarded-${names++}`
 async function open(route: string): Promise<Page> {
   browser ??= await openBrowser()
   tab ??= (await openPage(browser, "about:blank")).page
-  await tab.goto("about:blank")
-  await tab.goto(`http://${cluster.node(1).admin}/#/${route}`)
+  // A new query loads the console afresh, in the tab's current process.
+  await tab.goto(`http://${cluster.node(1).admin}/?${nextName()}#/${route}`)
   return tab
 }
 

@@ -23,8 +23,11 @@ afterAll(async () => {
   rmSync(folder, { recursive: true, force: true })
 })
 
+/** Only a command that reads its standard input needs a process. */
 const run = (args: ReadonlyArray<string>, input?: string | Uint8Array) =>
-  runCommand([...args, "-b", broker.bootstrap], { input })
+  input === undefined
+    ? commandLine(...args, "-b", broker.bootstrap)
+    : runCommand([...args, "-b", broker.bootstrap], { input })
 
 const consumed = async (...args: ReadonlyArray<string>): Promise<string> => {
   const { code, stdout, stderr } = await run(["consume", ...args])

@@ -4,7 +4,7 @@ import { existsSync, readFileSync, rmSync, symlinkSync, writeFileSync } from "no
 import { delimiter, dirname, join } from "node:path"
 import { promisify } from "node:util"
 import { TestingRpcs } from "@chronik-effect/core/admin/TestingRpcs.ts"
-import { afterAll, expect, it, onTestFinished, vi } from "vitest"
+import { afterAll, expect, it, onTestFinished } from "vitest"
 import { temporaryDirectory } from "../../../../test/support/BrokerProcess.ts"
 import { commandLine } from "../../../../test/support/CommandLine.ts"
 import { runCommand } from "../../../../test/support/CommandProcess.ts"
@@ -102,9 +102,8 @@ it("requires the generated admin key if clients must authenticate, also after a 
     status: 403
   })
   // The local key takes precedence over this variable.
-  vi.stubEnv("CHRONIK_USER", "root")
-  onTestFinished(() => void vi.unstubAllEnvs())
-  expect((await commandLine("testing", "reset", "--admin", served.admin)).code).toBe(0)
+  const env = { CHRONIK_USER: "root" }
+  expect((await runCommand(["testing", "reset", "--admin", served.admin], { env })).code).toBe(0)
   expect(await served.end("SIGTERM")).toBe(0)
   expect(existsSync(keyFile)).toBe(false)
 })

@@ -1,6 +1,6 @@
 /** What the plan says about clients, and the fence that it prints. */
 import { command } from "@chronik-effect/core/text/Command.ts"
-import { expect, it, onTestFinished, vi } from "vitest"
+import { expect, it } from "vitest"
 import { commandLine } from "../../../../test/support/CommandLine.ts"
 import { lacksSuperUsers, OPEN } from "../../src/mirror/fence/Fence.ts"
 import { chooseFence } from "../../src/mirror/fence/FencePlan.ts"
@@ -80,11 +80,12 @@ it("names the config if a denial locks out the cutover, and its advice works", a
 
 it("keeps the target's credentials from the source", async () => {
   await using pair = await startPair({ source: { topics: ["t"], config: CLOSED } })
-  onTestFinished(() => void vi.unstubAllEnvs())
-  vi.stubEnv("CHRONIK_USER", "alice").stubEnv("CHRONIK_PASSWORD_FILE", import.meta.filename)
-  const { fence } = await operatorOf(pair).plan()
+  const pasteAsAlice = (line: string) =>
+    paste(`export CHRONIK_USER=alice CHRONIK_PASSWORD_FILE=plan.test.ts\n${line}`, import.meta.dirname)
+  const printed = await pasteAsAlice(`chronik-effect mirror ${operatorOf(pair).both.join(" ")} --dry-run --json`)
+  const { fence } = JSON.parse(printed.stdout)
   // With a login, the command would warn that the listener has no SASL.
-  expect(await paste(fence.add[0]!)).toMatchObject({ code: 0, stderr: expect.not.stringMatching(/SASL|alice/) })
+  expect(await pasteAsAlice(fence.add[0])).toMatchObject({ code: 0, stderr: expect.not.stringMatching(/SASL|alice/) })
   expect(fence.add[0]).toContain(" --yes ")
 })
 

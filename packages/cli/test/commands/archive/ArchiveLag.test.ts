@@ -2,8 +2,9 @@ import { mkdtempDisposableSync, readdirSync, renameSync, rmSync, truncateSync, w
 import { tmpdir } from "node:os"
 import { join } from "node:path"
 import type { LogLine } from "@chronik-effect/server/observe/Observer.ts"
-import { expect, it, onTestFinished, vi } from "vitest"
+import { expect, it } from "vitest"
 import { commandLine } from "../../../../../test/support/CommandLine.ts"
+import { runCommand } from "../../../../../test/support/CommandProcess.ts"
 import { ANY_PORT, type NodeOptions, startNode } from "../../../../../test/support/Site.ts"
 import { SpanLog } from "../../../../server/test/observe/SpanLog.ts"
 import { declining } from "../Declining.ts"
@@ -130,12 +131,9 @@ it("shows a tiered topic that offloads, cannot offload, loses its objects and is
 })
 
 it("does not start without credentials", async () => {
-  vi.stubEnv("AWS_ACCESS_KEY_ID", "")
-  vi.stubEnv("UV_THREADPOOL_SIZE", "4")
-  onTestFinished(() => void vi.unstubAllEnvs())
   const line = "serve --ephemeral --kafka-port 0 --admin-port off --archive s3://b?endpoint=http://127.0.0.1:0"
   const stderr = expect.stringContaining("Cannot use --archive. The bucket b needs an access key")
-  expect(await commandLine(...line.split(" "))).toMatchObject({ code: 2, stderr })
+  expect(await runCommand(line.split(" "), { env: { AWS_ACCESS_KEY_ID: "" } })).toMatchObject({ code: 2, stderr })
 })
 
 it("retires a timeline, but never the last one with a point", async () => {
