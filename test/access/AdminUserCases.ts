@@ -214,7 +214,7 @@ const CASES: Readonly<Record<string, (node: SecuredNode) => Promise<void>>> = {
 export function adminUserCases(node: () => SecuredNode): void {
   for (const [title, run] of Object.entries(CASES)) {
     // macOS has only one loopback address.
-    const skip = title === "applies the host of an ACL" && process.platform === "darwin"
-    it(title, { skip }, () => run(node()))
+    const test = title === "applies the host of an ACL" ? it.skipIf(process.platform === "darwin") : it
+    test(title, () => run(node()))
   }
 }

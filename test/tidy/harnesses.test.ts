@@ -6,6 +6,7 @@ import { listFiles, REPOSITORY } from "./Source.ts"
 
 /** The files that have both `serve` as a word of a command line and a way to start processes, with the reason. */
 const EXEMPT: Readonly<Record<string, string>> = {
+  "packages/cli/test/commands/archive/ArchiveLag.test.ts": "It runs a `serve` that must not start.",
   "packages/cli/test/commands/completion/Completion.test.ts": "It completes the word in a shell.",
   "packages/cli/test/commands/serve/serve.test.ts": "It runs a `serve` that must not start.",
   "packages/cli/test/process/launcher.test.ts": "It runs a `serve` that must not start.",

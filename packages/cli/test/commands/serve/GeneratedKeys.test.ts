@@ -7,7 +7,6 @@ import { expect, it, vi } from "vitest"
 import { generateKeys } from "../../../src/commands/serve/GeneratedKeys.ts"
 
 const STORED = "sixteen-letters."
-const hasModes = process.platform !== "win32"
 const textsOf = (keys: ReadonlyArray<Uint8Array>) => keys.map((key) => Buffer.from(key).toString())
 
 it.each([
@@ -25,7 +24,7 @@ it.each([
   const [own, stored] = textsOf(keys.accepted)
   expect([own, stored]).toEqual([expect.stringMatching(/^.{43}$/), isKept ? text : expect.stringMatching(/^.{43}$/)])
   expect(readFileSync(file, "utf8")).toBe(`${stored}\n`)
-  if (hasModes) expect(statSync(file).mode & 0o777).toBe(0o600)
+  if (process.platform !== "win32") expect(statSync(file).mode & 0o777).toBe(0o600)
 })
 
 it("a node proves its own key for one challenge, without showing it", () => {
@@ -35,7 +34,7 @@ it("a node proves its own key for one challenge, without showing it", () => {
   expect(new Set([own, proofOf(own, "a"), proofOf(own, "b"), proofOf(stored, "a")]).size).toBe(4)
 })
 
-it.runIf(hasModes).each([
+it.skipIf(process.platform === "win32").each([
   [0o700, true],
   [0o750, false],
   [0o702, false]
@@ -45,7 +44,7 @@ it.runIf(hasModes).each([
   expect(isPrivateFolder(folder.path)).toBe(isPrivate)
 })
 
-it.runIf(hasModes)("neither a file nor another user's folder may hold a key", () => {
+it.skipIf(process.platform === "win32")("neither a file nor another user's folder may hold a key", () => {
   using folder = mkdtempDisposableSync(join(tmpdir(), "chronik-keys-"))
   writeFileSync(join(folder.path, "file"), "", { mode: 0o600 })
   expect(isPrivateFolder(join(folder.path, "file"))).toBe(false)

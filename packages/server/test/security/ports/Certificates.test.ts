@@ -281,7 +281,9 @@ describe("between nodes", () => {
       attempts.push(tls === undefined ? "plaintext" : "TLS")
       return Effect.fail(new ConnectFailed({ host, port, code }))
     }
-    const calling = Effect.flatMap(Addresses, (open) => Effect.flip(open({ host: "peer", port: 1 }, {} as never)))
+    const calling = Effect.flatMap(Addresses, (open) =>
+      Effect.flip(open({ host: "peer", port: 1, timeoutMs: 1_000 }, {} as never))
+    )
     const outcome = await outcomeOf("PLAINTEXT", settings, (done) =>
       Effect.map(Effect.provideService(secured(calling), Addresses, failing), () => done(attempts.join()))
     )

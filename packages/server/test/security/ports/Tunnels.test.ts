@@ -52,7 +52,9 @@ describe("a Kafka connection to another node", () => {
       }
     )
     const { connect, reach } = await accessOf(user, tunnels)
-    const opened = await Effect.runPromise(connect(reach({ nodeId: 2, host: "other", port: 1 }), {} as never))
+    const opened = await Effect.runPromise(
+      connect({ ...reach({ nodeId: 2, host: "other", port: 1 }), timeoutMs: 1_000 }, {} as never)
+    )
     expect(opened === rejected).toBe(expected.length === 0)
     opened.write([Buffer.from("request")])
     expect(seen).toEqual(expected)
@@ -64,7 +66,8 @@ describe("a Kafka connection to another node", () => {
   ])("of a user fails with %s", async (_, tunnels, isNode) => {
     const { connect, reach } = await accessOf(ann, tunnels)
     const address = { nodeId: 2, host: "other.invalid", port: 1 }
-    const { code } = await Effect.runPromise(Effect.flip(connect(isNode ? reach(address) : address, {} as never)))
+    const options = { ...(isNode ? reach(address) : address), timeoutMs: 1_000 }
+    const { code } = await Effect.runPromise(Effect.flip(connect(options, {} as never)))
     expect(code).toContain("not a node")
   })
 
