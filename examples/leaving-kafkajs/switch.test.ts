@@ -74,7 +74,7 @@ class Shop {
   }
 
   async sell(): Promise<void> {
-    for (let sold = 0; this.#isOpen; ) {
+    for (let sold = 0; this.#isOpen;) {
       const keys = Array.from({ length: KEYS }, (_, key) => `customer-${key}`)
       await this.#broker.produce(
         "orders",

@@ -105,7 +105,7 @@ const fetchFromFirst = (partition: number): Promise<ReadonlyArray<string>> =>
       const connection = yield* connect({ host: "127.0.0.1", port, clientId: "alone", timeoutMs: PATIENCE_MS })
       const from = { topic: TOPIC, topicId, partition, maxBytes: 1 << 20, minBytes: 0, maxWaitMs: 0 }
       const values: Array<string> = []
-      for (let offset = 0; ; ) {
+      for (let offset = 0; ;) {
         const fetched = yield* fetchOnce(connection, { ...from, offset })
         const next = visitBatches(fetched, offset, (bytes, pos) => {
           const reader = recordsOf(bytes, pos)

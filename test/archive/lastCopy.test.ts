@@ -31,7 +31,7 @@ const extentsOf = async (site: Site) => {
 const consume = async (site: Site, from: number, end: number): Promise<ReadonlyArray<number>> => {
   const seen: Array<number> = []
   const note = (bytes: Uint8Array, pos: number) => void seen.push(RecordBatch.baseOffset(bytes, pos))
-  for (let offset = from; offset < end; )
+  for (let offset = from; offset < end;)
     offset = visitBatches(
       await fetchOne(site.node.peer, site.topic, { offset, maxWaitMs: 100 }),
       offset,

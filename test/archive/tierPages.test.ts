@@ -81,7 +81,7 @@ test.each([0, 1])("read_committed follows a transaction to its marker in another
     const seen: Array<number> = []
     const note = (bytes: Uint8Array, pos: number) => void seen.push(RecordBatch.baseOffset(bytes, pos))
     const options = { partitionMaxBytes: from % 2 === 0 ? 1 : 1e6, isolationLevel: 1, maxWaitMs: HOUR_MS }
-    for (let offset = from; offset < node.log.logEndOffset; )
+    for (let offset = from; offset < node.log.logEndOffset;)
       offset = visitBatches(await fetchOne(node.peer, node.topic, { ...options, offset }), offset, note) as number
     expect(seen).toEqual(committed.filter((offset) => offset >= from))
   }

@@ -126,7 +126,7 @@ test("read_committed skips a transaction that spans extents and the local start 
   expect(node.log.localStartOffset).toBe(3)
   for (const partitionMaxBytes of [1, 1e7]) {
     const seen: Array<number> = []
-    for (let offset = 0; offset < 5; ) {
+    for (let offset = 0; offset < 5;) {
       const response = await node.fetch({ offset, partitionMaxBytes, isolationLevel: 1 })
       offset = visitBatches(
         response,

@@ -16,7 +16,7 @@ import { MetadataApi } from "@chronik-effect/core/protocol/messages/03_Metadata.
 import { JoinGroupApi } from "@chronik-effect/core/protocol/messages/11_JoinGroup.ts"
 import { SyncGroupApi } from "@chronik-effect/core/protocol/messages/14_SyncGroup.ts"
 import { ApiVersionsApi } from "@chronik-effect/core/protocol/messages/18_ApiVersions.ts"
-import fc from "fast-check"
+import * as fc from "fast-check"
 import { afterAll, beforeAll, describe, expect, test } from "vitest"
 import { valueArbitrary } from "../../packages/core/test/protocol/MessageArbitrary.ts"
 import { closeReasons } from "../support/CloseReasons.ts"
@@ -194,7 +194,7 @@ describe("ApiVersions", () => {
 /** Splits `bytes` into pieces of random length. */
 const inPieces = (prng: Prng, bytes: Uint8Array): ReadonlyArray<Uint8Array> => {
   const pieces: Array<Uint8Array> = []
-  for (let at = 0; at < bytes.length; ) {
+  for (let at = 0; at < bytes.length;) {
     const length = prng.between(1, Math.max(1, bytes.length - at))
     pieces.push(bytes.subarray(at, at + length))
     at += length
@@ -327,7 +327,7 @@ describe("every supported API in every version", () => {
       const prng = new Prng(8)
       for (const api of await served()) {
         for (let version = api.request.versions.first; version <= api.maxVersion; version++) {
-          const values = fc.sample(valueArbitrary(api.request, version), {
+          const values = await fc.sample(valueArbitrary(api.request, version), {
             numRuns: 6,
             seed: 100 * api.key + version
           })

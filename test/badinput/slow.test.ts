@@ -130,7 +130,7 @@ describe("consumers that do not read", () => {
       stuck.push(await stuckReader(large, 12, () => end - 4, 8 * MIB))
       using reader = await Peer.connect(broker.port)
       // Responses get smaller as the stuck ones use up the memory, but each has a batch.
-      for (let offset = end - 3; offset < end; ) {
+      for (let offset = end - 3; offset < end;) {
         const { length } = batchesIn(await fetchOne(reader, large, { offset, maxBytes: 8 * MIB }))
         expect(length).toBeGreaterThan(0)
         offset += length

@@ -55,10 +55,7 @@ export const FAILOVER_ROWS: ReadonlyArray<FailoverRow> = [
     kind: "failover",
     title: "leader killed, Java",
     missing: () =>
-      missingForKafka() ??
-      (succeeds("javac", "-version")
-        ? undefined
-        : "javac is not installed. Install a JDK (Debian package openjdk-17-jdk)."),
+      missingForKafka() ?? (succeeds("javac", "-version") ? undefined : "javac is not installed. Install JDK 25."),
     command: async () => ["java", "-cp", (await kafkaJars()).join(delimiter), program("Producers.java")]
   },
   {

@@ -136,7 +136,7 @@ const FILL_STEP_SECONDS = 0.2
  */
 export async function fillFetchTopic(generators: Generators, port: number): Promise<void> {
   const args = [port, 16, 1, 1_000, 64, FILL_STEP_SECONDS, 0, FETCH_PARTITIONS, TOPICS.fetch]
-  for (let filled = 0; filled < FILL_MB; ) {
+  for (let filled = 0; filled < FILL_MB;) {
     const { MBps = 0, errors } = await figures(generators.produce, args, 60_000)
     if (errors !== 0) throw new Error(`The broker on port ${port} rejected the records for the fetch rows.`)
     filled += MBps * FILL_STEP_SECONDS

@@ -200,7 +200,7 @@ async function transactions(): Promise<void> {
   const measure = Effect.fnUntraced(function* ({ bootstrap }: Nodes, i: number) {
     const teller = yield* TransactionalProcessor.begin(bootstrap, "teller", account)
     const times: Array<number> = []
-    for (const endMs = performance.now() + TRANSACTION_SECONDS * 1_000; performance.now() < endMs; ) {
+    for (const endMs = performance.now() + TRANSACTION_SECONDS * 1_000; performance.now() < endMs;) {
       const beganMs = performance.now()
       yield* teller.book(entries, 0, true)
       times.push(performance.now() - beganMs)

@@ -45,7 +45,7 @@ const fill = async (peer: Peer, topic: Topic, load: Load): Promise<void> => {
   const { keys, times, valueBytes, batchRecords, codec } = load
   // The text is much larger than a codec's window, so it compresses like natural text, to half its size or less.
   const text = randomBytes(2 ** 20 + valueBytes).toString("hex")
-  for (let n = 0; n < keys * times; ) {
+  for (let n = 0; n < keys * times;) {
     const records = Array.from({ length: Math.min(batchRecords, keys * times - n) }, () => {
       const value = Buffer.from(
         `{"order":${n},"town":"Town ${n % 997}","text":"${text.slice((n * 7_919) % 2 ** 21, ((n * 7_919) % 2 ** 21) + valueBytes)}`.slice(

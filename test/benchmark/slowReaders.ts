@@ -90,7 +90,7 @@ const shareFetches = ({ topicId }: Topic, reader: number): Uint8Array => {
 }
 
 const registerSchemas = async ({ ports }: Node): Promise<void> => {
-  for (let i = 0; i < 15; ) {
+  for (let i = 0; i < 15;) {
     const schema = JSON.stringify({ type: "record", name: `R${i}`, doc: "x".repeat(1_000_000), fields: [] })
     const request = {
       method: "POST",

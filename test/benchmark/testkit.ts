@@ -55,7 +55,7 @@ async function timesOf(name: string, pid: number, count: number, run: () => Prom
   const first = await run()
   await warmUp({ name, pids: [pid] }, WARM_UP_SECONDS_MIN, async () => {
     const times: Array<number> = []
-    for (const endMs = performance.now() + STEP_MS; performance.now() < endMs; ) times.push(await run())
+    for (const endMs = performance.now() + STEP_MS; performance.now() < endMs;) times.push(await run())
     return { speed: 1_000 / median(times), work: times.length }
   })
   const warm: Array<number> = []

@@ -16,7 +16,7 @@ import { interpretedCodec } from "@chronik-effect/core/protocol/codec/Interprete
 import { planOf } from "@chronik-effect/core/protocol/codec/Plan.ts"
 import { Reader } from "@chronik-effect/core/protocol/codec/Reader.ts"
 import { Writer } from "@chronik-effect/core/protocol/codec/Writer.ts"
-import fc from "fast-check"
+import * as fc from "fast-check"
 import { describe, expect, test } from "vitest"
 import { versionsOf } from "../../packages/core/test/protocol/allMessages.ts"
 import { completed, valueArbitrary } from "../../packages/core/test/protocol/MessageArbitrary.ts"
@@ -69,13 +69,13 @@ const live = everyKafkaMessage().filter(({ validVersions }) => validVersions !==
 const writer = new Writer()
 
 describe("every definition of Kafka compiles and survives the round trip", () => {
-  test.each(live.map((definition) => ({ name: definition.name, definition })))("$name", ({ definition }) => {
+  test.each(live.map((definition) => ({ name: definition.name, definition })))("$name", async ({ definition }) => {
     const message = messageOf(definition)
     for (const version of versionsOf(message)) {
       const plan = planOf(message, version)
       const compiled = compiledCodec<unknown>(plan)
       const interpreted = interpretedCodec<unknown>(plan)
-      fc.assert(
+      await fc.assert(
         fc.property(valueArbitrary(message, version), (value) => {
           compiled.encode(writer.reset(), value)
           const bytes = writer.finishBytes()

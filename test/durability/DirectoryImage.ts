@@ -60,7 +60,7 @@ const offsetAt = async (ask: Ask, name: string, partitionIndex: number, timestam
 /** Returns the whole batches of a partition, as fetched. */
 const batchesOf = async (ask: Ask, topic: string, partition: number, start: number, end: number) => {
   const batches: Array<Uint8Array> = []
-  for (let offset = start; offset < end; ) {
+  for (let offset = start; offset < end;) {
     const partitions = [{ partition, fetchOffset: offset, partitionMaxBytes: BYTES_MAX }]
     const response = await ask(FetchApi, 4, {
       maxWaitMs: 0,
@@ -72,7 +72,7 @@ const batchesOf = async (ask: Ask, topic: string, partition: number, start: numb
     if (errorCode !== 0 || records === null) throw new Error(`${topic}-${partition} at ${offset}: error ${errorCode}`)
     const bytes = Buffer.from(records as Uint8Array)
     if (bytes.length === 0) throw new Error(`${topic}-${partition} has nothing at ${offset} of ${end}`)
-    for (let at = 0; at + 61 <= bytes.length && at + sizeInBytes(bytes, at) <= bytes.length; ) {
+    for (let at = 0; at + 61 <= bytes.length && at + sizeInBytes(bytes, at) <= bytes.length;) {
       batches.push(bytes.subarray(at, at + sizeInBytes(bytes, at)))
       offset = endOffset(bytes, at)
       at += sizeInBytes(bytes, at)

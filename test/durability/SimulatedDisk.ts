@@ -480,7 +480,7 @@ function survivorOf(inode: Inode, loss: Loss, share: number, random: Prng): Inod
     }
     const { position, bytes } = change
     const end = position + bytes.length
-    for (let from = position; from < end; ) {
+    for (let from = position; from < end;) {
       const to = Math.min(end, (Math.floor(from / SECTOR_BYTES) + 1) * SECTOR_BYTES)
       if (random.chance(share)) medium.write(from, bytes.subarray(from - position, to - position))
       from = to

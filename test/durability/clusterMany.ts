@@ -51,7 +51,7 @@ const turnsOf = async (node: BrokerProcess, untilMs: number): Promise<ReadonlyAr
 
 /** Requests a few topics at a time, because a response for all topics would itself cause the longest tick. */
 const ledElsewhere = Effect.fnUntraced(function* (client: KafkaClient, topics: number, dead: number) {
-  for (let i = 0; i < topics; ) {
+  for (let i = 0; i < topics;) {
     const names = Array.from({ length: Math.min(TOPICS_A_LOOK, topics - i) }, (_, k) => `many-${i + k}`)
     const areLed = (yield* client.metadata(names)).topics.every(
       ({ partitions }) => partitions.length > 0 && partitions.every(({ leaderId }) => leaderId > 0 && leaderId !== dead)

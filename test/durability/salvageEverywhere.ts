@@ -61,7 +61,7 @@ const fieldsOf = (path: string, bytes: Buffer): ReadonlyArray<number> => {
     for (let block = 0; block < bytes.length; block += BLOCK_ALIGNMENT) {
       if (bytes.readUInt32LE(block + 4) !== MAGIC) continue
       fields.push(...[0, 4, 8, 10, 12, 16, 24, 32, 40, 44, 48, 56].map((field) => block + field))
-      for (let at = block + 64; at < block + bytes.readUInt32LE(block + 40); ) {
+      for (let at = block + 64; at < block + bytes.readUInt32LE(block + 40);) {
         const [payload, size] = [at + RECORD_HEADER_BYTES, bytes.readUInt32LE(at + 5)]
         fields.push(at, at + 1, at + 5, ...(size > RecordBatch.HEADER_BYTES ? batchFields(payload, size) : [payload]))
         at = payload + size

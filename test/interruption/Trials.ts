@@ -4,8 +4,9 @@
  */
 import { AsyncLocalStorage, createHook } from "node:async_hooks"
 import { setImmediate } from "node:timers/promises"
+import { Prng } from "@chronik-effect/core/base/Prng.ts"
 import { Effect, Exit, Fiber, type Scope } from "effect"
-import fc from "fast-check"
+import * as fc from "fast-check"
 import { expect } from "vitest"
 
 const TRIALS = Number(process.env.TRIALS ?? 4)
@@ -15,7 +16,8 @@ const TURNS_LOG2_MAX = 12
 /** Returns the moments for one case. The first comes before any I/O. `SEED` and `TRIALS` choose others. */
 export function momentsOf(name: string, count: number = TRIALS): ReadonlyArray<number> {
   const seed = [...name].reduce((sum, letter) => (sum * 31 + letter.charCodeAt(0)) | 0, fc.readConfigureGlobal().seed!)
-  const thousandths = fc.sample(fc.noBias(fc.nat(1_000)), { seed, numRuns: count - 1 })
+  const prng = new Prng(seed >>> 0)
+  const thousandths = Array.from({ length: count - 1 }, () => prng.below(1_001))
   return [0, ...thousandths.map((one) => Math.floor(2 ** ((TURNS_LOG2_MAX * one) / 1_000)))]
 }
 

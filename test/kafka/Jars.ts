@@ -71,9 +71,7 @@ const jarDirectory = (set: JarSet): string => {
 const installed = (command: string): boolean => spawnSync(command, ["-version"], { stdio: "ignore" }).status === 0
 
 const missingJava = (): string | undefined =>
-  installed("java")
-    ? undefined
-    : "Java is not installed. Install Java 17 or later (Debian package openjdk-17-jdk) to run Apache Kafka and Maven."
+  installed("java") ? undefined : "Java is not installed. Install Java 25 to run Apache Kafka and Maven."
 
 /** Returns why the jars cannot be obtained, or undefined if they can. Jars that are already there need no program. */
 export const missingForJars = (set: JarSet): string | undefined => {

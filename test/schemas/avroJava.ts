@@ -77,7 +77,7 @@ const tryParse = (source: SchemaSource): AvroSchema | InvalidSchema => {
 export const generatePairs = (seed: number, count: number): ReadonlyArray<Pair> => {
   const random = new Random(seed)
   const pairs: Array<Pair> = []
-  for (let valid = 0; valid < count; ) {
+  for (let valid = 0; valid < count;) {
     const pair = generatePair(random)
     pairs.push(pair)
     const writer = tryParse(pair.writer)

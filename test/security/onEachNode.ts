@@ -3,7 +3,7 @@ import { spawnSync } from "node:child_process"
 import { delimiter, dirname } from "node:path"
 import { download, REPOSITORY } from "../platforms/Targets.ts"
 
-const VERSIONS = ["22.19.0", "24.23.0", "26.10.0"]
+const VERSIONS = ["22.19.0", "24.23.0", "26.15.1"]
 const VITEST = ["node_modules/vitest/vitest.mjs", "run", "--config", "test/security/trustStore.config.ts"]
 
 for (const version of VERSIONS) {

@@ -56,7 +56,7 @@ const relay = (port: number, between: Between): Promise<number> =>
       let rest = Buffer.alloc(0)
       const forward = async () => {
         for await (const chunk of client) {
-          for (rest = Buffer.concat([rest, chunk]); rest.length >= 5 && rest.length >= 5 + rest.readUInt16BE(3); ) {
+          for (rest = Buffer.concat([rest, chunk]); rest.length >= 5 && rest.length >= 5 + rest.readUInt16BE(3);) {
             const size = 5 + rest.readUInt16BE(3)
             await new Promise((resolve) => server.write(rest.subarray(0, size), resolve))
             rest = rest.subarray(size)

@@ -1,4 +1,4 @@
 /** Property tests use a fixed seed, so the same code gets the same result. `SEED=7 npm test` tries other cases. */
-import fc from "fast-check"
+import * as fc from "fast-check"
 
 fc.configureGlobal({ seed: Number(process.env.SEED ?? 1) })

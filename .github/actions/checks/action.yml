@@ -12,7 +12,9 @@ runs:
     - uses: actions/setup-node@v6
       with: { node-version: 26 }
     - uses: actions/setup-python@v6
-      with: { python-version: "3.12" }
+      with: { python-version: "3.15" }
+    - uses: actions/setup-java@v5
+      with: { distribution: temurin, java-version: 25 }
     - uses: mamba-org/setup-micromamba@v2
       with: { init-shell: none }
     - shell: bash

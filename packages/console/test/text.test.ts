@@ -1,5 +1,5 @@
 /** The console's pure text functions: pretty-printing, hex, CSV, filters and the line diff. */
-import fc from "fast-check"
+import * as fc from "fast-check"
 import { describe, expect, it } from "vitest"
 import { configInWords } from "../src/model/ConfigText.ts"
 import { hexDump, isPrintable, withVisibleControls } from "../src/text/Bytes.ts"
@@ -9,8 +9,8 @@ import { holds, parseExactly, parseFilter } from "../src/text/Filter.ts"
 import { prettyJson } from "../src/text/Json.ts"
 
 describe("prettyJson", () => {
-  it("indents like JSON.stringify", () => {
-    fc.assert(
+  it("indents like JSON.stringify", async () => {
+    await fc.assert(
       fc.property(fc.jsonValue({ maxDepth: 6 }), fc.constantFrom(0, 1, "\t"), (value, indent) => {
         expect(prettyJson(JSON.stringify(value, undefined, indent))).toBe(JSON.stringify(value, undefined, 2))
       })
@@ -124,9 +124,9 @@ describe("diffLines", () => {
     return row.at(-1)!
   }
 
-  it("contains both texts, with the fewest changes", () => {
+  it("contains both texts, with the fewest changes", async () => {
     const lines = fc.array(fc.constantFrom("a", "b", "c", ""), { minLength: 1, maxLength: 30, size: "max" })
-    fc.assert(
+    await fc.assert(
       fc.property(lines, lines, (a, b) => {
         const diff = diffLines(a.join("\n"), b.join("\n"))
         expect([side(diff, "added"), side(diff, "removed")]).toEqual([a.join("\n"), b.join("\n")])

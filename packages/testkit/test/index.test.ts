@@ -76,7 +76,7 @@ describe("startBroker", () => {
         .sort()
     // Polls once per event-loop tick, because `expect.poll` uses a timer that would show up as a leak.
     const until = async (isSo: (names: ReadonlyArray<string>) => boolean) => {
-      for (const deadline = performance.now() + 10_000; !isSo(held()) && performance.now() < deadline; ) {
+      for (const deadline = performance.now() + 10_000; !isSo(held()) && performance.now() < deadline;) {
         await new Promise((resume) => setImmediate(resume))
       }
     }

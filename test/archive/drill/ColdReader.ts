@@ -19,7 +19,7 @@ export const readCold = Effect.fnUntraced(
     const { topicId } = yield* client.placement(topic)
     const records: Array<ReadRecord> = []
     const collect = collectRecords(records, (offset) => offset < localStart)
-    for (let offset = 0; offset < localStart; ) {
+    for (let offset = 0; offset < localStart;) {
       const from = { topic, topicId, partition, offset, ...LIMITS }
       const fetched = yield* client.atLeader(topic, partition, (connection) => fetchOnce(connection, from))
       const next = visitBatches(fetched, offset, collect)

@@ -81,6 +81,7 @@ export class SyntheticBucket {
     if (folder === undefined) return
     const after = query.get("start-after") ?? atob(query.get("continuation-token") ?? "")
     const keys: Array<string> = []
+    // biome-ignore lint/complexity/useMathMinMax: These are strings.
     for (let i = indexAfter(folder, after > prefix ? after : prefix); i < folder.count && keys.length < countMax; i++) {
       const key = folder.prefix + folder.at(i)
       if (!key.startsWith(prefix)) break

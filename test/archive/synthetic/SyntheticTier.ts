@@ -72,7 +72,7 @@ export class SyntheticTier {
     const localOffset = (this.rows - unsealed) * EXTENT_RECORDS
     const rules = { pageExtents, tierEnd: this.endOffset, localOffset, pinned: [], unreadable: new Set<string>() }
     for (let row = 0; row < this.rows; row++)
-      for (let extents = [this.#extent(row)]; extents.length > 0; ) {
+      for (let extents = [this.#extent(row)]; extents.length > 0;) {
         this.#log = applyChange(this.#log, { ...this.#log, extents })
         extents = planPages(this.#log.extents, rules).map((step) => this.#seal(step, row))
       }

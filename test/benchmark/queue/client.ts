@@ -41,7 +41,7 @@ async function measure({ concurrency, jobs, seconds }: Of<"measure">): Promise<F
   const rate = (1_000 * (jobs - concurrency)) / ((await last.promise) - first.atMs)
   const { user, system } = process.cpuUsage(first.usage)
   const timesMs: Array<number> = []
-  for (const endMs = performance.now() + 700 * seconds; performance.now() < endMs; ) {
+  for (const endMs = performance.now() + 700 * seconds; performance.now() < endMs;) {
     await pause(SEND_PAUSE_MS)
     last = Promise.withResolvers()
     const sentMs = performance.now()
@@ -81,7 +81,7 @@ async function delay({ from, end, min, max }: Of<"delay">): Promise<Figures> {
 }
 
 async function lateness({ jobs, waitMs }: Of<"lateness">): Promise<Figures> {
-  for (const endMs = performance.now() + waitMs; latenessMs.size < jobs && performance.now() < endMs; ) await pause(500)
+  for (const endMs = performance.now() + waitMs; latenessMs.size < jobs && performance.now() < endMs;) await pause(500)
   const all = [...latenessMs.values()]
   return { started: all.length, early: all.filter((ms) => ms < 0).length, repeated, ...percentiles(all) }
 }

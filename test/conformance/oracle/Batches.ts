@@ -57,7 +57,7 @@ const viewAt = (bytes: Uint8Array, at: number): BatchView => ({
 /** Returns the complete batches in a `records` field. */
 export const batchesOf = (bytes: Uint8Array): ReadonlyArray<BatchView> => {
   const views: Array<BatchView> = []
-  for (let at = 0; bytes.length - at >= RecordBatch.HEADER_BYTES; ) {
+  for (let at = 0; bytes.length - at >= RecordBatch.HEADER_BYTES;) {
     const size = RecordBatch.sizeInBytes(bytes, at)
     if (size < RecordBatch.HEADER_BYTES || at + size > bytes.length) break
     views.push(viewAt(bytes, at))

@@ -137,7 +137,7 @@ const outcomesOf = async (ports: Ports, files: Files, directory: string): Promis
   }
   // A Kafka broker applies a change a moment after its controller has responded.
   let after = await login()
-  for (const endMs = Date.now() + RENEWAL_MS_MAX; after === before && Date.now() < endMs; ) after = await login()
+  for (const endMs = Date.now() + RENEWAL_MS_MAX; after === before && Date.now() < endMs;) after = await login()
   return outcomes.set("LOGIN after the renewal", after)
 }
 

@@ -123,7 +123,7 @@ export class QueueLoad {
   async #sendPlain(perSecond: number, stopped: AbortSignal): Promise<void> {
     await using queue = await connectQueue(queueOptions(this.#contact))
     for (let due = this.#lastJob; !stopped.aborted; await pause(1_000 / SENDS_PER_SECOND)) {
-      for (due += perSecond / SENDS_PER_SECOND; this.#lastJob + 1 <= due; ) {
+      for (due += perSecond / SENDS_PER_SECOND; this.#lastJob + 1 <= due;) {
         const job = ++this.#lastJob
         this.#track(queue.send(JOBS_TOPIC, job), (at) => this.#book.sent.set(job, `${at.partition}@${at.offset}`))
       }
@@ -160,7 +160,7 @@ export class QueueLoad {
   /** A busy host may need long for its backlog, so only a lag that stops falling is a failure. */
   async #drain(): Promise<void> {
     let lowest = { lag: Number.POSITIVE_INFINITY, atMs: performance.now() }
-    for (let before: unknown; ; ) {
+    for (let before: unknown; ;) {
       const groups = await ask(this.#contact, (client) =>
         Effect.all([backlogOf(client, JOBS_GROUP, JOBS_TOPIC), backlogOf(client, DELAYED_TOPIC, DELAYED_TOPIC)])
       )

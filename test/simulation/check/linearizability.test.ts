@@ -107,8 +107,8 @@ describe("the search", () => {
     expect(found).toBe("undecided")
   })
 
-  it("accepts every order that really happened, and detects a changed response", () => {
-    fc.assert(
+  it("accepts every order that really happened, and detects a changed response", async () => {
+    await fc.assert(
       fc.property(fc.integer(), (seed) => {
         const operations = simulate(new Prng(seed))
         expect(judge("t", operations, STEPS)).toBe("linearizable")

@@ -203,7 +203,7 @@ export class Losses {
     this.#kernel.trace(-1, () => `operator: node ${node} is to be ${standing}`)
     const command = { ...membershipCommand(node, standing), commandId: `operator ${standing}` }
     let done = false
-    for (let againMs = 0; !done; ) {
+    for (let againMs = 0; !done;) {
       if (this.#kernel.nowMs() >= againMs) {
         againMs = this.#kernel.nowMs() + ORDER_AGAIN_MS
         this.#controller?.request({ _tag: "Propose", command }, (response) => {

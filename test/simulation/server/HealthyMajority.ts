@@ -87,7 +87,7 @@ export class HealthyMajority {
       const nodes = [...this.#sick].map(({ node }) => node)
       throw new Violation("healthy-majority", `${what} after ${boundMs} ms, although only node ${nodes} is unhealthy`)
     }
-    for (let open = probes; open.length > 0; ) {
+    for (let open = probes; open.length > 0;) {
       run(kernel.nowMs() + CHECK_MS)
       if (broken !== undefined) throw broken
       open = open.filter(({ place, left }) => left > 0 && this.#hasHealthyMajority(world, place))

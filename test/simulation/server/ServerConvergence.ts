@@ -113,7 +113,7 @@ const metadataRestless = (nodes: ReadonlyArray<Serving>): string | undefined => 
 /** Reads a node's committed log up to `end`. */
 export const logOf = Effect.fnUntraced(function* (partition: Partition, end: number) {
   const pieces: Array<Uint8Array> = []
-  for (let offset = partition.localStartOffset; offset < end && !partition.store.deleted; ) {
+  for (let offset = partition.localStartOffset; offset < end && !partition.store.deleted;) {
     const now = partition.read(offset, end, READ_BYTES, true)
     const read = now.cold === undefined ? now : yield* partition.store.readCold(now.cold)
     for (const slice of read.slices) pieces.push(slice.slice())

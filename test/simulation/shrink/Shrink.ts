@@ -180,7 +180,7 @@ export const shrink = (
     onStep(change)
     return true
   }
-  for (let improved = true; improved; ) {
+  for (let improved = true; improved;) {
     improved = false
     const options = optionsOf(best)
     if (options === undefined) break

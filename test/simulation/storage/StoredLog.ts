@@ -36,7 +36,7 @@ export const readLog = Effect.fnUntraced(function* (
   const errors = new Map<number, StorageError>()
   const end = store.logEndOffset
   let bytesMax = 100_000
-  for (let offset = store.logStartOffset; offset < end; ) {
+  for (let offset = store.logStartOffset; offset < end;) {
     const result = yield* Effect.result(readOnce(store, offset, end, bytesMax, verifiesAll))
     if (result._tag === "Failure") {
       // A longer read may have failed at a later batch.

@@ -157,7 +157,7 @@ const POINTS: ReadonlyArray<Play> = [
       const { world, original, first, pass, must, until } = stage
       // Only a later checkpoint lets a point expire.
       const checkpoints = () => [...world.store.objects.keys()].filter((key) => key.includes("/checkpoints/")).length
-      for (const count = checkpoints(); checkpoints() <= count; ) original.grow(1)
+      for (const count = checkpoints(); checkpoints() <= count;) original.grow(1)
       const snapshot = world.add().copyFrom(original, "snapshot")
       const audit = world.hold(original, /^list .*checkpoints/)
       until("a sweep has begun", audit.isMet)

@@ -67,12 +67,7 @@ export interface WhereRequest {
 }
 
 export type ClientRequest =
-  | ProduceRequest
-  | FetchRequest
-  | ReadTopicRequest
-  | ProposeRequest
-  | OperatorRequest
-  | WhereRequest
+  ProduceRequest | FetchRequest | ReadTopicRequest | ProposeRequest | OperatorRequest | WhereRequest
 
 export type ClientResponse =
   | {

@@ -150,7 +150,7 @@ export const fetchOne = async (peer: Peer, topic: Topic, options: FetchOptions =
 export const batchesIn = (response: Pick<FetchReply, "records">): ReadonlyArray<Uint8Array> => {
   const records = response.records ?? new Uint8Array(0)
   const batches: Array<Uint8Array> = []
-  for (let at = 0; at < records.length; ) {
+  for (let at = 0; at < records.length;) {
     const size = RecordBatch.sizeInBytes(records, at)
     if (at + size > records.length) throw new Error("a response ends with a partial batch")
     if (!RecordBatch.verifyCrc(records, at)) throw new Error("a response has a batch with an invalid CRC")

@@ -47,8 +47,7 @@ export type CommonError = typeof CommonError.Type
 
 /** The errors of one method of the client. */
 export type ErrorOf<Name extends string> =
-  | Rpc.ErrorExit<Extract<AdminRpc, { readonly _tag: Capitalize<Name> }>>
-  | CommonError
+  Rpc.ErrorExit<Extract<AdminRpc, { readonly _tag: Capitalize<Name> }>> | CommonError
 
 /** Returns whether a value is an instance of one of the error classes. */
 export const isDeclared: (value: unknown) => value is AdminError | CommonError = Schema.is(

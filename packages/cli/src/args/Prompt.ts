@@ -10,9 +10,7 @@ import { placementOnTerminal } from "../process/Placement.ts"
 
 /** The end of the input (Ctrl-D) is an empty line. */
 export type Answer =
-  | { readonly _tag: "Line"; readonly text: string }
-  | { readonly _tag: "Unanswered" }
-  | { readonly _tag: "Interrupted" }
+  { readonly _tag: "Line"; readonly text: string } | { readonly _tag: "Unanswered" } | { readonly _tag: "Interrupted" }
 
 export interface Countdown {
   readonly seconds: number

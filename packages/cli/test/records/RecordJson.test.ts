@@ -2,7 +2,7 @@ import { buildBatch, type RecordInput } from "@chronik-effect/core/record/BatchB
 import { readAllRecords } from "@chronik-effect/core/record/Records.ts"
 import { decompress } from "@chronik-effect/platform/compression/Compression.ts"
 import { viewOf } from "@chronik-effect/server/admin/handlers/RecordHandlers.ts"
-import fc from "fast-check"
+import * as fc from "fast-check"
 import { describe, expect, it } from "vitest"
 import { recordAsJson, recordOfJson } from "../../src/records/RecordJson.ts"
 
@@ -13,7 +13,7 @@ const headersOf = (...pairs: Array<readonly [string, string | Uint8Array]>) =>
   pairs.map(([key, value]) => ({ key, value: Buffer.from(value) }))
 
 describe("a record in JSON", () => {
-  it("reads back to the same bytes", () => {
+  it("reads back to the same bytes", async () => {
     const text = fc.constantFrom("", "a", "b", "1", "0", "__proto__", "\ufeffa", "\ufffd", "ä\n")
     const bytes = fc.oneof({ weight: 4, arbitrary: text.map((one) => Buffer.from(one)) }, fc.uint8Array())
     const header = fc.record({ key: fc.constant(""), keyBytes: bytes, value: fc.option(bytes) })
@@ -21,7 +21,7 @@ describe("a record in JSON", () => {
     const isExact = (record: RecordInput) => {
       expect(buildBatch([parse(print(record))])).toEqual(buildBatch([record]))
     }
-    fc.assert(fc.property(fc.record({ ...fields, timestamp: fc.nat() }), isExact), { seed: 1, numRuns: 500 })
+    await fc.assert(fc.property(fc.record({ ...fields, timestamp: fc.nat() }), isExact), { seed: 1, numRuns: 500 })
   })
 
   it("has its headers in an object unless that loses their order or bytes", () => {

@@ -81,7 +81,7 @@ export class RangeWalk {
       const { from: first, end } = this.#rest
       const start = Math.max(first, end - this.#width)
       let batches: ReadonlyArray<Uint8Array> = []
-      for (let [at, received] = [start, 0]; at < end; ) {
+      for (let [at, received] = [start, 0]; at < end;) {
         if (received >= WINDOW_BYTES_MAX) {
           this.#floor = at
           this.#width = Math.ceil((end - at) / 2)

@@ -72,7 +72,7 @@ export const scan = Effect.fnUntraced(function* (
   bytesMax: number = Number.POSITIVE_INFINITY
 ): Effect.fn.Return<boolean, ClientError> {
   const unread = ranges.filter(({ from, end }) => from < end)
-  for (let bytes = 0; unread.length > 0 && bytes < bytesMax; ) {
+  for (let bytes = 0; unread.length > 0 && bytes < bytesMax;) {
     const range = unread.shift()!
     const page = yield* readPage(client, range)
     for (const record of page.records) visit(record, range)

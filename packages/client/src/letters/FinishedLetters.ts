@@ -28,7 +28,7 @@ const firstUnfinishedIn = Effect.fnUntraced(function* (
   range: Range,
   marksByGroup: Map<string, Marks>
 ): Effect.fn.Return<number, ClientError> {
-  for (let { from } = range; from < range.end; ) {
+  for (let { from } = range; from < range.end;) {
     const page = yield* readPage(client, { ...range, from })
     for (const { headers, offset } of page.records) {
       const group = headerText(headers, `${DEAD_LETTER_HEADER_PREFIX}group`)

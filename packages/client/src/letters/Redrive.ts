@@ -41,7 +41,7 @@ const findLetters = Effect.fnUntraced(function* (
   for (const range of all) {
     const offsets = places.flatMap(([at, offset]) => (at === range.partition ? offset! : [])).sort((a, b) => a - b)
     const nextFrom = (from: number): number => (hasJobId ? from : (offsets.find((one) => one >= from) ?? range.end))
-    for (let from = nextFrom(range.from); from < range.end; ) {
+    for (let from = nextFrom(range.from); from < range.end;) {
       const page = yield* readPage(client, { ...range, from })
       for (const record of page.records) {
         const letter = letterOf(group, record)

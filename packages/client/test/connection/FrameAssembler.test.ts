@@ -1,4 +1,4 @@
-import fc from "fast-check"
+import * as fc from "fast-check"
 import { describe, expect, it } from "vitest"
 import { FrameAssembler } from "../../src/connection/FrameAssembler.ts"
 
@@ -10,8 +10,8 @@ const frameOf = (body: Uint8Array): Uint8Array => {
 }
 
 describe("FrameAssembler", () => {
-  it("returns the original frames, however the stream is split", () => {
-    fc.assert(
+  it("returns the original frames, however the stream is split", async () => {
+    await fc.assert(
       fc.property(
         fc.array(fc.uint8Array({ maxLength: 300 }), { maxLength: 8 }),
         fc.array(fc.integer({ min: 1, max: 90 }), { minLength: 1, maxLength: 20 }),

@@ -34,7 +34,7 @@ export type Filter = ReadonlyArray<ReadonlyArray<Condition>>
 /** Returns a message if the text is invalid. */
 export function parseFilter(text: string): Filter | string {
   const alternatives: Array<Array<Condition>> = [[]]
-  for (let rest = text.trim(); rest !== ""; ) {
+  for (let rest = text.trim(); rest !== "";) {
     const found = CONDITION.exec(rest)
     if (found === null) {
       return (

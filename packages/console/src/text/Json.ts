@@ -33,7 +33,7 @@ export function prettyJson(text: string): string | undefined {
   let depth = 0
   let isAfterOpening = false
   const lineBreak = () => BREAKS[Math.min(depth, INDENT_MAX)]!
-  for (let at = 0; at < text.length; ) {
+  for (let at = 0; at < text.length;) {
     const char = text[at]!
     const end = isSpace(char) || "[]{},:".includes(char) ? at + 1 : endOfValue(text, at)
     if (!isSpace(char)) {

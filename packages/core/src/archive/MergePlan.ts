@@ -109,7 +109,7 @@ export const planMerges = (
   patience: Patience = NO_PATIENCE
 ): ReadonlyArray<OffsetRange> => {
   const ranges: Array<OffsetRange> = []
-  for (let end = extents.length; end > 0; ) {
+  for (let end = extents.length; end > 0;) {
     let first = end - 1
     let { bytes } = extents[first]!
     const isSmall = bytes < LARGE_BYTES && extents[first]!.page === undefined

@@ -90,7 +90,7 @@ const sealRun = (extents: ReadonlyArray<Extent>, run: Run, rules: PageRules, ste
     neighbor.page.size + size <= pageExtents &&
     !unreadable.has(neighbor.pack) &&
     neighbor !== steps.at(-1)?.parts.at(-1)
-  for (let next = run.first; next < run.end && steps.length < STEPS_MAX; ) {
+  for (let next = run.first; next < run.end && steps.length < STEPS_MAX;) {
     const [left, right] = [extents[next - 1], extents[run.end]]
     const parts = hasRoom(left, Math.max(run.countMin, sizeInPage(extents[next]!))) ? [left] : []
     let size = parts[0]?.page?.size ?? 0

@@ -25,7 +25,7 @@ export class Top<A> {
   add(item: A): void {
     const items = this.#items
     let low = 0
-    for (let high = items.length; low < high; ) {
+    for (let high = items.length; low < high;) {
       const middle = (low + high) >> 1
       if (this.#compare(items[middle]!, item) <= 0) low = middle + 1
       else high = middle

@@ -48,7 +48,7 @@ export function* sorting<A>(items: ReadonlyArray<A>, compare: (a: A, b: A) => nu
   const left = yield* sorting(items.slice(0, items.length >> 1), compare)
   const right = yield* sorting(items.slice(left.length), compare)
   const merged: Array<A> = []
-  for (let l = 0, r = 0; merged.length < items.length; ) {
+  for (let l = 0, r = 0; merged.length < items.length;) {
     if (merged.length % SORTED_PER_STEP === 0) yield
     const isLeft = r === right.length || (l < left.length && compare(left[l]!, right[r]!) <= 0)
     merged.push(isLeft ? left[l++]! : right[r++]!)

@@ -16,13 +16,7 @@ import { SETTING_CONDITIONS, type SettingReason } from "./SettingConditions.ts"
 import { STORAGE_CONDITIONS, type StorageReason } from "./StorageConditions.ts"
 
 export type ConditionReason =
-  | ProblemReason
-  | ClusterReason
-  | SettingReason
-  | NodeReason
-  | StorageReason
-  | ArchiveReason
-  | GroupReason
+  ProblemReason | ClusterReason | SettingReason | NodeReason | StorageReason | ArchiveReason | GroupReason
 export type ConditionCode = ConditionReason["_tag"]
 
 export const CONDITIONS: Rows<ConditionReason> = {

@@ -36,7 +36,7 @@ const unescapeText = (text: string): string =>
 
 const tokensOf = (text: string, pattern: RegExp): Result.Result<ReadonlyArray<Token>, string> => {
   const tokens: Array<Token> = []
-  for (pattern.lastIndex = 0; pattern.lastIndex < text.length; ) {
+  for (pattern.lastIndex = 0; pattern.lastIndex < text.length;) {
     const match = pattern.exec(text)
     if (match === null) return Result.fail("a quote or a comment is not closed")
     const [, double, single, word, sign] = match
@@ -86,7 +86,7 @@ export const clientJaasOptions = (text: string): ReadonlyMap<string, string> =>
 export const parseJaasFile = (text: string): Result.Result<ReadonlyMap<string, ReadonlyArray<LoginModule>>, string> =>
   Result.flatMap(tokensOf(text, FILE_TOKEN), (tokens) => {
     const sections = new Map<string, ReadonlyArray<LoginModule>>()
-    for (let at = 0; at < tokens.length; ) {
+    for (let at = 0; at < tokens.length;) {
       const end = tokens.findIndex(({ kind }, i) => i > at && kind === "}")
       if (tokens[at]!.kind !== "text" || tokens[at + 1]?.kind !== "{" || end < 0) {
         return Result.fail(`section ${sections.size + 1} is not Name { … };`)

@@ -118,5 +118,4 @@ export interface ControllerReady {
 }
 
 export type OperatorResponse =
-  | { readonly _tag: "Started" }
-  | { readonly _tag: "Refused"; readonly errorCode: number; readonly message: string }
+  { readonly _tag: "Started" } | { readonly _tag: "Refused"; readonly errorCode: number; readonly message: string }

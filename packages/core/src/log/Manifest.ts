@@ -61,7 +61,7 @@ function* encodeLog(logId: number, state: Work<void>, index: LogIndex, parts: Ar
   header.setUint32(0, logId, true)
   header.setUint32(4, stateBytes, true)
   header.setUint32(8, index.size, true)
-  for (let i = 0; i < index.size; ) {
+  for (let i = 0; i < index.size;) {
     const view = new DataView(new ArrayBuffer(Math.min(index.size - i, BATCHES_PER_STEP) * BATCH_BYTES))
     for (let at = 0; at < view.byteLength; i++, at += BATCH_BYTES) {
       view.setFloat64(at, index.baseOffset(i), true)

@@ -92,7 +92,7 @@ export class ProducerMarks {
    */
   decode(pairs: ReadonlyArray<Pair>, markerOffsets: ReadonlyMap<number, number>): void {
     this.clear()
-    for (let i = 0; i < pairs.length; ) {
+    for (let i = 0; i < pairs.length;) {
       const [producerId, first] = pairs[i++]!
       const marks = this.#marks.get(producerId) ?? []
       this.#marks.set(producerId, marks)

@@ -203,7 +203,7 @@ export class ProducerTable {
   /** Yields each producer's row once. The current row may be removed during iteration. */
   *rows(): Iterable<number> {
     for (let bucket = 0; bucket < this.#buckets.length; bucket++) {
-      for (let row = this.#buckets[bucket]!; row !== NO_ROW; ) {
+      for (let row = this.#buckets[bucket]!; row !== NO_ROW;) {
         const next = this.#ints[2 * row + 5]!
         yield row
         row = next

@@ -253,11 +253,7 @@ export interface RemoveDelegationTokens extends Identified {
 
 /** The commands for authorization and authentication. The first release does not support them. */
 export type SecurityCommand =
-  | CreateAcls
-  | DeleteAcls
-  | AlterScramCredentials
-  | PutDelegationToken
-  | RemoveDelegationTokens
+  CreateAcls | DeleteAcls | AlterScramCredentials | PutDelegationToken | RemoveDelegationTokens
 
 export type Command =
   | RegisterNode

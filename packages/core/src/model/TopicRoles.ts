@@ -25,15 +25,7 @@ export const KEEP_PREFIX = "queue.keep."
 export const DEAD_LETTER_PREFIX = "dlq."
 
 export type TopicRole =
-  | "offsets"
-  | "transactions"
-  | "share-state"
-  | "schemas"
-  | "mirror"
-  | "retry"
-  | "wait"
-  | "redrive"
-  | "keep"
+  "offsets" | "transactions" | "share-state" | "schemas" | "mirror" | "retry" | "wait" | "redrive" | "keep"
 
 const NAMES: ReadonlyMap<string, TopicRole> = new Map([
   [OFFSETS_TOPIC, "offsets"],

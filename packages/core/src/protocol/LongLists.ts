@@ -60,7 +60,7 @@ export function* encodingList(
   head.encode(writer, value)
   if (list.compact) writer.compactArrayLength(items.length)
   else writer.arrayLength(items.length)
-  for (let count = 0; count < items.length; ) {
+  for (let count = 0; count < items.length;) {
     element.encode(writer, items[count]!)
     if (++count % ELEMENTS_PER_STEP === 0) yield
   }

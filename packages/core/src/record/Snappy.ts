@@ -60,7 +60,7 @@ function isFramed(bytes: Uint8Array): boolean {
 /** Returns the blocks of all frames, or only undefined if one is malformed. */
 function readFrames(bytes: Uint8Array, isStrict: boolean): ReadonlyArray<Block | undefined> {
   const blocks: Array<Block> = []
-  for (let pos = FRAME_HEADER.length; pos < bytes.length; ) {
+  for (let pos = FRAME_HEADER.length; pos < bytes.length;) {
     const remaining = bytes.length - pos
     const blockBytes = remaining < 4 ? -1 : readInt32(bytes, pos)
     if (blockBytes === FRAME_MAGIC_HEAD && remaining >= FRAME_HEADER.length) {

@@ -67,7 +67,7 @@ export class EpochStart {
   /** Returns the start records of the epochs after `epoch` that start at or before `endOffset`, in log order. */
   between(epoch: number, endOffset: number, countMax: number = Number.POSITIVE_INFINITY): Array<EpochStartRecord> {
     const markers: Array<EpochStartRecord> = []
-    for (let record = this.after(epoch); record !== undefined && record.offset <= endOffset; ) {
+    for (let record = this.after(epoch); record !== undefined && record.offset <= endOffset;) {
       if (markers.push(record) === countMax) break
       record = this.after(record.epoch)
     }

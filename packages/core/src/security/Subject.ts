@@ -51,7 +51,7 @@ const childrenOf = (element: Element | undefined) => element && elementsOf(eleme
 
 const elementsOf = (bytes: Uint8Array): ReadonlyArray<Element> | undefined => {
   const elements: Array<Element> = []
-  for (let pos = 0; pos < bytes.length; ) {
+  for (let pos = 0; pos < bytes.length;) {
     const first = bytes[pos + 1]
     // 0x80 is BER's indefinite length.
     if (first === undefined || first === 0x80) return undefined

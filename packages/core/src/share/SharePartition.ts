@@ -358,7 +358,7 @@ export class SharePartition {
   /** Returns the index of the first run that ends at or after `offset`. */
   #indexOf(offset: number): number {
     let low = 0
-    for (let high = this.#runs.length; low < high; ) {
+    for (let high = this.#runs.length; low < high;) {
       const middle = (low + high) >> 1
       if (this.#runs[middle]!.lastOffset < offset) low = middle + 1
       else high = middle

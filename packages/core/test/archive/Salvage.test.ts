@@ -59,7 +59,7 @@ const untouched = (batches: ReadonlyArray<Uint8Array>, bytes: Uint8Array): Array
     return Buffer.compare(batches[i]!, bytes.subarray(start, start + batches[i]!.length)) === 0
   })
 
-test("one flipped bit costs at most its batch, also if the first batch starts below the extent", () => {
+test("one flipped bit costs at most its batch, also if the first batch starts below the extent", async () => {
   const flips = fc.tuple(fc.nat(), fc.oneof(fc.nat(27), fc.constantFrom(7, 11, 26), fc.nat()), fc.nat(7))
   const property = fc.property(logs, flips, fc.nat(2), (batches, [index, at, bit], early) => {
     const extent = extentOf(batches, 100 + (early % RecordBatch.recordsCount(batches[0]!, 0)))
@@ -69,10 +69,10 @@ test("one flipped bit costs at most its batch, also if the first batch starts be
     const bytes = concatBytes(changed)
     expect(keptOf(batches, extent, salvage(extent, bytes))).toEqual(expect.arrayContaining(untouched(batches, bytes)))
   })
-  fc.assert(property, { numRuns: 5_000 })
+  await fc.assert(property, { numRuns: 5_000 })
 })
 
-test("an overwritten range costs only its batches, and several never invent a batch", () => {
+test("an overwritten range costs only its batches, and several never invent a batch", async () => {
   const ranges = fc.array(fc.tuple(fc.nat(), fc.nat(200), fc.nat(255)), { minLength: 1, maxLength: 3 })
   const property = fc.property(logs, ranges, (batches, overwritten) => {
     const [extent, bytes] = [extentOf(batches), concatBytes(batches)]
@@ -81,7 +81,7 @@ test("an overwritten range costs only its batches, and several never invent a ba
     const kept = keptOf(batches, extent, salvage(extent, bytes))
     if (overwritten.length === 1) expect(kept).toEqual(expect.arrayContaining(untouched(batches, bytes)))
   })
-  fc.assert(property, { numRuns: 3_000 })
+  await fc.assert(property, { numRuns: 3_000 })
 })
 
 const plain = (value: number, timestamp?: number) =>

@@ -3,8 +3,8 @@ import { describe, expect, it } from "vitest"
 import * as Bytes from "../../src/base/Bytes.ts"
 
 describe("integers", () => {
-  it("int64 round-trips every safe integer and equals DataView's big-endian form", () => {
-    fc.assert(
+  it("int64 round-trips every safe integer and equals DataView's big-endian form", async () => {
+    await fc.assert(
       fc.property(fc.maxSafeInteger(), fc.nat(9), (value, pos) => {
         const bytes = new Uint8Array(20)
         Bytes.writeInt64(bytes, pos, value)
@@ -23,8 +23,8 @@ describe("integers", () => {
     expect(() => Bytes.writeInt64(bytes, 0, 2 ** 53)).toThrow("safe integer")
   })
 
-  it("smaller integers equal DataView's", () => {
-    fc.assert(
+  it("smaller integers equal DataView's", async () => {
+    await fc.assert(
       fc.property(fc.uint8Array({ minLength: 4, maxLength: 4 }), (bytes) => {
         const view = new DataView(bytes.buffer, bytes.byteOffset)
         expect(Bytes.readInt8(bytes, 0)).toBe(view.getInt8(0))
@@ -44,25 +44,25 @@ describe("integers", () => {
 })
 
 describe("comparison and joining", () => {
-  it("equalBytes agrees with Buffer.compare", () => {
+  it("equalBytes agrees with Buffer.compare", async () => {
     const small = fc.uint8Array({ maxLength: 4, max: 3 })
-    fc.assert(
+    await fc.assert(
       fc.property(small, small, (a, b) => {
         expect(Bytes.equalBytes(a, b)).toBe(Buffer.compare(a, b) === 0)
       })
     )
   })
 
-  it("concatBytes joins in order", () => {
-    fc.assert(
+  it("concatBytes joins in order", async () => {
+    await fc.assert(
       fc.property(fc.array(fc.uint8Array()), (parts) => {
         expect(Bytes.equalBytes(Bytes.concatBytes(parts), new Uint8Array(Buffer.concat(parts)))).toBe(true)
       })
     )
   })
 
-  it("text goes through UTF-8 and back, also from the middle of an array", () => {
-    fc.assert(
+  it("text goes through UTF-8 and back, also from the middle of an array", async () => {
+    await fc.assert(
       fc.property(fc.string({ unit: "grapheme" }), (text) => {
         const encoded = Bytes.utf8Bytes(text)
         expect(Bytes.utf8Text(encoded)).toBe(text)

@@ -34,8 +34,8 @@ describe("golden vectors", () => {
 })
 
 describe("against the definition", () => {
-  it("any range, in the WebAssembly memory and outside", () => {
-    fc.assert(
+  it("any range, in the WebAssembly memory and outside", async () => {
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 400 }), fc.nat(400), fc.nat(400), fc.nat(40), (bytes, a, b, shift) => {
         const start = Math.min(a, b, bytes.length)
         const end = Math.min(Math.max(a, b), bytes.length)
@@ -117,9 +117,9 @@ describe.each(["vectors", "words"] as const)("folding by %s", (lanes) => {
     expect(inside).toEqual(bytes)
   })
 
-  it("continues from the CRC of the preceding bytes", () => {
+  it("continues from the CRC of the preceding bytes", async () => {
     const whole = reference(bytes)
-    fc.assert(
+    await fc.assert(
       fc.property(fc.nat(bytes.length), (cut) => {
         expect(bank.crc(inside, cut, bytes.length, bank.crc(bytes, 0, cut, 0, false), true)).toBe(whole)
       })

@@ -27,8 +27,8 @@ interface Waiting {
 const soonest = (a: Waiting, b: Waiting) => a.deadline - b.deadline || a.order - b.order
 
 describe("DeadlineHeap", () => {
-  it("behaves as a sorted list", () => {
-    fc.assert(
+  it("behaves as a sorted list", async () => {
+    await fc.assert(
       fc.property(fc.array(command, { maxLength: 200, size: "max" }), (commands) => {
         const heap = new DeadlineHeap<number>()
         const all: Array<Waiting> = []

@@ -30,8 +30,8 @@ describe("Prng", () => {
     for (const bucket of buckets) expect(Math.abs(bucket - 10_000)).toBeLessThan(500)
   })
 
-  it("stays in its ranges", () => {
-    fc.assert(
+  it("stays in its ranges", async () => {
+    await fc.assert(
       fc.property(fc.maxSafeInteger(), fc.integer({ min: 1, max: 2 ** 40 }), (seed, end) => {
         const prng = new Prng(seed)
         for (let i = 0; i < 20; i++) {

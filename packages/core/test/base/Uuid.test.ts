@@ -5,8 +5,8 @@ import { isUuid, makeUuid, uuidFromBytes, uuidToBytes, ZERO_UUID } from "../../s
 const sixteen = fc.uint8Array({ minLength: 16, maxLength: 16 })
 
 describe("uuid", () => {
-  it("is base64url without padding, both ways, at any position", () => {
-    fc.assert(
+  it("is base64url without padding, both ways, at any position", async () => {
+    await fc.assert(
       fc.property(sixteen, fc.nat(5), (bytes, pos) => {
         const placed = new Uint8Array(21)
         placed.set(bytes, pos)
@@ -39,8 +39,8 @@ describe("uuid", () => {
     }
   })
 
-  it("a generated UUID never starts with a dash, is version 4, and leaves its argument unchanged", () => {
-    fc.assert(
+  it("a generated UUID never starts with a dash, is version 4, and leaves its argument unchanged", async () => {
+    await fc.assert(
       fc.property(sixteen, fc.boolean(), (random, dash) => {
         if (dash) random[0] = 0xf8 | (random[0]! & 3)
         const before = Uint8Array.from(random)

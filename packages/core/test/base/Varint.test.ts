@@ -26,8 +26,8 @@ describe.each([
   ["varint", int32, Varint.writeVarint, Varint.readVarint, Varint.varintSize, zigzag],
   ["varlong", int64, Varint.writeVarlong, Varint.readVarlong, Varint.varlongSize, zigzag]
 ] as const)("%s", (_name, values, write, read, size, raw) => {
-  it("writes the textbook form, of the announced size, and reads it back", () => {
-    fc.assert(
+  it("writes the textbook form, of the announced size, and reads it back", async () => {
+    await fc.assert(
       fc.property(values, (value) => {
         const bytes = new Uint8Array(12).fill(0xee)
         const end = write(bytes, 1, value)
@@ -42,8 +42,8 @@ describe.each([
     )
   })
 
-  it("returns NaN if truncated anywhere", () => {
-    fc.assert(
+  it("returns NaN if truncated anywhere", async () => {
+    await fc.assert(
       fc.property(values, (value) => {
         const bytes = new Uint8Array(12)
         const end = write(bytes, 0, value)
@@ -52,8 +52,8 @@ describe.each([
     )
   })
 
-  it("never reads past the end, whatever the bytes", () => {
-    fc.assert(
+  it("never reads past the end, whatever the bytes", async () => {
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 12, min: 100 }), (bytes) => {
         const cursor = cursorOf(bytes)
         const value = read(cursor)

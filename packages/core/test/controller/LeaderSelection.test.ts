@@ -53,7 +53,7 @@ describe("the choice of a leader", () => {
     expect(chooseUnclean([promised(1, 1, 5, { electable: false })], 1)).toBe(undefined)
   })
 
-  it("never picks a replica that a quorum could be ahead of", () => {
+  it("never picks a replica that a quorum could be ahead of", async () => {
     const replica = fc.record({
       epoch: fc.integer({ min: 0, max: 2 }),
       offset: fc.integer({ min: 0, max: 3 }),
@@ -61,7 +61,7 @@ describe("the choice of a leader", () => {
       avoided: fc.boolean(),
       inSync: fc.boolean()
     })
-    fc.assert(
+    await fc.assert(
       fc.property(
         fc.array(replica, { minLength: 1, maxLength: 7 }),
         fc.nat(3),

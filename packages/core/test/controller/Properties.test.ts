@@ -12,8 +12,8 @@ const run = (seed: number): ModelCluster => {
 }
 
 describe("a controller under node failures, disk losses and controller changes", () => {
-  it("never elects a leader that lacks committed records, and converges after healing", () => {
-    fc.assert(
+  it("never elects a leader that lacks committed records, and converges after healing", async () => {
+    await fc.assert(
       fc.property(fc.nat(), (seed) => {
         const cluster = run(seed)
         cluster.heal()

@@ -1,4 +1,4 @@
-import fc from "fast-check"
+import * as fc from "fast-check"
 import { expect, it } from "vitest"
 import { Sweeps } from "../../src/coordinator/Sweeps.ts"
 import { momentAt } from "../model/Moments.ts"
@@ -9,7 +9,7 @@ const action = fc.tuple(
   fc.constantFrom("s", "t", "u")
 )
 
-it("sweeps that share their passes look as if each had happened at once", () => {
+it("sweeps that share their passes look as if each had happened at once", async () => {
   const property = fc.property(fc.array(action, { minLength: 80, maxLength: 120 }), (actions) => {
     const sweeps = new Sweeps<never, never>()
     const [actual, expected] = [new Map<string, Set<string>>(), new Map<string, Set<string>>()]
@@ -30,5 +30,5 @@ it("sweeps that share their passes look as if each had happened at once", () => 
     for (let step = 0; step < 2 * (actual.size + 1); step++) sweeps.step(momentAt(0))
     expect([sweeps.isEmpty, actual]).toEqual([true, expected])
   })
-  fc.assert(property)
+  await fc.assert(property)
 })

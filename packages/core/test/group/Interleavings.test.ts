@@ -4,7 +4,7 @@
  * assignments belong to the current generation.
  */
 
-import fc from "fast-check"
+import * as fc from "fast-check"
 import { expect, test } from "vitest"
 import type { Decision, TicketResponse } from "../../src/coordinator/Decision.ts"
 import { GroupMachine } from "../../src/group/GroupMachine.ts"
@@ -251,8 +251,8 @@ const step: fc.Arbitrary<Step> = fc.record({
   log: fc.constantFrom("commit", "commit", "hold", "fail")
 })
 
-test("any interleaving keeps the invariants, and no request waits forever", () => {
-  fc.assert(
+test("any interleaving keeps the invariants, and no request waits forever", async () => {
+  await fc.assert(
     fc.property(fc.array(step, { maxLength: 120 }), fc.constantFrom(0, 3_000), (steps, delayMs) => {
       const world = new GroupModel(delayMs)
       for (const one of steps) world.step(one)
@@ -269,8 +269,8 @@ test("any interleaving keeps the invariants, and no request waits forever", () =
   )
 })
 
-test("the log matches the state machine's memory", () => {
-  fc.assert(
+test("the log matches the state machine's memory", async () => {
+  await fc.assert(
     fc.property(fc.array(step, { maxLength: 60 }), (steps) => {
       const world = new GroupModel(0)
       for (const one of steps) world.step({ ...one, log: "commit" })

@@ -1,5 +1,5 @@
 import { readFileSync } from "node:fs"
-import fc from "fast-check"
+import * as fc from "fast-check"
 import { describe, expect, test } from "vitest"
 import { makeUuid, ZERO_UUID } from "../../src/base/Uuid.ts"
 import { topicsOf } from "../../src/group/classic/ConsumerSubscription.ts"
@@ -56,7 +56,7 @@ describe("records of __consumer_offsets", () => {
     expect(decodeGroupRecord(bytes("0004000167"), bytes("0000"))).toBeUndefined()
   })
 
-  test("every offset survives the round trip", () => {
+  test("every offset survives the round trip", async () => {
     const uuid = fc.uint8Array({ minLength: 16, maxLength: 16 }).map(makeUuid)
     const value: fc.Arbitrary<CommittedOffset> = fc.record({
       offset: fc.nat(),
@@ -66,7 +66,7 @@ describe("records of __consumer_offsets", () => {
       expireTimestamp: fc.constant(-1),
       topicId: fc.oneof(uuid, fc.constant(ZERO_UUID))
     })
-    fc.assert(
+    await fc.assert(
       fc.property(fc.string(), fc.string(), fc.nat(), fc.option(value), (groupId, topic, partition, value) => {
         const record: GroupRecord = { _tag: "Offset", groupId, topic, partition, value }
         const encoded = encodeGroupRecord(record)
@@ -75,8 +75,8 @@ describe("records of __consumer_offsets", () => {
     )
   })
 
-  test("metadata that is not a subscription is treated as unknown", () => {
-    fc.assert(fc.property(fc.uint8Array(), (noise) => void topicsOf(noise)))
+  test("metadata that is not a subscription is treated as unknown", async () => {
+    await fc.assert(fc.property(fc.uint8Array(), (noise) => void topicsOf(noise)))
     expect(topicsOf(bytes("0001000000020001"))).toBeUndefined()
     expect(topicsOf(bytes("00010000000100016100000000"))).toEqual(["a"])
   })

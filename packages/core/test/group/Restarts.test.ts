@@ -6,7 +6,7 @@
  * that computed it, acknowledged offsets survive, and well-behaved clients eventually form one stable generation again.
  */
 
-import fc from "fast-check"
+import * as fc from "fast-check"
 import { expect, test } from "vitest"
 import type { Decision, TicketResponse } from "../../src/coordinator/Decision.ts"
 import { GroupMachine } from "../../src/group/GroupMachine.ts"
@@ -336,8 +336,8 @@ const history = fc.record({
   kept: fc.nat(4)
 })
 
-test("well-behaved clients eventually form one stable generation again", () => {
-  fc.assert(
+test("well-behaved clients eventually form one stable generation again", async () => {
+  await fc.assert(
     fc.property(history, ({ steps, delayMs, settledFirst, kept }) => {
       const world = new CrashingCoordinator(delayMs)
       if (settledFirst) world.settle()
@@ -349,8 +349,8 @@ test("well-behaved clients eventually form one stable generation again", () => {
   )
 })
 
-test("after a crash, time alone completes every request and empties the group", () => {
-  fc.assert(
+test("after a crash, time alone completes every request and empties the group", async () => {
+  await fc.assert(
     fc.property(history, fc.array(step, { maxLength: 20 }), ({ steps, delayMs, settledFirst, kept }, after) => {
       const world = new CrashingCoordinator(delayMs)
       if (settledFirst) world.settle()

@@ -11,7 +11,7 @@ import { buildBatch } from "@chronik-effect/core/record/BatchBuilder.ts"
 import { buildMarkerBatch } from "@chronik-effect/core/record/ControlRecord.ts"
 import * as RecordBatch from "@chronik-effect/core/record/RecordBatch.ts"
 import { readAllRecords } from "@chronik-effect/core/record/Records.ts"
-import fc from "fast-check"
+import * as fc from "fast-check"
 import { expect, test } from "vitest"
 import { runToCompletion } from "./RunToCompletion.ts"
 
@@ -150,8 +150,8 @@ const step = fc.oneof(
   { weight: 1, arbitrary: fc.tuple(fc.constantFrom("snapshot" as const, "note" as const, "crash" as const)) }
 )
 
-test("read_committed consumers see no change, and every ended transaction stays ended", () => {
-  fc.assert(
+test("read_committed consumers see no change, and every ended transaction stays ended", async () => {
+  await fc.assert(
     fc.property(fc.array(step, { minLength: 5, maxLength: 80, size: "max" }), (steps) => {
       const log = new Log()
       for (const [what, first, second] of steps) {

@@ -1,5 +1,5 @@
 import { LogIndex } from "@chronik-effect/core/log/LogIndex.ts"
-import fc from "fast-check"
+import * as fc from "fast-check"
 import { describe, expect, it } from "vitest"
 
 interface Entry {
@@ -20,7 +20,7 @@ const entriesOf = (index: LogIndex): Array<Entry> =>
   }))
 
 describe("LogIndex", () => {
-  it("behaves as a list of batches", () => {
+  it("behaves as a list of batches", async () => {
     const step = fc.oneof(
       {
         weight: 8,
@@ -46,7 +46,7 @@ describe("LogIndex", () => {
       },
       { weight: 1, arbitrary: fc.record({ do: fc.constant("carry" as const), count: fc.integer({ min: 1, max: 5 }) }) }
     )
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(step, { maxLength: 80 }), fc.constantFrom(0, 2 ** 40), (script, origin) => {
         const index = new LogIndex()
         let model: Array<Entry> = []

@@ -4,7 +4,7 @@ import { MARKS_REMEMBERED } from "@chronik-effect/core/log/ProducerMarks.ts"
 import { ProducerState } from "@chronik-effect/core/log/ProducerState.ts"
 import { buildBatch } from "@chronik-effect/core/record/BatchBuilder.ts"
 import { buildMarkerBatch } from "@chronik-effect/core/record/ControlRecord.ts"
-import fc from "fast-check"
+import * as fc from "fast-check"
 import { expect, test } from "vitest"
 
 const IDS = [1, 2]
@@ -33,8 +33,8 @@ const step = fc.record({
   amount: fc.nat({ max: 15 })
 })
 
-test("matches the remaining log after truncations and restarts, and a short truncation needs no log read", () => {
-  fc.assert(
+test("matches the remaining log after truncations and restarts, and a short truncation needs no log read", async () => {
+  await fc.assert(
     fc.property(fc.array(step, { maxLength: 120, size: "max" }), (steps) => {
       const state = new ProducerState()
       const log: Array<Uint8Array> = []

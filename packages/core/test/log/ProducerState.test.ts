@@ -6,7 +6,7 @@ import { sequenceAfter } from "@chronik-effect/core/log/ProducerTable.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { buildBatch } from "@chronik-effect/core/record/BatchBuilder.ts"
 import { buildMarkerBatch } from "@chronik-effect/core/record/ControlRecord.ts"
-import fc from "fast-check"
+import * as fc from "fast-check"
 import { describe, expect, it } from "vitest"
 
 const MAX = 2_147_483_647
@@ -164,7 +164,7 @@ describe("ProducerState", () => {
     expect([state.size, state.memoryBytes]).toEqual([0, 0])
   })
 
-  it("is the same in one table and in many", () => {
+  it("is the same in one table and in many", async () => {
     const events = fc.array(
       fc.record({
         id: fc.integer({ min: 0, max: 20 }),
@@ -180,7 +180,7 @@ describe("ProducerState", () => {
     const encoded = many.encode()
     const known = (state: ProducerState) => [...state.entries()].filter(({ producerId }) => producerId < strangers)
     const byId = (state: ProducerState) => known(state).sort((a, b) => a.producerId - b.producerId)
-    fc.assert(
+    await fc.assert(
       fc.property(events, (script) => {
         const one = new ProducerState()
         many.decode(encoded)
@@ -244,14 +244,14 @@ describe("ProducerState", () => {
     expect([state.epochOf(PRODUCER), state.transactions.firstOffsetOf(PRODUCER)]).toEqual([3, 0])
   })
 
-  it("matches the remaining log after any truncation, unless it asks for a rebuild", () => {
+  it("matches the remaining log after any truncation, unless it asks for a rebuild", async () => {
     const batches = fc.array(
       fc.record({ producer: fc.integer({ min: 1, max: 3 }), bump: fc.integer({ min: 0, max: 9 }) }),
       {
         maxLength: 30
       }
     )
-    fc.assert(
+    await fc.assert(
       fc.property(batches, fc.integer({ min: 0, max: 30 }), (script, truncation) => {
         const next = new Map<number, { epoch: number; sequence: number }>()
         const whole = new ProducerState()

@@ -11,7 +11,7 @@ it("the scrub reads everything within four times the length of a pass, however o
     const files = 61 + random.below(2_000)
     const read = new Set<number>()
     const first = 30_000_000 + random.below(100_000)
-    for (let minute = first; minute < first + 4 * files; ) {
+    for (let minute = first; minute < first + 4 * files;) {
       const start = Math.floor(files * scrubStart(files * MINUTE_MS, minute * MINUTE_MS))
       const upMinutes = 5 + random.below(55)
       for (let i = 0; i < upMinutes; i++) read.add((start + i) % files)

@@ -2,7 +2,7 @@
  * Compares the transaction table with a plain reading of the same log, under random transactions, commits, truncations,
  * restarts from its encoded form and log start changes.
  */
-import fc from "fast-check"
+import * as fc from "fast-check"
 import { expect, test } from "vitest"
 import { type AbortedTransaction, TransactionTable } from "../../src/log/TransactionTable.ts"
 
@@ -53,8 +53,8 @@ const step: fc.Arbitrary<Step> = fc.oneof(
   { weight: 1, arbitrary: fc.record({ _tag: fc.constant("restart" as const) }) }
 )
 
-test("agrees with a full read of the log", () => {
-  fc.assert(
+test("agrees with a full read of the log", async () => {
+  await fc.assert(
     fc.property(fc.array(step, { minLength: 10, maxLength: 80, size: "max" }), (steps) => {
       let table = new TransactionTable()
       let log: ReadonlyArray<Entry> = []

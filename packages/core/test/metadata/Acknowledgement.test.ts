@@ -10,8 +10,8 @@ it("membership and replica counts need a quorum, though they are stored as confi
   expect(acksOf(wantedReplicasCommand("id", 2), "leader")).toBe("quorum")
 })
 
-it("only commands that can safely be lost are acknowledged after the leader's fsync (rule 27)", () => {
-  fc.assert(
+it("only commands that can safely be lost are acknowledged after the leader's fsync (rule 27)", async () => {
+  await fc.assert(
     fc.property(command, (one) => {
       expect(acksOf(one, "quorum")).toBe("quorum")
       expect(acksOf(one, "leader")).toBe(

@@ -98,13 +98,13 @@ describe("placement", () => {
     expect(placeReplacement(brokers(1, 2), brokers(1, 2), 0)).toBe(undefined)
   })
 
-  it("assigns distinct replicas, a majority of them live if possible, and spreads leaders evenly", () => {
+  it("assigns distinct replicas, a majority of them live if possible, and spreads leaders evenly", async () => {
     const anyBroker = fc.record({
       nodeId: fc.nat(50),
       rack: fc.option(fc.constantFrom("a", "b"), { nil: null }),
       fenced: fc.boolean()
     })
-    fc.assert(
+    await fc.assert(
       fc.property(
         fc
           .uniqueArray(anyBroker, { selector: (b) => b.nodeId, minLength: 1, maxLength: 9 })
@@ -229,8 +229,8 @@ describe("creating a topic", () => {
     expect(Result.isSuccess(decision) && decision.success.internal).toBe(true)
   })
 
-  it("never decides what replay would reject on the same image", () => {
-    fc.assert(
+  it("never decides what replay would reject on the same image", async () => {
+    await fc.assert(
       fc.property(
         fc.constantFrom("a", "a.b", "a_b", "..", "ok-1", "é"),
         fc.integer({ min: -2, max: 5 }),

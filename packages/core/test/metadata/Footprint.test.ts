@@ -1,13 +1,13 @@
 import { HashMap } from "effect"
-import fc from "fast-check"
+import * as fc from "fast-check"
 import { expect, it } from "vitest"
 import { changeBy, footprintOf } from "../../src/metadata/Footprint.ts"
 import { emptyImage } from "../../src/metadata/MetadataImage.ts"
 import { replay } from "../../src/metadata/Replay.ts"
 import { commands } from "./Arbitrary.ts"
 
-it("the changes of the commands add up to the footprint of the image", () => {
-  fc.assert(
+it("the changes of the commands add up to the footprint of the image", async () => {
+  await fc.assert(
     fc.property(commands, (list) => {
       let image = emptyImage("cluster")
       const sum = footprintOf(image)

@@ -68,8 +68,8 @@ describe.each([14, 17, 18])("in format %i, a node that left two directories and 
   })
 })
 
-it.each(FORMATS)("keeps every detail in format $format, and when the format rises", ({ format }) => {
-  fc.assert(
+it.each(FORMATS)("keeps every detail in format $format, and when the format rises", async ({ format }) => {
+  await fc.assert(
     fc.property(fc.record(details), (chosen) => {
       const command = { ...registration(1), ...chosen }
       const image = after(emptyImage("c").with({ format }), command)

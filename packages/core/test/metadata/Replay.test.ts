@@ -193,8 +193,8 @@ describe("replay", () => {
     expect(() => replay(image, create("u", 1), 0)).toThrow(AssertionError)
   })
 
-  it("leaves the image before it untouched", () => {
-    fc.assert(
+  it("leaves the image before it untouched", async () => {
+    await fc.assert(
       fc.property(commands, commands, (before, after) => {
         const image = replayAll(before)
         const bytes = encodeSnapshot(image)
@@ -204,8 +204,8 @@ describe("replay", () => {
     )
   })
 
-  it("keeps names, topic ids and log ids consistent under any commands", () => {
-    fc.assert(
+  it("keeps names, topic ids and log ids consistent under any commands", async () => {
+    await fc.assert(
       fc.property(commands, (list) => {
         const image = replayAll(list)
         const streams = [...image.topics()].flatMap((topic) => topic.partitions.map((p) => p.logId))

@@ -170,8 +170,8 @@ describe("nodes", () => {
 })
 
 describe("under any commands", () => {
-  it("leaders are counted, sets are sets, and everything survives a snapshot", () => {
-    fc.assert(
+  it("leaders are counted, sets are sets, and everything survives a snapshot", async () => {
+    await fc.assert(
       fc.property(commands, (list) => {
         let image = replayAll([register(1, 1, "dirA"), register(2, 1, "dirB")])
         for (const command of list) {

@@ -35,8 +35,8 @@ const TOKEN = {
 }
 
 describe("snapshots", () => {
-  it("decode to the image that was encoded: same bytes, same view", () => {
-    fc.assert(
+  it("decode to the image that was encoded: same bytes, same view", async () => {
+    await fc.assert(
       fc.property(commands, (list) => {
         const image = replayAll(list)
         const bytes = encodeSnapshot(image)
@@ -55,8 +55,8 @@ describe("snapshots", () => {
     )
   })
 
-  it("replace the log before them: replaying from any snapshot ends in the same bytes", () => {
-    fc.assert(
+  it("replace the log before them: replaying from any snapshot ends in the same bytes", async () => {
+    await fc.assert(
       fc.property(commands, commands, (before, after) => {
         const whole = replayAll(after, replayAll(before))
         const fromSnapshot = replayAll(after, decodeSnapshot(encodeSnapshot(replayAll(before))))
@@ -65,8 +65,8 @@ describe("snapshots", () => {
     )
   })
 
-  it("replay of the encoded log gives the state of the applied one", () => {
-    fc.assert(
+  it("replay of the encoded log gives the state of the applied one", async () => {
+    await fc.assert(
       fc.property(commands, (list) => {
         const logged = list.map((one) => decodeCommand(encodeCommand(one)))
         expect(encodeSnapshot(replayAll(logged))).toEqual(encodeSnapshot(replayAll(list)))
@@ -175,8 +175,8 @@ describe("the image of many topics", () => {
 })
 
 describe("command bytes", () => {
-  it("decode to the command that was encoded", () => {
-    fc.assert(
+  it("decode to the command that was encoded", async () => {
+    await fc.assert(
       fc.property(command, (one) => {
         const { commandId, ...rest } = decodeCommand(encodeCommand(one))
         expect({ ...rest, commandId: commandId ?? null }).toEqual(one)
@@ -184,8 +184,8 @@ describe("command bytes", () => {
     )
   })
 
-  it("are never misread when damaged", () => {
-    fc.assert(
+  it("are never misread when damaged", async () => {
+    await fc.assert(
       fc.property(command, fc.nat(), fc.integer({ min: 1, max: 255 }), (one, at, flip) => {
         const bytes = encodeCommand(one)
         bytes[at % bytes.length]! ^= flip

@@ -81,7 +81,7 @@ describe("spreading replicas", () => {
     expect(moves(placed, fewer)).toBe(0)
   })
 
-  it("leaves replicas on a down node, keeps each partition's replica count and racks, and never worsens the balance", () => {
+  it("leaves replicas on a down node, keeps each partition's replica count and racks, and never worsens the balance", async () => {
     const arbitrary = fc.record({
       there: fc.integer({ min: 1, max: 6 }),
       sets: fc.array(fc.uniqueArray(fc.integer({ min: 1, max: 8 }), { minLength: 1, maxLength: 3 }), {
@@ -91,7 +91,7 @@ describe("spreading replicas", () => {
       topics: fc.integer({ min: 1, max: 4 }),
       racks: fc.constantFrom(1, 2, 3, 99)
     })
-    fc.assert(
+    await fc.assert(
       fc.property(arbitrary, ({ there, sets, topics, racks }) => {
         const rackOf = (node: number) => `r${node % racks}`
         const before = sets.map((replicas, i) => ({ topic: `t${i % topics}`, partition: i, replicas }))

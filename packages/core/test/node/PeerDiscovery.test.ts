@@ -35,7 +35,7 @@ class Street {
       house.nowMs += ms
       house.acquaintance.tick()
     }
-    for (let any = true; any; ) {
+    for (let any = true; any;) {
       any = false
       for (const [from, house] of this.nodes) {
         for (const [to, message] of house.sent.splice(0)) {

@@ -14,7 +14,7 @@ const changes = (
   const wishOf = (node: number) => wishes[node] ?? "votes"
   const told: Array<string> = []
   let { voters, learners } = start
-  for (let next = nextVoterChange(start, present, wishOf); next !== undefined && told.length < 20; ) {
+  for (let next = nextVoterChange(start, present, wishOf); next !== undefined && told.length < 20;) {
     const { member: who } = next
     told.push(`${next._tag} ${who.node}/${who.directoryId}`)
     const without = (members: ReadonlyArray<Member>) => members.filter((m) => m.directoryId !== who.directoryId)

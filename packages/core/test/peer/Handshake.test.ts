@@ -26,8 +26,8 @@ describe("the handshake between nodes", () => {
     for (const message of messages) expect(decodeHandshake(encodeHandshake(message))).toEqual(message)
   })
 
-  it("accepts no other bytes", () => {
-    fc.assert(
+  it("accepts no other bytes", async () => {
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 80 }), (bytes) => {
         try {
           decodeHandshake(bytes)

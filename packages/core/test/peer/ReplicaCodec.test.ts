@@ -42,7 +42,7 @@ describe("messages between replicas", () => {
     }
   })
 
-  it("are rejected by the codec unless the schema accepts them", () => {
+  it("are rejected by the codec unless the schema accepts them", async () => {
     const validate = Schema.decodeUnknownSync(ReplicaMessageSchema, { onExcessProperty: "error" })
     const changed = fc.property(message, fc.nat(), fc.nat(255), (value, at, byte) => {
       const encoded = Uint8Array.from(encode([value]))
@@ -53,11 +53,11 @@ describe("messages between replicas", () => {
         if (!(error instanceof ProtocolError)) throw error
       }
     })
-    fc.assert(changed, { numRuns: 1_000 })
+    await fc.assert(changed, { numRuns: 1_000 })
   })
 
-  it("round-trip at any buffer position", () => {
-    fc.assert(
+  it("round-trip at any buffer position", async () => {
+    await fc.assert(
       fc.property(flight, fc.nat(20), (values, shift) => {
         const encoded = encode(values)
         const memory = new Uint8Array(shift + encoded.length + 5).fill(0xee)
@@ -68,8 +68,8 @@ describe("messages between replicas", () => {
     )
   })
 
-  it("are rejected if truncated anywhere", () => {
-    fc.assert(
+  it("are rejected if truncated anywhere", async () => {
+    await fc.assert(
       fc.property(message, fc.double({ min: 0, max: 0.999, noNaN: true }), (value, share) => {
         const encoded = encode([value])
         const ends = new Writer()

@@ -1,6 +1,6 @@
 /** Generates random values of any message in any version, with their expected decoded form. */
 
-import fc from "fast-check"
+import * as fc from "fast-check"
 import {
   type Field,
   type Fields,

@@ -1,4 +1,4 @@
-import fc from "fast-check"
+import * as fc from "fast-check"
 import { describe, expect, test } from "vitest"
 import { compiledCodec } from "../../src/protocol/codec/Compiler.ts"
 import { interpretedCodec } from "../../src/protocol/codec/Interpreter.ts"
@@ -25,10 +25,10 @@ const outcome = (decode: (reader: Reader) => unknown, bytes: Uint8Array): unknow
 }
 
 describe.each(allMessages.map((message) => ({ name: message.name, message })))("$name", ({ message }) => {
-  test.each(versionsOf(message))("version %i survives the round trip in both codecs", (version) => {
+  test.each(versionsOf(message))("version %i survives the round trip in both codecs", async (version) => {
     const compiled = codecOf(message, version)
     const interpreted = interpretedCodec(planOf(message, version))
-    fc.assert(
+    await fc.assert(
       fc.property(valueArbitrary(message, version), (value) => {
         compiled.encode(writer.reset(), value)
         const bytes = writer.finishBytes()
@@ -49,11 +49,11 @@ describe.each(allMessages.map((message) => ({ name: message.name, message })))("
 
   test.each(versionsOf(message))(
     "version %i rejects damaged bytes with a ProtocolError and nothing else",
-    (version) => {
+    async (version) => {
       const compiled = compiledCodec(planOf(message, version))
       const interpreted = interpretedCodec(planOf(message, version))
       const damaged = fc.tuple(valueArbitrary(message, version), fc.nat(), fc.nat(255), fc.boolean())
-      fc.assert(
+      await fc.assert(
         fc.property(damaged, fc.uint8Array({ maxLength: 64 }), ([value, place, byte, cut], noise) => {
           compiled.encode(writer, value)
           const bytes = Uint8Array.from(writer.finishBytes())

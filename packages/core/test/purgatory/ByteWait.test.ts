@@ -20,7 +20,7 @@ const parked = (places: ReadonlyArray<ReadableBytes>, missing: number, rooms: Re
 }
 
 describe("ByteWait", () => {
-  it("wakes exactly when enough bytes have arrived, on any partitions", () => {
+  it("wakes exactly when enough bytes have arrived, on any partitions", async () => {
     const arrival = fc.record({ at: fc.nat(5), bytes: fc.nat(300) })
     const asked = fc.record({
       places: fc.uniqueArray(fc.nat(5), { minLength: 1, maxLength: 6 }),
@@ -28,7 +28,7 @@ describe("ByteWait", () => {
       rooms: fc.array(fc.nat(1500), { minLength: 6, maxLength: 6 }),
       after: fc.nat(20)
     })
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(asked, { maxLength: 8 }), fc.array(arrival, { maxLength: 80 }), (readers, arrivals) => {
         const places = Array.from({ length: 6 }, () => new ReadableBytes())
         const waiting: Array<{

@@ -1,4 +1,4 @@
-import fc from "fast-check"
+import * as fc from "fast-check"
 import { expect, test } from "vitest"
 import { decodeConfiguration, encodeConfiguration, MEMBERS_MAX } from "../../src/raft/ConfigurationCodec.ts"
 
@@ -11,8 +11,8 @@ const members = fc.array(
 )
 const configurations = fc.record({ voters: members, learners: members })
 
-test("a configuration round-trips, and truncated or extended bytes are rejected", () => {
-  fc.assert(
+test("a configuration round-trips, and truncated or extended bytes are rejected", async () => {
+  await fc.assert(
     fc.property(configurations, (configuration) => {
       const bytes = encodeConfiguration(configuration)
       expect(decodeConfiguration(bytes)).toEqual(configuration)
@@ -25,8 +25,8 @@ test("a configuration round-trips, and truncated or extended bytes are rejected"
   )
 })
 
-test("any bytes give a configuration or undefined", () => {
-  fc.assert(
+test("any bytes give a configuration or undefined", async () => {
+  await fc.assert(
     fc.property(fc.uint8Array({ maxLength: 30 }), (bytes) => {
       const decoded = decodeConfiguration(bytes)
       if (decoded !== undefined) expect(decoded.voters.length).toBeLessThanOrEqual(MEMBERS_MAX)

@@ -1,9 +1,9 @@
-import fc from "fast-check"
+import * as fc from "fast-check"
 import { expect, test } from "vitest"
 import { majority, reachedByMajority } from "../../src/raft/Quorum.ts"
 
-test("the quorum value is the largest value that more than half have reached", () => {
-  fc.assert(
+test("the quorum value is the largest value that more than half have reached", async () => {
+  await fc.assert(
     fc.property(fc.array(fc.nat({ max: 9 }), { minLength: 1, maxLength: 9 }), (values) => {
       const reached = reachedByMajority([...values])
       const at = (bound: number) => values.filter((value) => value >= bound).length

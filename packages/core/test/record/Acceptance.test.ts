@@ -37,9 +37,9 @@ const timely = fc
   .map((records) => records.map((record) => ({ ...record, timestamp: Math.min(record.timestamp, NOW) })))
 
 describe("what the header claims", () => {
-  it("the max timestamp is corrected to match the records", () => {
+  it("the max timestamp is corrected to match the records", async () => {
     const claims = fc.constantFrom(-1, 0, NOW - 1, NOW * 2, Number.MAX_SAFE_INTEGER, -NOW)
-    fc.assert(
+    await fc.assert(
       fc.property(timely, codec, claims, (records, codec, claim) => {
         const batch = buildBatch(records, { codec, compress })
         const right = batch.slice()
@@ -65,9 +65,9 @@ describe("what the header claims", () => {
     expect(accepted(batch)).toEqual(right)
   })
 
-  it("records are numbered from 0 without gaps, in any codec", () => {
+  it("records are numbered from 0 without gaps, in any codec", async () => {
     const deltas = fc.array(fc.nat(100_000), { minLength: 80, maxLength: 80 })
-    fc.assert(
+    await fc.assert(
       fc.property(timely, deltas, codec, (records, gaps, codec) => {
         const builder = new BatchBuilder()
         let offsetDelta = gaps[0]!
@@ -86,8 +86,8 @@ describe("what the header claims", () => {
 })
 
 describe("the topic's codec", () => {
-  it("replaces the producer's codec and keeps the records", () => {
-    fc.assert(
+  it("replaces the producer's codec and keeps the records", async () => {
+    await fc.assert(
       fc.property(timely, codec, codec, (records, from, to) => {
         const stored = accepted(buildBatch(records, { codec: from, compress }), { codec: to, level: undefined })
         expect(RecordBatch.codecId(stored, 0)).toBe(to)

@@ -5,7 +5,7 @@ import { buildMarkerBatch, ControlType, controlType, readMarker } from "../../sr
 import * as RecordBatch from "../../src/record/RecordBatch.ts"
 
 describe("transaction marker", () => {
-  it("round-trips, as a transactional control batch without sequence", () => {
+  it("round-trips, as a transactional control batch without sequence", async () => {
     const marker = fc.record({
       producerId: fc.nat(2 ** 50),
       producerEpoch: fc.nat(2 ** 15 - 1),
@@ -13,7 +13,7 @@ describe("transaction marker", () => {
       coordinatorEpoch: fc.nat(),
       timestamp: fc.nat(2 ** 45)
     })
-    fc.assert(
+    await fc.assert(
       fc.property(marker, (marker) => {
         const batch = buildMarkerBatch(marker, 4)
         expect(readMarker(batch, 0)).toEqual(marker)

@@ -9,7 +9,7 @@ const int32 = fc.integer({ min: -(2 ** 31), max: 2 ** 31 - 1 })
 const int64 = fc.maxSafeInteger()
 
 describe("header", () => {
-  it("every field is read from its place, at any position", () => {
+  it("every field is read from its place, at any position", async () => {
     const fields = fc.record({
       baseOffset: int64,
       batchLength: int32,
@@ -25,7 +25,7 @@ describe("header", () => {
       baseSequence: int32,
       recordsCount: int32
     })
-    fc.assert(
+    await fc.assert(
       fc.property(fields, fc.nat(20), (header, pos) => {
         const bytes = new Uint8Array(90).fill(0xa5)
         const view = new DataView(bytes.buffer, pos)
@@ -66,8 +66,8 @@ describe("header", () => {
     )
   })
 
-  it("base offset and leader epoch are set without touching CRC or neighbors", () => {
-    fc.assert(
+  it("base offset and leader epoch are set without touching CRC or neighbors", async () => {
+    await fc.assert(
       fc.property(fc.nat(2 ** 50), int32, fc.nat(9), (offset, leaderEpoch, pos) => {
         const batch = buildBatch([{ value: Uint8Array.of(1, 2, 3) }])
         const bytes = new Uint8Array(batch.length + 20).fill(0xa5)
@@ -103,11 +103,11 @@ describe("header", () => {
 describe("CRC", () => {
   it.each(clientBatches.batches)(
     "of $client, $codec is right, and wrong after any change from byte 21 on",
-    ({ batch }) => {
+    async ({ batch }) => {
       const bytes = new Uint8Array(Buffer.from(batch, "base64"))
       expect(RecordBatch.sizeInBytes(bytes, 0)).toBe(bytes.length)
       expect(RecordBatch.verifyCrc(bytes, 0)).toBe(true)
-      fc.assert(
+      await fc.assert(
         fc.property(fc.nat(bytes.length - 22), fc.integer({ min: 1, max: 255 }), (at, change) => {
           bytes[21 + at]! ^= change
           expect(RecordBatch.verifyCrc(bytes, 0)).toBe(false)

@@ -46,14 +46,14 @@ const batchOf = fc
   })
 
 describe("the scan of a batch's records", () => {
-  it("finds what the reader finds", () => {
-    fc.assert(fc.property(batchOf, agree))
+  it("finds what the reader finds", async () => {
+    await fc.assert(fc.property(batchOf, agree))
   })
 
-  it("accepts and rejects the same damaged bytes", () => {
+  it("accepts and rejects the same damaged bytes", async () => {
     const damage = fc.array(fc.tuple(fc.nat(), fc.nat(255)), { minLength: 1, maxLength: 3 })
     const counts = fc.constantFrom(-1, 0, 0, 0, 0, 1)
-    fc.assert(
+    await fc.assert(
       fc.property(batchOf, damage, counts, (batch, changes, more) => {
         for (const [place, byte] of changes) {
           batch[RecordBatch.RECORDS_AT + (place % (batch.length - RecordBatch.RECORDS_AT))] = byte

@@ -11,8 +11,8 @@ const codec = fc.constantFrom(RecordBatch.Codec.NONE, RecordBatch.Codec.SNAPPY, 
 const BYTES_MAX = 1 << 20
 
 describe("building and reading", () => {
-  it("returns every record, in any codec, at any place", () => {
-    fc.assert(
+  it("returns every record, in any codec, at any place", async () => {
+    await fc.assert(
       fc.property(
         fc.array(recordInput, { minLength: 1, maxLength: 30 }),
         codec,
@@ -71,8 +71,8 @@ describe("building and reading", () => {
     expect(readAllRecords(emptied, 0, decompress, BYTES_MAX)).toEqual([])
   })
 
-  it("a builder is used again after reset, and its size is that of the plain batch", () => {
-    fc.assert(
+  it("a builder is used again after reset, and its size is that of the plain batch", async () => {
+    await fc.assert(
       fc.property(fc.array(recordInput, { minLength: 1 }), fc.array(recordInput, { minLength: 1 }), (first, second) => {
         const builder = new BatchBuilder()
         for (const record of first) builder.append(record)
@@ -125,8 +125,8 @@ describe("broken records", () => {
     }
   })
 
-  it("any change of any byte never throws and never reads outside", () => {
-    fc.assert(
+  it("any change of any byte never throws and never reads outside", async () => {
+    await fc.assert(
       fc.property(fc.array(fc.tuple(fc.nat(body.length - 1), fc.nat(255)), { maxLength: 4 }), (changes) => {
         const bytes = Uint8Array.from(body)
         for (const [at, value] of changes) bytes[at] = value

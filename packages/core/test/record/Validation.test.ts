@@ -285,8 +285,8 @@ describe("record errors", () => {
 describe("any bytes", () => {
   const anyRules = fc.record({ compacted: fc.boolean(), apiVersion: fc.nat(13) })
 
-  it("valid batches pass, whatever their records", () => {
-    fc.assert(
+  it("valid batches pass, whatever their records", async () => {
+    await fc.assert(
       fc.property(
         fc.array(recordInput, { minLength: 1 }),
         fc.constantFrom(Codec.NONE, Codec.LZ4, Codec.SNAPPY),
@@ -298,17 +298,17 @@ describe("any bytes", () => {
     )
   })
 
-  it("random ones never throw and never pass", () => {
-    fc.assert(
+  it("random ones never throw and never pass", async () => {
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 200 }), anyRules, (bytes, changes) => {
         expect(check(bytes, changes).code).not.toBe("NONE")
       })
     )
   })
 
-  it("a changed batch with a repaired CRC never throws, and a truncated batch never passes", () => {
+  it("a changed batch with a repaired CRC never throws, and a truncated batch never passes", async () => {
     const change = fc.tuple(fc.nat(good.length - 1), fc.nat(255))
-    fc.assert(
+    await fc.assert(
       fc.property(
         fc.constantFrom(good, lz4),
         fc.array(change, { maxLength: 4 }),

@@ -1,4 +1,4 @@
-import fc from "fast-check"
+import * as fc from "fast-check"
 import { describe, expect, it } from "vitest"
 import { committedBy, heldBy, majorityOf, NOT_HELD, quorumOf } from "../../src/replication/CommitQuorum.ts"
 
@@ -18,9 +18,9 @@ describe("CommitQuorum", () => {
     expect(committedBy(heldBy([12], 2), 10)).toBe(12)
   })
 
-  it("is never ahead of what a majority holds, and never falls when a replica gets more", () => {
+  it("is never ahead of what a majority holds, and never falls when a replica gets more", async () => {
     const offsets = fc.array(fc.integer({ min: -1, max: 20 }), { minLength: 1, maxLength: 7 })
-    fc.assert(
+    await fc.assert(
       fc.property(offsets, fc.integer({ min: 1, max: 5 }), fc.nat(6), (held, minInSync, grows) => {
         const before = committedBy(heldBy(held, minInSync), 0)
         const holders = held.filter((offset) => offset >= before).length

@@ -1,4 +1,4 @@
-import fc from "fast-check"
+import * as fc from "fast-check"
 import { describe, expect, it } from "vitest"
 import type { AppendRequest, EpochStartRecord } from "../../src/replication/AppendRequest.ts"
 import {
@@ -125,13 +125,13 @@ describe("Divergence", () => {
     expect(holds(batch(8, 10)), "reaches beyond the end").toBe(false)
   })
 
-  it("finds the common position of any two logs in as many steps as there are epochs", () => {
+  it("finds the common position of any two logs in as many steps as there are epochs", async () => {
     // One history of elections, of which each log saw a part. A log has epoch e if bit e of its mask is set.
     const history = fc.array(fc.tuple(fc.integer({ min: 1, max: 3 }), fc.nat(3), fc.nat(3)), {
       minLength: 1,
       maxLength: 12
     })
-    fc.assert(
+    await fc.assert(
       fc.property(history, (list) => {
         const make = (bit: number, index: 1 | 2) => {
           const markers: Array<EpochStartRecord> = [{ epoch: 0, offset: 0, unclean: false }]

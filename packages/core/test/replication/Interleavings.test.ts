@@ -3,7 +3,7 @@
  * metadata log that nodes apply late, and every fault that is cheap to inject. After each step, the logs are compared
  * with everything ever committed.
  */
-import fc from "fast-check"
+import * as fc from "fast-check"
 import { expect, test } from "vitest"
 import type { ReplicaId } from "../../src/replication/AppendRequest.ts"
 import { type Assignment, defaultReplicaOptions, sameReplica } from "../../src/replication/Assignment.ts"
@@ -394,8 +394,8 @@ const total = { elections: 0, truncations: 0, resets: 0, changes: 0, rejections:
 
 const steps = fc.array(fc.tuple(fc.nat(9999), fc.nat(999), fc.nat(999)), { size: "max", maxLength: 250 })
 
-test("committed records always survive, and all logs are equal after healing", () => {
-  fc.assert(
+test("committed records always survive, and all logs are equal after healing", async () => {
+  await fc.assert(
     fc.property(steps, fc.integer({ min: 1, max: 3 }), fc.nat(TEMPERAMENTS - 1), (list, minInSync, temperament) => {
       const model = new Model(minInSync)
       for (const node of model.world.nodes) model.learn(node)
@@ -428,9 +428,8 @@ test("committed records always survive, and all logs are equal after healing", (
     }),
     {
       numRuns: Number(process.env.RUNS ?? 300),
-      interruptAfterTimeLimit: 20_000,
-      // Reports the seed, path, steps and reason together. SEED and RUN_PATH reproduce the run.
-      includeErrorInReport: true,
+      plugins: [fc.interruptAfterTimeLimit(20_000)],
+      // SEED and RUN_PATH reproduce the run that a report names.
       ...(process.env.RUN_PATH === undefined ? {} : { path: process.env.RUN_PATH })
     }
   )

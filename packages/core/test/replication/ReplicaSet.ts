@@ -294,7 +294,7 @@ export class ReplicaSet {
   /** Sends and delivers among `nodes`, and syncs `disks`, until nothing changes. */
   settle(nodes: ReadonlyArray<Node> = this.nodes, disks: ReadonlyArray<Node> = nodes): void {
     let rounds = 0
-    for (let moved = true; moved; ) {
+    for (let moved = true; moved;) {
       moved = false
       if (++rounds > 1000) throw new Error("the replicas never come to rest")
       for (const node of nodes.filter((one) => one.up)) {

@@ -1,5 +1,5 @@
 import { Watermarks } from "@chronik-effect/core/replication/Watermarks.ts"
-import fc from "fast-check"
+import * as fc from "fast-check"
 import { describe, expect, it } from "vitest"
 
 describe("Watermarks", () => {
@@ -43,9 +43,9 @@ describe("Watermarks", () => {
     expect(marks.logStartOffset).toBe(4)
   })
 
-  it("keeps the four offsets in order whatever happens", () => {
+  it("keeps the four offsets in order whatever happens", async () => {
     const step = fc.record({ what: fc.integer({ min: 0, max: 4 }), n: fc.integer({ min: 0, max: 40 }) })
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(step, { maxLength: 200 }), (steps) => {
         const marks = new Watermarks(0, 0, 0)
         for (const { what, n } of steps) {

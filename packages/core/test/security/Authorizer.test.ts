@@ -47,9 +47,9 @@ const plainly = (
 const names = ["a", "ab", "abcd", "b", "c", "*"]
 
 describe("an authorizer", () => {
-  it("decides as the plain rules do, whatever was added and removed before", () => {
+  it("decides as the plain rules do, whatever was added and removed before", async () => {
     const sets = fc.uniqueArray(acl, { maxLength: 12, selector: aclKey })
-    fc.assert(
+    await fc.assert(
       fc.property(sets, sets, fc.boolean(), fc.constantFrom("alice", "bob"), (before, after, allowUnlisted, user) => {
         const authorizer = new Authorizer({ ...none, allowUnlisted }, before)
         const keys = new Set(before.map(aclKey))
@@ -73,8 +73,8 @@ describe("an authorizer", () => {
     )
   })
 
-  it("finds some resource that may be written exactly when there is one", () => {
-    fc.assert(
+  it("finds some resource that may be written exactly when there is one", async () => {
+    await fc.assert(
       fc.property(fc.uniqueArray(acl, { maxLength: 6, selector: aclKey }), fc.boolean(), (acls, allowUnlisted) => {
         const asker = from("alice")
         const candidates = new Set([...names, "any", "zzz"])

@@ -1,4 +1,4 @@
-import fc from "fast-check"
+import * as fc from "fast-check"
 import { expect, test } from "vitest"
 import { AcknowledgeType } from "../../src/share/Acknowledgements.ts"
 import { decodeDeliveryState, encodeDeliveryState, lagOf } from "../../src/share/DeliveryState.ts"
@@ -77,8 +77,8 @@ function check(sizes: ReadonlyArray<number>, history: ReadonlyArray<Step>) {
   expect(driver.deadLetters).toEqual(dead)
 }
 
-test("every record has one holder and exact counts, and ends accepted or as one dead letter", () => {
-  fc.assert(fc.property(fc.array(fc.constantFrom(1, 2, 7, 15, -1, -3), { maxLength: 12 }), steps, check), {
+test("every record has one holder and exact counts, and ends accepted or as one dead letter", async () => {
+  await fc.assert(fc.property(fc.array(fc.constantFrom(1, 2, 7, 15, -1, -3), { maxLength: 12 }), steps, check), {
     numRuns: 200
   })
 })

@@ -4,7 +4,7 @@
  * transaction stays open forever.
  */
 
-import fc from "fast-check"
+import * as fc from "fast-check"
 import { expect, test } from "vitest"
 import type { Decision, TicketResponse } from "../../src/coordinator/Decision.ts"
 import { ErrorCode } from "../../src/model/ErrorCode.ts"
@@ -243,9 +243,9 @@ const step: fc.Arbitrary<Step> = fc.record({
   log: fc.constantFrom("commit", "commit", "commit", "hold", "fail")
 })
 
-test("the coordinator's guarantees hold in any order of events", () => {
+test("the coordinator's guarantees hold in any order of events", async () => {
   let promises = 0
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(step, { minLength: 20, maxLength: 120, size: "max" }), (steps) => {
       const world = new TransactionModel()
       for (const next of steps) world.take(next)

@@ -1,11 +1,11 @@
-import fc from "fast-check"
+import * as fc from "fast-check"
 import { expect, test } from "vitest"
 import { hasPartition, partitionSet, union } from "../../src/transaction/PartitionSet.ts"
 
 const topics = fc.array(fc.tuple(fc.constantFrom("a", "b", "c"), fc.array(fc.nat({ max: 20 }))))
 
-test("a union holds the partitions of both sets in order, and is the same set if nothing is new", () => {
-  fc.assert(
+test("a union holds the partitions of both sets in order, and is the same set if nothing is new", async () => {
+  await fc.assert(
     fc.property(topics, topics, (some, others) => {
       const [set, added] = [partitionSet(some), partitionSet(others)]
       const both = union(set, added)

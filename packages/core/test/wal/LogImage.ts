@@ -156,7 +156,7 @@ export class LogImage {
       const segment = Math.floor(run.start / this.segmentBytes)
       const bytes = this.files.get(segment)!
       const view = new DataView(bytes.buffer)
-      for (let at = run.start % this.segmentBytes; at < run.end - segment * this.segmentBytes; ) {
+      for (let at = run.start % this.segmentBytes; at < run.end - segment * this.segmentBytes;) {
         const end = at + view.getUint32(at + 40, true)
         visitRecords(bytes, at, end, (kind, logId, place, length) =>
           frames.push({ kind, logId, payload: bytes.slice(place, place + length) })

@@ -1,6 +1,6 @@
 import { BLOCK_HEADER_BYTES, CLEAN_STOP, WalRecordKind } from "@chronik-effect/core/wal/Block.ts"
 import type { ScannedLog } from "@chronik-effect/core/wal/Scanner.ts"
-import fc from "fast-check"
+import * as fc from "fast-check"
 import { describe, expect, it } from "vitest"
 import { batch, type Frame, LogImage, SMALL } from "./LogImage.ts"
 
@@ -36,12 +36,12 @@ const arbitraryFrame: fc.Arbitrary<Frame> = fc
   .map((frame) => (holdsBatch(frame.kind) ? { ...frame, payload: batch(frame.payload) } : frame))
 
 describe("a log that was written", () => {
-  it("is read back whole, whatever its records, chunks, segments and restarts", () => {
+  it("is read back whole, whatever its records, chunks, segments and restarts", async () => {
     const step = fc.oneof(
       { weight: 9, arbitrary: fc.array(arbitraryFrame, { maxLength: 2 }) },
       { weight: 1, arbitrary: fc.constant("restart" as const) }
     )
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(step, { maxLength: 25 }), (steps) => {
         const log = new LogImage()
         for (const frames of steps) {

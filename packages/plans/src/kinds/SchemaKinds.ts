@@ -123,8 +123,7 @@ const checksOf = (level: string): ReadonlyArray<string> =>
     .filter((check) => check !== "NONE")
 
 type Level =
-  | { readonly compatibility: string; readonly inherited: boolean; readonly obstacle: string | undefined }
-  | undefined
+  { readonly compatibility: string; readonly inherited: boolean; readonly obstacle: string | undefined } | undefined
 
 const setCompatibility: SchemaKind<ChangeOf<"setCompatibility">, Level> = {
   observe: Effect.fnUntraced(function* (registry, { subject }, look) {

@@ -31,7 +31,7 @@ const rule = fc.record({
 })
 const acl = fc.tuple(resource, rule).map(([one, other]): Acl => ({ ...one, ...other }))
 
-it("warns exactly if the caller is locked out, or a resource opens or closes", () => {
+it("warns exactly if the caller is locked out, or a resource opens or closes", async () => {
   const acls = fc.uniqueArray(acl, { selector: aclKey, maxLength: 6 })
   const property = fc.property(acls, fc.nat(3), fc.boolean(), fc.boolean(), (all, count, creates, allowUnlisted) => {
     const states = creates ? [all.slice(count), all] : [all, all.slice(count)]
@@ -51,5 +51,5 @@ it("warns exactly if the caller is locked out, or a resource opens or closes", (
     )
     expect(opensOrCloses).toBe(allowUnlisted && unlisted(before!) !== unlisted(after!))
   })
-  fc.assert(property, { seed: 1, numRuns: 3_000 })
+  await fc.assert(property, { seed: 1, numRuns: 3_000 })
 })

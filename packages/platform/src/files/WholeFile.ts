@@ -17,7 +17,7 @@ export function readWholeFile(path: string | URL, bytesMax: number = FILE_BYTES_
     if (fstatSync(descriptor).size > bytesMax) throw tooLarge(bytesMax)
     const pieces: Array<Buffer> = []
     const buffer = Buffer.allocUnsafe(PIECE_BYTES)
-    for (let size = 0; size <= bytesMax; ) {
+    for (let size = 0; size <= bytesMax;) {
       const length = readSync(descriptor, buffer, 0, PIECE_BYTES, null)
       if (length === 0) return Buffer.concat(pieces)
       pieces.push(Buffer.from(buffer.subarray(0, length)))

@@ -182,7 +182,7 @@ function* slicesOf({ body, sliceBytes }: Exchange): Generator<ReadonlyArray<Uint
   let parts: Array<Uint8Array> = []
   let room = sliceBytes
   for (const chunk of body) {
-    for (let position = 0; position < chunk.length; ) {
+    for (let position = 0; position < chunk.length;) {
       const part = chunk.subarray(position, position + room)
       parts.push(part)
       position += part.length

@@ -23,7 +23,7 @@ const nameOf = (codec: Codec) => CODEC_NAMES[codec]
 const bytesOf = (seed: number, length: number, alphabet: number, runLength: number): Uint8Array => {
   const prng = new Prng(seed)
   const bytes = new Uint8Array(length)
-  for (let pos = 0; pos < length; ) {
+  for (let pos = 0; pos < length;) {
     const byte = prng.below(alphabet)
     for (let run = prng.between(1, runLength); run > 0 && pos < length; run--) bytes[pos++] = byte
   }
@@ -43,8 +43,8 @@ const edges = [
 ]
 
 describe.each(codecs.map((codec) => [nameOf(codec), codec] as const))("%s", (_name, codec) => {
-  it("round-trips", () => {
-    fc.assert(
+  it("round-trips", async () => {
+    await fc.assert(
       fc.property(anyBytes, (bytes) => {
         expect(Buffer.compare(decompress(codec, compress(codec, bytes), BYTES_MAX) as Uint8Array, bytes)).toBe(0)
       }),
@@ -83,10 +83,10 @@ describe.each(codecs.map((codec) => [nameOf(codec), codec] as const))("%s", (_na
     expect(Buffer.compare(compressed, compressedBefore)).toBe(0)
   })
 
-  it("batches of any records round-trip through it", () => {
+  it("batches of any records round-trip through it", async () => {
     const field = fc.option(fc.uint8Array({ maxLength: 60 }), { nil: null })
     const record = fc.record({ timestamp: fc.nat(2 ** 45), key: field, value: field })
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(record, { minLength: 1, maxLength: 50 }), (records) => {
         const batch = buildBatch(records, { codec, compress })
         const expected = records.map((input, offset) => ({ offset, ...input, headers: [] }))
@@ -116,14 +116,14 @@ describe.each(compressing.map((codec) => [nameOf(codec), codec] as const))("brok
     }
   })
 
-  it("random or changed bytes never throw and never exceed the bound", () => {
+  it("random or changed bytes never throw and never exceed the bound", async () => {
     const change = fc.tuple(fc.nat(compressed.length - 1), fc.nat(255))
     const changed = fc.array(change, { minLength: 1, maxLength: 5 }).map((changes) => {
       const copy = Uint8Array.from(compressed)
       for (const [at, value] of changes) copy[at] = value
       return copy
     })
-    fc.assert(
+    await fc.assert(
       fc.property(fc.oneof(changed, fc.uint8Array({ maxLength: 200 })), (input) => {
         const output = decompress(codec, input, 5000)
         if (output instanceof CompressionFault) expect(output.message).toMatch(/\.$/)

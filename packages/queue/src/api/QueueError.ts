@@ -2,14 +2,7 @@
 import { recognizeByTag } from "./Tags.ts"
 
 export type QueueErrorCode =
-  | "BROKER"
-  | "CONFIG"
-  | "CLOSED"
-  | "INVALID_PAYLOAD"
-  | "HANDLER_FAILED"
-  | "REJECTED"
-  | "TIMED_OUT"
-  | "LOCK_LOST"
+  "BROKER" | "CONFIG" | "CLOSED" | "INVALID_PAYLOAD" | "HANDLER_FAILED" | "REJECTED" | "TIMED_OUT" | "LOCK_LOST"
 
 /** The reason of an error that no request to the broker has caused. */
 const OWN_TAGS: Readonly<Record<QueueErrorCode, string>> = {

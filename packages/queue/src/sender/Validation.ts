@@ -59,7 +59,7 @@ export function preparerOf(
     )
   const again = (json: string): unknown => validated(schema, json, () => INVALID)
   const run = <A>(steps: Validations<A>, output?: unknown): Eventually<A> => {
-    for (let step = steps.next(output); ; ) {
+    for (let step = steps.next(output); ;) {
       if (step.done) return step.value
       const next = again(step.value)
       if (next instanceof Promise) return next.then((later) => run(steps, later))

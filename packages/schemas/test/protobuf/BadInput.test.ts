@@ -1,6 +1,6 @@
 /** Hostile schemas and records fail with the format's own errors, and large valid ones do not exhaust the stack. */
 import { BinaryWriter, WireType } from "@bufbuild/protobuf/wire"
-import fc from "fast-check"
+import * as fc from "fast-check"
 import { describe, expect, it } from "vitest"
 import { NESTING_MAX, REFERENCES_MAX } from "../../src/model/Limits.ts"
 import { InvalidData, InvalidSchema } from "../../src/model/SchemaFormat.ts"
@@ -121,22 +121,22 @@ describe("schemas", () => {
     expect(protobufFormat.compare(reparse(serializeProtobuf(schema, "a.proto")), schema, false)).toEqual([])
   }
 
-  it("rejects a damaged descriptor, or prints it as valid text", () => {
+  it("rejects a damaged descriptor, or prints it as valid text", async () => {
     const property = fc.property(fc.constantFrom(...SAMPLES), edits, (name, changes) => {
       const bytes = Buffer.from(sample(name, "buf").text, "base64")
       for (const [at, byte] of changes) bytes[at % bytes.length] = byte % (byte % 3 === 0 ? 256 : 20)
       expectRejectedOrStable(name, base64(bytes))
     })
-    fc.assert(property, { numRuns, seed: 1 })
+    await fc.assert(property, { numRuns, seed: 1 })
   })
 
-  it("rejects damaged text, or prints it as valid text", () => {
+  it("rejects damaged text, or prints it as valid text", async () => {
     const property = fc.property(fc.constantFrom(...SAMPLES), edits, (name, changes) => {
       const words = sample(name).text.split(/\b/)
       for (const [at, from] of changes) words[at % words.length] = words[from % (2 * words.length)] ?? ""
       expectRejectedOrStable(name, words.join(""))
     })
-    fc.assert(property, { numRuns, seed: 1 })
+    await fc.assert(property, { numRuns, seed: 1 })
   })
 })
 
@@ -183,7 +183,7 @@ describe("records", () => {
     expect(Buffer.from(codec.encode(codec.decode(deepest)))).toEqual(deepest)
   })
 
-  it("rejects damaged bytes, or decodes them to JSON that it can encode", () => {
+  it("rejects damaged bytes, or decodes them to JSON that it can encode", async () => {
     const json = '{"m":{"list":[{}]},"any":{"@type":"/M","text":"a"},"json":{"a":[1,null]},"map":{"-1":0.5}}'
     const valid = codec.encode(json)
     const edit = fc.tuple(fc.nat(valid.length - 1), fc.nat(255))
@@ -193,6 +193,6 @@ describe("records", () => {
       const decoded = attempt(() => codec.decode(bytes), InvalidData)
       if (decoded !== undefined) expect(JSON.parse(codec.decode(codec.encode(decoded)))).toEqual(JSON.parse(decoded))
     })
-    fc.assert(property, { numRuns, seed: 1 })
+    await fc.assert(property, { numRuns, seed: 1 })
   })
 })

@@ -1,5 +1,5 @@
 /** Each compatibility rule by example, and the promise behind the rules, with protobufjs as an independent decoder. */
-import fc from "fast-check"
+import * as fc from "fast-check"
 import protobufjs from "protobufjs"
 import { describe, expect, it } from "vitest"
 import { INCOMPATIBILITIES_MAX } from "../../src/model/Limits.ts"
@@ -191,7 +191,7 @@ describe("a backward compatible change", () => {
     }
   })
 
-  it("leaves old data readable", () => {
+  it("leaves old data readable", async () => {
     let compatible = 0
     const five = <T>(item: fc.Arbitrary<T>) => fc.array(item, { minLength: 5, maxLength: 5 })
     const edits = fc.array(edit, { minLength: 1, maxLength: 3 })
@@ -219,7 +219,7 @@ describe("a backward compatible change", () => {
         expectReadable(writer, reader, chosen)
       }
     )
-    fc.assert(property, { numRuns, seed: 1 })
+    await fc.assert(property, { numRuns, seed: 1 })
     expect(compatible).toBeGreaterThan(numRuns / 5)
   })
 })

@@ -9,7 +9,7 @@ import {
   toJson
 } from "@bufbuild/protobuf"
 import * as wkt from "@bufbuild/protobuf/wkt"
-import fc from "fast-check"
+import * as fc from "fast-check"
 import { describe, expect, it } from "vitest"
 import { makeProtobufCodec } from "../../src/protobuf/ProtobufCodec.ts"
 import { serializeProtobuf } from "../../src/protobuf/ProtobufFormat.ts"
@@ -31,7 +31,7 @@ const codec = makeProtobufCodec(source(ALL))
 const hex = (bytes: Uint8Array) => Buffer.from(bytes).toString("hex")
 const bytesOf = (digits: string) => Buffer.from(digits.replaceAll(" ", ""), "hex")
 
-it("agrees with another implementation on generated messages", () => {
+it("agrees with another implementation on generated messages", async () => {
   const descriptor = Buffer.from(serializeProtobuf(parse(ALL), "all.proto"), "base64")
   const files = Object.values(wkt).filter((one) => "kind" in one && one.kind === "file") as Array<DescFile>
   const registry = createFileRegistry(fromBinary(wkt.FileDescriptorProtoSchema, descriptor), (name) =>
@@ -72,7 +72,7 @@ it("agrees with another implementation on generated messages", () => {
     const reread = fromBinary(type, codec.encode(decoded).subarray(1))
     expect(toJson(type, reread, { registry, useProtoFieldName: true })).toEqual(expected)
   })
-  fc.assert(property, { numRuns: Number(process.env.RUNS ?? 100) })
+  await fc.assert(property, { numRuns: Number(process.env.RUNS ?? 100) })
 })
 
 it.each([

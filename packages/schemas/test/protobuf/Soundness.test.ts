@@ -13,7 +13,7 @@ import {
 } from "@bufbuild/protobuf"
 import { isReflectList, isReflectMap, isReflectMessage, type ReflectMessage, reflect } from "@bufbuild/protobuf/reflect"
 import { FeatureSet_FieldPresence, FileDescriptorProtoSchema, FileDescriptorSetSchema } from "@bufbuild/protobuf/wkt"
-import fc from "fast-check"
+import * as fc from "fast-check"
 import { expect, it } from "vitest"
 import { protobufFormat } from "../../src/protobuf/ProtobufFormat.ts"
 import { compiled, parse, source } from "./Samples.ts"
@@ -116,7 +116,7 @@ function expectKept(read: ReflectMessage, written: ReflectMessage): void {
   }
 }
 
-it("a real reader reads the data of every compatible writer", () => {
+it("a real reader reads the data of every compatible writer", async () => {
   const numRuns = Number(process.env.RUNS ?? 500)
   const syntax = fc.constantFrom("proto2", "proto3", "2023", "2024")
   const version = fc.record({ syntax, slots: fc.array(slot, { minLength: 5, maxLength: 5 }) })
@@ -141,6 +141,6 @@ it("a real reader reads the data of every compatible writer", () => {
       }
     }
   )
-  fc.assert(property, { numRuns, seed: 1, unbiased: true })
+  await fc.assert(property, { numRuns, seed: 1, plugins: [fc.unbiased()] })
   expect(compatible).toBeGreaterThan(numRuns / 3)
 })

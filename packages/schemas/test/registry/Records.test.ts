@@ -1,5 +1,5 @@
 /** The records of `_schemas`: their bytes, the records of other registries, and compaction. */
-import fc from "fast-check"
+import * as fc from "fast-check"
 import { expect, it } from "vitest"
 import { avro, MemoryRegistry } from "./MemoryRegistry.ts"
 
@@ -41,7 +41,7 @@ it("finds a mirrored schema whose metadata has another order of keys", () => {
   expect(registry.register("a", '"int"', { metadata: { properties: { a: "2", b: "1" }, tags: {} } })).toBe(7)
 })
 
-it("has the same state after compaction, and never gives an id to a second schema", () => {
+it("has the same state after compaction, and never gives an id to a second schema", async () => {
   const subject = fc.constantFrom("a", "b", ":.test:a")
   const permanent = fc.constantFrom("", "?permanent=true")
   const schema = fc.constantFrom(avro(), avro("x?"), avro("y?"), avro("z?"))
@@ -62,7 +62,7 @@ it("has the same state after compaction, and never gives an id to a second schem
     registry.call("GET /schemas?deleted=true"),
     registry.state.highestIds
   ]
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(step, { minLength: 40, maxLength: 60 }), (steps) => {
       let registry = new MemoryRegistry()
       const given = new Map<string, string>()

@@ -365,7 +365,7 @@ const visitStandings = Effect.fnUntraced(function* (shards: ReadonlyArray<Shard>
   for (const kind of ["withMembers", "others"] as const) {
     for (const [at, order] of orders.entries()) {
       const groupIds = typeof order === "number" ? [] : order[kind]
-      for (let from = 0; from < groupIds.length; ) {
+      for (let from = 0; from < groupIds.length;) {
         const filled = yield* shards[at]!.scan((machine) => slice.fill(machine, groupIds, from))
         isPartial ||= typeof filled === "number"
         from = typeof filled === "number" ? groupIds.length : filled.next

@@ -48,7 +48,7 @@ export const relocate = (changesOf: (relocation: Relocation) => Changes) =>
 const appendAll = Effect.fnUntraced(function* (log: CoordinatorLog, records: ReadonlyArray<RelocatedRecord>) {
   const builder = new BatchBuilder()
   const capacity = log.batchBytesMax() - BATCH_OVERHEAD_BYTES
-  for (let from = 0; from < records.length; ) {
+  for (let from = 0; from < records.length;) {
     builder.reset()
     let bytes = 0
     let end = from

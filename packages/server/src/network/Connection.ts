@@ -474,7 +474,7 @@ export class Connection implements RequestOwner, SocketEvents, FrameOwner, EndOf
   }
 
   private dropRequests(): void {
-    for (let request = this.first; request !== undefined; ) {
+    for (let request = this.first; request !== undefined;) {
       const { next } = request
       if (request.state === RequestState.HELD) {
         this.output.hold(-request.heldBytes)

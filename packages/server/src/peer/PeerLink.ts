@@ -282,7 +282,7 @@ export class PeerLink implements EndOfTickTask {
  */
 export const feedFrames = (frames: IncomingFrames, bytes: Uint8Array, end: (message: string) => void): void => {
   try {
-    for (let at = 0; at < bytes.length; ) {
+    for (let at = 0; at < bytes.length;) {
       const target = frames.target()
       const count = Math.min(target.length, bytes.length - at)
       target.set(bytes.subarray(at, at + count))

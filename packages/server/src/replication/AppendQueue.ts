@@ -91,7 +91,7 @@ export class AppendQueue {
 
   /** Releases requests round-robin, so that no partition waits for another partition's backlog. */
   #resume(): void {
-    for (let progressed = true; progressed; ) {
+    for (let progressed = true; progressed;) {
       progressed = false
       for (const [key, requests] of this.#queued) {
         const isDropped = this.#isDropped(requests[0]!)

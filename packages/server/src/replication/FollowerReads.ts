@@ -263,7 +263,7 @@ const logRead = (read: Read, limit: number): LogRead<Uint8Array> => {
   const batches: Array<Batch<Uint8Array>> = []
   let bytes = 0
   for (const slice of read.slices) {
-    for (let at = 0; at < slice.length; ) {
+    for (let at = 0; at < slice.length;) {
       const size = sizeInBytes(slice, at)
       const endOffset = endOffsetOf(slice, at)
       if (endOffset <= limit) {

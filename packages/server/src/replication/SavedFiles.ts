@@ -76,7 +76,7 @@ export const saveRecords = Effect.fnUntraced(function* (store: PartitionStore, o
 const copy = Effect.fnUntraced(function* (store: PartitionStore, file: DiskFile, options: SaveOptions) {
   const { fromOffset, endOffset, mayWrite } = options
   let position = 0
-  for (let offset = fromOffset; offset < endOffset; ) {
+  for (let offset = fromOffset; offset < endOffset;) {
     const { bytes, nextOffset } = yield* readChunk(store, offset, endOffset)
     if (bytes.length === 0) return yield* new StorageError({ path: file.path, reason: { _tag: "log-changed" } })
     if (!mayWrite(bytes.length)) return yield* new StorageError({ path: file.path, reason: { _tag: "folder-full" } })

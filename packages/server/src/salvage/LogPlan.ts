@@ -46,7 +46,7 @@ class Holes {
   fill(from: number, end: number, isInWal: boolean, load: () => Extent | undefined): void {
     const holes = this.#holes
     let i = 0
-    for (let high = holes.length; i < high; ) {
+    for (let high = holes.length; i < high;) {
       const middle = (i + high) >>> 1
       if (holes[middle]!.end <= from) i = middle + 1
       else high = middle

@@ -114,7 +114,7 @@ export const scanSegment = (source: Source, directory: string, name: string): Sc
     first ? confirmedOffset(first, reader.batchAt(first.length)) : 0
   )
   let [position, expected, end, maxTimestamp] = [0, firstOffset, 0, -1]
-  for (let batch = reader.batchAt(0); position < size; ) {
+  for (let batch = reader.batchAt(0); position < size;) {
     if (batch === undefined) {
       position = reader.search(position)
       batch = reader.batchAt(position)

@@ -23,7 +23,7 @@ it("a stalled reader costs little and affects no other client", async () => {
     await once(request, "response")
     const page = async () => (await ask(node, "/api/Metrics?search=chronik_out_bytes_total")).json
     let taken = -1
-    for (let same = 0; same < 20; ) {
+    for (let same = 0; same < 20;) {
       const { metrics } = (await page()) as {
         readonly metrics: ReadonlyArray<{ readonly samples: [{ value: number }] }>
       }

@@ -22,8 +22,8 @@ const hardState: fc.Arbitrary<HardState> = fc.record({
 })
 
 describe("WAL records of the metadata log", () => {
-  it("round-trip entries at any position", () => {
-    fc.assert(
+  it("round-trip entries at any position", async () => {
+    await fc.assert(
       fc.property(entry, fc.nat(20), (one, at) => {
         const bytes = new Uint8Array(at + entryRecordBytes(one) + 3).fill(0xee)
         writeEntryRecord(bytes, at, one)
@@ -34,8 +34,8 @@ describe("WAL records of the metadata log", () => {
     )
   })
 
-  it("round-trip votes, including the absence of a vote", () => {
-    fc.assert(
+  it("round-trip votes, including the absence of a vote", async () => {
+    await fc.assert(
       fc.property(hardState, fc.nat(20), (state, at) => {
         const encoded = encodeHardState(state)
         const bytes = new Uint8Array(at + encoded.length + 3).fill(0xee)

@@ -94,7 +94,7 @@ describe.each(["onread", "data"] as const)("a connection that reads by %s", (rec
       return payload
     })
     const stream = Buffer.concat(payloads.map((payload, id) => requestFrame(id, Command.RESPOND, { payload })))
-    for (let at = 0; at < stream.length; ) {
+    for (let at = 0; at < stream.length;) {
       const end = Math.min(stream.length, at + 1 + random.below([10, 5000, 100_000, 3 * MIB][random.below(4)]!))
       await new Promise((resolve) => client.socket.write(stream.subarray(at, end), resolve))
       at = end

@@ -1,5 +1,5 @@
 import { apis } from "@chronik-effect/core/protocol/ApiKeys.ts"
-import fc from "fast-check"
+import * as fc from "fast-check"
 import { expect, it } from "vitest"
 import { RequestHeader } from "../../src/network/RequestHeader.ts"
 import { requestFrame } from "./Harness.ts"
@@ -11,8 +11,8 @@ const read = (frame: Uint8Array, header = new RequestHeader()) => {
 /** Bytes of a scripted request's body. */
 const BODY_BYTES = 6
 
-it("reads key, version, correlation id and client id", () => {
-  fc.assert(
+it("reads key, version, correlation id and client id", async () => {
+  await fc.assert(
     fc.property(
       fc.integer({ min: -0x8000, max: 0x7fff }),
       fc.integer({ min: -0x8000, max: 0x7fff }),

@@ -13,7 +13,7 @@ import { type Recorded, Recorder } from "@chronik-effect/server/observe/Recorder
 import { At } from "@chronik-effect/server/observe/Rows.ts"
 import type { PastWait } from "@chronik-effect/server/observe/Waits.ts"
 import { Effect } from "effect"
-import fc from "fast-check"
+import * as fc from "fast-check"
 import { afterAll, expect, it } from "vitest"
 
 const [PRODUCE, FETCH, JOIN_GROUP] = [0, 1, 11]
@@ -219,7 +219,7 @@ const expectTrueFollowers = ({ spans, endOffset }: Trace, truths: TracedNodes["t
   }
 }
 
-it("a trace never changes, lies within its request, is ranked by its latency, and draws followers truly", () => {
+it("a trace never changes, lies within its request, is ranked by its latency, and draws followers truly", async () => {
   const law = fc.property(fc.array(step, { minLength: 4, maxLength: 16 }), (steps) => {
     const world = new TracedNodes()
     const seen = new Map<string, string>()
@@ -247,7 +247,7 @@ it("a trace never changes, lies within its request, is ranked by its latency, an
     check("slowest")
     check("last")
   })
-  fc.assert(law, { numRuns: 150 })
+  await fc.assert(law, { numRuns: 150 })
 })
 
 const QUICK = { before: 100, write: 100, sync: 2_000, after: 100 }

@@ -23,7 +23,7 @@ const carry = (sizes: ReadonlyArray<number>, readBytes: number, isPooled = false
   }, isPooled)
   frames.maxBytes = FRAME_BYTES_MAX
   const memories = new Set<ArrayBufferLike>()
-  for (let at = 0; at < wire.length; ) {
+  for (let at = 0; at < wire.length;) {
     const target = frames.target()
     const piece = wire.subarray(at, at + Math.min(target.length, readBytes))
     if (piece.length === 0) throw new Error("there is no room for a read")

@@ -84,7 +84,7 @@ const clientSocketOf = (end: End): ClientSocket => ({
 
 const receiverOf = (events: SocketEvents): ClientSocketHandlers => ({
   data: (bytes) => {
-    for (let at = 0; at < bytes.length; ) {
+    for (let at = 0; at < bytes.length;) {
       const target = events.target()
       const count = Math.min(target.length, bytes.length - at)
       target.set(bytes.subarray(at, at + count))

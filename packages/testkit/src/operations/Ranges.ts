@@ -31,7 +31,7 @@ export const visitRange = Effect.fnUntraced(function* (
   // A range may come from a consumer's position, which can be beyond an open transaction.
   const readable = Math.min(end, yield* listOffset(client, topic, partition, LATEST, options.isolationLevel))
   const { topicId } = yield* client.atAny(() => client.placement(topic, true))
-  for (const rest = { topic, topicId, partition, from, end: readable }; rest.from < rest.end; ) {
+  for (const rest = { topic, topicId, partition, from, end: readable }; rest.from < rest.end;) {
     const { batches, nextOffset } = yield* readNext(client, rest, options)
     for (const batch of batches) yield* visit(batch, 0) ?? Effect.void
     rest.from = nextOffset

@@ -27,7 +27,7 @@ export const sentBatches = (parts: ReadonlyArray<Part>, decompress: Decompressor
     if (topic === undefined || partition === undefined) continue
     const bytes = fieldOf(path.at(-1)!.entry, "records")
     if (!(bytes instanceof Uint8Array)) continue
-    for (let at = 0; at + RecordBatch.HEADER_BYTES <= bytes.length; ) {
+    for (let at = 0; at + RecordBatch.HEADER_BYTES <= bytes.length;) {
       const size = RecordBatch.sizeInBytes(bytes, at)
       if (size < RecordBatch.HEADER_BYTES || at + size > bytes.length) break
       batches.push({

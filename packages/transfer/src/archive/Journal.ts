@@ -78,7 +78,7 @@ export const forEachEntry = Effect.fnUntraced(function* (
   visit: (name: EntryName) => unknown
 ): Effect.fn.Return<void, StoreError> {
   const prefixes = [keyOf(timeline, folder), keyOf(spareOf(timeline), folder)]
-  for (let after = listingStart(first); ; ) {
+  for (let after = listingStart(first); ;) {
     const texts = new Set<string>()
     /** Both listings are complete up to this name. */
     let end: string | undefined

@@ -32,7 +32,7 @@ const readRun = Effect.fnUntraced(function* (
   const crcs = run.map(() => 0)
   const end = run.reduce((max, extent) => Math.max(max, endOf(extent)), 0)
   let { position } = run[0]!
-  for (let hasMore = true; hasMore && position < end; ) {
+  for (let hasMore = true; hasMore && position < end;) {
     const bytes = Math.min(REQUEST_BYTES, end - position)
     const found = yield* Effect.catch(store.get(key, { position, bytes }), (error) =>
       error.reason === "missing" ? Effect.succeed(new Uint8Array(0)) : Effect.fail(error)

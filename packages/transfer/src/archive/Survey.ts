@@ -52,6 +52,7 @@ export const lookUp = Effect.fnUntraced(function* (
     const isRequired = wanted.isRequired || index >= names.length - NEWEST_PACKS
     while (hasMore && listed < name && (isRequired || listings++ < LISTINGS_MAX)) {
       const before = name.slice(0, -1)
+      // biome-ignore lint/complexity/useMathMinMax: These are strings.
       const page = yield* store.list(prefix, prefix + (listed > before ? listed : before))
       for (const { key, bytes, isCold = false } of page.objects) {
         listed = key.slice(prefix.length)

@@ -78,7 +78,7 @@ export const withUnlisted = (
 export const listFolders = Effect.fnUntraced(function* (store: ObjectStore): Effect.fn.Return<Set<string>, StoreError> {
   const ids = new Set<string>()
   // Ids are hexadecimal, and "0" is the character after the slash.
-  for (let after = "0"; after < "g"; ) {
+  for (let after = "0"; after < "g";) {
     const { objects, hasMore } = yield* store.list("", after)
     for (const { key } of objects.filter(isDocument)) ids.add(key.slice(0, 16))
     after = hasMore ? objects.at(-1)!.key.replace(/\/.*/s, "0") : "g"

@@ -49,7 +49,7 @@ export const readWindow = Effect.fnUntraced(function* (
     if (!byName.has(pack)) byName.set(pack, [])
     byName.get(pack)!.push({ log, extent })
     if (++count <= extentsMax) return
-    for (const names = [...byName.keys()].sort(); names.length > 1 && count > 0.75 * extentsMax; ) {
+    for (const names = [...byName.keys()].sort(); names.length > 1 && count > 0.75 * extentsMax;) {
       firstDropped = names.pop()!
       count -= byName.get(firstDropped)!.length
       byName.delete(firstDropped)
@@ -68,7 +68,7 @@ export const forEachWindow = Effect.fnUntraced(function* (
   visit: (objects: Window["objects"]) => Effect.Effect<unknown, ArchiveError | StoreError>
 ): Effect.fn.Return<void, ArchiveError | StoreError> {
   for (const owner of ownersOf(timeline, logs))
-    for (let after: string | undefined = ""; after !== undefined; ) {
+    for (let after: string | undefined = ""; after !== undefined;) {
       const { objects, hasMore }: Window = yield* readWindow(store, timeline, logs, { owner, after })
       yield* visit(objects)
       after = hasMore ? objects.at(-1)![0]!.extent.pack : undefined

@@ -238,7 +238,7 @@ const requireOneWriter = Effect.fnUntraced(function* (
 ): Effect.fn.Return<void, ClientError> {
   const { topicId } = yield* client.atAny(() => client.placement(topic))
   const writers = new Set<number>()
-  for (let from = start; from < end && writers.size < 2; ) {
+  for (let from = start; from < end && writers.size < 2;) {
     const page = yield* readNext(client, { topic, topicId, partition, from, end }, { ...BATCH_READ, isolationLevel: 0 })
     for (const batch of page.batches) writers.add(RecordBatch.producerId(batch, 0))
     from = page.nextOffset

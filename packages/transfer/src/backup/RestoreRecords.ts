@@ -90,7 +90,7 @@ export const writePartition = Effect.fnUntraced(function* (
   yield* cursor.skipTo(offset)
   const producerId = producerIdOf(target, saved)
   const builder = new BatchBuilder()
-  for (let record = cursor.next() ?? (yield* cursor.more()); record !== undefined; ) {
+  for (let record = cursor.next() ?? (yield* cursor.more()); record !== undefined;) {
     const baseOffset = cursor.index
     const { codec, next } = yield* fillBatch(builder, cursor, record, Math.min(messageBytesMax, BATCH_BYTES_MAX))
     record = next
@@ -118,7 +118,7 @@ export const countEqual = Effect.fnUntraced(function* (
 ): Effect.fn.Return<number | undefined, ClientError, Scope.Scope> {
   const cursor = new RecordCursor(yield* openBatchFile(saved.file, "read"), saved.startOffset)
   let count = 0
-  for (let offset = startOffset; offset < endOffset; ) {
+  for (let offset = startOffset; offset < endOffset;) {
     const { batches, nextOffset } = yield* fetchBatches(client, target, offset, endOffset)
     for (const batch of batches) {
       const found = recordsOf(batch, 0)

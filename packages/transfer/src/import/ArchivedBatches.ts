@@ -10,7 +10,7 @@ import type { Losses } from "./Losses.ts"
 
 /** Yields the batches of a verified extent, except the empty ones. */
 export function* batchesOf(bytes: Uint8Array): Generator<Uint8Array> {
-  for (let pos = 0; pos < bytes.length; ) {
+  for (let pos = 0; pos < bytes.length;) {
     const end = pos + RecordBatch.sizeInBytes(bytes, pos)
     assert(end >= pos + RecordBatch.HEADER_BYTES && end <= bytes.length, "an extent must have whole batches")
     if (RecordBatch.recordsCount(bytes, pos) > 0) yield bytes.subarray(pos, end)

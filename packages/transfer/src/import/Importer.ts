@@ -98,7 +98,7 @@ const nextRequest = (
 ): ReadonlyArray<Uint8Array> => {
   const request: Array<Uint8Array> = []
   let index = batches.findLastIndex((batch) => RecordBatch.endOffset(batch, 0) <= offset) + 1
-  for (let next = offset, bytes = 0; next < endOffset && request.length < IMPORT_BATCHES_MAX; ) {
+  for (let next = offset, bytes = 0; next < endOffset && request.length < IMPORT_BATCHES_MAX;) {
     const gapEnd = index < batches.length ? RecordBatch.baseOffset(batches[index]!, 0) : endOffset
     const batch =
       gapEnd > next

@@ -269,7 +269,7 @@ class Finder {
       if (low.name.sequence + 1 === high.name.sequence) break
       if (this.#catalogsLeft <= 0) return [low]
       const listed = yield* listEntries(this.#store, timeline, folder, low.name.sequence + 1, high.name.sequence - 1)
-      for (let names = listed.filter(({ kind }) => kind !== "progress"); names.length > 0; ) {
+      for (let names = listed.filter(({ kind }) => kind !== "progress"); names.length > 0;) {
         const index = names.length >> 1
         const middle = yield* this.#read(timeline, names[index]!)
         if (middle === undefined) return [low]

@@ -32,7 +32,7 @@ export const makePace = (
   const turn = Semaphore.makeUnsafe(1)
   let allowedBytes = 0
   const awaitRoom = Effect.fnUntraced(function* (bytes: number) {
-    for (let [waitedMs, warningMs] = [0, FIRST_WARNING_MS]; allowedBytes <= 0; ) {
+    for (let [waitedMs, warningMs] = [0, FIRST_WARNING_MS]; allowedBytes <= 0;) {
       const responses = yield* ifPermitted(client, onCluster("ALTER"), ask, undefined)
       const busy = responses?.find((one) => one.errorCode === ErrorCode.THROTTLING_QUOTA_EXCEEDED)
       if (

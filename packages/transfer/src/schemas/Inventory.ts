@@ -64,7 +64,7 @@ const optional = <A>(read: Read<A>): Read<A | undefined> =>
 /** A registry may shorten a list without saying so. One that ignores `offset` repeats the first page. */
 const allPages = Effect.fnUntraced(function* <A>(call: Call, url: string, item: Schema.Codec<A, unknown>) {
   const all = new Map<string, A>()
-  for (let offset = -1; offset < all.size; ) {
+  for (let offset = -1; offset < all.size;) {
     offset = all.size
     for (const one of yield* call("GET", `${url}&offset=${offset}`, Schema.Array(item)))
       all.set(JSON.stringify(one), one)
@@ -192,7 +192,7 @@ const unlistedVersions = Effect.fnUntraced(function* (call: Call, listed: Readon
   const unused = yield* Effect.result(probe(2 ** 31 - 1))
   if (unused._tag === "Failure") return unused.failure.kind === "rejected" ? unlisted : yield* unused.failure
   const tried = new Set(listed.map(({ id }) => id))
-  for (let found = [0, ...tried]; found.length > 0; ) {
+  for (let found = [0, ...tried]; found.length > 0;) {
     const near = found.flatMap((id) => Array.from({ length: 2 * GAP_MAX + 1 }, (_, i) => id + i - GAP_MAX))
     const ids = [...new Set(near)].filter((id) => id >= 0 && id < 2 ** 31 - 1 && !tried.has(id))
     const bodies = yield* Effect.forEach(ids, probe, CONCURRENTLY)

@@ -54,7 +54,7 @@ const LIBRARIES: JarSet = {
 export const missingForAdapter = (): string | undefined =>
   installed("javac", "-version")
     ? (missingForJars(TESTS) ?? missingForJars(LIBRARIES))
-    : "javac is not installed. Install JDK 17 or later (Debian package openjdk-17-jdk)."
+    : "javac is not installed. Install JDK 25."
 
 const java = (classPath: string, ...args: ReadonlyArray<string>): Promise<string> =>
   must("java", [...JVM_FLAGS, "-cp", classPath, ...args], { label: `java ${args[0]}`, timeoutMs: BUILD_MS_MAX })

@@ -245,7 +245,7 @@ export const auditor = (world: ClientWorld, random: Prng) =>
   Effect.gen(function* () {
     const kafka = yield* world.kafka()
     const partition = random.below(BANK_PARTITIONS)
-    for (let offset = 0; ; ) {
+    for (let offset = 0; ;) {
       const read = yield* Effect.result(readCommitted(kafka, { topic: BANK, partition }, offset))
       if (read._tag === "Failure") yield* Effect.sleep(world.options.retryMs)
       else {
@@ -263,7 +263,7 @@ export const audit = (world: ClientWorld) =>
     for (let partition = 0; partition < BANK_PARTITIONS; partition++) {
       const end = yield* listOffset(kafka, BANK, partition, LATEST)
       const ids: Array<string> = []
-      for (let offset = yield* listOffset(kafka, BANK, partition, EARLIEST); offset < end; ) {
+      for (let offset = yield* listOffset(kafka, BANK, partition, EARLIEST); offset < end;) {
         const read = yield* readCommitted(kafka, { topic: BANK, partition }, offset)
         ids.push(...read.values)
         offset = read.next

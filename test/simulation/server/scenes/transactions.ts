@@ -33,7 +33,7 @@ const committedIn = (scene: Scene, partition = 0): string =>
   scene.ask(`what is committed in ${partition}`, (kafka) =>
     Effect.gen(function* () {
       const all: Array<string> = []
-      for (let offset = 0; ; ) {
+      for (let offset = 0; ;) {
         const { values, next } = yield* readCommitted(kafka, { topic: TOPIC, partition }, offset)
         if (next === offset) return all.join(" ")
         all.push(...values)

@@ -106,7 +106,7 @@ export const readTiered = Effect.fnUntraced(function* (
   for (const log of watch.logs.values()) {
     const { topic, partition, last } = log.written
     const end = yield* listOffset(kafka, topic, partition, LATEST, 1)
-    for (let offset = 0; offset < end; ) {
+    for (let offset = 0; offset < end;) {
       const start = yield* listOffset(kafka, topic, partition, EARLIEST)
       watch.starts(log, start, "for a client")
       const read = { offset: Math.max(offset, start), isolationLevel: 1, maxBytes: 1_000_000 }

@@ -54,7 +54,7 @@ const forEachBatch = Effect.fnUntraced(function* (path: string, visit: (batch: U
       new CliFailure(`${path} is damaged: there is no complete record batch at byte ${position}.`)
     )
   })
-  for (let position = 0; position < size; ) {
+  for (let position = 0; position < size;) {
     const batch = yield* read(position, sizeInBytes(yield* read(position, HEADER_BYTES), 0))
     yield* Effect.promise(() => visit(batch))
     position += batch.length

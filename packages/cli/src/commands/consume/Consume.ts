@@ -72,7 +72,7 @@ const printRecords = Effect.fnUntraced(function* (
   records: ReadonlyArray<ReadRecord>
 ) {
   const decodeSome = records.some(hasFramedPart) ? yield* decoding : undefined
-  for (let from = 0; from < records.length; ) {
+  for (let from = 0; from < records.length;) {
     const decoded = decodeSome === undefined ? undefined : yield* decodeSome(records, from, partition)
     const slice = decoded === undefined ? records : records.slice(from, from + decoded.length)
     yield* Effect.tryPromise({ try: () => writeRecords(topic, partition, slice, form, decoded), catch: outputClosed })

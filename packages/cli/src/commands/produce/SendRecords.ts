@@ -76,7 +76,7 @@ const sendPartition = Effect.fnUntraced(function* (
   const nowMs = Date.now()
   const records = given.map((record): Timed => ({ ...record, timestamp: record.timestamp ?? nowMs }))
   const hasTimes = given.some(({ timestamp }) => timestamp !== undefined)
-  for (let from = 0; from < records.length; ) {
+  for (let from = 0; from < records.length;) {
     const { end, bytes } = nextBatch(records, from, target.batchBytesMax)
     const appended = yield* Effect.catchIf(
       producer.send(topic, partition, records.slice(from, end)),

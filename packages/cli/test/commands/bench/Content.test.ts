@@ -1,6 +1,6 @@
 import { recordsOf } from "@chronik-effect/client/consume/Fetch.ts"
 import * as RecordBatch from "@chronik-effect/core/record/RecordBatch.ts"
-import fc from "fast-check"
+import * as fc from "fast-check"
 import { describe, expect, it } from "vitest"
 import { parse } from "../../../src/args/Command.ts"
 import { ROOT } from "../../../src/Commands.ts"
@@ -49,13 +49,13 @@ describe("BatchSource", () => {
     expect(RecordBatch.verifyCrc(batch, 0)).toBe(true)
   })
 
-  it("notices any flipped bit of a value", () => {
+  it("notices any flipped bit of a value", async () => {
     const source = new BatchSource(planOf("--record-size", "64"), 5, 1, 1)
     const batch = source.next(1)
     const reader = recordsOf(batch, 0)
     if (!("next" in reader) || !reader.next()) throw new Error("unreadable")
     const { valueStart, valueLength } = reader
-    fc.assert(
+    await fc.assert(
       fc.property(fc.nat(valueLength * 8 - 1), (bit) => {
         const value = batch.slice(valueStart, valueStart + valueLength)
         value[bit >> 3] = value[bit >> 3]! ^ (1 << (bit & 7))

@@ -150,7 +150,7 @@ const assignFree = (topic: Topic, free: ReadonlyArray<number>): void => {
 const balance = (topics: ReadonlyArray<Topic>, thresholds: ReadonlyArray<number>): void => {
   let moves = 0
   for (const threshold of thresholds) {
-    for (let before = -1; before !== moves; ) {
+    for (let before = -1; before !== moves;) {
       before = moves
       for (const topic of topics) {
         if (!moveOne(topic, threshold, moves)) continue

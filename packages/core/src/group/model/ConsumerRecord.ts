@@ -102,12 +102,7 @@ export type CurrentMemberRecord = Of<"ConsumerGroupCurrentMemberAssignment", Cur
 export type RegexRecord = Of<"ConsumerGroupRegularExpression", ResolvedRegex> & { readonly regularExpression: string }
 
 export type ConsumerRecord =
-  | GroupEpochRecord
-  | MemberMetadataRecord
-  | TargetEpochRecord
-  | TargetMemberRecord
-  | CurrentMemberRecord
-  | RegexRecord
+  GroupEpochRecord | MemberMetadataRecord | TargetEpochRecord | TargetMemberRecord | CurrentMemberRecord | RegexRecord
 
 export const isConsumerRecord = (record: { readonly _tag: string }): record is ConsumerRecord =>
   record._tag.startsWith("ConsumerGroup")

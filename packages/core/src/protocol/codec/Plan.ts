@@ -16,8 +16,7 @@ export type PlanType =
 
 /** A field's default: a constant, or "empty" for a new empty array, empty bytes or a struct of defaults. */
 export type PlanDefault =
-  | { readonly constant: null | boolean | number | bigint | string }
-  | { readonly constant?: never; readonly empty: true }
+  { readonly constant: null | boolean | number | bigint | string } | { readonly constant?: never; readonly empty: true }
 
 export interface PlanField {
   readonly name: string

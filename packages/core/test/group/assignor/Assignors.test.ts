@@ -1,5 +1,5 @@
 /** Properties of the server-side assignors, for any members, subscriptions and previous target assignments. */
-import fc from "fast-check"
+import * as fc from "fast-check"
 import { describe, expect, test } from "vitest"
 import type { Assignment, Assignor, AssignorInput, AssignorMember } from "../../../src/group/assignor/Assignor.ts"
 import { rangeAssignor } from "../../../src/group/assignor/RangeAssignor.ts"
@@ -93,8 +93,8 @@ for (const [name, assignor] of [
   ["range", rangeAssignor]
 ] as ReadonlyArray<readonly [string, Assignor]>) {
   describe(name, () => {
-    test("gives every subscribed partition to exactly one subscriber", () => {
-      fc.assert(
+    test("gives every subscribed partition to exactly one subscriber", async () => {
+      await fc.assert(
         fc.property(shape, shape, (before, after) => {
           const first = assignor(inputOf(before))
           expectComplete(inputOf(before), first)
@@ -104,8 +104,8 @@ for (const [name, assignor] of [
       )
     })
 
-    test("does not depend on the order of members and topics", () => {
-      fc.assert(
+    test("does not depend on the order of members and topics", async () => {
+      await fc.assert(
         fc.property(shape, shape, (before, after) => {
           const first = assignor(inputOf(before))
           const input = inputOf(after, first)
@@ -114,8 +114,8 @@ for (const [name, assignor] of [
       )
     })
 
-    test("a static member that returns under a new id keeps its assignment", () => {
-      fc.assert(
+    test("a static member that returns under a new id keeps its assignment", async () => {
+      await fc.assert(
         fc.property(shape, fc.nat(8), (of, index) => {
           const input = inputOf(of, new Map(), true)
           const before = assignor(input)
@@ -147,8 +147,8 @@ for (const [name, assignor] of [
 }
 
 describe("uniform", () => {
-  test("with equal subscriptions, partition counts differ by at most one", () => {
-    fc.assert(
+  test("with equal subscriptions, partition counts differ by at most one", async () => {
+    await fc.assert(
       fc.property(homogeneous, fc.nat(8), (of, drop) => {
         const first = uniformAssignor(inputOf(of))
         const fewer = { ...of, members: of.members.slice(0, Math.max(1, of.members.length - drop)) }
@@ -160,8 +160,8 @@ describe("uniform", () => {
     )
   })
 
-  test("with different subscriptions, no member has two more partitions than a subscriber of one of its topics", () => {
-    fc.assert(
+  test("with different subscriptions, no member has two more partitions than a subscriber of one of its topics", async () => {
+    await fc.assert(
       fc.property(shape, shape, (before, after) => {
         const input = inputOf(after, uniformAssignor(inputOf(before)))
         const assignment = uniformAssignor(input)
@@ -178,8 +178,8 @@ describe("uniform", () => {
     )
   })
 
-  test("is sticky, and moves only what balance requires when a member joins or leaves", () => {
-    fc.assert(
+  test("is sticky, and moves only what balance requires when a member joins or leaves", async () => {
+    await fc.assert(
       fc.property(homogeneous, (of) => {
         const first = uniformAssignor(inputOf(of))
         expect(show(uniformAssignor(inputOf(of, first)))).toEqual(show(first))
@@ -232,8 +232,8 @@ describe("range", () => {
     expect(given).toEqual(expect.arrayContaining(["member-2 topic-0/0", "member-1 topic-0/1"]))
   })
 
-  test("topics with equal partitions and subscribers are co-partitioned", () => {
-    fc.assert(
+  test("topics with equal partitions and subscribers are co-partitioned", async () => {
+    await fc.assert(
       fc.property(homogeneous, fc.integer({ min: 1, max: 20 }), ({ members }, partitions) => {
         const input = inputOf({ topics: [partitions, partitions, partitions], members })
         for (const owned of rangeAssignor(input).values()) {

@@ -1,4 +1,4 @@
-import fc from "fast-check"
+import * as fc from "fast-check"
 import { expect, it } from "vitest"
 import type { Assignment } from "../../../src/group/assignor/Assignor.ts"
 import { simpleAssignor } from "../../../src/group/assignor/SimpleAssignor.ts"
@@ -25,8 +25,8 @@ const partitionsOf = (counts: ReadonlyArray<number>): Array<string> =>
 const count = fc.integer({ min: 1, max: 7 })
 const ids = fc.uniqueArray(fc.nat(30), { minLength: 1, maxLength: 25, size: "max" })
 
-it("balances members and partitions after any change, and then keeps the result", () => {
-  fc.assert(
+it("balances members and partitions after any change, and then keeps the result", async () => {
+  await fc.assert(
     fc.property(fc.array(fc.tuple(fc.array(count, { minLength: 1, maxLength: 3 }), ids)), (history) => {
       let last: Assignment = new Map()
       for (const [counts, present] of history) {
@@ -59,8 +59,8 @@ it("moves partitions only to a new member, while there are enough for everyone",
   }
 })
 
-it("gives members with different subscriptions a part of each of their topics, and nothing else", () => {
-  fc.assert(
+it("gives members with different subscriptions a part of each of their topics, and nothing else", async () => {
+  await fc.assert(
     fc.property(fc.tuple(count, count, count), fc.array(fc.array(fc.subarray([0, 1, 2]))), (counts, history) => {
       let last: Assignment = new Map()
       for (const subscriptions of history) {

@@ -2,7 +2,7 @@
  * Seeded histories of a consumer protocol group, and of a group that mixes both protocols (`ConsumerModel.ts`).
  * `RUNS=2000` runs more histories, and `SEED=7` selects a seed.
  */
-import fc from "fast-check"
+import * as fc from "fast-check"
 import { expect, test } from "vitest"
 import { ConsumerModel } from "./ConsumerModel.ts"
 import { ClassicClient, ConsumerClient, type ModelClient } from "./ModelClient.ts"
@@ -107,7 +107,7 @@ const mixed = (): ReadonlyArray<ModelClient> => [
   new ClassicClient("z", "i-z", SUBSCRIPTIONS[3], true)
 ]
 
-const histories = (clients: () => ReadonlyArray<ModelClient>, numRuns: number): void =>
+const histories = (clients: () => ReadonlyArray<ModelClient>, numRuns: number): Promise<void> =>
   fc.assert(
     fc.property(fc.array(step, { maxLength: 80 }), fc.constantFrom(0, 1_000), (steps, intervalMs) => {
       const model = new ConsumerModel(clients(), intervalMs)
@@ -127,8 +127,8 @@ const RUNS = Number(process.env.RUNS ?? 100)
 
 test("any history of consumers keeps the invariants and ends with all members stable", {
   timeout: 120_000
-}, () => {
-  histories(consumers, RUNS)
+}, async () => {
+  await histories(consumers, RUNS)
 })
 
 const STEP: Step = { client: 0, action: "beat", passMs: 0, log: "commit", responseLost: false, choice: 0 }
@@ -160,6 +160,6 @@ test("a subscription that is committed without its epoch bump still gets a new a
   model.expectSettled()
 })
 
-test("so does any history of a group that mixes both protocols", { timeout: 120_000 }, () => {
-  histories(mixed, RUNS)
+test("so does any history of a group that mixes both protocols", { timeout: 120_000 }, async () => {
+  await histories(mixed, RUNS)
 })

@@ -1,4 +1,4 @@
-import fc from "fast-check"
+import * as fc from "fast-check"
 import { describe, expect, test } from "vitest"
 import { ProtocolError } from "../../../src/protocol/codec/ProtocolError.ts"
 import { MAX_ELEMENTS, Reader } from "../../../src/protocol/codec/Reader.ts"
@@ -102,8 +102,8 @@ describe("text", () => {
     return [new Reader(bytes).compactString(), new Reader(Buffer.from(bytes)).compactString()]
   }
 
-  test("survives in plain bytes and in a Buffer, whatever its characters and length", () => {
-    fc.assert(
+  test("survives in plain bytes and in a Buffer, whatever its characters and length", async () => {
+    await fc.assert(
       fc.property(fc.oneof(fc.string({ unit: "binary", maxLength: 200 }), fc.string({ maxLength: 200 })), (text) => {
         expect(both(text)).toEqual([text, text])
       })
@@ -124,8 +124,8 @@ describe("text", () => {
   })
 })
 
-test("UUIDs that share a cache slot are distinguished", () => {
-  fc.assert(
+test("UUIDs that share a cache slot are distinguished", async () => {
+  await fc.assert(
     fc.property(fc.array(fc.uint8Array({ minLength: 16, maxLength: 16 }), { maxLength: 60 }), (ids) => {
       for (const id of [...ids, ...ids]) {
         const text = new Reader(id).uuid()

@@ -1,4 +1,4 @@
-import fc from "fast-check"
+import * as fc from "fast-check"
 import { describe, expect, test } from "vitest"
 import { AssertionError } from "../../../src/base/Assert.ts"
 import { Reader } from "../../../src/protocol/codec/Reader.ts"
@@ -29,8 +29,8 @@ describe("parts", () => {
     expect(writer.finish().map((part) => part.length)).toEqual([1, 1, 4])
   })
 
-  test("stay unchanged while the writer continues", () => {
-    fc.assert(
+  test("stay unchanged while the writer continues", async () => {
+    await fc.assert(
       fc.property(fc.array(fc.uint8Array({ maxLength: 700 }), { maxLength: 200 }), (messages) => {
         const writer = new Writer(1024)
         const kept = messages.map((message) => {

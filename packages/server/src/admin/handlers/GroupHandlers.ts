@@ -183,7 +183,7 @@ const measureAll = Effect.fnUntraced(function* (
 ) {
   const statesEndMs = (yield* Clock.currentTimeMillis) + STATES_MS
   const groups: Array<Effect.Success<ReturnType<typeof measure>>["summaries"][number]> = []
-  for (let size = ROUND.first; groups.length < page.length; ) {
+  for (let size = ROUND.first; groups.length < page.length;) {
     const asksStates = (yield* Clock.currentTimeMillis) < statesEndMs
     const round = page.slice(groups.length, groups.length + size)
     const { summaries, positions } = yield* measure(kafka, sources, round, { topic, asksStates })

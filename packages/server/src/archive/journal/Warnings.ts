@@ -8,16 +8,7 @@ import { warningOf } from "../service/Warning.ts"
 type Upkeep = ReasonOf<ArchiveReason, "archive-upkeep-failing">["task"]
 
 type Kind =
-  | Upkeep
-  | "tier"
-  | "damage"
-  | "skipped"
-  | "points"
-  | "lost"
-  | "rehearsal"
-  | "rivals"
-  | "timelines"
-  | "expiring"
+  Upkeep | "tier" | "damage" | "skipped" | "points" | "lost" | "rehearsal" | "rivals" | "timelines" | "expiring"
 
 export class Warnings {
   readonly #byKind = new Map<Kind, ArchiveWarning>()

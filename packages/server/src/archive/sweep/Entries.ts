@@ -18,7 +18,7 @@ import type { ObjectStore, StoreError } from "@chronik-effect/transfer/objects/O
 import { Effect } from "effect"
 
 const removeBelow = Effect.fnUntraced(function* (store: ObjectStore, prefix: string, end: number) {
-  for (let after: string | undefined; ; ) {
+  for (let after: string | undefined; ;) {
     const { objects, hasMore } = yield* store.list(prefix, after)
     const names = objects.flatMap(({ key }) => parseEntryName(key.slice(prefix.length)) ?? [])
     // The last fence stays, so that a cluster which returns much later still finds it.

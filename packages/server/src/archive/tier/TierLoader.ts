@@ -166,7 +166,7 @@ export class TierLoader {
     const { store, cache, downloads } = this.#parts
     const key = packKey(timeline, extent)
     cache.makeRoom(downloads.bytes)
-    for (let start = cache.boundary(extent, offset); ; ) {
+    for (let start = cache.boundary(extent, offset); ;) {
       const bytes = downloadBytes(extent, start, start.offset < offset ? Math.max(size, CHUNK_BYTES) : size)
       const get = store.get(key, { position: extent.position + start.position, bytes })
       const found = yield* bytes > size + CHUNK_BYTES * 2 ? this.#largeBatch.withPermit(get) : get

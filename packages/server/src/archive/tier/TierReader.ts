@@ -53,7 +53,7 @@ const gather = (
   const used: Array<Chunk> = []
   const firstBatches = new Map<number, number>()
   let extents = root
-  for (let isFull = false; !isFull && read.nextOffset < end; ) {
+  for (let isFull = false; !isFull && read.nextOffset < end;) {
     if (extentAt(extents, read.nextOffset)?.page !== undefined) {
       const passed = extents.slice(indexAfter(extents, from), indexAfter(extents, read.nextOffset))
       extents = passed.concat(pages.from(root, read.nextOffset))

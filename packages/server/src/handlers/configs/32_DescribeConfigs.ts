@@ -48,8 +48,7 @@ import { makeArchiveReport } from "./ArchiveReport.ts"
 type Resource = DescribeConfigsRequest["resources"][number]
 type ResourceResponse = DescribeConfigsResponse["results"][number]
 type Described =
-  | { readonly entries: ReadonlyArray<ConfigEntry> }
-  | { readonly errorCode: ErrorCode; readonly message: string }
+  { readonly entries: ReadonlyArray<ConfigEntry> } | { readonly errorCode: ErrorCode; readonly message: string }
 
 const BROKER_LOGGER = 8
 const STRING_TYPE = 2

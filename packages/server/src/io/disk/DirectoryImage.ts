@@ -66,7 +66,7 @@ export function writeImage(image: MemoryImage, root: string, directory: string):
       for (let position = 0; position < pages.size; position += PAGE_BYTES) {
         const length = pages.read(buffer, 0, PAGE_BYTES, position)
         if (isZero(buffer, length)) continue
-        for (let done = 0; done < length; )
+        for (let done = 0; done < length;)
           done += fs.writeSync(descriptor, buffer, done, length - done, position + done)
       }
       fs.ftruncateSync(descriptor, pages.size)

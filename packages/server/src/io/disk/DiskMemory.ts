@@ -52,7 +52,7 @@ export class MemoryPages {
 
   /** Zeroes a range. Whole pages are simply dropped. */
   clear(position: number, length: number): void {
-    for (let from = position; from < position + length; ) {
+    for (let from = position; from < position + length;) {
       const place = from % PAGE_BYTES
       const n = Math.min(PAGE_BYTES - place, position + length - from)
       const index = Math.floor(from / PAGE_BYTES)

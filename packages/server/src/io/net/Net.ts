@@ -305,7 +305,7 @@ export function feed(socket: net.Socket, events: SocketEvents): void {
   // A stream reports its end even while it is paused, and would then close before the owner has handled its last bytes.
   socket.allowHalfOpen = true
   socket.on("data", (chunk: Buffer) => {
-    for (let pos = 0; pos < chunk.length; ) {
+    for (let pos = 0; pos < chunk.length;) {
       const target = events.target()
       const count = Math.min(target.length, chunk.length - pos)
       target.set(chunk.subarray(pos, pos + count))

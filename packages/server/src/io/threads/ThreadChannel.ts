@@ -30,9 +30,7 @@ interface InRing {
 }
 
 export type Item<Event> =
-  | InRing
-  | { readonly id: number; readonly copy: Uint8Array<ArrayBuffer> }
-  | { readonly event: Event }
+  InRing | { readonly id: number; readonly copy: Uint8Array<ArrayBuffer> } | { readonly event: Event }
 
 export interface ChannelParts<Sent, Received> {
   readonly outgoing: SharedArrayBuffer
@@ -67,7 +65,7 @@ export class ThreadChannel<Sent, Received> {
   /** Copies the bytes. They may arrive in other pieces. */
   sendBytes(id: number, bytes: Uint8Array): void {
     const { bytes: ring, taken } = this.#outgoing
-    for (let rest = bytes; rest.length > 0; ) {
+    for (let rest = bytes; rest.length > 0;) {
       const used = (this.#put - Atomics.load(taken, 0)) | 0
       // An empty ring starts over, so that light traffic touches little memory.
       const start = used === 0 ? 0 : this.#position % ring.length

@@ -49,7 +49,7 @@ export class IntactBatches {
 
   /** Returns the next batch, or undefined if there is none within one window. Throws `DiskError`. */
   step(): IntactBatch | undefined {
-    for (const limit = this.#position + WINDOW_BYTES; !this.isDone && this.#position < limit; ) {
+    for (const limit = this.#position + WINDOW_BYTES; !this.isDone && this.#position < limit;) {
       const batch = this.#batchHere()
       if (batch !== undefined) return batch
       this.#position += this.#isInStep ? this.#damagedSize() : 1
@@ -110,7 +110,7 @@ export class IntactBatches {
       this.#window = new Uint8Array(Math.max(length, Math.min(WINDOW_BYTES, this.entry.size)))
       this.#windowAt = position
       if (!this.#fill(0, this.#window.length)) {
-        for (let at = 0; at < this.#window.length; ) {
+        for (let at = 0; at < this.#window.length;) {
           const rest = Math.min(PAGE_BYTES - ((position + at) % PAGE_BYTES), this.#window.length - at)
           this.#fill(at, rest)
           at += rest

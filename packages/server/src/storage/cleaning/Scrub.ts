@@ -98,7 +98,7 @@ const verify = Effect.fnUntraced(function* (scrubber: Scrubber, { store, from = 
   if (gap !== undefined) return gap
   const passEnd = end ?? segments.endOffset
   // The log may be truncated, compacted or deleted between two reads.
-  for (let offset = Math.max(from, store.logStartOffset); offset < Math.min(passEnd, segments.endOffset); ) {
+  for (let offset = Math.max(from, store.logStartOffset); offset < Math.min(passEnd, segments.endOffset);) {
     const problem = yield* attempt(() => fileProblem(store, offset))
     if (problem !== undefined) return problem
     const { endOffset } = segments.find(offset)
@@ -116,7 +116,7 @@ const verify = Effect.fnUntraced(function* (scrubber: Scrubber, { store, from = 
 /** Reads the batches from `fromOffset` on, which were in the WAL when the pass reached the log. */
 const verifyRest = Effect.fnUntraced(function* (scrubber: Scrubber, store: PartitionStore, fromOffset: number) {
   const endOffset = store.logEndOffset
-  for (let offset = Math.max(fromOffset, store.logStartOffset); offset < Math.min(endOffset, store.logEndOffset); ) {
+  for (let offset = Math.max(fromOffset, store.logStartOffset); offset < Math.min(endOffset, store.logEndOffset);) {
     const endStep = startStep()
     const warm = yield* attempt(() => store.read(offset, store.logEndOffset, BUFFER_BYTES, true, true))
     const read = warm.cold === undefined ? warm : yield* store.readCold(warm.cold)

@@ -349,7 +349,7 @@ const relocatePortions = Effect.fnUntraced(function* (parts: Parts, segment: Sea
     if (manifest === undefined) continue
     const store = stores.find(logId)
     const log = store ?? { context, manifest, segments: context, failIfDamaged: () => {} }
-    for (let result = "more"; result === "more"; ) {
+    for (let result = "more"; result === "more";) {
       result = yield* attempt(() => relocateSome(logId, log, segment.endAddress, moved))
       // Wait for space if the log's files cannot take the batches. If the WAL is full, the next round retries.
       const waits = result === "noSpace" && (waitsForAll || store === undefined || unflushed.has(store)) && !wal.full()

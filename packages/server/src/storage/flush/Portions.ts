@@ -82,7 +82,7 @@ export const flushBelow = Effect.fnUntraced(function* (
 ): Effect.fn.Return<number, DiskError | StorageError> {
   const { buffers, pending } = store.context
   let bytes = 0
-  for (let isDone = false; !isDone; ) {
+  for (let isDone = false; !isDone;) {
     const flushed = yield* Effect.acquireUseRelease(
       Effect.sync(() => [buffers.lease(BUFFER_BYTES), buffers.lease(BUFFER_BYTES)] as const),
       ([input, output]) => store.withFiles(flushOnce(store, endOffset, input.bytes, output.bytes, options)),

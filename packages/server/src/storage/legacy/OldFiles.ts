@@ -27,7 +27,7 @@ export const secureDirectWrite = (disk: Disk["Service"], directory: string, writ
   const file = disk.open(path, "write")
   try {
     let end = -1
-    for (let { position } = write; end < write.endOffset; ) {
+    for (let { position } = write; end < write.endOffset;) {
       const batch = readBatch(file, position, end)
       if (batch === undefined) return false
       file.write(batch, 0, batch.length, position)

@@ -25,7 +25,7 @@ export class ReplayedHeaders {
   /** Returns false if the batch was not visited. */
   copyTo(address: number, header: Uint8Array): boolean {
     let low = 0
-    for (let high = this.#addresses.length; low < high; ) {
+    for (let high = this.#addresses.length; low < high;) {
       const middle = (low + high) >>> 1
       if (this.#addresses[middle]! < address) low = middle + 1
       else high = middle

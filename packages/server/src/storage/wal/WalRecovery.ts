@@ -331,7 +331,7 @@ export function visitRuns(
   for (const run of runs) {
     const segment = segmentAt(files, run.start, segmentBytes)!
     const length = segment.file.read(bytes, 0, run.end - run.start, run.start - segment.startAddress)
-    for (let at = 0; at < length; ) {
+    for (let at = 0; at < length;) {
       const end = at + view.getUint32(at + 40, true)
       visitRecords(bytes, at, end, (kind, logId, place, size) =>
         visit(kind, logId, run.start + place, bytes, place, size)

@@ -1,7 +1,7 @@
 import { concatBytes } from "@chronik-effect/core/base/Bytes.ts"
 import type { PartitionStore } from "@chronik-effect/server/storage/log/PartitionStore.ts"
 import { Effect, Logger } from "effect"
-import fc from "fast-check"
+import * as fc from "fast-check"
 import { describe, expect, it } from "vitest"
 import { SimulatedDisk } from "../../../../../test/durability/SimulatedDisk.ts"
 import {
@@ -208,7 +208,7 @@ const play = (seed: number, script: ReadonlyArray<Step>, options: WorldOptions) 
 describe("PartitionStore against a list of batches", () => {
   it("reads back exactly the batches, under any flushes, truncations, removals, stops and crashes", async () => {
     await fc.assert(
-      fc.asyncProperty(fc.integer({ min: 0, max: 1e9 }), steps, worlds, (seed, script, options) =>
+      fc.property(fc.integer({ min: 0, max: 1e9 }), steps, worlds, (seed, script, options) =>
         Effect.runPromise(play(seed, script, options).pipe(Effect.provide(quiet)))
       ),
       {

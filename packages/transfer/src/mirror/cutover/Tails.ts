@@ -89,7 +89,7 @@ const readTails = Effect.fnUntraced(function* (
   tails: ReadonlyArray<Tail>
 ): Effect.fn.Return<void, ClientError> {
   const waiting = tails.filter(({ isUnread }) => isUnread)
-  for (let bytes = 0; waiting.length > 0 && bytes < BYTES_MAX; ) {
+  for (let bytes = 0; waiting.length > 0 && bytes < BYTES_MAX;) {
     const turn = waiting.splice(0, PARTITIONS_PER_ROUND)
     const ranges = turn.map(({ range }) => range)
     const reads = yield* readRound(source, ranges, READ)

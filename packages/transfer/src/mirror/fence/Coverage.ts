@@ -7,7 +7,7 @@ type Names = ReadonlyArray<string>
 function firstIndex({ patternType, resourceName }: Acl, sorted: Names): number {
   if (patternType !== PatternType.PREFIXED && resourceName === WILDCARD) return 0
   let low = 0
-  for (let high = sorted.length; low < high; ) {
+  for (let high = sorted.length; low < high;) {
     const middle = (low + high) >>> 1
     if (sorted[middle]! < resourceName) low = middle + 1
     else high = middle

@@ -86,7 +86,7 @@ export class Comparison {
   /** Forgets the unmatched records that a later record of this batch replaces. */
   replaceWith(batch: Uint8Array): void {
     if (this.size === 0 || isControl(batch, 0)) return
-    for (const reader = this.#open(batch); reader?.next(); ) {
+    for (const reader = this.#open(batch); reader?.next();) {
       const hash = hashOf(reader, this.#keys)
       if (hash === undefined) continue
       for (const offsets of [this.unmatched, this.lacked.original, this.lacked.copy])
@@ -100,7 +100,7 @@ export class Comparison {
    */
   findUndeleted(side: Side, batch: Uint8Array, start: number): void {
     if (isControl(batch, 0)) return
-    for (const reader = this.#open(batch); reader?.next(); ) {
+    for (const reader = this.#open(batch); reader?.next();) {
       const hash = hashOf(reader, this.#keys)
       const tombstone = hash === undefined ? undefined : this.lacked[side].get(hash)
       if (hash === undefined || tombstone === undefined || reader.offset < start || reader.offset > tombstone) continue

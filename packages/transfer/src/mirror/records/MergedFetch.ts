@@ -49,7 +49,7 @@ export const fetchMerged = (connection: Connection, from: FetchFrom): Effect.Eff
       own?.openUnsafe()
     }
     return Effect.gen(function* () {
-      for (lane.waiting.add(mine); lane.waiting.has(mine); ) {
+      for (lane.waiting.add(mine); lane.waiting.has(mine);) {
         if (lane.sent !== undefined) yield* lane.sent.await
         else {
           lane.sent = own = Latch.makeUnsafe()

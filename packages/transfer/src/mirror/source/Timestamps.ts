@@ -76,7 +76,7 @@ export const withStorableTimestamps = (batch: Uint8Array, onReplaced?: () => voi
   const isUnset = largest <= 0 && base > 0
   if (!Number.isSafeInteger(base) || !(isUnset || Number.isSafeInteger(largest))) return rebuilt(batch, onReplaced)
   if (!isUnset) return batch
-  for (const reader = recordsOf(batch, 0); "next" in reader && reader.next(); )
+  for (const reader = recordsOf(batch, 0); "next" in reader && reader.next();)
     largest = Math.max(largest, reader.timestamp)
   if (largest > Number.MAX_SAFE_INTEGER) return rebuilt(batch, onReplaced)
   writeInt64(batch, RecordBatch.MAX_TIMESTAMP_AT, Math.max(largest, RecordBatch.NO_TIMESTAMP))

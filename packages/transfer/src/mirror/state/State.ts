@@ -70,7 +70,7 @@ export class MirrorState {
       if (topicId === undefined) return
       const end = yield* listOffset(target, MIRROR_TOPIC, 0, LATEST)
       const read = new Map<string, string | undefined>()
-      for (let offset = this.#offset; offset < end; ) {
+      for (let offset = this.#offset; offset < end;) {
         const fetched = yield* fetchBatches(target, { topic: MIRROR_TOPIC, topicId, partition: 0 }, offset, end)
         for (const batch of fetched.batches) {
           const reader = recordsOf(batch, 0)
