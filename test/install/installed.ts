@@ -125,13 +125,12 @@ async function fromGit(setup: Platform, clone: string): Promise<string> {
 /** The README's cluster has the default ports, so it also serves the libraries in `gitProject`, which has nothing but the package. */
 async function readme(setup: Platform, clone: string, gitProject: string): Promise<void> {
   const beganMs = performance.now()
-  const node = setup.nodes.get(OLDEST) ?? dirname(process.execPath)
   cpSync(join(import.meta.dirname, "libraries.mjs"), join(gitProject, "libraries.mjs"))
   const blocks = await runReadme({
     clone,
     project: emptyProject(join(setup.folder, "readme")),
-    node,
-    whileClusterRuns: () => run("node", ["libraries.mjs"], { cwd: gitProject, node })
+    node: dirname(process.execPath),
+    whileClusterRuns: () => run("node", ["libraries.mjs"], { cwd: gitProject, node: setup.nodes.get(OLDEST) })
   })
   pass(`the ${blocks} blocks of README.md, and the admin client, the queue and the test kit from git`, beganMs)
 }
