@@ -110,7 +110,7 @@ describe("Platformatic's consumer", () => {
       await consumer.close(true)
     })
     const messages = stream[Symbol.asyncIterator]()
-    return { consumer, next: async () => (await messages.next()).value }
+    return { consumer, next: async () => (await messages.next()).value! }
   }
 
   test.for<["new" | "existing", object, string]>([

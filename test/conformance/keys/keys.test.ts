@@ -53,11 +53,11 @@ const given = (keys: Item["keys"]) => Object.fromEntries(Object.entries(keys).fi
 /** As in Kafka, these APIs repeat only the keys that the function returns, and fill in the others. */
 const FILLED: Readonly<Record<string, (keys: Item["keys"], version: number) => Item["keys"]>> = {
   Metadata: ({ topic, topicId }, version) =>
-    version >= 12 && topicId !== undefined && !isEmpty(topicId) ? { topicId } : topic === undefined ? {} : { topic },
+    version >= 12 && topicId !== undefined && !isEmpty(topicId) ? { topicId } : (topic ?? null) === null ? {} : { topic },
   DeleteTopics: given,
   JoinGroup: given,
   ConsumerGroupHeartbeat: given,
-  CreateDelegationToken: (keys) => (isEmpty(keys.principal) ? {} : keys)
+  CreateDelegationToken: (keys) => (isEmpty(keys.principal) ? {} : given(keys))
 }
 /** These requests are filters, so a key may have no result. */
 const FILTERS = [
