@@ -57,6 +57,7 @@ const FILLED: Readonly<Record<string, (keys: Item["keys"], version: number) => I
   DeleteTopics: given,
   JoinGroup: given,
   ConsumerGroupHeartbeat: given,
+  DescribeGroupStates: (keys) => (keys.group === null ? {} : keys),
   CreateDelegationToken: (keys) => (isEmpty(keys.principal) ? {} : given(keys))
 }
 /** These requests are filters, so a key may have no result. */
