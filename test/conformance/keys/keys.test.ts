@@ -52,8 +52,10 @@ const given = (keys: Item["keys"]) => Object.fromEntries(Object.entries(keys).fi
 
 /** As in Kafka, these APIs repeat only the keys that the function returns, and fill in the others. */
 const FILLED: Readonly<Record<string, (keys: Item["keys"], version: number) => Item["keys"]>> = {
-  Metadata: ({ topic, topicId }, version) =>
-    version >= 12 && topicId !== undefined && !isEmpty(topicId) ? { topicId } : (topic ?? null) === null ? {} : { topic },
+  Metadata: ({ topic = null, topicId }, version) => {
+    if (version >= 12 && topicId !== undefined && !isEmpty(topicId)) return { topicId }
+    return topic === null ? {} : { topic }
+  },
   DeleteTopics: given,
   JoinGroup: given,
   ConsumerGroupHeartbeat: given,
