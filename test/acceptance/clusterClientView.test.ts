@@ -4,7 +4,6 @@
 
 import { writeFileSync } from "node:fs"
 import { join } from "node:path"
-import { setTimeout as pause } from "node:timers/promises"
 import { connectAdmin } from "@chronik-effect/admin/promises.ts"
 import { makeKafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 import { defaultControllerOptions } from "@chronik-effect/core/controller/ControllerOptions.ts"
@@ -29,19 +28,18 @@ import { UnregisterBrokerApi } from "@chronik-effect/core/protocol/messages/64_U
 import { buildBatch } from "@chronik-effect/core/record/BatchBuilder.ts"
 import { Effect, Exit, Scope } from "effect"
 import { afterAll, beforeAll, describe, expect, it, vi } from "vitest"
-import { PATIENCE_MS } from "../support/cluster/DevCluster.ts"
-import { Site } from "../support/Site.ts"
+import { ADMIN_DISTANCE, DevCluster, PATIENCE_MS } from "../support/cluster/DevCluster.ts"
 
 const TOPIC = "orders"
 const ROUNDS = 30
 const scope = Scope.makeUnsafe()
-const site = new Site()
+let cluster: DevCluster
 
 type Ask = <Req, Res>(api: Api<Req, Res>, request: Partially<Req>) => Promise<Res>
 
 /** Opens a connection to one node, which stays open until the tests end. */
 const connectionTo = async (node: number): Promise<Ask> => {
-  const { bootstrap } = site.node(node)
+  const bootstrap = `127.0.0.1:${cluster.port + node - 1}`
   const connection = await Effect.gen(function* () {
     const client = yield* makeKafkaClient({ bootstrap, timeoutMs: PATIENCE_MS })
     return yield* client.any
@@ -53,7 +51,7 @@ const ask = async <Req, Res>(node: number, api: Api<Req, Res>, request: Partiall
   (await connectionTo(node))(api, request)
 
 const fileWith = (text: string): string => {
-  const path = join(site.folder, "records.txt")
+  const path = join(cluster.directory, "records.txt")
   writeFileSync(path, text)
   return path
 }
@@ -67,25 +65,21 @@ const partitionWhere = async (fits: (found: Awaited<ReturnType<typeof partition0
   while (true) {
     const found = await partition0()
     if (fits(found)) return found
-    await pause(20)
   }
 }
 
 beforeAll(async () => {
-  await site.startCluster(3, (node) => ({
+  cluster = await DevCluster.start({
     config: {
-      // The nodes share one event loop.
-      "broker.session.timeout.ms": 9_000,
-      "default.replication.factor": 3,
-      "broker.rack": `rack-${node}`,
+      "broker.rack": "rack-{node}",
       "replica.selector.class": "org.apache.kafka.common.replica.RackAwareReplicaSelector"
     }
-  }))
-  await site.run("topic", "create", TOPIC)
+  })
+  expect((await cluster.run("topic", "create", TOPIC)).code).toBe(0)
 }, PATIENCE_MS)
 afterAll(async () => {
   await Effect.runPromise(Scope.close(scope, Exit.void))
-  await site[Symbol.asyncDispose]()
+  await cluster.dispose()
 }, PATIENCE_MS)
 
 describe("a cluster of three, as Kafka clients see it", { timeout: PATIENCE_MS }, () => {
@@ -93,7 +87,7 @@ describe("a cluster of three, as Kafka clients see it", { timeout: PATIENCE_MS }
     const { topicId, leaderId, leaderEpoch } = await partition0()
     const other = leaderId === 1 ? 2 : 1
     const currentLeader = { leaderId, leaderEpoch }
-    const endpoint = { nodeId: leaderId, host: "127.0.0.1", port: site.node(leaderId).port }
+    const endpoint = { nodeId: leaderId, host: "127.0.0.1", port: cluster.port + leaderId - 1 }
     const written = await ask(other, ProduceApi, {
       acks: -1,
       timeoutMs: 1_000,
@@ -106,8 +100,8 @@ describe("a cluster of three, as Kafka clients see it", { timeout: PATIENCE_MS }
 
   it("lets a consumer read from the replica in its rack (KIP-392)", async () => {
     const topic = "near"
-    await site.run("topic", "create", topic)
-    await site.run("produce", topic, "--file", fileWith("near"))
+    expect((await cluster.run("topic", "create", topic)).code).toBe(0)
+    expect((await cluster.run("produce", topic, "--file", fileWith("near"))).code).toBe(0)
     const { topicId, leaderId, leaderEpoch } = await partition0(topic)
     const other = leaderId === 1 ? 2 : 1
     const read = async (node: number, currentLeaderEpoch: number) => {
@@ -170,7 +164,7 @@ describe("a cluster of three, as Kafka clients see it", { timeout: PATIENCE_MS }
 
   it("reassigns a partition with its records, and elects its preferred leader", async () => {
     const records = Array.from({ length: 500 }, (_, i) => `record ${i}`).join("\n")
-    await site.run("produce", TOPIC, "--file", fileWith(records))
+    expect((await cluster.run("produce", TOPIC, "--file", fileWith(records))).code).toBe(0)
     const { replicaNodes, leaderId } = await partition0()
     const others = replicaNodes.filter((node) => node !== leaderId)
     const move = async (replicas: ReadonlyArray<number>) => {
@@ -194,7 +188,7 @@ describe("a cluster of three, as Kafka clients see it", { timeout: PATIENCE_MS }
     // The controller may have been faster, because it balances leaders automatically.
     expect([ErrorCode.NONE, ErrorCode.ELECTION_NOT_NEEDED]).toContain(errorCode)
     await partitionWhere(({ leaderId: now }) => now === wanted)
-    expect((await site.run("consume", TOPIC)).trim()).toBe(records)
+    expect((await cluster.run("consume", TOPIC)).stdout.trim()).toBe(records)
   })
 
   it("shows a reassignment in the same way while it is throttled and while it waits for its turn", async () => {
@@ -228,10 +222,10 @@ describe("a cluster of three, as Kafka clients see it", { timeout: PATIENCE_MS }
     expect(elected.replicaElectionResults[0]!.partitionResult[0]!.errorCode).toBe(
       ErrorCode.PREFERRED_LEADER_NOT_AVAILABLE
     )
-    const admin = connectAdmin({ address: `127.0.0.1:${site.node(1).report.admin!.port}` })
+    const admin = connectAdmin({ address: `127.0.0.1:${cluster.port + ADMIN_DISTANCE}` })
     const shown = indexes.map(() => ({ replicas: [3, 2, 1], adding: [2, 3], removing: [1] }))
     expect((await admin.topic({ topic: name })).partitions).toMatchObject(shown)
-    expect(JSON.parse(await site.run("topic", "describe", name, "--json")).partitions).toMatchObject(shown)
+    expect(JSON.parse((await cluster.run("topic", "describe", name, "--json")).stdout).partitions).toMatchObject(shown)
     const underReplicated = indexes.length
     expect((await admin.topics({ search: name })).topics).toMatchObject([{ replicationFactor: 2, underReplicated }])
     expect((await admin.cluster()).trouble.filter(({ topic }) => topic === name)).toHaveLength(underReplicated)

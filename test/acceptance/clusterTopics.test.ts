@@ -13,18 +13,16 @@ import { CreateTopicsApi } from "@chronik-effect/core/protocol/messages/19_Creat
 import { BatchBuilder } from "@chronik-effect/core/record/BatchBuilder.ts"
 import { Effect } from "effect"
 import { afterAll, beforeAll, expect, it } from "vitest"
-import { PATIENCE_MS } from "../support/cluster/DevCluster.ts"
-import { Site } from "../support/Site.ts"
+import { DevCluster, PATIENCE_MS } from "../support/cluster/DevCluster.ts"
 
 const TOPICS = 1_000
 const NODES = 3
 
-/** The nodes share one event loop. With the default session, a busy host could get one of them fenced. */
-const config = { "broker.session.timeout.ms": 60_000 }
-
-const site = new Site()
-beforeAll(() => site.startCluster(NODES, () => ({ config })), PATIENCE_MS)
-afterAll(() => site[Symbol.asyncDispose](), PATIENCE_MS)
+let cluster: DevCluster
+beforeAll(async () => {
+  cluster = await DevCluster.start()
+}, PATIENCE_MS)
+afterAll(() => cluster.dispose(), PATIENCE_MS)
 
 const oneRecord = (): Uint8Array => {
   const builder = new BatchBuilder()
@@ -36,8 +34,10 @@ it(
   `a new topic is served by its leaders as soon as its creation returns, ${TOPICS} times`,
   async () => {
     await Effect.gen(function* () {
-      const client = yield* makeKafkaClient({ bootstrap: site.bootstrap, timeoutMs: PATIENCE_MS })
-      const nodes = yield* Effect.forEach(site.nodes, ({ host, port }) => client.dedicated({ host, port }))
+      const client = yield* makeKafkaClient({ bootstrap: cluster.bootstrap, timeoutMs: PATIENCE_MS })
+      const nodes = yield* Effect.forEach(Array.from({ length: NODES }), (_, i) =>
+        client.dedicated({ host: "127.0.0.1", port: cluster.port + i })
+      )
       const batch = oneRecord()
       for (let i = 0; i < TOPICS; i++) {
         const name = `topic-${i}`
@@ -61,8 +61,8 @@ it(
   "a produce request that also names an unknown topic is not overtaken by the next request",
   async () => {
     await Effect.gen(function* () {
-      const client = yield* makeKafkaClient({ bootstrap: site.bootstrap, timeoutMs: PATIENCE_MS })
-      const node = yield* client.dedicated({ host: "127.0.0.1", port: site.node(1).port })
+      const client = yield* makeKafkaClient({ bootstrap: cluster.bootstrap, timeoutMs: PATIENCE_MS })
+      const node = yield* client.dedicated({ host: "127.0.0.1", port: cluster.port })
       const assignments = [{ partitionIndex: 0, brokerIds: [1] }]
       const topics = [{ name: "ordered", numPartitions: -1, replicationFactor: -1, assignments }]
       yield* node.request(CreateTopicsApi, { topics, timeoutMs: PATIENCE_MS })

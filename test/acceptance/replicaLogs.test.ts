@@ -4,35 +4,39 @@
 import { writeFileSync } from "node:fs"
 import { join } from "node:path"
 import { afterAll, beforeAll, describe, expect, it, vi } from "vitest"
-import { PATIENCE_MS } from "../support/cluster/DevCluster.ts"
-import { Site } from "../support/Site.ts"
+import { DevCluster, PATIENCE_MS } from "../support/cluster/DevCluster.ts"
 
-const config = { "default.replication.factor": 3 }
-const site = new Site()
+let cluster: DevCluster
 
-const status = () => expect.poll(() => site.node().admin.cluster(), { timeout: PATIENCE_MS / 2 })
+const ok = async (...args: ReadonlyArray<string>): Promise<string> => {
+  const { code, stdout, stderr } = await cluster.run(...args)
+  expect(code, `${args.join(" ")}: ${stderr}`).toBe(0)
+  return stdout
+}
 
 const produce = async (
   topic: string,
   records: ReadonlyArray<{ readonly key: string; readonly value: string | null }>
 ) => {
-  const path = join(site.folder, "records.json")
+  const path = join(cluster.directory, "records.json")
   writeFileSync(path, records.map((record) => JSON.stringify(record)).join("\n"))
-  await site.run("produce", topic, "--json", "--file", path)
+  await ok("produce", topic, "--json", "--file", path)
 }
 
 /** Returns the newest value of each key, as read from the start of the topic. */
 const table = async (topic: string): Promise<Readonly<Record<string, string | null>>> => {
-  const lines = (await site.run("consume", topic, "--json")).split("\n").filter((line) => line !== "")
+  const lines = (await ok("consume", topic, "--json")).split("\n").filter((line) => line !== "")
   return Object.fromEntries(lines.map((line) => JSON.parse(line)).map(({ key, value }) => [key, value]))
 }
 
-beforeAll(() => site.startCluster(3, () => ({ config })), PATIENCE_MS)
-afterAll(() => site[Symbol.asyncDispose](), PATIENCE_MS)
+beforeAll(async () => {
+  cluster = await DevCluster.start()
+}, PATIENCE_MS)
+afterAll(() => cluster.dispose(), PATIENCE_MS)
 
 describe("a replica that was down", { timeout: PATIENCE_MS }, () => {
   it("does not resurrect a key whose tombstone was removed elsewhere", async () => {
-    await site.run("config", "alter", "broker", "--set", "log.cleaner.backoff.ms=100")
+    await ok("config", "alter", "broker", "--set", "log.cleaner.backoff.ms=100")
     const compacted = [
       "cleanup.policy=compact",
       "delete.retention.ms=0",
@@ -41,18 +45,18 @@ describe("a replica that was down", { timeout: PATIENCE_MS }, () => {
     ]
     const configs = compacted.flatMap((config) => ["--config", config])
     // The node that goes down has no replica of the second topic, so that topic's tombstone can be removed immediately.
-    for (const topic of ["watched", "control"]) await site.run("topic", "create", topic, ...configs)
-    await site.run("cluster", "reassign", "watched", "--replicas", "1,2,3")
-    await site.run("cluster", "reassign", "control", "--replicas", "1,2")
+    for (const topic of ["watched", "control"]) await ok("topic", "create", topic, ...configs)
+    await ok("cluster", "reassign", "watched", "--replicas", "1,2,3")
+    await ok("cluster", "reassign", "control", "--replicas", "1,2")
     const topics = ["watched", "control"]
     const toBoth = async (key: string, value: string | null) => {
       for (const topic of topics) await produce(topic, [{ key, value }])
     }
     await toBoth("deleted", "old")
-    await status().toMatchObject({ moves: [], trouble: [] })
+    await cluster.statusWhere(({ moves, behind }) => moves.length + behind.length === 0)
     // One node leads both topics, so the same cleaner processes both.
-    await site.run("cluster", "rebalance")
-    await site.stop(3)
+    await ok("cluster", "rebalance")
+    await cluster.order("kill", 3)
     await toBoth("deleted", null)
     // A segment is closed only when the next segment starts.
     let i = 0
@@ -63,10 +67,10 @@ describe("a replica that was down", { timeout: PATIENCE_MS }, () => {
       },
       { timeout: PATIENCE_MS / 2 }
     )
-    await site.start({ nodeId: 3, config })
-    await status().toMatchObject({ healthy: true })
-    await site.run("cluster", "reassign", "watched", "--replicas", "3")
-    await status().toMatchObject({ moves: [] })
+    await cluster.order("restart", 3)
+    await cluster.statusWhere(({ healthy }) => healthy)
+    await ok("cluster", "reassign", "watched", "--replicas", "3")
+    await cluster.statusWhere(({ moves }) => moves.length === 0)
     expect((await table("watched")).deleted ?? null).toBeNull()
     expect((await table("watched")).other).toBe(String(i - 1))
   })

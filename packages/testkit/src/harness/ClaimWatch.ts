@@ -28,8 +28,10 @@ export function watchClaims(harness: Harness): void {
   })
 }
 
-const isNewMember = ({ api, request }: LogEntry): boolean =>
-  api === "JoinGroup" ? request.memberId === "" : api.endsWith("GroupHeartbeat") && request.memberEpoch === 0
+const isNewMember = ({ api, request }: LogEntry): boolean => {
+  if (api === "JoinGroup") return request.memberId === ""
+  return (api === "ConsumerGroupHeartbeat" || api === "ShareGroupHeartbeat") && request.memberEpoch === 0
+}
 
 const servicesOf = ({ nodes }: Harness, nodeId: number) =>
   nodes.find(({ values }) => values.nodeId === nodeId)?.adminPort.node

@@ -99,7 +99,8 @@ export function noteHistory(harness: Harness, image: MetadataImage, logged: Logg
       }
     }
   }
-  if (logged.api.endsWith("OffsetCommit") && logged.response !== undefined && logged.errors.length === 0) {
+  const isCommit = logged.api === "OffsetCommit" || logged.api === "TxnOffsetCommit"
+  if (isCommit && logged.response !== undefined && logged.errors.length === 0) {
     for (const { topic, partition } of logged.partitions) {
       harness.claims.committed(group, image.topic(topic)?.topicId ?? "", partition)
     }

@@ -3,8 +3,20 @@ import type { ApiName } from "@chronik-effect/core/protocol/ApiNames.ts"
 
 const SECRET_CONFIG = /password|secret|jaas|\.key$/i
 
-/** The APIs whose requests or responses may hold secrets. */
-export const hasSecrets = (api: ApiName): boolean => /^Sasl|Token$|^AlterUserScram|AlterConfigs$/.test(api)
+const SECRET_APIS: ReadonlySet<ApiName> = new Set([
+  "SaslHandshake",
+  "SaslAuthenticate",
+  "CreateDelegationToken",
+  "RenewDelegationToken",
+  "ExpireDelegationToken",
+  "DescribeDelegationToken",
+  "AlterUserScramCredentials",
+  "AlterConfigs",
+  "IncrementalAlterConfigs"
+])
+
+/** Whether the API's requests or responses may hold secrets. */
+export const hasSecrets = (api: ApiName): boolean => SECRET_APIS.has(api)
 
 const redact = (value: unknown): unknown => {
   if (typeof value !== "object" || value === null) return value

@@ -4,6 +4,7 @@
  */
 import { type ClientError, clientError } from "@chronik-effect/client/connection/ClientError.ts"
 import type { Connection } from "@chronik-effect/client/connection/Connection.ts"
+import type { ApiName } from "@chronik-effect/core/protocol/ApiNames.ts"
 import { MetadataApi } from "@chronik-effect/core/protocol/messages/03_Metadata.ts"
 import * as Effect from "effect/Effect"
 import type * as Scope from "effect/Scope"
@@ -11,7 +12,23 @@ import * as Semaphore from "effect/Semaphore"
 
 type Open = Effect.Effect<Connection, ClientError, Scope.Scope>
 
-const OPTIONAL = /^(Describe(?!Share)|ListGroups$|ConsumerGroupDescribe$)/
+/** A mirror can copy records without these. */
+const OPTIONAL: ReadonlySet<string> = new Set<ApiName>([
+  "ConsumerGroupDescribe",
+  "DescribeAcls",
+  "DescribeClientQuotas",
+  "DescribeCluster",
+  "DescribeConfigs",
+  "DescribeDelegationToken",
+  "DescribeGroups",
+  "DescribeLogDirs",
+  "DescribeProducers",
+  "DescribeQuorum",
+  "DescribeTopicPartitions",
+  "DescribeTransactions",
+  "DescribeUserScramCredentials",
+  "ListGroups"
+])
 const TRIALS = 3
 
 const isBreak = ({ kind }: ClientError): boolean => kind === "closed"
@@ -45,7 +62,7 @@ export class BrokenApis {
     const turn = Semaphore.makeUnsafe(1)
     let hasBrokenHere = false
     connection.request = (api, value, waitMs) => {
-      if (!OPTIONAL.test(api.name)) return request(api, value, waitMs)
+      if (!OPTIONAL.has(api.name)) return request(api, value, waitMs)
       // A source may describe the configs of topics, but not those of brokers.
       const kind = `${api.name} ${Object(value).resources?.[0]?.resourceType}`
       const isMissing = (): boolean => this.#broken.has(`${address} ${kind}`) && !this.#working.has(kind)
