@@ -341,7 +341,7 @@ class Connections implements ConnectionHandler {
     const limits = this.limits()
     const { connectionsMax, connectionsPerIpMax, listenerMax, descriptors, isClosed } = limits
     const override = overrideOf(limits, address)
-    // A limit of 0 forbids an address, also for the users of the admin API.
+    // A limit of 0 forbids an address, also for the Kafka requests that a user of the admin API causes.
     if (principal !== undefined && (override ?? connectionsPerIpMax) > 0) return undefined
     if (isClosed === true && principal === undefined) return ""
     if (needsLogin(protocol) && this.logins.isFull)

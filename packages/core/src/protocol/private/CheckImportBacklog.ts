@@ -1,8 +1,8 @@
 /**
  * CheckImportBacklog: asks a node whether a restore must wait for the archiver. If so, the error is
- * THROTTLING_QUOTA_EXCEEDED, and its message gives the reason.
+ * THROTTLING_QUOTA_EXCEEDED, and its message gives the reason. The check may start a round of the archiver.
  */
-import { readingApi } from "../codec/Api.ts"
+import { changingApi } from "../codec/Api.ts"
 import { int16, int32, message, string, type TypeOf, uuid } from "../codec/Descriptor.ts"
 import { ProduceApi } from "../messages/00_Produce.ts"
 
@@ -28,6 +28,6 @@ export const CheckImportBacklogResponse = message(
 export type CheckImportBacklogResponse = TypeOf<typeof CheckImportBacklogResponse>
 
 export const CheckImportBacklogApi = {
-  ...readingApi(30_001, "CheckImportBacklog", CheckImportBacklogRequest, CheckImportBacklogResponse),
+  ...changingApi(30_001, "CheckImportBacklog", CheckImportBacklogRequest, CheckImportBacklogResponse),
   reportedAs: ProduceApi
 }

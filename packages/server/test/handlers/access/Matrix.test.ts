@@ -64,8 +64,8 @@ it("an API says that it changes something if a row or the audit log sees a chang
     const { key, changesState } = apiNamed(name)
     const needsMore = rows.some(({ needs }) => needs.flat().some((need) => !LOOKS.test(need)))
     const isChange = rows.some(({ changes }) => changes) || changeOf(key) !== undefined || needsMore
-    // Metadata can create a topic, a heartbeat prolongs a session, and the check has the permissions of its import.
-    const isException = ["Metadata", "Heartbeat", "CheckImportBacklog"].includes(name)
+    // Metadata can create a topic, and a heartbeat prolongs a session.
+    const isException = ["Metadata", "Heartbeat"].includes(name)
     expect(changesState, name).toBe(isChange !== isException)
   }
 })
