@@ -22,6 +22,7 @@ it("writes nothing but JSON, from the ready line to the stop, and exits with 0 o
   expect(broker.report).toMatchObject({
     message: "ready",
     level: "INFO",
+    host: "127.0.0.1",
     timestamp: expect.stringMatching(/^\d{4}-.*Z$/)
   })
   expect(await broker.end("SIGTERM")).toBe(0)
