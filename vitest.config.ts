@@ -13,9 +13,10 @@ import ClosingLine from "./test/support/closingLine.ts"
 const UNIT = [
   "packages/{core,schemas}/test/**/*.test.ts",
   "packages/client/test/{health,jobs,letters,produce,share}/*.test.ts",
-  "packages/client/test/admin/{AskingFirst,ConfigPreview,GroupPositions,GroupStates,LogOffsets,MemberAdmin,Visibility}.test.ts",
+  "packages/client/test/admin/{AskingFirst,ConfigPreview,GroupPositions,GroupStates,LogOffsets,MemberAdmin,Permitted,Visibility}.test.ts",
+  "packages/client/test/consume/GroupLagTimes.test.ts",
   "packages/client/test/connection/{FrameAssembler,Rehearsal,Silence,retrying}.test.ts",
-  "packages/plans/test/{engine/*,kinds/{CopiedOffsets,LossEffects,Losses,ReleasedRecords,restores}}.test.ts",
+  "packages/plans/test/{engine/*,kinds/{CopiedOffsets,LossEffects,Losses,ReleasedRecords,SchemaAccess,restores}}.test.ts",
   "packages/queue/test/{mover,sender,worker}/*.test.ts",
   "packages/testkit/test/rules/*.test.ts",
   "packages/transfer/test/{archive/Documents,import/{DiskSpace,Holdings,Omissions}}.test.ts",

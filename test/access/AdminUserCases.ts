@@ -108,6 +108,45 @@ const CASES: Readonly<Record<string, (node: SecuredNode) => Promise<void>>> = {
     expect((await clientOf(node, "root").status()).filteredLists).toBeUndefined()
   },
 
+  "lists a group for a user who may describe the cluster, but its lag only if the user may describe the group": async (
+    node
+  ) => {
+    const [f, guest] = [await prepare(node, ["topic", "record", "record", "offset"]), clientOf(node, "guest")]
+    const lags = async () => (await guest.groups({ lag: true, search: f.group })).groups.map(({ lag }) => lag)
+    await grant(f, ["DESCRIBE cluster", "DESCRIBE topic"])
+    expect(await lags()).toEqual([undefined])
+    await grant(f, ["DESCRIBE group"])
+    expect(await lags()).toEqual([1])
+  },
+
+  "counts a share group's deliveries only in the topics that the user may describe": async (node) => {
+    const [f, other] = [await prepare(node, ["topic", "record"]), await prepare(node, ["topic", "record"])]
+    const [{ group }, guest] = [f, clientOf(node, "guest")]
+    const topics = [f, other].map(({ topic }) => ({ topicName: topic, partitions: [{ startOffset: 0 }] }))
+    await f.root("AlterShareGroupOffsets", { groupId: group, topics })
+    const rejection = { acknowledgementBatches: [{ firstOffset: 0, lastOffset: 0, acknowledgeTypes: [3] }] }
+    for (const { topic, topicId, shareFetch } of [f, other]) {
+      const member = { groupId: group, memberId: topic }
+      await f.root("ShareFetch", { ...shareFetch, ...member })
+      await f.root("ShareAcknowledge", {
+        ...member,
+        shareSessionEpoch: -1,
+        topics: [{ topicId, partitions: [rejection] }]
+      })
+    }
+    const discarded = async () => {
+      const [described, { groups }] = [await guest.group({ group }), await guest.groups({ lag: true, search: group })]
+      return [described, ...groups, ...described.positions].map(({ deliveries }) => deliveries?.discarded)
+    }
+    await grant(f, ["DESCRIBE group"])
+    expect(await discarded()).toEqual([0, 0])
+    await grant(f, ["DESCRIBE topic"])
+    expect(await discarded()).toEqual([1, 1, 1])
+    await grant(other, ["DESCRIBE topic"])
+    expect(await discarded()).toEqual([2, 2, 1, 1])
+    expect((await guest.groups({ lag: true, topic: f.topic })).groups).toMatchObject([{ deliveries: { discarded: 1 } }])
+  },
+
   "names no hidden group in the warning of a change": async (node) => {
     const f = await prepare(node, ["topic", "record", "record", "offset", "consumer"])
     await grant(f, ["DELETE topic"])

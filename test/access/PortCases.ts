@@ -90,9 +90,9 @@ async function openRegistryChecksHost(): Promise<void> {
 }
 
 async function externalRegistryNeedsCluster(): Promise<void> {
-  let requests = 0
-  await using registry = createServer((_, response) => {
-    requests++
+  const methods = new Set<string | undefined>()
+  await using registry = createServer(({ method }, response) => {
+    methods.add(method)
     response.writeHead(404, { connection: "close" }).end('{"error_code":40401,"message":"Not found."}')
   })
   const port = await freePort()
@@ -106,7 +106,14 @@ async function externalRegistryNeedsCluster(): Promise<void> {
     ...basic("guest"),
     headers: { "content-type": "application/json" }
   })
-  const inputs = { Subject: {}, CheckSchema: { schema: SCHEMA }, RegisterSchema: { schema: SCHEMA } }
+  const inputs = {
+    Subject: {},
+    CheckSchema: { schema: SCHEMA },
+    RegisterSchema: { schema: SCHEMA },
+    SetCompatibility: { compatibility: "NONE" },
+    DeleteSchemaVersion: { version: 1 },
+    DeleteSubject: {}
+  }
   const allowedAfter = async (grant: Grant): Promise<string> => {
     const acls = [aclOf(grant, new Fixture(undefined as never))]
     await Effect.runPromise(Context.get(node.services, MetadataStore).propose({ _tag: "CreateAcls", acls }))
@@ -118,9 +125,10 @@ async function externalRegistryNeedsCluster(): Promise<void> {
     }
     return allowed.join()
   }
-  expect([await allowedAfter("CREATE cluster"), requests]).toEqual(["", 0])
+  expect([await allowedAfter("CREATE cluster"), methods.size]).toEqual(["", 0])
   expect(await allowedAfter("DESCRIBE cluster")).toBe("Subject,CheckSchema")
-  expect(await allowedAfter("ALTER cluster")).toBe("Subject,CheckSchema,RegisterSchema")
+  expect(await allowedAfter("ALTER cluster")).toBe(Object.keys(inputs).join())
+  expect(methods).toEqual(new Set(["GET", "POST", "PUT", "DELETE"]))
 }
 
 export function portCases(): void {

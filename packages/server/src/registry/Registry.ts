@@ -77,7 +77,7 @@ const probe = Effect.fnUntraced(function* (log: SchemaLog): Effect.fn.Return<Reg
 })
 
 /** Serves the writes of other nodes, and returns the function that forwards one. A standalone node has none. */
-const makeForward = Effect.fnUntraced(function* (write: Write, clusterId: string) {
+export const makeForward = Effect.fnUntraced(function* (write: Write, clusterId: string) {
   const peers = (yield* ClusterPeers)?.rpc
   if (peers === undefined) return undefined
   const handle = (request: RegistryRequest) =>

@@ -9,6 +9,8 @@ import { Code } from "@chronik-effect/schemas/registry/RegistryError.ts"
 import { planOf } from "@chronik-effect/schemas/registry/Router.ts"
 import { StoredState } from "@chronik-effect/server/memory/StoredState.ts"
 import { FiberRegistry, Fibers } from "@chronik-effect/server/observe/Fibers.ts"
+import { ClusterPeers } from "@chronik-effect/server/peer/PeerRpc.ts"
+import { makeForward } from "@chronik-effect/server/registry/Registry.ts"
 import {
   GROUP_MS_MAX,
   makeWriter,
@@ -114,7 +116,7 @@ const setUp = Effect.gen(function* () {
       yield* reader.catchUp(partition)
     }
   })
-  return { sendAll, disk, node, partition, reader, send, begin, fiber, waitsFor, resumeSyncs, stop }
+  return { write, sendAll, disk, node, partition, reader, send, begin, fiber, waitsFor, resumeSyncs, stop }
 }).pipe(Effect.provide(Logger.layer([])))
 
 const BEHIND = "_schemas has not been read up to offset 1"
@@ -153,6 +155,30 @@ it.effect("no id is given twice if the append of a caller that has left still wa
     yield* until("the first append is committed", () => partition.highWatermark === 1)
     yield* reader.catchUp(partition)
     expect(yield* send(register("b"))).toMatchObject({ id: 2 })
+  })
+)
+
+// The client's node checks the permission on the subject that it forwards, and on none behind it.
+it.effect.each<[subject: string, way: "local" | "forwarded", written: string]>([
+  ["first", "local", "second"],
+  ["second", "forwarded", "second"],
+  ["third", "forwarded", "third"]
+])("a write follows a chain of aliases only one step, on its client's node: %j", ([subject, way, written]) =>
+  Effect.gen(function* () {
+    const { write, send, partition, reader } = yield* setUp
+    reader.registry.call("PUT /config/first", { alias: "second" })
+    reader.registry.call("PUT /config/second", { alias: "third" })
+    let served: (request: unknown) => unknown
+    const rpc = {
+      serve: (_: string, handler: typeof served) => Effect.sync(() => (served = handler)),
+      call: (_node: number, _tag: string, sent: unknown) => served(sent)
+    }
+    const forward = yield* Effect.provideService(makeForward(write, "test"), ClusterPeers, { rpc } as never)
+    const body = JSON.stringify({ schema: avro(subject) })
+    if (way === "local") yield* send(register(subject))
+    else yield* forward!(1, { method: "POST", url: `/subjects/${subject}/versions`, body })
+    yield* reader.catchUp(partition)
+    expect(reader.registry.call("GET /subjects")).toEqual([written])
   })
 )
 

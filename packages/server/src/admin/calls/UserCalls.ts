@@ -53,7 +53,7 @@ export const demand = Effect.fnUntraced(function* (
 })
 
 /** Repeats a check after each change of the metadata, and when the user's token expires. */
-const watch = Effect.fnUntraced(function* (
+export const watch = Effect.fnUntraced(function* (
   { expiresMs = Number.POSITIVE_INFINITY }: AdminUser,
   check: Effect.Effect<void, Denied>
 ) {

@@ -6,10 +6,11 @@ import { type Need, onCluster, onTopic } from "@chronik-effect/core/security/Den
 import { userPrincipal } from "@chronik-effect/core/security/Principal.ts"
 import { describe, expect, it } from "@effect/vitest"
 import { Effect } from "effect"
+import { TestClock } from "effect/testing"
 import { AccessControl } from "../../../src/access/AccessControl.ts"
 import { allowsOf, denialMessage, furtherNeedsOf } from "../../../src/admin/caller/Permissions.ts"
 import type { AdminUser } from "../../../src/admin/calls/Login.ts"
-import { demand } from "../../../src/admin/calls/UserCalls.ts"
+import { demand, watch } from "../../../src/admin/calls/UserCalls.ts"
 import { allowedCallHandlers, OFFERED } from "../../../src/admin/handlers/AllowedCalls.ts"
 import { topicHandlers } from "../../../src/admin/handlers/TopicHandlers.ts"
 import { transactionHandlers } from "../../../src/admin/handlers/TransactionHandlers.ts"
@@ -65,6 +66,43 @@ describe("a call at the time 0", () => {
       }),
       Effect.provideService(AccessControl, { authorizer: authorizerOf(acls), audit: undefined }),
       Effect.map((outcome) => expect(outcome).toBe(expected))
+    )
+  )
+})
+
+describe("a stream that has begun at the time 1,000", () => {
+  const acl = may(READ, "a")
+  const REVOKED = "Unauthorized: credentials-revoked"
+
+  it.effect.each<[string, { expiresMs?: number; loses?: "user" | "ACL" }, ReadonlyArray<string>]>([
+    ["continues without a token", {}, ["open", "open"]],
+    ["continues while its token is valid", { expiresMs: 3_001 }, ["open", "open"]],
+    ["ends when its token expires, without a change of the metadata", { expiresMs: 3_000 }, ["open", REVOKED]],
+    ["ends when its user is removed", { expiresMs: 9_000, loses: "user" }, [REVOKED, REVOKED]],
+    ["ends when its ACL is removed", { expiresMs: 9_000, loses: "ACL" }, ["Forbidden: read", "Forbidden: read"]]
+  ])("%s", ([, { loses, ...token }, expected]) =>
+    withStore({}, ({ store }) =>
+      Effect.gen(function* () {
+        const authorizer = authorizerOf([acl])
+        let [state, isValid] = ["open", true]
+        const reader = { ...user, ...token, isValid: () => isValid }
+        const check = Effect.provideService(demand(reader, "Records", [onTopic("READ", "a")]), AccessControl, {
+          authorizer,
+          audit: undefined
+        })
+        yield* TestClock.setTime(1_000)
+        yield* watch(reader, check).pipe(
+          Effect.catch(({ _tag, reason }) =>
+            Effect.sync(() => (state = `${_tag}: ${reason?.operation ?? reason?._tag}`))
+          ),
+          Effect.forkChild({ startImmediately: true })
+        )
+        isValid = loses !== "user"
+        if (loses === "ACL") authorizer.remove(acl)
+        yield* store.propose(creation("b", 1))
+        const stateAt = (ms: number) => Effect.map(TestClock.setTime(ms), () => state)
+        expect([yield* stateAt(2_999), yield* stateAt(3_000)]).toEqual(expected)
+      })
     )
   )
 })

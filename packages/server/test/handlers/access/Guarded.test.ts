@@ -1,15 +1,18 @@
 /** Guards, the audit log and the registry's permissions, on a metadata store that changes while a request waits. */
+
 import { ZERO_UUID } from "@chronik-effect/core/base/Uuid.ts"
 import type { Command } from "@chronik-effect/core/metadata/Command.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { MetadataApi } from "@chronik-effect/core/protocol/messages/03_Metadata.ts"
 import { OffsetCommitApi } from "@chronik-effect/core/protocol/messages/08_OffsetCommit.ts"
+import { CreateTopicsApi } from "@chronik-effect/core/protocol/messages/19_CreateTopics.ts"
 import { Operation, Permission, ResourceType } from "@chronik-effect/core/security/Acl.ts"
 import type { Permissions } from "@chronik-effect/schemas/registry/Call.ts"
 import { AccessControl, layer } from "@chronik-effect/server/access/AccessControl.ts"
 import { Audit } from "@chronik-effect/server/access/Audit.ts"
 import { GUARDS, guarded } from "@chronik-effect/server/handlers/access/Guards.ts"
 import { makeRecordAccess } from "@chronik-effect/server/handlers/access/RecordAccess.ts"
+import { beforeGuard } from "@chronik-effect/server/handlers/topics/19_CreateTopics.ts"
 import { MetadataStore } from "@chronik-effect/server/metadata/MetadataStore.ts"
 import { withPermissions } from "@chronik-effect/server/registry/Access.ts"
 import { attempt } from "@chronik-effect/server/registry/Tasks.ts"
@@ -18,7 +21,7 @@ import { expect, it } from "vitest"
 import { type Ambient, withAmbient } from "../../Ambient.ts"
 import { creation, layerManual, ManualLog, topicId } from "../../metadata/MetadataHarness.ts"
 import { callerOf } from "../Caller.ts"
-import { may } from "./GuardCheck.ts"
+import { may, onWire } from "./GuardCheck.ts"
 
 const acls = [
   may(Operation.READ, "a"),
@@ -116,6 +119,37 @@ it("a request that is denied in part is repeated only if it loses more", async (
     topics: [named("a"), expect.objectContaining(DENIED)]
   })
   expect((await during(REMOVAL, request)).result).toMatchObject({ calls: 2, topics: [DENIED, DENIED] })
+})
+
+const MAY_CREATE = [may(Operation.CREATE, "new")]
+
+it.each<[string, boolean, Command, number]>([
+  ["keeps", true, UNRELATED, ErrorCode.NONE],
+  ["has removed", true, { _tag: "DeleteAcls", acls: MAY_CREATE }, DENIED.errorCode],
+  ["has added", false, { _tag: "CreateAcls", acls: MAY_CREATE }, ErrorCode.NONE],
+  ["lacks too", false, UNRELATED, DENIED.errorCode]
+])("CreateTopics on a node that lags uses the ACL that the controller %s", async (_, hasAcl, missed, errorCode) => {
+  const { result } = await during(
+    missed,
+    Effect.fnUntraced(function* (wait) {
+      const store = yield* MetadataStore
+      if (hasAcl) yield* Effect.orDie(store.propose({ _tag: "CreateAcls", acls: MAY_CREATE }))
+      const handle = ({ topics }: { topics: ReadonlyArray<object> }) =>
+        Effect.succeed({ topics: topics.map((topic) => ({ ...topic, errorCode: ErrorCode.NONE })) })
+      const handler = yield* Effect.flatMap(guarded({ api: CreateTopicsApi, handle }), beforeGuard).pipe(
+        Effect.provideService(MetadataStore, { ...store, shared: { awaitCurrent: () => wait } as never })
+      )
+      const request = onWire(CreateTopicsApi.request, 7, { topics: [{ name: "new" }] })
+      return yield* handler.handle(request as never, callerOf(7))
+    })
+  )
+  expect(result).toMatchObject({ topics: [{ name: "new", errorCode }] })
+})
+
+it("CreateTopics does not wait for current ACLs on a node without an authorizer", () => {
+  const handler = { api: CreateTopicsApi, handle: () => Effect.succeed({}) }
+  const wrapped = Effect.provideService(beforeGuard(handler), MetadataStore, { shared: {} } as never)
+  expect(Effect.runSync(withAmbient(wrapped))).toBe(handler)
 })
 
 it("one request logs at most ten denials", async () => {

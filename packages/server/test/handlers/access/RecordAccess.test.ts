@@ -1,4 +1,5 @@
 /** Produce and Fetch requests that mix allowed and denied parts. The client may use only the topic `a`. */
+
 import { ZERO_UUID } from "@chronik-effect/core/base/Uuid.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { buildBatch } from "@chronik-effect/core/record/BatchBuilder.ts"
@@ -13,6 +14,8 @@ import {
 } from "@chronik-effect/server/handlers/access/RecordAccess.ts"
 import type { Connection } from "@chronik-effect/server/network/RequestHandler.ts"
 import { expect, it } from "vitest"
+import { batchOf } from "../../../../../test/support/raw/Requests.ts"
+import { startedTransaction } from "../../../src/handlers/produce/ProduceTransaction.ts"
 import { callerOf } from "../Caller.ts"
 import { image, may } from "./GuardCheck.ts"
 
@@ -140,4 +143,19 @@ it.each([
     may(Operation.WRITE, "b")
   )
   expect(shareAccessCheck(access, connection, 78, group)(topic && byId(topic).topicId)).toBe(isAllowed)
+})
+
+const TRANSACTIONAL = batchOf(["a"], { producerId: 1, producerEpoch: 0, baseSequence: 0, transactional: true })
+
+it.each<[string, Uint8Array | null, boolean, ReadonlyArray<string>]>([
+  ["a transactional batch", TRANSACTIONAL, true, ["a"]],
+  ["a transactional batch for a denied topic", TRANSACTIONAL, false, []],
+  ["another batch", batchOf(["a"]), true, []],
+  ["no batch", null, true, []]
+])("Produce with %s considers these topics for its transaction (%#)", (_, records, mayWrite, expected) => {
+  const considered: Array<string> = []
+  const request = { topicData: [{ name: "a", topicId: "", partitionData: [{ index: 0, records }] }] }
+  const find = (name: string): number => considered.push(name)
+  startedTransaction(request as never, () => mayWrite, find)
+  expect(considered).toEqual(expected)
 })

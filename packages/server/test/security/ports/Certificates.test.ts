@@ -1,4 +1,5 @@
 /** Who a client is at each port, given its certificate. The connections are streams in memory. */
+
 import { get } from "node:http"
 import type { Socket } from "node:net"
 import { duplexPair } from "node:stream"
@@ -7,9 +8,10 @@ import { clientAuthOf } from "@chronik-effect/core/config/ListenerConfig.ts"
 import { ALLOW_PLAINTEXT } from "@chronik-effect/core/config/PeerTls.ts"
 import { encodeRequestFrame } from "@chronik-effect/core/protocol/Frame.ts"
 import { ApiVersionsApi } from "@chronik-effect/core/protocol/messages/18_ApiVersions.ts"
-import { type Principal, principalText, userPrincipal } from "@chronik-effect/core/security/Principal.ts"
+import type { Requester } from "@chronik-effect/core/security/Authorizer.ts"
+import { principalText, userPrincipal } from "@chronik-effect/core/security/Principal.ts"
 import { Addresses, type Connect, ConnectFailed } from "@chronik-effect/platform/net/NetClient.ts"
-import { Context, Effect, Layer, Logger, type Scope } from "effect"
+import { Context, Effect, Layer, Logger, Result, type Scope } from "effect"
 import { describe, expect, it } from "vitest"
 import { signedCertificates } from "../../../../cli/src/commands/cert/Cert.ts"
 import { NodeConfig } from "../../../src/config/NodeConfig.ts"
@@ -17,8 +19,10 @@ import { AcceptedSocket, type Listening, listen, type NetSocket, Ports } from ".
 import { trustedCertificateOf } from "../../../src/io/tls/SecuredSocket.ts"
 import { type Authenticator, CurrentAuthenticator } from "../../../src/network/Authenticator.ts"
 import { type Certificates, makeCertificates, makeListenerCertificates } from "../../../src/network/Certificates.ts"
+import type { ConnectionLimits } from "../../../src/network/ConnectionUsage.ts"
 import { KafkaListener } from "../../../src/network/KafkaListener.ts"
 import { KafkaPort } from "../../../src/network/KafkaPort.ts"
+import { strictestListener } from "../../../src/network/PeerListener.ts"
 import { layerPeerSecurity } from "../../../src/network/PeerSecurity.ts"
 import { RequestHandler } from "../../../src/network/RequestHandler.ts"
 import { makeRegistryServer } from "../../../src/registry/RegistryServer.ts"
@@ -135,24 +139,42 @@ describe("at a Kafka listener", () => {
     expect(outcome).toMatch(expected)
   })
 
-  it("a connection within the process has the given principal and host", async () => {
+  const ADMITTED = "User:ann from 10.0.0.1"
+  const limitOf = (address: string, max: number) => ({ overrides: new Map([[address, max]]) })
+
+  it.each<[string, "process" | "network", Partial<ConnectionLimits>, string]>([
+    ["without a limit", "process", {}, ADMITTED],
+    ["to a full node", "process", { connectionsMax: 0 }, ADMITTED],
+    ["to a full node", "network", { connectionsMax: 0 }, "max.connections=0 is reached"],
+    ["if all addresses are forbidden", "process", { connectionsPerIpMax: 0 }, "max.connections.per.ip=0 is reached"],
+    ["from a forbidden address", "process", limitOf("10.0.0.1", 0), "max.connections.per.ip.overrides=0 is reached"],
+    ["if another address is forbidden", "process", limitOf("10.0.0.2", 0), ADMITTED],
+    [
+      "from the only allowed address, to a full node",
+      "process",
+      { connectionsMax: 0, connectionsPerIpMax: 0, ...limitOf("10.0.0.1", 1) },
+      ADMITTED
+    ]
+  ])("a connection %s, through the %s", async (_, way, limits, expected) => {
     const outcome = await outcomeOf("PLAINTEXT", {}, (done) => {
-      const listeners = [{ name: "A", socket: { accept: () => {}, stopAccepting: () => {} } }]
+      const socket = way === "network" ? portWith("plain") : { accept: () => {}, stopAccepting: () => {} }
       const handler: RequestHandler["Service"] = {
         handle: ({ connection }) => done(`${principalText(connection.principal)} from ${connection.host}`),
         closed: () => {}
       }
-      const layer = Layer.provide(KafkaListener.layerOnPort({ drainMs: 0, lingerMs: 0 }), [
-        Layer.succeed(KafkaPort, { listeners } as never),
+      const connectionLimits = () => ({ connectionsMax: 9, connectionsPerIpMax: 9, ...limits })
+      const layer = Layer.provide(KafkaListener.layerOnPort({ drainMs: 0, lingerMs: 0, connectionLimits }), [
+        Layer.succeed(KafkaPort, { listeners: [{ name: "A", socket }] } as never),
         Layer.succeed(RequestHandler, handler)
       ])
-      return Effect.map(Layer.build(layer), (services) =>
+      return Effect.map(Layer.build(layer), (services) => {
+        if (way === "network") return
         Context.get(services, KafkaListener)
           .connectInProcess(userPrincipal("ann"), { data: () => {}, closed: () => {} }, "10.0.0.1")
           .write([REQUEST])
-      )
+      })
     })
-    expect(outcome).toBe("User:ann from 10.0.0.1")
+    expect(outcome).toContain(expected)
   })
 })
 
@@ -160,11 +182,17 @@ describe("at the schema registry", () => {
   const authenticator: Pick<Authenticator, "logIn"> = {
     logIn: (listener) => Effect.succeed({ principal: userPrincipal(`bob@${listener}`), isValid: () => true })
   }
-  const respond = (_: unknown, { principal }: { readonly principal: Principal }) =>
-    Effect.succeed({ status: 200, body: principalText(principal) })
+  const respond = ({ url }: { readonly url: string }, { principal, host }: Requester) =>
+    Effect.succeed({ status: url === "/subjects" ? 200 : 404, body: `${principalText(principal)} from "${host}"` })
   const LOGIN = { authorization: "Bearer token" }
 
-  it.each<[string, Settings, Client, Settings, RegExp]>([
+  it.each<[string, Settings, Client, Settings, RegExp, address?: string]>([
+    ["PLAINTEXT", {}, "plain", {}, /^200 .* from "10.0.0.1"$/, "10.0.0.1"],
+    ["PLAINTEXT", {}, "plain", {}, /^200 .* from "10.0.0.1"$/, "::ffff:10.0.0.1"],
+    ["PLAINTEXT", {}, "plain", {}, /^200 .* from "fd00::ffff:1"$/, "fd00::ffff:1"],
+    ["PLAINTEXT", {}, "plain", { "x-forwarded-for": "10.0.0.2" }, /^200 .* from "10.0.0.1"$/, "10.0.0.1"],
+    ["PLAINTEXT", {}, "plain", { "x-forwarded-for": "10.0.0.2" }, /^200 .* from ""$/],
+    ["SASL_PLAINTEXT", {}, "plain", LOGIN, /^200 User:bob@SASL_PLAINTEXT from "10.0.0.1"$/, "10.0.0.1"],
     ["PLAINTEXT", {}, "plain", LOGIN, /^200 User:ANONYMOUS/],
     ["PLAINTEXT", {}, "plain", { origin: "http://localhost" }, /^403 .*Origin header/],
     ["PLAINTEXT", {}, "plain", { host: "example.com" }, /^403 .*Host header/],
@@ -175,30 +203,33 @@ describe("at the schema registry", () => {
     ["SASL_PLAINTEXT", {}, "plain", {}, /^401 .*requires a user/],
     ["SASL_SSL", { "listener.name.sasl_ssl.ssl.client.auth": "required" }, "trusted", {}, /^401 .*requires a user/],
     ["SASL_SSL", {}, "anonymous", LOGIN, /^200 User:bob@SASL_SSL/]
-  ])("%s with %j and a %s client with %j", async (protocol, settings, client, headers, expected) => {
-    const outcome = await outcomeOf(
-      protocol,
-      settings,
-      Effect.fnUntraced(function* (done) {
-        const { listener, certificates } = yield* firstListener
-        const serveHttp = yield* makeRegistryServer({
-          listener,
-          certificates,
-          requestsMax: 1,
-          hostNames: () => (protocol === "PLAINTEXT" ? ["own.example.com"] : undefined),
-          current: () => ({ authenticator, respond }) as never
+  ])(
+    "%s with %j and a %s client with %j (%#)",
+    async (protocol, settings, client, headers, expected, remoteAddress) => {
+      const outcome = await outcomeOf(
+        protocol,
+        settings,
+        Effect.fnUntraced(function* (done) {
+          const { listener, certificates } = yield* firstListener
+          const serveHttp = yield* makeRegistryServer({
+            listener,
+            certificates,
+            requestsMax: 1,
+            hostNames: () => (protocol === "PLAINTEXT" ? ["own.example.com"] : undefined),
+            current: () => ({ authenticator, respond }) as never
+          })
+          const [near, far] = connectionOf(client)
+          const serve = (socket: Socket) => serveHttp(socket, { onRequest: () => {}, state: () => "idle" })
+          if (certificates === undefined) serve(Object.assign(far, { remoteAddress }))
+          else certificates.server.wrap(far, serve)
+          get({ createConnection: () => near, path: "/subjects", headers }, (response) =>
+            response.on("data", (body) => done(`${response.statusCode} ${body}`))
+          )
         })
-        const [near, far] = connectionOf(client)
-        const serve = (socket: Socket) => serveHttp(socket, { onRequest: () => {}, state: () => "idle" })
-        if (certificates === undefined) serve(far)
-        else certificates.server.wrap(far, serve)
-        get({ createConnection: () => near, path: "/subjects", headers }, (response) =>
-          response.on("data", (body) => done(`${response.statusCode} ${body}`))
-        )
-      })
-    )
-    expect(outcome).toMatch(expected)
-  })
+      )
+      expect(outcome).toMatch(expected)
+    }
+  )
 })
 
 it.each<[Client, string]>([
@@ -295,5 +326,40 @@ describe("between nodes", () => {
       Effect.map(Effect.flip(secured(Effect.void)), ({ message }) => done(message))
     )
     expect(outcome).toContain("needs a trust store")
+  })
+})
+
+describe("the peer port replaces two listeners", () => {
+  const LISTENERS = { listeners: "A://127.0.0.1:1,B://127.0.0.1:2", "listener.security.protocol.map": "A:SSL,B:SSL" }
+  const [ownCa, otherCa] = [files.get("ca.pem")!, foreign.get("ca.pem")!]
+  const [CCM, GCM] = ["TLS_AES_128_CCM_SHA256", "TLS_AES_128_GCM_SHA256"]
+  const of = (listener: string, key: string, value: string) => ({ [`listener.name.${listener}.ssl.${key}`]: value })
+  /** Returns the chosen listener, or the reason why there is none. */
+  const chosenWith = (...settings: ReadonlyArray<Settings>) =>
+    outcomeOf("PLAINTEXT", Object.assign({}, LISTENERS, ...settings), (done) =>
+      Effect.map(NodeConfig, (config) => {
+        const chosen = Result.try(() => strictestListener(config, new Map(), ["A", "B"]))
+        done(Result.getOrElse(chosen, (error) => (error as Error).message))
+      })
+    )
+
+  it.each<[key: string, one: string, other: string, both: string, named: string]>([
+    ["truststore.certificates", ownCa, otherCa, `${ownCa}\n${otherCa}`, "truststore.location"],
+    ["enabled.protocols", "TLSv1.2", "TLSv1.3", "TLSv1.2,TLSv1.3", "enabled.protocols"],
+    ["cipher.suites", CCM, GCM, `${CCM},${GCM}`, "cipher.suites"]
+  ])("with the stricter one, if only ssl.%s differs", async (key, one, other, both, named) => {
+    const chosen = (a: string, b: string) => chosenWith(of("a", key, a), of("b", key, b))
+    expect(await chosen(both, both)).toBe("A")
+    for (const part of [one, other]) expect([await chosen(part, both), await chosen(both, part)]).toEqual(["A", "B"])
+    // An empty value allows the most.
+    expect([await chosen(one, ""), await chosen("", one)]).toEqual(["A", "B"])
+    expect(await chosen(one, other)).toContain(
+      `Give the same value to listener.name.a.ssl.${named} and listener.name.b.ssl.${named}.`
+    )
+  })
+
+  it("with neither, if each is stricter in another setting", async () => {
+    const outcome = await chosenWith(of("a", "enabled.protocols", "TLSv1.3"), of("b", "cipher.suites", GCM))
+    expect(outcome).toMatch(/both A and B, .*one of them rejects.*cipher\.suites, and to .*enabled\.protocols/s)
   })
 })
