@@ -35,7 +35,15 @@ export const TARGETS: Readonly<Record<string, Target>> = {
       "packages/server/src/registry/Access.ts",
       "packages/core/src/group/StateItems.ts"
     ],
-    tests: ["packages/server/test/handlers/access/*.test.ts", "packages/core/test/group/StateItems.test.ts"]
+    parts: {
+      "packages/core/src/group/consumer/Subscriptions.ts": /mayDescribe/,
+      "packages/server/src/handlers/produce/ProduceTransaction.ts": /mayWrite\(/,
+      "packages/server/src/handlers/topics/19_CreateTopics.ts": /beforeGuard|\(\{ authorizer|withCurrentMetadata\(/
+    },
+    tests: [
+      "packages/server/test/handlers/access/*.test.ts",
+      "packages/core/test/group/{StateItems,consumer/ConsumerScenarios}.test.ts"
+    ]
   },
   acls: {
     sources: ["packages/core/src/security/{Acl,Authorizer,HostAddress,Principal,SubjectMapping}.ts"],
@@ -61,17 +69,22 @@ export const TARGETS: Readonly<Record<string, Target>> = {
     tests: ["packages/core/test/security/{JavaPattern,Subject,SubjectMapping}.test.ts"]
   },
   ports: {
-    sources: ["packages/server/src/{network/{HostCheck,PeerSecurity},security/UserTunnel}.ts"],
+    sources: ["packages/server/src/{network/{HostCheck,PeerListener,PeerSecurity},security/UserTunnel}.ts"],
     parts: {
       "packages/core/src/config/ListenerConfig.ts": /SSL|ssl\.client\.auth/,
+      "packages/server/src/io/http/HttpServer.ts": /clientHostOf|remoteAddress, /,
       "packages/server/src/io/tls/SecuredSocket.ts": /trustedCertificate|onSecured|subjectOf/,
       "packages/server/src/io/tls/TlsServer.ts": /requestCert|\.authorized|hasUntrustedCertificate/,
       "packages/server/src/network/Certificates.ts": /principal|subject/i,
       "packages/server/src/network/KafkaListener.ts":
-        /\.principal|principal ===.*\)$|needsLogin =|usesSasl|authenticator\?|markAuth/,
+        /\.principal|principal ===.*\)$|needsLogin =|usesSasl|authenticator\?|markAuth|PerIpMax\) > 0/,
       "packages/server/src/peer/InboundPeer.ts": /isRejected|step\._tag|#handshake|#service ===|#checked|message ===/,
+      "packages/server/src/peer/PeerSwitch.ts": /isMember\(|maySend\(/,
+      "packages/server/src/peer/PeerTunnel.ts": /isOpen =|if \(isOpen|step\._tag/,
+      "packages/server/src/peer/rpc/Handlers.ts": /accepts\(|#isMember\(/,
       "packages/server/src/registry/RegistryServer.ts":
-        /principal =|principalOf|usesSasl|certificate\b|origin|isForeignHost/,
+        /principal =|principalOf|usesSasl|certificate\b|origin|isForeignHost|registry\.respond/,
+      "packages/server/src/security/InProcessClient.ts": /\(user\)|user\?|=== LOCAL_HOST|=== nodeId/,
       "packages/server/src/security/NodeClient.ts": /user\b|secret/
     },
     tests: ["packages/server/test/security/ports/*.test.ts"]
@@ -87,13 +100,19 @@ export const TARGETS: Readonly<Record<string, Target>> = {
   },
   "registry-access": {
     sources: [],
-    parts: Object.fromEntries(
-      ["Call", "Router", "SchemaRoutes", "SubjectRoutes", "Views"].map((name) => [
-        `packages/schemas/src/registry/${name}.ts`,
-        /permissions\.|mayRead|\.subject\("|scope\w*\(call, "/
-      ])
-    ),
-    tests: ["packages/schemas/test/registry/{Permissions,Routes}.test.ts"]
+    parts: {
+      ...Object.fromEntries(
+        ["Call", "Router", "SchemaRoutes", "SubjectRoutes", "Views"].map((name) => [
+          `packages/schemas/src/registry/${name}.ts`,
+          /permissions\.|mayRead|\.subject\("|scope\w*\(call, "/
+        ])
+      ),
+      "packages/server/src/registry/Registry.ts": /isForwarded/
+    },
+    tests: [
+      "packages/schemas/test/registry/{Permissions,Routes}.test.ts",
+      "packages/server/test/registry/SchemaWriter.test.ts"
+    ]
   },
   // These lines apply the decisions of the targets above, so their tests need a whole node.
   enforcement: {
@@ -104,11 +123,12 @@ export const TARGETS: Readonly<Record<string, Target>> = {
       "packages/server/src/admin/calls/UserCalls.ts":
         /INSPECT : CONTROL|user\.isValid|allows\(need|missing ===|onDenial \}/,
       "packages/server/src/admin/handlers/AdminHandlers.ts": /const (unrestricted|allows)/,
-      "packages/server/src/admin/handlers/GroupHandlers.ts": /allows\(|visibleTo|readable\.has/,
+      "packages/server/src/admin/handlers/GroupHandlers.ts": /allows\(|visibleTo|readable\.has|sumDeliveries\(/,
       "packages/server/src/admin/handlers/PlanHandlers.ts": /user\?\.principal|FOR_USER\}|const own = user/,
       "packages/server/src/admin/handlers/TopicHandlers.ts": /allows\(/,
       "packages/server/src/admin/handlers/TopicUsage.ts": /mayDescribe\(/,
       "packages/server/src/admin/handlers/TransactionHandlers.ts": /allows\(/,
+      "packages/server/src/handlers/Handlers.ts": /guarded\(|beforeGuard/,
       "packages/server/src/handlers/ValidateRequest.ts": /GUARDS|audit:|validator\.handle/,
       "packages/server/src/handlers/fetch/FetchRead.ts": /accessError/,
       "packages/server/src/handlers/fetch/PendingFetch.ts": /readAccessCheck/,
@@ -151,7 +171,8 @@ export const TARGETS: Readonly<Record<string, Target>> = {
     parts: {
       "packages/core/src/security/Denial.ts": /Operation\[|kind ===/,
       "packages/server/src/admin/AdminServer.ts":
-        /"private"|KEY_ONLY\)|rejection|claim ===|asksForLogin|node === undefined\) return yield/
+        /"private"|KEY_ONLY\)|rejection|claim ===|asksForLogin|node === undefined\) return yield/,
+      "packages/server/src/admin/calls/UserCalls.ts": /expiresMs|\(changes/
     },
     tests: ["packages/server/test/admin/{access/*,http/{Guard,RequestPlaces}}.test.ts"]
   },
@@ -266,11 +287,14 @@ export const TARGETS: Readonly<Record<string, Target>> = {
   },
   access: {
     sources: [
-      "packages/client/src/{jobs/{Tasks,Exposure},admin/{Visibility,AskingFirst}}.ts",
+      "packages/client/src/{jobs/{Tasks,Exposure},admin/{Visibility,AskingFirst,Permitted}}.ts",
+      "packages/plans/src/{engine/Permissions,kinds/SchemaAccess}.ts",
       "packages/core/src/{security/FilteredLists,admin/Needs,text/Command}.ts"
     ],
+    parts: { "packages/client/src/consume/GroupLagTimes.ts": /AuthorizedOperations|Operation\.READ/ },
     tests: [
-      "packages/client/test/{jobs/{Tasks,Exposure},admin/{Visibility,AskingFirst}}.test.ts",
+      "packages/client/test/{jobs/{Tasks,Exposure},admin/{Visibility,AskingFirst,Permitted},consume/GroupLagTimes}.test.ts",
+      "packages/plans/test/kinds/SchemaAccess.test.ts",
       "packages/core/test/{security/FilteredLists,admin/Needs,text/Command}.test.ts"
     ]
   },
