@@ -47,6 +47,18 @@ const released = OLD_FORMATS.filter((format) => !UNRELEASED.includes(format))
 it.each([[2, "clean"] as const, ...released.map(killed)])(KEEPS_ITS_DATA, keepsItsData)
 it.each(UNRELEASED.map(killed))(KEEPS_ITS_DATA, { tags: ["full"] }, keepsItsData)
 
+it.each([
+  ["clean", 1],
+  ["killed", 1],
+  ["killed", 3]
+])("a format 2 directory (%s) keeps its groups if its first start is in a cluster of %i", async (name, count) => {
+  await using site = new Site()
+  shiftClock(site, -AGE_MS)
+  const { directory, image } = unpack(2, site.folder, name)
+  await site.startCluster(count, (id) => ({ config: UNEXPIRING, ...(id === 1 && { dataDir: directory }) }))
+  expect(await imageOf(site.node(1).port, TIMES)).toEqual(image)
+})
+
 it.each([8, 10])("a format %i directory opens although it was killed before its first checkpoint", async (format) => {
   const broker = await BrokerProcess.make()
   try {

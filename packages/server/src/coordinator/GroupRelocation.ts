@@ -6,6 +6,9 @@
  * second step deletes the originals. `core/group/Relocation` explains what is copied and why a crash at any point is
  * safe. The state of all moved groups is held in memory during the migration, as it will be in the coordinators
  * afterwards.
+ *
+ * Only a standalone node wrote format 2, so this node has the only replica of each partition. If it starts in a cluster,
+ * a partition's high watermark is unknown until the node has committed an epoch there. An earlier read would miss groups.
  */
 import {
   coordinatorPartition,
@@ -14,12 +17,28 @@ import {
 import { type RelocatedRecord, Relocation } from "@chronik-effect/core/group/Relocation.ts"
 import { OFFSETS_TOPIC } from "@chronik-effect/core/model/TopicRoles.ts"
 import { BatchBuilder } from "@chronik-effect/core/record/BatchBuilder.ts"
-import { Effect } from "effect"
+import { Effect, Schedule } from "effect"
 import { MetadataStore } from "../metadata/MetadataStore.ts"
+import type { Partition } from "../replication/Partition.ts"
 import { Partitions } from "../replication/Partitions.ts"
 import { BATCH_OVERHEAD_BYTES, bytesOf, type CoordinatorLog, partitionLog } from "./CoordinatorLog.ts"
 
 type Changes = ReadonlyMap<number, ReadonlyArray<RelocatedRecord>>
+
+const LEADERSHIP_SECONDS = 60
+
+/** Waits until the partition has committed all its records, and accepts more. No event announces the node's first session. */
+const awaitWritable = (partition: Partition): Effect.Effect<unknown, { readonly message: string }> =>
+  Effect.sync(() => partition.leads && partition.isEpochCommitted && !partition.isIsolated).pipe(
+    Effect.repeat({ until: (isWritable) => isWritable, schedule: Schedule.spaced("10 millis") }),
+    Effect.timeoutOrElse({
+      duration: LEADERSHIP_SECONDS * 1_000,
+      orElse: () =>
+        Effect.fail({
+          message: `the cluster has not let this node lead ${partition.topic}-${partition.partition} within ${LEADERSHIP_SECONDS} s`
+        })
+    })
+  )
 
 export const relocate = (changesOf: (relocation: Relocation) => Changes) =>
   Effect.gen(function* () {
@@ -32,6 +51,7 @@ export const relocate = (changesOf: (relocation: Relocation) => Changes) =>
     for (const { partition: number } of topic.partitions) {
       const partition = partitions.find(OFFSETS_TOPIC, number)
       if (partition === undefined) continue
+      yield* awaitWritable(partition)
       const log = partitionLog(partition)
       logs.set(number, log)
       yield* log.replay((record) => {
