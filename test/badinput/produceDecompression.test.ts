@@ -29,7 +29,7 @@ let broker: EmbeddedBroker
 let peer: Peer
 
 beforeAll(async () => {
-  broker = await startEmbedded()
+  broker = await startEmbedded({ logLevel: "warn" })
   peer = await Peer.connect(broker.port)
 })
 

@@ -157,9 +157,10 @@ const make = Effect.fnUntraced(function* (given: KafkaListenerOptions) {
   })
   const shutdown = yield* Effect.cached(shutDown(port, connections, options))
   yield* Effect.addFinalizer(() =>
-    Effect.andThen(
-      shutdown,
-      Effect.sync(() => traffic.slabs.close())
+    shutdown.pipe(
+      // Other listeners of the process reuse the slabs, so no connection may outlast them.
+      Effect.andThen(Effect.callback<void>((resume) => connections.close(() => resume(Effect.void)))),
+      Effect.andThen(Effect.sync(() => traffic.slabs.close()))
     )
   )
   yield* sweeping(connections, warnings, sweepMs, options.lacksDescriptors)
@@ -220,6 +221,7 @@ class Connections implements ConnectionHandler {
   private readonly byListener = new Map<string, number>()
   private hasLoggedDescriptors = false
   private isExhausted = false
+  private isStopped = false
   private lastId = 0
   /** The connections that have not finished sending their responses. */
   private readonly undrained: Set<unknown> = new Set()
@@ -338,6 +340,7 @@ class Connections implements ConnectionHandler {
    * without logging.
    */
   private rejectionFor(address: string, { name: listener, principal, protocol }: Origin): string | undefined {
+    if (this.isStopped) return ""
     const limits = this.limits()
     const { connectionsMax, connectionsPerIpMax, listenerMax, descriptors, isClosed } = limits
     const override = overrideOf(limits, address)
@@ -387,6 +390,14 @@ class Connections implements ConnectionHandler {
     this.rate.destroyWaiting()
     for (const socket of this.delayedCloses) this.closeDelayed(socket)
     for (const connection of this.all) connection.closeGracefully(null)
+    this.report()
+  }
+
+  /** Closes the connections that the process has opened since `end`, and rejects all later ones. */
+  close(onEmpty: () => void): void {
+    this.isStopped = true
+    this.onEmpty = onEmpty
+    for (const connection of this.all) connection.close(null)
     this.report()
   }
 

@@ -308,6 +308,16 @@ describe.each(["onread", "data"] as const)("the listener whose connections read 
     expect([stats.connectionsAccepted, stats.connectionsRejected]).toEqual([2, 1])
   })
 
+  it("rejects a connection within the process after it has stopped, because others may use its memory", async () => {
+    const { handler, listener, stop } = await start()
+    await stop()
+    const reasons: Array<string> = []
+    const handlers = { data: () => {}, closed: (reason: string) => void reasons.push(reason) }
+    listener.connectInProcess(userPrincipal("alice"), handlers).write([requestFrame(1, Command.RESPOND)])
+    await until("it is closed or served", () => reasons.length + handler.seen.length > 0)
+    expect([reasons, handler.seen.length]).toEqual([["the broker closed it"], 0])
+  })
+
   it("keeps an unadmitted connection waiting, unserved, until it is told to close it", async () => {
     const { handler, listener, connect, stop } = await start({
       connectionLimits: () => ({ connectionsMax: 2, connectionsPerIpMax: 100 })
