@@ -105,7 +105,7 @@ export const CLUSTER_ROWS: ReadonlyArray<KafkaRow> = [
   }),
   changes("AlterClientQuotas", ["ALTER_CONFIGS cluster"], {
     request: (f) => ({
-      // The test of repeated keys also sets this quota for all users, so it must throttle nobody.
+      // The test of repeated keys also sets this quota for all users, so it must not throttle any client.
       entries: [
         { entity: [{ entityType: "user", entityName: f.group }], ops: [{ key: "producer_byte_rate", value: 1e9 }] }
       ]

@@ -9,7 +9,7 @@ import { BROKERS, ledBy, on, play } from "../MemoryCluster.ts"
 const { ALTER, DELETE, DESCRIBE, DESCRIBE_CONFIGS, READ, WRITE } = Operation
 const NOT_REPORTED = -(2 ** 31)
 
-/** Knows every age without a request, as if it had read the records for another user. */
+/** Knows every age, as if it had read the records for another user. The cast leaves out the members that go unused. */
 const remembered = {
   measure: (_: unknown, places: ReadonlyArray<LagPlace>) => Effect.succeed(new Map(places.map((one) => [one, 7])))
 } as unknown as LagTimes

@@ -224,7 +224,7 @@ it.each<[string, Uint8Array, boolean, ReadonlyArray<unknown>]>([
 })
 
 describe("a node that has the cluster's secret and has connected", () => {
-  const [VOTER, LEARNER, BROKER, STRANGER] = [2, 3, 4, 9]
+  const [VOTER, LEARNER, BROKER, NON_MEMBER] = [2, 3, 4, 9]
   const memberOf = (node: number) => ({ node, directoryId: `d${node}` })
   const members = {
     image: () => replay(emptyImage("c"), registration(BROKER), 0).image,
@@ -236,7 +236,7 @@ describe("a node that has the cluster's secret and has connected", () => {
     ["a voter", VOTER, { call: "served", isHeard: true }, undefined],
     ["a learner", LEARNER, { call: "served", isHeard: true }, undefined],
     ["a registered broker", BROKER, { call: "served", isHeard: true }, undefined],
-    ["no member", STRANGER, { call: REJECTED, isHeard: false }, undefined],
+    ["no member", NON_MEMBER, { call: REJECTED, isHeard: false }, undefined],
     ["a voter, before the members are known", VOTER, { call: REJECTED, isHeard: true }, "no members"],
     ["a voter, before the call is served", VOTER, { call: REJECTED, isHeard: true }, "no handler"]
   ])("and is %s", async (_, node, expected, lack) => {
