@@ -22,10 +22,15 @@ export interface Options {
   readonly signal: AbortSignal
 }
 
+interface Background {
+  readonly command: Command
+  readonly job: Job
+}
+
 interface Run extends Options {
   readonly shell: Shell
   readonly counts: Counts
-  readonly background: Array<{ readonly command: Command; readonly job: Job }>
+  readonly background: Array<Background>
   /** The TypeScript files that have not been type-checked yet. */
   readonly unchecked: Set<string>
   /** Puts the page's own ports back. */
@@ -91,14 +96,17 @@ async function runBackground(run: Run, command: Command, script: string): Promis
 /** A job may still run, succeed, or end through a signal that a page sends. Bash adds 128 to the number of a signal. */
 const EXPECTED_ENDS: ReadonlySet<unknown> = new Set([null, 0, 130, 137, 143, "SIGINT", "SIGKILL", "SIGTERM"])
 
-/** Removes jobs from the list, and reports those that have failed. */
-function takeBackground({ background, report }: Run, from: number): ReadonlyArray<Job> {
-  return background.splice(from).map(({ command, job }) => {
-    const status = job.status()
-    const hasFailed = !EXPECTED_ENDS.has(status) && !command.markers.has("fails")
-    if (hasFailed) report(command.line, `The background block exited with ${status}.`, job.output())
-    return job
-  })
+function checkEnd({ report }: Run, { command, job }: Background): void {
+  const status = job.status()
+  const hasFailed = !EXPECTED_ENDS.has(status) && !command.markers.has("fails")
+  if (hasFailed) report(command.line, `The background block exited with ${status}.`, job.output())
+}
+
+async function stopNewest(run: Run, line: number): Promise<void> {
+  const newest = run.background.pop()
+  if (newest === undefined) return run.report(line, "There is no background block to stop.")
+  await newest.job.stop()
+  checkEnd(run, newest)
 }
 
 async function runForeground(run: Run, { line, markers, output }: Command, script: string): Promise<void> {
@@ -121,7 +129,7 @@ async function runStep(run: Run, step: Step): Promise<void> {
       run.counts.notRun++
       return
     case "stop":
-      return takeBackground(run, -1)[0]?.stop() ?? run.report(step.line, "There is no background block to stop.")
+      return stopNewest(run, step.line)
     case "file":
       run.counts.run++
       return save(run, step.name, step.text)
@@ -160,7 +168,7 @@ export async function runPage(page: string, options: Options): Promise<Counts> {
       const own = "text" in step ? { ...step, text: replacePorts(step.text, ports) } : step
       await runStep(run, options.released ? asReleased(own) : own)
     }
-    takeBackground(run, 0)
+    for (const background of run.background) checkEnd(run, background)
     await checkTypes(run)
     return counts
   } finally {
