@@ -11,7 +11,7 @@ const NPM = [
   "@bufbuild/protobuf@2.17.0"
 ]
 /** grpcio-tools contains protoc. */
-const PYPI = ["confluent-kafka[avro,protobuf,json]==2.16.2", "grpcio-tools==1.86.0"]
+const PYPI = ["confluent-kafka[avro,protobuf,json]==2.17.0", "grpcio-tools==1.86.1"]
 
 export const CACHE: string = folder(
   process.env.CHRONIK_CONFORMANCE ?? join(homedir(), ".cache", "chronik-conformance"),

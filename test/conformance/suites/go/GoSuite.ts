@@ -38,5 +38,5 @@ const suite = (name: string, about: string, program: string): Suite => ({
 
 export const goSuites: ReadonlyArray<Suite> = [
   suite("franz-go", "franz-go 1.22 and its admin client", "franz"),
-  suite("sarama", "sarama 1.61, configured for Kafka 1.0, 2.8 and its newest version", "saramaclient")
+  suite("sarama", "sarama 1.63, configured for Kafka 1.0, 2.8 and its newest version", "saramaclient")
 ]

@@ -15,31 +15,31 @@ interface Client {
   readonly program: string
 }
 
-const CODECS = ["lz4==4.4.5", "zstandard==0.25.0", "python-snappy==0.7.3"]
+const CODECS = ["lz4==4.4.5", "zstandard==0.26.0", "python-snappy==0.7.3"]
 
 const CLIENTS: ReadonlyArray<Client> = [
   {
     environment: "kafka-python-2.0",
     about: "kafka-python 2.0.2, which Linux distributions ship",
-    packages: ["kafka-python==2.0.2", ...CODECS],
+    packages: ["kafka-python==2.0.2", "six==1.17.0", ...CODECS],
     program: "kafka_python.py"
   },
   {
     environment: "kafka-python-3.0",
-    about: "kafka-python 3.0.12",
-    packages: ["kafka-python==3.0.12", ...CODECS],
+    about: "kafka-python 3.0.13",
+    packages: ["kafka-python==3.0.13", ...CODECS],
     program: "kafka_python.py"
   },
   {
     environment: "aiokafka",
-    about: "aiokafka 0.14.0",
-    packages: ["aiokafka==0.14.0", ...CODECS],
+    about: "aiokafka 0.15.0",
+    packages: ["aiokafka==0.15.0", ...CODECS],
     program: "aiokafka_client.py"
   },
   {
     environment: "confluent-kafka",
-    about: "confluent-kafka 2.16.1, which bundles librdkafka 2.16",
-    packages: ["confluent-kafka==2.16.1"],
+    about: "confluent-kafka 2.17.0, which bundles librdkafka 2.17",
+    packages: ["confluent-kafka==2.17.0"],
     program: "confluent.py"
   }
 ]

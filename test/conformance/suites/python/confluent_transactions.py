@@ -15,7 +15,11 @@ def deliver(client, topic, values):
     failures = []
     for value in values:
         client.produce(topic, value, partition=0, on_delivery=lambda error, _: failures.append(error) if error else None)
-    client.flush(LIMIT)
+    try:
+        client.flush(LIMIT)
+    except SystemError as error:
+        # The client calls on_delivery while a fatal error is pending, also with Apache Kafka. Python then wraps that error.
+        raise error.__cause__ or error
     if failures:
         raise KafkaException(failures[0])
 

@@ -1,6 +1,14 @@
 """Tests kafka-python 2.0.2 and 3.x: records, groups, offsets and administration. Usage: kafka_python.py HOST:PORT"""
 import sys
 import threading
+from importlib.metadata import version
+
+OLD = version("kafka-python").startswith("2.0")
+if OLD:
+    # Its own copy of six cannot provide this module on Python 3.12 or later.
+    import six.moves
+
+    sys.modules["kafka.vendor.six.moves"] = six.moves
 
 import kafka
 from kafka import KafkaAdminClient, KafkaConsumer, KafkaProducer, TopicPartition
@@ -11,7 +19,6 @@ from kafka.structs import OffsetAndMetadata
 from cases import Skip, expect, pause, run, topic_name, wait_for
 
 BOOTSTRAP = sys.argv[1]
-OLD = kafka.__version__.startswith("2.0")
 
 
 def offset_and_metadata(offset, metadata):
@@ -40,7 +47,7 @@ def consumer(*topics, **options):
     options.setdefault("heartbeat_interval_ms", 500)
     options.setdefault("request_timeout_ms", 30000)
     client = KafkaConsumer(*topics, bootstrap_servers=BOOTSTRAP, **options)
-    # Version 3.0 can hang if it joins before it knows the partitions (docs/coming-from-kafka.md).
+    # Version 3.0 can hang if it joins before it knows the partitions (docs/reference/kafka-migration.md).
     for topic in topics:
         client.partitions_for_topic(topic)
     return client

@@ -17,7 +17,7 @@ class Reader:
         self.client = KafkaConsumer(
             topic, bootstrap_servers=BOOTSTRAP, auto_offset_reset="earliest", enable_auto_commit=False, **options
         )
-        # The client can hang if it joins before it knows the partitions (docs/coming-from-kafka.md).
+        # The client can hang if it joins before it knows the partitions (docs/reference/kafka-migration.md).
         self.client.partitions_for_topic(topic)
 
     def read(self, count, seconds):
