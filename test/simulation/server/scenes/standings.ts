@@ -318,6 +318,7 @@ const followerFalls = (fault: (scene: Scene, follower: number, leader: number) =
   mustEnd(scene, poll, NOT_LEADER, 8_000)
   mustGet(scene, follower, fetch("t", 0), NOT_LEADER)
   mustGet(scene, follower, fetch("t", 1, 0, "west"), `node ${leader}`)
+  mustGet(scene, follower, producers, "NONE")
 }
 
 const stall = (scene: Scene, node: number): void => {

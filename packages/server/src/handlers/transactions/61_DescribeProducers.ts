@@ -12,7 +12,6 @@ import { sorting, type Work } from "@chronik-effect/core/base/Work.ts"
 import { mostActive } from "@chronik-effect/core/log/ActiveProducers.ts"
 import { topicNameProblem } from "@chronik-effect/core/metadata/Decide.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
-import { knowsEnd } from "@chronik-effect/core/node/Standing.ts"
 import {
   DescribeProducersApi,
   type DescribeProducersRequest,
@@ -57,7 +56,8 @@ export const make = Effect.gen(function* () {
       const message = partitions.knows(topic) ? null : "This server does not host this topic-partition."
       return empty(partition, message)
     }
-    if (!knowsEnd(partition.standing)) return empty(ErrorCode.NOT_LEADER_OR_FOLLOWER, null)
+    // A client that wants the leader must look elsewhere. One that asks a follower wants its state, even if it is behind.
+    if (partition.leads && !partition.serves) return empty(ErrorCode.NOT_LEADER_OR_FOLLOWER, null)
     const { transactions } = partition.store.producers
     const active = yield* mostActive(partition.store.producers, context.nowMillis(), PRODUCERS_MAX)
     const described = yield* sorting(active, (a, b) => a.producerId - b.producerId)
