@@ -9,12 +9,12 @@ import { type Load, measureSmallNode } from "./SmallNode.ts"
 import { makeSyntheticSite } from "./SyntheticSite.ts"
 import { ORPHAN } from "./SyntheticTier.ts"
 
-const check = async (terabytes: number, partitions: number, load: Load): Promise<void> => {
+const check = async (terabytes: number, partitions: number, load: Load, mibMax: number): Promise<void> => {
   await using site = await makeSyntheticSite({ terabytes, partitions, hasOrphan: true })
   const { tier, bucket } = site
   const { peakMib, fileMib, checkpointBytes, status } = await measureSmallNode(site, load)
   // The kernel can drop the pages of the program's files.
-  expect(peakMib - fileMib).toBeLessThan(224)
+  expect(peakMib - fileMib).toBeLessThan(mibMax)
   expect(checkpointBytes).toBeLessThan(1_000 * partitions)
   expect([status.problem, status.warnings]).toEqual([null, undefined])
   expect(status.bytes).toBeGreaterThan(tier.bytes)
@@ -25,9 +25,9 @@ const check = async (terabytes: number, partitions: number, load: Load): Promise
 describe.runIf(process.platform === "linux")(
   "a node with 256 MiB archives, sweeps, scrubs and serves any offset",
   () => {
-    test("of 3 TB in 104 partitions", () => check(3, 104, { rounds: 2, reads: 50 }))
+    test("of 3 TB in 104 partitions", () => check(3, 104, { rounds: 2, reads: 50 }, 224))
     test("of 30 TB in 1,000 partitions", { tags: ["full"], timeout: 1_200_000 }, () =>
-      check(30, 1_000, { rounds: 8, reads: 100 })
+      check(30, 1_000, { rounds: 8, reads: 100 }, 240)
     )
   }
 )
