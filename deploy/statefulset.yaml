@@ -45,7 +45,7 @@ spec:
           labelSelector: { matchLabels: { app: kafka } }
       containers:
         - name: kafka
-          image: registry.example.com/chronik-effect:0.2.0
+          image: registry.example.com/chronik-effect:0.3.0
           # For a continuous backup (docs/backup.md), a Secret with CHRONIK_ARCHIVE, AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY:
           # envFrom: [{ secretRef: { name: kafka-archive } }]
           env:

@@ -2,6 +2,6 @@ apiVersion: v2
 name: chronik-effect
 description: A Kafka-compatible broker, as one node or a cluster
 type: application
-version: 0.2.0
-appVersion: 0.2.0
+version: 0.3.0
+appVersion: 0.3.0
 keywords: [kafka, broker, event-streaming]
