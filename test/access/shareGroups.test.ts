@@ -1,6 +1,5 @@
 /** The group coordinator's share group APIs on a real node: their responses, their permissions and their feature. */
 import type { Command } from "@chronik-effect/core/metadata/Command.ts"
-import { COMMAND_LEVEL } from "@chronik-effect/core/metadata/KnownCommands.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { FindCoordinatorApi } from "@chronik-effect/core/protocol/messages/10_FindCoordinator.ts"
 import { DescribeGroupsApi } from "@chronik-effect/core/protocol/messages/15_DescribeGroups.ts"
@@ -144,50 +143,4 @@ it("rejects every request while share.version is 0", async () => {
   for (const call of [join, describe, remove, () => alter(0), () => offsets("idle")])
     expect(await call()).toMatchObject(off)
   expect([await setLevel(2), await join()]).toMatchObject([OK, OK])
-})
-
-it("turns share groups and their configs off while an older node is registered", async () => {
-  const register = (level: number) =>
-    change({
-      _tag: "RegisterNode",
-      nodeId: 7,
-      incarnation: level,
-      directoryId: "other",
-      endpoints: [],
-      commandLevel: level,
-      rack: null
-    })
-  const finalized = async () => {
-    const { finalizedFeatures } = await peer.call(ApiVersionsApi, 4, {
-      clientSoftwareName: "a",
-      clientSoftwareVersion: "1"
-    })
-    return finalizedFeatures.find(({ name }) => name === "share.version")?.maxVersionLevel
-  }
-  const configs = [{ name: "errors.deadletterqueue.group.enable", value: "false" }]
-  const resources = [
-    { resourceType: 2, resourceName: "open", configs },
-    { resourceType: 4, resourceName: "", configs: [{ name: "group.share.assignment.interval.ms", value: "0" }] },
-    { resourceType: 32, resourceName: "idle", configs: [{ name: "share.auto.offset.reset", value: "earliest" }] }
-  ]
-  const topics = [{ name: "dlq.idle", numPartitions: 1, replicationFactor: 1, configs }]
-  const attempts = async () => [
-    await join(),
-    await setLevel(2),
-    ...(await peer.call(IncrementalAlterConfigsApi, 1, { resources })).responses,
-    ...(await peer.call(CreateTopicsApi, 7, { topics, timeoutMs, validateOnly: true })).topics
-  ]
-  await register(2)
-  expect(await finalized()).toBeUndefined()
-  for (const { errorMessage } of await attempts())
-    expect(errorMessage).toContain("Node 7 runs a release without share groups")
-  const importing = { configs: [{ name: "import.source", value: "test" }] }
-  for (const { errorMessage } of [
-    ...(await peer.call(IncrementalAlterConfigsApi, 1, { resources: [{ ...resources[0], ...importing }] })).responses,
-    ...(await peer.call(CreateTopicsApi, 7, { topics: [{ ...topics[0], ...importing }], timeoutMs })).topics
-  ])
-    expect(errorMessage).toContain("Node 7 runs a release that cannot restore")
-  await register(COMMAND_LEVEL)
-  expect(await finalized()).toBe(2)
-  expect(await attempts()).toMatchObject(Array(6).fill(OK))
 })

@@ -18,7 +18,6 @@ import { RELEASES } from "./Commits.ts"
 import { checkHold } from "./Hold.ts"
 import { checkManual } from "./Manual.ts"
 import { missingNames, RECORD_COMMAND, readList, writeList } from "./NameList.ts"
-import { checkPrivateCalls } from "./PrivateCalls.ts"
 import { checkProgram } from "./Programs.ts"
 import { installProject } from "./Project.ts"
 import { type Group, publicNames } from "./PublicNames.ts"
@@ -72,7 +71,6 @@ const PARTS: Readonly<Record<string, Part>> = {
   scripts: checkScripts,
   upgrade: withClusters((checkout) => runScript("rollingUpgrade.ts", checkout)),
   hold: withClusters(checkHold),
-  calls: checkPrivateCalls,
   queue: (checkout) => runScript("queueDeploy.ts", checkout)
 }
 

@@ -3,11 +3,9 @@
 import { vi } from "vitest"
 import { installCountedSlices } from "./CountedSlices.ts"
 import { resetNow } from "./Now.ts"
-import { resetPrivateCalls } from "./PrivateCalls.ts"
 import { reportFailures } from "./stalls/VitestHooks.ts"
 
 resetNow()
-resetPrivateCalls()
 installCountedSlices(64)
 vi.restoreAllMocks()
 await reportFailures()

@@ -1,5 +1,4 @@
 /** The permissions of the private calls. Even with all of them, a topic must be one that is restored or mirrored. */
-import { MIRROR_GENERATION } from "@chronik-effect/core/compatibility/OverloadedRequests.ts"
 import { type Step, timeoutMs } from "./Fixture.ts"
 import { changes, type KafkaRow, reads } from "./KafkaRow.ts"
 
@@ -17,17 +16,6 @@ export const PRIVATE_ROWS: ReadonlyArray<KafkaRow> = [
     given,
     allowed,
     request: (f) => ({ groupId: f.group, phase: "mirror", topics: [{ name: f.topic, partitions: [{ offset: 1 }] }] })
-  }),
-  reads("OffsetCommit", COMMIT, {
-    variant: "from an older mirror",
-    given,
-    allowed,
-    request: (f) => ({
-      groupId: f.group,
-      generationIdOrMemberEpoch: MIRROR_GENERATION,
-      memberId: "mirror::",
-      topics: f.offsets
-    })
   }),
   reads("ResetPartition", ["ALTER cluster"], {
     given,

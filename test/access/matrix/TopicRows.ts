@@ -1,6 +1,5 @@
 /** The permissions for records, topics and transactions. */
 
-import { IMPORT_ACKS } from "@chronik-effect/core/compatibility/OverloadedRequests.ts"
 import { batchOf } from "../../support/raw/Requests.ts"
 import { type Fixture, timeoutMs } from "./Fixture.ts"
 import { changes, type KafkaRow, reads } from "./KafkaRow.ts"
@@ -27,14 +26,6 @@ export const TOPIC_ROWS: ReadonlyArray<KafkaRow> = [
     given: ["topic", "producer"],
     from: 12,
     request: (f) => ({ ...f.produce(f.transactionalBatch), transactionalId: f.transaction })
-  }),
-  // Kafka has no such request. Even with both permissions, the topic must be one that is being restored.
-  reads("Produce", ["ALTER cluster", "WRITE topic"], {
-    variant: "at chosen offsets",
-    given,
-    from: 12,
-    allowed: "INVALID_TOPIC_EXCEPTION",
-    request: (f) => ({ ...f.produce(batchOf(["v"])), acks: IMPORT_ACKS, transactionalId: "" })
   }),
   reads("Fetch", ["READ topic"], { given: filled, request: (f) => f.fetch }),
   reads("Fetch", ["READ topic"], {

@@ -5,7 +5,6 @@
 
 import { assert } from "../../../packages/core/src/base/Assert.ts"
 import type { ControllerOptions } from "../../../packages/core/src/controller/ControllerOptions.ts"
-import { COMMAND_LEVEL } from "../../../packages/core/src/metadata/KnownCommands.ts"
 import { ErrorCode } from "../../../packages/core/src/model/ErrorCode.ts"
 import {
   ControllerDriver,
@@ -100,7 +99,7 @@ export class Process {
       changeQuorum: (order, respond) => this.#changeLog(order, respond),
       replicas: this.replicas.hostedReplicas,
       onDiscoveryMessage: () => {},
-      registration: { endpoints: [], commandLevel: COMMAND_LEVEL, rack: null }
+      registration: { endpoints: [], rack: null }
     }
   }
 
@@ -135,13 +134,7 @@ export class Process {
   #control(from: number, message: ControlMessage): void {
     if (message._tag === "ForwardWrite" || message._tag === "ForwardAnswer")
       this.metadata.forwarding.receive(from, message)
-    else if (
-      message._tag !== "TransactionQuestion" &&
-      message._tag !== "TransactionCodes" &&
-      message._tag !== "ShareCall" &&
-      message._tag !== "ShareReply"
-    )
-      this.control.receive(from, message)
+    else this.control.receive(from, message)
   }
 
   disconnected(peer: number): void {

@@ -64,7 +64,6 @@ const hostedReplicasOf = (
         host.write({ _tag: "Hosted", topicId, partition, at }, undefined),
       dropped: (topicId, partition, at) => host.write({ _tag: "Dropped", topicId, partition, at }, undefined),
       send: (message) => host.send(message.to.node, "replica", message, bytesOf(message)),
-      acceptsProposals: (peer) => Math.min(host.node, peer) > host.settings.olderNodes,
       minInSync: (topic) => Number(topic.configs.get("min.insync.replicas") ?? "1")
     },
     image

@@ -1,5 +1,5 @@
 import type { Trace, TraceSpan } from "@chronik-effect/admin/api/AdminApi.ts"
-import { foldSameWaits, normalized } from "@chronik-effect/core/admin/TraceTime.ts"
+import { foldSameWaits } from "@chronik-effect/core/admin/TraceTime.ts"
 import { plain } from "@chronik-effect/platform/terminal/Paint.ts"
 import { expect, it } from "vitest"
 import { renderTrace } from "../../src/render/waterfall.ts"
@@ -35,17 +35,7 @@ const traceWith = (spans: ReadonlyArray<TraceSpan>, more: Partial<Trace> = {}): 
 })
 
 const SYNC = span("stage", "sync", 0, 20)
-const linesOf = (trace: Trace) => renderTrace(normalized(trace), plain)
-
-it("counts time in the socket buffer as latency, but not a stall that began before the request", () => {
-  expect(linesOf(traceWith([span("stage", "unread", -50, 0), SYNC]))[0]).toMatch(/^Produce {2}70.0 ms {2}14.3MiB/)
-  expect(linesOf(traceWith([span("pause", "event-loop", -50, 0), SYNC]))[0]).toMatch(/^Produce {2}20.0 ms/)
-})
-
-it("cuts the spans of an older node to the request", () => {
-  const { spans } = normalized(traceWith([SYNC, span("replica", "replicate", 1, 574_701)]))
-  expect(spans.map(({ toMs }) => toMs)).toEqual([20, 20])
-})
+const linesOf = (trace: Trace) => renderTrace(trace, plain)
 
 it("heads a fetch with the latency by which it is ranked", () => {
   const fetch = traceWith([span("stage", "wait", 0, 18), span("stage", "read", 18, 20)], { api: "Fetch" })

@@ -12,7 +12,6 @@ import { Prng } from "../../src/base/Prng.ts"
 import { Controller, defaultControllerOptions } from "../../src/controller/Controller.ts"
 import type { PartitionReport, PromiseRequest, PromiseResponse, Report } from "../../src/controller/Messages.ts"
 import type { Command } from "../../src/metadata/Command.ts"
-import { COMMAND_LEVEL } from "../../src/metadata/KnownCommands.ts"
 import { emptyImage, type MetadataImage, type PartitionImage } from "../../src/metadata/MetadataImage.ts"
 import { replay } from "../../src/metadata/Replay.ts"
 import { countedReplicas, learners, majorityOf } from "../../src/metadata/Replicas.ts"
@@ -157,7 +156,6 @@ export class ModelCluster {
       incarnation,
       directoryId,
       endpoints: [],
-      commandLevel: COMMAND_LEVEL,
       rack: null
     })
   }

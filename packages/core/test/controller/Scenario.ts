@@ -20,7 +20,6 @@ import type {
 } from "../../src/controller/Messages.ts"
 import { type Command, ConfigOp, ConfigResource, type PartitionOp } from "../../src/metadata/Command.ts"
 import { isLeaving, membershipCommand } from "../../src/metadata/DesiredMembership.ts"
-import { COMMAND_LEVEL } from "../../src/metadata/KnownCommands.ts"
 import {
   type CommandResult,
   emptyImage,
@@ -55,7 +54,6 @@ export class Scenario {
   #current = "A"
   readonly #nodes = new Map<number, Node>()
   /** Nodes that run an earlier release until they restart. */
-  readonly #old = new Set<number>()
   #pending: Array<{ readonly by: Controller; readonly ticket: number; readonly command: Command }> = []
   #held = false
   #trace: Array<string> = []
@@ -91,7 +89,6 @@ export class Scenario {
         for (const [name, value] of args) this.#options = { ...this.#options, [name]: Number(value) }
         return
       case "nodes":
-        for (const node of numbers(args.get("old") ?? "")) this.#old.add(node)
         for (const word of words) this.#register(Number(word))
         return
       case "restart":
@@ -204,14 +201,12 @@ export class Scenario {
     const node = this.#nodes.get(nodeId) ?? { directoryId: `d${nodeId}`, incarnation: 1, wipes: 0 }
     this.#nodes.set(nodeId, node)
     const { directoryId, incarnation } = node
-    const commandLevel = this.#old.has(nodeId) ? undefined : COMMAND_LEVEL
-    this.#apply({ _tag: "RegisterNode", nodeId, incarnation, directoryId, endpoints: [], commandLevel, rack: null })
+    this.#apply({ _tag: "RegisterNode", nodeId, incarnation, directoryId, endpoints: [], rack: null })
   }
 
   #restart(nodeId: number, wiped: boolean): void {
     const node = this.#nodes.get(nodeId)!
     node.incarnation++
-    this.#old.delete(nodeId)
     if (wiped) node.directoryId = `d${nodeId}${"'".repeat(++node.wipes)}`
     this.#register(nodeId)
   }

@@ -5,7 +5,6 @@ import { ARCHIVE_FORMAT } from "../../src/archive/Format.ts"
 import type { Command } from "../../src/metadata/Command.ts"
 import { encodeCommand, raisedFormat } from "../../src/metadata/CommandCodec.ts"
 import { commandProblem, FORMATS, newestOf } from "../../src/metadata/Formats.ts"
-import { COMMAND_LEVEL } from "../../src/metadata/KnownCommands.ts"
 import { emptyImage, FORMAT_BASE } from "../../src/metadata/MetadataImage.ts"
 import { unpack } from "../../src/metadata/Row.ts"
 import { decodeSnapshot, encodeSnapshot, formatOfSnapshot } from "../../src/metadata/Snapshot.ts"
@@ -30,7 +29,6 @@ it("never changes what a format allows, so anything new needs a row of its own",
 })
 
 it("has no number that rises outside the table", () => {
-  expect(COMMAND_LEVEL).toBe(6)
   expect(ARCHIVE_FORMAT).toBe(newestOf(FORMATS).archive)
 })
 

@@ -1,6 +1,5 @@
 import type { Command } from "@chronik-effect/core/metadata/Command.ts"
 import { membershipCommand } from "@chronik-effect/core/metadata/DesiredMembership.ts"
-import { COMMAND_LEVEL } from "@chronik-effect/core/metadata/KnownCommands.ts"
 import { emptyImage, type MetadataImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
 import { decideReset } from "@chronik-effect/core/metadata/PartitionReset.ts"
 import { replay } from "@chronik-effect/core/metadata/Replay.ts"
@@ -12,8 +11,7 @@ const after = (image: MetadataImage, ...commands: ReadonlyArray<Command>): Metad
   commands.reduce((one, command) => replay(one, command, one.offset).image, image)
 
 const register = (nodeId: number, incarnation = 1, directoryId = `d${nodeId}`, old = false): Command => {
-  const commandLevel = old ? undefined : COMMAND_LEVEL
-  return { _tag: "RegisterNode", nodeId, incarnation, directoryId, endpoints: [], commandLevel, rack: null }
+  return { _tag: "RegisterNode", nodeId, incarnation, directoryId, endpoints: [], rack: null }
 }
 /** Incarnations of different starts are far apart. */
 const LATER = 2 ** 40

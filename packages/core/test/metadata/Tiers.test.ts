@@ -12,7 +12,6 @@ import {
 } from "../../src/metadata/Command.ts"
 import { type Decision, decideCreateTopic } from "../../src/metadata/Decide.ts"
 import { decideAlterConfigs, decideReplaceConfigs } from "../../src/metadata/DecideConfigs.ts"
-import { COMMAND_LEVEL } from "../../src/metadata/KnownCommands.ts"
 import type { MetadataImage } from "../../src/metadata/MetadataImage.ts"
 import { replay } from "../../src/metadata/Replay.ts"
 import { decodeSnapshot, encodeSnapshot } from "../../src/metadata/Snapshot.ts"
@@ -26,7 +25,7 @@ type Configs = Record<string, string | null>
 const ON = { [TIERED]: "true" }
 const topicId = topicIdOf(0)
 const broker = new BrokerConfig("standalone", new Map([["node.id", "1"]]))
-const node = (nodeId: number, details: NodeDetails = { commandLevel: COMMAND_LEVEL, hasArchive: true }): Command => ({
+const node = (nodeId: number, details: NodeDetails = { hasArchive: true }): Command => ({
   _tag: "RegisterNode",
   nodeId,
   incarnation: 1,
@@ -92,12 +91,9 @@ describe("a tier", () => {
 })
 
 describe("turning tiered storage on", () => {
-  it.each([
-    [{ commandLevel: COMMAND_LEVEL }, "has no archive"],
-    [{ commandLevel: 4 }, "runs an older release"]
-  ])("needs every node: %#", (details, text) => {
-    const expected = new RegExp(`^Tiered Storage functionality is disabled in the broker. Node 2 ${text}`)
-    const joined = (image: MetadataImage) => replayAll([node(2, details)], image)
+  it("needs an archive on every node", () => {
+    const expected = /^Tiered Storage functionality is disabled in the broker. Node 2 has no archive/
+    const joined = (image: MetadataImage) => replayAll([node(2, {})], image)
     expect(reason(create(ON, joined(empty)))).toMatch(expected)
     expect(reason(alter(joined(plain), { [TIERED]: " TRUE " }))).toMatch(expected)
     expect(reason(alter(joined(tiered), { "retention.ms": "-1" }))).toBe("accepted")

@@ -4,7 +4,6 @@ import { BrokerConfig } from "../../src/config/BrokerConfig.ts"
 import { type Command, ConfigOp, ConfigResource } from "../../src/metadata/Command.ts"
 import { decideCreateTopic } from "../../src/metadata/Decide.ts"
 import { decideAlterConfigs, decideReplaceConfigs } from "../../src/metadata/DecideConfigs.ts"
-import { COMMAND_LEVEL } from "../../src/metadata/KnownCommands.ts"
 import type { MetadataImage } from "../../src/metadata/MetadataImage.ts"
 import { replay } from "../../src/metadata/Replay.ts"
 import type { TopicRequest } from "../../src/metadata/TopicRequest.ts"
@@ -24,7 +23,6 @@ const register = (nodeId: number): Command => ({
   incarnation: 1,
   directoryId: "d",
   endpoints: [],
-  commandLevel: COMMAND_LEVEL,
   rack: null
 })
 const made = (

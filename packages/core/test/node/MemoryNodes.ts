@@ -83,7 +83,6 @@ export class Node {
           if (sent && this.unsent) this.unsent.push(sent)
           else sent?.()
         },
-        acceptsProposals: (peer) => !this.olderPeers.has(peer),
         minInSync: () => 2,
         ...ports
       },

@@ -57,7 +57,6 @@ class Node {
       incarnation: 1,
       nowMs: () => this.nowMs,
       send: (_, message) => void this.sent.push(message),
-      revisionOf: () => this.revision,
       cover: () => {}
     }
     this.watch = new TopicWatch(host, 0, { image: () => this.image, leads: () => this.leads })

@@ -166,18 +166,6 @@ const frameOf = (data: Uint8Array): PeerLanes["replica"] => ({
 })
 
 describe("peers", () => {
-  it("knows a peer's revision only while it is connected", async () => {
-    const [one, two] = [await TestNode.start(1), await TestNode.start(2)]
-    await withNodes([one, two], async () => {
-      one.reach([2, two])
-      await one.until(() => one.connected.length > 0)
-      expect(one.peers.revisionOf(2)).toBe(6)
-      await two.stop()
-      await one.until(() => one.disconnected.length > 0)
-      expect(one.peers.revisionOf(2)).toBe(0)
-    })
-  })
-
   it("closes a connection that keeps sending and never authenticates", async () => {
     const sweeps: Array<() => void> = []
     const real = await Effect.runPromise(Effect.clockWith(Effect.succeed))

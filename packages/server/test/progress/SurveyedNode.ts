@@ -24,6 +24,6 @@ export function imageOf(topics: Readonly<Record<string, ReadonlyArray<Placement>
 export function layerPeers(connect: Connect): Layer.Layer<NodeConfig | ClusterPeers> {
   const open = (port: number, _: string, handlers: ClientSocketHandlers) =>
     connect({ host: "node", port, timeoutMs: 1 }, handlers)
-  const peers = { tunnels: { isUnsupportedBy: () => false, open } } as unknown as ClusterPeers["Service"]
+  const peers = { tunnels: { open } } as unknown as ClusterPeers["Service"]
   return Layer.merge(Layer.orDie(NodeConfig.layer({ nodeId: 1 })), Layer.succeed(ClusterPeers, peers))
 }

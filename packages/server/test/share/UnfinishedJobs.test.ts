@@ -2,7 +2,6 @@
 import { retryTopicOf } from "@chronik-effect/client/jobs/JobTopics.ts"
 import { DEAD_LETTER_TOPIC } from "@chronik-effect/core/config/GroupConfig.ts"
 import { ConfigOp, ConfigResource } from "@chronik-effect/core/metadata/Command.ts"
-import { COMMAND_LEVEL } from "@chronik-effect/core/metadata/KnownCommands.ts"
 import { SHARE_FEATURE } from "@chronik-effect/core/metadata/ShareVersion.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { OFFSETS_TOPIC } from "@chronik-effect/core/model/TopicRoles.ts"
@@ -42,7 +41,7 @@ class Cluster {
     this.node = node
     for (const nodeId of [1, 2]) {
       const registration = { nodeId, incarnation: 2, directoryId: "d", endpoints: [], rack: null }
-      node.apply({ _tag: "RegisterNode", ...registration, commandLevel: COMMAND_LEVEL })
+      node.apply({ _tag: "RegisterNode", ...registration })
     }
     node.apply({ ...creation("jobs", 1, 2), configs: Object.entries(configs) })
     node.apply({ ...creation("events", 3), configs: [["retention.unfinished", "expire"]] })
@@ -216,8 +215,7 @@ describe("a coordinator", () => {
       incarnation: 2,
       directoryId: "d",
       endpoints: [],
-      rack: null,
-      commandLevel: COMMAND_LEVEL
+      rack: null
     })
     node.createTopic("t", topicId(1), 1)
     node.createTopic(OFFSETS_TOPIC, topicId(2), 1)

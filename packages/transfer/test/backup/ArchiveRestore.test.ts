@@ -22,7 +22,6 @@ import { Kafka, logLevel } from "kafkajs"
 import { afterAll, expect, it, vi } from "vitest"
 import { Writer } from "../../../../test/simulation/server/scenes/Writer.ts"
 import { commandLine } from "../../../../test/support/CommandLine.ts"
-import { withholdPrivateCalls } from "../../../../test/support/PrivateCalls.ts"
 import { importBatches, importedEnd } from "../../src/import/Importer.ts"
 import { copyLogs, openTopics, sourceOf } from "../../src/import/RestoreLogs.ts"
 import { makeDirectoryStore } from "../../src/objects/DirectoryStore.ts"
@@ -353,7 +352,6 @@ it("accepts only valid batches from the topic's source, and each only once", asy
 })
 
 it("writes many small batches once, although the leader dies before it responds", async () => {
-  withholdPrivateCalls()
   const archive = archiveOf("many")
   const offsets = Array.from({ length: 4_200 }, (_, i) => i)
   await archive.add([topicOf("many")], [{ topicId: "many", batches: offsets.map((offset) => batchAt([offset])) }])

@@ -28,7 +28,6 @@ import { Effect, type Scope } from "effect"
 import { afterAll, afterEach, beforeAll, describe, expect, it, onTestFinished, vi } from "vitest"
 import { Writer } from "../../../../test/simulation/server/scenes/Writer.ts"
 import { commandLine } from "../../../../test/support/CommandLine.ts"
-import { withholdPrivateCalls } from "../../../../test/support/PrivateCalls.ts"
 import { TerminalProgress } from "../../../cli/src/render/TerminalProgress.ts"
 import { writePartition } from "../../src/backup/RestoreRecords.ts"
 import { performSteps } from "../../src/backup/RestoreSteps.ts"
@@ -482,7 +481,6 @@ describe("restore", () => {
       await write(source, topic, [record("a")])
     }
     await backup("dead-a", ...topics.slice(1).flatMap((topic) => ["--topic", topic]))
-    withholdPrivateCalls()
     await using cluster = await startCluster({ nodes: 1 })
     cluster.faults.on("Produce", { topic: topics[2]! }).error("INVALID_RECORD")
     const { stderr } = await commandLine("restore", join(folder, "dead-a"), "--timeout", "1s", "-b", cluster.bootstrap)
@@ -539,7 +537,6 @@ describe("restore", () => {
     const OWN = { "retention.ms": "3600000" }
 
     it("finishes the complete ones, and continues although producers have written to those", async () => {
-      withholdPrivateCalls()
       await using cluster = await startCluster({ nodes: 1 })
       const fault = cluster.faults.on("Produce", { topic: "three-b" }).error("INVALID_RECORD")
       expect(await restoreAt(cluster)).toMatchObject({ code: 1, stderr: expect.stringContaining("INVALID_RECORD") })

@@ -188,21 +188,3 @@ it("restores a mirrored topic as a writable one, and never into one", async () =
     expect(configsOf(name)["import.source"]).toBeUndefined()
   }
 })
-
-it("rejects mirrored topics and swaps while a node of an older release is registered", async () => {
-  const topic = await createTopic(peer, "older", MARK)
-  await propose({
-    _tag: "RegisterNode",
-    nodeId: 7,
-    incarnation: 1,
-    directoryId: "other",
-    endpoints: [],
-    commandLevel: 5,
-    rack: null
-  })
-  const reason = "Node 7 runs a release that cannot serve mirrored topics"
-  await expect(swap(topic, MIRROR, "")).rejects.toThrow(reason)
-  await expect(run(Admin.createTopic(client, { name: "new", configs: new Map(Object.entries(MARK)) }))).rejects.toThrow(
-    reason
-  )
-})

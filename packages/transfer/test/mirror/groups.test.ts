@@ -18,7 +18,6 @@ import { Operation, PatternType, Permission, ResourceType } from "@chronik-effec
 import { Effect } from "effect"
 import { Kafka, logLevel } from "kafkajs"
 import { afterAll, beforeAll, expect, test } from "vitest"
-import { withholdPrivateCalls } from "../../../../test/support/PrivateCalls.ts"
 import { ownConfigs } from "../../src/backup/ShareGroupConfigs.ts"
 import { swapImportSources } from "../../src/import/ImportState.ts"
 import { groupChanges } from "../../src/mirror/cutover/Decision.ts"
@@ -111,7 +110,6 @@ test("these tests use the private calls", async () => {
 })
 
 test.each(["cutover", "consumer"])("a delayed commit does not overwrite the offset of a %s", async (writer) => {
-  withholdPrivateCalls()
   const { source, target, commit, sync, move, here } = await setUp(writer)
   await commit(source, 10)
   await sync()
@@ -128,7 +126,6 @@ test.each(["cutover", "consumer"])("a delayed commit does not overwrite the offs
 })
 
 test.each(["before", "after"] as const)("a mirror that stops %s its commit causes no conflict", async (when) => {
-  withholdPrivateCalls()
   const { source, commit, sync, move, here } = await setUp(when)
   await commit(source, 10)
   await sync()

@@ -3,7 +3,6 @@ import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.
 import { MetadataApi, type MetadataResponse } from "@chronik-effect/core/protocol/messages/03_Metadata.ts"
 import { Effect } from "effect"
 import { afterEach, beforeEach, describe, expect, it, vi } from "vitest"
-import { withholdPrivateCalls } from "../../../../test/support/PrivateCalls.ts"
 import { alterCopies } from "../../src/import/TopicRequests.ts"
 import { Copies, type OnFailure } from "../../src/mirror/records/Copies.ts"
 import type { MirrorReason } from "../../src/mirror/state/MirrorReason.ts"
@@ -32,7 +31,6 @@ it("is not caught up while the source is down", async () => {
 })
 
 it("copies the other topics while one keeps getting a retriable error", async () => {
-  withholdPrivateCalls()
   const fault = pair.target.faults.on("Produce", { topic: "t" }).error("NOT_ENOUGH_REPLICAS")
   await using running = startMirror(await pair.open())
   await expect.poll(() => fault.hits).toBeGreaterThan(0)

@@ -5,15 +5,12 @@ import { ZERO_UUID } from "@chronik-effect/core/base/Uuid.ts"
 import { FetchApi } from "@chronik-effect/core/protocol/messages/01_Fetch.ts"
 import { WorkBudget } from "@chronik-effect/core/quota/WorkBudget.ts"
 import { type EmbeddedBroker, startEmbedded } from "@chronik-effect/embedded/index.ts"
-import type { CallNode } from "@chronik-effect/server/admin/traces/OtherNodes.ts"
-import { tracesOfNode } from "@chronik-effect/server/admin/traces/RemoteTraces.ts"
 import { FetchContext } from "@chronik-effect/server/handlers/fetch/FetchContext.ts"
 import { Effect } from "effect"
 import { afterAll, beforeAll, describe, expect, it, vi } from "vitest"
 import { commandLine } from "../../../../../test/support/CommandLine.ts"
 import { Peer } from "../../../../../test/support/raw/Peer.ts"
 import { batchOf, fetchRequest, produce } from "../../../../../test/support/raw/Requests.ts"
-import { supportedFilter } from "../../../src/commands/inspect/Trace.ts"
 
 let broker: EmbeddedBroker
 let at: ReadonlyArray<string>
@@ -104,21 +101,6 @@ describe("trace", () => {
       .toMatchObject({ requests: [{ clientId: "quiet" }], omitted: 0 })
     const { stdout } = await commandLine("trace", "--in-flight", "--client", "noisy", "--json", ...at)
     expect(JSON.parse(stdout).requests).toMatchObject([{ clientId: "noisy" }])
-  })
-
-  it("filters the traces of a node that ignores the client, and says if some were not searched", async () => {
-    const [last] = await connectAdmin({ address: broker.admin }).traces({ order: "last", limit: 1 })
-    const all = Array.from({ length: 200 }, () => last!)
-    const older = (() => Effect.succeed(all.with(150, { ...all[150]!, clientId: "rare" }))) as CallNode
-    expect(Effect.runSync(tracesOfNode(older, 1, { clientId: "rare", limit: 2 }))).toMatchObject({
-      traces: [{ clientId: "rare" }],
-      missing: [{ partial: true, problem: expect.stringContaining("older release") }]
-    })
-  })
-
-  it("leaves the client out for a node that rejects it", async () => {
-    const rejecting = { traces: () => connectAdmin({ address: broker.admin }).traces({ api: "Teleport" as "Fetch" }) }
-    expect(await supportedFilter(rejecting, { topic: "orders", clientId: "a" })).toEqual({ topic: "orders" })
   })
 
   it.each([

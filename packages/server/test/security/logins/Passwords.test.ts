@@ -5,13 +5,11 @@ import { parseScramChallenge } from "@chronik-effect/core/security/ScramMessages
 import { Effect } from "effect"
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from "vitest"
 import type { Credentials } from "../../../src/network/Authenticator.ts"
-import { nodeLogin } from "../../../src/security/NodeLogin.ts"
 import { type Client, LISTENER, type LoginNode, startLoginNode } from "./LoginNode.ts"
 
 const WRONG = "wrong password, or unknown user"
 const SHA_512 = { mechanism: "SCRAM-SHA-512" }
 const clusterSecret = Buffer.from("the secret of this cluster")
-const NODE = nodeLogin(clusterSecret)
 
 const overHttp = ({ authenticator }: LoginNode, credentials: Credentials, listener = LISTENER): Promise<string> =>
   Effect.runPromise(
@@ -68,8 +66,6 @@ describe("on a node with static and stored users", () => {
     ["SCRAM, only its own nonce", (c) => c.scram("alice", "secret", { reply: () => "own" }), "does not match"],
     ["SCRAM, a longer nonce", (c) => c.scram("alice", "secret", { reply: (both) => `x${both}` }), "does not match"],
     ["SCRAM, no nonce", (c) => c.scram("alice", "secret", { reply: () => "" }), "does not match"],
-    ["SCRAM, a node", (c) => c.scram(NODE.user, NODE.password), "Node: node"],
-    ["SCRAM, a node of another cluster", (c) => c.scram(NODE.user, nodeLogin(Buffer.from("other")).password), WRONG],
     ["a delegation token", (c) => c.withToken(), "User:dave"],
     ["a delegation token of another key", (c) => c.withToken("id", "other"), WRONG],
     ["an unknown delegation token", (c) => c.withToken("other"), WRONG],
@@ -77,7 +73,7 @@ describe("on a node with static and stored users", () => {
   ])("%s", async (title, logIn, outcome) => {
     const client = node.connect()
     expect(await logIn(client)).toContain(outcome)
-    const isAccepted = /^(User|Node):/.test(outcome)
+    const isAccepted = outcome.startsWith("User:")
     expect(await client.request()).toEqual(isAccepted ? "served" : expect.stringContaining("before authenticating"))
     expect(client.closed).toBe(isAccepted ? undefined : null)
     expect(client.principal?.token).toBe(isAccepted ? title === "a delegation token" : undefined)

@@ -23,7 +23,6 @@ import { openTunnel } from "../../../src/peer/PeerTunnel.ts"
 import { Handlers } from "../../../src/peer/rpc/Handlers.ts"
 import { inProcessClients } from "../../../src/security/InProcessClient.ts"
 import { makeNodeAccess } from "../../../src/security/NodeClient.ts"
-import { nodeLogin } from "../../../src/security/NodeLogin.ts"
 import { serveKafkaTunnels } from "../../../src/security/UserTunnel.ts"
 import { withAmbient } from "../../Ambient.ts"
 import { registration } from "../../metadata/MetadataHarness.ts"
@@ -47,7 +46,6 @@ const accessOf = (user: Requester | undefined, tunnels: object | undefined, conf
 const tunnelsFrom = (from: number, rejected?: ClientSocket): PeerTunnels["Service"] => {
   const services = new Map<string, TunnelService>()
   return {
-    isUnsupportedBy: () => false,
     serve: (kind, service) => void services.set(kind, service),
     open: (_, kind, handlers) => Effect.sync(() => services.get(kind)!(from, handlers) ?? rejected!)
   }
@@ -119,15 +117,6 @@ describe("a Kafka connection to another node", () => {
     const options = { ...(isNode ? reach(address) : address), timeoutMs: 1_000 }
     const { code } = await Effect.runPromise(Effect.flip(connect(options, {} as never)))
     expect(code).toContain("not a node")
-  })
-
-  it.each<[string, Requester | undefined, Partial<NodeConfigValues>, Uint8Array | undefined]>([
-    ["a user", ann, { clusterSecret: SECRET }, undefined],
-    ["a node", undefined, { clusterSecret: SECRET }, SECRET],
-    ["a node that changes its secret", undefined, { clusterSecret: SECRET, previousClusterSecret: OLD }, OLD],
-    ["a node without a secret", undefined, {}, undefined]
-  ])("of %s has the login of this secret", async (_, user, config, secret) => {
-    expect((await accessOf(user, {}, config)).login?.password).toBe(secret && nodeLogin(secret).password)
   })
 })
 
