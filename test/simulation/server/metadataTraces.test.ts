@@ -18,7 +18,6 @@ import { traceMaker } from "@chronik-effect/server/admin/traces/TraceMaker.ts"
 import { loopWatch } from "@chronik-effect/server/observe/LoopWatch.ts"
 import { FlightRecorder } from "@chronik-effect/server/observe/Recorder.ts"
 import { At } from "@chronik-effect/server/observe/Rows.ts"
-import { HandshakeInitiator } from "@chronik-effect/server/peer/PeerAuthentication.ts"
 import { Context, Effect } from "effect"
 import { afterEach, beforeEach, expect, it, vi } from "vitest"
 import { startOn } from "./PlantedDefects.ts"
@@ -210,25 +209,6 @@ it("names the replica that a deletion has waited for", () =>
     )
     expect(traceOn(scene, controller, DeleteTopicsApi).cause).toContain(`Partition shutdown on node ${third}`)
   }))
-
-it("shows the times of an older release as unknown, whether it is the controller or a follower", () => {
-  const { receive } = HandshakeInitiator.prototype
-  vi.spyOn(HandshakeInitiator.prototype, "receive").mockImplementation(function (this: HandshakeInitiator, bytes) {
-    const step = receive.call(this, bytes)
-    return step._tag === "Done" ? { ...step, peer: { ...step.peer, revision: 5 } } : step
-  })
-  onCluster((scene, { controller, follower, third }) => {
-    slowDown(scene, third)
-    for (const [through, other] of [
-      [controller, follower],
-      [follower, controller]
-    ] as const) {
-      const trace = traceOfCreation(scene, through)
-      expect(lengthOf(trace, "sync", through)).toBeCloseTo(0.5, 1)
-      expect(trace.spans.filter(({ kind }) => kind === "replica")).toMatchObject([{ node: other, by: "unknown" }])
-    }
-  })
-})
 
 it("waits for frozen nodes no longer than the trace of a write does", () =>
   onCluster((scene, { controller, follower }) => {

@@ -4,7 +4,7 @@
  * to this controller, and would turn off ACL changes, share groups, archives and more. No code here decides by them.
  */
 export const FOR_ROLLING_UPGRADE = {
-  identity: { tunnels: true },
+  acceptsTunnels: true,
   heartbeatAnswer: { knowsDisks: true },
   registration: { commandLevel: 6 }
 } as const

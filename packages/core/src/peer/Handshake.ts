@@ -14,17 +14,16 @@
  */
 
 import { pack, unpack } from "../metadata/Row.ts"
+import { FOR_ROLLING_UPGRADE } from "../model/RollingUpgrade.ts"
 import { ProtocolError } from "../protocol/codec/ProtocolError.ts"
 import { flagText } from "../text/Command.ts"
-import { PEER_PROTOCOL_VERSION } from "./PeerRpcs.ts"
+import { OLDEST_PEER_REVISION, PEER_PROTOCOL_VERSION, PEER_REVISION } from "./PeerRpcs.ts"
 
 /** The traffic on a connection: the `Raft` and `Control` calls, or `Replicate`. */
 export type LinkKind = "calls" | "replicas"
 
-/** A bidirectional connection to a service on the called node. Opened only to a node that claims `tunnels`. */
-export type TunnelKind = "requests" | "kafka" | "user" | Revision0Tunnel
-
-type Revision0Tunnel = "traces" | "refill" | "schemas"
+/** A bidirectional connection to a service on the called node. */
+export type TunnelKind = "requests" | "kafka" | "user"
 
 export type ConnectionKind = LinkKind | TunnelKind
 
@@ -38,23 +37,13 @@ export interface PeerClaims {
   /** Whether the node's metadata log has entries. If so, its peers must not bootstrap a new cluster. */
   readonly holdsMetadata: boolean
   readonly nonce: Uint8Array
-  /**
-   * The id of this process run (`metadata/Incarnation`). The first release did not send it, so it is not part of the
-   * proof.
-   */
+  /** The id of this process run (`metadata/Incarnation`). The proof covers neither this field nor the following ones. */
   readonly incarnation?: number | undefined
-  /**
-   * The ids of the nodes that this node needs to bootstrap a cluster, including its own id. Not part of the proof, for
-   * the same reason as `incarnation`.
-   */
+  /** The ids of the nodes that this node needs to bootstrap a cluster, including its own id. */
   readonly founders?: ReadonlyArray<number> | undefined
-  /**
-   * Whether the node accepts `TunnelKind` connections. Older releases do not send it, and it is not part of the proof.
-   */
-  readonly tunnels?: boolean | undefined
-  /** The node's `PEER_REVISION`, or undefined for 0. Only `Welcome` has it, and it is not part of the proof. */
+  /** The node's `PEER_REVISION`, or undefined for 0. The caller sends it with `Proof`, not with `Hello`. */
   readonly revision?: number | undefined
-  /** The node's wall clock. Only `Hello` has it, except in older releases, and it is not part of the proof. */
+  /** The node's wall clock. Only `Hello` has it. */
   readonly wallMs?: number | undefined
 }
 
@@ -64,26 +53,14 @@ export type HandshakeMessage =
       readonly _tag: "Welcome"
       readonly claims: PeerClaims
       readonly proof: Uint8Array
-      /**
-       * During a secret rotation, `proof` uses the previous secret and this field uses the new secret. Older releases
-       * ignore it.
-       */
+      /** During a secret rotation, `proof` uses the previous secret and this field uses the new secret. */
       readonly nextProof?: Uint8Array | undefined
     }
-  | { readonly _tag: "Proof"; readonly proof: Uint8Array }
+  | { readonly _tag: "Proof"; readonly proof: Uint8Array; readonly revision?: number | undefined }
   | { readonly _tag: "Accepted" }
   | { readonly _tag: "Refused"; readonly sentence: string }
 
-const KINDS: ReadonlyArray<ConnectionKind> = [
-  "calls",
-  "replicas",
-  "kafka",
-  "traces",
-  "refill",
-  "schemas",
-  "user",
-  "requests"
-]
+const KIND_CODES: Readonly<Record<ConnectionKind, number>> = { calls: 0, replicas: 1, kafka: 2, user: 6, requests: 7 }
 /** The number of claim fields, both inside and outside the proof. `wallMs` or `nextProof` follows them. */
 const CLAIM_FIELDS = 9
 const NONCE_BYTES_MIN = 16
@@ -98,10 +75,10 @@ const packClaims = ({ version, node, directoryId, clusterId, holdsMetadata, nonc
   nonce
 ]
 
-const packUnproven = ({ incarnation, founders, tunnels }: PeerClaims) => [
+const packUnproven = ({ incarnation, founders }: PeerClaims) => [
   incarnation ?? null,
   founders ?? null,
-  tunnels ?? null
+  FOR_ROLLING_UPGRADE.acceptsTunnels
 ]
 
 export const encodeHandshake = (message: HandshakeMessage): Uint8Array => {
@@ -109,7 +86,7 @@ export const encodeHandshake = (message: HandshakeMessage): Uint8Array => {
     case "Hello":
       return pack([
         1,
-        KINDS.indexOf(message.kind),
+        KIND_CODES[message.kind],
         message.to,
         ...packClaims(message.claims),
         ...packUnproven(message.claims),
@@ -125,7 +102,7 @@ export const encodeHandshake = (message: HandshakeMessage): Uint8Array => {
         ...(message.claims.revision === undefined ? [] : [message.claims.revision])
       ])
     case "Proof":
-      return pack([3, message.proof])
+      return pack([3, message.proof, ...(message.revision === undefined ? [] : [message.revision])])
     case "Accepted":
       return pack([4])
     case "Refused":
@@ -141,6 +118,8 @@ const text = (value: unknown): string =>
   typeof value === "string" && value.length <= MESSAGE_MAX ? value : malformed()
 const bytes = (value: unknown): Uint8Array => (value instanceof Uint8Array ? Uint8Array.from(value) : malformed())
 const flag = (value: unknown): boolean => (typeof value === "boolean" ? value : malformed())
+const kindOf = (code: unknown): ConnectionKind =>
+  (Object.keys(KIND_CODES) as Array<ConnectionKind>).find((kind) => KIND_CODES[kind] === code) ?? malformed()
 
 const claimsOf = ([
   version,
@@ -150,8 +129,7 @@ const claimsOf = ([
   holdsMetadata,
   nonce,
   incarnation = null,
-  founders = null,
-  tunnels = null
+  founders = null
 ]: ReadonlyArray<unknown>): PeerClaims => {
   const random = bytes(nonce)
   if (random.length < NONCE_BYTES_MIN) malformed()
@@ -163,8 +141,7 @@ const claimsOf = ([
     holdsMetadata: flag(holdsMetadata),
     nonce: random,
     ...(incarnation === null ? {} : { incarnation: int(incarnation) }),
-    ...(founders === null ? {} : { founders: Array.isArray(founders) ? founders.map(int) : malformed() }),
-    ...(tunnels === null ? {} : { tunnels: flag(tunnels) })
+    ...(founders === null ? {} : { founders: Array.isArray(founders) ? founders.map(int) : malformed() })
   }
 }
 
@@ -182,7 +159,7 @@ export const decodeHandshake = (encoded: Uint8Array): HandshakeMessage => {
     case 1: {
       const wallMs = rest[2 + CLAIM_FIELDS]
       const claims = { ...claimsOf(rest.slice(2)), ...(wallMs === undefined ? {} : { wallMs: int(wallMs) }) }
-      return { _tag: "Hello", kind: KINDS[int(rest[0])] ?? malformed(), to: int(rest[1]), claims }
+      return { _tag: "Hello", kind: kindOf(rest[0]), to: int(rest[1]), claims }
     }
     case 2: {
       const next = rest[1 + CLAIM_FIELDS]
@@ -192,7 +169,7 @@ export const decodeHandshake = (encoded: Uint8Array): HandshakeMessage => {
       return { _tag: "Welcome", proof: bytes(rest[0]), claims, ...nextProof }
     }
     case 3:
-      return { _tag: "Proof", proof: bytes(rest[0]) }
+      return { _tag: "Proof", proof: bytes(rest[0]), ...(rest[1] === undefined ? {} : { revision: int(rest[1]) }) }
     case 4:
       return { _tag: "Accepted" }
     case 5:
@@ -244,8 +221,19 @@ export const mismatchReason = (
   return undefined
 }
 
+/** Returns the reason to reject a peer whose release is too old, as a message for both nodes' logs. */
+export const revisionProblem = (
+  self: Pick<PeerClaims, "node">,
+  { node, revision = 0 }: Pick<PeerClaims, "node" | "revision">
+): string | undefined =>
+  revision < OLDEST_PEER_REVISION
+    ? `Node ${node} runs a build before 0.2.0, which cannot be in one cluster with the release of node ${self.node}. ` +
+      `Stop all nodes, and then start them all with the release of node ${self.node}.`
+    : undefined
+
 export const claimsWith = (self: Omit<PeerClaims, "nonce" | "version">, nonce: Uint8Array): PeerClaims => ({
   version: PEER_PROTOCOL_VERSION,
+  revision: PEER_REVISION,
   ...self,
   nonce
 })

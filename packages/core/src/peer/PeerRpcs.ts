@@ -18,8 +18,11 @@ import { RequestRpcs } from "./RequestRpcs.ts"
  */
 export const PEER_PROTOCOL_VERSION = 2
 
-/** Counts the compatible additions to the protocol. A node sends a peer only what the peer's revision knows. */
-export const PEER_REVISION = 6
+/** Counts the compatible changes of the protocol. `revisionProblem` decides which revisions may be peers. */
+export const PEER_REVISION = 7
+
+/** The revision of release 0.2.0. */
+export const OLDEST_PEER_REVISION = 6
 
 export const Raft = Rpc.make("Raft", { payload: { message: RaftMessage } })
 export const Control = Rpc.make("Control", { payload: { message: ControlMessageSchema } })

@@ -17,9 +17,10 @@ const claims = (node: number, clusterId: string | null = null, fill = node) =>
 describe("the handshake between nodes", () => {
   it("round-trips", () => {
     const messages: ReadonlyArray<HandshakeMessage> = [
-      { _tag: "Hello", kind: "replicas", to: 2, claims: claims(1, "c") },
+      { _tag: "Hello", kind: "replicas", to: 2, claims: { ...claims(1, "c"), revision: undefined } },
       { _tag: "Welcome", claims: claims(2), proof: nonce(9) },
       { _tag: "Proof", proof: new Uint8Array(0) },
+      { _tag: "Proof", proof: nonce(9), revision: 7 },
       { _tag: "Accepted" },
       { _tag: "Refused", sentence: "No." }
     ]

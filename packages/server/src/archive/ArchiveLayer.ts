@@ -81,7 +81,6 @@ const startActors = Effect.fnUntraced(function* (parts: ArchiverParts, participa
   const round = Effect.suspend(() => actor.ask<string | null>((reply) => ({ reply })))
   const home = yield* ownHome
   const handlers: Handlers = {
-    ArchivePoll: ({ round }) => Effect.sync(() => participant.poll(round)),
     ArchivePollHome: ({ round }) => Effect.sync(() => ({ sum: participant.poll(round), home })),
     ArchiveCut: ({ round, step }) => Effect.sync(() => participant.cut(round, step)),
     ArchiveUpload: (upload) =>

@@ -147,7 +147,7 @@ const releaseOf = ({ nodeId, own, peers }: Parts, node: number): Effect.Effect<N
   if (peers === undefined) return Effect.undefined
   return peers.call(node, "DescribeRelease", {}).pipe(
     Effect.map(({ lacksSpace, ...release }) => (lacksSpace ? undefined : release)),
-    Effect.catch(({ reason }) => Effect.succeed(reason === "unsupported" ? null : undefined)),
+    Effect.catch(() => Effect.undefined),
     Effect.timeoutOrElse({ duration: STEP_TIMEOUT_MS, orElse: () => Effect.undefined })
   )
 }

@@ -10,9 +10,10 @@ import {
   type HandshakeMessage,
   mismatchReason,
   type PeerClaims,
-  proofInput
+  proofInput,
+  revisionProblem
 } from "@chronik-effect/core/peer/Handshake.ts"
-import { PEER_PROTOCOL_VERSION, PEER_REVISION } from "@chronik-effect/core/peer/PeerRpcs.ts"
+import { OLDEST_PEER_REVISION, PEER_PROTOCOL_VERSION } from "@chronik-effect/core/peer/PeerRpcs.ts"
 import { keyedHash, nonce, sameHash } from "@chronik-effect/platform/crypto/Secret.ts"
 import type { PeerIdentity } from "./Peers.ts"
 
@@ -51,9 +52,15 @@ export type Step =
   | { readonly _tag: "Answer"; readonly message: HandshakeMessage }
   | { readonly _tag: "Done"; readonly peer: PeerIdentity; readonly answer: HandshakeMessage | undefined }
   /** `answer` is the message for the other side. It is undefined if the rejection came from that side. */
-  | { readonly _tag: "Refused"; readonly sentence: string; readonly answer: HandshakeMessage | undefined }
+  | {
+      readonly _tag: "Refused"
+      readonly sentence: string
+      readonly answer: HandshakeMessage | undefined
+      /** The called peer, if its revision is the reason. */
+      readonly outdated?: PeerIdentity
+    }
 
-const reject = (message: string): Step => ({
+const reject = (message: string): Extract<Step, { readonly _tag: "Refused" }> => ({
   _tag: "Refused",
   sentence: message,
   answer: { _tag: "Refused", sentence: message }
@@ -110,9 +117,11 @@ export class HandshakeInitiator {
     if (shared < 0) {
       return reject(secretMismatchMessage(this.#self, claims, secret !== undefined, proof.length > 0))
     }
+    const tooOld = revisionProblem(this.#credentials.identity(), claims)
+    if (tooOld !== undefined) return { ...reject(tooOld), outdated: claims }
     this.#peer = claims
     const own = proofOf(secrets[shared], "caller", this.#claims, claims)
-    return { _tag: "Answer", message: { _tag: "Proof", proof: own } }
+    return { _tag: "Answer", message: { _tag: "Proof", proof: own, revision: this.#claims.revision } }
   }
 }
 
@@ -130,7 +139,7 @@ export class HandshakeAcceptor {
   constructor(credentials: Credentials) {
     this.#credentials = credentials
     this.#self = credentials.identity()
-    this.#claims = { ...claimsWith(this.#self, nonce()), tunnels: true, revision: PEER_REVISION }
+    this.#claims = claimsWith(this.#self, nonce())
   }
 
   /** Processes a handshake message. Throws a `ProtocolError` if the bytes are not a handshake message. */
@@ -154,6 +163,9 @@ export class HandshakeAcceptor {
     if (!secrets.some((one) => sameHash(message.proof, proofOf(one, "caller", peer, this.#claims)))) {
       return reject(secretMismatchMessage(this.#self, this.#peer, secret !== undefined, message.proof.length > 0))
     }
-    return finishHandshake(this.#credentials, this.#peer, { _tag: "Accepted" })
+    // A caller of revision 6 or below states none. `PeerLinks` learns which it is when it calls that node.
+    const caller = { ...peer, revision: message.revision ?? OLDEST_PEER_REVISION }
+    const tooOld = revisionProblem(this.#credentials.identity(), caller)
+    return tooOld === undefined ? finishHandshake(this.#credentials, caller, { _tag: "Accepted" }) : reject(tooOld)
   }
 }

@@ -5,7 +5,6 @@
  * direction. No call waits for a peer, so a broken connection leaves no pending state.
  *
  * The envelope is `[tag, payload]`, or `[tag, payload, [traceId, spanId, sampled]]` for a call that is part of a trace.
- * Older releases ignore the third element.
  *
  * On the `replicas` connection, `ReplicaCodec` serializes `Replicate`, and its handler runs in the socket's callback.
  * The records are then views of the read buffer, where `effect/rpc` would copy them three times.

@@ -34,7 +34,7 @@ export const frame = (type: FrameType, parts: ReadonlyArray<Uint8Array>): Array<
   return [head, ...parts]
 }
 
-/** A link's ping has the sender's time (a float64), and the two flags of `ToldTime`. Older releases send and read no payload. */
+/** A link's ping has the sender's time (a float64), and the two flags of `ToldTime`. */
 export const PING_BYTES = 9
 const VOUCHED = 1
 const AFTER_GAP = 2

@@ -36,6 +36,8 @@ export interface LinkParts {
   readonly time: () => ToldTime
   readonly opened: (peer: PeerIdentity) => void
   readonly broken: () => void
+  /** Called when this node has rejected the peer because of its revision. */
+  readonly outdated: (peer: PeerIdentity, sentence: string) => void
   /** Called when the connection is refused because nothing listens at the peer's address. */
   readonly connectionRefused: () => void
 }
@@ -245,6 +247,7 @@ export class PeerLink implements EndOfTickTask {
   #handshake(step: Step, end: (reason: LinkEnd) => void, handshakeDone: Deferred.Deferred<PeerIdentity>): void {
     const response = step._tag === "Answer" ? step.message : step.answer
     if (response !== undefined) this.#socket?.write(frame(FrameType.Handshake, [encodeHandshake(response)]))
+    if (step._tag === "Refused" && step.outdated !== undefined) this.#parts.outdated(step.outdated, step.sentence)
     if (step._tag === "Refused") end({ _tag: "rejected", sentence: printable(step.sentence) })
     else if (step._tag === "Done") Deferred.doneUnsafe(handshakeDone, Effect.succeed(step.peer))
   }

@@ -37,6 +37,7 @@ it("a peer that is reported as up during a failing attempt is retried immediatel
     turn: new EventLoopTick(),
     unsentBytesMax: 0,
     sessionMs: () => 2_000,
+    outdated: () => {},
     opened: () => {},
     broken: () => {},
     connectionRefused: () => {
@@ -80,6 +81,7 @@ it.each([
     turn: new EventLoopTick(),
     unsentBytesMax: 0,
     sessionMs: () => 60_000,
+    outdated: () => {},
     opened: () => {
       pings = 0
       if (reconnectsAt === 0) link.retryNow()

@@ -26,6 +26,8 @@ interface NodeWishes {
   readonly wallMs?: number
   readonly clock?: Clock.Clock
   readonly incarnation?: number
+  /** Replaces this release's revision. With undefined, the node states none. */
+  readonly release?: Pick<PeerIdentity, "revision">
 }
 
 /** A node as its peers see it, on a real port of the loopback. */
@@ -69,7 +71,7 @@ class TestNode {
 
   static readonly start = async (
     node: number,
-    { secret, port = 0, clusterId = null, incarnation, clock, wallMs }: NodeWishes = {}
+    { secret, port = 0, clusterId = null, incarnation, clock, wallMs, release }: NodeWishes = {}
   ): Promise<TestNode> => {
     const self = new TestNode()
     const logger = Logger.make(({ message }) => {
@@ -86,7 +88,15 @@ class TestNode {
       host: "127.0.0.1",
       port,
       secret: secret === undefined ? undefined : new TextEncoder().encode(secret),
-      identity: () => ({ node, directoryId: `d${node}`, clusterId, holdsMetadata: false, incarnation, wallMs })
+      identity: () => ({
+        node,
+        directoryId: `d${node}`,
+        clusterId,
+        holdsMetadata: false,
+        incarnation,
+        wallMs,
+        ...release
+      })
     }).pipe(Layer.provide(Layer.succeed(WallClock, wallClock)), Layer.provide(Logger.layer([logger])))
     const connect: Connect = (options, handlers) =>
       Effect.map(Addresses.defaultValue()(options, handlers), (socket) => ({
@@ -163,6 +173,49 @@ const frameOf = (data: Uint8Array): PeerLanes["replica"] => ({
   uncleanEpoch: -1,
   startState: undefined,
   bulk: false
+})
+
+describe("a peer's revision", () => {
+  const ADVICE =
+    /Node 2 runs a build before 0\.2\.0.* Stop all nodes, and then start them all with the release of node 1/
+  const hasLogged = (node: TestNode, start: string) => () =>
+    node.log.some((line) => line.startsWith(start) && ADVICE.test(line))
+
+  it.each([6, 7, 8])("may be %i", async (revision) => {
+    const [one, two] = [await TestNode.start(1), await TestNode.start(2, { release: { revision } })]
+    await withNodes([one, two], async () => {
+      one.reach([2, two])
+      two.reach([1, one])
+      for (const node of [one, two]) await node.until(() => node.connected.length > 0)
+      expect([one.connected, two.connected]).toMatchObject([[{ revision }], [{ revision: 7 }]])
+    })
+  })
+
+  it.each([undefined, 5])("must not be %s, and both nodes log what to do", async (revision) => {
+    const [one, two] = [await TestNode.start(1), await TestNode.start(2, { release: { revision } })]
+    await withNodes([one, two], async () => {
+      one.reach([2, two])
+      await one.until(hasLogged(one, "No connection to node 2"))
+      await two.until(hasLogged(two, "Rejected a connection"))
+      expect(one.peers.outages()).toMatchObject([{ _tag: "peer-rejected", cause: expect.stringMatching(ADVICE) }])
+      expect(one.connected).toEqual([])
+    })
+  })
+
+  it("ends a caller's connections once it is known to be too old, until that node is upgraded", async () => {
+    const one = await TestNode.start(1)
+    const two = await TestNode.start(2, { incarnation: 1, release: { revision: undefined } })
+    const upgraded = await TestNode.start(2, { incarnation: 2 })
+    await withNodes([one, two, upgraded], async () => {
+      two.reach([1, one])
+      await two.until(() => two.connected.length > 0)
+      one.reach([2, two])
+      await two.until(hasLogged(two, "No connection to node 1"))
+      expect(hasLogged(one, "Rejected a connection")()).toBe(true)
+      upgraded.reach([1, one])
+      await upgraded.until(() => upgraded.connected.length > 0)
+    })
+  })
 })
 
 describe("peers", () => {

@@ -3,7 +3,6 @@
 import { InvalidInput } from "@chronik-effect/core/admin/AdminErrors.ts"
 import { emptyImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
-import type { TunnelKind } from "@chronik-effect/core/peer/Handshake.ts"
 import type { TransactionRequest } from "@chronik-effect/core/peer/PeerMessage.ts"
 import { RequestRpcs } from "@chronik-effect/core/peer/RequestRpcs.ts"
 import { Addresses } from "@chronik-effect/platform/net/NetClient.ts"
@@ -25,13 +24,6 @@ import { it } from "../Ambient.ts"
 
 const NONE = [ErrorCode.NONE]
 const RETRY = [ErrorCode.COORDINATOR_NOT_AVAILABLE]
-const ADDED_IN: Readonly<Record<string, number>> = {
-  DescribeRelease: 2,
-  ProducerAges: 3,
-  ArchivePollHome: 4,
-  OwnTraffic: 5,
-  MetadataTimes: 6
-}
 const WRITE = { method: "POST", url: "/" }
 const OK = { status: 200, body: "1" }
 const about = (producerId: number): TransactionRequest => ({
@@ -45,18 +37,12 @@ const begin = <A, E>(effect: Effect.Effect<A, E>) => Effect.forkChild(effect, { 
 const poll = Effect.promise(() => new Promise(setImmediate))
 const until = (isDone: () => boolean) => Effect.repeat(poll, { until: isDone })
 
-const startNode = Effect.fnUntraced(function* (network: PeerNetwork, node: number, revision: number) {
+const startNode = Effect.fnUntraced(function* (network: PeerNetwork, node: number) {
   const { listening, connect, close: crash } = network.attach(node)
   const identity = () => ({ node, directoryId: `d${node}`, clusterId: null, holdsMetadata: false })
   const services = yield* layerTransactionPeers.pipe(
     Layer.provideMerge(layerPeerRpc(0)),
     Layer.provideMerge(PeerSwitch.layer),
-    Layer.provideMerge(
-      Layer.effect(
-        Peers,
-        Effect.map(Peers, (peers) => ({ ...peers, revisionOf: () => revision }))
-      )
-    ),
     Layer.provideMerge(PeerLinks.layer({ ...peerAddressOf(node), secret: undefined, identity })),
     Layer.provide(Logger.layer([])),
     Layer.build,
@@ -71,10 +57,9 @@ const startNode = Effect.fnUntraced(function* (network: PeerNetwork, node: numbe
   return { ...Context.get(services, PeerRpc), peers, open, subscribe, ask, voters, crash }
 })
 
-/** Each node takes the other for one of this revision. */
-const startPair = Effect.fnUntraced(function* (revision = 1) {
+const startPair = Effect.fnUntraced(function* () {
   const network = new PeerNetwork([1, 2], () => true)
-  const [one, two] = [yield* startNode(network, 1, revision), yield* startNode(network, 2, revision)]
+  const [one, two] = [yield* startNode(network, 1), yield* startNode(network, 2)]
   one.peers.reach([peerAddressOf(2)])
   two.peers.reach([peerAddressOf(1)])
   yield* until(() => one.peers.isConnected(2) && two.peers.isConnected(1))
@@ -88,10 +73,10 @@ const startPair = Effect.fnUntraced(function* (revision = 1) {
   return { network, one, two, hang, untilHanging: (count: number) => until(() => running.count === count) }
 })
 
-describe.each([0, 1, 2, 3, 4, 5])("revision %i", (revision) => {
+describe("the connection to a peer", () => {
   it.effect("carries values of every call's schemas", () =>
     Effect.gen(function* () {
-      const { one, two } = yield* startPair(revision)
+      const { one, two } = yield* startPair()
       const samples = (schema: Parameters<typeof Arbitrary.schema>[0]) =>
         Effect.map(Arbitrary.sampleEffect(Arbitrary.schema(schema), { count: 5, size: 3, seed: 1 }), (values) =>
           values.map((value) => portable(value) as never)
@@ -106,10 +91,8 @@ describe.each([0, 1, 2, 3, 4, 5])("revision %i", (revision) => {
               results[i]!
             )
           )
-          const result = yield* Effect.catch(one.call(2, _tag, payload), Effect.succeed)
-          const addedIn = ADDED_IN[_tag] ?? Number(_tag === "NewTraces" || _tag.startsWith("Archive"))
-          if (revision < addedIn) expect(result).toMatchObject({ reason: "unsupported" })
-          else expect(portable([result, ...received]), _tag).toEqual([results[i], payload, 1])
+          const result = yield* one.call(2, _tag, payload)
+          expect(portable([result, ...received]), _tag).toEqual([results[i], payload, 1])
         }
       }
     })
@@ -117,7 +100,7 @@ describe.each([0, 1, 2, 3, 4, 5])("revision %i", (revision) => {
 
   it.effect("gives each call of a burst its own typed error", () =>
     Effect.gen(function* () {
-      const { one, two } = yield* startPair(revision)
+      const { one, two } = yield* startPair()
       const failure = (reason: string) => ({ _tag: "WriteFailed", isUnchanged: true, reason }) as const
       yield* two.serve("WriteSchemas", ({ url }) => Effect.fail(failure(url)))
       const urls = Array.from({ length: 50 }, (_, i) => `/${i}`)
@@ -128,7 +111,7 @@ describe.each([0, 1, 2, 3, 4, 5])("revision %i", (revision) => {
 
   it.effect("fails pending calls as lost if the connection breaks, and later calls as unreachable", () =>
     Effect.gen(function* () {
-      const { one, two, hang, untilHanging } = yield* startPair(revision)
+      const { one, two, hang, untilHanging } = yield* startPair()
       yield* two.serve("Transaction", hang)
       yield* two.serve("WriteSchemas", hang)
       const write = Effect.flip(one.call(2, "WriteSchemas", WRITE))
@@ -146,7 +129,7 @@ describe.each([0, 1, 2, 3, 4, 5])("revision %i", (revision) => {
 
   it.effect("ends a handler with its call, or with its scope", () =>
     Effect.gen(function* () {
-      const { one, two, hang, untilHanging } = yield* startPair(revision)
+      const { one, two, hang, untilHanging } = yield* startPair()
       const scope = Scope.makeUnsafe()
       yield* Scope.provide(two.serve("WriteSchemas", hang), scope)
       const write = Effect.flip(one.call(2, "WriteSchemas", WRITE))
@@ -163,7 +146,7 @@ describe.each([0, 1, 2, 3, 4, 5])("revision %i", (revision) => {
 
   it.effect("rejects a node that is no longer a member", () =>
     Effect.gen(function* () {
-      const { one, two } = yield* startPair(revision)
+      const { one, two } = yield* startPair()
       yield* two.serve("WriteSchemas", () => Effect.succeed(OK))
       expect(yield* one.call(2, "WriteSchemas", WRITE)).toEqual(OK)
       two.voters.shift()
@@ -174,7 +157,7 @@ describe.each([0, 1, 2, 3, 4, 5])("revision %i", (revision) => {
 
   it.effect("makes a transaction request retriable after a defect, too few codes or a timeout", () =>
     Effect.gen(function* () {
-      const { one, two, hang, untilHanging } = yield* startPair(revision)
+      const { one, two, hang, untilHanging } = yield* startPair()
       for (const response of [Effect.die("a planted defect"), Effect.succeed([])]) {
         yield* two.serve("Transaction", () => response)
         expect(yield* one.ask(2, about(1))).toEqual(RETRY)
@@ -190,7 +173,7 @@ describe.each([0, 1, 2, 3, 4, 5])("revision %i", (revision) => {
 
   it.effect("reports a producer id beyond 2^53 as unknown, like a local coordinator", () =>
     Effect.gen(function* () {
-      const { one } = yield* startPair(revision)
+      const { one } = yield* startPair()
       // The ids of a TxnOffsetCommit request and of a record batch, as they are decoded.
       // `Reader.int64` returns a bigint beyond 2^53, although its type says number.
       for (const id of [(2n ** 60n) as unknown as number, -(2 ** 60)])
@@ -200,7 +183,7 @@ describe.each([0, 1, 2, 3, 4, 5])("revision %i", (revision) => {
 
   it.effect("continues the caller's trace", () =>
     Effect.gen(function* () {
-      const { one, two } = yield* startPair(revision)
+      const { one, two } = yield* startPair()
       const spans: Array<Tracer.Span> = []
       const record = Effect.map(Effect.orDie(Effect.currentSpan), (span) => spans.push(span))
       yield* two.serve("Transaction", () => Effect.as(record, NONE))
@@ -261,22 +244,16 @@ it.effect("a stuck connection delays no vote, holds limited bytes, and is replac
   })
 )
 
-it.effect.each<[TunnelKind, string, string]>([
-  ["schemas", '{"method":"POST","url":"/"}', '{"status":200,"body":"1"}'],
-  ["traces", '{"_tag":"Traces","payload":{"limit":1}}', "[]"],
-  ["traces", '{"_tag":"Traces","payload":{"limit":"1"}}', "the peer closed it"],
-  ["requests", "no envelope", "the peer closed it"]
-])("a tunnel responds to raw bytes: %s %s", ([kind, request, expected]) =>
+it.effect("a tunnel for requests closes at bytes that are no envelope", () =>
   Effect.gen(function* () {
     const { one, two } = yield* startPair()
     yield* two.serve("WriteSchemas", () => Effect.succeed(OK))
-    yield* two.serve("Traces", () => Effect.succeed([]))
     const response = Deferred.makeUnsafe<string>()
     const done = (value: string | Uint8Array) =>
       Deferred.doneUnsafe(response, Effect.succeed(Buffer.from(value).toString()))
-    const socket = yield* one.open(2, kind, { data: done, closed: done })
-    socket.write([Buffer.from(request)])
-    expect(yield* Deferred.await(response)).toBe(expected)
+    const socket = yield* one.open(2, "requests", { data: done, closed: done })
+    socket.write([Buffer.from("no envelope")])
+    expect(yield* Deferred.await(response)).toBe("the peer closed it")
   })
 )
 

@@ -68,9 +68,7 @@ const probeNodes = Effect.fnUntraced(function* (
     Effect.match(call(node, "ArchiveUpload", { timeline: timeline.id, sequence: 0, budgetMs: 0, ranges: [] }), {
       onSuccess: ({ problem }) => (problem === null ? undefined : { _tag: "node-cannot-read", cause: problem }),
       onFailure: ({ reason, message: cause }) =>
-        reason !== "unsupported" && reason !== "rejected" && live().includes(node)
-          ? { _tag: "node-unchecked", node, cause }
-          : undefined
+        reason !== "rejected" && live().includes(node) ? { _tag: "node-unchecked", node, cause } : undefined
     })
   const reasons = yield* Effect.forEach(new Set([nodeId, ...live()]), probe, { concurrency: "unbounded" })
   const reason = reasons.find((one) => one !== undefined)

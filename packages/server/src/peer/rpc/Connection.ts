@@ -161,7 +161,6 @@ export const acceptConnection = (
     NewTraces: to("NewTraces"),
     MetadataTimes: to("MetadataTimes"),
     OwnTraffic: to("OwnTraffic"),
-    ArchivePoll: to("ArchivePoll"),
     ArchivePollHome: to("ArchivePollHome"),
     ArchiveCut: to("ArchiveCut"),
     ArchiveUpload: to("ArchiveUpload"),

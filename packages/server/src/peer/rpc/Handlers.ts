@@ -26,7 +26,6 @@ const FIBERS = {
   NewTraces: TRACES,
   MetadataTimes: TRACES,
   OwnTraffic: { name: "throughput request", part: "admin", waits: {} },
-  ArchivePoll: ARCHIVE,
   ArchivePollHome: ARCHIVE,
   ArchiveCut: ARCHIVE,
   ArchiveUpload: ARCHIVE,

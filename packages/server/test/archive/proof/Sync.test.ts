@@ -24,9 +24,6 @@ it.each(["unreachable", "silent", "lost"] as const)("fails if a node that is up 
   await expect(sync(reason)).rejects.toMatchObject({ reason: { _tag: "node-unchecked", node: 2 } })
 })
 
-it.each([
-  ["whose release lacks the probe", "unsupported"],
-  ["that runs without --archive", "rejected"]
-] as const)("skips a node %s", async (_, reason) => {
-  await expect(sync(reason)).resolves.toBeUndefined()
+it("skips a node that runs without --archive", async () => {
+  await expect(sync("rejected")).resolves.toBeUndefined()
 })
