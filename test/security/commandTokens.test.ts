@@ -99,6 +99,7 @@ it.each<[RegExp, number, Array<string>]>([
   [/exit code 3. Expired: \S*\[token\]/, 1, ["--token-command", `echo hunter2; echo Expired: ${token} >&2; exit 3`]],
   [/--token-command took longer/, 1, ["--token-command", "exec sleep 600", "--timeout", "1"]],
   [/provides no token/, 1, ["--token-file", file("")]],
+  [/provides text that is not valid UTF-8 \(line 1\)/, 1, ["--token-command", "printf 'hunter2\\344'"]],
   [/only the token/, 1, ["--token-file", file('{"access_token":"hunter2"}')]],
   [/the token was rejected/, 1, ["--token-file", file("hunter2")]]
 ])("fails with %s, and shows no secret", async (reason, code, flags) => {

@@ -431,6 +431,14 @@ describe("stores", { tags: ["openssl"] }, () => {
     ).rejects.toThrow("has no certificate")
   })
 
+  it.each(["ssl.keystore.location", "ssl.truststore.location"])("names the invalid line of %s", async (config) => {
+    const latin1 = path("latin1.pem")
+    writeFileSync(latin1, `friendlyName: Müller\n${read("node.pem")}`, "latin1")
+    await expect(start({ "ssl.keystore.location": path("node.pem"), [config]: latin1 })).rejects.toThrow(
+      "latin1.pem is not valid UTF-8 (line 1). Save a PEM file as UTF-8."
+    )
+  })
+
   it.each([
     ["", "secret"],
     [" -legacy", "secret"],

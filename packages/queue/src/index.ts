@@ -15,13 +15,14 @@ import { beforeFirstJob } from "@chronik-effect/client/jobs/KeptJobs.ts"
 import { discard, redrive, selectsOneOrAll } from "@chronik-effect/client/letters/Redrive.ts"
 import { BatchingProducer } from "@chronik-effect/client/produce/BatchingProducer.ts"
 import { checkArgument, text } from "@chronik-effect/core/base/Arguments.ts"
-import { lenientText } from "@chronik-effect/core/config/TextFile.ts"
+import { decodeText } from "@chronik-effect/core/config/TextFile.ts"
 import { type ClientTls, tlsProblem } from "@chronik-effect/platform/net/NetClient.ts"
 import { checkNode } from "@chronik-effect/platform/runtime/NodeVersion.ts"
 import { onAbort } from "@chronik-effect/platform/runtime/Signals.ts"
 import * as Effect from "effect/Effect"
 import * as Exit from "effect/Exit"
 import * as Fiber from "effect/Fiber"
+import * as Result from "effect/Result"
 import * as Scope from "effect/Scope"
 import type { ConnectedQueue, ConnectedWorkOptions, JobHandler } from "./api/Connected.ts"
 import {
@@ -100,17 +101,23 @@ const run = <A>(effect: Effect.Effect<A, ClientError | QueueError>): Promise<A> 
 const closed = (caller: string): QueueError =>
   new QueueError("CLOSED", `${caller}: the queue is closed. Call connectQueue() for a new one.`)
 
+const invalidTls = (problem: string): QueueError =>
+  new QueueError("CONFIG", `connectQueue(): the tls option is invalid. ${problem}`)
+
+const textOf = (bytes: Uint8Array): string =>
+  Result.getOrThrowWith(decodeText(bytes), (why) => invalidTls(`A buffer ${why}. Pass PEM text in UTF-8.`))
+
 const pemOf = (given: TlsSettings["ca"]): string | undefined =>
   given &&
   [given]
     .flat()
-    .map((one) => (typeof one === "string" ? one : lenientText(one)))
+    .map((one) => (typeof one === "string" ? one : textOf(one)))
     .join("\n")
 
 function clientTlsOf({ ca, cert, key, passphrase, servername }: TlsSettings): ClientTls {
   const tls = { authorities: pemOf(ca), cert: pemOf(cert), key: pemOf(key), passphrase, servername }
   const problem = tlsProblem(tls)
-  if (problem !== undefined) throw new QueueError("CONFIG", `connectQueue(): the tls option is invalid. ${problem}`)
+  if (problem !== undefined) throw invalidTls(problem)
   return tls
 }
 

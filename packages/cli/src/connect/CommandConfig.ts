@@ -3,7 +3,6 @@
 import { nearMiss } from "@chronik-effect/core/base/Suggest.ts"
 import { resolvePlaceholders } from "@chronik-effect/core/config/ConfigProviders.ts"
 import { storeFormat } from "@chronik-effect/core/config/KeyStores.ts"
-import { lenientText } from "@chronik-effect/core/config/TextFile.ts"
 import { fileText } from "@chronik-effect/platform/input/FileText.ts"
 import { readBytes, readText } from "@chronik-effect/platform/input/InputFiles.ts"
 import { readChoice } from "@chronik-effect/platform/input/Values.ts"
@@ -28,8 +27,7 @@ const KNOWN_ELSEWHERE =
   /^(bootstrap\.servers|config\.providers.*|schema\.registry\.url|(schema\.registry\.)?(basic|bearer)\.auth\.(user\.info|token|credentials\.source)|ssl\.\w+store\.type)$/
 
 function readProperties(path: string, flag: string): ReadonlyMap<string, string> {
-  const text = fileText(readBytes(path, `${flag} file`), path, true)
-  return new Map(parseProperties(text).map(({ name, value }) => [name, value]))
+  return new Map(parseProperties(readText(path, `${flag} file`)).map(({ name, value }) => [name, value]))
 }
 
 export function readCommandConfig(path: string, dashes: string = "--"): ClientConfig {
@@ -95,7 +93,7 @@ function tlsIn(path: string, take: Take): ClientTls {
 const readPemStore = (path: string, store: string, file: string): string => {
   const bytes = readBytes(file, store)
   const format = storeFormat(bytes)
-  if (format === "PEM") return lenientText(bytes)
+  if (format === "PEM") return fileText(bytes, file)
   if (format === undefined) throw usage(`${file} (the ${store} in ${path}) is not a PEM file.`)
   if (store === "ssl.truststore")
     throw usage(`${file} (the ${store} in ${path}) is not a PEM file. ${trustStoreConversionHint(format, file)}.`)

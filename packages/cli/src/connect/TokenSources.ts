@@ -8,7 +8,7 @@ import {
   withoutTokens
 } from "@chronik-effect/client/connection/BearerToken.ts"
 import { type ClientError, errorFor } from "@chronik-effect/client/connection/ClientError.ts"
-import { lenientText } from "@chronik-effect/core/config/TextFile.ts"
+import { decodeText } from "@chronik-effect/core/config/TextFile.ts"
 import { readWholeFile } from "@chronik-effect/platform/files/WholeFile.ts"
 import { type HttpCallFailed, httpCall } from "@chronik-effect/platform/http/HttpPool.ts"
 import { readText } from "@chronik-effect/platform/input/InputFiles.ts"
@@ -43,14 +43,17 @@ export const sourceOf = ({ kind, name, value }: LoginFlag): TokenSource =>
 
 const masked = (text: string): string => withoutTokens(text).replace(/[\w+=-]{32,}/g, "[token]")
 
+const textOf = (bytes: Uint8Array): Effect.Effect<string, Failure> =>
+  Effect.mapError(Effect.fromResult(decodeText(bytes)), (why) => ({ reason: `provides text that ${why}. Use UTF-8.` }))
+
 export function tokenFile(path: string): TokenSource {
   if (masked(path) !== path && !existsSync(path))
     throw usage(`Cannot read the token file ${masked(path)}. Pass the path of an existing file, not the token itself.`)
   const first = readText(path, "token file")
   const again = Effect.try({
-    try: () => lenientText(readWholeFile(path)),
+    try: () => readWholeFile(path),
     catch: (error): Failure => ({ reason: `cannot be read: ${reasonOf(error)}.` })
-  })
+  }).pipe(Effect.flatMap(textOf))
   // A pipe can be read only once.
   const read = statSync(path).isFile() ? again : Effect.succeed(first)
   return { origin: `The token file ${path}`, read: () => read }
@@ -70,10 +73,10 @@ const tokenCommand = (command: string, flag: string): TokenSource => ({
     Effect.callback((resume) => {
       const options = { timeout, maxBuffer: OUTPUT_BYTES_MAX, killSignal: "SIGKILL", encoding: "buffer" } as const
       const child = process.getBuiltinModule("node:child_process").exec(command, options, (error, stdout, stderr) => {
-        if (error === null) return resume(Effect.succeed(lenientText(stdout)))
+        if (error === null) return resume(textOf(stdout))
         const status = typeof error.code === "number" ? `exit code ${error.code}` : (error.code ?? error.signal)
         const what = error.killed ? `took longer than ${timeout} ms` : `failed with ${status}`
-        resume(Effect.fail({ reason: `${what}. ${complaintIn(lenientText(stderr))}`.trim() }))
+        resume(Effect.fail({ reason: `${what}. ${complaintIn(stderr.toString())}`.trim() }))
       })
       child.stdin?.end()
     })

@@ -58,7 +58,7 @@ const REASONS: Readonly<Record<string, string>> = {
   EFBIG: tooLarge(FILE_BYTES_MAX).message
 }
 
-export function readFile(path: string, input: SourceInput, what = "configuration", hasComments = false): string {
+export function readFile(path: string, input: SourceInput, what = "configuration"): string {
   let content: Uint8Array | string
   try {
     content = input.readFile(path)
@@ -66,7 +66,7 @@ export function readFile(path: string, input: SourceInput, what = "configuration
     const why = REASONS[(error as NodeJS.ErrnoException).code ?? ""] ?? String(error)
     throw usage(`Cannot read the ${what} file ${path}: ${why}.`)
   }
-  return typeof content === "string" ? content : fileText(content, path, hasComments)
+  return typeof content === "string" ? content : fileText(content, path)
 }
 
 /** Returns whether a file exists. An unreadable file counts as existing, so that reading it reports the reason. */

@@ -110,8 +110,7 @@ function applySources(input: SourceInput, resolution: Resolution): void {
   )
   const path =
     flags.get("config")?.[0] ?? nonEmptyEnv(env, "CHRONIK_CONFIG") ?? (kafkaEnv ? mountedProperties(input) : undefined)
-  const file =
-    path === undefined ? [] : applyFile(path, readFile(expandHome(path, env), input, "configuration", true), resolution)
+  const file = path === undefined ? [] : applyFile(path, readFile(expandHome(path, env), input), resolution)
   const properties = kafkaEnv ? withKafkaEnv(file, input, resolution) : file
   const source = [...(file.length > 0 ? [path] : []), ...(kafkaEnv ? ["the environment"] : [])].join(" and ")
   applyKafkaProperties(

@@ -136,7 +136,13 @@ it.each([
   [config("security.protocol=SASL_SLL"), 2, 'Did you mean "SASL_SSL"'],
   [config("security_protocol=SSL"), 2, "Did you mean security.protocol"],
   [config(LOGIN), 0, "is PLAINTEXT, have no effect: sasl.jaas.config"],
-  [config(Buffer.from(`# Müller\nsecurity.protocol=sasl_plaintext\n${LOGIN}`, "latin1")), 0, "does not use SASL"],
+  [config(`# Müller\nsecurity.protocol=sasl_plaintext\n${LOGIN}`), 0, "does not use SASL"],
+  [config(Buffer.from("# Müller", "latin1")), 2, "not valid UTF-8 (line 1). Save it as UTF-8."],
+  [
+    config(`security.protocol=SSL\nssl.truststore.location=${file(utf16("-----BEGIN "))}`),
+    2,
+    "without a byte-order mark"
+  ],
   [config("security.protocol=SSL\nssl.keystore.key=x\nssl.keystore.certificate.chain=x"), 2, "key cannot be read"],
   [`ready --tls-ca ${file("text")}`, 2, "no PEM certificate"],
   [`user add u --new-password-file ${file("p\n\n")}`, 0, "includes a line break"],

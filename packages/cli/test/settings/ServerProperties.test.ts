@@ -42,11 +42,9 @@ it("ignores the case of a choice", () => {
   expect(read(`${name}=DISABLED`).values.broker.get(name)).toBe("disabled")
 })
 
-it("accepts Latin-1 only in comments, and no half of a UTF-16 character", () => {
-  expect(readBytes("a.properties", Buffer.from("# Müller\nnode.id=3", "latin1")).nodeId).toBe(3)
-  expect(() => readBytes("a.properties", Buffer.from("# ü\nbroker.rack=\\\n#ü", "latin1"))).toThrow("UTF-8 (line 3)")
-  expect(() => readBytes("a.properties", Buffer.from("\ufeffbroker.rack=ab", "utf16le").subarray(0, -1))).toThrow(
-    "not valid UTF-16LE"
+it("rejects Latin-1, also in a comment", () => {
+  expect(() => readBytes("a.properties", Buffer.from("node.id=3\n# Müller", "latin1"))).toThrow(
+    "The file a.properties is not valid UTF-8 (line 2). Save it as UTF-8."
   )
 })
 

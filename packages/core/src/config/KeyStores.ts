@@ -1,5 +1,7 @@
 /** Key store formats. A format is detected from the file's first bytes, because file extensions are often wrong. */
-import { lenientText } from "./TextFile.ts"
+import * as Result from "effect/Result"
+import { decodeText } from "./TextFile.ts"
+
 export type StoreFormat = "PEM" | "PKCS12" | "JKS"
 
 const PEM_BEGIN = "-----BEGIN "
@@ -12,5 +14,7 @@ const SEQUENCE = 0x30
 export const storeFormat = (bytes: Uint8Array): StoreFormat | undefined => {
   if (bytes.length >= 4 && JAVA.includes(new DataView(bytes.buffer, bytes.byteOffset).getUint32(0))) return "JKS"
   if (bytes[0] === SEQUENCE) return "PKCS12"
-  return lenientText(bytes).includes(PEM_BEGIN) ? "PEM" : undefined
+  const text = decodeText(bytes)
+  // If the text is invalid, the reader of PEM reports the cause.
+  return Result.isFailure(text) || text.success.includes(PEM_BEGIN) ? "PEM" : undefined
 }

@@ -126,7 +126,7 @@ export function readInputs(paths: ReadonlyArray<string>, stdin: Uint8Array | und
     total += bytes.length
     if (total > INPUT_BYTES_MAX)
       throw usage(`With ${shown(path)}, the input is larger than ${MIB_MAX} MiB. Apply it in several parts.`)
-    return { path: shown(path), text: fileText(bytes, shown(path), true) }
+    return { path: shown(path), text: fileText(bytes, shown(path)) }
   })
   const skipped = listing.skipped.filter((path) => isFirstVisit(path, listing))
   return { name: paths.map(shown).join(", "), files, skipped, empty: [...listing.empty] }

@@ -1,7 +1,7 @@
 /** Decodes a text file, and rejects an encoding that would give the wrong characters. */
-import { exactText } from "@chronik-effect/core/config/TextFile.ts"
+import { decodeText } from "@chronik-effect/core/config/TextFile.ts"
 import * as Result from "effect/Result"
 import { usage } from "../terminal/CliFailure.ts"
 
-export const fileText = (bytes: Uint8Array, path: string, hasComments = false): string =>
-  Result.getOrThrowWith(exactText(bytes, hasComments), (why) => usage(`The file ${path} ${why}. Save it as UTF-8.`))
+export const fileText = (bytes: Uint8Array, path: string): string =>
+  Result.getOrThrowWith(decodeText(bytes), (why) => usage(`The file ${path} ${why}. Save it as UTF-8.`))

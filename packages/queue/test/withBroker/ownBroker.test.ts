@@ -301,7 +301,8 @@ describe("the setup of a worker", () => {
     for (const [tls, reason] of [
       [{ cert: node, key, passphrase: "b" }, "passphrase"],
       [{ cert: ca, key: node }, "does not match"],
-      [{ ca: "ca.pem" }, "no PEM certificate"]
+      [{ ca: "ca.pem" }, "no PEM certificate"],
+      [{ ca: Buffer.from(pem.get("ca.pem")!, "utf16le") }, "UTF-16 without a byte-order mark"]
     ] as const) {
       await expect(connectQueue({ ...options, tls })).rejects.toMatchObject({
         code: "CONFIG",

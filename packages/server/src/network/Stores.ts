@@ -5,7 +5,7 @@
 import { BrokerConfig, listenerView } from "@chronik-effect/core/config/BrokerConfig.ts"
 import { storeFormat } from "@chronik-effect/core/config/KeyStores.ts"
 import { listenerKey } from "@chronik-effect/core/config/ListenerConfig.ts"
-import { lenientText } from "@chronik-effect/core/config/TextFile.ts"
+import { decodeText } from "@chronik-effect/core/config/TextFile.ts"
 import { endSentence } from "@chronik-effect/core/text/Sentence.ts"
 import { reasonOf } from "@chronik-effect/platform/runtime/Thrown.ts"
 import {
@@ -13,6 +13,7 @@ import {
   pkcs12ConversionHint,
   trustStoreConversionHint
 } from "@chronik-effect/platform/terminal/StoreHints.ts"
+import * as Result from "effect/Result"
 import type { StoreValues } from "../config/LiveStores.ts"
 import type { NodeConfigShape } from "../config/NodeConfig.ts"
 import { bytesOfFile, isSmallFile } from "../io/disk/FileText.ts"
@@ -33,6 +34,9 @@ interface Source {
   /** Returns the content. It is the same object until the content changes. */
   readonly bytes: () => Buffer
 }
+
+const textOf = ({ name, bytes }: Source): string =>
+  Result.getOrThrowWith(decodeText(bytes()), (why) => reject(`${name} ${why}.`, "Save a PEM file as UTF-8."))
 
 /** Returns the configured source. A listener's own file takes precedence over the node's inline PEM. */
 const sourceOf = (
@@ -55,7 +59,7 @@ const keyFileBeside = (chain: Source | undefined): string | undefined => {
   if (chain === undefined || !chain.name.endsWith(".crt")) return undefined
   const file = chain.name.replace(/crt$/, "key")
   if (!isSmallFile(file) || storeFormat(chain.bytes()) !== "PEM") return undefined
-  return lenientText(chain.bytes()).includes("PRIVATE KEY") ? undefined : file
+  return textOf(chain).includes("PRIVATE KEY") ? undefined : file
 }
 
 const readIdentity = (view: BrokerConfig, chain: Source, key: Source) => {
@@ -64,11 +68,11 @@ const readIdentity = (view: BrokerConfig, chain: Source, key: Source) => {
   const format = storeFormat(bytes)
   if (format === undefined) throw reject(`${chain.name} is not a PEM, PKCS12 or JKS file.`)
   try {
-    if (format === "PEM")
-      return identityOf(lenientText(bytes), lenientText(key.bytes()), keyPassword || storePassword || "")
+    if (format === "PEM") return identityOf(textOf(chain), textOf(key), keyPassword || storePassword || "")
     const store = readJavaStore(format, bytes, storePassword || (format === "PKCS12" && keyPassword) || "")
     return identityOf(store.certificates, store.key(keyPassword || storePassword || "") ?? "", "")
   } catch (error) {
+    if (error instanceof CertificateRejected) throw error
     if (error instanceof WrongPassword) throw reject(`${chain.name}: ${WRONG_PASSWORD}.`, GIVE_PASSWORD)
     const convert = format === "JKS" ? jksConversionHint(chain.name) : pkcs12ConversionHint(chain.name)
     throw reject(`${chain.name}: ${reasonOf(error)}.`, format === "PEM" ? undefined : `${convert}.`)
@@ -80,8 +84,9 @@ const readAnchors = (view: BrokerConfig, source: Source): string => {
   const format = storeFormat(bytes) ?? "PEM"
   const password = view.text("ssl.truststore.password") ?? ""
   try {
-    return anchorsOf(format === "PEM" ? lenientText(bytes) : readJavaStore(format, bytes, password).trusted)
+    return anchorsOf(format === "PEM" ? textOf(source) : readJavaStore(format, bytes, password).trusted)
   } catch (error) {
+    if (error instanceof CertificateRejected) throw error
     const convert =
       format === "PEM" || error instanceof WrongPassword ? "" : ` ${trustStoreConversionHint(format, source.name)}.`
     throw reject(

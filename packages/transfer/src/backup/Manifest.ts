@@ -8,7 +8,7 @@
 
 import { createHash } from "node:crypto"
 import { join } from "node:path"
-import { lenientText } from "@chronik-effect/core/config/TextFile.ts"
+import { decodeText } from "@chronik-effect/core/config/TextFile.ts"
 import { readWholeFile } from "@chronik-effect/platform/files/WholeFile.ts"
 import { codeOf } from "@chronik-effect/platform/runtime/Thrown.ts"
 import * as Effect from "effect/Effect"
@@ -126,7 +126,7 @@ export const readManifest = Effect.fnUntraced(function* (
         Effect.catch((error) => (codeOf(error) === "ENOENT" ? Effect.undefined : fileError("read", path, error)))
       )
   if (bytes === undefined) return undefined
-  const text = lenientText(bytes)
+  const text = yield* Effect.mapError(Effect.fromResult(decodeText(bytes)), (why) => damaged(path, why))
   const parsed: { readonly format?: unknown; readonly sha256?: unknown; readonly backup?: unknown } | null =
     yield* Effect.try({ try: () => JSON.parse(text), catch: () => damaged(path, "is not valid JSON") })
   const { format, sha256, backup } = parsed ?? {}

@@ -142,7 +142,7 @@ export function composeBroker(
     named ??
     mountedProperties(container) ??
     [...service.mounts.keys()].find((one) => one.endsWith("/server.properties"))
-  const file = path === undefined ? [] : propertiesOfFile(path, readFile(path, container, "configuration", true))
+  const file = path === undefined ? [] : propertiesOfFile(path, readFile(path, container))
   const written = isRedpanda(service)
     ? redpandaProperties(service)
     : [...withKafkaEnv(file, container, resolution), ...overridesOf(service)]

@@ -50,7 +50,7 @@ function parseFile(path: string, input: SourceInput, depth: number): Mapping {
   if (depth > NESTING_MAX) throw usage(`The Compose file ${path} includes or extends itself. Remove the cycle.`)
   // This schema keeps numbers as they are written.
   const options = { schema: "failsafe", customTags: ["null" as const], merge: true, uniqueKeys: false }
-  const text = readFile(path, input, "Compose", true).replace(/\r\n?/g, "\n")
+  const text = readFile(path, input, "Compose").replace(/\r\n?/g, "\n")
   const document = parseDocument(text, { ...options, logLevel: "error" })
   visit(document, {
     Pair: (_, pair) => {
@@ -135,7 +135,7 @@ function serviceOf(name: string, definitions: ReadonlyArray<Definition>, input: 
     const { path, required } = longForm(item, "path")
     const file = pathOf(path, folder, input)
     if (required === "false" && !exists(file, input)) return []
-    return Object.entries(parseEnvFile(readFile(file, input, "environment", true), input.env, unset))
+    return Object.entries(parseEnvFile(readFile(file, input, "environment"), input.env, unset))
   })
   const variables = read<readonly [string, string | undefined]>("environment", (item) => {
     if (typeof item !== "string") {
@@ -178,7 +178,7 @@ export function readServices(paths: ReadonlyArray<string>, given: SourceInput): 
   const dotEnv = join(folder, ".env")
   // A folder of that name is a Python environment.
   const hasFile = exists(dotEnv, given) && !exists(join(dotEnv, "pyvenv.cfg"), given)
-  const defaults = hasFile ? parseEnvFile(readFile(dotEnv, given, "environment", true), given.env, new Set()) : {}
+  const defaults = hasFile ? parseEnvFile(readFile(dotEnv, given, "environment"), given.env, new Set()) : {}
   const input = { ...given, env: { ...defaults, ...given.env } }
   const services = new Map<string, ReadonlyArray<Definition>>()
   for (const [name, definition] of paths.flatMap((path) => definitionsIn(resolve(path), folder, input))) {

@@ -10,9 +10,8 @@ import {
   keyFolders,
   proofOf
 } from "@chronik-effect/admin/transport/LocalKey.ts"
-import { lenientText } from "@chronik-effect/core/config/TextFile.ts"
 import { removeFile, renameFile } from "@chronik-effect/platform/files/BusyFiles.ts"
-import { readWholeFile } from "@chronik-effect/platform/files/WholeFile.ts"
+import { readText } from "@chronik-effect/platform/input/InputFiles.ts"
 import type { GeneratedKeys } from "@chronik-effect/server/config/NodeSettings.ts"
 
 const KEY_FILE = "admin.key"
@@ -29,7 +28,7 @@ const newKey = (): string => randomBytes(32).toString("base64url")
 /** Reads a token file. Returns undefined if the file is missing, unreadable or damaged. The token is then replaced. */
 const readKeyFile = (path: string): string | undefined => {
   try {
-    return /^[\x21-\x7e]{16,}$/.exec(lenientText(readWholeFile(path)).trim())?.[0]
+    return /^[\x21-\x7e]{16,}$/.exec(readText(path, "admin key file").trim())?.[0]
   } catch {
     return undefined
   }

@@ -1,15 +1,15 @@
 /** Reads small files that may be replaced while the node is running. */
 
 import { existsSync, statSync } from "node:fs"
-import { lenientText } from "@chronik-effect/core/config/TextFile.ts"
 import { readWholeFile } from "@chronik-effect/platform/files/WholeFile.ts"
+import { fileText } from "@chronik-effect/platform/input/FileText.ts"
 
 /**
- * Returns a function that returns the file's content, and rereads the file only if it has changed. Node's errors are
+ * Returns a function that returns the file's content, and rereads the file only if it has changed. Errors are
  * passed on. `bytesOfFile` does the same for bytes.
  */
 export const textOfFile = (path: string | URL): (() => string) =>
-  cachedUntilChanged(path, () => lenientText(readWholeFile(path)))
+  cachedUntilChanged(path, () => fileText(readWholeFile(path), String(path)))
 export const bytesOfFile = (path: string | URL): (() => Buffer) => cachedUntilChanged(path, () => readWholeFile(path))
 
 const cachedUntilChanged = <A>(path: string | URL, read: () => A): (() => A) => {
