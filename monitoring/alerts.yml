@@ -621,15 +621,6 @@ groups:
           summary: Cluster {{ $labels.cluster }} has the condition sync-unsupported
           description: The file system or the runtime cannot make writes durable, so a power loss may lose acknowledged records. Move the directory to a local disk or a named volume. On macOS, run the broker with Node instead of Bun.
       - alert: ChronikCondition
-        expr: max by (cluster) (chronik_conditions{code="tls-threads-unavailable"} * on (job, instance) group_left (cluster) chronik_node_info) > 0
-        for: 15m
-        labels:
-          severity: warning
-          code: tls-threads-unavailable
-        annotations:
-          summary: Cluster {{ $labels.cluster }} has the condition tls-threads-unavailable
-          description: The threads of num.tls.threads have failed or are not supported, so TLS runs on the event loop and may slow down all clients. Restart the node. If its version of Node does not support the threads, upgrade Node or remove the setting first.
-      - alert: ChronikCondition
         expr: max by (cluster) (chronik_conditions{code="unfinished-cutover"} * on (job, instance) group_left (cluster) chronik_node_info) > 0
         for: 1d
         labels:

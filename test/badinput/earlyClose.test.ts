@@ -21,11 +21,10 @@ const TLS = {
 const large = buildBatch([{ timestamp: NOW, value: new Uint8Array(30_000_000) }], { codec: Codec.ZSTD, compress })
 
 test.each([
-  ["without TLS", {}, 0],
-  ["with TLS on the event loop", TLS, 0],
-  ["with TLS in a thread", TLS, 1]
-])("requests that wait behind a large batch survive the client's close, %s", async (_, configs, threads) => {
-  await using node = await openNode({ ...configs, "num.tls.threads": String(threads) })
+  ["without TLS", {}],
+  ["with TLS", TLS]
+])("requests that wait behind a large batch survive the client's close, %s", async (_, configs) => {
+  await using node = await openNode(configs)
   const connect = () => (configs === TLS ? Peer.connectTls(node.port, files.get("ca.pem")!) : Peer.connect(node.port))
   using reader = await connect()
   using producer = await connect()

@@ -15,7 +15,6 @@ import { createServer, type RequestListener } from "node:http"
 import { syncBuiltinESMExports } from "node:module"
 import type { AddressInfo } from "node:net"
 import { join } from "node:path"
-import type { Worker } from "node:worker_threads"
 import { electPreferred, reassign } from "@chronik-effect/client/admin/ClusterAdmin.ts"
 import { makeKafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 import type { NodeReason } from "@chronik-effect/core/conditions/NodeConditions.ts"
@@ -64,16 +63,16 @@ async function serveHttp(site: Site, listener: RequestListener): Promise<string>
 }
 
 /** Starts a node with a certificate that is valid for so many more days. */
-async function startWithCertificate(site: Site, days: number, config: NodeOptions["config"] = {}) {
+async function startWithCertificate(site: Site, days: number) {
   const file = join(site.folder, "node.pem")
   const issue = async (validDays: number): Promise<void> => {
     const made = await signedCertificates([{ file: "node", subject: "CN=node", names: [HOST] }], validDays)
     writeFileSync(file, made.get("node")!)
   }
   await issue(days)
-  const options: NodeOptions = { ...withListener("SSL", { "ssl.keystore.location": file, ...config }), admin: "off" }
+  const options: NodeOptions = { ...withListener("SSL", { "ssl.keystore.location": file }), admin: "off" }
   await site.start(options)
-  return { file, issue, options }
+  return { file, issue }
 }
 
 /** Connects nodes through a firewall. `block` closes the connections from a node to a port, and drops new ones. */
@@ -380,15 +379,6 @@ export const NODE_CASES: Cases<NodeReason> = {
     await expect.poll(() => fibers.conditions()).toMatchObject([reason])
     expect(fibers.conditions(monotonicMicros() + 15 * 60e6)).toEqual([])
     return { reason, remedy: () => site.restart() }
-  },
-  "tls-threads-unavailable": async (site) => {
-    const threads: Array<Worker> = []
-    const onWorker = (worker: Worker) => void threads.push(worker)
-    process.on("worker", onWorker)
-    site.cleanup.defer(() => void process.off("worker", onWorker))
-    const { options } = await startWithCertificate(site, 30, { "num.tls.threads": 1 })
-    await threads.find(({ threadName }) => threadName === "tls")!.terminate()
-    return { reason: { state: "failed", cause: "it exited with code 1" }, remedy: () => site.restart(options) }
   },
   "memory-low": async (site) => {
     const limit = vi.spyOn(process, "constrainedMemory").mockReturnValue(256 * MIB)

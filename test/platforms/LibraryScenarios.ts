@@ -69,17 +69,12 @@ export async function tls(): Promise<void> {
   const pem = (name: string): string => readFileSync(`${name}.pem`, "utf8")
   const [ca, alice, stranger] = [pem("ours/ca"), pem("ours/alice"), pem("theirs/alice")]
   const sasl = { mechanism: "scram-sha-256", username: "alice", password: "secret" } as const
-  for (const [clientAuth, threads] of [
-    ["required", 0],
-    ["required", 1],
-    ["requested", 0]
-  ] as const) {
+  for (const clientAuth of ["required", "requested"] as const) {
     const config = {
       listeners: "SASL_SSL://127.0.0.1:0",
       "ssl.keystore.location": "ours/broker.pem",
       "ssl.truststore.location": "ours/ca.pem",
-      "listener.name.sasl_ssl.ssl.client.auth": clientAuth,
-      "num.tls.threads": threads
+      "listener.name.sasl_ssl.ssl.client.auth": clientAuth
     }
     const broker = await startBroker({ ...OPTIONS, config, users: { alice: "secret" } })
     const sendAs = (cert: string | undefined, value: string): Promise<void> =>

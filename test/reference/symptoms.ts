@@ -139,7 +139,6 @@ export const SYMPTOMS: ReadonlyArray<Symptom> = [
       "session-extended": FAILOVER,
       "short-session": FAILOVER,
       "session-timeouts-differ": FAILOVER,
-      "tls-threads-unavailable": SIZING,
       "fiber-restarting": "[Look inside a node](debugging-latency.md#look-inside-a-node-with-fibers)"
     }
   },

@@ -9,24 +9,14 @@ import { join } from "node:path"
 import { connect as connectTls } from "node:tls"
 import { promisify } from "node:util"
 import { connectAdmin } from "@chronik-effect/admin/promises.ts"
-import { startEmbedded as startWithDefaults } from "@chronik-effect/embedded/index.ts"
+import { startEmbedded } from "@chronik-effect/embedded/index.ts"
 import { Admin } from "@platformatic/kafka"
 import { Kafka, logLevel, type SASLOptions } from "kafkajs"
 import { afterAll, beforeAll, describe, expect, it, vi } from "vitest"
 import { signedCertificates } from "../../packages/cli/src/commands/cert/Cert.ts"
 import { closeReasons } from "../support/CloseReasons.ts"
 import { commandLine } from "../support/CommandLine.ts"
-import { reportCores } from "../support/Cores.ts"
 import { rejectionOf } from "../support/Reasons.ts"
-
-// These tests run with TLS in threads. `SecuredSocket.test.ts` compares that with TLS on the event loop.
-reportCores(4)
-const threadNames: Array<string | null> = []
-process.on("worker", ({ threadName }) => threadNames.push(threadName))
-
-/** Each thread loads the sources, so a broker has only one unless it serves several connections at once. */
-const startEmbedded: typeof startWithDefaults = (options) =>
-  startWithDefaults({ ...options, config: { "num.tls.threads": 1, ...options?.config } })
 
 type Broker = Awaited<ReturnType<typeof startEmbedded>>
 
@@ -60,7 +50,6 @@ beforeAll(async () => {
     users: { bob: "secret" },
     config: {
       listeners: LISTENERS,
-      "num.tls.threads": 2,
       "ssl.keystore.location": path("broker"),
       "ssl.truststore.location": path("ca"),
       "ssl.client.auth": "requested",
@@ -101,8 +90,6 @@ const trusting = { ca: "" as string }
 beforeAll(() => {
   trusting.ca = pem.ca!
 })
-
-it("runs in threads on this host", () => expect(threadNames.slice(0, 2)).toEqual(["tls", "tls"]))
 
 describe("a client's principal", () => {
   it("comes from its certificate and the principal mapping rules", async () => {
@@ -206,7 +193,7 @@ describe("a renewed certificate", () => {
   it("is presented to new clients and does not affect existing connections", async () => {
     writeFileSync(path("renewed"), pem.broker!)
     await using renewing = await startEmbedded({
-      config: { listeners: "SSL://127.0.0.1:0", "ssl.keystore.location": path("renewed"), "num.tls.threads": 2 }
+      config: { listeners: "SSL://127.0.0.1:0", "ssl.keystore.location": path("renewed") }
     })
     const quiet = { logLevel: logLevel.NOTHING, retry: { retries: 0 } }
     const admin = new Kafka({ brokers: [renewing.bootstrap], ssl: trusting, ...quiet }).admin()
@@ -321,25 +308,4 @@ it("explains a missing or unusable certificate", async () => {
   await expect(start({})).rejects.toThrow('Set its file with the config "ssl.keystore.location"')
   await expect(start({ "ssl.keystore.location": path("ca") })).rejects.toThrow("cannot be used")
   await expect(start({ "ssl.keystore.location": path("nowhere") })).rejects.toThrow("no such file")
-})
-
-it.each([
-  [undefined, 0],
-  ["0", 0],
-  ["3", 3],
-  ["-1", 2]
-])("num.tls.threads=%s starts %i threads on four cores", async (setting, count) => {
-  const before = threadNames.length
-  const config = {
-    listeners: "SSL://127.0.0.1:0",
-    "ssl.keystore.location": path("broker"),
-    ...(setting && { "num.tls.threads": setting })
-  }
-  const configured = await startWithDefaults({ config })
-  try {
-    expect(await kafkajs(`127.0.0.1:${configured.port}`, { ca: pem.ca! })).toBe(true)
-    expect(threadNames.slice(before)).toEqual(Array(count).fill("tls"))
-  } finally {
-    await configured.close()
-  }
 })

@@ -18,9 +18,8 @@ import { listen } from "@chronik-effect/server/io/net/Net.ts"
 import { anchorsOf, identityOf } from "@chronik-effect/server/io/tls/Pem.ts"
 import { trustedCertificateOf } from "@chronik-effect/server/io/tls/SecuredSocket.ts"
 import { type ClientCertificates, makeTlsServer } from "@chronik-effect/server/io/tls/TlsServer.ts"
-import { TlsThreads } from "@chronik-effect/server/io/tls/TlsThreads.ts"
 import { Effect, Exit, Scope } from "effect"
-import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from "vitest"
+import { beforeAll, describe, expect, it, onTestFinished, vi } from "vitest"
 import { freePort } from "../support/BrokerProcess.ts"
 import { ANY_PORT, startNode } from "../support/Site.ts"
 import { authority, chained, distrusted, fromKeytool, type Issued, leaf, pemOf, type Wanted } from "./Issuer.ts"
@@ -39,14 +38,13 @@ const portOf = async (server: Server): Promise<number> => {
 
 interface Listener {
   readonly clients?: ClientCertificates
-  readonly threads?: number
   readonly own?: Issued
 }
 
 /** Runs after each of a client's TLS records. */
 type Between = (records: number) => Promise<unknown> | undefined
 
-/** Passes a client's records on one at a time, so that a listener in this thread gets each in a read of its own. */
+/** Passes a client's records on one at a time, so that the listener gets each in a read of its own. */
 const relay = (port: number, between: Between): Promise<number> =>
   portOf(
     createPlainServer(async (client) => {
@@ -71,21 +69,20 @@ const relay = (port: number, between: Between): Promise<number> =>
     })
   )
 
-/** Listeners share their default certificate and their thread, because both are costly to make. */
+/** Listeners share their default certificate, because it is costly to make. */
 let nodeLeaf: Issued
 let report: (verdict: string) => void
 const rejected = (message: string) => report(/rejected: (\w+)/.exec(message)?.[1] ?? message)
-const pool = new TlsThreads({ count: 1, warn: rejected, onFailure: expect.unreachable })
 
 /** Returns a function that connects. Its `verdict` is the subject that the listener saw, or the code of its rejection. */
-async function listener(store: () => string, { clients = "requested", threads = 0, own = nodeLeaf }: Listener = {}) {
+async function listener(store: () => string, { clients = "requested", own = nodeLeaf }: Listener = {}) {
   const read = () => ({ ...own, ca: anchorsOf(store()) })
   const server = makeTlsServer({ read, generation: store, clients, warn: rejected })
   const scope = Scope.makeUnsafe()
   onTestFinished(() => Effect.runPromise(Scope.close(scope, Exit.void)))
   const { port, accept } = await Effect.runPromise(Scope.provide(listen({ host: "127.0.0.1", port: 0 }), scope))
   accept((plain) => {
-    const socket = threads === 0 ? server.secure(plain) : pool.secure(server, plain)
+    const socket = server.secure(plain)
     let seen = ""
     socket.start({
       target: () => new Uint8Array(1),
@@ -173,9 +170,7 @@ describe("a trust store", { tags: ["openssl"] }, () => {
     bob = leaf("bob", { by: old })
     forged = leaf("ann", { by: authority("ca") })
     nodeLeaf = leaf("node")
-    return pool.start()
   })
-  afterAll(() => pool.close())
 
   describe("trusts", () => {
     it("each of three CAs with one subject", async () => {
@@ -319,13 +314,13 @@ describe("a trust store", { tags: ["openssl"] }, () => {
     })
   })
 
-  describe.each([0, 1])("of a listener with %i threads", (threads) => {
+  describe("of a listener", () => {
     it.each([
       ["required", "it presented no certificate, but this listener requires one", FORGED],
       ["requested", "anonymous", FORGED],
       ["optional", "anonymous", "anonymous"]
     ] as const)("applies if certificates are %s", async (clients, withoutCertificate, withForged) => {
-      const connect = await listener(() => both, { clients, threads })
+      const connect = await listener(() => both, { clients })
       for (const maxVersion of VERSIONS) {
         expect((await connect({ ...ann, maxVersion })).verdict).toBe("CN=ann")
         expect((await connect({ maxVersion })).verdict).toBe(withoutCertificate)
@@ -336,7 +331,7 @@ describe("a trust store", { tags: ["openssl"] }, () => {
     it.each(VERSIONS)("resumes a %s session only if it asks for no certificate", async (maxVersion) => {
       const peer = { ...bob, maxVersion }
       for (const clients of ["none", "optional", "requested", "required"] as const) {
-        const connect = await listener(() => pemOf(old), { clients, threads })
+        const connect = await listener(() => pemOf(old), { clients })
         const { isResumed } = await connect({ ...peer, session: (await connect(peer)).session })
         expect([clients, isResumed]).toEqual([clients, clients === "none"])
       }
@@ -344,7 +339,7 @@ describe("a trust store", { tags: ["openssl"] }, () => {
 
     it.each(VERSIONS)("serves a client that offers its %s session, until its CA is removed", async (maxVersion) => {
       let store = both
-      const connect = await listener(() => store, { clients: "required", threads })
+      const connect = await listener(() => store, { clients: "required" })
       const peer = { ...bob, maxVersion }
       expect(await connect({ ...peer, session: (await connect(peer)).session })).toMatchObject({
         verdict: "CN=bob",

@@ -161,8 +161,7 @@ const layerListener = ({ broker, listeners, gate }: NodeConfigShape, { descripto
         connectionRates: () => connectionRatesOf(metadata.brokerConfig(), listeners),
         inFlightBytesMax: inFlightBytesMaxOf(broker),
         connectionsMaxIdleMs: broker.integer("connections.max.idle.ms"),
-        unauthenticatedBytesMax: broker.integer("sasl.server.max.receive.size"),
-        tlsThreads: broker.integer("num.tls.threads")
+        unauthenticatedBytesMax: broker.integer("sasl.server.max.receive.size")
       })
     )
   )

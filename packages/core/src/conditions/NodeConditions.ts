@@ -74,10 +74,6 @@ export type NodeReason =
     ))
   | { readonly _tag: "memory-low"; readonly bytes: number; readonly bytesMin: number }
   | { readonly _tag: "fiber-restarting"; readonly fiber: string; readonly part: string; readonly restarts: number }
-  | ({ readonly _tag: "tls-threads-unavailable" } & (
-      | { readonly state: "failed"; readonly cause: string }
-      | { readonly state: "unsupported"; readonly configured: number }
-    ))
 
 /** A fiber keeps failing if it has more restarts than this, and has failed recently. `ChronikFibersRestart` has the same numbers. */
 export const FIBER_RESTARTS_MAX = 5
@@ -298,22 +294,6 @@ export const NODE_CONDITIONS: Rows<NodeReason> = {
       `The fiber "${printable(fiber)}" has failed and been restarted ${restarts} times.`,
     advice: [`"chronik-effect fibers" and the node's log show the cause.`],
     alerts: ["ChronikFibersRestart"]
-  },
-  "tls-threads-unavailable": {
-    severity: "warning",
-    summary:
-      "The threads of num.tls.threads have failed or are not supported, so TLS runs on the event loop and may slow down all clients.",
-    remedy:
-      "Restart the node. If its version of Node does not support the threads, upgrade Node or remove the setting first.",
-    observation: (reason) =>
-      reason.state === "failed"
-        ? `A TLS thread failed: ${endSentence(reason.cause)}`
-        : `num.tls.threads is ${reason.configured}, but this version of Node cannot pass sockets to threads, so TLS runs on the event loop.`,
-    advice: ({ state }) => [
-      state === "failed"
-        ? "Its clients must reconnect. New connections do their TLS work on the event loop until the node restarts."
-        : "Use Node 26.10 or later, or remove the setting."
-    ]
   },
   "memory-low": {
     severity: "warning",

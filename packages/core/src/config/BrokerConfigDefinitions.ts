@@ -96,14 +96,6 @@ const GENERAL: ReadonlyArray<ConfigDefinition> = [
     { ...OWN, min: 0 }
   ),
   define(
-    "num.tls.threads",
-    "int",
-    0,
-    "The number of threads for the TLS connections of Kafka clients. With 0, TLS runs on the event loop. With -1, the " +
-      "number depends on the host's cores and memory.",
-    { ...OWN, min: -1, max: 16 }
-  ),
-  define(
     "inter.broker.listener.name",
     "string",
     null,

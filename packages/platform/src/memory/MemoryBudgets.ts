@@ -83,8 +83,6 @@ export const divideMemory = (totalBytes: number) => {
     // ---- Threads and the runtime
     /** A thread may hold a decompressed batch of 128 MiB and its recompressed form. */
     codecThreads: Math.max(1, share(1024 * MIB)),
-    /** A thread buffers over 1 MiB per connection, which no budget counts. */
-    tlsThreads: isPlenty ? share(512 * MIB) : 0,
     /** The most that is encrypted at once. A TLS connection keeps a buffer of that size until it closes. */
     tlsWriteBytes: isPlenty ? Number.POSITIVE_INFINITY : 16 * KIB,
     /** Freed downloads whose replacements do not count as garbage. */

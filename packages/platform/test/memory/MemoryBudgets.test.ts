@@ -20,7 +20,7 @@ it("gives a host with 2 GiB the full budgets", () => {
 
 it.each([64, 256])("leaves room for the largest batch with %d MiB", (mib) => {
   const budgets = divideMemory(mib * MIB)
-  expect(budgets).toMatchObject({ requestBytes: 32 * MIB, responseBytes: 32 * MIB, ringChunks: 2, tlsThreads: 0 })
+  expect(budgets).toMatchObject({ requestBytes: 32 * MIB, responseBytes: 32 * MIB, ringChunks: 2 })
   expect(budgets.replicationBytes).toBeGreaterThan(16 * MIB)
 })
 

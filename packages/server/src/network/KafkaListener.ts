@@ -32,7 +32,6 @@ import { type ConnectionLimits, connectionUsage, MORE_DESCRIPTORS, overrideOf } 
 import { KafkaPort, type KafkaPortOptions } from "./KafkaPort.ts"
 import { type LoginLimits, PendingLogins } from "./PendingLogins.ts"
 import { RequestHandler } from "./RequestHandler.ts"
-import { makeSecure, onEventLoop, type Secure } from "./TlsOffload.ts"
 import { Traffic, type TrafficLimits, type TrafficStats } from "./Traffic.ts"
 import type { WaitingRequest } from "./WaitingRequests.ts"
 
@@ -51,8 +50,6 @@ export interface KafkaListenerOptions extends Partial<Omit<TrafficLimits, "idleS
   readonly authenticationTimeoutMs?: number
   /** The maximum number of unauthenticated connections. */
   readonly unauthenticatedMax?: number
-  /** `num.tls.threads`. */
-  readonly tlsThreads?: number
   /** How long shutdown waits for pending responses. */
   readonly drainMs?: number
   /** How long shutdown waits, after the last response, for clients to close their half of the connection. */
@@ -67,7 +64,6 @@ export const listenerDefaults: Required<KafkaListenerOptions> = {
   stuckMs: 10_000,
   authenticationTimeoutMs: 10_000,
   unauthenticatedMax: 2_500,
-  tlsThreads: 0,
   drainMs: 5_000,
   lingerMs: 250,
   requestBytesMax: 104_857_600,
@@ -146,12 +142,8 @@ const make = Effect.fnUntraced(function* (given: KafkaListenerOptions) {
     yield* FlightRecorder
   )
   const rate = new ConnectionRate(options.connectionRates, yield* makeTimers)
-  const hasTls = port.listeners.some(({ certificates }) => certificates !== undefined)
-  const secure = hasTls
-    ? yield* makeSecure(options.tlsThreads, (message) => warnings.warn("tls", message))
-    : onEventLoop
   const authenticator = yield* CurrentAuthenticator
-  const connections = new Connections(traffic, handler, options.connectionLimits, rate, secure, authenticator, {
+  const connections = new Connections(traffic, handler, options.connectionLimits, rate, authenticator, {
     most: options.unauthenticatedMax,
     sweeps: Math.ceil(options.authenticationTimeoutMs / sweepMs)
   })
@@ -215,7 +207,6 @@ class Connections implements ConnectionHandler {
   private readonly delayedCloses: Set<NetSocket> = new Set()
   private readonly limits: () => ConnectionLimits
   private readonly rate: ConnectionRate
-  private readonly secure: Secure
   /** The number of open connections per client address. */
   private readonly byAddress = new Map<string, number>()
   private readonly byListener = new Map<string, number>()
@@ -236,7 +227,6 @@ class Connections implements ConnectionHandler {
     handler: typeof RequestHandler.Service,
     limits: () => ConnectionLimits,
     rate: ConnectionRate,
-    secure: Secure,
     authenticator: Authenticator | undefined,
     loginLimits: LoginLimits
   ) {
@@ -248,7 +238,6 @@ class Connections implements ConnectionHandler {
     this.admit = handler.admit
     this.limits = limits
     this.rate = rate
-    this.secure = secure
   }
 
   /** Handles a new network connection. It is added as soon as the connection rates allow it. */
@@ -280,7 +269,7 @@ class Connections implements ConnectionHandler {
       return
     }
     this.traffic.stats.connectionsAccepted++
-    const shown = origin.certificates === undefined ? socket : this.secure(origin.certificates.server, socket)
+    const shown = origin.certificates === undefined ? socket : origin.certificates.server.secure(socket)
     const connection = new Connection(++this.lastId, shown, origin.name, this.traffic, this)
     if (origin.principal !== undefined) connection.principal = origin.principal
     else if (needsLogin(origin.protocol)) this.authenticate(connection, origin)

@@ -59,7 +59,6 @@ export class CertificateRejected extends Data.TaggedError("CertificateRefused")<
 }
 
 export interface TlsServer {
-  readonly clients: ClientCertificates
   /** Wraps a socket of a Kafka listener in TLS. The `onSecured` event reports the end of the handshake. */
   readonly secure: (socket: NetSocket) => NetSocket
   /** Like `secure`, but leaves a connection in plaintext unless it starts with a TLS handshake. */
@@ -127,7 +126,6 @@ export const makeTlsServer = ({
     startHandshake(socket, outcome)
   }
   return {
-    clients,
     secure: (socket) => new SecuredSocket(socket, handshake),
     secureIfOffered: (socket) => new SecuredSocket(socket, ifOffered(handshake)),
     settings: () => {
