@@ -12,13 +12,13 @@ import {
   type PrimitiveKind,
   versionRange
 } from "@chronik-effect/core/protocol/codec/Descriptor.ts"
-import { interpretedCodec } from "@chronik-effect/core/protocol/codec/Interpreter.ts"
 import { planOf } from "@chronik-effect/core/protocol/codec/Plan.ts"
 import { Reader } from "@chronik-effect/core/protocol/codec/Reader.ts"
 import { Writer } from "@chronik-effect/core/protocol/codec/Writer.ts"
 import * as fc from "fast-check"
 import { describe, expect, test } from "vitest"
 import { versionsOf } from "../../packages/core/test/protocol/allMessages.ts"
+import { interpretedCodec } from "../../packages/core/test/protocol/Interpreter.ts"
 import { completed, valueArbitrary } from "../../packages/core/test/protocol/MessageArbitrary.ts"
 import { everyKafkaMessage, type KafkaField, type KafkaMessage, structFields } from "./kafkaDefinitions.ts"
 

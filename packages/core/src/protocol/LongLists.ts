@@ -5,7 +5,8 @@
 import { assert } from "../base/Assert.ts"
 import type { Work } from "../base/Work.ts"
 import type { Api } from "./codec/Api.ts"
-import { type Codec, codecOfPlan } from "./codec/Message.ts"
+import type { Codec } from "./codec/Codec.ts"
+import { compiledCodec } from "./codec/Compiler.ts"
 import { type PlanField, planOf } from "./codec/Plan.ts"
 import { Reader } from "./codec/Reader.ts"
 import { Writer } from "./codec/Writer.ts"
@@ -35,8 +36,8 @@ const makeLayout = (api: Api, version: number): Layout => {
   const { type } = list
   assert(type.kind === "array" && type.element.kind === "struct", `${list.path} must be a list of structs`)
   assert(list.present && !list.nullable && plan.tagged.length === 0, `${list.path} must end its response`)
-  const head = codecOfPlan<object>({ ...plan, fields: plan.fields.slice(0, -1), flexible: false })
-  return { head, list, element: codecOfPlan(type.element.struct), elementBytesMin: type.elementBytesMin }
+  const head = compiledCodec<object>({ ...plan, fields: plan.fields.slice(0, -1), flexible: false })
+  return { head, list, element: compiledCodec(type.element.struct), elementBytesMin: type.elementBytesMin }
 }
 
 const layoutOf = (api: Api, version: number): Layout => {

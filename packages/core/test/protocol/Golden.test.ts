@@ -12,12 +12,12 @@ import {
   encodeResponseHeader
 } from "@chronik-effect/core/protocol/RequestHeader.ts"
 import { describe, expect, test } from "vitest"
-import { interpretedCodec } from "../../src/protocol/codec/Interpreter.ts"
 import { codecOf } from "../../src/protocol/codec/Message.ts"
 import { planOf } from "../../src/protocol/codec/Plan.ts"
 import { Reader } from "../../src/protocol/codec/Reader.ts"
 import { Writer } from "../../src/protocol/codec/Writer.ts"
 import { decodeRequestHeader } from "./DecodedRequest.ts"
+import { interpretedCodec } from "./Interpreter.ts"
 
 interface Golden {
   readonly client: string

@@ -1,13 +1,13 @@
 import * as fc from "fast-check"
 import { describe, expect, test } from "vitest"
 import { compiledCodec } from "../../src/protocol/codec/Compiler.ts"
-import { interpretedCodec } from "../../src/protocol/codec/Interpreter.ts"
 import { codecOf } from "../../src/protocol/codec/Message.ts"
 import { planOf } from "../../src/protocol/codec/Plan.ts"
 import { ProtocolError } from "../../src/protocol/codec/ProtocolError.ts"
 import { Reader } from "../../src/protocol/codec/Reader.ts"
 import { Writer } from "../../src/protocol/codec/Writer.ts"
 import { allMessages, versionsOf } from "./allMessages.ts"
+import { interpretedCodec } from "./Interpreter.ts"
 import { completed, valueArbitrary } from "./MessageArbitrary.ts"
 
 const RUNS = 25

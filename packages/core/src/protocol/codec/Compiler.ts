@@ -232,13 +232,26 @@ const emitWriteStruct = (source: Source, struct: PlanStruct, value: string): voi
   if (struct.flexible) emitWriteTags(source, struct, value)
 }
 
+const compile = (...parametersAndBody: ReadonlyArray<string>): unknown => {
+  try {
+    return new Function(...parametersAndBody)
+  } catch (cause) {
+    if (!(cause instanceof EvalError)) throw cause
+    throw new Error(
+      "chronik-effect cannot compile its codecs for the Kafka protocol, because this process forbids code generation. " +
+        "Start it without --disallow-code-generation-from-strings.",
+      { cause }
+    )
+  }
+}
+
 export const compiledCodec = <A>(plan: PlanStruct): Codec<A> => {
   const read = new Source()
   emitReadStruct(read, plan, "value")
   const write = new Source()
   emitWriteStruct(write, plan, "value")
-  const decode = new Function("r", `"use strict"\nlet value\n${read}\nreturn value`) as (reader: Reader) => A
-  const makeEncode = new Function(
+  const decode = compile("r", `"use strict"\nlet value\n${read}\nreturn value`) as (reader: Reader) => A
+  const makeEncode = compile(
     "fields",
     "isDefault",
     "rejectAbsent",
@@ -248,13 +261,3 @@ export const compiledCodec = <A>(plan: PlanStruct): Codec<A> => {
   ) as (...constants: ReadonlyArray<unknown>) => (writer: Writer, value: unknown) => void
   return { decode, encode: makeEncode(write.fields, isDefault, rejectAbsent, rejectNull, fitMessage) }
 }
-
-/** Whether code can be generated from strings. False under `--disallow-code-generation-from-strings`. */
-export const canCompile: boolean = (() => {
-  try {
-    return new Function("return true")() === true
-  } catch (error) {
-    if (error instanceof EvalError) return false
-    throw error
-  }
-})()

@@ -2,8 +2,8 @@
  * The plan for one version of a message: the flat description from which codecs are built.
  *
  * All version-dependent decisions are made here, once per message and version: which fields are on the wire, which are
- * nullable, which are tagged, and how lengths are encoded. The interpreter walks a plan, and the compiler turns it into
- * straight-line code. Both must behave identically.
+ * nullable, which are tagged, and how lengths are encoded. The compiler turns a plan into straight-line
+ * code, and the tests compare that code with an interpreter.
  */
 import { assert } from "../../base/Assert.ts"
 import { ZERO_UUID } from "../../base/Uuid.ts"

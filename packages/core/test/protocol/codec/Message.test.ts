@@ -14,7 +14,6 @@ import {
   type TypeOf,
   uuid
 } from "../../../src/protocol/codec/Descriptor.ts"
-import { interpretedCodec } from "../../../src/protocol/codec/Interpreter.ts"
 import { codecOf } from "../../../src/protocol/codec/Message.ts"
 import { planOf } from "../../../src/protocol/codec/Plan.ts"
 import { ProtocolError } from "../../../src/protocol/codec/ProtocolError.ts"
@@ -23,6 +22,7 @@ import { RecordSlices } from "../../../src/protocol/codec/RecordSlices.ts"
 import { Writer } from "../../../src/protocol/codec/Writer.ts"
 import { FetchRequest, FetchResponse } from "../../../src/protocol/messages/01_Fetch.ts"
 import { MetadataRequest } from "../../../src/protocol/messages/03_Metadata.ts"
+import { interpretedCodec } from "../Interpreter.ts"
 
 const Sample = message(
   "Sample",

@@ -2,13 +2,19 @@
  * The interpreted codec, which walks the plan (the layout of one message version, see `Plan.ts`) for every value. It is
  * slow but simple.
  *
- * It is the reference for testing the compiled codecs, and the fallback if code generation is disabled.
+ * It is the reference for testing the compiled codecs.
  */
-import { type Codec, fitMessage, isErrorMessage, rejectAbsent, rejectNull } from "./Codec.ts"
-import { isDefault, makeDefault, type PlanField, type PlanStruct, type PlanType } from "./Plan.ts"
-import type { Reader } from "./Reader.ts"
-import type { RecordSlices } from "./RecordSlices.ts"
-import type { Writer } from "./Writer.ts"
+import { type Codec, fitMessage, isErrorMessage, rejectAbsent, rejectNull } from "../../src/protocol/codec/Codec.ts"
+import {
+  isDefault,
+  makeDefault,
+  type PlanField,
+  type PlanStruct,
+  type PlanType
+} from "../../src/protocol/codec/Plan.ts"
+import type { Reader } from "../../src/protocol/codec/Reader.ts"
+import type { RecordSlices } from "../../src/protocol/codec/RecordSlices.ts"
+import type { Writer } from "../../src/protocol/codec/Writer.ts"
 
 type Struct = Record<string, unknown>
 
