@@ -13,16 +13,6 @@ import { REPOSITORY } from "../tidy/Source.ts"
 import { ADMIN_CLIENTS, IMPORTS, INVALID, VALID } from "./Programs.ts"
 import { declaredAnys, returnedAnys, unnameable } from "./TypeWalk.ts"
 
-/** Released names whose values users construct. A stricter type would break some program for an earlier release. */
-const LOOSE: Readonly<Record<string, string>> = {
-  "ExpectedRecord.timestamp": "Some tests read it as a number, and others store a Date in it.",
-  "QueueOptions.sasl": "Some programs read it as a password login, and others store a token login in it.",
-  "TlsOptions.ca": "Some programs read it as text, and others store bytes in it.",
-  "TlsOptions.cert": "Like `ca`.",
-  "TlsOptions.key": "Like `ca`.",
-  Unchecked: "The type of these members."
-}
-
 const PLANTED = `
 import type { Missing } from "./missing.js"
 type Parsed = ReturnType<typeof JSON.parse>
@@ -84,8 +74,8 @@ afterAll(() => {
   rmSync(folder, { recursive: true })
 })
 
-it("only the listed loose names have the type any", () => {
-  expect(declaredAnys(project, isPublished)).toEqual(Object.keys(LOOSE).sort())
+it("no published name has the type any", () => {
+  expect(declaredAnys(project, isPublished)).toEqual([])
 })
 
 it("nothing that an entry point returns has the type any", () => {

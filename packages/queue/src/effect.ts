@@ -12,18 +12,15 @@ import * as Context from "effect/Context"
 import * as Effect from "effect/Effect"
 import * as Layer from "effect/Layer"
 import type * as Scope from "effect/Scope"
-import type { ConnectedQueue } from "./api/Connected.ts"
 import { DISCARD_CHECKS, REDRIVE_CHECKS } from "./api/OptionChecks.ts"
-import type { ConnectOptions, DiscardResult, KnownMechanism } from "./api/Types.ts"
+import type { ConnectOptions, KnownMechanism, Queue } from "./api/Types.ts"
 import { connectQueue } from "./index.ts"
-import type { ConnectedJobQueue } from "./scoped/Connected.ts"
 import { attempt, QueueError, untilCanceled } from "./scoped/Errors.ts"
 import { topicOf } from "./scoped/JobTopic.ts"
 import { connectOptionsOf } from "./scoped/Options.ts"
-import type { DiscardOptions, JobQueueConfig, JobQueueMethods, JobQueueOptions } from "./scoped/Types.ts"
+import type { JobQueueConfig, JobQueueMethods, JobQueueOptions } from "./scoped/Types.ts"
 import { WorkerFibers } from "./scoped/WorkerFibers.ts"
 
-export type { ReceivedJob, StoredJob } from "./api/Connected.ts"
 export type { QueueErrorCode } from "./api/QueueError.ts"
 export type {
   ConnectOptions,
@@ -32,14 +29,11 @@ export type {
   KnownMechanism,
   OAuthOptions,
   Outcome,
-  QueueOptions,
   RedriveResult,
   SaslOptions,
   SentJob,
-  TlsOptions,
   TlsSettings
 } from "./api/Types.ts"
-export type { ConnectedJobQueue, ConnectedTopic, ConnectedWorkerOptions, EmittedJob } from "./scoped/Connected.ts"
 export { QueueError, RejectJob, RetryJob } from "./scoped/Errors.ts"
 export { failJob } from "./scoped/JobStream.ts"
 export type {
@@ -59,14 +53,6 @@ export type {
 
 /** What a layer or a fake provides. */
 export interface JobQueue extends JobQueueMethods {}
-
-/** The key takes any `JobQueue`, such as a fake without `discard`. It gives a program the strict type. */
-export interface JobQueueKey extends Context.Service<JobQueue, JobQueue> {
-  readonly [Effect.TypeId]: Effect.Variance<ConnectedJobQueue, never, JobQueue>
-  [Symbol.iterator](): Effect.EffectIterator<Effect.Effect<ConnectedJobQueue, never, JobQueue>>
-  use<A, E, R>(use: (queue: ConnectedJobQueue) => Effect.Effect<A, E, R>): Effect.Effect<A, E, R | JobQueue>
-  useSync<A>(use: (queue: ConnectedJobQueue) => A): Effect.Effect<A, never, JobQueue>
-}
 
 /** The services of the other entry points, which are bundled apart. */
 const BROKERS = ["Broker", "TestBroker", "TestCluster"].map((name) =>
@@ -96,12 +82,12 @@ const closedLayer = (): QueueError => new QueueError("CLOSED", "The layer of thi
  */
 const connect = Effect.fnUntraced(function* (
   options: Partial<ConnectOptions>
-): Effect.fn.Return<Effect.Effect<ConnectedQueue, QueueError>, QueueError, Scope.Scope> {
+): Effect.fn.Return<Effect.Effect<Queue, QueueError>, QueueError, Scope.Scope> {
   const scope = yield* Effect.scope
-  let connecting: Promise<ConnectedQueue> | undefined
-  let connected: ConnectedQueue | undefined
+  let connecting: Promise<Queue> | undefined
+  let connected: Queue | undefined
   const closing = new AbortController()
-  const open = async (brokers: ReadonlyArray<string>): Promise<ConnectedQueue> => {
+  const open = async (brokers: ReadonlyArray<string>): Promise<Queue> => {
     if (scope.state._tag === "Closed") throw closedLayer()
     connecting ??= connectQueue({ ...options, brokers, signal: closing.signal }).catch((error) => {
       connecting = undefined
@@ -126,10 +112,10 @@ const connect = Effect.fnUntraced(function* (
 
 const make = Effect.fnUntraced(function* (
   options: JobQueueOptions<string>
-): Effect.fn.Return<ConnectedJobQueue, QueueError, Scope.Scope> {
+): Effect.fn.Return<JobQueue, QueueError, Scope.Scope> {
   const queue = yield* connect(connectOptionsOf(options))
   const queueScope = yield* Effect.scope
-  const call = <A>(use: (engine: ConnectedQueue, signal: AbortSignal) => Promise<A>): Effect.Effect<A, QueueError> =>
+  const call = <A>(use: (engine: Queue, signal: AbortSignal) => Promise<A>): Effect.Effect<A, QueueError> =>
     Effect.flatMap(queue, (engine) => untilCanceled((signal) => use(engine, signal)))
   return {
     topic: (name, schema) => topicOf({ queue, queueScope }, name, schema),
@@ -146,23 +132,15 @@ const make = Effect.fnUntraced(function* (
   }
 })
 
-export const JobQueue: JobQueueKey & {
+export const JobQueue: Context.Service<JobQueue, JobQueue> & {
   /** Connects to a cluster until the layer's scope closes. Without `brokers`, it uses the program's embedded broker. */
   readonly layer: <Mechanism extends string = never>(
     options?: JobQueueOptions<string> & KnownMechanism<Mechanism>
   ) => Layer.Layer<JobQueue, QueueError>
   /** Like `layer`, but reads the options from the program's `ConfigProvider`. */
   readonly layerConfig: (options: JobQueueConfig) => Layer.Layer<JobQueue, QueueError | Config.ConfigError>
-  /** Calls `discard` of the service in the context. */
-  readonly discard: (group: string, options: DiscardOptions) => Effect.Effect<DiscardResult, QueueError, JobQueue>
-} = Object.assign(Context.Service<JobQueue>("chronik-effect/JobQueue") as JobQueueKey, {
+} = Object.assign(Context.Service<JobQueue>("chronik-effect/JobQueue"), {
   layer: (options: JobQueueOptions<string> = {}) => Layer.effect(JobQueue, make(options)),
   layerConfig: (options: JobQueueConfig) =>
-    Layer.effect(JobQueue, Effect.flatMap(configOf<JobQueueOptions<string>>(options), make)),
-  discard: (group: string, options: DiscardOptions) =>
-    JobQueue.use(
-      (queue) =>
-        queue.discard?.(group, options) ??
-        Effect.die(new TypeError("discard(): the provided JobQueue lacks this method."))
-    )
+    Layer.effect(JobQueue, Effect.flatMap(configOf<JobQueueOptions<string>>(options), make))
 })

@@ -24,7 +24,6 @@ import * as Exit from "effect/Exit"
 import * as Fiber from "effect/Fiber"
 import * as Result from "effect/Result"
 import * as Scope from "effect/Scope"
-import type { ConnectedQueue, ConnectedWorkOptions, JobHandler } from "./api/Connected.ts"
 import {
   abortable,
   callback,
@@ -44,11 +43,14 @@ import type {
   ConnectOptions,
   DiscardOptions,
   DiscardResult,
+  Handler,
   KnownMechanism,
   OAuthOptions,
+  Queue,
   SaslOptions,
   TlsSettings,
-  Worker
+  Worker,
+  WorkOptions
 } from "./api/Types.ts"
 import { Delays } from "./mover/Delays.ts"
 import { Sender } from "./sender/Sender.ts"
@@ -56,15 +58,6 @@ import { type Send, topicOf } from "./sender/Topic.ts"
 import { TopicLookups } from "./worker/TopicLookups.ts"
 import { JobWorker } from "./worker/Worker.ts"
 
-export type {
-  ConnectedQueue,
-  ConnectedTopic,
-  ConnectedWork,
-  ConnectedWorkOptions,
-  JobHandler,
-  ReceivedJob,
-  StoredJob
-} from "./api/Connected.ts"
 export { RejectJob, RetryJob } from "./api/Errors.ts"
 export { QueueError, type QueueErrorCode } from "./api/QueueError.ts"
 export type {
@@ -79,7 +72,6 @@ export type {
   OAuthOptions,
   Outcome,
   Queue,
-  QueueOptions,
   RedriveOptions,
   RedriveResult,
   RetryOptions,
@@ -88,7 +80,6 @@ export type {
   SentJob,
   StandardSchema,
   StopOptions,
-  TlsOptions,
   TlsSettings,
   Work,
   Worker,
@@ -190,7 +181,7 @@ async function runIn<A>(
   return run(exit)
 }
 
-function queueOf(client: KafkaClient, scope: Scope.Closeable): ConnectedQueue {
+function queueOf(client: KafkaClient, scope: Scope.Closeable): Queue {
   const producer = new BatchingProducer(client, scope, (topic) => beforeFirstJob(client, topic))
   const delays = new Delays(client, producer, scope)
   const watch = new TopicLookups(client, scope)
@@ -210,10 +201,10 @@ function queueOf(client: KafkaClient, scope: Scope.Closeable): ConnectedQueue {
       return Promise.reject(error)
     }
   }
-  const queue: ConnectedQueue = {
+  const queue: Queue = {
     send: (topic, value, options) => send(topic, value, options),
     topic: (name, schema) => topicOf(send, queue.work, name, schema),
-    work: async <T>(topic: string, handler: JobHandler<T>, options: ConnectedWorkOptions<T> = {}) => {
+    work: async <T>(topic: string, handler: Handler<T>, options: WorkOptions<T> = {}) => {
       checkArgument("work()", "topic", topic, text)
       checkArgument("work()", "handler", handler, callback)
       checkArgument("work()", "options", options, WORK_OPTIONS)
@@ -252,7 +243,7 @@ function queueOf(client: KafkaClient, scope: Scope.Closeable): ConnectedQueue {
 /** Connects to a cluster. Rejects if no broker accepts the connection. An open queue keeps the process alive. */
 export async function connectQueue<Mechanism extends string = never>(
   options: ConnectOptions & KnownMechanism<Mechanism>
-): Promise<ConnectedQueue> {
+): Promise<Queue> {
   checkNode()
   checkArgument("connectQueue()", "options", options, QUEUE_OPTIONS)
   const scope = Scope.makeUnsafe()

@@ -2,7 +2,7 @@
 import { readFileSync, writeFileSync } from "node:fs"
 import { join } from "node:path"
 import { Readable } from "node:stream"
-import { type ConnectedQueue, connectQueue } from "@chronik-effect/queue/index.ts"
+import { connectQueue, type Queue } from "@chronik-effect/queue/index.ts"
 import { Kafka, logLevel } from "kafkajs"
 import { expect, vi } from "vitest"
 import { commandLine, type Printed } from "../../support/CommandLine.ts"
@@ -148,7 +148,7 @@ export class User {
     return new Kafka({ brokers: this.#brokers, sasl, clientId: this.privateName, logLevel: logLevel.NOTHING })
   }
 
-  queue(): Promise<ConnectedQueue> {
+  queue(): Promise<Queue> {
     return connectQueue({ brokers: this.#brokers, sasl: { username: this.name, password: this.password } })
   }
 }

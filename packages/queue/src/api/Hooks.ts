@@ -2,16 +2,15 @@
 import { command } from "@chronik-effect/core/text/Command.ts"
 import { endSentence } from "@chronik-effect/core/text/Sentence.ts"
 import { type JobFailure, jobFailures } from "@chronik-effect/platform/runtime/JobFailures.ts"
-import type { ConnectedWorkOptions, ReceivedJob } from "./Connected.ts"
 import { awaitHook } from "./Contexts.ts"
 import { CONTROL, type Control, type Witness } from "./Control.ts"
 import { renderFailure } from "./Failures.ts"
 import type { QueueError } from "./QueueError.ts"
 import { runningHeaders } from "./Records.ts"
 import { print, printText } from "./Reports.ts"
-import type { Job, Outcome } from "./Types.ts"
+import type { Job, Outcome, WorkOptions } from "./Types.ts"
 
-export type WorkerOptions<T> = ConnectedWorkOptions<T> & { readonly [CONTROL]?: Control }
+export type WorkerOptions<T> = WorkOptions<T> & { readonly [CONTROL]?: Control }
 
 export interface Death {
   readonly group: string
@@ -43,17 +42,17 @@ export class Hooks<T> {
     } satisfies JobFailure)
   }
 
-  onError(error: QueueError, job?: ReceivedJob<T | undefined>): void {
+  onError(error: QueueError, job?: Job<T | undefined>): void {
     this.#call("onError", job, () => (this.#options.onError ?? print)(error, job))
   }
 
-  onAcknowledged(job: ReceivedJob<T | undefined>, outcome: Outcome): void {
+  onAcknowledged(job: Job<T | undefined>, outcome: Outcome): void {
     const { onAcknowledged } = this.#options
     if (onAcknowledged) this.#call("onAcknowledged", job, () => onAcknowledged(job, outcome))
   }
 
   /** Resolves when the hook has ended, or has begun to stop its worker. */
-  onDead(job: ReceivedJob<T | undefined>, death: Death): Promise<void> {
+  onDead(job: Job<T | undefined>, death: Death): Promise<void> {
     const { onDead = () => this.#logDeath(job, death) } = this.#options
     return new Promise((end) => this.#call("onDead", job, () => awaitHook(() => onDead(job, death.error), end)))
   }

@@ -16,8 +16,8 @@ import {
   text
 } from "@chronik-effect/core/base/Arguments.ts"
 import type {
+  ConnectOptions,
   OAuthOptions,
-  QueueOptions,
   RedriveOptions,
   RetryOptions,
   SaslOptions,
@@ -90,7 +90,7 @@ export const timeout = (msMin: number): Check => {
   return (value, name) => (value === Number.POSITIVE_INFINITY ? undefined : finite(value, name))
 }
 
-export const QUEUE_CHECKS: Shared<QueueOptions> = {
+export const QUEUE_CHECKS: Shared<ConnectOptions> = {
   brokers: required(listOf(text)),
   clientId: text,
   requestTimeoutMs: timeout(1),

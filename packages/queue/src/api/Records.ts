@@ -4,7 +4,6 @@ import { type Content, headerText, splitHistory } from "@chronik-effect/client/j
 import { CHOSEN_ID_HEADER, ID_HEADER, jobIdOf, type Place, shownIdOf } from "@chronik-effect/client/jobs/JobId.ts"
 import { mismatch } from "@chronik-effect/core/base/Arguments.ts"
 import { DEAD_LETTER_HEADER_PREFIX } from "@chronik-effect/core/share/DeadLetterBatch.ts"
-import type { ReceivedJob } from "./Connected.ts"
 import type { Job, SendOptions, WorkOptions } from "./Types.ts"
 
 /** The headers of the job whose handler is running. */
@@ -81,7 +80,7 @@ export const jobOf = (
   place: Place,
   content: Content,
   attempt: number
-): Omit<ReceivedJob, "value" | "signal"> => ({
+): Omit<Job, "value" | "signal"> => ({
   id: shownIdOf(uuid, content),
   topic: place.topic,
   partition: place.partition,

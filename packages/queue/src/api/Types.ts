@@ -1,14 +1,5 @@
-/**
- * The public types of `chronik-effect/queue` that programs also construct, such as options and fakes. `Connected.ts` has
- * their strict subtypes, which the library returns. A type that programs implement may gain only optional members.
- */
+/** The public types of `chronik-effect/queue`. */
 import type { QueueError } from "./QueueError.ts"
-
-/** No value has this type. It mentions `void`, so TypeScript adds no `undefined` to an optional member that includes it. */
-type Nothing = void & { readonly is: 1 } & { readonly is: 2 }
-
-/** Members that an object may leave out, but that are read without `undefined`. A fake then needs only those it uses. */
-export type Assumed<Members> = { readonly [Key in keyof Partial<Members>]: Members[Key] | Nothing }
 
 export interface Abortable {
   /** Cancels the call, which then rejects with the signal's reason. It has no effect once the call has ended. */
@@ -55,22 +46,6 @@ export interface TlsSettings {
   readonly servername?: string | undefined
 }
 
-/** Some programs read these fields as text or as a password, and others store bytes or a token callback in them. */
-// biome-ignore lint/suspicious/noExplicitAny: no other type lets both kinds of program compile
-type Unchecked = any
-
-/** `ConnectOptions` with credentials that are checked only at run time. Prefer `ConnectOptions`. */
-export interface QueueOptions extends ConnectOptions {
-  readonly tls?: boolean | TlsOptions | undefined
-  readonly sasl?: Unchecked
-}
-
-export interface TlsOptions extends TlsSettings {
-  readonly ca?: Unchecked
-  readonly cert?: Unchecked
-  readonly key?: Unchecked
-}
-
 export interface SaslOptions {
   /** Default: SCRAM-SHA-256, or SCRAM-SHA-512 if the broker offers only that. */
   readonly mechanism?: "PLAIN" | "SCRAM-SHA-256" | "SCRAM-SHA-512" | undefined
@@ -99,13 +74,10 @@ export interface SendOptions extends Abortable {
   readonly headers?: Readonly<Record<string, string>> | undefined
 }
 
-interface Identified {
+/** `send` returns the partition and offset -1 for a delayed job, which enters its topic later. */
+export interface SentJob {
   /** The id that `send` got, or else a UUID. The job keeps it in every attempt and in its dead letter. */
   readonly id: string
-}
-
-/** `send` returns the partition and offset -1 for a delayed job, which enters its topic later. */
-export interface SentJob extends Assumed<Identified> {
   readonly topic: string
   readonly partition: number
   readonly offset: number
@@ -255,12 +227,7 @@ export interface RedriveResult {
   readonly failures: ReadonlyArray<{ readonly id: string; readonly reason: string }>
 }
 
-interface Discarding {
-  /** Removes one or all dead jobs of a group from listings and redrives. */
-  readonly discard: (group: string, options: DiscardOptions) => Promise<DiscardResult>
-}
-
-export interface Queue extends AsyncDisposable, Assumed<Discarding> {
+export interface Queue extends AsyncDisposable {
   /** Sends a value as JSON, or a `Uint8Array` as it is. Resolves when the job is committed. */
   readonly send: (topic: string, value: unknown, options?: SendOptions) => Promise<SentJob>
   /** Starts a worker. Resolves when it has joined its group. Rejects if `close` stops it before that. */
@@ -269,6 +236,8 @@ export interface Queue extends AsyncDisposable, Assumed<Discarding> {
   readonly topic: <T = unknown, Input = T>(name: string, schema?: StandardSchema<Input, T>) => JobTopic<T, Input>
   /** Gives a group's dead jobs fresh attempts. No other group repeats them. */
   readonly redrive: (group: string, options?: RedriveOptions) => Promise<RedriveResult>
+  /** Removes one or all dead jobs of a group from listings and redrives. */
+  readonly discard: (group: string, options: DiscardOptions) => Promise<DiscardResult>
   /** Stops all workers, waits for pending sends and disconnects. */
   readonly close: (options?: StopOptions) => Promise<void>
 }

@@ -4,13 +4,11 @@ import * as Cause from "effect/Cause"
 import * as Effect from "effect/Effect"
 import * as Latch from "effect/Latch"
 import * as Stream from "effect/Stream"
-import type { ReceivedJob } from "../api/Connected.ts"
 import type { Job } from "../api/Types.ts"
 import { firstErrorOf, keepCause, logError, unwrapped } from "./Causes.ts"
-import type { ConnectedWorkerOptions, EmittedJob } from "./Connected.ts"
 import { attempt, type QueueError, RejectJob } from "./Errors.ts"
 import { parentOf } from "./Spans.ts"
-import type { StreamedJob } from "./Types.ts"
+import type { StreamedJob, WorkerOptions } from "./Types.ts"
 import { type Source, startWorker } from "./Worker.ts"
 
 /** The keys are the jobs' `release` effects, which a copy of a job shares. */
@@ -23,7 +21,7 @@ export const failJob = (job: StreamedJob<unknown>, error: unknown): Effect.Effec
 /** The jobs of one stream, from their arrival until their outcomes are confirmed. */
 class StreamedJobs<A> {
   /** The jobs that the stream has yet to emit. */
-  readonly waiting = new Map<Job, EmittedJob<A>>()
+  readonly waiting = new Map<Job, StreamedJob<A>>()
   readonly arrived = Latch.makeUnsafe()
   readonly confirmations = new WeakMap<Job, () => void>()
   /** The jobs whose outcome the consumer of the stream has chosen. */
@@ -35,7 +33,7 @@ class StreamedJobs<A> {
     for (const [job, failWith] of this.#open) if (!this.waiting.has(job) && this.#open.delete(job)) failWith(cause)
   }
 
-  readonly handler = (job: ReceivedJob<A>): Promise<void> =>
+  readonly handler = (job: Job<A>): Promise<void> =>
     new Promise<void>((accept, fail) => {
       const ended = new Promise<void>((resolve) => {
         this.confirmations.set(job, resolve)
@@ -74,10 +72,10 @@ class StreamedJobs<A> {
     })
 }
 
-export const streamOf = Effect.fnUntraced(function* <A, R>(source: Source<A>, options: ConnectedWorkerOptions<A, R>) {
+export const streamOf = Effect.fnUntraced(function* <A, R>(source: Source<A>, options: WorkerOptions<A, R>) {
   const { onAcknowledged, onError = logError } = options
   const { waiting, arrived, confirmations, chosen, handler, failEmitted: onFailure } = new StreamedJobs<A>()
-  const hooks: ConnectedWorkerOptions<A, R> = {
+  const hooks: WorkerOptions<A, R> = {
     onAcknowledged: (job, outcome) => {
       confirmations.get(job)?.()
       return onAcknowledged?.(job, outcome) ?? Effect.void
@@ -93,7 +91,7 @@ export const streamOf = Effect.fnUntraced(function* <A, R>(source: Source<A>, op
     pull = given
   }
   yield* startWorker<A, R>(source, { handlerOf: () => handler, onPull, onFailure }, { ...options, ...hooks })
-  const next: Effect.Effect<EmittedJob<A>> = Effect.suspend(() => {
+  const next: Effect.Effect<StreamedJob<A>> = Effect.suspend(() => {
     const [first] = waiting
     if (first === undefined) {
       arrived.closeUnsafe()

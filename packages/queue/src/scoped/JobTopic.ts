@@ -2,13 +2,13 @@
 import { checkArgument, text } from "@chronik-effect/core/base/Arguments.ts"
 import * as Effect from "effect/Effect"
 import * as Schema from "effect/Schema"
-import type * as Engine from "../api/Connected.ts"
+import type * as Engine from "../api/Types.ts"
 import type * as Plain from "../api/Types.ts"
-import type { ConnectedTopic, ConnectedWorkerOptions } from "./Connected.ts"
 import { attempt, QueueError } from "./Errors.ts"
 import { streamOf } from "./JobStream.ts"
 import { sendOptionsOf } from "./Options.ts"
 import { inSendSpan } from "./Spans.ts"
+import type { JobTopic, WorkerOptions } from "./Types.ts"
 import { inFibers, type Source, startWorker } from "./Worker.ts"
 
 /** The sender examines each validator's defaults once, so the topics of one schema share theirs. */
@@ -30,13 +30,13 @@ export function topicOf<A, I>(
   { queue, queueScope }: Pick<Source<A>, "queue" | "queueScope">,
   topic: string,
   schema: Schema.Codec<A, I>
-): ConnectedTopic<A> {
+): JobTopic<A> {
   checkArgument("topic()", "name", topic, text)
   const json = Schema.toCodecJson(schema)
   const encode = Schema.encodeEffect(json)
   const decode = Schema.decodeUnknownEffect(json)
   const source: Source<A> = { queue, queueScope, topic, decode }
-  let sender: Engine.ConnectedTopic<unknown> | undefined
+  let sender: Engine.JobTopic<unknown> | undefined
   const send = Effect.fnUntraced(function* (payload: unknown, options: Plain.SendOptions) {
     const connected = yield* queue
     sender ??= connected.topic<unknown>(topic, validatorOf(schema, decode))
@@ -53,10 +53,9 @@ export function topicOf<A, I>(
         })
       ),
     work: <E, R, R1, R2, R3>(
-      handler: (job: Engine.ReceivedJob<A>) => Effect.Effect<unknown, E, R>,
-      options: ConnectedWorkerOptions<A, R1, R2, R3> = {}
+      handler: (job: Engine.Job<A>) => Effect.Effect<unknown, E, R>,
+      options: WorkerOptions<A, R1, R2, R3> = {}
     ) => startWorker<A, R | R1 | R2 | R3>(source, inFibers(handler), options),
-    stream: <R1, R2, R3>(options: ConnectedWorkerOptions<A, R1, R2, R3> = {}) =>
-      streamOf<A, R1 | R2 | R3>(source, options)
+    stream: <R1, R2, R3>(options: WorkerOptions<A, R1, R2, R3> = {}) => streamOf<A, R1 | R2 | R3>(source, options)
   }
 }

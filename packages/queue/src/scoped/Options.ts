@@ -5,8 +5,7 @@ import * as Predicate from "effect/Predicate"
 import * as Redacted from "effect/Redacted"
 import { delay, QUEUE_CHECKS, RETRY_CHECKS, SEND_CHECKS, timeout, WORKER_CHECKS } from "../api/OptionChecks.ts"
 import type * as Plain from "../api/Types.ts"
-import type { ConnectedWorkerOptions } from "./Connected.ts"
-import type { JobQueueOptions, RetryOptions, SendOptions, StopOptions } from "./Types.ts"
+import type { JobQueueOptions, RetryOptions, SendOptions, StopOptions, WorkerOptions } from "./Types.ts"
 
 const duration =
   (check: Check): Check =>
@@ -52,7 +51,7 @@ function retryOf({ attempts, delays, delaysMs }: RetryOptions): Plain.RetryOptio
 }
 
 /** Returns the options without the hooks. */
-export function workOptionsOf<A>(options: ConnectedWorkerOptions<A, unknown>): Plain.WorkOptions {
+export function workOptionsOf<A>(options: WorkerOptions<A, unknown>): Plain.WorkOptions {
   checkArgument("work()", "options", options, WORKER)
   const { group, concurrency, retry, deadLetter, configureGroup } = options
   const timeoutMs = millisOption(options, "timeout")

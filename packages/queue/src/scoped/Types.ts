@@ -105,7 +105,6 @@ export interface StreamedJob<A> extends Plain.Job<A> {
   readonly parentSpan: Tracer.ExternalSpan | undefined
 }
 
-/** `work` and `stream` are methods, so that a fake whose options have no services still fits. */
 export interface JobTopic<A> {
   readonly send: (value: A, options?: SendOptions) => Effect.Effect<Plain.SentJob, QueueError>
   /**
@@ -122,18 +121,15 @@ export interface JobTopic<A> {
   ): Stream.Stream<StreamedJob<A>, QueueError, Exclude<R1 | R2 | R3, Scope.Scope>>
 }
 
-interface Discarding {
-  /** Removes one or all dead jobs of a group from listings and redrives. */
-  readonly discard: (group: string, options: DiscardOptions) => Effect.Effect<Plain.DiscardResult, QueueError>
-}
-
 /**
  * The members of `JobQueue`. If that interface declared `topic` itself, TypeScript would infer no parameter types for a
  * fake in `Layer.succeed`, because the interface has a base type and shares its name with a value.
  */
-export interface JobQueueMethods extends Plain.Assumed<Discarding> {
+export interface JobQueueMethods {
   /** Names a topic whose payloads are the JSON form of `schema`. */
   readonly topic: <A, I>(name: string, schema: Schema.Codec<A, I>) => JobTopic<A>
   /** Gives a group's dead jobs fresh attempts. No other group repeats them. */
   readonly redrive: (group: string, options?: RedriveOptions) => Effect.Effect<Plain.RedriveResult, QueueError>
+  /** Removes one or all dead jobs of a group from listings and redrives. */
+  readonly discard: (group: string, options: DiscardOptions) => Effect.Effect<Plain.DiscardResult, QueueError>
 }

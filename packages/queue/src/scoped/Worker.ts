@@ -4,29 +4,27 @@ import * as Cause from "effect/Cause"
 import * as Effect from "effect/Effect"
 import * as Exit from "effect/Exit"
 import * as Scope from "effect/Scope"
-import type { ConnectedQueue, ConnectedWorkOptions, JobHandler, ReceivedJob } from "../api/Connected.ts"
 import { CONTROL, type Control, TIMED_OUT, type Witness } from "../api/Control.ts"
 import { isChoice } from "../api/Errors.ts"
 import { renderFailure } from "../api/Failures.ts"
-import type { Job, WorkOptions } from "../api/Types.ts"
+import type { Handler, Job, Queue, WorkOptions } from "../api/Types.ts"
 import { causeOf, errorsIn, failuresOf, firstErrorOf, keepCause, logError, logFailure, withJobCause } from "./Causes.ts"
-import type { ConnectedWorkerOptions } from "./Connected.ts"
 import { attempt, type QueueError, RetryJob, yieldable } from "./Errors.ts"
 import { stopTimeoutOf, workOptionsOf } from "./Options.ts"
 import { inProcessSpan, inTraceOf, type Reader } from "./Spans.ts"
-import type { Worker } from "./Types.ts"
+import type { Worker, WorkerOptions } from "./Types.ts"
 import { makeWorkerFibers, type WorkerFibers, type WorkerFibersOptions } from "./WorkerFibers.ts"
 
 /** Where a worker gets its jobs. */
 export interface Source<A> {
-  readonly queue: Effect.Effect<ConnectedQueue, QueueError>
+  readonly queue: Effect.Effect<Queue, QueueError>
   readonly queueScope: Scope.Scope
   readonly topic: string
   readonly decode: (payload: unknown) => Effect.Effect<A, unknown>
 }
 
 interface Consumer<A, R> {
-  readonly handlerOf: (fibers: WorkerFibers<R>, reader: Reader, options: WorkOptions) => JobHandler<A>
+  readonly handlerOf: (fibers: WorkerFibers<R>, reader: Reader, options: WorkOptions) => Handler<A>
   readonly onPull?: Control["onPull"]
   readonly onFailure?: WorkerFibersOptions["onFailure"]
 }
@@ -49,9 +47,9 @@ const retried = (cause: unknown): Effect.Effect<never, unknown> =>
 function hooksOf<A, R>(
   fibers: WorkerFibers<R>,
   reader: Reader,
-  { onAcknowledged, onDead, onError = logError }: ConnectedWorkerOptions<A, R>,
+  { onAcknowledged, onDead, onError = logError }: WorkerOptions<A, R>,
   log: (effect: Effect.Effect<void>) => unknown
-): { readonly hooks: ConnectedWorkOptions<A>; readonly control: Control } {
+): { readonly hooks: WorkOptions<A>; readonly control: Control } {
   let witness: Witness | undefined
   const call = (name: string, job: Job | undefined, hook: () => Effect.Effect<unknown, never, R>): void => {
     const watched = Effect.onError(Effect.scoped(Effect.suspend(hook)), (cause) => {
@@ -66,7 +64,7 @@ function hooksOf<A, R>(
       witness = given
     }
   }
-  const hooks: ConnectedWorkOptions<A> = {
+  const hooks: WorkOptions<A> = {
     onAcknowledged:
       onAcknowledged && ((job, outcome) => call("onAcknowledged", job, () => onAcknowledged(job, outcome))),
     onDead: onDead && ((job, error) => call("onDead", job, () => onDead(job, withJobCause(error, job)))),
@@ -82,7 +80,7 @@ function hooksOf<A, R>(
 export const startWorker = Effect.fnUntraced(function* <A, R>(
   source: Source<A>,
   { handlerOf, onPull, onFailure }: Consumer<A, R>,
-  options: ConnectedWorkerOptions<A, R>
+  options: WorkerOptions<A, R>
 ): Effect.fn.Return<Worker, QueueError, R | Scope.Scope> {
   const { topic, queueScope, decode } = source
   const plain = workOptionsOf(options)
@@ -102,9 +100,9 @@ export const startWorker = Effect.fnUntraced(function* <A, R>(
     const control = {
       [CONTROL]: { ...reports, signal, onPull, parse, failuresOf, isInterruptible: true } satisfies Control
     }
-    return queue.work<unknown>(topic, handlerOf(fibers, reader, plain) as JobHandler<unknown>, {
+    return queue.work<unknown>(topic, handlerOf(fibers, reader, plain) as Handler<unknown>, {
       ...plain,
-      ...(hooks as ConnectedWorkOptions),
+      ...(hooks as WorkOptions),
       ...control
     })
   }
@@ -125,9 +123,7 @@ export const startWorker = Effect.fnUntraced(function* <A, R>(
 const obeyed = (result: unknown): Effect.Effect<void, unknown> => (isChoice(result) ? Effect.fail(result) : Effect.void)
 
 /** Runs each job in a fiber with its own span and scope. Otherwise its resources would last as long as the worker. */
-export const inFibers = <A, R>(
-  handler: (job: ReceivedJob<A>) => Effect.Effect<unknown, unknown, R>
-): Consumer<A, R> => ({
+export const inFibers = <A, R>(handler: (job: Job<A>) => Effect.Effect<unknown, unknown, R>): Consumer<A, R> => ({
   handlerOf:
     (fibers, reader, { timeoutMs }) =>
     (job) => {

@@ -7,10 +7,9 @@ import { partitionFor } from "@chronik-effect/client/jobs/JobTopics.ts"
 import { type Pending, type Stored, sizeOf } from "@chronik-effect/client/produce/BatchingProducer.ts"
 import type { RecordInput } from "@chronik-effect/core/record/BatchBuilder.ts"
 import type * as Exit from "effect/Exit"
-import type { StoredJob } from "../api/Connected.ts"
 import { randomUUID } from "../api/Host.ts"
 import { warnOnce } from "../api/Records.ts"
-import type { SendOptions } from "../api/Types.ts"
+import type { SendOptions, SentJob } from "../api/Types.ts"
 
 export type OnResult = (job: PendingJob, result: Exit.Exit<Stored, ClientError>) => void
 
@@ -98,7 +97,7 @@ export class PendingJob implements Pending {
     this.onResult(this, result)
   }
 
-  sentAs({ partition, offset, appendTimeMs }: Stored): StoredJob {
+  sentAs({ partition, offset, appendTimeMs }: Stored): SentJob {
     const { topic, isDelayed } = this
     const isBare = this.#omits === "all additions"
     if (isBare && (isDelayed || this.filled !== undefined)) {

@@ -6,11 +6,10 @@ import { onAbort } from "@chronik-effect/platform/runtime/Signals.ts"
 import * as Cause from "effect/Cause"
 import * as Effect from "effect/Effect"
 import * as Latch from "effect/Latch"
-import type { StoredJob } from "../api/Connected.ts"
 import { heapOf } from "../api/Host.ts"
 import { QueueError } from "../api/QueueError.ts"
 import { queueErrorOf } from "../api/Reports.ts"
-import type { SendOptions } from "../api/Types.ts"
+import type { SendOptions, SentJob } from "../api/Types.ts"
 import { Backlog, Lane, TICK_MS } from "./Backlog.ts"
 import { delayedSends, type SenderContext } from "./DelayedSends.ts"
 import { type OnResult, PendingJob } from "./PendingJob.ts"
@@ -41,7 +40,7 @@ function rejectAsFull(topic: string, { count }: Lane): Promise<never> {
   return new Promise((_, reject) => setImmediate(reject, error))
 }
 
-interface Caller extends PromiseWithResolvers<StoredJob> {
+interface Caller extends PromiseWithResolvers<SentJob> {
   stopListening?: () => void
 }
 
@@ -59,14 +58,14 @@ export class Sender {
     this.#context = context
   }
 
-  send(topic: string, content: Content, options: SendOptions, prepare?: Prepare): Promise<StoredJob> {
+  send(topic: string, content: Content, options: SendOptions, prepare?: Prepare): Promise<SentJob> {
     const { signal } = options
     if (signal?.aborted) return Promise.reject(signal.reason)
     const job = new PendingJob(topic, content, options, this.#onResult)
     const lane = this.#laneOf(job)
     if (!backlog.admit(lane, job.bytes)) return rejectAsFull(topic, lane)
     keepTicking()
-    const caller: Caller = Promise.withResolvers<StoredJob>()
+    const caller: Caller = Promise.withResolvers<SentJob>()
     if (signal !== undefined) caller.stopListening = onAbort(signal, () => this.#withdraw(job, signal.reason))
     this.#pending.set(job, caller)
     this.#idle.closeUnsafe()

@@ -1,14 +1,13 @@
 /** `queue.topic`: a topic whose jobs have one type, and optionally a validator. */
 import { checkArgument, text } from "@chronik-effect/core/base/Arguments.ts"
-import type { ConnectedTopic, ConnectedWork, StoredJob } from "../api/Connected.ts"
 import { isChoice, RetryJob } from "../api/Errors.ts"
 import { reasonOf } from "../api/Failures.ts"
 import { abortable, STANDARD_SCHEMA, WORKER_CHECKS } from "../api/OptionChecks.ts"
-import type { SendOptions, StandardSchema } from "../api/Types.ts"
+import type { JobTopic, SendOptions, SentJob, StandardSchema, Work } from "../api/Types.ts"
 import type { Prepare } from "./Sender.ts"
 import { outputOf, preparerOf } from "./Validation.ts"
 
-export type Send = (topic: string, value: unknown, options?: SendOptions, prepare?: Prepare) => Promise<StoredJob>
+export type Send = (topic: string, value: unknown, options?: SendOptions, prepare?: Prepare) => Promise<SentJob>
 
 async function validate<T>(schema: StandardSchema<unknown, T>, payload: unknown): Promise<T> {
   return outputOf(await schema["~standard"].validate(payload))
@@ -29,10 +28,10 @@ const withRetries = <T>(schema: StandardSchema<unknown, T>): StandardSchema<unkn
 
 export function topicOf<T, Input>(
   send: Send,
-  work: ConnectedWork,
+  work: Work,
   name: string,
   schema?: StandardSchema<Input, T>
-): ConnectedTopic<T, Input> {
+): JobTopic<T, Input> {
   checkArgument("topic()", "name", name, text)
   if (schema !== undefined) checkArgument("topic()", "schema", schema, STANDARD_SCHEMA)
   const prepare = preparerOf(name, schema)

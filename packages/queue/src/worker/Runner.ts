@@ -15,7 +15,6 @@ import { recover } from "@chronik-effect/client/share/ShareSession.ts"
 import * as Deferred from "effect/Deferred"
 import * as Effect from "effect/Effect"
 import * as Fiber from "effect/Fiber"
-import type { JobHandler, ReceivedJob } from "../api/Connected.ts"
 import type { InContext } from "../api/Contexts.ts"
 import { CONTROL, HOOK_MS_MAX, TIMED_OUT } from "../api/Control.ts"
 import { isChoice, RejectJob, RetryJob } from "../api/Errors.ts"
@@ -24,7 +23,7 @@ import type { Death, Hooks, WorkerOptions } from "../api/Hooks.ts"
 import { QueueError } from "../api/QueueError.ts"
 import { jobOf, payloadOf, runningHeaders, uuidOf } from "../api/Records.ts"
 import { jobError } from "../api/Reports.ts"
-import type { Job } from "../api/Types.ts"
+import type { Handler, Job } from "../api/Types.ts"
 import { waitForMovers } from "../mover/Turns.ts"
 import { FailedJobs, type FailedJobsOptions } from "./FailedJobs.ts"
 import { attemptOf } from "./Fate.ts"
@@ -36,7 +35,7 @@ const ISOLATION_MS_MAX = 10_000
 const WARNING_INTERVAL_MS = 60_000
 
 /** A job whose value is set once its payload has been parsed. */
-type StartedJob<T> = ReceivedJob<T | undefined> & { value: T | undefined }
+type StartedJob<T> = Job<T | undefined> & { value: T | undefined }
 
 export interface RunnerContext<T> extends FailedJobsOptions {
   readonly doing: Doing
@@ -47,7 +46,7 @@ export interface RunnerContext<T> extends FailedJobsOptions {
   /** Restores the context of `work()`. A job would otherwise inherit that of the job before it, such as its tenant. */
   readonly inContext: InContext
   readonly fork: (effect: Effect.Effect<unknown>) => Fiber.Fiber<unknown>
-  readonly onError: (error: ClientError | QueueError, job?: ReceivedJob<T | undefined>) => void
+  readonly onError: (error: ClientError | QueueError, job?: Job<T | undefined>) => void
 }
 
 const sizeOf = ({ key, value, headers }: Content): number =>
@@ -75,7 +74,7 @@ function unpack(topic: string, delivery: Delivery): { content: Content; origin: 
 }
 
 export class Runner<T> {
-  readonly #handler: JobHandler<T>
+  readonly #handler: Handler<T>
   readonly #options: WorkerOptions<T>
   readonly #context: RunnerContext<T>
   readonly #scheduler: Scheduler<Delivery>
@@ -88,7 +87,7 @@ export class Runner<T> {
   #warnOfDiscardsAtMs = 0
   #discards = 0
 
-  constructor(handler: JobHandler<T>, options: WorkerOptions<T>, context: RunnerContext<T>) {
+  constructor(handler: Handler<T>, options: WorkerOptions<T>, context: RunnerContext<T>) {
     this.#handler = handler
     this.#options = options
     this.#context = context
@@ -320,7 +319,7 @@ export class Runner<T> {
     try {
       job.signal.throwIfAborted()
       this.#scheduler.handled(delivery)
-      const result = await this.#handler.call(undefined, job as ReceivedJob<T>)
+      const result = await this.#handler.call(undefined, job as Job<T>)
       // A `return` in place of `throw` must not finish the job.
       if (isChoice(result)) throw result
       return result === TIMED_OUT ? this.#timedOut(job) : undefined

@@ -12,12 +12,12 @@ import * as Deferred from "effect/Deferred"
 import * as Effect from "effect/Effect"
 import * as FiberSet from "effect/FiberSet"
 import type * as Scope from "effect/Scope"
-import type { ConnectedWorkOptions, JobHandler, ReceivedJob } from "../api/Connected.ts"
 import { currentContext, type InContext, releaseRunningHook } from "../api/Contexts.ts"
 import { CONTROL } from "../api/Control.ts"
 import { Hooks, type WorkerOptions } from "../api/Hooks.ts"
 import { QueueError } from "../api/QueueError.ts"
 import { advised, queueErrorOf } from "../api/Reports.ts"
+import type { Handler, Job, WorkOptions } from "../api/Types.ts"
 import type { Delays } from "../mover/Delays.ts"
 import { type DeadLetters, prepareDeadLetters } from "./DeadLetterSetup.ts"
 import { DEFAULT_RULES, prepareGroup } from "./GroupSetup.ts"
@@ -32,7 +32,7 @@ const UNSEEN_DEATHS =
 
 export class JobWorker<T> {
   readonly #topic: string
-  readonly #handler: JobHandler<T>
+  readonly #handler: Handler<T>
   readonly #options: WorkerOptions<T>
   readonly #hooks: Hooks<T>
   readonly #watch: TopicLookups
@@ -41,7 +41,7 @@ export class JobWorker<T> {
   readonly #inContext: InContext = currentContext()
   #runner: Runner<T> | undefined
 
-  constructor(topic: string, handler: JobHandler<T>, options: ConnectedWorkOptions<T>, watch: TopicLookups) {
+  constructor(topic: string, handler: Handler<T>, options: WorkOptions<T>, watch: TopicLookups) {
     this.#watch = watch
     this.#topic = topic
     this.#handler = handler
@@ -163,6 +163,6 @@ export class JobWorker<T> {
     })
   }
 
-  readonly #onError = (error: ClientError | QueueError, job?: ReceivedJob<T | undefined>): void =>
+  readonly #onError = (error: ClientError | QueueError, job?: Job<T | undefined>): void =>
     this.#hooks.onError(queueErrorOf(error), job)
 }

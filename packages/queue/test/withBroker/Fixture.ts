@@ -9,11 +9,11 @@ import * as Effect from "effect/Effect"
 import type * as Scope from "effect/Scope"
 import { afterAll, expect, onTestFinished } from "vitest"
 import {
+  type ConnectOptions,
   connectQueue,
   type Handler,
   type Job,
   type QueueError,
-  type QueueOptions,
   type WorkOptions
 } from "../../src/index.ts"
 
@@ -32,7 +32,7 @@ export async function anyBroker(): Promise<{ brokers: Array<string> }> {
   return { brokers: external ?? [...own!.brokers] }
 }
 
-export async function setUp({ brokers }: Pick<QueueOptions, "brokers">, options: Partial<QueueOptions> = {}) {
+export async function setUp({ brokers }: Pick<ConnectOptions, "brokers">, options: Partial<ConnectOptions> = {}) {
   const topic = `jobs-${process.pid}-${topics++}`
   const queue = await connectQueue({ brokers, ...options })
   onTestFinished(() => queue.close({ timeoutMs: 0 }))

@@ -134,7 +134,10 @@ it("discards one or all dead jobs, but none by a missing id", async () => {
 
   expect(await t.queue.discard(t.topic, { id: ids[0]! })).toEqual({ discarded: 1 })
   expect((await t.queue.redrive(t.topic, { id: ids[0] })).redriven).toBe(0)
-  const withEffect = Effect.provide(JobQueue.discard(t.topic, { id: ids[1]! }), JobQueue.layer(broker))
+  const withEffect = Effect.provide(
+    JobQueue.use((queue) => queue.discard(t.topic, { id: ids[1]! })),
+    JobQueue.layer(broker)
+  )
   expect(await Effect.runPromise(withEffect)).toEqual({ discarded: 1 })
   expect((await t.queue.redrive(t.topic, { id: ids[2] })).redriven).toBe(1)
   expect((await cli("discard", t.topic, "--all")).stdout).toContain("2 dead jobs")

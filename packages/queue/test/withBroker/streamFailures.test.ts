@@ -4,14 +4,14 @@ import { startBroker } from "@chronik-effect/testkit/index.ts"
 import { expect, it } from "@effect/vitest"
 import { Effect, Fiber, Latch, Schema, Stream } from "effect"
 import { afterAll } from "vitest"
-import { type ConnectedWorkerOptions, type EmittedJob, JobQueue, type QueueError, RejectJob } from "../../src/effect.ts"
+import { JobQueue, type QueueError, RejectJob, type StreamedJob, type WorkerOptions } from "../../src/effect.ts"
 
 const broker = await startBroker({ waitTimeout: 60_000 })
 afterAll(() => broker.close())
 const provided = Effect.provide(JobQueue.layer({ brokers: broker.brokers }))
 
-type Jobs = Stream.Stream<EmittedJob<string>, QueueError>
-type Step = (job: EmittedJob<string>) => Effect.Effect<void, Error>
+type Jobs = Stream.Stream<StreamedJob<string>, QueueError>
+type Step = (job: StreamedJob<string>) => Effect.Effect<void, Error>
 
 let topics = 0
 const setUp = Effect.fnUntraced(function* (...values: Array<string>) {
@@ -20,7 +20,7 @@ const setUp = Effect.fnUntraced(function* (...values: Array<string>) {
   for (const value of values) yield* topic.send(value)
   const reported: Array<string> = []
   const note = (text: string) => Effect.sync(() => reported.push(text))
-  const stream = (options: ConnectedWorkerOptions<string> = {}): Jobs =>
+  const stream = (options: WorkerOptions<string> = {}): Jobs =>
     topic.stream({
       retry: { attempts: 2, delays: [0] },
       onError: ({ code }, job) => note(`${code} ${job?.value}#${job?.attempt}`),

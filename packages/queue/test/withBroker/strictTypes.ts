@@ -1,7 +1,16 @@
 /** What the queue's types say, and which mistakes they reject. Nothing here runs: `npm run typecheck` is the test. */
-import { type ConnectOptions, connectQueue, type DiscardResult, type Job, type Queue } from "chronik-effect/queue"
+import {
+  type ConnectOptions,
+  connectQueue,
+  type DiscardResult,
+  type Handler,
+  type Job,
+  type QueueError as PromisedError,
+  type Queue,
+  type SentJob
+} from "chronik-effect/queue"
 import { JobQueue, type JobTopic, QueueError, RejectJob, RetryJob, type Worker } from "chronik-effect/queue/effect"
-import { Config, Context, Duration, Effect, Redacted, Schema, type Scope, Stream } from "effect"
+import { Config, Context, Duration, Effect, Layer, Redacted, Schema, type Scope, type Stream } from "effect"
 import { expectTypeOf } from "vitest"
 
 declare const queue: Queue
@@ -17,32 +26,28 @@ void queue.send("t", 1).then(({ id }) => expectTypeOf(id).toEqualTypeOf<string>(
 expectTypeOf(queue.discard("mailer", { id: "0:12" })).toEqualTypeOf<Promise<DiscardResult>>()
 expectTypeOf(service.discard("mailer", { all: true })).toEqualTypeOf<Effect.Effect<DiscardResult, QueueError>>()
 
-// What the library returns fits a type that requires an id.
-type Identified = { readonly id: string }
-declare const record: (job: Identified) => Effect.Effect<void>
-declare const recordAny: (error: unknown, job?: Identified) => Effect.Effect<void>
-const recording = { onAcknowledged: record, onDead: record, onError: recordAny }
-void connectQueue({ brokers }).then((connected) => [
-  connected.send("t", 1) satisfies Promise<Identified>,
-  connected.topic("t").send(1) satisfies Promise<Identified>,
-  connected.work("t", record, recording),
-  connected.work("t", (job) => record(job) && expectTypeOf(job.value).toBeString(), { format: "text" }),
-  connected.work("t", (job) => record(job) && expectTypeOf(job.value).toEqualTypeOf<Uint8Array>(), { format: "bytes" }),
-  connected.topic("t").work(record, recording),
-  connected satisfies { readonly discard: unknown }
-])
-void Effect.gen(function* () {
-  const topic = (yield* JobQueue).topic("t", Schema.Int)
-  yield* record(yield* topic.send(1))
-  yield* topic.work((job) => record(job), { onDead: (job) => record(job), onError: recordAny })
-  yield* Stream.runForEach(topic.stream(recording), record)
-})
-void (JobQueue.use((provided) => provided.topic("t", Schema.Int).send(1)) satisfies Effect.Effect<
-  Identified,
-  unknown,
-  JobQueue
->)
-void Effect.flatMap(JobQueue, (provided) => provided.topic("t", Schema.Int).work((job) => record(job)))
+// The format decides the value's type, also through a wrapper or a type parameter.
+void queue.work("t", ({ value }) => expectTypeOf(value).toBeUnknown())
+void queue.work("t", ({ value }) => expectTypeOf(value).toBeString(), { format: "text" })
+void queue.work("t", ({ value }) => expectTypeOf(value).toEqualTypeOf<Uint8Array>(), { format: "bytes" })
+void queue.work("t", ({ value }) => expectTypeOf(value).toBeNumber(), { format: "text", parse: Number })
+void ({ ...queue, work: (topic, handler, options) => queue.work(topic, handler, options) } satisfies Queue)
+void (<T>(run: Handler<T>) => queue.work("t", run, { format: "text" }))
+void (<T, F extends "json" | "text">(run: Handler<T>, format: F) => queue.work("t", run, { format }))
+
+// The library returns the same types that a fake implements.
+expectTypeOf(connectQueue({ brokers })).toEqualTypeOf<Promise<Queue>>()
+expectTypeOf(Effect.map(JobQueue, (provided) => provided)).toEqualTypeOf<Effect.Effect<JobQueue, never, JobQueue>>()
+expectTypeOf(service.topic("t", Schema.Int)).toEqualTypeOf<JobTopic<number>>()
+void Layer.succeed(JobQueue, { ...service, discard: (group) => Effect.succeed({ discarded: group.length }) })
+
+// A mechanism that TypeScript does not know is checked at run time.
+const widened = { mechanism: "PLAIN", username: "a", password: "b" }
+void [connectQueue({ brokers, sasl: widened }), JobQueue.layer({ brokers, sasl: widened })]
+void ((options: ConnectOptions) => [connectQueue(options), JobQueue.layer(options)])
+
+// An error of the Effect API is also one of the promise API.
+void ((error: QueueError): PromisedError => error)
 
 // A caught error can be yielded again, and `instanceof` takes it out of a union.
 void Effect.catch(jobs.send(1), (error) => error)
@@ -75,6 +80,12 @@ void JobQueue.layerConfig({
 void JobQueue.layerConfig({ tls: Config.Boolean("TLS") })
 void JobQueue.layerConfig(Config.all({ brokers: Config.Array(Schema.String, "BROKERS") }))
 
+// @ts-expect-error: every job has an id
+void ({ topic: "t", partition: 0, offset: 0 } satisfies SentJob)
+// @ts-expect-error: every queue has `discard`
+void ((fake: Omit<Queue, "discard">): Queue => fake)
+// @ts-expect-error: every service has `discard`
+void ((fake: Omit<JobQueue, "discard">) => Layer.succeed(JobQueue, fake))
 // @ts-expect-error: an id is a string
 void ((job: Job): number => job.id)
 // @ts-expect-error: an id belongs in the options

@@ -17,8 +17,7 @@ export interface ExpectedRecord {
   readonly partition?: number
   readonly offset?: number
   /** Milliseconds since 1970, or a `Date`. */
-  // biome-ignore lint/suspicious/noExplicitAny: some programs read this as a number, and others store a Date in it
-  readonly timestamp?: any
+  readonly timestamp?: number | Date | { asymmetricMatch(actual: unknown): boolean }
   /** The type or id of the schema that the key is encoded with, or null for none. */
   readonly keySchema?: "AVRO" | "JSON" | "PROTOBUF" | number | null
   /** The type or id of the schema that the value is encoded with, or null for none. */
