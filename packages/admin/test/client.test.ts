@@ -9,7 +9,7 @@ import { RpcClient, RpcSerialization } from "effect/rpc"
 import { TestClock } from "effect/testing"
 import { CompressionTypes, Kafka, logLevel } from "kafkajs"
 import { afterAll, beforeAll, describe, expect, expectTypeOf, it, vi } from "vitest"
-import type { AdminApi, RecordToWrite } from "../src/api/AdminApi.ts"
+import type { AdminApi } from "../src/api/AdminApi.ts"
 import { queuedCall } from "../src/client/CallQueue.ts"
 import { AdminClient, AdminRpcs, AdminSchemas, NotFound, Unavailable } from "../src/index.ts"
 import { AdminError, CALLS, connectAdmin, isAdminError } from "../src/promises.ts"
@@ -157,11 +157,6 @@ describe("a program that was written for the last release", () => {
     await producer.send({ topic: "large", compression: CompressionTypes.GZIP, messages })
     await producer.disconnect()
     expect((await recordsOf("large")).length).toBe(50)
-  })
-
-  it("reads the fields of a RecordToWrite as text", () => {
-    expectTypeOf<RecordToWrite["value"]>().toEqualTypeOf<string | null>()
-    expectTypeOf<NonNullable<RecordToWrite["headers"]>>().toExtend<ReadonlyArray<{ readonly name: string }>>()
   })
 })
 

@@ -1,6 +1,6 @@
 /** The types of the admin clients, derived from `AdminRpcs`. They must not refer to `effect`; see `Contract.ts`. */
 import type { Calls } from "./Contract.ts"
-import type { RecordToProduce, RecordView } from "./NamedTypes.ts"
+import type { RecordView } from "./NamedTypes.ts"
 
 export type * from "./NamedTypes.ts"
 
@@ -108,13 +108,6 @@ export type Acl = AdminResults["acls"][number]
 
 export type RecordsAsked = AdminRequests["records"]
 export type RecordHeader = RecordView["headers"][number]
-
-/** A `RecordToProduce` that has only text, and its headers as a list. */
-export interface RecordToWrite extends RecordToProduce {
-  readonly key?: string | null | undefined
-  readonly value: string | null
-  readonly headers?: ReadonlyArray<RecordHeader> | undefined
-}
 
 export type Subject = AdminResults["subject"]
 export type SchemaVersion = AdminResults["schemaVersion"]

@@ -5,22 +5,6 @@ import { InvalidInput } from "./AdminErrors.ts"
 import { ApiName } from "./KafkaNames.ts"
 import { lenientLiterals, openLiterals } from "./Literals.ts"
 
-/** The released type of the filter `kinds`. It cannot grow, because a program may handle each of its values. */
-const FILTER_KINDS = [
-  "leader-changed",
-  "rebalanced",
-  "slow-request",
-  "fiber-restarted",
-  "fiber-gave-up",
-  "node-started",
-  "node-lost",
-  "node-back",
-  "node-removed",
-  "problem",
-  "problem-cleared",
-  "missed"
-] as const
-
 /**
  * Each event has one of these kinds. The parentheses list the extra fields of each kind. Newer nodes may send other
  * kinds; a client can still show their `text`.
@@ -37,7 +21,21 @@ const FILTER_KINDS = [
  *   problem affects one replica).
  * - `missed`: the reader was too slow, and events were dropped at this point.
  */
-export const EVENT_KINDS = [...FILTER_KINDS, "member-rejected"] as const
+export const EVENT_KINDS = [
+  "leader-changed",
+  "rebalanced",
+  "member-rejected",
+  "slow-request",
+  "fiber-restarted",
+  "fiber-gave-up",
+  "node-started",
+  "node-lost",
+  "node-back",
+  "node-removed",
+  "problem",
+  "problem-cleared",
+  "missed"
+] as const
 export type EventKind = (typeof EVENT_KINDS)[number]
 
 export const ClusterEvent = Schema.Struct({
@@ -66,8 +64,8 @@ export type ClusterEvent = typeof ClusterEvent.Type
  */
 export const Events = Rpc.make("Events", {
   payload: {
-    /** Default: all kinds. A node accepts `member-rejected` too, but this type lacks it, so in TypeScript check the events' `kind`. */
-    kinds: Schema.optional(Schema.Array(lenientLiterals(FILTER_KINDS))),
+    /** Default: all kinds. */
+    kinds: Schema.optional(Schema.Array(lenientLiterals(EVENT_KINDS))),
     /** The number of recent events to send first. Default: 0, at most 1,000. */
     last: Schema.optional(Schema.Int),
     /** Whether to keep streaming after the recent events. Default: true. */

@@ -186,7 +186,11 @@ export const ResetTo = Schema.Union([
   /** Moves the committed offset forward or, if negative, backward. */
   Schema.Struct({ shift: Schema.Int }),
   /** Selects the first record at or after this time, in milliseconds since the Unix epoch. */
-  Schema.Struct({ timeMs: Schema.Number })
+  Schema.Struct({ timeMs: Schema.Number }),
+  /** Skips this many records in each partition. Unlike `shift`, it does not count transaction markers and gaps. */
+  Schema.Struct({ skip: Schema.Int.check(Schema.isGreaterThanOrEqualTo(0)) }),
+  /** Takes the offsets of this group. `topics` then defaults to the topics of this group. */
+  Schema.Struct({ copyFrom: Schema.String })
 ])
 
 /**

@@ -78,7 +78,14 @@ const NEEDS: { readonly [Tag in AdminRpc["_tag"]]: Rule<Input<Tag>> } = {
   Group: group("DESCRIBE"),
   ResetGroup: (input) => {
     const operation = input.dryRun === true ? "DESCRIBE" : "READ"
-    return [onGroup(operation, input.group), ...(input.topics ?? []).map((one) => onTopic(operation, one.topic))]
+    const to = typeof input.to === "object" ? input.to : undefined
+    // Even a dry run reads the records that it would skip.
+    const onTopics = to && "skip" in to ? "READ" : operation
+    return [
+      onGroup(operation, input.group),
+      ...(input.topics ?? []).map((one) => onTopic(onTopics, one.topic)),
+      ...(to && "copyFrom" in to ? [onGroup("DESCRIBE", to.copyFrom)] : [])
+    ]
   },
   DeleteOffsets: (input) => [onGroup("DELETE", input.group), onTopic("READ", input.topic)],
   DeleteGroup: group("DELETE"),

@@ -25,11 +25,7 @@ import { type GroupState, lookAtGroup, offsetsFact } from "./GroupState.ts"
 import { GROUP_SENTENCES, type GroupReason, membersReason, moverReason } from "./GroupWarnings.ts"
 import { lookAtReleases } from "./ReleasedRecords.ts"
 
-/**
- * With `copyFrom`, that group's offsets replace `to`. With `skip`, each move goes on past that many records. Only the
- * command has these: the admin API's released types stay as they are.
- */
-type Change = ChangeOf<"resetGroup"> & { readonly copyFrom?: string | undefined; readonly skip?: number | undefined }
+type Change = ChangeOf<"resetGroup">
 
 /** In milliseconds, such a time is before 1974. In seconds, it is after 1973. */
 const SECONDS = { min: 1e8, max: 1e11 }
@@ -51,30 +47,32 @@ interface Moves {
 }
 
 const isExact = (to: Change["to"]) => typeof to === "object" && "offsets" in to
+const isCopy = (to: Change["to"]) => typeof to === "object" && "copyFrom" in to
 
-function targetOf(to: Change["to"]): ResetTarget {
+function targetOf(to: Exclude<Change["to"], { readonly copyFrom: string }>): ResetTarget {
   if (typeof to === "string") return { _tag: to === "earliest" ? "Earliest" : "Latest" }
   if ("offsets" in to) {
     const offsets = new Map(to.offsets.map((one) => [keyOf(one), one.offset]))
     return { _tag: "Each", offsetOf: (place) => offsets.get(keyOf(place))! }
   }
   if ("offset" in to) return { _tag: "Offset", offset: to.offset }
+  if ("skip" in to) return { _tag: "Shift", by: 0 }
   return "shift" in to ? { _tag: "Shift", by: to.shift } : { _tag: "Time", timestampMs: timestampOf(to.timeMs) }
 }
 
 /** Returns the moves of a reset. Each stays within its log, also if retention has passed the offset of a plan. */
 export const movesOf = Effect.fnUntraced(function* (
   client: KafkaClient,
-  { group, to, copyFrom, skip, topics, share = false }: Omit<Change, "call">
+  { group, to, topics, share = false }: Omit<Change, "call">
 ): Effect.fn.Return<Moves, ClientError> {
   if (topics?.length === 0 || topics?.some(({ partitions }) => partitions?.length === 0))
     return yield* clientError(
       "unsupported",
       'A list of "topics" or "partitions" is empty. To reset all of them, leave out the list.'
     )
-  if (isExact(to) && topics && copyFrom === undefined)
+  if (isExact(to) && topics)
     return yield* clientError("unsupported", '"to.offsets" names its partitions. Leave out "topics".')
-  const source = copyFrom === undefined ? { to, reasons: [] } : yield* copiedOffsets(client, copyFrom, topics)
+  const source = isCopy(to) ? yield* copiedOffsets(client, to.copyFrom, topics) : { to, reasons: [] }
   const exact = isExact(source.to) ? source.to.offsets : undefined
   const scopes = exact
     ? Array.from(
@@ -90,8 +88,9 @@ export const movesOf = Effect.fnUntraced(function* (
   const moves = resets.map(
     ({ topic, partition, from = null, offset }): Move => ({ topic, partition, from, to: offset })
   )
+  const skip = typeof to === "object" && "skip" in to ? to.skip : 0
   const skipping = (move: Move) =>
-    Effect.map(skipRecords(client, move, move.to, skip!), (found) => ({ ...move, ...found }))
+    Effect.map(skipRecords(client, move, move.to, skip), (found) => ({ ...move, ...found }))
   return { ref, target, sourceReasons: source.reasons, moves: skip ? yield* Effect.forEach(moves, skipping) : moves }
 })
 
@@ -111,7 +110,7 @@ function effectOf(group: string, { skipped, ...move }: Move, log: Span | undefin
 const isMoving = ({ from, to }: Move): boolean => from !== null && from !== to
 
 function targetReasons(
-  { group, to, copyFrom, topics }: Change,
+  { group, to, topics }: Change,
   { moves, target, nowMs }: Seen,
   logOf: ReadonlyMap<string, Span>
 ): ReadonlyArray<GroupReason | false> {
@@ -126,9 +125,7 @@ function targetReasons(
   const cut = where((move) => target._tag === "Time" && move.to > 0 && move.to === logOf.get(keyOf(move))?.start)
   const timeMs = target._tag === "Time" ? target.timestampMs : 0
   return [
-    topics === undefined &&
-      (copyFrom !== undefined || !isExact(to)) &&
-      moved.length > 1 && { _tag: "all-topics-reset", group, topics: moved },
+    topics === undefined && !isExact(to) && moved.length > 1 && { _tag: "all-topics-reset", group, topics: moved },
     partitions.length > 0 && { _tag: "offset-outside-log", group, partitions },
     limited.length > 0 && { _tag: "shift-limited", group, partitions: limited },
     uncommitted.length > 0 && { _tag: "shift-without-offset", group, partitions: uncommitted },
@@ -170,8 +167,11 @@ export const resetGroup: Kind<Change, Seen, ReadonlyArray<Move>> = {
   observe: Effect.fnUntraced(function* (client, change, look) {
     const planned = yield* movesOf(client, change)
     const { ref, moves } = planned
-    if (change.topics === undefined && (change.copyFrom !== undefined || !isExact(change.to)))
-      yield* look({ _tag: "other-offsets", group: change.copyFrom ?? change.group }, requireWhole(client, "topics"))
+    if (change.topics === undefined && !isExact(change.to))
+      yield* look(
+        { _tag: "other-offsets", group: isCopy(change.to) ? change.to.copyFrom : change.group },
+        requireWhole(client, "topics")
+      )
     const { topics } = yield* client.retry(() => client.metadata([...new Set(moves.map(({ topic }) => topic))]))
     const ids = topics.map(({ name, topicId }) => [name ?? "", topicId] as const)
     const nowMs = yield* Clock.currentTimeMillis

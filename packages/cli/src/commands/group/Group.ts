@@ -62,15 +62,14 @@ const rejectLiveGroup = (client: KafkaClient, groupId: string) =>
 
 export async function reset(parsed: Parsed): Promise<number> {
   const groupId = parsed.arguments[0]!
-  const target = resetTargetOf(parsed)
+  const to = resetTargetOf(parsed)
   const topics = topicsOf(parsed)
   const execute = isSet(parsed, "execute")
   const { moves, findings } = await withClient(
     parsed,
     (client) =>
       Effect.gen(function* () {
-        const [share, copyFrom] = [isSet(parsed, "share"), parsed.flags.get("copy-from")?.at(-1)]
-        const change = { call: "resetGroup", group: groupId, ...target, copyFrom, topics, share } as const
+        const change = { call: "resetGroup", group: groupId, to, topics, share: isSet(parsed, "share") } as const
         const prepared = yield* planOf(resetGroup, client, change)
         const { plan } = prepared
         const { findings } = plan

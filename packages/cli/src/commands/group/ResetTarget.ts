@@ -13,7 +13,7 @@ type To = ChangeOf<"resetGroup">["to"]
 const FLAGS = ["to-earliest", "to-latest", "to-offset", "shift-by", "skip", "to-datetime", "copy-from"] as const
 
 /** Requires exactly one of the flags. */
-export function resetTargetOf(parsed: Parsed): { readonly to: To; readonly skip?: number } {
+export function resetTargetOf(parsed: Parsed): To {
   const given = FLAGS.filter((name) => isGiven(parsed, name))
   const [name] = given
   if (name === undefined || given.length > 1) {
@@ -21,10 +21,6 @@ export function resetTargetOf(parsed: Parsed): { readonly to: To; readonly skip?
     throw usage(`Specify exactly one of ${FLAGS.map((one) => `--${one}`).join(", ")}; ${problem}.`)
   }
   const text = parsed.flags.get(name)![0]!
-  return name === "skip" ? { to: { shift: 0 }, skip: wholeNumber(name, text, 0) } : { to: targetOf(name, text) }
-}
-
-function targetOf(name: Exclude<(typeof FLAGS)[number], "skip">, text: string): To {
   switch (name) {
     case "to-earliest":
       return "earliest"
@@ -34,9 +30,10 @@ function targetOf(name: Exclude<(typeof FLAGS)[number], "skip">, text: string): 
       return { offset: wholeNumber(name, text, 0) }
     case "shift-by":
       return { shift: wholeNumber(name, text, Number.MIN_SAFE_INTEGER) }
+    case "skip":
+      return { skip: wholeNumber(name, text, 0) }
     case "copy-from":
-      // The plan fills them in.
-      return { offsets: [] }
+      return { copyFrom: text }
     case "to-datetime": {
       const timestampMs = readTimeAgo(text.trim(), "--to-datetime") ?? readTime(text.trim(), "--to-datetime")
       if (timestampMs === undefined) {

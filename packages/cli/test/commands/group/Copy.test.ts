@@ -1,4 +1,4 @@
-/** `group reset --copy-from`. */
+/** `group reset --copy-from`, and the admin API's `copyFrom` and `skip`. */
 
 import { makeKafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 import { retryTopicOf } from "@chronik-effect/client/jobs/JobTopics.ts"
@@ -23,7 +23,7 @@ const offsetsOf = async (group: string): Promise<ReadonlyArray<string>> =>
 const groups = async (): Promise<ReadonlyArray<string>> => (await admin.groups()).groups.map(({ group }) => group)
 const planOf = (copyFrom: string) =>
   Effect.flatMap(makeKafkaClient({ bootstrap: broker.bootstrap }), (client) =>
-    prepare(resetGroup, client, { call: "resetGroup", group: "new", to: { offsets: [] }, copyFrom })
+    prepare(resetGroup, client, { call: "resetGroup", group: "new", to: { copyFrom } })
   ).pipe(
     Effect.map(({ plan }) => plan),
     Effect.scoped,
@@ -50,6 +50,25 @@ it("copies all offsets to a new group, but only with --execute", async () => {
   expect((await copy("--copy-from", "old", "--execute")).code).toBe(0)
   const offsets = ["orders-0 3", "orders-1 4", "payments-0 5"]
   expect([await offsetsOf("old"), await offsetsOf("new")]).toEqual([offsets, offsets])
+})
+
+it("resetGroup copies offsets, also in a dry run and through a plan", async () => {
+  const request = { group: "new", to: { copyFrom: "old" }, topics: [{ topic: "payments" }] }
+  expect(await admin.resetGroup({ ...request, dryRun: true })).toMatchObject([{ topic: "payments", from: null, to: 5 }])
+  expect(await groups()).toEqual(["old"])
+  await admin.resetGroup(request)
+  expect(await offsetsOf("new")).toEqual(["payments-0 5"])
+  await admin.applyPlan(await admin.plan({ call: "resetGroup", group: "new", to: request.to }))
+  expect(await offsetsOf("new")).toEqual(await offsetsOf("old"))
+  await expect(admin.resetGroup({ group: "new", to: { copyFrom: "missing" } })).rejects.toThrow("missing")
+})
+
+it("resetGroup skips records, and stops at the end of the log", async () => {
+  await admin.resetGroup({ group: "old", to: { skip: 6 } })
+  expect(await offsetsOf("old")).toEqual(["orders-0 9", "orders-1 10", "payments-0 10"])
+  const { effects } = await admin.plan({ call: "resetGroup", group: "old", to: { skip: 3 } })
+  expect(effects[0]?.text).toContain("from offset 9 to 10, and skip 1 record")
+  await expect(admin.resetGroup({ group: "old", to: { skip: -1 } })).rejects.toMatchObject({ _tag: "InvalidInput" })
 })
 
 it("changes only the named partitions, and warns if it moves several topics that nobody named", async () => {

@@ -74,6 +74,10 @@ it.each([
   expect(events.filter((line) => line.includes(`Group ${group} `))).toEqual([
     expect.stringContaining(`rejected the client new\\u{a} /127.0.0.1 with ${error}.`)
   ])
+  const filtered = await Array.fromAsync(
+    broker.adminClient.events({ kinds: ["member-rejected"], last: 100, follow: false })
+  )
+  expect(filtered.filter((event) => event.group === group)).toMatchObject([{ kind: "member-rejected" }])
 })
 
 it("explains that a group does not exist because it has rejected its first member", async () => {
