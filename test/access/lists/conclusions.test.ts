@@ -51,6 +51,14 @@ it.each([[TEAM], [[...TEAM, "describe --cluster"]], [["read,delete --topic shop.
   }
 )
 
+it("a reset does not copy the offsets of a group that its caller may not describe", async () => {
+  const { shop } = await startShop(TEAM)
+  const request = { group, to: { copyFrom: "hr.billing" } }
+  const denial = { _tag: "Forbidden", message: expect.stringContaining("hr.billing") }
+  await expect(shop.resetGroup({ ...request, dryRun: true })).rejects.toMatchObject(denial)
+  await expect(shop.plan({ ...request, call: "resetGroup" })).rejects.toMatchObject(denial)
+})
+
 it("plans of an operator who may change the cluster, but does not see all topics", async () => {
   const { shop, run, denials } = await startShop(["alter --cluster", "describe --topic shop.*"])
   expect((await shop.plan({ call: "spreadReplicas" })).unknowns.join()).toContain(`replicas of all topics. ${HIDDEN}`)

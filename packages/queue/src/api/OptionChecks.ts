@@ -23,7 +23,7 @@ import type {
   SaslOptions,
   SendOptions,
   StopOptions,
-  TlsOptions,
+  TlsSettings,
   WorkOptions
 } from "./Types.ts"
 
@@ -48,11 +48,11 @@ const pems: Check = (value, name) => {
 }
 
 const tls: Check = (value, name) =>
-  fields({ ca: pems, cert: pem, key: pem, passphrase: string, servername: text } satisfies Checks<TlsOptions>)(
+  fields({ ca: pems, cert: pem, key: pem, passphrase: string, servername: text } satisfies Checks<TlsSettings>)(
     value,
     name
   ) ??
-  (((value as TlsOptions).cert === undefined) === ((value as TlsOptions).key === undefined)
+  (((value as TlsSettings).cert === undefined) === ((value as TlsSettings).key === undefined)
     ? undefined
     : "tls.cert and tls.key must be set together.")
 
