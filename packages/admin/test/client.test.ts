@@ -123,21 +123,15 @@ describe("a program that was written for the last release", () => {
     expect(await recordsOf("copies")).toHaveLength(4)
   })
 
-  it("passes the result of one call to another", async () => {
-    await admin.createTopic({ topic: "rows" })
-    await admin.produce({ topic: "rows", records: [{ value: "a" }, { value: "b" }] })
-    await admin.resetGroup({ group: "rows", to: "earliest", topics: [{ topic: "rows" }] })
-    expect(await admin.deleteRecords((await recordsOf("rows"))[1]!)).toEqual({ startOffset: 1 })
-    await admin.deleteGroup(await admin.group(await admin.group({ group: "rows" })))
-    await admin.deleteTopic(await admin.topic(await admin.topic({ topic: "rows" })))
-    expect((await admin.topics({ search: "rows" })).topics).toEqual([])
-  })
-
-  it("spreads a row into another call", async () => {
+  it("rejects a row that is spread into another call, and changes nothing", async () => {
     await admin.createTopic({ topic: "spread" })
     const row = (await admin.topics({ search: "spread" })).topics[0]!
-    await admin.addPartitions({ ...row, partitions: 3 })
-    expect(await admin.createTopic({ ...row, topic: "spread-copy" })).toMatchObject({ partitions: 1 })
+    const request = { ...row, partitions: 3 }
+    const error = { _tag: "InvalidInput", message: expect.stringContaining("The known fields are topic, partitions.") }
+    await expect(admin.addPartitions(request)).rejects.toMatchObject(error)
+    const withEffect = AdminClient.make({ address: broker.admin }).addPartitions(request)
+    expect(await Effect.runPromise(Effect.flip(withEffect))).toMatchObject(error)
+    expect((await admin.topic({ topic: "spread" })).partitions).toHaveLength(1)
   })
 
   it("passes Infinity as a limit", async () => {
@@ -320,7 +314,9 @@ it.each([
   await expect(admin.produce({ topic, records: [row, { ...row, partition: 1 }] })).rejects.toThrow("no partition 1")
   expect(await copyAsJson(false)).toContain("is truncated")
   await copyAsJson(true)
-  await admin.produce({ topic, records: [row, { ...row, value: "new", base64: [] }] })
+  const edited = { ...row, value: "new", base64: [] }
+  await expect(admin.produce({ topic, records: [edited] })).rejects.toThrow('remove "truncatedAt"')
+  await admin.produce({ topic, records: [row, { ...edited, truncatedAt: undefined }] })
   const same = { bytes: row.bytes, headers: row.headers }
   expect(await all(admin.records({ topic, bytes: true }))).toMatchObject([same, same, same, { value: "new" }])
 })
@@ -384,35 +380,6 @@ describe("the queue", () => {
       expect.stringContaining("was not sent")
     ])
   })
-})
-
-it.each(["client", "json"])("changes only the partition of a row (%s)", async (topic) => {
-  const headers = { "content-type": "application/json" }
-  const send = async (name: "reassign" | "resetGroup", input: object): Promise<unknown> => {
-    if (topic === "client") return admin[name](input as never)
-    const url = `http://${broker.admin}/api/R${name.slice(1)}`
-    return (await fetch(url, { method: "POST", headers, body: JSON.stringify(input) })).json()
-  }
-  await admin.createTopic({ topic, partitions: 3 })
-  const row = { ...(await admin.topic({ topic })).partitions[1], topic }
-  expect(await send("reassign", { ...row, replicas: [99] })).toMatchObject([{ partition: 1 }])
-  const reset = { group: topic, to: "earliest" } as const
-  await admin.resetGroup({ ...reset, topics: [{ topic }] })
-  const { positions } = await admin.group(reset)
-  expect(await send("resetGroup", { ...positions[1], ...reset })).toMatchObject([{ partition: 1 }])
-  expect(await send("resetGroup", { ...reset, topics: positions.slice(1) })).toMatchObject([
-    { partition: 1 },
-    { partition: 2 }
-  ])
-  await admin.produce({
-    topic,
-    records: [
-      { value: "a", partition: 1 },
-      { value: "b", partition: 1 }
-    ]
-  })
-  const [, record] = await all(admin.records({ topic }))
-  expect(await send("resetGroup", { ...reset, topics: [record], to: record })).toMatchObject([{ partition: 1, to: 1 }])
 })
 
 it("marks the values that an older node has truncated", async () => {

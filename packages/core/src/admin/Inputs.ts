@@ -1,5 +1,5 @@
 /**
- * Checks the input of an admin call for what its schema lets through: misspelled fields, and values that JSON or Kafka's
+ * Checks the input of an admin call for what its schema lets through: unknown fields, and values that JSON or Kafka's
  * protocol cannot carry. A value of the wrong type is left to the schema. Nodes call each other without this check.
  */
 import * as Predicate from "effect/Predicate"
@@ -7,7 +7,18 @@ import type * as Schema from "effect/Schema"
 import type * as SchemaAST from "effect/SchemaAST"
 import { capitalize } from "effect/String"
 import { didYouMean } from "../base/Suggest.ts"
-import { isMistake } from "./UnknownFields.ts"
+
+/** The result of another call that is valid input as a whole, such as a plan. Only that result has the field `marker`. */
+interface WholeResult {
+  readonly marker: string
+  readonly fields: ReadonlyArray<string>
+}
+
+/** Lets an input have the other fields of `result`, which its schema then drops. */
+export const acceptsWhole = <Fields extends Schema.Struct.Fields>(
+  result: Schema.Struct<Fields>,
+  marker: keyof Fields & string
+): { readonly wholeResult: WholeResult } => ({ wholeResult: { marker, fields: Object.keys(result.fields) } })
 
 /** Returns an error message if `input` has such a field, at any depth. */
 export const inputProblem = (
@@ -83,13 +94,14 @@ const problemOf = (call: string, ast: SchemaAST.AST, value: unknown, path: strin
   }
   const struct = structs.find((one) => namesOf(one).some((name) => given.includes(name)))
   const known = structs.flatMap(namesOf)
+  const whole = struct?.annotations?.wholeResult as WholeResult | undefined
   return firstOf(given, (name) => {
     const field = struct?.propertySignatures.find((one) => one.name === name)
     if (field !== undefined) return problemOf(call, field.type, value[name], pathOf(name))
     if (known.includes(name)) return about(`takes only one of ${known.join(", ")}.`)
-    if (!isMistake({ call, path, name, value: value[name], known, given })) return undefined
+    if (whole?.fields.includes(name) && given.includes(whole.marker)) return undefined
     const advice = known.length === 0 ? " It takes no input." : ` The known fields are ${known.join(", ")}.`
-    return `${call} has no input field "${pathOf(name)}".${didYouMean(name, known) || advice}`
+    return `${call} has no input field "${pathOf(name)}".${didYouMean(name, known)}${advice}`
   })
 }
 

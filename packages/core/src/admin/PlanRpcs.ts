@@ -7,6 +7,7 @@ import { ResourceError } from "./AdminErrors.ts"
 import { ForgetNode, Reassign, RemoveNode, ResetPartition, SetReplicationFactor, UpdateFeature } from "./ClusterRpcs.ts"
 import { AlterConfigs } from "./ConfigRpcs.ts"
 import { DeleteGroup, DeleteOffsets, ResetGroup, ResetTo } from "./GroupRpcs.ts"
+import { acceptsWhole } from "./Inputs.ts"
 import { Discard } from "./JobRpcs.ts"
 import { openLiterals } from "./Literals.ts"
 import { AlterQuotas } from "./QuotaRpcs.ts"
@@ -156,7 +157,7 @@ export const Plan = Rpc.make("Plan", { payload: Change, success: ChangePlan, err
  * and the code `STALE_PLAN`.
  */
 export const ApplyPlan = Rpc.make("ApplyPlan", {
-  payload: Schema.Struct(applied),
+  payload: Schema.Struct(applied).annotate(acceptsWhole(ChangePlan, "basis")),
   success: Schema.Struct({
     /** True if an earlier call has applied this plan, so that this call changed nothing. */
     repeated: Schema.Boolean,

@@ -8,7 +8,9 @@ import { Rpc } from "effect/rpc"
 import * as Schema from "effect/Schema"
 import * as SchemaGetter from "effect/SchemaGetter"
 import { ResourceError } from "./AdminErrors.ts"
+import { acceptsWhole } from "./Inputs.ts"
 import { Finding } from "./Reasons.ts"
+import { RecordView } from "./RecordRpcs.ts"
 import { VersionNumber } from "./SchemaRpcs.ts"
 import { truncationProblem, wholeValueOf } from "./TruncatedValues.ts"
 
@@ -47,7 +49,7 @@ const recordWith = <Data extends Schema.Top>(data: Data) =>
     valueBytes: Schema.optional(Schema.Unknown),
     truncatedAt: Schema.optional(Schema.Unknown),
     bytes: Schema.optional(Schema.Unknown)
-  })
+  }).annotate(acceptsWhole(RecordView, "valueBytes"))
 
 const JsonRecord = recordWith(Schema.String)
 const TypedRecord = recordWith(Schema.Union([Schema.String, Schema.Uint8Array]))
@@ -86,7 +88,8 @@ const toJson = (record: RecordToProduce): typeof JsonRecord.Type => ({
 
 /**
  * A record to write. A record that `records` returned is also valid. It keeps its partition, and gets a new timestamp
- * unless you set `createTimeMs`. If its value is truncated, it is rejected, unless it was read with `bytes: true`.
+ * unless you set `createTimeMs`. If it has `truncatedAt`, it is rejected, unless it was read with `bytes: true` and its
+ * value is unchanged.
  */
 export const RecordToProduce = JsonRecord.pipe(
   Schema.decodeTo(Schema.toType(TypedRecord).check(Schema.makeFilter(truncationProblem)), {

@@ -3,6 +3,7 @@ import { Rpc } from "effect/rpc"
 import * as Schema from "effect/Schema"
 import { TransactionState } from "../transaction/Transaction.ts"
 import { RequestError, ResourceError } from "./AdminErrors.ts"
+import { acceptsWhole } from "./Inputs.ts"
 import { keysOf, openLiterals } from "./Literals.ts"
 import { Finding } from "./Reasons.ts"
 
@@ -64,7 +65,7 @@ export const HangingTransactions = Rpc.make("HangingTransactions", {
 
 /** Aborts a hanging transaction in one partition. Fails if the transaction's coordinator will still complete it. */
 export const AbortTransaction = Rpc.make("AbortTransaction", {
-  payload: TransactionPlace,
+  payload: TransactionPlace.annotate(acceptsWhole(HangingTransaction, "producerId")),
   error: ResourceError
 })
 

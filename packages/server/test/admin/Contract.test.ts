@@ -101,23 +101,23 @@ describe("unknown fields", () => {
     ["Records", { topic: "zz", folow: true }, '"folow". Did you mean "follow"?'],
     ["ElectPreferred", { topic: "zz" }, '"topic". It takes no input.']
   ])("are rejected in %s", async (tag, payload, text) => {
-    const error = { _tag: "InvalidInput", message: `${tag} has no input field ${text}` }
+    const error = { _tag: "InvalidInput", message: expect.stringContaining(`${tag} has no input field ${text}`) }
     expect(await call(node, tag, payload)).toMatchObject({ status: 400, json: error })
     expect(await errorOverRpc(tag, payload)).toEqual(error)
     expect((await call(node, "Topic", { topic: "zz" })).status).toBe(404)
   })
 
   it("are rejected in a query", async () => {
-    const message = 'Topics has no input field "limt". Did you mean "limit"?'
+    const message = expect.stringContaining('no input field "limt". Did you mean "limit"? The known fields are ')
     expect(await ask(node, "/api/Topics?limt=1")).toMatchObject({ status: 400, json: { message } })
     expect((await ask(node, "/api/Topics?limit=1")).status).toBe(200)
   })
 
-  it("do not include the fields of a row that another call returned", async () => {
+  it("include the fields of a row that another call returned", async () => {
     await call(node, "CreateTopic", { topic: "listed" })
     const { topics } = await overRpc(node, (admin) => admin.Topics({ search: "listed" }))
-    expect((await call(node, "DeleteTopic", { ...topics[0], dryRun: true })).status).toBe(400)
-    expect((await call(node, "DeleteTopic", topics[0])).status).toBe(200)
+    expect((await call(node, "DeleteTopic", topics[0])).status).toBe(400)
+    expect((await call(node, "DeleteTopic", { topic: "listed" })).status).toBe(200)
   })
 
   it("get the same error over /rpc as a value of the wrong type", async () => {

@@ -14,7 +14,7 @@ import { type HandlerServices, handlersFor } from "../handlers/AdminHandlers.ts"
 import { nodeRegistry } from "../handlers/NodeRegistry.ts"
 import { WarnCaller } from "../handlers/PlanHandlers.ts"
 import { type OpenStreams, ReportFindings } from "../handlers/RecordHandlers.ts"
-import { rejectionOf, withEffectiveInput } from "./InvalidCalls.ts"
+import { rejectionOf, withNullInput } from "./InvalidCalls.ts"
 import type { Fault } from "./Responses.ts"
 
 export interface Caller {
@@ -99,7 +99,7 @@ export const serveCalls = Effect.fnUntraced(function* <Rpcs extends Rpc.Any & Rp
         }
         const rejection = rejectionOf(group.requests, message)
         return rejection === undefined
-          ? receive(id, withEffectiveInput(group.requests, message)).pipe(
+          ? receive(id, withNullInput(group.requests, message)).pipe(
               Effect.provideService(WarnCaller, (warning) => add({ warning })),
               Effect.provideService(ReportFindings, report)
             )

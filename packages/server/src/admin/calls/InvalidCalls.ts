@@ -1,10 +1,9 @@
 /**
- * Rejects a call with invalid input as a typed `InvalidInput`, before the RPC server sees it. The server would ignore a
- * misspelled field, and report a value of the wrong type as a defect.
+ * Rejects a call with invalid input as a typed `InvalidInput`, before the RPC server sees it. The server would ignore an
+ * unknown field, and report a value of the wrong type as a defect.
  */
 
 import { inputProblem } from "@chronik-effect/core/admin/Inputs.ts"
-import { withRowScope } from "@chronik-effect/core/admin/RowScope.ts"
 import { Result, Schema, SchemaAST } from "effect"
 import type { Rpc, RpcMessage } from "effect/rpc"
 
@@ -18,7 +17,7 @@ const problemOf = (rpcs: Rpcs, { tag, payload }: RpcMessage.RequestEncoded): str
   if (rpc === undefined) return undefined
   const problem = inputProblem(rpc, payload)
   if (problem !== undefined || SchemaAST.isVoid(rpc.payloadSchema.ast)) return problem
-  const decoded = Schema.decodeUnknownResult(Schema.toCodecJson(payloadCodecOf(rpc)))(withRowScope(rpc._tag, payload))
+  const decoded = Schema.decodeUnknownResult(Schema.toCodecJson(payloadCodecOf(rpc)))(payload)
   return Result.isFailure(decoded) ? decoded.failure.message : undefined
 }
 
@@ -34,9 +33,8 @@ export const rejectionOf = (
   return { _tag: "Exit", requestId: message.id, exit: { _tag: "Failure", cause: [{ _tag: "Fail", error }] } }
 }
 
-/** Applies the scope of a row. For a call without input, drops all fields, because the RPC server accepts only null. */
-export const withEffectiveInput = (rpcs: Rpcs, message: RpcMessage.FromClientEncoded): RpcMessage.FromClientEncoded => {
-  if (message._tag !== "Request") return message
-  const hasInput = rpcs.get(message.tag)?.payloadSchema.ast._tag !== "Void"
-  return { ...message, payload: hasInput ? withRowScope(message.tag, message.payload) : null }
-}
+/** A call without input may arrive with `{}`, but the RPC server accepts only null. */
+export const withNullInput = (rpcs: Rpcs, message: RpcMessage.FromClientEncoded): RpcMessage.FromClientEncoded =>
+  message._tag === "Request" && rpcs.get(message.tag)?.payloadSchema.ast._tag === "Void"
+    ? { ...message, payload: null }
+    : message
