@@ -35,6 +35,8 @@ export async function run(argv: ReadonlyArray<string>): Promise<number> {
     }
     return await parsed.command.run(parsed)
   } catch (error) {
+    // The process forbids code generation, which the codecs need.
+    if (error instanceof EvalError) return report(new CliFailure(error.message), isJson)
     return report(error instanceof CliFailure ? error : asBug(error), isJson)
   }
 }

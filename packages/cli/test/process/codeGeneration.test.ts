@@ -10,6 +10,6 @@ it("a node without code generation does not start, and names the flag", () => {
     encoding: "utf8",
     timeout: 30_000
   })
-  expect(stderr).toContain(`Start it without ${flag}.`)
+  expect(stderr).toMatch(new RegExp(`^error: chronik-effect cannot compile .* Start it without ${flag}\\.\\n$`))
   expect([status, stdout]).toEqual([1, ""])
 })

@@ -237,7 +237,7 @@ const compile = (...parametersAndBody: ReadonlyArray<string>): unknown => {
     return new Function(...parametersAndBody)
   } catch (cause) {
     if (!(cause instanceof EvalError)) throw cause
-    throw new Error(
+    throw new EvalError(
       "chronik-effect cannot compile its codecs for the Kafka protocol, because this process forbids code generation. " +
         "Start it without --disallow-code-generation-from-strings.",
       { cause }
