@@ -13,14 +13,16 @@ export const TransactionSummary = Schema.Struct({
   producerId: Schema.Int
 })
 
-export const TransactionPlace = Schema.Struct({
+const place = {
   topic: Schema.String,
   partition: Schema.Int,
   /** The first offset of the transaction in the partition. */
   offset: Schema.Int
-})
+}
 
-export const HangingTransaction = Schema.Struct({ ...TransactionPlace.fields, producerId: Schema.Int })
+export const HangingTransaction = Schema.Struct({ ...place, producerId: Schema.Int })
+
+export const TransactionPlace = Schema.Struct(place).annotate(acceptsWhole(HangingTransaction, "producerId"))
 
 /** Lists transactions, sorted by transactional id. */
 export const Transactions = Rpc.make("Transactions", {
@@ -65,7 +67,7 @@ export const HangingTransactions = Rpc.make("HangingTransactions", {
 
 /** Aborts a hanging transaction in one partition. Fails if the transaction's coordinator will still complete it. */
 export const AbortTransaction = Rpc.make("AbortTransaction", {
-  payload: TransactionPlace.annotate(acceptsWhole(HangingTransaction, "producerId")),
+  payload: TransactionPlace,
   error: ResourceError
 })
 

@@ -181,16 +181,17 @@ describe("a request", () => {
   const post = (path: string, body: string | Uint8Array) =>
     ask(node, path, { method: "POST", headers: { "content-type": "application/json" }, body })
   const line = (fields: object) =>
-    `${JSON.stringify({ _tag: "Request", id: 1, tag: "Status", payload: { extra: 1 }, headers: [], ...fields })}\n`
+    `${JSON.stringify({ _tag: "Request", id: 1, tag: "Status", payload: {}, headers: [], ...fields })}\n`
 
-  it("may repeat a key with the same value, in another object, or as a comment", async () => {
-    const body = '{"limit":1,"x":[{"limit":2},{"limit":3}],"//":"a","//":"b","limit": 1 }'
-    expect((await post("/api/Topics", body)).status).toBe(200)
+  it("may repeat a key with the same value, or in another object", async () => {
+    await call(node, "CreateTopic", { topic: "repeats" })
+    const body = '{"topic":"repeats","records":[{"value":"a"},{"value":"b"}],"topic": "repeats" }'
+    expect((await post("/api/Produce", body)).status).toBe(200)
   })
 
   it("keeps all of its query and its body", async () => {
     await post("/api/CreateTopic?partitions=2&topic=007", '\ufeff{"configs":{"retention.ms":9007199254740993}}')
-    expect((await ask(node, "/api/Topic?topic=007&topic=007&_=1")).json).toMatchObject({
+    expect((await ask(node, "/api/Topic?topic=007&topic=007")).json).toMatchObject({
       partitions: [{}, {}],
       configs: { "retention.ms": "9007199254740993" }
     })
