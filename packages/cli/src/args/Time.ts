@@ -3,6 +3,7 @@ import { splitQuantity, TIME_UNITS_MS, toConfigUnit } from "@chronik-effect/core
 import { ageText } from "@chronik-effect/core/text/Units.ts"
 import { invalidValue } from "@chronik-effect/platform/input/Values.ts"
 import { warn } from "@chronik-effect/platform/terminal/Output.ts"
+import * as Result from "effect/Result"
 
 export interface DurationRule {
   /** The unit of a number that has none. */
@@ -45,7 +46,8 @@ export function readTime(text: string, flag: string): number | undefined {
   const ms = Date.parse(text)
   if (Number.isNaN(ms) || !/\b\d{4}\b|\d\D+\d+\D+\d/.test(text)) return undefined
   const [year, month, day] = /^(\d{4})\D(\d\d?)\D(\d\d?)/.exec(text)?.slice(1).map(Number) ?? []
-  if (day !== undefined && new Date(Date.UTC(year!, month! - 1, day)).getUTCDate() !== day) return undefined
+  if (day !== undefined && Result.isFailure(Result.try(() => new Temporal.PlainDate(year!, month!, day))))
+    return undefined
   if (!ISO.test(text)) {
     warn(`${flag} "${text}" is read as ${new Date(ms).toISOString()}. To be exact, write the time in that form.`)
   }

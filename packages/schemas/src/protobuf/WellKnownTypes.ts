@@ -22,20 +22,14 @@ const fraction = (nanos: number): string => `.${String(nanos).padStart(9, "0")}`
 const nanosOf = (digits = ""): number => Number(digits.padEnd(9, "0"))
 const isTimestamp = (seconds: number): boolean => seconds >= TIMESTAMP_SECONDS_MIN && seconds <= TIMESTAMP_SECONDS_MAX
 
-const pad = (number: number, digits = 2): string => String(Math.floor(number)).padStart(digits, "0")
-
-/** Prints a time in UTC, such as 2026-01-31T12:00:00. Years are counted from March, so that a leap day comes last. */
-function dateTime(seconds: number): string {
-  const time = ((seconds % 86_400) + 86_400) % 86_400
-  const days = (seconds - time) / 86_400 + 719_468
-  const century = Math.floor((4 * days + 3) / 146_097)
-  const dayOfCentury = days - Math.floor((146_097 * century) / 4)
-  const year = Math.floor((4 * dayOfCentury + 3) / 1461)
-  const dayOfYear = dayOfCentury - Math.floor((1461 * year) / 4)
-  const month = Math.floor((5 * dayOfYear + 2) / 153)
-  const day = dayOfYear - Math.floor((153 * month + 2) / 5) + 1
-  const date = `${pad(100 * century + year + (month >= 10 ? 1 : 0), 4)}-${pad(((month + 2) % 12) + 1)}-${pad(day)}`
-  return `${date}T${pad(time / 3600)}:${pad((time / 60) % 60)}:${pad(time % 60)}`
+/** Returns NaN for a time that does not exist, such as one on February 30. */
+function epochSecondsOf(text: string): number {
+  try {
+    return Temporal.Instant.from(text).epochMilliseconds / 1000
+  } catch (error) {
+    if (error instanceof RangeError) return Number.NaN
+    throw error
+  }
 }
 
 const timestamp: StringForm = {
@@ -43,14 +37,14 @@ const timestamp: StringForm = {
   print(values, type) {
     const [seconds, nanos] = timeOf(values, type)
     if (!isTimestamp(seconds) || nanos < 0 || nanos >= 1e9) return undefined
-    return `${dateTime(seconds)}${fraction(nanos)}Z`
+    const whole = Temporal.Instant.fromEpochMilliseconds(seconds * 1000).toString()
+    return `${whole.slice(0, -1)}${fraction(nanos)}Z`
   },
   parse(text) {
-    const match = /^(\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d)(?:\.(\d{1,9}))?(Z|[+-]\d\d:\d\d)$/.exec(text)
-    const seconds = match ? Date.parse(match[1]! + match[3]!) / 1000 : Number.NaN
-    // Date.parse accepts February 30.
-    if (!isTimestamp(seconds) || dateTime(Date.parse(`${match![1]}Z`) / 1000) !== match![1]) return undefined
-    return [[BigInt(seconds)], [nanosOf(match![2])]]
+    // Temporal would read a leap second as the second before it.
+    const match = /^(\d{4}-\d\d-\d\dT\d\d:\d\d:[0-5]\d)(?:\.(\d{1,9}))?(Z|[+-]\d\d:\d\d)$/.exec(text)
+    const seconds = match ? epochSecondsOf(match[1]! + match[3]!) : Number.NaN
+    return isTimestamp(seconds) ? [[BigInt(seconds)], [nanosOf(match![2])]] : undefined
   }
 }
 

@@ -133,6 +133,8 @@ it.each([
   ['{"left":1,"right":""}', "sets the oneof choice twice"],
   ['{"user_name":"","userName":""}', "sets the field user_name twice"],
   ['{"at":"2026-02-30T00:00:00Z"}', "All.at must be a Timestamp such as"],
+  ['{"at":"2016-12-31T23:59:60Z"}', "All.at must be a Timestamp such as"],
+  ['{"at":"9999-12-31T23:59:59-00:01"}', "All.at must be a Timestamp such as"],
   ['{"any":{"@type":"x/un.Known","a":1}}', "is not in the schema"],
   ["[]", "All must be an object, but is an array"],
   ["{", "not valid JSON"]
