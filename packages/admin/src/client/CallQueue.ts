@@ -46,8 +46,7 @@ const enter = Effect.fnUntraced(function* (
   const key = `${kind} ${node}`
   const lane = yield* Effect.acquireRelease(
     Effect.sync(() => {
-      const found = lanes.get(key) ?? { places: Semaphore.makeUnsafe(WIDTHS[kind]), users: 0, responses: 0 }
-      lanes.set(key, found)
+      const found = lanes.getOrInsert(key, { places: Semaphore.makeUnsafe(WIDTHS[kind]), users: 0, responses: 0 })
       found.users++
       return found
     }),

@@ -100,7 +100,7 @@ function applyVoters(voters: KafkaProperty, properties: Properties, resolution: 
   draft.peerHost = listener.host === "" ? "0.0.0.0" : listener.host
   draft.peerPort ??= listener.port
   origins.set("peer", voters.origin)
-  if (!origins.has("peer-port")) origins.set("peer-port", properties.get("listeners")!.origin)
+  origins.getOrInsertComputed("peer-port", () => properties.get("listeners")!.origin)
   protectPeerPort(listener, properties, resolution)
 }
 

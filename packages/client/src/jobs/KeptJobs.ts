@@ -227,8 +227,7 @@ class Keeper {
 const keepers = new WeakMap<KafkaClient, Keeper>()
 
 function keeperOf(client: KafkaClient): Keeper {
-  if (!keepers.has(client)) keepers.set(client, new Keeper(client))
-  return keepers.get(client)!
+  return keepers.getOrInsertComputed(client, () => new Keeper(client))
 }
 
 export const keepUnfinished = (client: KafkaClient, topic: KeptTopic): Effect.Effect<unknown> =>

@@ -162,8 +162,7 @@ const turns = new WeakMap<KafkaClient, Semaphore.Semaphore>()
 
 /** A client's calls take turns here, which is quicker than in the marks' log. */
 function inTurn<A>(client: KafkaClient, work: Effect.Effect<A, ClientError>): Effect.Effect<A, ClientError> {
-  if (!turns.has(client)) turns.set(client, Semaphore.makeUnsafe(1))
-  return turns.get(client)!.withPermits(1)(work)
+  return turns.getOrInsertComputed(client, () => Semaphore.makeUnsafe(1)).withPermits(1)(work)
 }
 
 /** Redrives the named dead jobs, or all that the group has now. */

@@ -23,10 +23,9 @@ export class StoppedPartitions {
 
   /** Returns the codes that were reported during this stop, for the caller to add to. */
   failed(at: SharePartitionId, nowMs: number): Set<number> {
-    const stop = this.#stops.get(keyOf(at)) ?? { failures: 0, failedAtMs: nowMs, reported: new Set() }
+    const stop = this.#stops.getOrInsert(keyOf(at), { failures: 0, failedAtMs: nowMs, reported: new Set() })
     stop.failures++
     stop.failedAtMs = nowMs
-    this.#stops.set(keyOf(at), stop)
     return stop.reported
   }
 

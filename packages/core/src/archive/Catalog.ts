@@ -57,8 +57,7 @@ export const slimExtents = (
 ): ReadonlyArray<Extent> =>
   extents.map((extent) => {
     const { baseOffset, endOffset, epoch, maxTimestamp, packBytes, position, bytes, crc32c, aborted, open } = extent
-    if (!packs.has(extent.pack)) packs.set(extent.pack, extent.pack)
-    const pack = packs.get(extent.pack)!
+    const pack = packs.getOrInsert(extent.pack, extent.pack)
     const slim = { baseOffset, endOffset, epoch, maxTimestamp, pack, packBytes, position, bytes, crc32c }
     const { timeline = owner, page } = extent
     return Object.assign(

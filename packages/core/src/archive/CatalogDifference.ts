@@ -45,8 +45,8 @@ export class CatalogDifference {
       return false
     })
     if (different.length === 0) return
-    if (!this.#logs.has(key)) this.#logs.set(key, { log: { ...part, extents: [] }, older: [], newer: [] })
-    this.#keep(this.#logs.get(key)!.older, different)
+    const { older } = this.#logs.getOrInsert(key, { log: { ...part, extents: [] }, older: [], newer: [] })
+    this.#keep(older, different)
   }
 
   addNewer(part: ArchivedLog): void {

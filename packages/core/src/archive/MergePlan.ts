@@ -76,10 +76,8 @@ export const patienceAt = (
   const [holdingBytes, mergedBytes] =
     waiting > crowdedCount ? [CROWDED_FACTOR * HOLDING_BYTES, 2 * LARGE_BYTES] : [HOLDING_BYTES, LARGE_BYTES]
   const ages = new Map<string, number>()
-  const ageOf = ({ pack }: Extent): number => {
-    if (!ages.has(pack)) ages.set(pack, (sequence - sequenceOfPack(pack)!) / interval)
-    return ages.get(pack)!
-  }
+  const ageOf = ({ pack }: Extent): number =>
+    ages.getOrInsertComputed(pack, () => (sequence - sequenceOfPack(pack)!) / interval)
   return (run) => {
     const bytes = bytesOf(run)
     if (bytes >= mergedBytes || bytes < CHEAP_BYTES) return 0

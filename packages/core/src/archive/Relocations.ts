@@ -15,9 +15,9 @@ export class Relocations {
   /** Returns false if too many are waiting. */
   add(log: LogName, { endOffset, pack }: Pick<Extent, "endOffset" | "pack">): boolean {
     if (this.size >= WAITING_MAX) return false
-    const packs = this.#waiting.get(logKey(log)) ?? new Map<number, string>()
+    const packs = this.#waiting.getOrInsertComputed(logKey(log), () => new Map())
     if (!packs.has(endOffset - 1)) this.size++
-    this.#waiting.set(logKey(log), packs.set(endOffset - 1, pack))
+    packs.set(endOffset - 1, pack)
     return true
   }
 

@@ -100,9 +100,7 @@ export class ControllerContext {
 
   requestPromise(nodeId: number, tracked: TrackedPartition, epoch: number): void {
     const { topicId, partition } = tracked
-    const asked = this.#promises.get(nodeId)
-    if (asked === undefined) this.#promises.set(nodeId, [{ topicId, partition, epoch }])
-    else asked.push({ topicId, partition, epoch })
+    this.#promises.getOrInsert(nodeId, []).push({ topicId, partition, epoch })
   }
 
   requestTransfer(request: TransferRequest): void {

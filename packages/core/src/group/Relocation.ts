@@ -51,8 +51,8 @@ export class Relocation {
     if (from === to || (partition !== from && partition !== to)) return
     const records =
       partition === from
-        ? at(at(this.#live, from, newTargets), to, newLiveRecords)
-        : at(this.#existingCopies, to, newLiveRecords)
+        ? this.#live.getOrInsertComputed(from, newTargets).getOrInsertComputed(to, newLiveRecords)
+        : this.#existingCopies.getOrInsertComputed(to, newLiveRecords)
     const name = latin1.decode(key)
     records.delete(name)
     if (value !== null) records.set(name, { key: key.slice(), value: value.slice(), timestamp })
@@ -66,10 +66,11 @@ export class Relocation {
       for (const records of byTarget.values()) for (const name of records.keys()) live.add(name)
     for (const [to, found] of this.#existingCopies) {
       const stale = [...found].filter(([name]) => !live.has(name)).map(([, record]) => record)
-      at(result, to, newList).push(...tombstonesOf(stale))
+      result.getOrInsertComputed(to, newList).push(...tombstonesOf(stale))
     }
     for (const byTarget of this.#live.values())
-      for (const [to, records] of byTarget) for (const record of records.values()) at(result, to, newList).push(record)
+      for (const [to, records] of byTarget)
+        for (const record of records.values()) result.getOrInsertComputed(to, newList).push(record)
     return result
   }
 
@@ -91,11 +92,3 @@ const tombstonesOf = (records: ReadonlyArray<RelocatedRecord>): ReadonlyArray<Re
 const newTargets = (): Map<number, LiveRecords> => new Map()
 const newLiveRecords = (): LiveRecords => new Map()
 const newList = (): Array<RelocatedRecord> => []
-
-const at = <K, V>(map: Map<K, V>, key: K, make: () => V): V => {
-  const existing = map.get(key)
-  if (existing !== undefined) return existing
-  const created = make()
-  map.set(key, created)
-  return created
-}

@@ -94,8 +94,7 @@ export class ProducerMarks {
     this.clear()
     for (let i = 0; i < pairs.length;) {
       const [producerId, first] = pairs[i++]!
-      const marks = this.#marks.get(producerId) ?? []
-      this.#marks.set(producerId, marks)
+      const marks = this.#marks.getOrInsert(producerId, [])
       if (pairs[i]?.[0] === producerId) {
         marks.push({ offset: first, epoch: pairs[i++]![1], coordinatorEpoch: pairs[i++]![1] })
         continue

@@ -105,7 +105,7 @@ export class TransactionTable {
   onBatch(producerId: number, baseOffset: number): void {
     if (baseOffset < this.#appliedTo) return
     this.#appliedTo = baseOffset + 1
-    if (!this.#open.has(producerId)) this.#open.set(producerId, baseOffset)
+    this.#open.getOrInsert(producerId, baseOffset)
   }
 
   /**

@@ -55,8 +55,7 @@ export class RecentAdders {
 
   add(kind: StateKind, caller: Caller | undefined, bytes: number): void {
     if (caller === undefined) return
-    const tally = this.#tallies.get(kind) ?? { clients: new Map(), origins: new Map(), bytes: 0 }
-    this.#tallies.set(kind, tally)
+    const tally = this.#tallies.getOrInsertComputed(kind, () => ({ clients: new Map(), origins: new Map(), bytes: 0 }))
     count(tally.clients, callerText(caller), bytes)
     count(tally.origins, originOf(caller), bytes)
     tally.bytes += bytes

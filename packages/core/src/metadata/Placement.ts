@@ -84,7 +84,7 @@ const ringOf = (brokers: ReadonlyArray<PlacedBroker>): ReadonlyArray<PlacedBroke
   const racks = new Map<string, Array<PlacedBroker>>()
   for (const broker of byId) {
     const rack = rackOf(broker)
-    racks.set(rack, [...(racks.get(rack) ?? []), broker])
+    racks.getOrInsert(rack, []).push(broker)
   }
   const columns = [...racks].sort(([a], [b]) => (a < b ? -1 : 1)).map(([, column]) => column)
   const ring: Array<PlacedBroker> = []

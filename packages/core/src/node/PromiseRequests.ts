@@ -88,9 +88,9 @@ export class PromiseRequests {
   }
 
   #respond(to: number, topicId: string, partition: number, epoch: number, response: PromiseResponse["answer"]): void {
-    const responses = this.#responses.get(to) ?? []
-    responses.push({ topicId, partition, epoch, directoryId: this.#host.directoryId, answer: response })
-    this.#responses.set(to, responses)
+    this.#responses
+      .getOrInsert(to, [])
+      .push({ topicId, partition, epoch, directoryId: this.#host.directoryId, answer: response })
   }
 
   expire(nowMs: number): void {

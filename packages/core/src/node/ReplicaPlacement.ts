@@ -184,9 +184,7 @@ export class ReplicaPlacement<D, S extends ReplicaShell<D>> {
     const { topicId, partition } = hosted.replica
     this.hosted.set(partitionKey(topicId, partition), hosted)
     this.#byReplica.set(hosted.replica, hosted)
-    const topic = this.#byTopic.get(topicId)
-    if (topic === undefined) this.#byTopic.set(topicId, new Map([[partition, hosted]]))
-    else topic.set(partition, hosted)
+    this.#byTopic.getOrInsertComputed(topicId, () => new Map()).set(partition, hosted)
   }
 
   #remove(hosted: HostedReplica<D, S>): void {

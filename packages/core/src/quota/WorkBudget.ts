@@ -101,12 +101,11 @@ export class WorkBudget {
   }
 
   #accountOf(kind: WorkKind, nowMs: number): Account {
-    let account = this.#accounts.get(kind)
-    if (account === undefined) {
-      account = { weight: PRIORITIES[kind].weight, bucket: new TokenBucket(0, BURST_MS, nowMs), paidMs: nowMs }
-      this.#accounts.set(kind, account)
-    }
-    return account
+    return this.#accounts.getOrInsertComputed(kind, () => ({
+      weight: PRIORITIES[kind].weight,
+      bucket: new TokenBucket(0, BURST_MS, nowMs),
+      paidMs: nowMs
+    }))
   }
 }
 

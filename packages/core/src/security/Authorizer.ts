@@ -195,8 +195,7 @@ export class Authorizer {
   /** Adds an ACL that is not yet present. */
   add(acl: Acl): void {
     this.#clearCache()
-    const patterns = this.#byType.get(acl.resourceType) ?? new Patterns()
-    this.#byType.set(acl.resourceType, patterns)
+    const patterns = this.#byType.getOrInsertComputed(acl.resourceType, () => new Patterns())
     const byName = patterns.of(acl.patternType)
     const existing = byName.get(acl.resourceName)
     if (existing !== undefined) {

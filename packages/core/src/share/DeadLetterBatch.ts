@@ -72,7 +72,6 @@ export class DeadLetterBatch {
   }
 
   #bytesOf(text: string): Uint8Array {
-    if (!this.#encoded.has(text)) this.#encoded.set(text, utf8Bytes(text))
-    return this.#encoded.get(text)!
+    return this.#encoded.getOrInsertComputed(text, utf8Bytes)
   }
 }

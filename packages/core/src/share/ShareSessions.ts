@@ -61,7 +61,7 @@ export class ShareSessions {
     this.#statistics.sessionPartitions -= partitions.size
     for (const { topicId, partition } of request.partitions) {
       const key = keyOf({ topicId, partition })
-      if (!partitions.has(key)) partitions.set(key, { topicId, partition, key, reported: undefined })
+      partitions.getOrInsert(key, { topicId, partition, key, reported: undefined })
     }
     if (epoch !== OPEN_EPOCH) for (const id of fetch.forgotten) partitions.delete(keyOf(id))
     this.#statistics.sessionPartitions += partitions.size

@@ -148,7 +148,7 @@ export class YamlReader {
       )
     )
     for (const merged of this.items(found.get("<<"))) {
-      for (const entry of this.entries(merged, depth + 1)) if (!found.has(entry.name)) found.set(entry.name, entry)
+      for (const entry of this.entries(merged, depth + 1)) found.getOrInsert(entry.name, entry)
     }
     found.delete("<<")
     return [...found.values()]

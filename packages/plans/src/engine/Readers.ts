@@ -111,8 +111,7 @@ function surveyOf(client: KafkaClient, wants: (topic: string) => boolean): Surve
     const active = new Set([...subscribed, ...members.flatMap((one) => one.assignment.map(({ topic }) => topic))])
     for (const topic of new Set([...active, ...stored.keys()].filter(wants))) {
       const offsets = new Map(stored.get(topic)?.map((one) => [one.partition, one.offset]))
-      if (!readers.has(topic)) readers.set(topic, [])
-      readers.get(topic)!.push({ group: groupId, isShare, isActive: active.has(topic), offsets })
+      readers.getOrInsert(topic, []).push({ group: groupId, isShare, isActive: active.has(topic), offsets })
     }
   })
   const run = Effect.gen(function* () {

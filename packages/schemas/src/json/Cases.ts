@@ -50,16 +50,15 @@ export class Cases {
 
   /** Returns one schema per branch. For a condition, the first is the case in which the test is met. */
   of(choice: Choice): ReadonlyArray<Schema> {
-    const known = this.byChoice.get(choice)
-    if (known !== undefined) return known
-    const cases =
-      "branches" in choice
-        ? choice.branches.map((branch) => makeSchema({ allOf: [branch] }))
-        : [makeSchema({ allOf: [choice.test, choice.met] }), makeSchema({ not: choice.test, allOf: [choice.unmet] })]
-    this.spend(cases.length / 2)
-    for (const [index, one] of cases.entries()) this.decisions.set(one, [choice, index])
-    this.byChoice.set(choice, cases)
-    return cases
+    return this.byChoice.getOrInsertComputed(choice, () => {
+      const cases =
+        "branches" in choice
+          ? choice.branches.map((branch) => makeSchema({ allOf: [branch] }))
+          : [makeSchema({ allOf: [choice.test, choice.met] }), makeSchema({ not: choice.test, allOf: [choice.unmet] })]
+      this.spend(cases.length / 2)
+      for (const [index, one] of cases.entries()) this.decisions.set(one, [choice, index])
+      return cases
+    })
   }
 
   /** Returns the schemas that no value of the shape matches: those under `not`, and the other branches of a `oneOf`. */

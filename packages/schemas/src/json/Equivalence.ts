@@ -71,15 +71,12 @@ export class Equivalence {
     let schema = start
     for (; !this.outlines.has(schema) && schema.bare && schema.allOf.length === 1; schema = schema.allOf[0]!)
       aliases.push(schema)
-    let outline = this.outlines.get(schema)
-    if (outline === undefined) {
+    const outline = this.outlines.getOrInsertComputed(schema, () => {
       const children = [...nested(schema), ...inPlace(schema)]
       const text = signatureOf(schema, children)
-      const signature = this.signatures.get(text) ?? this.signatures.size
-      this.signatures.set(text, signature)
-      outline = { signature, children: children.filter((child) => child !== undefined), results: new Map() }
-      this.outlines.set(schema, outline)
-    }
+      const signature = this.signatures.getOrInsert(text, this.signatures.size)
+      return { signature, children: children.filter((child) => child !== undefined), results: new Map() }
+    })
     for (const alias of aliases) this.outlines.set(alias, outline)
     return outline
   }

@@ -24,8 +24,7 @@ export class Patterns {
 
   /** Returns whether `text` matches, or the reason why the pattern cannot be run. */
   test(pattern: string, text: string): boolean | string {
-    const program = this.programs.get(pattern) ?? this.compile(pattern)
-    this.programs.set(pattern, program)
+    const program = this.programs.getOrInsertComputed(pattern, () => this.compile(pattern))
     if (typeof program === "string") return program
     // In the worst case, each character passes through every instruction.
     this.spend(1 + (text.length * program.size) / 50)

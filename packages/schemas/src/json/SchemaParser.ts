@@ -152,7 +152,7 @@ class SchemaParser {
     const resource = this.identify(json, place, outer)
     this.documents.push(resource)
     if (name !== undefined) this.byName.set(address, resource)
-    if (!this.byUri.has(uri)) this.byUri.set(uri, resource)
+    this.byUri.getOrInsert(uri, resource)
     this.read(json, place, resource)
     return json
   }

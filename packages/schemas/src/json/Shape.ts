@@ -84,16 +84,14 @@ export class Shapes {
 
   /** Returns the schemas that `schema` combines through `allOf` and `$ref`, including itself. */
   flatten(schema: Schema): ReadonlyArray<Schema> {
-    const known = this.flattened.get(schema)
-    if (known !== undefined) return known
-    const found = new Set([schema])
-    for (const one of found) {
-      this.spend(0.2 + one.allOf.length / 10)
-      for (const part of one.allOf) found.add(part)
-    }
-    const parts = [...found]
-    this.flattened.set(schema, parts)
-    return parts
+    return this.flattened.getOrInsertComputed(schema, () => {
+      const found = new Set([schema])
+      for (const one of found) {
+        this.spend(0.2 + one.allOf.length / 10)
+        for (const part of one.allOf) found.add(part)
+      }
+      return [...found]
+    })
   }
 
   of(schemas: ReadonlyArray<Schema>): Shape {
@@ -103,9 +101,7 @@ export class Shapes {
 
   /** Returns the shape of the values of `shape` that also match `schema`. */
   narrow(shape: Shape, schema: Schema): Shape {
-    const narrowed = shape.narrowed.get(schema) ?? this.intern([...shape.parts, ...this.partsOf(schema)])
-    shape.narrowed.set(schema, narrowed)
-    return narrowed
+    return shape.narrowed.getOrInsertComputed(schema, () => this.intern([...shape.parts, ...this.partsOf(schema)]))
   }
 
   ofType(shape: Shape, types: number): Shape {
@@ -146,9 +142,7 @@ export class Shapes {
   derive(kind: string, sources: ReadonlyArray<Schema>, make: () => Schema): Schema {
     this.spend(0.3 + sources.length / 10 + kind.length / 100)
     const key = `${sources.map((source) => this.id(source))} ${kind}`
-    const schema = this.derived.get(key) ?? make()
-    this.derived.set(key, schema)
-    return schema
+    return this.derived.getOrInsertComputed(key, make)
   }
 
   /** Returns a schema for the `unevaluated` keywords of `schema`, if it has any. */
@@ -169,8 +163,7 @@ export class Shapes {
   }
 
   private id(schema: Schema): number {
-    if (!this.ids.has(schema)) this.ids.set(schema, this.ids.size)
-    return this.ids.get(schema)!
+    return this.ids.getOrInsert(schema, this.ids.size)
   }
 
   private intern(schemas: ReadonlyArray<Schema>): Shape {
@@ -178,8 +171,6 @@ export class Shapes {
     const parts = [...new Set(schemas)]
     const ids = parts.map((part) => this.id(part))
     const key = ids.sort((a, b) => a - b).join()
-    const shape = this.shapes.get(key) ?? new Shape(parts, this.spend)
-    this.shapes.set(key, shape)
-    return shape
+    return this.shapes.getOrInsertComputed(key, () => new Shape(parts, this.spend))
   }
 }

@@ -75,13 +75,11 @@ export class Validator {
   }
 
   private compile(schema: Schema): ValidateFunction {
-    const known = this.compiled.get(schema)
-    if (known !== undefined) return known
-    const { spend } = this.run!
-    spend(COMPILE_STEPS)
-    const validate = this.ajv.compile(toAjvSchema(schema, () => spend(SUBSCHEMA_STEPS)))
-    this.compiled.set(schema, validate)
-    return validate
+    return this.compiled.getOrInsertComputed(schema, () => {
+      const { spend } = this.run!
+      spend(COMPILE_STEPS)
+      return this.ajv.compile(toAjvSchema(schema, () => spend(SUBSCHEMA_STEPS)))
+    })
   }
 
   private test(pattern: string, text: string): boolean {

@@ -86,9 +86,9 @@ class Comparison {
   }
 
   #pair(read: Message, written: Message): void {
-    const readers = this.#readersOf.get(written) ?? new Set()
+    const readers = this.#readersOf.getOrInsertComputed(written, () => new Set())
     if (readers.has(read)) return
-    this.#readersOf.set(written, readers.add(read))
+    readers.add(read)
     this.#pairs.push([read, written])
     // A message can have a counterpart in each package, and its fields are then visited again for each.
     this.#steps += read.fullName === written.fullName ? 1 : 1 + read.byNumber.size + written.byNumber.size

@@ -114,8 +114,7 @@ function assign(root: Values, rootType: Message, { path, value }: Assignment, si
     const field = findField(type, part, site, depth)
     const inner = field.label === "repeated" ? undefined : messageOf(field)
     type = inner ?? invalid(`${site.owner} sets a part of the option ${field.fullName}, which is not a single message.`)
-    if (!values.has(field)) values.set(field, [new Map()])
-    values = values.get(field)![0] as Values
+    values = values.getOrInsertComputed(field, () => [new Map()])[0] as Values
   }
   const field = findField(type, path.at(-1)!, site, depth)
   const list = values.get(field) ?? []

@@ -249,10 +249,7 @@ export function countsMapEntries({ messages }: Container, kind: "declared" | "im
 /** Caches an index of a linked definition. */
 export function memoized<Key extends object, Result>(make: (key: Key) => Result): (key: Key) => Result {
   const results = new WeakMap<Key, Result>()
-  return (key) => {
-    if (!results.has(key)) results.set(key, make(key))
-    return results.get(key)!
-  }
+  return (key) => results.getOrInsertComputed(key, make)
 }
 
 /** Maps an enum's names to numbers, and its numbers to their first names. */

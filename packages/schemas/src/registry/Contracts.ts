@@ -72,10 +72,10 @@ const keys = new WeakMap<JsonObject, string>()
 
 const keyOf = (part: Part, { [part]: value }: Contract): string => {
   if (value === undefined) return ""
-  if (!keys.has(value)) {
-    keys.set(value, JSON.stringify(part === "metadata" ? withVersion(value, null) : normalForm(part, value)) ?? "")
-  }
-  return keys.get(value)!
+  return keys.getOrInsertComputed(
+    value,
+    () => JSON.stringify(part === "metadata" ? withVersion(value, null) : normalForm(part, value)) ?? ""
+  )
 }
 
 /** Ignores `VERSION_PROPERTY`. */

@@ -17,7 +17,7 @@ export const sourceOf = (state: RegistryState, subject: string, content: Content
   const visit = (owner: string, own: ReadonlyArray<Reference>): void => {
     // If a name leads to several versions, the reference that is closest to the schema wins.
     for (const reference of own) {
-      if (!chosen.has(reference.name)) chosen.set(reference.name, referenced(state, owner, reference))
+      chosen.getOrInsertComputed(reference.name, () => referenced(state, owner, reference))
     }
     for (const { name } of own) {
       if (visited.has(name)) continue

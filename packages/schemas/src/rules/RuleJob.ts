@@ -44,10 +44,7 @@ export const jobRunner = <Parsed>(
 ): RunJob => {
   // A registration passes the same source to many jobs.
   const parsed = new WeakMap<SchemaSource, Parsed>()
-  const parse = (source: SchemaSource): Parsed => {
-    if (!parsed.has(source)) parsed.set(source, format.parse(source))
-    return parsed.get(source)!
-  }
+  const parse = (source: SchemaSource): Parsed => parsed.getOrInsertComputed(source, () => format.parse(source))
   return (job) => {
     try {
       if (job.kind === "identify" && format.identifyText)

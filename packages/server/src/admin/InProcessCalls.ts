@@ -19,8 +19,8 @@ export const callInProcess = (
   nodeRef: NodeRef,
   request: RpcMessage.RequestEncoded
 ): AsyncIterable<RpcMessage.FromServerEncoded> => {
-  if (nodeRef.node === undefined) return Stream.toAsyncIterable(Stream.empty)
-  const server = servers.get(nodeRef) ?? Effect.runForkWith(nodeRef.node)(makeServer)
-  servers.set(nodeRef, server)
+  const { node } = nodeRef
+  if (node === undefined) return Stream.toAsyncIterable(Stream.empty)
+  const server = servers.getOrInsertComputed(nodeRef, () => Effect.runForkWith(node)(makeServer))
   return Stream.toAsyncIterable(Stream.unwrap(Effect.map(Fiber.join(server), (respond) => respond(request))))
 }

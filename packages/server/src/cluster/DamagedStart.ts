@@ -90,8 +90,7 @@ const awaitApproval = Effect.fnUntraced(function* (configured: ReadonlyArray<Pee
   const firstResponseMs = new Map<number, number>()
   const isConfirmed = ({ control }: RebuildResponse): boolean => {
     if (control === null) return false
-    if (!firstResponseMs.has(control.term)) firstResponseMs.set(control.term, control.nowMs)
-    return control.confirmedMs > firstResponseMs.get(control.term)!
+    return control.confirmedMs > firstResponseMs.getOrInsert(control.term, control.nowMs)
   }
   const ask = Effect.gen(function* () {
     const others = [...peers.values()].filter(({ node }) => node !== nodeId)
@@ -100,7 +99,7 @@ const awaitApproval = Effect.fnUntraced(function* (configured: ReadonlyArray<Pee
       concurrency: "unbounded"
     })
     const responses = asked.filter((response) => response !== undefined)
-    for (const peer of responses.flatMap(({ peers }) => peers)) if (!peers.has(peer.node)) peers.set(peer.node, peer)
+    for (const peer of responses.flatMap(({ peers }) => peers)) peers.getOrInsert(peer.node, peer)
     const controller = responses.find(isConfirmed)
     const obstacle = controller === undefined ? NO_CONTROLLER : obstacleOf(controller, responses)
     if (obstacle === null) return controller!

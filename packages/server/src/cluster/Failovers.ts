@@ -24,7 +24,7 @@ export class LostNodes {
   readonly #untilMs = new Map<number, number>()
 
   disconnected(nowMs: number, node: number): void {
-    if (!this.#untilMs.has(node)) this.#untilMs.set(node, nowMs + DELAY_MS_MAX)
+    this.#untilMs.getOrInsert(node, nowMs + DELAY_MS_MAX)
   }
 
   connected(node: number): void {

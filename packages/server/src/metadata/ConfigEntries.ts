@@ -71,15 +71,13 @@ export const topicEntries = (
 const inheritedOf = new WeakMap<BrokerConfig, ReadonlyArray<ConfigEntry>>()
 
 const inheritedTopicEntries = (broker: BrokerConfig): ReadonlyArray<ConfigEntry> => {
-  const known = inheritedOf.get(broker)
-  if (known !== undefined) return known
-  const entries = [...TOPIC_CONFIGS.values()].map((definition) => {
-    const brokerKey = definition.synonyms[0]?.name
-    const synonyms = brokerKey === undefined ? [] : sourcesOf(brokerKey, broker)
-    return entry(definition, printed(definition, brokerValueOf(definition, broker)), synonyms, false)
-  })
-  inheritedOf.set(broker, entries)
-  return entries
+  return inheritedOf.getOrInsertComputed(broker, () =>
+    [...TOPIC_CONFIGS.values()].map((definition) => {
+      const brokerKey = definition.synonyms[0]?.name
+      const synonyms = brokerKey === undefined ? [] : sourcesOf(brokerKey, broker)
+      return entry(definition, printed(definition, brokerValueOf(definition, broker)), synonyms, false)
+    })
+  )
 }
 
 /** Returns all entries of this broker: the known keys, then any other keys that are set, each part sorted by name. */

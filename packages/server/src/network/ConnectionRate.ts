@@ -104,8 +104,10 @@ export class ConnectionRate {
     const take = (key: string, rate: number): number => {
       // Kafka delays a connection by at most one second, so a rate of 0 acts as 1.
       const perSecond = Math.max(1, rate)
-      const bucket = this.#buckets.get(key) ?? new TokenBucket(perSecond, perSecond * burstSeconds, nowMs)
-      this.#buckets.set(key, bucket)
+      const bucket = this.#buckets.getOrInsertComputed(
+        key,
+        () => new TokenBucket(perSecond, perSecond * burstSeconds, nowMs)
+      )
       bucket.limit(perSecond, perSecond * burstSeconds, nowMs)
       bucket.take(1, nowMs)
       return bucket.throttleMs(nowMs)

@@ -366,11 +366,8 @@ export class FiberRegistry {
 
   parts(): ReadonlyArray<ComponentView> {
     const parts = new Map<string, { part: string; fibers: number; mailbox: number; restarts: number }>()
-    const partOf = (part: string) => {
-      const known = parts.get(part) ?? { part, fibers: 0, mailbox: 0, restarts: this.#pastRestarts.get(part) ?? 0 }
-      parts.set(part, known)
-      return known
-    }
+    const partOf = (part: string) =>
+      parts.getOrInsert(part, { part, fibers: 0, mailbox: 0, restarts: this.#pastRestarts.get(part) ?? 0 })
     for (const part of this.#pastRestarts.keys()) partOf(part)
     for (const entry of this.#live) {
       const sums = partOf(entry.part)
@@ -398,8 +395,7 @@ export class FiberRegistry {
       const nowMicros = monotonicMicros()
       const { activity } = entry.activity(nowMicros)
       const rank = urgency(entry, activity, nowMicros)
-      const taken = turns.get(entry.part) ?? []
-      turns.set(entry.part, taken)
+      const taken = turns.getOrInsert(entry.part, [])
       taken[rank] = (taken[rank] ?? 0) + 1
       found.push({ entry, activity, rank, turn: taken[rank] })
     })

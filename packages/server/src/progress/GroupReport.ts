@@ -91,8 +91,7 @@ export class GroupReport {
     for (const survey of topics ?? []) {
       this.#addPair(group, survey)
       for (const cause of survey.causes) {
-        const alike = this.causesByCode.get(cause.reason._tag) ?? new Top(PAIRS_MAX, byNews)
-        this.causesByCode.set(cause.reason._tag, alike)
+        const alike = this.causesByCode.getOrInsertComputed(cause.reason._tag, () => new Top(PAIRS_MAX, byNews))
         alike.add(cause)
         this.causes.add(cause)
       }
@@ -145,8 +144,7 @@ export const makeGroupReport = Effect.gen(function* () {
   })
   return (depth: keyof typeof gatherings): Effect.Effect<GroupReport> =>
     Effect.suspend(() => {
-      const gathering = gatherings[depth].get(coordinator) ?? { turn: Semaphore.makeUnsafe(1) }
-      gatherings[depth].set(coordinator, gathering)
+      const gathering = gatherings[depth].getOrInsertComputed(coordinator, () => ({ turn: Semaphore.makeUnsafe(1) }))
       // If the caller that surveys is interrupted, the next one takes over.
       const take = Effect.suspend(() =>
         gathering.report

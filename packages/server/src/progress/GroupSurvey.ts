@@ -146,8 +146,7 @@ function* surveyOf(draft: Draft, { logs, nowMs, depth, image }: Judging): Work<G
   const { groupId, groupState, groupType, members, share } = draft.group
   const [byTopic, positions] = [new Map<string, TopicLag>(), [] as Array<StatePosition>]
   yield* judgeAll(draft.group, draft.sightings, nowMs, (position, { topic, committedAtMs }) => {
-    if (!byTopic.has(topic)) byTopic.set(topic, new TopicLag(groupId, topic))
-    byTopic.get(topic)!.add(position, committedAtMs)
+    byTopic.getOrInsertComputed(topic, () => new TopicLag(groupId, topic)).add(position, committedAtMs)
     if (depth === "exact") positions.push(position)
   })
   const limitMs = ownRecordWaitMs(image.groupConfig(groupId))
@@ -201,11 +200,10 @@ class Logs {
   }
 
   #of(topic: string): TopicLogs {
-    const known = this.#topics.get(topic)
-    if (known !== undefined) return known
-    const logs: TopicLogs = { partitions: this.#image().topic(topic)?.partitions ?? [], asked: new Map() }
-    this.#topics.set(topic, logs)
-    return logs
+    return this.#topics.getOrInsertComputed(topic, () => ({
+      partitions: this.#image().topic(topic)?.partitions ?? [],
+      asked: new Map()
+    }))
   }
 
   here({ topic, partition }: Place): Partition | undefined {

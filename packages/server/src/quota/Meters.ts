@@ -66,7 +66,7 @@ export class Meters {
       const [type, name] = entity[0]!
       if (type !== "ip" || name === null) continue
       this.#addresses.set(name, name)
-      if (!this.#addresses.has(canonicalHost(name))) this.#addresses.set(canonicalHost(name), name)
+      this.#addresses.getOrInsert(canonicalHost(name), name)
     }
     if (!this.#active) this.#byBucket.clear()
     return this.#active

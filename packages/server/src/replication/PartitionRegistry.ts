@@ -125,8 +125,7 @@ export class PartitionRegistry {
   awaitTopic(topicId: string): Effect.Effect<void> {
     return Effect.suspend(() => {
       if (this.byId.has(topicId) || this.parts.metadata.image().topicById(topicId) === undefined) return Effect.void
-      const waiter = this.#awaited.get(topicId) ?? Deferred.makeUnsafe<void>()
-      this.#awaited.set(topicId, waiter)
+      const waiter = this.#awaited.getOrInsertComputed(topicId, () => Deferred.makeUnsafe<void>())
       return Deferred.await(waiter)
     })
   }

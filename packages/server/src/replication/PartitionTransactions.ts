@@ -60,11 +60,7 @@ export class PartitionTransactions {
 
   /** Starts a verification. Call it before contacting the coordinator. Concurrent callers share one token. */
   startVerification({ producerId, _tag }: VerificationRequest): Verification {
-    let verification = this.#verifications.get(producerId)
-    if (verification === undefined) {
-      verification = { producerId, joins: _tag === "Join" }
-      this.#verifications.set(producerId, verification)
-    }
+    const verification = this.#verifications.getOrInsert(producerId, { producerId, joins: _tag === "Join" })
     return verification
   }
 

@@ -63,8 +63,7 @@ export class ReassignmentThrottle<R extends CatchUpReader> {
       return true
     }
     const nowMs = this.#ports.nowMs()
-    const bucket = this.#buckets.get(to) ?? new TokenBucket(rate, rate * BURST_SECONDS, nowMs)
-    this.#buckets.set(to, bucket)
+    const bucket = this.#buckets.getOrInsertComputed(to, () => new TokenBucket(rate, rate * BURST_SECONDS, nowMs))
     bucket.limit(rate, rate * BURST_SECONDS, nowMs)
     return bucket.tokens(nowMs) > 0
   }

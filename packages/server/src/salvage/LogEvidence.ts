@@ -118,9 +118,7 @@ export class LogReplay {
   }
 
   #log(logId: number): LogEvidence {
-    const log = this.logs.get(logId) ?? blankLog()
-    this.logs.set(logId, log)
-    return log
+    return this.logs.getOrInsertComputed(logId, blankLog)
   }
 
   /** Uses a batch from a damaged block if it continues its log. A damaged batch still shows which offsets it had. */

@@ -63,8 +63,7 @@ export class Source {
   /** Makes all later reads return `corrected` in place of `damaged`, which was read at `position`. */
   correct(path: string, position: number, damaged: Uint8Array, corrected: Uint8Array): void {
     const at = corrected.findIndex((value, i) => value !== damaged[i])
-    const corrections = this.#corrections.get(path) ?? new Map<number, number>()
-    this.#corrections.set(path, corrections.set(position + at, corrected[at]!))
+    this.#corrections.getOrInsertComputed(path, () => new Map()).set(position + at, corrected[at]!)
     this.#notes.push(`Byte ${position + at} of ${path} is damaged. Its checksum gave the correct value.`)
   }
 

@@ -116,8 +116,10 @@ const make = Effect.fnUntraced(function* ({ harness }: TestNode) {
   }
   const connections = new Map<Connection, ClientConnection>()
   const connectionOf = ({ connection }: Request): ClientConnection => {
-    const known = connections.get(connection) ?? new ClientConnection(harness.nextConnectionId++, nodeId, connection)
-    connections.set(connection, known)
+    const known = connections.getOrInsertComputed(
+      connection,
+      () => new ClientConnection(harness.nextConnectionId++, nodeId, connection)
+    )
     harness.connections.add(known)
     return known
   }

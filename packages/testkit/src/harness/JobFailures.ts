@@ -10,8 +10,7 @@ export function watchJobFailures(harness: Harness): void {
     const { memberId, source, job, reason, trace } = message as JobFailure
     const group = harness.workers.get(memberId)
     if (group === undefined) return
-    const printed = harness.printedFailures.get(group) ?? new Map<string, string>()
-    harness.printedFailures.set(group, printed)
+    const printed = harness.printedFailures.getOrInsertComputed(group, () => new Map<string, string>())
     // The outer frames can differ between attempts.
     const key = [source, reason, /^ +at .*/m.exec(trace)].join("\n")
     const isNew = !printed.delete(key)

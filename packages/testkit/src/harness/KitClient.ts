@@ -45,8 +45,7 @@ const withClientOf = <A, E>(node: TestNode, call: ClientCall<A, E>): Effect.Effe
   Effect.suspend(() => {
     const { running, values } = node
     if (running === undefined) return Effect.fail(clientError("closed", `Node ${values.nodeId} is not running.`))
-    const caller = callers.get(running) ?? node.run(makeCaller(values.nodeId))
-    callers.set(running, caller)
+    const caller = callers.getOrInsertComputed(running, () => node.run(makeCaller(values.nodeId)))
     return Effect.flatMap(
       Effect.promise(() => caller),
       (run) => run(call)

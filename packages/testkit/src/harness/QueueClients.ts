@@ -23,7 +23,7 @@ export function noteQueueClient(harness: Harness, entry: LogEntry): void {
     else members.get(connection)?.set(request.memberId, String(request.groupId))
   } else if (request.clientSoftwareName === SOFTWARE.clientSoftwareName && clientId !== "chronik-effect-cli") {
     // A client repeats this request to read the features.
-    if (!members.has(connection)) members.set(connection, new Map())
+    members.getOrInsertComputed(connection, () => new Map())
   }
 }
 

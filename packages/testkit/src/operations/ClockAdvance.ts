@@ -163,7 +163,7 @@ const endOffsets = Effect.fnUntraced(function* (harness: Harness) {
   )) {
     for (const { topicId, partitions } of topics) {
       const keys = partitions.map(({ partition }) => logKey({ topicId, partition }))
-      for (const key of keys) if (!ends.has(key)) ends.set(key, Number.POSITIVE_INFINITY)
+      for (const key of keys) ends.getOrInsert(key, Number.POSITIVE_INFINITY)
     }
   }
   return ends

@@ -144,7 +144,7 @@ export class Claims {
     if (open.length === 0) for (const claim of claims) claim.connection = undefined
     const needed = claims.filter(({ connection }) => connection === undefined).length
     for (const claim of open) {
-      if (!claim.firstOffsets.has(fetch.connection)) claim.firstOffsets.set(fetch.connection, fetch.offset)
+      claim.firstOffsets.getOrInsert(fetch.connection, fetch.offset)
       if (claim.firstOffsets.size < needed) continue
       claim.isConfirmed = true
       if (needed === 1) claim.connection = fetch.connection

@@ -34,9 +34,8 @@ export class ShareSessionMirror {
     if (session === undefined || request.shareSessionEpoch < 0) return request
     const listed = Map.groupBy(request.topics, ({ topicId }) => topicId)
     for (const { topicId, partitions } of request.topics) {
-      const known = session.topics.get(topicId) ?? new Set()
+      const known = session.topics.getOrInsertComputed(topicId, () => new Set())
       for (const { partitionIndex } of partitions) known.add(partitionIndex)
-      session.topics.set(topicId, known)
     }
     for (const { topicId, partitions } of request.forgottenTopicsData) {
       for (const partition of partitions) session.topics.get(topicId)?.delete(partition)

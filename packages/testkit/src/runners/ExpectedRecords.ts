@@ -85,8 +85,7 @@ export function recordLike(expected: ExpectedRecord, record: TopicRecord, how: C
 export function candidatesAmong(records: ReadonlyArray<TopicRecord>) {
   const indexes = new Map<string, Map<unknown, ReadonlyArray<TopicRecord>>>()
   const having = (path: string, read: (record: TopicRecord) => unknown, wanted: unknown) => {
-    const index = indexes.get(path) ?? Map.groupBy(records, read)
-    indexes.set(path, index)
+    const index = indexes.getOrInsertComputed(path, () => Map.groupBy(records, read))
     return index.get(wanted) ?? []
   }
   const choices = (part: "key" | "value", wanted: unknown): ReadonlyArray<ReadonlyArray<TopicRecord>> => {

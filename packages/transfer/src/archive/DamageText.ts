@@ -8,10 +8,8 @@ const SHOWN_MAX = 5
 type Topics = Catalog["state"]["topics"]
 const topicsById = new WeakMap<Topics, ReadonlyMap<string, Topics[number]>>()
 
-export const topicOf = ({ state: { topics } }: Catalog, { topicId }: LogName): Topics[number] | undefined => {
-  if (!topicsById.has(topics)) topicsById.set(topics, new Map(topics.map((one) => [one.topicId, one])))
-  return topicsById.get(topics)!.get(topicId)
-}
+export const topicOf = ({ state: { topics } }: Catalog, { topicId }: LogName): Topics[number] | undefined =>
+  topicsById.getOrInsertComputed(topics, () => new Map(topics.map((one) => [one.topicId, one]))).get(topicId)
 
 export const rangeText = (topic: string, partition: number, from: number, end: number): string =>
   `${topic}-${partition} (offsets ${from} to ${end - 1})`

@@ -92,8 +92,8 @@ export const survey = Effect.fnUntraced(function* (
     const after = requiredAfter(log)
     for (const { page, timeline: owner = timeline, pack, endOffset } of log.extents) {
       if (page !== undefined) continue
-      const packs = owners.get(owner) ?? new Map<string, Wanted>()
-      if (!packs.get(pack)?.isRequired) owners.set(owner, packs.set(pack, { isRequired: endOffset > after }))
+      const packs = owners.getOrInsertComputed(owner, () => new Map())
+      if (!packs.get(pack)?.isRequired) packs.set(pack, { isRequired: endOffset > after })
     }
     const opened = log.extents.filter(({ page }) => page !== undefined && pages++ < PAGES_MAX)
     yield* Effect.forEach(opened, (sealed) => open(log, sealed), { concurrency: CONCURRENT_PAGES })

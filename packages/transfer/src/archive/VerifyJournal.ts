@@ -91,9 +91,9 @@ class JournalPart {
     const { page, timeline: owner = this.#timeline, pack, position } = extent
     if (!isLive(log, extent) || extent.bytes === 0) return
     if (page !== undefined) return void this.#pages.add(pageKeys(this.#timeline, extent)[0])
-    const packs = this.#packs.get(owner) ?? new Map()
+    const packs = this.#packs.getOrInsertComputed(owner, () => new Map())
     const bytes = Math.max(packs.get(pack)?.bytes ?? 0, position + extent.bytes)
-    this.#packs.set(owner, packs.set(pack, { isRequired: true, bytes }))
+    packs.set(pack, { isRequired: true, bytes })
   }
 
   *#checkObjects(): Step {

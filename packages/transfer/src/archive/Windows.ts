@@ -46,8 +46,7 @@ export const readWindow = Effect.fnUntraced(function* (
   const visit = (extent: Extent, log: ArchivedLog): undefined => {
     const { pack } = extent
     if (pack <= after || (firstDropped !== undefined && pack >= firstDropped)) return
-    if (!byName.has(pack)) byName.set(pack, [])
-    byName.get(pack)!.push({ log, extent })
+    byName.getOrInsert(pack, []).push({ log, extent })
     if (++count <= extentsMax) return
     for (const names = [...byName.keys()].sort(); names.length > 1 && count > 0.75 * extentsMax;) {
       firstDropped = names.pop()!

@@ -88,8 +88,7 @@ class Chooser {
     if (known !== undefined) return known
     const point = yield* choosePoint(this.#store, { atMs, timeline, skipsDamaged: this.#options.skipsDamaged })
     const key = `${point.timeline} ${point.name.timeMs}`
-    if (!this.#points.has(key)) this.#points.set(key, point)
-    return this.#points.get(key)!
+    return this.#points.getOrInsert(key, point)
   }
 
   warnOf({ findings }: ChosenPoint): void {

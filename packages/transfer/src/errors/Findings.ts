@@ -25,7 +25,7 @@ export function findingsOf<R extends Reason>(
   const findings = new Map<string, TransferFinding<R>>()
   for (const reason of reasons) {
     const message = textOf(reason)
-    if (!findings.has(message)) findings.set(message, { level, reason: plainReason(reason), message })
+    findings.getOrInsertComputed(message, () => ({ level, reason: plainReason(reason), message }))
   }
   return [...findings.values()]
 }

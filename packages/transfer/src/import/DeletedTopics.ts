@@ -87,7 +87,7 @@ const searchTimeline = Effect.fnUntraced(function* (
     const { sequence }: EntryName = point
     const catalog: Catalog | undefined = (count === 1 && start.catalog) || (yield* catalogAt(store, timeline, point))
     for (const topic of catalog === undefined ? [] : topicsOf(catalog, point).filter(counts))
-      if (!found.has(topic.topicId)) found.set(topic.topicId, { ...topic, timeline })
+      found.getOrInsertComputed(topic.topicId, () => ({ ...topic, timeline }))
     isComplete &&= catalog !== undefined
     // After damage, the search continues with the checkpoint that the point was built on.
     const since: number =

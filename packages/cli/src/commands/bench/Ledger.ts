@@ -114,12 +114,7 @@ export class Ledger {
   private skip(lane: Lane, sequence: number): void {
     if (lane.open.some((range) => sequence >= range.start && sequence < range.end)) return
     this.lost++
-    let set = this.skipped.get(lane)
-    if (set === undefined) {
-      set = new Set()
-      this.skipped.set(lane, set)
-    }
-    set.add(sequence)
+    this.skipped.getOrInsertComputed(lane, () => new Set()).add(sequence)
   }
 
   private wasSkipped(lane: Lane, sequence: number): boolean {

@@ -61,13 +61,10 @@ export const subscribersOf = <A>(
   return (topicId) => {
     let key = ""
     for (const [i, topicIds] of subscriptions.entries()) if (topicIds.has(topicId)) key += `${i} `
-    let subscribers = cache.get(key)
-    if (subscribers === undefined) {
+    return cache.getOrInsertComputed(key, () => {
       const who = new Set(subscriptions.filter((topicIds) => topicIds.has(topicId)))
-      subscribers = all.filter((one) => who.has(topicIdsOf(one)))
-      cache.set(key, subscribers)
-    }
-    return subscribers
+      return all.filter((one) => who.has(topicIdsOf(one)))
+    })
   }
 }
 

@@ -78,8 +78,7 @@ const assignPool = (topics: ReadonlyArray<AssignorTopic>, loads: ReadonlyArray<L
 
   for (const [at, load] of loads.entries()) {
     for (const { topicId, partition } of shares[at]!) {
-      if (!load.assigned.has(topicId)) load.assigned.set(topicId, [])
-      load.assigned.get(topicId)!.push(partition)
+      load.assigned.getOrInsert(topicId, []).push(partition)
       load.total++
     }
   }

@@ -101,11 +101,7 @@ const topicsOf = ({ topics }: AssignorInput, loads: ReadonlyArray<Load>): Readon
   const shared = new Map<ReadonlyArray<Load>, Subscribers>()
   return sortedTopics(topics).map(({ topicId, partitions }) => {
     const members = subscribersOfTopic(topicId)
-    let subscribers = shared.get(members)
-    if (subscribers === undefined) {
-      subscribers = new Subscribers(members)
-      shared.set(members, subscribers)
-    }
+    const subscribers = shared.getOrInsertComputed(members, () => new Subscribers(members))
     return { topicId, partitions, subscribers, owned: new Map() }
   })
 }
@@ -187,6 +183,7 @@ const moveOne = (topic: Topic, threshold: number, moves: number): boolean => {
 }
 
 const assign = (load: Load, topic: Topic, partition: number): void => {
+  // A push to an empty array reserves 17 elements, and most of these lists stay short.
   const partitions = topic.owned.get(load)
   if (partitions === undefined) topic.owned.set(load, [partition])
   else partitions.push(partition)

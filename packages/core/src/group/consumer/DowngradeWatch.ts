@@ -47,7 +47,7 @@ const assignmentsFit = (group: ClassicGroup, topics: TopicsView): boolean => {
   for (const member of group.members.values()) {
     const { subscription, assignment } = readMember(group, member)!
     const subscribed = new Set(subscription.topics)
-    for (const name of subscribed) if (!assigned.has(name)) assigned.set(name, new Set())
+    for (const name of subscribed) assigned.getOrInsertComputed(name, () => new Set())
     for (const { topic, partitions } of assignment.assignedPartitions) {
       const count = subscribed.has(topic) ? countOf(topic) : 0
       for (const partition of partitions) {

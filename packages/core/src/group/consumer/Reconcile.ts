@@ -110,7 +110,5 @@ const revokeUnsubscribed = (input: ReconcileInput): CurrentAssignment => {
 }
 
 const put = (into: Map<string, Map<number, number>>, topicId: string, partition: number, epoch: number): void => {
-  const partitions = into.get(topicId)
-  if (partitions === undefined) into.set(topicId, new Map([[partition, epoch]]))
-  else partitions.set(partition, epoch)
+  into.getOrInsertComputed(topicId, () => new Map()).set(partition, epoch)
 }

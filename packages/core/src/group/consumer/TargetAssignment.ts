@@ -51,11 +51,9 @@ const computeTarget = (context: ConsumerContext, group: ConsumerGroup) => {
   for (const [memberId, member] of group.members) {
     // Most members have the same subscription, and each set is as large as the subscription, so share the sets.
     const key = JSON.stringify([member.subscribedTopicRegex ?? "", member.subscribedTopicNames])
-    let topicIds = resolved.get(key)
-    if (topicIds === undefined) {
-      topicIds = existingTopicIds(topics, group.topicsOf(member), subscribed)
-      resolved.set(key, topicIds)
-    }
+    const topicIds = resolved.getOrInsertComputed(key, () =>
+      existingTopicIds(topics, group.topicsOf(member), subscribed)
+    )
     members.push({ memberId, instanceId: member.instanceId, topicIds, last: group.targetOf(memberId) })
   }
   return ASSIGNORS[preferredAssignor(context.environment, group)]({ members, topics: subscribed })

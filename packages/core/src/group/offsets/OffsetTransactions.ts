@@ -8,9 +8,7 @@ export class OffsetTransactions {
   readonly #groups = new Map<number, Set<string>>()
 
   addGroup(producerId: number, groupId: string): void {
-    const groups = this.#groups.get(producerId)
-    if (groups === undefined) this.#groups.set(producerId, new Set([groupId]))
-    else groups.add(groupId)
+    this.#groups.getOrInsertComputed(producerId, () => new Set()).add(groupId)
   }
 
   /** Applies or discards the transaction's offsets. Returns the groups that had any. */

@@ -48,8 +48,8 @@ const countNewPartitions = (table: ShareTable, { groupId, topics }: AlterShareOf
 const withoutRepeats = (command: AlterShareOffsets): AlterShareOffsets => {
   const merged = new Map<string, Map<number, AlterShareOffsets["topics"][number]["partitions"][number]>>()
   for (const { topicName, partitions } of command.topics) {
-    if (!merged.has(topicName)) merged.set(topicName, new Map())
-    for (const one of partitions) merged.get(topicName)!.set(one.partitionIndex, one)
+    const byIndex = merged.getOrInsertComputed(topicName, () => new Map())
+    for (const one of partitions) byIndex.set(one.partitionIndex, one)
   }
   return {
     ...command,

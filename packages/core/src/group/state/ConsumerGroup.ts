@@ -212,11 +212,7 @@ export class ConsumerGroup {
 
   #ownAll(partitions: EpochPartitions, by: number): void {
     for (const [topicId, epochs] of partitions) {
-      let owners = this.#owners.get(topicId)
-      if (owners === undefined) {
-        owners = new Map()
-        this.#owners.set(topicId, owners)
-      }
+      const owners = this.#owners.getOrInsertComputed(topicId, () => new Map())
       for (const partition of epochs.keys()) count(owners, partition, by)
       if (owners.size === 0) this.#owners.delete(topicId)
     }

@@ -26,9 +26,7 @@ export class Journal {
 
   /** Stages a record that has just been applied. `undo` reverts its effect. */
   stage(record: GroupRecord, undo: () => void): void {
-    const records = this.#inFlight.get(record.groupId)
-    if (records === undefined) this.#inFlight.set(record.groupId, new Map([[record, undo]]))
-    else records.set(record, undo)
+    this.#inFlight.getOrInsertComputed(record.groupId, () => new Map()).set(record, undo)
   }
 
   /** Attaches `undo` to the group's last staged record, so that both are rolled back together. */

@@ -66,17 +66,8 @@ export class MemberTimers {
   }
 
   #timersOf(groupId: string, memberId: string): Timers {
-    let members = this.#groups.get(groupId)
-    if (members === undefined) {
-      members = new Map()
-      this.#groups.set(groupId, members)
-    }
-    let timers = members.get(memberId)
-    if (timers === undefined) {
-      timers = new Map()
-      members.set(memberId, timers)
-    }
-    return timers
+    const members = this.#groups.getOrInsertComputed(groupId, () => new Map())
+    return members.getOrInsertComputed(memberId, () => new Map())
   }
 
   #forget(groupId: string, memberId: string): void {

@@ -149,16 +149,8 @@ export class OffsetTable {
 
   setPending(producerId: number, topic: string, partition: number, value: CommittedOffset): void {
     const at = key(topic, partition)
-    let pending = this.#open.get(producerId)
-    if (pending === undefined) {
-      pending = new Map()
-      this.#open.set(producerId, pending)
-    }
-    let unstable = this.#unstable.get(at)
-    if (unstable === undefined) {
-      unstable = { topic, partition, writers: 0, countsFrom: 0 }
-      this.#unstable.set(at, unstable)
-    }
+    const pending = this.#open.getOrInsertComputed(producerId, () => new Map())
+    const unstable = this.#unstable.getOrInsert(at, { topic, partition, writers: 0, countsFrom: 0 })
     if (!pending.has(at)) unstable.writers++
     const next = { value, order: ++this.#replayed }
     this.#memory.bytes += pendingBytes(next) - pendingBytes(pending.get(at))

@@ -54,8 +54,7 @@ export class Tenures {
     isInherited = false
   ): void {
     if (assigned.size === 0 && (this.#departed.has(groupId) || !this.#groups.has(groupId))) return
-    const topics: ByTopic = this.#groups.get(groupId) ?? new Map()
-    this.#groups.set(groupId, topics)
+    const topics: ByTopic = this.#groups.getOrInsertComputed(groupId, () => new Map())
     const hasTimedOut = this.#timedOut.delete(topics)
     let size = Math.floor(groupId.length / ID_LENGTH_PER_ENTRY)
     for (const [topic, tenures] of topics) {
@@ -71,10 +70,9 @@ export class Tenures {
     // Partitions that have changed hands together share their list of joins.
     const lists = new Map<Tenure["joinedMs"], Tenure["joinedMs"]>()
     const withJoin = (before: Tenure["joinedMs"]): Tenure["joinedMs"] =>
-      lists.get(before) ?? lists.set(before, [...(before ?? []), nowMs].slice(-JOINS_MAX)).get(before)
+      lists.getOrInsertComputed(before, () => [...(before ?? []), nowMs].slice(-JOINS_MAX))
     for (const [topic, partitions] of assigned) {
-      const tenures = topics.get(topic) ?? new Map<number, KeptTenure>()
-      topics.set(topic, tenures)
+      const tenures = topics.getOrInsertComputed(topic, () => new Map<number, KeptTenure>())
       for (const [partition, memberId] of partitions) {
         const tenure = tenures.get(partition)
         if (tenure?.memberId === memberId && tenure.leftMs === undefined) continue

@@ -88,8 +88,10 @@ export const planHandlers = Effect.fnUntraced(function* (
 ) {
   const [withKind, node] = [yield* kindsOver(kafka, registry, unrestricted), yield* NodeConfig]
   const clock = yield* Clock.Clock
-  const attempts = attemptsByNode.get(node) ?? new Attempts(node.nodeId, makeUuid(runtime.randomBytes(16)))
-  attemptsByNode.set(node, attempts)
+  const attempts = attemptsByNode.getOrInsertComputed(
+    node,
+    () => new Attempts(node.nodeId, makeUuid(runtime.randomBytes(16)))
+  )
   return {
     Plan: (change: Change) =>
       withKind(change.call, (kind, target) =>

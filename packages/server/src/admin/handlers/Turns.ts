@@ -6,8 +6,7 @@ const turns = new Map<string, { readonly turn: Semaphore.Semaphore; calls: numbe
 export const inTurn = <A, E>(resource: string, work: Effect.Effect<A, E>): Effect.Effect<A, E> =>
   Effect.acquireUseRelease(
     Effect.sync(() => {
-      const entry = turns.get(resource) ?? { turn: Semaphore.makeUnsafe(1), calls: 0 }
-      turns.set(resource, entry)
+      const entry = turns.getOrInsertComputed(resource, () => ({ turn: Semaphore.makeUnsafe(1), calls: 0 }))
       entry.calls++
       return entry
     }),

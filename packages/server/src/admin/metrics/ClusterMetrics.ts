@@ -48,8 +48,7 @@ export const replicaMetrics = (page: MetricPage, replication: Replication | unde
       const progress = replica.progress(node)
       if (progress === undefined) continue
       const behind = Math.max(0, replica.logEndOffset - (progress.match?.offset ?? replica.logStartOffset))
-      const lag = lags.get(node) ?? { records: 0, most: 0 }
-      lags.set(node, lag)
+      const lag = lags.getOrInsert(node, { records: 0, most: 0 })
       lag.records += behind
       lag.most = Math.max(lag.most, behind)
     }

@@ -72,9 +72,7 @@ export const topicMetrics = Effect.fnUntraced(function* (
   const all = noSums()
   const counts = { here: 0, led: 0, underMinIsr: 0, offline: 0 }
   yield* forEachInSlices(partitions.all(), (partition) => {
-    const sums = topics.get(partition.topic) ?? noSums()
-    topics.set(partition.topic, sums)
-    add(sums, partition)
+    add(topics.getOrInsertComputed(partition.topic, noSums), partition)
     all.inBytes += partition.appendedBytes
     all.inRecords += partition.appendedRecords
     counts.here++

@@ -83,9 +83,9 @@ export const tracesFrom = Effect.fnUntraced(function* (
   )
   return requests.map((request) => {
     // Another call may have built the trace while this one waited for the followers.
-    const trace = built.get(request) ?? traceOf(request, parts.get(request) ?? [], sources, entries.get(request))
-    built.set(request, trace)
-    return trace
+    return built.getOrInsertComputed(request, () =>
+      traceOf(request, parts.get(request) ?? [], sources, entries.get(request))
+    )
   })
 })
 

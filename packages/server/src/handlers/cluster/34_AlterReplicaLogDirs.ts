@@ -35,8 +35,7 @@ export const make = Effect.gen(function* () {
     const topics = new Map<string, Map<number, ErrorCode>>()
     for (const { path, topics: moved } of dirs) {
       for (const { name, partitions: indexes } of moved) {
-        const responses = topics.get(name) ?? new Map<number, ErrorCode>()
-        topics.set(name, responses)
+        const responses = topics.getOrInsertComputed(name, () => new Map<number, ErrorCode>())
         for (const index of indexes) {
           responses.set(index, errorCodeOf(path, name, index))
           yield* pace

@@ -56,8 +56,7 @@ const split = (
   const responded = new Map<string, Array<RespondedPartition>>()
   const existing: Array<OffsetsToDelete> = []
   for (const { name, partitions } of topics) {
-    const rejected = responded.get(name) ?? []
-    responded.set(name, rejected)
+    const rejected = responded.getOrInsert(name, [])
     const topic = image.topic(name)
     const known: Array<number> = []
     for (const { partitionIndex } of partitions) {

@@ -39,9 +39,7 @@ const byResource = (acls: ReadonlyArray<Acl>): DescribeAclsResponse["resources"]
   const resources = new Map<string, Array<Acl>>()
   for (const acl of acls) {
     const key = JSON.stringify([acl.resourceType, acl.resourceName, acl.patternType])
-    const known = resources.get(key)
-    if (known === undefined) resources.set(key, [acl])
-    else known.push(acl)
+    resources.getOrInsert(key, []).push(acl)
   }
   return [...resources]
     .sort(([a], [b]) => (a < b ? -1 : 1))

@@ -166,8 +166,7 @@ const makeResponder = Effect.fnUntraced(function* <Res extends ShareAcknowledgeR
       const { topicId, partition, fetchError, acknowledgeError } = result
       const hasMoved = isLedElsewhere(fetchError) || isLedElsewhere(acknowledgeError)
       const leader = hasMoved ? (leaders.of({ name: "", topicId }, partition) ?? UNKNOWN_LEADER) : undefined
-      if (!topics.has(topicId)) topics.set(topicId, { topicId, partitions: [] })
-      topics.get(topicId)!.partitions.push(partitionOf(result, leader))
+      topics.getOrInsert(topicId, { topicId, partitions: [] }).partitions.push(partitionOf(result, leader))
       errorCode ||= acknowledgeError?.errorCode ?? fetchError?.errorCode ?? ErrorCode.NONE
       const size = result.records.reduce((sum, { length }) => sum + length, 0)
       const source = findById(topicId, partition)

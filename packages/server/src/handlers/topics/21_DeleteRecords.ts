@@ -87,8 +87,7 @@ const lastEntries = (
 ): ReadonlyMap<string, ReadonlyMap<number, RequestedPartition>> => {
   const entries = new Map<string, Map<number, RequestedPartition>>()
   for (const { name, partitions } of topics) {
-    const requested = entries.get(name) ?? new Map<number, RequestedPartition>()
-    entries.set(name, requested)
+    const requested = entries.getOrInsertComputed(name, () => new Map<number, RequestedPartition>())
     for (const one of partitions) requested.set(one.partitionIndex, one)
   }
   return entries

@@ -99,9 +99,7 @@ class Stores {
 
   /** Returns a partition's log, and recovers it if it is not open yet. */
   open(identity: PartitionIdentity): PartitionStore {
-    const store = this.#open.get(identity.logId) ?? openStore(this.context, identity, this.#startup)
-    this.#open.set(identity.logId, store)
-    return store
+    return this.#open.getOrInsertComputed(identity.logId, () => openStore(this.context, identity, this.#startup))
   }
 
   find(logId: number): PartitionStore | undefined {

@@ -64,9 +64,7 @@ export class BrokerLoop {
   }
 
   statusOf(copy: PartitionCopy): Status {
-    const status = this.#statuses.get(copy) ?? new Status()
-    this.#statuses.set(copy, status)
-    return status
+    return this.#statuses.getOrInsertComputed(copy, () => new Status())
   }
 
   /** It can be interrupted at any point and run again, like the whole command. */

@@ -52,9 +52,11 @@ export class BrokerLoops {
     this.#leaders = leaders
     for (const [id, copies] of shares) {
       const assignment = { copies, brokers: shares.size, metadata }
-      const loop = this.#loops.get(id) ?? new BrokerLoop(this.#mirror, this.#copies, this.#timing, assignment)
+      const loop = this.#loops.getOrInsertComputed(
+        id,
+        () => new BrokerLoop(this.#mirror, this.#copies, this.#timing, assignment)
+      )
       loop.assignment = assignment
-      this.#loops.set(id, loop)
       yield* FiberMap.run(this.#fibers, id, loop.run(), { onlyIfMissing: true })
     }
   })

@@ -40,9 +40,8 @@ const send = Effect.fnUntraced(function* (connection: Connection, { waiting }: L
 /** Reads committed records like `fetchOnce`. A partition that gets an error or no whole batch is fetched again alone. */
 export const fetchMerged = (connection: Connection, from: FetchFrom): Effect.Effect<Fetched, ClientError> =>
   Effect.suspend(() => {
-    const lane = lanes.get(connection) ?? { waiting: new Set(), sent: undefined }
+    const lane = lanes.getOrInsertComputed(connection, () => ({ waiting: new Set(), sent: undefined }))
     const mine: Waiting = { ...from }
-    lanes.set(connection, lane)
     let own: Latch.Latch | undefined
     const endTurn = (): void => {
       if (lane.sent === own) lane.sent = undefined

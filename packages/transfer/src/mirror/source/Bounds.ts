@@ -29,8 +29,7 @@ export const boundsOf = Effect.fnUntraced(function* (
   const found = new Map<string, Array<Bounds | ClientError>>()
   for (const [at, log] of (yield* pollOffsets(client, places, QUERIES, { metadata, silent })).entries()) {
     const { topic, partition } = places[at]!
-    if (!found.has(topic)) found.set(topic, [])
-    found.get(topic)![partition] =
+    found.getOrInsert(topic, [])[partition] =
       log instanceof ClientError ? log : { start: log.start, stable: log.stable, end: log.end }
   }
   return (topic, partition) => found.get(topic)?.[partition] ?? notPlaced(metadata, { topic, partition })
