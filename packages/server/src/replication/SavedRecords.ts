@@ -15,11 +15,12 @@ import { comparePositions } from "@chronik-effect/core/replication/OffsetAndEpoc
 import type { Discard, SaveState } from "@chronik-effect/core/replication/Output.ts"
 import { Effect, Queue } from "effect"
 import { supervise, withBackoff } from "../actor/Supervisor.ts"
-import { attemptDisk, type Disk, DiskError } from "../io/disk/Disk.ts"
+import { attemptDisk, DiskError } from "../io/disk/Disk.ts"
 import { asIdle } from "../observe/Fibers.ts"
 import { NodeHealth, type ProblemList } from "../observe/NodeHealth.ts"
 import type { PartitionStore } from "../storage/log/PartitionStore.ts"
 import type { StoreContext } from "../storage/log/StoreContext.ts"
+import { sizeOnDisk } from "../storage/segment/FileCheck.ts"
 import type { StorageError } from "../storage/segment/StorageError.ts"
 import type { AppendQueue } from "./AppendQueue.ts"
 import type { ReplicaWrites } from "./ReplicaWrites.ts"
@@ -202,7 +203,7 @@ export class SavedRecords {
       if (nowMillis() - savedMillis > TRUNCATED_KEPT_MS) {
         this.#parts.context.inform(`Deleting ${path}, because its truncated records have expired.`)
         disk.remove(path)
-      } else sizes.set(path, this.#sizes.get(path) ?? sizeOf(disk, path))
+      } else sizes.set(path, this.#sizes.get(path) ?? sizeOnDisk(disk, path))
     }
     this.#sizes = sizes
     this.#truncatedBytes = [...sizes.values()].reduce((sum, size) => sum + size + FILE_BYTES, 0)
@@ -225,15 +226,6 @@ const covers = (saved: Discard, wanted: Discard): boolean =>
   saved.fromOffset <= wanted.fromOffset &&
   comparePositions(saved.end, wanted.end) === 0 &&
   saved.reason === wanted.reason
-
-const sizeOf = (disk: Disk["Service"], path: string): number => {
-  const file = disk.open(path, "read")
-  try {
-    return file.size()
-  } finally {
-    file.close()
-  }
-}
 
 const causeIn = (folder: string, error: DiskError | StorageError): string =>
   error._tag === "DiskError"

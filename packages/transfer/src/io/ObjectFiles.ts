@@ -84,23 +84,19 @@ export class ObjectFiles {
 
   /** Returns undefined if the file does not exist. */
   async read(key: string, position = 0, bytes = Number.POSITIVE_INFINITY): Promise<Uint8Array | undefined> {
-    const file = await ifPresent(fs.open(join(this.root, key), "r"))
+    await using file = await ifPresent(fs.open(join(this.root, key), "r"))
     if (file === undefined) return undefined
-    try {
-      const length = Math.max(0, Math.min(bytes, (await file.stat()).size - position))
-      if (length > OBJECT_BYTES_MAX) throw tooLarge(OBJECT_BYTES_MAX)
-      const buffer = Buffer.allocUnsafeSlow(length)
-      countGarbage(buffer.length)
-      let filled = 0
-      while (filled < buffer.length) {
-        const { bytesRead } = await file.read(buffer, filled, buffer.length - filled, position + filled)
-        if (bytesRead === 0) break
-        filled += bytesRead
-      }
-      return new Uint8Array(buffer.buffer, 0, filled)
-    } finally {
-      await file.close()
+    const length = Math.max(0, Math.min(bytes, (await file.stat()).size - position))
+    if (length > OBJECT_BYTES_MAX) throw tooLarge(OBJECT_BYTES_MAX)
+    const buffer = Buffer.allocUnsafeSlow(length)
+    countGarbage(buffer.length)
+    let filled = 0
+    while (filled < buffer.length) {
+      const { bytesRead } = await file.read(buffer, filled, buffer.length - filled, position + filled)
+      if (bytesRead === 0) break
+      filled += bytesRead
     }
+    return new Uint8Array(buffer.buffer, 0, filled)
   }
 
   /** Returns the first `count` files below `prefix` whose keys are greater than `after`. */

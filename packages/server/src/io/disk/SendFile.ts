@@ -21,15 +21,8 @@ export const sendFile: () => SendFile | undefined = fromCLibrary((ffi) => {
     offset[0] = BigInt(position)
     return Math.max(0, Number(sendfile(socket, file, pointer, BigInt(length))))
   }
-  const sent = withFile("/dev/null", "w", (to) => withFile(process.execPath, "r", (from) => send(to, from, 3, 16)))
-  return sent === 16 && offset[0] === 19n ? send : undefined
+  using files = new DisposableStack()
+  const to = files.adopt(openSync("/dev/null", "w"), closeSync)
+  const from = files.adopt(openSync(process.execPath, "r"), closeSync)
+  return send(to, from, 3, 16) === 16 && offset[0] === 19n ? send : undefined
 })
-
-const withFile = (path: string, flags: string, use: (descriptor: number) => number): number => {
-  const descriptor = openSync(path, flags)
-  try {
-    return use(descriptor)
-  } finally {
-    closeSync(descriptor)
-  }
-}
