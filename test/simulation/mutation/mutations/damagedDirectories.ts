@@ -35,7 +35,7 @@ export const DAMAGED_DIRECTORY_MUTATIONS: ReadonlyArray<Mutation> = [
   seenBy("a damaged node is not rebuilt on the approval of a controller without a majority")(
     "a rebuild trusts an unconfirmed controller",
     START,
-    "return control.confirmedMs > firstResponseMs.get(control.term)!",
+    "return control.confirmedMs > firstResponseMs.getOrInsert(control.term, control.nowMs)",
     "return true"
   ),
   seenBy("a node is not rebuilt after an error that proves no damage")(
