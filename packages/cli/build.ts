@@ -19,7 +19,7 @@
  * dist/LICENSES.txt the license notices of the bundled packages
  * dist/sbom.cdx.json the list of the bundled packages, for scanners
  * ```
- * The output is CommonJS, because Jest and old TypeScript projects load nothing else without flags. Everything is
+ * The output is CommonJS, because Jest loads nothing else without flags. Everything is
  * bundled, so the package has no dependencies; optional native addons are looked up at run time. The build fails if an
  * import remains that is neither a Node module nor such an addon. `npm run installed` checks the packed size.
  */
@@ -28,16 +28,15 @@ import { builtinModules } from "node:module"
 import { join, relative } from "node:path"
 import type { OutputChunk } from "rolldown"
 import { buildAdmin, separateClient } from "./build/Admin.ts"
-import { bundledModules, bundler } from "./build/Bundler.ts"
+import { bundledModules, bundler, NODE_CHECK } from "./build/Bundler.ts"
 import { checkImports, checkStart, NATIVE_EXTRAS, posixId } from "./build/Checks.ts"
-import { buildEntries, buildQueue, NODE_CHECK, TYPED_ENTRIES } from "./build/Entries.ts"
+import { buildEntries, buildQueue, TYPED_ENTRIES } from "./build/Entries.ts"
 import { licenseNotices } from "./build/Notices.ts"
 import { packagesOf, readManifest } from "./build/Packages.ts"
 import {
   builtins,
   builtinsWithoutRequire,
   consoleFiles,
-  histogramWithoutEval,
   hoistImports,
   keepPrivateMethods,
   LAZY_BUILTINS,
@@ -97,7 +96,6 @@ async function bundle(): Promise<ReadonlyArray<OutputChunk>> {
       realTime,
       threadPrograms,
       consoleFiles,
-      histogramWithoutEval,
       separateClient,
       hoistImports,
       keepPrivateMethods
@@ -121,7 +119,7 @@ async function bundle(): Promise<ReadonlyArray<OutputChunk>> {
       mangle: { toplevel: false, keepNames: true },
       codegen: { removeWhitespace: true, asciiOnly: true }
     },
-    banner: ({ isEntry }) => (isEntry ? NODE_CHECK : ""),
+    postBanner: ({ isEntry, name }) => (isEntry && name !== "main" ? NODE_CHECK : ""),
     entryFileNames: "[name].cjs",
     chunkFileNames: "chunks/[name]-[hash].cjs",
     // Each file adds half a millisecond to startup, so a broker loads only two chunks: the command line and the node.
@@ -151,7 +149,7 @@ const chunks = await bundle()
 checkImports(chunks)
 checkStart(chunks)
 await buildEntries(DIST, chunks)
-buildTypes(DIST, TYPED_ENTRIES)
+await buildTypes(DIST, TYPED_ENTRIES)
 await buildAdmin(join(DIST, "admin"))
 await buildQueue(DIST)
 const packages = packagesOf(bundledModules)

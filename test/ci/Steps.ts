@@ -184,7 +184,7 @@ export const FULL_STEPS: ReadonlyArray<Step> = [
       "confluent-kafka,franz-go,sarama,logins",
     ...([...LIBRDKAFKA_PROGRAMS, "kcat", "go"] as const)
   ),
-  ...["java-3.9", "java-4.3"].map((suite) => step(suite, `${CONFORMANCE} ${suite}`, "java")),
+  ...["java-3.9", "java-4.4"].map((suite) => step(suite, `${CONFORMANCE} ${suite}`, "java")),
   step("kafka-tests", "npm run conformance -- --only kafka-tests", "java"),
   step("debezium", `${CONFORMANCE} debezium`, "java", "postgresql"),
   ...["flink", "spring-kafka"].map((suite) => step(suite, `${CONFORMANCE} ${suite}`, "java")),
@@ -213,11 +213,10 @@ export const FULL_STEPS: ReadonlyArray<Step> = [
   ),
   step("queue-kafka", "npm run test:queue:kafka", "java"),
   // With an even seed, `mirror` keeps running through the cutover.
-  ...["4.3.1", "3.9.2", "2.8.2", "chronik", "2.1.1"].map((source, i) =>
+  ...["4.4.0", "3.9.2", "2.8.2", "chronik", "2.1.1"].map((source, i) =>
     step(`mirror-${source}`, `npm run test:mirror:kafka -- --kafka ${source} --seed ${i + 1}`, "java")
   ),
-  step("platforms", "npm run test:platforms -- node bun deno arm64 windows", "qemu", "wine"),
-  step("trust-store", "node test/security/onEachNode.ts", "openssl", "java"),
+  step("platforms", "npm run test:platforms -- node oldest bun deno arm64 windows", "qemu", "wine"),
   step("surroundings", "node test/install/surroundings.ts"),
   step("image", "npm run test:image", ...SANDBOX_PROGRAMS, "mmdebstrap", "buildah"),
   step("systemd", "npm run test:systemd", ...SANDBOX_PROGRAMS, "mmdebstrap", "systemd"),

@@ -1,10 +1,6 @@
-/**
- * The environment for the installation checks: a temporary folder, the Node versions that users have, and commands that
- * run with one of those versions first on the PATH, as with a version manager.
- */
+/** Runs commands for the installation checks, in an environment like that of a user. */
 import { execFile } from "node:child_process"
-import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs"
-import { tmpdir } from "node:os"
+import { mkdirSync, writeFileSync } from "node:fs"
 import { delimiter, join, resolve } from "node:path"
 
 export const REPOSITORY = resolve(import.meta.dirname, "../..")
@@ -16,12 +12,6 @@ const NPM_SETTINGS = {
   npm_config_fund: "false",
   npm_config_update_notifier: "false",
   npm_config_prefer_offline: "true"
-}
-
-export interface Platform {
-  readonly folder: string
-  /** The folders with a `node` executable, by major version. */
-  readonly nodes: ReadonlyMap<string, string>
 }
 
 interface Place {
@@ -71,22 +61,3 @@ export function emptyProject(folder: string): string {
 
 export const npmInstall = (cwd: string, node: string | undefined, ...what: ReadonlyArray<string>): Promise<string> =>
   run("npm", ["install", ...what], { cwd, node })
-
-/**
- * Installs Node 22 and 24 from npm, in addition to the repository's version. If npm has no build for this host, only
- * the repository's version is used.
- */
-export async function makeInstallEnvironment(): Promise<Platform> {
-  const folder = mkdtempSync(join(tmpdir(), "chronik-installed-"))
-  const nodes = new Map([[process.versions.node.split(".")[0]!, resolve(process.execPath, "..")]])
-  if (process.platform === "linux" && (process.arch === "x64" || process.arch === "arm64")) {
-    const cwd = emptyProject(join(folder, "nodes"))
-    const majors = ["22", "24"]
-    await npmInstall(cwd, undefined, ...majors.map((major) => `node${major}@npm:node-linux-${process.arch}@${major}`))
-    for (const major of majors) nodes.set(major, join(cwd, `node_modules/node${major}/bin`))
-  }
-  return { folder, nodes: new Map([...nodes].sort()) }
-}
-
-export const removeInstallEnvironment = (setup: Platform): void =>
-  rmSync(setup.folder, { recursive: true, force: true })

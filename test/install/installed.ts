@@ -1,5 +1,5 @@
 /**
- * `npm run installed`: the package as its users install it, from git and from the packed file, on each Node that it supports.
+ * `npm run installed`: the package as its users install it, from git and from the packed file.
  * With `--projects`, it runs inside the projects of `projects/` instead, which stand for the ways in which people load it.
  *
  * Nothing of the checkout is used but the packed file and the git repository itself, at the last commit. Exits with 1 when
@@ -7,7 +7,8 @@
  */
 import { deepStrictEqual, match, ok } from "node:assert"
 import { spawn } from "node:child_process"
-import { cpSync, existsSync, readdirSync, readFileSync } from "node:fs"
+import { cpSync, existsSync, mkdtempSync, readdirSync, readFileSync, rmSync } from "node:fs"
+import { tmpdir } from "node:os"
 import { delimiter, dirname, join } from "node:path"
 import { pathToFileURL } from "node:url"
 import { parseArgs } from "node:util"
@@ -16,21 +17,13 @@ import { isolateFromAws } from "../support/AwsIsolation.ts"
 import { BrokerProcess } from "../support/BrokerProcess.ts"
 import { DevCluster } from "../support/cluster/DevCluster.ts"
 import { linksOf } from "../tidy/Documents.ts"
-import {
-  emptyProject,
-  environment,
-  makeInstallEnvironment,
-  npmInstall,
-  type Platform,
-  REPOSITORY,
-  removeInstallEnvironment,
-  run
-} from "./InstallEnvironment.ts"
+import { emptyProject, environment, npmInstall, REPOSITORY, run } from "./InstallEnvironment.ts"
 import { runImage } from "./image.ts"
-import { cloneRepository, runReadme } from "./readme.ts"
+import { cloneRepository, runReadme, useWithKafkaJs } from "./readme.ts"
 
 const PROJECTS = join(import.meta.dirname, "projects")
-const OLDEST = "22"
+const NODE = dirname(process.execPath)
+const TSC = join(REPOSITORY, "node_modules/typescript/bin/tsc")
 const PACKED_BYTES_MAX = 5_000_000
 
 isolateFromAws()
@@ -41,35 +34,37 @@ const pass = (message: string, beganMs: number) => {
   console.log(`ok ${passed} ${message} (${((performance.now() - beganMs) / 1_000).toFixed(1)} s)`)
 }
 
-async function pack(setup: Platform): Promise<string> {
-  const args = ["pack", "--json", "--ignore-scripts", "--pack-destination", setup.folder]
+async function pack(folder: string): Promise<string> {
+  const args = ["pack", "--json", "--ignore-scripts", "--pack-destination", folder]
   const [packed] = JSON.parse(await run("npm", args, { cwd: REPOSITORY }))
   ok(packed.size <= PACKED_BYTES_MAX, `The packed package has ${packed.size} bytes. The limit is ${PACKED_BYTES_MAX}.`)
-  return join(setup.folder, packed.filename)
+  return join(folder, packed.filename)
 }
 
-/** Serves, writes, reads back, stops; with the Node that comes first in the user's path, not one that the package brought. */
-async function mainJob(cwd: string, node: string, major: string): Promise<void> {
-  deepStrictEqual(readdirSync(join(cwd, "node_modules/.bin")), ["chronik-effect"], "the command, and no other")
+/** One node serves KafkaJS and the command line, and stops gracefully. */
+async function oneNode(cwd: string, name: string): Promise<void> {
+  const beganMs = performance.now()
   const command = join(cwd, "node_modules/.bin/chronik-effect")
   const broker = await BrokerProcess.start({
-    spawn: (_, ...args) => spawn(command, args, { cwd, env: environment(node) })
+    spawn: (_, ...args) => spawn(command, args, { cwd, env: environment(NODE) })
   })
   const at = ["-b", broker.bootstrap]
   try {
-    await run(command, ["topic", "create", `orders-${major}`, ...at], { cwd, node })
+    await useWithKafkaJs(broker.bootstrap)
+    await run(command, ["topic", "create", "orders", ...at], { cwd, node: NODE })
     // Exits with 1 when what it reads back is not what it wrote.
     const flags = ["--mode", "round-trip", "--duration", "0.5", "--warm-up", "0", "--quiet"]
-    await run(command, ["bench", ...flags, ...at], { cwd, node })
+    await run(command, ["bench", ...flags, ...at], { cwd, node: NODE })
     await backUpWithRole((location, variables) =>
-      run(command, ["backup", location, "--topic", `orders-${major}`, ...at], { cwd, node, variables })
+      run(command, ["backup", location, "--topic", "orders", ...at], { cwd, node: NODE, variables })
     )
   } finally {
     deepStrictEqual(await broker.end("SIGTERM"), 0, "the exit code of a stop in order")
   }
+  pass(`from ${name}: one node, KafkaJS writes and reads, back up with a role, stop`, beganMs)
 }
 
-/** Three nodes accept records, and return them after one node is killed. */
+/** Three nodes serve KafkaJS and the command line, and return their records after one node is killed. */
 async function threeNodes(cwd: string, name: string): Promise<void> {
   const beganMs = performance.now()
   const launcher = join(cwd, "node_modules/.bin/chronik-effect")
@@ -77,10 +72,11 @@ async function threeNodes(cwd: string, name: string): Promise<void> {
   const command = (script: string): Promise<string> =>
     run("sh", ["-ec", script], {
       cwd,
-      node: dirname(process.execPath),
+      node: NODE,
       variables: { C: launcher, CHRONIK_BOOTSTRAP_SERVER: cluster.bootstrap }
     })
   try {
+    await useWithKafkaJs(cluster.bootstrap)
     match(await command('"$C" topic create orders --partitions 3'), /replication factor 3/)
     await command('seq 100 | "$C" produce orders')
     deepStrictEqual((await cluster.order("kill", 2)).code, 0)
@@ -88,7 +84,7 @@ async function threeNodes(cwd: string, name: string): Promise<void> {
   } finally {
     await cluster.dispose()
   }
-  pass(`from ${name}: three nodes, write, kill one, read back`, beganMs)
+  pass(`from ${name}: three nodes, KafkaJS writes and reads, kill one, read back`, beganMs)
 }
 
 /** npm corrects or complains about what a registry would not take; that nobody is logged in here is no fault of the package. */
@@ -101,36 +97,33 @@ async function publishable(): Promise<void> {
   pass("npm publish --dry-run without a warning", beganMs)
 }
 
-async function onEachNode(setup: Platform, cwd: string, name: string): Promise<void> {
+async function serves(cwd: string, name: string): Promise<void> {
   const installed = readdirSync(join(cwd, "node_modules")).filter((entry) => !entry.startsWith("."))
   deepStrictEqual(installed, ["chronik-effect"], "the package comes alone")
-  for (const [major, folder] of setup.nodes) {
-    const beganMs = performance.now()
-    await mainJob(cwd, folder, major)
-    pass(`from ${name}, on Node ${major}: serve, write, read back, back up with a role, stop`, beganMs)
-  }
+  deepStrictEqual(readdirSync(join(cwd, "node_modules/.bin")), ["chronik-effect"], "the command, and no other")
+  await oneNode(cwd, name)
   await threeNodes(cwd, name)
 }
 
 /** Returns the project that has the package. */
-async function fromGit(setup: Platform, clone: string): Promise<string> {
+async function fromGit(folder: string, clone: string): Promise<string> {
   const beganMs = performance.now()
-  const cwd = emptyProject(join(setup.folder, "git"))
-  await npmInstall(cwd, setup.nodes.get(OLDEST), `git+${pathToFileURL(clone).href}`)
+  const cwd = emptyProject(join(folder, "git"))
+  await npmInstall(cwd, NODE, `git+${pathToFileURL(clone).href}`)
   pass("npm install git+file://…", beganMs)
-  await onEachNode(setup, cwd, "git")
+  await serves(cwd, "git")
   return cwd
 }
 
 /** The README's cluster has the default ports, so it also serves the libraries in `gitProject`, which has nothing but the package. */
-async function readme(setup: Platform, clone: string, gitProject: string): Promise<void> {
+async function readme(folder: string, clone: string, gitProject: string): Promise<void> {
   const beganMs = performance.now()
   cpSync(join(import.meta.dirname, "libraries.mjs"), join(gitProject, "libraries.mjs"))
   const blocks = await runReadme({
     clone,
-    project: emptyProject(join(setup.folder, "readme")),
-    node: dirname(process.execPath),
-    whileClusterRuns: () => run("node", ["libraries.mjs"], { cwd: gitProject, node: setup.nodes.get(OLDEST) })
+    project: emptyProject(join(folder, "readme")),
+    node: NODE,
+    whileClusterRuns: () => run("node", ["libraries.mjs"], { cwd: gitProject, node: NODE })
   })
   pass(`the ${blocks} blocks of README.md, and the admin client, the queue and the test kit from git`, beganMs)
 }
@@ -138,8 +131,8 @@ async function readme(setup: Platform, clone: string, gitProject: string): Promi
 /** The README, the manual's index and the program's messages point to these files. */
 function includesDocumentation(cwd: string): void {
   const beganMs = performance.now()
-  const files = ["docs", "monitoring", "deploy"].flatMap((folder) =>
-    readdirSync(join(REPOSITORY, folder), { recursive: true, encoding: "utf8" }).map((name) => join(folder, name))
+  const files = ["docs", "monitoring", "deploy"].flatMap((top) =>
+    readdirSync(join(REPOSITORY, top), { recursive: true, encoding: "utf8" }).map((name) => join(top, name))
   )
   const missing = ["README.md", "ARCHITECTURE.md", "CHANGELOG.md", "CONTRIBUTING.md", "LICENSE", ...files].filter(
     (file) => !existsSync(join(cwd, "node_modules/chronik-effect", file))
@@ -178,45 +171,47 @@ async function describesItsContents(cwd: string): Promise<void> {
 }
 
 /** Runs the example in a project that has no `effect`. */
-async function jobQueue(cwd: string, node: string | undefined): Promise<void> {
+async function jobQueue(cwd: string): Promise<void> {
   const beganMs = performance.now()
   cpSync(join(REPOSITORY, "examples/job-queue.ts"), join(cwd, "job-queue.mts"))
-  match(await run("node", ["job-queue.mts"], { cwd, node }), /busy@example.com in attempt 3.*Dead letter:.*invalid/s)
+  match(
+    await run("node", ["job-queue.mts"], { cwd, node: NODE }),
+    /busy@example.com in attempt 3.*Dead letter:.*invalid/s
+  )
   pass("the job queue, without effect", beganMs)
 }
 
-async function fromFile(setup: Platform, packed: string): Promise<void> {
+async function fromFile(folder: string, packed: string): Promise<void> {
   const beganMs = performance.now()
-  const cwd = emptyProject(join(setup.folder, "file"))
-  await npmInstall(cwd, setup.nodes.get(OLDEST), packed)
+  const cwd = emptyProject(join(folder, "file"))
+  await npmInstall(cwd, NODE, packed)
   pass("npm install chronik-effect-….tgz", beganMs)
   includesDocumentation(cwd)
   await describesItsContents(cwd)
-  await jobQueue(cwd, setup.nodes.get(OLDEST))
-  await onEachNode(setup, cwd, "the packed file")
+  await jobQueue(cwd)
+  await serves(cwd, "the packed file")
 }
 
-async function image(setup: Platform, packed: string): Promise<void> {
+async function image(folder: string, packed: string): Promise<void> {
   const beganMs = performance.now()
-  await runImage(join(setup.folder, "image"), packed)
+  await runImage(join(folder, "image"), packed)
   pass("the commands of the Dockerfile: install, serve, health check, stop", beganMs)
 }
 
-async function projects(setup: Platform, packed: string): Promise<void> {
-  const cwd = join(setup.folder, "projects")
-  const node = setup.nodes.get(OLDEST)
+async function projects(folder: string, packed: string): Promise<void> {
+  const cwd = join(folder, "projects")
   cpSync(PROJECTS, cwd, { recursive: true })
-  await npmInstall(cwd, node, packed)
+  await npmInstall(cwd, NODE, packed)
   const waiting = readdirSync(PROJECTS, { withFileTypes: true })
     .filter((entry) => entry.isDirectory())
     .map(({ name }) => ({ name, scripts: JSON.parse(readFileSync(join(cwd, name, "package.json"), "utf8")).scripts }))
   const compilingMs = performance.now()
   const typed = waiting.filter(({ scripts }) => scripts.pretest === "tsc").map(({ name }) => name)
-  await run(process.execPath, ["compile.cjs", ...typed], { cwd })
+  for (const name of typed) await run(process.execPath, [TSC], { cwd: join(cwd, name) })
   pass(`the types of ${typed.join(", ")}`, compilingMs)
   const variables = {
-    PATH: [join(cwd, "node_modules/.bin"), environment(node).PATH].join(delimiter),
-    NODE_COMPILE_CACHE: join(setup.folder, "compile-cache")
+    PATH: [join(cwd, "node_modules/.bin"), environment(NODE).PATH].join(delimiter),
+    NODE_COMPILE_CACHE: join(folder, "compile-cache")
   }
   const work = async (): Promise<void> => {
     for (let entry = waiting.shift(); entry !== undefined; entry = waiting.shift()) {
@@ -229,20 +224,20 @@ async function projects(setup: Platform, packed: string): Promise<void> {
   for (const result of await Promise.allSettled([work(), work()])) if (result.status === "rejected") throw result.reason
 }
 
-async function installations(setup: Platform, packed: string): Promise<void> {
+async function installations(folder: string, packed: string): Promise<void> {
   await publishable()
-  await fromFile(setup, packed)
-  await image(setup, packed)
-  const clone = await cloneRepository(setup.folder)
-  await readme(setup, clone, await fromGit(setup, clone))
+  await fromFile(folder, packed)
+  await image(folder, packed)
+  const clone = await cloneRepository(folder)
+  await readme(folder, clone, await fromGit(folder, clone))
 }
 
 const { values } = parseArgs({ options: { projects: { type: "boolean" } } })
-const setup = await makeInstallEnvironment()
+const folder = mkdtempSync(join(tmpdir(), "chronik-installed-"))
 try {
-  const packed = await pack(setup)
-  await (values.projects ? projects : installations)(setup, packed)
+  const packed = await pack(folder)
+  await (values.projects ? projects : installations)(folder, packed)
   console.log(`${passed} passed, 0 failed`)
 } finally {
-  removeInstallEnvironment(setup)
+  rmSync(folder, { recursive: true, force: true })
 }

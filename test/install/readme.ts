@@ -67,8 +67,9 @@ const accepts = (): Promise<boolean> =>
     socket.once("error", () => settle(false))
   })
 
-async function useWithKafkaJs(): Promise<void> {
-  const kafka = kafkaAt(`127.0.0.1:${PORT}`)
+/** Writes a record, and reads it in a group. */
+export async function useWithKafkaJs(bootstrap: string): Promise<void> {
+  const kafka = kafkaAt(bootstrap.split(",")[0]!)
   await send(kafka, { greetings: "hello" })
   const consumer = kafka.consumer({ groupId: "readers", maxWaitTimeInMs: 100 })
   const first = Promise.withResolvers<string>()
@@ -167,7 +168,7 @@ export async function runReadme({ clone, project, node, whileClusterRuns }: Opti
           throw new Error(`README.md: this block exited with ${child.exitCode}:\n${script}`)
         await compare(block, printed, serves ? WAIT_MS : 0)
         doesNotMatch(printed(), /^npm (warn|notice) /m, `README.md:${block.line}: npm must be quiet.`)
-        if (serves) await useWithKafkaJs()
+        if (serves) await useWithKafkaJs(`127.0.0.1:${PORT}`)
         if (script === CLUSTER) await whileClusterRuns()
       }
     }

@@ -7,12 +7,15 @@ import { cpSync, mkdtempSync, rmSync } from "node:fs"
 import { tmpdir } from "node:os"
 import { join, resolve } from "node:path"
 
-const CLI = resolve(import.meta.dirname, "../../packages/cli")
+const REPOSITORY = resolve(import.meta.dirname, "../..")
 
 export default function setup(): () => void {
-  execFileSync(process.execPath, [join(CLI, "build.ts"), "--if-changed"], { stdio: ["ignore", "ignore", "inherit"] })
+  execFileSync(process.execPath, [join(REPOSITORY, "packages/cli/build.ts"), "--if-changed"], {
+    stdio: ["ignore", "ignore", "inherit"]
+  })
   const copy = mkdtempSync(join(tmpdir(), "chronik-bundle-"))
-  for (const folder of ["bin", "dist"]) cpSync(join(CLI, folder), join(copy, folder), { recursive: true })
-  process.env.TEST_LAUNCHER = join(copy, "bin/chronik-effect.js")
+  for (const path of ["package.json", "packages/cli/bin", "packages/cli/dist"])
+    cpSync(join(REPOSITORY, path), join(copy, path), { recursive: true })
+  process.env.TEST_LAUNCHER = join(copy, "packages/cli/bin/chronik-effect.js")
   return () => rmSync(copy, { recursive: true })
 }

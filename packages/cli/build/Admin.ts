@@ -10,8 +10,8 @@
  * ```
  */
 import { join } from "node:path"
-import type { InputOptions, Plugin } from "rolldown"
-import { bundler } from "./Bundler.ts"
+import type { InputOptions, Plugin, RenderedChunk } from "rolldown"
+import { bundler, NODE_CHECK } from "./Bundler.ts"
 import { realTime } from "./Timers.ts"
 
 const SOURCE = join(import.meta.dirname, "../src/exports/admin")
@@ -34,7 +34,7 @@ export const separateClient: Plugin = {
 
 export async function buildAdmin(out: string): Promise<void> {
   const effects = await bundler({ input: join(SOURCE, "index.ts"), external: [/^effect(\/|$)/] })
-  await effects.write({ file: join(out, "index.js"), format: "esm", comments: false })
+  await effects.write({ file: join(out, "index.js"), format: "esm", postBanner: NODE_CHECK, comments: false })
   await effects.close()
   const options = {
     plugins: [realTime, withoutUnusedImports],
@@ -48,10 +48,17 @@ export async function buildAdmin(out: string): Promise<void> {
   }
   const input = { promises: join(SOURCE, "promises.ts"), command: COMMAND_CLIENT }
   const promises = await bundler({ ...options, input: input.promises })
-  await promises.write({ file: join(out, "promises.js"), format: "esm", minify, comments: false })
+  await promises.write({
+    file: join(out, "promises.js"),
+    format: "esm",
+    postBanner: NODE_CHECK,
+    minify,
+    comments: false
+  })
   await promises.close()
   const both = await bundler({ ...options, input, platform: "node" })
   const names = { entryFileNames: "[name].cjs", chunkFileNames: "shared-[hash].cjs" }
-  await both.write({ dir: out, format: "cjs", ...names, minify, comments: false })
+  const postBanner = ({ name }: RenderedChunk): string => (name === "promises" ? NODE_CHECK : "")
+  await both.write({ dir: out, format: "cjs", ...names, postBanner, minify, comments: false })
   await both.close()
 }

@@ -1,5 +1,10 @@
 /** The one way to run the bundler, so that the license notices and the SBOM miss no module of any output. */
 import { type InputOptions, type Plugin, type RolldownBuild, rolldown } from "rolldown"
+import manifest from "../../../package.json" with { type: "json" }
+import { checkNode } from "../bin/checkNode.js"
+
+/** The first statement of each library. */
+export const NODE_CHECK = `;(${checkNode})("${manifest.engines.node}", (message) => { throw new Error(message) });`
 
 /** The ids of the modules in all outputs so far. */
 export const bundledModules: Set<string> = new Set()
@@ -13,4 +18,10 @@ const recordModules: Plugin = {
 }
 
 export const bundler = (options: InputOptions): Promise<RolldownBuild> =>
-  rolldown({ ...options, plugins: [options.plugins, recordModules], logLevel: "warn" })
+  rolldown({
+    ...options,
+    // With `using` in a library's file, an older Node would report a syntax error before `NODE_CHECK` could run.
+    transform: { target: "es2025" },
+    plugins: [options.plugins, recordModules],
+    logLevel: "warn"
+  })

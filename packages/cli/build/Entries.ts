@@ -1,18 +1,14 @@
 /** Builds the small entries around the bundle. */
 import { writeFileSync } from "node:fs"
 import { join, posix } from "node:path"
-import { tooOld } from "@chronik-effect/platform/runtime/NodeVersion.ts"
 import type { OutputChunk } from "rolldown"
-import { bundler } from "./Bundler.ts"
+import { bundler, NODE_CHECK } from "./Bundler.ts"
 import { posixId } from "./Checks.ts"
 import { builtinsWithoutRequire } from "./Plugins.ts"
 import { realTime } from "./Timers.ts"
 import type { TypedEntry } from "./Types.ts"
 
 const SOURCE = join(import.meta.dirname, "../src/exports")
-
-/** Without this function, the chunks fail while they load, before `checkNode` can run. */
-export const NODE_CHECK = `if (!process.getBuiltinModule) throw new Error(${JSON.stringify(tooOld("%s"))}.replace("%s", process.versions.node));`
 
 /** The packages that have a bundle of their own, and its path in `dist`. */
 const BUNDLES: Readonly<Record<string, string>> = { embedded: "embedded", testkit: "testing", admin: "admin/index" }
@@ -21,15 +17,15 @@ const bundleOf = (id: string): string | undefined =>
 
 /** The modules that `exports` in package.json names. */
 export const TYPED_ENTRIES: ReadonlyArray<TypedEntry> = [
-  { module: "index", peer: "effect" },
-  { module: "testing", isDual: true },
-  { module: "testing/effect", peer: "effect" },
-  { module: "testing/jest", isDual: true },
-  { module: "testing/vitest", peer: "vitest" },
+  { module: "index", peer: "effect", uses: ["admin/index", "admin/promises"] },
+  { module: "testing", isDual: true, uses: ["admin/promises"] },
+  { module: "testing/effect", peer: "effect", uses: ["testing", "admin/index"] },
+  { module: "testing/jest", isDual: true, uses: ["testing"] },
+  { module: "testing/vitest", peer: "vitest", uses: ["testing"] },
   { module: "admin/index", peer: "effect" },
   { module: "admin/promises", isDual: true },
   { module: "queue/index", isDual: true },
-  { module: "queue/effect", peer: "effect" }
+  { module: "queue/effect", peer: "effect", uses: ["queue/index"] }
 ]
 
 /** Lets `import` load a CommonJS entry, so that both module systems share one copy of it. */
@@ -43,7 +39,7 @@ async function adapter(
   out: string,
   module: string,
   extension: "js" | "cjs",
-  frame: { banner?: string; footer?: string } = {}
+  frame: { postBanner?: string; footer?: string } = {}
 ): Promise<OutputChunk> {
   const build = await bundler({
     input: join(SOURCE, `${module}.ts`),
@@ -81,7 +77,7 @@ export async function buildEntries(out: string, chunks: ReadonlyArray<OutputChun
   wrap(out, "embedded", embedded!)
   wrap(out, "testing", kit!, 'import "./testing/preload.cjs"\n')
   const first = JSON.stringify(kit!.imports.filter((id) => id.startsWith("chunks/")))
-  await adapter(out, "testing/preload", "cjs", { banner: NODE_CHECK, footer: `exports.preload(module, ${first})` })
+  await adapter(out, "testing/preload", "cjs", { postBanner: NODE_CHECK, footer: `exports.preload(module, ${first})` })
   for (const module of ["index", "testing/effect", "testing/vitest"]) await adapter(out, module, "js")
   wrap(out, "testing/jest", await adapter(out, "testing/jest", "cjs"))
 }
@@ -103,6 +99,7 @@ export async function buildQueue(out: string): Promise<void> {
   const { output } = await promises.write({
     file: join(out, "queue/index.cjs"),
     format: "cjs",
+    postBanner: NODE_CHECK,
     minify,
     comments: false
   })

@@ -51,23 +51,14 @@ export const lazyBuiltins: Plugin = {
 
 /**
  * Makes a CommonJS file load Node's modules without `require`, which is missing once a user's bundler has put the file
- * into an ES module. `require` remains for older versions of Node, so that they reach the version check.
+ * into an ES module.
  */
 export const builtinsWithoutRequire: Plugin = {
   name: "builtins-without-require",
   renderChunk: (code) =>
     code.replace(/(?<![\w$.])require\("([\w:/]+)"\)/g, (call, name) =>
-      isBuiltin(name) ? `(process.getBuiltinModule?.("${name}") ?? ${call})` : call
+      isBuiltin(name) ? `process.getBuiltinModule("${name}")` : call
     )
-}
-
-/** hdr-histogram-js loads zlib through `eval`, about which every user's bundler would warn. */
-export const histogramWithoutEval: Plugin = {
-  name: "histogram-without-eval",
-  transform: {
-    filter: { id: /[\\/]hdr-histogram-js[\\/]/ },
-    handler: (code) => code.replace(/eval\('(require\("zlib"\)\.\w+)'\)/g, "$1")
-  }
 }
 
 /**

@@ -3,7 +3,6 @@
  * the test kit.
  */
 
-import { checkNode } from "@chronik-effect/platform/runtime/NodeVersion.ts"
 import { startStandalone } from "@chronik-effect/server/Standalone.ts"
 import type { EmbeddedBroker } from "./broker/EmbeddedBroker.ts"
 import { valuesOf } from "./broker/NodeValues.ts"
@@ -14,7 +13,6 @@ export type { EmbeddedBroker, EmbeddedOptions }
 
 /** Starts a broker. Rejects with an `Error` whose message says what is wrong and what to do. */
 export async function startEmbedded(options: EmbeddedOptions = {}): Promise<EmbeddedBroker> {
-  checkNode()
   const values = { ...valuesOf(options), isEmbedded: true }
   return embeddedBrokerOf(await explained(startStandalone(values), values))
 }

@@ -17,7 +17,6 @@ import { BatchingProducer } from "@chronik-effect/client/produce/BatchingProduce
 import { checkArgument, text } from "@chronik-effect/core/base/Arguments.ts"
 import { decodeText } from "@chronik-effect/core/config/TextFile.ts"
 import { type ClientTls, tlsProblem } from "@chronik-effect/platform/net/NetClient.ts"
-import { checkNode } from "@chronik-effect/platform/runtime/NodeVersion.ts"
 import { onAbort } from "@chronik-effect/platform/runtime/Signals.ts"
 import * as Effect from "effect/Effect"
 import * as Exit from "effect/Exit"
@@ -244,7 +243,6 @@ function queueOf(client: KafkaClient, scope: Scope.Closeable): Queue {
 export async function connectQueue<Mechanism extends string = never>(
   options: ConnectOptions & KnownMechanism<Mechanism>
 ): Promise<Queue> {
-  checkNode()
   checkArgument("connectQueue()", "options", options, QUEUE_OPTIONS)
   const scope = Scope.makeUnsafe()
   const connected = makeKafkaClient(clientOptionsOf(options)).pipe(

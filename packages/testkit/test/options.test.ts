@@ -8,7 +8,6 @@ import { JoinGroupApi } from "@chronik-effect/core/protocol/messages/11_JoinGrou
 import { DescribeConfigsApi } from "@chronik-effect/core/protocol/messages/32_DescribeConfigs.ts"
 import { readOptions } from "@chronik-effect/embedded/broker/OptionReading.ts"
 import * as Chronik from "@chronik-effect/embedded/effect.ts"
-import { checkNode } from "@chronik-effect/platform/runtime/NodeVersion.ts"
 import { Effect, Layer } from "effect"
 import { expect, onTestFinished, test, vi } from "vitest"
 import { applyKitOptions } from "../src/api/KitOptions.ts"
@@ -102,12 +101,6 @@ test("both layers obey dataDir, and warn if it contradicts their name", async ()
   }
   expect(existsSync(join(dataDir, "node.json"))).toBe(true)
   expect(warnings).toEqual([expect.stringContaining("the data is lost"), expect.stringContaining("stored on disk")])
-})
-
-test("an early Node 22 causes one warning", () => {
-  const warnings = collectWarnings()
-  for (const version of ["22.19.0", "24.0.0", "22.18.0", "22.11.0"]) checkNode(version)
-  expect(warnings).toEqual([expect.stringContaining("needs Node 22.19 or newer, and this is Node 22.18.0.")])
 })
 
 /** The strict values are those of Apache Kafka 4.3.1. */

@@ -24,13 +24,10 @@ export interface AdminOptions {
   readonly timeoutMs?: number | undefined
 }
 
-/** `AbortSignal`, in a form that also compiles without the types of Node or the DOM. */
-type Signal = typeof globalThis extends { readonly AbortSignal: { readonly prototype: infer S } } ? S : never
-
 /** The field that the promise client accepts in every request. */
 export interface Abortable {
   /** Cancels the call. The promise or the loop then throws the signal's reason. */
-  readonly signal?: Signal | undefined
+  readonly signal?: AbortSignal | undefined
 }
 
 /** The field that both clients accept in a request of `records`. */

@@ -5,6 +5,7 @@ import { createRequire } from "node:module"
 import { tmpdir } from "node:os"
 import { dirname, join } from "node:path"
 import { beforeEach, expect, it } from "vitest"
+import manifest from "../../../../package.json" with { type: "json" }
 
 const SOURCE = "packages/core/src/log/Log.ts"
 const DEPENDENCY = "node_modules/effect/package.json"
@@ -26,7 +27,8 @@ beforeEach(() => {
   root = mkdtempSync(join(tmpdir(), "chronik-stamp-"))
   for (const name of ["bin", "buildStamp.cjs"])
     cpSync(join(import.meta.dirname, "../..", name), at(`packages/cli/${name}`), { recursive: true })
-  for (const path of ["package.json", "package-lock.json", "tsconfig.json", DEPENDENCY, SOURCE]) write(path, "{}")
+  for (const path of ["package-lock.json", "tsconfig.json", DEPENDENCY, SOURCE]) write(path, "{}")
+  write("package.json", JSON.stringify({ engines: manifest.engines }))
   write("packages/cli/src/Main.ts", 'console.log("sources")')
   write("packages/cli/dist/main.cjs", 'console.log("bundle")')
   beginBuild()([DEPENDENCY])

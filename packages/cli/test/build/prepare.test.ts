@@ -9,8 +9,8 @@ const REPOSITORY = join(import.meta.dirname, "../../../..")
 it("npm pack before npm ci says what to do", () => {
   const checkout = mkdtempSync(join(tmpdir(), "chronik-checkout-"))
   onTestFinished(() => rmSync(checkout, { recursive: true, force: true }))
-  for (const file of ["package.json", "packages/cli/package.json", "packages/cli/prepare.js"]) {
-    cpSync(join(REPOSITORY, file), join(checkout, file))
+  for (const file of ["package.json", "packages/cli/package.json", "packages/cli/prepare.js", "packages/cli/bin"]) {
+    cpSync(join(REPOSITORY, file), join(checkout, file), { recursive: true })
   }
   const env = { ...process.env, NODE_PATH: "" }
   const { status, stderr } = spawnSync("npm", ["pack", "--offline"], { cwd: checkout, env, encoding: "utf8" })

@@ -1,38 +1,33 @@
-/**
- * The launcher on a Node that is too old: that Node must be able to parse it, and it prints one message.
- */
+/** On a Node that is too old, the command line, the build and each library say which version they need. */
 import { execFileSync, spawnSync } from "node:child_process"
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs"
-import { tmpdir } from "node:os"
 import { join } from "node:path"
+import { pathToFileURL } from "node:url"
 import { expect, it } from "vitest"
+import { LAUNCHER } from "../../../../test/support/Launcher.ts"
 
-const LAUNCHER = join(import.meta.dirname, "../../bin/chronik-effect.js")
+const POSE = 'data:text/javascript,Object.defineProperty(process.versions, "node", { value: "25.9.0" })'
+const MESSAGE = /chronik-effect needs Node 26 or newer, and this is Node 25\.9\.0 \(.+\)\. Install a newer one .*\n/
 
-it.each(["12.22.12", "20.20.2", "22.18.9"])("names the Node that is needed when it runs on %s", (version) => {
-  const folder = mkdtempSync(join(tmpdir(), "chronik-launcher-"))
-  try {
-    const preload = join(folder, "old.cjs")
-    writeFileSync(
-      preload,
-      `Object.defineProperty(process, "versions", { value: { ...process.versions, node: "${version}" } })`
-    )
-    const result = spawnSync(process.execPath, ["--require", preload, LAUNCHER, "serve"], { encoding: "utf8" })
-    expect(result.status).toBe(1)
-    expect(result.stderr).toMatch(
-      new RegExp(`^chronik-effect needs Node 22\\.19 or newer and this is Node ${version} .*\\n$`)
-    )
-    expect(result.stdout).toBe("")
-  } finally {
-    rmSync(folder, { recursive: true, force: true })
-  }
+const onOldNode = (...args: ReadonlyArray<string>) =>
+  spawnSync(process.execPath, ["--import", POSE, ...args], { encoding: "utf8" })
+
+it.each([
+  ["the command line", LAUNCHER],
+  ["the build", join(import.meta.dirname, "../../prepare.js")]
+])("%s prints one line on an old Node", (_, program) => {
+  const stderr = expect.stringMatching(new RegExp(`^${MESSAGE.source}$`))
+  expect(onOldNode(program, "--version")).toMatchObject({ status: 1, stdout: "", stderr })
 })
+
+it.each(["embedded.js", "testing.js", "testing.cjs", "queue/index.js", "admin/promises.js", "admin/promises.cjs"])(
+  "%s throws on an old Node",
+  (file) => {
+    const url = pathToFileURL(join(LAUNCHER, "../../dist", file))
+    const { stdout } = onOldNode("--eval", `import("${url}").catch((error) => console.log(error.message))`)
+    expect(stdout).toMatch(MESSAGE)
+  }
+)
 
 it("runs on a supported Node", () => {
   expect(execFileSync(process.execPath, [LAUNCHER, "--version"], { encoding: "utf8" })).toMatch(/^\d+\.\d+\.\d+\n$/)
-})
-
-it("uses only syntax that old Node versions can parse", () => {
-  const code = readFileSync(LAUNCHER, "utf8").replace(/\/\*[\s\S]*?\*\//g, "")
-  expect(code).not.toMatch(/=>|\b(const|let|class|async|await|import)\b|\?\.|\?\?|\.\.\.|`[^`]*\$\{/)
 })

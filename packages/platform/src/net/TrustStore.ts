@@ -65,8 +65,8 @@ export const chainOf = (
 }
 
 /**
- * Avoids `getPeerX509Certificate`, with which Node 22 leaks the chain. Node follows the issuers on into the store, and
- * would never return from a cycle, so such a store gets only the peer's own certificate.
+ * Node follows the issuers on into the store, and would never return from a cycle, so such a store gets only the peer's
+ * own certificate.
  */
 const presentedChain = (socket: TLSSocket, { hasCycle }: TrustStore): ReadonlyArray<X509Certificate> => {
   const seen = new Set<Partial<DetailedPeerCertificate>>()

@@ -51,7 +51,7 @@ function asServer(peer: Name | undefined, ca: string, store = () => trustStoreOf
   const own = { isServer: true, ...issued("bob") }
   const ours = new TLSSocket(near, { ...own, ca, requestCert: true, rejectUnauthorized: false })
   const preventResumption = vi.fn()
-  // As on a listener. Node 22 reports the error for an RSA client even if the handshake comes in one piece.
+  // As on a listener.
   ignoreSignatureError(ours)
   trustAnyEntry(ours, { ...own, store, preventResumption })
   const client = tls.connect({ socket: far, ...(peer && issued(peer)), ...LENIENT })

@@ -3,7 +3,7 @@ import type { QueueError } from "./QueueError.ts"
 
 export interface Abortable {
   /** Cancels the call, which then rejects with the signal's reason. It has no effect once the call has ended. */
-  readonly signal?: Signal | undefined
+  readonly signal?: AbortSignal | undefined
 }
 
 export interface ConnectOptions extends Abortable {
@@ -83,11 +83,6 @@ export interface SentJob {
   readonly offset: number
 }
 
-/** `AbortSignal`, in a form that also compiles without the types of Node or the DOM. */
-export type Signal = typeof globalThis extends { AbortSignal: { prototype: infer S } }
-  ? S
-  : { readonly aborted: boolean }
-
 export interface Job<T = unknown> extends SentJob {
   readonly value: T
   readonly key: string | undefined
@@ -97,7 +92,7 @@ export interface Job<T = unknown> extends SentJob {
   /** Counts the deliveries of the job to its group, from 1. */
   readonly attempt: number
   /** Aborted when the job loses its lock or times out. The handler's result is then ignored. */
-  readonly signal: Signal
+  readonly signal: AbortSignal
 }
 
 export type Outcome = "accept" | "release" | "reject"

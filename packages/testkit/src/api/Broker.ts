@@ -5,7 +5,6 @@ import type { EmbeddedBroker } from "@chronik-effect/embedded/broker/EmbeddedBro
 import { valuesOf } from "@chronik-effect/embedded/broker/NodeValues.ts"
 import { readOptions } from "@chronik-effect/embedded/broker/OptionReading.ts"
 import { embeddedBrokerOf, explained } from "@chronik-effect/embedded/broker/Started.ts"
-import { checkNode } from "@chronik-effect/platform/runtime/NodeVersion.ts"
 import type { NodeConfigValues } from "@chronik-effect/server/config/NodeSettings.ts"
 import type { SettingNames } from "@chronik-effect/server/config/StartErrors.ts"
 import { MEMORY_DIRECTORY } from "@chronik-effect/server/Layers.ts"
@@ -49,7 +48,6 @@ export interface Broker extends EmbeddedBroker, Kit {
 
 /** Starts a broker. Rejects with an `Error` whose message says what is wrong and what to do. */
 export const startBroker: (options?: BrokerOptions) => Promise<Broker> = withCallerStack(async (given = {}) => {
-  checkNode()
   const options = readOptions("startBroker()", given, BROKER_CHECKS)
   checkTicks("startBroker()")
   const values = valuesOf(options)

@@ -6,12 +6,9 @@ type Unit = "ms" | "s" | "m" | "h" | "d" | "w" | LongUnit | `${LongUnit}s`
 /** A number of milliseconds, or text such as `"7 days"`, `"1.5 seconds"` or `"500ms"`. */
 export type Duration = number | `${number} ${Unit}` | `${number}${Unit}`
 
-/** `AbortSignal`, in a form that also compiles without the types of Node or the DOM. */
-type Signal = typeof globalThis extends { readonly AbortSignal: { readonly prototype: infer S } } ? S : never
-
 export interface Abortable {
   /** Cancels the call, which then rejects with the signal's reason. */
-  readonly signal?: Signal | undefined
+  readonly signal?: AbortSignal | undefined
 }
 
 export interface WaitOptions extends Abortable {

@@ -1,14 +1,12 @@
 /** The functions of the kit that load their code on first use. */
 
 import { checkArgument, fields, satisfying, text } from "@chronik-effect/core/base/Arguments.ts"
-import { checkNode } from "@chronik-effect/platform/runtime/NodeVersion.ts"
 import { withCallerStack } from "./Calls.ts"
 import type { Cluster, ClusterOptions } from "./Cluster.ts"
 import type { ConnectOptions, RemoteBroker } from "./Remote.ts"
 
 /** Starts a cluster, and resolves when all of its nodes accept clients. */
 export const startCluster: (options?: ClusterOptions) => Promise<Cluster> = withCallerStack(async (options = {}) => {
-  checkNode()
   return (await import("./ClusterStart.ts")).start(options)
 })
 

@@ -5,8 +5,8 @@
  * are accurate to 0.1%. The clock is the monotonic `performance.now()`.
  */
 
+import { createHistogram, type RecordableHistogram } from "node:perf_hooks"
 import type { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
-import { build, type Histogram } from "hdr-histogram-js"
 
 export interface Latency {
   readonly meanMs: number
@@ -29,20 +29,12 @@ export interface Window {
 
 const MICROS_MAX = 3_600_000_000
 
-const histogram = (): Histogram =>
-  build({
-    lowestDiscernibleValue: 1,
-    highestTrackableValue: MICROS_MAX,
-    numberOfSignificantValueDigits: 3,
-    bitBucketSize: 32
-  })
-
 class Counts {
   requests = 0
   records = 0
   bytes = 0
   errors = 0
-  readonly latencies: Histogram = histogram()
+  readonly latencies: RecordableHistogram = createHistogram({ highest: MICROS_MAX, figures: 3 })
   startMs: number
 
   constructor(startMs: number) {
@@ -51,7 +43,7 @@ class Counts {
 
   window(nowMs: number): Window {
     const { latencies } = this
-    const at = (percentile: number) => latencies.getValueAtPercentile(percentile) / 1_000
+    const at = (percentile: number) => latencies.percentile(percentile) / 1_000
     return {
       seconds: (nowMs - this.startMs) / 1_000,
       requests: this.requests,
@@ -59,13 +51,13 @@ class Counts {
       bytes: this.bytes,
       errors: this.errors,
       latency: {
-        meanMs: latencies.totalCount === 0 ? 0 : latencies.mean / 1_000,
+        meanMs: latencies.count === 0 ? 0 : latencies.mean / 1_000,
         p50Ms: at(50),
         p90Ms: at(90),
         p95Ms: at(95),
         p99Ms: at(99),
         p999Ms: at(99.9),
-        maxMs: latencies.maxValue / 1_000
+        maxMs: latencies.max / 1_000
       }
     }
   }
@@ -92,10 +84,10 @@ export class Meter {
     this.recent.requests += requests
     this.recent.records += records
     this.recent.bytes += bytes
-    this.recent.latencies.recordValue(micros)
+    this.recent.latencies.record(micros)
     // A request sent before the measurement began also waited for warm-up work, so its latency is not recorded.
     // That of a response after the end is recorded, or a stall that lasts until the end would be hidden.
-    if (fromMs >= this.warmUpEndMs) this.total.latencies.recordValue(micros)
+    if (fromMs >= this.warmUpEndMs) this.total.latencies.record(micros)
     if (nowMs < this.warmUpEndMs || nowMs > this.endMs) return
     this.total.requests += requests
     this.total.records += records

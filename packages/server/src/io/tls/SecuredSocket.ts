@@ -23,7 +23,6 @@ const trustedCertificates = new WeakMap<Stream, Uint8Array | undefined>()
  * authorized after it has renegotiated with an untrusted certificate.
  */
 export const trustedCertificateOf = (socket: Stream): Uint8Array | undefined => {
-  // With `getPeerX509Certificate`, Node 22 would leak the rest of the chain.
   if (!trustedCertificates.has(socket))
     trustedCertificates.set(socket, socket.authorized ? socket.getPeerCertificate?.().raw : undefined)
   return trustedCertificates.get(socket)

@@ -1,0 +1,1 @@
+export function checkNode(range: string, fail: (message: string) => never): void
