@@ -20,9 +20,9 @@ jobs:
     outputs:
       levels: ${{ steps.list.outputs.levels }}
     steps:
-      - uses: actions/checkout@v6
+      - uses: actions/checkout@v7
         with: { persist-credentials: false }
-      - uses: actions/setup-node@v6
+      - uses: actions/setup-node@v7
         with: { node-version: 26 }
       - id: list
         run: |
@@ -38,7 +38,7 @@ jobs:
     runs-on: ubuntu-24.04
     timeout-minutes: 75
     steps:
-      - uses: actions/checkout@v6
+      - uses: actions/checkout@v7
         with: { persist-credentials: false, fetch-depth: 0 }
       - uses: ./.github/actions/checks
         with:

@@ -15,15 +15,15 @@ jobs:
     runs-on: ubuntu-24.04
     timeout-minutes: 15
     steps:
-      - uses: actions/checkout@v6
+      - uses: actions/checkout@v7
         with: { persist-credentials: false }
-      - uses: actions/setup-node@v6
+      - uses: actions/setup-node@v7
         with: { node-version: 26 }
-      - uses: azure/setup-helm@v4
+      - uses: azure/setup-helm@v5
       - run: npm ci --no-audit --no-fund
       - run: .github/release.sh prepare
       - run: .github/release.sh pack
-      - uses: actions/upload-artifact@v6
+      - uses: actions/upload-artifact@v7
         with: { name: release, path: dist, overwrite: true, if-no-files-found: error }
 
   test:
@@ -42,11 +42,11 @@ jobs:
       contents: read
       packages: write
     steps:
-      - uses: actions/checkout@v6
+      - uses: actions/checkout@v7
         with: { persist-credentials: false, fetch-depth: 0 }
-      - uses: actions/download-artifact@v7
+      - uses: actions/download-artifact@v8
         with: { name: release, path: dist }
-      - uses: azure/setup-helm@v4
+      - uses: azure/setup-helm@v5
       - name: Log in
         env:
           TOKEN: ${{ github.token }}
@@ -64,11 +64,11 @@ jobs:
       contents: read
       id-token: write
     steps:
-      - uses: actions/checkout@v6
+      - uses: actions/checkout@v7
         with: { persist-credentials: false, fetch-depth: 0 }
-      - uses: actions/download-artifact@v7
+      - uses: actions/download-artifact@v8
         with: { name: release, path: dist }
-      - uses: actions/setup-node@v6
+      - uses: actions/setup-node@v7
         with: { node-version: 26, registry-url: "https://registry.npmjs.org" }
       # npm trusts this workflow by its file name, so the job needs no token.
       - run: .github/release.sh npm

@@ -72,7 +72,7 @@ export const PROGRAMS = {
   prometheus: {
     probe: "prometheus --help 2>&1 | grep enable-otlp-receiver",
     install:
-      'module=github.com/prometheus/prometheus@v0.313.7; go mod download "$module" && CGO_ENABLED=0 GOWORK=off ' +
+      'module=github.com/prometheus/prometheus@v0.317.0; go mod download "$module" && CGO_ENABLED=0 GOWORK=off ' +
       'go build -C "$(go env GOMODCACHE)/$module" -tags remove_all_sd -gcflags "all=-N -l -dwarf=false" ' +
       '-ldflags "-s -w" -o "$PROGRAMS_HOME/bin/prometheus" ./cmd/prometheus'
   },

@@ -10,12 +10,10 @@ import { existsSync, mkdirSync, mkdtempSync, readdirSync, renameSync, rmSync, wr
 import { join } from "node:path"
 import { promisify } from "node:util"
 
-export type KafkaVersion = "2.1.1" | "2.8.2" | "3.9.2" | "4.3.1" | "4.4.0"
+export type KafkaVersion = "2.1.1" | "2.8.2" | "3.9.2" | "4.4.0"
 
-/** The version that the benchmarks run. */
-export const KAFKA_VERSION: KafkaVersion = "4.3.1"
-/** The version that the differential test runs. */
-export const ORACLE_VERSION: KafkaVersion = "4.4.0"
+/** The latest release, which the tests and benchmarks run unless they name another. */
+export const KAFKA_VERSION = "4.4.0" satisfies KafkaVersion
 
 export interface JarSet {
   readonly version: string
@@ -32,14 +30,11 @@ const KAFKA_2_1 = ["org.apache.kafka:kafka_2.12:2.1.1", "org.apache.zookeeper:zo
 export const distribution = (version: KafkaVersion = KAFKA_VERSION): JarSet => ({
   version,
   artifacts: [
-    // The tests that use 4.4 need only its broker.
     ...(version === "2.1.1"
       ? KAFKA_2_1
-      : [
-          "kafka_2.13",
-          "kafka-tools",
-          ...(version === "4.4.0" ? [] : ["kafka-streams", "connect-runtime", "connect-file"])
-        ].map((artifact) => `org.apache.kafka:${artifact}:${version}`)),
+      : ["kafka_2.13", "kafka-tools", "kafka-streams", "connect-runtime", "connect-file"].map(
+          (artifact) => `org.apache.kafka:${artifact}:${version}`
+        )),
     "org.slf4j:slf4j-simple:1.7.36"
   ],
   transitive: true

@@ -5,7 +5,7 @@ import { stripTypeScriptTypes } from "node:module"
 import { resolve } from "node:path"
 
 const STRYKER = "@stryker-mutator/instrumenter"
-const VERSION = "10.1.1"
+const VERSION = "10.3.0"
 export const CACHE = resolve(import.meta.dirname, "../../node_modules/.cache/mutants")
 
 export interface Mutant {

@@ -12,8 +12,8 @@ import { runJava } from "./Java.ts"
 
 /** The version of Confluent's serializers. */
 const AVRO: JarSet = {
-  version: "avro-1.12.1",
-  artifacts: ["org.apache.avro:avro:1.12.1", "org.slf4j:slf4j-nop:2.0.17"],
+  version: "avro-1.12.2",
+  artifacts: ["org.apache.avro:avro:1.12.2", "org.slf4j:slf4j-nop:2.0.20"],
   transitive: true
 }
 

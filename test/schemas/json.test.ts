@@ -21,7 +21,7 @@ import { runJava } from "./Java.ts"
 const PAIRS = Number(process.env.PAIRS ?? 200)
 const VALIDATORS: JarSet = {
   version: "json-validators",
-  artifacts: ["com.github.erosb:everit-json-schema:1.14.6", "com.github.erosb:json-sKema:0.29.0"],
+  artifacts: ["com.github.erosb:everit-json-schema:1.14.8", "com.github.erosb:json-sKema:0.33.0"],
   transitive: true
 }
 const DRAFTS = [DRAFT_4, DRAFT_6, DRAFT_7, DRAFT_2019, DRAFT_2020]

@@ -9,13 +9,13 @@ inputs:
 runs:
   using: composite
   steps:
-    - uses: actions/setup-node@v6
+    - uses: actions/setup-node@v7
       with: { node-version: 26 }
-    - uses: actions/setup-python@v6
+    - uses: actions/setup-python@v7
       with: { python-version: "3.15" }
-    - uses: actions/setup-java@v5
+    - uses: actions/setup-java@v6
       with: { distribution: temurin, java-version: 25 }
-    - uses: mamba-org/setup-micromamba@v2
+    - uses: mamba-org/setup-micromamba@v3
       with: { init-shell: none }
     - shell: bash
       env:

@@ -9,7 +9,7 @@ import { eventually } from "../../support/Until.ts"
 import type { Candidate } from "../Candidates.ts"
 import { PATHS, succeeds } from "../Host.ts"
 
-const PACKAGES = ["bullmq@6.9.0", "ioredis@6.2.0", "pg-boss@12.40.0"]
+const PACKAGES = ["bullmq@6.9.14", "ioredis@6.2.0", "pg-boss@12.45.0"]
 const FOLDER = join(PATHS.results, PACKAGES.join("+"))
 const UNPRIVILEGED_ID = 65_534
 

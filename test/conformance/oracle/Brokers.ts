@@ -5,7 +5,7 @@
 import { mkdtempSync, rmSync } from "node:fs"
 import { tmpdir } from "node:os"
 import { join } from "node:path"
-import { ORACLE_VERSION } from "../../kafka/Jars.ts"
+import { KAFKA_VERSION } from "../../kafka/Jars.ts"
 import { freeNodePorts, LIGHT_JVM, launchKafka, type NodePorts, type Settings } from "../../kafka/Launcher.ts"
 import { BrokerProcess, freePort, temporaryDirectory } from "../../support/BrokerProcess.ts"
 import { ADMIN_DISTANCE, DevCluster } from "../../support/cluster/DevCluster.ts"
@@ -87,7 +87,7 @@ export const startKafka = async (
   const kafka = await launchKafka({
     directory,
     nodes: ports,
-    version: ORACLE_VERSION,
+    version: KAFKA_VERSION,
     jvm: LIGHT_JVM,
     settings: { ...replicated(nodes), ...more, ...listening }
   })

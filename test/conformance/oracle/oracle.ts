@@ -18,7 +18,7 @@
  */
 import { closeSync, openSync, writeFileSync, writeSync } from "node:fs"
 import { parseArgs } from "node:util"
-import { missingForKafka, ORACLE_VERSION } from "../../kafka/Jars.ts"
+import { KAFKA_VERSION, missingForKafka } from "../../kafka/Jars.ts"
 import { exitOnSignals } from "../../support/Children.ts"
 import { AUTHORIZED, runAccessScenario } from "./Access.ts"
 import { type Running, runningAt, startKafka, startOurs } from "./Brokers.ts"
@@ -82,7 +82,7 @@ const main = async (): Promise<boolean> => {
     writeFileSync(DOCUMENT_PATH, renderDocument())
     return true
   }
-  const missing = given.kafka === undefined || given.listeners ? missingForKafka(ORACLE_VERSION) : undefined
+  const missing = given.kafka === undefined || given.listeners ? missingForKafka(KAFKA_VERSION) : undefined
   if (missing !== undefined) {
     console.error(missing)
     process.exit(2)

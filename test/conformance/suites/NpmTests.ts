@@ -64,8 +64,8 @@ const suite = (
 })
 
 export const npmSuites: ReadonlyArray<Suite> = [
-  suite("kafkajs", "kafkajs 2.2.4, as in npm test", ["test/clients/kafkajs"]),
-  suite("platformatic", "@platformatic/kafka 2.12.1, as in npm test", ["test/clients/platformatic"]),
+  suite("kafkajs", "kafkajs, as in npm test", ["test/clients/kafkajs"]),
+  suite("platformatic", "@platformatic/kafka, as in npm test", ["test/clients/platformatic"]),
   suite("kcat", "kcat with the system's librdkafka, as in npm test", ["test/clients/kcat"], () =>
     installed("kcat", "-V") ? undefined : "kcat is not installed (Debian package kcat)."
   )

@@ -17,7 +17,7 @@ const settings = {
   "share.coordinator.state.topic.num.partitions": "3"
 }
 try {
-  const kafka = await launchKafka({ directory, nodes, settings, version: "4.4.0" })
+  const kafka = await launchKafka({ directory, nodes, settings })
   const env = { ...process.env, QUEUE_TEST_BROKERS: nodes.map(({ client }) => `127.0.0.1:${client}`).join() }
   const vitest = spawn("vitest", ["run", "packages/queue/test/withBroker/anyBroker"], { env, stdio: "inherit" })
   const [code] = await once(vitest, "exit").finally(kafka.stop)

@@ -16,7 +16,7 @@ import { type Application, exactlyOnceCases } from "./Pipeline.ts"
 import { missingForPostgres, startPostgres } from "./Postgres.ts"
 import { prepareJars, type Workspace } from "./Workspace.ts"
 
-const VERSION = "3.7.1.Final"
+const VERSION = "3.8.0.Final"
 const JARS: JarSet = {
   version: `debezium-${VERSION}`,
   artifacts: [`io.debezium:debezium-connector-postgres:${VERSION}`],

@@ -7,8 +7,9 @@ import type { Suite } from "../Suite.ts"
 import { type Application, exactlyOnceCases } from "./Pipeline.ts"
 import { PARTITIONS, prepareJars, type Workspace } from "./Workspace.ts"
 
-const VERSION = "2.2.0"
-const CONNECTOR_VERSION = "5.0.0-2.2"
+/** The latest release for which there is a Kafka connector. */
+const VERSION = "2.3.1"
+const CONNECTOR_VERSION = "5.1.0-2.3"
 const JARS: JarSet = {
   version: `flink-${VERSION}`,
   artifacts: [

@@ -5,7 +5,7 @@ import { Cases, type Suite } from "../Suite.ts"
 import { isRecord, Ledger } from "./Ledger.ts"
 import { prepareJars, Workspace } from "./Workspace.ts"
 
-const VERSION = "4.2.0"
+const VERSION = "4.2.1"
 const JARS: JarSet = {
   version: `spring-boot-${VERSION}`,
   artifacts: [`org.springframework.boot:spring-boot-starter-kafka:${VERSION}`],

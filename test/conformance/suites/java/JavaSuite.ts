@@ -85,4 +85,4 @@ const suite = (version: KafkaVersion): Suite => ({
   run: (context) => runAll(context, version)
 })
 
-export const javaSuites: ReadonlyArray<Suite> = [suite("3.9.2"), suite("4.3.1")]
+export const javaSuites: ReadonlyArray<Suite> = [suite("3.9.2"), suite("4.4.0")]

@@ -1,6 +1,6 @@
 /**
  * Cases for the Java producer's transactions. 3.9 uses transactions v1, in which the producer adds its partitions
- * explicitly. 4.3 uses transactions v2 (KIP-890), in which each commit or abort bumps the epoch.
+ * explicitly. 4.4 uses transactions v2 (KIP-890), in which each commit or abort bumps the epoch.
  */
 import { equal, match } from "node:assert/strict"
 import type { Cases } from "../Suite.ts"

@@ -2,13 +2,14 @@
  * The suite for @confluentinc/kafka-javascript. Its addon is built from source against the librdkafka suite's library.
  */
 import { existsSync, writeFileSync } from "node:fs"
-import { join, resolve } from "node:path"
+import { basename, join, resolve } from "node:path"
 import { addReported, caseFilter } from "../External.ts"
+import { LIBRDKAFKA_VERSION } from "../librdkafka/AllowList.ts"
 import { buildLibrdkafka, installLibrdkafka, PACKAGE } from "../librdkafka/Build.ts"
 import { describeFailure, folder, installed, run } from "../Programs.ts"
 import { Cases, type Context, type Suite } from "../Suite.ts"
 
-const home = (context: Context): string => folder(context.cache, "javascript")
+const home = (context: Context): string => folder(context.cache, "javascript", basename(PACKAGE))
 
 /**
  * Returns the directory with the headers of the running Node.js. Installers and Node's npm packages put them next to
@@ -50,7 +51,7 @@ const prepare = async (context: Context): Promise<string | undefined> => {
 
 export const confluentSuite: Suite = {
   name: "confluent-javascript",
-  about: "@confluentinc/kafka-javascript 1.10.1 on librdkafka 2.15.1",
+  about: `${PACKAGE} on librdkafka ${LIBRDKAFKA_VERSION}`,
   prepare,
   run: (context) =>
     context.withBroker({ partitions: 4, config: { "group.initial.rebalance.delay.ms": "0" } }, async (broker) => {

@@ -1,5 +1,5 @@
 /**
- * Tests @confluentinc/kafka-javascript on librdkafka 2.15.1: its promise API, its node-rdkafka API and its admin
+ * Tests @confluentinc/kafka-javascript: its promise API, its node-rdkafka API and its admin
  * client.
  * Usage: confluent.mjs HOST:PORT. The package must be resolvable from the working directory.
  *

@@ -31,7 +31,7 @@ export interface AllowedTest {
 }
 
 /** The librdkafka version that the list applies to. */
-export const LIBRDKAFKA_VERSION = "2.15.1"
+export const LIBRDKAFKA_VERSION = "2.16.0"
 
 export const readAllowList = (): ReadonlyArray<AllowedTest> =>
   JSON.parse(readFileSync(new URL("./allow.json", import.meta.url), "utf8"))

@@ -3,17 +3,18 @@
  */
 import { existsSync, rmSync, symlinkSync, writeFileSync } from "node:fs"
 import { basename, join } from "node:path"
+import { KAFKA_VERSION } from "../../../kafka/Jars.ts"
 import { jars } from "../java/Jars.ts"
 import { folder, installed, must } from "../Programs.ts"
 import type { Context } from "../Suite.ts"
 import { LIBRDKAFKA_VERSION } from "./AllowList.ts"
 
 /** The package whose `deps/librdkafka` is LIBRDKAFKA_VERSION. */
-export const PACKAGE = "@confluentinc/kafka-javascript@1.10.1"
+export const PACKAGE = "@confluentinc/kafka-javascript@1.11.1"
 const BUILD_MS_MAX = 30 * 60_000
 
 export const testsFolder = (cache: string): string =>
-  join(cache, "librdkafka", "package", "deps", "librdkafka", "tests")
+  join(cache, "librdkafka", LIBRDKAFKA_VERSION, "package", "deps", "librdkafka", "tests")
 
 /** Builds librdkafka if necessary. If a build tool is missing, resolves with a message that names it. */
 export const buildLibrdkafka = async (context: Context): Promise<string | undefined> => {
@@ -22,7 +23,7 @@ export const buildLibrdkafka = async (context: Context): Promise<string | undefi
   const lacking = ["gcc", "g++", "make", "python3", "npm", "tar"].filter((tool) => !installed(tool, "--version"))
   if (lacking.length > 0) return `Cannot build librdkafka from source. Install ${lacking.join(", ")}.`
   context.say(`  building librdkafka ${LIBRDKAFKA_VERSION} and its tests (first run only, takes a few minutes)`)
-  const home = folder(context.cache, "librdkafka")
+  const home = folder(context.cache, "librdkafka", LIBRDKAFKA_VERSION)
   const packed = (await must("npm", ["pack", PACKAGE, "--silent"], { cwd: home, timeoutMs: 300_000 })).trim()
   await must("tar", ["xzf", packed], { cwd: home })
   const sources = join(tests, "..")
@@ -34,7 +35,7 @@ export const buildLibrdkafka = async (context: Context): Promise<string | undefi
 
 /** Installs the library and its headers in the cache, for clients that link against them. Resolves with the folder. */
 export const installLibrdkafka = async (context: Context): Promise<string> => {
-  const installed = folder(context.cache, "librdkafka", "installed")
+  const installed = folder(context.cache, "librdkafka", LIBRDKAFKA_VERSION, "installed")
   const sources = join(testsFolder(context.cache), "..")
   for (const part of ["src", "src-cpp"])
     await must("make", ["-C", part, "install", `DESTDIR=${installed}`], { cwd: sources })
@@ -54,7 +55,7 @@ const SCRIPTS: Readonly<Record<string, string>> = {
  * tests cannot run.
  */
 export const kafkaScripts = async (context: Context): Promise<string | undefined> => {
-  const classpath = await jars("4.3.1")
+  const classpath = await jars(KAFKA_VERSION)
   if (classpath.missing !== undefined) return undefined
   const home = join(context.cache, "librdkafka", "kafka")
   const bin = folder(home, "bin")

@@ -12,7 +12,7 @@ import { type Case, Cases, type Context, missingProgram, type Suite } from "../S
 import { PASSWORD, type SecuredBroker, USER, withSecuredBroker } from "./SecuredBroker.ts"
 
 const MECHANISMS = ["PLAIN", "SCRAM-SHA-256", "SCRAM-SHA-512", "OAUTHBEARER"]
-const JAVA = "4.3.1"
+const JAVA = "4.4.0"
 
 interface Attempt {
   readonly context: Context

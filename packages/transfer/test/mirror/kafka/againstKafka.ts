@@ -13,7 +13,7 @@ import { hardship } from "./Hardship.ts"
 import { move, overtake } from "./Move.ts"
 import { makeRun, say } from "./Run.ts"
 
-const SOURCES = ["4.3.1", "3.9.2", "2.8.2", "2.1.1", "chronik"] as const
+const SOURCES = ["4.4.0", "3.9.2", "2.8.2", "2.1.1", "chronik"] as const
 
 const { values } = parseArgs({
   options: {
