@@ -1,5 +1,6 @@
 /** Publishes the types of the package's entries: `src/exports/x.ts` gets `dist/x.d.ts`, and what entries share goes to `dist/types`. */
 import { execFileSync } from "node:child_process"
+import { Console } from "node:console"
 import { createRequire } from "node:module"
 import { dirname, join, posix } from "node:path"
 import { type OutputChunk, type Plugin, rolldown } from "rolldown"
@@ -20,6 +21,9 @@ export interface TypedEntry {
 
 const SOURCE = join(import.meta.dirname, "../src/exports")
 const TSC = join(dirname(createRequire(import.meta.url).resolve("typescript/package.json")), "bin/tsc")
+const TSCONFIG = join(import.meta.dirname, "tsconfig.types.json")
+/** `npm pack --json` runs the build, which must therefore leave the standard output empty. */
+const logger = new Console(process.stderr)
 /** Only these packages may declare a public type. */
 const PUBLISHED = /^@chronik-effect\/(core|queue|admin|embedded|testkit)\//
 
@@ -55,7 +59,7 @@ async function bundleTypes(out: string, entries: ReadonlyArray<TypedEntry>, exte
     input: Object.fromEntries(entries.map(({ module }) => [module, join(SOURCE, `${module}.ts`)])),
     external: (id, _, isResolved) => !isResolved && /^[@a-z]/.test(id) && !PUBLISHED.test(id),
     treeshake: { moduleSideEffects: false },
-    plugins: [expandedContract, dts({ dtsOnly: true, tsconfig: join(import.meta.dirname, "tsconfig.types.json") })],
+    plugins: [expandedContract, dts({ dtsOnly: true, tsconfig: TSCONFIG, logger })],
     checks: { bundlerTimings: false },
     logLevel: "warn"
   })
