@@ -15,7 +15,7 @@ const root = resolve(import.meta.dirname, "../..")
 const read = (path: string): string => readFileSync(resolve(root, path), "utf8")
 
 /** The scripts that are tools, or shortcuts for checks that steps run. Benchmarks measure, and need an idle host. */
-const TOOLS = ["dependencies", "prepack", "check", "format", "build", "docs", "bench"]
+const TOOLS = ["prepack", "check", "format", "build", "docs", "bench"]
 /** The programs that record test data, the benchmarks, and the files that only the type check reads. */
 const NOT_CHECKS = /\/record[A-Z]\w*\.ts$|^test\/benchmark\/|(\.d|\/(released|strict)Types)\.ts$/
 
