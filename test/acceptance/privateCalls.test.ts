@@ -1,6 +1,6 @@
-/** The private calls against a real node. Both encodings must have the same results, metrics and audit lines. */
+/** The private calls against a real node: their results, metrics and audit lines. */
+
 import { groupOffsets } from "@chronik-effect/client/admin/GroupAdmin.ts"
-import * as PrivateCalls from "@chronik-effect/client/admin/PrivateCalls.ts"
 import type { Connection } from "@chronik-effect/client/connection/Connection.ts"
 import { type KafkaClient, makeKafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 import { writeInt64 } from "@chronik-effect/core/base/Bytes.ts"
@@ -8,8 +8,17 @@ import { type MirrorPhase, mirrorSource } from "@chronik-effect/core/config/Mirr
 import { desiredMembershipOf } from "@chronik-effect/core/metadata/DesiredMembership.ts"
 import { ErrorCode, errorName } from "@chronik-effect/core/model/ErrorCode.ts"
 import { apiName, apis } from "@chronik-effect/core/protocol/ApiKeys.ts"
+import { ProduceApi } from "@chronik-effect/core/protocol/messages/00_Produce.ts"
+import { OffsetCommitApi } from "@chronik-effect/core/protocol/messages/08_OffsetCommit.ts"
+import { ElectLeadersApi } from "@chronik-effect/core/protocol/messages/43_ElectLeaders.ts"
+import { IncrementalAlterConfigsApi } from "@chronik-effect/core/protocol/messages/44_IncrementalAlterConfigs.ts"
+import { AlterMembershipApi } from "@chronik-effect/core/protocol/private/AlterMembership.ts"
 import { AnnouncementApi } from "@chronik-effect/core/protocol/private/Announcement.ts"
+import { CheckImportBacklogApi } from "@chronik-effect/core/protocol/private/CheckImportBacklog.ts"
+import { CommitMirrorOffsetsApi } from "@chronik-effect/core/protocol/private/CommitMirrorOffsets.ts"
+import { ImportBatchesApi } from "@chronik-effect/core/protocol/private/ImportBatches.ts"
 import { privateApis } from "@chronik-effect/core/protocol/private/PrivateApis.ts"
+import { ResetPartitionApi } from "@chronik-effect/core/protocol/private/ResetPartition.ts"
 import { AccessControl } from "@chronik-effect/server/access/AccessControl.ts"
 import { Measures } from "@chronik-effect/server/observe/Measures.ts"
 import { Context, Effect, Exit, Scope } from "effect"
@@ -22,7 +31,7 @@ const run = Effect.runPromise
 const source = mirrorSource("mirror", "a:b", "id")
 const CONFIG = { "authorizer.class.name": "standard", "allow.everyone.if.no.acl.found": "true" }
 
-describe.each([true, false])("with the announcement: %s", (isAnnounced) => {
+describe("a node", () => {
   const scope = Scope.makeUnsafe()
   let node: OpenNode
   let client: KafkaClient
@@ -38,8 +47,6 @@ describe.each([true, false])("with the announcement: %s", (isAnnounced) => {
     await run(groupOffsets(client, "g"))
     connection = await run(Scope.provide(client.dedicated({ host: "127.0.0.1", port: node.port }), scope))
     expect([...connection.offeredPrivately.keys()]).toEqual([...privateApis.keys()])
-    // Only one encoding remains possible.
-    connection[isAnnounced ? "offered" : "offeredPrivately"] = new Map()
   })
   afterAll(async () => {
     await run(Scope.close(scope, Exit.void))
@@ -64,18 +71,18 @@ describe.each([true, false])("with the announcement: %s", (isAnnounced) => {
   })
 
   it("imports pipelined batches in order, once, and only from the topic's source", async () => {
-    const target = { topic: "t", topicId, partition: 1, source, timeoutMs: 60_000 }
+    const target = { topicId, partition: 1, source, timeoutMs: 60_000 }
     const send = async (offset: number, from = source) => {
       const records = batchOf(["v"])
       writeInt64(records, 0, offset)
       return errorName(
-        (await run(PrivateCalls.importBatches(connection, { ...target, source: from, records }))).errorCode
+        (await run(connection.request(ImportBatchesApi, { ...target, source: from, records }))).errorCode
       )
     }
     expect(await Promise.all([send(0), send(1), send(2)])).toEqual(["NONE", "NONE", "NONE"])
     expect([await send(2), await send(3, "other")]).toEqual(["OFFSET_OUT_OF_RANGE", "INVALID_TOPIC_EXCEPTION"])
-    expect(await run(PrivateCalls.importBatches(connection, target))).toMatchObject({ errorCode: 0, endOffset: 3 })
-    expect(await run(PrivateCalls.checkImportBacklog(connection, target))).toMatchObject({ errorCode: 0 })
+    expect(await run(connection.request(ImportBatchesApi, target))).toMatchObject({ errorCode: 0, endOffset: 3 })
+    expect(await run(connection.request(CheckImportBacklogApi, target))).toMatchObject({ errorCode: 0 })
     expect(measured()).toContain("Produce")
   })
 
@@ -87,14 +94,14 @@ describe.each([true, false])("with the announcement: %s", (isAnnounced) => {
         { name: "t", partitions: [unknown, { partitionIndex: 1, offset, expectedOffset, metadata: "m" }] }
       ]
       const response = await run(
-        PrivateCalls.commitMirrorOffsets(connection, { groupId: "g", phase, sourceClusterId: cluster, topics })
+        connection.request(CommitMirrorOffsetsApi, { groupId: "g", phase, sourceClusterId: cluster, topics })
       )
       return errorName(response.topics[0]!.partitions[1]!.errorCode)
     }
     const large = 2 ** 40 + 5
     expect([await commit(-1, large), await commit(-1, large)]).toEqual(["NONE", "NONE"])
     expect(await commit(4, 7)).toBe("STALE_MEMBER_EPOCH")
-    if (isAnnounced) expect(await commit(5, 7)).toBe("STALE_MEMBER_EPOCH")
+    expect(await commit(5, 7)).toBe("STALE_MEMBER_EPOCH")
     expect(await commit(large, 7, "cutover")).toBe("INVALID_TOPIC_EXCEPTION")
     for (const other of ["c", "a"]) expect(await commit(large, 7, "mirror", other)).toBe("INVALID_TOPIC_EXCEPTION")
     expect(await run(groupOffsets(client, "g"))).toMatchObject([{ partition: 1, offset: large, metadata: "m" }])
@@ -106,21 +113,21 @@ describe.each([true, false])("with the announcement: %s", (isAnnounced) => {
 
   it("does not reset an intact partition", async () => {
     const audited = watchAudit()
-    expect(
-      await run(PrivateCalls.resetPartition(connection, { topic: "t", partition: 0, execute: true }))
-    ).toMatchObject({
-      errorCode: ErrorCode.ELECTION_NOT_NEEDED,
-      description: expect.stringContaining("is not lost"),
-      isRepair: false,
-      restartOffset: -1
-    })
+    expect(await run(connection.request(ResetPartitionApi, { topic: "t", partition: 0, execute: true }))).toMatchObject(
+      {
+        errorCode: ErrorCode.ELECTION_NOT_NEEDED,
+        description: expect.stringContaining("is not lost"),
+        isRepair: false,
+        restartOffset: -1
+      }
+    )
     expect(audited()).toEqual(["ElectLeaders", expect.stringMatching(/^t\b/), "ELECTION_NOT_NEEDED", false])
   })
 
   it("validates and stores a membership", async () => {
     const audited = watchAudit()
     const alter = (nodeId: number, membership: string, validateOnly = false) =>
-      run(PrivateCalls.alterMembership(connection, { nodeId, membership, validateOnly }))
+      run(connection.request(AlterMembershipApi, { nodeId, membership, validateOnly }))
     expect((await alter(7, "gone")).errorMessage).toContain("but is gone")
     for (const nodeId of [-1, 2 ** 40]) expect((await alter(nodeId, "voter")).errorCode).toBe(ErrorCode.INVALID_REQUEST)
     expect((await alter(7, "observer", true)).errorCode).toBe(ErrorCode.NONE)
@@ -128,5 +135,37 @@ describe.each([true, false])("with the announcement: %s", (isAnnounced) => {
     await alter(7, "observer")
     expect(desiredMembershipOf(node.metadata.image(), 7)).toBe("observer")
     expect(audited()).toEqual(["IncrementalAlterConfigs", "broker 7 (cluster.standing)", "done", false])
+  })
+
+  describe("rejects the Kafka request to which a client of 0.2.0 falls back after a lost connection", () => {
+    it.each([source, "backlog"])("for an import from %s", async (transactionalId) => {
+      const records = transactionalId === source ? batchOf(["v"]) : null
+      const topicData = [{ name: "t", topicId, partitionData: [{ index: 0, records }] }]
+      const { responses } = await run(connection.request(ProduceApi, { transactionalId, acks: -1_000, topicData }))
+      expect(responses[0]!.partitionResponses).toMatchObject([{ errorCode: ErrorCode.INVALID_REQUIRED_ACKS }])
+    })
+
+    it("for a mirror's commit", async () => {
+      const member = { generationIdOrMemberEpoch: -1_000, memberId: mirrorSource("mirror", "a:b", "") }
+      const topics = [{ name: "t", partitions: [{ partitionIndex: 0, committedOffset: 5, committedLeaderEpoch: 3 }] }]
+      const response = await run(connection.requestIn(OffsetCommitApi, 9, { groupId: "g", ...member, topics }))
+      expect(response.topics[0]!.partitions).toMatchObject([{ errorCode: ErrorCode.INVALID_REQUEST }])
+      expect(await run(groupOffsets(client, "g"))).toEqual([])
+    })
+
+    it.each([100, 101])("for a reset, with the election type %i", async (electionType) => {
+      const topicPartitions = [{ topic: "t", partitions: [0] }]
+      const { errorCode } = await run(connection.request(ElectLeadersApi, { electionType, topicPartitions }))
+      expect(errorCode).toBe(ErrorCode.INVALID_REQUEST)
+    })
+
+    it.each([1, 8])("for the membership of node %i", async (nodeId) => {
+      const before = desiredMembershipOf(node.metadata.image(), nodeId)
+      const configs = [{ name: "cluster.standing", configOperation: 0, value: "leaving" }]
+      const resources = [{ resourceType: 4, resourceName: String(nodeId), configs }]
+      const { responses } = await run(connection.request(IncrementalAlterConfigsApi, { resources }))
+      expect(responses).toMatchObject([{ errorCode: ErrorCode.INVALID_REQUEST }])
+      expect(desiredMembershipOf(node.metadata.image(), nodeId)).toBe(before)
+    })
   })
 })

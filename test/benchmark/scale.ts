@@ -152,7 +152,7 @@ const failOver = (hostedReplicas: HostedReplicas<never, Shell>): void => {
   const lost = leaderless()
   for (; leaderless() > 0 && nowMs < 60_000; nowMs += 50) {
     for (let nodeId = 2; nodeId <= NODES; nodeId++) {
-      const heartbeat = { nodeId, directoryId: `d${nodeId}`, incarnation: 1, appliedOffset: image.offset }
+      const heartbeat = { nodeId, directoryId: `d${nodeId}`, incarnation: 1, askedMs: 0, appliedOffset: image.offset }
       controller.heartbeat(nowMs, { ...heartbeat, wantsToStop: false, partitions: [] })
     }
     controller.tick(nowMs)

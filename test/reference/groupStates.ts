@@ -20,5 +20,5 @@ export const groupStatesPage = (): string =>
       "Without a commit, the position's `lag` is an upper bound, which `lagMax` repeats.",
     "The reason `no-member` can have `hasHung`, if the last member left with records that had waited for four minutes, or without any commit. " +
       "It can have `wasService`, if members had the partition for a day or more. Neither affects a state, a remedy or an alert.",
-    "Apache Kafka and older releases do not say when a group last moved, so `advancing` and `not advancing` are `unknown` there."
+    "Apache Kafka does not say when a group last moved, so `advancing` and `not advancing` are `unknown` there."
   )

@@ -1,6 +1,5 @@
 /** Renders the troubleshooting page and the alert rules that derive from the table of lasting conditions. */
 
-import { UNCLASSIFIED } from "@chronik-effect/client/compatibility/HealthItems.ts"
 import { CONDITION_CODES, CONDITIONS, type ConditionCode } from "@chronik-effect/core/conditions/Conditions.ts"
 import { stringify } from "yaml"
 import { read } from "../tidy/Documents.ts"
@@ -59,8 +58,7 @@ export const troubleshootingPage = (): string =>
         [code("warning"), "The cluster keeps serving, but you should act."],
         [code("unknown"), "A check could not be made, so a problem may be hidden. `doctor` shows it as a warning."]
       ]
-    ),
-    `A node of an older release sends warnings without a code. They are listed as ${code(UNCLASSIFIED)}, and their message says what to do.`
+    )
   )
 
 const GENERATED = '  # "npm run docs" generates the rest of this file from the table of conditions. Do not edit it.\n'

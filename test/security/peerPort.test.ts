@@ -66,11 +66,19 @@ it("accepts no write and opens no tunnel for a process that is not a member", as
     for (const node of [1, 2]) {
       peers.send(node, "control", { _tag: "ForwardWrite", id: 1, command })
     }
+    const claim = {
+      directoryId: "d",
+      incarnation: 1,
+      registeredAs: null,
+      lastCopies: [],
+      acceptedLoss: [],
+      isEphemeral: false
+    }
     // Messages are handled in order, so a response to `Knock` shows that the earlier write has arrived.
     yield* Effect.promise(() =>
       vi.waitFor(() => {
         for (const node of [1, 2]) {
-          peers.send(node, "control", { _tag: "Knock", caller: { node: 99, host: HOST, port: peers.port } })
+          peers.send(node, "control", { _tag: "Knock", caller: { node: 99, host: HOST, port: peers.port }, claim })
         }
         expect(received).toEqual(expect.arrayContaining(["Acquainted from 1", "Acquainted from 2"]))
       }, PATIENCE)

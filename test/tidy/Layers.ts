@@ -17,11 +17,11 @@ const PACKAGE_LAYERS: Readonly<Record<string, ReadonlyArray<string>>> = {
     "peer",
     "node"
   ],
-  schemas: ["compatibility model", "avro json protobuf", "records rules", "registry"],
+  schemas: ["model", "avro json protobuf", "records rules", "registry"],
   platform: ["runtime", "memory crypto compression terminal", "files net", "http input"],
-  client: ["connection", "compatibility", "admin produce registry", "consume health", "share", "jobs", "letters"],
-  transfer: ["compatibility errors io", "objects", "archive", "import schemas", "backup", "mirror"],
-  plans: ["compatibility engine", "kinds", "apply"],
+  client: ["connection", "admin produce registry", "consume health", "share", "jobs", "letters"],
+  transfer: ["errors io", "objects", "archive", "import schemas", "backup", "mirror"],
+  plans: ["engine", "kinds", "apply"],
   server: [
     "io actor observe",
     "config memory storage network peer",
@@ -29,14 +29,14 @@ const PACKAGE_LAYERS: Readonly<Record<string, ReadonlyArray<string>>> = {
     "replication quota access security",
     "cluster coordinator share",
     "progress",
-    "handlers compatibility admin registry salvage archive restore",
+    "handlers admin registry salvage archive restore",
     "Started.ts Layers.ts SchemaRegistry.ts ClusterRestore.ts Telemetry.ts Standalone.ts Cluster.ts"
   ],
   // The libraries come after the broker, so that it cannot import them.
   queue: ["topics", "api", "mover", "sender worker", "scoped", "index.ts effect.ts"],
-  admin: ["compatibility", "api", "client", "transport", "index.ts promises.ts NodeClient.ts"],
+  admin: ["api", "client", "transport", "index.ts promises.ts NodeClient.ts"],
   embedded: ["broker telemetry", "index.ts effect.ts"],
-  testkit: ["rules", "compatibility", "harness", "operations", "cluster", "api", "index.ts", "runners"],
+  testkit: ["rules", "harness", "operations", "cluster", "api", "index.ts", "runners"],
   cli: [
     "args process",
     "settings render",

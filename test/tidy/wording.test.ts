@@ -70,9 +70,9 @@ it.each([
   expect(problemsOf(text)).toEqual([])
 })
 
-it("exempts compatibility folders and single declarations, and reports an unused exception", () => {
+it("exempts the files of frozen texts and single declarations, and reports an unused exception", () => {
   const text = 'export const a = text.includes("is full")\nexport const b = text.includes("is full")'
-  expect(problemsOf(text, "packages/cli/src/compatibility/A.ts")).toEqual([])
+  expect(problemsOf(text, "packages/client/src/admin/KafkaTexts.ts")).toEqual([])
   const exceptions = new Map(["a", "c"].map((name) => [`cli/a/A.ts#${name}`, "another program's text"]))
   expect(problemsOf(text, PATH, exceptions)).toEqual([
     expect.stringContaining("A.ts:2 (b)"),

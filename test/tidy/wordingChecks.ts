@@ -68,8 +68,15 @@ const OF_BOTH = /^(includes|indexOf|lastIndexOf)$/
 const KEEPS = /^(trim\w*|to(Lower|Upper)Case|toString|join|at|find|filter|concat|flat|toSorted)$/
 const ITERATES = /^(some|every|find\w*|filter|map|flatMap|forEach)$/
 
-/** Text in a `compatibility` folder is an encoding, which never changes. */
-const isFrozen = (path: string): boolean => path.includes("/compatibility/")
+/** The texts in these files are stored strings or those of other products, so they never change. */
+const FROZEN_FILES: ReadonlySet<string> = new Set([
+  "packages/client/src/admin/KafkaTexts.ts",
+  "packages/client/src/registry/RegistryTexts.ts",
+  "packages/plans/src/apply/ExportMarkers.ts",
+  "packages/schemas/src/registry/ConfluentText.ts",
+  "packages/transfer/src/import/RestoreSource.ts",
+  "packages/transfer/src/mirror/settings/RevokedAcls.ts"
+])
 
 const child = (node: Node, key: string): Node => node[key] as Node
 const children = (node: Node, key: string): ReadonlyArray<Node> => ((node[key] ?? []) as Array<Node>).filter(Boolean)
@@ -167,7 +174,7 @@ class Module {
       ? new URL(specifier, `file:///${this.file.path}`).pathname.slice(1)
       : specifier.replace(/^@chronik-effect\/(\w+)/, "packages/$1/src")
     const other = this.#modules.get(path)
-    if (other === undefined || isFrozen(path)) return undefined
+    if (other === undefined || FROZEN_FILES.has(path)) return undefined
     const value = other.#bindings.get(name || (member ?? ""))?.find(({ scope }) => scope === other.program)?.value
     return value ? [other, value] : other.#imported(name || (member ?? ""))
   }
@@ -318,7 +325,7 @@ export function wordingProblems(files: ReadonlyArray<File>, exceptions: Exceptio
   const unused = new Set(exceptions.keys())
   const problems = new Map<string, string>()
   for (const [path, module] of modules) {
-    if (isFrozen(path)) continue
+    if (FROZEN_FILES.has(path)) continue
     const { text } = module.file
     const short = path.replace(/packages\/|src\//g, "")
     for (const statement of children(module.program, "body"))

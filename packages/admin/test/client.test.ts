@@ -381,21 +381,3 @@ describe("the queue", () => {
     ])
   })
 })
-
-it("marks the values that an older node has truncated", async () => {
-  await admin.createTopic({ topic: "older" })
-  await admin.produce({ topic: "older", records: [{ value: "éé" }, { value: "ééé" }, { value: null }] })
-  const address = await serve(async (request, response) => {
-    const body = Buffer.concat(await request.toArray())
-    const text = await (
-      await fetch(`http://${broker.admin}/rpc`, {
-        method: "POST",
-        headers: { "content-type": "application/ndjson" },
-        body
-      })
-    ).text()
-    response.end(text.replaceAll("truncatedAt", "omitted"))
-  })
-  const rows = await all(connectAdmin({ address }).records({ topic: "older", valueBytesMax: 5 }))
-  expect(rows.map(({ truncatedAt }) => truncatedAt)).toEqual([undefined, 4, undefined])
-})

@@ -78,9 +78,8 @@ it.each([
   [
     { _tag: "InvalidInput", message: "Exists.", code: "TOPIC_ALREADY_EXISTS" },
     { _tag: "broker-error", error: "TOPIC_ALREADY_EXISTS", code: 36 }
-  ],
-  [{ _tag: "Unauthorized", message: "This is not the admin key of this node." }, { _tag: "key-rejected" }]
-])("derives a reason for an older node's error %j", async (error, reason) => {
+  ]
+])("derives a reason for the error %j, which has none", async (error, reason) => {
   expect(await reasonOf(connectAdmin({ address: await failing(error) }).topic({ topic: "a" }))).toEqual(reason)
 })
 

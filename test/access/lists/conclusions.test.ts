@@ -120,7 +120,7 @@ it.each([true, false])(
     const { root, run, denials } = await startShop([...TEAM, "describe --cluster"])
     await root.resetGroup({ group: "hr.workers", to: "latest", topics: [{ topic }], share: true })
     const { request } = Connection.prototype
-    // Apache Kafka and older nodes ignore the tagged fields.
+    // Apache Kafka ignores the tagged fields.
     const spy = vi.spyOn(Connection.prototype, "request").mockImplementation(function (
       this: Connection,
       api,

@@ -12,7 +12,7 @@ const wholeLists = (client: KafkaClient) =>
     (lists) => lists.join(" ")
   )
 
-/** Drops the tagged field, as Apache Kafka and older nodes do. */
+/** Drops the tagged field, as Apache Kafka does. */
 const withoutTag = (client: KafkaClient) =>
   Effect.flatMap(client.any, (connection) => {
     const request = connection.request.bind(connection)

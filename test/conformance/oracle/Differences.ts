@@ -45,7 +45,7 @@ export const untestedCases: ReadonlyArray<UntestedCase> = [
   },
   {
     what: "`cleanup.policy` has an empty element.",
-    reason: "Kafka rejects the value. chronik-effect ignores the element, as its earlier releases do."
+    reason: "Kafka rejects the value. chronik-effect ignores the element."
   },
   {
     what: "A request sets configs of streams groups.",

@@ -12,7 +12,7 @@ export const configCases: ReadonlyArray<UntestedCase> = [
     what: "A request sets a [broker config that only Kafka has](#broker-configs-that-only-kafka-has).",
     reason:
       "chronik-effect stores and describes it, and logs that it has no effect. Unlike Kafka, it checks neither the " +
-      "value nor whether the config can change at run time, because earlier releases accept these requests."
+      "value nor whether the config can change at run time."
   },
   {
     what: "A broker starts with a config that only Kafka has.",

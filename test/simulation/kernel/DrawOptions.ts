@@ -129,8 +129,7 @@ const drawReplicas = (from: Sources) => ({
   highWatermarkDelayMs: from.pick("highWatermarkDelayMs", [0, 20, 200]),
   highWatermarkNoteOffsets: from.pick("highWatermarkNoteOffsets", [1, 5, 100]),
   tailBatches: from.pick("tailBatches", [2, 8, 1_000]),
-  loadBatchesMin: from.pick("loadBatchesMin", [1, 1, 1, 2, 8]),
-  olderNodes: from.pick("olderNodes", [0, 0, 0, 0, 1, 2, 9])
+  loadBatchesMin: from.pick("loadBatchesMin", [1, 1, 1, 2, 8])
 })
 
 const drawClients = (from: Sources) => ({

@@ -76,8 +76,6 @@ export interface Options {
   readonly highWatermarkNoteOffsets: number
   /** The number of batches at the end of a log that are sent as a tail. Older batches are sent in bulk. */
   readonly tailBatches: number
-  /** The nodes up to this id neither send nor receive proposals, like earlier releases. */
-  readonly olderNodes: number
   /** The simulated clients are too few to reach the default. */
   readonly loadBatchesMin: number
   // clients

@@ -18,8 +18,6 @@ export interface NodeSettings {
   readonly metadataTimeoutMs: number
   /** The number of batches at the end of a log that a leader sends as a tail. Older batches are sent in bulk. */
   readonly tailBatches: number
-  /** The nodes up to this id neither send nor receive proposals, like earlier releases. */
-  readonly olderNodes: number
   readonly aged: boolean
 }
 

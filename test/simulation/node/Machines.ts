@@ -21,8 +21,7 @@ export const nodeSettings = (options: Options): NodeSettings => ({
   snapshotAfterBytes: options.snapshotAfterBytes,
   produceTimeoutMs: options.produceTimeoutMs * 2 + patienceMs(options),
   metadataTimeoutMs: 2_000 + patienceMs(options),
-  tailBatches: options.tailBatches,
-  olderNodes: options.olderNodes
+  tailBatches: options.tailBatches
 })
 
 const raftOptions = (options: Options, self: Member): RaftOptions => ({

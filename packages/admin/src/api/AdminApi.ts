@@ -34,7 +34,7 @@ export interface Abortable {
 export interface WithFindings {
   /**
    * Called after the last record if open transactions hide later ones, instead of a process warning. If it throws, so
-   * does the stream. Older nodes report no findings.
+   * does the stream.
    */
   readonly onFindings?: ((findings: NonNullable<AdminResults["recordRanges"]["findings"]>) => void) | undefined
 }

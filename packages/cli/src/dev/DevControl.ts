@@ -15,7 +15,7 @@ import type { DevAction } from "@chronik-effect/core/admin/DevRpcs.ts"
 
 const SOCKET = "control.sock"
 const IS_PIPE = process.platform === "win32"
-/** It is part of the action's word, so that an older release rejects a dry run instead of performing it. */
+/** The prefix of the action's word in a dry run. */
 const DRY_RUN = "check-"
 const COMMAND_CHARACTERS_MAX = 256
 

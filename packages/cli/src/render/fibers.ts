@@ -14,10 +14,9 @@ const COLUMNS = [
   { title: "WAITING FOR" }
 ] as const
 
-/** A node of an earlier release reports no activity. */
 const stateOf = ({ status, activity }: FiberView): string => {
   if (status === "restarting" || status === "given up") return status.toUpperCase()
-  return activity === "stuck" ? "STUCK" : (activity ?? status)
+  return activity === "stuck" ? "STUCK" : activity
 }
 
 const timeOf = (ms: number | null | undefined): string => (typeof ms === "number" ? elapsedText(ms) : "")

@@ -1,7 +1,7 @@
 /** Renders a trace for the terminal: one line per stage, with a bar that shows its position in time. */
 
 import type { Trace, TraceSpan } from "@chronik-effect/admin/api/AdminApi.ts"
-import { latencyMs, longPollMs } from "@chronik-effect/core/admin/TraceTime.ts"
+import { longPollMs } from "@chronik-effect/core/admin/TraceTime.ts"
 import { printable } from "@chronik-effect/core/base/Printable.ts"
 import { plural } from "@chronik-effect/core/text/Plural.ts"
 import { elapsedText, sizeText } from "@chronik-effect/core/text/Units.ts"
@@ -34,7 +34,7 @@ const headingOf = (trace: Trace, paint: Paint): string => {
   const polled = longPollMs(trace) === 0 ? "" : ` plus a long poll of ${elapsedText(longPollMs(trace))}`
   const offset = trace.endOffset === null ? "" : ` up to offset ${trace.endOffset - 1}`
   return [
-    paint("bold", `${trace.api}${place}  ${elapsedText(latencyMs(trace))}`) + polled + offset,
+    paint("bold", `${trace.api}${place}  ${elapsedText(trace.latencyMs)}`) + polled + offset,
     sizeText(trace.requestBytes),
     clock(trace.atMs),
     `node ${trace.node}`,

@@ -74,7 +74,7 @@ function chooseDirectory(properties: Map<string, KafkaProperty>, { environment, 
   const hasData = ({ value }: KafkaProperty) =>
     Result.isSuccess(environment.readText(`${expandHome(value, environment.env)}/node.json`))
   const names = [...properties.keys()]
-  // Earlier releases used the later of the two, and such a node must keep its data after an upgrade.
+  // A node whose data is already in the later of the two must keep it.
   const keepsDir = names.indexOf(dir.name) > names.indexOf(dirs.name) && hasData(dir)
   properties.delete(keepsDir ? dirs.name : dir.name)
   warnings.push(

@@ -277,7 +277,7 @@ it("doctor keeps its other findings if a node's report cannot be parsed", async 
 
 it("doctor says that it has not checked the groups of another broker", async () => {
   await using cluster = await startCluster()
-  expect((await cluster.run("doctor")).stdout).toContain("Not all groups were checked. Apache Kafka and older releases")
+  expect((await cluster.run("doctor")).stdout).toContain("Not all groups were checked. Apache Kafka does not")
 })
 
 describe("a node that is down", () => {

@@ -22,6 +22,7 @@ it("escapes control characters in a trace", () => {
     {
       ...request,
       ...{ id: "1", atMs: 0, durationMs: 20, error: null, endOffset: null, requestBytes: 1, traceparent: null },
+      latencyMs: 20,
       clientId: RAW,
       cause: RAW,
       spans: [{ kind: "stage", name: "send", text: "", by: RAW, node: 1, fromMs: 0, toMs: 20 }]

@@ -14,13 +14,14 @@ const span = (kind: TraceSpan["kind"], name: string, fromMs: number, toMs: numbe
   toMs
 })
 
-/** Returns a trace of 20 ms in the format of an older node, which has no `latencyMs`. */
+/** Returns a trace of 20 ms. */
 const traceWith = (spans: ReadonlyArray<TraceSpan>, more: Partial<Trace> = {}): Trace => ({
   id: "1",
   node: 1,
   api: "Produce",
   atMs: 0,
   durationMs: 20,
+  latencyMs: 20,
   error: null,
   clientId: null,
   correlationId: 0,
@@ -38,7 +39,7 @@ const SYNC = span("stage", "sync", 0, 20)
 const linesOf = (trace: Trace) => renderTrace(trace, plain)
 
 it("heads a fetch with the latency by which it is ranked", () => {
-  const fetch = traceWith([span("stage", "wait", 0, 18), span("stage", "read", 18, 20)], { api: "Fetch" })
+  const fetch = traceWith([span("stage", "wait", 0, 18), span("stage", "read", 18, 20)], { api: "Fetch", latencyMs: 2 })
   expect(linesOf(fetch)[0]).toMatch(/^Fetch {2}2.00 ms plus a long poll of 18.0 ms/)
 })
 
@@ -50,13 +51,8 @@ it("shows repeated stalls in one row", () => {
 })
 
 it("folds the requests that had the same cause at the same time", () => {
-  const at = (atMs: number, cause: string) => traceWith([], { atMs, cause })
-  const traces = [
-    at(0, "Waiting for node 3: 19.0 ms"),
-    at(5, "Waiting for node 3: 14.0 ms"),
-    at(5, "Waiting for node 2: 14.0 ms"),
-    at(50, "Waiting for node 3: 12.0 ms")
-  ]
+  const at = (atMs: number, node: number) => traceWith([], { atMs, causeSpan: { name: "replicate", node } })
+  const traces = [at(0, 3), at(5, 3), at(5, 2), at(50, 3)]
   expect(foldSameWaits(traces).map(({ others }) => others)).toEqual([1, 0, 0])
 })
 

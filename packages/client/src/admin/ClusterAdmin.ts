@@ -176,7 +176,7 @@ export const byPartition = <A extends Place>(items: Iterable<A>): ((place: Place
   return ({ topic, partition }) => topics.get(topic)?.get(partition)
 }
 
-/** Returns the replicas that a partition has once its reassignment ends. An older release lists only some new ones. */
+/** Returns the replicas that a partition has once its reassignment ends. `listed` may have been read before it began. */
 export const settledReplicas = (
   listed: ReadonlyArray<number>,
   move: Reassignment | undefined

@@ -72,7 +72,7 @@ export const STABLE_FROM = 7
 export const MANY_GROUPS_FROM = 8
 const CONSUMER_PROTOCOL = "consumer"
 
-/** Apache Kafka and older nodes ignore it. */
+/** Apache Kafka ignores it. */
 type GroupFilter = { readonly onlyDescribable?: boolean }
 
 /** Returns all groups of the cluster, sorted by id. */

@@ -1,5 +1,5 @@
 /**
- * Gets the state of a group's partitions from its coordinator. Apache Kafka and older releases cannot tell it, so the
+ * Gets the state of a group's partitions from its coordinator. Apache Kafka cannot tell it, so the
  * client then applies the same rule to the facts that Kafka's protocol has.
  */
 import type { Rejection } from "@chronik-effect/core/group/RejectedMembers.ts"

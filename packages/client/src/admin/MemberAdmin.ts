@@ -8,13 +8,13 @@
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { type Finding, findingOf, type Sentences } from "@chronik-effect/core/model/Reason.ts"
 import { DescribeQuorumApi } from "@chronik-effect/core/protocol/messages/55_DescribeQuorum.ts"
+import { AlterMembershipApi } from "@chronik-effect/core/protocol/private/AlterMembership.ts"
 import { onCluster } from "@chronik-effect/core/security/Denial.ts"
 import { command } from "@chronik-effect/core/text/Command.ts"
 import * as Effect from "effect/Effect"
-import { brokerError, type ClientError } from "../connection/ClientError.ts"
+import { brokerError, type ClientError, clientError } from "../connection/ClientError.ts"
 import type { KafkaClient } from "../connection/KafkaClient.ts"
 import { type ClusterStatus, type Rejected, reassign, settledPartitions } from "./ClusterAdmin.ts"
-import * as PrivateCalls from "./PrivateCalls.ts"
 
 const METADATA_TOPIC = "__cluster_metadata"
 
@@ -29,8 +29,13 @@ export const setDesiredMembership = (
 ): Effect.Effect<void, ClientError> =>
   client.changeAtAny((connection) =>
     Effect.gen(function* () {
+      if (!connection.offeredPrivately.has(AlterMembershipApi.key))
+        return yield* clientError(
+          "unsupported",
+          "This broker is not chronik-effect. Add and remove its nodes with its own tools."
+        )
       const request = { nodeId: node, membership, validateOnly }
-      const { errorCode, errorMessage } = yield* PrivateCalls.alterMembership(connection, request)
+      const { errorCode, errorMessage } = yield* connection.request(AlterMembershipApi, request)
       if (errorCode !== ErrorCode.NONE) return yield* brokerError(errorCode, `Node ${node}`, errorMessage)
     })
   )

@@ -51,7 +51,7 @@ function reportedOn(client: KafkaClient, { resourceType, name }: Need): Effect.E
   }
 }
 
-/** Returns undefined for Apache Kafka, an older node, and a node without an authorizer. */
+/** Returns undefined for Apache Kafka, and for a node without an authorizer. */
 const askQuietly = (connection: Connection, need: Need): Effect.Effect<boolean | undefined, ClientError> =>
   Effect.map(connection.requestIfOffered(DescribePermissionApi, need), (response) => response?.isPermitted)
 
@@ -108,7 +108,7 @@ export const isKnownToLack = (client: KafkaClient, need: Need): Effect.Effect<bo
 
 /**
  * Runs an optional call, or returns `fallback` if the client lacks the permission. The audit log gets no denial, except
- * in Apache Kafka and older nodes. Those may log the question too, so the call is tried there.
+ * in Apache Kafka. It may log the question too, so the call is tried there.
  */
 export const ifPermitted = <A, B>(
   client: KafkaClient,

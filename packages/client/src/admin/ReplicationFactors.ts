@@ -24,8 +24,8 @@ const visibleMoves = (client: KafkaClient): Effect.Effect<ClusterStatus["moves"]
   )
 
 /**
- * A node puts the counts into its metadata, so this function sends no request. Apache Kafka and older releases are asked
- * for their reassignments instead. If they do not tell, the factor is the length of the shortest replica list, which is
+ * A node puts the counts into its metadata, so this function sends no request. Apache Kafka is asked
+ * for its reassignments instead. If it does not tell, the factor is the length of the shortest replica list, which is
  * too high only if all partitions are moving.
  */
 export const replicationFactors = Effect.fnUntraced(function* (

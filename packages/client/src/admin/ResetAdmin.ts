@@ -1,11 +1,11 @@
 /** Resets a partition that has no intact replica. Only chronik-effect supports this request. */
 
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
+import { ResetPartitionApi } from "@chronik-effect/core/protocol/private/ResetPartition.ts"
 import * as Effect from "effect/Effect"
 import { brokerError, type ClientError } from "../connection/ClientError.ts"
 import type { Connection } from "../connection/Connection.ts"
 import type { KafkaClient } from "../connection/KafkaClient.ts"
-import * as PrivateCalls from "./PrivateCalls.ts"
 
 export interface ResetOutcome {
   /** Whether the cluster accepted the request. */
@@ -29,7 +29,7 @@ export const resetPartition = Effect.fnUntraced(function* (
   execute: boolean
 ): Effect.fn.Return<ResetOutcome, ClientError> {
   const ask = Effect.fnUntraced(function* (connection: Connection): Effect.fn.Return<ResetOutcome, ClientError> {
-    const response = yield* PrivateCalls.resetPartition(connection, { topic, partition, execute }, client.timeoutMs)
+    const response = yield* connection.request(ResetPartitionApi, { topic, partition, execute }, client.timeoutMs)
     const { errorCode, description: message, isRepair } = response
     if (message === null)
       return yield* brokerError(errorCode || ErrorCode.UNKNOWN_SERVER_ERROR, `Resetting ${topic}-${partition}`)

@@ -57,7 +57,7 @@ export const listUsers = (client: KafkaClient): Effect.Effect<ReadonlyArray<Know
 
 export interface OtherLogins {
   readonly logins: ReadonlyArray<NodeLogin>
-  /** The nodes that are down, or do not report their logins. Apache Kafka and older releases do not. */
+  /** The nodes that are down, or do not report their logins. Apache Kafka does not. */
   readonly unknownNodes: ReadonlyArray<number>
 }
 

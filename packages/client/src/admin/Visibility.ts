@@ -97,7 +97,7 @@ function byAsking(at: Connection, list: List, acls: ReadonlyArray<Acl>): Effect.
 }
 
 /**
- * A node answers exactly, and logs no denial. With Apache Kafka or an older node, the answer comes from the ACLs, and a
+ * A node answers exactly, and logs no denial. With Apache Kafka, the answer comes from the ACLs, and a
  * doubt counts as `filtered`. Kafka hides its super users, so a client that may be one, or that does not know its own
  * principal, asks about names there. Only that can log a denial, and only if the list is filtered.
  */

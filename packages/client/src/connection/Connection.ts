@@ -129,7 +129,7 @@ export class Connection {
   readonly clientId: string
   /** The versions that the broker supports, by API key. Empty until they are negotiated. */
   offered: ReadonlyMap<number, VersionBounds> = new Map()
-  /** The same for the private calls. Empty for Apache Kafka, and for an older release. */
+  /** The same for the private calls. Empty for Apache Kafka. */
   offeredPrivately: ReadonlyMap<number, VersionBounds> = new Map()
   readonly passesPrivateCalls: Map<string, boolean>
   /** The number of requests that wait for their responses. */
@@ -313,7 +313,7 @@ export class Connection {
     })
   }
 
-  /** Sends a private call. Returns undefined if the broker does not offer it, or if a proxy has not let one through. */
+  /** Sends an optional private call. Returns undefined if the broker does not offer it, or if a proxy has not let one through. */
   requestIfOffered<Req, Res>(
     api: Api<Req, Res>,
     value: Partially<Req>,

@@ -28,7 +28,7 @@ const validate = Effect.fnUntraced(function* <Req>(
 
 /**
  * Returns the error with which the operation is certain to fail, if the node knows of one. It fails if that cannot be
- * found out now. Apache Kafka and older releases cannot be asked. The operation must not produce records.
+ * found out now. Apache Kafka cannot be asked. The operation must not produce records.
  */
 export const rehearse = Effect.fnUntraced(function* (
   operation: Effect.Effect<unknown, ClientError>

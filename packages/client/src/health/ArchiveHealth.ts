@@ -18,32 +18,14 @@ type Node = {
   readonly freeBytes?: number | null | undefined
 }
 
-/** The code for each kind of warning. An older node sends only the kind and the message. */
-const CODES: ReadonlyMap<string, ArchiveReason["_tag"]> = new Map([
-  ["tier", "tiered-records-lost"],
-  ["skipped", "tiered-records-skipped"],
-  ["damage", "archive-damaged"],
-  ["unreadable", "archive-unreadable"],
-  ["read-only", "archive-read-only"],
-  ["points", "archive-points-lost"],
-  ["lost", "archive-points-lost"],
-  ["sweep", "archive-upkeep-failing"],
-  ["scrub", "archive-upkeep-failing"],
-  ["pages", "archive-upkeep-failing"],
-  ["checkpoint", "archive-upkeep-failing"],
-  ["rehearsal", "archive-continued"],
-  ["rivals", "archive-ambiguous"],
-  ["timelines", "archive-old-timelines"],
-  ["expiring", "archive-old-timelines"]
-])
+const isKnown = (code: string): code is ArchiveReason["_tag"] => Object.hasOwn(ARCHIVE_CONDITIONS, code)
 
-/** A newer node may send a kind that this release does not know. Its message is then the only advice. */
-const conditionOfWarning = ({ kind, message, observation, advice = [], reason }: ArchiveWarning): Condition => {
-  const known = CODES.get(kind)
-  const code = reason?._tag ?? known ?? `archive-${kind}`
-  const { severity = "warning", remedy = message } = known === undefined ? {} : ARCHIVE_CONDITIONS[known]
+/** A newer node may send a code that this release does not know. Its message is then the only advice. */
+const conditionOfWarning = ({ message, observation, advice = [], reason }: ArchiveWarning): Condition => {
+  const code = reason._tag
+  const { severity = "warning", remedy = message } = isKnown(code) ? ARCHIVE_CONDITIONS[code] : {}
   const parts = observation === undefined ? {} : { observation, advice }
-  return { code, severity, reason: reason ?? { _tag: code }, message, ...parts, remedy }
+  return { code, severity, reason, message, ...parts, remedy }
 }
 
 export const isReadOnly = (status: ArchiveStatus | null | undefined): boolean =>

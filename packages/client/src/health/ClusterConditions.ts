@@ -16,10 +16,10 @@ import {
   type Reassignment,
   settledReplicas
 } from "../admin/ClusterAdmin.ts"
-import { problemCondition, reportedCondition } from "../compatibility/HealthItems.ts"
 import { archiveConditions } from "./ArchiveHealth.ts"
 import { type Reports, warningConditions } from "./ClusterWarnings.ts"
 import { hasFewReplicas } from "./FewReplicas.ts"
+import { problemCondition, reportedCondition } from "./HealthItems.ts"
 import { upgradeConditions } from "./UpgradeHealth.ts"
 
 export interface ClusterState extends Pick<ClusterStatus, "controller" | "moves"> {

@@ -67,7 +67,7 @@ const FENCED_NODE_TIMEOUT_MS = 1_500
 const NODES_AT_ONCE = 16
 const LOG_DIRS_TIMEOUT_MS = 1_000
 
-/** For Apache Kafka and older releases, whose report has no disk use. It counts only the partitions' records. */
+/** For Apache Kafka, which has no health report. It counts only the partitions' records. */
 const readLogDirs = (connection: Connection): Effect.Effect<ReadonlyArray<HealthItem>> =>
   connection.request(DescribeLogDirsApi, { topics: null }).pipe(
     Effect.map(({ results }): ReadonlyArray<HealthItem> => {

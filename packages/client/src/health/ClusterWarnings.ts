@@ -2,7 +2,7 @@
 import { type Condition, conditionOf } from "@chronik-effect/core/conditions/Conditions.ts"
 import { mergedByNodes } from "@chronik-effect/core/conditions/Lists.ts"
 import type { HealthItem } from "@chronik-effect/core/node/HealthReport.ts"
-import { reportedCondition } from "../compatibility/HealthItems.ts"
+import { reportedCondition } from "./HealthItems.ts"
 
 /** The health reports of the nodes that have responded. */
 export type Reports = ReadonlyMap<number, ReadonlyArray<HealthItem>>

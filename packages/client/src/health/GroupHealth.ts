@@ -19,7 +19,7 @@ import type { BrokerAddress } from "../connection/ClientOptions.ts"
 import type { KafkaClient } from "../connection/KafkaClient.ts"
 
 const TIMEOUT_MS = 10_000
-const NO_HISTORY = 'Apache Kafka and older releases do not report on their groups. Use "chronik-effect group describe".'
+const NO_HISTORY = 'Apache Kafka does not report on its groups. Use "chronik-effect group describe".'
 
 export interface GroupHealth {
   readonly conditions: ReadonlyArray<Condition>

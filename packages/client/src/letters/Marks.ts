@@ -4,9 +4,9 @@
  * **Shape** A mark is a range of offsets. Its key is `TOPIC_ID PARTITION FROM`, and its value is the end.
  *
  * A mirror or a backup gives the topic another id. So each partition also has a sample, by which a copy is recognized. Its
- * key is `sample TOPIC_ID PARTITION`, and its value is `OFFSET FINGERPRINT`. Earlier releases ignore it.
+ * key is `sample TOPIC_ID PARTITION`, and its value is `OFFSET FINGERPRINT`. A stored mark may lack its sample.
  *
- * They also ignore a claim to a turn. Its key is `claim TOPIC_ID CLAIMANT`, and a tombstone ends it. Its value is `held`
+ * A third kind of record is a claim to a turn. Its key is `claim TOPIC_ID CLAIMANT`, and a tombstone ends it. Its value is `held`
  * or `abandoned`, followed by `PARTITION:FROM:END` for each range whose jobs the claimant may send.
  */
 

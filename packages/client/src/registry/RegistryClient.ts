@@ -3,8 +3,8 @@
 import type { SchemaHandle } from "@chronik-effect/schemas/records/Framing.ts"
 import * as Effect from "effect/Effect"
 import * as Schema from "effect/Schema"
-import { isDetail, isInvalidSchema } from "../compatibility/RegistryTexts.ts"
 import { callsOver, ifMissing, RegistryError, rejected, segmentOf } from "./RegistryCalls.ts"
+import { isDetail, isInvalidSchema } from "./RegistryTexts.ts"
 import type { RegistryTransport } from "./RegistryTransport.ts"
 
 export interface Reference {

@@ -57,7 +57,7 @@ it.each<[string, Scene, number, boolean, boolean]>([
   ["a node's own counts", { listed: [MOVING], replicaCounts: [3], mayList: false }, 3, true, false],
   ["the largest count", { listed: [[1], CALM], replicaCounts: [1, 3] }, 3, false, false],
   ["the target of a listed move", { listed: [MOVING, CALM], move }, 3, true, true],
-  ["a new replica that an older release omits", { listed: [CALM], move }, 3, true, true],
+  ["a new replica that is not listed yet", { listed: [CALM], move }, 3, true, true],
   ["the longest list, if nothing moves", { listed: [[1], CALM] }, 3, false, true],
   ["the shortest list, if it may not list moves", { listed: [MOVING, CALM], mayList: false }, 3, false, false],
   [

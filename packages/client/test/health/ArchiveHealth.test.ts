@@ -14,6 +14,8 @@ const well: ArchiveStatus = {
   problem: null
 }
 
+const READ_ONLY = { kind: "read-only", message: "", reason: { _tag: "archive-read-only" } }
+
 /** Node 1 is the controller. */
 const problemsOf = (...nodes: ReadonlyArray<ArchiveStatus | null | undefined>): string | undefined =>
   archiveHealth(
@@ -36,22 +38,13 @@ it("names the nodes whose setting differs", () => {
 })
 
 it("names a read-only node, unless all nodes are read-only", () => {
-  const readOnly = { ...well, lagMs: null, warnings: [{ kind: "read-only", message: "" }] }
+  const readOnly = { ...well, lagMs: null, warnings: [READ_ONLY] }
   expect(problemsOf(well, readOnly)).toContain("Node 1 has archive.read.only")
   expect(problemsOf(readOnly, well)).toContain("Node 0 has archive.read.only")
   expect(problemsOf(readOnly, readOnly)).toBe("")
 })
 
 const conditionsOf = (status: ArchiveStatus) => archiveConditions(new Map([[1, [{ item: "archive", status }]]]), 1)
-
-it("gives the warnings of an older node their codes, and keeps their text", () => {
-  const warnings = ["tier", "pages", "expiring"].map((kind) => ({ kind, message: `Old text of ${kind}.` }))
-  expect(conditionsOf({ ...well, warnings })).toMatchObject([
-    { code: "tiered-records-lost", severity: "problem", message: "Old text of tier." },
-    { code: "archive-upkeep-failing", severity: "warning", reason: { _tag: "archive-upkeep-failing" } },
-    { code: "archive-old-timelines", severity: "warning", remedy: expect.stringContaining("archive retire") }
-  ])
-})
 
 it("shows a warning of a newer node whose kind it does not know", () => {
   const reason = { _tag: "archive-locked", days: 3 }
@@ -66,8 +59,8 @@ it("warns of an archive that has never been complete, which is no problem", () =
   expect(problemsOf(first)).toBe("")
 })
 
-const UNREADABLE = { kind: "unreadable", message: "Unreadable." }
-const SWEEP = { kind: "sweep", message: "No sweep." }
+const UNREADABLE = { kind: "unreadable", message: "Unreadable.", reason: { _tag: "archive-unreadable" } }
+const SWEEP = { kind: "sweep", message: "No sweep.", reason: { _tag: "archive-upkeep-failing" } }
 
 it("has a problem for each node that cannot read the archive, whether or not it is the controller", () => {
   const blind = { ...well, warnings: [UNREADABLE] }
@@ -77,7 +70,7 @@ it("has a problem for each node that cannot read the archive, whether or not it 
 })
 
 it("takes all other warnings only from the controller, or from another node if the controller has no status", () => {
-  const damaged = { ...well, warnings: [{ kind: "damage", message: "Damaged." }] }
+  const damaged = { ...well, warnings: [{ kind: "damage", message: "Damaged.", reason: { _tag: "archive-damaged" } }] }
   expect(problemsOf({ ...damaged }, damaged)).toBe("Damaged.")
   expect(problemsOf(null, null, damaged)).toMatch(/,Damaged\.$/)
 })
@@ -86,7 +79,7 @@ it.each([
   ["location", { location: "s3://b" }],
   ["terms", { lagMaxMs: 20 }],
   ["terms", { retentionMs: 20 }],
-  ["read-only", { warnings: [{ kind: "read-only", message: "" }, SWEEP] }]
+  ["read-only", { warnings: [READ_ONLY, SWEEP] }]
 ])("says that a node differs in the setting %s", (setting, change) => {
   const reports = new Map(
     [well, { ...well, ...change }].map((status, node) => [node, [{ item: "archive", status }] as const])
@@ -101,9 +94,14 @@ it.each<[string, Partial<ArchiveStatus>, ReadonlyArray<string>, boolean]>([
   ["late", { lagMs: 11 }, ["archive-behind"], true],
   ["failing", { problem: "Denied." }, ["archive-failing"], true],
   ["failing from the start", { lagMs: null, problem: "Denied." }, ["archive-failing"], true],
-  ["read-only", { lagMs: null, warnings: [{ kind: "read-only", message: "" }] }, ["archive-read-only"], false],
+  ["read-only", { lagMs: null, warnings: [READ_ONLY] }, ["archive-read-only"], false],
   ["not swept, and late", { lagMs: 11, warnings: [SWEEP] }, ["archive-behind", "archive-upkeep-failing"], true],
-  ["of a newer node", { warnings: [{ kind: "locked", message: "" }] }, ["archive-locked"], false]
+  [
+    "of a newer node",
+    { warnings: [{ kind: "locked", message: "", reason: { _tag: "archive-locked" } }] },
+    ["archive-locked"],
+    false
+  ]
 ])("an archive that is %s", (_, change, codes, behind) => {
   expect(conditionsOf({ ...well, ...change }).map(({ code }) => code)).toEqual(codes)
   expect(isBehind({ ...well, ...change })).toBe(behind)

@@ -31,17 +31,10 @@ it("finds no condition in the empty report of Apache Kafka, or in a disk of unkn
   expect(conditionsOf({ item: "disk", usedBytes: 1, freeBytes: null, totalBytes: null })).toEqual([])
 })
 
-it("gives an older node's problem its code and remedy, and keeps its warning without guessing a code", () => {
-  const place = { topic: "t", partition: 2 }
-  const throttle = conditionOf({ _tag: "reassignment-throttle", config: "rate", bytesPerSecond: 1 }).message
-  expect(
-    conditionsOf(
-      { item: "problem", kind: "replica-failed", ...place, message: "Damaged." },
-      { item: "warning", message: throttle }
-    )
-  ).toMatchObject([
-    { severity: "problem", reason: { _tag: "replica-failed", ...place }, remedy: CONDITIONS["replica-failed"].remedy },
-    { code: "unclassified", severity: "warning", message: throttle, node: 1 }
+it("gives a problem its code and remedy", () => {
+  const reason = { _tag: "replica-failed", topic: "t", partition: 2 }
+  expect(conditionsOf({ item: "problem", kind: "replica-failed", reason, message: "Damaged." })).toMatchObject([
+    { code: "replica-failed", severity: "problem", reason, remedy: CONDITIONS["replica-failed"].remedy }
   ])
 })
 
@@ -87,7 +80,7 @@ it("a fenced node is down only if it reports no problem of its own", () => {
   const codesOf = (...items: ReadonlyArray<object>) =>
     clusterConditions(fenced, reportsOf(...items), []).map(({ code }) => code)
   expect(codesOf()).toEqual(["down"])
-  expect(codesOf({ item: "problem", kind: "disk-full", message: "Full." })).toEqual(["disk-full"])
+  expect(codesOf({ item: "problem", kind: "disk-full", message: "Full.", reason: { _tag: "disk-full" } })).toEqual(["disk-full"])
 })
 
 it("names the nodes that keep an upgrade from ending", () => {
@@ -259,7 +252,14 @@ it("a partition that rejects writes with all its replicas in sync is not under-r
 })
 
 it("takes no other item for the report of a partition or of a session", () => {
-  const failed = { item: "problem", kind: "replica-failed", topic: "t", partition: 0, message: "" } as const
+  const failed = {
+    item: "problem",
+    kind: "replica-failed",
+    topic: "t",
+    partition: 0,
+    message: "",
+    reason: { _tag: "replica-failed" }
+  } as const
   const session = { item: "session", timeoutMs: 1, extensionMs: 0 } as const
   expect(reasonsOf(stateOf({}), failed, session).map(({ _tag }) => _tag)).toEqual(["replica-failed"])
 })

@@ -1,4 +1,5 @@
 import { conditionOf } from "@chronik-effect/core/conditions/Conditions.ts"
+import { conditionOf } from "@chronik-effect/core/conditions/Conditions.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { HEALTH_KEY } from "@chronik-effect/core/node/HealthReport.ts"
 import {
@@ -23,7 +24,7 @@ const DISK = { item: "disk", ...USE }
 const PLACE = { topic: "t", partition: 0 }
 const SESSION = { item: "session", timeoutMs: 1, extensionMs: 0 }
 const DENIED = { results: [{ errorCode: ErrorCode.CLUSTER_AUTHORIZATION_FAILED }] }
-const FULL = { item: "problem", kind: "disk-full", message: "Full." }
+const FULL = { item: "problem", kind: "disk-full", message: "Full.", reason: { _tag: "disk-full" } }
 const STATUS = { location: "a", lagMs: 1, lagMaxMs: 10, retentionMs: 1, problem: null }
 
 /** Like Kafka, a node returns its ordinary configs unless the request names a key. */
@@ -108,10 +109,10 @@ it("a known problem outweighs a report that is denied, and the problems are in t
 })
 
 it("a problem names its partition only if it has one", () => {
-  const failed = { item: "problem", kind: "replica-failed", message: "Damaged.", ...PLACE }
+  const failed = { item: "problem", kind: "replica-failed", message: "Damaged.", ...PLACE, reason: { _tag: "replica-failed", ...PLACE } }
   expect(check({ 2: [FULL, failed] }).result.problems).toStrictEqual([
-    { node: 2, kind: "disk-full", message: "Full." },
-    { node: 2, kind: "replica-failed", message: "Damaged.", ...PLACE }
+    { node: 2, kind: "disk-full", message: "Full.", reason: { _tag: "disk-full" } },
+    { node: 2, kind: "replica-failed", message: "Damaged.", ...PLACE, reason: { _tag: "replica-failed", ...PLACE } }
   ])
 })
 
@@ -137,7 +138,7 @@ it("waits for all silent nodes at once, and no longer than the client's timeout"
 
 it("warnings, hidden topics and the archive's problems leave a cluster healthy", () => {
   const archive = { item: "archive", status: { ...STATUS, problem: "Denied." } }
-  const items = [archive, { item: "warning", message: "Slow." }, { item: "topics-hidden", lacksLeader: false }]
+  const items = [archive, { item: "warning", ...conditionOf({ _tag: "only-own-peer" }), message: "Slow." }, { item: "topics-hidden", lacksLeader: false }]
   expect(check({ 1: items, 2: [archive], 3: [archive] }).result).toMatchObject({
     healthy: true,
     warnings: ["On node 1: Slow."],

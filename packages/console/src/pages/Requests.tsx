@@ -1,5 +1,5 @@
 /** The requests page: the requests in flight, and the traces of finished requests as waterfalls. */
-import { foldSameWaits, latencyMs, longPollMs } from "@chronik-effect/core/admin/TraceTime.ts"
+import { foldSameWaits, longPollMs } from "@chronik-effect/core/admin/TraceTime.ts"
 import { useState } from "preact/hooks"
 import type { Payload } from "../api/Calls.ts"
 import { useCall } from "../api/Hooks.ts"
@@ -87,7 +87,7 @@ function Traces({ traces, order }: { readonly traces: ReadonlyArray<Trace>; read
         return (
           <li key={trace.id} class={isOpen ? "open" : ""}>
             <button type="button" data-row aria-expanded={isOpen} onClick={() => setOpen(isOpen ? undefined : trace)}>
-              <span class="took">{formatDuration(latencyMs(trace))}</span>
+              <span class="took">{formatDuration(trace.latencyMs)}</span>
               <span class="api">{others === 0 ? trace.api : `${trace.api} ×${others + 1}`}</span>
               <span class="soft">node {trace.node}</span>
               <span class="who">

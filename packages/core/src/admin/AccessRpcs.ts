@@ -39,7 +39,7 @@ export const SetPassword = Rpc.make("SetPassword", {
   payload: {
     user: Schema.String,
     password: Schema.String,
-    /** The SCRAM iteration count, from 4,096 to 16,384. Default: 8,192. Older releases ignore this field. */
+    /** The SCRAM iteration count, from 4,096 to 16,384. Default: 8,192. */
     iterations: Schema.optional(
       Schema.Int.check(Schema.isBetween({ minimum: SCRAM_ITERATIONS_MIN, maximum: SCRAM_ITERATIONS_MAX }))
     )

@@ -16,9 +16,9 @@ export const PartitionProblem = Schema.Struct({
   leader: Schema.Int,
   replicas: Schema.Array(Schema.Int),
   inSync: Schema.Array(Schema.Int),
-  /** Whether a produce request with acks=all would fail or time out. Older releases omit this field and `behind`. */
-  rejectsWrites: Schema.optional(Schema.Boolean),
-  behind: Schema.optional(Schema.Array(Schema.Int))
+  /** Whether a produce request with acks=all would fail or time out. */
+  rejectsWrites: Schema.Boolean,
+  behind: Schema.Array(Schema.Int)
 })
 
 export const ClusterNode = Schema.Struct({
@@ -45,10 +45,10 @@ export const ClusterNode = Schema.Struct({
       })
     )
   ),
-  /** Absent if the node did not report it. Older releases omit it. */
+  /** Absent if the node did not report it. */
   disk: Schema.optional(
     Schema.Struct({
-      /** The size of the node's segment files and write-ahead log. For an older node, only that of its records. */
+      /** The size of the node's segment files and write-ahead log. */
       usedBytes: Schema.Number,
       /** The free space and the size of the file system. Null for a node that keeps its data in memory. */
       freeBytes: Schema.NullOr(Schema.Number),
@@ -101,13 +101,13 @@ export const Cluster = Rpc.make("Cluster", {
     partitions: Schema.Int,
     /**
      * Whether `cluster status` reports the cluster as healthy. Absent if that is unknown, because the user may not read
-     * every node's report. Older releases omit this field and `problems`.
+     * every node's report.
      */
     healthy: Schema.optional(Schema.Boolean),
-    /** All lasting conditions, at most 20 per code and node. Not all affect `healthy`. Older releases omit this field. */
-    conditions: Schema.optional(Schema.Array(Condition)),
+    /** All lasting conditions, at most 20 per code and node. Not all affect `healthy`. */
+    conditions: Schema.Array(Condition),
     /** The problems of unhealthy nodes, at most 1,000. */
-    problems: Schema.optional(Schema.Array(NodeProblem)),
+    problems: Schema.Array(NodeProblem),
     /** The nodes whose problems are not included, because the user lacks `describe-configs` on the cluster. */
     unchecked: Schema.optional(Schema.Array(Schema.Int)),
     /** Sentences about timeouts, throttles and limits, which do not affect `healthy`. Absent if there are none. */
@@ -158,7 +158,7 @@ export const SyncArchive = Rpc.make("SyncArchive", { success: ArchiveStatus, err
 
 /**
  * Ends an upgrade that a node holds. Afterward, no node can return to the previous release. Fails if a node is down or
- * runs an older release.
+ * has not been upgraded.
  */
 export const FinishUpgrade = Rpc.make("FinishUpgrade", {
   success: Schema.Struct({

@@ -62,7 +62,7 @@ const lagTotal = {
   /** The upper bound of the lag, if missing commits are the only reason why `lag` is not exact. */
   lagMax: Schema.optional(Schema.Number),
   /**
-   * The state of the partition that most needs attention. Absent if there is no partition, on an older node, or if
+   * The state of the partition that most needs attention. Absent if there is no partition, or if
    * the known partitions are caught up but `isLagPartial` is true.
    */
   diagnosis: Schema.optional(Diagnosis),
@@ -116,13 +116,13 @@ export const GroupPosition = Schema.Struct({
   lag: Schema.NullOr(Schema.Number),
   /** Present if `lag` is only the upper bound, for lack of a commit. It then has the same value. */
   lagMax: Schema.optional(Schema.Number),
-  /** The group's state in this partition. Older nodes omit it. */
+  /** The group's state in this partition, if it is known. */
   diagnosis: Schema.optional(Diagnosis),
   /** The offsets that were deleted before the group read or finished them. They are not in `lag`. Absent if it is 0. */
   deleted: Schema.optional(Schema.Number),
   /**
-   * The age of the first unread record, by its timestamp, or 0 if there is none. Null if it is unknown, for example
-   * without the Read permission on the topic. Older nodes omit it.
+   * The age of the first unread record, by its timestamp, or 0 if there is none. Null or absent if it is unknown, for example
+   * without the Read permission on the topic.
    */
   lagMs: Schema.optional(Schema.NullOr(Schema.Number)),
   /** The member that the partition is assigned to. In a share group, it is one of `members`. */
@@ -146,7 +146,7 @@ const GroupDetails = Schema.Struct({
       partitions: Schema.Int
     })
   ),
-  /** Up to five clients that the group has refused to admit in the last 15 minutes. Absent if its coordinator remembers none, as after a failover or on an older release. */
+  /** Up to five clients that the group has refused to admit in the last 15 minutes. Absent if its coordinator remembers none, as after a failover. */
   rejectedMembers: Schema.optional(
     Schema.Array(
       Schema.Struct({

@@ -5,8 +5,8 @@ import { ResourceError } from "./AdminErrors.ts"
 import { Finding } from "./Reasons.ts"
 
 const job = {
-  /** The id that the handler gets. Null if it is unknown. Older nodes omit it. */
-  jobId: Schema.optional(Schema.NullOr(Schema.String)),
+  /** The id that the handler gets. Null if it is unknown. */
+  jobId: Schema.NullOr(Schema.String),
   topic: Schema.String,
   /** The first 1,000 bytes, as text. */
   key: Schema.NullOr(Schema.String),
@@ -29,7 +29,7 @@ export const Jobs = Rpc.make("Jobs", {
     limit: Schema.optional(Schema.Int),
     /**
      * Lists only the dead jobs whose key, value or error contains this text, ignoring case, or whose `id`, `jobId` or
-     * topic is this text. An older node ignores it, and returns no `matches`.
+     * topic is this text.
      */
     search: Schema.optional(Schema.String),
     /** Default: the group's dead-letter topic. */

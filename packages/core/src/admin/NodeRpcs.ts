@@ -16,7 +16,7 @@ export const FiberView = Schema.Struct({
   parentId: Schema.optional(Schema.NullOr(Schema.Int)),
   status: lenientLiterals(["running", "waiting", "restarting", "given up"]),
   /** An idle fiber has no work. A fiber is stuck if its work has waited for 2 seconds, or if it has failed. */
-  activity: Schema.optional(openLiterals(["idle", "busy", "stuck"])),
+  activity: openLiterals(["idle", "busy", "stuck"]),
   /** What the fiber or its unfinished work is waiting for. Null unless the status is `waiting`. */
   waitsFor: Schema.NullOr(Schema.String),
   /**

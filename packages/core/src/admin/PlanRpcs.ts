@@ -144,8 +144,8 @@ export const ChangePlan = Schema.Struct({
   warnings: Schema.Array(Schema.String),
   /** What the plan could not find out, and why. */
   unknowns: Schema.Array(Schema.String),
-  /** The warnings, the unknowns and facts that need no confirmation, each with its reason. Older releases omit this field. */
-  findings: Schema.optional(Schema.Array(Finding))
+  /** The warnings, the unknowns and facts that need no confirmation, each with its reason. */
+  findings: Schema.Array(Finding)
 })
 export type ChangePlan = typeof ChangePlan.Type
 

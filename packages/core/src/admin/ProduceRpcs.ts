@@ -40,10 +40,7 @@ const recordWith = <Data extends Schema.Top>(data: Data) =>
     ),
     /** Default: chosen by hashing the key, as in Kafka's Java client. */
     partition: Schema.optional(Schema.Int),
-    /**
-     * The record's timestamp, in milliseconds since the Unix epoch. Default: the current time on the node. Older releases
-     * ignore this field.
-     */
+    /** The record's timestamp, in milliseconds since the Unix epoch. Default: the current time on the node. */
     createTimeMs: Schema.optional(Schema.Int.check(Schema.isGreaterThanOrEqualTo(0))),
     /** This field and the next two come with a row from `records`. They reveal and complete a truncated value. */
     valueBytes: Schema.optional(Schema.Unknown),
@@ -67,7 +64,7 @@ const toBase64 = Schema.encodeSync(Schema.Uint8ArrayFromBase64)
 const isBytes = Schema.is(Schema.Uint8Array)
 const textOf = (data: string | Uint8Array | null): string | null => (isBytes(data) ? toBase64(data) : data)
 
-/** Completes a truncated value, and drops the fields that older nodes reject. If it cannot, the check rejects the row. */
+/** Completes a truncated value, and drops the fields that only describe it. If it cannot, the check rejects the row. */
 const completed = (row: RecordToProduce): RecordToProduce => {
   const { valueBytes: _size, truncatedAt: _cut, bytes: _bytes, ...record } = row
   const value = wholeValueOf(row)
@@ -122,7 +119,6 @@ export const SchemaChoice = Schema.Struct({
   message: Schema.optional(Schema.String)
 })
 
-// A call of its own, because an older node would ignore new fields of `Produce` and store the JSON unencoded.
 /**
  * Like `Produce`, but encodes keys, values or both with a registered schema. They must be JSON text or null. If one does
  * not match its schema, nothing is written.

@@ -48,7 +48,7 @@ export const RecordView = Schema.Struct({
   headers: Schema.Array(RecordHeaderView),
   /** The size of the whole value. `value` may be truncated. */
   valueBytes: Schema.Int,
-  /** The size of `value` in bytes, if it is truncated. Older releases omit this field. */
+  /** The size of `value` in bytes, if it is truncated. */
   truncatedAt: Schema.optional(Schema.Int),
   /** The decoded key, if the key names a schema and the node has a registry. */
   decodedKey: Schema.optional(DecodedView),
@@ -96,7 +96,7 @@ export const Records = Rpc.make("Records", {
     limit: Schema.optional(Schema.Int),
     /** The size at which values and their decoded JSON are truncated. Default: none in the admin clients, otherwise 65,536. */
     valueBytesMax: Schema.optional(Schema.Int),
-    /** Whether each record also has its exact bytes, in the field `bytes`. Older releases ignore this field. */
+    /** Whether each record also has its exact bytes, in the field `bytes`. */
     bytes: Schema.optional(Schema.Boolean),
     /** Whether to decode keys and values that name a schema. Default: true. */
     decode: Schema.optional(Schema.Boolean),

@@ -130,8 +130,8 @@ export const TestingStatus = Rpc.make("TestingStatus", {
   success: Schema.Struct({
     bootstrap: Schema.String,
     elapsedMs: Schema.Finite,
-    /** The default timeout of a wait. Older releases leave it out. */
-    waitTimeoutMs: Schema.optional(Schema.Finite),
+    /** The default timeout of a wait. */
+    waitTimeoutMs: Schema.Finite,
     /** The probable mistakes that `VerifyFaults` and `WaitUntilCaughtUp` have found since `Reset`, if any. */
     warnings: Schema.optional(Schema.Array(Schema.String))
   }),

@@ -48,8 +48,8 @@ export const Trace = Schema.Struct({
    * gets a second trace, which lasts until the end of that wait.
    */
   durationMs: Schema.Number,
-  /** `durationMs` without the long poll of a fetch. The order `slowest` uses it. Older nodes omit it. */
-  latencyMs: Schema.optional(Schema.Number),
+  /** `durationMs` without the long poll of a fetch. The order `slowest` uses it. */
+  latencyMs: Schema.Number,
   /** Kafka's name for the error code, or null if the request succeeded. */
   error: Schema.NullOr(ErrorName),
   clientId: Schema.NullOr(Schema.String),
@@ -64,7 +64,7 @@ export const Trace = Schema.Struct({
   traceparent: Schema.NullOr(Schema.String),
   /** A human-readable summary of what took the most time. */
   cause: Schema.String,
-  /** The span that `cause` describes. Older nodes omit it, and so does a trace without measurable latency. */
+  /** The span that `cause` describes. Absent in a trace without measurable latency. */
   causeSpan: Schema.optional(Schema.Struct({ name: Schema.String, node: Schema.Int })),
   /** Sorted by start time. */
   spans: Schema.Array(TraceSpan)
@@ -74,7 +74,7 @@ export type Trace = typeof Trace.Type
 const filter = {
   api: Schema.optional(ApiNameAsked),
   topic: Schema.optional(Schema.String),
-  /** The exact client id. Null or "" selects clients without one. An older node rejects or ignores it. */
+  /** The exact client id. Null or "" selects clients without one. */
   clientId: Schema.optional(Schema.NullOr(Schema.String))
 }
 
@@ -115,10 +115,8 @@ export const FollowTraces = Rpc.make("FollowTraces", {
 
 export const TracesOfNodes = Schema.Struct({
   traces: Schema.Array(Trace),
-  /** The nodes that did not respond, or whose traces are `partial`. Each `problem` is a sentence that names its node. */
-  missing: Schema.Array(
-    Schema.Struct({ node: Schema.Int, problem: Schema.String, partial: Schema.optional(Schema.Boolean) })
-  )
+  /** The nodes that did not respond. Each `problem` is a sentence that names its node. */
+  missing: Schema.Array(Schema.Struct({ node: Schema.Int, problem: Schema.String }))
 })
 export type TracesOfNodes = typeof TracesOfNodes.Type
 
@@ -172,7 +170,7 @@ export const InFlightNode = Schema.Struct({
   node: Schema.Int,
   /**
    * `silent`: no response within the timeout. `unreachable`: the connection failed. `unsupported`: the node rejected
-   * the call, as older releases do.
+   * the call.
    */
   state: openLiterals(["responding", "silent", "unreachable", "unsupported"]),
   /** How long the node's oldest running fsync has taken so far, or null if the node did not respond. */

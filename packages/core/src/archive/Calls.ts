@@ -106,7 +106,7 @@ export const RoundReport = Struct({
   /** Whether the store has lost what it had, so that earlier rounds no longer count. */
   isLost: Flag,
   warnings: optionalKey(List(ArchiveWarning)),
-  /** By log key, the offset below which records may leave the disks. An archiver of an older release reads nothing back. */
+  /** By log key, the offset below which records may leave the disks. */
   released: optionalKey(Table(Text, Int)),
   /** The key that a node reads to check its access. */
   oldestPack: optionalKey(Text)

@@ -107,7 +107,7 @@ export const follows = (child: Timeline | undefined, parent: Pick<TimelineFacts,
 export const replaces = (child: Timeline | undefined, parent: Pick<TimelineFacts, "id" | "head">): boolean =>
   child?.succeeds !== undefined && follows(child, parent) && holdsAll(child)
 
-/** Returns the state that tells what will happen. An older release also gave notice after a restore of an earlier point. */
+/** Returns the state that tells what will happen. A stored notice may also stem from a restore of an earlier point. */
 export const stateAmong = (
   documents: ReadonlyArray<Timeline | undefined>,
   one: Noticed & Pick<TimelineFacts, "id">

@@ -14,7 +14,7 @@ export interface HomeFacts {
   readonly recorded: Homes | undefined
   /** The time of the cluster's newest entry. */
   readonly writtenMs: number | undefined
-  /** The nodes that have responded. An older release reports no home. */
+  /** The nodes that have responded. A node may be unable to tell its home. */
   readonly reported: ReadonlyMap<number, Home | undefined>
   readonly nodeCount: number
 }

@@ -25,11 +25,11 @@ import {
 export const ArchiveWarning = Struct({
   kind: Text,
   message: Text,
-  /** The parts of the message, as in a condition. Older nodes do not send them. */
+  /** The parts of the message, as in a condition. Absent in a very long report. */
   observation: optionalKey(Text),
   advice: optionalKey(List(Text)),
-  /** The condition's code and its fields. Older nodes do not send it. */
-  reason: optionalKey(StructWithRest(Struct({ _tag: Text }), [Table(Text, Unknown)]))
+  /** The condition's code and its fields. */
+  reason: StructWithRest(Struct({ _tag: Text }), [Table(Text, Unknown)])
 })
 export type ArchiveWarning = typeof ArchiveWarning.Type
 
@@ -51,7 +51,7 @@ export const ArchiveStatus = Struct({
   bytes: Finite,
   /** Why the archive is not current, and what to do. */
   problem: NullOr(Text),
-  /** Set if the problem is no outage, and so lasts until an operator acts. Older nodes do not send it. */
+  /** Set if the problem is no outage, and so lasts until an operator acts. */
   isBlocked: optionalKey(Flag),
   warnings: optionalKey(List(ArchiveWarning))
 })

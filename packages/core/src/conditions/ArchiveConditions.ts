@@ -31,7 +31,7 @@ type Terms = { readonly lagMaxMs: number; readonly retentionMs: number }
 /**
  * What a kept timeline is to the cluster that reports it.
  * - `unwritten`: an attempt without records of its own.
- * - `restored`: this cluster began with all its records, but it comes from an older release or has no retention limit.
+ * - `restored`: this cluster began with all its records, but its entries state no terms or no retention limit.
  * - `unrestored`: this cluster began with only a part of its records, or that is unknown.
  * - `continued`: its cluster was still running after this one had started.
  * - `other`: it may belong to a cluster that is still needed.

@@ -2,8 +2,8 @@
  * Turns any number of conditions into a few lines for a person: each cause with its advice once, and then its effects.
  * `doctor`, `cluster status` and the console show these lines. It does not load the table, so the console can use it.
  *
- * A line consists of whole fields: no text is cut or searched. A condition without an `observation`, such as an older
- * node's, shows its whole message. Each condition appears under exactly one cause, in a line or in a count.
+ * A line consists of whole fields: no text is cut or searched. A condition without an `observation`, such as a very
+ * long one, shows its whole message. Each condition appears under exactly one cause, in a line or in a count.
  */
 import { assert } from "../base/Assert.ts"
 import { isProblemKind } from "../model/Problem.ts"

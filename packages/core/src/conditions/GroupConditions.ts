@@ -169,7 +169,7 @@ export const GROUP_CONDITIONS: Rows<GroupReason> = {
   ),
   "group-lag-unknown": stateRow(
     "unknown",
-    "A partition of a group has no leader, or a leader of an older release, so the group may be stuck unnoticed.",
+    "A partition of a group has no leader, or one that does not respond, so the group may be stuck unnoticed.",
     "ChronikGroupLagUnknown"
   ),
   "unread-records-deleted": countRow({

@@ -21,7 +21,7 @@ export interface Row<R extends Reason> {
   readonly observation: (reason: R) => string
   /**
    * What follows from the observation, and what to do. Several conditions show the entries that they all end with only
-   * once, so those that differ come first. The message consists of both fields, and an older client shows nothing else.
+   * once, so those that differ come first. The message consists of both fields.
    */
   readonly advice?: ReadonlyArray<string> | ((reason: R) => ReadonlyArray<string>)
   /** The codes that can cause this condition, most likely first. If one holds on each of its nodes, it is shown as an effect. */

@@ -122,7 +122,7 @@ export class BrokerConfig {
 
   private default(name: string): string | null | undefined {
     const ofCluster = name === DEFAULT_FACTOR ? this.dynamicDefault.get(REPLICAS_CONFIG) : undefined
-    // An earlier release stores any text under a key that it does not know.
+    // The stored text may come from a time when the key was unknown, and so was not validated.
     if (ofCluster !== undefined && invalidReason(BROKER_CONFIGS.get(name)!, ofCluster) === undefined) return ofCluster
     const special = this.profile === "cluster" ? CLUSTER_DEFAULTS.get(name) : undefined
     return special ?? BROKER_CONFIGS.get(name)?.default
@@ -169,7 +169,7 @@ export const defaultBrokerConfig = (profile: BrokerProfile = "standalone"): Brok
  * Returns the effective configuration for a listener, or for one of its SASL mechanisms.
  *
  * A key with a listener prefix applies only if it was set statically. Dynamic prefixed keys are ignored here, because
- * earlier releases stored them without validation.
+ * the stored ones may never have been validated.
  */
 export const listenerView = (broker: BrokerConfig, listener: string, mechanism?: string): BrokerConfig => {
   const own = new Map(broker.dynamicOwn)

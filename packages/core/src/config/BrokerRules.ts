@@ -35,7 +35,7 @@ const SHARE_AT_MOST: typeof AT_MOST = [
 
 /**
  * Returns whether to check a pair of share group keys. Unlike in Kafka, a static value may contradict a default, because
- * releases without share groups start with such a file.
+ * a file that changes only one of them must still start a node.
  */
 const isChecked = (broker: Values, pair: ReadonlyArray<string>): boolean =>
   pair.every((name) => broker.staticValues.has(name)) ||

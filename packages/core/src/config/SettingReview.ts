@@ -184,8 +184,8 @@ const checkMembership = (values: Values, { listeners, hasPeers }: ReviewedNode, 
   }
   const key = "inter.broker.listener.name"
   const interBrokerListener = listeners?.find(({ name }) => name === values.get(key)?.toUpperCase())
-  // Require an explicit choice instead of enabling TLS implicitly. A node that runs an earlier release with the same
-  // file talks to its peers in plaintext.
+  // Require an explicit choice instead of enabling TLS implicitly. A cluster may have run with the same file in
+  // plaintext.
   if (hasPeers && interBrokerListener?.protocol.endsWith("SSL") && !values.has("security.inter.broker.protocol")) {
     report(
       key,

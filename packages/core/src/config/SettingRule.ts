@@ -168,7 +168,7 @@ const verdictOfPrefixed = (name: string, { listener, mechanism, key }: ListenerK
       : rejectionVerdict(name, `cannot be set per mechanism. Use ${displayText(listenerKey(listener, key))}`)
   }
   // For every other key, Kafka ignores the form with a listener prefix. Reject that form if it looks like a security
-  // setting or a connection limit, and accept it otherwise. Earlier releases accept the prefix on the check interval.
+  // setting or a connection limit, and accept it otherwise. The check interval restricts nothing.
   const restricts = isAboutSecurity(key) && key !== "delegation.token.expiry.check.interval.ms"
   return restricts || key.startsWith("max.connections")
     ? rejectionVerdict(name, `cannot be set per listener. Set ${key} for the whole node`)

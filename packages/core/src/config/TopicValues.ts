@@ -25,7 +25,7 @@ export const brokerValueOf = (definition: ConfigDefinition, broker: BrokerConfig
   for (const synonym of definition.synonyms) {
     const text = broker.text(synonym.name)
     if (text === null || text === undefined) continue
-    // An earlier release stores any text under a key that it does not know.
+    // The stored text may come from a time when the key was unknown, and so was not validated.
     if (synonym.name === DECOMPRESSED_BYTES && invalidReason(definition, text) !== undefined) continue
     return applyFactor(text, synonym.factor)
   }

@@ -104,7 +104,6 @@ export class Elections {
     if (this.#electorate.hasRestarted(tracked)) {
       // Reports from the leader's previous process do not apply to the new process.
       tracked.lacking = false
-      tracked.offline = false
     }
     if (this.#retry.has(tracked) || !this.#isNeeded(tracked, lost)) return
     if (lost && this.#clock.firstAttempts >= this.#work.options.electionsMax) {
@@ -136,7 +135,7 @@ export class Elections {
    */
   #mustReplaceLeader(tracked: TrackedPartition): boolean {
     const { leader } = tracked.image
-    const hasFailed = tracked.offline || failureOf(this.#work, tracked, leader) !== undefined
+    const hasFailed = failureOf(this.#work, tracked, leader) !== undefined
     if (!tracked.lacking && !hasFailed) return false
     if (!this.#electorate.hasHealthyMajorityWithout(tracked, leader)) return false
     const { nowMs, options } = this.#work

@@ -93,7 +93,7 @@ export class Electorate {
       found.push({
         ...replica,
         position,
-        electable: this.#work.isLive(replica) && !(tracked.offline && node === tracked.image.leader),
+        electable: this.#work.isLive(replica),
         avoided:
           (tracked.lacking && node === tracked.image.leader) ||
           this.#isDraining(node) ||

@@ -42,12 +42,8 @@ export type Report =
   | { readonly _tag: "HandOver"; readonly target: number; readonly ready: boolean }
   /** From the leader: it accepts requests in this epoch (rule 24). */
   | { readonly _tag: "Serves" }
-  /**
-   * From any replica: it has failed (`node/ReplicaFailure`) or has been repaired. Controllers of the first release
-   * ignore `replica`. Without that field, only a report from the leader counts, and the leader is then replaced (rule
-   * 15).
-   */
-  | { readonly _tag: "Offline"; readonly reason: string; readonly replica?: "damaged" | "stopped" | "repaired" }
+  /** From any replica: it has failed (`node/ReplicaFailure`) or has been repaired. A failed leader is replaced (rule 15). */
+  | { readonly _tag: "Offline"; readonly reason: string; readonly replica: "damaged" | "stopped" | "repaired" }
 
 export interface NodeHeartbeat extends RoomReport {
   readonly nodeId: number
@@ -56,7 +52,7 @@ export interface NodeHeartbeat extends RoomReport {
   /** The end offset of the metadata that the node has applied. */
   readonly appliedOffset: number
   /** The send time on the node's own clock. The response echoes it. */
-  readonly askedMs?: number
+  readonly askedMs: number
   readonly wantsToStop: boolean
   /** Absent while the node's disk is healthy. */
   readonly disk?: DiskProblem

@@ -84,7 +84,6 @@ export interface TrackedPartition {
   lacking: boolean
   /** When `lacking` last became true. */
   lackingSinceMs: number
-  offline: boolean
   /** Replica failures by node id. Read them with `failureOf`. */
   failed: Map<number, Failed> | undefined
 
@@ -190,7 +189,6 @@ export class PartitionTable {
     if (epochChanged) {
       tracked.serves = false
       tracked.lacking = false
-      tracked.offline = false
       tracked.transfer = undefined
       tracked.wantsPreferred = false
       tracked.wantsUncleanUntilMs = undefined
@@ -246,7 +244,6 @@ const track = (topicId: string, image: PartitionImage): TrackedPartition => ({
   serves: false,
   lacking: false,
   lackingSinceMs: 0,
-  offline: false,
   failed: undefined,
   promised: -1,
   election: undefined,

@@ -149,7 +149,7 @@ export const nextSetKeepsUp = (
 }
 
 /**
- * Returns the target of a canceled reassignment: the original replicas. If an earlier release did not record them, the
+ * Returns the target of a canceled reassignment: the original replicas. If the stored metadata lacks them, the
  * counted replicas stay, except for the one extra replica of a swap in progress.
  */
 export const cancelledTarget = (partition: PartitionImage): ReadonlyArray<number> => {

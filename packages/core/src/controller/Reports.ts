@@ -75,7 +75,7 @@ export class Reports {
   #handle(nodeId: number, report: PartitionReport): void {
     const tracked = this.#work.partitions.get(report.topicId, report.partition)
     if (tracked === undefined) return
-    if (report.report._tag === "Offline" && report.report.replica !== undefined) {
+    if (report.report._tag === "Offline") {
       if (recordFailure(this.#work, tracked, nodeId, report, report.report.replica)) this.#work.urgent.add(tracked)
       return
     }
@@ -108,19 +108,17 @@ export class Reports {
       case "Quorum":
         if (!tracked.lacking) tracked.lackingSinceMs = this.#work.nowMs
         return this.#set(tracked, "lacking", report.lacking)
-      case "Offline":
-        return this.#set(tracked, "offline", true)
       case "HandOver":
         return this.#balance.onTransferResponse(tracked, report.target, report.ready)
       case "Serves":
-        tracked.offline = false
         return this.#set(tracked, "serves", true)
+      case "Offline":
       case "PromiseAhead":
         return false
     }
   }
 
-  #set(tracked: TrackedPartition, flag: "confirmed" | "lacking" | "offline" | "serves", value: boolean): boolean {
+  #set(tracked: TrackedPartition, flag: "confirmed" | "lacking" | "serves", value: boolean): boolean {
     const before = tracked[flag]
     tracked[flag] = value
     return before !== value

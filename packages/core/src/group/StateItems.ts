@@ -15,7 +15,7 @@ const isPosition = (item: unknown): item is StatePosition =>
 const isCause = (item: unknown): item is Cause =>
   isObject(item) && typeof item.forMs === "number" && hasTag(item.reason)
 
-/** Returns undefined for another kind of item. Without a commit, a coordinator repeats `lagMax` as `lag`, for older clients. */
+/** Returns undefined for another kind of item. Without a commit, a coordinator of 0.2.0 repeats `lagMax` as `lag`. */
 export function positionIn(json: string): StatePosition | undefined {
   const item: unknown = JSON.parse(json)
   if (!isPosition(item)) return undefined

@@ -63,9 +63,7 @@ export interface PartitionOp {
    * operation makes the learner count toward the quorum.
    */
   readonly countedDirectory?: string | null
-  /**
-   * The new value of `ReassignmentState.pending`. Allowed only if every node supports `JointQuorum` (`KnownCommands`).
-   */
+  /** The new value of `ReassignmentState.pending`. */
   readonly pending?: number
 }
 
@@ -251,7 +249,7 @@ export interface RemoveDelegationTokens extends Identified {
   readonly tokenIds: ReadonlyArray<string>
 }
 
-/** The commands for authorization and authentication. The first release does not support them. */
+/** The commands for authorization and authentication. */
 export type SecurityCommand =
   CreateAcls | DeleteAcls | AlterScramCredentials | PutDelegationToken | RemoveDelegationTokens
 

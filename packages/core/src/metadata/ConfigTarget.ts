@@ -27,6 +27,7 @@ import { brokerValueOf, topicConfigsProblem } from "../config/TopicValues.ts"
 import { ErrorCode } from "../model/ErrorCode.ts"
 import { ConfigResource } from "./Command.ts"
 import { type Decision, type Rejection, reject, topicNameProblem } from "./Decide.ts"
+import { MEMBERSHIP_CONFIG } from "./DesiredMembership.ts"
 import { importConfigProblem } from "./ImportSupport.ts"
 import type { MetadataImage } from "./MetadataImage.ts"
 import { validationProblem } from "./RegistryNodes.ts"
@@ -115,7 +116,7 @@ const topicTarget = (name: string, image: MetadataImage, broker: BrokerConfig): 
       invalidConfig(
         topicConfigsProblem(values, broker) ??
           validationProblem(values, image, topic.configs) ??
-          importConfigProblem(values, image, topic.internal) ??
+          importConfigProblem(values, topic.internal) ??
           tieredTopicProblem({ ...topic, configs: values }, image, broker, topic)
       ),
     isList: (key) => TOPIC_CONFIGS.get(key)?.type === "list",
@@ -216,6 +217,9 @@ const brokerTarget = (name: string, image: MetadataImage, broker: BrokerConfig):
 }
 
 const checkDynamicKeys = (resource: string, set: ReadonlyArray<string>): Rejection | undefined => {
+  // A command of 0.2.0 sets this key after a private call has lost its connection. That would skip `decideMembership`.
+  if (set.includes(MEMBERSHIP_CONFIG))
+    return invalidRequest(`${MEMBERSHIP_CONFIG} is no broker config. Use "cluster add-node" or "cluster remove-node".`)
   const keysWhere = (is: (definition: ConfigDefinition | undefined) => boolean) =>
     set.filter((name) => is(BROKER_CONFIGS.get(name))).join(", ")
   const fixed = keysWhere((definition) => definition?.mutability === "read-only")

@@ -126,7 +126,7 @@ type Risk = readonly [ReadonlyArray<NamedPartition>, (names: string) => string]
 /** Returns what the node would lose by leaving the directory that it has registered. */
 const riskOfLeaving = (image: MetadataImage, registered: BrokerImage, claim: DirectoryClaim): Risk => {
   const { nodeId: node, directoryId, directoryKind } = registered
-  // An earlier release does not register the kind of its directory.
+  // A stored registration may lack the kind of its directory.
   const kind = directoryKind ?? kindOf(claim)
   return [
     kind === "ephemeral" ? [] : lastCopiesOn(image, { node, directoryId }),

@@ -28,7 +28,7 @@ export const listedReplicasOf = (partition: PartitionImage): ListedReplicas => {
   const { replicas, target } = partition
   if (target.length === 0) return { replicas, adding: NO_NODES, removing: NO_NODES }
   const counted = countedNodes(partition)
-  // Older releases did not record the original replicas.
+  // A stored reassignment may lack the original replicas.
   const original = originalOf(partition).length > 0 ? originalOf(partition) : counted
   // After a cancellation or a new target, a replica of the previous target may have to go as well.
   const removing = sortedWithout([...original, ...counted], target)

@@ -14,8 +14,8 @@ import type { ClientQuota } from "./ClientQuotas.ts"
 
 export interface ReassignmentState {
   /**
-   * The replicas before the reassignment, in order. Empty if an earlier release wrote a snapshot during the
-   * reassignment.
+   * The replicas before the reassignment, in order. Empty if the image comes from a snapshot that lacks
+   * them.
    */
   readonly original: ReadonlyArray<number>
   /**
@@ -57,7 +57,7 @@ export interface PartitionImage {
   readonly unclean: boolean
   /**
    * The end offset of the latest unclean election or reset. Later elections keep it, so a node that was down still learns
-   * that its old files may have records that the partition lacks. Earlier releases drop it, so `replay` must not read it.
+   * that its old files may have records that the partition lacks. A stored snapshot may lack it, so `replay` must not read it.
    */
   readonly uncleanAt?: number
   /**

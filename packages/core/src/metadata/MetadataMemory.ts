@@ -3,7 +3,7 @@
  * must apply whatever the log commits.
  *
  * The leader of the log decides. The other nodes report how much metadata they have room for. A node without a report,
- * because it is down or runs an earlier release, is assumed to have as much room as this one.
+ * because it is down, is assumed to have as much room as this one.
  *
  * After a restart or a failover, some coordinator shards are in no node's account yet, so the nodes seem to have more
  * room than they do. Until the reports cover every shard again, the leader admits only the account's allowance.
@@ -29,7 +29,7 @@ export interface Addition {
 
 export type Rejected = Extract<CommandResult, { readonly _tag: "Rejected" }>
 
-/** A part of a node's heartbeat. Earlier releases send neither field. */
+/** A part of a node's heartbeat. */
 export interface RoomReport {
   /** The most bytes of metadata that the node has room for. */
   readonly metadataBytesMax?: number
@@ -167,7 +167,7 @@ export class MetadataMemory {
 
   /**
    * A shard without a leader counts only while it waits for a replica to return to a live one, because otherwise it may
-   * never load. An earlier release is taken to have counted what it leads.
+   * never load.
    */
   #coversAllShards(image: MetadataImage): boolean {
     const isLive = (node: number): boolean => image.brokers.get(node)?.fenced === false
@@ -175,10 +175,8 @@ export class MetadataMemory {
       .flatMap((name) => image.topic(name)?.partitions ?? [])
       .filter(({ leader, replicas }) => leader >= 0 || (replicas.some(isLive) && !replicas.every(isLive)))
     let counted = this.report.countedShards
-    for (const [node, { countedShards }] of this.#reports) {
-      if (node === this.#nodeId || !isLive(node)) continue
-      counted += countedShards ?? shards.filter(({ leader }) => leader === node).length
-    }
+    for (const [node, { countedShards = 0 }] of this.#reports)
+      if (node !== this.#nodeId && isLive(node)) counted += countedShards
     return counted >= shards.length
   }
 

@@ -3,18 +3,14 @@ import { booleanOf } from "../config/ConfigDefinition.ts"
 import { VALIDATION_CONFIGS } from "../config/TopicConfig.ts"
 import type { MetadataImage } from "./MetadataImage.ts"
 
-/**
- * Returns a message if the topic configs add schema validation, but a node could not perform it. Even the value false is
- * rejected, because an older release would reject every later change to a topic that has an unknown config.
- */
+/** Returns a message if the topic configs turn on schema validation, but a node could not perform it. */
 export const validationProblem = (
   configs: ReadonlyMap<string, string>,
   image: MetadataImage,
   before?: ReadonlyMap<string, string>
 ): string | undefined => {
   const isAdded = (name: string): boolean =>
-    configs.has(name) &&
-    (before?.has(name) !== true || (booleanOf(configs.get(name)!) && !booleanOf(before.get(name)!)))
+    booleanOf(configs.get(name) ?? "false") && !booleanOf(before?.get(name) ?? "false")
   const name = VALIDATION_CONFIGS.find(isAdded)
   const lacking = name === undefined ? undefined : [...image.brokers.values()].find((broker) => !broker.runsRegistry)
   return (

@@ -35,7 +35,7 @@ export class Row {
     this.#what = what
   }
 
-  /** Whether another field follows. Used for trailing fields that earlier releases did not write. */
+  /** Whether another field follows. Used for trailing fields that a stored row may lack. */
   get hasMore(): boolean {
     return this.#next < this.#values.length
   }

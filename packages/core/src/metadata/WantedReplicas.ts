@@ -7,8 +7,8 @@
  * the broker configs. `controller/ReplicationIncrease` adds the missing replicas when nodes join. If an operator
  * explicitly reduces a topic's replicas, the new number becomes the desired factor.
  *
- * The same key among the cluster-wide broker configs holds the cluster's default for new topics. A cluster that an
- * earlier release formed lacks it, and so keeps the default of one replica.
+ * The same key among the cluster-wide broker configs holds the cluster's default for new topics. A cluster whose
+ * metadata lacks it keeps the default of one replica.
  */
 import { type BrokerConfig, DEFAULT_FACTOR, REPLICAS_CONFIG } from "../config/BrokerConfig.ts"
 import { booleanOf } from "../config/ConfigDefinition.ts"

@@ -30,7 +30,7 @@ export interface LogFacts extends LogSpan {
   readonly stable: number
   /** The producer of the transaction that starts at `stable`. */
   readonly producerId?: number | undefined
-  /** Absent if the log's node keeps no history, like Apache Kafka and older releases. */
+  /** Absent if the log's node keeps no history, like Apache Kafka. */
   readonly history?: LogHistory | undefined
 }
 

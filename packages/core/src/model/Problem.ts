@@ -27,13 +27,12 @@ export interface Problem {
   readonly kind: ProblemKind
   /** What failed, why, and what to do. Complete sentences that do not name the node. */
   readonly message: string
-  /** The parts of the message, as in a condition. Absent in the report of an older node. */
+  /** The parts of the message, as in a condition. Absent in a very long report. */
   readonly observation?: string
   readonly advice?: ReadonlyArray<string>
   readonly topic?: string
   readonly partition?: number
-  /** Absent in the report of an older node. */
-  readonly reason?: Reason
+  readonly reason: Reason
 }
 
 /** The identity of a problem. A node has at most one problem per key. */

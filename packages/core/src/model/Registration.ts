@@ -29,7 +29,7 @@ export interface FormerDirectory {
   readonly lastCopies: ReadonlyArray<number>
 }
 
-/** Each field may be absent, because earlier releases register fewer. An absent flag is false, and an absent list is empty. */
+/** Each field may be absent, because a stored registration may have fewer. An absent flag is false, and an absent list is empty. */
 export interface NodeDetails {
   /** Absent if the admin port is disabled. */
   readonly adminAddress?: NodeAddress | undefined
@@ -37,7 +37,7 @@ export interface NodeDetails {
   readonly peerAddress?: NodeAddress | undefined
   readonly runsRegistry?: boolean | undefined
   readonly hasArchive?: boolean | undefined
-  /** Says which metadata commands the release supports (`metadata/KnownCommands`). */
+  /** Only stored and passed on. See `RollingUpgrade.ts`. */
   readonly commandLevel?: number | undefined
   /** The newest data format that the release supports. Absent up to format 14, and on a standalone node. */
   readonly newestFormat?: number | undefined

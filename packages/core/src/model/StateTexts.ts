@@ -61,8 +61,7 @@ function blockedSentence(state: ReasonOf<GroupPartitionState, "blocked">): strin
 }
 
 function departureSentence({ leftForMs, hasTimedOut }: Departure): string {
-  // An older coordinator says how the member left, but not when.
-  if (leftForMs === undefined) return hasTimedOut ? " The last member timed out." : ""
+  if (leftForMs === undefined) return ""
   return ` The last member ${hasTimedOut ? "timed out" : "left"} ${ageText(leftForMs)} ago.`
 }
 
@@ -123,8 +122,7 @@ export const STATES: { readonly [Tag in StateTag]: StateRow<ReasonOf<GroupPartit
   },
   unknown: {
     label: "unknown",
-    summary:
-      "The partition has no leader, its node has just loaded it, or the brokers are Apache Kafka or an older release.",
+    summary: "The partition has no leader, its node has just loaded it, or the brokers are Apache Kafka.",
     remedy: 'Check "chronik-effect cluster status". Then describe the group again, and compare its offsets.',
     sentence: ({ cause }) => UNKNOWN[cause] ?? "The state is unknown."
   },

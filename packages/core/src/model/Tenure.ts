@@ -20,7 +20,7 @@ export interface Tenure {
 
 /** It has at most one flag. `hasHung` and `wasService` are only for the readers of the JSON: no rule or text uses them. */
 export type Departure = {
-  /** How long ago the last member left. Absent if the coordinator has not seen that, or is an older release. */
+  /** How long ago the last member left. Absent if the coordinator has not seen that. */
   readonly leftForMs?: number
   /** Whether it fell silent instead of leaving. */
   readonly hasTimedOut?: true

@@ -90,7 +90,7 @@ export const reviewAddress = (announcement: Announcement, view: AddressView): Ad
   if (isOutdated(claim.registeredAs ?? 0, registered.incarnation)) return unsafe(MISSED_A_RUN)
   // A higher start count proves nothing, because a copy of the whole cluster also registers its nodes.
   if (claim.registeredAs !== registered.incarnation) return unsafe(UNKNOWN_RUN)
-  if (lastRun === undefined) return unsafe("Its --peer list names no other node, or it runs an older release.")
+  if (lastRun === undefined) return unsafe("Its --peer list names no other node.")
   // A graceful stop of the registered run left everything that the node has acknowledged, also in a later copy.
   const followsRegisteredRun = startsOf(claim.incarnation) === startsOf(registered.incarnation) + 1
   if (lastRun === "stopped" && followsRegisteredRun) return FOLLOW

@@ -63,9 +63,9 @@ export type HealthItem =
     }
   /** The node's `broker.session.timeout.ms`, and the time that false alarms have added to it. */
   | { readonly item: "session"; readonly timeoutMs: number; readonly extensionMs: number }
-  /** Unlike a problem, a warning leaves the node healthy. An older node sends only the message. */
-  | ({ readonly item: "warning"; readonly message: string } & Partial<Condition>)
-  /** A condition of the whole cluster, from the controller. Older clients ignore it, and look for such conditions themselves. */
+  /** Unlike a problem, a warning leaves the node healthy. */
+  | ({ readonly item: "warning" } & Condition)
+  /** A condition of the whole cluster, from the controller. */
   | ({ readonly item: "condition" } & Condition)
   /** The client may not describe all topics. Their other trouble is in their leaders' reports. */
   | { readonly item: "topics-hidden"; readonly lacksLeader: boolean }

@@ -76,8 +76,7 @@ interface Caller {
   untilMs: number
   isUnknown: boolean
   isUnsafe: boolean
-  /** `none` if the caller itself has sent a `Knock` without a claim, and so runs an older release. */
-  readonly claim: DirectoryClaim | "none" | undefined
+  readonly claim: DirectoryClaim
   /** Since when the caller's known address has been vacant, counted from its first `Knock`. */
   vacantSinceMs?: number | undefined
   /** Since when no third node has been the controller, although all voters were in contact. */
@@ -186,11 +185,10 @@ export class PeerDiscovery {
       if (message.review?.incarnation === this.#host.incarnation) this.#ports.onObjection(message.review.objection)
       return
     }
-    const { caller } = message
-    if (message.claim !== undefined && this.#isDuplicate(caller.node, message.claim)) return
+    const { caller, claim } = message
+    if (this.#isDuplicate(caller.node, claim)) return
     const before = this.#callers.get(caller.node)
     const untilMs = this.#host.nowMs() + CALLER_EXPIRY_MS
-    const claim = message.claim ?? (from === caller.node ? "none" : before?.claim)
     const entry: Caller = {
       reports: [],
       ...before,
@@ -210,10 +208,9 @@ export class PeerDiscovery {
     const verdict = this.#verdictOn(caller.node)
     entry.isUnknown = verdict === "unknown"
     if (entry.isUnknown && before?.isUnknown !== true) this.#ports.onUnknownNode(caller.node)
-    const isReviewed = typeof claim === "object" && verdict === null && this.#ports.isController()
+    const isReviewed = verdict === null && this.#ports.isController()
     const objection = isReviewed ? this.#review(entry, claim) : undefined
-    const review =
-      isReviewed && objection !== undefined ? { review: { incarnation: claim.incarnation, objection } } : {}
+    const review = objection !== undefined ? { review: { incarnation: claim.incarnation, objection } } : {}
     this.#host.send(caller.node, { _tag: "Acquainted", peers, verdict, ...review })
     const leader = this.#ports.leader()?.node
     // Forward only a message that came directly from the caller, so that it is forwarded once at most.
@@ -234,7 +231,6 @@ export class PeerDiscovery {
     const { address } = caller
     const { node } = address
     const { contacts, onNewAddress } = this.#ports
-    if (claim === undefined) return
     const announcement: Announcement = {
       address,
       claim,
@@ -292,21 +288,9 @@ export class PeerDiscovery {
   admits(node: number, directoryId: string, incarnation: number | undefined): boolean {
     if (this.#ports.image().brokers.get(node)?.directoryId === directoryId) return true
     const caller = this.#callers.get(node)
-    if (caller?.claim === undefined) return false
-    if (caller.claim !== "none") {
-      const { claim } = caller
-      return claim.directoryId === directoryId && claim.incarnation === incarnation && !this.#review(caller, claim)
-    }
-    // An older release cannot raise its start count, or accept a loss. The first release sends no incarnation.
-    const claim = {
-      directoryId,
-      incarnation: incarnation ?? 0,
-      registeredAs: null,
-      lastCopies: [],
-      acceptedLoss: [],
-      isEphemeral: false
-    }
-    return this.#review(caller, claim)?._tag !== "Unsafe"
+    if (caller === undefined) return false
+    const { claim } = caller
+    return claim.directoryId === directoryId && claim.incarnation === incarnation && !this.#review(caller, claim)
   }
 
   #verdictOn(node: number): "gone" | "unknown" | null {

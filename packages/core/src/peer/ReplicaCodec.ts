@@ -27,10 +27,7 @@ const TAGS = [
   "ProposalAcknowledgement"
 ] as const
 
-/**
- * The value of the `bulk` byte that encodes `AppendRequest.acknowledged`. Older nodes read it as `bulk: true`, which
- * has no effect on a request without epoch starts or batches.
- */
+/** The value of the `bulk` byte that encodes `AppendRequest.acknowledged`. */
 const ACKNOWLEDGED = 2
 /** The position of the `AppendRequest.bulk` byte, relative to the session field. */
 const BULK_AT = 60

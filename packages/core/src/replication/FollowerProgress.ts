@@ -43,8 +43,8 @@ const slowRoundMsMax = ({ lagTimeMaxMs }: ReplicaOptions): number => lagTimeMaxM
 export type Backlog = "none" | "new" | "blocking" | "recent" | "old"
 
 /**
- * The most epoch starts in one request, and again in flight before it. A follower of an earlier release keeps only
- * `EPOCHS_MAX`, and must still know the acknowledged position if the leader returns there.
+ * The most epoch starts in one request, and again in flight before it. The limit on the bytes in flight does not
+ * count them.
  */
 export const REQUEST_EPOCHS_MAX: number = EPOCHS_MAX / 4
 

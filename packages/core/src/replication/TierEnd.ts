@@ -11,7 +11,7 @@ export const lacksTierEnd = (
 ): boolean => {
   if (logEndOffset < offset) return true
   const own = epochs.epochAt(offset - 1)
-  // An earlier release may have merged such old epochs on some replica, so a difference proves nothing.
+  // A replica that was stored up to format 14 may have merged such old epochs, so a difference proves nothing.
   const mayBeMerged = Math.min(epochs.size, epochs.latestEpoch - Math.max(own, epoch)) >= AFTER_MERGED_MIN
   const isComparable = epoch >= 0 && logStartOffset < offset && !mayBeMerged
   // A clean election must never cost records, so it trusts only the latest epoch, like the election itself.

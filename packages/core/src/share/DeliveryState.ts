@@ -8,8 +8,8 @@
  * varlong  leaderEpoch, nextOffset, redelivered, deadLettered, discarded
  * varlong  the number of unfinished ranges, then for each: distance from the previous range, length, deliveryCount
  * varlong  the number of dead-letter ranges, then for each: the same three, and the cause
- * varlong  deleted, unless it is 0 and nothing follows. Older releases ignore it
- * varlong  skippedTo, unless it is absent. Older releases ignore it
+ * varlong  deleted, unless it is 0 and nothing follows
+ * varlong  skippedTo, unless it is absent
  * ```
  */
 

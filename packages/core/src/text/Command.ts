@@ -33,7 +33,7 @@ const UNCOPYABLE = /(?! )[\p{Cc}\p{Cf}\p{Cs}\p{Z}]/u
 /**
  * Two rules protect the word from the message around it. A character that is special within double quotes gets a backslash,
  * in case the reader copies the message's quotes too. A space after a period or a space starts a new quotation, because
- * an older `doctor` splits a node's messages into sentences, and browsers collapse spaces.
+ * a reader would see the end of a sentence there, and browsers collapse spaces.
  */
 function posixWord(value: string): string {
   if (/^(?!=)[\w@%+=:,./-]+$/.test(value)) return value

@@ -153,7 +153,7 @@ it("stuck groups keep the command that names them, and share the remedy", () => 
   ])
 })
 
-it("shows the whole message of an older node, as a cause and as an effect", () => {
+it("shows the whole message of a condition without parts, as a cause and as an effect", () => {
   const [own, older] = [lagging("a", 3), fromOlderNode(lagging("b", 3))]
   expect(linesOf([own, older])).toEqual([own.message, older.message])
   expect(linesOf(withCauses([down(3), older])).at(-1)).toBe(`> warning: ${older.message}`)

@@ -269,6 +269,7 @@ export class ModelCluster {
       nodeId: node.id,
       directoryId: node.directoryId,
       incarnation: node.incarnation,
+      askedMs: 0,
       appliedOffset: this.images[node.applied]!.offset,
       wantsToStop: false,
       partitions: this.#reports(node)
@@ -381,6 +382,7 @@ export class ModelCluster {
       nodeId,
       directoryId: node.directoryId,
       incarnation: node.incarnation,
+      askedMs: 0,
       appliedOffset: this.images[node.applied]!.offset,
       wantsToStop: false,
       partitions: [{ topicId: TOPIC, partition: p, epoch, configVersion, report }]

@@ -48,7 +48,13 @@ class Cluster {
   }
 
   heartbeat(nodeId: number): void {
-    const heartbeat = { nodeId, directoryId: `d${nodeId}`, incarnation: 1, appliedOffset: this.image.offset }
+    const heartbeat = {
+      nodeId,
+      directoryId: `d${nodeId}`,
+      incarnation: 1,
+      askedMs: 0,
+      appliedOffset: this.image.offset
+    }
     this.controller.heartbeat(this.now, { ...heartbeat, wantsToStop: false, partitions: [] })
   }
 

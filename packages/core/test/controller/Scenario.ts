@@ -53,7 +53,6 @@ export class Scenario {
   readonly #controllers = new Map<string, Controller>()
   #current = "A"
   readonly #nodes = new Map<number, Node>()
-  /** Nodes that run an earlier release until they restart. */
   #pending: Array<{ readonly by: Controller; readonly ticket: number; readonly command: Command }> = []
   #held = false
   #trace: Array<string> = []
@@ -103,6 +102,8 @@ export class Scenario {
         this.#apply({ _tag: "FenceNode", nodeId, incarnation: this.#nodes.get(nodeId)!.incarnation, fenced: true })
         return
       }
+      case "counted":
+        return this.#countUnannounced(words[0]!, Number(words[1]))
       case "topic":
         return this.#createTopic(words[0]!, words.slice(1))
       case "delete":
@@ -195,6 +196,19 @@ export class Scenario {
     this.controller.applied(this.now, image, delta)
     if (result._tag === "Rejected") this.#trace.push(`rejected ${errorName(result.errorCode)}`)
     return result
+  }
+
+  /** Counts a learner without an announcement (rule 36), as the entries in a log of format 13 or lower do. */
+  #countUnannounced(name: string, learner: number): void {
+    const [topicId, partition] = this.#place(name)
+    const { leaderEpoch, configVersion, adding } = this.image.topicById(topicId)!.partitions[partition]!
+    const op: PartitionOp = {
+      ...{ topicId, partition, expectedEpoch: leaderEpoch, expectedConfigVersion: configVersion },
+      ...{ election: null, isr: null, replicas: null, removing: null },
+      adding: adding.filter((node) => node !== learner),
+      countedDirectory: this.#nodes.get(learner)!.directoryId
+    }
+    this.#apply({ _tag: "PartitionOps", ops: [op] })
   }
 
   #register(nodeId: number): void {
@@ -296,6 +310,7 @@ export class Scenario {
       nodeId,
       directoryId: args.get("dir") ?? node?.directoryId ?? "?",
       incarnation: Number(args.get("incarnation") ?? node?.incarnation ?? 1),
+      askedMs: 0,
       appliedOffset: Number(args.get("applied") ?? this.image.offset),
       wantsToStop: args.get("stop") === "yes",
       partitions
@@ -328,8 +343,6 @@ export class Scenario {
         return { _tag: "Confirmed" }
       case "serves":
         return { _tag: "Serves" }
-      case "offline":
-        return { _tag: "Offline", reason: "the disk" }
       case "lacking":
       case "regained":
         return { _tag: "Quorum", lacking: flag === "lacking" }

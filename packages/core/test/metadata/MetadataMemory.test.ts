@@ -87,7 +87,6 @@ test.for([
   ["its leader has not reported", 2, [1, 2, 3], undefined, true],
   ["its leader has not counted it", 2, [1, 2, 3], { countedShards: 0 }, true],
   ["its leader has counted it", 2, [1, 2, 3], { countedShards: 1 }, false],
-  ["its leader runs an earlier release", 2, [1, 2, 3], {}, false],
   ["only a fenced node has counted it", 3, [1, 3], { countedShards: 1 }, true],
   ["it waits for a replica to return", -1, [1, 3], undefined, true],
   ["none of its replicas is live", -1, [1], undefined, false],

@@ -10,7 +10,7 @@ import { expect, it } from "vitest"
 const after = (image: MetadataImage, ...commands: ReadonlyArray<Command>): MetadataImage =>
   commands.reduce((one, command) => replay(one, command, one.offset).image, image)
 
-const register = (nodeId: number, incarnation = 1, directoryId = `d${nodeId}`, old = false): Command => {
+const register = (nodeId: number, incarnation = 1, directoryId = `d${nodeId}`): Command => {
   return { _tag: "RegisterNode", nodeId, incarnation, directoryId, endpoints: [], rack: null }
 }
 /** Incarnations of different starts are far apart. */
@@ -60,12 +60,6 @@ it("continues from the incomplete copy of a learner, and waits for a learner tha
   expect(rejectionOf(after(image, fence(3)))).toContain("Node 3 is down")
   expect(Result.getOrThrow(decide(image)).restartOffset).toBe(-1)
   expect(partitionOf(after(image, commandOf(image)))).toMatchObject({ replicas: [3], adding: [], leader: 3 })
-})
-
-it("waits for nodes of an earlier release, except for the removed one", () => {
-  const image = after(clusterWith([1]), register(1, 1, "d1", true), ...remove(1))
-  expect(commandOf(image).node).not.toBe(1)
-  expect(rejectionOf(after(image, register(2, 1, "d2", true)))).toContain("must be upgraded first")
 })
 
 it("suggests an unclean election only for a replica that has not failed", () => {

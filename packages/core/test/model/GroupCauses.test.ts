@@ -75,10 +75,6 @@ it("promises no progress of a consumer if the commits may be resets", () => {
   ])
 })
 
-it("says that a member has timed out, although an older coordinator does not say when", () => {
-  expect(diagnosisOf({ _tag: "no-member", hasTimedOut: true }).message).toMatch(/ The last member timed out\.$/)
-})
-
 it("calls a group caught up only if all partitions are, and its lag is complete", () => {
   const [done, gone] = (["caught-up", "no-member"] as const).map((_tag) => ({ diagnosis: diagnosisOf({ _tag }) }))
   expect(worstOf([done!, gone!], { isLagPartial: true })).toEqual(gone)

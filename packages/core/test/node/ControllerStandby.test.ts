@@ -5,7 +5,7 @@ import { ControllerStandby } from "../../src/node/ControllerStandby.ts"
 
 const NODE = { nodeId: 1, incarnation: 5, directoryId: "a" }
 const { image } = replay(emptyImage("c"), { _tag: "RegisterNode", ...NODE, endpoints: [], rack: null }, 1)
-const HEARTBEAT = { ...NODE, appliedOffset: 1, wantsToStop: false, partitions: [] }
+const HEARTBEAT = { ...NODE, askedMs: 0, appliedOffset: 1, wantsToStop: false, partitions: [] }
 
 test("the delay doubles up to 30 s, and starts over once the controller has run for 30 s", () => {
   const standby = new ControllerStandby()

@@ -55,7 +55,6 @@ const register = (nodeId: number): Command => ({
 export class Node {
   readonly sent: Array<Message> = []
   readonly hostedReplicas: HostedReplicas<string, Shell>
-  readonly olderPeers = new Set<number>()
   /** If set, collects the callbacks of the messages, as a socket does that has not sent them yet. */
   unsent: Array<() => void> | undefined
   nowMs = 0

@@ -83,12 +83,6 @@ describe("in the steady state", () => {
 })
 
 describe("rule 39: a follower gets append requests", () => {
-  it("if it runs an earlier release", () => {
-    const { leader, propose } = steady()
-    leader.olderPeers.add(3)
-    expect(summary(propose(0, 1))).toEqual(["Proposal to 2", "Frame to 3", "Frame to 3"])
-  })
-
   it("after a broken connection, which also releases the waiting entries", () => {
     const { nodes, leader, three } = steady()
     leader.append()
@@ -96,13 +90,6 @@ describe("rule 39: a follower gets append requests", () => {
     expect(leader.leases).toBe(1)
     expect(summary(exchange(nodes))).not.toContain("Proposal to 3")
     expect(three.hosted().replica.logEndOffset).toBe(1)
-  })
-
-  it("if an earlier release has connected since the append", () => {
-    const { leader } = steady()
-    leader.append()
-    leader.olderPeers.add(3)
-    expect([summary(leader.sync()), leader.leases]).toEqual([["Proposal to 2"], 0])
   })
 
   it("for a batch that is not in memory", () => {

@@ -46,7 +46,6 @@ class Node {
   image: MetadataImage = emptyImage("cluster")
   leads = true
   nowMs = 0
-  revision = 1
   readonly sent: Array<Sent> = []
   readonly watch: TopicWatch
 
@@ -88,10 +87,9 @@ const twoNodes = () => {
 }
 
 describe("the node that created a topic", () => {
-  const created = (revision = 1) => {
+  const created = () => {
     const [one, two] = [new Node(1), new Node(2)]
     for (const node of [one, two]) {
-      node.revision = revision
       node.apply(registration(1), registration(2), { ...TOPIC, commandId: "1.1.7" })
     }
     const served: Array<boolean> = []
@@ -112,12 +110,6 @@ describe("the node that created a topic", () => {
     expect(served).toEqual([])
     one.take(2, two.sent)
     expect(served).toEqual([true])
-  })
-
-  it("exchanges no notifications with an older release", () => {
-    const { one, two, wait } = created(0)
-    wait()
-    expect([one.sent, two.sent]).toMatchObject([[{ _tag: "AskServing" }], []])
   })
 
   it("does not count a notification for partitions that were added later", () => {

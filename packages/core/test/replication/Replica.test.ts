@@ -73,28 +73,25 @@ describe("Replica", () => {
     expect([2, 3].map((node) => leader.planSend(0, node, 0)?.node)).toEqual([2, undefined])
   })
 
-  it.each([0, 700])(
-    "has fewer epochs in flight than an earlier release keeps, with %i offsets compacted",
-    (compacted) => {
-      const { world, assignment } = new Bench()
-      const [a, b] = [world.node("A"), world.node("B")]
-      for (let epoch = 1; epoch <= 1_500; epoch++) {
-        for (const { live } of [a, b]) live.promise(0, epoch)
-        for (const { live } of [a, b]) live.assign(0, { ...assignment, epoch })
-        world.append(a, 1, false)
-        world.settle([a, world.node("C")])
-      }
-      a.compact(compacted, true)
-      a.live.disconnected(0, b.id.node)
-      world.settle([a, b], [a])
-      b.sync()
-      world.settle([a, b], [a])
-      expect(b.model.end).toBeGreaterThan(0)
-      expect(b.model.end).toBeLessThanOrEqual(AFTER_MERGED_MIN)
-      world.settle([a, b])
-      expect([b.model.end, b.model.contents(1_500)]).toEqual([1_500, a.model.contents(1_500)])
+  it.each([0, 700])("has a limited number of epochs in flight, with %i offsets compacted", (compacted) => {
+    const { world, assignment } = new Bench()
+    const [a, b] = [world.node("A"), world.node("B")]
+    for (let epoch = 1; epoch <= 1_500; epoch++) {
+      for (const { live } of [a, b]) live.promise(0, epoch)
+      for (const { live } of [a, b]) live.assign(0, { ...assignment, epoch })
+      world.append(a, 1, false)
+      world.settle([a, world.node("C")])
     }
-  )
+    a.compact(compacted, true)
+    a.live.disconnected(0, b.id.node)
+    world.settle([a, b], [a])
+    b.sync()
+    world.settle([a, b], [a])
+    expect(b.model.end).toBeGreaterThan(0)
+    expect(b.model.end).toBeLessThanOrEqual(AFTER_MERGED_MIN)
+    world.settle([a, b])
+    expect([b.model.end, b.model.contents(1_500)]).toEqual([1_500, a.model.contents(1_500)])
+  })
 
   it("leaves an epoch before it reports the next (rule 5)", () => {
     const bench = new Bench()

@@ -10,7 +10,7 @@ import {
   WILDCARD
 } from "@chronik-effect/core/security/Acl.ts"
 import { Document, visit } from "yaml"
-import { EXPORT_END, EXPORT_START } from "../compatibility/ExportMarkers.ts"
+import { EXPORT_END, EXPORT_START } from "./ExportMarkers.ts"
 import { isSystemTopic, SYSTEM_CONFIG } from "./Protected.ts"
 import { type Limit, limitKey, type Present, type PresentTopic } from "./State.ts"
 import { ENTITY_KEYS, RESOURCE_KEYS } from "./StateFile.ts"

@@ -198,7 +198,7 @@ export function decideAcls(
       ...(creates ? changed.flatMap((acl) => breadth(acl, settings)) : [])
     ])
   )
-  // The checksum covers what the user was shown, as in older releases, whose nodes may have made the plan.
+  // The checksum covers what the user was shown.
   const shown = [...effects.map(({ text }) => text), ...warnings.map(({ message }) => message)]
   const basis = {
     "the set of matching ACLs": acls && fingerprint(changed.map(aclKey).sort()),

@@ -17,7 +17,7 @@ export interface Release extends TopicPartition {
   readonly to?: number
 }
 
-const OLDER_NODE = { message: "A node of an older release cannot tell." }
+const NO_PREVIEW = { message: "The preview did not reach the node. Try again, or connect without a proxy." }
 
 const releasedIn = Effect.fnUntraced(function* (
   client: KafkaClient,
@@ -30,10 +30,10 @@ const releasedIn = Effect.fnUntraced(function* (
   const preview = (...edits: Array<[string, string]>) =>
     previewConfigs(client, { kind: "topic", name }, new Map(edits), releases)
   const held = yield* preview()
-  if (held === undefined && (yield* isChronik(client))) return yield* Effect.fail(OLDER_NODE)
+  if (held === undefined && (yield* isChronik(client))) return yield* Effect.fail(NO_PREVIEW)
   if (!held?.some(({ heldOffset }) => heldOffset >= 0)) return 0
   const [unheld, logs] = [yield* after?.(releases) ?? preview([UNFINISHED, "expire"]), yield* logsOf(client, releases)]
-  if (unheld === undefined) return yield* Effect.fail(OLDER_NODE)
+  if (unheld === undefined) return yield* Effect.fail(NO_PREVIEW)
   return sumOf([...releases.entries()], ([at, { from, to = Number.POSITIVE_INFINITY }]) => {
     const { heldOffset, expiredOffset } = held[at]!
     // A slower group keeps the records too.

@@ -76,7 +76,7 @@ it.each<[string, ReadonlyArray<Handler>, string]>([
     [holding(20), on(DescribePermissionApi, () => ({ isPermitted: false }))],
     "describe-configs"
   ],
-  ["the node is of an older release", [], "older release"],
+  ["the preview does not reach the node", [], "did not reach"],
   ["the second preview fails", [holding(20, 0, ErrorCode.INVALID_REQUEST)], "INVALID_REQUEST"],
   [
     "the offsets are denied",
@@ -93,6 +93,6 @@ it.each<[string, ReadonlyArray<Handler>, string]>([
   expect(released(handlers)).toMatchObject(unknownFor(words))
 })
 
-it("the check is unknown if a node of an older release becomes a leader between the two previews", () => {
-  expect(released([holding(20)], {}, () => Effect.undefined)).toMatchObject(unknownFor("older release"))
+it("the check is unknown if only the first of two previews reaches the node", () => {
+  expect(released([holding(20)], {}, () => Effect.undefined)).toMatchObject(unknownFor("did not reach"))
 })

@@ -22,7 +22,7 @@ export const URL_START: RegExp = /^\s*([a-z][a-z\d+.-]+)(?::[a-z][a-z\d+.-]*)*:[
 export function localPath(text: string, name: string, fail: (message: string) => Error = usage): string {
   const scheme = URL_START.exec(text)?.[1]
   if (scheme === undefined) return text
-  // Earlier releases took a URL as a relative path, and their data must keep opening.
+  // Data may be stored under a relative path that looks like a URL, and must keep opening.
   if (existsSync(text)) {
     warn(
       `${name} looks like a URL (${scheme}://), but its data is on the local disk, below "./${scheme}:". ` +

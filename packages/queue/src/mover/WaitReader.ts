@@ -44,7 +44,7 @@ export function stableProgress(client: KafkaClient, name: string): Effect.Effect
     Effect.filterOrFail(
       groupOffsetsAt(connection, name, true, topics),
       (offsets) => offsets.every(({ offset }) => offset !== PENDING_OFFSET),
-      () => clientError("timeout", `The jobs in ${name} wait for the broker to end an earlier worker's transaction.`)
+      () => clientError("timeout", `The jobs in ${name} wait for the broker to end another worker's transaction.`)
     )
   )
 }

@@ -67,7 +67,7 @@ function unpack(topic: string, delivery: Delivery): { content: Content; origin: 
   const { content, repeats } = splitRepeats(record)
   const retried = delivery.topic === topic ? undefined : splitHistory(content)
   const attempts = (retried?.history.attempts ?? 0) + repeats
-  // The redrive of an earlier release leaves the stack trace in the job.
+  // A stored job that was redriven may still have its stack trace.
   if (retried !== undefined)
     return { content: withStack(retried.content, ""), origin: { ...retried.history, attempts } }
   return { content, origin: { topic, partition, offset: record.offset, timestamp: record.timestamp, attempts } }

@@ -213,7 +213,7 @@ function* assigned(state: RegistryState, candidate: Candidate): Task<Numbered> {
   if (propertyOf(content, VERSION_PROPERTY) !== undefined && namedVersion(request) === undefined) {
     return withId(state, subject, version, { ...content, metadata: withVersion(content.metadata, version) })
   }
-  // An import or an older release has stored the contract as its client wrote it.
+  // A stored contract, such as an imported one, may be as its client wrote it.
   const given = { ...content, ...asGiven(request, earlier.at(-1)) }
   const spellings = hasContract(given) && isSameContract(given, content) ? [given, content] : [content]
   // A moved schema has the text that its old registry printed, which is also what that registry's clients send.

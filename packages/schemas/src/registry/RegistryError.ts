@@ -2,7 +2,7 @@
  * The errors of the REST API. The HTTP status is the first three digits of the code. The common messages begin with
  * Confluent's words, because clients and their tests compare them.
  */
-import { INVALID_SCHEMA_START } from "../compatibility/ConfluentText.ts"
+import { INVALID_SCHEMA_START } from "./ConfluentText.ts"
 
 export const Code = {
   BAD_REQUEST: 400,

@@ -1,7 +1,7 @@
 /** The routes of subjects and their versions. */
 
-import { INVALID_SCHEMA_START } from "../compatibility/ConfluentText.ts"
 import type { Call } from "./Call.ts"
+import { INVALID_SCHEMA_START } from "./ConfluentText.ts"
 import { propertyOf } from "./Contracts.ts"
 import { deleteSubject, deleteVersion } from "./Deletion.ts"
 import { importVersion } from "./ImportMode.ts"

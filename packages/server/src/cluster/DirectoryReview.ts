@@ -81,8 +81,8 @@ export const errorFor = (directory: string, objection: Objection): DirectoryRepl
     : new DirectoryRejected({ directory, reason: objection.reason })
 
 /**
- * Returns the error with which the node stops after the cluster has refused its incarnation. A controller of an earlier
- * release reviews no directory, and refuses every directory with a low start count. The node then does the review itself.
+ * Returns the error with which the node stops after the cluster has refused its incarnation. The controller
+ * refuses the heartbeats of every directory with a low start count, perhaps before it reviews it. The node then does the review itself.
  */
 export const errorForRefusal = Effect.fnUntraced(function* (directory: string, claim: DirectoryClaim) {
   const { node } = yield* ClusterHost

@@ -13,7 +13,7 @@ import { holdsMetadata, loadClusterFile, writeClusterFile } from "./ClusterFile.
 
 /** Returns whether the id in `node.json` outranks another one in `cluster.json`. */
 const keepsId = Effect.fnUntraced(function* (directory: string, own: string) {
-  // Older releases ran alone under the id in `node.json`. If they have stored it in a snapshot, or it is configured, it stays.
+  // The node may have run alone under the id in `node.json`. If a snapshot has that id, or it is configured, it stays.
   const { snapshot } = SnapshotFile.make(yield* Disk, `${directory}/metadata`).newest()
   if (snapshot !== undefined) return decodeSnapshot(snapshot.payload).clusterId === own
   // A node that has only waited to be admitted has nothing of that cluster, which still runs under its id.

@@ -31,7 +31,7 @@ const restrictsClients = ({ broker, listeners }: NodeConfigShape): boolean =>
 
 /** Finds the conditions that only a restart ends. */
 function* hostConditions({ durability }: NodeConfigShape, disk: Disk["Service"]): Iterable<NodeReason> {
-  // The process remembers this directory, and may have run an earlier node on it.
+  // The process remembers this directory, and may have run another node on it before.
   const unsynced = directoryWithoutSync()
   if (unsynced !== undefined && disk.exists(unsynced))
     yield { _tag: "sync-unsupported", by: "file-system", directory: unsynced }
@@ -43,7 +43,7 @@ function* hostConditions({ durability }: NodeConfigShape, disk: Disk["Service"])
 function* settingConditions(config: NodeConfigShape): Iterable<NodeReason> {
   const { dataDir, durability, gate, volatileStorage: storage } = config
   if (storage !== undefined) yield { _tag: "directory-volatile", directory: dataDir, storage }
-  // An older release may have created the directory with these permissions, and no release changes them.
+  // An existing directory may have these permissions, and a node never changes them.
   if (durability !== "ephemeral" && restrictsClients(config) && isOpenToAll(dataDir, "wal"))
     yield { _tag: "directory-exposed", directory: dataDir, command: command("chmod", "o-rwx", dataDir) }
   if (gate?.isReady === false && gate.failure !== undefined) yield { _tag: "apply-failing", ...gate.failure }

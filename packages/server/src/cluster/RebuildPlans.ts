@@ -44,10 +44,7 @@ export const serveRebuildPlans = Effect.gen(function* () {
   yield* (yield* PeerRpc).serve("PlanRebuild", ({ directoryId }, from) => Effect.sync(() => respond(from, directoryId)))
 })
 
-/**
- * Requests a rebuild plan from a node. Returns undefined if the node is down, is still starting, or runs an older
- * release.
- */
+/** Requests a rebuild plan from a node. Returns undefined if the node is down or is still starting. */
 export const requestRebuildPlan = (
   node: number,
   directoryId: string

@@ -21,7 +21,7 @@ export const connectionRatesOf = (broker: BrokerConfig, listeners: ReadonlyArray
   return {
     ofNode: broker.integer(RATE),
     ofListener: (listener) => {
-      // Parse the value leniently, because earlier releases stored this dynamic config without validating it.
+      // Parse the value leniently, because the metadata may hold a value that was never validated.
       const rate = Number.parseInt(broker.text(listenerKey(listener, RATE)) ?? "", 10)
       return Number.isNaN(rate) ? NO_RATES.ofListener(listener) : rate
     },

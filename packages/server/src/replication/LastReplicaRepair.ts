@@ -18,7 +18,6 @@ const CONSEQUENCES: ReadonlyMap<string, string> = new Map([
   ],
   ["_schemas", "Register the lost schemas again under their old ids, before any new schema takes those ids."]
 ])
-/** Released commands depend on this wording. */
 const DAMAGED = "The only replica is damaged."
 const COMPACTED = "A key whose latest record is lost has its previous value again, or none."
 const TRANSACTIONS = 'If a transaction marker is among them, see "transaction find-hanging".'

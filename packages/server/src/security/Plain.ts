@@ -2,8 +2,9 @@
  * SASL/PLAIN (RFC 4616): the client sends its user name and password in clear text. Without TLS, an eavesdropper can
  * read both.
  */
+import { userPrincipal } from "@chronik-effect/core/security/Principal.ts"
 import { Effect } from "effect"
-import { LoginRejected, type Mechanism, principalOf, textOf } from "./Mechanism.ts"
+import { LoginRejected, type Mechanism, textOf } from "./Mechanism.ts"
 import type { Users } from "./Users.ts"
 
 const WRONG = "Authentication failed: the user name or the password is wrong."
@@ -34,7 +35,7 @@ export const plain = (users: Users, only?: ReadonlyMap<string, string>): Mechani
             "Authentication failed: a client cannot act as another user."
           )
         }
-        return { response: new Uint8Array(0), identity: { principal: principalOf(user), isValid: found.isValid } }
+        return { response: new Uint8Array(0), identity: { principal: userPrincipal(user), isValid: found.isValid } }
       })
   })
 })

@@ -6,20 +6,12 @@
  */
 
 import type { ScramMechanism } from "@chronik-effect/core/security/Credentials.ts"
+import { userPrincipal } from "@chronik-effect/core/security/Principal.ts"
 import { parseScramFinal, parseScramFirst, type ScramFirst } from "@chronik-effect/core/security/ScramMessages.ts"
 import { provesPassword, serverSignature } from "@chronik-effect/platform/crypto/ScramKeys.ts"
 import { runtime } from "@chronik-effect/platform/runtime/Runtime.ts"
 import { Effect } from "effect"
-import {
-  bytesOf,
-  type Exchange,
-  type Identity,
-  LoginRejected,
-  type Mechanism,
-  principalOf,
-  type Step,
-  textOf
-} from "./Mechanism.ts"
+import { bytesOf, type Exchange, type Identity, LoginRejected, type Mechanism, type Step, textOf } from "./Mechanism.ts"
 import type { Claim, Users } from "./Users.ts"
 
 const NONCE_BYTES = 24
@@ -77,7 +69,7 @@ class Scram implements Exchange {
     if (token) return this.#users.token(user, this.#mechanism)
     return Effect.map(this.#users.scram(user, this.#mechanism), (found) => ({
       credential: found?.credential,
-      principal: principalOf(user),
+      principal: userPrincipal(user),
       isValid: found?.isValid ?? (() => false)
     }))
   }

@@ -1,7 +1,7 @@
 /**
  * A Kafka connection to another node on behalf of a user of the admin port. The first write names the user and its host.
  *
- * It has a kind of tunnel to itself. An older node therefore rejects it, and cannot mistake it for the node's own.
+ * It has a kind of tunnel to itself. The other node therefore cannot mistake it for the node's own.
  */
 
 import { TunnelUser } from "@chronik-effect/core/peer/PeerSchemas.ts"

@@ -178,7 +178,7 @@ export class Users {
       const { secretKey, nowMs } = this.#tokens
       const current = () => {
         const token = secretKey === "" ? undefined : this.#image().delegationToken(tokenId)
-        // An older release could issue a token owned by a node. Reject it, because ACLs do not apply to nodes.
+        // The metadata may hold a token that a node owns. Reject it, because ACLs do not apply to nodes.
         return token === undefined || expiryOf(token) < nowMs() || token.owner.startsWith(`${NODE}:`)
           ? undefined
           : token

@@ -155,7 +155,7 @@ describe("records and configs", () => {
     expect(await read("plain")).toMatchObject([{ value: "AAAA", headers: [{ name: "a", value: "b" }] }])
   })
 
-  it("are sent in the JSON that older nodes accept", () => {
+  it("are sent as plain JSON", () => {
     expect(encoded(Produce.payloadSchema, { topic: "t", records: [record] })).toMatchObject({
       records: [
         {

@@ -1,5 +1,4 @@
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
-import { ListOffsetsApi } from "@chronik-effect/core/protocol/messages/02_ListOffsets.ts"
 import {
   DescribeBacklogsApi,
   type DescribeBacklogsResponse
@@ -52,14 +51,4 @@ it.each<[string, Reply<DescribeBacklogsResponse>, number]>([
 
 it("waits for all silent leaders at once", () => {
   expect(factsFrom(on(DescribeBacklogsApi, () => "silent")).seconds).toBe(1)
-})
-
-it("takes only the offsets from a node of an older release, and nothing from its error", () => {
-  const older = on(ListOffsetsApi, ({ topics, isolationLevel }, node) => {
-    const { partitionIndex, timestamp } = topics[0]!.partitions[0]!
-    const offset = timestamp === -2 ? 1 : isolationLevel ? 5 : 9
-    const errorCode = node === 2 ? ErrorCode.NONE : ErrorCode.NOT_LEADER_OR_FOLLOWER
-    return { topics: [{ name: "t", partitions: [{ partitionIndex, offset, errorCode }] }] }
-  })
-  expect(factsFrom(older)).toMatchObject({ second: OFFSETS, third: undefined })
 })

@@ -6,7 +6,6 @@ import { makeTestingClient, type TestingApi } from "@chronik-effect/admin/client
 import { overHttp } from "@chronik-effect/admin/transport/Http.ts"
 import type { FaultState, TestingInput } from "@chronik-effect/core/admin/TestingRpcs.ts"
 import { inCall } from "../harness/CallerSignal.ts"
-import { WAIT_TIMEOUT_MS } from "../harness/Harness.ts"
 import { Turns } from "../harness/Turns.ts"
 import { noAction, timesOf } from "./FaultBuilder.ts"
 import type { RemoteBroker, RemoteFault, RemoteFaultBuilder, RemoteFaults, RemoteRequest } from "./Remote.ts"
@@ -81,14 +80,14 @@ const faultsOf = (api: TestingApi, unfinished: Set<Error>): RemoteFaults => ({
 export async function connect(options: AdminOptions): Promise<RemoteBroker> {
   const api = withLimits(makeTestingClient(overHttp(options)), String(options.address))
   const adminClient = makePromised(overHttp(options))
-  const { bootstrap, waitTimeoutMs = WAIT_TIMEOUT_MS } = await api.testingStatus()
+  const { bootstrap, waitTimeoutMs } = await api.testingStatus()
   const writes = new Turns()
   const unfinished = new Set<Error>()
   return {
     bootstrap,
     brokers: [bootstrap],
     adminClient,
-    produce: remoteProduce(api, adminClient, writes),
+    produce: remoteProduce(api, writes),
     registerSchema: call(async (...args) => adminClient.registerSchema(proposalOf(...args))),
     topic: (topic) => remoteTopic(api, topic, waitTimeoutMs),
     group: (group) => ({

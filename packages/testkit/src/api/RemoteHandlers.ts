@@ -182,7 +182,7 @@ const queryOf = (filter: object): RequestQuery =>
 const handlersOf = (node: TestNode) => {
   const { harness } = node
   const kit = makeKit(harness)
-  // The calls that warn cannot return their warnings, because released clients expect an empty result.
+  // The calls that warn have an empty result, so `TestingStatus` returns their warnings.
   let warnings: ReadonlyArray<string> = []
   const keep = (found: ReadonlyArray<string>): void => {
     warnings = [...new Set([...warnings, ...found])].slice(-WARNINGS_MAX)

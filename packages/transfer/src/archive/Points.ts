@@ -138,7 +138,7 @@ const behindWarnings = (catalog: Catalog): ReadonlyArray<ArchiveReason> => {
   return more > 1 ? [...all.slice(0, WARNINGS_MAX), { _tag: "more-partitions-behind", count: more }] : all
 }
 
-/** Earlier releases let operators delete an old timeline, or copy only the newest one. */
+/** An operator may have deleted an old timeline, or copied only the newest one. */
 const absentTimelineWarnings = ({ logs }: Catalog, all: Timelines): ReadonlyArray<ArchiveReason> => {
   const isAbsent = (id: string | undefined): id is string => id !== undefined && !all.some((one) => one.id === id)
   if (!all.some(({ parent }) => isAbsent(parent))) return []

@@ -146,7 +146,7 @@ const planGroups = Effect.fnUntraced(function* (
   isFull: boolean,
   progress: Progress
 ): Effect.fn.Return<Pick<Manifest, "offsets" | "shareGroups">, ClientError> {
-  // Apache Kafka and older nodes list denied groups too. The backup may skip one only if `warnOfHidden` says so.
+  // Apache Kafka lists denied groups too. The backup may skip one only if `warnOfHidden` says so.
   const isWhole = yield* seesWhole(client, "groups")
   const unlessDenied = <A, B>(call: Effect.Effect<A, ClientError>, fallback: B): Effect.Effect<A | B, ClientError> =>
     isWhole ? call : ifAllowed(call, fallback)

@@ -25,12 +25,12 @@ import { REDRIVE_PREFIX } from "@chronik-effect/core/model/TopicRoles.ts"
 import * as Clock from "effect/Clock"
 import * as Effect from "effect/Effect"
 import { timeText } from "../archive/Points.ts"
-import { backupSourceOf, pointOfSource, preparing } from "../compatibility/RestoreSource.ts"
 import type { Obstacles } from "../errors/Obstacles.ts"
 import { TransferError } from "../errors/TransferError.ts"
 import { warnOf } from "../import/CopyReason.ts"
 import { isOpenRestore } from "../import/ImportState.ts"
 import type { TopicOutline } from "../import/Outline.ts"
+import { backupSourceOf, pointOfSource, preparing } from "../import/RestoreSource.ts"
 import type { Configs } from "../import/TopicRequests.ts"
 import { SET_ON_TOPIC } from "./BackupPlan.ts"
 import { CONCURRENCY } from "./FetchBatches.ts"
@@ -170,7 +170,7 @@ export const planConfigs = Effect.fnUntraced(function* <Topic extends TopicShape
   if (existing === undefined && options.replicationFactor === undefined && hasFewReplicas(replicationFactor, brokers))
     warnOf(progress, { _tag: "few-replicas", topics: [name], replicas: replicationFactor, nodes: brokers })
   const kept = (all: Configs) => Object.fromEntries(Object.entries(all).filter(([key]) => !options.unset.includes(key)))
-  // An older release saves the mark of a mirrored topic.
+  // A stored backup may have the mark of a mirrored topic.
   const { [IMPORT_SOURCE]: _, ...configs } = kept(saved.configs)
   if (Number(configs["min.insync.replicas"]) > replicationFactor && !("min.insync.replicas" in options.configs)) {
     configs["min.insync.replicas"] = String(replicationFactor)

@@ -76,8 +76,8 @@ const RESTORE = {
   "topic-ambiguous": (reason: Topic & { earlierTime: string; time: string; command: string }) =>
     `${recreatedText(reason)} For the new topic, use ${flagText({ "--at": reason.time })}. To get the deleted one under another name, run "${reason.command}".`,
   "import-unsupported": ({ detail }: Detail) => [
-    "This cluster cannot write records at their original offsets. Every node must run this release of " +
-      'chronik-effect or a later one. For any other cluster, use "serve --restore-from", then "backup" and "restore".',
+    "This cluster cannot write records at their original offsets. That needs chronik-effect. " +
+      'For any other cluster, use "serve --restore-from", then "backup" and "restore".',
     detail
   ],
   "topic-in-use": ({ topic, savedName, detail }: Topic & Detail & { savedName: string }) =>

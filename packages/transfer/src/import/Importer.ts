@@ -1,7 +1,6 @@
 /** Writes the batches of another log to a partition, at the same offsets. It knows nothing about archives. */
 
 import { isKnownToLack } from "@chronik-effect/client/admin/Permitted.ts"
-import * as PrivateCalls from "@chronik-effect/client/admin/PrivateCalls.ts"
 import { tellsPermissions } from "@chronik-effect/client/admin/QuietCalls.ts"
 import { brokerError, type ClientError, clientError } from "@chronik-effect/client/connection/ClientError.ts"
 import type { Connection } from "@chronik-effect/client/connection/Connection.ts"
@@ -11,6 +10,7 @@ import { concatBytes, EMPTY_BYTES, writeInt16, writeInt32, writeInt64 } from "@c
 import { ZERO_UUID } from "@chronik-effect/core/base/Uuid.ts"
 import { fillerBatch } from "@chronik-effect/core/log/CleanBatch.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
+import { ImportBatchesApi } from "@chronik-effect/core/protocol/private/ImportBatches.ts"
 import { BatchBuilder } from "@chronik-effect/core/record/BatchBuilder.ts"
 import { markerRecord } from "@chronik-effect/core/record/ControlRecord.ts"
 import { IMPORT_BATCHES_MAX } from "@chronik-effect/core/record/Import.ts"
@@ -75,8 +75,8 @@ export const requestImport = Effect.fnUntraced(function* (
 ): Effect.fn.Return<number, ClientError> {
   const records = joined(batches)
   // A leader that cannot commit must leave time for a retry at its successor.
-  const request = { topic, topicId, partition, source, records, timeoutMs: Math.ceil(timeoutMs / 3) }
-  const { errorCode: code, errorMessage, endOffset } = yield* PrivateCalls.importBatches(connection, request)
+  const request = { topicId, partition, source, records, timeoutMs: Math.ceil(timeoutMs / 3) }
+  const { errorCode: code, errorMessage, endOffset } = yield* connection.request(ImportBatchesApi, request)
   if (code === ErrorCode.NONE) return endOffset
   const error = brokerError(code, `Writing to ${topic}-${partition}`, errorMessage, [
     onTopic("WRITE", topic),

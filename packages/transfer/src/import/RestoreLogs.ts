@@ -15,7 +15,6 @@ import * as RecordBatch from "@chronik-effect/core/record/RecordBatch.ts"
 import { countGarbage } from "@chronik-effect/platform/memory/HeapGarbage.ts"
 import { Effect, Stream } from "effect"
 import { type ArchiveError, damaged } from "../archive/Documents.ts"
-import { sourceOf } from "../compatibility/RestoreSource.ts"
 import type { Warn } from "../errors/Findings.ts"
 import type { ObjectStore, StoreError } from "../objects/ObjectStore.ts"
 import { batchesOf } from "./ArchivedBatches.ts"
@@ -25,6 +24,7 @@ import { setImportSources } from "./ImportState.ts"
 import type { Losses } from "./Losses.ts"
 import { makePace, UNPACED } from "./Pacing.ts"
 import type { Point } from "./Point.ts"
+import { sourceOf } from "./RestoreSource.ts"
 
 export interface Target {
   readonly topic: ArchivedTopic
@@ -48,7 +48,7 @@ const CONCURRENT = { concurrency: 128 } as const
 const BATCHES_MAX = 4_096
 const BATCH_GARBAGE_BYTES = 1_024
 
-export { pointOfSource, sourceOf } from "../compatibility/RestoreSource.ts"
+export { pointOfSource, sourceOf } from "./RestoreSource.ts"
 
 export const logsOf = (catalog: Catalog, { topicId, partitions }: ArchivedTopic): ReadonlyArray<ArchivedLog> =>
   Array.from({ length: partitions }, (_, partition) => catalog.log({ topicId, partition }))

@@ -22,6 +22,7 @@ import { Kafka, logLevel } from "kafkajs"
 import { afterAll, expect, it, vi } from "vitest"
 import { Writer } from "../../../../test/simulation/server/scenes/Writer.ts"
 import { commandLine } from "../../../../test/support/CommandLine.ts"
+import { onImports } from "../../../../test/support/PrivateFaults.ts"
 import { importBatches, importedEnd } from "../../src/import/Importer.ts"
 import { copyLogs, openTopics, sourceOf } from "../../src/import/RestoreLogs.ts"
 import { makeDirectoryStore } from "../../src/objects/DirectoryStore.ts"
@@ -355,16 +356,11 @@ it("writes many small batches once, although the leader dies before it responds"
   const archive = archiveOf("many")
   const offsets = Array.from({ length: 4_200 }, (_, i) => i)
   await archive.add([topicOf("many")], [{ topicId: "many", batches: offsets.map((offset) => batchAt([offset])) }])
-  const gate = cluster.faults.on("Produce", { topic: "many" }).after().hold()
+  const gate = onImports("many", { hasRecords: true }).hold("after")
   const result = restore(archive)
-  // The first requests only ask for the end of the log.
-  for (let hits = 1; ; hits++) {
-    await gate.waitForHits(hits)
-    if ((await on((client) => Admin.listOffset(client, "many", 0, Admin.LATEST))) > 0) break
-    gate.release()
-  }
+  await gate.isHolding
   await cluster.kill(cluster.leaderOf("many", 0))
-  gate.open()
+  gate.remove()
   expect(await result).toEqual(RESTORED)
   expect(await logOf("many")).toEqual({ start: 0, end: offsets.length, offsets })
 })

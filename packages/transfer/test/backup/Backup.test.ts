@@ -28,6 +28,7 @@ import { Effect, type Scope } from "effect"
 import { afterAll, afterEach, beforeAll, describe, expect, it, onTestFinished, vi } from "vitest"
 import { Writer } from "../../../../test/simulation/server/scenes/Writer.ts"
 import { commandLine } from "../../../../test/support/CommandLine.ts"
+import { onImports } from "../../../../test/support/PrivateFaults.ts"
 import { TerminalProgress } from "../../../cli/src/render/TerminalProgress.ts"
 import { writePartition } from "../../src/backup/RestoreRecords.ts"
 import { performSteps } from "../../src/backup/RestoreSteps.ts"
@@ -482,7 +483,7 @@ describe("restore", () => {
     }
     await backup("dead-a", ...topics.slice(1).flatMap((topic) => ["--topic", topic]))
     await using cluster = await startCluster({ nodes: 1 })
-    cluster.faults.on("Produce", { topic: topics[2]! }).error("INVALID_RECORD")
+    onImports(topics[2]!).error("INVALID_RECORD")
     const { stderr } = await commandLine("restore", join(folder, "dead-a"), "--timeout", "1s", "-b", cluster.bootstrap)
     expect(stderr).toMatch(/INVALID_RECORD.*\(0% of the records\)/s)
     for (const topic of topics) expect(await configsOf(cluster, topic)).toHaveProperty(["import.source"])
@@ -538,7 +539,7 @@ describe("restore", () => {
 
     it("finishes the complete ones, and continues although producers have written to those", async () => {
       await using cluster = await startCluster({ nodes: 1 })
-      const fault = cluster.faults.on("Produce", { topic: "three-b" }).error("INVALID_RECORD")
+      const fault = onImports("three-b").error("INVALID_RECORD")
       expect(await restoreAt(cluster)).toMatchObject({ code: 1, stderr: expect.stringContaining("INVALID_RECORD") })
       expect(await allConfigs(cluster)).toEqual([OWN, { ...OWN, "import.source": expect.any(String) }, OWN])
       fault.remove()

@@ -4,6 +4,7 @@ import { Codec } from "@chronik-effect/core/record/RecordBatch.ts"
 import { startBroker } from "@chronik-effect/testkit/index.ts"
 import { Kafka, logLevel } from "kafkajs"
 import { afterEach, beforeEach, describe, expect, it } from "vitest"
+import { onImports } from "../../../../test/support/PrivateFaults.ts"
 import { compare } from "../../src/mirror/records/Compare.ts"
 import { Throttle } from "../../src/mirror/records/LogReader.ts"
 import { contents, cutOver, expectSame, mirrorOnce, startMirror, write } from "./Commands.ts"
@@ -63,7 +64,7 @@ it("hides aborted records, and waits for an open transaction", async () => {
 })
 
 it("adds no duplicate after lost responses and crashes, or with two mirrors", async () => {
-  const lost = pair.target.faults.on("Produce", { topic: "t" }).times(3).after().disconnect()
+  const lost = onImports("t").loseResponses(3)
   await using first = startMirror(await pair.open())
   await using second = startMirror(await pair.open())
   for (const broker of [pair.source, pair.target, pair.source]) {

@@ -18,6 +18,7 @@ import { Operation, PatternType, Permission, ResourceType } from "@chronik-effec
 import { Effect } from "effect"
 import { Kafka, logLevel } from "kafkajs"
 import { afterAll, beforeAll, expect, test } from "vitest"
+import { onMirrorCommits } from "../../../../test/support/PrivateFaults.ts"
 import { ownConfigs } from "../../src/backup/ShareGroupConfigs.ts"
 import { swapImportSources } from "../../src/import/ImportState.ts"
 import { groupChanges } from "../../src/mirror/cutover/Decision.ts"
@@ -114,13 +115,13 @@ test.each(["cutover", "consumer"])("a delayed commit does not overwrite the offs
   await commit(source, 10)
   await sync()
   await commit(source, 20)
-  const gate = pair.target.faults.on("OffsetCommit", { group: writer, offset: 20 }).hold()
+  const gate = onMirrorCommits(writer, 20).hold()
   const delayed = sync()
-  await gate.waitUntilHeld()
+  await gate.isHolding
   await commit(source, 10)
   if (writer === "cutover") expect(await move()).toEqual(MOVED)
   else await commit(target, 30)
-  gate.open()
+  gate.remove()
   await delayed
   expect(await here()).toEqual([writer === "cutover" ? 10 : 30])
 })
@@ -130,13 +131,13 @@ test.each(["before", "after"] as const)("a mirror that stops %s its commit cause
   await commit(source, 10)
   await sync()
   await commit(source, 20)
-  const gate = pair.target.faults.on("OffsetCommit", { group: when, offset: 20 })[when]().hold()
+  const gate = onMirrorCommits(when, 20).hold(when)
   const stopped = sync()
-  await gate.waitUntilHeld()
+  await gate.isHolding
   await commit(source, 5)
   expect(await move()).toEqual(MOVED)
   expect(await here()).toEqual([5])
-  gate.open()
+  gate.remove()
   await stopped
 })
 

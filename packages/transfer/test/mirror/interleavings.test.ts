@@ -3,6 +3,7 @@ import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.
 import { MetadataApi, type MetadataResponse } from "@chronik-effect/core/protocol/messages/03_Metadata.ts"
 import { Effect } from "effect"
 import { afterEach, beforeEach, describe, expect, it, vi } from "vitest"
+import { onImports } from "../../../../test/support/PrivateFaults.ts"
 import { alterCopies } from "../../src/import/TopicRequests.ts"
 import { Copies, type OnFailure } from "../../src/mirror/records/Copies.ts"
 import type { MirrorReason } from "../../src/mirror/state/MirrorReason.ts"
@@ -31,7 +32,7 @@ it("is not caught up while the source is down", async () => {
 })
 
 it("copies the other topics while one keeps getting a retriable error", async () => {
-  const fault = pair.target.faults.on("Produce", { topic: "t" }).error("NOT_ENOUGH_REPLICAS")
+  const fault = onImports("t").error("NOT_ENOUGH_REPLICAS")
   await using running = startMirror(await pair.open())
   await expect.poll(() => fault.hits).toBeGreaterThan(0)
   await write(pair.source, "u", "x")

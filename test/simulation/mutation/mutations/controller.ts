@@ -184,8 +184,8 @@ export const CONTROLLER_MUTATIONS: ReadonlyArray<Mutation> = [
     rule: "rule 13",
     what: "Any replica that has promised can be elected, and the command does not check that it is still alive.",
     file: `${CONTROLLER}/Electorate.ts`,
-    find: "electable: this.#work.isLive(replica) && !(tracked.offline && node === tracked.image.leader)",
-    replace: "electable: !(tracked.offline && node === tracked.image.leader)",
+    find: "electable: this.#work.isLive(replica)",
+    replace: "electable: true",
     also: [
       {
         file: `${METADATA}/ReplayPartitions.ts`,
@@ -226,7 +226,7 @@ export const CONTROLLER_MUTATIONS: ReadonlyArray<Mutation> = [
     file: `${CONTROLLER}/Electorate.ts`,
     find: "remaining >= majority || confirmedVersion !== image.configVersion",
     replace: "remaining >= majority || confirmedVersion < 0",
-    // Because of rule 36, an even set is unconfirmed only while a node of an earlier release is registered.
+    // Because of rule 36, an even set is unconfirmed only after a change that was stored without an announcement.
     scenario: "controller/given-up",
     seedsMax: 1,
     sets: []

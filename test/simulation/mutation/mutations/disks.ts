@@ -74,13 +74,6 @@ export const DISK_MUTATIONS: ReadonlyArray<Mutation> = [
     "a stalled node resigns without being notified of an election"
   ),
   mutation(
-    "an older controller is not notified",
-    "core/src/node/OwnDisk.ts",
-    "this.#isControllerOld = !knowsDisks",
-    "",
-    "under an older controller a full node keeps its unreplicated partitions"
-  ),
-  mutation(
     "a full node cannot write metadata",
     "server/src/storage/wal/WalMaintainer.ts",
     "return this.#isEssential && this.isOutOfSpace",

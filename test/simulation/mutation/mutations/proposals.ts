@@ -19,7 +19,7 @@ const mutation = (
   also: ReadonlyArray<Edit> = []
 ): Mutation =>
   defineMutation(`proposal: ${name}`, `rule ${rule}`, file, find, replace, {
-    sets: [...sets, "olderNodes=0", "partitions=4", "inflightFramesMax=8"],
+    sets: [...sets, "partitions=4", "inflightFramesMax=8"],
     seedsMax: 100,
     also
   })

@@ -41,16 +41,6 @@ export const REASSIGNMENT_MUTATIONS: ReadonlyArray<Mutation> = [
     seedsMax: 30,
     sets: LAGGING
   },
-  {
-    name: "moves: an announcement needs no new confirmation",
-    rule: "rule 36",
-    what: "An announcement does not raise the config version, so the old confirmation counts for it.",
-    file: `${CORE}/metadata/ReplayPartitions.ts`,
-    find: "(move?.pending ?? NO_NODE) === pendingOf(partition)",
-    replace: "NO_NODE <= pendingOf(partition)",
-    seedsMax: 30,
-    sets: LAGGING
-  },
   once({
     name: "moves: an announcement is never withdrawn",
     rule: "rule 36",
@@ -68,15 +58,6 @@ export const REASSIGNMENT_MUTATIONS: ReadonlyArray<Mutation> = [
     find: "move?.confirmed ?? target.length === 0",
     replace: "move === undefined && target.length === 0",
     scenario: "controller/joint-quorum"
-  }),
-  once({
-    name: "moves: a change is announced to an earlier release",
-    rule: "upgrades",
-    what: "The controller proposes a command that an old node cannot read.",
-    file: `${CORE}/controller/Reassignment.ts`,
-    find: "if (!this.#isUpgraded()) return this.#operationDuringUpgrade(tracked, step)",
-    replace: "",
-    scenario: "controller/joint-quorum-upgrade"
   }),
   once({
     name: "moves: a cancellation keeps the replicas that are counted",

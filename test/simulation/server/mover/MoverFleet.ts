@@ -13,10 +13,9 @@ import { Cause, Deferred, Effect, Exit } from "effect"
 import { SimProcess } from "../SimProcess.ts"
 import { addressOf } from "../SimTcpNetwork.ts"
 import type { Scene } from "../scenes/Scene.ts"
-import { runReleasedMover } from "./ReleasedMover.ts"
 
 /** A host's ACLs decide what its movers can do. `plain` has no transactions, and `blind` may not read the destination either. */
-const HOSTS = { transactional: 201, plain: 202, blind: 203, released: 204 }
+const HOSTS = { transactional: 201, plain: 202, blind: 203 }
 export type Kind = keyof typeof HOSTS
 /** A pause or an outage can outlast the mover's session and its transaction. A reset loses requests or their responses. */
 export type Fault = "crash" | "reset" | "deploy" | "pause" | "outage"
@@ -81,7 +80,7 @@ export class MoverFleet {
         destination: this.#destination,
         onError: ({ message }: Error) => void this.errors.push(message)
       }
-      yield* (kind === "released" ? runReleasedMover : runMover)(options, member.stopped)
+      yield* runMover(options, member.stopped)
     })
     this.#members.add(member)
     kernel.trace(process.machine, () => `a ${kind} mover starts`)

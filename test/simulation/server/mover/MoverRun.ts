@@ -72,7 +72,6 @@ class MoverRun {
       this.#scene.pass(random.below(BURST_EVERY_MS_MAX))
     }
     fleet.faults = []
-    fleet.kinds = kinds.filter((kind) => kind !== "released")
     this.#setPolicy("delete")
     if (faults.length > 0) {
       fleet.stopAll()
@@ -136,7 +135,7 @@ class MoverRun {
     must("a round has several refused jobs", !refuses || errors.some((message) => message.startsWith("3 due jobs")))
     // docs/internals/queue.md lists the cases in which a job may be repeated.
     const mayStall = faults.includes("pause") || faults.includes("outage")
-    const mayRepeatUncounted = (mayStall && hasIntent) || kinds.includes("released")
+    const mayRepeatUncounted = mayStall && hasIntent
     const arrived = this.#arrived()
     for (const [job, dueAtMs] of this.#dueAtMs.entries()) {
       const copies = arrived.get(job) ?? []
@@ -173,8 +172,8 @@ const PLOTS: ReadonlyArray<Plot> = [
   },
   { name: "each repeat is an attempt if a mover cannot search", kinds: ["blind", "blind", "plain"], faults: BRIEF },
   {
-    name: "no job is lost among movers of all kinds and of 4fcd69e",
-    kinds: ["transactional", "plain", "blind", "released"],
+    name: "no job is lost among movers of all kinds",
+    kinds: ["transactional", "plain", "blind"],
     faults: ALL
   }
 ]

@@ -231,50 +231,6 @@ const configure = (scene: Scene, node: ServerNode, value: string): void => {
   scene.until(`all apply change ${value}`, () => scene.cluster.nodes.every(has))
 }
 
-/**
- * Imitates a controller of the previous release by removing the fields that it lacks from heartbeats and their
- * responses.
- */
-const downgradeController = (scene: Scene): void => {
-  for (const node of scene.cluster.nodes) {
-    rewriteControls(node, (from, message) => {
-      if (message._tag === "HeartbeatAnswer") return { ...message, knowsDisks: false }
-      if (message._tag !== "Heartbeat") return message
-      const { disk: _, ...heartbeat } = message.heartbeat
-      // That release neither writes nor removes a note, so the heartbeat must agree with the note that exists.
-      const disk = imageAt(node)!.brokers.get(from)?.diskProblem
-      return { ...message, heartbeat: disk === undefined ? heartbeat : { ...heartbeat, disk } }
-    })
-  }
-}
-
-const oldControllerFindsNote = (scene: Scene): void => {
-  const sick = scene.othersThan(scene.controller)[0]!
-  const { node, disk, image } = begun(scene, sick)
-  becomeSick(scene, node, "full")
-  scene.until("the controller notes it", () => isUnhealthy(image().brokers, sick))
-  downgradeController(scene)
-  scene.pass(500)
-  disk.cure()
-  scene.until("the note is removed", () => !isUnhealthy(image().brokers, sick))
-  scene.until("it is in sync again", () => image().topic("t")!.partitions[0]!.isr.includes(sick))
-  rest(scene)
-}
-
-const oldController = (withLonePartition: boolean) => (scene: Scene) => {
-  const sick = scene.othersThan(scene.controller)[0]!
-  const { node, disk, image } = begun(scene, sick)
-  if (!withLonePartition) scene.ask("the deletion", (kafka) => deleteTopic(kafka, "alone"))
-  downgradeController(scene)
-  becomeSick(scene, node, "full")
-  scene.until("another node leads", () => image().topic("t")!.partitions[0]!.leader !== sick, RESUME_MS)
-  write(scene, "t", 3)
-  if (withLonePartition) mustRead(scene, "alone")
-  else scene.until("it is fenced", () => image().brokers.get(sick)!.fenced)
-  disk.cure()
-  rest(scene)
-}
-
 const alone = (scene: Scene): void => {
   const node = scene.cluster.node(1)
   const disk = scene.cluster.disk(1)
@@ -384,14 +340,6 @@ export const DISK_SCENES: ReadonlyArray<Play> = [
     broker,
     play: allFull((scene) => scene.ask("the deletion", (kafka) => deleteRecords(kafka, "t", 0, -1)))
   },
-  { name: "an older controller fences a node with a full disk", nodes: 3, broker, play: oldController(false) },
-  {
-    name: "under an older controller a full node keeps its unreplicated partitions",
-    nodes: 3,
-    broker,
-    play: oldController(true)
-  },
-  { name: "a node that recovers under an older controller rejoins", nodes: 3, broker, play: oldControllerFindsNote },
   {
     name: "a single node reports a full and a stalled disk",
     nodes: 1,

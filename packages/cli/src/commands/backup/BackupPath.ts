@@ -17,7 +17,7 @@ export function backupPath(text: string): string {
   }
   if (existsSync(text)) {
     throw usage(
-      'An earlier release has written a backup with this URL to the local disk. To use that backup, put "./" before the URL. ' +
+      'The local disk has a backup whose path looks like this URL. To use that backup, put "./" before the URL. ' +
         "To use the URL, run the command in another directory."
     )
   }

@@ -121,14 +121,9 @@ export async function removeNode(parsed: Parsed): Promise<number> {
   ])
 }
 
-/** A node of an older release cannot validate the request, so this also checks the voters itself. */
 const previewTransfer = Effect.fnUntraced(function* (parsed: Parsed, client: KafkaClient, node: number) {
   yield* requireAccepted(transferController(client, node))
-  const { leader, voters } = yield* describeQuorum(client)
-  if (!voters.includes(node))
-    return yield* Effect.fail(
-      new CliFailure(`The controller must be a voter (${voters.join(", ")}), but node ${node} is not.`)
-    )
+  const { leader } = yield* describeQuorum(client)
   printDryRun(parsed, leader === node ? [] : [`Node ${node} will become the controller.`])
 })
 

@@ -12,7 +12,7 @@ import { withAdmin } from "../../connect/WithAdmin.ts"
 
 type Finished = Awaited<ReturnType<AdminApi["finishUpgrade"]>>
 
-/** The command makes the plan itself, because a node of an earlier release has no `plan` call. */
+/** The command needs only the admin port, so it reads the upgrade from there. */
 const kind: Kind<ChangeOf<"finishUpgrade">, Versions.SeenUpgrade, Finished, AdminApi, never> = {
   observe: (admin, _, look) =>
     look(

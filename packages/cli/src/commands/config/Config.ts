@@ -3,7 +3,7 @@
  */
 
 import * as ConfigAdmin from "@chronik-effect/client/admin/ConfigAdmin.ts"
-import { isStaticConfig } from "@chronik-effect/client/compatibility/KafkaTexts.ts"
+import { isStaticConfig } from "@chronik-effect/client/admin/KafkaTexts.ts"
 import { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
 import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 import { didYouMean } from "@chronik-effect/core/base/Suggest.ts"

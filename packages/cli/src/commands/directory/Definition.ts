@@ -62,7 +62,7 @@ export const directory: Command = {
       ...editing(
         "readmit",
         "Use a directory that was wrongly rejected as an outdated copy",
-        "Use this only if an earlier build rejected the directory because the node had once started without it."
+        "Use this only if the directory was marked as an outdated copy because the node had once started without it."
       ),
       hidden: true
     },

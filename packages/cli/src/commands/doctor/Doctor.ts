@@ -218,7 +218,7 @@ const examine = Effect.fnUntraced(function* (client: KafkaClient, addresses: Rea
   const space = yield* Effect.forEach(advertised?.answering ?? [], (broker) => disks(client, broker, reported))
   const write = Effect.mapError(roundTrip(client, isSet(parsed, "dry-run")), (error) => withPrefixGrant(client, error))
   const written = isSet(parsed, "write") ? yield* attempt("write", write) : []
-  // Kafka's own requests also cover older nodes, and every log directory of Apache Kafka.
+  // Kafka's own requests also cover every log directory of Apache Kafka.
   const direct = [...imported, ...space.flat()]
   const foundDirectly = new Set(direct.filter(isCondition).map(placeOf))
   return [

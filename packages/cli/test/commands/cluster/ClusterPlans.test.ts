@@ -64,20 +64,6 @@ it("the end of an upgrade, a feature flag and a forgotten node have plans", asyn
   await expect(admin.plan({ call: "forgetNode", node: 2 })).rejects.toThrow("is up or has replicas")
 })
 
-it("moving replicas warns during an upgrade, if a node may run an older release", async () => {
-  await site.shutDown(3)
-  await expect.poll(async () => (await run("cluster status")).stdout).toContain("Node 3, down")
-  for (const line of [
-    "reassign orders --replicas 1",
-    "reassign orders -r 1",
-    "rebalance -r 2",
-    "remove-node 3 --fewer-replicas"
-  ])
-    expect((await run(`cluster ${line} --dry-run`)).stderr, line).toContain("warning: An upgrade is in progress")
-  const finished = await commandLine("cluster", "finish-upgrade", "--admin", adminAddress())
-  expect(finished).toMatchObject({ code: 1, stderr: expect.stringContaining("error: Cannot end the upgrade yet") })
-})
-
 it("the dry run of a rebalance fails as the real run does if a preferred replica is down", async () => {
   expect(await run("cluster rebalance --dry-run")).toMatchObject({
     code: 1,

@@ -1,14 +1,25 @@
-import { problemCondition } from "@chronik-effect/client/compatibility/HealthItems.ts"
+import { problemCondition } from "@chronik-effect/client/health/HealthItems.ts"
 import { conditionOf } from "@chronik-effect/core/conditions/Conditions.ts"
 import { expect, it } from "vitest"
 import { conditionFindings } from "../../../src/commands/doctor/Findings.ts"
 import { renderProblems } from "../../../src/render/problems.ts"
 
 it("doctor keeps each of a node's many failed replicas, and every other kind of problem", () => {
-  const failed = { item: "problem", kind: "replica-failed", topic: "t", message: "A file is missing." } as const
+  const failed = {
+    item: "problem",
+    kind: "replica-failed",
+    topic: "t",
+    message: "A file is missing.",
+    reason: { _tag: "replica-failed" }
+  } as const
   const findings = conditionFindings([
-    ...Array.from({ length: 1_000 }, (_, partition) => problemCondition({ ...failed, partition }, 3)),
-    problemCondition({ item: "problem", kind: "disk-full", message: "The disk is full." }, 3),
+    ...Array.from({ length: 1_000 }, (_, partition) =>
+      problemCondition({ ...failed, partition, reason: { ...failed.reason, topic: "t", partition } }, 3)
+    ),
+    problemCondition(
+      { item: "problem", kind: "disk-full", message: "The disk is full.", reason: { _tag: "disk-full" } },
+      3
+    ),
     { ...conditionOf({ _tag: "down" }, 2), message: "No heartbeats." }
   ])
   expect(findings.slice(999)).toMatchObject([
@@ -19,9 +30,19 @@ it("doctor keeps each of a node's many failed replicas, and every other kind of 
 })
 
 it("cluster status shows a node's full disk after another node's many failed replicas", () => {
-  const failed = { node: 1, kind: "replica-failed", topic: "t", message: "A file is missing." }
+  const failed = {
+    node: 1,
+    kind: "replica-failed",
+    topic: "t",
+    message: "A file is missing.",
+    reason: { _tag: "replica-failed" }
+  }
   const lines = renderProblems([
-    ...Array.from({ length: 8 }, (_, partition) => ({ ...failed, partition })),
+    ...Array.from({ length: 8 }, (_, partition) => ({
+      ...failed,
+      partition,
+      reason: { ...failed.reason, topic: "t", partition }
+    })),
     { node: 2, kind: "disk-full", message: "The disk is full." }
   ])
   expect(lines.slice(4)).toEqual([

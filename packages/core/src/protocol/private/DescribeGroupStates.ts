@@ -27,7 +27,7 @@ export const DescribeGroupStatesResponse = message(
       /** For one group, a `StatePosition`. For all groups, a `Cause`. A newer node may add fields and tags. */
       json: string("0+")
     }),
-    /** For one group: the clients that it has recently rejected. Older nodes omit it. */
+    /** For one group: the clients that it has recently rejected. */
     rejections: array(
       "0+",
       {

@@ -29,7 +29,7 @@ export interface Caller {
   readonly context?: Context.Context<never>
 }
 
-/** Fields that a node adds to the message that ends a call. Released clients ignore those that they do not know. */
+/** Fields that a node adds to the message that ends a call. A client ignores those that it does not know. */
 interface Remarks {
   readonly warning?: string
   readonly findings?: ReadonlyArray<Finding>

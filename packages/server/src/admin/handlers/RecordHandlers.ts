@@ -155,7 +155,7 @@ export const readErrorOf = (error: ClientError): ReturnType<typeof adminErrorOf>
     ? new Unavailable({ message: error.message, code: "OFFSET_NOT_AVAILABLE" })
     : adminErrorOf(error)
 
-/** Gives the caller of the present call its findings, outside the stream, where released clients accept only records. */
+/** Gives the caller of the present call its findings, outside the stream, which has only records. */
 export const ReportFindings = Context.Reference<((findings: ReadonlyArray<Finding>) => void) | undefined>(
   "chronik/admin/ReportFindings",
   { defaultValue: () => undefined }

@@ -1,7 +1,4 @@
-/**
- * Admin handlers for delegation tokens. They send their requests to this node, because a node of an older release lets
- * only a token's owner and renewers change it.
- */
+/** Admin handlers for delegation tokens. They send each request to this node, and never repeat it. */
 
 import * as TokenAdmin from "@chronik-effect/client/admin/TokenAdmin.ts"
 import type { Input } from "@chronik-effect/core/admin/AdminRpcs.ts"

@@ -4,7 +4,6 @@ import { REQUESTS_MAX } from "../../io/http/HttpPort.ts"
 import { RequestsInProgress } from "../../io/http/HttpServer.ts"
 import { type Fault, fault } from "../calls/Responses.ts"
 
-/** Released clients recognize these errors by their first words, in order to retry. */
 const overloaded = (message: string): Fault => fault(503, "Unavailable", message, { _tag: "overloaded" })
 
 export const OVERLOADED: Fault = overloaded(

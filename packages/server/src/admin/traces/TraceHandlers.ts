@@ -6,7 +6,6 @@ import { NotFound } from "@chronik-effect/core/admin/AdminErrors.ts"
 import type { Input } from "@chronik-effect/core/admin/AdminRpcs.ts"
 import { isClient, TRACES_MAX } from "@chronik-effect/core/admin/ClientFilter.ts"
 import type { Trace } from "@chronik-effect/core/admin/TraceRpcs.ts"
-import { latencyMs } from "@chronik-effect/core/admin/TraceTime.ts"
 import type { PayloadOf } from "@chronik-effect/core/peer/RequestRpcs.ts"
 import { Effect, Stream } from "effect"
 import { monotonicMicros } from "../../io/process/EventLoopTick.ts"
@@ -64,7 +63,7 @@ const asNonEmpty = (traces: ReadonlyArray<Trace>) => traces as readonly [Trace, 
 
 const sortTraces = (order: TracesRequest["order"], traces: ReadonlyArray<Trace>): ReadonlyArray<Trace> =>
   traces.toSorted(
-    order === "last" || order === "failed" ? (a, b) => b.atMs - a.atMs : (a, b) => latencyMs(b) - latencyMs(a)
+    order === "last" || order === "failed" ? (a, b) => b.atMs - a.atMs : (a, b) => b.latencyMs - a.latencyMs
   )
 
 /** This node's own traces. */

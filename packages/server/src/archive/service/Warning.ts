@@ -3,7 +3,7 @@ import type { ArchiveWarning } from "@chronik-effect/core/archive/Status.ts"
 import type { ArchiveReason } from "@chronik-effect/core/conditions/ArchiveConditions.ts"
 import { conditionOf } from "@chronik-effect/core/conditions/Conditions.ts"
 
-/** `kind` is the label of `chronik_archive_warnings`, and what older clients go by. Several kinds may share a code. */
+/** `kind` is the label of `chronik_archive_warnings`. Several kinds may share a code. */
 export const warningOf = (kind: string, found: ArchiveReason): ArchiveWarning => {
   const { message, observation, advice, reason } = conditionOf(found)
   return { kind, message, observation, advice, reason }

@@ -43,7 +43,7 @@ const readStart = Effect.fnUntraced(function* (store: ObjectStore, parent: strin
   }
 })
 
-/** A plan of an older release lacks the facts, so its timeline gets no `start`. */
+/** A stored plan may lack the facts. Its timeline then gets no `start`. */
 const withRestore = (
   start: Start,
   { timeline, ends, atMs = null, isNamed = false }: RestoreSource

@@ -1,8 +1,3 @@
-/**
- * Authorization for Produce, Fetch, ShareFetch and ShareAcknowledge. Permissions are checked per topic, not per
- * partition or record.
- */
-import { ZERO_UUID } from "@chronik-effect/core/base/Uuid.ts"
 import type { MetadataImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { ProduceApi, type ProduceRequest } from "@chronik-effect/core/protocol/messages/00_Produce.ts"
@@ -81,11 +76,11 @@ export const writeAccessCheck = (
     : (topic) => (mayWrite(topic) ? ErrorCode.NONE : ErrorCode.TOPIC_AUTHORIZATION_FAILED)
 }
 
-export const importAccessError = (access: RecordAccess, connection: Connection, topic: NamedTopic): ErrorCode => {
+export const importAccessError = (access: RecordAccess, connection: Connection, topicId: string): ErrorCode => {
   if (!mayDo(access, connection, ProduceApi.key, Operation.ALTER, ResourceType.CLUSTER, CLUSTER_NAME))
     return ErrorCode.CLUSTER_AUTHORIZATION_FAILED
-  const mayWrite = mayUse(access, connection, ProduceApi.key, Operation.WRITE, topic.topicId !== ZERO_UUID)
-  return mayWrite(topic) ? ErrorCode.NONE : ErrorCode.TOPIC_AUTHORIZATION_FAILED
+  const mayWrite = mayUse(access, connection, ProduceApi.key, Operation.WRITE, true)
+  return mayWrite({ topic: "", topicId }) ? ErrorCode.NONE : ErrorCode.TOPIC_AUTHORIZATION_FAILED
 }
 
 /**

@@ -29,10 +29,7 @@ export const make = Effect.gen(function* () {
     yield* survey("exact")([value], (one) => surveys.push(one))
     const { positions, topics } = surveys[0]!
     const items: Array<Item> = []
-    // An older client adds up `lag` alone, and would take a backlog without a commit for none.
-    yield* forEachInSlices(positions, (one) =>
-      items.push({ groupId, topic: one.topic, json: JSON.stringify({ ...one, lag: one.lag ?? one.lagMax }) })
-    )
+    yield* forEachInSlices(positions, (one) => items.push({ groupId, topic: one.topic, json: JSON.stringify(one) }))
     return { items, isPartial: topics === undefined, rejections }
   })
   /** Only a second look tells a dead letter that cannot be written from one that is on its way. */

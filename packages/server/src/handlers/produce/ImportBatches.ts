@@ -4,7 +4,6 @@
  * add a duplicate.
  */
 
-import { ZERO_UUID } from "@chronik-effect/core/base/Uuid.ts"
 import { IMPORT_SOURCE } from "@chronik-effect/core/config/TopicConfig.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { ImportBatchesApi, type ImportBatchesRequest } from "@chronik-effect/core/protocol/private/ImportBatches.ts"
@@ -18,7 +17,7 @@ import { CodecThreadFailed } from "../../io/threads/CodecThread.ts"
 import { Append, type AppendWaiter } from "../../replication/Append.ts"
 import type { Partition } from "../../replication/Partition.ts"
 import type { HotHandler } from "../request/Handler.ts"
-import { type ImportOperation, type ImportTopic, importHandler, type Outcome, rejected } from "./ImportCall.ts"
+import { type ImportOperation, importHandler, type Outcome, rejected } from "./ImportCall.ts"
 import { BATCH_DECOMPRESSED_BYTES_MAX } from "./IncomingBatch.ts"
 import type { ProduceServices } from "./ProduceServices.ts"
 
@@ -29,13 +28,12 @@ const OTHER_SOURCE = `The topic's ${IMPORT_SOURCE} does not name this mirror or 
 
 export const make = (services: ProduceServices): HotHandler => importHandler(services, ImportBatchesApi, importBatches)
 
-export const importBatches: ImportOperation<ImportBatchesRequest & ImportTopic> = (
+const importBatches: ImportOperation<ImportBatchesRequest> = (
   { partitions, codecs },
-  { topic, topicId, partition: index, source, timeoutMs, records },
+  { topicId, partition: index, source, timeoutMs, records },
   { connection }
 ) => {
-  const partition =
-    topic && topicId === ZERO_UUID ? partitions.serving(topic, index) : partitions.servingById(topicId, index)
+  const partition = partitions.servingById(topicId, index)
   if (typeof partition === "number") return rejected(partition)
   if (!source || source !== partition.settings.importSource || partition.internal)
     return rejected(ErrorCode.INVALID_TOPIC_EXCEPTION, OTHER_SOURCE)

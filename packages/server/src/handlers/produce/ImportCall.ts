@@ -16,12 +16,6 @@ import type { HotHandler } from "../request/Handler.ts"
 import { bodyOf } from "../request/RequestBody.ts"
 import type { ProduceServices } from "./ProduceServices.ts"
 
-export interface ImportTopic {
-  readonly topicId: string
-  /** The name, which counts only if the id is zero. */
-  readonly topic?: string
-}
-
 type Response = Partially<ImportBatchesResponse>
 export type Outcome = Effect.Effect<Response>
 
@@ -33,42 +27,29 @@ const DENIED = "Writing at chosen offsets needs Alter on the cluster and Write o
 export const rejected = (errorCode: ErrorCode, errorMessage: string | null = null): Outcome =>
   Effect.succeed({ errorCode, errorMessage })
 
-export const serveImport = <Call extends ImportTopic>(
-  services: ProduceServices,
-  request: Request,
-  operation: ImportOperation<Call>,
-  call: Call,
-  encode: (response: Response) => ReadonlyArray<Uint8Array>
-): void => {
-  const { access, quotas, recorder, measures } = services
-  const throttleTimeMs = quotas.active.produce ? quotas.produced(request, request.end - request.start) : 0
-  const respond = (response: Response): void => {
-    request.respond(encode({ ...response, throttleTimeMs }))
-    const nowMicros = monotonicMicros()
-    recorder.responded(request, nowMicros, response.errorCode ?? ErrorCode.NONE, 0, 0, 0, 0, 0, 0, -1, -1)
-    measures.responded(request.apiKey, nowMicros - request.receivedAtMicros)
-  }
-  const { topic = "", topicId } = call
-  const denied = access && importAccessError(access, request.connection, { topic, topicId })
-  const outcome = denied ? rejected(denied, DENIED) : operation(services, call, request)
-  services.runFork(
-    Effect.catchCause(Effect.map(outcome, respond), (cause) =>
-      Effect.map(logAssertion(cause), () => request.close(`an import request failed: ${Cause.pretty(cause)}`))
-    )
-  )
-}
-
-export const importHandler = <Call extends ImportTopic>(
+export const importHandler = <Call extends { readonly topicId: string }>(
   services: ProduceServices,
   api: Api<Call, CheckImportBacklogResponse | ImportBatchesResponse>,
   operation: ImportOperation<Call>
 ): HotHandler => ({
   api,
   handleHot: (request) => {
+    const { access, quotas, recorder, measures } = services
     const { apiVersion, correlationId } = request
     const call = codecOf(api.request, apiVersion).decode(bodyOf(request))
-    serveImport(services, request, operation, call, (response) =>
-      encodeResponseFrame(api, apiVersion, correlationId, response)
+    const throttleTimeMs = quotas.active.produce ? quotas.produced(request, request.end - request.start) : 0
+    const respond = (response: Response): void => {
+      request.respond(encodeResponseFrame(api, apiVersion, correlationId, { ...response, throttleTimeMs }))
+      const nowMicros = monotonicMicros()
+      recorder.responded(request, nowMicros, response.errorCode ?? ErrorCode.NONE, 0, 0, 0, 0, 0, 0, -1, -1)
+      measures.responded(request.apiKey, nowMicros - request.receivedAtMicros)
+    }
+    const denied = access && importAccessError(access, request.connection, call.topicId)
+    const outcome = denied ? rejected(denied, DENIED) : operation(services, call, request)
+    services.runFork(
+      Effect.catchCause(Effect.map(outcome, respond), (cause) =>
+        Effect.map(logAssertion(cause), () => request.close(`an import request failed: ${Cause.pretty(cause)}`))
+      )
     )
   }
 })

@@ -47,7 +47,7 @@ export const clearFiles = (store: PartitionStore, names: ReadonlyArray<string>):
   const removed: Array<string> = []
   for (const name of unlisted.filter(isOwnFile)) {
     const path = disk.join(directory, name)
-    // An older release did not claim the files that retention and compaction had dropped.
+    // A directory from before claims may still have the files that retention and compaction had dropped.
     if (claims.isUpgrade && baseOffsetIn(name) < Math.max(segments.endOffset, store.logStartOffset)) claims.adopt(path)
     const facts = { isListed: false, size: "longer", hasFailed: store.failure !== undefined } as const
     const decision = decide(FILE_CASES, { ...facts, isClaimed: isClaimed(context, path) })

@@ -26,7 +26,7 @@ export const readFailed = (log: WalLog, error: unknown): StorageError => {
 export const hasRecordedEpoch = (epochs: ReadonlyLeaderEpochs, bytes: Uint8Array, pos: number): boolean => {
   const recordedEpoch = epochs.epochAt(RecordBatch.baseOffset(bytes, pos))
   const epoch = RecordBatch.partitionLeaderEpoch(bytes, pos)
-  // The first entry also stands for the epochs before the log start, and for those that an earlier release merged.
+  // The first entry also stands for the epochs before the log start, and for those that were merged up to format 14.
   return (
     recordedEpoch < 0 ||
     recordedEpoch === epoch ||

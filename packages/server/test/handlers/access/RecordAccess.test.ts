@@ -124,10 +124,10 @@ it("reading a topic is not writing it, nor the reverse", () => {
   expect([..."bc"].map(byName).map(readAccessCheck(access, connection, false, false))).toEqual([NONE, DENIED])
 })
 
-it.each([byName, byId])("an import needs both the cluster and the topic (%#)", (topic) => {
+it("an import needs both the cluster and the topic", () => {
   const access = accessWith(may(Operation.ALTER, CLUSTER_NAME, ResourceType.CLUSTER), may(Operation.READ, "b"))
-  expect([..."ab"].map((name) => importAccessError(access, connection, topic(name)))).toEqual([NONE, DENIED])
-  expect(importAccessError(accessWith(), connection, topic("a"))).toBe(ErrorCode.CLUSTER_AUTHORIZATION_FAILED)
+  expect([..."ab"].map((name) => importAccessError(access, connection, byId(name).topicId))).toEqual([NONE, DENIED])
+  expect(importAccessError(accessWith(), connection, byId("a").topicId)).toBe(ErrorCode.CLUSTER_AUTHORIZATION_FAILED)
 })
 
 it.each([

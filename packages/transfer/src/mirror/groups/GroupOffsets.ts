@@ -4,13 +4,13 @@
  */
 
 import type { CommittedOffset, TopicPartition } from "@chronik-effect/client/admin/GroupAdmin.ts"
-import * as PrivateCalls from "@chronik-effect/client/admin/PrivateCalls.ts"
 import { setShareOffsets } from "@chronik-effect/client/admin/ShareGroupAdmin.ts"
 import { brokerError, type ClientError } from "@chronik-effect/client/connection/ClientError.ts"
 import type { Connection } from "@chronik-effect/client/connection/Connection.ts"
 import { isRefusal } from "@chronik-effect/client/connection/Refusal.ts"
 import type { MirrorPhase } from "@chronik-effect/core/config/MirrorSource.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
+import { CommitMirrorOffsetsApi } from "@chronik-effect/core/protocol/private/CommitMirrorOffsets.ts"
 import { onCluster, onGroup, onTopic } from "@chronik-effect/core/security/Denial.ts"
 import * as Effect from "effect/Effect"
 import * as Schema from "effect/Schema"
@@ -112,7 +112,7 @@ const commit = Effect.fnUntraced(function* (
   { here: { groupId }, writes }: Change,
   connection: Connection
 ): Effect.fn.Return<void, ClientError> {
-  const response = yield* PrivateCalls.commitMirrorOffsets(connection, {
+  const response = yield* connection.request(CommitMirrorOffsetsApi, {
     groupId,
     phase,
     sourceClusterId: mirror.clusterId,

@@ -20,7 +20,6 @@ import {
 } from "@chronik-effect/core/security/Acl.ts"
 import * as Effect from "effect/Effect"
 import * as Schema from "effect/Schema"
-import { decodeRevoked, encodeRevoked, type Revoked, storedAcl } from "../../compatibility/RevokedAcls.ts"
 import { coversAny } from "../fence/Coverage.ts"
 import { deniesWrites, fenceGrants } from "../fence/Fence.ts"
 import { fatesOf, isForTopics } from "../fence/Revocations.ts"
@@ -31,6 +30,7 @@ import type { Follower, Mirror, Topics } from "../state/Mirror.ts"
 import { type MirrorReason, named } from "../state/MirrorReason.ts"
 import { movedId } from "../state/State.ts"
 import { lostPermissions } from "./Lockout.ts"
+import { decodeRevoked, encodeRevoked, type Revoked, storedAcl } from "./RevokedAcls.ts"
 
 type Acls = ReadonlyArray<Acl & Entry>
 

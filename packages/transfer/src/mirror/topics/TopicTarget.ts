@@ -28,8 +28,7 @@ export interface Target extends TargetRules {
   readonly factorFor: (sourceFactor: number) => number
 }
 
-const UNSUPPORTED =
-  "The target cannot have mirrored topics. Every node must run this release of chronik-effect or a later one."
+const UNSUPPORTED = "The target cannot have mirrored topics. It must be a chronik-effect cluster."
 const DENIED = `The target's user needs Alter on the cluster, and all operations on the copies and on the topic prefix ${MIRROR_TOPIC}.`
 
 export function wrongSource(target: MetadataResponse, source: MetadataResponse, clusterId: string): string | undefined {

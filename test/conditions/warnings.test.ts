@@ -1,12 +1,9 @@
-/** A condition that an earlier release did not count changes no exit code, probe or metric of that release. */
-import { HEALTH_KEY } from "@chronik-effect/core/node/HealthReport.ts"
-import { DescribeConfigsApi } from "@chronik-effect/core/protocol/messages/32_DescribeConfigs.ts"
 import { NodeHealth } from "@chronik-effect/server/observe/NodeHealth.ts"
-import { Context, Effect } from "effect"
+import { Context } from "effect"
 import { expect, it } from "vitest"
 import { Site } from "../support/Site.ts"
 
-it("a warning leaves the node healthy, and reaches older clients as a message", async () => {
+it("a warning leaves the node healthy, and is shown as a message", async () => {
   await using site = new Site()
   const node = await site.start()
   Context.getUnsafe(node.services, NodeHealth).raise({ _tag: "only-own-peer" })
@@ -19,11 +16,4 @@ it("a warning leaves the node healthy, and reaches older clients as a message", 
   expect(await (await get("/ready")).json()).toEqual({ status: "ready" })
   const metrics = await (await get("/metrics")).text()
   expect(new Set(metrics.match(/(?<=^chronik_node_problems\S+ ).*/gm))).toEqual(new Set(["0"]))
-
-  const resources = [{ resourceType: 4, resourceName: "1", configurationKeys: [HEALTH_KEY] }]
-  const { results } = await node.withClient((client) =>
-    Effect.orDie(client.atAny((connection) => connection.request(DescribeConfigsApi, { resources })))
-  )
-  const items = results[0]!.configs.map(({ value }) => JSON.parse(value!))
-  expect(items).toContainEqual(expect.objectContaining({ item: "warning", message }))
 })
