@@ -80,7 +80,9 @@ it("a fenced node is down only if it reports no problem of its own", () => {
   const codesOf = (...items: ReadonlyArray<object>) =>
     clusterConditions(fenced, reportsOf(...items), []).map(({ code }) => code)
   expect(codesOf()).toEqual(["down"])
-  expect(codesOf({ item: "problem", kind: "disk-full", message: "Full.", reason: { _tag: "disk-full" } })).toEqual(["disk-full"])
+  expect(codesOf({ item: "problem", kind: "disk-full", message: "Full.", reason: { _tag: "disk-full" } })).toEqual([
+    "disk-full"
+  ])
 })
 
 it("names the nodes that keep an upgrade from ending", () => {

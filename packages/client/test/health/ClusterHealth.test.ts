@@ -1,5 +1,4 @@
 import { conditionOf } from "@chronik-effect/core/conditions/Conditions.ts"
-import { conditionOf } from "@chronik-effect/core/conditions/Conditions.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { HEALTH_KEY } from "@chronik-effect/core/node/HealthReport.ts"
 import {
@@ -109,7 +108,13 @@ it("a known problem outweighs a report that is denied, and the problems are in t
 })
 
 it("a problem names its partition only if it has one", () => {
-  const failed = { item: "problem", kind: "replica-failed", message: "Damaged.", ...PLACE, reason: { _tag: "replica-failed", ...PLACE } }
+  const failed = {
+    item: "problem",
+    kind: "replica-failed",
+    message: "Damaged.",
+    ...PLACE,
+    reason: { _tag: "replica-failed", ...PLACE }
+  }
   expect(check({ 2: [FULL, failed] }).result.problems).toStrictEqual([
     { node: 2, kind: "disk-full", message: "Full.", reason: { _tag: "disk-full" } },
     { node: 2, kind: "replica-failed", message: "Damaged.", ...PLACE, reason: { _tag: "replica-failed", ...PLACE } }
@@ -138,7 +143,11 @@ it("waits for all silent nodes at once, and no longer than the client's timeout"
 
 it("warnings, hidden topics and the archive's problems leave a cluster healthy", () => {
   const archive = { item: "archive", status: { ...STATUS, problem: "Denied." } }
-  const items = [archive, { item: "warning", ...conditionOf({ _tag: "only-own-peer" }), message: "Slow." }, { item: "topics-hidden", lacksLeader: false }]
+  const items = [
+    archive,
+    { item: "warning", ...conditionOf({ _tag: "only-own-peer" }), message: "Slow." },
+    { item: "topics-hidden", lacksLeader: false }
+  ]
   expect(check({ 1: items, 2: [archive], 3: [archive] }).result).toMatchObject({
     healthy: true,
     warnings: ["On node 1: Slow."],
