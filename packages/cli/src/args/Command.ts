@@ -7,6 +7,7 @@
  * share one set of checks.
  */
 
+import type { ParseArgsOptionsConfig } from "node:util"
 import { didYouMean } from "@chronik-effect/core/base/Suggest.ts"
 import { localPath } from "@chronik-effect/platform/input/LocalPath.ts"
 import { usage } from "@chronik-effect/platform/terminal/CliFailure.ts"
@@ -211,6 +212,14 @@ function checkArguments(command: Command, path: ReadonlyArray<string>, given: Re
   }
 }
 
+function tokensOf({ flags }: Command, args: Array<string>) {
+  const options: ParseArgsOptionsConfig = {}
+  for (const { name, synonym = name, alias } of flags.filter(({ value }) => value !== undefined))
+    options[name] = options[synonym] = { type: "string", ...(alias && { short: alias }) }
+  // An import would load all of the module's exports, which adds 2-3 ms to startup.
+  return process.getBuiltinModule("node:util").parseArgs({ args, options, strict: false, tokens: true }).tokens
+}
+
 /** Parses a command line. Throws a `CliFailure` if it is invalid. */
 export function parse(root: Command, argv: ReadonlyArray<string>): Parsed {
   if (argv.some((word) => word.includes("\0"))) throw usage("An argument contains a NUL character. Remove it.")
@@ -218,36 +227,33 @@ export function parse(root: Command, argv: ReadonlyArray<string>): Parsed {
   const flags = new Map<string, Array<string>>()
   const positional: Array<string> = []
   const rest = argv.slice(path.length)
-  for (let i = 0; i < rest.length; i++) {
-    const word = rest[i]!
-    if (word === "--") {
-      positional.push(...rest.slice(i + 1))
+  for (const token of tokensOf(command, rest)) {
+    if (token.kind === "option-terminator") {
+      positional.push(...rest.slice(token.index + 1))
       break
     }
-    if (!word.startsWith("-") || word === "-") {
+    const word = rest[token.index]!
+    if (token.kind === "positional") {
       // As an argument, it would let the command make the change that it was meant to prevent.
       if (command.changes === "by-default" && /^\p{Dash}+dry\p{Dash}run$/u.test(word))
         throw usage(`"${word}" starts with a typographic dash. Nothing was changed. Type it again as --dry-run.`)
-      positional.push(word)
-      if (command.wrapsCommand !== true) continue
-      positional.push(...rest.slice(i + 1))
-      break
+      positional.push(...(command.wrapsCommand === true ? rest.slice(token.index) : [word]))
+      if (command.wrapsCommand === true) break
+      continue
     }
-    const equals = word.startsWith("--") ? word.indexOf("=") : -1
-    const { flag, negated } = flagOf(command, path, equals < 0 ? word : word.slice(0, equals))
+    // A short flag is a whole word. Otherwise, the mistake `-topic` would mean `-t opic`.
+    const { flag, negated } = flagOf(command, path, word.startsWith("--") ? token.rawName : word)
     let value = negated ? "false" : "true"
     if (flag.value !== undefined) {
-      const next = equals < 0 ? rest[++i] : word.slice(equals + 1)
-      if (next === undefined || (equals < 0 && /^--[a-z]/.test(next))) {
+      if (token.value === undefined || (!token.inlineValue && /^--[a-z]/.test(token.value))) {
         throw usage(`The flag "--${flag.name}" needs a value: --${flag.name} <${flag.value}>.`)
       }
-      value = flag.value === "DIR" ? localPath(next, `--${flag.name}`) : next
-    } else if (equals >= 0 || (command.wrapsCommand === true && startsWithBoolean(rest.slice(i + 1)))) {
-      const written = word.slice(equals + 1)
-      if (written !== "true" && written !== "false") {
+      value = flag.value === "DIR" ? localPath(token.value, `--${flag.name}`) : token.value
+    } else if (token.inlineValue || (command.wrapsCommand === true && startsWithBoolean(rest.slice(token.index + 1)))) {
+      if (token.value !== "true" && token.value !== "false") {
         throw usage(`The flag "--${flag.name}" is a switch. Use it without a value, or with =true or =false.`)
       }
-      value = String((written === "true") !== negated)
+      value = String((token.value === "true") !== negated)
     }
     const earlier = flags.get(flag.name)
     if (earlier === undefined) flags.set(flag.name, [value])

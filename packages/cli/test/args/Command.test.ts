@@ -66,6 +66,9 @@ describe("parse", () => {
   it.each([
     [["srve"], 'has no command "srve". Did you mean "serve"?'],
     [["serve", "--kafka-prt", "1"], 'has no flag "--kafka-prt". Did you mean "--kafka-port"?'],
+    [["serve", "-p1"], 'has no flag "-p1"'],
+    [["serve", "-ephemeral"], 'has no flag "-ephemeral". Did you mean "--ephemeral"?'],
+    [["serve", "--p", "1"], 'has no flag "--p"'],
     [["serve", "--kafka-port"], 'The flag "--kafka-port" needs a value'],
     [["serve", "--kafka-port", "--ephemeral"], 'The flag "--kafka-port" needs a value'],
     [["serve", "-p", "1", "--kafka-port", "2"], "is given twice"],

@@ -51,6 +51,7 @@ describe("a record in JSON", () => {
   it.each([
     ['{"valueBase64":"not base64!!"}', "not valid base64"],
     ['{"keyBase64":"QQ==QQ=="}', "not valid base64"],
+    ['{"valueBase64":"two words"}', "not valid base64"],
     ['{"valueBase64":"QUJDR"}', "not valid base64"],
     ['{"valueBase64":5}', "not valid base64"],
     ['{"headers":[{"key":"a","valueBase64":"?"}]}', "not valid base64"],

@@ -21,14 +21,12 @@ const POSIX: Readonly<Record<string, string>> = {
 const ANCHORS: Readonly<Record<string, string>> = { "\\A": "^", "\\z": "$", "\\Z": "$" }
 const PIECE = /\\Q[\s\S]*?(?:\\E|$)|\\[pPx]\{[^}]*\}|\\[\s\S]|\{\d+(?:,\d*)?\}|\[\^?\]?|&&|[\s\S]/gu
 
-const literal = (text: string): string =>
-  Array.from(text, (char) => `\\u{${char.codePointAt(0)!.toString(16)}}`).join("")
 const isSet = (piece: string | undefined): boolean => /^\\[dDsSwWpP]/.test(piece ?? "")
 
 const escapeOf = (piece: string, inClass: boolean): string => {
-  if (piece.startsWith("\\Q")) return literal(piece.slice(2).replace(/\\E$/, ""))
+  if (piece.startsWith("\\Q")) return RegExp.escape(piece.slice(2).replace(/\\E$/, ""))
   if (piece.startsWith("\\x{")) return `\\u${piece.slice(2)}`
-  if (/^\\[^a-zA-Z0-9]/.test(piece)) return literal(piece.slice(1))
+  if (/^\\[^a-zA-Z0-9]/.test(piece)) return RegExp.escape(piece.slice(1))
   const name = /^\\(?:[pP]\{(\w+)\}|([sS]))$/.exec(piece)
   const set = POSIX[name?.[1] ?? name?.[2]?.toLowerCase() ?? ""]
   const isNegated = /^\\[PS]/.test(piece)
@@ -52,7 +50,7 @@ export const javaPattern = (pattern: string): RegExp | undefined => {
       inClass = false
       source += piece
     } else if (piece === "-" && inClass && isSet(pieces[i - 1])) source += "\\-"
-    else source += piece === "]" || piece === "}" ? literal(piece) : piece
+    else source += piece === "]" || piece === "}" ? RegExp.escape(piece) : piece
   }
   try {
     // Compile the pattern on its own first, because the wrapping group would make an invalid pattern such as "a)|(b"

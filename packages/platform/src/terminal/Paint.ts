@@ -1,8 +1,8 @@
 /**
  * Terminal colors, for streams that support them.
  *
- * This replaces `styleText`, because importing `node:util` as an ES module loads all of its exports and adds 2-3 ms to
- * startup.
+ * `util.styleText` does not fit. `Output` would escape its control characters, and it ignores NO_COLOR, with a warning,
+ * if FORCE_COLOR is set too.
  */
 const CODES = { bold: 1, dim: 2, red: 31, green: 32, yellow: 33 } as const
 

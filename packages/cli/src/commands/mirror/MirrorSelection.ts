@@ -28,7 +28,7 @@ export const selectionOf = ({ flags }: Parsed): Selection => ({
 })
 
 function matcher(patterns: ReadonlyArray<string>): (name: string) => boolean {
-  const choices = patterns.map((pattern) => pattern.replace(/[^\w*]/g, "\\$&").replace(/\*+/g, ".*"))
+  const choices = patterns.map((pattern) => pattern.split(/\*+/).map(RegExp.escape).join(".*"))
   const expression = new RegExp(`^(?:${choices.join("|")})$`, "s")
   return (name) => patterns.length > 0 && expression.test(name)
 }

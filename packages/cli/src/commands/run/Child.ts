@@ -12,9 +12,9 @@ import { existsSync, readFileSync } from "node:fs"
 import { constants } from "node:os"
 import { CliFailure } from "@chronik-effect/platform/terminal/CliFailure.ts"
 import { hasTerminalInput, warn } from "@chronik-effect/platform/terminal/Output.ts"
+import { spawn as spawnProgram } from "cross-spawn"
 import { watchParent } from "../../process/ParentWatch.ts"
 import { watchGroup } from "./GroupSignals.ts"
-import { spawnOnWindows } from "./WindowsCommand.ts"
 
 export interface Child {
   /** Resolves with the exit code as a shell reports it. */
@@ -64,7 +64,8 @@ const startGuard = (target: number): ChildProcess =>
   }).on("error", ({ message }) => warn(`If this process is killed, the command will keep running: ${message}.`))
 
 function cannotRun(program: string, { code, message }: NodeJS.ErrnoException): CliFailure {
-  if (code !== "ENOENT" && program !== "")
+  // On Windows, a batch file that was not found reaches Node, which rejects its name with EINVAL.
+  if (code !== "ENOENT" && !(IS_WINDOWS && code === "EINVAL") && program !== "")
     return new CliFailure(`Cannot run "${program}": ${code === "EACCES" ? "it is not executable" : message}.`, 126)
   const advice = /[\s=]/.test(program)
     ? "No shell reads the command, so pass its words separately, and set variables before chronik-effect."
@@ -105,7 +106,8 @@ export async function startChild(
     void groupWasSignaled?.()
   }
   try {
-    child = IS_WINDOWS ? spawnOnWindows(program, args, env) : spawn(program, args, { env, detached, stdio: "inherit" })
+    // On Windows, npm and most other tools are batch files, which Node does not start.
+    child = spawnProgram(program, args, { env, detached, stdio: "inherit" })
     await once(child, "spawn")
   } catch (error) {
     release()

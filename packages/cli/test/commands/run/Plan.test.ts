@@ -6,7 +6,6 @@ import { ROOT } from "../../../src/Commands.ts"
 import { interpolate, parseEnvFile } from "../../../src/commands/run/Interpolation.ts"
 import { type Plan, planOf } from "../../../src/commands/run/Plan.ts"
 import { commandEnv } from "../../../src/commands/run/Variables.ts"
-import { batchWord } from "../../../src/commands/run/WindowsCommand.ts"
 
 type Texts = Readonly<Record<string, string>>
 
@@ -80,13 +79,6 @@ it("replaces or reports inherited addresses", () => {
     expect.stringContaining("replaced for the command: KAFKA_BROKERS, KAFKA_HOST."),
     expect.stringContaining("another broker or registry: APP_KAFKA_SEEDS, SCHEMA_REGISTRY_URL.")
   ])
-})
-
-it("quotes the arguments of a batch file", () => {
-  expect(["test", "", "a&b", 'a "b"', "c:\\a b\\"].map(batchWord).join(" ")).toBe(
-    'test "" "a&b" "a ""b""" "c:\\a b\\\\"'
-  )
-  expect(() => batchWord("a\nb")).toThrow("line break")
 })
 
 it("interpolates as Compose does", () => {

@@ -2,6 +2,7 @@
  * Decodes a collector's responses, which are the same for traces and metrics: the `partial_success` of an accepted
  * request, and the `google.rpc.Status` of a rejected one.
  */
+import { BinaryReader, WireType } from "@bufbuild/protobuf/wire"
 import { Option, Schema } from "effect"
 
 export interface Rejection {
@@ -31,40 +32,31 @@ function parseJson(body: Uint8Array): Rejection {
   }
 }
 
-/**
- * Returns the varint and length-delimited fields of a protobuf message, by field number. It stops at the first field of
- * another type.
- */
-function fieldsOf(bytes: Uint8Array): ReadonlyMap<number, number | Uint8Array> {
-  const fields = new Map<number, number | Uint8Array>()
-  let at = 0
-  const varint = (): number => {
-    let value = 0
-    for (let scale = 1; at < bytes.length && scale <= 2 ** 63; scale *= 128) {
-      const byte = bytes[at++]!
-      value += (byte & 0x7f) * scale
-      if (byte < 0x80) break
-    }
-    return value
+/** Returns a reader at the value of a protobuf field. Throws if the message is malformed. */
+function seek(message: Uint8Array, field: number, type: WireType): BinaryReader | undefined {
+  const reader = new BinaryReader(message)
+  while (reader.pos < reader.len) {
+    const [number, wireType] = reader.tag()
+    if (number === field && wireType === type) return reader
+    reader.skip(wireType, number)
   }
-  while (at < bytes.length) {
-    const tag = varint()
-    if (tag % 8 !== 0 && tag % 8 !== 2) break
-    const value = varint()
-    fields.set(Math.floor(tag / 8), tag % 8 === 0 ? value : bytes.subarray(at, at + value))
-    if (tag % 8 === 2) at += value
-  }
-  return fields
+  return undefined
 }
 
+const countIn = Option.liftThrowable((message: Uint8Array) => Number(seek(message, 1, WireType.Varint)?.int64() ?? 0))
+
+/** Returns the part of the field that is there, because a long response is truncated. */
+const bytesIn = Option.liftThrowable((message: Uint8Array, field: number) => {
+  const reader = seek(message, field, WireType.LengthDelimited)
+  const length = reader?.uint32() ?? 0
+  return message.subarray(reader?.pos).subarray(0, length)
+})
+
+const messageIn = (status: Uint8Array): string => new TextDecoder().decode(Option.getOrUndefined(bytesIn(status, 2)))
+
 function parseProtobuf(body: Uint8Array): Rejection {
-  const partial = fieldsOf(body).get(1)
-  const fields = fieldsOf(partial instanceof Uint8Array ? partial : new Uint8Array(0))
-  const [count, message] = [fields.get(1), fields.get(2)]
-  return {
-    count: typeof count === "number" ? count : 0,
-    message: message instanceof Uint8Array ? new TextDecoder().decode(message) : ""
-  }
+  const partial = Option.getOrElse(bytesIn(body, 1), () => new Uint8Array(0))
+  return { count: Option.getOrElse(countIn(partial), () => 0), message: messageIn(partial) }
 }
 
 /** Returns undefined if the collector accepted everything without a message. */
@@ -77,8 +69,7 @@ const decodeStatus = Schema.decodeUnknownOption(Schema.fromJsonString(Schema.Str
 
 /** Returns the reason in the body of an error. Prometheus and proxies send text instead of a status. */
 export function errorMessageOf(body: Uint8Array, contentType: string): string {
-  const field = contentType.includes("protobuf") ? fieldsOf(body).get(2) : body
-  const text = field instanceof Uint8Array ? new TextDecoder().decode(field).trim() : ""
+  const text = (contentType.includes("protobuf") ? messageIn(body) : new TextDecoder().decode(body)).trim()
   return Option.getOrUndefined(decodeStatus(text))?.message ?? text
 }
 

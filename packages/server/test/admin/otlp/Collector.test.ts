@@ -64,6 +64,7 @@ it("does not retry other failures, and logs each new reason and how much was dro
 it.each([
   [400, "application/json", '{"code":3,"message":"too old"}', 'HTTP status 400: "too old"'],
   [400, "application/x-protobuf", Uint8Array.of(0x08, 3, 0x12, 3, 0x6f, 0x6c, 0x64), 'HTTP status 400: "old"'],
+  [400, "application/x-protobuf", Uint8Array.of(0x0f, 0xff), "HTTP status 400"],
   [500, "text/plain", "empty\ndata points\n", 'HTTP status 500: "empty\\ndata points"'],
   [401, "text/plain", "secret-token is unknown", 'HTTP status 401: "[hidden] is unknown"'],
   [200, "text/html", "\n<!doctype html>", "the response is a web page"]
@@ -99,7 +100,9 @@ it("counts the items of a partial success as lost, and not as a recovery", async
 
 it.each([
   ["application/json", JSON.stringify({ partialSuccess: { rejectedSpans: "300", errorMessage: "old" } })],
-  ["application/x-protobuf", Uint8Array.of(0x0a, 8, 0x08, 0xac, 0x02, 0x12, 3, 0x6f, 0x6c, 0x64)]
+  ["application/x-protobuf", Uint8Array.of(0x0a, 8, 0x08, 0xac, 0x02, 0x12, 3, 0x6f, 0x6c, 0x64)],
+  // The response is truncated within the message.
+  ["application/x-protobuf", Uint8Array.of(0x0a, 99, 0x08, 0xac, 0x02, 0x12, 94, 0x6f, 0x6c, 0x64)]
 ])("logs a partial success in %s", async (type, body) => {
   const { sent, log } = await exchange(1, [new Response(body, { headers: { "content-type": type } })])
   expect([sent, log]).toEqual([[true], ['The collector at http://collector/v1/traces rejected 300 spans: "old".']])
