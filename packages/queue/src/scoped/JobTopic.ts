@@ -22,8 +22,7 @@ function validatorOf(schema: object, decode: Source<unknown>["decode"]): Plain.S
     decoded.interruptUnsafe()
     return { value: exit?._tag === "Success" ? exit.value : payload }
   }
-  if (!validators.has(schema)) validators.set(schema, { "~standard": { validate } })
-  return validators.get(schema)!
+  return validators.getOrInsert(schema, { "~standard": { validate } })
 }
 
 export function topicOf<A, I>(
