@@ -67,12 +67,12 @@ const readIdentity = (view: BrokerConfig, chain: Source, key: Source) => {
   const bytes = chain.bytes()
   const format = storeFormat(bytes)
   if (format === undefined) throw reject(`${chain.name} is not a PEM, PKCS12 or JKS file.`)
+  const [chainPem, keyPem] = format === "PEM" ? [textOf(chain), textOf(key)] : ["", ""]
   try {
-    if (format === "PEM") return identityOf(textOf(chain), textOf(key), keyPassword || storePassword || "")
+    if (format === "PEM") return identityOf(chainPem, keyPem, keyPassword || storePassword || "")
     const store = readJavaStore(format, bytes, storePassword || (format === "PKCS12" && keyPassword) || "")
     return identityOf(store.certificates, store.key(keyPassword || storePassword || "") ?? "", "")
   } catch (error) {
-    if (error instanceof CertificateRejected) throw error
     if (error instanceof WrongPassword) throw reject(`${chain.name}: ${WRONG_PASSWORD}.`, GIVE_PASSWORD)
     const convert = format === "JKS" ? jksConversionHint(chain.name) : pkcs12ConversionHint(chain.name)
     throw reject(`${chain.name}: ${reasonOf(error)}.`, format === "PEM" ? undefined : `${convert}.`)
@@ -83,10 +83,10 @@ const readAnchors = (view: BrokerConfig, source: Source): string => {
   const bytes = source.bytes()
   const format = storeFormat(bytes) ?? "PEM"
   const password = view.text("ssl.truststore.password") ?? ""
+  const pem = format === "PEM" ? textOf(source) : ""
   try {
-    return anchorsOf(format === "PEM" ? textOf(source) : readJavaStore(format, bytes, password).trusted)
+    return anchorsOf(format === "PEM" ? pem : readJavaStore(format, bytes, password).trusted)
   } catch (error) {
-    if (error instanceof CertificateRejected) throw error
     const convert =
       format === "PEM" || error instanceof WrongPassword ? "" : ` ${trustStoreConversionHint(format, source.name)}.`
     throw reject(
