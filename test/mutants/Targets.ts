@@ -146,7 +146,7 @@ export const TARGETS: Readonly<Record<string, Target>> = {
   logins: {
     sources: [
       "packages/core/src/security/ScramMessages.ts",
-      "packages/server/src/security/{Authentication,FixedUsers,HttpLogin,KeySet,Mechanism,NodeLogin,OAuthBearer,Plain,SaslSession,Scram,Users}.ts",
+      "packages/server/src/security/{Authentication,FixedUsers,HttpLogin,KeySet,Mechanism,OAuthBearer,Plain,SaslSession,Scram,Users}.ts",
       "packages/server/src/peer/PeerAuthentication.ts",
       "packages/platform/src/crypto/{ScramKeys,StoredSecrets}.ts"
     ],

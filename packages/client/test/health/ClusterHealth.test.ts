@@ -116,8 +116,8 @@ it("a problem names its partition only if it has one", () => {
     reason: { _tag: "replica-failed", ...PLACE }
   }
   expect(check({ 2: [FULL, failed] }).result.problems).toStrictEqual([
-    { node: 2, kind: "disk-full", message: "Full.", reason: { _tag: "disk-full" } },
-    { node: 2, kind: "replica-failed", message: "Damaged.", ...PLACE, reason: { _tag: "replica-failed", ...PLACE } }
+    { node: 2, kind: "disk-full", message: "Full." },
+    { node: 2, kind: "replica-failed", message: "Damaged.", ...PLACE }
   ])
 })
 
