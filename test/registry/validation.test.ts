@@ -105,4 +105,7 @@ it("rejects all records if the node restarts without its registry", async () => 
   await expect(without.produce("orders", { value: framed(1) })).rejects.toThrow("this node runs no schema registry")
   await without.adminClient.alterConfigs({ kind: "topic", name: "orders", set: { [VALUES]: "false" } })
   await without.produce("orders", { value: "text" })
+  const create = (value: string) => without.adminClient.createTopic({ topic: value, configs: { [VALUES]: value } })
+  await expect(create("true")).rejects.toThrow("needs the built-in schema registry")
+  await create("false")
 })

@@ -42,7 +42,6 @@ export const FOREIGN_TEXT: Exceptions = new Map([
   ["server/io/tls/JavaStores.ts#LIBRARY_PASSWORD_ERRORS", "the errors of jks-js and node-forge have only text"],
   ["server/io/tls/JavaStores.ts#decrypting", "the errors of jks-js and node-forge have only text"],
   ["server/io/tls/JavaStores.ts#openPkcs12", "node-forge's errors have only text"],
-  ["server/security/Mechanism.ts#principalOf", "the reserved user name of nodes starts with a space"],
   ["server/security/OAuthBearer.ts#Bearer", "parses a SASL message"],
   ["testkit/api/Broker.ts#startNode", "replaces a path, and reads no words"],
   ["testkit/operations/Reported.ts#hasReport", "looks for a message that was thrown at run time, whatever it says"],
