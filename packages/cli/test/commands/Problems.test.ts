@@ -22,7 +22,7 @@ import {
 import { ListPartitionReassignmentsApi } from "@chronik-effect/core/protocol/messages/46_ListPartitionReassignments.ts"
 import { DescribeQuorumApi } from "@chronik-effect/core/protocol/messages/55_DescribeQuorum.ts"
 import { DescribeClusterApi } from "@chronik-effect/core/protocol/messages/60_DescribeCluster.ts"
-import { AddRaftVoterApi } from "@chronik-effect/core/protocol/messages/80_AddRaftVoter.ts"
+import { AlterMembershipApi } from "@chronik-effect/core/protocol/private/AlterMembership.ts"
 import { describe, expect, it } from "vitest"
 import { commandLine, rowsOf } from "../../../../test/support/CommandLine.ts"
 import { type Asked, startFakeBroker } from "../../../client/test/FakeBroker.ts"
@@ -30,7 +30,7 @@ import { type Asked, startFakeBroker } from "../../../client/test/FakeBroker.ts"
 const OFFERED = [
   ...[ProduceApi, FetchApi, ListOffsetsApi, MetadataApi, DescribeGroupsApi, DescribeConfigsApi, DescribeLogDirsApi],
   ...[AlterPartitionReassignmentsApi, ListPartitionReassignmentsApi, DescribeClusterApi],
-  ...[IncrementalAlterConfigsApi, DescribeQuorumApi, AddRaftVoterApi, ApiVersionsApi]
+  ...[IncrementalAlterConfigsApi, DescribeQuorumApi, AlterMembershipApi, ApiVersionsApi]
 ]
   .map((api) => ({ api: api as { key: number }, minVersion: 0, maxVersion: Math.min(api.maxVersion, 12) }))
   .concat([FindCoordinatorApi, OffsetFetchApi].map((api) => ({ api, minVersion: 0, maxVersion: 3 })))
@@ -278,6 +278,14 @@ it("doctor keeps its other findings if a node's report cannot be parsed", async 
 it("doctor says that it has not checked the groups of another broker", async () => {
   await using cluster = await startCluster()
   expect((await cluster.run("doctor")).stdout).toContain("Not all groups were checked. Apache Kafka does not")
+})
+
+it("add-node sends nothing to a broker that is not chronik-effect", async () => {
+  const offered = OFFERED.filter(({ api }) => api.key !== AlterMembershipApi.key)
+  await using broker = await startFakeBroker(offered, ({ apiKey, reply }) => reply(responds(broker.port)[apiKey] ?? {}))
+  const { code, stderr } = await commandLine("cluster", "add-node", "4", "-b", `127.0.0.1:${broker.port}`)
+  expect({ code, stderr }).toEqual({ code: 1, stderr: expect.stringContaining("This broker is not chronik-effect") })
+  expect(broker.asked.map(({ apiKey }) => apiKey)).not.toContain(IncrementalAlterConfigsApi.key)
 })
 
 describe("a node that is down", () => {

@@ -29,7 +29,7 @@ export const setDesiredMembership = (
 ): Effect.Effect<void, ClientError> =>
   client.changeAtAny((connection) =>
     Effect.gen(function* () {
-      if (!connection.offeredPrivately.has(AlterMembershipApi.key))
+      if (typeof connection.versionOf(AlterMembershipApi) !== "number")
         return yield* clientError(
           "unsupported",
           "This broker is not chronik-effect. Add and remove its nodes with its own tools."

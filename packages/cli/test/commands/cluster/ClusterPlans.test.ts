@@ -64,6 +64,13 @@ it("the end of an upgrade, a feature flag and a forgotten node have plans", asyn
   await expect(admin.plan({ call: "forgetNode", node: 2 })).rejects.toThrow("is up or has replicas")
 })
 
+it("an upgrade cannot end while a node is down", async () => {
+  await site.shutDown(3)
+  await expect.poll(async () => (await run("cluster status")).stdout).toContain("Node 3, down")
+  const finished = await commandLine("cluster", "finish-upgrade", "--admin", adminAddress())
+  expect(finished).toMatchObject({ code: 1, stderr: expect.stringContaining("error: Cannot end the upgrade yet") })
+})
+
 it("the dry run of a rebalance fails as the real run does if a preferred replica is down", async () => {
   expect(await run("cluster rebalance --dry-run")).toMatchObject({
     code: 1,
