@@ -5,6 +5,7 @@ import type { Api } from "../../src/protocol/codec/Api.ts"
 import { codecOf } from "../../src/protocol/codec/Message.ts"
 import { ProtocolError } from "../../src/protocol/codec/ProtocolError.ts"
 import { Reader } from "../../src/protocol/codec/Reader.ts"
+import { privateApis } from "../../src/protocol/private/PrivateApis.ts"
 
 export interface RequestHeader {
   readonly apiKey: number
@@ -21,7 +22,7 @@ export const decodeRequestHeader = (reader: Reader): RequestHeader => {
   const apiVersion = reader.int16()
   const correlationId = reader.int32()
   const clientId = reader.nullableString()
-  const known = apis.get(apiKey)
+  const known = apis.get(apiKey) ?? privateApis.get(apiKey)
   const api = known?.serves(apiVersion) === true ? known : undefined
   if (api !== undefined && api.requestHeaderVersion(apiVersion) === 2) reader.skipTags()
   return { apiKey, apiVersion, correlationId, clientId, api }
