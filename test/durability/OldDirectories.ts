@@ -10,10 +10,10 @@ import { execFileSync } from "node:child_process"
 import { readFileSync } from "node:fs"
 import { join } from "node:path"
 import { brotliDecompressSync } from "node:zlib"
-import { FORMAT } from "@chronik-effect/server/storage/directory/NodeFile.ts"
+import { FORMAT_BASE } from "@chronik-effect/core/metadata/MetadataImage.ts"
 
-/** No build wrote format 3. */
-export const OLD_FORMATS = [2, ...Array.from({ length: FORMAT - 4 }, (_, i) => 4 + i)]
+/** No build wrote format 3. The last one is the previous release's. */
+export const OLD_FORMATS = [2, ...Array.from({ length: FORMAT_BASE - 3 }, (_, i) => 4 + i)]
 
 const FIRST = 1_750_000_000_000
 /** The timestamps that an image looks up. */
@@ -47,3 +47,11 @@ export const unpack = (format: number, root: string, name = "killed") => {
   const image: object = JSON.parse(readFileSync(join(root, "images.json"), "utf8"))[name]
   return { directory: join(root, name), image }
 }
+
+/** The folders `node-1` to `node-3` of a cluster that version 0.2.0 has held at format 14 (`recordHeldCluster.ts`). */
+export const HELD_CLUSTER = join(import.meta.dirname, "testdata", "held-cluster.tar.br")
+/** The records of its topic `orders`. The group `billing` has committed offset 2. */
+export const HELD_RECORDS = ["one", "two", "three"]
+
+export const unpackHeldCluster = (root: string): void =>
+  void execFileSync("tar", ["-x", "-f", "-", "-C", root], { input: brotliDecompressSync(readFileSync(HELD_CLUSTER)) })
