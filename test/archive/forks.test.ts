@@ -1,4 +1,5 @@
 /** Read-only nodes, and forks that need rolled-back metadata or a held upgrade. The simulator has the other forks. */
+
 import { gunzipSync } from "node:zlib"
 import { recoveredVariables } from "@chronik-effect/core/metadata/Ownerships.ts"
 import { readOnlyStore } from "@chronik-effect/server/archive/service/ReadOnly.ts"
@@ -10,7 +11,8 @@ import { describe, expect, test } from "vitest"
 import { MemoryStore, storeFailure } from "../../packages/transfer/test/objects/MemoryStore.ts"
 import { fetchAll } from "../durability/SalvageWorld.ts"
 import { createTopic, deleteTopic } from "../support/raw/Requests.ts"
-import { archived, newDisk, pointOf, startNode } from "./ArchivingNode.ts"
+import { archived, pointOf, startNode } from "./ArchivingNode.ts"
+import { heldNode } from "./HeldNodes.ts"
 import { LARGE, startTieredNode } from "./TieredNode.ts"
 
 const run = Effect.runPromise
@@ -69,26 +71,17 @@ test.each(["", "a"])("a survivor whose metadata knows the tier '%s' finds the re
   expect(await archived(store, topic)).toEqual(["0 a", "1 b", "2 c", "3 d"])
 })
 
-test("a copy writes nothing during an upgrade, and then a document that the previous release can read", async () => {
-  const [store, disk, held] = [new MemoryStore(), newDisk(), { holdsUpgrade: true }]
-  await using first = await startNode(store, {}, disk, held)
-  const topic = await createTopic(first.peer, "orders")
-  await first.sync().then(first.stop)
+test("a snapshot of a node with archive format 2 forks if the original has gone on", async () => {
+  const { store, disk, topic } = heldNode("untiered")
   const copied = copyImage(disk)
-  await using original = await startNode(store, {}, disk, held)
-  await original.write(topic, "a").then(original.sync)
-  const keys = [...store.objects.keys()]
-  await using waiting = await startNode(store, {}, copied, held)
-  expect(await waiting.failedSync()).toMatch(/entries that this cluster did not write.*until the upgrade ends/)
-  await waiting.stop()
-  expect([...store.objects.keys()]).toEqual(keys)
-  await using copy = await startNode(store, {}, copied, { holdsUpgrade: false })
-  await expect.poll(() => Context.get(copy.services, MetadataStore).image().format).toBeGreaterThanOrEqual(16)
+  await using original = await startNode(store, {}, disk)
+  await original.write(topic, "d").then(original.sync)
+  await using copy = await startNode(store, {}, copied)
   const { timeline, warnings } = await copy.sync()
   expect(warnings![0]!.message).toContain(`needs --restore-timeline ${timeline}`)
   expect(warnings![1]!.reason).toMatchObject({ _tag: "archive-ambiguous" })
-  expect(warnings![2]!.message).toMatch(/orders-0 \(offsets 0 to 0\).*restore LOCATION --timeline/)
+  expect(warnings![2]!.message).toMatch(/orders-0 \(offsets 3 to 3\).*restore LOCATION --timeline/)
   const document: unknown = JSON.parse(String(gunzipSync(store.objects.get(`timelines/${timeline}`)!)))
-  expect(document).toMatchObject({ format: 2, origin: "conflict" })
+  expect(document).toMatchObject({ format: 4, origin: "conflict" })
   await expect(pointOf(store)).rejects.toThrow("Choose one with --timeline")
 })

@@ -1,26 +1,24 @@
 /** Which folders and packs a real node puts its records in. */
-import { gunzipSync } from "node:zlib"
-import { isMixedPack, SHARD_ENTRIES, SHARD_GUARD } from "@chronik-effect/core/archive/Names.ts"
-import { Upgrade } from "@chronik-effect/server/cluster/Upgrade.ts"
+
+import { isMixedPack, SHARD_ENTRIES } from "@chronik-effect/core/archive/Names.ts"
 import { listEntries } from "@chronik-effect/transfer/archive/Journal.ts"
 import { verifyArchive } from "@chronik-effect/transfer/archive/Verify.ts"
-import { Context, Effect } from "effect"
+import { Effect } from "effect"
 import { expect, test } from "vitest"
 import { MemoryStore } from "../../packages/transfer/test/objects/MemoryStore.ts"
 import { createTopic, deleteTopic, type Topic } from "../support/raw/Requests.ts"
 import { archived, keysIn, newDisk, pointOf, startNode } from "./ArchivingNode.ts"
+import { FLAT_RECORDS, heldNode } from "./HeldNodes.ts"
 import { LARGE, TIERED } from "./TieredNode.ts"
 
 const run = Effect.runPromise
 const SHORT = { "archive.retention.ms": "500", "archive.lag.max.ms": "100" }
 const isSharded = (key: string): boolean => /\/\d{9}\//.test(key)
 
-/** Starts a node whose archive has format 2. */
-const heldNode = async () => {
-  const [store, disk] = [new MemoryStore(), newDisk()]
-  const node = await startNode(store, {}, disk, { holdsUpgrade: true })
-  const topic = await createTopic(node.peer, "orders")
-  const written: Array<string> = []
+test("a flat timeline of format 2 continues in shards", async () => {
+  const { store, disk, topic } = heldNode("flat")
+  await using node = await startNode(store, {}, disk)
+  const written = Array.from({ length: FLAT_RECORDS }, (_, offset) => `${offset} v`)
   const addPoints = async (count: number): Promise<void> => {
     for (let i = 0; i < count; i++) {
       await node.write(topic, "v")
@@ -28,46 +26,26 @@ const heldNode = async () => {
       await run(node.archive.trySync())
     }
   }
-  const guardFormat = (): number | undefined => {
-    const key = keysIn(store, "checkpoints").find((one) => one.endsWith(SHARD_GUARD))
-    return key && JSON.parse(`${gunzipSync(store.objects.get(key)!)}`).format
-  }
-  const finishUpgrade = () => run(Context.get(node.services, Upgrade).finish)
-  return { ...node, store, disk, topic, written, addPoints, guardFormat, finishUpgrade }
-}
+  await addPoints(10).then(node.sync)
+  expect([...store.objects.keys()].filter(isSharded)).toEqual([])
 
-test("a flat timeline continues in shards after the upgrade, with a guard against older releases", async () => {
-  await using node = await heldNode()
-  const { store, topic } = node
-  await node.addPoints(SHARD_ENTRIES + 10)
-  await node.finishUpgrade()
-  await node.addPoints(10).then(node.sync)
-  expect([[...store.objects.keys()].filter(isSharded), node.guardFormat()]).toEqual([[], undefined])
-
-  await node.addPoints(SHARD_ENTRIES)
+  await addPoints(SHARD_ENTRIES)
   const { timeline, name } = await pointOf(store)
   expect([name.isSharded, isSharded(keysIn(store, "packs").at(-1)!)]).toEqual([true, true])
   for (const first of [999, 1_500, 1_999, 2_001]) {
     const names = await run(listEntries(store, timeline, "journal", first, first + 1))
     expect(names.map(({ sequence }) => sequence)).toEqual([first, first + 1])
   }
-  const guard = `${timeline}/checkpoints/${SHARD_GUARD}`
-  for (const harm of [() => store.objects.delete(guard), () => store.objects.set(guard, new Uint8Array(9))]) {
-    expect(node.guardFormat()).toBe(3)
-    harm()
-    await node.sync()
-  }
   await node.stop()
 
-  await using restarted = await startNode(store, SHORT, node.disk)
+  await using restarted = await startNode(store, SHORT, disk)
   await restarted.write(topic, "last")
   expect((await restarted.sync()).timeline).toBe(timeline)
   const expired = () => keysIn(store, "journal").filter((key) => !isSharded(key) || key.includes("2/000-"))
   await expect.poll(expired).toEqual([])
   await expect.poll(() => keysIn(store, "packs").length).toBeLessThan(100)
   await restarted.stop()
-  expect(node.guardFormat()).toBe(3)
-  expect(await archived(store, topic)).toEqual([...node.written, `${node.written.length} last`])
+  expect(await archived(store, topic)).toEqual([...written, `${written.length} last`])
   expect((await run(verifyArchive(store, {}))).problems).toEqual([])
 })
 

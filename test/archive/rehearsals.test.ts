@@ -1,4 +1,5 @@
 /** Rehearsals and moved data directories, and the restores that follow them. */
+
 import { stateOf } from "@chronik-effect/core/archive/Expiry.ts"
 import { copyImage } from "@chronik-effect/server/io/disk/DiskMemory.ts"
 import { MetadataStore } from "@chronik-effect/server/metadata/MetadataStore.ts"
@@ -11,6 +12,7 @@ import { fetchAll } from "../durability/SalvageWorld.ts"
 import { createTopic, deleteTopic } from "../support/raw/Requests.ts"
 import { committedValues, TransactionClient } from "../support/raw/TransactionClient.ts"
 import { archived, keysIn, newDisk, pointOf, startNode } from "./ArchivingNode.ts"
+import { heldNode } from "./HeldNodes.ts"
 import { sweepOnce } from "./Sweeps.ts"
 import { LARGE, startTieredNode } from "./TieredNode.ts"
 
@@ -78,13 +80,13 @@ test.each([true, false])(
 )
 
 describe("a cluster on new disks", () => {
-  const move = async (settings = {}) => {
+  const move = async () => {
     const [store, disk] = [new MemoryStore(), newDisk()]
-    await using original = await startNode(store, {}, disk, settings)
+    await using original = await startNode(store, {}, disk)
     const topic = await createTopic(original.peer, "orders")
     const { timeline } = await original.write(topic, "a").then(original.sync)
     await original.stop()
-    const moved = await startNode(store, {}, copyImage(disk), settings, {}, Date.now() + 1)
+    const moved = await startNode(store, {}, copyImage(disk), {}, {}, Date.now() + 1)
     await moved.write(topic, "b").then(moved.sync)
     return { ...moved, store, topic, parent: timeline! }
   }
@@ -98,11 +100,18 @@ describe("a cluster on new disks", () => {
     expect((await pointOf(store)).timeline).toBe((await moved.sync()).timeline)
   })
 
-  test("keeps archiving during a held upgrade, and leaves the old timeline alone", async () => {
-    await using moved = await move({ holdsUpgrade: true })
-    const { store, topic, parent } = moved
-    expect(await archived(store, topic)).toEqual(["0 a", "1 b"])
-    expect(await archived(store, topic, 0, pointOf(store, { timeline: parent }))).toEqual(["0 a"])
+  test.each(["untiered", "tiered"] as const)("leaves its %s timeline of format 2 alone", async (name) => {
+    const { store, disk, topic } = heldNode(name)
+    const { timeline: parent } = await pointOf(store)
+    await using moved = await startNode(store, {}, disk, {}, {}, Date.now() + 1)
+    const { timeline } = await moved.write(topic, "d").then(moved.sync)
+    expect(await archived(store, topic, 0, pointOf(store, { timeline: timeline! }))).toEqual([
+      "0 a",
+      "1 b",
+      "2 c",
+      "3 d"
+    ])
+    expect(await archived(store, topic, 0, pointOf(store, { timeline: parent }))).toEqual(["0 a", "1 b", "2 c"])
   })
 })
 

@@ -1,7 +1,8 @@
 /** The plan of a restore, on real nodes: what it shows, what it stops before the first copy, and what cannot change it. */
+
 import { existsSync, mkdirSync, rmSync, writeFileSync } from "node:fs"
 import { dirname, join } from "node:path"
-import { FORMATS, newestOf } from "@chronik-effect/core/metadata/Formats.ts"
+import { FORMAT_BASE } from "@chronik-effect/core/metadata/MetadataImage.ts"
 import { DeleteTopicsApi } from "@chronik-effect/core/protocol/messages/20_DeleteTopics.ts"
 import { MetadataStore } from "@chronik-effect/server/metadata/MetadataStore.ts"
 import { KafkaListener } from "@chronik-effect/server/network/KafkaListener.ts"
@@ -14,6 +15,7 @@ import { temporaryDirectory } from "../support/BrokerProcess.ts"
 import { commandLine } from "../support/CommandLine.ts"
 import { createTopic } from "../support/raw/Requests.ts"
 import { keysIn, newDisk, pointOf, startNode } from "./ArchivingNode.ts"
+import { heldNode } from "./HeldNodes.ts"
 import { LARGE, startTieredNode } from "./TieredNode.ts"
 
 vi.setConfig({ testTimeout: 60_000 })
@@ -138,7 +140,7 @@ test("a leftover hold leaves the tier in the archive", async () => {
   expect(stdout).toContain("0B will be copied, and 1.7MiB of tiered records will stay in the archive.")
   await using node = await restored(store, { holdsUpgrade: true })
   await node.sync()
-  expect(imageOf(node).format).toBe(newestOf(FORMATS).format)
+  expect(imageOf(node).format).toBe(FORMAT_BASE)
   expect(Context.get(node.services, Partitions).find("orders", 0)!.localStartOffset).toBe(3)
   expect(keysIn(store, "packs")).toEqual(packs)
 })
@@ -156,15 +158,10 @@ test("the plan warns if --archive belongs to another cluster", async () => {
   expect([await warns(older), await warns(newer), await warns(join(folder, "empty"))]).toEqual([true, false, false])
 })
 
-test("a hold still keeps the format of an archived cluster that was held", async () => {
-  const store = new MemoryStore()
-  await using source = await startNode(store, {}, newDisk(), { holdsUpgrade: true })
-  await createTopic(source.peer, "orders")
-  await source.sync()
-  const { format } = imageOf(source)
-  await source.stop()
-  await using node = await restored(store, { holdsUpgrade: true })
-  expect([imageOf(node).format, format < newestOf(FORMATS).format]).toEqual([format, true])
+test("a hold does not keep the format of an archived cluster that was held", async () => {
+  await using node = await restored(heldNode("tiered").store, { holdsUpgrade: true })
+  expect(imageOf(node).format).toBe(FORMAT_BASE)
+  expect(Context.get(node.services, Partitions).find("orders", 0)!.highWatermark).toBe(3)
 })
 
 test("a restore that cannot claim its tier fails instead of waiting", async () => {

@@ -1,4 +1,5 @@
 /** Which timeline a restore uses after earlier restores, and which timelines stay (docs/internals/timelines.md). */
+
 import { gunzipSync, gzipSync } from "node:zlib"
 import { stateAmong } from "@chronik-effect/core/archive/Expiry.ts"
 import { copyImage } from "@chronik-effect/server/io/disk/DiskMemory.ts"
@@ -11,6 +12,7 @@ import { describe, expect, onTestFinished, test, vi } from "vitest"
 import { MemoryStore, storeFailure } from "../../packages/transfer/test/objects/MemoryStore.ts"
 import { createTopic, deleteTopic } from "../support/raw/Requests.ts"
 import { archived, keysIn, newDisk, pointOf, startNode } from "./ArchivingNode.ts"
+import { heldNode } from "./HeldNodes.ts"
 import { sweepOnce } from "./Sweeps.ts"
 import { TIERED } from "./TieredNode.ts"
 
@@ -233,30 +235,27 @@ test("a restore that has skipped damage keeps its parent, and so do its descenda
   expect([await site.stateAfterSweeps(later), await site.stateAfterSweeps(later)]).toEqual(["kept", "kept"])
 })
 
-test("a held restore of an earlier point gives an older release no reason to expire its parent", async () => {
-  await using site = await setUp(TIERED)
-  const { timeMs: atMs } = (await pointOf(site.store)).name
-  await write(site.production, "x")
-  await site.production.stop()
-  toFormat3(site.store)
-  const restore = { from: site.store.location, atMs }
-  await using restored = await startNode(site.store, {}, newDisk(), { restore, holdsUpgrade: true })
+/** Sweeps until everything has expired that can, and returns the state of the oldest timeline. */
+const firstStateAfterSweeps = async (store: MemoryStore, by: Node) => {
+  const journal = await by.takeOver()
+  for (let i = 0; i < 2; i++) await sweepOnce(store, by, journal)
+  const all = await run(readHistories(store))
+  return stateAmong(all, all.find(({ parent }) => parent === undefined)!)
+}
+
+test("a cluster that skipped damage in format 3 keeps its parent, although its first entries cannot say so", async () => {
+  const { store, disk } = heldNode("skipped")
+  await using restored = await startNode(store, {}, disk)
   await restored.sync()
-  const child = (await run(readHistories(site.store))).find(({ parent }) => parent !== undefined)
-  expect([child?.origin, child?.succeeds]).toEqual(["restore", undefined])
+  expect(await firstStateAfterSweeps(store, restored)).toBe("kept")
+  expect(await warningsOf(restored)).toContain("records that were not restored")
 })
 
-test("a held cluster that has skipped damage keeps its parent, although its entries cannot say so", async () => {
-  await using site = await setUp(TIERED)
-  await site.production.stop()
-  toFormat3(site.store)
-  site.store.objects.delete(keysIn(site.store, "packs")[0]!)
-  const restore = { from: site.store.location, skipsDamaged: true }
-  await using restored = await startNode(site.store, {}, newDisk(), { restore, holdsUpgrade: true })
-  await restored.sync()
-  expect(Context.get(restored.services, MetadataStore).image().format).toBe(16)
-  expect(await site.stateAfterSweeps(restored)).toBe("kept")
-  expect(await warningsOf(restored)).toContain("records that were not restored")
+test("a timeline of format 2 stays after a restore, because its cluster could not object", async () => {
+  const { store } = heldNode("untiered")
+  await using restored = await startNode(store, {}, newDisk(), { restore: { from: store.location } })
+  await write(restored, "d")
+  expect(await firstStateAfterSweeps(store, restored)).toBe("kept")
 })
 
 test.each([

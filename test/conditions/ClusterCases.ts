@@ -17,6 +17,7 @@ import { Effect, Layer } from "effect"
 import { expect, vi } from "vitest"
 import { SELECTION_KEY } from "../../packages/cli/src/commands/mirror/MirrorSelection.ts"
 import { startMirror } from "../../packages/transfer/test/mirror/Commands.ts"
+import { HELD_UPGRADE } from "../support/NextRelease.ts"
 import { freePort } from "../support/Ports.ts"
 import { Site } from "../support/Site.ts"
 import type { Case, Cases, Provoked } from "./Cases.ts"
@@ -173,7 +174,7 @@ export const CLUSTER_CASES: Cases<ClusterReason> = {
   },
   "unfinished-cutover": unfinishedCutover,
   "unfinished-upgrade": async (site) => {
-    const { admin } = await site.start({ holdsUpgrade: true })
+    const { admin } = await site.start(HELD_UPGRADE)
     expect((await site.run("cluster", "status")).match(/The upgrade from/g)).toHaveLength(1)
     return { reason: { heldBy: [1], older: [], lackingSpace: [] }, remedy: () => admin.finishUpgrade() }
   },

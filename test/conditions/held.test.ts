@@ -1,8 +1,11 @@
 /** What `retention.unfinished=keep` holds is reported with its reason, and each remedy frees the disk. */
+
 import { join } from "node:path"
+import { TOPIC_CONFIGS, UNFINISHED } from "@chronik-effect/core/config/TopicConfig.ts"
 import { connectQueue, type Queue, RejectJob } from "@chronik-effect/queue/index.ts"
 import { expect, it, onTestFinished, vi } from "vitest"
 import { commandLine } from "../support/CommandLine.ts"
+import { HELD_UPGRADE, NEXT_FORMAT } from "../support/NextRelease.ts"
 import { Site } from "../support/Site.ts"
 
 const FREQUENT = { config: { "log.retention.check.interval.ms": 50 } }
@@ -88,9 +91,14 @@ it("keeps finished jobs too while a coordinator is down, because it may have a g
   await expect.poll(() => site.run("consume", "jobs")).toBe("")
 })
 
+/** Version 0.2.0 rejects the config in the same way while it holds a format below 19. */
+const needingNextFormat = () =>
+  vi.spyOn(TOPIC_CONFIGS.get(UNFINISHED)!, "firstFormat", "get").mockReturnValue(NEXT_FORMAT)
+
 it("says what can expire while an upgrade is held, and catches up afterward", async () => {
+  using _gate = needingNextFormat()
   await using site = new Site()
-  await site.start({ holdsUpgrade: true })
+  await (await site.start(HELD_UPGRADE)).admin.createTopic({ topic: "jobs" })
   const warn = vi.spyOn(process, "emitWarning").mockImplementation(() => {})
   onTestFinished(() => warn.mockRestore())
   const queue = await queueAt(site)
@@ -114,7 +122,8 @@ it("says what can expire while an upgrade is held, and catches up afterward", as
 it("restores old jobs, and leaves the config out if the cluster cannot store it", async () => {
   await using source = new Site()
   await using older = new Site()
-  await Promise.all([source.start(), older.start({ holdsUpgrade: true })])
+  using _gate = needingNextFormat()
+  await Promise.all([source.start({ ...HELD_UPGRADE, holdsUpgrade: false }), older.start(HELD_UPGRADE)])
   await source.node().admin.createTopic({ topic: "jobs", configs: KEEP })
   const queue = await queueAt(source)
   await queue.send("jobs", "a")

@@ -25,8 +25,8 @@ const servedFrom = async (directory: string, end: NodeJS.Signals) => {
 }
 
 const KEEPS_ITS_DATA = "a format %i directory (%s) keeps all its data in a salvage, an upgrade and more restarts"
-/** The formats that no release wrote. Each format after them belongs to a release. */
-const UNRELEASED = [4, 5, 7, 8, 9, 11, 12, 13, 15, 16, 17]
+/** The formats that only short-lived builds wrote. */
+const RARE = [4, 5, 7, 8, 9, 11, 12, 13, 15, 16, 17]
 
 const keepsItsData = async (oldFormat: number, name: string) => {
   await using site = new Site()
@@ -42,10 +42,10 @@ const keepsItsData = async (oldFormat: number, name: string) => {
 }
 
 const killed = (format: number) => [format, "killed"] as const
-const released = OLD_FORMATS.filter((format) => !UNRELEASED.includes(format))
+const common = OLD_FORMATS.filter((format) => !RARE.includes(format))
 
-it.each([[2, "clean"] as const, ...released.map(killed)])(KEEPS_ITS_DATA, keepsItsData)
-it.each(UNRELEASED.map(killed))(KEEPS_ITS_DATA, { tags: ["full"] }, keepsItsData)
+it.each([[2, "clean"] as const, ...common.map(killed)])(KEEPS_ITS_DATA, keepsItsData)
+it.each(RARE.map(killed))(KEEPS_ITS_DATA, { tags: ["full"] }, keepsItsData)
 
 it.each([
   ["clean", 1],

@@ -1,84 +1,109 @@
-/** A held upgrade of a real process, on directories that earlier builds wrote. */
-import { readFileSync, rmSync } from "node:fs"
+/** `--hold-upgrade` on directories that earlier builds wrote. `test/releases` has a held cluster of the running release. */
+import { readdirSync, readFileSync } from "node:fs"
 import { join } from "node:path"
-import { FORMAT } from "@chronik-effect/server/storage/directory/NodeFile.ts"
-import { beforeAll, expect, it, onTestFinished } from "vitest"
-import { BrokerProcess, freePort, temporaryDirectory } from "../support/BrokerProcess.ts"
+import { FORMAT_BASE } from "@chronik-effect/core/metadata/MetadataImage.ts"
+import { MetadataStore } from "@chronik-effect/server/metadata/MetadataStore.ts"
+import { Context } from "effect"
+import { expect, it } from "vitest"
+import { shiftClock } from "../conditions/StorageCases.ts"
 import { commandLine } from "../support/CommandLine.ts"
-import { expectSuccess } from "../support/CommandProcess.ts"
+import { HELD_UPGRADE, NEXT_FORMAT } from "../support/NextRelease.ts"
+import { Site } from "../support/Site.ts"
 import { imageOf } from "./DirectoryImage.ts"
-import { NO_EXPIRATION, setClockBack, TIMES, unpack } from "./OldDirectories.ts"
+import { AGE_MS, HELD_RECORDS, TIMES, UNEXPIRING, unpack, unpackHeldCluster } from "./OldDirectories.ts"
 
-beforeAll(setClockBack)
-
-const PREVIOUS = FORMAT - 1
 const nodeFileIn = (directory: string): string => readFileSync(join(directory, "node.json"), "utf8")
 const formatOf = (directory: string): number => JSON.parse(nodeFileIn(directory)).format
 
-const run = async (...args: ReadonlyArray<string>): Promise<string> => {
-  const printed = await commandLine(...args)
-  expect(printed).toMatchObject({ code: 0 })
-  return printed.stdout
-}
+/** The options of the next release without the setting. */
+const NEXT = { ...HELD_UPGRADE, holdsUpgrade: undefined, config: UNEXPIRING }
 
-const holding = async (format: number) => {
-  const root = temporaryDirectory()
-  const { directory, image } = unpack(format, root)
-  const adminPort = await freePort()
-  const flags = [...NO_EXPIRATION, "--hold-upgrade", "--admin-port", `${adminPort}`]
-  const broker = await BrokerProcess.make({ dataDir: directory, args: flags })
-  onTestFinished(async () => {
-    await broker.end()
-    rmSync(root, { recursive: true })
-  })
-  return { root, directory, image, broker, admin: `127.0.0.1:${adminPort}` }
+const unpacked = (site: Site, format: number) => {
+  shiftClock(site, -AGE_MS)
+  return unpack(format, site.folder)
 }
 
 it("keeps the previous format through restarts and a salvage, until one command ends the upgrade", async () => {
-  const { root, directory, image, broker, admin } = await holding(PREVIOUS)
-  const status = (...flags: ReadonlyArray<string>) => run("cluster", "status", "-b", broker.bootstrap, ...flags)
-  const finish = async () => JSON.parse(await run("cluster", "finish-upgrade", "--admin", admin, "--json"))
-  await broker.start()
-  const text = await status()
-  expect(text).toContain(`(format ${FORMAT})`)
-  expect(text).toContain(`The upgrade from data format ${PREVIOUS} to ${FORMAT} is held by node 1.`)
-  await broker.end("SIGTERM")
-  await expectSuccess(["salvage", "--data-dir", directory, "--to", join(root, "salvaged")])
-  for (const path of [directory, join(root, "salvaged")]) {
-    const withoutFlag = await BrokerProcess.make({ dataDir: path, args: NO_EXPIRATION })
-    await withoutFlag.start().finally(() => withoutFlag.end("SIGTERM"))
-    expect(withoutFlag.output).toContain(`The upgrade to data format ${FORMAT} is held`)
+  await using site = new Site()
+  const { directory: dataDir, image } = unpacked(site, FORMAT_BASE)
+  const salvaged = join(site.folder, "salvaged")
+  await site.start({ ...NEXT, dataDir, holdsUpgrade: true })
+  expect(await site.run("cluster", "status")).toContain(`format ${FORMAT_BASE} to ${NEXT_FORMAT} is held by node 1.`)
+  await site.stop()
+  expect(await commandLine("salvage", "--data-dir", dataDir, "--to", salvaged)).toMatchObject({ code: 0 })
+  for (const path of [salvaged, dataDir]) {
+    const { admin } = await site.start({ ...NEXT, dataDir: path })
+    expect((await admin.cluster()).upgrade).toMatchObject({ state: "held" })
+    await site.stop()
+    expect(formatOf(path)).toBe(FORMAT_BASE)
   }
-  expect([formatOf(directory), formatOf(join(root, "salvaged"))]).toEqual([PREVIOUS, PREVIOUS])
 
-  await broker.start()
-  expect(await finish()).toEqual({ format: FORMAT, changed: true })
-  await broker.end("SIGKILL")
-  expect(formatOf(directory)).toBe(FORMAT)
-
-  await broker.start()
-  expect(await finish()).toEqual({ format: FORMAT, changed: false })
-  expect(JSON.parse(await status("--json"))).toMatchObject({
-    nodes: [{ release: { format: FORMAT, directoryFormat: FORMAT, holdsUpgrade: true } }],
-    upgrade: { state: "none", format: FORMAT, heldBy: [] }
+  const { admin } = await site.start({ ...NEXT, dataDir })
+  expect(await admin.finishUpgrade()).toEqual({ format: NEXT_FORMAT, changed: true })
+  expect(formatOf(dataDir)).toBe(NEXT_FORMAT)
+  const again = await site.restart({ ...NEXT, dataDir, holdsUpgrade: true })
+  expect(await again.admin.finishUpgrade()).toEqual({ format: NEXT_FORMAT, changed: false })
+  expect(JSON.parse(await site.run("cluster", "status", "--json"))).toMatchObject({
+    nodes: [{ release: { format: NEXT_FORMAT, directoryFormat: NEXT_FORMAT, holdsUpgrade: true } }],
+    upgrade: { state: "none", format: NEXT_FORMAT, heldBy: [] }
   })
-  expect(await imageOf(broker.port, TIMES)).toEqual(image)
+  expect(await imageOf(again.port, TIMES)).toEqual(image)
 })
 
-it("rejects a hold on a directory that it would have to convert", async () => {
-  const { directory, broker } = await holding(13)
-  const before = nodeFileIn(directory)
-  await expect(broker.start()).rejects.toThrow("--hold-upgrade can keep only format 14 or later")
-  expect(nodeFileIn(directory)).toBe(before)
-})
+it.each([13, 14, 19])(
+  "rejects a hold on a directory of format %i, whose build could not open it again",
+  async (format) => {
+    await using site = new Site()
+    const { directory: dataDir } = unpacked(site, format)
+    const before = nodeFileIn(dataDir)
+    await expect(site.start({ dataDir, holdsUpgrade: true })).rejects.toThrow("can keep only format 20 or later")
+    expect(nodeFileIn(dataDir)).toBe(before)
+  }
+)
 
 it("keeps the previous format without a hold if the start fails late", async () => {
-  const { root, directory } = await holding(PREVIOUS)
-  const broker = await BrokerProcess.make({
-    dataDir: directory,
-    args: [...NO_EXPIRATION, "--restore-from", join(root, "archive")]
-  })
-  onTestFinished(() => broker.dispose())
-  await expect(broker.start()).rejects.toThrow("--restore-from needs a new cluster")
-  expect(formatOf(directory)).toBe(PREVIOUS)
+  await using site = new Site()
+  const { directory: dataDir } = unpacked(site, FORMAT_BASE)
+  const restore = { from: join(site.folder, "archive") }
+  await expect(site.start({ ...NEXT, dataDir, restore })).rejects.toThrow("--restore-from needs a new cluster")
+  expect(formatOf(dataDir)).toBe(FORMAT_BASE)
+})
+
+const expectHeldData = async (site: Site): Promise<void> => {
+  expect((await site.run("consume", "orders")).trim().split("\n")).toEqual(HELD_RECORDS)
+  expect((await site.nodes[0]!.admin.group({ group: "billing" })).positions).toMatchObject([{ committed: 2 }])
+  for (const { services, report } of site.nodes) {
+    expect(Context.get(services, MetadataStore).image().format).toBe(FORMAT_BASE)
+    expect(JSON.parse(nodeFileIn(site.dataDir(report.nodeId)))).not.toHaveProperty("upgradingFrom")
+    expect(formatOf(site.dataDir(report.nodeId))).toBe(FORMAT_BASE)
+  }
+}
+
+it.each([true, undefined])("opens a cluster that was held at format 14, with the hold %s", async (holdsUpgrade) => {
+  await using site = new Site()
+  unpackHeldCluster(site.folder)
+  await site.startCluster(3, () => ({ holdsUpgrade, config: UNEXPIRING }))
+  await expectHeldData(site)
+  await site.node().admin.alterConfigs({ kind: "topic", name: "orders", set: { "retention.unfinished": "keep" } })
+  for (const nodeId of [1, 2, 3]) await site.restart({ nodeId, holdsUpgrade, config: UNEXPIRING })
+  await expectHeldData(site)
+})
+
+it("opens such a cluster although one node is lost", async () => {
+  await using site = new Site()
+  unpackHeldCluster(site.folder)
+  await site.planCluster(3)
+  await Promise.all([1, 3].map((nodeId) => site.start({ nodeId, holdsUpgrade: true, config: UNEXPIRING })))
+  await expectHeldData(site)
+})
+
+it("marks one of its directories before it recovers it", async () => {
+  await using site = new Site()
+  unpackHeldCluster(site.folder)
+  const recovered = await commandLine("cluster", "recover", "--data-dir", site.dataDir(1), "--execute")
+  expect(recovered).toMatchObject({ code: 0 })
+  expect(readdirSync(join(site.dataDir(1), "metadata"))).not.toEqual([])
+  expect(formatOf(site.dataDir(1))).toBe(FORMAT_BASE)
+  await site.start({ config: UNEXPIRING })
+  await expectHeldData(site)
 })

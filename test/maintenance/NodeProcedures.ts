@@ -1,13 +1,11 @@
 /** The manual's procedures that change the nodes or their settings. Each needs a cluster of its own. */
+
 import { readFileSync, renameSync, writeFileSync } from "node:fs"
 import { join } from "node:path"
-import { FORMATS, newestOf } from "@chronik-effect/core/metadata/Formats.ts"
-import { Release } from "@chronik-effect/server/config/Release.ts"
-import { Layer } from "effect"
 import { expect } from "vitest"
 import { signedCertificates } from "../../packages/cli/src/commands/cert/Cert.ts"
+import { HELD_UPGRADE, NEXT_FORMAT } from "../support/NextRelease.ts"
 import { freePort } from "../support/Ports.ts"
-import type { NodeOptions } from "../support/Site.ts"
 import { type Cluster, command, PATIENCE } from "./Cluster.ts"
 import { type Procedure, restored, withRecords } from "./Procedures.ts"
 
@@ -119,23 +117,17 @@ export const replaceNode: Procedure = {
   calm: {}
 }
 
-const previousRelease = (): NodeOptions => ({
-  around: (node) => Layer.provide(node, Layer.succeed(Release, { version: "0.0.0", formats: FORMATS.slice(0, -1) }))
-})
-
-/** The nodes start as a release that lacks the newest format. `test/releases` upgrades the real releases. */
+/** The nodes move to a release with one more format. `test/releases` upgrades the real release. */
 export const upgrade: Procedure = {
   topic: "upgraded",
-  configure: async ({ options }) => void options.add(previousRelease),
   prepare: withRecords((cluster) => ({
     run: async () => {
-      cluster.options.delete(previousRelease)
-      cluster.options.add(() => ({ holdsUpgrade: true }))
+      cluster.options.add(() => HELD_UPGRADE)
       for (const node of cluster.running) await cluster.restart(node)
       await cluster.runAsAdmin("cluster finish-upgrade")
       await expect.poll(() => cluster.admin.cluster()).toMatchObject({ upgrade: { state: "none" } })
       return (await cluster.admin.cluster()).upgrade?.format
     }
   })),
-  calm: { result: newestOf(FORMATS).format }
+  calm: { result: NEXT_FORMAT }
 }

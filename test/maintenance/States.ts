@@ -1,9 +1,11 @@
 /** The states in which a cluster can be while an operator or a program does something else. */
+
 import { OFFSETS_TOPIC } from "@chronik-effect/core/model/TopicRoles.ts"
 import { Clock, Effect, Layer } from "effect"
 import { Kafka, logLevel, Partitioners } from "kafkajs"
 import { expect, vi } from "vitest"
 import { shiftClock } from "../conditions/StorageCases.ts"
+import { HELD_UPGRADE } from "../support/NextRelease.ts"
 import { type Cluster, OFFSETS_RETENTION_MS, PATIENCE } from "./Cluster.ts"
 import { recordsOf, STATE_VALUE } from "./Outcome.ts"
 
@@ -174,9 +176,8 @@ const oneStepped = (ms: number): State => ({
 export const oneClockAhead: State = oneStepped(3 * 86_400_000)
 export const oneClockBack: State = oneStepped(-30 * 60_000)
 
-/** The cluster writes the oldest format that it can hold. */
 export const heldUpgrade: State = {
-  configure: ({ options }) => void options.add(() => ({ holdsUpgrade: true })),
+  configure: ({ options }) => void options.add(() => HELD_UPGRADE),
   begin: async (cluster) => {
     await expect.poll(() => cluster.admin.cluster()).toMatchObject({ upgrade: { state: "held" } })
     // A node that a procedure is removing blocks the command until it has left.

@@ -152,11 +152,17 @@ export class Site implements AsyncDisposable {
     return node
   }
 
-  /** Starts the nodes 1 to `count` as a cluster, and waits until it is healthy. */
-  async startCluster(count = 3, optionsOf: (id: number) => NodeOptions = () => ({})): Promise<void> {
+  /** Makes the nodes 1 to `count` a cluster, without starting them. */
+  async planCluster(count: number): Promise<ReadonlyArray<PeerSetting>> {
     const peers: Array<PeerSetting> = []
     for (let node = 1; node <= count; node++) peers.push({ node, host: "127.0.0.1", port: await freePort() })
     this.#peers = peers
+    return peers
+  }
+
+  /** Starts the nodes 1 to `count` as a cluster, and waits until it is healthy. */
+  async startCluster(count = 3, optionsOf: (id: number) => NodeOptions = () => ({})): Promise<void> {
+    const peers = await this.planCluster(count)
     await Promise.all(peers.map(({ node }) => this.start({ nodeId: node, ...optionsOf(node) })))
     const healthy = { healthy: true, nodes: { length: count } }
     // `expect.poll` does not work in a hook.

@@ -8,17 +8,14 @@ import { REPOSITORY, read } from "./Documents.ts"
 it("uses the newest format only to check or announce what the release can read, and to decide an upgrade", () => {
   const users = globSync("packages/*/src/**/*.ts", { cwd: REPOSITORY })
     .map((path) => path.replaceAll("\\", "/"))
-    .filter((path) => /^import \{[^}]*\b(FORMATS?|ARCHIVE_FORMAT|newestOf)\b/m.test(read(path)))
+    .filter((path) => /^import \{[^}]*\b(FORMATS?|newestOf)\b/m.test(read(path)))
   expect(users.sort()).toEqual([
-    "packages/core/src/archive/Format.ts",
     "packages/server/src/cluster/BrokerLifecycle.ts",
-    "packages/server/src/cluster/Upgrade.ts",
+    "packages/server/src/cluster/UpgradeAttempt.ts",
     "packages/server/src/config/Release.ts",
-    "packages/server/src/restore/Preview.ts",
     "packages/server/src/salvage/Identity.ts",
     "packages/server/src/storage/directory/DirectoryFormat.ts",
-    "packages/server/src/storage/directory/NodeFile.ts",
-    "packages/transfer/src/archive/Documents.ts"
+    "packages/server/src/storage/directory/NodeFile.ts"
   ])
   expect(FORMAT).toBe(newestOf(FORMATS).format)
 })

@@ -23,6 +23,7 @@ import { ClusterBootstrap, SelfIdentity } from "./cluster/ClusterBootstrap.ts"
 import { NodeRemoved } from "./cluster/ClusterFile.ts"
 import { ClusterHost } from "./cluster/ClusterHost.ts"
 import { patienceOf } from "./cluster/ControllerSettings.ts"
+import { convertCluster } from "./cluster/Conversion.ts"
 import { CurrentExtension } from "./cluster/CurrentExtension.ts"
 import { abandonDirectory, damageOf } from "./cluster/DamagedStart.ts"
 import {
@@ -279,6 +280,7 @@ const layerRegistration = (config: NodeConfigShape, lifecycle: Lifecycle, hasRep
       ])
       if (startError !== undefined) return yield* startError
       if (node.hasMoved) return yield* new NodeMoved({ starts: startsOf(node.claim.incarnation) + STARTS_PER_MOVE })
+      yield* convertCluster()
       yield* checkStoredAcls(config)
       lifecycle.leave = node.leave
       yield* warnAboutSharedAddresses(config)

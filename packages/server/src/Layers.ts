@@ -300,10 +300,9 @@ const layerImport = (config: NodeConfigShape) =>
       const file = yield* NodeIdentity
       if (reachedFormat(file) >= FORMAT_BASE) return
       yield* Effect.logInfo(
-        `The data directory has format ${reachedFormat(file)} and is converted now, so this node cannot return to its previous release.`
+        `The data directory has format ${reachedFormat(file)} and is converted now, so only releases with format ${FORMAT_BASE} or later can open it.`
       )
       const directory = directoryOf(config)
-      // Opening the logs writes claims, which older releases cannot read.
       if (!needsImport(file)) return yield* markFormat(directory, FORMAT_BASE)
       const { readLogNames } = yield* Effect.promise(() => import("./metadata/LogNames.ts"))
       yield* (yield* loadImporter).importDirectory({
@@ -329,8 +328,7 @@ const layerWal = (config: NodeConfigShape, platform: Platform) =>
         ...platform.wal,
         directory: `${directory}/wal`,
         durability: config.durability,
-        // A new standalone node also records its format.
-        startBlocks: WAL_START_BLOCKS + (identity.fresh && identity.format > FORMAT_BASE ? 1 : 0),
+        startBlocks: WAL_START_BLOCKS,
         stallMs: config.broker.integer("disk.stall.timeout.ms"),
         expectedEnd,
         isObsolete: yield* obsoleteDamageCheck(directory),

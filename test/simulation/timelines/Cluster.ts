@@ -1,7 +1,7 @@
 /** A real node that uses the shared archive. Only its clock, disk, network and object store are simulated. */
 import { createTopic, deleteRecords } from "@chronik-effect/client/admin/TopicAdmin.ts"
 import type { ArchiveStatus } from "@chronik-effect/core/archive/Status.ts"
-import { FORMAT_BASE, type MetadataImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
+import type { MetadataImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
 import type { RestoreSetting } from "@chronik-effect/server/config/NodeSettings.ts"
 import { MetadataStore } from "@chronik-effect/server/metadata/MetadataStore.ts"
 import { Context, Effect } from "effect"
@@ -24,8 +24,6 @@ const TIERED = { "remote.storage.enable": true, "local.retention.bytes": 0, "seg
 export interface ClusterOptions {
   /** Its `archive.retention.ms`. Default: `SHORT_MS`. */
   readonly retentionMs?: number
-  /** Whether it runs a release from before timelines could expire. */
-  readonly isOldRelease?: boolean
 }
 
 export class Cluster {
@@ -33,7 +31,6 @@ export class Cluster {
   readonly scene: Scene
   readonly node: ServerNode
   readonly retentionMs: number
-  readonly isOldRelease: boolean
   /** The restored cluster that this one is, or is a copy of. */
   restored: Cluster | undefined
   /** Why the node has exited by itself. It then stays down. */
@@ -46,7 +43,6 @@ export class Cluster {
   constructor(kernel: Kernel, store: SimObjectStore, name: string, options: ClusterOptions) {
     this.name = name
     this.retentionMs = options.retentionMs ?? SHORT_MS
-    this.isOldRelease = options.isOldRelease ?? false
     const broker = new Map(brokerOf(kernel.options, 1))
     broker.set("archive.lag.max.ms", String(LAG_MS))
     broker.set("archive.retention.ms", String(this.retentionMs))
@@ -63,8 +59,6 @@ export class Cluster {
     const { packBytes, mergeInterval, pageExtents } = kernel.options
     const sizes = { packBytes, readBytes: packBytes / 4, mergeInterval, pageExtents, windowObjects: 3 }
     node.archiveTuning = { ...node.archiveTuning, ...sizes }
-    if (this.isOldRelease)
-      node.release = { ...node.release, formats: node.release.formats.filter(({ format }) => format === FORMAT_BASE) }
     this.node = node
   }
 

@@ -124,7 +124,7 @@ export class Ledger {
   #checkFence(old: History, sequence: number): void {
     const { id, cluster, notices } = old
     const noticedMs = Math.min(...["retired", "replaced"].flatMap((kind) => notices.get(`${kind} ${sequence}`) ?? []))
-    if (sequence < lastSequence(old) || cluster.isOldRelease) return
+    if (sequence < lastSequence(old)) return
     // Without a readable entry, a sweeper does not know the timeline's terms.
     const isReadable = old.entries.length > 0 && this.#store.rotten.size === 0
     const objectionMs = 2 * ((isReadable ? cluster.retentionMs : SHORT_MS) / 8 + LAG_MS)
@@ -141,7 +141,7 @@ export class Ledger {
     // A later entry has already canceled such a notice.
     if (kind !== "expired" && Number(sequence) < lastSequence(old)) return
     if (kind === "retired") old.isRetired = true
-    if (kind === "replaced" && (old.cluster.isOldRelease || this.#successorsOf(old).length === 0))
+    if (kind === "replaced" && this.#successorsOf(old).length === 0)
       throw new Violation("replaced-without-successor", `no finished restore has all records of ${old.id}`)
     if (kind !== "expired" || old.expiredAt !== undefined) return
     old.expiredAt = Number(sequence)

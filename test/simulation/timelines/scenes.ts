@@ -251,16 +251,6 @@ const EXPIRY: ReadonlyArray<Play> = [
     stage.pass(EXPIRY_MS)
     mustBeKept(stage, stage.first, copy)
   }),
-  scene(
-    "the timeline of an older release stays",
-    (stage) => {
-      stage.original.kill()
-      const restored = stage.world.restoreOf(stage.newest()).start().grow(1)
-      stage.pass(EXPIRY_MS)
-      mustBeKept(stage, stage.first, restored)
-    },
-    { isOldRelease: true }
-  ),
   scene("an idle cluster objects to its retirement, whatever the other clocks show", (stage) => {
     const { world, original, first, pass, must } = stage
     const copy = world.add().copyFrom(original, "copy").start().grow(1)

@@ -3,8 +3,8 @@ import type { ClusterHealth } from "@chronik-effect/client/health/ClusterHealth.
 import { type NodeRelease, upgradeObstacles } from "@chronik-effect/core/metadata/Upgrade.ts"
 import { nodeList } from "@chronik-effect/core/text/Plural.ts"
 
-export const releaseText = (release: NodeRelease | null | undefined): string =>
-  release === undefined ? "unknown" : release === null ? "older" : `${release.version} (format ${release.format})`
+export const releaseText = (release: NodeRelease | undefined): string =>
+  release === undefined ? "unknown" : `${release.version} (format ${release.format})`
 
 const WAY_BACK =
   "To abandon the upgrade instead, restart one node at a time with the previous release, without --hold-upgrade."

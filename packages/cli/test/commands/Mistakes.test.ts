@@ -91,17 +91,6 @@ it.each(["stopped", "running"])(
   }
 )
 
-it("a held upgrade stores no jump of the clock, and the warning says what a restart does", async () => {
-  const dataDir = mkdtempSync(join(tmpdir(), "mistakes-"))
-  onTestFinished(() => rmSync(dataDir, { recursive: true }))
-  await using node = await startWatched({ dataDir, holdsUpgrade: true })
-  await produce(node.peer, await createTopic(node.peer, "orders"), batchOf(["a"]))
-  shiftClock(YEAR_MS)
-  expect(await node.settled("orders")).toBe("a\n")
-  expect(node.warnings.join()).toContain("correct it before you restart")
-  expect(readdirSync(dataDir)).not.toContain("clock.json")
-})
-
 it("timestamps in seconds cause one warning per topic, unless the topic keeps such records", async () => {
   await using node = await startWatched()
   const batch = buildBatch([{ timestamp: Math.floor(Date.now() / 1_000), key: utf8("k"), value: utf8("a") }])

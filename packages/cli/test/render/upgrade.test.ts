@@ -11,8 +11,8 @@ const linesOf = (status: Partial<UpgradeStatus>, release = RELEASE): ReadonlyArr
     upgrade: { state: "in-progress", format: 14, targetFormat: 15, older: [], unknown: [], heldBy: [], ...status }
   })
 
-it("does not guess the version of an older or a silent node", () => {
-  expect([RELEASE, null, undefined].map(releaseText)).toEqual(["1.2.3 (format 15)", "older", "unknown"])
+it("does not guess the version of a silent node", () => {
+  expect([RELEASE, undefined].map(releaseText)).toEqual(["1.2.3 (format 15)", "unknown"])
 })
 
 it("lists the remaining steps of an upgrade in order", () => {

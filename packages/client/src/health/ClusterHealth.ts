@@ -38,8 +38,8 @@ export interface NodeProblem {
 export type { PartitionTrouble }
 
 export interface ClusterHealth extends ClusterStatus {
-  /** A node that returned no report has no `disk` and no `release`. An older node's `release` is null. */
-  readonly nodes: ReadonlyArray<NodeStatus & { readonly disk?: DiskUse; readonly release?: NodeRelease | null }>
+  /** A node that returned no report has no `disk` and no `release`. */
+  readonly nodes: ReadonlyArray<NodeStatus & { readonly disk?: DiskUse; readonly release?: NodeRelease }>
   /**
    * Whether there is a controller, no node has a problem, and every replica has caught up. Null if that holds for all
    * that the user may see, but the user may not read every node's report.

@@ -16,9 +16,9 @@ const releaseItemOf = (reports: Reports, node: number) => reports.get(node)?.fin
 const lackingSpaceOf = (reports: Reports): ReadonlyArray<number> =>
   [...reports.keys()].filter((node) => releaseItemOf(reports, node)?.lacksSpace)
 
-/** Returns undefined for a node without a report, and null if its release is too old to describe itself. */
-export const releaseOf = (reports: Reports, node: number): NodeRelease | null | undefined =>
-  reports.has(node) ? (releaseItemOf(reports, node)?.release ?? null) : undefined
+/** Returns undefined for a node without a report. */
+export const releaseOf = (reports: Reports, node: number): NodeRelease | undefined =>
+  releaseItemOf(reports, node)?.release
 
 /** Returns undefined if no node has reported its release. */
 export const upgradeOf = (nodes: Nodes, reports: Reports): UpgradeStatus | undefined => {

@@ -89,7 +89,8 @@ it("names the nodes that keep an upgrade from ending", () => {
   const release = { version: "1.0.0", format: 18, directoryFormat: 17, holdsUpgrade: false }
   const item: HealthItem = { item: "release", release, lacksSpace: true, clusterFormat: 17, members: [1, 2] }
   const nodes = [...STATE.nodes, { node: 2, host: "b", port: 9092, alive: true }]
-  const reports = new Map([...reportsOf(item), [2, []]])
+  const older: HealthItem = { ...item, release: { ...release, format: 17 }, lacksSpace: false }
+  const reports = new Map([...reportsOf(item), [2, [older]]])
   expect(clusterConditions({ ...STATE, nodes }, reports, [])).toMatchObject([
     {
       reason: { _tag: "unfinished-upgrade", format: 17, targetFormat: 18, heldBy: [], older: [2], lackingSpace: [1] },

@@ -158,8 +158,9 @@ it("warnings, hidden topics and the archive's problems leave a cluster healthy",
 it("tells a node of an older release from one whose release is unknown", () => {
   const release = { version: "1.0.0", format: 18, directoryFormat: 17, holdsUpgrade: false }
   const item = { item: "release", release, lacksSpace: false, clusterFormat: 17, members: [1, 2, 3] }
-  const { nodes, upgrade } = check({ 1: [DISK, item], 3: "silent" }).result
-  expect(nodes.map((node) => ("release" in node ? node.release : "unknown"))).toEqual([release, null, "unknown"])
+  const older = { ...release, format: 17 }
+  const { nodes, upgrade } = check({ 1: [DISK, item], 2: [{ ...item, release: older }], 3: "silent" }).result
+  expect(nodes.map((node) => ("release" in node ? node.release : "unknown"))).toEqual([release, older, "unknown"])
   expect(upgrade).toMatchObject({ state: "in-progress", older: [2], unknown: [3] })
 })
 

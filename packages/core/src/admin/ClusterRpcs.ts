@@ -31,19 +31,17 @@ export const ClusterNode = Schema.Struct({
   /** The number of partitions that the node leads. */
   leads: Schema.Int,
   replicas: Schema.Int,
-  /** Null if the node's release is too old to describe itself. Absent if the node did not respond. */
+  /** Absent if the node did not respond. */
   release: Schema.optional(
-    Schema.NullOr(
-      Schema.Struct({
-        version: Schema.String,
-        /** The newest data format that the release supports. */
-        format: Schema.Int,
-        /** The format of the node's data directory. The node can return to any release that supports it. */
-        directoryFormat: Schema.Int,
-        /** Whether the node runs with `--hold-upgrade`, or has done so during this upgrade. */
-        holdsUpgrade: Schema.Boolean
-      })
-    )
+    Schema.Struct({
+      version: Schema.String,
+      /** The newest data format that the release supports. */
+      format: Schema.Int,
+      /** The format of the node's data directory. The node can return to any release that supports it. */
+      directoryFormat: Schema.Int,
+      /** Whether the node runs with `--hold-upgrade`, or has done so during this upgrade. */
+      holdsUpgrade: Schema.Boolean
+    })
   ),
   /** Absent if the node did not report it. */
   disk: Schema.optional(

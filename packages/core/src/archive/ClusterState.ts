@@ -26,11 +26,6 @@ import { replicationFactorOf } from "../metadata/ReplicationFactor.ts"
 import { hasRecords, isTiered, tierOf } from "../metadata/Tiers.ts"
 import { REPLICAS_CONFIG, wantedReplicas } from "../metadata/WantedReplicas.ts"
 
-/** The first data format in which a restored cluster inherits its tiers. */
-export const SHARING_DATA_FORMAT = 16
-/** The first data format that a state names. */
-const NAMED_DATA_FORMAT = 19
-
 const Configs = Schema.Record(Text, Text)
 export type Configs = typeof Configs.Type
 const NamedConfigs = List(Struct({ name: Text, configs: Configs }))
@@ -73,7 +68,7 @@ const Quota = Struct({
 export const ClusterState = Struct({
   /** The size of the cluster, which limited the replication factors. */
   nodes: Int,
-  /** The cluster's data format, from archive format 4 on. A restored cluster starts with at least this one. */
+  /** The cluster's data format, from archive format 4 on. */
   dataFormat: optionalKey(Int),
   topics: List(ArchivedTopic),
   /** The values that topics inherited, for the configs that decide which records a topic accepts and keeps. */
@@ -130,7 +125,7 @@ const archivedTopic = ({ name, topicId, internal, partitions, configs }: TopicIm
 
 /** Without a local retention, tiers no longer grow, and nothing else tells a restore which records fit the disks. */
 const fixedTiers = (image: MetadataImage, topic: TopicImage, broker: BrokerConfig): Pick<ArchivedTopic, "tierEnds"> => {
-  if (image.format < SHARING_DATA_FORMAT || !isTiered(topic)) return {}
+  if (!isTiered(topic)) return {}
   const { localRetentionMs, localRetentionBytes } = topicSettings(topic, broker)
   if (localRetentionMs >= 0 || localRetentionBytes >= 0) return {}
   const tiers = topic.partitions.map(({ partition }) => tierOf(image, topic.topicId, partition))
@@ -143,7 +138,7 @@ const fixedTiers = (image: MetadataImage, topic: TopicImage, broker: BrokerConfi
  */
 export const clusterStateOf = (image: MetadataImage, broker: BrokerConfig): ClusterState => ({
   nodes: image.brokers.size,
-  ...(image.format >= NAMED_DATA_FORMAT && { dataFormat: image.format }),
+  dataFormat: image.format,
   topics: sorted(image.fields.topicsByName)
     .filter(([name]) => name !== "__transaction_state")
     .map(([, topic]) => ({ ...archivedTopic(topic), ...fixedTiers(image, topic, broker) })),

@@ -1,11 +1,10 @@
 /** The documents in an archive (docs/internals/archive.md). Each is stored as gzipped JSON, with the format number. */
 import * as Schema from "effect/Schema"
 import { Boolean as Flag, Int, Array as List, optionalKey, Struct, String as Text } from "effect/Schema"
-import { FORMATS, newestOf } from "../metadata/Formats.ts"
 import { ClusterState } from "./ClusterState.ts"
 
-/** The newest format that this release reads. It writes the one that the cluster uses (`formatInUse`). */
-export const ARCHIVE_FORMAT: number = newestOf(FORMATS).archive
+/** The format that this release writes. It reads all older ones. */
+export const ARCHIVE_FORMAT = 4
 
 /** The first format with pages, and with timelines that use each other's objects. */
 export const PAGED_FORMAT = 3

@@ -36,10 +36,9 @@ export const TIMELINES = "timelines/"
 export type Folder = "journal" | "checkpoints" | "packs" | "pages"
 
 /**
- * Releases before archive format 3 ignore sharded names, and would restore an earlier point. They take a checkpoint with
- * this name for the best point at any time, and then reject its format.
+ * A stored timeline with shards may have an empty checkpoint of this name. It is not a restore point.
  */
-export const SHARD_GUARD = "999999999999-0-point-0-0-0"
+const SHARD_GUARD = "999999999999-0-point-0-0-0"
 
 const ENTRY_NAME = /^(\d{9}\/?\d{3})-(\d+)-(point|partial|progress)-([0-9a-f]+)-([0-9a-f]+)-([0-9a-f]+)$/
 const PACK_NAME = /^(\d{9}\/?\d{3})-[0-9a-f]+$/

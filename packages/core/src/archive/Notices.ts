@@ -1,8 +1,3 @@
-/**
- * What others have decided about a timeline (docs/internals/timelines.md). A notice says everything in its name, so a
- * listing is enough to read it, and its contents cannot be damaged.
- */
-import { LINEAGE_FORMAT, PAGED_FORMAT } from "./Format.ts"
 import { type EntryName, NO_PARENT } from "./Names.ts"
 
 export interface Notice {
@@ -26,19 +21,19 @@ const NOTICE = /^(replaced|retired|expired)-(\d+)-(\d+)-([0-9a-f]+)(\.spare)?$/
 
 export const noticesOf = (timeline: string): string => `${timeline}/notices/`
 
-/**
- * Returns the keys of a notice's two copies in an archive of that format. Some stores list a key after those that start
- * with it, so from `LINEAGE_FORMAT` on, the spare has a zero before its time. Earlier releases read that name as the same notice.
- */
-export const noticeCopies = (timeline: string, notice: Notice, format: number): ReadonlyArray<string> => {
-  const start = `${noticesOf(timeline)}${notice.kind}-${notice.sequence}-`
-  const end = `${notice.timeMs}-${notice.by}`
-  return [start + end, `${start}${format >= LINEAGE_FORMAT ? "0" : ""}${end}.spare`]
-}
+const keyOf = (timeline: string, { kind, sequence, timeMs, by }: Notice, padding: "" | "0" = ""): string =>
+  `${noticesOf(timeline)}${kind}-${sequence}-${padding}${timeMs}-${by}`
 
-/** Returns all keys that may have the notice, starting with its first copy. */
+/** Returns the keys of a notice's two copies. Some stores list a key after those that start with it, so the spare has a zero before its time. */
+export const noticeCopies = (timeline: string, notice: Notice): ReadonlyArray<string> => [
+  keyOf(timeline, notice),
+  `${keyOf(timeline, notice, "0")}.spare`
+]
+
+/** Returns all keys that may have the notice, starting with its first copy. A spare of format 3 lacks the zero. */
 export const noticeKeys = (timeline: string, notice: Notice): ReadonlyArray<string> => [
-  ...new Set([PAGED_FORMAT, LINEAGE_FORMAT].flatMap((format) => noticeCopies(timeline, notice, format)))
+  ...noticeCopies(timeline, notice),
+  `${keyOf(timeline, notice)}.spare`
 ]
 
 export const parseNotice = (name: string): Notice | undefined => {

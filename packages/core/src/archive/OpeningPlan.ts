@@ -9,10 +9,6 @@ export type ForkOrigin = Exclude<Timeline["origin"], "restore" | "repair" | unde
 /** The metadata names a timeline that has the tiers, or that the store has. */
 export interface OwnJournal {
   readonly _tag: "Own"
-  /** Whether the cluster's format lets timelines share packs. */
-  readonly canFork: boolean
-  /** Set if a held upgrade may prevent that for long, and no tier depends on the timeline. */
-  readonly mayStartOver?: boolean
   /** Set if an earlier archiver has begun to leave the timeline. */
   readonly forking: ForkOrigin | undefined
   readonly identity: Identity
@@ -37,8 +33,8 @@ export interface NoJournal {
 export type OpeningPlan =
   | { readonly _tag: "Continue" | "Create" }
   | { readonly _tag: "Fork"; readonly origin: ForkOrigin }
-  | { readonly _tag: "Wait"; readonly until: "nodes" }
-  | { readonly _tag: "Wait"; readonly until: "upgrade"; readonly origin: ForkOrigin }
+  /** The plan needs the response of a second node. */
+  | { readonly _tag: "Wait" }
   | { readonly _tag: "Reject"; readonly reason: "tiers" | "unmounted" | "foreign" }
 
 export const isFork = (origin: Timeline["origin"]): origin is ForkOrigin =>
@@ -64,13 +60,9 @@ const choose = (found: OwnJournal | NoJournal): OpeningPlan => {
     if (hasTiers) return { _tag: "Reject", reason: "tiers" }
     return store === "unmounted" || store === "foreign" ? { _tag: "Reject", reason: store } : { _tag: "Create" }
   }
-  if (found.identity === "unknown") return { _tag: "Wait", until: "nodes" }
+  if (found.identity === "unknown") return { _tag: "Wait" }
   const origin = originOf(found)
-  if (origin === undefined) return { _tag: "Continue" }
-  if (found.canFork) return { _tag: "Fork", origin }
-  return found.mayStartOver && !found.hasForeignEntries
-    ? { _tag: "Create" }
-    : { _tag: "Wait", until: "upgrade", origin }
+  return origin === undefined ? { _tag: "Continue" } : { _tag: "Fork", origin }
 }
 
 export const planOpening = (found: OwnJournal | NoJournal): OpeningPlan => {
@@ -80,11 +72,7 @@ export const planOpening = (found: OwnJournal | NoJournal): OpeningPlan => {
     assert(!found.hasForeignEntries, "a cluster must not write after another cluster's entry")
     assert(found.forking === undefined, "a cluster must not return to a timeline that it has left")
   }
-  if (plan._tag === "Fork") assert(found._tag === "Own" && found.canFork, "a fork needs a parent and shared packs")
-  if (plan._tag === "Create")
-    assert(
-      found._tag === "None" ? !found.hasTiers : found.mayStartOver === true,
-      "an empty timeline would lose the tiers"
-    )
+  if (plan._tag === "Fork") assert(found._tag === "Own", "a fork needs a parent")
+  if (plan._tag === "Create") assert(found._tag === "None" && !found.hasTiers, "an empty timeline would lose the tiers")
   return plan
 }

@@ -8,12 +8,11 @@ import { UNFINISHED } from "../config/TopicConfig.ts"
 import { topicSettings } from "../config/TopicSettings.ts"
 import { topicConfigValue } from "../config/TopicValues.ts"
 import { type Command, ConfigOp, ConfigResource } from "../metadata/Command.ts"
-import { firstFormatOf, isTooNew } from "../metadata/ConfigFormats.ts"
 import type { MetadataImage } from "../metadata/MetadataImage.ts"
 import { configuredReplicas } from "../metadata/WantedReplicas.ts"
 import { command } from "../text/Command.ts"
 import type { Catalog } from "./Catalog.ts"
-import { type ArchivedTopic, type ClusterState, type Configs, isPortable, SHARING_DATA_FORMAT } from "./ClusterState.ts"
+import { type ArchivedTopic, type ClusterState, type Configs, isPortable } from "./ClusterState.ts"
 
 const ACLS_PER_COMMAND = 100
 const DAY_MS = 86_400_000
@@ -82,15 +81,6 @@ export const finalCommands = (state: ClusterState, image: MetadataImage): Readon
   ...Object.entries(state.features).map(([name, level]): Command => ({ _tag: "SetFeature", name, level }))
 ]
 
-/**
- * Returns a data format that the archived cluster had reached. Before archive format 4, that is the oldest one that could
- * have written the point. Only format 3 and later have terms.
- */
-export const archivedFormat = ({ state, terms }: Catalog): number =>
-  state.topics
-    .flatMap(({ configs }) => Object.keys(configs))
-    .reduce((most, name) => Math.max(most, firstFormatOf(name)), state.dataFormat ?? (terms ? SHARING_DATA_FORMAT : 0))
-
 /** Returns the topic's replication factor. A topic that was on all nodes of a small cluster gets the new default. */
 export const restoredFactor = (
   state: ClusterState,
@@ -108,28 +98,6 @@ export const changedDefaults = ({ topicDefaults }: ClusterState, broker: BrokerC
   Object.fromEntries(
     Object.entries(topicDefaults).filter(([name, value]) => topicConfigValue(new Map(), broker, name) !== value)
   )
-
-/**
- * Leaves out `retention.unfinished` if the cluster's format cannot store it. The queue library sets that config by
- * itself, so it must not stop a restore. A topic that kept its unfinished records then keeps all of them.
- */
-export const storableTopic = (
-  topic: ArchivedTopic,
-  image: MetadataImage
-): { readonly topic: ArchivedTopic; readonly warning?: string } => {
-  const { [UNFINISHED]: mode, ...configs } = topic.configs
-  if (mode === undefined || !isTooNew(UNFINISHED, image)) return { topic }
-  const isKept = mode.trim() === "keep"
-  const time = configs["retention.ms"]
-  const undo = time === undefined ? { "--unset": "retention.ms" } : { "--set": `retention.ms=${time}` }
-  return {
-    topic: { ...topic, configs: isKept ? { ...configs, "retention.ms": "-1" } : configs },
-    warning:
-      `Topic ${topic.name} cannot have ${UNFINISHED}=${mode} in data format ${image.format}` +
-      `${isKept ? ", so it gets retention.ms=-1" : ""}. When the upgrade has ended, run ` +
-      `"${command("chronik-effect config alter topic", topic.name, { "--set": `${UNFINISHED}=${mode}` }, isKept ? undo : {})}".`
-  }
-}
 
 export interface PointAge {
   readonly nowMs: number

@@ -235,8 +235,7 @@ export const LOG_CONFIGS: ReadonlyArray<ConfigDefinition> = [
     ...CLUSTER_WIDE
   }),
   define(DECOMPRESSED_BYTES, "int", RECORD_BYTES_UNLIMITED, "The default for the topic config of the same name.", {
-    firstFormat: 15,
-    isInKafka: true,
+    ...KAFKA,
     min: 1,
     max: RECORD_BYTES_UNLIMITED,
     ...CLUSTER_WIDE

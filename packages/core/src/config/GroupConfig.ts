@@ -19,7 +19,8 @@ import {
   integerOf,
   invalidReason,
   KAFKA,
-  type Origin
+  type Origin,
+  OWN
 } from "./ConfigDefinition.ts"
 import { parseOffsetReset } from "./OffsetReset.ts"
 
@@ -91,7 +92,7 @@ export const GROUP_CONFIGS: ReadonlyMap<string, ConfigDefinition> = definitionTa
     "long",
     RECORD_WAIT_MS,
     "How long records may wait without a commit of this group, before doctor and the alerts report it. Raise it for a job that runs only now and then.",
-    { ...CLUSTER_WIDE, firstFormat: 20, isInKafka: false, min: 10_000 }
+    { ...CLUSTER_WIDE, ...OWN, min: 10_000 }
   ),
   group("consumer.heartbeat.interval.ms", 5000, "The heartbeat interval for members of this consumer group.", {
     ...KAFKA,

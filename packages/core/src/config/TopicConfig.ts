@@ -103,7 +103,7 @@ const RETENTION: ReadonlyArray<ConfigDefinition> = [
       "the topic and all such groups have finished it, and a dead letter stays until it is redriven or discarded. " +
       'With "expire", nothing stays. With "auto", only groups with share.auto.offset.reset=earliest keep records, and ' +
       "only if no retention time is set on the topic or the broker.",
-    { firstFormat: 19, isInKafka: false, values: ["keep", "expire", "auto"] }
+    { ...OWN, values: ["keep", "expire", "auto"] }
   ),
   topic(
     "delete.retention.ms",
@@ -231,7 +231,7 @@ const RECORDS: ReadonlyArray<ConfigDefinition> = [
     RECORD_BYTES_UNLIMITED,
     [DECOMPRESSED_BYTES],
     "The maximum size of one record in a compressed batch that a producer sends, after decompression. Stored records are not affected.",
-    { firstFormat: 15, isInKafka: true, min: 1, max: RECORD_BYTES_UNLIMITED }
+    { ...KAFKA, min: 1, max: RECORD_BYTES_UNLIMITED }
   ),
   topic(
     "message.timestamp.type",
@@ -362,7 +362,7 @@ const REMOTE: ReadonlyArray<ConfigDefinition> = [
     false,
     [],
     "Whether consumers pass over tiered batches that are damaged or missing in the archive. Nothing is deleted.",
-    { firstFormat: 16, isInKafka: false }
+    OWN
   ),
   topic(
     "remote.copy.lag.ms",
@@ -371,8 +371,7 @@ const REMOTE: ReadonlyArray<ConfigDefinition> = [
     [],
     noEffect("Must be 0: the archive is also the backup, so a topic cannot delay its uploads."),
     {
-      firstFormat: 15,
-      isInKafka: true,
+      ...KAFKA,
       min: -1,
       check: (text) =>
         BigInt(text) === 0n
@@ -386,7 +385,7 @@ const REMOTE: ReadonlyArray<ConfigDefinition> = [
     -1,
     [],
     noEffect("As in Kafka, no value delays an upload while remote.copy.lag.ms is 0."),
-    { firstFormat: 15, isInKafka: true, min: -1 }
+    { ...KAFKA, min: -1 }
   ),
   topic(
     "local.retention.ms",

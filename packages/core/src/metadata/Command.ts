@@ -88,11 +88,6 @@ interface Identified {
 
 export interface RegisterNode extends Identified, Registration {
   readonly _tag: "RegisterNode"
-  /**
-   * The cluster's format as far as the registering node knows, which selects the version in which the command is forwarded.
-   * It is not encoded: the leader stores the command in the format of its own image.
-   */
-  readonly knownFormat?: number
 }
 
 export interface FenceNode extends Identified {

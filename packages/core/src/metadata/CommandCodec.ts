@@ -19,8 +19,7 @@ import {
   type PartitionOp,
   type QuotaChange
 } from "./Command.ts"
-import { FORMAT_BASE } from "./MetadataImage.ts"
-import { registrationFields, registrationOf, registrationVersion } from "./RegistrationCodec.ts"
+import { registrationFields, registrationOf } from "./RegistrationCodec.ts"
 import { MetadataFormatError, pack, Row, unpack } from "./Row.ts"
 import { aclOf, scramChangeOf, securityFields, tokenOf } from "./SecurityCodec.ts"
 
@@ -58,18 +57,11 @@ const READABLE_VERSIONS: Readonly<Record<number, readonly [first: number, last: 
 }
 const readVersions = (tag: number): readonly [first: number, last: number] => READABLE_VERSIONS[tag] ?? [1, 1]
 
-/** Encodes a command for a cluster of the given data format. */
-export const encodeCommand = (command: Command, format: number = FORMAT_BASE): Uint8Array => {
-  const version = writtenVersion(command, format)
-  return pack([TAG[command._tag], version, command.commandId ?? null, ...fieldsOf(command, version)])
-}
+export const encodeCommand = (command: Command): Uint8Array =>
+  pack([TAG[command._tag], writtenVersion(command), command.commandId ?? null, ...fieldsOf(command)])
 
-/**
- * Returns the lowest version that holds the command. The cluster's format must allow it (`Formats.ts`). A registration
- * fits both of its versions, so the format chooses.
- */
-export const writtenVersion = (command: Command, format: number): number => {
-  if (command._tag === "RegisterNode") return registrationVersion(format)
+/** Returns the lowest version that holds the command. The cluster's format must allow it (`Formats.ts`). */
+export const writtenVersion = (command: Command): number => {
   if (command._tag === "AlterConfigs") return configsVersion(command)
   if (command._tag === "PartitionOps") return command.ops.some((op) => op.pending !== undefined) ? 3 : 2
   return readVersions(TAG[command._tag])[1]
@@ -78,10 +70,10 @@ export const writtenVersion = (command: Command, format: number): number => {
 const configsVersion = ({ resourceType }: AlterConfigs): number =>
   resourceType === ConfigResource.TOPIC || resourceType === ConfigResource.BROKER ? 1 : 2
 
-const fieldsOf = (command: Command, version: number): ReadonlyArray<unknown> => {
+const fieldsOf = (command: Command): ReadonlyArray<unknown> => {
   switch (command._tag) {
     case "RegisterNode":
-      return registrationFields(command, version)
+      return registrationFields(command)
     case "FenceNode":
       return [command.nodeId, command.incarnation, command.fenced]
     case "UnregisterNode":

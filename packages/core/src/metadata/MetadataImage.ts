@@ -30,8 +30,11 @@ export interface ReassignmentState {
   readonly confirmed: boolean
 }
 
-/** The format of a cluster that has never raised it. Older data directories are converted to it at startup. */
-export const FORMAT_BASE = 14
+/** The previous release's format, and the oldest one that this release writes. Older data is converted at startup. */
+export const FORMAT_BASE = 20
+
+/** The format that every release assumes for a metadata log until its first `RaiseFormat`. */
+export const FORMAT_UNRAISED = 14
 
 export interface PartitionImage {
   readonly partition: number
@@ -278,7 +281,7 @@ export const emptyImage = (clusterId: string): MetadataImage =>
   new MetadataImage({
     offset: 0,
     clusterId,
-    format: FORMAT_BASE,
+    format: FORMAT_UNRAISED,
     topicsByName: HashMap.empty(),
     topicsById: HashMap.empty(),
     normalizedNames: HashMap.empty(),

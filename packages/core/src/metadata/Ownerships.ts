@@ -1,6 +1,6 @@
 /** The variables `archive/<timeline>`, which record the timelines that this cluster has written. */
 import type { MetadataImage } from "./MetadataImage.ts"
-import { FORK_FORMAT, type Succession, VARIABLES } from "./Variables.ts"
+import { type Succession, VARIABLES } from "./Variables.ts"
 
 type Variables = MetadataImage["variables"]
 
@@ -24,7 +24,6 @@ export const currentTimeline = (variables: Variables, timeline: string): string 
 
 /** Returns the variables for a recovered directory. It must fork, because the rest of its cluster may still exist. */
 export const recoveredVariables = (image: MetadataImage): Variables => {
-  if (image.format < FORK_FORMAT) return image.variables
   const variables = new Map(image.variables)
   const { ownership } = VARIABLES
   for (const id of ownership.keys(image))

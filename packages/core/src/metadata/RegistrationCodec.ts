@@ -1,10 +1,8 @@
 /**
  * The encoding of a registration, in `RegisterNode` and in snapshots: `nodeId, incarnation, directoryId, endpoints, rack,
- * details`. Version 1 ends after `rack`, and leaves the details to `core/compatibility`.
- *
- * Both versions hold the same information, so no node has to register again when the cluster's format rises.
+ * details`. Version 1, which is only read, ends after `rack` and has the details as `PseudoEndpoints`.
  */
-import { fromPseudoEndpoints, toPseudoEndpoints } from "../compatibility/PseudoEndpoints.ts"
+
 import {
   DIRECTORY_KINDS,
   DISK_PROBLEMS,
@@ -14,19 +12,17 @@ import {
   type NodeDetails,
   type Registration
 } from "../model/Registration.ts"
+import { fromPseudoEndpoints } from "./PseudoEndpoints.ts"
 import type { Row } from "./Row.ts"
 
-const DETAILS_FORMAT = 18
-
-/** Returns the version that a cluster of this data format writes. */
-export const registrationVersion = (format: number): number => (format >= DETAILS_FORMAT ? 2 : 1)
-
-export const registrationFields = (node: Registration, version: number): ReadonlyArray<unknown> => {
-  const ids = [node.nodeId, node.incarnation, node.directoryId]
-  return version === 1
-    ? [...ids, toPseudoEndpoints(node).map(packEndpoint), node.rack]
-    : [...ids, node.endpoints.map(packEndpoint), node.rack, packDetails(node)]
-}
+export const registrationFields = (node: Registration): ReadonlyArray<unknown> => [
+  node.nodeId,
+  node.incarnation,
+  node.directoryId,
+  node.endpoints.map(packEndpoint),
+  node.rack,
+  packDetails(node)
+]
 
 export const registrationOf = (row: Row, version: number): Registration => {
   const head = {

@@ -16,7 +16,7 @@ import { applyNewDirectory, replicasOn, withoutInSync } from "./ReplayPartitions
  * the node led (rule 19).
  */
 export const registerNode = (image: MetadataImage, command: RegisterNode, endOffset: number): Outcome => {
-  const { _tag, commandId, knownFormat, ...registration } = command
+  const { _tag, commandId, ...registration } = command
   const { nodeId, incarnation, directoryId } = registration
   const registered = image.brokers.get(nodeId)
   const isOlder = registered !== undefined && registered.incarnation > incarnation

@@ -4,10 +4,8 @@
  * clientQuotas, acls, scramUsers, delegationTokens, variables]`.
  *
  * Version 1 has no replica directories, version 2 ends after `commands`, version 3 after `clientQuotas`, and version 4 after
- * `delegationTokens`. The lowest version from 3 that holds the image is written, so that nodes of older releases can read it.
- * Only version 6 and later have `format`, and they are written only if it is above `FORMAT_BASE`.
- * Version 7 has version 2 of the registrations (`RegistrationCodec`).
- * Older nodes ignore the optional trailing fields: a partition's `addedAt` and `move`, and a topic's list of `uncleanAt`.
+ * `delegationTokens`. Version 6 adds `format`, and version 7 has version 2 of the registrations (`RegistrationCodec`).
+ * Only version 7 is written. A partition's `addedAt` and `move`, and a topic's list of `uncleanAt`, are optional trailing fields.
  *
  * Everything is sorted by id or name, so equal images have equal bytes on every node. `server/metadata/SnapshotFile`
  * handles integrity (checksum and atomic replacement).
@@ -25,37 +23,22 @@ import {
   type BrokerImage,
   type CommandResult,
   emptyImage,
-  FORMAT_BASE,
+  FORMAT_UNRAISED,
   MetadataImage,
   normalizedName,
   type PartitionImage,
   type ReassignmentState,
   type TopicImage
 } from "./MetadataImage.ts"
-import { registrationFields, registrationOf, registrationVersion } from "./RegistrationCodec.ts"
+import { registrationFields, registrationOf } from "./RegistrationCodec.ts"
 import { NO_LEARNERS } from "./Replicas.ts"
 import { MetadataFormatError, pack, Row, unpack } from "./Row.ts"
 import { aclOf, packAcl, packScram, packToken, scramOf, tokenOf } from "./SecurityCodec.ts"
 
 const VERSION = 7
-const VERSION_WITHOUT_DETAILS = 6
-const VERSION_WITHOUT_FORMAT = 5
-const VERSION_WITHOUT_VARIABLES = 4
-const VERSION_WITHOUT_SECURITY = 3
-
-const versionOf = ({ format, acls, scramUsers, delegationTokens, variables }: MetadataImage): number => {
-  if (registrationVersion(format) > 1) return VERSION
-  if (format > FORMAT_BASE) return VERSION_WITHOUT_DETAILS
-  if (variables.size > 0) return VERSION_WITHOUT_FORMAT
-  const hasNoSecurity = HashMap.isEmpty(acls) && HashMap.isEmpty(scramUsers) && HashMap.isEmpty(delegationTokens)
-  return hasNoSecurity ? VERSION_WITHOUT_SECURITY : VERSION_WITHOUT_VARIABLES
-}
 
 export function* encodingSnapshot(image: MetadataImage): Work<Uint8Array> {
-  const version = versionOf(image)
-  const row = yield* rowOf(image, version)
-  if (version > VERSION_WITHOUT_SECURITY) row.push(...(yield* securityOf(image)))
-  if (version > VERSION_WITHOUT_VARIABLES) row.push(yield* sortedRows(image.variables, byKey, (entry) => entry))
+  const row = yield* rowOf(image)
   const parts: Array<Uint8Array> = []
   yield* packing(row, pack, parts)
   return yield* joining(parts)
@@ -70,18 +53,18 @@ const LONG_ARRAY = 0xdc
  * Returns the format of a snapshot without decoding it, so it also works for the snapshots of later releases. Numbers
  * below 128 take one byte each.
  */
-export const formatOfSnapshot = ([header, , , version = 0, format = FORMAT_BASE]: Uint8Array): number =>
-  header === LONG_ARRAY && version > VERSION_WITHOUT_FORMAT ? format : FORMAT_BASE
+export const formatOfSnapshot = ([header, , , version = 0, format = FORMAT_UNRAISED]: Uint8Array): number =>
+  header === LONG_ARRAY && version >= 6 ? format : FORMAT_UNRAISED
 
-function* rowOf(image: MetadataImage, version: number): Work<Array<unknown>> {
+function* rowOf(image: MetadataImage): Work<Array<unknown>> {
   return [
-    version,
-    ...(version > VERSION_WITHOUT_FORMAT ? [image.format] : []),
+    VERSION,
+    image.format,
     image.clusterId,
     image.offset,
     image.nextLogId,
     image.nextProducerId,
-    [...image.brokers.values()].sort((a, b) => a.nodeId - b.nodeId).map((broker) => packBroker(broker, image.format)),
+    [...image.brokers.values()].sort((a, b) => a.nodeId - b.nodeId).map(packBroker),
     sorted(image.brokerConfigs).map(packConfigs),
     sorted(image.features),
     yield* sortedRows(image.topics(), (a, b) => (a.name < b.name ? -1 : 1), packTopic),
@@ -92,18 +75,14 @@ function* rowOf(image: MetadataImage, version: number): Work<Array<unknown>> {
     ),
     yield* sortedRows(image.groupConfigs, byKey, packConfigs),
     yield* sortedRows(image.clientMetrics, byKey, packConfigs),
-    yield* sortedRows(image.clientQuotas, byKey, ([, { entity, values }]) => [entity, sorted(values)])
-  ]
-}
-
-function* securityOf(image: MetadataImage): Work<ReadonlyArray<unknown>> {
-  return [
+    yield* sortedRows(image.clientQuotas, byKey, ([, { entity, values }]) => [entity, sorted(values)]),
     yield* sortedRows(image.acls, byKey, ([, acl]) => packAcl(acl)),
     yield* sortedRows(image.scramUsers, byKey, ([user, credentials]) => [
       user,
       [...credentials].sort(([a], [b]) => a - b).map(([mechanism, credential]) => [mechanism, packScram(credential)])
     ]),
-    yield* sortedRows(image.delegationTokens, byKey, ([, token]) => packToken(token))
+    yield* sortedRows(image.delegationTokens, byKey, ([, token]) => packToken(token)),
+    yield* sortedRows(image.variables, byKey, (entry) => entry)
   ]
 }
 
@@ -127,8 +106,8 @@ const packConfigs = ([resource, values]: [string, ReadonlyMap<string, string>]):
 const sorted = <V>(map: Iterable<readonly [string, V]>): Array<[string, V]> =>
   Array.from(map, ([key, value]): [string, V] => [key, value]).sort(byKey)
 
-const packBroker = (broker: BrokerImage, format: number): ReadonlyArray<unknown> => [
-  ...registrationFields(broker, registrationVersion(format)),
+const packBroker = (broker: BrokerImage): ReadonlyArray<unknown> => [
+  ...registrationFields(broker),
   broker.fenced,
   broker.registeredAt
 ]
@@ -184,12 +163,12 @@ export const decodeSnapshot = (bytes: Uint8Array): MetadataImage => {
         `to ${VERSION}. Run a newer version.`
     )
   }
-  const format = version > VERSION_WITHOUT_FORMAT ? row.number() : FORMAT_BASE
+  const format = version >= 6 ? row.number() : FORMAT_UNRAISED
   const empty = emptyImage(row.string())
   const offset = row.number()
   const nextLogId = row.number()
   const nextProducerId = row.number()
-  const brokers = row.array((r) => brokerOf(r, format))
+  const brokers = row.array((r) => brokerOf(r, version >= 7 ? 2 : 1))
   const brokerConfigs = row.array(configsOf)
   const features = row.array((r): [string, number] => [r.string(), r.number()])
   // Version 1 has no replica directories, so assume the directory that each node has registered.
@@ -247,8 +226,8 @@ const scramUserOf = (row: Row): [string, ReadonlyMap<ScramMechanism, ScramCreden
 
 const pairOf = (row: Row): [string, string] => [row.string(), row.string()]
 
-const brokerOf = (row: Row, format: number): BrokerImage => ({
-  ...registrationOf(row, registrationVersion(format)),
+const brokerOf = (row: Row, version: number): BrokerImage => ({
+  ...registrationOf(row, version),
   fenced: row.boolean(),
   registeredAt: row.number()
 })

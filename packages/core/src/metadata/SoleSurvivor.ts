@@ -6,6 +6,7 @@
 import { HashMap } from "effect"
 import type { ReplicaId } from "../replication/AppendRequest.ts"
 import { MEMBERSHIP_CONFIG } from "./DesiredMembership.ts"
+import { formatInUse } from "./Formats.ts"
 import type { MetadataImage, PartitionImage, TopicImage } from "./MetadataImage.ts"
 import { recoveredVariables } from "./Ownerships.ts"
 import { replicationFactorOf } from "./ReplicationFactor.ts"
@@ -96,6 +97,7 @@ export const soleSurvivorImage = (
   return image.with({
     offset,
     clusterId,
+    format: formatInUse(image),
     variables: recoveredVariables(image),
     nextProducerId: image.nextProducerId + PRODUCER_ID_GAP,
     topicsByName: HashMap.fromIterable(topics.map((topic) => [topic.name, topic])),

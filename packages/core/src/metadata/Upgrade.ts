@@ -10,7 +10,7 @@
 import { assert } from "../base/Assert.ts"
 import type { Configuration } from "../raft/Entry.ts"
 import type { RaiseFormat } from "./Command.ts"
-import { FORMAT_BASE, type MetadataImage } from "./MetadataImage.ts"
+import type { MetadataImage } from "./MetadataImage.ts"
 
 export interface NodeRelease {
   readonly version: string
@@ -21,8 +21,8 @@ export interface NodeRelease {
   readonly holdsUpgrade: boolean
 }
 
-/** Each member's release. It is null if the release is too old to describe itself, and undefined without a response. */
-export type Survey = ReadonlyMap<number, NodeRelease | null | undefined>
+/** Each member's release. It is undefined without a response. */
+export type Survey = ReadonlyMap<number, NodeRelease | undefined>
 
 export interface UpgradeStatus {
   readonly state: "none" | "in-progress" | "held"
@@ -42,15 +42,15 @@ export const membersOf = (image: MetadataImage, { voters, learners }: Configurat
   [...new Set([...image.brokers.keys(), ...[...voters, ...learners].map(({ node }) => node)])].sort((a, b) => a - b)
 
 export const upgradeStatus = (format: number, survey: Survey): UpgradeStatus => {
-  const nodesWith = (matches: (release: NodeRelease | null | undefined) => boolean): ReadonlyArray<number> =>
+  const nodesWith = (matches: (release: NodeRelease | undefined) => boolean): ReadonlyArray<number> =>
     [...survey.keys()].filter((node) => matches(survey.get(node))).sort((a, b) => a - b)
-  const targetFormat = Math.max(format, ...Array.from(survey.values(), (release) => release?.format ?? FORMAT_BASE))
+  const targetFormat = Math.max(format, ...Array.from(survey.values(), (release) => release?.format ?? 0))
   const heldBy = nodesWith((release) => targetFormat > format && release?.holdsUpgrade === true)
   return {
     state: targetFormat === format ? "none" : heldBy.length > 0 ? "held" : "in-progress",
     format,
     targetFormat,
-    older: nodesWith((release) => release !== undefined && (release?.format ?? FORMAT_BASE) < targetFormat),
+    older: nodesWith((release) => release !== undefined && release.format < targetFormat),
     unknown: nodesWith((release) => release === undefined),
     heldBy
   }

@@ -6,9 +6,6 @@ import { either, isNumber, isText, listOf, oneOf, optional, recordOf, structOf }
 import { FORMAT_BASE } from "./MetadataImage.ts"
 import { type Codec, jsonOf, Variable } from "./Variable.ts"
 
-/** The first data format in which timelines share packs, so that a cluster can fork. */
-export const FORK_FORMAT = 16
-
 /** Both offsets only grow. */
 export interface Tier {
   /** The log start offset that clients see. */
@@ -157,8 +154,8 @@ export const VARIABLES: Table = {
   ownership: required("archive/", FORMAT_BASE, jsonOf(isSuccession)),
   restorePlan: required("restore-plan", FORMAT_BASE, jsonOf(isRestoreSource)),
   restoredFrom: required("restored-from", FORMAT_BASE, TEXT),
-  sweep: dispensable("archive-sweep", FORK_FORMAT, jsonOf(isSweepWindows)),
-  scrub: dispensable("archive-scrub", FORK_FORMAT, SCRUB_PASS)
+  sweep: dispensable("archive-sweep", FORMAT_BASE, jsonOf(isSweepWindows)),
+  scrub: dispensable("archive-scrub", FORMAT_BASE, SCRUB_PASS)
 }
 
 /** Returns the first data format in which a node may write the variable with this name. */

@@ -2,13 +2,11 @@ import { expect, it } from "vitest"
 import { Catalog } from "../../src/archive/Catalog.ts"
 import { clusterStateOf } from "../../src/archive/ClusterState.ts"
 import {
-  archivedFormat,
   defaultsCommand,
   discardCommands,
   finalCommands,
   restoredConfigs,
-  restoredFactor,
-  storableTopic
+  restoredFactor
 } from "../../src/archive/StateCommands.ts"
 import { defaultBrokerConfig } from "../../src/config/BrokerConfig.ts"
 import { type Command, ConfigOp, ConfigResource } from "../../src/metadata/Command.ts"
@@ -104,17 +102,6 @@ it("sets no connection limit before the topics, and a discarded restore leaves o
   expect(configsOf(imageOf(discardCommands(emptyImage("c"))))).toEqual([])
 })
 
-it.each([
-  [{}, undefined, 0],
-  [{}, { retentionMs: 1, lagMaxMs: 1 }, 16],
-  [{ dataFormat: 20 }, undefined, 20],
-  [{ topics: [{ ...topic, configs: { "retention.unfinished": "keep" } }] }, undefined, 19]
-])("knows from %j and the terms %j that the cluster had format %i", (fields, terms, format) => {
-  const catalog = new Catalog()
-  catalog.apply({ name: "", state: { ...state, ...fields }, packsFrom: 0, logs: [], ...(terms && { terms }) })
-  expect(archivedFormat(catalog)).toBe(format)
-})
-
 it("restores one replica on a standalone node", () => {
   expect(restoredFactor({ ...state, nodes: 5 }, topic, defaultBrokerConfig("standalone"))).toBe(1)
 })
@@ -190,27 +177,4 @@ it.each([
   const tiered = { ...topic, configs: { "remote.storage.enable": "true", ...own } }
   const { configs } = restoredConfigs(catalog, tiered, broker, { nowMs: 0, ageMs: 0, isChosen: false })
   expect(configs["local.retention.ms"]).toBe(expected)
-})
-
-const MODE = "retention.unfinished"
-
-it.each([
-  [{ [MODE]: "keep" }, { "retention.ms": "-1" }, `--set ${MODE}=keep --unset retention.ms"`],
-  [{ [MODE]: "keep", "retention.ms": "7" }, { "retention.ms": "-1" }, `--set ${MODE}=keep --set retention.ms=7"`],
-  [{ [MODE]: " keep ", "segment.ms": "5" }, { "retention.ms": "-1", "segment.ms": "5" }, "so it gets retention.ms=-1"],
-  [{ [MODE]: "expire", "retention.ms": "7" }, { "retention.ms": "7" }, `--set ${MODE}=expire"`],
-  [{ [MODE]: "auto" }, {}, `--set ${MODE}=auto"`],
-  [{ [MODE]: "auto" }, {}, "in data format 18. When"]
-])("restores a topic with %o as %o below format 19, and unchanged from then on", (configs, stored, advice) => {
-  const archived = { ...topic, configs }
-  expect(storableTopic(archived, emptyImage("c").with({ format: 18 }))).toEqual({
-    topic: { ...topic, configs: stored },
-    warning: expect.stringContaining(advice)
-  })
-  expect(storableTopic(archived, emptyImage("c").with({ format: 19 }))).toEqual({ topic: archived })
-})
-
-it("restores a topic without retention.unfinished unchanged below format 19", () => {
-  const archived = { ...topic, configs: { "retention.ms": "7" } }
-  expect(storableTopic(archived, emptyImage("c").with({ format: 18 }))).toEqual({ topic: archived })
 })

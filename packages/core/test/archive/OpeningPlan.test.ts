@@ -24,7 +24,8 @@ interface Metadata {
 interface Cluster {
   metadata: Metadata
   disks: Array<Home>
-  canFork: boolean
+  /** False while the timeline has archive format 2, which records no homes. */
+  recordsHomes: boolean
   /** The truth, which the decision does not get: the timeline of another cluster, and the writers in this one's past. */
   forbidden: number | undefined
   past: Set<string>
@@ -43,7 +44,7 @@ class CopiedClusters {
     this.#hasInodes = random.chance(0.5)
     const disks = Array.from({ length: random.pick([1, 3, 5]) }, (_, node) => this.#newFiles(String(node)))
     const metadata = { timeline: 0, head: 0, writers: [] }
-    this.clusters = [{ metadata, disks, canFork: random.chance(0.5), forbidden: undefined, past: new Set() }]
+    this.clusters = [{ metadata, disks, recordsHomes: random.chance(0.5), forbidden: undefined, past: new Set() }]
     this.open(this.clusters[0]!, true)
   }
 
@@ -54,9 +55,9 @@ class CopiedClusters {
     const node = random.below(disks.length)
     const act = random.pick(["open", "open", "open", "upgrade", "clone", "rename", "reboot", "move"])
     if (act === "open") this.open(cluster, false)
-    else if (act === "upgrade") cluster.canFork = true
+    else if (act === "upgrade") cluster.recordsHomes = true
     else if (act === "clone") this.#clone(cluster)
-    else if (this.open(cluster, true)._tag === "Continue" && cluster.canFork) {
+    else if (this.open(cluster, true)._tag === "Continue" && cluster.recordsHomes) {
       if (act === "rename") disks[node] = { ...disks[node]!, path: `/${++this.#nowMs}` }
       else if (act === "reboot") disks[node] = { ...disks[node]!, device: String(++this.#nowMs) }
       else if (disks.length > 1) disks[node] = this.#newFiles(disks[node]!.directoryId)
@@ -65,13 +66,12 @@ class CopiedClusters {
 
   /** Starts an archiver, which writes one entry. Unless it is calm, nodes are silent, and it may crash. */
   open(cluster: Cluster, isCalm: boolean): OpeningPlan {
-    const { metadata, disks, canFork } = cluster
+    const { metadata, disks, recordsHomes } = cluster
     const all = this.#random.shuffle([...disks.entries()])
     const reported = new Map(isCalm ? all : all.slice(this.#random.below(all.length)))
     const end = this.#journals[metadata.timeline]!.filter(({ sequence }) => sequence >= metadata.head)
     const plan = planOpening({
       _tag: "Own",
-      canFork,
       forking: metadata.forking,
       identity: identityOf({
         recorded: metadata.homes,
@@ -84,7 +84,7 @@ class CopiedClusters {
       wasRecovered: metadata.wasRecovered === true,
       hasForeignEntries: hasForeignEntries(end, metadata.head, metadata.writers)
     })
-    this.plans.add(plan._tag === "Fork" ? plan.origin : plan._tag === "Wait" ? plan.until : plan._tag)
+    this.plans.add(plan._tag === "Fork" ? plan.origin : plan._tag)
     if (plan._tag === "Wait") return plan
     const mustFork = cluster.forbidden === metadata.timeline || end.some(({ writer }) => !cluster.past.has(writer))
     expect(plan._tag).toBe(mustFork ? "Fork" : "Continue")
@@ -97,7 +97,7 @@ class CopiedClusters {
     const [own, writer] = [cluster.metadata, String(++this.#nowMs)]
     own.writers.push(writer)
     cluster.past.add(writer)
-    if (canFork) own.homes = updatedHomes(own.homes, reported, disks.keys())
+    if (recordsHomes) own.homes = updatedHomes(own.homes, reported, disks.keys())
     this.#journals[own.timeline]!.push({ sequence: own.head + 1, writer })
     if (plan._tag === "Fork" || !crashes()) Object.assign(own, { head: own.head + 1, writtenMs: this.#nowMs })
     return plan
@@ -110,7 +110,7 @@ class CopiedClusters {
 
   #clone(original: Cluster): void {
     const clone = structuredClone(original)
-    const kind = this.#random.pick(["copy", "snapshot", ...(clone.canFork ? ["recovery", "rehearsal"] : [])])
+    const kind = this.#random.pick(["copy", "snapshot", ...(clone.recordsHomes ? ["recovery", "rehearsal"] : [])])
     if (kind === "copy") clone.disks = clone.disks.map(({ directoryId }) => this.#newFiles(directoryId))
     if (kind === "recovery") [clone.disks.length, clone.metadata.wasRecovered] = [1, true]
     if (kind === "rehearsal") clone.metadata.wasReadOnly = true
@@ -124,11 +124,11 @@ it("forks exactly if another cluster may use the timeline, and leaves each clust
   for (let seed = 1; seed <= 500; seed++) {
     const world = new CopiedClusters(new Prng(seed))
     for (let step = 0; step < 40; step++) world.step()
-    for (const cluster of world.clusters) world.open(Object.assign(cluster, { canFork: true }), true)
+    for (const cluster of world.clusters) world.open(Object.assign(cluster, { recordsHomes: true }), true)
     expect(new Set(world.clusters.map(({ metadata }) => metadata.timeline)).size).toBe(world.clusters.length)
     for (const plan of world.plans) plans.add(plan)
   }
-  expect([...plans].sort()).toEqual(["Continue", "conflict", "copy", "move", "nodes", "recovery", "upgrade"])
+  expect([...plans].sort()).toEqual(["Continue", "Wait", "conflict", "copy", "move", "recovery"])
 })
 
 it.each([

@@ -1,5 +1,5 @@
 import { Result } from "effect"
-import { expect, it } from "vitest"
+import { expect, it, vi } from "vitest"
 import { defaultBrokerConfig } from "../../src/config/BrokerConfig.ts"
 import { DECOMPRESSED_BYTES as name } from "../../src/config/TopicConfig.ts"
 import { ConfigOp, ConfigResource } from "../../src/metadata/Command.ts"
@@ -38,9 +38,10 @@ it.each([
   ["an existing topic", alter(ConfigResource.TOPIC, "t")],
   ["the brokers", alter(ConfigResource.BROKER, "")]
 ])("stores a newer config for %s only after the upgrade, but always accepts its default", (_, set) => {
+  using _newer = vi.spyOn(CONFIG_TABLES.topic!.get(name)!, "firstFormat", "get").mockReturnValue(21)
   const outcome = (value: string, format: number) => Result.merge(set(value, base.with({ format })))
-  expect(outcome("100", 14)).toMatchObject({ message: expect.stringContaining(`${name} needs data format 15`) })
-  expect([outcome("2147483639", 14), outcome("2147483639", 15), outcome("100", 15)]).toEqual([false, true, true])
+  expect(outcome("100", 20)).toMatchObject({ message: expect.stringContaining(`${name} needs data format 21`) })
+  expect([outcome("2147483639", 20), outcome("2147483639", 21), outcome("100", 21)]).toEqual([false, true, true])
 })
 
 const definitions = Object.entries(CONFIG_TABLES).flatMap(([table, byName]) =>

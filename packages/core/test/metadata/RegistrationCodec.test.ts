@@ -1,4 +1,4 @@
-/** Never change the recorded bytes. Release 4fcd69e wrote those of format 14, and the last build of format 17 wrote its own. */
+/** Never change the recorded bytes. A build of each format wrote them. */
 import { readFileSync } from "node:fs"
 import { Schema } from "effect"
 import * as fc from "fast-check"
@@ -49,22 +49,25 @@ describe.each([14, 17, 18])("in format %i, a node that left two directories and 
   const image = after(healthy, stored)
   const recorded = RECORDED[format]!
 
-  it("is written as recorded", () => {
-    expect(hexOf(encodeCommand(stored, format))).toBe(recorded.stored)
-    expect(hexOf(encodeSnapshot(image))).toBe(recorded.snapshot)
-  })
-
-  it("is forwarded as recorded", () => {
-    const command = { ...start(2), knownFormat: format }
-    const sent = Schema.encodeSync(ControlMessageSchema)({ _tag: "ForwardWrite", id: 1, command })
-    expect(sent).toEqual({ _tag: "ForwardWrite", id: 1, command: bytesOf(recorded.forwarded) })
-  })
-
   it("is read from the recorded bytes", () => {
     expect(decodeCommand(bytesOf(recorded.forwarded))).toEqual(start(2))
     expect(decodeCommand(bytesOf(recorded.stored))).toEqual(stored)
     expect(decodeSnapshot(bytesOf(recorded.snapshot)).brokers).toEqual(image.brokers)
     expect(stored.formerDirectories?.map(({ lastCopies }) => lastCopies.length)).toEqual([2, 0])
+  })
+
+  // The encoding has not changed since.
+  if (format < 18) return
+
+  it("is written as recorded", () => {
+    expect(hexOf(encodeCommand(stored))).toBe(recorded.stored)
+    expect(hexOf(encodeSnapshot(image))).toBe(recorded.snapshot)
+  })
+
+  it("is forwarded as recorded", () => {
+    const command = start(2)
+    const sent = Schema.encodeSync(ControlMessageSchema)({ _tag: "ForwardWrite", id: 1, command })
+    expect(sent).toEqual({ _tag: "ForwardWrite", id: 1, command: bytesOf(recorded.forwarded) })
   })
 })
 
@@ -73,20 +76,24 @@ it.each(FORMATS)("keeps every detail in format $format, and when the format rise
     fc.property(fc.record(details), (chosen) => {
       const command = { ...registration(1), ...chosen }
       const image = after(emptyImage("c").with({ format }), command)
-      const bytes = encodeCommand(command, format)
+      const bytes = encodeCommand(command)
       expect(commandProblem(FORMATS, image, command)).toBeUndefined()
       expect(mayRegister(bytes)).toBe(true)
       expect(decodeCommand(bytes)).toEqual(command)
-      const raised = after(decodeSnapshot(encodeSnapshot(image)), { _tag: "RaiseFormat", format: 18, surveyedAt: 1 })
+      const raised = after(decodeSnapshot(encodeSnapshot(image)), {
+        _tag: "RaiseFormat",
+        format: format + 1,
+        surveyedAt: 1
+      })
       expect(decodeSnapshot(encodeSnapshot(raised)).brokers).toEqual(image.brokers)
     })
   )
 })
 
-it.each([14, 17])("turns away a release of format %i after the upgrade", (format) => {
+it.each([14, 17, 18])("turns away a release that registered in format %i, even from a log of that format", (format) => {
   const command = decodeCommand(bytesOf(RECORDED[format]!.forwarded))
-  const problem = command._tag === "RegisterNode" && releaseProblem(emptyImage("c").with({ format: 18 }), command)
-  expect(problem).toContain("its release does not support the cluster's data format 18")
+  const problem = command._tag === "RegisterNode" && releaseProblem(emptyImage("c").with({ format }), command)
+  expect(problem).toContain("its release does not support the cluster's data format 20")
 })
 
 it("rejects an unknown kind of directory in version 2", () => {
@@ -94,8 +101,8 @@ it("rejects an unknown kind of directory in version 2", () => {
   expect(() => decodeCommand(bytesOf(damaged))).toThrow("should be durable or ephemeral")
 })
 
-it.each([17, 18])("stores an absent flag as false and an absent list as empty in format %i", (format) => {
+it("stores an absent flag as false and an absent list as empty", () => {
   const bare: Command = { _tag: "RegisterNode", nodeId: 1, incarnation: 1, directoryId: "d", endpoints: [], rack: null }
   const absent = { runsRegistry: false, hasArchive: false, acceptedLoss: [], formerDirectories: [] }
-  expect(decodeCommand(encodeCommand(bare, format))).toEqual({ ...bare, ...absent })
+  expect(decodeCommand(encodeCommand(bare))).toEqual({ ...bare, ...absent })
 })

@@ -1,8 +1,8 @@
 /**
- * The configs that released clusters can store, with their first formats. Never change a row: a new config needs a format
- * above `RELEASED_FORMAT`. After a release, raise that number, and add rows for the release's new configs.
+ * The configs that the previous release can store. A new config needs a format above `RELEASED_FORMAT`. After a release,
+ * raise that number, and add the release's new configs with the first format 0.
  */
-export const RELEASED_FORMAT = 19
+export const RELEASED_FORMAT = 20
 
 export const RELEASED_CONFIGS: ReadonlyArray<readonly [firstFormat: number, table: string, names: string]> = [
   [
@@ -51,8 +51,11 @@ export const RELEASED_CONFIGS: ReadonlyArray<readonly [firstFormat: number, tabl
       remote.log.delete.on.disable remote.storage.enable retention.bytes retention.ms segment.bytes
       segment.index.bytes segment.jitter.ms segment.ms unclean.leader.election.enable`
   ],
-  [15, "broker", `max.decompressed.message.bytes`],
-  [15, "topic", `max.decompressed.message.bytes remote.copy.lag.bytes remote.copy.lag.ms`],
-  [16, "topic", `remote.log.skip.damaged`],
-  [19, "topic", `retention.unfinished`]
+  [0, "broker", `max.decompressed.message.bytes`],
+  [0, "group", `max.record.wait.ms`],
+  [
+    0,
+    "topic",
+    `max.decompressed.message.bytes remote.copy.lag.bytes remote.copy.lag.ms remote.log.skip.damaged retention.unfinished`
+  ]
 ]

@@ -90,7 +90,7 @@ describe("snapshots", () => {
     expect([[...image.groupConfigs], [...image.clientMetrics], [...image.clientQuotas]]).toEqual([[], [], []])
   })
 
-  it("store when a learner was added at the end of its row, which earlier releases ignore", () => {
+  it("store when a learner was added at the end of its row", () => {
     const snapshotOf = (...addedAt: ReadonlyArray<unknown>) => {
       const partition = [1, [1, 2], [1], 1, 3, 1, [2], [], 7, ["d", "e"], false, [1, 2], ...addedAt]
       return pack([3, "c", 9, 2, 0, [], [], [], [["t", topicIdOf(0), false, [], [partition]]], [], [], [], []])
@@ -98,11 +98,11 @@ describe("snapshots", () => {
     const placed = (bytes: Uint8Array) => decodeSnapshot(bytes).topic("t")!.partitions[0]
     expect(placed(snapshotOf())).toMatchObject({ adding: [2], addedAt: [0] })
     expect(placed(snapshotOf([8]))).toMatchObject({ adding: [2], addedAt: [8] })
-    expect(encodeSnapshot(decodeSnapshot(snapshotOf([8])))).toEqual(snapshotOf([8]))
+    expect(placed(encodeSnapshot(decodeSnapshot(snapshotOf([8]))))).toEqual(placed(snapshotOf([8])))
   })
 
   // The format on disk. A change here breaks every data directory: add a version instead.
-  it("of version 3 are pinned", () => {
+  it("of versions 3 and 7 are pinned", () => {
     const image = replayAll([
       {
         _tag: "AlterConfigs",
@@ -120,19 +120,25 @@ describe("snapshots", () => {
         changes: [{ key: "k", value: 0.5 }]
       }
     ])
-    expect(Buffer.from(encodeSnapshot(image)).toString("hex")).toBe(
+    const stored =
       "9d03a7636c757374657203010090909090909192a1679192a161a1629192a16d9192a163a16491929292a9636c69656e742d6964c092a475736572a1759192a16bcb3fe0000000000000"
+    expect(encodeSnapshot(decodeSnapshot(Uint8Array.fromHex(stored)))).toEqual(encodeSnapshot(image))
+    expect(encodeSnapshot(image).toHex()).toBe(
+      "dc0012070ea7636c757374657203010090909090909192a1679192a161a1629192a16d9192a163a16491929292a9636c69656e742d6964c092a475736572a1759192a16bcb3fe000000000000090909090"
     )
   })
 
-  it("of version 4 are pinned", () => {
+  it("of versions 4 and 7 are pinned", () => {
     const image = replayAll([
       { _tag: "CreateAcls", acls: [ACL] },
       { _tag: "AlterScramCredentials", user: "u", changes: [{ mechanism: 1, credential: SCRAM }] },
       { _tag: "PutDelegationToken", token: TOKEN }
     ])
-    expect(Buffer.from(encodeSnapshot(image)).toString("hex")).toBe(
+    const stored =
       "dc001004a7636c7573746572030100909090909090909091970204a174a6557365723a61a12a03039192a17591920194c40101c4020203c40104cd10009197a174a6557365723a61a6557365723a6291a6557365723a63010302"
+    expect(encodeSnapshot(decodeSnapshot(Uint8Array.fromHex(stored)))).toEqual(encodeSnapshot(image))
+    expect(encodeSnapshot(image).toHex()).toBe(
+      "dc0012070ea7636c7573746572030100909090909090909091970204a174a6557365723a61a12a03039192a17591920194c40101c4020203c40104cd10009197a174a6557365723a61a6557365723a6291a6557365723a6301030290"
     )
   })
 
@@ -215,7 +221,7 @@ describe("command bytes", () => {
         endpoints: [{ listener: "P", host: "h", port: 9092, securityProtocol: "P" }],
         rack: null
       },
-      "980101c00102a1649194a150a168cd2384a150c0"
+      "990102c00102a1649194a150a168cd2384a150c09ac0c0c2c2c0c0c09090c0"
     ],
     [{ _tag: "FenceNode", nodeId: 1, incarnation: 2, fenced: true }, "960201c00102c3"],
     [{ _tag: "UnregisterNode", nodeId: 300 }, "940301c0cd012c"],

@@ -12,7 +12,7 @@ const memberOf = (node: number): Member => ({ node, directoryId: `d${node}` })
 
 /** Nodes that start and stop with any release. Their responses and the decisions may be delayed. */
 class Model {
-  image: MetadataImage = emptyImage("c")
+  image: MetadataImage = emptyImage("c").with({ format: FORMAT_BASE })
   readonly running = new Map<number, NodeRelease>()
   #starts = 0
 
@@ -34,10 +34,10 @@ class Model {
   /** `between` runs after each response. Node 3 is a learner. */
   decide(isRequested: boolean, between: () => void = () => {}): UpgradeDecision {
     const { image } = this
-    const survey = new Map<number, NodeRelease | null | undefined>()
+    const survey = new Map<number, NodeRelease | undefined>()
     for (const node of NODES) {
       const release = this.running.get(node)
-      survey.set(node, release?.format === FORMAT_BASE ? null : release)
+      survey.set(node, release)
       between()
     }
     const configuration = { voters: [1, 2].map(memberOf), learners: [memberOf(3)] }
@@ -88,11 +88,11 @@ it("raises the format only if every member runs a release that supports it, and 
 
 it("names an older node, and a learner that has not registered", () => {
   const model = new Model()
-  model.start(1, 15, true)
+  model.start(1, 21, true)
   model.start(2, FORMAT_BASE)
   const { status, command } = model.decide(true)
   expect(command).toBeUndefined()
-  expect(status).toEqual({ state: "held", format: 14, targetFormat: 15, older: [2], unknown: [3], heldBy: [1] })
+  expect(status).toEqual({ state: "held", format: 20, targetFormat: 21, older: [2], unknown: [3], heldBy: [1] })
   expect(upgradeObstacles(status)).toEqual([
     "Node 2 runs an older release. Upgrade it.",
     "Node 3 is down, still starting or out of disk space. Bring it back, or remove it."
@@ -101,9 +101,9 @@ it("names an older node, and a learner that has not registered", () => {
 
 it("never lowers the format, and reports no hold after the upgrade", () => {
   const model = new Model()
-  for (const format of [16, 15]) model.apply({ _tag: "RaiseFormat", format, surveyedAt: 0 })
-  for (const node of NODES) model.start(node, 16, true)
+  for (const format of [22, 21]) model.apply({ _tag: "RaiseFormat", format, surveyedAt: 0 })
+  for (const node of NODES) model.start(node, 22, true)
   expect(model.decide(true)).toEqual({
-    status: { state: "none", format: 16, targetFormat: 16, older: [], unknown: [], heldBy: [] }
+    status: { state: "none", format: 22, targetFormat: 22, older: [], unknown: [], heldBy: [] }
   })
 })

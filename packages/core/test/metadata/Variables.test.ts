@@ -1,4 +1,4 @@
-import { expect, it } from "vitest"
+import { expect, it, vi } from "vitest"
 import { acksOf } from "../../src/metadata/Acknowledgement.ts"
 import type { CompareAndSet } from "../../src/metadata/Command.ts"
 import { commandProblem, FORMATS } from "../../src/metadata/Formats.ts"
@@ -25,10 +25,8 @@ it("changes a variable only from the expected value", () => {
   expect(replay(image, change("one", "two"), 1).image.variables.get("v")).toBe("two")
 })
 
-it("keeps variables in a snapshot, and writes the old version without them", () => {
+it("keeps variables in a snapshot", () => {
   expect([...decodeSnapshot(encodeSnapshot(image)).variables]).toEqual([["v", "one"]])
-  const [, version] = encodeSnapshot(replay(image, change("one", null), 1).image)
-  expect(version).toBe(3)
 })
 
 it("waits for a quorum with metadata.acks=leader", () => {
@@ -73,6 +71,7 @@ it.for(UNREADABLE)("lets the sweep and the scrub start over after %s, and replac
 
 it("rejects a variable before its first format", () => {
   const command = VARIABLES.sweep.change(image, { cursors: {}, changed: [] })
-  expect(commandProblem(FORMATS, image, command)).toContain("needs data format 16, but the cluster uses format 14")
-  expect(commandProblem(FORMATS, image.with({ format: 16 }), command)).toBeUndefined()
+  using _newer = vi.spyOn(VARIABLES.sweep, "firstFormat", "get").mockReturnValue(21)
+  expect(commandProblem(FORMATS, image, command)).toContain("needs data format 21, but the cluster uses format 20")
+  expect(commandProblem(FORMATS, image.with({ format: 21 }), command)).toBeUndefined()
 })

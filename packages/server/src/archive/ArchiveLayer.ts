@@ -12,7 +12,6 @@ import { Clock, Context, Effect, Exit, Layer, Semaphore } from "effect"
 import { Actor } from "../actor/Actor.ts"
 import { Alarm } from "../actor/Alarm.ts"
 import { Deadlines } from "../actor/Deadlines.ts"
-import { Upgrade } from "../cluster/Upgrade.ts"
 import { NodeConfig } from "../config/NodeConfig.ts"
 import { TransactionCoordinator } from "../coordinator/TransactionCoordinator.ts"
 import { processEnvironment } from "../io/process/Environment.ts"
@@ -95,10 +94,7 @@ const startActors = Effect.fnUntraced(function* (parts: ArchiverParts, participa
   const alarm = new Alarm(yield* Deadlines, parts.nowMs, () => actor.tell({}))
   yield* Effect.addFinalizer(() => Effect.sync(() => alarm.stop()))
   const isReadOnly = broker.boolean("archive.read.only")
-  const { awaitFirstFormat, isHeld } = yield* Upgrade
   const archiver = new Archiver({
-    awaitFirstFormat,
-    holdsUpgrade: isHeld,
     ...parts,
     prove: yield* startProver(parts),
     nodeId,

@@ -8,7 +8,7 @@
  * again.
  */
 import { makeUuid } from "@chronik-effect/core/base/Uuid.ts"
-import { type BrokerImage, emptyImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
+import { type BrokerImage, emptyImage, FORMAT_BASE } from "@chronik-effect/core/metadata/MetadataImage.ts"
 import { decodeSnapshot, encodeSnapshot } from "@chronik-effect/core/metadata/Snapshot.ts"
 import {
   type RecoveryReport,
@@ -25,7 +25,7 @@ import { attemptDisk, Disk, DiskError } from "../io/disk/Disk.ts"
 import * as DiskNode from "../io/disk/DiskNode.ts"
 import { recoverLog } from "../metadata/RaftRecovery.ts"
 import * as SnapshotFile from "../metadata/SnapshotFile.ts"
-import { MOVE_INTERRUPTED, NODE_FILE, readNodeFile } from "../storage/directory/NodeFile.ts"
+import { MOVE_INTERRUPTED, markFormat, NODE_FILE, readNodeFile } from "../storage/directory/NodeFile.ts"
 import { obsoleteDamageCheck } from "../storage/manifest/ObsoleteDamage.ts"
 import { WalCorrupt, type WalRecordVisitor } from "../storage/wal/Wal.ts"
 import { GEOMETRY } from "../storage/wal/WalLayer.ts"
@@ -73,6 +73,7 @@ export const recover = Effect.fnUntraced(function* (options: RecoveryOptions) {
   const random = yield* Effect.replicateEffect(Random.nextIntBetween(0, 255), 16)
   const next = { clusterId: makeUuid(Uint8Array.from(random)), voters: [self] }
   const payload = encodeSnapshot(soleSurvivorImage(image, self, next.clusterId, endOffset + 1))
+  yield* markFormat(directory, FORMAT_BASE)
   yield* writeClusterFile(directory, { ...file, recovering: true })
   yield* files.save({ endOffset: endOffset + 1, term, configuration: { voters: [self], learners: [] }, payload })
   yield* writeClusterFile(directory, next)

@@ -7,7 +7,7 @@
  * serve clients and are omitted.
  */
 
-import { isReservedListener } from "@chronik-effect/core/compatibility/ReservedListeners.ts"
+import { isReservedListener } from "@chronik-effect/core/metadata/PseudoEndpoints.ts"
 import * as Result from "effect/Result"
 
 export const SECURITY_PROTOCOLS = ["PLAINTEXT", "SSL", "SASL_PLAINTEXT", "SASL_SSL"] as const

@@ -5,7 +5,7 @@ import { formatOfSnapshot } from "@chronik-effect/core/metadata/Snapshot.ts"
 import { EntryKind } from "@chronik-effect/core/raft/Entry.ts"
 import type { Write } from "@chronik-effect/core/raft/Ready.ts"
 
-/** Uncommitted entries count too, because an older release cannot read them either. */
+/** Uncommitted entries count too, because the previous release cannot read them either. */
 export const formatOfLog = ({ snapshot, entries }: Pick<Write, "snapshot" | "entries">): number => {
   let format = snapshot === undefined ? FORMAT_BASE : formatOfSnapshot(snapshot.payload)
   for (const { kind, payload } of entries)

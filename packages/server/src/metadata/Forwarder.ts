@@ -165,7 +165,7 @@ export class Forwarder {
     if ("decidedAt" in command && !this.#isCurrent(command.decidedAt)) return ended(ErrorCode.NONE, STALE_DECISION, 0)
     const isRegistration = command._tag === "RegisterNode"
     const isRaise = command._tag === "RaiseFormat"
-    // This is an error and not a rejection, after which some releases would mark their directory as unusable.
+    // This is an error and not a rejection, after which the node would mark its directory as unusable.
     if (isRegistration && !this.#admitsRelease(command)) return ended(ErrorCode.UNSUPPORTED_VERSION, null, -1)
     const changesDirectory =
       isRegistration && (image.brokers.get(command.nodeId) ?? command).directoryId !== command.directoryId

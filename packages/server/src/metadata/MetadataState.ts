@@ -10,7 +10,7 @@ import type { BrokerConfig } from "@chronik-effect/core/config/BrokerConfig.ts"
 import type { MetadataAcks } from "@chronik-effect/core/metadata/Acknowledgement.ts"
 import type { Command } from "@chronik-effect/core/metadata/Command.ts"
 import { decodeCommand, encodeCommand } from "@chronik-effect/core/metadata/CommandCodec.ts"
-import { commandProblem, type Formats } from "@chronik-effect/core/metadata/Formats.ts"
+import { commandProblem, conversionBefore, type Formats } from "@chronik-effect/core/metadata/Formats.ts"
 import { deltaBetween } from "@chronik-effect/core/metadata/ImageDifference.ts"
 import { EMPTY_DELTA, type MetadataDelta } from "@chronik-effect/core/metadata/MetadataDelta.ts"
 import type { CommandResult, MetadataImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
@@ -146,7 +146,10 @@ export class State {
     const addition = additionOf(this.image, command)
     const noRoom = addition && this.memory.problem(this.image, addition)
     if (noRoom !== undefined) return this.#reject(noRoom, end)
-    const payload = encodeCommand(command, this.image.format)
+    const conversion = conversionBefore(this.image, command)
+    // The command reports a failure for both, because it cannot commit without the entry before it.
+    if (conversion !== undefined) this.propose(conversion, "quorum", { parent: origin.parent }, () => {})
+    const payload = encodeCommand(command)
     if (addition !== undefined) this.memory.hold(this.image, addition)
     const change = origin.change ?? beginChange()
     const waiter = this.#register(command._tag, payload, origin, (outcome, endOffset) => {

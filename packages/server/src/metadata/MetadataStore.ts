@@ -17,7 +17,12 @@
 import { assert } from "@chronik-effect/core/base/Assert.ts"
 import type { BrokerConfig } from "@chronik-effect/core/config/BrokerConfig.ts"
 import type { Command } from "@chronik-effect/core/metadata/Command.ts"
-import { type CommandResult, emptyImage, type MetadataImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
+import {
+  type CommandResult,
+  emptyImage,
+  FORMAT_BASE,
+  type MetadataImage
+} from "@chronik-effect/core/metadata/MetadataImage.ts"
 import { MetadataMemory, type Rejected } from "@chronik-effect/core/metadata/MetadataMemory.ts"
 import { decodeSnapshot, encodingSnapshot } from "@chronik-effect/core/metadata/Snapshot.ts"
 import { acceptsChanges } from "@chronik-effect/core/node/Standing.ts"
@@ -234,6 +239,10 @@ const makeSnapshots = Effect.fnUntraced(function* (
     "A snapshot of the metadata cannot be saved yet, and will be retried. The changes stay in the write-ahead log.",
     Effect.suspend(() => snapshot(state.image.offset))
   )
+  // The previous release could not read a snapshot that names an older format. The flusher starts after the conversion.
+  const converted = Effect.gen(function* () {
+    while (state.image.format < FORMAT_BASE) yield* state.awaitOffset(state.image.offset + 1)
+  })
   yield* supervise(
     {
       name: "metadata snapshots",
@@ -241,7 +250,7 @@ const makeSnapshots = Effect.fnUntraced(function* (
       waits: { queue: "enough entries for a new snapshot" },
       restart: withBackoff
     },
-    Effect.forever(Effect.andThen(Queue.take(due), saveNewest))
+    Effect.forever(Effect.all([Queue.take(due), converted, saveNewest]))
   )
   return snapshot
 })

@@ -8,7 +8,6 @@
 import { makeUuid } from "@chronik-effect/core/base/Uuid.ts"
 import { UNFINISHED } from "@chronik-effect/core/config/TopicConfig.ts"
 import type { CreateTopic } from "@chronik-effect/core/metadata/Command.ts"
-import { isTooNew } from "@chronik-effect/core/metadata/ConfigFormats.ts"
 import { type Decision, decideCreateTopic, type Rejection } from "@chronik-effect/core/metadata/Decide.ts"
 import type { CommandResult, MetadataImage, TopicImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
 import type { TopicRequest } from "@chronik-effect/core/metadata/TopicRequest.ts"
@@ -78,13 +77,13 @@ export const createTopic = (
       : commit(store, decision.success, timeoutMs)
   })
 
-/** Returns the topic that a Metadata request creates. If the format is too old, the queue library sets its config later. */
-export const automaticTopic = (image: MetadataImage, name: string, isJobTopic: boolean): NewTopic => ({
+/** Returns the topic that a Metadata request creates. */
+export const automaticTopic = (name: string, isJobTopic: boolean): NewTopic => ({
   name,
   numPartitions: -1,
   replicationFactor: -1,
   assignments: [],
-  configs: isJobTopic && !isTooNew(UNFINISHED, image) ? [{ name: UNFINISHED, value: "keep" }] : []
+  configs: isJobTopic ? [{ name: UNFINISHED, value: "keep" }] : []
 })
 
 /** Maps a failed proposal to the error that the client receives. */

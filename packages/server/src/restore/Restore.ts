@@ -1,7 +1,6 @@
 import type { ArchivedTopic } from "@chronik-effect/core/archive/ClusterState.ts"
 import { parseEntryName } from "@chronik-effect/core/archive/Names.ts"
 import {
-  archivedFormat,
   changedDefaults,
   defaultsCommand,
   discardCommands,
@@ -26,7 +25,6 @@ import { AccessControl } from "../access/AccessControl.ts"
 import { ownershipsOf, variableOf } from "../archive/journal/Ownership.ts"
 import { randomId } from "../archive/service/RandomId.ts"
 import { pendingAdoption } from "../archive/timeline/AdoptedTimeline.ts"
-import { Upgrade } from "../cluster/Upgrade.ts"
 import { NodeConfig } from "../config/NodeConfig.ts"
 import { MetadataStore } from "../metadata/MetadataStore.ts"
 import { decide, randomUuid } from "../metadata/TopicCreation.ts"
@@ -57,7 +55,7 @@ import {
   type Site,
   type Source
 } from "./Review.ts"
-import { archiveProblem, awaitInheritance, checkFormat, isOwnArchive } from "./Sharing.ts"
+import { archiveProblem, awaitInheritance, isOwnArchive } from "./Sharing.ts"
 
 const NODES_WAIT_MS = 30_000
 const PROGRESS_MS = 5_000
@@ -66,8 +64,8 @@ const CLIENT_ID = "__admin_client"
 const PRODUCER_ID_GAP_MIN = 2 ** 32
 const PRODUCER_ID_GAP_MAX = 2 ** 50
 
-/** Waits for the other nodes, so that they get their share of the replicas, and the cluster gets its format. */
-const awaitNodes = Effect.fnUntraced(function* (metadata: Metadata, { catalog }: Point) {
+/** Waits for the other nodes, so that they get their share of the replicas. */
+const awaitNodes = Effect.fnUntraced(function* (metadata: Metadata) {
   const { peers = [] } = yield* NodeConfig
   const absent = (): ReadonlyArray<number> =>
     peers.map(({ node }) => node).filter((node) => !metadata.image().brokers.has(node))
@@ -81,7 +79,6 @@ const awaitNodes = Effect.fnUntraced(function* (metadata: Metadata, { catalog }:
         Effect.logWarning(`Node ${absent().join(", ")} has not started, so the restore continues without it.`)
     }
   )
-  yield* Effect.timeoutOption((yield* Upgrade).settle(archivedFormat(catalog)), NODES_WAIT_MS)
 })
 
 /**
@@ -111,15 +108,14 @@ const growTopic = Effect.fnUntraced(function* (metadata: Metadata, { name, parti
   }
 })
 
-/** Gives the cluster its format and the archived defaults, and decides whether it continues on the packs of the point. */
+/** Gives the cluster the archived defaults, and decides whether it continues on the packs of the point. */
 const prepareSite = Effect.fnUntraced(function* (metadata: Metadata, point: Point, mayShare: boolean) {
   const { state } = point.catalog
   const missing = state.topics.filter(({ name }) => metadata.image().topic(name) === undefined)
   if (missing.length > 0) {
-    yield* awaitNodes(metadata, point)
+    yield* awaitNodes(metadata)
     const isUndecided = planOf(metadata.image())!.heir === undefined && missing.length === state.topics.length
-    if (isUndecided && mayShare && (yield* checkFormat(metadata.image(), point)))
-      yield* updatePlan(metadata, { heir: randomId(), archive: (yield* NodeConfig).archive })
+    if (isUndecided && mayShare) yield* updatePlan(metadata, { heir: randomId(), archive: (yield* NodeConfig).archive })
     yield* commitConfigs(metadata, () => [defaultsCommand(state)])
     for (const [name, value] of Object.entries(changedDefaults(state, metadata.brokerConfig())))
       yield* Effect.logInfo(`The restored topics keep the archived cluster's default ${name}=${value}.`)

@@ -6,12 +6,7 @@
 import { bytesOf, extentsEndingIn, type LogName } from "@chronik-effect/core/archive/Catalog.ts"
 import type { ArchivedTopic, ClusterState } from "@chronik-effect/core/archive/ClusterState.ts"
 import { parseEntryName } from "@chronik-effect/core/archive/Names.ts"
-import {
-  type PointAge,
-  restoredConfigs,
-  restoredFactor,
-  storableTopic
-} from "@chronik-effect/core/archive/StateCommands.ts"
+import { type PointAge, restoredConfigs, restoredFactor } from "@chronik-effect/core/archive/StateCommands.ts"
 import { ZERO_UUID } from "@chronik-effect/core/base/Uuid.ts"
 import type { BrokerConfig } from "@chronik-effect/core/config/BrokerConfig.ts"
 import { IS_MIRRORED, mirrorPhase } from "@chronik-effect/core/config/MirrorSource.ts"
@@ -48,7 +43,7 @@ import { type Access, archiveProblem } from "./Sharing.ts"
 const TIER_ADVICE =
   "To keep it tiered, start with empty data directories and --archive. For a rehearsal, also set archive.read.only=true."
 
-/** The new cluster, once it has its format and the archived defaults. */
+/** The new cluster, once it has the archived defaults. */
 export interface Site extends Access {
   readonly image: MetadataImage
   readonly broker: BrokerConfig
@@ -114,12 +109,10 @@ export const checkSettings = Effect.fnUntraced(function* ({ acls, users, topics 
 
 const reviewTopic = Effect.fnUntraced(function* (
   point: Point,
-  archived: ArchivedTopic,
-  { image, broker, heir }: Site,
+  topic: ArchivedTopic,
+  { broker, heir }: Site,
   age: PointAge
 ): Effect.fn.Return<RestoredTopic, never, NodeConfig> {
-  const { topic, warning: formatWarning } = storableTopic(archived, image)
-  if (formatWarning !== undefined) yield* Effect.logWarning(formatWarning)
   const { name, internal, partitions } = topic
   const losesTier = hasTier(topic.configs) && (yield* NodeConfig).archive === undefined
   const kept = losesTier ? { ...topic, configs: withoutTier(topic.configs) } : topic
@@ -143,7 +136,7 @@ const reviewTopic = Effect.fnUntraced(function* (
     configs: Object.entries(all).map(([name, value]) => ({ name, value }))
   }
   const isOffloaded = settings.isTiered && heir === undefined && !broker.boolean("archive.read.only")
-  return { topic: archived, request, tiers, copiedBytes, staysOnDisk: space !== undefined || !isOffloaded }
+  return { topic, request, tiers, copiedBytes, staysOnDisk: space !== undefined || !isOffloaded }
 })
 
 /** Returns each topic as the cluster will create it, and logs how that differs from the archived one. */

@@ -1,8 +1,5 @@
 /** Decides whether a restored cluster continues on the packs of its point, and waits until it has claimed them. */
 
-import { SHARING_DATA_FORMAT } from "@chronik-effect/core/archive/ClusterState.ts"
-import { hasTier } from "@chronik-effect/core/config/RestoredTier.ts"
-import type { MetadataImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
 import { tiersOf } from "@chronik-effect/core/metadata/Tiers.ts"
 import { ifIntact, loadCatalog, readTimelines } from "@chronik-effect/transfer/archive/Journal.ts"
 import { isRetained } from "@chronik-effect/transfer/archive/TimelineFacts.ts"
@@ -104,18 +101,6 @@ export const isOwnArchive = Effect.fnUntraced(
     )
   )
 )
-
-/** Returns whether the cluster has the data format for shared packs. */
-export const checkFormat = Effect.fnUntraced(function* (image: MetadataImage, { catalog }: Point) {
-  const hasFormat = image.format >= SHARING_DATA_FORMAT
-  if (!hasFormat && catalog.state.topics.some(({ configs }) => hasTier(configs)))
-    yield* Effect.logWarning(
-      `The restore copies all tiered records, because the cluster has not reached data format ${SHARING_DATA_FORMAT}. ` +
-        "To leave them in the archive, start all nodes together with this release, with empty data directories and " +
-        "without --hold-upgrade."
-    )
-  return hasFormat
-})
 
 /** Until the new timeline names the packs of its tiers, the archived cluster may delete them. */
 export const awaitInheritance = Effect.fnUntraced(function* (metadata: Metadata, store: ObjectStore, point: Point) {

@@ -14,7 +14,6 @@ import { openStore } from "@chronik-effect/transfer/objects/Open.ts"
 import { outlastOutages } from "@chronik-effect/transfer/objects/Outages.ts"
 import { Cause, Deferred, Effect, type Schedule } from "effect"
 import { supervise } from "../actor/Supervisor.ts"
-import { Upgrade } from "../cluster/Upgrade.ts"
 import { NodeConfig } from "../config/NodeConfig.ts"
 import type { RestoreSetting } from "../config/NodeSettings.ts"
 import { processEnvironment } from "../io/process/Environment.ts"
@@ -113,8 +112,6 @@ const complete = Effect.fnUntraced(function* (open: OpenStore) {
   const plan = planOf(metadata.image())
   const isUnfinished = plan !== undefined && isRestoring(metadata.image())
   if (isUnfinished) {
-    // Shared packs and some configs need a newer format. An unfinished restore has no data that an older release must open.
-    yield* (yield* Upgrade).confirmEarly
     if (plan.node !== nodeId) {
       yield* Effect.logInfo(
         `Node ${plan.node} is restoring the cluster from ${plan.from}. This node serves clients when it has finished. If node ${plan.node} stops, start it again.`

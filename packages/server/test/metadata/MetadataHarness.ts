@@ -157,7 +157,7 @@ export class ManualLog {
     this.hasSpace = true
     for (const [ticket, payload] of this.#waiting) this.proposed.push({ index: this.proposed.length, payload, ticket })
     this.#waiting.clear()
-    if (this.auto) queueMicrotask(() => this.commit())
+    if (this.auto) queueMicrotask(() => this.auto && this.commit())
   }
 }
 

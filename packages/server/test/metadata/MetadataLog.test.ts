@@ -1,6 +1,6 @@
 import { Prng } from "@chronik-effect/core/base/Prng.ts"
 import type { Command } from "@chronik-effect/core/metadata/Command.ts"
-import { emptyImage, type MetadataImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
+import { emptyImage, FORMAT_BASE, type MetadataImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
 import { replay } from "@chronik-effect/core/metadata/Replay.ts"
 import { encodeSnapshot } from "@chronik-effect/core/metadata/Snapshot.ts"
 import { WalRecordKind } from "@chronik-effect/core/wal/Block.ts"
@@ -19,8 +19,11 @@ import { fillSegment, framesOf, recycle } from "./MetadataWal.ts"
 
 const SNAPSHOTS = "/data/metadata"
 
+const CONVERSION: Command = { _tag: "RaiseFormat", format: FORMAT_BASE, surveyedAt: 0 }
+
 /** One change of each kind, so that a restart has to restore every kind of state. */
 const HISTORY: ReadonlyArray<Command> = [
+  CONVERSION,
   registration(1, 1),
   creation("a", 1, 3),
   creation("b", 2),
@@ -85,16 +88,18 @@ describe("a restart", () => {
           const random = new Prng(seed)
           const disk = new SimulatedDisk(seed)
           const first = yield* startNode(disk.service)
+          // A registration that is proposed before this entry is applied would add another one.
+          yield* first.store.propose(CONVERSION)
           const snapshotAfter = random.between(0, HISTORY.length)
           const crashAt = disk.operations + random.between(1, 40)
-          let responded = 0
+          let responded = 1
           let survivor: SimulatedDisk | undefined
           disk.onOperation = () => {
             if (disk.operations === crashAt) survivor = disk.crash("uneven", seed)
           }
           const proposing = yield* Effect.forkChild(
             Effect.forEach(
-              HISTORY,
+              HISTORY.slice(1),
               (command, n) =>
                 Effect.gen(function* () {
                   yield* first.store.propose(command, 60_000)
@@ -134,9 +139,9 @@ describe("a restart", () => {
       }
       const last = yield* startNode(disk)
       expect(last.store.image().topicCount).toBe(8)
-      // Four runs of four entries each, and the first entry of the fifth run.
-      expect(last.store.image().offset).toBe(4 * 4 + 2)
-      expect(last.log.snapshotOffset()).toBe(12)
+      // Four runs of four entries each, the format, and the first entry of the fifth run.
+      expect(last.store.image().offset).toBe(4 * 4 + 3)
+      expect(last.log.snapshotOffset()).toBe(13)
       yield* last.close
     })
   )
@@ -322,6 +327,19 @@ describe("snapshots", () => {
     })
   )
 
+  it.live("that are due wait until the log has a format that this release writes", () =>
+    Effect.gen(function* () {
+      const broker = new Map([["metadata.log.max.record.bytes.between.snapshots", "1000"]])
+      const disk = DiskMemory.make()
+      const node = yield* startNode(disk, { config: { broker } })
+      yield* proposeAll(node, [creation("a", 1, 500), creation("b", 2), creation("c", 3), registration(1, 1)])
+      yield* Effect.promise(() => eventually("the snapshot", () => node.log.snapshotOffset() > 0))
+      // The entries 2 to 4 are the topics, and entry 5 raises the format.
+      expect(snapshotNames(disk).map((name) => Number.parseInt(name, 10) > 5)).toEqual([true])
+      yield* node.close
+    })
+  )
+
   it.live("that are due on a full disk wait for space, with one warning and no unfinished file", () => {
     const lines: Array<string> = []
     const logger = Logger.make(({ logLevel, message }) => void lines.push(`${logLevel}: ${message}`))
@@ -329,6 +347,7 @@ describe("snapshots", () => {
       const disk = new SimulatedDisk(7)
       const broker = new Map([["metadata.log.max.record.bytes.between.snapshots", "1000"]])
       const node = yield* startNode(disk.service, { config: { broker } })
+      yield* node.store.propose(CONVERSION)
       let attempts = 0
       disk.reject = (operation, path) =>
         operation === "write" && path.includes(".snapshot") && ++attempts ? "ENOSPC" : undefined
@@ -338,7 +357,7 @@ describe("snapshots", () => {
       expect(failureOf(yield* Effect.exit(settleAll(node)))).toContain(".snapshot.tmp: ENOSPC")
       expect(disk.service.list(SNAPSHOTS)).toEqual([])
       disk.reject = () => undefined
-      yield* Effect.promise(() => eventually("the snapshot", () => node.log.snapshotOffset() === 3))
+      yield* Effect.promise(() => eventually("the snapshot", () => node.log.snapshotOffset() === 4))
       expect(lines).toEqual([expect.stringMatching(/^Warn: A snapshot of the metadata .* ENOSPC/)])
       expect(yield* restartsOf("metadata snapshots")).toBe(0)
       yield* node.close

@@ -2,7 +2,7 @@
  * The reports in `<timeline>/damage/`, which exist only while damage is known. Anyone may add one. The archiver checks
  * what they say, and replaces them with one of its own.
  */
-import { PAGED_FORMAT } from "@chronik-effect/core/archive/Format.ts"
+import { ARCHIVE_FORMAT } from "@chronik-effect/core/archive/Format.ts"
 import { type DamagedRange, DamageReport, KnownDamage } from "@chronik-effect/core/archive/KnownDamage.ts"
 import { Effect, Random } from "effect"
 import type { ObjectStore, StoreError } from "../objects/ObjectStore.ts"
@@ -46,13 +46,13 @@ export const readKnownDamage = (
 ): Effect.Effect<ReadonlyArray<DamagedRange>, ArchiveError | StoreError> =>
   Effect.flatMap(listReports(store, timeline), (keys) => Effect.map(readReports(store, keys), ({ ranges }) => ranges))
 
-/** Returns the report's key. The timeline must have reached `PAGED_FORMAT`. */
+/** Returns the report's key. */
 export const writeReport = Effect.fnUntraced(function* (
   store: ObjectStore,
   timeline: string,
   report: DamageReport
 ): Effect.fn.Return<string, StoreError> {
   const key = folderOf(timeline) + Math.abs(yield* Random.nextInt).toString(16)
-  yield* putDocument(store, PAGED_FORMAT, key, report)
+  yield* putDocument(store, ARCHIVE_FORMAT, key, report)
   return key
 })

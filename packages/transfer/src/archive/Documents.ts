@@ -77,7 +77,7 @@ export const putDocument = Effect.fnUntraced(function* (
     members.push(compress(Codec.GZIP, json, 1))
   }
   if (members.reduce((sum, { length }) => sum + length, 0) > DOCUMENT_BYTES_MAX) {
-    const message = `Cannot write ${key} to ${store.location}: a document above 1 GiB could not be read. End any upgrade, so that the catalog is stored in pages.`
+    const message = `Cannot write ${key} to ${store.location}: a document above 1 GiB could not be read.`
     return yield* new StoreError({ reason: "rejected", message })
   }
   yield* store.put(key, members)

@@ -1,11 +1,10 @@
 /** Writes and reads the pages of a catalog. Each page is stored twice, because many packs depend on it. */
 
 import { slimExtents } from "@chronik-effect/core/archive/Catalog.ts"
-import { type Extent, PAGED_FORMAT, Page } from "@chronik-effect/core/archive/Format.ts"
+import { ARCHIVE_FORMAT, type Extent, Page } from "@chronik-effect/core/archive/Format.ts"
 import { seenThrough } from "@chronik-effect/core/archive/InheritedExtents.ts"
 import { pageKeys } from "@chronik-effect/core/archive/Names.ts"
 import { fitsPage, ownedBy, sealedExtent } from "@chronik-effect/core/archive/Pages.ts"
-import { assert } from "@chronik-effect/core/base/Assert.ts"
 import { Effect } from "effect"
 import type { ObjectStore, StoreError } from "../objects/ObjectStore.ts"
 import { type ArchiveError, damaged, getDocument, orSpare, putDocument } from "./Documents.ts"
@@ -29,14 +28,12 @@ export const readPage = (store: ObjectStore, timeline: string, sealed: Extent): 
 /** Returns the sealed extent, after both copies were read back. */
 export const writePage = Effect.fnUntraced(function* (
   store: ObjectStore,
-  format: number,
   timeline: string,
   page: Page
 ): Effect.fn.Return<Extent, ArchiveError | StoreError> {
-  assert(format >= PAGED_FORMAT, "an older release would take a sealed extent for records")
   const sealed = sealedExtent(timeline, page.name, page.extents)
   for (const key of pageKeys(timeline, sealed)) {
-    yield* putDocument(store, format, key, page)
+    yield* putDocument(store, ARCHIVE_FORMAT, key, page)
     yield* readPageCopy(store, key, sealed)
   }
   return sealed

@@ -17,8 +17,6 @@ export class Problems {
   readonly documents = new Set<string>()
   /** The missing copies that an interrupted write or sweep explains. */
   readonly unfinished = new Set<string>()
-  /** The newest format of any document. */
-  format = 0
 
   /** Whether further problems would not be listed. */
   get isFull(): boolean {
@@ -42,11 +40,10 @@ export class Problems {
     )
   }
 
-  add({ found, documents, unfinished, format }: Problems): void {
+  add({ found, documents, unfinished }: Problems): void {
     for (const key of unfinished) if (this.unfinished.size < DOCUMENTS_MAX) this.unfinished.add(key)
     for (const damage of found) this.note(damage)
     for (const key of documents) if (this.documents.size < DOCUMENTS_MAX) this.documents.add(key)
-    this.format = Math.max(this.format, format)
   }
 
   /** Records damage and continues. A store that does not respond says nothing about the archive, so that still fails. */
@@ -69,7 +66,6 @@ export class Problems {
   ): Effect.Effect<Copies["intact"], ArchiveError | StoreError> {
     return Effect.map(checkCopies(store, key), ({ intact, bad }) => {
       const [copy] = bad
-      this.format = Math.max(this.format, intact?.format ?? 0)
       if (intact !== undefined && copy?.isMissing && mayLack.includes(copy.key)) this.unfinished.add(copy.key)
       else if (copy !== undefined) {
         this.note({ key: copy.key, detail: copy.message, ...(intact ? { hasIntactCopy: true } : { affects }) })

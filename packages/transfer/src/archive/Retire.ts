@@ -6,12 +6,10 @@ import {
   stateOf,
   type TimelineState
 } from "@chronik-effect/core/archive/Expiry.ts"
-import { formatEntryName, keyOf } from "@chronik-effect/core/archive/Names.ts"
 import { isFence, NO_WRITER, noticeKeys } from "@chronik-effect/core/archive/Notices.ts"
 import { mayHavePoint } from "@chronik-effect/core/archive/Succession.ts"
 import { Clock, Effect } from "effect"
 import type { ObjectStore, StoreError } from "../objects/ObjectStore.ts"
-import { checkCopies } from "./Copies.ts"
 import { ArchiveError } from "./Documents.ts"
 import { listEntries } from "./Journal.ts"
 import { readHistories, type TimelineHistory } from "./TimelineChoice.ts"
@@ -38,9 +36,8 @@ export const retireTimeline = Effect.fnUntraced(function* (
   if (isDryRun) return stateOf(old)
   const { head } = yield* readEnds(store, id)
   const sequence = lastSequence({ head })
-  const newest = head && (yield* checkCopies(store, keyOf(id, "journal", formatEntryName(head))))
   const timeMs = Math.floor(yield* Clock.currentTimeMillis)
-  yield* writeNotice(store, id, { kind: "retired", sequence, timeMs, by: NO_WRITER }, newest?.intact?.format)
+  yield* writeNotice(store, id, { kind: "retired", sequence, timeMs, by: NO_WRITER })
   return "retired"
 })
 

@@ -1,5 +1,5 @@
 /** Reads and writes the two copies of a timeline's document. Damage to them never hides a timeline. */
-import { PAGED_FORMAT, Timeline } from "@chronik-effect/core/archive/Format.ts"
+import { ARCHIVE_FORMAT, Timeline } from "@chronik-effect/core/archive/Format.ts"
 import { sequenceOfName, spareOf, TIMELINES } from "@chronik-effect/core/archive/Names.ts"
 import { assert } from "@chronik-effect/core/base/Assert.ts"
 import { Effect, Equal } from "effect"
@@ -29,13 +29,12 @@ export const readTimeline = (store: ObjectStore, id: string): Read<FoundTimeline
 /** Writes the copies that are missing, damaged or different. */
 export const writeTimeline = Effect.fnUntraced(function* (
   store: ObjectStore,
-  format: number,
   timeline: FoundTimeline
 ): Effect.fn.Return<void, ArchiveError | StoreError> {
   assert(timeline.isUnreadable === undefined, "a document must not be written without its contents")
-  for (const key of timelineKeys(timeline.id).slice(0, format >= PAGED_FORMAT ? 2 : 1))
+  for (const key of timelineKeys(timeline.id))
     if (!Equal.equals(yield* ifIntact(readTimelineCopy(store, key, timeline.id)), timeline))
-      yield* putDocument(store, format, key, timeline)
+      yield* putDocument(store, ARCHIVE_FORMAT, key, timeline)
 })
 
 const DOCUMENT = /^[0-9a-f]{16}\/(?:checkpoints|journal|spare(?:\/[a-z]+)?)\/(.+)$/

@@ -1,7 +1,7 @@
 /** Reads what decides whether a timeline expires, and what it keeps of others (docs/internals/timelines.md). */
 
 import { hasExpired, type Root, type TimelineFacts } from "@chronik-effect/core/archive/Expiry.ts"
-import { type Entry, type LastWrite, type LogChange, PAGED_FORMAT } from "@chronik-effect/core/archive/Format.ts"
+import { ARCHIVE_FORMAT, type Entry, type LastWrite, type LogChange } from "@chronik-effect/core/archive/Format.ts"
 import { type EntryName, spareOf } from "@chronik-effect/core/archive/Names.ts"
 import { isFence, type Notice, noticeCopies, noticesOf, parseNotice } from "@chronik-effect/core/archive/Notices.ts"
 import { localCommand } from "@chronik-effect/platform/terminal/LocalCommand.ts"
@@ -24,14 +24,8 @@ export const readNotices = Effect.fnUntraced(function* (
   return names.flatMap((name) => parseNotice(name) ?? [])
 })
 
-/** `format` is the archive format that the writer may use. */
-export const writeNotice = (
-  store: ObjectStore,
-  timeline: string,
-  notice: Notice,
-  format: number = PAGED_FORMAT
-): Effect.Effect<void, StoreError> =>
-  Effect.forEach(noticeCopies(timeline, notice, format), (key) => putDocument(store, PAGED_FORMAT, key, {}), {
+export const writeNotice = (store: ObjectStore, timeline: string, notice: Notice): Effect.Effect<void, StoreError> =>
+  Effect.forEach(noticeCopies(timeline, notice), (key) => putDocument(store, ARCHIVE_FORMAT, key, {}), {
     discard: true
   })
 

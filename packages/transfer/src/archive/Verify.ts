@@ -3,7 +3,7 @@
  * It tolerates a sweeper that runs meanwhile. Only `reportDamage` writes.
  */
 import { bytesOf } from "@chronik-effect/core/archive/Catalog.ts"
-import { type Extent, PAGED_FORMAT } from "@chronik-effect/core/archive/Format.ts"
+import type { Extent } from "@chronik-effect/core/archive/Format.ts"
 import { type DamageReport, KnownDamage, rangeOf } from "@chronik-effect/core/archive/KnownDamage.ts"
 import { packKey, pageKeys, TIMELINES } from "@chronik-effect/core/archive/Names.ts"
 import * as RecordBatch from "@chronik-effect/core/record/RecordBatch.ts"
@@ -29,9 +29,8 @@ export interface Verification extends ChosenPoint {
   readonly isPointIntact: boolean
   /** The first hundred of them. */
   readonly problems: ReadonlyArray<string>
-  /** What a running cluster may be able to repair, and the archive's format. */
+  /** What a running cluster may be able to repair. */
   readonly report: DamageReport
-  readonly format: number
 }
 
 const CONCURRENT_PACKS = 4
@@ -171,8 +170,7 @@ export const verifyArchive = Effect.fnUntraced(function* (
       isPointIntact,
       problems: textsOf(problems.findings),
       findings: [...problems.findings, ...findings],
-      report,
-      format: problems.format
+      report
     }
   }
   return yield* new ArchiveError({ _tag: "points-expire-too-fast", location: store.location })
@@ -181,10 +179,9 @@ export const verifyArchive = Effect.fnUntraced(function* (
 /** Leaves a report for the cluster, unless the existing ones say the same. */
 export const reportDamage = Effect.fnUntraced(function* (
   store: ObjectStore,
-  { timeline, report, format }: Verification,
+  { timeline, report }: Verification,
   isDryRun: boolean = false
 ): Effect.fn.Return<void, ArchiveError | StoreError> {
-  if (format < PAGED_FORMAT) return yield* new ArchiveError({ _tag: "reports-unsupported", format })
   if (isDryRun) return
   const known = yield* readReports(store, yield* listReports(store, timeline))
   const [news, documents] = [new KnownDamage(report.ranges), new Set(known.documents)]

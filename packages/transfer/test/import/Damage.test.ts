@@ -53,7 +53,7 @@ const TRANSACTIONS = [
 it("opens only the pages that are due, and knows the outcomes of transactions in the others", async () => {
   const { store, point } = await written(TRANSACTIONS)
   const seal = (extents: ReadonlyArray<Extent>, id: number) =>
-    run(writePage(store, ARCHIVE_FORMAT, TIMELINE, { name: packName(3, `${id}`), extents }))
+    run(writePage(store, TIMELINE, { name: packName(3, `${id}`), extents }))
   const pages = await Promise.all(point.catalog.logs[0]!.extents.map((one, i) => seal([one], i)))
   const log = { ...point.catalog.logs[0]!, extents: [pages[0]!, await seal(pages.slice(1), 9)] }
   expect(await read(store, point, [log])).toMatchObject({ offsets: [0, 2, 4], lost: [] })

@@ -52,20 +52,6 @@ const DECISIONS: ReadonlyArray<Mutation> = [
   ),
   afterFullRestore("no restore counts as complete", EXPIRY, "return start.isComplete", "return false"),
   afterFullRestore("the shorter retention ends a timeline", EXPIRY, "Math.max(...[old.terms", "Math.min(...[old.terms"),
-  inScene("the timeline of an older release stays")(
-    "the timeline of an older release is replaced",
-    FACTS,
-    "newest?.terms, lastWrite: newest?.lastWrite",
-    "newest?.terms ?? { retentionMs: 800, lagMaxMs: 400 }, lastWrite: newest?.lastWrite ?? head"
-  ),
-  bySeeds(
-    "a walk skips a page at the window's edge",
-    "core/src/archive/Reach.ts",
-    "first <= range.last",
-    "first < range.last"
-  ),
-  bySeeds("the full pass stays at its first window", "core/src/archive/SweepPlan.ts", "0 : done.last + 1", "0 : 0"),
-  inOpenClaim("the sweeper ignores an open claim", GARBAGE, "root === undefined &&", "false &&"),
   inScene("a timeline without a document keeps what it uses")(
     "a timeline without a document keeps nothing",
     FACTS,

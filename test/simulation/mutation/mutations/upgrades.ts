@@ -6,7 +6,7 @@ const foundBy = mutationsByScene("upgrades")
 const held = foundBy("an upgrade is held by one node, also while that node is down")
 const remembered = foundBy("an upgrade stays held after a restart or a rebuild without the setting")
 const replaced = foundBy("an upgrade can be abandoned on an empty and on a rebuilt disk")
-const gated = foundBy("an upgrade must end before new commands and archive formats are used")
+const gated = foundBy("an upgrade must end before new commands are used")
 const former = foundBy("an upgrade keeps the former directories of a node")
 
 const REGISTRATION = "core/src/metadata/RegistrationCodec.ts"
@@ -16,21 +16,9 @@ const RAFT_NODE = "server/src/metadata/RaftNode.ts"
 
 export const UPGRADE_MUTATIONS: ReadonlyArray<Mutation> = [
   former(
-    "a registration gets version 2 during a hold",
-    "server/src/metadata/MetadataState.ts",
-    "encodeCommand(command, this.image.format)",
-    "encodeCommand(command, 18)"
-  ),
-  former(
-    "a registration loses its former directories in version 2",
+    "a registration loses its former directories",
     REGISTRATION,
     "node.formerDirectories?.map(packFormerDirectory) ?? []",
-    "[]"
-  ),
-  former(
-    "a registration loses its last copies in version 1",
-    "core/src/compatibility/PseudoEndpoints.ts",
-    "logIds.map(Number)",
     "[]"
   ),
   held("an upgrade ignores another node's hold", DECISION, 'state === "held" && !isRequested', "false"),
@@ -67,7 +55,12 @@ export const UPGRADE_MUTATIONS: ReadonlyArray<Mutation> = [
   ),
   remembered("an upgrade's hold ends with a restart", NODE_FILE, "stored.heldAt === stored.format", "false"),
   remembered("an upgrade's hold ends with a rebuild", NODE_FILE, "...next, heldAt,", "...next,"),
-  replaced("an upgrade gives an empty disk the newest format", NODE_FILE, "hasPeers || holdsUpgrade", "holdsUpgrade"),
+  replaced(
+    "an upgrade gives an empty disk the newest format",
+    NODE_FILE,
+    "newNodeFile(identity, FORMAT_BASE)",
+    "newNodeFile(identity, yield* newestFormat)"
+  ),
   replaced(
     "an upgrade gives a rebuilt disk the newest format",
     NODE_FILE,
@@ -86,17 +79,10 @@ export const UPGRADE_MUTATIONS: ReadonlyArray<Mutation> = [
     "formatOfSnapshot(snapshot.payload)",
     "FORMAT_BASE"
   ),
-  foundBy("an upgrade is marked at startup if only the metadata has it")(
-    "an upgrade in the recovered log goes unnoticed",
-    RAFT_NODE,
-    "formatOfLog(options.log.recovered)",
-    "0"
-  ),
-  gated("an upgrade allows new commands at once", "core/src/metadata/Formats.ts", "needed <= image.format", "true"),
   gated(
-    "an upgrade writes the new archive format at once",
-    "server/src/archive/journal/JournalWriter.ts",
-    "formatInUse(formats, metadata.image())",
-    "formats.at(-1)"
+    "an upgrade allows new commands at once",
+    "core/src/metadata/Formats.ts",
+    "needed <= formatInUse(image)",
+    "true"
   )
 ]

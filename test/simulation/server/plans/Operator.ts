@@ -3,7 +3,6 @@
 import type { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
 import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 import { MEMBERSHIP_CONFIG } from "@chronik-effect/core/metadata/DesiredMembership.ts"
-import { FORMATS } from "@chronik-effect/core/metadata/Formats.ts"
 import type { MetadataImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
 import { adminErrorOf, makeInternalClient } from "@chronik-effect/server/admin/caller/InternalClient.ts"
 import { handlersFor } from "@chronik-effect/server/admin/handlers/AdminHandlers.ts"
@@ -14,6 +13,7 @@ import { inProcessClients } from "@chronik-effect/server/security/InProcessClien
 import { LogCleaner } from "@chronik-effect/server/storage/cleaning/LogCleaner.ts"
 import { Retention } from "@chronik-effect/server/storage/cleaning/Retention.ts"
 import { type Context, Effect, Logger, type Result, Scope } from "effect"
+import { NEXT_RELEASE } from "../../../support/NextRelease.ts"
 import { SimObjectStore } from "../archive/SimObjectStore.ts"
 import { Hosts } from "../expiry/Hosts.ts"
 import type { ServerNode, Services } from "../ServerNode.ts"
@@ -123,11 +123,10 @@ export class Operator {
 
   /** Restarts all nodes on a release with one more format, and holds the upgrade. */
   upgrade(): void {
-    const newest = FORMATS.at(-1)!
     this.settle()
     this.hosts.stop(this.nodes)
     for (const node of this.nodes) {
-      node.release = { ...node.release, formats: [...FORMATS, { ...newest, format: newest.format + 1 }] }
+      node.release = NEXT_RELEASE
       node.settings = { ...node.settings, holdsUpgrade: true }
     }
     this.hosts.start(this.nodes)

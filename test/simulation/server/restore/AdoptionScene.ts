@@ -20,7 +20,7 @@ import { type SampleLog, START, writeTieredArchive } from "./TieredArchive.ts"
 export const POINT_MS = EPOCH_MS - 60_000
 const LIMITS = { maxBytes: 1_000_000, minBytes: 1, maxWaitMs: 500 }
 
-interface Start extends Pick<Partial<NodeConfigValues>, "archive" | "holdsUpgrade"> {
+interface Start extends Pick<Partial<NodeConfigValues>, "archive"> {
   readonly restore?: Partial<RestoreSetting>
   readonly tuning?: Partial<Tuning>
   readonly configs?: Readonly<Record<string, string>>

@@ -38,9 +38,7 @@ export const writeTieredArchive = Effect.fnUntraced(function* (store: ObjectStor
     ...mixedLog(random, { baseOffset: START, extents: EXTENTS, producers, timestamp: timeMs, save })
   })
   const seal = (all: ReadonlyArray<Extent>) =>
-    Effect.forEach(Arrays.chunksOf(all, 2), (extents) =>
-      writePage(store, format, TIMELINE, { name: nextName(), extents })
-    )
+    Effect.forEach(Arrays.chunksOf(all, 2), (extents) => writePage(store, TIMELINE, { name: nextName(), extents }))
   const samples = [
     ...Arrays.makeBy(PARTITIONS, (partition) => logOf("tiered", partition, [1, 2, 3])),
     logOf("plain", 0, [])

@@ -64,8 +64,6 @@ const restart = ({ cluster }: Scene, from: MemoryStore | undefined, archive: Mem
   for (const node of cluster.nodes) {
     if (node.up) node.crash("lost")
     node.settings = { ...(from && { restore: { from: from.location } }), ...(archive && { archive: archive.location }) }
-    // In the newest format, the tier would be inherited instead of copied.
-    if (from !== undefined && from === archive) node.settings = { ...node.settings, holdsUpgrade: true }
     node.sizes = { ...node.sizes, objectStore: (at) => (at === from?.location ? from : archive!) }
     node.archiveTuning = { ...node.archiveTuning, packBytes: 256 * 1024 }
     node.hasTimeServer = true
@@ -87,6 +85,13 @@ const expectRecords = (scene: Scene, topic = "t", start = START) => {
   expect(records.map(({ offset, value }) => offset - value![0]!)).toEqual(Array(2 * BATCHES).fill(start))
 }
 
+/** A restore from a copy cannot inherit the tier, although its own archive has the same timeline. */
+const copyOf = ({ objects }: MemoryStore): MemoryStore => {
+  const copy = new MemoryStore("s3://copy")
+  for (const [key, bytes] of objects) copy.objects.set(key, bytes)
+  return copy
+}
+
 /** Runs a restore until it has offloaded the first half, and cannot read the second. */
 const restoreHalf = (scene: Scene, from: MemoryStore, archive: MemoryStore) => {
   const last = [...from.objects.keys()].findLast((key) => key.startsWith(`${TIMELINE}/packs/`))
@@ -100,12 +105,13 @@ const restoreHalf = (scene: Scene, from: MemoryStore, archive: MemoryStore) => {
 
 it("a cluster's restore waits for the archive, survives crashes, and offloads records without timestamps", async () => {
   const store = await sourceArchive(-1)
+  const from = copyOf(store)
   play(3, (scene) => {
     store.fault = noPacks
-    restart(scene, store, store)
+    restart(scene, from, store)
     scene.until("the restore waits", () => warningsOf(scene).some((line) => WAITS.test(line)), 20_000)
-    restoreHalf(scene, store, store)
-    restart(scene, store, store)
+    restoreHalf(scene, from, store)
+    restart(scene, from, store)
     ready(scene)
     expect(logOf(scene).localStartOffset).toBeGreaterThanOrEqual(START + BATCHES)
     expectRecords(scene)
@@ -114,9 +120,9 @@ it("a cluster's restore waits for the archive, survives crashes, and offloads re
 
 it.each(["the same", "another"])("an abandoned attempt does not block a second one into %s prefix", async (which) => {
   const from = await sourceArchive()
-  const archive = which === "another" ? new MemoryStore("s3://other") : from
+  const archive = which === "another" ? new MemoryStore("s3://other") : copyOf(from)
   play(1, (scene) => restoreHalf(scene, from, archive))
-  expect((await Effect.runPromise(choosePoint(from, {}))).timeline).toBe(TIMELINE)
+  expect((await Effect.runPromise(choosePoint(which === "another" ? from : archive, {}))).timeline).toBe(TIMELINE)
   play(1, (scene) => {
     // Each simulation starts at the same time, but this attempt comes after the first.
     scene.pass(60_000)

@@ -22,12 +22,12 @@ export const NEW = FORMAT + 1
 /** Longer than the controller's longest pause between two surveys. */
 export const SETTLE_MS = 6_000
 
-/** Describes a release in which the command `SetFeature` and archive format 2 come with `NEW`. */
+/** Describes a release in which the command `SetFeature` comes with `NEW`. */
 const releaseWith = (newest: number): Release => ({
   version: `${newest}.0.0`,
   formats: [
-    ...FORMATS.map(({ format, commands }) => ({ format, archive: 1, commands: { ...commands, SetFeature: 0 } })),
-    ...Array.from({ length: newest - OLD }, (_, i) => ({ format: NEW + i, archive: 2, commands: { SetFeature: 1 } }))
+    ...FORMATS.map(({ format, commands }) => ({ format, commands: { ...commands, SetFeature: 0 } })),
+    ...Array.from({ length: newest - OLD }, (_, i) => ({ format: NEW + i, commands: { SetFeature: 1 } }))
   ]
 })
 
@@ -43,22 +43,20 @@ export class Rollout {
   readonly scene: Scene
   readonly volumes: Volumes
   readonly all: ReadonlyArray<number>
-  readonly #releaseOf: (format: number) => Release
 
-  constructor(scene: Scene, first: number = OLD, releaseOf = releaseWith) {
-    this.#releaseOf = releaseOf
+  constructor(scene: Scene) {
     this.scene = scene
     this.all = scene.cluster.nodes.map(({ node }) => node)
-    for (const node of scene.cluster.nodes) node.release = releaseOf(first)
+    for (const node of scene.cluster.nodes) node.release = releaseWith(OLD)
     scene.begin()
-    this.mustReach(first)
+    this.mustReach(OLD)
     this.volumes = new Volumes(scene, this.all)
     this.volumes.write()
   }
 
   start(id: number, format: number, { holds, volume }: Install = {}): void {
     const node = this.scene.cluster.node(id)
-    node.release = this.#releaseOf(format)
+    node.release = releaseWith(format)
     node.settings = { ...node.settings, holdsUpgrade: holds }
     this.volumes.swap(id, volume ?? this.volumes.stop(id))
   }

@@ -161,14 +161,6 @@ const anotherArchive: AdoptionSteps = (_, adoption) => {
   adoption.read()
 }
 
-const olderFormat: AdoptionSteps = (_, adoption) => {
-  adoption.restoreHalf({ holdsUpgrade: true })
-  adoption.includes(adoption.warnings, "The restore copies all tiered records")
-  adoption.restore()
-  adoption.equal("the shared part", adoption.sharedPart("tiered"), 0)
-  adoption.read()
-}
-
 const withoutLimits: AdoptionSteps = (scene, adoption) => {
   adoption.restore()
   const tierEnd = adoption.localStart()
@@ -234,7 +226,7 @@ export const ADOPTION_SCENES: ReadonlyArray<Play> = [
   adoptionScene("a restored node does not continue on a pack that its import found damaged", 1, recoveredImport),
   adoptionScene("an inheritance can be abandoned, or discarded for another point", 1, anotherPoint),
   adoptionScene("a restore does not depend on the packs in a copy of its archive", 1, anotherArchive),
-  adoptionScene("a restore that began in an older format copies the tier", 3, olderFormat, 2),
+
   adoptionScene("a tier without a local retention is restored as it was", 1, withoutLimits),
   adoptionScene("a restore fails if its point expires before its tier is claimed", 1, sweptParent),
   adoptionScene("a restore reports the damage in a tier that it inherits", 1, damagedTier)

@@ -70,8 +70,6 @@ const outdatedCopyAcknowledges = (scene: Scene): void => {
 
 /** The node writes claims when it opens its logs, and may then wait for the cluster for any length of time. */
 const upgradeWithoutCluster = (scene: Scene): void => {
-  // With a newer format in the metadata log, opening that log would already mark the directory.
-  scene.cluster.node(2).settings = { holdsUpgrade: true }
   scene.begin()
   const volumes = new Volumes(scene, [1, 2, 3])
   for (const id of [2, 3]) volumes.stop(id)

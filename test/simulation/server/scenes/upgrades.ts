@@ -1,19 +1,8 @@
-/** Scenarios in which nodes move between two releases with different formats. */
-import { gunzipSync } from "node:zlib"
-import { ARCHIVE_FORMAT } from "@chronik-effect/core/archive/Format.ts"
-import { TIMELINES } from "@chronik-effect/core/archive/Names.ts"
-import { utf8Text } from "@chronik-effect/core/base/Bytes.ts"
 import { mayRegister, raisedFormat } from "@chronik-effect/core/metadata/CommandCodec.ts"
-import { FORMATS, type Format } from "@chronik-effect/core/metadata/Formats.ts"
-import { Archive } from "@chronik-effect/server/archive/service/Archive.ts"
-import type { Release } from "@chronik-effect/server/config/Release.ts"
 import { writeWhole } from "@chronik-effect/server/io/disk/Disk.ts"
 import { MetadataStore } from "@chronik-effect/server/metadata/MetadataStore.ts"
-import { FORMAT } from "@chronik-effect/server/storage/directory/NodeFile.ts"
-import { verifyArchive } from "@chronik-effect/transfer/archive/Verify.ts"
-import { Context, Effect } from "effect"
+import { Context } from "effect"
 import type { SimulatedDisk } from "../../../durability/SimulatedDisk.ts"
-import { SimObjectStore } from "../archive/SimObjectStore.ts"
 import { identityOn } from "../operators/Volume.ts"
 import { imageAt } from "../ServerWiping.ts"
 import { FINISH, NEW, OLD, Rollout, SETTLE_MS } from "./Rollout.ts"
@@ -235,53 +224,19 @@ const crashes = (rollout: Rollout, victimOf: (scene: Scene) => number): void => 
   scene.must("the previous release both opened and rejected the directory", outcomes.size === 2)
 }
 
-const withArchive = (scene: Scene): SimObjectStore => {
-  const store = new SimObjectStore(scene.kernel)
-  for (const node of scene.cluster.nodes) {
-    node.settings = { archive: store.location }
-    node.sizes = { ...node.sizes, objectStore: () => store }
-  }
-  return store
-}
-
-const formatsIn = ({ objects }: SimObjectStore): ReadonlyArray<number> =>
-  [...objects]
-    .filter(([key]) => !key.includes("/packs/"))
-    .map(([, bytes]): number => JSON.parse(utf8Text(gunzipSync(bytes)).split("\n")[0]!).format)
-
-const newArchive = (scene: Scene): void => {
-  const store = withArchive(scene)
-  scene.begin()
-  scene.until("the archive has a point", () => [...store.objects.keys()].some((key) => key.includes("-point-")))
-  scene.must(`all documents are new: ${formatsIn(store)}`, Math.min(...formatsIn(store)) === ARCHIVE_FORMAT)
-}
-
-/** Unlike `releaseWith`, this uses the real table of formats. */
-const realRelease = (newest: number): Release => ({
-  version: `${newest}.0.0`,
-  formats: FORMATS.filter((row) => row.format <= newest)
-})
-
-/** Node 3 leaves its last copy under version 1 of the registration, and returns to it under version 2. */
-const formerDirectory = (scene: Scene): void => {
-  const rollout = new Rollout(scene, 17, realRelease)
-  const { volumes, all } = rollout
-  const mustBeStoredIn = (version: number): void => {
-    const { shared, image } = Context.get(scene.cluster.node(3).services!, MetadataStore)
-    const { payload } = shared!.log.entryAt(image().brokers.get(3)!.registeredAt - 1)!
-    scene.must(`the registration has version ${version}`, mayRegister(payload) && payload[2] === version)
-  }
+/** Node 3 leaves its last copy before the upgrade has ended, and returns to it afterward. */
+const formerDirectory = (rollout: Rollout): void => {
+  const { scene, volumes, all } = rollout
   volumes.create([3], "first")
-  rollout.install(all, FORMAT, { holds: true })
+  rollout.install(all, NEW, { holds: true })
   const original = volumes.swap(3, "empty", ["first"])
   volumes.mustCatchUp(3)
   volumes.create([3], "second")
-  mustBeStoredIn(1)
   rollout.run(1, FINISH)
-  rollout.mustReach(FORMAT)
+  rollout.mustReach(NEW)
   for (const id of [1, 2]) {
     rollout.run(id, SNAPSHOT)
-    rollout.install([id], FORMAT)
+    rollout.install([id], NEW)
   }
   const formerOf3 = () => imageAt(scene.cluster.node(scene.controller))!.brokers.get(3)!.formerDirectories!
   scene.must("the new snapshot has the last copy", formerOf3()[0]?.lastCopies.length === 1)
@@ -289,67 +244,33 @@ const formerDirectory = (scene: Scene): void => {
   volumes.mustExit(3, "may hold the last copy of second:0.")
   volumes.swap(3, volumes.stop(3), ["second"])
   volumes.mustCatchUp(3)
-  rollout.install([3], FORMAT)
-  mustBeStoredIn(2)
-  volumes.mustHaveAllRecords()
+  rollout.install([3], NEW)
 }
 
-const fromEarlierFormat = (scene: Scene, { format, archive }: Format): void => {
-  const store = withArchive(scene)
-  const rollout = new Rollout(scene, format, realRelease)
-  const mustWrite = (expected: number): void => {
-    rollout.volumes.write()
-    rollout.run(
-      1,
-      Effect.flatMap(Archive, (one) => one!.sync)
-    )
-    scene.must(`the archive has format ${expected}`, Math.max(...formatsIn(store)) === expected)
-  }
-  for (const release of [FORMAT, format, FORMAT]) {
-    rollout.install(rollout.all, release, { holds: true })
-    mustWrite(archive)
-  }
-  rollout.run(1, FINISH)
-  rollout.mustReach(FORMAT)
-  mustWrite(ARCHIVE_FORMAT)
-  const { problems } = scene.finish("the verification", verifyArchive(store, {}))
-  scene.must(`the archive is intact: ${problems}`, problems.length === 0)
-  scene.must("it has one timeline", [...store.objects.keys()].filter((key) => key.startsWith(TIMELINES)).length === 1)
-  rollout.volumes.mustHaveAllRecords()
-}
-
-const gated = (scene: Scene): void => {
-  const store = withArchive(scene)
-  const rollout = new Rollout(scene)
-  const written = (): string => {
-    rollout.volumes.write()
-    rollout.run(
-      1,
-      Effect.flatMap(Archive, (archive) => archive!.sync)
-    )
-    const formats = formatsIn(store)
+const gated = (rollout: Rollout): void => {
+  const setFeature = (): string => {
     const result = rollout.run(
       1,
       MetadataStore.use(({ propose }) => propose({ _tag: "SetFeature", name: "f", level: 1 }))
     )
-    return `archive ${Math.max(...formats)}: ${result._tag === "Rejected" ? result.message : result._tag}`
+    return result._tag === "Rejected" ? result.message : result._tag
   }
   rollout.install(rollout.all, NEW, { holds: true })
-  const before = written()
-  scene.must(`nothing new is written: ${before}`, before.startsWith(`archive 1: This change needs data format ${NEW}`))
+  const before = setFeature()
+  rollout.scene.must(`nothing new is written: ${before}`, before.startsWith(`This change needs data format ${NEW}`))
   rollout.run(1, FINISH)
-  const after = written()
-  scene.must(`both are new afterward: ${after}`, after === "archive 2: Applied")
+  const after = setFeature()
+  rollout.scene.must(`the command is applied afterward: ${after}`, after === "Applied")
 }
 
-/** The last release before the gate stores the entry, and only then stops. */
-const unmarked = (rollout: Rollout): void => {
-  rollout.install([1], NEW)
-  const disk = rollout.volumes.stop(1)
-  const file = JSON.stringify({ ...identityOn(disk), format: OLD })
-  writeWhole(disk.service, "/data", "node.json", new TextEncoder().encode(file))
-  rollout.install([1], NEW, { holds: true })
-  rollout.mustReach(NEW)
+const newCluster = (scene: Scene): void => {
+  const { nodes } = scene.cluster
+  for (const node of scene.cluster.nodes) node.settings = { holdsUpgrade: true }
+  scene.begin()
+  for (const node of nodes) {
+    scene.must(`node ${node.node} serves with format ${OLD}`, imageAt(node)?.format === OLD)
+    scene.must(`node ${node.node} has it in its directory`, identityOn(node.disk)?.format === OLD)
+  }
 }
 
 const play = (name: string, nodes: number, steps: (rollout: Rollout) => void): Play => ({
@@ -382,7 +303,6 @@ export const UPGRADE_SCENES: ReadonlyArray<Play> = [
   play("an upgrade waits on a node that cannot mark its directory", 3, fullDisk),
   play("an upgrade stays held while the disk of a single node is full", 1, noSpace),
   play("an upgrade stays held while one of three disks is full", 3, noSpace),
-  play("an upgrade is marked at startup if only the metadata has it", 1, unmarked),
   play("an upgrade survives a crash of a single node at each step", 1, (rollout) => crashes(rollout, () => 1)),
   play("an upgrade survives a crash of the controller at each step", 3, (rollout) =>
     crashes(rollout, ({ controller }) => controller)
@@ -390,23 +310,12 @@ export const UPGRADE_SCENES: ReadonlyArray<Play> = [
   play("an upgrade survives a crash of a follower at each step", 3, (rollout) =>
     crashes(rollout, (scene) => scene.othersThan(scene.controller)[0]!)
   ),
-  {
-    name: "an upgrade must end before new commands and archive formats are used",
-    nodes: 3,
-    startsNodes: true,
-    play: gated
-  },
-  { name: "an upgrade keeps the former directories of a node", nodes: 3, startsNodes: true, play: formerDirectory },
+  play("an upgrade must end before new commands are used", 3, gated),
+  play("an upgrade keeps the former directories of a node", 3, formerDirectory),
   ...[1, 3].map((nodes) => ({
-    name: `an upgrade of a new cluster of ${nodes} ends before its archive begins`,
+    name: `an upgrade's hold starts a new cluster of ${nodes} at the previous release's format`,
     nodes,
     startsNodes: true,
-    play: newArchive
-  })),
-  ...FORMATS.slice(0, -1).map((row) => ({
-    name: `an upgrade from format ${row.format} can be taken back, and continues the archive`,
-    nodes: 3,
-    startsNodes: true,
-    play: (scene: Scene) => fromEarlierFormat(scene, row)
+    play: newCluster
   }))
 ]

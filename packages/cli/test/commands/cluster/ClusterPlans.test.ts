@@ -1,9 +1,11 @@
 /** The plans for replicas and nodes. One cluster with a held upgrade loses a node, in the order of these tests. */
+
 import type { AdminApi } from "@chronik-effect/admin/api/AdminApi.ts"
 import { openClients } from "@chronik-effect/admin/NodeClient.ts"
 import { Kafka, logLevel } from "kafkajs"
 import { afterAll, beforeAll, expect, it, onTestFinished } from "vitest"
 import { commandLine } from "../../../../../test/support/CommandLine.ts"
+import { HELD_UPGRADE } from "../../../../../test/support/NextRelease.ts"
 import { Site } from "../../../../../test/support/Site.ts"
 
 const site = new Site()
@@ -17,7 +19,7 @@ const offsetsOf = async (group: string): Promise<ReadonlyArray<number>> =>
   (await json(`group describe ${group}`)).positions.map(({ committed }: { committed: number }) => committed)
 
 beforeAll(async () => {
-  await site.startCluster(3, () => ({ holdsUpgrade: true }))
+  await site.startCluster(3, () => HELD_UPGRADE)
   admin = clients.connect({ address: adminAddress() })
   await run("topic create orders lost -p 2 -r 3")
   for (const partition of [0, 1]) await admin.produce({ topic: "lost", records: [{ value: "a", partition }] })
@@ -57,8 +59,8 @@ it("a new replication factor makes the moves that its plan shows, and an older p
 
 it("the end of an upgrade, a feature flag and a forgotten node have plans", async () => {
   const { stdout } = await commandLine("cluster", "finish-upgrade", "--dry-run", "--admin", adminAddress())
-  expect(stdout).toContain("The data format will rise from 14")
-  expect((await admin.plan({ call: "finishUpgrade" })).effects).toMatchObject([{ from: 14 }])
+  expect(stdout).toContain("The data format will rise from 20 to 21")
+  expect((await admin.plan({ call: "finishUpgrade" })).effects).toMatchObject([{ from: 20 }])
   const lower = await admin.plan({ call: "updateFeature", feature: "group.version", level: 0, downgrade: true })
   expect(lower).toMatchObject({ effects: [{ from: 1, to: 0 }], warnings: [expect.stringContaining("stop working")] })
   await expect(admin.plan({ call: "forgetNode", node: 2 })).rejects.toThrow("is up or has replicas")

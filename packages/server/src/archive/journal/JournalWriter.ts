@@ -4,6 +4,7 @@ import type { Catalog } from "@chronik-effect/core/archive/Catalog.ts"
 import type { ClusterState } from "@chronik-effect/core/archive/ClusterState.ts"
 import { Draft } from "@chronik-effect/core/archive/Draft.ts"
 import {
+  ARCHIVE_FORMAT,
   type Entry,
   LINEAGE_FORMAT,
   type LogChange,
@@ -23,16 +24,14 @@ import {
 } from "@chronik-effect/core/archive/Names.ts"
 import { type Contents, lastWriteOf, type NextEntry } from "@chronik-effect/core/archive/Writes.ts"
 import { assert } from "@chronik-effect/core/base/Assert.ts"
-import { formatInUse } from "@chronik-effect/core/metadata/Formats.ts"
 import type { MetadataImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
 import { restoredPointOf } from "@chronik-effect/core/metadata/RestoreVariables.ts"
 import { tierOf, tiersOf } from "@chronik-effect/core/metadata/Tiers.ts"
 import { type ArchiveError, damaged } from "@chronik-effect/transfer/archive/Documents.ts"
-import { type LoadedCatalog, listEntryCopies, readEntry, writeEntry } from "@chronik-effect/transfer/archive/Journal.ts"
+import { type LoadedCatalog, listEntryCopies, writeEntry } from "@chronik-effect/transfer/archive/Journal.ts"
 import { hasTimeline } from "@chronik-effect/transfer/archive/TimelineDocuments.ts"
 import type { ObjectStore, StoreError } from "@chronik-effect/transfer/objects/ObjectStore.ts"
 import { Effect, Equal } from "effect"
-import { Release } from "../../config/Release.ts"
 import type { MetadataStore } from "../../metadata/MetadataStore.ts"
 import { randomId } from "../service/RandomId.ts"
 import { Findings } from "./Findings.ts"
@@ -44,7 +43,6 @@ import {
   ownershipsOf,
   type Unconfirmed
 } from "./Ownership.ts"
-import { keepShardGuard } from "./ShardGuard.ts"
 import { Warnings } from "./Warnings.ts"
 
 export type JournalError = ArchiveError | StoreError | Unconfirmed
@@ -71,18 +69,13 @@ const repeated = (log: LogChange): LogChange => ({
   replaces: true
 })
 
-export const formatToWrite = ({ metadata }: JournalParts): Effect.Effect<number> =>
-  Effect.map(Release, ({ formats }) => formatInUse(formats, metadata.image()).archive)
-
-/** A checkpoint of an entry from before the upgrade keeps its format, so that its key never gets other contents. */
-const formatOf = ({ terms, lastWrite }: Entry, current: number): number => {
-  if (terms === undefined) return Math.min(current, PAGED_FORMAT - 1)
-  return lastWrite === undefined ? Math.min(current, LINEAGE_FORMAT - 1) : current
+/** A checkpoint of an older entry keeps its format, so that its key never gets other contents. */
+const formatOf = ({ terms, lastWrite }: Entry): number => {
+  if (terms === undefined) return PAGED_FORMAT - 1
+  return lastWrite === undefined ? LINEAGE_FORMAT - 1 : ARCHIVE_FORMAT
 }
 
 export class JournalWriter {
-  /** The archive format of the next document. It rises within a timeline when an upgrade ends. */
-  readonly format: Effect.Effect<number> = Effect.suspend(() => formatToWrite(this.#parts))
   readonly timeline: Timeline
   readonly catalog: Catalog
   readonly draft: Draft
@@ -174,10 +167,7 @@ export class JournalWriter {
     const { store, metadata } = this.#parts
     const { head, ownership } = this
     const { hasHead } = yield* inspectJournal(store, metadata, ownership)
-    const needsSpares = (yield* this.format) >= PAGED_FORMAT
-    if (hasHead) return needsSpares ? yield* this.#startSpares() : undefined
-    // A listing may be late, but a read is not.
-    if (!this.hasSpares && !needsSpares) return void (yield* readEntry(store, this.timeline.id, "journal", head!))
+    if (hasHead) return yield* this.#startSpares()
     // An unmounted directory must stay empty.
     if (!(yield* hasTimeline(store, this.timeline.id)))
       return yield* damaged(store, TIMELINES + this.timeline.id, "is missing")
@@ -195,15 +185,6 @@ export class JournalWriter {
     this.hasSpares = true
   }
 
-  /** Call this before a tier grows. */
-  *keepSpares(): Effect.fn.Return<void, StoreError> {
-    if (this.hasSpares) return
-    const whole = this.#whole()
-    const spare = spareOf(this.timeline.id)
-    yield* writeEntry(this.#parts.store, formatOf(whole, yield* this.format), spare, "checkpoints", whole)
-    this.hasSpares = true
-  }
-
   warnOfLostPoints(): Effect.Effect<void> {
     this.intactFrom = this.nextSequence - (this.findings.damage.isEmpty ? 1 : 0)
     return this.warnings.set("points", { _tag: "archive-points-lost", location: this.#parts.store.location })
@@ -218,22 +199,19 @@ export class JournalWriter {
     const timeMs = isEarly && kind === "progress" ? this.#floorMs : nowMs
     // A reader could tell two points with one number apart only by their times, and clocks differ.
     if ((this.#mayHaveRival || isEarly) && kind !== "progress") yield* this.append({ kind: "progress", timeMs, state })
-    const { store, metadata } = this.#parts
+    const { metadata } = this.#parts
     const { ownership, nextSequence: sequence, isSharded } = this
     if (!isWhole) yield* this.check()
     const writer = ownership.writers.at(-1)!
     const parent = this.head?.id ?? NO_PARENT
     const name = formatEntryName({ sequence, timeMs, kind, writer, id: randomId(), parent, isSharded })
-    const format = yield* this.format
     const drafted = this.draft.entry(sequence)
-    const terms = format >= PAGED_FORMAT && { terms: this.terms }
-    const writes = format >= LINEAGE_FORMAT && this.#writes({ sequence, timeMs, kind }, state, drafted.logs)
-    const changes = { name, ...terms, ...writes, ...(!this.hasState(state) && { state }), ...drafted }
+    const writes = this.#writes({ sequence, timeMs, kind }, state, drafted.logs)
+    const changes = { name, terms: this.terms, ...writes, ...(!this.hasState(state) && { state }), ...drafted }
     const entry = isWhole ? { ...changes, state, logs: this.catalog.logs.map(repeated) } : changes
     this.#mayHaveRival = true
     yield* this.#write("journal", entry)
-    const startsShards = !isSharded && (sequence + 1) % SHARD_ENTRIES === 0 && (yield* this.format) >= PAGED_FORMAT
-    if (startsShards) yield* keepShardGuard(store, this.timeline.id)
+    const startsShards = !isSharded && (sequence + 1) % SHARD_ENTRIES === 0
     this.ownership = yield* commitOwnership(metadata, ownership, {
       ...ownership,
       head: name,
@@ -284,9 +262,8 @@ export class JournalWriter {
 
   *#write(folder: "journal" | "checkpoints", entry: Entry): Effect.fn.Return<void, StoreError> {
     const { id } = this.timeline
-    const format = yield* this.format
     const isSelfContained = folder === "checkpoints" || this.head === undefined
-    for (const timeline of this.hasSpares || (format >= PAGED_FORMAT && isSelfContained) ? [spareOf(id), id] : [id])
-      yield* writeEntry(this.#parts.store, formatOf(entry, format), timeline, folder, entry)
+    for (const timeline of this.hasSpares || isSelfContained ? [spareOf(id), id] : [id])
+      yield* writeEntry(this.#parts.store, formatOf(entry), timeline, folder, entry)
   }
 }

@@ -14,7 +14,6 @@ import type { ObjectStore } from "@chronik-effect/transfer/objects/ObjectStore.t
 import { Clock, Effect } from "effect"
 import type { JournalError, JournalWriter } from "../journal/JournalWriter.ts"
 import { Unconfirmed } from "../journal/Ownership.ts"
-import { keepShardGuard } from "../journal/ShardGuard.ts"
 import { reviewTimelines } from "../timeline/OtherTimelines.ts"
 import { proveChain } from "./Chain.ts"
 import { adoptReports, settle } from "./Suspects.ts"
@@ -55,16 +54,6 @@ const readNewest = Effect.fnUntraced(function* (
   findings.unsyncedFrom = packsFrom
 })
 
-const auditTimelines = Effect.fnUntraced(function* (
-  store: ObjectStore,
-  journal: JournalWriter
-): Effect.fn.Return<void, JournalError> {
-  const { timeline } = journal
-  yield* writeTimeline(store, yield* journal.format, timeline)
-  if (journal.isSharded) yield* keepShardGuard(store, timeline.id)
-  yield* reviewTimelines(store, journal)
-})
-
 /** Everything above the tiers is looked up, which the disks bound. The scrub covers the rest of a large tier. */
 const auditRecords = Effect.fnUntraced(function* (
   store: ObjectStore,
@@ -100,7 +89,10 @@ export const audit = Effect.fnUntraced(function* (
   // A later archiver's sweeper deletes what this catalog still uses.
   if (!(yield* journal.isCurrent)) return yield* new Unconfirmed()
   // An unmounted directory has no entries, and must stay empty.
-  if (entries.length + checkpoints.length > 0) yield* auditTimelines(store, journal)
+  if (entries.length + checkpoints.length > 0) {
+    yield* writeTimeline(store, timeline)
+    yield* reviewTimelines(store, journal)
+  }
   const isHeadReplaced = journal.hasSpares && checkpoints.at(-1)?.id === head.id
   if (!isHeadReplaced && new Set(entries.map(({ sequence }) => sequence)).size <= head.sequence - first)
     lost.entries = true

@@ -151,7 +151,6 @@ class Scrub {
     this.failures = 0
     yield* journal.warnings.setUpkeep("scrub", undefined)
     if (stage._tag !== "Ended" && nowMs() - this.#savedMs < intervalMsOf(lagMaxMs)) return
-    if (journal.image.format < VARIABLES.scrub.firstFormat) return
     // The next archiver would not come back to what this one has found.
     yield* settle(this.#parts.store, journal)
     const command = VARIABLES.scrub.change(journal.image, this.#pass)

@@ -1,7 +1,7 @@
 /** Checks what audits, scrubs, readers and reports suspect, and keeps the result in the store. */
 
 import type { LogName } from "@chronik-effect/core/archive/Catalog.ts"
-import { type Extent, PAGED_FORMAT } from "@chronik-effect/core/archive/Format.ts"
+import type { Extent } from "@chronik-effect/core/archive/Format.ts"
 import type { DamagedRange } from "@chronik-effect/core/archive/KnownDamage.ts"
 import { TIMELINES } from "@chronik-effect/core/archive/Names.ts"
 import { assert } from "@chronik-effect/core/base/Assert.ts"
@@ -82,8 +82,7 @@ function* save(store: ObjectStore, journal: JournalWriter): Step {
   const read = [...findings.reports]
   const isSaved = text === findings.saved?.text
   const isEmpty = report.ranges.length + report.documents.length === 0
-  if ((isSaved && !findings.hasOutdated) || (isEmpty && read.length === 0) || (yield* journal.format) < PAGED_FORMAT)
-    return
+  if ((isSaved && !findings.hasOutdated) || (isEmpty && read.length === 0)) return
   if (!(yield* journal.isCurrent)) return yield* new Unconfirmed()
   // An unmounted directory must stay empty.
   if ((yield* checkCopies(store, TIMELINES + timeline.id)).intact === undefined) return

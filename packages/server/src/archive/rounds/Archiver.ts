@@ -15,7 +15,7 @@ import type { Partitions } from "../../replication/Partitions.ts"
 import type { Round } from "../journal/ArchiverParts.ts"
 import type { JournalError, JournalWriter } from "../journal/JournalWriter.ts"
 import { type ArchiveCall, Nodes } from "../journal/Nodes.ts"
-import { ownershipsOf, Unconfirmed } from "../journal/Ownership.ts"
+import { Unconfirmed } from "../journal/Ownership.ts"
 import { randomId } from "../service/RandomId.ts"
 import { READ_ONLY } from "../service/ReadOnly.ts"
 import { hasNothingToClaim, openAdopted } from "../timeline/AdoptedTimeline.ts"
@@ -39,10 +39,7 @@ interface Parts extends OffloadParts {
   readonly nodeId: number
   readonly awaitsRestore: () => boolean
   readonly isReadOnly: boolean
-  readonly holdsUpgrade: () => boolean
   readonly partitions: Partitions["Service"]
-  /** Delays a new cluster's first round, whose documents would otherwise have an old format. */
-  readonly awaitFirstFormat: Effect.Effect<unknown>
   readonly call: ArchiveCall
   /** Sends this actor a message. */
   readonly alarm: Alarm
@@ -146,7 +143,6 @@ export class Archiver implements Behavior<ArchiverMessage> {
 
   *#round(): Effect.fn.Return<RoundResult> {
     const { metadata, call, nodeId, nowMs, wallMs } = this.#parts
-    if (this.#rounds === undefined && ownershipsOf(metadata.image()).length === 0) yield* this.#parts.awaitFirstFormat
     const nodes = new Nodes(randomId(), metadata, call)
     const startedMs = wallMs()
     const pollStartMs = nowMs()
@@ -178,8 +174,7 @@ export class Archiver implements Behavior<ArchiverMessage> {
     const { homes } = round.nodes
     this.#rounds ??= new Rounds(
       this.#parts,
-      (yield* openAdopted(this.#parts)) ??
-        (yield* openJournal(this.#parts, homes, this.#parts.partitions, this.#parts.holdsUpgrade()))
+      (yield* openAdopted(this.#parts)) ?? (yield* openJournal(this.#parts, homes, this.#parts.partitions))
     )
     yield* this.#copies.beforeRound(this.#rounds.journal, homes)
     yield* saveLostPoints(this.#parts, this.#rounds.journal)

@@ -1,14 +1,13 @@
 /** Keeps what a later archiver needs to tell this cluster from a copy, and looks for copies while the cluster is idle. */
 
 import type { Home } from "@chronik-effect/core/archive/Calls.ts"
-import { PAGED_FORMAT } from "@chronik-effect/core/archive/Format.ts"
 import { type HomeFacts, updatedHomes } from "@chronik-effect/core/archive/Homes.ts"
 import { Effect, Equal } from "effect"
 import { NodeConfig } from "../../config/NodeConfig.ts"
 import { Disk } from "../../io/disk/Disk.ts"
 import { NodeIdentity } from "../../storage/directory/NodeIdentity.ts"
 import type { ArchiverParts } from "../journal/ArchiverParts.ts"
-import { formatToWrite, type JournalError, type JournalParts, type JournalWriter } from "../journal/JournalWriter.ts"
+import type { JournalError, JournalParts, JournalWriter } from "../journal/JournalWriter.ts"
 import { commitOwnership, inspectJournal, ownershipsOf } from "../journal/Ownership.ts"
 
 const LOOK_MS_MAX = 300_000
@@ -23,7 +22,6 @@ export const ownHome: Effect.Effect<Home, never, NodeConfig | NodeIdentity | Dis
 
 /** A rehearsal on a block-level snapshot looks like the original, so it must remember to fork if it ever writes. */
 export const markReadOnly = Effect.fnUntraced(function* (parts: JournalParts): Effect.fn.Return<void, JournalError> {
-  if ((yield* formatToWrite(parts)) < PAGED_FORMAT) return
   for (const before of ownershipsOf(parts.metadata.image()))
     if (!before.wasReadOnly) yield* commitOwnership(parts.metadata, before, { ...before, wasReadOnly: true })
 })
@@ -39,7 +37,6 @@ export class CopyWatch {
   /** Fails if a copy has written to the journal. The cluster must fork before the copy lets its points expire. */
   *beforeRound(journal: JournalWriter, reported: HomeFacts["reported"]): Effect.fn.Return<void, JournalError> {
     const { store, metadata, nowMs, retentionMs } = this.#parts
-    if ((yield* journal.format) < PAGED_FORMAT) return
     const { ownership } = journal
     const homes = updatedHomes(ownership.homes, reported, metadata.image().brokers.keys())
     if (!Equal.equals(homes, ownership.homes))

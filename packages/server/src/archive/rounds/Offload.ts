@@ -80,10 +80,7 @@ export class Offload {
     const plan = (log: DraftCut) => proofs.plan(catalog.log(log), log, nowMs() - graceMs)
     const tasks = inReadingOrder(due.map(plan))
     if (tasks.length > 0) yield* prove({ journal, proofs, tasks })
-    if (due.some((log) => plan(log).last !== undefined)) {
-      yield* journal.check()
-      yield* journal.keepSpares()
-    }
+    if (due.some((log) => plan(log).last !== undefined)) yield* journal.check()
     if (journal.lost.entries) return
     const released = { offsets: { ...this.#localOffsets }, untilMs: nowMs() + this.#validMs }
     const changes: Array<TierChange> = []

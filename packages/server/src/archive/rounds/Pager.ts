@@ -2,7 +2,7 @@
 
 import { extentAt, type LogName, logKey } from "@chronik-effect/core/archive/Catalog.ts"
 import type { DraftCut } from "@chronik-effect/core/archive/Draft.ts"
-import { type Extent, PAGED_FORMAT } from "@chronik-effect/core/archive/Format.ts"
+import type { Extent } from "@chronik-effect/core/archive/Format.ts"
 import { packName } from "@chronik-effect/core/archive/Names.ts"
 import { opening, type PageStep, planPages, STEPS_MAX } from "@chronik-effect/core/archive/PagePlan.ts"
 import { forEachInSlices, pace } from "@chronik-effect/platform/runtime/Slices.ts"
@@ -26,8 +26,8 @@ export class Pager {
   readonly #turns = Semaphore.makeUnsafe(CONCURRENT_STEPS)
   /** When to try each page again. */
   readonly #unreadable = new Map<string, number>()
-  /** The archive format of the last round that has left no work. */
-  #settledFormat: number | undefined
+  /** Whether the last round has left no work. */
+  #isSettled = false
   #round: { steps: number; readonly endMs: number; failure?: string } = { steps: 0, endMs: 0 }
 
   constructor(parts: ArchiverParts, journal: JournalWriter) {
@@ -36,9 +36,9 @@ export class Pager {
   }
 
   /** Returns whether even an idle cluster needs a round. */
-  hasWork(format: number): boolean {
+  hasWork(): boolean {
     const isDue = [...this.#unreadable.values()].some((retryMs) => retryMs <= this.#parts.nowMs())
-    return format !== this.#settledFormat || isDue || this.#journal.draft.relocations.size > 0
+    return !this.#isSettled || isDue || this.#journal.draft.relocations.size > 0
   }
 
   /** Opens the pages above some extents of sparse packs, and plans their rewrites. */
@@ -52,8 +52,6 @@ export class Pager {
   *settle(cuts: ReadonlyArray<DraftCut>): Effect.fn.Return<void> {
     const { nowMs, lagMaxMs } = this.#parts
     const { draft, warnings } = this.#journal
-    this.#settledFormat = yield* this.#journal.format
-    if (this.#settledFormat < PAGED_FORMAT) return
     for (const [name, retryMs] of this.#unreadable) if (retryMs <= nowMs()) this.#unreadable.delete(name)
     const due: Array<{ readonly cut: DraftCut; readonly count: number }> = []
     yield* forEachInSlices(cuts, (cut) => {
@@ -62,7 +60,7 @@ export class Pager {
     due.sort((a, b) => b.count - a.count)
     this.#round = { steps: 0, endMs: nowMs() + lagMaxMs / 8 }
     yield* Effect.forEach(due, ({ cut }) => Effect.gen(() => this.#settleLog(cut)), { concurrency: CONCURRENT_LOGS })
-    if (due.length > 0) this.#settledFormat = undefined
+    this.#isSettled = due.length === 0
     const { failure } = this.#round
     // The store's message names a new page each time.
     if (failure === undefined || warnings.get("pages") === undefined) yield* warnings.setUpkeep("pages", failure)
@@ -117,7 +115,7 @@ export class Pager {
 
   /** Returns the extents that replace the step's parts, or none after a failure. */
   *#run({ parts, opened, seals }: PageStep): Effect.fn.Return<ReadonlyArray<Extent>> {
-    const { timeline, nextSequence, isSharded, format } = this.#journal
+    const { timeline, nextSequence, isSharded } = this.#journal
     this.#round.steps++
     yield* pace
     const extents: Array<Extent> = []
@@ -128,7 +126,7 @@ export class Pager {
     }
     if (!seals) return extents
     const page = { name: packName(nextSequence, randomId(), isSharded), extents }
-    return yield* Effect.match(writePage(this.#parts.store, yield* format, timeline.id, page), {
+    return yield* Effect.match(writePage(this.#parts.store, timeline.id, page), {
       onSuccess: (sealed) => [sealed],
       onFailure: ({ message }) => {
         this.#round.failure = message

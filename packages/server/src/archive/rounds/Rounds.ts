@@ -73,7 +73,7 @@ export class Rounds {
     if (round.isAwaited || lost.entries) yield* journal.check()
     if (lost.entries) yield* journal.writeCheckpoint()
     if (isAdopting(image)) return yield* this.#endEarly({ outcome: "progress", problem: null })
-    if (this.#isIdle(round, image) && !this.#pager.hasWork(yield* journal.format)) return COMPLETE
+    if (this.#isIdle(round, image) && !this.#pager.hasWork()) return COMPLETE
     const cut = yield* round.nodes.cut()
     if (!tiersOf(cut.image).every((tier) => coversTier(journal.timeline.id, journal.catalog, tier)))
       return yield* new Unconfirmed()

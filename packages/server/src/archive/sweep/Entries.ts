@@ -7,7 +7,7 @@ import {
   lastSequence,
   type TimelineFacts
 } from "@chronik-effect/core/archive/Expiry.ts"
-import { PAGED_FORMAT } from "@chronik-effect/core/archive/Format.ts"
+import { ARCHIVE_FORMAT } from "@chronik-effect/core/archive/Format.ts"
 import { type EntryName, formatEntryName, keyOf, parseEntryName, spareOf } from "@chronik-effect/core/archive/Names.ts"
 import { fenceAfter, isFence } from "@chronik-effect/core/archive/Notices.ts"
 import { assert } from "@chronik-effect/core/base/Assert.ts"
@@ -71,7 +71,7 @@ export const fenceOff = Effect.fnUntraced(function* (
 ): Effect.fn.Return<boolean, StoreError> {
   assert(activeNotices(old).length > 0, "a cluster must get a notice before its fence")
   const fence = { name: formatEntryName(fenceAfter(old.head)), logs: [], packsFrom: 0 }
-  for (const copy of [old.id, spareOf(old.id)]) yield* writeEntry(store, PAGED_FORMAT, copy, "journal", fence)
+  for (const copy of [old.id, spareOf(old.id)]) yield* writeEntry(store, ARCHIVE_FORMAT, copy, "journal", fence)
   yield* settle
   // An operator may have canceled the retirement.
   if (isGivenUp(old) && !isGivenUp({ ...old, notices: yield* readNotices(store, old.id) })) return false

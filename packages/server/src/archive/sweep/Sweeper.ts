@@ -12,7 +12,7 @@ import {
   sweepIntervalMs,
   type TimelineFacts
 } from "@chronik-effect/core/archive/Expiry.ts"
-import { type Extent, PAGED_FORMAT, type Terms, type Timeline } from "@chronik-effect/core/archive/Format.ts"
+import type { Extent, Terms, Timeline } from "@chronik-effect/core/archive/Format.ts"
 import {
   coversAll,
   LAST_SEQUENCE,
@@ -79,7 +79,6 @@ export interface SweeperParts {
 /** The cluster's own timeline, after an audit without losses or foreign entries. */
 export interface Swept {
   readonly timeline: Timeline
-  readonly format: number
   readonly head: EntryName
   readonly hasPoint: boolean
   readonly hasSkipped: boolean
@@ -178,7 +177,7 @@ export class Sweeper {
   }
 
   /** Gives another timeline the notice that is due, if any. */
-  *#judge({ timeline: { id }, format, hasPoint }: Swept, all: Timelines, old: TimelineFacts): Step<TimelineFacts> {
+  *#judge({ timeline: { id }, hasPoint }: Swept, all: Timelines, old: TimelineFacts): Step<TimelineFacts> {
     const { store, terms, time, nowMs, wallMs, settle } = this.#parts
     const watchedMs = (timeline: string, notice: Notice): number => {
       const key = noticeKeys(timeline, notice)[0]!
@@ -186,10 +185,10 @@ export class Sweeper {
       return nowMs() - this.#noticedMs.get(key)!
     }
     const kind = nextNotice(all, { timeline: id, terms, hasPoint, time: time(), watchedMs }, old)
-    if (kind === undefined || format < PAGED_FORMAT) return old
+    if (kind === undefined) return old
     if (kind === "expired" && !(yield* fenceOff(store, old, settle))) return old
     const notice = { kind, sequence: lastSequence(old), timeMs: wallMs(), by: id }
-    yield* writeNotice(store, old.id, notice, format)
+    yield* writeNotice(store, old.id, notice)
     if (kind === "expired") {
       yield* Effect.logInfo(`Timeline ${old.id} in the archive ${store.location} has expired.`)
       const released = all.filter((owner) => mayInherit(all, old.id, owner.id))

@@ -29,7 +29,7 @@ export const loadPlan = ({ metadata }: JournalParts): SweepPlan => VARIABLES.swe
 export const savePlan = Effect.fnUntraced(function* (parts: JournalParts, plan: SweepPlan): Effect.fn.Return<void> {
   const image = parts.metadata.image()
   const command = VARIABLES.sweep.change(image, Object.keys(plan.cursors).length > 0 ? plan : undefined)
-  if (command.value === command.expected || image.format < VARIABLES.sweep.firstFormat) return
+  if (command.value === command.expected) return
   const saving = parts.metadata.propose(command, METADATA_TIMEOUT_MS)
   yield* Effect.catch(saving, (cause) => Effect.logDebug("The next sweeper will repeat some work.", cause))
 })
@@ -49,7 +49,6 @@ export const sweep = Effect.fnUntraced(function* (
     timeline,
     head,
     checkpoints,
-    format: yield* journal.format,
     hasPoint: ownership.completeMs !== undefined,
     hasSkipped: journal.hasSkipped,
     logs: () => journal.catalog.logs,

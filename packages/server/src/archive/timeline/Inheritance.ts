@@ -2,7 +2,7 @@
 import { type ArchivedLog, Catalog, isContiguous } from "@chronik-effect/core/archive/Catalog.ts"
 import type { ClusterState } from "@chronik-effect/core/archive/ClusterState.ts"
 import { isGivenUp, lineage } from "@chronik-effect/core/archive/Expiry.ts"
-import { PAGED_FORMAT, type Timeline } from "@chronik-effect/core/archive/Format.ts"
+import type { Timeline } from "@chronik-effect/core/archive/Format.ts"
 import { type EntryName, keyOf } from "@chronik-effect/core/archive/Names.ts"
 import { isFork } from "@chronik-effect/core/archive/OpeningPlan.ts"
 import { ownedBy } from "@chronik-effect/core/archive/Pages.ts"
@@ -12,7 +12,7 @@ import { damaged } from "@chronik-effect/transfer/archive/Documents.ts"
 import { writeTimeline } from "@chronik-effect/transfer/archive/TimelineDocuments.ts"
 import { isRetained, readFacts } from "@chronik-effect/transfer/archive/TimelineFacts.ts"
 import { Clock, Effect } from "effect"
-import { formatToWrite, type JournalError, type JournalParts, JournalWriter } from "../journal/JournalWriter.ts"
+import { type JournalError, type JournalParts, JournalWriter } from "../journal/JournalWriter.ts"
 import { confirmSince, listJournalEnd, ownershipsOf, register, Unconfirmed } from "../journal/Ownership.ts"
 
 export interface Inheritance {
@@ -58,9 +58,7 @@ export const claimTimeline = Effect.fnUntraced(function* (
   const isKept = !isFork(origin) && (origin ?? timeline.start) !== undefined
   const ownership = yield* register(parts, id, before, end.writers, isKept ? { document: timeline } : {})
   yield* confirmSince(metadata, image, id)
-  // The original may run a release that stops archiving at a document with a newer format.
-  if (isFork(origin)) yield* writeTimeline(store, PAGED_FORMAT - 1, timeline)
-  yield* writeTimeline(store, yield* formatToWrite(parts), timeline)
+  yield* writeTimeline(store, timeline)
   yield* Effect.logInfo(`Started timeline ${id} in the archive ${store.location}.`)
   const journal = new JournalWriter(parts, timeline, ownership, { catalog: new Catalog(), checkpoint: undefined })
   journal.followTime(firstMsMin)
@@ -76,7 +74,6 @@ export const inherit = Effect.fnUntraced(function* (
   const { parent } = journal.timeline
   assert(parent !== undefined && journal.timeline.base !== undefined, "sweepers wait only for a timeline with a base")
   assert(journal.head === undefined, "only the first entry may bring in the objects of another timeline")
-  assert((yield* journal.format) >= PAGED_FORMAT, "an older release would look for the packs in the wrong timeline")
   assert(logs.every(isContiguous), "an inherited log must have no gaps")
   assert(base !== undefined || logs.length === 0, "inherited logs must have a base")
   if (base !== undefined && !(yield* isRetained(store, parent, base)))

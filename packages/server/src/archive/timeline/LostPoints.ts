@@ -1,7 +1,6 @@
 /** Keeps the warnings of lost restore points across restarts and new timelines. The metadata remembers what was written. */
 
 import { retentionOf } from "@chronik-effect/core/archive/Expiry.ts"
-import { LINEAGE_FORMAT } from "@chronik-effect/core/archive/Format.ts"
 import { parseEntryName } from "@chronik-effect/core/archive/Names.ts"
 import { localCommand } from "@chronik-effect/platform/terminal/LocalCommand.ts"
 import { readEnds, readNotices } from "@chronik-effect/transfer/archive/TimelineFacts.ts"
@@ -46,7 +45,7 @@ export const saveLostPoints = Effect.fnUntraced(function* (
   const { intactFrom: saved, ...rest } = journal.ownership
   const isWarning = journal.warnings.get("points") !== undefined && Number.isFinite(retentionOf(journal.terms))
   const intactFrom = isWarning ? journal.intactFrom : undefined
-  if (intactFrom === saved || (yield* journal.format) < LINEAGE_FORMAT) return
+  if (intactFrom === saved) return
   const next = intactFrom === undefined ? rest : { ...rest, intactFrom }
   journal.ownership = yield* commitOwnership(metadata, journal.ownership, next)
 })

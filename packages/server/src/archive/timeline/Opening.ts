@@ -1,7 +1,6 @@
 /** Opens the journal for a new archiver, as `core/archive/OpeningPlan.ts` decides. */
 
 import type { Timeline } from "@chronik-effect/core/archive/Format.ts"
-import { PAGED_FORMAT } from "@chronik-effect/core/archive/Format.ts"
 import { type HomeFacts, identityOf } from "@chronik-effect/core/archive/Homes.ts"
 import { parseEntryName } from "@chronik-effect/core/archive/Names.ts"
 import {
@@ -25,7 +24,7 @@ import { isUrl } from "@chronik-effect/transfer/objects/Location.ts"
 import type { StoreError } from "@chronik-effect/transfer/objects/ObjectStore.ts"
 import { Effect } from "effect"
 import type { Partitions } from "../../replication/Partitions.ts"
-import { formatToWrite, type JournalError, type JournalParts, type JournalWriter } from "../journal/JournalWriter.ts"
+import type { JournalError, JournalParts, JournalWriter } from "../journal/JournalWriter.ts"
 import {
   confirmSince,
   currentImage,
@@ -37,7 +36,6 @@ import {
 import { lacksTiers } from "../journal/TierCoverage.ts"
 import { randomId } from "../service/RandomId.ts"
 import { forkJournal } from "./Fork.ts"
-import { CAUSES } from "./ForkNote.ts"
 import { claimTimeline } from "./Inheritance.ts"
 import { reviewLosses } from "./LostPoints.ts"
 import { type OwnTimeline, resume, resumeTiers } from "./Resuming.ts"
@@ -98,7 +96,6 @@ const describeOwn = Effect.fnUntraced(function* (
   const isStaleSurvivor = recorded === undefined && hasForeignEntries && timeline.clusterId !== image.clusterId
   return {
     _tag: "Own",
-    canFork: (yield* formatToWrite(parts)) >= PAGED_FORMAT,
     forking: isFork(fork?.origin) ? fork.origin : undefined,
     identity: identityOf({ recorded, writtenMs, reported, nodeCount: image.brokers.size }),
     isRelocated: before.location !== parts.store.location,
@@ -189,10 +186,7 @@ const obstacleOf = (
 ): JournalError => {
   if (plan._tag === "Wait")
     return new Unconfirmed(
-      plan.until === "nodes"
-        ? "The controller has a new or copied data directory, and archives nothing until a second node responds. Start all nodes with --archive."
-        : `${CAUSES[plan.origin]} So nothing is added to ${location} until the upgrade ends, and the cluster can start ` +
-            'its own timeline. "cluster status" shows what the upgrade is waiting for.'
+      "The controller has a new or copied data directory, and archives nothing until a second node responds. Start all nodes with --archive."
     )
   if (plan.reason === "tiers") return lacksTiers(location, tiersOf(image))
   const _tag = plan.reason === "unmounted" ? "archive-unmounted" : "archive-of-other-cluster"
@@ -214,8 +208,7 @@ const readOthers = (store: JournalParts["store"]): Effect.Effect<ReadonlyArray<M
 export const openJournal = Effect.fn("Journal.open")(function* (
   parts: JournalParts,
   homes: HomeFacts["reported"],
-  partitions: Partitions["Service"],
-  holdsUpgrade: boolean = false
+  partitions: Partitions["Service"]
 ): Effect.fn.Return<JournalWriter, JournalError> {
   const { store, metadata } = parts
   const image = yield* currentImage(metadata)
@@ -225,7 +218,7 @@ export const openJournal = Effect.fn("Journal.open")(function* (
   const current = currentOf(timelines, image)
   const own = current && { ...current, end: yield* listJournalEnd(store, current.before) }
   const found: OwnJournal | NoJournal = own
-    ? { ...(yield* describeOwn(parts, image, own, homes)), mayStartOver: holdsUpgrade && !hasTiers }
+    ? yield* describeOwn(parts, image, own, homes)
     : { _tag: "None", hasTiers, store: yield* describeStore(parts, image, timelines) }
   const plan = planOpening(found)
   if (plan._tag !== "Continue") yield* confirmSince(metadata, image)
@@ -240,9 +233,7 @@ export const openJournal = Effect.fn("Journal.open")(function* (
         assert(own !== undefined && found._tag === "Own", "a cluster can leave only its own timeline")
         return yield* forkJournal(parts, image, own.before, plan.origin, found.wasRecovered ? partitions : undefined)
       case "Create":
-        if (own === undefined) return yield* createFirst(parts, image, timelines)
-        yield* Effect.logWarning(`${CAUSES.copy} While the upgrade is held, everything is uploaded again.`)
-        return yield* create(parts, image, { _tag: "Fork", left: own.before, origin: "copy", inherits: false })
+        return yield* createFirst(parts, image, timelines)
     }
   })
   journal.followTime(writeFloorMs(others, journal.timeline))

@@ -68,7 +68,7 @@ export const resumeTiers = Effect.fnUntraced(function* (
   if (lacking.length > 0)
     return yield* Effect.andThen(confirmSince(metadata, image), lacksTiers(store.location, lacking, before.location))
   const journal = yield* takeOver(parts, own, loaded)
-  yield* writeTimeline(store, yield* journal.format, timeline)
+  yield* writeTimeline(store, timeline)
   if (exact !== undefined && !exact.isSpare) return journal
   if (exact === undefined) {
     // The previous archiver could extend a tier until this one registered.

@@ -1,6 +1,6 @@
 /** Decides what a new timeline continues. Its document stores that, and nothing derives it again. */
 import { lastSequence } from "@chronik-effect/core/archive/Expiry.ts"
-import { LINEAGE_FORMAT, PAGED_FORMAT, type Start, type Timeline } from "@chronik-effect/core/archive/Format.ts"
+import type { Start, Timeline } from "@chronik-effect/core/archive/Format.ts"
 import { parseEntryName } from "@chronik-effect/core/archive/Names.ts"
 import type { ForkOrigin } from "@chronik-effect/core/archive/OpeningPlan.ts"
 import { assert } from "@chronik-effect/core/base/Assert.ts"
@@ -11,7 +11,7 @@ import { readHistory } from "@chronik-effect/transfer/archive/History.ts"
 import { readLastWrite } from "@chronik-effect/transfer/archive/TimelineFacts.ts"
 import type { ObjectStore } from "@chronik-effect/transfer/objects/ObjectStore.ts"
 import { Effect } from "effect"
-import { formatToWrite, type JournalError, type JournalParts } from "../journal/JournalWriter.ts"
+import type { JournalError, JournalParts } from "../journal/JournalWriter.ts"
 import { type Ownership, ownershipsOf } from "../journal/Ownership.ts"
 
 /** Why a cluster starts a timeline. */
@@ -87,26 +87,19 @@ const readDescent = Effect.fnUntraced(function* (
   }
 })
 
-/** Returns the document of a new timeline, with the fields that the cluster's format allows. */
+/** Returns the document of a new timeline. */
 export const documentOf = Effect.fnUntraced(function* (
   parts: JournalParts,
   image: MetadataImage,
   id: string,
   beginning: Beginning
 ): Reading<Timeline> {
-  const format = yield* formatToWrite(parts)
   const { start, ...descent } = yield* readDescent(parts.store, restoredPointOf(image), beginning)
   const { parent, base, succeeds } = descent
   assert(succeeds === undefined || beginning._tag !== "Fork", "a fork must not replace its parent")
-  assert(base === undefined || format >= PAGED_FORMAT, "an older release would delete the inherited packs")
   // An earlier try may have sent its document already, and the parent may have gone on since.
   const kept = ownershipsOf(image).find(({ timeline }) => timeline === id)?.document
   const isSame = (one: Timeline): boolean => one.parent === parent && one.origin === descent.origin && one.base === base
   if (kept?.start !== undefined && isSame(kept) && (kept.succeeds === undefined || succeeds !== undefined)) return kept
-  const own = { id, clusterId: image.clusterId }
-  if (format < PAGED_FORMAT) return { ...own, ...(parent !== undefined && { parent }) }
-  if (format >= LINEAGE_FORMAT) return { ...own, ...descent, ...(start !== undefined && { start }) }
-  // The cluster can still return to a release that expires the parent of any timeline with `succeeds`.
-  const { succeeds: _, ...incomplete } = descent
-  return { ...own, ...(start?.isComplete === false ? incomplete : descent) }
+  return { id, clusterId: image.clusterId, ...descent, ...(start !== undefined && { start }) }
 })

@@ -201,7 +201,7 @@ const makeAutoCreation = Effect.fnUntraced(function* (store: MetadataStore["Serv
   const scope = yield* Effect.scope
   const creating = new Map<string, Deferred.Deferred<ErrorCode>>()
   const attempt = (name: string, context: RequestContext, isJobTopic: boolean) =>
-    createTopic(store, automaticTopic(store.image(), name, isJobTopic)).pipe(
+    createTopic(store, automaticTopic(name, isJobTopic)).pipe(
       Effect.map((created) => {
         if (Result.isFailure(created)) return toMetadataError(created.failure.errorCode)
         audit?.logChange(context, MetadataApi.name, `${name} (created automatically)`, "done")

@@ -12,8 +12,6 @@ import { Disk, DiskError, readWhole, writeWhole } from "../../io/disk/Disk.ts"
 import { NodeIdentity } from "./NodeIdentity.ts"
 
 export const CLOCK_FILE = "clock.json"
-const CLOCK_FORMAT = 17
-const WAS_RUNNING_FORMAT = 19
 const RETRY_MS = 60_000
 
 interface ClockFile {
@@ -63,19 +61,16 @@ const storeClockFile = (disk: Disk["Service"], directory: string, file: ClockFil
 const make = Effect.fnUntraced(function* (directory: string, lastWriteMs: number | undefined) {
   const disk = yield* Disk
   const clock = yield* Clock.Clock
-  const { directoryFormat, lockLost } = yield* NodeIdentity
+  const { lockLost } = yield* NodeIdentity
   const run = Effect.runForkWith(yield* Effect.context<never>())
   const file = yield* loadClockFile(disk, disk.join(directory, CLOCK_FILE))
   let saved = file?.jumps
   let failed: { readonly jumps: ReadonlyArray<Jump>; readonly retryAtMs: number } | undefined
   const save = (jumps: ReadonlyArray<Jump>): boolean => {
     if (jumps === saved) return true
-    const format = directoryFormat.current()
-    if (format < CLOCK_FORMAT) return jumps.length === 0 && saved?.length === 0
     if (lockLost() !== undefined || (failed?.jumps === jumps && monotonicMsOf(clock) < failed.retryAtMs)) return false
-    const stored = format < WAS_RUNNING_FORMAT ? jumps.map(({ toMs, byMs }) => ({ toMs, byMs })) : jumps
     try {
-      storeClockFile(disk, directory, { savedMs: clock.currentTimeMillisUnsafe(), jumps: stored })
+      storeClockFile(disk, directory, { savedMs: clock.currentTimeMillisUnsafe(), jumps })
       saved = jumps
     } catch (error) {
       if (!(error instanceof DiskError)) throw error

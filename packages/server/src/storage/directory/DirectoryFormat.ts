@@ -52,9 +52,7 @@ export const makeDirectoryFormat = Effect.fnUntraced(function* (
       if (format > supported) return yield* new FormatUnsupported({ format, supported })
       yield* Effect.provideService(markFormat(directory, format), Disk, disk)
       current = format
-      // A directory that this startup has created was never used by another release.
-      if (file.incarnation > 1)
-        yield* Effect.logInfo(`The data directory now has format ${format}, so older releases can no longer open it.`)
+      yield* Effect.logInfo(`The data directory now has format ${format}, so older releases can no longer open it.`)
     })
   }
 })

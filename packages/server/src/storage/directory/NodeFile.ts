@@ -33,7 +33,7 @@ export interface NodeFile {
   readonly format: number
   /** The format from which the next migration step starts, while an upgrade is unfinished. */
   readonly upgradingFrom?: number | undefined
-  /** The format at which an operator has held an upgrade. Builds of format 14 ignore this field, and drop it. */
+  /** The format at which an operator has held an upgrade. */
   readonly heldAt?: number | undefined
   readonly clusterId: string
   readonly nodeId: number
@@ -94,9 +94,7 @@ export const openNodeFile: (
     disk.makeDirectory(directory)
     return disk.exists(path)
   })
-  const stored: NodeFile = exists
-    ? yield* readNodeFile(disk, path)
-    : yield* newNodeFile(identity, yield* firstFormat(identity))
+  const stored: NodeFile = exists ? yield* readNodeFile(disk, path) : yield* newNodeFile(identity, FORMAT_BASE)
   const reason = identityConflict(stored, identity)
   if (reason !== undefined) return yield* new NodeFileRejected({ path, reason })
   const isHeld = stored.format < (yield* newestFormat) && (identity.holdsUpgrade ?? stored.heldAt === stored.format)
@@ -179,10 +177,6 @@ export const readNodeFile = Effect.fnUntraced(function* (disk: Disk["Service"], 
 
 const newestFormat: Effect.Effect<number> = Effect.map(Release, ({ formats }) => newestOf(formats).format)
 
-/** Returns the format of a new directory. A node with peers does not know its cluster's format yet. */
-const firstFormat = ({ hasPeers, holdsUpgrade }: NodeIdentity): Effect.Effect<number> =>
-  hasPeers || holdsUpgrade ? Effect.succeed(FORMAT_BASE) : newestFormat
-
 const newNodeFile = Effect.fnUntraced(function* (identity: NodeIdentity, format: number) {
   const directoryId = yield* uuid
   const clusterId = identity.clusterId ?? (yield* uuid)
@@ -203,10 +197,11 @@ const identityConflict = (stored: NodeFile, identity: NodeIdentity): string | un
     )
   }
   if (stored.replaces !== undefined && identity.hasPeers !== true) return MOVE_INTERRUPTED
-  if (identity.holdsUpgrade && stored.format < FORMAT_BASE) {
+  // A directory with a stored hold may be that of the previous release, which can still open it after the conversion.
+  if (identity.holdsUpgrade && stored.format < FORMAT_BASE && stored.heldAt !== stored.format) {
     return (
       `it has format ${stored.format}, and --hold-upgrade can keep only format ${FORMAT_BASE} or later. The data is ` +
-      "unchanged. Take a backup with the previous release, and then start this release without --hold-upgrade."
+      "unchanged. If you may want to go back, copy the directory. Then start this release without --hold-upgrade."
     )
   }
   return clusterIdConflict(stored.clusterId, identity.clusterId)

@@ -27,7 +27,7 @@ const stored = async (store: MemoryStore, leaves: ReadonlyArray<Extent>, startOf
   for (const { pack } of leaves) store.objects.set(keyOf(ID, "packs", pack), new Uint8Array(3))
   const seal = (extents: ReadonlyArray<Extent>) => {
     const newest = extents.map(({ pack }) => pack).sort()[PAGE_EXTENTS - 1]
-    return writePage(store, PAGED_FORMAT, ID, { name: `${newest}b`, extents })
+    return writePage(store, ID, { name: `${newest}b`, extents })
   }
   let extents = leaves
   while (extents.length > 1) extents = await run(Effect.forEach(Arrays.chunksOf(extents, PAGE_EXTENTS), seal))
@@ -55,7 +55,7 @@ const sweepAfter = async (
   })
   const freed: Array<number> = []
   const free = (_: ArchivedLog, { baseOffset }: Extent) => freed.push(baseOffset) > 0
-  const own = { timeline: { id: ID, clusterId: "" }, format: PAGED_FORMAT, head: checkpoints[1]!, hasPoint: true }
+  const own = { timeline: { id: ID, clusterId: "" }, head: checkpoints[1]!, hasPoint: true }
   const pages = [...store.objects.keys()].filter((key) => key.includes("pages"))
   store.requests.length = 0
   await run(Effect.gen(() => sweeper.run({ ...own, hasSkipped: false, checkpoints, logs: () => [versions[1]!], free })))

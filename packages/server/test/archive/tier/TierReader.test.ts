@@ -47,8 +47,7 @@ const setUp = Effect.fnUntraced(function* (layout: Layout, partitions = 1, level
   let variables = new Map<string, string>()
   let [sequence, objects] = [0, 0]
   const newName = () => packName(sequence, String(++objects), false)
-  const seal = (extents: ReadonlyArray<Extent>) =>
-    writePage(store, ARCHIVE_FORMAT, timeline, { name: newName(), extents })
+  const seal = (extents: ReadonlyArray<Extent>) => writePage(store, timeline, { name: newName(), extents })
   /** Replaces the extents of every log. */
   const commit = Effect.fnUntraced(function* (layout: Layout, endOffset = layout.flat().length) {
     const [parent, id] = [`${sequence}`, `${++sequence}`]

@@ -24,7 +24,6 @@ type Step = "idle" | "write" | "old" | "progress" | "lost" | "damaged"
 
 interface Setting {
   readonly journal?: ReadonlyArray<Step>
-  readonly format?: number
   /** Null if the cluster was not restored. */
   readonly plan?: Partial<RestoreSource> | null
   /** The document of an earlier try. */
@@ -46,7 +45,7 @@ async function storeWith(journal: ReadonlyArray<Step>): Promise<MemoryStore> {
 }
 
 async function documentFor(beginning: Beginning, setting: Setting = {}): Promise<Timeline> {
-  const { journal = ["write", "write", "idle"], format = 19, plan = {}, sent, fault } = setting
+  const { journal = ["write", "write", "idle"], plan = {}, sent, fault } = setting
   const variables = new Map<string, string>()
   const source = { timeline: "p", entry: POINT, stage: "done", ends: 7, ...plan }
   if (plan !== null) variables.set(RESTORE_PLAN, JSON.stringify(source))
@@ -54,7 +53,7 @@ async function documentFor(beginning: Beginning, setting: Setting = {}): Promise
     const { name, value } = variableOf({ timeline: sent.id, location: "", writers: [], document: sent })
     variables.set(name, value)
   }
-  const image = emptyImage("c").with({ format, variables })
+  const image = emptyImage("c").with({ variables })
   const store = Object.assign(await storeWith(journal), { fault })
   const parts: JournalParts = { store, metadata: { image: () => image } as JournalParts["metadata"] }
   return Effect.runPromise(documentOf(parts, image, OWN.id, beginning))
@@ -108,7 +107,6 @@ const fork = (inherits: boolean, head?: string): Beginning => ({
 })
 const forked = { ...OWN, parent: "p", origin: "copy" } as const
 const repaired = { ...OWN, parent: "p", origin: "repair" } as const
-const STALE: ReadonlyArray<Step> = ["write", "write", "write"]
 
 it.each<[string, Beginning, Setting, Timeline]>([
   ["a new cluster", { _tag: "New" }, { plan: null }, OWN],
@@ -129,14 +127,10 @@ it.each<[string, Beginning, Setting, Timeline]>([
     { plan: { hasSkipped: true } },
     { ...restored, start: complete.start }
   ],
-  ["a restore that an older release has planned", RESTORE, { plan: { ends: undefined } }, { ...restored, succeeds: 3 }],
+  ["a restore whose plan lacks the end offsets", RESTORE, { plan: { ends: undefined } }, { ...restored, succeeds: 3 }],
   ["a restore whose plan names another timeline", RESTORE, { plan: { timeline: "q" } }, restored],
   ["a restore without a plan", RESTORE, { plan: null }, restored],
-  ["a complete restore in archive format 3", RESTORE, { format: 18 }, { ...restored, succeeds: 3 }],
-  ["an incomplete restore in archive format 3", RESTORE, { format: 18, journal: STALE }, restored],
-  ["a restore in archive format 2", RESTORE, { format: 15 }, { ...OWN, parent: "p" }],
-  ["a new cluster in archive format 2", { _tag: "New" }, { format: 15 }, OWN],
-  ["a repair", { _tag: "Repair", left: left() }, { format: 18 }, { ...repaired, succeeds: 3 }],
+  ["a repair", { _tag: "Repair", left: left() }, {}, { ...repaired, succeeds: 3 }],
   ["a repair of lost entries", { _tag: "Repair", left: left(nameOf(9)) }, {}, { ...repaired, succeeds: 9 }],
   ["a fork without an entry", fork(false), {}, forked],
   ["a fork", fork(false, POINT), {}, { ...forked, start }],

@@ -16,7 +16,7 @@ import { ask, onCluster, versionsOf } from "../ClusterHarness.ts"
 /** Only the health report uses the storage and the upgrade. */
 const make = Effect.gen(function* () {
   const { wal, stores } = yield* Effect.acquireRelease(start(new SimulatedDisk(1).service), ({ close }) => close)
-  const upgrade = Layer.mock(Upgrade, { isHeld: () => false, report: () => expect.unreachable() })
+  const upgrade = Layer.mock(Upgrade, { report: () => expect.unreachable() })
   return yield* Effect.provide(DescribeConfigs.make, [
     Layer.succeed(Wal, wal),
     Layer.succeed(PartitionStores, stores),

@@ -29,7 +29,7 @@ it.effect("a directory goes through the steps that it lacks, in order, each unti
       `Cannot upgrade the data directory /data from format ${last} to ${FORMAT_BASE}: the disk is full.`
     )
     expect(yield* open).toMatchObject({ format: FORMAT_BASE, upgradingFrom: last })
-    expect(yield* migrate("/data", yield* open, stepsTo(ran))).toBe(FORMAT_BASE)
+    yield* migrate("/data", yield* open, stepsTo(ran))
     const held = yield* open
     expect(held).toMatchObject({ format: FORMAT_BASE, incarnation: 5 })
     expect(held.upgradingFrom).toBeUndefined()

@@ -1,7 +1,6 @@
 /**
- * The encoding of a node's details below data format 18, which the releases 6c70fb8, 686dd80 and 4fcd69e need. Their
- * registration has only a list of endpoints, so each detail is a **pseudo-endpoint** after the Kafka listeners. A release
- * preserves the names that it does not know.
+ * Reads a node's details from a registration that was stored below data format 18. It has only a list of endpoints, so
+ * each detail is a **pseudo-endpoint** after the Kafka listeners.
  *
  * No Kafka listener can have one of these names: listener names are uppercase, and `ADMIN` and `PEER` are reserved.
  */
@@ -13,29 +12,26 @@ import {
   type NodeDetails,
   type Registration
 } from "../model/Registration.ts"
-import { isReservedListener, NAME } from "./ReservedListeners.ts"
+
+const NAME = {
+  adminAddress: "ADMIN",
+  runsRegistry: "chronik-schema-registry",
+  peerAddress: "PEER",
+  hasArchive: "chronik-archive",
+  commandLevel: "chronik-commands",
+  newestFormat: "chronik-format",
+  directoryKind: "chronik-directory",
+  acceptedLoss: "chronik-accepted-loss",
+  formerDirectories: "chronik-former-directory",
+  diskProblem: "chronik-disk"
+} as const
+
+const NAMES: ReadonlyArray<string> = Object.values(NAME)
+
+/** Returns whether a Kafka listener of this name would be mistaken for one of the node's details. */
+export const isReservedListener = (name: string): boolean => NAMES.includes(name)
 
 type Described = NodeDetails & Pick<Registration, "endpoints">
-
-/** Returns the Kafka listeners and the pseudo-endpoints, in the order in which the releases write them. */
-export const toPseudoEndpoints = (node: Described): ReadonlyArray<EndpointImage> => {
-  const all = [...node.endpoints]
-  const add = (listener: string, { host = "", port = 0 }: Partial<NodeAddress> = {}): void => {
-    all.push({ listener, host, port, securityProtocol: "PLAINTEXT" })
-  }
-  if (node.adminAddress !== undefined) add(NAME.adminAddress, node.adminAddress)
-  if (node.runsRegistry) add(NAME.runsRegistry)
-  if (node.peerAddress !== undefined) add(NAME.peerAddress, node.peerAddress)
-  if (node.hasArchive) add(NAME.hasArchive)
-  if (node.commandLevel !== undefined) add(NAME.commandLevel, { port: node.commandLevel })
-  if (node.newestFormat !== undefined) add(NAME.newestFormat, { port: node.newestFormat })
-  if (node.directoryKind !== undefined) add(NAME.directoryKind, { host: node.directoryKind })
-  if (node.acceptedLoss?.length) add(NAME.acceptedLoss, { host: node.acceptedLoss.join(" ") })
-  for (const { directoryId, incarnation, registeredAt, lastCopies } of node.formerDirectories ?? [])
-    add(NAME.formerDirectories, { host: [directoryId, incarnation, registeredAt, ...lastCopies].join(" ") })
-  if (node.diskProblem !== undefined) add(NAME.diskProblem, { host: node.diskProblem })
-  return all
-}
 
 const wordsOf = ({ host }: EndpointImage): ReadonlyArray<string> => host.split(" ")
 
@@ -53,7 +49,7 @@ const formerDirectoryOf = (endpoint: EndpointImage): FormerDirectory => {
 }
 
 /**
- * Separates the details from the Kafka listeners. It reads every list as the releases do, so that all nodes decide alike:
+ * Separates the details from the Kafka listeners. It reads every list as its writers did, so that a replay decides alike:
  * nothing is rejected, the first of two values counts, and an unknown name is a listener.
  */
 export const fromPseudoEndpoints = (all: ReadonlyArray<EndpointImage>): Required<Described> => {

@@ -1,6 +1,6 @@
-/** Lists that no release writes, but that all must read alike. `metadata/RegistrationCodec.test.ts` pins the bytes. */
+/** Lists that no release writes, but that all must read alike. `RegistrationCodec.test.ts` pins the bytes. */
 import { expect, it } from "vitest"
-import { fromPseudoEndpoints, toPseudoEndpoints } from "../../src/compatibility/PseudoEndpoints.ts"
+import { fromPseudoEndpoints } from "../../src/metadata/PseudoEndpoints.ts"
 import type { EndpointImage, NodeDetails } from "../../src/model/Registration.ts"
 
 const at = (listener: string, host = "", port = 0): EndpointImage => ({ listener, host, port, securityProtocol: "SSL" })
@@ -24,11 +24,9 @@ it.each<[string, ReadonlyArray<EndpointImage>, NodeDetails]>([
 ])("reads %s", (_, endpoints, details) => {
   const read = fromPseudoEndpoints(endpoints)
   expect(read).toEqual({ ...NONE, ...details })
-  expect(fromPseudoEndpoints(toPseudoEndpoints(read))).toEqual(read)
 })
 
 it("preserves an unknown name, and a user's listener with a similar name", () => {
   const endpoints = [at("CHRONIK-DISK", "full"), at("chronik-unknown")]
   expect(fromPseudoEndpoints(endpoints)).toEqual({ ...NONE, endpoints })
-  expect(toPseudoEndpoints({ endpoints })).toEqual(endpoints)
 })
