@@ -1,6 +1,5 @@
 /** The steps of `.ci/run`. All seeds and numbers of rounds are fixed, so the same code gets the same result. */
 import { TARGETS } from "../mutants/Targets.ts"
-import { RELEASES } from "../releases/Commits.ts"
 import type { Part } from "./Part.ts"
 import type { ProgramName } from "./Programs.ts"
 
@@ -40,7 +39,7 @@ const CONFORMANCE = "npm run conformance -- --nodes 3 --only"
 const EXAMPLE_PROGRAMS = ["librdkafka", "compiler", "python"] as const
 const LIBRDKAFKA_PROGRAMS = ["compiler", "librdkafka-headers", "python", "java", "openssl"] as const
 const SANDBOX_PROGRAMS = ["root", "iproute2", "openssl"] as const
-/** The costly parts of the newest release's check, by their step in `--full`. */
+/** The costly parts of the previous release's check, by their step in `--full`. */
 const COSTLY_PARTS = { "release-guides": ["guides", "examples"], "release-upgrade": ["upgrade"] }
 
 /** The tests that fill small nodes, by their step in `--full`. */
@@ -51,8 +50,8 @@ const CAPACITY_PARTS = {
   "capacity-cluster-others": "^on 3 small(?!.* group)"
 }
 
-const release = (commit: string, flags: ReadonlyArray<string> = [], name = `release-${commit}`): Step =>
-  step(name, [LIBRDKAFKA, "node test/releases/releases.ts", commit, ...flags].join(" "), ...EXAMPLE_PROGRAMS, "openssl")
+const release = (name: string, flags: ReadonlyArray<string>): Step =>
+  step(name, [LIBRDKAFKA, "node test/releases/releases.ts", ...flags].join(" "), ...EXAMPLE_PROGRAMS, "openssl")
 
 const withFlag = (flag: string, values: ReadonlyArray<string>): ReadonlyArray<string> =>
   values.map((value) => `${flag} ${value}`)
@@ -85,7 +84,7 @@ export const COMMIT_LANES: ReadonlyArray<ReadonlyArray<Step>> = [
     ),
     step("fallbacks", "npm run test:platforms -- fallbacks"),
     step("manual", "npm run manual", "openssl"),
-    release(RELEASES.at(-1)!, withFlag("--except", Object.values(COSTLY_PARTS).flat())),
+    release("release", withFlag("--except", Object.values(COSTLY_PARTS).flat())),
     step("simulate", `${CACHED} npm run simulate -- --runs 200 --from 1000 --processes 1`),
     step("simulate-server", `${CACHED} npm run simulate:server -- --runs 12 --from 1000 --processes 1`),
     step(
@@ -137,8 +136,7 @@ export const FULL_STEPS: ReadonlyArray<Step> = [
     step(name, `${VITEST} --tagsFilter full test/capacity -t '${pattern}'`)
   ),
   step("installed-projects", "npm run installed -- --projects"),
-  ...Object.entries(COSTLY_PARTS).map(([name, parts]) => release(RELEASES.at(-1)!, withFlag("--only", parts), name)),
-  ...RELEASES.slice(0, -1).map((commit) => release(commit)),
+  ...Object.entries(COSTLY_PARTS).map(([name, parts]) => release(name, withFlag("--only", parts))),
   step(
     "seeds",
     each(

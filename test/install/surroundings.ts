@@ -7,7 +7,7 @@ import { cpSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs"
 import { tmpdir } from "node:os"
 import { dirname, join } from "node:path"
 import { checkoutOf } from "../releases/Checkout.ts"
-import { RELEASES } from "../releases/Commits.ts"
+import { RELEASE } from "../releases/Commits.ts"
 import { npmInstall, run } from "./InstallEnvironment.ts"
 import { pack } from "./Pack.ts"
 
@@ -34,7 +34,7 @@ const bundled =
   }
 
 async function besidePrevious(): Promise<void> {
-  const checkout = await checkoutOf(RELEASES.at(-1)!)
+  const checkout = await checkoutOf(RELEASE)
   for (const path of ["package.json", "packages/cli/dist"])
     cpSync(join(checkout, path), join(cwd, "node_modules/previous", path), { recursive: true })
   await finishes(process.execPath, "copies.mjs", "previous")

@@ -6,7 +6,7 @@ import { setTimeout as pause } from "node:timers/promises"
 import { type Command, type Step, stepsOf } from "./Page.ts"
 import { portsFor, replacePorts } from "./PagePorts.ts"
 import { LIMIT_MS, makeProject } from "./Project.ts"
-import { asReleased, corrected } from "./ReleasedPages.ts"
+import { asReleased } from "./ReleasedPages.ts"
 import { difference } from "./Shape.ts"
 import { type Job, Shell } from "./Shell.ts"
 
@@ -144,8 +144,7 @@ async function runStep(run: Run, step: Step): Promise<void> {
 }
 
 export async function runPage(page: string, options: Options): Promise<Counts> {
-  const written = readFileSync(page, "utf8")
-  const text = options.released ? corrected(written) : written
+  const text = readFileSync(page, "utf8")
   const ports = await portsFor(text)
   const shownPorts = new Map(Array.from(ports, ([shown, real]) => [real, shown]))
   mkdirSync(FOLDERS, { recursive: true })

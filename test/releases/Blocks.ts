@@ -1,5 +1,5 @@
 /** Finds the JavaScript and TypeScript blocks in a release's manual, and decides how each is checked. */
-import { existsSync, globSync, readFileSync } from "node:fs"
+import { globSync, readFileSync } from "node:fs"
 import { join } from "node:path"
 import { isGuide } from "../manual/Page.ts"
 
@@ -24,7 +24,6 @@ const compiles = (reason: string): Treatment => ({ kind: "compiles", reason })
 /** The first rule that matches a block's page and text decides. Any other block runs with Node. */
 const RULES: ReadonlyArray<readonly [RegExp, Treatment]> = [
   [/^docs\/reference\/(admin|testing)-api\.md/, fragment("a generated signature, whose names are in names.txt")],
-  [/^docs\/simulation\.md/, fragment("code of the simulator, which the package does not export")],
   [/from "@testcontainers\/|^new Kafka\(.*\n$(?![\s\S])/m, fragment("it uses only another package")],
   [/from "node:test"/, { kind: "node" }],
   [/from "@playwright\/test"/, { kind: "playwright" }],
@@ -58,12 +57,8 @@ const allBlocksOf = (checkout: string): ReadonlyArray<Block> =>
       )
     })
 
-/** Whether the release's guides are written for the runner in test/manual. */
-export const hasRunnableGuides = (checkout: string): boolean => existsSync(join(checkout, "test/manual"))
-
 /** Leaves runnable guides to their runner, except for the test frameworks that it lacks. */
 export const blocksOf = (checkout: string): ReadonlyArray<Block> =>
   allBlocksOf(checkout).filter(
-    ({ page, treatment }) =>
-      !hasRunnableGuides(checkout) || !isGuide(page) || ["jest", "playwright"].includes(treatment.kind)
+    ({ page, treatment }) => !isGuide(page) || ["jest", "playwright"].includes(treatment.kind)
   )

@@ -1,19 +1,12 @@
 /** Builds a release from git history, and keeps the result in `.cache/releases`. */
-import { existsSync, mkdirSync, mkdtempSync, readFileSync, renameSync, rmSync } from "node:fs"
+import { existsSync, mkdirSync, mkdtempSync, renameSync, rmSync } from "node:fs"
 import { dirname, join } from "node:path"
 import { REPOSITORY, run } from "../install/InstallEnvironment.ts"
 
 const CACHE = join(REPOSITORY, ".cache/releases")
 
-/** Returns the folder of the published package's `package.json`. The first release has it in `packages/cli`. */
-export const packageOf = (checkout: string): string =>
-  JSON.parse(readFileSync(join(checkout, "package.json"), "utf8")).private ? join(checkout, "packages/cli") : checkout
-
 /** Returns the bundled command line. */
-export const programOf = (checkout: string): string =>
-  ["main.cjs", "main.js"].map((name) => join(checkout, "packages/cli/dist", name)).find(existsSync)!
-
-export const hasClusters = (checkout: string): boolean => existsSync(join(checkout, "packages/server/src/Cluster.ts"))
+export const programOf = (checkout: string): string => join(checkout, "packages/cli/dist/main.cjs")
 
 async function requireCommit(commit: string): Promise<void> {
   try {

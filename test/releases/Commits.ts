@@ -1,10 +1,2 @@
-/** The commits that count as released, oldest first. After you add one, run `releases.ts --record`, and write its program. */
-export const RELEASES: ReadonlyArray<string> = [
-  "a304193",
-  "6c70fb8",
-  "686dd80",
-  "4fcd69e",
-  "7bacb438",
-  "d66f11cb",
-  "875cf4bd"
-]
+/** The previous release. After you change it, run `releases.ts --record`, and adapt the program in `program`. */
+export const RELEASE = "6a6cfc42"

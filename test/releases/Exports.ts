@@ -1,9 +1,8 @@
 /** Asks the TypeScript compiler for the exports of a checkout's entry points. It reads the sources, and needs no build. */
-import { existsSync, readFileSync } from "node:fs"
+import { readFileSync } from "node:fs"
 import { join } from "node:path"
 import { isInterfaceDeclaration, isTypeAliasDeclaration } from "typescript/ast/is"
 import { API, type Checker, type Symbol as Declared, SymbolFlags, type Type } from "typescript/sync"
-import { packageOf } from "./Checkout.ts"
 
 export interface Export {
   /** The import path after the package's name, such as "/queue". */
@@ -18,14 +17,12 @@ export interface Export {
 
 /** Returns the source file of each entry point. */
 function entriesOf(checkout: string): ReadonlyArray<readonly [entry: string, file: string]> {
-  const { exports } = JSON.parse(readFileSync(join(packageOf(checkout), "package.json"), "utf8"))
+  const { exports } = JSON.parse(readFileSync(join(checkout, "package.json"), "utf8"))
   return Object.keys(exports)
     .filter((path) => path !== "./package.json")
     .map((path) => {
       const { types } = exports[path].import ?? exports[path]
-      // Earlier releases have their entry points directly in `src`.
-      const folder = existsSync(join(checkout, "packages/cli/src/exports")) ? "/src/exports/" : "/src/"
-      return [path.slice(1), join(packageOf(checkout), types.replace("/dist/", folder).replace(".d.ts", ".ts"))]
+      return [path.slice(1), join(checkout, types.replace("/dist/", "/src/exports/").replace(".d.ts", ".ts"))]
     })
 }
 

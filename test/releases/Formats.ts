@@ -4,9 +4,6 @@ import { resolve } from "node:path"
 import type { BrokerProcess } from "../support/BrokerProcess.ts"
 import { Nodes } from "../support/cluster/Nodes.ts"
 
-/** A node can return to a release with this format or a later one. */
-export const RETURN_FORMAT = 14
-
 export const formatOf = ({ dataDir }: BrokerProcess): number =>
   JSON.parse(readFileSync(resolve(dataDir, "node.json"), "utf8")).format
 

@@ -1,11 +1,12 @@
 /**
  * Upgrades all nodes under `--hold-upgrade`, and returns them to the release. If today's format is newer, it then upgrades
- * them again, and ends the hold.
+ * them again, and ends the hold. The second run begins with nodes that the release itself holds at an older format.
  */
 import assert from "node:assert/strict"
 import { readFileSync, rmSync } from "node:fs"
 import { join } from "node:path"
 import { connectAdmin } from "@chronik-effect/admin/promises.ts"
+import { FORMAT_UNRAISED } from "@chronik-effect/core/metadata/MetadataImage.ts"
 import { buildBundle, PATHS } from "../benchmark/Host.ts"
 import { untilHealthy } from "../durability/cluster/Cluster.ts"
 import { REPOSITORY, run } from "../install/InstallEnvironment.ts"
@@ -14,7 +15,7 @@ import { NODES, Nodes } from "../support/cluster/Nodes.ts"
 import { readPartition } from "../support/readPartition.ts"
 import { reportStall } from "../support/stalls/Stalls.ts"
 import { eventually } from "../support/Until.ts"
-import { formatOf, formatWrittenBy, RETURN_FORMAT } from "./Formats.ts"
+import { formatOf, formatWrittenBy } from "./Formats.ts"
 
 const STEP_MS_MAX = 120_000
 
@@ -43,7 +44,7 @@ async function roll(nodes: Nodes, { entry }: Release): Promise<void> {
   }
 }
 
-async function holdAndFinish(nodes: Nodes, old: Release, now: Release): Promise<void> {
+async function holdAndFinish(nodes: Nodes, old: Release, now: Release, firstFormat: number): Promise<void> {
   const { processes, bootstrap } = nodes
   const address = nodes.adminAddresses[0]!
   const admin = connectAdmin({ address, timeoutMs: STEP_MS_MAX })
@@ -64,9 +65,10 @@ async function holdAndFinish(nodes: Nodes, old: Release, now: Release): Promise<
     await settle(nodes)
   }
 
-  await nodes.start()
+  if (firstFormat < old.format) process.env.CHRONIK_HOLD_UPGRADE = "true"
+  await nodes.start().finally(() => delete process.env.CHRONIK_HOLD_UPGRADE)
   await settle(nodes)
-  await work("released", old)
+  await work("released", { ...old, format: firstFormat })
   await roll(nodes, now)
   await work("held", old)
   const held = await cluster("status", "-b", bootstrap)
@@ -93,16 +95,20 @@ export async function checkHold(checkout: string): Promise<void> {
   buildBundle()
   const releaseOf = async (entry: string): Promise<Release> => ({ entry, format: await formatWrittenBy(entry) })
   const [old, now] = [await releaseOf(join(checkout, "packages/cli/dist/main.cjs")), await releaseOf(PATHS.bundle)]
-  if (old.format < RETURN_FORMAT) return console.log(`An upgrade from format ${old.format} has no hold.`)
-  for (const count of [1, NODES] as const) {
+  for (const [count, firstFormat] of ([1, NODES] as const).flatMap((count) => [
+    [count, old.format] as const,
+    [count, FORMAT_UNRAISED] as const
+  ])) {
     const archive = temporaryDirectory()
     const args = ["--archive", archive, "--set", "broker.session.timeout.ms=9000"]
     // `cluster status` fails if it runs during a transfer to the preferred replicas.
     if (count > 1) args.push("--set", "auto.leader.rebalance.enable=false")
     const nodes = await Nodes.make({ links: false, admin: true, count, args, entry: old.entry })
     try {
-      await holdAndFinish(nodes, old, now)
-      console.log(`${count === 1 ? "A single node" : "A cluster"} returned to format ${old.format} from a hold.`)
+      await holdAndFinish(nodes, old, now, firstFormat)
+      console.log(
+        `${count === 1 ? "A single node" : "A cluster"} of format ${firstFormat} was upgraded, and returned to the release.`
+      )
     } catch (error) {
       await reportStall(String(error))
       for (const [index, { output }] of nodes.processes.entries())

@@ -1,9 +1,8 @@
 /** A user's project with today's packed package, the test runners, and the oldest supported version of Effect. */
 import { cpSync, mkdirSync, readFileSync, writeFileSync } from "node:fs"
-import { dirname, join, relative } from "node:path"
+import { dirname, join } from "node:path"
 import { npmInstall, REPOSITORY } from "../install/InstallEnvironment.ts"
 import { pack } from "../install/Pack.ts"
-import { packageOf } from "./Checkout.ts"
 
 export const NODE = dirname(process.execPath)
 export const TSC = join(REPOSITORY, "node_modules/typescript/bin/tsc")
@@ -18,8 +17,8 @@ export async function installProject(folder: string): Promise<string> {
 export function installRelease(checkout: string, project: string, name: string): void {
   const folder = join(project, "node_modules", name)
   const dist = join(checkout, "packages/cli/dist")
-  cpSync(dist, join(folder, relative(packageOf(checkout), dist)), { recursive: true })
-  const manifest = JSON.parse(readFileSync(join(packageOf(checkout), "package.json"), "utf8"))
+  cpSync(dist, join(folder, "packages/cli/dist"), { recursive: true })
+  const manifest = JSON.parse(readFileSync(join(checkout, "package.json"), "utf8"))
   writeFileSync(join(folder, "package.json"), JSON.stringify({ ...manifest, name, version: "0.0.0-released" }))
 }
 

@@ -62,7 +62,7 @@ export async function publicNames(checkout: string): Promise<ReadonlyArray<Group
   const sourceOf = (folders: RegExp): string =>
     texts.flatMap(({ file, text }) => (folders.test(file) ? text : [])).join("\n")
 
-  /** Finds a table by its name, because files move between releases. An early release may not have it. */
+  /** Finds a table by its name, because files move between releases. The previous release may not have it. */
   async function from<A>(name: string, groupsOf: (table: A) => ReadonlyArray<Group>): Promise<ReadonlyArray<Group>> {
     const declaration = new RegExp(`export (?:const|class) ${name}\\b`)
     const found = texts.find(({ text }) => declaration.test(text))

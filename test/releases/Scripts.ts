@@ -11,7 +11,6 @@ import { programOf } from "./Checkout.ts"
 
 /** Only catches hangs. */
 const LIMIT_MS = 120_000
-const EXIT_USAGE = 2
 
 const SET_UP = ["topic create orders --partitions 2 --config retention.ms=3600000", "topic create orders"]
 const AFTER_WRITING = [
@@ -36,10 +35,6 @@ const AFTER_WRITING = [
   "topic delete other --dry-run --json",
   "topic delete other"
 ]
-
-/** Build 875cf4bd took two resets for a consumer that advances. The right state, `no-member`, has none of these fields. */
-const CORRECTED =
-  /^group describe billing --json: lacks \.positions\[\]\.diagnosis\.reason\.(behindMs|trend|catchUpMs)\b/
 
 interface Outcome {
   readonly code: number | null
@@ -73,13 +68,11 @@ async function write(bootstrap: string): Promise<void> {
 }
 
 async function runScript(commands: string, server: string): Promise<ReadonlyMap<string, Outcome>> {
-  const broker = await BrokerProcess.make({ entry: server })
+  const broker = await BrokerProcess.make({ entry: server, args: ["--admin-port", "0"] })
   const runAll = (lines: ReadonlyArray<string>) =>
     lines.map((line) => [line, runLine(commands, line, broker.bootstrap)] as const)
-  // The first release has no admin port, and would reject the flag.
-  process.env.CHRONIK_ADMIN_PORT = "0"
   try {
-    await broker.start().finally(() => delete process.env.CHRONIK_ADMIN_PORT)
+    await broker.start()
     const first = runAll(SET_UP)
     await write(broker.bootstrap)
     return new Map([...first, ...runAll(AFTER_WRITING)])
@@ -91,7 +84,7 @@ async function runScript(commands: string, server: string): Promise<ReadonlyMap<
 export async function checkScripts(checkout: string): Promise<void> {
   buildBundle()
   const old = programOf(checkout)
-  const released = [...(await runScript(old, old))].filter(([, { code }]) => code !== EXIT_USAGE)
+  const released = [...(await runScript(old, old))]
   assert(
     released.some(([, { fields }]) => fields.length > 0),
     "The release has printed no JSON."
@@ -107,11 +100,7 @@ export async function checkScripts(checkout: string): Promise<void> {
       if (code !== before.code) return `${line}: exit code ${code} instead of ${before.code}`
       return [...new Set(before.fields)].filter((one) => !fields.includes(one)).map((one) => `${line}: lacks ${one}`)
     })
-    assert.deepEqual(
-      changes.filter((change) => !CORRECTED.test(change)),
-      [],
-      `The commands of ${commands} have changed with the broker of ${server}.`
-    )
+    assert.deepEqual(changes, [], `The commands of ${commands} have changed with the broker of ${server}.`)
   }
   console.log(`${released.length} command lines keep their exit codes and JSON fields.`)
 }

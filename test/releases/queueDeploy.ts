@@ -3,7 +3,6 @@
  * queue with that release's workers during a deploy and its rollback.
  */
 import assert from "node:assert/strict"
-import { existsSync } from "node:fs"
 import { join } from "node:path"
 import { pathToFileURL } from "node:url"
 import * as today from "@chronik-effect/queue/index.ts"
@@ -15,7 +14,7 @@ const LOOK_MS = 20
 const BATCH = Array.from({ length: 30 }, (_, index) => index)
 
 const entry = join(process.argv[2]!, "packages/cli/dist/queue/index.js")
-const release: typeof today | undefined = existsSync(entry) ? await import(pathToFileURL(entry).href) : undefined
+const release: typeof today = await import(pathToFileURL(entry).href)
 const broker = await startBroker({ waitTimeout: 120_000 })
 const connect = (library: typeof today) => library.connectQueue({ brokers: broker.brokers })
 
@@ -87,14 +86,7 @@ async function deploy(libraries: ReadonlyArray<typeof today>): Promise<void> {
   console.log(`${succeeded.length} jobs succeeded once each, in ${libraries.length} processes.`)
 }
 
-async function hasWaitingJobs(library: typeof today): Promise<boolean> {
-  await using queue = await connect(library)
-  return "redrive" in queue
-}
-
-if (release !== undefined && (await hasWaitingJobs(release))) {
-  await deploy([release, today, release, today, today])
-  await leaveJobs(release)
-  await runLeftJobs()
-} else console.log("This release has no waiting jobs.")
+await deploy([release, today, release, today, today])
+await leaveJobs(release)
+await runLeftJobs()
 await broker.close()

@@ -1,26 +1,26 @@
 /**
- * Tests this checkout against an earlier release, which it builds from git history.
+ * Tests this checkout against the previous release, which it builds from git history.
  *
- *   node test/releases/releases.ts [COMMIT] [--only PART]…   Default: the newest release, and all parts
- *   node test/releases/releases.ts [COMMIT] --except PART…   All other parts
- *   node test/releases/releases.ts --record                  Generates names.txt from all releases
+ *   node test/releases/releases.ts [--only PART]…   Default: all parts
+ *   node test/releases/releases.ts --except PART…   All other parts
+ *   node test/releases/releases.ts --record         Generates names.txt from the release
  */
 import { spawn } from "node:child_process"
 import { once } from "node:events"
-import { existsSync, mkdtempSync, readFileSync, rmSync } from "node:fs"
+import { mkdtempSync, readFileSync, rmSync } from "node:fs"
 import { tmpdir } from "node:os"
 import { join } from "node:path"
 import { parseArgs } from "node:util"
 import { VERSION } from "@chronik-effect/server/config/Version.ts"
-import { hasRunnableGuides } from "./Blocks.ts"
-import { checkoutOf, hasClusters, packageOf } from "./Checkout.ts"
-import { RELEASES } from "./Commits.ts"
+import { checkoutOf } from "./Checkout.ts"
+import { RELEASE } from "./Commits.ts"
 import { checkHold } from "./Hold.ts"
 import { checkManual } from "./Manual.ts"
 import { missingNames, RECORD_COMMAND, readList, writeList } from "./NameList.ts"
+import { checkPrivateCalls } from "./PrivateCalls.ts"
 import { checkProgram } from "./Programs.ts"
 import { installProject } from "./Project.ts"
-import { type Group, publicNames } from "./PublicNames.ts"
+import { publicNames } from "./PublicNames.ts"
 import { checkScripts } from "./Scripts.ts"
 import { checkTypes } from "./Types.ts"
 
@@ -40,85 +40,64 @@ async function checkNames(checkout: string): Promise<void> {
 
 /** Otherwise operators could not tell the two builds apart, and npm would keep an older tarball of the same name. */
 async function checkVersion(checkout: string): Promise<void> {
-  const released: string = JSON.parse(readFileSync(join(packageOf(checkout), "package.json"), "utf8")).version
+  const released: string = JSON.parse(readFileSync(join(checkout, "package.json"), "utf8")).version
   if (VERSION === released)
     throw new Error(`A release already has the version ${VERSION}. Raise it, as CONTRIBUTING.md describes.`)
   console.log(`The release has the version ${released}, and this build has ${VERSION}.`)
 }
 
 /** `project` installs the packed package on its first call. */
-type Part = (checkout: string, project: () => Promise<string>, commit: string) => Promise<void>
-
-const withClusters =
-  (part: Part): Part =>
-  async (checkout, project, commit) =>
-    hasClusters(checkout) ? part(checkout, project, commit) : console.log("This release has no clusters.")
+type Part = (checkout: string, project: () => Promise<string>) => Promise<void>
 
 const PARTS: Readonly<Record<string, Part>> = {
   version: checkVersion,
   names: checkNames,
   types: async (checkout, project) => checkTypes(checkout, await project()),
-  program: async (checkout, project, commit) => checkProgram(commit, checkout, await project()),
+  program: async (checkout, project) => checkProgram(checkout, await project()),
   manual: async (checkout, project) => checkManual(checkout, await project()),
-  guides: async (checkout) =>
-    hasRunnableGuides(checkout)
-      ? runScript("../manual/manual.ts", "--release", checkout)
-      : console.log("This release has no runnable guides."),
-  examples: async (checkout) =>
-    existsSync(join(checkout, "examples"))
-      ? runScript("../install/examples.ts", "--from", join(checkout, "examples"))
-      : console.log("This release has no examples."),
+  guides: (checkout) => runScript("../manual/manual.ts", "--release", checkout),
+  examples: (checkout) => runScript("../install/examples.ts", "--from", join(checkout, "examples")),
   scripts: checkScripts,
-  upgrade: withClusters((checkout) => runScript("rollingUpgrade.ts", checkout)),
-  hold: withClusters(checkHold),
+  upgrade: (checkout) => runScript("rollingUpgrade.ts", checkout),
+  hold: checkHold,
+  calls: checkPrivateCalls,
   queue: (checkout) => runScript("queueDeploy.ts", checkout)
 }
 
-async function check(commit: string, parts: ReadonlyArray<string>): Promise<void> {
-  const checkout = await checkoutOf(commit)
+async function check(parts: ReadonlyArray<string>): Promise<void> {
+  const checkout = await checkoutOf(RELEASE)
   const folder = mkdtempSync(join(tmpdir(), "chronik-release-"))
   let project: Promise<string> | undefined
   const results: Array<string> = []
   for (const part of parts) {
-    console.log(`--- ${commit} ${part}`)
+    console.log(`--- ${part}`)
     const beganMs = performance.now()
     let result = "passed"
     try {
-      await PARTS[part]!(checkout, () => (project ??= installProject(folder)), commit)
+      await PARTS[part]!(checkout, () => (project ??= installProject(folder)))
     } catch (error) {
       console.error(error)
       result = "FAILED"
       process.exitCode = 1
     }
-    results.push(`${commit} ${part}: ${result} in ${Math.round((performance.now() - beganMs) / 1_000)} s`)
+    results.push(`${part}: ${result} in ${Math.round((performance.now() - beganMs) / 1_000)} s`)
   }
   console.log(results.join("\n"))
   if (process.exitCode === 1 && project !== undefined) console.log(`The generated programs are in ${folder}.`)
   else rmSync(folder, { recursive: true })
 }
 
-async function record(): Promise<void> {
-  const groups: Array<Group> = []
-  for (const commit of RELEASES) groups.push(...(await publicNames(await checkoutOf(commit))))
-  writeList(RELEASES, groups)
-}
+const record = async (): Promise<void> => writeList(RELEASE, await publicNames(await checkoutOf(RELEASE)))
 
 const list = { type: "string", multiple: true } as const
-const { values, positionals } = parseArgs({
-  allowPositionals: true,
+const { values } = parseArgs({
   options: { only: list, except: list, record: { type: "boolean" } }
 })
-const [commit = RELEASES.at(-1)!, ...surplus] = positionals
 const parts = values.only ?? Object.keys(PARTS).filter((part) => !values.except?.includes(part))
-const isKnown =
-  RELEASES.includes(commit) &&
-  surplus.length === 0 &&
-  [...parts, values.except ?? []].flat().every((part) => Object.hasOwn(PARTS, part))
+const isKnown = [...parts, values.except ?? []].flat().every((part) => Object.hasOwn(PARTS, part))
 if (!isKnown || (values.record && process.argv.length > 3)) {
-  console.error(
-    `Usage: releases.ts [${RELEASES.join("|")}] [--only|--except ${Object.keys(PARTS).join("|")}], or releases.ts --record`
-  )
+  console.error(`Usage: releases.ts [--only|--except ${Object.keys(PARTS).join("|")}], or releases.ts --record`)
   process.exitCode = 2
-} else await (values.record ? record() : check(commit, parts))
+} else await (values.record ? record() : check(parts))
 // The wait for a node that has refused to start goes on until its timeout.
 process.exit()

@@ -99,8 +99,8 @@ describe("the checks", () => {
 
   it("find commits and earlier builds in sentences, but not in code, comments or the targets of links", () => {
     const text =
-      "Build 7bacb438 took 1048576 ms, unlike an older\nrelease. `d66f11cb` <!-- 4fcd69e --> [a](b.md#686dd80)"
-    expect([namedCommits(text), earlierBuilds(text)]).toEqual([["7bacb438"], ["older release"]])
+      "Build 1a2b3c4d took 1048576 ms, unlike an older\nrelease. `2b3c4d5e` <!-- 3c4d5e6 --> [a](b.md#4d5e6f7)"
+    expect([namedCommits(text), earlierBuilds(text)]).toEqual([["1a2b3c4d"], ["older release"]])
   })
 
   it("find missing paths in full and short form", () => {

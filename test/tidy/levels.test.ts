@@ -8,7 +8,6 @@ import { TEST_PROGRAMS } from "../ci/Programs.ts"
 import { COMMIT_LANES, FULL_STEPS, STEPS } from "../ci/Steps.ts"
 import { SUITES } from "../conformance/suites/suites.ts"
 import { TARGETS as PLATFORMS } from "../platforms/Targets.ts"
-import { RELEASES } from "../releases/Commits.ts"
 import { listFiles } from "./Source.ts"
 
 const root = resolve(import.meta.dirname, "../..")
@@ -17,7 +16,7 @@ const read = (path: string): string => readFileSync(resolve(root, path), "utf8")
 /** The scripts that are tools, or shortcuts for checks that steps run. Benchmarks measure, and need an idle host. */
 const TOOLS = ["prepack", "check", "format", "build", "docs", "bench"]
 /** The programs that record test data, the benchmarks, and the files that only the type check reads. */
-const NOT_CHECKS = /\/record[A-Z]\w*\.ts$|^test\/benchmark\/|(\.d|\/(released|strict)Types)\.ts$/
+const NOT_CHECKS = /\/record[A-Z]\w*\.ts$|^test\/benchmark\/|(\.d|\/strictTypes)\.ts$/
 
 const scripts: Record<string, string> = JSON.parse(read("package.json")).scripts
 const commands = STEPS.map(({ command }) => command).join("\n")
@@ -76,9 +75,7 @@ it("a test, a step or a tool reaches every file in the test folders", () => {
   const setups = vitest.projects.flatMap(({ config }) =>
     config.setupFiles.map((path) => relative(root, path).replaceAll(sep, "/"))
   )
-  const programs = files.filter((path) =>
-    RELEASES.some((commit) => path.startsWith(`test/releases/programs/${commit}/`))
-  )
+  const programs = files.filter((path) => path.startsWith("test/releases/program/"))
   const reached = new Set([
     ...tests,
     ...entries,

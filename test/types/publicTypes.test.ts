@@ -5,7 +5,6 @@ import { dirname, join } from "node:path"
 import { CALLS } from "chronik-effect/admin/promises"
 import { API, type Diagnostic, type Project } from "typescript/sync"
 import { afterAll, beforeAll, expect, it } from "vitest"
-import { RELEASES } from "../releases/Commits.ts"
 import { compile, copyProgram } from "../releases/Programs.ts"
 import { makeModuleFolder } from "../releases/Project.ts"
 import { LAUNCHER } from "../support/Launcher.ts"
@@ -121,8 +120,8 @@ it("both walks find a planted any", () => {
   ])
 })
 
-it.each(RELEASES)("the whole program of release %s compiles with declarations", (commit) => {
-  expect(compile(copyProgram(commit, join(folder, commit)))).toBe("")
+it("the whole program of the previous release compiles with declarations", () => {
+  expect(compile(copyProgram(join(folder, "released")))).toBe("")
 })
 
 it.each(Object.keys(VALID))("the compiler accepts %s", (name) => {

@@ -36,7 +36,7 @@ const SICK_MINUTES = 40
 const { values, positionals } = parseArgs({ options: { checkout: { type: "string" } }, allowPositionals: true })
 const checkout = resolve(values.checkout ?? join(import.meta.dirname, "../.."))
 if (values.checkout === undefined) process.on("exit", useBundle())
-else process.env.TEST_LAUNCHER = programOf(checkout) ?? assert.fail(`${checkout} is not built.`)
+else process.env.TEST_LAUNCHER = programOf(checkout)
 process.env.KAFKAJS_NO_PARTITIONER_WARNING = "1"
 // The nodes would report the expiry of this host's certificates.
 delete process.env.NODE_EXTRA_CA_CERTS

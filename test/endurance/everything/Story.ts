@@ -2,6 +2,7 @@
 import assert from "node:assert/strict"
 import type { ConditionCode } from "@chronik-effect/core/conditions/Conditions.ts"
 import { FORMATS } from "@chronik-effect/core/metadata/Formats.ts"
+import { FORMAT_BASE } from "@chronik-effect/core/metadata/MetadataImage.ts"
 import { untilHealthy } from "../../durability/cluster/Cluster.ts"
 import { FAULTY_NODE } from "../../durability/cluster/DiskFaults.ts"
 import { type Fault, isFaultName, killAll, makeFault } from "../../durability/cluster/Faults.ts"
@@ -12,7 +13,7 @@ import { NODES } from "../../support/cluster/Nodes.ts"
 import { eventually } from "../../support/Until.ts"
 import type { SecuredCluster } from "./SecuredCluster.ts"
 
-export const RELEASE = { commit: "7bacb438", format: 18 } as const
+const NEWEST_FORMAT = FORMATS.at(-1)!.format
 /** The disk fills up while the upgrade is held. */
 export const OPENING = ["upgrade", "kill", "upgrade", "sleep", "upgrade", "fullDisk", "finishUpgrade", "wipe"] as const
 const LATER = ["kill", "sleep", "fullDisk", "wipe", "killWorkers"] as const
@@ -29,10 +30,9 @@ export class Story {
     this.#site = site
   }
 
-  /** The conditions that the cluster rightly has between its faults. The release's nodes do not report on their groups. */
+  /** The conditions that the cluster rightly has between its faults. */
   get lasting(): ReadonlyArray<ConditionCode> {
-    const isUpgraded = this.#site.nodes.processes.every(({ entry }) => entry === FAULTY_NODE)
-    return isUpgraded ? this.#lasting : [...this.#lasting, "groups-unchecked"]
+    return this.#lasting
   }
 
   plan(workloads: Plan["workloads"]): Plan {
@@ -50,7 +50,7 @@ export class Story {
   async #start(): Promise<void> {
     await this.#site.nodes.start()
     await this.#site.nodes.ready()
-    await this.#reaches(RELEASE.format)
+    await this.#reaches(FORMAT_BASE)
   }
 
   #draw(name: string, run: Run): ReadonlyArray<Fault> | undefined {
@@ -97,7 +97,7 @@ export class Story {
       end: () => {
         node.entry = FAULTY_NODE
         node.flags = [...node.flags, "--hold-upgrade"]
-        this.#lasting = ["unfinished-upgrade"]
+        if (NEWEST_FORMAT > FORMAT_BASE) this.#lasting = ["unfinished-upgrade"]
         return stop.end()
       }
     }
@@ -112,11 +112,11 @@ export class Story {
       durationMs: 0,
       wipes: false,
       strike: async () => {
-        for (const node of nodes.processes) assert.equal(formatOf(node), RELEASE.format, "the hold has ended early")
+        for (const node of nodes.processes) assert.equal(formatOf(node), FORMAT_BASE, "the hold has ended early")
         await this.#site.run("cluster", "finish-upgrade")
         this.#lasting = []
       },
-      end: () => this.#reaches(FORMATS.at(-1)!.format)
+      end: () => this.#reaches(NEWEST_FORMAT)
     }
   }
 

@@ -18,11 +18,12 @@ import { queue } from "../../durability/workloads/Queue.ts"
 import { records } from "../../durability/workloads/Records.ts"
 import { schemas } from "../../durability/workloads/Schemas.ts"
 import { checkoutOf, programOf } from "../../releases/Checkout.ts"
+import { RELEASE } from "../../releases/Commits.ts"
 import { isolateFromAws } from "../../support/AwsIsolation.ts"
 import useBundle from "../../support/bundleSetup.ts"
 import { operator } from "./Operator.ts"
 import { SecuredCluster } from "./SecuredCluster.ts"
-import { OPENING, RELEASE, Story } from "./Story.ts"
+import { OPENING, Story } from "./Story.ts"
 import { growing, levelsOf, type Sample, sampler } from "./Usage.ts"
 
 const WORKLOADS = { records, queue, schemas, tiered, compacted }
@@ -43,7 +44,7 @@ assert(values.rounds === undefined || minutes === undefined, "Pass either --roun
 
 isolateFromAws()
 process.on("exit", useBundle())
-const entry = programOf(await checkoutOf(RELEASE.commit))
+const entry = programOf(await checkoutOf(RELEASE))
 const store = await startRealServer("seaweedfs")
 Object.assign(process.env, store.environment)
 try {

@@ -19,7 +19,7 @@ it.effect("asks for its topic", () => Effect.provide(Effect.exit(prepare), unava
 
 it.effect("keeps a heavy parcel as a dead letter", () =>
   Effect.gen(function* () {
-    expect((yield* post(40_000))?.id.length).toBeGreaterThan(0)
+    expect((yield* post(40_000))?.id?.length).toBeGreaterThan(0)
     expect(yield* (yield* TestBroker).topic("dlq.parcels").waitForRecords(1)).toHaveLength(1)
   }).pipe(Effect.provide(TestApp))
 )

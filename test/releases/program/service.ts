@@ -1,7 +1,7 @@
 /** A shipping service with exported inferred types, abort signals, caught reasons and a failed job's `Cause`. */
 import { AdminClient } from "chronik-effect/admin"
-import { type ConnectedQueue, connectQueue, QueueError, type StoredJob } from "chronik-effect/queue"
-import { JobQueue, type ReceivedJob, RejectJob, type WorkerOptions } from "chronik-effect/queue/effect"
+import { connectQueue, type Queue, QueueError, type SentJob } from "chronik-effect/queue"
+import { type Job, JobQueue, RejectJob, type WorkerOptions } from "chronik-effect/queue/effect"
 import { Cause, Context, Duration, Effect, Layer, Schema } from "effect"
 
 export class Reports extends Context.Service<Reports, { add(id: string, text: string): Effect.Effect<void> }>()(
@@ -17,7 +17,7 @@ export const OPTIONS: WorkerOptions<Parcel, Reports> = {
     Reports.use((reports) => reports.add(job.id, jobCause === undefined ? message : Cause.pretty(jobCause)))
 }
 
-export const ship = ({ id, value }: ReceivedJob<Parcel>) =>
+export const ship = ({ id, value }: Job<Parcel>) =>
   Effect.succeed(value.grams > 30_000 ? new RejectJob("The parcel is too heavy") : id)
 
 export const parcels = Effect.map(JobQueue, (queue) => queue.topic("parcels", Parcel))
@@ -40,7 +40,7 @@ export const prepare = AdminClient.use((admin) =>
 
 export const open = (signal: AbortSignal) => connectQueue({ brokers: ["kafka:9092"], signal })
 
-export const notify = (queue: ConnectedQueue, to: string): Promise<StoredJob> =>
+export const notify = (queue: Queue, to: string): Promise<SentJob> =>
   queue.send("notices", { to }, { signal: AbortSignal.timeout(5_000) })
 
 export const explain = (error: QueueError | RangeError): string =>

@@ -1,4 +1,4 @@
-/** Fakes whose parameters are inferred, and fakes that are declared with the types that need no `id` or `discard`. */
+/** Fakes whose parameters are inferred, and fakes that are declared with a type. */
 import { AdminClient, type AdminRequests, Unavailable } from "chronik-effect/admin"
 import type { Queue, SentJob } from "chronik-effect/queue"
 import { JobQueue } from "chronik-effect/queue/effect"
@@ -8,15 +8,16 @@ import { Reports } from "./service.js"
 export const recording = (sent: Array<unknown>) =>
   Layer.succeed(JobQueue, {
     topic: (topic) => ({
-      send: (value) => Effect.sync(() => ({ topic, partition: 0, offset: sent.push(value) })),
+      send: (value) => Effect.sync(() => ({ topic, id: "1", partition: 0, offset: sent.push(value) })),
       work: () => Effect.succeed({ stop: () => Effect.void }),
       stream: () => Stream.empty
     }),
-    redrive: () => Effect.die("unused")
+    redrive: () => Effect.die("unused"),
+    discard: () => Effect.die("unused")
   })
 
 export const sender: Pick<Queue, "send"> = {
-  send: async (topic): Promise<SentJob> => ({ topic, partition: 0, offset: 0 })
+  send: async (topic): Promise<SentJob> => ({ topic, id: "1", partition: 0, offset: 0 })
 }
 
 export const reportsInto = (texts: Array<string>) =>
