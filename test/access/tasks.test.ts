@@ -272,7 +272,7 @@ it("doctor warns of the common prefix until the commands of the upgrade notes ha
   await root("acl add work describe,describe-configs --cluster")
   for (const user of ["web", "work"]) expect(await succeeds(user, "doctor")).toContain("were not checked in full")
 
-  const notes = read("docs/reference/older-builds.md").match(/(?<=^npx chronik-effect )acl .*/gm)!
+  const notes = read("docs/reference/upgrades.md").match(/(?<=^npx chronik-effect )acl .*/gm)!
   for (const team of ["hr", "web"]) for (const line of notes) await root(`${line.replaceAll("hr", team)} --yes`)
   expect(await exposures()).toEqual([])
   expect((await listed("acl list web")).filter((acl) => !acl.endsWith("web."))).toEqual([])

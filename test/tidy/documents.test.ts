@@ -27,7 +27,7 @@ const PAGES = [...markdownIn(".", false), ...markdownIn("docs", true), "examples
 const USER_PAGES = PAGES.filter((page) => !/internals|CONTRIBUTING|performance|SECURITY/.test(page))
 const INDEX = "docs/README.md"
 /** Only these pages tell what has changed between builds. */
-const UPGRADE_PAGES = ["CHANGELOG.md", "docs/reference/upgrades.md", "docs/reference/older-builds.md"]
+const UPGRADE_PAGES = ["CHANGELOG.md", "docs/reference/upgrades.md"]
 
 const pagesLinkedFrom = (page: string): ReadonlyArray<string> =>
   linksOf(page, read(page)).map((link) => link.replace(/#.*/, ""))

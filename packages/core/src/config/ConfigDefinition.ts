@@ -39,7 +39,7 @@ export interface Synonym {
 /** Who knows a key. Every definition must say it: see "Changing the data format" in CONTRIBUTING.md. */
 export interface Origin {
   /**
-   * The first data format in which a cluster may store the key. A node of an earlier release would not obey it, and would
+   * The first data format in which a cluster may store the key. A node of the previous release would not obey it, and would
    * reject every later change to a topic or group that has it. It is 0 for the keys that format 14 already had, and for
    * read-only broker keys, which are never stored.
    */

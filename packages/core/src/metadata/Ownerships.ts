@@ -12,14 +12,13 @@ const successors = new WeakMap<Variables, Map<string, string>>()
 
 /** Follows the cluster's forks. The commit of a fork's first entry thus moves all tiers at once, on every node. */
 export const currentTimeline = (variables: Variables, timeline: string): string => {
-  if (!successors.has(variables)) successors.set(variables, new Map())
-  const known = successors.get(variables)!
-  if (!known.has(timeline)) {
-    const next = ownershipOf(variables, timeline)?.fork?.id
-    const hasBegun = next !== undefined && ownershipOf(variables, next)?.head !== undefined
-    known.set(timeline, hasBegun ? currentTimeline(variables, next) : timeline)
-  }
-  return known.get(timeline)!
+  return successors
+    .getOrInsertComputed(variables, () => new Map())
+    .getOrInsertComputed(timeline, () => {
+      const next = ownershipOf(variables, timeline)?.fork?.id
+      const hasBegun = next !== undefined && ownershipOf(variables, next)?.head !== undefined
+      return hasBegun ? currentTimeline(variables, next) : timeline
+    })
 }
 
 /** Returns the variables for a recovered directory. It must fork, because the rest of its cluster may still exist. */

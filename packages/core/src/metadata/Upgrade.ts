@@ -5,7 +5,7 @@
  * because a node that is down may be on its way back to the previous release. Such a node blocks the decision.
  *
  * A node can still go back between its response and the commit. `isSurveyCurrent` rejects the decision if the leader
- * knows that. Otherwise the older release stops at `RaiseFormat`, which precedes everything new in the metadata log.
+ * knows that. Otherwise that release stops at `RaiseFormat`, which precedes everything new in the metadata log.
  */
 import { assert } from "../base/Assert.ts"
 import type { Configuration } from "../raft/Entry.ts"

@@ -172,7 +172,7 @@ export class Forwarder {
     // Rule 37: the review of a directory must see every earlier change of a directory. The node retries.
     if (isRegistration && (!this.#log.leadsAndCommittedBelow(image.offset) || this.#isChangingDirectory))
       return ended(ErrorCode.NOT_CONTROLLER, null, -1)
-    // The end of an upgrade must see every earlier registration, which may be that of an older release.
+    // The end of an upgrade must see every earlier registration, which may be that of the previous release.
     if (isRaise && (this.#registrations > 0 || !this.#log.leadsAndCommittedBelow(image.offset)))
       return ended(ErrorCode.NOT_CONTROLLER, null, -1)
     // In turn, the check of a node's release must see every earlier end of an upgrade.

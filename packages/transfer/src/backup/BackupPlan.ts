@@ -175,7 +175,7 @@ const planGroups = Effect.fnUntraced(function* (
     ([group]) => saveShareGroup(client, group, progress),
     { concurrency: REQUESTS_AT_A_TIME }
   )
-  return shareGroups.length === 0 ? { offsets } : { offsets, shareGroups }
+  return { offsets, shareGroups }
 })
 
 const planTopic = Effect.fnUntraced(function* (

@@ -19,7 +19,7 @@ import { TransferError } from "../errors/TransferError.ts"
 import { isBucket, objectPath, readObject, useStore } from "./Bucket.ts"
 import { damaged, replaceFile } from "./Files.ts"
 
-/** Format 2 adds share groups. A backup without any has format 1, so that older releases can restore it. */
+/** Format 2 adds share groups. A manifest of format 1 lacks that field. */
 export const FORMAT = 2
 export const MANIFEST = "manifest.json"
 /** The incomplete manifest in a bucket. With the same name, a late upload could replace the complete one. */

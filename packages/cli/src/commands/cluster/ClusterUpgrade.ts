@@ -33,6 +33,6 @@ export const finishUpgrade = (parsed: Parsed): Promise<number> =>
     const { format, changed } = done.result
     if (isSet(parsed, "json")) print(JSON.stringify({ format, changed }))
     else if (changed)
-      print(`The upgrade has ended. The cluster uses data format ${format}, which older releases cannot open.`)
+      print(`The upgrade has ended. The cluster uses data format ${format}, which the previous release cannot open.`)
     else print(`No upgrade is in progress. The cluster already uses data format ${format}.`)
   })

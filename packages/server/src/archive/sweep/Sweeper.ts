@@ -181,8 +181,8 @@ export class Sweeper {
     const { store, terms, time, nowMs, wallMs, settle } = this.#parts
     const watchedMs = (timeline: string, notice: Notice): number => {
       const key = noticeKeys(timeline, notice)[0]!
-      if (!this.#noticedMs.has(key)) this.#noticedMs.set(key, nowMs())
-      return nowMs() - this.#noticedMs.get(key)!
+      const noticedMs = this.#noticedMs.getOrInsertComputed(key, nowMs)
+      return nowMs() - noticedMs
     }
     const kind = nextNotice(all, { timeline: id, terms, hasPoint, time: time(), watchedMs }, old)
     if (kind === undefined) return old

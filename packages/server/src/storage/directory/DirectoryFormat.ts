@@ -52,7 +52,9 @@ export const makeDirectoryFormat = Effect.fnUntraced(function* (
       if (format > supported) return yield* new FormatUnsupported({ format, supported })
       yield* Effect.provideService(markFormat(directory, format), Disk, disk)
       current = format
-      yield* Effect.logInfo(`The data directory now has format ${format}, so older releases can no longer open it.`)
+      yield* Effect.logInfo(
+        `The data directory now has format ${format}, so the previous release can no longer open it.`
+      )
     })
   }
 })

@@ -5,7 +5,7 @@
  * the directory is formatted. The incarnation counts startups, and is incremented on disk before the node does anything
  * externally visible. The file is replaced atomically, so a crash leaves either the old or the new version.
  *
- * An upgrade sets `format` before it writes anything new, so that older releases reject the directory. That happens when
+ * An upgrade sets `format` before it writes anything new, so that a release without that format rejects the directory. That happens when
  * the cluster raises its format (`DirectoryFormat`). A directory below `FORMAT_BASE` is converted at startup instead: its
  * number moves to `upgradingFrom`, where `Migration` counts it up and finally removes it.
  *

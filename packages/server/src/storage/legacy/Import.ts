@@ -1,9 +1,9 @@
 /**
  * Imports the logs of a data directory of formats 2 to 7 into a manifest. It runs once, before the logs are opened.
  *
- * 1. Read every log. This only syncs files and completes interrupted compactions, so the older release can still use
+ * 1. Read every log. This only syncs files and completes interrupted compactions, so the build that wrote them can still use
  *    the directory if the step fails.
- * 2. Give `node.json` the current format, which older releases reject.
+ * 2. Give `node.json` the current format, which that build rejects.
  * 3. Write the failure markers and the large producer snapshots.
  * 4. Replace the checkpoint. This rename commits the import; after a crash before it, the import starts over.
  *
