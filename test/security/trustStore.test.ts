@@ -11,8 +11,8 @@ import { join } from "node:path"
 import { text } from "node:stream/consumers"
 import tls, { type ConnectionOptions, type SecureVersion } from "node:tls"
 import { openClients } from "@chronik-effect/admin/NodeClient.ts"
+import { makeConnections } from "@chronik-effect/platform/http/HttpConnections.ts"
 import { httpCall, keepAliveAgent } from "@chronik-effect/platform/http/HttpPool.ts"
-import { makeConnections } from "@chronik-effect/platform/http/HttpProxy.ts"
 import { type ClientTls, connectSocket } from "@chronik-effect/platform/net/NetClient.ts"
 import { listen } from "@chronik-effect/server/io/net/Net.ts"
 import { anchorsOf, identityOf } from "@chronik-effect/server/io/tls/Pem.ts"
@@ -513,15 +513,17 @@ describe("a trust store", { tags: ["openssl"] }, () => {
         .pipe(socket)
     })
     for (const via of [undefined, new URL(`http://127.0.0.1:${await portOf(proxy)}`)]) {
-      const statusWith = async (ca: string) => {
+      const statusWith = async (ca: string, host = "127.0.0.1") => {
         const { request, close } = makeConnections(ca)
         onTestFinished(close)
-        const outgoing = { origin: `https://127.0.0.1:${port}`, path: "/", method: "GET", headers: {}, proxy: via }
+        const outgoing = { origin: `https://${host}:${port}`, path: "/", method: "GET", headers: {}, proxy: via }
         const [response] = await once(request(outgoing).end(), "response")
         return response.resume().statusCode
       }
       expect(await statusWith(both)).toBe(200)
       await expect(statusWith(old.cert)).rejects.toMatchObject({ code: FORGED })
+      await expect(statusWith("")).rejects.toMatchObject({ code: "UNABLE_TO_VERIFY_LEAF_SIGNATURE" })
+      await expect(statusWith(both, "localhost")).rejects.toMatchObject({ code: "ERR_TLS_CERT_ALTNAME_INVALID" })
     }
   })
 })

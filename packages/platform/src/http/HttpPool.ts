@@ -10,7 +10,7 @@ import type * as Scope from "effect/Scope"
 import { countDownloaded } from "../memory/HeapGarbage.ts"
 import { type ClientTls, connectionProblem, tlsOptionsOf } from "../net/NetClient.ts"
 import { codeOf, reasonOf } from "../runtime/Thrown.ts"
-import { makeConnections, type Outgoing, trusting } from "./HttpProxy.ts"
+import { makeConnections, moduleFor, type Outgoing, trusting } from "./HttpConnections.ts"
 
 /** Some proxies never send `100 Continue`. */
 const CONTINUE_MS = 1_000
@@ -73,9 +73,6 @@ export class HttpCallFailed extends Data.TaggedError("HttpCallFailed")<{
   /** The code of the `TransferFailed`, if the call was sent. */
   readonly code?: string
 }> {}
-
-const moduleFor = (origin: string): Pick<typeof import("node:http"), "Agent" | "request"> =>
-  origin.startsWith("https:") ? process.getBuiltinModule("node:https") : process.getBuiltinModule("node:http")
 
 /** Lets calls reuse their connections. Idle ones do not keep the process alive. */
 export const keepAliveAgent = (origin: string): Agent =>

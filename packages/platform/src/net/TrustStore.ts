@@ -172,3 +172,19 @@ export const trustAsClient = (socket: TLSSocket, trust: ClientTrust): TLSSocket 
   })
   return socket
 }
+
+/**
+ * Applies the rule to an outgoing connection whose handshake has ended with `rejectUnauthorized: false`, and has resumed no session.
+ * Returns null if the server is trusted to be `host`. Otherwise, the caller must close the connection without using it.
+ */
+export const verdictAfterHandshake = (socket: TLSSocket, host: string, trust: ClientTrust): Error | null => {
+  if (socket.authorized) return null
+  const first = Object.assign(new Error("The server's certificate is not trusted."), {
+    code: socket.authorizationError
+  })
+  return (
+    bestVerdict(socket, { isServer: false, store: () => clientStore(trust) }, first) ??
+    process.getBuiltinModule("node:tls").checkServerIdentity(host, socket.getPeerCertificate()) ??
+    null
+  )
+}

@@ -31,6 +31,8 @@ export interface AwsProfile {
   readonly addressing?: string | undefined
   /** The text of the CA bundle, which is empty if the file cannot be read. */
   readonly ca?: string | undefined
+  /** Why the CA bundle cannot be decoded. */
+  readonly invalidCa?: string | undefined
   readonly isFips?: boolean
   readonly isDualStack?: boolean
   readonly ignoresEndpoints?: boolean
@@ -50,11 +52,12 @@ export interface AwsAnswer {
     | "missingServices"
     | "missingFile"
     | "missingRole"
+    | "invalidFile"
     | "thread"
   readonly profile?: AwsProfile
   readonly credentials?: Credentials
   readonly expiresAtMs?: number | undefined
-  /** Only codes, because the library's messages can quote a token, a response or a command line. */
+  /** Never the library's message, which can quote a token, a response or a command line. */
   readonly problem?: string
   /** The error code of the library, or `timeout`. */
   readonly code?: string | undefined

@@ -6,7 +6,8 @@ import { stringify } from "node:querystring"
 import { parentPort, workerData } from "node:worker_threads"
 import { fromIni } from "@aws-sdk/credential-provider-ini"
 import { defaultProvider } from "@aws-sdk/credential-provider-node"
-import { makeConnections, proxyFor } from "@chronik-effect/platform/http/HttpProxy.ts"
+import { makeConnections } from "@chronik-effect/platform/http/HttpConnections.ts"
+import { proxyFor } from "@chronik-effect/platform/http/HttpProxy.ts"
 import type { HttpRequest } from "@smithy/core/protocols"
 import { profileOf, readSections } from "./AwsProfile.ts"
 import type { AwsAnswer, AwsQuestion } from "./AwsThread.ts"
@@ -19,7 +20,7 @@ const CREDENTIAL_SETTING = /^(aws_access_key_id|role_arn|credential_process|sso_
 const question: AwsQuestion = workerData
 const variables = process.env
 if (variables.AWS_DEFAULT_PROFILE) variables.AWS_PROFILE ??= variables.AWS_DEFAULT_PROFILE
-const { sections, unreadable } = await readSections(variables)
+const { sections, unreadable, invalid } = await readSections(variables)
 const profileName = variables.AWS_PROFILE ?? "default"
 const settings = sections[profileName] ?? (profileName === "default" ? {} : undefined)
 const services = settings?.services === undefined ? {} : sections[`services.${settings.services}`]
@@ -44,8 +45,7 @@ subscribe("http.client.request.error", (message) => {
 const requestHandler = {
   handle: async ({ protocol, hostname, port, path, query, method, headers, body }: HttpRequest) => {
     const origin = `${protocol}//${hostname}${port ? `:${port}` : ""}`
-    const found = proxyFor(origin, variables)
-    const proxy = found?.isPreferred ? found : undefined
+    const proxy = proxyFor(origin, variables)
     if (proxy && !proxy.url) throw Object.assign(new Error(), { code: `invalid ${proxy.variable}` })
     const target = [path, stringify(query)].filter(Boolean).join("?")
     const request = makeConnections(profile.ca)
@@ -90,6 +90,8 @@ const fetchFrom = async (source: AwsAnswer["source"]): Promise<Partial<AwsAnswer
 }
 
 const answer = async (): Promise<AwsAnswer> => {
+  // Without the file, the chain would continue with another identity.
+  if (invalid !== undefined) return { source: "invalidFile", problem: invalid }
   // With keys, only the settings are needed.
   if (variables.AWS_ACCESS_KEY_ID && !question.needsCredentials) return { source: "none" }
   if (unreadable !== undefined) return { source: "missingFile", problem: unreadable }

@@ -1,5 +1,6 @@
 /** Classifies the failures of S3 requests, and explains them. */
 import { connectionProblem } from "@chronik-effect/platform/net/NetClient.ts"
+import { Effect, Logger } from "effect"
 import type { AwsAnswer, Credentials } from "../io/AwsThread.ts"
 import type { StoreError } from "./ObjectStore.ts"
 import { textOf } from "./S3Xml.ts"
@@ -13,6 +14,10 @@ export interface S3Failure {
   /** Ends a sentence, and adds advice. */
   readonly text: string
 }
+
+/** Keeps the warning out of a command's result. */
+export const warn = (message: string): Effect.Effect<void> =>
+  Effect.provideService(Effect.logWarning(message), Logger.LogToStderr, true)
 
 const CHECK_STORE = "Check the store and the network."
 const CHECK_ENDPOINT = "Check that the endpoint is the address of an S3 API."
@@ -147,13 +152,14 @@ const SOURCES: Readonly<Record<AwsAnswer["source"], readonly [failed: string, ad
   missingServices: ["the profile's services section cannot be used", "Add it to ~/.aws/config."],
   missingFile: ["an AWS config file cannot be read", "Let this user read it, or unset the variable."],
   missingRole: ["AWS_WEB_IDENTITY_TOKEN_FILE cannot be used", "Set AWS_ROLE_ARN too."],
+  invalidFile: ["an AWS config file cannot be decoded", "Save it as UTF-8."],
   thread: ["the AWS credential provider did not finish", "Check the profile's credential_process, and the network."]
 }
 
 /** A source that may recover on its own is `unavailable`. */
 export const credentialFailure = ({ source, problem = "", code = "" }: AwsAnswer): S3Failure => {
   const [failed, advice] = SOURCES[source]
-  const isFinal = /^(none|missing)/.test(source) || /AccessDenied|Unauthorized/.test(code)
+  const isFinal = /^(none|missing|invalid)/.test(source) || /AccessDenied|Unauthorized/.test(code)
 
   return { reason: isFinal ? "rejected" : "unavailable", code, text: `${failed} (${problem}). ${advice}` }
 }

@@ -5,8 +5,7 @@ import { Effect, Redacted, Result } from "effect"
 import { type AwsProfile, askAws, type Credentials, hasAwsSettings } from "../io/AwsThread.ts"
 import { type BucketLocation, endpointProblem, regionProblem } from "./Location.ts"
 import { rejected, StoreError } from "./ObjectStore.ts"
-import { credentialFailure } from "./S3Failure.ts"
-import { warn } from "./S3Route.ts"
+import { credentialFailure, warn } from "./S3Failure.ts"
 
 export interface S3Settings extends BucketLocation {
   readonly region: string
@@ -73,8 +72,8 @@ export const s3Settings = (
 }
 
 /**
- * Keys in the variables may belong to another store than the profile does, and earlier releases read no profile. So with keys,
- * nothing applies that could select another store or identity.
+ * Keys in the variables may belong to another store than the profile does. So with keys, nothing applies that could select
+ * another store or identity.
  */
 const profileForKeys = Effect.fnUntraced(function* (
   location: BucketLocation,
@@ -123,7 +122,8 @@ export const findS3Settings = Effect.fnUntraced(function* (
     })
   }
   if (profile.ca?.includes("CERTIFICATE-----") === false) {
-    const text = "AWS_CA_BUNDLE or the profile's ca_bundle must name a readable file with PEM certificates."
+    const cause = profile.invalidCa === undefined ? "" : `, but ${profile.invalidCa}`
+    const text = `AWS_CA_BUNDLE or the profile's ca_bundle must name a readable file with PEM certificates${cause}.`
     yield* hasKeys ? warn(text) : Effect.fail(rejected(text))
   }
   for (const name of profile.unsupported ?? [])

@@ -153,6 +153,15 @@ it.each(["utf8", "utf16le"] as const)("reads a hand-written file in %s", async (
   expect(answer.credentials).toEqual({ accessKeyId: "Id", secretAccessKey: "A:b=" })
 })
 
+it("names a file that it cannot decode, and takes no other identity instead", async () => {
+  const path = file("latin", Buffer.from(`[default]\n# caf\xe9\n${PROFILE_KEYS}`, "latin1"))
+  const cause = `${path} is not valid UTF-8 (line 2)`
+  await expect(open({ ...SOURCES.EC2(), AWS_CONFIG_FILE: path })).rejects.toThrow(`${cause}). Save it as UTF-8.`)
+  expect(roles.issued).toBe(0)
+  expect(await outcome({ ...KEYS, AWS_CONFIG_FILE: path })).toContain(`${cause}), so they do not apply.`)
+  expect(await outcome({ ...profile(PROFILE_KEYS), AWS_CA_BUNDLE: path })).toContain(`certificates, but ${cause}.`)
+})
+
 it("does not open without a source", async () => {
   await expect(open({})).rejects.toThrow("a profile or a role, but none was found")
   await expect(open({ ...SOURCES.EC2(), AWS_PROFILE: "typo" })).rejects.toThrow(

@@ -1,6 +1,8 @@
 /** Proxies, and the differences between stores: addressing, checksums and encryption. */
 import { hash } from "node:crypto"
+import { once } from "node:events"
 import type { IncomingHttpHeaders } from "node:http"
+import { type AddressInfo, createServer, type Socket } from "node:net"
 import { buffer } from "node:stream/consumers"
 import { proxyFor } from "@chronik-effect/platform/http/HttpProxy.ts"
 import { Effect, Exit, Logger, Result, Scope } from "effect"
@@ -54,13 +56,13 @@ describe("proxies", () => {
     expect(proxy?.url?.origin).toBe(hasProxy ? "http://proxy:3128" : undefined)
   })
 
-  it("stays with a proxy that has worked", async () => {
+  it("sends every request through the proxy", async () => {
     using proxy = await startForwardProxy(server.origin)
     const store = open(undefined, through(proxy.url))
     await putTwice(store)
     expect(proxy.requests).toHaveLength(server.requests.length)
     proxy.status = 502
-    await expect(run(store.get("a"))).rejects.toThrow("HTTP 502. The request used the proxy in HTTP_PROXY")
+    await expect(run(store.get("a"))).rejects.toThrow("HTTP 502. The request used the proxy")
   })
 
   it("reaches a store on loopback directly", async () => {
@@ -69,19 +71,79 @@ describe("proxies", () => {
     expect([proxy.requests, warnings]).toEqual([[], []])
   })
 
-  it("connects directly, with one warning, if the proxy has never reached the store", async () => {
-    using proxy = Object.assign(await startForwardProxy(server.origin), { status: 403 })
+  it("does not connect directly if the proxy fails, and says how to", async () => {
+    using proxy = Object.assign(await startForwardProxy(server.origin), { status: 404 })
     const closed = `127.0.0.1:${await freePort()}`
-    for (const url of [proxy.url, closed, `socks5://${closed}`]) await putTwice(open(undefined, through(url)))
-    expect(warnings).toEqual(Array(3).fill(expect.stringContaining("add the host to NO_PROXY")))
-    expect(proxy.requests).toHaveLength(1)
+    for (const [url, problem] of [
+      [proxy.url, `HTTP 404. The request used the proxy ${new URL(proxy.url).host} from HTTP_PROXY.`],
+      [closed, `The request used the proxy ${closed} from HTTP_PROXY.`],
+      [`socks5://${closed}`, "percent-encoded."],
+      [`http://127.0.0.1:1/hunter2@${closed}`, "percent-encoded."]
+    ] as const) {
+      const failure = putTwice(open(undefined, through(url)))
+      await expect(failure).rejects.toThrow(`${problem} To connect directly, add 127.0.0.1 to NO_PROXY.`)
+      await expect(failure).rejects.not.toThrow("hunter2")
+    }
+    expect(server.requests).toEqual([])
+    await putTwice(open(undefined, { ...through(proxy.url), NO_PROXY: "127.0.0.0/8" }))
+    expect([...server.objects.keys()]).toEqual(["p/a", "p/b"])
+  })
+
+  it("repeats an upload through a proxy without a scheme, and passes on the store's errors", async () => {
+    using proxy = await startForwardProxy(server.origin)
+    server.intercept = (_, response) => {
+      server.intercept = undefined
+      sendError(response, 503, "SlowDown")
+    }
+    const store = open(undefined, through(proxy.url.replace("http://", "")))
+    await run(store.put("k", [Buffer.from("value")]))
+    expect(proxy.requests).toEqual(Array(2).fill(`PUT ${server.origin}/archive/p/k`))
+    await expect(run(store.get("absent"))).rejects.toMatchObject({ reason: "missing" })
+  })
+
+  /** Returns a store behind a proxy that only sends `reply`, and the proxy's first connection once `reads` chunks have arrived. */
+  const behindMuteProxy = async (reply: string, reads: number) => {
+    const { promise: connection, resolve } = Promise.withResolvers<Socket>()
+    const proxy = createServer((socket) => {
+      let count = 0
+      socket.on("error", () => socket.destroy())
+      socket.on("data", () => {
+        if (++count === 1) socket.write(reply)
+        if (count === reads) resolve(socket)
+      })
+    })
+    await once(proxy.listen(0, "127.0.0.1"), "listening")
+    onTestFinished(() => void proxy.close())
+    const variables = through(`127.0.0.1:${(proxy.address() as AddressInfo).port}`)
+    return { store: open(`s3://b?endpoint=https://127.0.0.1:${await freePort()}`, variables), connection }
+  }
+  const closing = (socket: Socket) => new Promise((resolve) => socket.once("close", resolve))
+
+  it("closes a tunnel whose handshake stalls, if its request is interrupted", async () => {
+    const { store, connection } = await behindMuteProxy("HTTP/1.1 200 OK\r\n\r\n", 2)
+    const closed = connection.then(closing)
+    await run(
+      Effect.raceFirst(
+        store.list(""),
+        Effect.promise(() => connection)
+      )
+    )
+    await closed
+    expect((await connection).destroyed).toBe(true)
+  })
+
+  it("closes its connection to a proxy that rejects a tunnel", async () => {
+    const { store, connection } = await behindMuteProxy("HTTP/1.1 403 Forbidden\r\n\r\n", 1)
+    const closed = connection.then(closing)
+    await expect(run(store.list(""))).rejects.toThrow(/HTTP 403. The request used the proxy .* from HTTPS_PROXY/)
+    await closed
   })
 
   it.each(["http", "https"])("explains a wrong proxy password for an %s endpoint", async (scheme) => {
     using proxy = await startForwardProxy(server.origin)
     const store = open(
       `s3://b?endpoint=${scheme}://127.0.0.1:${await freePort()}`,
-      through(proxy.url.replace("%40", ""))
+      through(proxy.url.replace("%40", "%"))
     )
     await expect(run(store.list(""))).rejects.toThrow(/^(?!.*hunter2).*needs a valid user and password/)
   })
