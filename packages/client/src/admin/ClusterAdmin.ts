@@ -443,9 +443,7 @@ const conflictOf = (
 const byTopic = (moves: ReadonlyArray<PlacedPartition>): ReadonlyArray<RequestedTopic> => {
   const topics = new Map<string, Array<RequestedTopic["partitions"][number]>>()
   for (const { topic, partition: partitionIndex, replicas } of moves) {
-    const partitions = topics.get(topic) ?? []
-    partitions.push({ partitionIndex, replicas })
-    topics.set(topic, partitions)
+    topics.getOrInsert(topic, []).push({ partitionIndex, replicas })
   }
   return [...topics].map(([name, partitions]) => ({ name, partitions }))
 }

@@ -181,7 +181,7 @@ export const withStates = Effect.fnUntraced(function* <P extends LagPosition>(
     const isFresher = group.type !== "share" && own?.end !== undefined
     if (own) all.set(keyOf(own), isFresher ? own : { ...position, state: own.state })
   }
-  for (const one of [...untold, ...told.values()]) if (!all.has(keyOf(one))) all.set(keyOf(one), one)
+  for (const one of [...untold, ...told.values()]) all.getOrInsert(keyOf(one), one)
   const sorted = [...all.values()].sort(byTopicPartition)
   const name = yield* transactionNamer(
     client,

@@ -80,8 +80,7 @@ export class Marks {
   /** Returns the record that stores the change. A range that grows keeps its key. */
   add({ partition, from, end }: Offsets): RecordInput {
     assert(from < end, "a mark covers an offset")
-    const done = this.#done.get(partition) ?? []
-    this.#done.set(partition, done)
+    const done = this.#done.getOrInsert(partition, [])
     const first = done.findLastIndex((one) => one.end < from) + 1
     const touched = done.slice(first, done.findLastIndex((one) => one.from <= end) + 1)
     const merged = {
@@ -133,8 +132,7 @@ export function replayMark(byTopicId: Map<string, Marks>, { key, value }: Record
   const [topicId = "", partition, from] = words.slice(isSample || claimant ? 1 : 0)
   const values = utf8Text(value ?? EMPTY_BYTES).split(" ")
   const [offset, fingerprint = ""] = values
-  const marks = byTopicId.get(topicId) ?? new Marks(topicId)
-  byTopicId.set(topicId, marks)
+  const marks = byTopicId.getOrInsertComputed(topicId, () => new Marks(topicId))
   const range = { partition: Number(partition), from: Number(from), end: Number(offset) }
   if (isSample) marks.addSample({ partition: range.partition, offset: Number(offset), fingerprint })
   else if (claimant) replayClaim(marks, claimant, values)

@@ -169,7 +169,7 @@ const importJaasFile = (values: Values, { listeners = [], environment }: Reviewe
     for (const mechanism of ["plain", "scram-sha-256", "scram-sha-512"]) {
       const key = listenerKey(name, "sasl.jaas.config", mechanism)
       const options = mechanism === "plain" ? users.map(([user, password]) => [`user_${user}`, password] as const) : []
-      if (!values.has(key)) values.set(key, jaasText(options))
+      values.getOrInsertComputed(key, () => jaasText(options))
     }
   }
 }

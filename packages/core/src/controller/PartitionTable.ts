@@ -145,9 +145,8 @@ export class PartitionTable {
 
   /** Starts tracking the topic's partitions, beginning at index `from`. */
   add(topic: TopicImage, from: number): ReadonlyArray<TrackedPartition> {
-    const partitions = this.#topics.get(topic.topicId) ?? []
+    const partitions = this.#topics.getOrInsert(topic.topicId, [])
     assert(partitions.length === from, "partitions must be tracked from 0, without gaps")
-    this.#topics.set(topic.topicId, partitions)
     for (const image of topic.partitions.slice(from)) {
       const tracked = track(topic.topicId, image)
       partitions.push(tracked)
@@ -210,9 +209,7 @@ export class PartitionTable {
   #index(tracked: TrackedPartition): void {
     const { leader } = tracked.image
     if (leader === -1) return
-    const led = this.#ledBy.get(leader)
-    if (led === undefined) this.#ledBy.set(leader, new Set([tracked]))
-    else led.add(tracked)
+    this.#ledBy.getOrInsertComputed(leader, () => new Set()).add(tracked)
   }
 }
 

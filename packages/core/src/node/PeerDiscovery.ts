@@ -157,7 +157,7 @@ export class PeerDiscovery {
     // Stay connected to an unregistered node until it has also left the metadata quorum, because it may still be the
     // leader.
     for (const address of this.#previousPeers) {
-      if (!found.has(address.node) && this.#ports.participates(address.node)) found.set(address.node, address)
+      if (this.#ports.participates(address.node)) found.getOrInsert(address.node, address)
     }
     for (const [node, { address }] of this.#moves) {
       if (address === undefined) found.delete(node)

@@ -132,13 +132,11 @@ export class Users {
    */
   #usualIterations(): number {
     const { scramUsers } = this.#image()
-    const known = this.#usualIterationsCache.get(scramUsers)
-    if (known !== undefined) return known
-    const credentials = [...HashMap.values(scramUsers)].flatMap((byMechanism) => [...byMechanism.values()])
-    const groups = [...Map.groupBy(credentials, ({ iterations }) => iterations)]
-    const usual = groups.sort((a, b) => b[1].length - a[1].length || a[0] - b[0])[0]?.[0] ?? SCRAM_ITERATIONS_DEFAULT
-    this.#usualIterationsCache.set(scramUsers, usual)
-    return usual
+    return this.#usualIterationsCache.getOrInsertComputed(scramUsers, () => {
+      const credentials = [...HashMap.values(scramUsers)].flatMap((byMechanism) => [...byMechanism.values()])
+      const groups = [...Map.groupBy(credentials, ({ iterations }) => iterations)]
+      return groups.sort((a, b) => b[1].length - a[1].length || a[0] - b[0])[0]?.[0] ?? SCRAM_ITERATIONS_DEFAULT
+    })
   }
 
   /**
