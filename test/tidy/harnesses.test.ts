@@ -10,7 +10,6 @@ const EXEMPT: Readonly<Record<string, string>> = {
   "packages/cli/test/commands/completion/Completion.test.ts": "It completes the word in a shell.",
   "packages/cli/test/commands/serve/serve.test.ts": "It runs a `serve` that must not start.",
   "packages/cli/test/process/codeGeneration.test.ts": "It runs a `serve` that must not start.",
-  "packages/cli/test/process/launcher.test.ts": "It runs a `serve` that must not start.",
   "packages/testkit/test/remote/serve.test.ts": "It runs a `serve` that must not start.",
   "packages/transfer/test/mirror/remedies.test.ts": "It expects the command in a message.",
   "test/badinput/disk.test.ts": "It runs a `serve` that must not start.",

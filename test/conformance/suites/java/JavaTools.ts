@@ -25,6 +25,7 @@ export const JVM: ReadonlyArray<string> = [
 const OLD_HOMES: Readonly<Record<string, string>> = {
   "org.apache.kafka.tools.ConsoleProducer": "kafka.tools.ConsoleProducer",
   "org.apache.kafka.tools.AclCommand": "kafka.admin.AclCommand",
+  "org.apache.kafka.tools.ConfigCommand": "kafka.admin.ConfigCommand",
   "org.apache.kafka.tools.BrokerApiVersionsCommand": "kafka.admin.BrokerApiVersionsCommand",
   "org.apache.kafka.tools.DumpLogSegments": "kafka.tools.DumpLogSegments"
 }

@@ -5,7 +5,7 @@ import { doesNotMatch, match } from "node:assert/strict"
 import type { Cases } from "../Suite.ts"
 import type { JavaTools } from "./JavaTools.ts"
 
-const CONFIG = "kafka.admin.ConfigCommand"
+const CONFIG = "org.apache.kafka.tools.ConfigCommand"
 
 export const configCases = async (cases: Cases, tools: JavaTools, brokerId: string): Promise<void> => {
   const config = (...args: ReadonlyArray<string>) => tools.admin(CONFIG, ...args)

@@ -7,7 +7,7 @@ import type { Cases } from "../Suite.ts"
 import type { JavaTools } from "./JavaTools.ts"
 
 const ACL = "org.apache.kafka.tools.AclCommand"
-const CONFIG = "kafka.admin.ConfigCommand"
+const CONFIG = "org.apache.kafka.tools.ConfigCommand"
 
 export const SECURED: Readonly<Record<string, string>> = {
   "authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer",

@@ -107,7 +107,7 @@ const cleanedFileCase = (cases: Cases, tools: JavaTools, dataDir: string) =>
     // This record rolls the segment. Compaction starts afterwards, so that one pass cleans all earlier records.
     await tools.produce("cleaned", ["last:1"], ...keyed)
     await tools.admin(
-      "kafka.admin.ConfigCommand",
+      "org.apache.kafka.tools.ConfigCommand",
       ...["--alter", "--topic", "cleaned", "--add-config", "cleanup.policy=compact"]
     )
     // The indexes are written once the file is complete.

@@ -29,7 +29,7 @@ const consume = async (tools: JavaTools, count: number, ...args: ReadonlyArray<s
 const consoleCases = async (cases: Cases, tools: JavaTools): Promise<void> => {
   await cases.add("kafka-configs sets and describes a share group's configs", async () => {
     const configs = (...args: ReadonlyArray<string>): Promise<string> =>
-      tools.admin("kafka.admin.ConfigCommand", "--entity-type", "groups", "--entity-name", GROUP, ...args)
+      tools.admin("org.apache.kafka.tools.ConfigCommand", "--entity-type", "groups", "--entity-name", GROUP, ...args)
     await configs("--alter", "--add-config", "share.auto.offset.reset=earliest")
     match(await configs("--describe"), /share\.auto\.offset\.reset=earliest/)
   })

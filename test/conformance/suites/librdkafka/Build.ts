@@ -44,7 +44,7 @@ export const installLibrdkafka = async (context: Context): Promise<string> => {
 
 const SCRIPTS: Readonly<Record<string, string>> = {
   "kafka-topics.sh": "org.apache.kafka.tools.TopicCommand",
-  "kafka-configs.sh": "kafka.admin.ConfigCommand",
+  "kafka-configs.sh": "org.apache.kafka.tools.ConfigCommand",
   "kafka-acls.sh": "org.apache.kafka.tools.AclCommand",
   "kafka-run-class.sh": ""
 }
