@@ -8,7 +8,7 @@ import { type Application, exactlyOnceCases } from "./Pipeline.ts"
 import { PARTITIONS, prepareJars, type Workspace } from "./Workspace.ts"
 
 /** The latest release for which there is a Kafka connector. */
-const VERSION = "2.3.1"
+const VERSION = "2.3.0"
 const CONNECTOR_VERSION = "5.1.0-2.3"
 const JARS: JarSet = {
   version: `flink-${VERSION}`,
