@@ -10,8 +10,8 @@ export const DAMAGED_ARCHIVE_MUTATIONS: ReadonlyArray<Mutation> = [
   documents(
     "an untiered journal has no spares",
     "server/src/archive/journal/JournalWriter.ts",
-    "needsSpares ? yield*",
-    "false ? yield*"
+    "return yield* this.#startSpares()",
+    "return"
   ),
   documents(
     "a listing of entries ignores their spares",

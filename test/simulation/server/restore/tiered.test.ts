@@ -110,6 +110,7 @@ it("a cluster's restore waits for the archive, survives crashes, and offloads re
     store.fault = noPacks
     restart(scene, from, store)
     scene.until("the restore waits", () => warningsOf(scene).some((line) => WAITS.test(line)), 20_000)
+    store.fault = undefined
     restoreHalf(scene, from, store)
     restart(scene, from, store)
     ready(scene)
