@@ -51,9 +51,8 @@ export const isUser = (options: AdminOptions): boolean =>
 const keyOf = (options: AdminOptions): string | undefined =>
   isUser(options) ? undefined : (options.key ?? variable("CHRONIK_ADMIN_KEY"))
 
-/** Encodes the credentials as UTF-8, which `btoa` alone does not. */
 const basicOf = ({ user, password }: AdminOptions): string =>
-  `Basic ${btoa(String.fromCharCode(...new TextEncoder().encode(`${user}:${password}`)))}`
+  `Basic ${new TextEncoder().encode(`${user}:${password}`).toBase64()}`
 
 /** Fails rather than send a given key to a dev cluster, because that key may belong to another node. */
 const addressOf = Effect.fnUntraced(function* (options: AdminOptions) {

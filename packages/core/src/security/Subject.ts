@@ -71,7 +71,7 @@ const attributeText = (attribute: Element): string | undefined => {
   const number = dotted(type.content)
   const keyword = KEYWORDS.get(number)
   const text = keyword === undefined ? undefined : textOf(value)
-  return `${keyword ?? number}=${text === undefined ? `#${hex(value.encoded)}` : escaped(text)}`
+  return `${keyword ?? number}=${text === undefined ? `#${value.encoded.toHex()}` : escaped(text)}`
 }
 
 const dotted = (identifier: Uint8Array): string => {
@@ -94,8 +94,6 @@ const textOf = ({ tag, content }: Element): string | undefined => {
   if (tag !== UTF8_STRING && tag !== BMP_STRING) return undefined
   return new TextDecoder(tag === UTF8_STRING ? "utf-8" : "utf-16be", { ignoreBOM: true }).decode(content)
 }
-
-const hex = (bytes: Uint8Array): string => Array.from(bytes, (byte) => byte.toString(16).padStart(2, "0")).join("")
 
 const escaped = (text: string): string =>
   text

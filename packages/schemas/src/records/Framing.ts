@@ -25,10 +25,7 @@ const ID_PREFIX_BYTES = 5
 const GUID_PREFIX_BYTES = 17
 
 /** Prints 16 bytes as a UUID. */
-const guidText = (bytes: Uint8Array): string =>
-  Array.from(bytes, (byte) => byte.toString(16).padStart(2, "0"))
-    .join("")
-    .replace(/^(.{8})(.{4})(.{4})(.{4})/, "$1-$2-$3-$4-")
+const guidText = (bytes: Uint8Array): string => bytes.toHex().replace(/^(.{8})(.{4})(.{4})(.{4})/, "$1-$2-$3-$4-")
 
 /** Returns the schema that the prefix at `start` names, or undefined if there is no prefix. */
 export const schemaAt = (bytes: Uint8Array, start: number, length: number): SchemaHandle | undefined => {

@@ -191,7 +191,7 @@ export const guidOfHex = (hex: string): string =>
 /** If Confluent's registry encrypts a schema's metadata, it stores the hash of the plain content in base64. */
 const guidOfMd5 = (md5: unknown): string | undefined =>
   typeof md5 === "string" && /^[A-Za-z\d+/]{22}==$/.test(md5)
-    ? guidOfHex(Array.from(atob(md5), (byte) => byte.charCodeAt(0).toString(16).padStart(2, "0")).join(""))
+    ? guidOfHex(Uint8Array.fromBase64(md5).toHex())
     : undefined
 
 const NO_REFERENCES: ReadonlyArray<Reference> = []

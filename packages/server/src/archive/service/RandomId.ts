@@ -2,5 +2,4 @@
 import { runtime } from "@chronik-effect/platform/runtime/Runtime.ts"
 
 /** Returns 64 random bits in hexadecimal. */
-export const randomId = (): string =>
-  Array.from(runtime.randomBytes(8), (byte) => byte.toString(16).padStart(2, "0")).join("")
+export const randomId = (): string => runtime.randomBytes(8).toHex()
