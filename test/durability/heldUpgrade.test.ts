@@ -1,5 +1,5 @@
 /** `--hold-upgrade` on directories that earlier builds wrote. `test/releases` has a held cluster of the running release. */
-import { readdirSync, readFileSync } from "node:fs"
+import { readdirSync, readFileSync, writeFileSync } from "node:fs"
 import { join } from "node:path"
 import { FORMAT_BASE } from "@chronik-effect/core/metadata/MetadataImage.ts"
 import { MetadataStore } from "@chronik-effect/server/metadata/MetadataStore.ts"
@@ -60,6 +60,15 @@ it.each([13, 14, 19])(
     expect(nodeFileIn(dataDir)).toBe(before)
   }
 )
+
+it("converts a directory whose held format has risen since its last start", async () => {
+  await using site = new Site()
+  const { directory: dataDir, image } = unpacked(site, 16)
+  writeFileSync(join(dataDir, "node.json"), JSON.stringify({ ...JSON.parse(nodeFileIn(dataDir)), heldAt: 14 }))
+  const { port } = await site.start({ dataDir, holdsUpgrade: true, config: UNEXPIRING })
+  expect(await imageOf(port, TIMES)).toEqual(image)
+  expect(formatOf(dataDir)).toBe(FORMAT_BASE)
+})
 
 it("keeps the previous format without a hold if the start fails late", async () => {
   await using site = new Site()

@@ -46,8 +46,8 @@ export function readTime(text: string, flag: string): number | undefined {
   const ms = Date.parse(text)
   if (Number.isNaN(ms) || !/\b\d{4}\b|\d\D+\d+\D+\d/.test(text)) return undefined
   const [year, month, day] = /^(\d{4})\D(\d\d?)\D(\d\d?)/.exec(text)?.slice(1).map(Number) ?? []
-  if (day !== undefined && Result.isFailure(Result.try(() => new Temporal.PlainDate(year!, month!, day))))
-    return undefined
+  const { PlainDate } = Temporal
+  if (day !== undefined && Result.isFailure(Result.try(() => new PlainDate(year!, month!, day)))) return undefined
   if (!ISO.test(text)) {
     warn(`${flag} "${text}" is read as ${new Date(ms).toISOString()}. To be exact, write the time in that form.`)
   }

@@ -63,7 +63,7 @@ export const chooseIdentity = (
   }
   const reached = integer(stored.upgradingFrom) ?? format
   const upgradingFrom = reached >= FORMAT_OLDEST && reached < FORMAT_WITH_FINAL_RECORDS ? reached : undefined
-  // Keep the format and the hold, so that a salvage does not end a held upgrade.
+  // Keep the format and the hold, so that a salvage does not end a held upgrade. No older format can be written.
   const kept = Math.max(FORMAT_BASE, image.format, Math.min(format, FORMAT))
   const formats = { format: kept, upgradingFrom, heldAt: integer(stored.heldAt) }
   return { file: { ...formats, clusterId, nodeId, directoryId: newId(), incarnation: 0 }, wasMember }

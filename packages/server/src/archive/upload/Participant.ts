@@ -153,9 +153,7 @@ export class Participant {
 
   /** Without a leader, no proof can come, and a full follower must make room before it can help to elect one. */
   #releasedOffset(log: Partition): number {
-    const { lastReport } = this
-    const isOlderRelease = lastReport !== undefined && lastReport.released === undefined
-    return lastReport?.released?.[logKey(log)] ?? (isOlderRelease || !log.leads ? Number.POSITIVE_INFINITY : 0)
+    return this.lastReport?.released?.[logKey(log)] ?? (log.leads ? 0 : Number.POSITIVE_INFINITY)
   }
 
   #hold(round: string): void {

@@ -94,7 +94,7 @@ export const serveHttp = Effect.fnUntraced(function* (
       if (own.size === 0) return "idle"
       return [...own].some((response) => open.has(response) && !response.isComplete) ? "busy" : "waiting"
     }
-    // Older versions of Node do not close the responses to pipelined requests that still wait for the socket.
+    // Node 26.0 does not close the responses to pipelined requests that still wait for the socket.
     socket.on("close", () => {
       for (const response of own) if (response.socket === null) response.emit("close")
     })

@@ -198,7 +198,7 @@ const identityConflict = (stored: NodeFile, identity: NodeIdentity): string | un
   }
   if (stored.replaces !== undefined && identity.hasPeers !== true) return MOVE_INTERRUPTED
   // A directory with a stored hold may be that of the previous release, which can still open it after the conversion.
-  if (identity.holdsUpgrade && stored.format < FORMAT_BASE && stored.heldAt !== stored.format) {
+  if (identity.holdsUpgrade && stored.format < FORMAT_BASE && stored.heldAt === undefined) {
     return (
       `it has format ${stored.format}, and --hold-upgrade can keep only format ${FORMAT_BASE} or later. The data is ` +
       "unchanged. If you may want to go back, copy the directory. Then start this release without --hold-upgrade."
