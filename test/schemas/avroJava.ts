@@ -12,8 +12,9 @@ import { runJava } from "./Java.ts"
 
 /** The version of Confluent's serializers. */
 const AVRO: JarSet = {
-  version: "avro-1.12.2",
-  artifacts: ["org.apache.avro:avro:1.12.2", "org.slf4j:slf4j-nop:2.0.20"],
+  // Avro 1.12.2 rejects a reference that is written as `{"type": "Name"}`, which stored schemas may contain.
+  version: "avro-1.12.1",
+  artifacts: ["org.apache.avro:avro:1.12.1", "org.slf4j:slf4j-nop:2.0.20"],
   transitive: true
 }
 
