@@ -10,7 +10,7 @@ import { FORMAT_UNRAISED } from "@chronik-effect/core/metadata/MetadataImage.ts"
 import { buildBundle, PATHS } from "../benchmark/Host.ts"
 import { untilHealthy } from "../durability/cluster/Cluster.ts"
 import { REPOSITORY, run } from "../install/InstallEnvironment.ts"
-import { temporaryDirectory } from "../support/BrokerProcess.ts"
+import { type BrokerProcess, temporaryDirectory } from "../support/BrokerProcess.ts"
 import { NODES, Nodes } from "../support/cluster/Nodes.ts"
 import { readPartition } from "../support/readPartition.ts"
 import { reportStall } from "../support/stalls/Stalls.ts"
@@ -44,6 +44,30 @@ async function roll(nodes: Nodes, { entry }: Release): Promise<void> {
   }
 }
 
+/** The first upgraded node cannot end the release's own hold while a node is down, and must leave everything as it was. */
+async function failWhileDown(nodes: Nodes, old: Release, now: Release): Promise<void> {
+  const { controller } = await untilHealthy(nodes.bootstrap, STEP_MS_MAX)
+  const [upgraded, down] = nodes.processes.filter((_, index) => index + 1 !== controller) as [
+    BrokerProcess,
+    BrokerProcess
+  ]
+  assert.equal(await upgraded.end("SIGTERM"), 0)
+  // With a shorter metadata log, the upgraded node cannot become the controller.
+  await connectAdmin({ address: nodes.adminAddresses[controller! - 1]! }).createTopic({
+    topic: "missed",
+    replicationFactor: 2
+  })
+  assert.equal(await down.end("SIGTERM"), 0)
+  upgraded.entry = now.entry
+  upgraded.launch()
+  assert.equal(await upgraded.ended, 1)
+  assert.match(upgraded.output, /needs format 20.*is down/)
+  assert.deepEqual(nodes.processes.map(formatOf), Array(NODES).fill(FORMAT_UNRAISED))
+  upgraded.entry = old.entry
+  await Promise.all([upgraded.start(), down.start()])
+  await settle(nodes)
+}
+
 async function holdAndFinish(nodes: Nodes, old: Release, now: Release, firstFormat: number): Promise<void> {
   const { processes, bootstrap } = nodes
   const address = nodes.adminAddresses[0]!
@@ -69,6 +93,7 @@ async function holdAndFinish(nodes: Nodes, old: Release, now: Release, firstForm
   await nodes.start().finally(() => delete process.env.CHRONIK_HOLD_UPGRADE)
   await settle(nodes)
   await work("released", { ...old, format: firstFormat })
+  if (firstFormat < old.format && processes.length > 1) await failWhileDown(nodes, old, now)
   await roll(nodes, now)
   await work("held", old)
   const held = await cluster("status", "-b", bootstrap)

@@ -3,7 +3,7 @@
 import { ConnectionWatch } from "@chronik-effect/client/connection/ConnectionWatch.ts"
 import { ConfigSource } from "@chronik-effect/core/config/BrokerConfig.ts"
 import { UNDO_MS } from "@chronik-effect/core/config/RetentionChange.ts"
-import { FORMAT_BASE } from "@chronik-effect/core/metadata/MetadataImage.ts"
+import { FORMAT_BASE, FORMAT_UNRAISED } from "@chronik-effect/core/metadata/MetadataImage.ts"
 import { isRestoring } from "@chronik-effect/core/metadata/RestoreVariables.ts"
 import { compress, decompress } from "@chronik-effect/platform/compression/Compression.ts"
 import { divideMemory, MEMORY } from "@chronik-effect/platform/memory/MemoryBudgets.ts"
@@ -298,7 +298,7 @@ const layerImport = (config: NodeConfigShape) =>
   Layer.effectDiscard(
     Effect.gen(function* () {
       const file = yield* NodeIdentity
-      if (reachedFormat(file) >= FORMAT_BASE) return
+      if (reachedFormat(file) >= FORMAT_UNRAISED) return
       yield* Effect.logInfo(
         `The data directory has format ${reachedFormat(file)} and is converted now, so only releases with format ${FORMAT_BASE} or later can open it.`
       )

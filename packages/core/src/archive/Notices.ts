@@ -1,3 +1,8 @@
+/**
+ * What others have decided about a timeline (docs/internals/timelines.md). A notice says everything in its name, so a
+ * listing is enough to read it, and its contents cannot be damaged.
+ */
+
 import { type EntryName, NO_PARENT } from "./Names.ts"
 
 export interface Notice {

@@ -1,3 +1,9 @@
+/**
+ * Ends an upgrade that the previous release holds below `FORMAT_BASE`, because this release cannot write such a format.
+ * A controller of this release does that before any registration (`conversionBefore`), so this is for the other case.
+ * Every node can still return to the previous release afterward.
+ */
+
 import { FORMAT_BASE } from "@chronik-effect/core/metadata/MetadataImage.ts"
 import { upgradeObstacles } from "@chronik-effect/core/metadata/Upgrade.ts"
 import { nodeList } from "@chronik-effect/core/text/Plural.ts"
@@ -29,7 +35,9 @@ export const convertCluster = Effect.fnUntraced(function* () {
   )
   if (!isConverted(last)) {
     const cause = `The cluster uses data format ${last.status.format}, and this release needs format ${FORMAT_BASE}.`
-    return yield* new UpgradeUnconfirmed({ message: `${cause} No data was lost. ${obstacleOf(last)}` })
+    return yield* new UpgradeUnconfirmed({
+      message: `${cause} No data was lost. ${obstacleOf(last)}`
+    })
   }
   yield* Effect.logInfo(`The cluster's held upgrade has ended, because this release needs data format ${FORMAT_BASE}.`)
 }, Effect.scoped)

@@ -1,3 +1,10 @@
+/**
+ * Ends an upgrade, by itself or when an operator asks for it (`UpgradeAttempt.ts`).
+ *
+ * A node responds only after all its other layers are built, so a release that cannot start never
+ * ends an upgrade. A standalone node decides at that point. In a cluster, the controller decides in the background.
+ */
+
 import { membersOf, type NodeRelease } from "@chronik-effect/core/metadata/Upgrade.ts"
 import type { HealthItem } from "@chronik-effect/core/node/HealthReport.ts"
 import { Context, Effect, Layer, Option, Queue, type Scope } from "effect"

@@ -1,3 +1,5 @@
+/** The migration steps of a data directory (`storage/directory/Migration`). */
+
 import type { MetadataStore } from "../metadata/MetadataStore.ts"
 import type { Partitions } from "../replication/Partitions.ts"
 import type { MigrationStep } from "../storage/directory/Migration.ts"

@@ -50,6 +50,7 @@ import { formatOfLog } from "./FormatOfLog.ts"
 import { Outlet, storedOf } from "./LogOutlet.ts"
 import { ENTRY_HEADER_BYTES } from "./RaftRecords.ts"
 import type { RecoveredLog } from "./RaftRecovery.ts"
+import { MetadataUnreadable } from "./RaftRecovery.ts"
 import { describeWait, RaftReport } from "./RaftReport.ts"
 import { type KeptVote, RaftShell, type ShellPorts } from "./RaftShell.ts"
 import type { SnapshotFiles, StoredSnapshot } from "./SnapshotFile.ts"
@@ -126,6 +127,11 @@ interface Services {
 
 /** Creates the actor in the current scope. Its fiber starts with its first message. */
 export const makeRaftNode = Effect.fnUntraced(function* (options: RaftNodeOptions) {
+  // A directory of format 14 can have the entry that raises the format, although `node.json` is unchanged.
+  yield* Effect.mapError(
+    options.directoryFormat.raise(formatOfLog(options.log.recovered)),
+    ({ message }) => new MetadataUnreadable({ message })
+  )
   const random = new Prng(yield* Random.nextIntBetween(0, 2 ** 32 - 1))
   const { msAt } = yield* ClusterTiming
   const services = { wal: yield* Wal, random, spans: yield* makeSpans, spawn: yield* Actor.spawner }

@@ -77,7 +77,13 @@ export const UPGRADE_MUTATIONS: ReadonlyArray<Mutation> = [
     "an upgrade in a snapshot goes unnoticed",
     "server/src/metadata/FormatOfLog.ts",
     "formatOfSnapshot(snapshot.payload)",
-    "FORMAT_BASE"
+    "FORMAT_UNRAISED"
+  ),
+  foundBy("an upgrade is marked at startup if only the metadata has it")(
+    "an upgrade in the recovered log goes unnoticed",
+    RAFT_NODE,
+    "formatOfLog(options.log.recovered)",
+    "0"
   ),
   gated(
     "an upgrade allows new commands at once",

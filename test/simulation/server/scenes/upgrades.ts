@@ -1,4 +1,7 @@
+/** Scenarios in which nodes move between two releases with different formats. */
+
 import { mayRegister, raisedFormat } from "@chronik-effect/core/metadata/CommandCodec.ts"
+import { FORMAT_UNRAISED } from "@chronik-effect/core/metadata/MetadataImage.ts"
 import { writeWhole } from "@chronik-effect/server/io/disk/Disk.ts"
 import { MetadataStore } from "@chronik-effect/server/metadata/MetadataStore.ts"
 import { Context } from "effect"
@@ -263,6 +266,14 @@ const gated = (rollout: Rollout): void => {
   rollout.scene.must(`the command is applied afterward: ${after}`, after === "Applied")
 }
 
+const unmarked = (rollout: Rollout): void => {
+  const disk = rollout.volumes.stop(1)
+  const file = JSON.stringify({ ...identityOn(disk), format: FORMAT_UNRAISED })
+  writeWhole(disk.service, "/data", "node.json", new TextEncoder().encode(file))
+  rollout.install([1], OLD)
+  rollout.mustReach(OLD)
+}
+
 const newCluster = (scene: Scene): void => {
   const { nodes } = scene.cluster
   for (const node of scene.cluster.nodes) node.settings = { holdsUpgrade: true }
@@ -303,6 +314,7 @@ export const UPGRADE_SCENES: ReadonlyArray<Play> = [
   play("an upgrade waits on a node that cannot mark its directory", 3, fullDisk),
   play("an upgrade stays held while the disk of a single node is full", 1, noSpace),
   play("an upgrade stays held while one of three disks is full", 3, noSpace),
+  play("an upgrade is marked at startup if only the metadata has it", 1, unmarked),
   play("an upgrade survives a crash of a single node at each step", 1, (rollout) => crashes(rollout, () => 1)),
   play("an upgrade survives a crash of the controller at each step", 3, (rollout) =>
     crashes(rollout, ({ controller }) => controller)

@@ -1,3 +1,8 @@
+/**
+ * Authorization for Produce, Fetch, ShareFetch and ShareAcknowledge. Permissions are checked per topic, not per
+ * partition or record.
+ */
+
 import type { MetadataImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { ProduceApi, type ProduceRequest } from "@chronik-effect/core/protocol/messages/00_Produce.ts"

@@ -3,7 +3,7 @@
  * stores the entry or the snapshot that has a newer one.
  */
 import { newestOf } from "@chronik-effect/core/metadata/Formats.ts"
-import { FORMAT_BASE } from "@chronik-effect/core/metadata/MetadataImage.ts"
+import { FORMAT_UNRAISED } from "@chronik-effect/core/metadata/MetadataImage.ts"
 import { Data, Effect } from "effect"
 import { Release } from "../../config/Release.ts"
 import { Disk, type DiskError } from "../../io/disk/Disk.ts"
@@ -43,7 +43,7 @@ export const makeDirectoryFormat = Effect.fnUntraced(function* (
   const disk = yield* Disk
   const supported = newestOf((yield* Release).formats).format
   // An older directory is converted during this startup.
-  let current = Math.max(file.format, FORMAT_BASE)
+  let current = Math.max(file.format, FORMAT_UNRAISED)
   return {
     current: () => current,
     lacksSpace: () => current < supported && (disk.space(directory)?.usableBytes ?? RAISE_BYTES) < RAISE_BYTES,
@@ -53,7 +53,7 @@ export const makeDirectoryFormat = Effect.fnUntraced(function* (
       yield* Effect.provideService(markFormat(directory, format), Disk, disk)
       current = format
       yield* Effect.logInfo(
-        `The data directory now has format ${format}, so the previous release can no longer open it.`
+        `The data directory now has format ${format}, so only releases with that format can open it.`
       )
     })
   }

@@ -1,4 +1,16 @@
-import { FORMAT_BASE } from "@chronik-effect/core/metadata/MetadataImage.ts"
+/**
+ * Migrates a data directory from below `FORMAT_UNRAISED` to `FORMAT_BASE`. A later one needs no step, and follows its
+ * metadata log (`DirectoryFormat`).
+ *
+ * Each step leads from format N to N+1. Pending steps run in order, after
+ * all of the node's partitions are open and before any client is served. After each step, `node.json` records the
+ * progress in `upgradingFrom`. A step may be interrupted at any point, and running it again must give the same result.
+ * Deleting old data must be a separate step, after the step that copies it.
+ *
+ * Data that is read before the partitions are open cannot wait for a step. `storage/legacy` converts that data first,
+ * and from then on the build that wrote it rejects the directory.
+ */
+import { FORMAT_BASE, FORMAT_UNRAISED } from "@chronik-effect/core/metadata/MetadataImage.ts"
 import { Data, Effect } from "effect"
 import type { Disk, DiskError } from "../../io/disk/Disk.ts"
 import { markFormat, type NodeFile, reachedFormat } from "./NodeFile.ts"
@@ -34,7 +46,7 @@ export const migrate: <R>(
   file: NodeFile,
   steps: ReadonlyArray<MigrationStep<R>>
 ) {
-  if (reachedFormat(file) >= FORMAT_BASE) return
+  if (reachedFormat(file) >= FORMAT_UNRAISED) return
   for (const { from, what, run } of steps) {
     if (from < reachedFormat(file)) continue
     yield* Effect.logInfo(`Upgrading the data directory from format ${from} to ${from + 1}: ${what}.`)

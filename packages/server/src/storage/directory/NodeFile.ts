@@ -6,7 +6,7 @@
  * externally visible. The file is replaced atomically, so a crash leaves either the old or the new version.
  *
  * An upgrade sets `format` before it writes anything new, so that a release without that format rejects the directory. That happens when
- * the cluster raises its format (`DirectoryFormat`). A directory below `FORMAT_BASE` is converted at startup instead: its
+ * the cluster raises its format (`DirectoryFormat`). A directory below `FORMAT_UNRAISED` is converted at startup instead: its
  * number moves to `upgradingFrom`, where `Migration` counts it up and finally removes it.
  *
  * This module deliberately never repairs the file. It rejects a file that is unreadable, has an unknown format or
@@ -17,7 +17,7 @@
 import { assert } from "@chronik-effect/core/base/Assert.ts"
 import { makeUuid } from "@chronik-effect/core/base/Uuid.ts"
 import { FORMATS, newestOf } from "@chronik-effect/core/metadata/Formats.ts"
-import { FORMAT_BASE } from "@chronik-effect/core/metadata/MetadataImage.ts"
+import { FORMAT_BASE, FORMAT_UNRAISED } from "@chronik-effect/core/metadata/MetadataImage.ts"
 import { Data, Effect, Predicate, Random } from "effect"
 import { Release } from "../../config/Release.ts"
 import { Disk, DiskError, readWhole, writeWhole } from "../../io/disk/Disk.ts"
@@ -114,7 +114,7 @@ const write = (disk: Disk["Service"], directory: string, file: NodeFile): void =
 export const writeNodeFile = (directory: string, file: NodeFile): Effect.Effect<void, DiskError, Disk> =>
   Effect.flatMap(Disk, (disk) => tryDisk(() => write(disk, directory, file)))
 
-/** Returns the format from which the next migration step starts. It is at least `FORMAT_BASE` if no step is left. */
+/** Returns the format from which the next migration step starts. It is at least `FORMAT_UNRAISED` if no step is left. */
 export const reachedFormat = (file: NodeFile): number => file.upgradingFrom ?? file.format
 
 /** Changes the file of a running node. It has several writers, so this reads and writes it without suspending. */
@@ -134,7 +134,7 @@ export const editNodeFile = (
 export const markFormat = (directory: string, format: number, reached?: number): Effect.Effect<void, DiskError, Disk> =>
   editNodeFile(directory, (file) => {
     const from = reached ?? reachedFormat(file)
-    const upgradingFrom = from < FORMAT_BASE ? from : undefined
+    const upgradingFrom = from < FORMAT_UNRAISED ? from : undefined
     return { ...file, format: Math.max(file.format, format), upgradingFrom }
   })
 
@@ -201,7 +201,8 @@ const identityConflict = (stored: NodeFile, identity: NodeIdentity): string | un
   if (identity.holdsUpgrade && stored.format < FORMAT_BASE && stored.heldAt === undefined) {
     return (
       `it has format ${stored.format}, and --hold-upgrade can keep only format ${FORMAT_BASE} or later. The data is ` +
-      "unchanged. If you may want to go back, copy the directory. Then start this release without --hold-upgrade."
+      "unchanged. If you may want to go back, copy the directory. Then start this release without --hold-upgrade. " +
+      "If other nodes run version 0.1.0, stop them all first."
     )
   }
   return clusterIdConflict(stored.clusterId, identity.clusterId)

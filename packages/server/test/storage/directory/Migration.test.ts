@@ -8,9 +8,9 @@ import { make } from "../../../src/io/disk/DiskMemory.ts"
 
 const open = openNodeFile("/data", { nodeId: 1 })
 
-/** Creates a step for each format that can be opened. The steps in `failing` fail. */
+/** Creates two steps. The steps in `failing` fail. */
 const stepsTo = (ran: Array<number>, failing: ReadonlySet<number> = new Set()): ReadonlyArray<MigrationStep<never>> =>
-  Array.from({ length: FORMAT_BASE - FORMAT_OLDEST }, (_, i) => FORMAT_OLDEST + i).map((from) => ({
+  Array.from({ length: 2 }, (_, i) => FORMAT_OLDEST + i).map((from) => ({
     from,
     what: "something moves",
     run: Effect.suspend(() => {
@@ -23,10 +23,10 @@ it.effect("a directory goes through the steps that it lacks, in order, each unti
   Effect.gen(function* () {
     yield* writeNodeFile("/data", { ...(yield* open), format: FORMAT_OLDEST })
     const ran: Array<number> = []
-    const last = FORMAT_BASE - 1
+    const last = FORMAT_OLDEST + 1
     const error = yield* Effect.flip(migrate("/data", yield* open, stepsTo(ran, new Set([last]))))
     expect(error.message).toContain(
-      `Cannot upgrade the data directory /data from format ${last} to ${FORMAT_BASE}: the disk is full.`
+      `Cannot upgrade the data directory /data from format ${last} to ${last + 1}: the disk is full.`
     )
     expect(yield* open).toMatchObject({ format: FORMAT_BASE, upgradingFrom: last })
     yield* migrate("/data", yield* open, stepsTo(ran))
