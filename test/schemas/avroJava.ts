@@ -10,11 +10,10 @@ import { type Node, Random, SchemaGenerator, toText } from "../../packages/schem
 import type { JarSet } from "../kafka/Jars.ts"
 import { runJava } from "./Java.ts"
 
-/** The version of Confluent's serializers. */
+/** `avroOracle.java` works around two changes of 1.12.2, in `textOf` and `read`. */
 const AVRO: JarSet = {
-  // Avro 1.12.2 rejects a reference that is written as `{"type": "Name"}`, which stored schemas may contain.
-  version: "avro-1.12.1",
-  artifacts: ["org.apache.avro:avro:1.12.1", "org.slf4j:slf4j-nop:2.0.20"],
+  version: "avro-1.12.2",
+  artifacts: ["org.apache.avro:avro:1.12.2", "org.slf4j:slf4j-nop:2.0.20"],
   transitive: true
 }
 
