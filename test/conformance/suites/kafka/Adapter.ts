@@ -7,7 +7,10 @@ import { type JarSet, kafkaJars, missingForJars } from "../../../kafka/Jars.ts"
 import { freePort } from "../../../support/Ports.ts"
 import { folder, installed, must } from "../Programs.ts"
 
-/** The release whose tests `cases.md` and the adapter are written for. */
+/**
+ * The release whose tests `cases.md` and the adapter are written for. A newer one needs the test jar of
+ * `kafka-clients-integration-tests`, which has a quarter of the classes and which Maven could not resolve for 4.4.0.
+ */
 export const TESTS_VERSION = "4.3.1"
 
 const BUILD_MS_MAX = 300_000
