@@ -1,16 +1,16 @@
 /** Kroxylicious and kafka-proxy forward the announcement of the private calls, but close the connection on their keys. */
-import { setDesiredMembership } from "@chronik-effect/client/admin/MemberAdmin.ts"
+import { isPermitted } from "@chronik-effect/client/admin/Permitted.ts"
 import { makeKafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
-import { desiredMembershipOf } from "@chronik-effect/core/metadata/DesiredMembership.ts"
 import { privateApis } from "@chronik-effect/core/protocol/private/PrivateApis.ts"
+import { Operation } from "@chronik-effect/core/security/Acl.ts"
 import { type Connect, connectSocket } from "@chronik-effect/platform/net/NetClient.ts"
 import { Effect } from "effect"
 import { expect, it } from "vitest"
 import { openNode } from "../support/OpenNode.ts"
 
-/** Changes a membership three times, and returns the number of private calls that the proxy has seen. */
+/** Asks for a permission three times, and returns the number of private calls that the proxy has seen. */
 async function privateCallsThrough(closesOn: (call: number) => boolean): Promise<number> {
-  await using node = await openNode({})
+  await using node = await openNode({ "authorizer.class.name": "standard" })
   let calls = 0
   const connect: Connect = (options, handlers) =>
     Effect.map(connectSocket(options, handlers), (socket) => ({
@@ -22,10 +22,7 @@ async function privateCallsThrough(closesOn: (call: number) => boolean): Promise
     }))
   await Effect.gen(function* () {
     const client = yield* makeKafkaClient({ bootstrap: `127.0.0.1:${node.port}`, connect })
-    for (const id of [7, 8, 9]) {
-      yield* setDesiredMembership(client, id, "observer")
-      expect(desiredMembershipOf(node.metadata.image(), id)).toBe("observer")
-    }
+    for (let times = 0; times < 3; times++) expect(yield* isPermitted(client, Operation.ALTER)).toBe(false)
   }).pipe(Effect.scoped, Effect.runPromise)
   return calls
 }

@@ -8,6 +8,7 @@
  */
 import { concatBytes } from "@chronik-effect/core/base/Bytes.ts"
 import type { Command } from "@chronik-effect/core/metadata/Command.ts"
+import { conversionBefore } from "@chronik-effect/core/metadata/Formats.ts"
 import { emptyImage, type MetadataImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
 import { replay } from "@chronik-effect/core/metadata/Replay.ts"
 import { encodeSnapshot } from "@chronik-effect/core/metadata/Snapshot.ts"
@@ -212,6 +213,12 @@ export class DurabilityModel {
 
   propose(stack: StorageStack, command: Command, isAlive: () => boolean): Effect.Effect<void, unknown> {
     return Effect.suspend(() => {
+      const conversion = conversionBefore(stack.metadata.image(), command)
+      // The store would otherwise append it by itself, and two commands would be pending.
+      if (conversion !== undefined) {
+        const next = Effect.suspend(() => (isAlive() ? this.propose(stack, command, isAlive) : Effect.void))
+        return Effect.andThen(this.propose(stack, conversion, isAlive), next)
+      }
       // One command at a time: it gets the next index.
       const at = { index: stack.metadata.image().offset, command }
       this.pending = at

@@ -9,7 +9,7 @@ import { cpSync, writeFileSync } from "node:fs"
 import { createRequire } from "node:module"
 import { join } from "node:path"
 import type * as Kit from "chronik-effect/testing"
-import { environment, REPOSITORY, run } from "../install/InstallEnvironment.ts"
+import { environment, run } from "../install/InstallEnvironment.ts"
 import { type Block, blocksOf, type Treatment } from "./Blocks.ts"
 import { makeModuleFolder, NODE, TSC } from "./Project.ts"
 
@@ -136,10 +136,9 @@ export async function checkManual(checkout: string, project: string): Promise<vo
   assert(programs.length > 0, `Found no programs in the manual of ${checkout}.`)
   printCounts(blocks)
   const cwd = makeModuleFolder(join(project, "manual"))
-  // Jest has its own globals, and ts-jest checks the types.
+  // Jest has its own globals.
   const jest = join(project, "jest")
-  for (const file of ["package.json", "tsconfig.json"])
-    cpSync(join(REPOSITORY, SAMPLES, "ts-jest", file), join(jest, file))
+  cpSync(join(checkout, SAMPLES, "jest-esm/package.json"), join(jest, "package.json"))
   for (const block of blocks) {
     const { kind } = block.treatment
     if (kind !== "fragment" && kind !== "node") write(kind === "jest" ? jest : cwd, block)
@@ -155,7 +154,7 @@ export async function checkManual(checkout: string, project: string): Promise<vo
       cwd: folder,
       node: NODE,
       stderr: true,
-      variables: { NO_COLOR: "1" }
+      variables: { NO_COLOR: "1", ...(name === "jest" && { NODE_OPTIONS: "--experimental-vm-modules" }) }
     }).then((output) => console.log(`${name}: ${output.match(/\d+ passed/g)?.at(-1)}`), keep)
   await runPrograms(cwd, ofKind(blocks, "node")).catch(keep)
   await run(process.execPath, [TSC], { cwd }).catch(keep)

@@ -2,9 +2,11 @@
  * Has `tsc` compare a release's published types with today's. Each of today's exports must be assignable to the old one,
  * so that a program can still call it and read it. Options, which programs also write, must be assignable both ways.
  */
+import assert from "node:assert/strict"
 import { spawnSync } from "node:child_process"
-import { writeFileSync } from "node:fs"
+import { readFileSync, writeFileSync } from "node:fs"
 import { join } from "node:path"
+import { REPOSITORY } from "../install/InstallEnvironment.ts"
 import { type Export, exportsOf } from "./Exports.ts"
 import { installRelease, makeModuleFolder, TSC } from "./Project.ts"
 
@@ -26,8 +28,29 @@ const ERROR_HOOKS = [/^Work(er)?Options$/, '"onDead" | "onError"'] as const
 const MECHANISMS = ["never", "string", '"PLAIN"', '"plain"', "Uppercase<string>"]
 /** These return a kit or a layer, whose service is compared under its own name. Only their parameters are compared. */
 const FACTORIES = /^(startBroker|startCluster|connectBroker|layer|layerMemory|layerConfig)$/
-/** The types of service keys, RPC groups and fixtures are invariant, so even a new member would count as a break. */
-const INVARIANT = /^(Broker|AdminRpcs|AdminViews|withBroker|withCluster|fixtures|test|it)$/
+/**
+ * The types of service keys, RPC groups, schemas and fixtures are invariant, so even a new member would count as a break.
+ * `AdminRequests` and `AdminResults` have the types that the schemas decode.
+ */
+const INVARIANT = /^(Broker|AdminRpcs|AdminSchemas|AdminViews|withBroker|withCluster|fixtures|test|it)$/
+
+/** The changelog's breaks, as edits of the release's declarations. The rest of each type is still compared. */
+const BREAKS: ReadonlyArray<readonly [file: string, from: RegExp, to: string]> = [
+  ["admin/api/NamedTypes", /type ResetTo = /g, "$&{ readonly skip: number } | { readonly copyFrom: string } | "],
+  ["admin/api/Contract", /readonly kinds\?: ReadonlyArray</g, '$&"member-rejected" | '],
+  ["queue/api/Types", /(interface SentJob extends )Assumed<Identified>/g, "$1Identified"]
+]
+
+function applyBreaks(project: string): void {
+  for (const [file, from, to] of BREAKS) {
+    const path = join(project, "node_modules/released/packages/cli/dist/types", `${file}.d.ts`)
+    const text = readFileSync(path, "utf8")
+    assert(text.match(from), `The release's ${file} has no ${from}. Remove it from BREAKS.`)
+    writeFileSync(path, text.replace(from, to))
+  }
+}
+
+const keyOf = ({ entry, kind, name }: Export): string => `${entry} ${kind} ${name}`
 
 /** A test broker's `from` takes a snapshot, which only the kit creates. `test/types` has programs that pass each form of it. */
 const withoutFrom = (options: string): string => `Omit<NonNullable<${options}>, "from">`
@@ -67,7 +90,12 @@ function assignmentsOf({ entry, name, kind, arity, members }: Export): ReadonlyA
 export function checkTypes(checkout: string, project: string): void {
   installRelease(checkout, project, "released")
   const cwd = makeModuleFolder(join(project, "types"))
-  const lines = exportsOf(checkout).flatMap(assignmentsOf)
+  applyBreaks(project)
+  // `test/tidy/released.test.ts` lists the exports that are gone.
+  const kept = new Set(exportsOf(REPOSITORY).map(keyOf))
+  const lines = exportsOf(checkout)
+    .filter((one) => kept.has(keyOf(one)))
+    .flatMap(assignmentsOf)
   writeFileSync(join(cwd, "compare.ts"), lines.join("\n"))
   const { status, stdout, stderr } = spawnSync(process.execPath, [TSC], { cwd, encoding: "utf8", maxBuffer: 1 << 26 })
   if (status !== 0) {

@@ -30,6 +30,7 @@ import { Writer } from "../../../../test/simulation/server/scenes/Writer.ts"
 import { commandLine } from "../../../../test/support/CommandLine.ts"
 import { onImports } from "../../../../test/support/PrivateFaults.ts"
 import { TerminalProgress } from "../../../cli/src/render/TerminalProgress.ts"
+import { sha256Of } from "../../src/backup/Manifest.ts"
 import { writePartition } from "../../src/backup/RestoreRecords.ts"
 import { performSteps } from "../../src/backup/RestoreSteps.ts"
 import { completeManifest, verifyTopics } from "../../src/backup/Verify.ts"
@@ -413,12 +414,21 @@ describe("restore", () => {
       replaced('"startOffset": 0', '"startOffset": 1'),
       "does not match its checksum"
     ],
-    ["a newer format", "manifest.json", replaced('"format": 1', '"format": 3'), "Upgrade chronik-effect"]
+    ["a newer format", "manifest.json", replaced('"format": 2', '"format": 3'), "Upgrade chronik-effect"]
   ])("writes nothing from a backup with %s", async (name, file, change, message) => {
     cpSync(join(folder, "intact"), join(folder, name), { recursive: true })
     writeFileSync(join(folder, name, file), change(readFileSync(join(folder, name, file))))
     expect(await restore(name)).toMatchObject({ code: 1, stderr: expect.stringContaining(message) })
     expect(await topicsOf(target)).not.toContain("intact")
+  })
+
+  it("reads format 1, which has no share groups", async () => {
+    await backedUp("format-1")
+    const path = join(folder, "format-1", "manifest.json")
+    const manifest = { ...JSON.parse(readFileSync(path, "utf8")).backup, shareGroups: undefined }
+    writeFileSync(path, JSON.stringify({ format: 1, sha256: sha256Of(manifest), backup: manifest }))
+    expect(await restore("format-1")).toMatchObject({ code: 0 })
+    expect((await contentOf(target, "format-1")).map(({ value }) => value)).toEqual(["a", "b"])
   })
 
   it.each([1, 2, 3])("does not append to a topic that holds %i other records", async (count) => {
