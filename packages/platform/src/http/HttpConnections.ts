@@ -57,7 +57,8 @@ const withOwnCode = (error: TunnelError): Error => {
 const guardTunnels = (agent: Agent, trust: ClientTrust): void => {
   const open = agent.createConnection.bind(agent)
   agent.createConnection = (options: Options, done): undefined => {
-    const toProxy = open({ ...options, rejectUnauthorized: false } as Options, (failure, tunnel) => {
+    // The agent's timeout is meant for idle connections, but Node would also apply it to the wait for the proxy.
+    const toProxy = open({ ...options, rejectUnauthorized: false, timeout: 0 } as Options, (failure, tunnel) => {
       const error = failure ? withOwnCode(failure) : verdictAfterHandshake(tunnel as TLSSocket, options.host!, trust)
       if (error !== null) tunnel.destroy()
       done?.(error, tunnel)

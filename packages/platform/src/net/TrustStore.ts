@@ -156,11 +156,15 @@ export const caOptionOf = ({ authorities, keepsDefaults }: ClientTrust): { reado
  * Of Node's CAs, only those of NODE_EXTRA_CA_CERTS count as entries. An operating system also lists intermediate CAs
  * that are not meant as anchors.
  */
-const clientStore = ({ authorities, keepsDefaults }: ClientTrust): TrustStore => {
+const parseClientStore = ({ authorities, keepsDefaults }: ClientTrust): TrustStore => {
   if (authorities && !keepsDefaults) return trustStoreOf(authorities)
   const extra = process.getBuiltinModule("node:tls").getCACertificates("extra")
   return trustStoreOf([authorities, ...extra.filter((pem) => defaultAuthorities().includes(pem))].join("\n"))
 }
+
+/** Every connection to a proxy with a private CA needs the store, and parsing a bundle blocks the event loop for about 20 ms. */
+const clientStores = new WeakMap<ClientTrust, TrustStore>()
+const clientStore = (trust: ClientTrust): TrustStore => clientStores.getOrInsertComputed(trust, parseClientStore)
 
 /** Applies the rule to a new outgoing connection that was opened with `caOptionOf(trust)`. */
 export const trustAsClient = (socket: TLSSocket, trust: ClientTrust): TLSSocket => {

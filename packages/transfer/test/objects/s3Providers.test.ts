@@ -1,5 +1,6 @@
 /** Proxies, and the differences between stores: addressing, checksums and encryption. */
 import { hash } from "node:crypto"
+import { subscribe, unsubscribe } from "node:diagnostics_channel"
 import { once } from "node:events"
 import type { IncomingHttpHeaders } from "node:http"
 import { type AddressInfo, createServer, type Socket } from "node:net"
@@ -130,6 +131,19 @@ describe("proxies", () => {
     )
     await closed
     expect((await connection).destroyed).toBe(true)
+  })
+
+  it("gives a slow proxy as much time for a tunnel as the request has", async () => {
+    const { store, connection } = await behindMuteProxy("", 1)
+    const sockets: Array<Socket> = []
+    const collect = (message: unknown) => void sockets.push((message as { socket: Socket }).socket)
+    subscribe("net.client.socket", collect)
+    onTestFinished(() => void unsubscribe("net.client.socket", collect))
+    const ownLimit = async () => {
+      const { remotePort } = await connection
+      return sockets.find(({ localPort }) => localPort === remotePort)!.timeout ?? 0
+    }
+    expect(await run(Effect.raceFirst(store.list(""), Effect.promise(ownLimit)))).toBe(0)
   })
 
   it("closes its connection to a proxy that rejects a tunnel", async () => {
