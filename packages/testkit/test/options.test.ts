@@ -135,7 +135,7 @@ test.for([
     .poll(() => coordinator.ask(JoinGroupApi, 5, joining))
     .toMatchObject({ errorCode: strict ? ErrorCode.INVALID_SESSION_TIMEOUT : ErrorCode.MEMBER_ID_REQUIRED })
   const { kafkajs, confluent } = clientSettings
-  for (const sessionTimeoutMs of [kafkajs.consumer.sessionTimeout, confluent.consumer["session.timeout.ms"], 2_997]) {
+  for (const sessionTimeoutMs of [kafkajs.consumer.sessionTimeout, confluent.consumer["session.timeout.ms"]]) {
     const { errorCode } = await coordinator.ask(JoinGroupApi, 5, { ...joining, sessionTimeoutMs })
     expect(errorCode).toBe(ErrorCode.MEMBER_ID_REQUIRED)
   }

@@ -82,7 +82,7 @@ it("gives a mover neither the jobs nor the offsets of an open transaction", asyn
   const pages = () => t.withClient((client) => fetchPages(client, { name, topicId }, [{ ...place, offset: 0 }], 0))
   expect.soft(await pages()).toMatchObject([{ records: [], nextOffset: 0 }])
   const early = t.withClient((client) => Effect.provideService(stableProgress(client, name), RetryMsMax, 1))
-  await expect.soft(early).rejects.toThrow("an earlier worker's transaction")
+  await expect.soft(early).rejects.toThrow("another worker's transaction")
   gate.open()
   await committed
   expect(await t.withClient((client) => stableProgress(client, name))).toMatchObject([{ offset: 1 }])
