@@ -8,6 +8,7 @@ import { statusAt, TRANSACTIONS } from "../archive/ArchiveWatch.ts"
 import { OFFSETS } from "../archive/PointChecks.ts"
 import { checkRestore } from "../archive/RestoreCheck.ts"
 import { BANK } from "../clients/ClientWorld.ts"
+import { controllerOf } from "../ServerWiping.ts"
 import type { Play, Scene } from "./Scene.ts"
 
 type Steps = (scene: Scene, archive: ArchiveScene) => void
@@ -27,6 +28,7 @@ const moveOn: Steps = (scene, archive) => {
 const depose = (scene: Scene, controller: number): void => {
   scene.part(controller, scene.othersThan(controller))
   scene.pass(2_000)
+  scene.until("another node is the controller", () => (controllerOf(scene.cluster)?.node ?? controller) !== controller)
   scene.part(controller, scene.othersThan(controller), false)
   scene.pass(1_000)
 }

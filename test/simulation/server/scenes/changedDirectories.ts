@@ -56,7 +56,8 @@ const bothHoldLastCopies = (scene: Scene): void => {
   volumes.mustExit(3, "may hold the last copy of later:0.")
   volumes.swap(3, volumes.stop(3), ["later:0"])
   volumes.mustCatchUp(3)
-  scene.must("it has a new copy", volumes.placed.isr.length === 3)
+  // The controller may be the last node to apply a committed change.
+  scene.must("it has a new copy", imageAt(scene.cluster.node(3))!.topic(TOPIC)!.partitions[0]!.isr.length === 3)
   volumes.mustHaveAllRecords()
 }
 

@@ -196,6 +196,7 @@ const allFull = (free: (scene: Scene) => void) => (scene: Scene) => {
     cluster.nodes.every(({ node }) => isUnhealthy(imageAt(cluster.node(1))!.brokers, node))
   )
   const old = cluster.node(scene.controller)
+  const { offset } = imageAt(old)!
   scene.part(old.node, scene.othersThan(old.node))
   scene.until("a full node takes over as the controller", () =>
     cluster.nodes.some((one) => one !== old && leadsLog(one))
@@ -203,7 +204,7 @@ const allFull = (free: (scene: Scene) => void) => (scene: Scene) => {
   scene.part(old.node, scene.othersThan(old.node), false)
   scene.until(
     "the old controller has caught up",
-    () => new Set(cluster.nodes.map((one) => imageAt(one)!.offset)).size === 1
+    () => imageAt(old)!.offset > offset && new Set(cluster.nodes.map((one) => imageAt(one)!.offset)).size === 1
   )
   // More than the WAL reserves for metadata.
   for (let i = 0; i < 10; i++) configure(scene, old, String(i))
