@@ -4,9 +4,6 @@ import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { FindCoordinatorApi } from "@chronik-effect/core/protocol/messages/10_FindCoordinator.ts"
 import { DescribeGroupsApi } from "@chronik-effect/core/protocol/messages/15_DescribeGroups.ts"
 import { ListGroupsApi } from "@chronik-effect/core/protocol/messages/16_ListGroups.ts"
-import { ApiVersionsApi } from "@chronik-effect/core/protocol/messages/18_ApiVersions.ts"
-import { CreateTopicsApi } from "@chronik-effect/core/protocol/messages/19_CreateTopics.ts"
-import { IncrementalAlterConfigsApi } from "@chronik-effect/core/protocol/messages/44_IncrementalAlterConfigs.ts"
 import { UpdateFeaturesApi } from "@chronik-effect/core/protocol/messages/57_UpdateFeatures.ts"
 import { ConsumerGroupDescribeApi } from "@chronik-effect/core/protocol/messages/69_ConsumerGroupDescribe.ts"
 import { ShareGroupHeartbeatApi } from "@chronik-effect/core/protocol/messages/76_ShareGroupHeartbeat.ts"
@@ -25,7 +22,6 @@ import { IN_TIME } from "../support/Time.ts"
 const OK = { errorCode: ErrorCode.NONE }
 const DENIED = { errorCode: ErrorCode.TOPIC_AUTHORIZATION_FAILED }
 const TOPICS = ["open", "secret"]
-const timeoutMs = 30_000
 
 let node: OpenNode
 let peer: Peer

@@ -24,7 +24,9 @@ const { values, positionals } = parseArgs({
 })
 if (!/^[1-9]$/.test(values.jobs)) throw new Error(`--jobs must be from 1 to 9, but is "${values.jobs}".`)
 const root = values.release ?? REPOSITORY
-const guides = globSync("docs/**/*.md", { cwd: root }).filter(isGuide)
+// A release's upgrade guide starts from the build before it. Today's guide starts from that release.
+const exclude = values.release === undefined ? [] : ["docs/upgrades.md"]
+const guides = globSync("docs/**/*.md", { cwd: root, exclude }).filter(isGuide)
 const pages = positionals.length > 0 ? positionals : guides.sort().map((page) => relative("", join(root, page)))
 if (pages.length === 0) throw new Error(`Found no guides in ${root}.`)
 
