@@ -58,9 +58,9 @@ describe("a node with an authorizer and no --admin-key-file", () => {
   })
   afterAll(() => broker.end())
 
-  it("requires its generated token for API calls, but not for probes, metrics or the console page", async () => {
+  it("requires its generated token for API calls and metrics, but not for probes or the console page", async () => {
     const paths = ["/api/Topics", "/rpc", "/health", "/ready", "/metrics", "/"]
-    expect(await Promise.all(paths.map((path) => statusOf(path)))).toEqual([401, 401, 200, 200, 200, 200])
+    expect(await Promise.all(paths.map((path) => statusOf(path)))).toEqual([401, 401, 200, 200, 401, 200])
     expect(await statusOf("/api/Topics", "wrong")).toBe(401)
     expect(await statusOf("/api/Topics", fs.readFileSync(keyFile, "utf8").trim())).toBe(200)
   })

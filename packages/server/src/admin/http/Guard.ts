@@ -61,10 +61,7 @@ const rejectCrossOrigin = (headers: Headers, isPublic: boolean, hasKey: boolean)
   )
 }
 
-/**
- * The access level of a path. `metrics` needs a key only if the operator has set one, so a generated key does not lock
- * out a local Prometheus.
- */
+/** The access level of a path. `metrics` is like `private`, except that the metrics key opens it too. */
 export type Exposure = "public" | "metrics" | "private"
 
 /** Returns the rejection of a request, if any. With status 401, the request lacks a key, but may be a user's. */
@@ -78,7 +75,8 @@ export const makeGuard = ({ host = "localhost", key, metricsKey, generated }: Ad
   const ofAdmin = (key === undefined ? (generated?.accepted ?? []) : [key]).map(hashOf)
   const ofMetrics = metricsKey === undefined ? [] : [hashOf(metricsKey)]
   const isLocal = key === undefined && (generated === undefined || isLoopback(host))
-  const needsKey = { public: false, metrics: !isLocal || metricsKey !== undefined, private: ofAdmin.length > 0 }
+  const isClosed = ofAdmin.length > 0
+  const needsKey = { public: false, metrics: isClosed || metricsKey !== undefined, private: isClosed }
   const where =
     key === undefined ? " The node generated the key: see admin.key in its data directory, or its startup output." : ""
   const keyProblem = (headers: Headers, exposure: Exposure): Fault | undefined => {
@@ -90,10 +88,11 @@ export const makeGuard = ({ host = "localhost", key, metricsKey, generated }: Ad
       return exposure === "metrics" ? undefined : unauthorized("key-rejected", "The metrics key opens only /metrics.")
     }
     const tag = given === undefined ? "key-required" : "key-rejected"
-    if (exposure === "metrics" && metricsKey !== undefined) {
+    if (exposure === "metrics") {
       return unauthorized(
         tag,
-        "/metrics requires the metrics key or the admin key, in the header Authorization: Bearer KEY."
+        "/metrics requires the metrics key or the admin key, in the header Authorization: Bearer KEY, or a user." +
+          (metricsKey === undefined ? " To give Prometheus a key, start the node with --metrics-key-file." : "")
       )
     }
     return unauthorized(
