@@ -1,7 +1,9 @@
 /** An operator's mistakes with the timelines of an archive. */
 
+import { ReviewTimes } from "@chronik-effect/server/archive/timeline/ReviewTimes.ts"
 import { copyImage } from "@chronik-effect/server/io/disk/DiskMemory.ts"
 import { retireAdvice } from "@chronik-effect/transfer/archive/TimelineFacts.ts"
+import { Effect } from "effect"
 import { expect, test } from "vitest"
 import { MemoryStore } from "../../packages/transfer/test/objects/MemoryStore.ts"
 import { createTopic } from "../support/raw/Requests.ts"
@@ -10,6 +12,13 @@ import { startTieredNode } from "./TieredNode.ts"
 
 const restore = (store: MemoryStore): ReturnType<typeof startNode> =>
   startNode(store, {}, newDisk(), { restore: { from: store.location } })
+
+/** Returns the timeline that a restore without flags uses, or the reason why it fails. */
+const choiceIn = (store: MemoryStore): Promise<string> =>
+  pointOf(store).then(
+    ({ timeline }) => timeline,
+    ({ reason }) => reason._tag
+  )
 
 test("an idle cluster notices each writing rehearsal before its next sweep", async () => {
   const store = new MemoryStore()
@@ -24,11 +33,23 @@ test("an idle cluster notices each writing rehearsal before its next sweep", asy
   await expect
     .poll(() => JSON.stringify(original.archive.status().warnings))
     .toContain(`--restore-timeline ${timeline}`)
-  await createTopic(original.peer, "later").then(original.sync)
-  expect((await pointOf(store)).findings).toMatchObject([{ reason: { _tag: "later-timeline-superseded", timeline } }])
+  await expect.poll(() => choiceIn(store)).toBe("timeline-ambiguous")
   await using second = await startNode(store, {}, newDisk(), { restore: { from: store.location, timeline: timeline! } })
   const id = (await second.sync()).timeline!
   await expect.poll(() => JSON.stringify(original.archive.status().warnings)).toContain(id)
+})
+
+test("an idle cluster reviews the timelines as soon as it has listed a new one", async () => {
+  const store = new MemoryStore()
+  await using original = await startNode(store, {})
+  await createTopic(original.peer, "orders").then(original.sync)
+  const journal = await original.takeOver()
+  const reviews = new ReviewTimes({ store, lagMaxMs: 10_000, nowMs: () => 0 })
+  const isDue = () => Effect.runPromise(Effect.gen(() => reviews.look(journal))).then(() => reviews.isDue)
+  expect([await isDue(), await isDue()]).toEqual([false, false])
+  await using rehearsal = await restore(store)
+  await rehearsal.sync()
+  expect(await isDue()).toBe(true)
 })
 
 test("a copy tells its operator to keep the original's timeline", async () => {

@@ -212,6 +212,57 @@ test("a staging cluster never advises retiring production, and keeps what produc
   await expect(pointOf(site.store)).rejects.toThrow("Choose one with --timeline")
 })
 
+describe("after a rehearsal with a write, a restore asks", () => {
+  const rehearse = async (site: Awaited<ReturnType<typeof setUp>>, request: PointRequest = {}) => {
+    const rehearsal = await site.restore(request)
+    await write(rehearsal, "x")
+    return rehearsal
+  }
+  const expectRivals = (store: MemoryStore, ...timelines: Array<string>) =>
+    expect(pointOf(store)).rejects.toMatchObject({ reason: { _tag: "timeline-ambiguous", timelines } })
+
+  test("if production has run since, and its timeline outlasts a rehearsal that is left running", async () => {
+    await using site = await setUp()
+    await using rehearsal = await rehearse(site)
+    await site.production.sync().then(site.production.stop)
+    await expectRivals(site.store, site.id, rehearsal.id)
+    expect(await site.stateAfterSweeps(rehearsal)).toBe("kept")
+    await rehearsal.stop()
+    await using restored = await site.restore({ timeline: site.id })
+    await write(restored, "c")
+    expect(await site.records()).toBe("abc")
+  })
+
+  test("if production was stopped meanwhile, and has started again", async () => {
+    await using site = await setUp()
+    await site.production.stop()
+    await using rehearsal = await rehearse(site)
+    await rehearsal.stop()
+    await using returned = await startNode(site.store, {}, site.disk)
+    await returned.sync()
+    await expectRivals(site.store, site.id, rehearsal.id)
+  })
+
+  test("if production was itself restored, and has taken no write yet", async () => {
+    await using site = await setUp()
+    await site.production.stop()
+    await using production = await site.restore()
+    await using rehearsal = await rehearse(site)
+    await production.sync()
+    await expectRivals(site.store, production.id, rehearsal.id)
+  })
+
+  test("if the rehearsal has restored a time before production's own restore", async () => {
+    await using site = await setUp()
+    await site.production.stop()
+    await using production = await site.restore()
+    await write(production, "c")
+    await using rehearsal = await rehearse(site, { atMs: site.early })
+    await production.sync()
+    await expectRivals(site.store, production.id, rehearsal.id)
+  })
+})
+
 test("a cluster that returns offers to retire its successor only until that has taken writes", async () => {
   await using site = await setUp()
   await site.production.stop()

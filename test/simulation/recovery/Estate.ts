@@ -131,7 +131,8 @@ export class Estate {
     const atMs = at === undefined ? NEVER : Date.parse(at)
     const content = textOf(topicsAfter(restored))
     must("wrong-point", (restored.at(-1)?.beganMs ?? 0) <= atMs, `${content} has changes after ${at}.`)
-    const isLatest = timeline !== undefined || this.ledger.isLatest(restored, atMs, expiredIn(this.#shell))
+    const isLatest =
+      timeline !== undefined || this.ledger.isLatest(restored, atMs, expiredIn(this.#shell), this.#shell.nowMs)
     must("wrong-point", isLatest, `${content} lacks the last write before ${at ?? "now"}.`)
   }
 

@@ -34,6 +34,9 @@ export interface History {
 
 export const NEVER = Number.POSITIVE_INFINITY
 
+/** A running cluster shows within this time that it has outlived the start of another. */
+const NOTICE_MS = 2_000
+
 export const topicsAfter = (changes: ReadonlyArray<Change>): Topics => changes.at(-1)?.topics ?? new Map()
 
 export const changesAt = ({ changes }: History, ms: number): Array<Change> =>
@@ -105,8 +108,8 @@ export class Ledger {
   }
 
   /**
-   * Returns whether, of the clusters that had started by then, the last one with writes is a copy, or another has written
-   * since its start, by the clocks.
+   * Returns whether, of the clusters that had started by then, the last one with writes is a copy, or another has run
+   * since its start, by the clocks. A cluster without writes counts only if the last one descends from it.
    */
   hasRivals(atMs = NEVER): boolean {
     const writes = this.unretired.flatMap(({ changes }) => writesOf(changes)).filter(({ by }) => by.startedMs <= atMs)
@@ -116,17 +119,18 @@ export class Ledger {
     const startOf = (one: History): History => (one.origin === "move" ? startOf(one.parent!) : one)
     const start = startOf(last)
     const isOwn = (by: History): boolean => startOf(by) === start
-    return (
-      start.origin === "copy" ||
-      writes.some(({ by, archivedMs }) => !isOwn(by) && archivedMs + (by.skewMs ?? 0) > start.startedMs)
-    )
+    const isAncestor = (one: History, { parent }: History): boolean =>
+      parent === one || (parent !== undefined && isAncestor(one, parent))
+    const counts = (one: History): boolean => writes.some(({ by }) => by === one) || isAncestor(one, start)
+    const ranBeside = (one: History): boolean => one.stoppedMs + (one.skewMs ?? 0) > start.startedMs
+    return start.origin === "copy" || this.unretired.some((one) => !isOwn(one) && counts(one) && ranBeside(one))
   }
 
   /**
    * Returns whether a restore without a timeline has production's last write before `atMs`. It may have later writes of
    * a staging cluster, because nothing in an archive tells a successor from a test that ran after production's end.
    */
-  isLatest(restored: ReadonlyArray<Change>, atMs: number, expired: ReadonlySet<string>): boolean {
+  isLatest(restored: ReadonlyArray<Change>, atMs: number, expired: ReadonlySet<string>, nowMs: number): boolean {
     const writes = this.unretired
       .filter(({ timeline, hasPoint }) => hasPoint && !expired.has(timeline))
       .flatMap((history) => writesOf(changesAt(history, atMs)))
@@ -139,10 +143,11 @@ export class Ledger {
       atMs < history.stoppedMs &&
       ownWrites(history).length > 0 &&
       startsWith(writesOf(restored), writesOf(changesAt(history, atMs)))
-    // The last restore that has taken writes wins.
+    // The last restore that has taken writes wins, unless production has had the time to notice it.
     const isLater = (history: History): boolean =>
       history.origin !== "copy" &&
       history.startedMs > last!.beganMs &&
+      (history.role === "production" || Math.min(nowMs, last!.by.stoppedMs) < history.startedMs + NOTICE_MS) &&
       history.startedMs <= atMs &&
       ownWrites(history).length > 0 &&
       startsWith(writesOf(changesAt(history, atMs)), writesOf(restored)) &&

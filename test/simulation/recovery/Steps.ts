@@ -80,6 +80,9 @@ export const REGRESSIONS: ReadonlyArray<string> = [
   "restore:852,wait:256,abandon:961,retire:903,abandon:604,restore-at:926",
   // The old cluster was still running, without clients.
   "overlap:1,restore:26",
+  // A staging cluster's write displaced an idle production, also before that had taken a write of its own.
+  "staging:18,wait:73,restore:26",
+  "restore:26,staging:18,wait:73,restore:26",
   // The plan hid a topic that only a rehearsal still had, and took a recreated topic for its predecessor.
   "rehearse:672,delete:235,wait:746,restore-at:423",
   "overlap:513,clients:841,delete:131,restore:95,go-back:767,wait:932,abandon:688",

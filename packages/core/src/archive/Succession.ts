@@ -143,10 +143,6 @@ const branchesOf = <A extends Member>(all: ReadonlyArray<A>): ReadonlyArray<Bran
   return root === undefined ? [] : [branchOf(root, all)]
 }
 
-/** Returns the last entry that may have been a write. That of a writer that is gone came before its successor's start. */
-const lastWriteIn = ({ writer, line }: Branch<Member>): LastWrite | undefined =>
-  isUsable(writer) ? (writer.lastWrite ?? writer.head) : line.at(-1)?.first
-
 const newestOf = <A>({ writer, line }: Branch<A>): A => line[0] ?? writer
 
 /** Before format 3, a timeline with a parent has no `origin`. */
@@ -164,16 +160,12 @@ const isWholeCopy = (copy: Member, parent: Member): boolean => {
   return parent.newest.sequence <= (parseEntryName(copy.base ?? "")?.sequence ?? 0)
 }
 
-/** Returns whether `child` has taken over from the writer (rule 3). Entry numbers decide, because two clocks may differ. */
-const hasTakenOver = (child: Member, from: Branch<Member>, startMs: number | undefined): boolean => {
-  const { writer } = from
+/** Returns whether `child` has taken over from its parent (rule 3). Entry numbers decide, because two clocks may differ. */
+const hasTakenOver = (child: Member, parent: Member, startMs: number | undefined): boolean => {
   // Nobody has decided to give up the records that a stale copy lacks.
-  if (isCopy(child) && !isWholeCopy(child, writer)) return false
-  // A parent that is gone has no entry to show that it went on.
-  if (!isUsable(writer)) return true
-  // A copy's original is still production while it runs. After a restore, the old cluster may stay up without writes.
-  const lastUse = isCopy(child) ? writer.head : lastWriteIn(from)
-  return !isAfterStart(lastUse, child, startMs)
+  if (isCopy(child) && !isWholeCopy(child, parent)) return false
+  // A parent that is gone has no entry to show that it went on. One that still runs may be production, even without writes.
+  return !isUsable(parent) || !isAfterStart(parent.head, child, startMs)
 }
 
 /** Returns a time by which the cluster had begun. */
@@ -184,7 +176,11 @@ const begunByMs = ({ first, lastWrite }: Member, child: Member | undefined): num
   return Math.min(first.timeMs, lastWrite?.timeMs || Number.POSITIVE_INFINITY)
 }
 
-const endedByMs = (branch: Branch<Member>): number => lastWriteIn(branch)?.timeMs ?? Number.POSITIVE_INFINITY
+/** Returns the last sign of a cluster's life. A writer that is gone had ended before its successor's start. */
+const endedByMs = (one: Member, { line }: Branch<Member>): number =>
+  isUsable(one)
+    ? Math.max(one.head?.timeMs ?? Number.POSITIVE_INFINITY, one.lastWrite?.timeMs ?? 0)
+    : (line.at(-1)?.first?.timeMs ?? Number.POSITIVE_INFINITY)
 
 /** Returns the time by which the last restore among `some` had begun. They are part of the lineage `path`. */
 const lastRestoreMs = (some: ReadonlyArray<Member>, path: ReadonlyArray<Member>): number =>
@@ -199,22 +195,25 @@ export const writeFloorMs = (all: ReadonlyArray<Member>, own: Timeline): number 
 
 /** Why one branch supersedes another (rule 4). */
 type Precedence =
-  /** Its lineage has taken over from the other's writer. */
+  /** Its lineage has taken over from the other's writer, or from an attempt that stands in for that. */
   | "takeover"
-  /** Its lineage has a restore that began after the other's last write, by the times of both clusters. */
+  /** Its lineage has a restore that began after the other's last entry, by the times of both clusters. */
   | "later-restore"
   /** It does not supersede the other, which need not supersede it either. */
   | "none"
 
 const precedenceOf = (a: Branch<Member>, b: Branch<Member>, all: ReadonlyArray<Member>): Precedence => {
+  const lineage = lineageOf(a.writer, all)
+  // A restored cluster is production before its first write too, so what descends from it must take over from it.
+  const left = lineage.find((one) => b.line.includes(one)) ?? b.writer
   // What both descend from cannot put them in order.
-  const shared = lineageOf(b.writer, all)
-  const own = lineageOf(a.writer, all).filter((one) => !shared.includes(one))
-  const child = own.find(({ parent }) => parent === b.writer.id)
-  if (child !== undefined && hasTakenOver(child, b, (child.first ?? a.writer.first)?.timeMs)) return "takeover"
+  const shared = lineageOf(left, all)
+  const own = lineage.filter((one) => !shared.includes(one))
+  const child = own.find(({ parent }) => parent === left.id)
+  if (child !== undefined && hasTakenOver(child, left, (child.first ?? a.writer.first)?.timeMs)) return "takeover"
   // A child that has not taken over gets no second chance from its clock.
   const others = own.filter((one) => one !== child)
-  return lastRestoreMs(others, lineageOf(newestOf(a), all)) > endedByMs(b) ? "later-restore" : "none"
+  return lastRestoreMs(others, lineageOf(newestOf(a), all)) > endedByMs(left, b) ? "later-restore" : "none"
 }
 
 const supersedes = (a: Branch<Member>, b: Branch<Member>, all: ReadonlyArray<Member>): boolean =>

@@ -311,7 +311,7 @@ export const ARCHIVE_CONDITIONS: Rows<ArchiveReason> = {
   "archive-continued": {
     severity: "warning",
     summary:
-      "Another cluster has written to this cluster's archive. Once it has taken writes, a restore uses its records, or asks which cluster to use.",
+      "Another cluster has written to this cluster's archive. Once it has taken writes, a restore asks which cluster to use.",
     remedy:
       'If the other cluster was a rehearsal, stop it, and run "chronik-effect archive retire LOCATION --timeline ID" with its timeline. If it has replaced this cluster, stop this one instead, and keep that timeline.',
     observation: (reason) => perTimeline(reason.rivals, (id) => continuedSentence(reason, id)),

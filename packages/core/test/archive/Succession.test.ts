@@ -107,7 +107,7 @@ const expectOrder = (_: string, lives: Record<string, Life>, expected: string): 
 describe("the last restore wins:", () => {
   it.each<Case>([
     ["a second attempt", { p, a: early, b: second }, "bap"],
-    ["while the old cluster runs without writes", { p: { times: [1, 10, 50] }, a: early }, "ap"],
+    ["after the old cluster's last entry, which was no write", { p: { times: [1, 10, 19] }, a: early }, "ap"],
     ["with a clock that is behind", { p: { ...p, skewMs: 100 }, a: early }, "ap"],
     ["also over two rivals", { p: { times: [1, 25, 25] }, a: early, b: { ...second, from: ["a", 22] } }, "b or pa"],
     [
@@ -134,6 +134,18 @@ describe("production is not displaced by", () => {
     ],
     ["an incomplete one", { p, a: early, b: { ...unwritten, from: ["p", 7] } }, "ap"],
     ["a copy of its parent without writes", { p, a: early, b: { ...unwritten, origin: "copy" } }, "abp"],
+    ["a rehearsal beside it, although it has taken no write since", { p: { times: [1, 10, 50] }, a: early }, "or pa"],
+    ["a rehearsal of its parent beside it", { p, a: { ...early, times: [20, 21, 50] }, b: second }, "or ab"],
+    [
+      "a rehearsal of a rehearsal beside it",
+      { p: { times: [1, 10, 50] }, a: early, b: { ...second, from: ["a", 22] } },
+      "or pb"
+    ],
+    [
+      "a rehearsal beside it, before its own first write",
+      { p, b: { ...unwritten, times: [30, 0, 50] }, c: { times: [40, 41, 41], from: ["b", 30] } },
+      "or bc"
+    ],
     ["a stale copy", { p, b: stale("copy") }, "or pb"],
     ["a stale copy that names the archive differently", { p, b: stale("move") }, "or pb"],
     ["a complete copy beside it", { p: { times: [1, 10, 50] }, b: stale("copy", ["p", 10]) }, "or pb"],

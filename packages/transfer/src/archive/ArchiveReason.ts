@@ -51,7 +51,7 @@ const SENTENCES = {
   "later-timeline-unwritten": ({ timeline }: { timeline: string }) =>
     `Timeline ${timeline} has a later point, but its cluster took no writes, so it is not used.`,
   "later-timeline-superseded": ({ timeline }: { timeline: string }) =>
-    `Timeline ${timeline} has a later point, but took no writes after this point's cluster had started. If it is production's, set ${TIMELINE_FLAG}.`,
+    `Timeline ${timeline} has a later point by its own clock, but had stopped before this point's cluster started. If it is production's, set ${TIMELINE_FLAG}.`,
   "time-between-points": ({ time, next }: { time: string; next: string }) =>
     `The archive has no point between ${time} and ${next}. Unless the cluster was idle or down, the first lacks records from before the requested time, and the second has them.`,
   /** `restored` is the time of the point that `timeline` began with, and `newest` that of the parent's last point. */

@@ -37,7 +37,7 @@ export const FORK_MUTATIONS: ReadonlyArray<Mutation> = [
   inScene("a restore asks if a copy lacks the last records of its stopped original")(
     "a restore prefers the fork of a copy",
     core("Succession"),
-    "isCopy(child) && !isWholeCopy(child, writer)",
+    "isCopy(child) && !isWholeCopy(child, parent)",
     "false"
   ),
   inScene("an idle original keeps its tier when a block-level snapshot takes its timeline")(

@@ -269,7 +269,9 @@ const hangingStore: Steps = (scene, archive) => {
   archive.store.faults.add(({ call, key }) => void requests.push(`${call} ${key}`))
   scene.pass(30 * scene.kernel.options.archiveLagMs)
   const probes = requests.filter((one) => /^(get .*\/packs\/|list .*\/damage\/)/.test(one))
-  const others = requests.filter((one) => !probes.includes(one))
+  const looks = requests.filter((one) => one === "list timelines/")
+  const others = requests.filter((one) => !probes.includes(one) && !looks.includes(one))
+  scene.must(`its controller looks for new timelines twice per lag: ${looks.length}`, looks.length <= 62)
   scene.must(`an idle node probes with two requests: ${probes}`, probes.length <= 6)
   scene.must(
     `its controller only looks for other clusters: ${others}`,

@@ -55,7 +55,7 @@ export const restore: Command = {
     {
       name: "timeline",
       value: "ID",
-      doc: "Timeline to restore from, if two clusters have taken writes at the same time"
+      doc: "Timeline to restore from, if two clusters have run at the same time"
     },
     {
       name: "skip-damaged",

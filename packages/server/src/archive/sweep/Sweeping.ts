@@ -13,12 +13,9 @@ import type { JournalError, JournalParts, JournalWriter } from "../journal/Journ
 import { inspectJournal, METADATA_TIMEOUT_MS } from "../journal/Ownership.ts"
 import { audit } from "../proof/Audit.ts"
 import { reviewTimelines } from "../timeline/OtherTimelines.ts"
+import { RECHECK_MS, ReviewTimes } from "../timeline/ReviewTimes.ts"
 import { Sweeper, type Swept } from "./Sweeper.ts"
 
-/** A warning outlasts its cause by at most this time. */
-const RECHECK_MS = 300_000
-/** Until an idle cluster has noticed a rehearsal, a restore takes the rehearsal for its successor. */
-const reviewIntervalMs = (lagMaxMs: number): number => Math.min(30 * lagMaxMs, RECHECK_MS)
 const SETTLE_MS_MAX = 10_000
 /** The kinds of warnings that no sweep or audit can end soon. */
 const UNWATCHED = ["points", "lost", "skipped", "timelines", "expiring", "checkpoint"]
@@ -60,6 +57,9 @@ export const sweep = Effect.fnUntraced(function* (
   if (warnings.get("expiring") !== undefined) yield* reviewTimelines(store, journal)
 }, Effect.withSpan("archive sweep"))
 
+const orLater = (review: Effect.Effect<void, JournalError>): Effect.Effect<void> =>
+  Effect.catch(review, ({ message }) => Effect.logDebug(`The archive's timelines will be reviewed later. ${message}`))
+
 export const startSweeper = Effect.fnUntraced(function* (
   parts: ArchiverParts,
   archiver: { readonly journal: JournalWriter | undefined },
@@ -81,23 +81,22 @@ export const startSweeper = Effect.fnUntraced(function* (
       withoutAudits: (effect) => turn.withPermit(effect)
     })
     retention.watchPoints(() => (archiver.journal === journal ? sweeper.keptPoints : undefined))
-    let reviewedMs = nowMs()
+    const reviews = new ReviewTimes(parts)
     let sweptMs = Number.NEGATIVE_INFINITY
     while (archiver.journal === journal) {
+      yield* orLater(Effect.gen(() => reviews.look(journal)))
       const isWatching = warnings.all.some(({ kind }) => !UNWATCHED.includes(kind))
       if (nowMs() - sweptMs >= (isWatching ? Math.min(intervalMs, RECHECK_MS) : intervalMs)) {
         sweptMs = nowMs()
-        reviewedMs = sweptMs
+        reviews.reviewed()
         yield* Effect.catch(sweep(parts, journal, sweeper, turn), ({ _tag, message }) =>
           _tag === "Unconfirmed"
             ? Effect.logDebug(`The sweep will be retried. ${message}`)
             : warnings.setUpkeep("sweep", message)
         )
-      } else if (nowMs() - reviewedMs >= reviewIntervalMs(lagMaxMs) && journal.head !== undefined) {
-        reviewedMs = nowMs()
-        yield* Effect.catch(turn.withPermit(reviewTimelines(parts.store, journal)), ({ message }) =>
-          Effect.logDebug(`The archive's timelines will be reviewed later. ${message}`)
-        )
+      } else if (reviews.isDue && journal.head !== undefined) {
+        reviews.reviewed()
+        yield* orLater(turn.withPermit(reviewTimelines(parts.store, journal)))
       }
       yield* asIdle(Effect.sleep(lagMaxMs / 2))
     }

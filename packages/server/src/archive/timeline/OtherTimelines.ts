@@ -23,7 +23,7 @@ import { ArchiveError } from "@chronik-effect/transfer/archive/Documents.ts"
 import { readHistories, withoutRetired } from "@chronik-effect/transfer/archive/TimelineChoice.ts"
 import { readFacts } from "@chronik-effect/transfer/archive/TimelineFacts.ts"
 import type { ObjectStore } from "@chronik-effect/transfer/objects/ObjectStore.ts"
-import { Effect } from "effect"
+import { Clock, Effect } from "effect"
 import type { JournalError, JournalWriter } from "../journal/JournalWriter.ts"
 import { reviewLosses } from "./LostPoints.ts"
 
@@ -78,7 +78,10 @@ const reviewSuccession = Effect.fnUntraced(function* (
   const isSettled = (one: TimelineFacts): boolean =>
     one.id === timeline || isGivenUp(one) || lineage(all, timeline).some(({ document }) => replaces(document, one))
   const histories = all.every(isSettled) ? [] : withoutRetired(yield* readHistories(store))
-  journal.followTime(writeFloorMs(histories, journal.timeline))
+  const restoredMs = writeFloorMs(histories, journal.timeline)
+  journal.followTime(restoredMs)
+  // Only a later entry shows that this cluster has run beside a restore of another timeline.
+  if (journal.head!.timeMs < restoredMs && restoredMs <= (yield* Clock.currentTimeMillis)) journal.seemsReplaced = true
   const competitors = competitorsOf(histories, timeline)
   const others = all.filter((one) => children.includes(one) || competitors.some(({ id }) => id === one.id))
   const shellLocation = localCommand("", store.location)
