@@ -1,6 +1,7 @@
 # Three nodes: docker compose -f deploy/compose.cluster.yaml up
 # Other containers connect to kafka-1:29092, programs on the host to localhost:19092.
 # For development only: neither clients nor nodes authenticate. The nodes' port, 9093, is not published.
+# If you add logins, also mount a secret, and name it in CHRONIK_CLUSTER_SECRET_FILE (docs/security.md).
 # The console is at http://localhost:19644. It asks for the key that its node has generated:
 #   docker compose -f deploy/compose.cluster.yaml exec kafka-1 cat /var/lib/kafka/data/admin.key
 x-node: &node

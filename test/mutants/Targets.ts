@@ -51,7 +51,7 @@ export const TARGETS: Readonly<Record<string, Target>> = {
   },
   "acl-changes": {
     sources: [
-      "packages/server/src/access/{AccessControl,OpenPeerPort}.ts",
+      "packages/server/src/access/AccessControl.ts",
       "packages/server/src/handlers/security/{*Acls,AclFields,51_*,DescribePermission}.ts"
     ],
     parts: {
@@ -90,13 +90,16 @@ export const TARGETS: Readonly<Record<string, Target>> = {
     tests: ["packages/server/test/security/ports/*.test.ts"]
   },
   protection: {
-    sources: ["packages/cli/src/settings/Protection.ts"],
+    sources: ["packages/server/src/config/Protection.ts"],
     parts: {
       "packages/admin/src/transport/LocalKey.ts": /mode &|proofOf|createHmac/,
-      "packages/cli/src/commands/serve/GeneratedKeys.ts": /newKey|\{16,\}|accepted|challenge/,
-      "packages/cli/src/settings/PeerChecks.ts": /isExposed|restrictsClients|hasAuthorizer|SECRET_BYTES_MIN\)/
+      "packages/embedded/src/broker/GeneratedKeys.ts": /newKey|\{16,\}|accepted|challenge/,
+      "packages/cli/src/settings/PeerChecks.ts": /isExposed|restrictsClients|SECRET_BYTES_MIN\)/
     },
-    tests: ["packages/cli/test/{settings/{PeerChecks,Protection,KafkaCluster},commands/serve/GeneratedKeys}.test.ts"]
+    tests: [
+      "packages/cli/test/settings/{PeerChecks,Protection,KafkaCluster}.test.ts",
+      "packages/embedded/test/GeneratedKeys.test.ts"
+    ]
   },
   "registry-access": {
     sources: [],

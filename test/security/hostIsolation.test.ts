@@ -9,12 +9,12 @@ import { createServer } from "node:http"
 import { type AddressInfo, connect, type Socket } from "node:net"
 import { join } from "node:path"
 import { connectAdmin } from "@chronik-effect/admin/promises.ts"
+import { generateKeys } from "@chronik-effect/embedded/broker/GeneratedKeys.ts"
 import { lockDirectory } from "@chronik-effect/platform/files/DirectoryLock.ts"
 import { CONNECTIONS_MAX } from "@chronik-effect/server/io/http/HttpPort.ts"
 import { Effect, Logger } from "effect"
 import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from "vitest"
 import { signedCertificates } from "../../packages/cli/src/commands/cert/Cert.ts"
-import { generateKeys } from "../../packages/cli/src/commands/serve/GeneratedKeys.ts"
 import { BrokerProcess, freePort, temporaryDirectory } from "../support/BrokerProcess.ts"
 
 const LAUNCHER = join(import.meta.dirname, "../../packages/cli/bin/chronik-effect.js")

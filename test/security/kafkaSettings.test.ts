@@ -8,9 +8,9 @@ import { BROKER_CONFIGS } from "@chronik-effect/core/config/BrokerConfigDefiniti
 import { runTimeProblem, verdictOf } from "@chronik-effect/core/config/SettingRule.ts"
 import { startEmbedded } from "@chronik-effect/embedded/index.ts"
 import { makeNodeConfig } from "@chronik-effect/server/config/NodeConfig.ts"
+import { restrictsClients } from "@chronik-effect/server/config/Protection.ts"
 import { Result } from "effect"
 import { describe, expect, it } from "vitest"
-import { restrictsClients } from "../../packages/cli/src/settings/Protection.ts"
 import { resolveSettings } from "../../packages/cli/src/settings/Sources.ts"
 
 const KEYS = readFileSync(new URL("kafkaBrokerKeys.txt", import.meta.url), "utf8")

@@ -11,7 +11,6 @@ import { sharedAddresses } from "@chronik-effect/core/metadata/SharedAddresses.t
 import { STARTS_PER_MOVE } from "@chronik-effect/core/node/AddressChange.ts"
 import { campaignsFirst } from "@chronik-effect/core/raft/Bootstrap.ts"
 import { Deferred, Effect, Exit, Layer, Scope } from "effect"
-import { checkStoredAcls } from "./access/OpenPeerPort.ts"
 import { ClusterTiming } from "./actor/ClusterTiming.ts"
 import { supervise } from "./actor/Supervisor.ts"
 import { WallClock } from "./actor/WallClock.ts"
@@ -281,7 +280,6 @@ const layerRegistration = (config: NodeConfigShape, lifecycle: Lifecycle, hasRep
       if (startError !== undefined) return yield* startError
       if (node.hasMoved) return yield* new NodeMoved({ starts: startsOf(node.claim.incarnation) + STARTS_PER_MOVE })
       yield* convertCluster()
-      yield* checkStoredAcls(config)
       lifecycle.leave = node.leave
       yield* warnAboutSharedAddresses(config)
       if (hasReplaced) yield* warnAboutReplacement(config, directory)

@@ -8,7 +8,7 @@ import { parseJaas, parseJaasFile } from "@chronik-effect/core/config/Jaas.ts"
 import {
   clientAuthOf,
   type ListenerKey,
-  listenerKey,
+  LOOPBACK,
   parseListenerKey
 } from "@chronik-effect/core/config/ListenerConfig.ts"
 import { JAAS_FILE } from "@chronik-effect/core/config/SettingRule.ts"
@@ -25,7 +25,7 @@ import {
   listOf,
   type Properties
 } from "./KafkaListeners.ts"
-import { LOOPBACK, secretOfPassword } from "./PeerChecks.ts"
+import { secretOfPassword } from "./PeerChecks.ts"
 import { attempt, type Resolution } from "./Resolution.ts"
 import type { KafkaProperty } from "./ServerProperties.ts"
 import { readAddress, readPeers } from "./Setting.ts"
@@ -34,7 +34,6 @@ const VOTERS = "controller.quorum.voters"
 const BOOTSTRAP = "controller.quorum.bootstrap.servers"
 const HOST_CHECK = "ssl.endpoint.identification.algorithm"
 const INTER_BROKER = "inter.broker.listener.name"
-const MAPPING_RULES = "ssl.principal.mapping.rules"
 const JAAS_KEY = "sasl.jaas.config"
 const PEER_PROTOCOL = "security.inter.broker.protocol"
 const LIST_VOTERS = `list every node in ${VOTERS}, as in 1@kafka-1:9093,2@kafka-2:9093,3@kafka-3:9093`
@@ -138,22 +137,6 @@ function checkInterBroker(properties: Properties): void {
 }
 
 /**
- * Fails if client certificates alone would protect the peer port less than they protect Kafka's controller listener.
- * Without a secret, the peer port accepts every trusted certificate as a node, while Kafka may accept fewer because of
- * ACLs or principal mapping rules.
- */
-function checkCertificatesSuffice(controller: KafkaListener, properties: Properties): void {
-  if (clientAuthOf({ text: (name) => properties.get(name)?.value.trim() }, controller) !== "required") return
-  const reject = (key: string, bypassed: string) =>
-    usage(
-      `${key} is set, but the peer port accepts every trusted certificate as a node, so a client with one would bypass ${bypassed}. Give all nodes the same --cluster-secret-file (CHRONIK_CLUSTER_SECRET_FILE).`
-    )
-  if (properties.has("authorizer.class.name")) throw reject("authorizer.class.name", "the ACLs")
-  const rules = properties.get(listenerKey(controller.name, MAPPING_RULES)) ?? properties.get(MAPPING_RULES)
-  if (rules !== undefined && !/(^|,)\s*DEFAULT\s*(,|$)/.test(rules.value)) throw reject(rules.name, "the rules")
-}
-
-/**
  * Gives the peer port the protection of both the controller listener and the inter-broker listener, because it carries
  * the traffic of both.
  */
@@ -174,8 +157,9 @@ function protectPeerPort(controller: KafkaListener, properties: Properties, reso
   if (draft.clusterSecretFile !== undefined) return
   const saslListener = [controller, interBroker].find(({ protocol }) => usesSasl(protocol))
   if (saslListener === undefined) {
-    checkCertificatesSuffice(controller, properties)
-    draft.peersWithoutSecret = true
+    // Kafka can tell a node's certificate from a client's, by ACLs or mapping rules. Here, only the secret can.
+    const clientAuth = clientAuthOf({ text: (name) => properties.get(name)?.value.trim() }, controller)
+    draft.peersWithoutSecret = clientAuth !== "required"
     return
   }
   const password = nodePassword(saslListener, properties, resolution)

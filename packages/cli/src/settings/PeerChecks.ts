@@ -1,14 +1,13 @@
 /** Validates the cluster settings that depend on each other. */
 
+import { LOOPBACK } from "@chronik-effect/core/config/ListenerConfig.ts"
 import { usage } from "@chronik-effect/platform/terminal/CliFailure.ts"
 import { listenersOf } from "@chronik-effect/server/config/Listeners.ts"
 import { bindsEverywhere } from "@chronik-effect/server/config/NodeConfig.ts"
 import type { NodeConfigValues } from "@chronik-effect/server/config/NodeSettings.ts"
+import { restrictsClients } from "@chronik-effect/server/config/Protection.ts"
 import * as Result from "effect/Result"
 import type { Draft } from "./Draft.ts"
-import { hasAuthorizer, isAnonymousSuperUser, restrictsClients } from "./Protection.ts"
-
-export const LOOPBACK = /^(127(\.\d{1,3}){3}|localhost|::1)$/
 
 /**
  * The minimum secret length. The handshake reveals a keyed hash to any caller, so a short secret can be guessed
@@ -16,6 +15,10 @@ export const LOOPBACK = /^(127(\.\d{1,3}){3}|localhost|::1)$/
  */
 const SECRET_BYTES_MIN = 16
 const MAKE_SECRET = 'Create one with "openssl rand -base64 32".'
+const ADD_SECRET =
+  `Give all nodes the same --cluster-secret-file (CHRONIK_CLUSTER_SECRET_FILE). ${MAKE_SECRET} If the cluster is ` +
+  'running without a secret, restart each node with the secret and "--previous-cluster-secret-file none" ' +
+  "(CHRONIK_PREVIOUS_CLUSTER_SECRET_FILE=none), then restart each node without that flag."
 
 /** Throws if the node must not start. Returns warnings. */
 export function checkPeers(values: NodeConfigValues): ReadonlyArray<string> {
@@ -48,35 +51,22 @@ function withoutSecret(values: NodeConfigValues, isExposed: boolean): ReadonlyAr
   if (values.previousClusterSecret !== undefined) {
     throw usage("--previous-cluster-secret-file needs the new secret as well: pass it with --cluster-secret-file.")
   }
+  if (restrictsClients(values)) {
+    throw usage(
+      "This node authenticates or authorizes clients, and without a cluster secret any process could bypass that on " +
+        `the peer port. ${ADD_SECRET}`
+    )
+  }
   if (values.peersWithoutSecret === true) {
-    if (hasAuthorizer(values) && !allowsAnonymousNodes(values)) {
-      throw usage(
-        "authorizer.class.name is set, but the controller listener requires no password, so the peer port " +
-          "would bypass the ACLs. Give all nodes the same --cluster-secret-file (CHRONIK_CLUSTER_SECRET_FILE). " +
-          `${MAKE_SECRET}`
-      )
-    }
     return [
       "The controller listener requires no password, so any process that can connect to it can act as a node " +
         "(with TLS, any process with a trusted certificate). Keep that port private, or give all nodes the same " +
         "--cluster-secret-file."
     ]
   }
-  if (isExposed) {
-    throw usage("Nodes that other hosts can reach need a shared secret. Give all nodes the same --cluster-secret-file.")
-  }
-  if (!restrictsClients(values)) return []
-  throw usage(
-    `This node authenticates or authorizes clients, and without a cluster secret any local process could bypass that on the peer port. Give all nodes the same --cluster-secret-file. ${MAKE_SECRET} If the cluster is running without a secret, restart each node with the secret and "--previous-cluster-secret-file none", then restart each node without that flag.`
-  )
+  if (isExposed) throw usage(`Nodes that other hosts can reach need a shared secret. ${ADD_SECRET}`)
+  return []
 }
-
-/**
- * Returns whether the authorizer allows anonymous nodes. Kafka needs that to form a cluster over a listener without
- * authentication, so the operator has already accepted the risk.
- */
-const allowsAnonymousNodes = (values: NodeConfigValues): boolean =>
-  isAnonymousSuperUser(values) || values.broker.get("allow.everyone.if.no.acl.found")?.trim().toLowerCase() === "true"
 
 function withSecret(values: NodeConfigValues, isExposed: boolean): ReadonlyArray<string> {
   const warnings: Array<string> = []

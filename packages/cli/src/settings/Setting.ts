@@ -316,7 +316,7 @@ export const SETTINGS: ReadonlyArray<Setting> = [
   },
   {
     name: "schema-registry",
-    doc: "Run the built-in schema registry, which has the host, TLS settings and users of the first listener",
+    doc: "Run the built-in schema registry, which has the host, TLS settings and users of the first listener with a login, or else of the first one",
     show: ({ broker }) => broker.get("schema.registry.enable") ?? "false",
     read: (text, where, draft) => {
       draft.broker.set("schema.registry.enable", String(readSwitch(text, where)))

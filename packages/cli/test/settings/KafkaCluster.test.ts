@@ -87,19 +87,20 @@ it("protects the peer port as --set overrides the file", () => {
   expect(() => settled([], { set: protocols("PLAINTEXT", "SASL_PLAINTEXT") })).toThrow("has no password")
 })
 
-it("needs a secret beside an authorizer if Kafka would identify nodes by their certificates", () => {
-  const lines = [protocols("PLAINTEXT", "SSL"), "authorizer.class.name=standard", "super.users=User:ANONYMOUS"]
+it("needs a secret if Kafka would identify nodes by their certificates", () => {
+  const lines = [protocols("PLAINTEXT", "SSL")]
   const required = [...lines, "listener.name.controller.ssl.client.auth=required"]
   expect(settled(lines).values.peersWithoutSecret).toBe(true)
-  expect(() => settled(required)).toThrow("would bypass the ACLs")
+  expect(() => settled(required)).toThrow("need a shared secret")
   expect(settled(required, { "cluster-secret-file": "/secret" }).values.clusterSecret).toBeDefined()
 })
 
-it("needs a secret if mapping rules would reject some trusted certificates on the controller listener", () => {
-  const lines = [protocols("PLAINTEXT", "SSL"), "ssl.client.auth=required"]
-  const rules = "ssl.principal.mapping.rules=RULE:^CN=(kafka-.*)$/$1/"
-  expect(() => settled([...lines, rules])).toThrow("ssl.principal.mapping.rules")
-  expect(settled([...lines, `${rules},DEFAULT`]).values.peersWithoutSecret).toBe(true)
+it("needs a secret if only its clients log in", () => {
+  const lines = [
+    "listeners=CLIENT://:9092,OUTSIDE://:9095,CONTROLLER://:9093",
+    `${protocols("PLAINTEXT", "PLAINTEXT")},OUTSIDE:SASL_PLAINTEXT`
+  ]
+  expect(() => settled(lines)).toThrow("could bypass that on the peer port")
 })
 
 it("remembers the inter-broker listener that security.inter.broker.protocol names", () => {
@@ -134,7 +135,10 @@ it.each([
   [[protocols("PLAINTEXT", "SASL")], "requires a controller listener"],
   [[protocols("PLAINTEXT", "SASL_PLAINTEXT")], "has no password"],
   [[protocols("SASL_PLAINTEXT", "PLAINTEXT")], "has no password"],
-  [["authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer"], "would bypass the ACLs"],
+  [
+    ["authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer"],
+    "could bypass that on the peer port"
+  ],
   [["controller.quorum.voters=", "controller.quorum.bootstrap.servers=a:19093"], "a dynamic quorum is not supported"],
   [["controller.quorum.voters=", "zookeeper.connect=zookeeper:2181"], '"zookeeper.connect"']
 ])("rejects %j", (lines, message) => {

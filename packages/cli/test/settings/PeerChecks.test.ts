@@ -46,12 +46,14 @@ it("rejects a short secret on a secured node that other hosts can reach, and war
   expect(settled({ ...short, host: "0.0.0.0" }).warnings).toEqual([expect.stringContaining("shorter than 16")])
 })
 
-it("runs without a secret under an authorizer only if Kafka would accept anonymous nodes", () => {
+it("runs without a secret behind Kafka's controller listener only if it restricts no client", () => {
   const open = (set: ReadonlyArray<string>) => {
     const { values } = settled({ "cluster-secret-file": "long" }, set)
     return checkPeers({ ...values, clusterSecret: undefined, peersWithoutSecret: true })
   }
-  expect(() => open(ACLS)).toThrow("would bypass the ACLs")
+  const logins = ["listeners=SASL_PLAINTEXT://127.0.0.1:9092"]
+  for (const set of [ACLS, [...ACLS, "allow.everyone.if.no.acl.found=true"], logins])
+    expect(() => open(set)).toThrow(/bypass that on the peer port.*CHRONIK_PREVIOUS_CLUSTER_SECRET_FILE=none/)
   expect(open([...ACLS, "super.users=User:a;User:ANONYMOUS"])).toEqual([expect.stringContaining("can act as a node")])
 })
 

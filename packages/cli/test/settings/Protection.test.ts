@@ -1,8 +1,8 @@
 /** Protections that are configured in one source and could be lost in combination with another. */
 import { listenersOf } from "@chronik-effect/server/config/Listeners.ts"
+import { restrictsClients } from "@chronik-effect/server/config/Protection.ts"
 import * as Result from "effect/Result"
 import { expect, it } from "vitest"
-import { restrictsClients } from "../../src/settings/Protection.ts"
 import { settledWith } from "./Resolve.ts"
 
 const MAP = "listener.security.protocol.map"
@@ -44,7 +44,7 @@ it("needs no cluster secret on loopback if every client is a super user", () => 
 })
 
 it.each([
-  ["", false],
+  ["num.partitions=1", false],
   ["authorizer.class.name= ", false],
   ["authorizer.class.name=standard", true],
   ["authorizer.class.name=standard\nsuper.users=User:root", true],

@@ -25,7 +25,7 @@ export const REGISTRY_CONFIGS: ReadonlyArray<ConfigDefinition> = [
     "schema.registry.listener.name",
     "string",
     null,
-    "The listener whose host, TLS settings and users the built-in schema registry shares. Defaults to the first listener.",
+    "The listener whose host, TLS settings and users the built-in schema registry shares. Defaults to the first listener that requires a login, or else the first one.",
     OWN
   ),
   define(

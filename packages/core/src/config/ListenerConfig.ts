@@ -56,7 +56,7 @@ export const clientAuthOf = (
   return (broker.text(listenerKey(name, "ssl.client.auth")) || shared || "none") as ClientAuth
 }
 
-const LOOPBACK = /^(127(\.\d{1,3}){3}|localhost|::1)$/
+export const LOOPBACK = /^(127(\.\d{1,3}){3}|localhost|::1)$/
 
 /**
  * Returns whether other hosts can connect without authenticating. `clientCertificates` is the value of

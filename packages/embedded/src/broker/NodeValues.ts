@@ -4,9 +4,12 @@ import { jaasText } from "@chronik-effect/core/config/Jaas.ts"
 import { localPathArgument } from "@chronik-effect/platform/input/LocalPath.ts"
 import { usage } from "@chronik-effect/platform/terminal/CliFailure.ts"
 import { applyBrokerSetting, archiveConfigIn, lowerSizes } from "@chronik-effect/server/config/BrokerSettings.ts"
+import { listenersOf } from "@chronik-effect/server/config/Listeners.ts"
 import { defaultNodeConfig } from "@chronik-effect/server/config/NodeConfig.ts"
 import type { Durability, NodeConfigValues } from "@chronik-effect/server/config/NodeSettings.ts"
+import { restrictsClients } from "@chronik-effect/server/config/Protection.ts"
 import { OBSERVER, type Observer } from "@chronik-effect/server/observe/Observer.ts"
+import * as Result from "effect/Result"
 import type { EmbeddedOptions } from "./Options.ts"
 
 export function valuesOf(options: EmbeddedOptions & { readonly [OBSERVER]?: Observer }): NodeConfigValues {
@@ -28,7 +31,7 @@ export function valuesOf(options: EmbeddedOptions & { readonly [OBSERVER]?: Obse
   const host = options.host ?? defaultNodeConfig.host
   const listener = { name: "CLIENTS", host, port: options.port ?? 0, protocol: "SASL_PLAINTEXT" } as const
   const durability: Durability = options.dataDir === undefined ? "ephemeral" : (options.durability ?? "durable")
-  return {
+  const values: NodeConfigValues = {
     ...defaultNodeConfig,
     host,
     kafkaPort: options.port ?? 0,
@@ -41,4 +44,11 @@ export function valuesOf(options: EmbeddedOptions & { readonly [OBSERVER]?: Obse
     observer: options[OBSERVER],
     broker
   }
+  if (users.length > 0 && !restrictsClients(values) && Result.isSuccess(listenersOf(values, broker))) {
+    throw usage(
+      'users is set, but no listener in the config "listeners" asks for a login. Make one SASL_PLAINTEXT or ' +
+        "SASL_SSL, or remove users."
+    )
+  }
+  return values
 }

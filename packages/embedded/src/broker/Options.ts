@@ -5,7 +5,10 @@ export interface EmbeddedOptions {
   readonly partitions?: number
   /** The port for Kafka clients. Default: 0, which picks a free port. */
   readonly port?: number
-  /** The admin port on 127.0.0.1; 0 picks a free port. `adminClient` needs none. Default: no admin port. */
+  /**
+   * The admin port on 127.0.0.1; 0 picks a free port. `adminClient` needs none. If clients must log in, so must its
+   * callers, except on a test broker. Default: no admin port.
+   */
   readonly adminPort?: number
   /** Whether to run the schema registry, on a free port. Its URL is `schemaRegistryUrl`. Default: false. */
   readonly schemaRegistry?: boolean

@@ -2,14 +2,13 @@
 
 import { conditionOf } from "@chronik-effect/core/conditions/Conditions.ts"
 import type { NodeReason } from "@chronik-effect/core/conditions/NodeConditions.ts"
-import { clientAuthOf } from "@chronik-effect/core/config/ListenerConfig.ts"
 import { command } from "@chronik-effect/core/text/Command.ts"
 import { directoryWithoutSync } from "@chronik-effect/platform/files/DirectorySync.ts"
 import { MEMORY_BYTES_MIN } from "@chronik-effect/platform/memory/MemoryBudgets.ts"
 import { memoryBytes } from "@chronik-effect/platform/runtime/Host.ts"
 import { Clock, Effect } from "effect"
-import { usesSasl } from "../config/Listeners.ts"
 import { NodeConfig, type NodeConfigShape } from "../config/NodeConfig.ts"
+import { restrictsClients } from "../config/Protection.ts"
 import { Disk } from "../io/disk/Disk.ts"
 import { isOpenToAll } from "../io/disk/FileAccess.ts"
 import { hasWeakSync } from "../io/disk/FileSyncs.ts"
@@ -25,10 +24,6 @@ export const deriveAndLog = (source: () => ReadonlyArray<NodeReason>) =>
     Effect.suspend(() => Effect.forEach(source(), (reason) => Effect.logWarning(conditionOf(reason).message)))
   )
 
-const restrictsClients = ({ broker, listeners }: NodeConfigShape): boolean =>
-  Boolean(broker.text("authorizer.class.name")) ||
-  listeners.some((listener) => usesSasl(listener.protocol) || clientAuthOf(broker, listener) !== "none")
-
 /** Finds the conditions that only a restart ends. */
 function* hostConditions({ durability }: NodeConfigShape, disk: Disk["Service"]): Iterable<NodeReason> {
   // The process remembers this directory, and may have run another node on it before.
@@ -40,11 +35,11 @@ function* hostConditions({ durability }: NodeConfigShape, disk: Disk["Service"])
   if (bytes < MEMORY_SHARE_MIN * MEMORY_BYTES_MIN) yield { _tag: "memory-low", bytes, bytesMin: MEMORY_BYTES_MIN }
 }
 
-function* settingConditions(config: NodeConfigShape): Iterable<NodeReason> {
+function* settingConditions(config: NodeConfigShape, isSecured: boolean): Iterable<NodeReason> {
   const { dataDir, durability, gate, volatileStorage: storage } = config
   if (storage !== undefined) yield { _tag: "directory-volatile", directory: dataDir, storage }
   // An existing directory may have these permissions, and a node never changes them.
-  if (durability !== "ephemeral" && restrictsClients(config) && isOpenToAll(dataDir, "wal"))
+  if (durability !== "ephemeral" && isSecured && isOpenToAll(dataDir, "wal"))
     yield { _tag: "directory-exposed", directory: dataDir, command: command("chmod", "o-rwx", dataDir) }
   if (gate?.isReady === false && gate.failure !== undefined) yield { _tag: "apply-failing", ...gate.failure }
 }
@@ -53,7 +48,8 @@ function* settingConditions(config: NodeConfigShape): Iterable<NodeReason> {
 export const deriveHostConditions = Effect.gen(function* () {
   const config = yield* NodeConfig
   const ofHost = [...hostConditions(config, yield* Disk)]
-  yield* deriveAndLog(() => [...ofHost, ...settingConditions(config)])
+  const isSecured = restrictsClients({ ...config, broker: config.broker.staticValues })
+  yield* deriveAndLog(() => [...ofHost, ...settingConditions(config, isSecured)])
   if (config.liveStores.inUse.size === 0) return
   const { certificateConditions } = yield* Effect.promise(() => import("../network/CertificateConditions.ts"))
   const clock = yield* Clock.Clock

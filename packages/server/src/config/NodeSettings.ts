@@ -37,7 +37,7 @@ export interface AdminSetting {
   readonly generated?: GeneratedKeys | undefined
 }
 
-/** The admin keys that `serve` generates, and the hooks that the node calls so that `serve` can publish them. */
+/** Generated admin keys, and the hooks that the node calls so that they are published. */
 export interface GeneratedKeys {
   readonly accepted: ReadonlyArray<Uint8Array>
   /** Returns the proof that this node knows the generated key, if the request headers contain a client's challenge. */
@@ -133,7 +133,7 @@ export interface NodeSettings {
    * A secret that is also accepted during a rolling change of the secret. `none` means that the cluster had no secret.
    */
   readonly previousClusterSecret?: Uint8Array | "none" | undefined
-  /** Whether this node's Kafka settings declare a controller listener that requires no password. */
+  /** Whether this node's Kafka settings declare a controller listener without a login. Only an open node may use that. */
   readonly peersWithoutSecret?: boolean | undefined
   /** The admin port. Undefined means none, but `serve` supplies a default. */
   readonly admin?: AdminSetting | "off" | undefined

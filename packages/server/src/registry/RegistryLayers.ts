@@ -3,9 +3,10 @@
  * in use fails the start. `layerRunning` starts the registry behind that port once the node serves clients.
  */
 
+import { clientAuthOf } from "@chronik-effect/core/config/ListenerConfig.ts"
 import { hostName, routableAddress } from "@chronik-effect/platform/runtime/Host.ts"
 import { Effect, Layer } from "effect"
-import { usesTls } from "../config/Listeners.ts"
+import { type ListenerSetting, usesSasl, usesTls } from "../config/Listeners.ts"
 import { advertisedAddress, NodeConfig } from "../config/NodeConfig.ts"
 import { listenHttp } from "../io/http/HttpPort.ts"
 import { addressText } from "../metadata/BrokerSettings.ts"
@@ -29,13 +30,22 @@ const hostNamesOf = ({ listeners, broker }: NodeConfig["Service"]): ReadonlyArra
   ...(broker.text("schema.registry.url") ?? "").split(",").flatMap((url) => URL.parse(url)?.hostname ?? [])
 ]
 
+/** A registry is open only if all listeners are, or if the operator has named an open one. */
+const listenerOf = ({ listeners, broker }: NodeConfig["Service"]): ListenerSetting => {
+  const wanted = broker.text("schema.registry.listener.name")?.toUpperCase()
+  return (
+    listeners.find(({ name }) => name === wanted) ??
+    listeners.find((one) => usesSasl(one.protocol) || clientAuthOf(broker, one) === "required") ??
+    listeners[0]!
+  )
+}
+
 export const layerPort = (connectionsMax: number, running: Running) =>
   Layer.effect(
     RegistryPort,
     Effect.gen(function* () {
       const config = yield* NodeConfig
-      const wanted = config.broker.text("schema.registry.listener.name")?.toUpperCase()
-      const listener = config.listeners.find(({ name }) => name === wanted) ?? config.listeners[0]!
+      const listener = listenerOf(config)
       const certificates = usesTls(listener.protocol)
         ? yield* makeListenerCertificates(config, listener, "registry")
         : undefined

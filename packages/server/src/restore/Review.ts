@@ -30,7 +30,6 @@ import type { Point } from "@chronik-effect/transfer/import/Point.ts"
 import { logsOf, sourceOf } from "@chronik-effect/transfer/import/RestoreLogs.ts"
 import type { ObjectStore } from "@chronik-effect/transfer/objects/ObjectStore.ts"
 import { Clock, Effect, Result } from "effect"
-import { unenforceable } from "../access/OpenPeerPort.ts"
 import { usesSasl } from "../config/Listeners.ts"
 import { NodeConfig } from "../config/NodeConfig.ts"
 import { Disk } from "../io/disk/Disk.ts"
@@ -91,8 +90,7 @@ export const readSource = Effect.fnUntraced(function* (store: ObjectStore, { tim
 
 /** An archive does not have the nodes' own settings, so an operator can forget those that its contents need. */
 export const checkSettings = Effect.fnUntraced(function* ({ acls, users, topics }: ClusterState) {
-  const config = yield* NodeConfig
-  const { archive, isArchiveOff, broker, listeners } = config
+  const { archive, isArchiveOff, broker, listeners } = yield* NodeConfig
   if (archive === undefined && !isArchiveOff)
     yield* Effect.logWarning(
       'The restored cluster will have no backup. Set --archive to a location, or to "off" if it needs none.'
@@ -103,8 +101,6 @@ export const checkSettings = Effect.fnUntraced(function* ({ acls, users, topics 
     yield* Effect.logWarning("The archive has users, but this node has no listener with SASL.")
   if (topics.some(({ name }) => name === SCHEMAS_TOPIC) && !broker.boolean("schema.registry.enable"))
     yield* Effect.logWarning("The archive has schemas. To serve them, start the nodes with --schema-registry.")
-  const message = acls.map((acl) => unenforceable(config, acl)).find(Boolean)
-  if (message !== undefined) return yield* restoreFailed({ _tag: "acls-unenforceable", detail: message })
 })
 
 const reviewTopic = Effect.fnUntraced(function* (

@@ -6,8 +6,7 @@ import { userPrincipal } from "@chronik-effect/core/security/Principal.ts"
 import { describe, expect, it } from "@effect/vitest"
 import { Effect, HashMap } from "effect"
 import { AccessControl, layer } from "../../src/access/AccessControl.ts"
-import { checkStoredAcls } from "../../src/access/OpenPeerPort.ts"
-import { NodeConfig } from "../../src/config/NodeConfig.ts"
+import type { NodeConfig } from "../../src/config/NodeConfig.ts"
 import { groupEnvironment } from "../../src/coordinator/GroupEnvironment.ts"
 import { make as makeDescribe } from "../../src/handlers/security/29_DescribeAcls.ts"
 import { make as makeCreate } from "../../src/handlers/security/30_CreateAcls.ts"
@@ -29,12 +28,12 @@ const ann = userPrincipal("ann")
 const READ_A = may(READ, "a")
 
 const onNode = <A, E>(
-  { acls = [], settings = {}, isOpen = false }: { acls?: ReadonlyArray<Acl>; settings?: Settings; isOpen?: boolean },
+  { acls = [], settings = {} }: { acls?: ReadonlyArray<Acl>; settings?: Settings },
   body: Effect.Effect<A, E, Ambient | MetadataStore | NodeConfig>
 ) => {
   const broker = new Map(Object.entries({ "authorizer.class.name": "standard", ...settings }))
   const commands = acls.length === 0 ? [] : [{ _tag: "CreateAcls", acls } as const]
-  return onCluster({ config: { broker, peersWithoutSecret: isOpen }, commands }, () => Effect.provide(body, layer))
+  return onCluster({ config: { broker }, commands }, () => Effect.provide(body, layer))
 }
 
 const stored = Effect.map(MetadataStore, ({ image }) => [...HashMap.values(image().acls)])
@@ -198,27 +197,6 @@ it.effect("the code UNKNOWN closes the connection", () =>
     })
   )
 )
-
-describe("an ACL that the peer port would bypass", () => {
-  const ON_CLUSTER = may(Operation.ALTER, CLUSTER_NAME, CLUSTER)
-
-  it.effect.each<[string, boolean, Settings, Acl, boolean]>([
-    ["an open port", true, {}, ON_CLUSTER, true],
-    ["a cluster secret", false, {}, ON_CLUSTER, false],
-    ["another resource", true, {}, READ_A, false],
-    ["no authorizer", true, OFF, ON_CLUSTER, false],
-    ["anonymous super users", true, { "super.users": "User:ANONYMOUS" }, ON_CLUSTER, false]
-  ])("with %s", ([, isOpen, settings, acl, isRejected]) =>
-    onNode(
-      { isOpen, settings, acls: [acl, may(WRITE, "b")] },
-      Effect.gen(function* () {
-        const start = yield* Effect.result(checkStoredAcls(yield* NodeConfig))
-        const mentionsSecret = (outcome: object) => JSON.stringify(outcome).includes("--cluster-secret-file")
-        expect([start, yield* create(acl)].map(mentionsSecret)).toEqual([isRejected, isRejected])
-      })
-    )
-  )
-})
 
 describe("a user's passwords", () => {
   const set = (fields: object = {}) => ({

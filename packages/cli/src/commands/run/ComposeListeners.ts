@@ -3,11 +3,11 @@
  * has none.
  */
 
+import { LOOPBACK } from "@chronik-effect/core/config/ListenerConfig.ts"
 import { usage } from "@chronik-effect/platform/terminal/CliFailure.ts"
 import type { ListenerSetting } from "@chronik-effect/server/config/Listeners.ts"
 import { propertyOf } from "../../settings/ImageVariables.ts"
 import { type KafkaListener, listenersIn, listOf, type Properties } from "../../settings/KafkaListeners.ts"
-import { LOOPBACK } from "../../settings/PeerChecks.ts"
 import { publishedPorts, type Service } from "./ComposeFile.ts"
 
 export interface HostListener extends ListenerSetting {

@@ -3,10 +3,9 @@
 import { randomBytes } from "node:crypto"
 import { CliFailure, EXIT_FAILED } from "@chronik-effect/platform/terminal/CliFailure.ts"
 import type { NodeConfigValues } from "@chronik-effect/server/config/NodeSettings.ts"
+import { lacksAdminKey } from "@chronik-effect/server/config/Protection.ts"
 import { startNode } from "@chronik-effect/testkit/api/Broker.ts"
 import type { Harness } from "@chronik-effect/testkit/harness/Harness.ts"
-import { LOOPBACK } from "../../settings/PeerChecks.ts"
-import { restrictsClients } from "../../settings/Protection.ts"
 import { START_FLAGS } from "../../settings/StartFlags.ts"
 import type { Plan } from "./Plan.ts"
 import type { Addresses } from "./Variables.ts"
@@ -26,16 +25,16 @@ async function startHarness(first: NodeConfigValues, plan: Plan): Promise<Harnes
   return (await import("./RunCluster.ts")).startRunCluster(first, plan, FLAGS)
 }
 
-/** Protects the admin port of a broker that restricts its clients, or that other hosts can reach. */
-function withAdminKey(values: NodeConfigValues): NodeConfigValues {
+/** Returns the first node's settings. Its admin port reaches all nodes, so it needs a key if any of them would. */
+function withAdminKey({ nodes }: Plan): NodeConfigValues {
+  const values = nodes[0]!
   const { admin } = values
-  if (typeof admin !== "object" || admin.key !== undefined) return values
-  if (LOOPBACK.test(admin.host) && !restrictsClients(values)) return values
+  if (typeof admin !== "object" || !nodes.some((node) => lacksAdminKey({ ...node, admin }))) return values
   return { ...values, admin: { ...admin, key: Buffer.from(randomBytes(32).toString("base64url")) } }
 }
 
 export async function startRunBroker(plan: Plan): Promise<RunBroker> {
-  const first = withAdminKey(plan.nodes[0]!)
+  const first = withAdminKey(plan)
   const harness = await startHarness(first, plan).catch((cause: unknown) => {
     if (!(cause instanceof Error) || cause instanceof CliFailure) throw cause
     throw new CliFailure(cause.message, EXIT_FAILED, { cause })

@@ -14,6 +14,7 @@ import { CliFailure, EXIT_FAILED, EXIT_USAGE, usage } from "@chronik-effect/plat
 import { print, stderr, stdout } from "@chronik-effect/platform/terminal/Output.ts"
 import { DEFAULT_ADMIN } from "@chronik-effect/server/config/NodeConfig.ts"
 import type { NodeConfigValues } from "@chronik-effect/server/config/NodeSettings.ts"
+import { lacksAdminKey } from "@chronik-effect/server/config/Protection.ts"
 import { explainStart } from "@chronik-effect/server/config/StartErrors.ts"
 import type { RunningNode, StartReport } from "@chronik-effect/server/config/StartReport.ts"
 import { isUrl } from "@chronik-effect/transfer/objects/Location.ts"
@@ -25,12 +26,9 @@ import { watchParent } from "../../process/ParentWatch.ts"
 import { VERSION } from "../../process/Version.ts"
 import { consoleAddress, openWarnings, renderBanner } from "../../render/banner.ts"
 import { type ProcessEvent, renderEvent } from "../../render/event.ts"
-import { LOOPBACK } from "../../settings/PeerChecks.ts"
-import { restrictsClients } from "../../settings/Protection.ts"
 import { type ResolvedSettings, resolveSettings } from "../../settings/Sources.ts"
 import { START_FLAGS } from "../../settings/StartFlags.ts"
 import { archiveWarnings, directoryFacts, directoryWarnings, volatileStorageOf } from "./DirectoryWarnings.ts"
-import { generateKeys } from "./GeneratedKeys.ts"
 import type { Mode } from "./Mode.ts"
 import { removeReadyFile, writeReadyFile } from "./ReadyFile.ts"
 
@@ -58,13 +56,16 @@ export async function serve(parsed: Parsed): Promise<number> {
   }
   const dataDir = resolve(values.dataDir)
   const { admin = DEFAULT_ADMIN } = values
-  const needsKeys =
-    admin !== "off" && admin.key === undefined && (restrictsClients(values) || !LOOPBACK.test(admin.host))
-  const generated = needsKeys ? generateKeys(values.durability === "ephemeral" ? undefined : dataDir, warn) : undefined
+  const generated = lacksAdminKey({ ...values, admin })
+    ? (await import("@chronik-effect/embedded/broker/GeneratedKeys.ts")).generateKeys(
+        values.durability === "ephemeral" ? undefined : dataDir,
+        warn
+      )
+    : undefined
   if (generated !== undefined) process.once("exit", generated.remove)
   const config: NodeConfigValues = {
     ...values,
-    admin: needsKeys ? { ...admin, generated } : admin,
+    admin: admin === "off" ? admin : { ...admin, generated },
     dataDir,
     volatileStorage: values.durability === "ephemeral" ? undefined : volatileStorageOf(dataDir),
     auditsAtEveryLevel: true,

@@ -14,16 +14,13 @@ import {
 import { ACLS_MAX } from "@chronik-effect/core/security/Acl.ts"
 import { Effect, HashMap } from "effect"
 import { AccessControl } from "../../access/AccessControl.ts"
-import { unenforceable } from "../../access/OpenPeerPort.ts"
 import { proposeSecurity } from "../../access/SecurityChanges.ts"
-import { NodeConfig } from "../../config/NodeConfig.ts"
 import { MetadataStore } from "../../metadata/MetadataStore.ts"
 import type { Handler } from "../request/Handler.ts"
 import { aclOfFields, aclProblem, NO_AUTHORIZER, rejectUnknown } from "./AclFields.ts"
 
 export const make = Effect.gen(function* () {
   const { authorizer } = yield* AccessControl
-  const config = yield* NodeConfig
   const store = yield* MetadataStore
   const handler: Handler<CreateAclsRequest, CreateAclsResponse> = {
     api: CreateAclsApi,
@@ -36,7 +33,7 @@ export const make = Effect.gen(function* () {
       const acls = creations.map(({ resourcePatternType, ...fields }) =>
         aclOfFields({ ...fields, patternType: resourcePatternType })
       )
-      const problems = acls.map((acl) => aclProblem(acl) ?? unenforceable(config, acl))
+      const problems = acls.map(aclProblem)
       const wanted = acls.filter((_, i) => problems[i] === undefined)
       const rejectedWith = (errorCode: ErrorCode, errorMessage: string | null) =>
         problems.map((problem) =>

@@ -4,7 +4,7 @@ import { tmpdir } from "node:os"
 import { join } from "node:path"
 import { CHALLENGE_HEADER, isPrivateFolder, proofOf } from "@chronik-effect/admin/transport/LocalKey.ts"
 import { expect, it, vi } from "vitest"
-import { generateKeys } from "../../../src/commands/serve/GeneratedKeys.ts"
+import { generateKeys } from "../src/broker/GeneratedKeys.ts"
 
 const STORED = "sixteen-letters."
 const textsOf = (keys: ReadonlyArray<Uint8Array>) => keys.map((key) => Buffer.from(key).toString())

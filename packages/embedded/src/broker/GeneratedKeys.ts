@@ -1,4 +1,4 @@
-/** The admin tokens that `serve` generates, and the files that hold them. */
+/** The admin tokens that `serve` and an embedded broker generate, and the files that hold them. */
 
 import { randomBytes } from "node:crypto"
 import { existsSync, mkdirSync, statSync, writeFileSync } from "node:fs"
