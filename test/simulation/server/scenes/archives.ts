@@ -270,7 +270,7 @@ const hangingStore: Steps = (scene, archive) => {
   scene.pass(30 * scene.kernel.options.archiveLagMs)
   const probes = requests.filter((one) => /^(get .*\/packs\/|list .*\/damage\/)/.test(one))
   const looks = requests.filter((one) => one === "list timelines/")
-  const others = requests.filter((one) => !probes.includes(one) && !looks.includes(one))
+  const others = requests.filter((one) => !probes.includes(one) && one !== "list timelines/")
   scene.must(`its controller looks for new timelines twice per lag: ${looks.length}`, looks.length <= 62)
   scene.must(`an idle node probes with two requests: ${probes}`, probes.length <= 6)
   scene.must(
