@@ -35,7 +35,8 @@ beforeAll(async () => {
     adminPort: 0,
     config: { "authorizer.class.name": "standard", "super.users": "User:root" }
   })
-  await asRoot("topic", "create", "orders", "doomed", "growing", "jobs", "--partitions", "1")
+  await asRoot("topic", "create", "orders", "doomed", "growing", "--partitions", "1")
+  await asRoot("topic", "create", "jobs", "--partitions", "1", "--config", "retention.unfinished=keep")
   await asRoot("produce", "orders", "--file", join(directory, "records"))
   for (const group of ["idle", "doomed"]) await asRoot("consume", "orders", "--group", group)
 })

@@ -137,21 +137,19 @@ it("one advised command is enough for each task", async () => {
   await succeeds("hr", "group jobs mail")
 })
 
-it("each warning of a worker advises its task, and no wider grant", async () => {
+it("each error and warning of a worker advises its task, and no wider grant", async () => {
   await root("topic create jobs --config retention.unfinished=keep")
   await root("acl add work consume --topic jobs --group mail")
   await using worker = await queueOf("work")
   const advice: Array<Array<string>> = []
-  await worker.work("jobs", () => {}, {
-    group: "mail",
-    retry: { attempts: 2 },
-    onError: ({ message }) => void advice.push(adviceIn(message))
-  })
+  const onError = ({ message }: Error) => void advice.push(adviceIn(message))
+  for (const options of [{}, { deadLetter: false }, { deadLetter: false, configureGroup: false }])
+    await worker.work("jobs", () => {}, { ...options, group: "mail", retry: { attempts: 2 }, onError }).catch(onError)
   expect(advice).toEqual(Array(3).fill(["acl add User:work work --topic jobs --group mail"]))
 })
 
 it("a queue on an operator's topic causes no denial with the permissions of a producer and a consumer", async () => {
-  await root("topic create jobs")
+  await root("topic create jobs --config retention.unfinished=keep")
   await root("config alter group mail --set share.auto.offset.reset=earliest")
   await root("acl add send send --topic jobs")
   await root("acl add work consume --topic jobs --group mail")

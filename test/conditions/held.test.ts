@@ -95,27 +95,19 @@ it("keeps finished jobs too while a coordinator is down, because it may have a g
 const needingNextFormat = () =>
   vi.spyOn(TOPIC_CONFIGS.get(UNFINISHED)!, "firstFormat", "get").mockReturnValue(NEXT_FORMAT)
 
-it("says what can expire while an upgrade is held, and catches up afterward", async () => {
+it("accepts no job that could expire while an upgrade is held", async () => {
   using _gate = needingNextFormat()
   await using site = new Site()
   await (await site.start(HELD_UPGRADE)).admin.createTopic({ topic: "jobs" })
-  const warn = vi.spyOn(process, "emitWarning").mockImplementation(() => {})
-  onTestFinished(() => warn.mockRestore())
   const queue = await queueAt(site)
-  await queue.send("jobs", "a")
-  const ran = Promise.withResolvers<unknown>()
-  await queue.work("jobs", ran.resolve)
-  await ran.promise
-  expect(warn.mock.calls.map(([text]) => text)).toEqual([
-    expect.stringContaining("can expire from topic jobs, because the cluster does not support retention.unfinished yet")
-  ])
-  const accepts = { "errors.deadletterqueue.group.enable": "true", "max.message.bytes": expect.any(String) }
-  const both = () => Promise.all([configsOf(site, "jobs"), configsOf(site, "dlq.jobs")])
-  expect(await both()).toEqual([{}, { ...accepts, "retention.ms": "-1" }])
+  await expect(queue.send("jobs", "a")).rejects.toThrow("the cluster does not support retention.unfinished yet")
+  await site.node().admin.createTopic({ topic: "unlimited", configs: { "retention.ms": "-1" } })
+  await queue.work("unlimited", () => {})
+  expect(await configsOf(site, "dlq.unlimited")).toMatchObject({ "retention.ms": "-1" })
 
   await site.node().admin.finishUpgrade()
-  const keep = { "retention.unfinished": "keep" }
-  await expect.poll(both).toEqual([keep, { ...accepts, ...keep }])
+  await queue.send("jobs", "a")
+  expect(await configsOf(site, "jobs")).toEqual({ "retention.unfinished": "keep" })
   await queue.close()
 })
 

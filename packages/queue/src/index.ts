@@ -11,7 +11,7 @@
 import type { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
 import type { KafkaClientOptions } from "@chronik-effect/client/connection/ClientOptions.ts"
 import { type KafkaClient, makeKafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
-import { beforeFirstJob } from "@chronik-effect/client/jobs/KeptJobs.ts"
+import { KeptTopics } from "@chronik-effect/client/jobs/KeptJobs.ts"
 import { discard, redrive, selectsOneOrAll } from "@chronik-effect/client/letters/Redrive.ts"
 import { BatchingProducer } from "@chronik-effect/client/produce/BatchingProducer.ts"
 import { checkArgument, text } from "@chronik-effect/core/base/Arguments.ts"
@@ -181,11 +181,12 @@ async function runIn<A>(
 }
 
 function queueOf(client: KafkaClient, scope: Scope.Closeable): Queue {
-  const producer = new BatchingProducer(client, scope, (topic) => beforeFirstJob(client, topic))
+  const kept = new KeptTopics(client)
+  const producer = new BatchingProducer(client, scope, (topic) => kept.renew(topic))
   const delays = new Delays(client, producer, scope)
   const watch = new TopicLookups(client, scope)
   const workers = new Set<Worker>()
-  const sender = new Sender({ delays, scope, onWaitTopic: watch.hurry })
+  const sender = new Sender({ delays, kept, scope, onWaitTopic: watch.hurry })
   const redrives = Scope.makeUnsafe()
   let acceptsWorkers = true
   let acceptsJobs = true

@@ -237,10 +237,7 @@ export const createForCopies = Effect.fnUntraced(function* (
   const plain = createMissing(client, jobTopic, topic)
   const isRefused = ({ code }: ClientError) => code === ErrorCode.INVALID_CONFIG || code === ErrorCode.POLICY_VIOLATION
   const unlimited = Effect.catchIf(createWith(RETENTION_MS, "-1"), isRefused, () => plain)
-  const hasStandIn = holds === "letters"
-  const withoutConfig = Effect.tap(hasStandIn ? unlimited : plain, (isNew) =>
-    isNew ? keepUnfinished(client, { name: topic.name, hasStandIn, isOwn: true }) : Effect.void
-  )
+  const withoutConfig = holds === "letters" ? unlimited : plain
   if (yield* letsJobsExpire(client, jobTopic)) return yield* createWith(UNFINISHED, "expire")
   return yield* Effect.catchIf(createWith(UNFINISHED, "keep", keepsUnfinishedCopies), isRefused, () => withoutConfig)
 })
@@ -268,6 +265,8 @@ export const ensureWaitTopic = Effect.fnUntraced(function* (
       "unsupported",
       `Topic ${name} needs ${STAY_MS.length} partitions. Delete it, and the queue creates it again.`
     )
+  // An operator may have created the topic.
+  yield* keepUnfinished(client, { name })
 })
 
 /** Returns the group's retry topic for `topic`, once the group is certain to get every job that is sent to it. */
@@ -279,6 +278,7 @@ export const ensureRetryTopic = Effect.fnUntraced(function* (
   const name = retryTopicOf(group, topic)
   yield* createForCopies(client, topic, { name, partitions: 1 }, "retries")
   yield* requireAccess(client, name, "Write")
+  yield* keepUnfinished(client, { name, jobTopic: topic })
   const configs = yield* ifPermitted(
     client,
     onGroup("DESCRIBE_CONFIGS", group),

@@ -17,7 +17,7 @@ import type { ClientError } from "../connection/ClientError.ts"
 import type { KafkaClient } from "../connection/KafkaClient.ts"
 import { headerText } from "../jobs/JobHeaders.ts"
 import { redriveLogOf } from "../jobs/JobTopics.ts"
-import { ownConfigsOf, warnOfRetention } from "../jobs/KeptJobs.ts"
+import { ownConfigsOf } from "../jobs/KeptJobs.ts"
 import { type Range, rangesOf, readPage } from "../jobs/Pages.ts"
 import { Marks } from "./Marks.ts"
 import { loadMarks } from "./RedriveLog.ts"
@@ -70,6 +70,9 @@ const advance = Effect.fnUntraced(function* (client: KafkaClient, topic: string)
 export const releaseFinishedLetters = (client: KafkaClient, topic: string): Effect.Effect<void> =>
   Effect.catch(advance(client, topic), ({ message }) =>
     Effect.sync(() =>
-      warnOfRetention(`The finished letters in ${topic} may stay on disk until a later redrive or discard. ${message}`)
+      process.emitWarning(
+        `chronik-effect/queue: The finished letters in ${topic} may stay on disk until a later redrive or discard. ${message}`,
+        { code: "CHRONIK_QUEUE_RETENTION" }
+      )
     )
   )

@@ -146,8 +146,8 @@ const orFail = (slots: ReadonlyArray<Slot>, send: Effect.Effect<void, ClientErro
     })
   )
 
-/** Runs for each topic that the producer may create, once the topic exists. It can run again after a failure. */
-type BeforeFirstWrite = (topic: TopicMetadata) => Effect.Effect<unknown>
+/** Runs for each topic that the producer may create, whenever it has new metadata of it. A failure fails the records. */
+type BeforeWrite = (topic: TopicMetadata) => Effect.Effect<unknown, ClientError>
 
 export class BatchingProducer {
   /** The owner of a `Pending` notes here that it is withdrawn. */
@@ -159,13 +159,13 @@ export class BatchingProducer {
   /** By topic and partition. */
   readonly #lanes = new Map<string, Map<number, Lane>>()
   readonly #topics = new Map<string, { refreshAtMs: number; turn: number; topicId?: string }>()
-  readonly #beforeFirstWrite: BeforeFirstWrite | undefined
+  readonly #beforeWrite: BeforeWrite | undefined
   #current: Producer | undefined
 
   /** A send that is pending when `scope` closes never completes. */
-  constructor(client: KafkaClient, scope: Scope.Scope, beforeFirstWrite?: BeforeFirstWrite) {
+  constructor(client: KafkaClient, scope: Scope.Scope, beforeWrite?: BeforeWrite) {
     this.#client = client
-    this.#beforeFirstWrite = beforeFirstWrite
+    this.#beforeWrite = beforeWrite
     this.#scope = scope
   }
 
@@ -243,7 +243,8 @@ export class BatchingProducer {
       const ensured = () => this.withdrawals.whileWanted(round, writing(ensureTopic(client, topic, create)))
       const found = yield* isStale ? ensured() : Effect.catch(client.placement(topic), ensured)
       const { topicId, partitions } = found
-      if (create && state.topicId !== topicId && this.#beforeFirstWrite) yield* this.#beforeFirstWrite(found)
+      if (create && this.#beforeWrite && (isStale || state.topicId !== topicId))
+        yield* this.withdrawals.whileWanted(round, this.#beforeWrite(found))
       state.topicId = topicId
       if (isStale) state.refreshAtMs = nowMs + METADATA_AGE_MS_MAX
       this.#topics.set(topic, state)

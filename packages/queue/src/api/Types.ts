@@ -119,11 +119,11 @@ export interface WorkOptions<T = unknown> extends Abortable {
   readonly timeoutMs?: number | undefined
   readonly retry?: RetryOptions | undefined
   /**
-   * The topic for rejected and exhausted jobs. Default: the group's current one, or else `dlq.<group>`, with a warning if
-   * it cannot be set up. With `true` or a name, that is an error. With `false`, the worker keeps no dead letters.
+   * The topic for rejected and exhausted jobs. The default, `true`, is the group's current one, or else `dlq.<group>`.
+   * `work` rejects if it cannot be set up. With `false`, the worker keeps no dead letters.
    */
   readonly deadLetter?: boolean | string | undefined
-  /** With `false`, the worker neither reads nor sets the group's configs. */
+  /** With `false`, an operator must set the group's configs. By default, `work` rejects if it cannot set them. */
   readonly configureGroup?: boolean | undefined
   /** How to read a payload: as JSON (the default), a string or a `Uint8Array`. */
   readonly format?: "json" | "text" | "bytes" | undefined

@@ -3,7 +3,7 @@
 import { needing } from "@chronik-effect/client/admin/Denials.ts"
 import type { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
 import { waitTopicOf } from "@chronik-effect/client/jobs/JobTopics.ts"
-import { beforeFirstJob } from "@chronik-effect/client/jobs/KeptJobs.ts"
+import type { KeptTopics } from "@chronik-effect/client/jobs/KeptJobs.ts"
 import { Owners } from "@chronik-effect/client/jobs/Owners.ts"
 import { withTaskAdvice } from "@chronik-effect/client/jobs/TaskAdvice.ts"
 import { ensureWaitTopic, growLike, requireAccess, sameSize } from "@chronik-effect/client/jobs/TopicSetup.ts"
@@ -22,6 +22,7 @@ import type { OnResult, PendingJob } from "./PendingJob.ts"
 
 export interface SenderContext {
   readonly delays: Delays
+  readonly kept: KeptTopics
   readonly scope: Scope.Scope
   /** Called when a wait topic is ready, so that the queue's workers find it at once. */
   readonly onWaitTopic: () => void
@@ -29,7 +30,7 @@ export interface SenderContext {
 
 /** Returns the function that takes a job. */
 export function delayedSends(
-  { delays, scope, onWaitTopic }: SenderContext,
+  { delays, kept, scope, onWaitTopic }: SenderContext,
   topic: string,
   onEnd: OnResult
 ): (job: PendingJob) => void {
@@ -38,10 +39,11 @@ export function delayedSends(
   const advise = (error: ClientError): ClientError =>
     withTaskAdvice({ principal: client.principal, task: "send", topics: [topic] }, error)
   const end: OnResult = (job, result) => onEnd(job, Exit.mapError(result, advise))
-  const ensured = Effect.flatMap(ensureTopic(client, topic).pipe(needing(client, onTopic("WRITE", topic))), (found) =>
-    beforeFirstJob(client, found)
+  const ensured = ensureTopic(client, topic).pipe(needing(client, onTopic("WRITE", topic)))
+  const renewed = Effect.flatMap(ensured, (found) =>
+    Effect.andThen(requireAccess(client, topic, "Write"), kept.renew(found))
   )
-  const steps = [ensured, requireAccess(client, topic, "Write"), ensureWaitTopic(client, topic)]
+  const steps = [renewed, ensureWaitTopic(client, topic)]
   /** The jobs of the current round that the producer does not have. */
   let round: Array<PendingJob> = []
   const whileWanted = (work: Effect.Effect<unknown, ClientError>): Effect.Effect<unknown, ClientError> =>
@@ -67,13 +69,15 @@ export function delayedSends(
       for (const job of round.splice(0)) producer.enqueue(name, Object.assign(job, { owner, onResult }))
     })
 
+  // The question for the owner also shows whether the topic was created again.
+  const keptOwner = Effect.tap(owners.current, whileWanted(kept.add({ name: topic })))
   // The jobs that are sent in one tick share a round.
   const sendRound = Effect.flatMap(Effect.andThen(arrived.await, Effect.yieldNow), () => {
     arrived.closeUnsafe()
     round = waiting.take()
     if (round.length === 0) return Effect.void
     return Effect.catchCause(
-      setup.before(() => Effect.flatMap(owners.current, store)),
+      setup.before(() => Effect.flatMap(keptOwner, store)),
       (cause) =>
         Effect.sync(() => {
           for (const job of round.splice(0)) end(job, Exit.failCause(cause))

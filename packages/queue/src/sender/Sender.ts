@@ -1,7 +1,6 @@
 /** Holds a queue's pending sends. Each is a plain entry with one promise, because a fiber takes kilobytes. */
 import { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
 import type { Content } from "@chronik-effect/client/jobs/JobHeaders.ts"
-import { afterFailedJob, keptJobsOf, whenKept } from "@chronik-effect/client/jobs/KeptJobs.ts"
 import { onAbort } from "@chronik-effect/platform/runtime/Signals.ts"
 import * as Cause from "effect/Cause"
 import * as Effect from "effect/Effect"
@@ -113,18 +112,19 @@ export class Sender {
   }
 
   readonly #onResult: OnResult = (job, result) => {
-    if (result._tag === "Success") {
-      const confirm = (): void => this.#end(job, true)?.resolve(job.sentAs(result.value))
-      return whenKept(
-        this.#context.delays.client,
-        keptJobsOf(job.topic),
-        job.isDelayed ? undefined : result.value,
-        confirm
-      )
-    }
-    afterFailedJob(this.#context.delays.client, job.topic)
+    if (result._tag === "Failure") return this.#fail(job, result.cause)
+    const { kept } = this.#context
+    const confirm = (): void => this.#end(job, true)?.resolve(job.sentAs(result.value))
+    if (job.isDelayed || kept.has(job.topic)) return confirm()
+    // The write has reached a topic that was created again, or whose import has just ended.
+    Effect.runFork(kept.add({ name: job.topic })).addObserver((exit) =>
+      exit._tag === "Success" ? confirm() : this.#fail(job, exit.cause)
+    )
+  }
+
+  #fail(job: PendingJob, cause: Cause.Cause<ClientError>): void {
     if (job.isWithdrawn) return
-    const error = Cause.squash(result.cause)
+    const error = Cause.squash(cause)
     if (!(error instanceof ClientError)) return this.#end(job, false)?.reject(error)
     if (this.#lastError?.cause !== error) this.#lastError = queueErrorOf(error)
     this.#end(job, false)?.reject(this.#lastError)

@@ -7,7 +7,7 @@ import { type ClientError, clientError } from "@chronik-effect/client/connection
 import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 import { backoffMs } from "@chronik-effect/client/connection/Retry.ts"
 import { deadLetterTopicOf, VALID_NAME } from "@chronik-effect/client/jobs/JobTopics.ts"
-import { type KeptTopic, keepUnfinished } from "@chronik-effect/client/jobs/KeptJobs.ts"
+import { keepUnfinished, RETENTION_MS } from "@chronik-effect/client/jobs/KeptJobs.ts"
 import {
   createForCopies,
   keepsLess,
@@ -30,6 +30,8 @@ const TOPIC_NAME = "errors.deadletterqueue.topic.name"
 const PREFIX = "errors.deadletterqueue.topic.name.prefix"
 const COPY_RECORD = "errors.deadletterqueue.copy.record.enable"
 const ACCEPTS = "errors.deadletterqueue.group.enable"
+/** Without these configs, a topic deletes letters that it has accepted. */
+const RETAINING: ReadonlyArray<string> = [RETENTION_MS, "retention.bytes", "cleanup.policy"]
 const NAME_RULE = 'use up to 249 ASCII letters, digits, ".", "_" and "-", and no "__" at the start'
 const OLD_BROKER = "The broker's dead letters need share.version 2, as in chronik-effect or Apache Kafka 4.4"
 
@@ -47,7 +49,7 @@ export interface DeadLetterRequest {
   readonly shareVersion: number
   readonly topic: string
   readonly group: string
-  readonly wanted: boolean | string | undefined
+  readonly wanted: boolean | string
   readonly configureGroup: boolean
   readonly warn: (error: QueueError) => void
   /** Gets the topic's name, which can come from the configs of the group or the broker. */
@@ -88,8 +90,6 @@ const prefixOf = (client: KafkaClient): Effect.Effect<string | undefined, Client
     )
   )
 
-export const keptLettersOf = (jobTopic: string, name: string): KeptTopic => ({ name, jobTopic, atRisk: "Dead letters" })
-
 export function createDeadLetterTopic(
   client: KafkaClient,
   jobTopic: string,
@@ -100,7 +100,7 @@ export function createDeadLetterTopic(
   return createForCopies(client, jobTopic, { name, configs }, "letters")
 }
 
-/** Creates the topic, or gives it the configs that it lacks and warns about those that lose dead letters. */
+/** Creates the topic, or gives it the configs that it lacks. A value that an operator has set there only causes a warning. */
 const prepareTopic = Effect.fnUntraced(function* (request: DeadLetterRequest, name: string, isOperators: boolean) {
   const { client, shareVersion, topic } = request
   const isNew = yield* Effect.catchIf(createDeadLetterTopic(client, topic, name, shareVersion), isForbidden, (error) =>
@@ -115,12 +115,16 @@ const prepareTopic = Effect.fnUntraced(function* (request: DeadLetterRequest, na
     ? ifPermitted(client, onTopic("DESCRIBE_CONFIGS", name), described, undefined)
     : described
   if (isFalse(own?.[ACCEPTS])) return yield* refuse(`Topic ${name} has ${ACCEPTS}=false`)
-  yield* keepUnfinished(client, keptLettersOf(topic, name))
+  yield* keepUnfinished(client, { name, jobTopic: topic })
   if (own === undefined) return
-  const needed = yield* unmetNeeds(client, topic, name)
+  // Here, the time does not apply to unfinished letters.
+  const ignoresTime = yield* isChronik(client)
+  const needed = (yield* unmetNeeds(client, topic, name)).filter(([key]) => key !== RETENTION_MS || !ignoresTime)
   const isRefused =
     needed.length > 0 && (yield* obstacleOf(setMissing(client, resource, own, Object.fromEntries(needed))))
   const unmet = needed.filter(([key]) => isRefused || key in own)
+  if (unmet.some(([key]) => RETAINING.includes(key) && !(key in own)))
+    return yield* refuse(keepsLess(topic, name, unmet))
   if (unmet.length > 0) warnOf(request, keepsLess(topic, name, unmet))
   if (!(ACCEPTS in own) && shareVersion >= 2) yield* setMissing(client, resource, own, { [ACCEPTS]: "true" })
 })
@@ -160,84 +164,53 @@ const chooseName = Effect.fnUntraced(function* (request: DeadLetterRequest, curr
   return name
 })
 
-/** Finds out whether the broker, the worker or both can write dead letters. */
+/** Finds out whether the broker, the worker or both write dead letters. Fails if a job could end without one. */
 const prepareWriters = Effect.fnUntraced(function* (
   request: DeadLetterRequest
 ): Effect.fn.Return<DeadLetters, ClientError> {
-  const { client, topic, group, wanted, configureGroup, warn } = request
+  const { client, topic, group, shareVersion, configureGroup, warn } = request
   const resource = { kind: "group", name: group } as const
   const own = ownOf(configureGroup ? yield* describeConfigs(client, resource) : [])
   const name = yield* chooseName(request, own[TOPIC_NAME]?.trim())
   request.onName(name)
-  if (name === topic) {
-    const risk = "so a job that fails there is dropped, or on Apache Kafka returns forever"
-    warnOf(request, `Group ${group} reads its own dead-letter topic, ${risk}. Use another group.`)
-    return { brokerKeeps: true }
-  }
+  if (name === topic) return yield* refuse("It would read its own dead-letter topic, so these jobs need another group")
+  if (isFalse(own[COPY_RECORD])) return yield* refuse(`It has ${COPY_RECORD}=false, so its letters have no payload`)
   const isOperators = TOPIC_NAME in own || !configureGroup
-  const forBroker: typeof obstacleOf = (step) => {
-    if (!configureGroup) return Effect.undefined
-    return wanted === undefined ? obstacleOf(step) : Effect.as(step, undefined)
-  }
+  const brokerWrites = configureGroup && shareVersion >= 2
 
   // The group is checked first, so that a failure leaves no topic behind.
-  let ofBroker = request.shareVersion < 2 ? yield* forBroker(refuse(OLD_BROKER)) : undefined
-  if (!isOperators)
-    ofBroker ??= yield* forBroker(
-      alterConfigs(client, resource, [{ _tag: "Set", name: TOPIC_NAME, value: name }], true)
-    )
-  const obstacle = yield* obstacleOf(prepareTopic(request, name, isOperators))
-  const isPostponed = obstacle !== undefined && wanted === undefined && !isFinal(obstacle)
-  if (isPostponed) yield* prepareLater(request, name, isOperators, obstacle)
-  const ofTopic = isPostponed ? undefined : obstacle
-  if (ofTopic && !isForbidden(ofTopic)) return yield* ofTopic
-  if (ofTopic && !isOperators) ofBroker ??= yield* forBroker(ofTopic)
-  ofBroker ??= yield* forBroker(setMissing(client, resource, own, { [TOPIC_NAME]: name, [COPY_RECORD]: "true" }))
-  if (configureGroup) ofBroker ??= ofTopic
-  const isMissing = ofTopic && !(yield* mayExist(client, name))
-  const ofWorker = isMissing || isPostponed ? ofTopic : yield* obstacleOf(requireAccess(client, name, "Write"))
+  if (brokerWrites && !isOperators)
+    yield* alterConfigs(client, resource, [{ _tag: "Set", name: TOPIC_NAME, value: name }], true)
+  const ofTopic = yield* obstacleOf(prepareTopic(request, name, isOperators))
+  if (ofTopic && isFinal(ofTopic)) {
+    // Only the broker's letters depend on the configs that the worker may not change.
+    if (brokerWrites || !isForbidden(ofTopic) || !(yield* mayExist(client, name))) return yield* ofTopic
+  }
+  const isPostponed = ofTopic !== undefined && !isFinal(ofTopic)
+  if (brokerWrites) yield* setMissing(client, resource, own, { [TOPIC_NAME]: name, [COPY_RECORD]: "true" })
+  if (isPostponed) yield* prepareLater(request, name, isOperators, ofTopic)
+  const ofWorker = isPostponed ? undefined : yield* obstacleOf(requireAccess(client, name, "Write"))
+  if (ofWorker && !brokerWrites) return yield* ofWorker
 
-  if (ofWorker && !configureGroup) return yield* ofWorker
-  if (ofWorker && ofBroker) return without(request, ofWorker)
   const only = `Group ${group} gets dead letters only from`
-  const risk = "so a job that keeps crashing them may be discarded"
-  if (ofBroker) warn(configError(`${only} its workers, ${risk}`, ofBroker, "Correct that if you can"))
+  if (configureGroup && !brokerWrites)
+    warnOf(request, `${only} its workers, so a job that keeps crashing them may be discarded. ${OLD_BROKER}.`)
   if (ofWorker)
     warn(configError(`${only} the broker, without the last error`, ofWorker, `Allow the worker to write to ${name}`))
-  // An operator who forbids copies wants no payloads in that topic.
-  if (isFalse(own[COPY_RECORD])) {
-    const loss = `The dead letters of group ${group} have no payload and no error`
-    warnOf(request, `${loss}, because it has ${COPY_RECORD}=false. Remove that config, or pass deadLetter: false.`)
-    return { brokerKeeps: false }
-  }
   const isOwnBroker = yield* isChronik(client)
   return {
     topic: ofWorker ? undefined : name,
     // While the topic is missing, Apache Kafka drops its letters, and chronik-effect holds them back.
-    brokerKeeps: configureGroup && !ofBroker && (isOwnBroker || !isPostponed),
+    brokerKeeps: brokerWrites && (isOwnBroker || !isPostponed),
     brokerKeepsHeaders: isOwnBroker
   }
 })
 
-function without({ group, warn }: DeadLetterRequest, cause: ClientError, advice?: string): DeadLetters {
-  const problem = `Group ${group} may DISCARD rejected and exhausted jobs, because this worker cannot set up dead letters`
-  warn(configError(problem, cause, advice ?? "Correct that, or pass deadLetter: false"))
-  return { brokerKeeps: false }
-}
-
-/** Whatever the user has not asked for explicitly is a warning if it fails. */
 export function prepareDeadLetters(request: DeadLetterRequest): Effect.Effect<DeadLetters, ClientError | QueueError> {
-  const { group, wanted, configureGroup } = request
-  if (wanted === false) return Effect.succeed({ brokerKeeps: false })
-  if (wanted === undefined && !configureGroup) {
-    const cause = refuse("With configureGroup: false, it does not know the dead-letter topic")
-    const advice = "Pass the topic's name as deadLetter, or pass deadLetter: false to leave them to the group's configs"
-    return Effect.sync(() => without(request, cause, advice))
-  }
-  return Effect.catch(prepareWriters(request), (error): Effect.Effect<DeadLetters, ClientError | QueueError> => {
-    if (error.retriable) return error
-    if (wanted === undefined) return Effect.succeed(without(request, error))
-    const advice = "Correct that, or remove the deadLetter option"
-    return Effect.fail(configError(`Cannot set up dead letters for group ${group}`, error, advice))
-  })
+  if (request.wanted === false) return Effect.succeed({ brokerKeeps: false })
+  const problem = `Cannot set up dead letters for group ${request.group}, so it could lose failed jobs`
+  const advice = "Correct that, or pass deadLetter: false to leave failed jobs to the group's configs"
+  return Effect.mapError(prepareWriters(request), (error) =>
+    error.retriable ? error : configError(problem, error, advice)
+  )
 }

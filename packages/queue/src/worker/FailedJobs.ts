@@ -3,11 +3,11 @@
 import type { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
 import { backoffMs } from "@chronik-effect/client/connection/Retry.ts"
 import { type Content, type History, header, withHistory, withStack } from "@chronik-effect/client/jobs/JobHeaders.ts"
-import { whenKept } from "@chronik-effect/client/jobs/KeptJobs.ts"
+import { KeptTopics } from "@chronik-effect/client/jobs/KeptJobs.ts"
 import { growLike, roomForHeaders } from "@chronik-effect/client/jobs/TopicSetup.ts"
-import type { Stored } from "@chronik-effect/client/produce/BatchingProducer.ts"
 import type { Delivery } from "@chronik-effect/client/share/ShareConsumer.ts"
 import { shareVersionOf } from "@chronik-effect/client/share/ShareMember.ts"
+import { recover } from "@chronik-effect/client/share/ShareSession.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { DEAD_LETTER_HEADER_PREFIX, DEAD_LETTER_MESSAGES } from "@chronik-effect/core/share/DeadLetterBatch.ts"
 import { endSentence } from "@chronik-effect/core/text/Sentence.ts"
@@ -19,9 +19,10 @@ import type * as Scope from "effect/Scope"
 import * as Semaphore from "effect/Semaphore"
 import { RetryJob } from "../api/Errors.ts"
 import { QueueError } from "../api/QueueError.ts"
+import { configError } from "../api/Reports.ts"
 import type { Delays } from "../mover/Delays.ts"
 import { isFinal, Setup } from "../topics/Setup.ts"
-import { createDeadLetterTopic, keptLettersOf } from "./DeadLetterSetup.ts"
+import { createDeadLetterTopic } from "./DeadLetterSetup.ts"
 import {
   type Acknowledge,
   type DeathCause,
@@ -62,6 +63,7 @@ const kindOf = ({ code }: QueueError): Failure["kind"] => {
 export class FailedJobs {
   readonly #options: FailedJobsOptions
   readonly #deadLetterTopic: Setup
+  readonly #kept: KeptTopics
   readonly #probes: Semaphore.Semaphore
   #nextSuccess: Deferred.Deferred<void> | undefined
   /** The reasons for postponed stores that were reported since a store last succeeded. */
@@ -71,6 +73,7 @@ export class FailedJobs {
     this.#probes = Semaphore.makeUnsafe(concurrency)
     const { delays, topic, deadLetters, scope } = options
     this.#options = options
+    this.#kept = new KeptTopics(delays.client)
     this.#deadLetterTopic = new Setup(
       Effect.flatMap(shareVersionOf(delays.client), (version) =>
         createDeadLetterTopic(delays.client, topic, deadLetters.topic!, version)
@@ -162,12 +165,13 @@ export class FailedJobs {
     return "postponed"
   }
 
-  /** Someone may have created the topic again since the worker's start. */
-  readonly #keepLetters = (letter: Stored): Effect.Effect<void> =>
-    Effect.callback((resume) => {
-      const { delays, topic, deadLetters } = this.#options
-      whenKept(delays.client, keptLettersOf(topic, deadLetters.topic!), letter, () => resume(Effect.void))
-    })
+  /** Someone may have created the topic again since the worker's start. The letter is stored, so this must not fail. */
+  readonly #keepLetters = (): Effect.Effect<unknown> => {
+    const { topic, group, deadLetters, onError } = this.#options
+    return this.#kept
+      .add({ name: deadLetters.topic!, jobTopic: topic })
+      .pipe(recover((error) => onError(configError(`The dead letters of group ${group} are not protected`, error))))
+  }
 
   #storeLetter({ content, history, stack }: FailedJob, cause: DeathCause): Effect.Effect<unknown, ClientError> {
     const { delays, group, deadLetters } = this.#options

@@ -7,20 +7,17 @@ import {
   describeConfigs,
   describeConfigsAt
 } from "@chronik-effect/client/admin/ConfigAdmin.ts"
-import { isChronik } from "@chronik-effect/client/admin/FeatureAdmin.ts"
-import { shareOffsets } from "@chronik-effect/client/admin/ShareGroupAdmin.ts"
 import { type ClientError, clientError } from "@chronik-effect/client/connection/ClientError.ts"
 import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
-import { rangesOf } from "@chronik-effect/client/jobs/Pages.ts"
-import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
+import { command } from "@chronik-effect/core/text/Command.ts"
 import * as Effect from "effect/Effect"
 import type { QueueError } from "../api/QueueError.ts"
 import { configError } from "../api/Reports.ts"
 
-const RESET = "share.auto.offset.reset"
 const DELIVERY_LIMIT = "share.delivery.count.limit"
 const RENEW = "share.renew.acknowledge.enable"
-const ISOLATION = "share.isolation.level"
+/** Kafka's defaults skip the jobs that precede the first worker, and run those of aborted transactions. */
+const NEEDED: Configs = { "share.auto.offset.reset": "earliest", "share.isolation.level": "read_committed" }
 /** Kafka's `ConfigSource` values for a config that is set on a topic or on a group. */
 const OWN_SOURCES = [1, 8]
 const PROPAGATION_MS_MAX = 1_000
@@ -69,48 +66,28 @@ export const setMissing = (
   return Effect.andThen(alterConfigs(client, resource, changes), propagated)
 }
 
-const wouldSkipJobs = (client: KafkaClient, group: string, topic: string): Effect.Effect<boolean, ClientError> =>
-  Effect.map(
-    Effect.all([shareOffsets(client, group), rangesOf(client, topic)]),
-    ([offsets, ranges]) => offsets.every((one) => one.topic !== topic) && ranges.some(({ from, end }) => from < end)
-  )
+function rulesOf(configs: ReadonlyArray<DescribedConfig>): GroupRules {
+  const own = ownOf(configs)
+  const { deliveryLimit: usual } = DEFAULT_RULES
+  const deliveryLimit = Number(configs.find(({ name }) => name === DELIVERY_LIMIT)?.value ?? usual)
+  const chosenLimit = DELIVERY_LIMIT in own || deliveryLimit !== usual ? deliveryLimit : undefined
+  return { areKnown: true, renew: !isFalse(own[RENEW]), deliveryLimit, chosenLimit }
+}
 
-/** Returns the group's rules. A missing permission is only a warning. */
-export const prepareGroup = Effect.fnUntraced(function* (
-  client: KafkaClient,
-  name: string,
-  topic: string,
-  warn: (error: QueueError) => void
-): Effect.fn.Return<GroupRules, ClientError> {
+/** Returns the group's rules. Fails unless the group has the configs, because its first fetch fixes where it starts. */
+export function prepareGroup(client: KafkaClient, name: string): Effect.Effect<GroupRules, ClientError | QueueError> {
   const group = { kind: "group", name } as const
-  let rules = DEFAULT_RULES
-  let own: Configs = {}
-  const result = yield* Effect.result(
-    Effect.flatMap(describeConfigs(client, group), (configs) => {
-      own = ownOf(configs)
-      const deliveryLimit = Number(
-        configs.find((config) => config.name === DELIVERY_LIMIT)?.value ?? rules.deliveryLimit
-      )
-      const isChosen = DELIVERY_LIMIT in own || deliveryLimit !== DEFAULT_RULES.deliveryLimit
-      rules = {
-        areKnown: true,
-        renew: !isFalse(own[RENEW]),
-        deliveryLimit,
-        chosenLimit: isChosen ? deliveryLimit : undefined
-      }
-      return setMissing(client, group, own, { [RESET]: "earliest", [ISOLATION]: "read_committed" })
+  const configs = Object.entries(NEEDED).map((one) => one.join("="))
+  const alter = command("chronik-effect config alter group", name, { "--set": configs })
+  const advice = `Correct that, or have an operator run "${alter}" and then pass configureGroup: false`
+  return describeConfigs(client, group).pipe(
+    Effect.tap((described) => setMissing(client, group, ownOf(described), NEEDED)),
+    Effect.mapBoth({
+      onSuccess: rulesOf,
+      onFailure: (error) =>
+        error.retriable
+          ? error
+          : configError(`Cannot configure group ${name}, so it could skip jobs or run aborted ones`, error, advice)
     })
   )
-  if (result._tag === "Success") return rules
-  if (result.failure.retriable) return yield* result.failure
-  // The group would start after the waiting jobs for good, although the same request can succeed later.
-  const mayPass = result.failure.code === ErrorCode.POLICY_VIOLATION && !(RESET in own) && (yield* isChronik(client))
-  if (mayPass && (yield* wouldSkipJobs(client, name, topic))) return yield* result.failure
-  const risks = [
-    ...(RESET in own ? [] : ["skip jobs that were sent before its first worker started"]),
-    ...(ISOLATION in own ? [] : ["run jobs of aborted transactions"])
-  ]
-  const advice = `Have an operator set ${RESET}=earliest and ${ISOLATION}=read_committed on the group, and allow the worker DescribeConfigs on it`
-  warn(configError(`Group ${name} may ${risks.join(", and ")}`, result.failure, advice))
-  return rules
-})
+}

@@ -86,7 +86,7 @@ export class RetryTopics {
     yield* requireAccess(delays.client, this.name, "Read")
     this.#isRead = true
     read(this.name)
-    yield* keepUnfinished(delays.client, { name: this.name, jobTopic: topic, isOwn: true })
+    yield* keepUnfinished(delays.client, { name: this.name, jobTopic: topic }).pipe(recover(onError))
     yield* growLike(delays.client, topic, this.name).pipe(recover(onError))
   })
 

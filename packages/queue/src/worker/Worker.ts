@@ -1,8 +1,8 @@
 /** The life of a worker: it prepares its group and topics, joins the group, runs jobs and stops. */
 
 import { needing } from "@chronik-effect/client/admin/Denials.ts"
-import type { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
-import { keepUnfinished, keptJobsOf } from "@chronik-effect/client/jobs/KeptJobs.ts"
+import { ClientError, clientError } from "@chronik-effect/client/connection/ClientError.ts"
+import { keepUnfinished } from "@chronik-effect/client/jobs/KeptJobs.ts"
 import { type Doing, grantsOf } from "@chronik-effect/client/jobs/TaskAdvice.ts"
 import { ensureTopic } from "@chronik-effect/client/produce/BatchingProducer.ts"
 import { makeShareConsumer } from "@chronik-effect/client/share/ShareConsumer.ts"
@@ -16,11 +16,11 @@ import { currentContext, type InContext, releaseRunningHook } from "../api/Conte
 import { CONTROL } from "../api/Control.ts"
 import { Hooks, type WorkerOptions } from "../api/Hooks.ts"
 import { QueueError } from "../api/QueueError.ts"
-import { advised, queueErrorOf } from "../api/Reports.ts"
+import { advised, configError, queueErrorOf } from "../api/Reports.ts"
 import type { Handler, Job, WorkOptions } from "../api/Types.ts"
 import type { Delays } from "../mover/Delays.ts"
 import { type DeadLetters, prepareDeadLetters } from "./DeadLetterSetup.ts"
-import { DEFAULT_RULES, prepareGroup } from "./GroupSetup.ts"
+import { DEFAULT_RULES, type GroupRules, prepareGroup } from "./GroupSetup.ts"
 import { retryPolicyOf } from "./Retry.ts"
 import { RetryTopics } from "./RetryTopics.ts"
 import { Runner, type RunnerContext } from "./Runner.ts"
@@ -29,6 +29,11 @@ import type { TopicLookups } from "./TopicLookups.ts"
 const UNSEEN_DEATHS =
   "onDead misses the jobs that reach the group's delivery limit, because this worker can neither read that limit nor " +
   "store retries. Set retry.attempts to the limit, which is 5 by default."
+
+interface Prepared {
+  readonly deadLetters: DeadLetters
+  readonly rules: GroupRules
+}
 
 export class JobWorker<T> {
   readonly #topic: string
@@ -102,7 +107,7 @@ export class JobWorker<T> {
     return Effect.gen({ self: this }, function* () {
       const { client } = delays
       const topic = this.#topic
-      const { group = topic, deadLetter: wanted, configureGroup = true, retry, onDead } = this.#options
+      const { group = topic, deadLetter: wanted = true, configureGroup = true, retry, onDead } = this.#options
       const shareVersion = yield* shareVersionOf(client)
       const deadLetter = typeof wanted === "string" ? wanted : undefined
       let doing: Doing = { principal: client.principal, task: "work", topics: [topic], group, deadLetter }
@@ -114,7 +119,6 @@ export class JobWorker<T> {
           Effect.mapError((error) => (onlyConsumes ? error : advised(doing, error)))
         )
       const { hasJobRetention } = yield* working(ensureTopic(client, topic))
-      if (!hasJobRetention) yield* keepUnfinished(client, keptJobsOf(topic))
       // A worker that cannot start reports only why.
       const warnings: Array<QueueError> = []
       let hasJoined = false
@@ -123,16 +127,33 @@ export class JobWorker<T> {
       const onName = (name: string): void => {
         doing = { ...doing, deadLetter: name }
       }
-      const prepareLetters = (shareVersion: number): Effect.Effect<DeadLetters, ClientError | QueueError> =>
-        prepareDeadLetters({ client, shareVersion, topic, group, wanted, configureGroup, warn, scope, onName })
-      const deadLetters = yield* Effect.mapError(prepareLetters(shareVersion), (error) => advised(doing, error))
-      const rules = configureGroup ? yield* prepareGroup(client, group, topic, warn) : DEFAULT_RULES
+      const keep = keepUnfinished(client, { name: topic, isOperators: !configureGroup })
+      const prepare = (shareVersion: number): Effect.Effect<Prepared, ClientError | QueueError> =>
+        Effect.all({
+          deadLetters: prepareDeadLetters({
+            client,
+            shareVersion,
+            topic,
+            group,
+            wanted,
+            configureGroup,
+            warn,
+            scope,
+            onName
+          }),
+          rules: configureGroup ? prepareGroup(client, group) : Effect.succeed(DEFAULT_RULES)
+        }).pipe(Effect.mapError((error) => advised(doing, error)))
+      const { deadLetters, rules } = yield* prepare(shareVersion)
+      if (!hasJobRetention)
+        yield* Effect.mapError(keep, (error) =>
+          error.retriable ? error : configError("The worker cannot start", error)
+        )
       const isPulled = this.#options[CONTROL]?.onPull !== undefined
-      // A broker that was reset has also lost the group's configs, without which the group skips jobs.
+      // A broker that was reset has also lost the group's configs, so the worker takes no job until they are back.
       const onRecreated = shareVersionOf(client).pipe(
-        Effect.flatMap(prepareLetters),
-        Effect.catch((error) => Effect.sync(() => onError(error))),
-        Effect.andThen(configureGroup ? prepareGroup(client, group, topic, onError) : Effect.void)
+        Effect.flatMap(prepare),
+        Effect.mapError((error) => (error instanceof ClientError ? error : clientError("unsupported", error.message))),
+        Effect.andThen(keep.pipe(recover(onError)))
       )
       const consumer = yield* makeShareConsumer(client, {
         group,

@@ -61,54 +61,68 @@ describe("the start of a worker", () => {
     await broker.topic(t.dead).waitForRecords(1)
   })
 
-  it("keeps dead letters without AlterConfigs on the group, also at the second start", async () => {
+  it("needs no AlterConfigs on a group that has its configs", async () => {
     const t = await start()
     await deny("group", t.topic, "alter-configs")
-    await deny("topic", t.dead, "describe-configs")
-    await (await t.work()).stop()
-    t.errors.length = 0
-    await t.work(reject)
-    t.expectWarnings("only from its workers", "may run jobs of aborted transactions")
-    await expect(t.work(reject, { deadLetter: true })).rejects.toThrow("GROUP_AUTHORIZATION_FAILED")
-    await t.send("a")
-    await broker.topic(t.dead).waitForRecords(1)
+    await expect(t.work(reject)).rejects.toThrow(/could lose failed jobs.*GROUP_AUTHORIZATION_FAILED/)
+    await t.queue.work(t.topic, reject, { group: "other" }).then((worker) => worker.stop())
+    await deny("group", "other", "alter-configs")
+    await admin.createAcls({
+      acls: [{ principal, operation: "describe-configs", resourceType: "group", resourceName: "other" }]
+    })
+    await t.work(reject, { group: "other" })
+    t.expectWarnings()
   })
 
-  it("warns if the operator's dead-letter topic is missing, or takes no letters from the broker", async () => {
+  it("fails if the operator's dead-letter topic is missing, or takes no letters from the broker", async () => {
     const t = await start()
     await t.nameDeadLetters()
     await deny("topic", t.dead, "create", "alter-configs")
-    await t.work(reject, { deadLetter: true })
-    t.expectWarnings("may DISCARD")
-    await admin.createTopic({ topic: t.dead })
-    await t.work(reject, { deadLetter: true })
-    t.expectWarnings("may DISCARD", `Set ${SIZE}=`, "only from its workers")
+    await expect(t.work(reject)).rejects.toThrow(/Creating topic .*TOPIC_AUTHORIZATION_FAILED/)
+    await admin.createTopic({ topic: t.dead, configs: { "retention.unfinished": "keep" } })
+    await expect(t.work(reject)).rejects.toThrow(/The configs of topic .*TOPIC_AUTHORIZATION_FAILED/)
+    await admin.alterConfigs({ kind: "topic", name: t.dead, set: { "errors.deadletterqueue.group.enable": "true" } })
+    await t.work(reject)
+    t.expectWarnings(`Set ${SIZE}=`)
   })
 
   it("trusts an operator's dead-letter topic that it may not see, but names none that it cannot create", async () => {
     const t = await start()
     await deny("topic", t.dead, "all")
-    await t.work(reject)
-    await expect(t.work(reject, { deadLetter: true })).rejects.toThrow("TOPIC_AUTHORIZATION_FAILED")
-    await expect(t.work(reject, { deadLetter: true, configureGroup: false })).rejects.toThrow("Cannot set up dead")
+    await expect(t.work(reject)).rejects.toThrow("TOPIC_AUTHORIZATION_FAILED")
+    await expect(t.work(reject, { configureGroup: false })).rejects.toThrow("Cannot set up dead")
     await t.nameDeadLetters()
-    await t.work(reject, { deadLetter: true })
-    t.expectWarnings("may DISCARD", "only from the broker")
+    await t.work(reject)
+    t.expectWarnings("only from the broker")
   })
 
-  it("warns about configs that lose dead letters", async () => {
+  it("writes dead letters itself if it may not configure its group", async () => {
     const t = await start()
-    await t.work(reject, { configureGroup: false, deadLetter: false, group: `${t.topic}b` })
-    await t.work(reject, { configureGroup: false, group: `${t.topic}b` })
-    await t.work(reject, { configureGroup: false, deadLetter: `failed-${t.topic}`, group: `${t.topic}b` })
-    await t.configure("errors.deadletterqueue.copy.record.enable", "false")
-    await t.work(reject)
+    await t.work(reject, { configureGroup: false })
     await t.send("a")
-    expect(await broker.topic(t.dead).waitForRecords(1)).toMatchObject([{ value: null }])
-    await t.queue.work(t.dead, () => {}, { group: t.topic, format: "text", onError: (error) => t.errors.push(error) })
+    await broker.topic(t.dead).waitForRecords(1)
+    await t.work(reject, { configureGroup: false, deadLetter: `failed-${t.topic}`, group: `${t.topic}b` })
+    t.expectWarnings()
+  })
+
+  it("fails with configs that lose dead letters", async () => {
+    const t = await start()
+    await (await t.work()).stop()
+    await expect(t.queue.work(t.dead, () => {}, { group: t.topic })).rejects.toThrow("its own dead-letter topic")
     await admin.alterConfigs({ kind: "topic", name: t.dead, set: { "errors.deadletterqueue.group.enable": "false" } })
-    await t.work(reject)
-    t.expectWarnings("does not know the dead-letter topic", "have no payload", "reads its own", "group.enable=false")
+    await expect(t.work()).rejects.toThrow("group.enable=false")
+    await t.configure("errors.deadletterqueue.copy.record.enable", "false")
+    await expect(t.work()).rejects.toThrow("have no payload")
+    await t.work(undefined, { deadLetter: false })
+  })
+
+  it("fails if the dead-letter topic inherits a limit that it cannot lift", async () => {
+    await using small = await startBroker({ config: { "log.retention.bytes": "1000000" } })
+    const t = await setUp(small)
+    const topic = `dlq.${t.topic}`
+    await small.adminClient.createTopic({ topic, configs: { "retention.unfinished": "keep" } })
+    small.faults.on("IncrementalAlterConfigs", { topic }).error("TOPIC_AUTHORIZATION_FAILED")
+    await expect(t.work()).rejects.toThrow("Set retention.bytes=-1")
   })
 
   it("warns if it may not move delayed jobs", async () => {

@@ -35,7 +35,6 @@ it.each(CODES)("stores a dead letter once %s has passed, and runs other jobs mea
   await t.untilConfirmed("accept good#1")
   t.recover()
   expect(await t.deadLetters(1)).toMatchObject([{ value: '"bad"' }])
-  expect(t.errors.join()).not.toContain("DISCARD")
 })
 
 it("reports one reason once, however many jobs wait", async () => {
@@ -95,18 +94,12 @@ it("retries a job in the worker, as long as that cannot lose it", async () => {
   await expect.poll(() => t.confirmed).toContain("accept a#5")
 })
 
-it("does not start a worker that insists on dead letters", async () => {
-  const t = await withoutNewTopics()
-  await expect(t.work(failBad, { deadLetter: true })).rejects.toThrow(/Cannot set up dead letters.*POLICY_VIOLATION/)
-})
-
 it("does not start a group that would skip jobs because the cluster cannot store its configs", async () => {
   const t = await setUp(broker)
   await t.send("a")
   const limit = broker.faults.on("IncrementalAlterConfigs").error("POLICY_VIOLATION")
   await expect(t.work()).rejects.toThrow("POLICY_VIOLATION")
-  const empty = await setUp(broker)
-  await empty.work()
+  await expect(t.work(undefined, { deadLetter: false })).rejects.toThrow(/could skip jobs.*POLICY_VIOLATION/)
   limit.remove()
   await t.work()
   await t.untilConfirmed("accept a#1")

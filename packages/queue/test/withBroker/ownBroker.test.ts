@@ -274,7 +274,7 @@ describe("the setup of a worker", () => {
     expect(await new Promise((resolve) => t.queue.work("dlq.ours", resolve))).toMatchObject({ value: "a" })
   })
 
-  it("works over TLS and SASL, and warns if it may not configure its group", async () => {
+  it("works over TLS and SASL, and starts with Read alone only if it is told to", async () => {
     const pem = await signedCertificates([{ file: "node", subject: "CN=node", names: ["127.0.0.1", "kafka.test"] }], 1)
     const config = {
       listeners: "SASL_SSL://127.0.0.1:0",
@@ -318,17 +318,16 @@ describe("the setup of a worker", () => {
         acls: [{ principal: "User:alice", operation, resourceType, resourceName: t.topic }]
       })
     for (const operation of ["read", "write", "create"] as const) await allow(operation, "topic")
-    await expect(t.work(undefined, { configureGroup: false })).rejects.toThrow("GROUP_AUTHORIZATION_FAILED")
+    const byOperator = { configureGroup: false, deadLetter: false }
+    await expect(t.work(undefined, byOperator)).rejects.toThrow("GROUP_AUTHORIZATION_FAILED")
     await allow("read", "group")
-    await expect(t.work(undefined, { deadLetter: true })).rejects.toMatchObject({ code: "CONFIG" })
+    await expect(t.work()).rejects.toMatchObject({ code: "CONFIG" })
     expect(t.errors).toEqual([])
-    await t.work(({ attempt }) => attempt === 1 && Promise.reject("down"), { retry: { delaysMs: [300] } })
-    expect(t.errors).toMatchObject(
-      ["may DISCARD", "may skip jobs", "cannot store retries"].map((text) => ({
-        code: "CONFIG",
-        message: expect.stringContaining(text)
-      }))
-    )
+    await t.work(({ attempt }) => attempt === 1 && Promise.reject("down"), {
+      ...byOperator,
+      retry: { delaysMs: [300] }
+    })
+    expect(t.errors).toMatchObject([{ code: "CONFIG", message: expect.stringContaining("cannot store retries") }])
     await broker.waitForRequest({ api: "ShareFetch", where: ({ request }) => request?.shareSessionEpoch === 3 })
     await t.send("a")
     await t.untilConfirmed("release a#1", "accept a#2")
@@ -337,7 +336,8 @@ describe("the setup of a worker", () => {
   it("says which feature level is missing", async () => {
     const t = await setUp(await start())
     await t.withClient((client) => updateFeature(client, "share.version", 1, true))
-    await expect(t.work(undefined, { deadLetter: true })).rejects.toThrow("need share.version 2")
+    await (await t.work()).stop()
+    expect(t.errors.join()).toContain("need share.version 2")
     await t.withClient((client) => updateFeature(client, "share.version", 0, true))
     await expect(t.work()).rejects.toThrow("share.version is 0")
   })

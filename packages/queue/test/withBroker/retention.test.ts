@@ -1,11 +1,8 @@
 /** Retention keeps a job from its send until it has succeeded or was discarded, and no longer. */
-import { makeKafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 import { retryTopicOf } from "@chronik-effect/client/jobs/JobTopics.ts"
-import { keepUnfinished } from "@chronik-effect/client/jobs/KeptJobs.ts"
 import { DEAD_LETTER_HEADER_PREFIX } from "@chronik-effect/core/share/DeadLetterBatch.ts"
 import { type Broker, type Cluster, startBroker, startCluster } from "@chronik-effect/testkit/index.ts"
-import { Effect } from "effect"
-import { afterAll, beforeEach, expect, it, onTestFinished, vi } from "vitest"
+import { afterAll, beforeEach, expect, it, onTestFinished } from "vitest"
 import { RejectJob, type WorkOptions } from "../../src/index.ts"
 import { setUp } from "./Fixture.ts"
 
@@ -84,9 +81,9 @@ it("keeps a delayed job that is due before the first worker starts", async () =>
 
 it.each([
   [{}, "keep", "a"],
-  [{ "retention.ms": "-1" }, "keep", "a"],
+  [{ "retention.ms": "-1" }, undefined, "a"],
   [{ "retention.ms": `${DAYS}`, [MODE]: "keep" }, "keep", "a"],
-  [{ "retention.ms": `${DAYS}` }, undefined, ""],
+  [{ "retention.ms": `${DAYS}` }, "keep", "a"],
   [{ [MODE]: "expire" }, "expire", ""],
   [{ "retention.bytes": "0" }, "keep", ""]
 ])("respects the configs %o of an existing topic", async (configs, mode, kept) => {
@@ -135,43 +132,17 @@ it.each([
   expect(await t.later(t.letters)).toEqual([partition === 0 ? "abc" : "bc"])
 })
 
-it("keeps trying to add the config after an outage, and after a later attempt has failed too", async () => {
-  const t = await queueOn(shared)
-  await t.create(1)
-  using warn = vi.spyOn(process, "emitWarning").mockImplementation(() => {})
-  const outage = shared.faults.on("IncrementalAlterConfigs").error("NOT_CONTROLLER")
-  const recovery = async () => {
-    await expect.poll(() => warn.mock.calls.join()).toContain("because a request failed")
-    outage.remove()
-    shared.faults.on("IncrementalAlterConfigs").times(1).error("INVALID_CONFIG")
-    await expect.poll(() => t.modeOf(t.topic)).toBe("keep")
-  }
-  await makeKafkaClient({ bootstrap: shared.bootstrap, timeoutMs: 500 }).pipe(
-    Effect.flatMap((client) => keepUnfinished(client, { name: t.topic, atRisk: "Jobs" })),
-    Effect.andThen(Effect.promise(recovery)),
-    Effect.scoped,
-    Effect.runPromise
-  )
-})
-
-it("keeps the jobs of a sender that may only create and write, and warns one that could not add the config", async () => {
+it("keeps the jobs of a sender that may only create and write", async () => {
   const users = { alice: "secret" }
   const broker = await own(startBroker({ config: { "authorizer.class.name": "standard" }, users }))
   const t = await queueOn(broker, { sasl: { username: "alice", password: "secret" } })
-  const allow = (resourceName: string, ...operations: Array<"create" | "write" | "describe-configs">) =>
+  const allow = (resourceName: string, ...operations: Array<"create" | "write">) =>
     broker.adminClient.createAcls({
       acls: operations.map((operation) => ({ principal: "User:alice", operation, resourceType: "topic", resourceName }))
     })
-  const warn = vi.spyOn(process, "emitWarning").mockImplementation(() => {})
-  onTestFinished(() => warn.mockRestore())
   await allow(t.topic, "create", "write")
   await t.send("a")
-  expect([await t.modeOf(t.topic), warn.mock.calls]).toEqual(["keep", []])
-
-  await broker.adminClient.createTopic({ topic: "old" })
-  await allow("old", "write", "describe-configs")
-  for (const value of ["b", "c"]) await t.queue.send("old", value)
-  expect(warn.mock.calls).toEqual([[expect.stringContaining("AlterConfigs"), { code: "CHRONIK_QUEUE_RETENTION" }]])
+  expect(await t.modeOf(t.topic)).toBe("keep")
 })
 
 it.each([
