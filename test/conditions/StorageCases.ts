@@ -22,7 +22,7 @@ const DIRECT = { platform: { directBytesMin: 1 } }
 const LARGE = "x".repeat(600_000)
 
 const write = (site: Site, value: string, createTimeMs: number = Date.now()) =>
-  site.node().admin.produce({ topic: TOPIC, records: [{ key: "k", value, createTimeMs }] })
+  site.node().admin.produce({ topic: TOPIC, records: [{ key: "k", value, createTimeMs }], allowExpired: true })
 
 const filesOf = (site: Site): ReadonlyArray<string> => globSync(join(site.dataDir(), "topics", `${TOPIC}-*`, "*.log"))
 

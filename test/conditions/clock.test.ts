@@ -61,7 +61,11 @@ it("deletes nothing in a dry run, not even what has expired without a doubt", as
   await using site = new Site()
   const { admin } = await site.start()
   await admin.createTopic({ topic })
-  await admin.produce({ topic, records: [{ value: "old", createTimeMs: Date.now() - 10 * DAY_MS }] })
+  await admin.produce({
+    topic,
+    records: [{ value: "old", createTimeMs: Date.now() - 10 * DAY_MS }],
+    allowExpired: true
+  })
   expect(await admin.acceptClock({ dryRun: true })).toMatchObject({ wasInDoubt: false, bytes: 0, changed: false })
   expect(await site.run("consume", topic)).toBe("old\n")
 })

@@ -114,7 +114,9 @@ async function deletesKey(site: Site, policy: string, effect: string): Promise<v
   await submit(page)
   await page.getByRole("link", { name: "offset 1 of partition 1" }).click()
   await page.getByText("The value is null.").waitFor()
-  expect(await stored(site, topic)).toEqual([[], [record, { key, value: null, headers: [schema] }].map(contentOf), []])
+  const tombstone = contentOf({ key, value: null, headers: [schema] })
+  const elsewhere = policy === "compact" ? [tombstone] : []
+  expect(await stored(site, topic)).toEqual([elsewhere, [contentOf(record), tombstone], elsewhere])
 }
 
 async function filtersDates({ admin, open }: Site): Promise<void> {

@@ -137,7 +137,6 @@ describe("creating a topic", () => {
 interface Write {
   readonly configs?: Readonly<Record<string, string>>
   readonly partitions?: number
-  readonly hasSubject?: boolean
   readonly record: { readonly key?: string; readonly value: string | null; readonly partition?: number }
   readonly ageMs?: number
 }
@@ -146,26 +145,17 @@ describe("writing a record", () => {
   const compacted = { partitions: 6, configs: { "cleanup.policy": "compact" } }
   const tombstone = { key: "alice", value: null }
   const old = { record: { value: "a" }, ageMs: 10 * 86_400_000 }
-  const prepare = async (topic: string, { configs = {}, partitions = 1, hasSubject }: Write) => {
+  const prepare = async (topic: string, { configs = {}, partitions = 1 }: Write) => {
     await admin.createTopic({ topic, partitions, configs })
-    if (hasSubject) await admin.registerSchema({ subject: `${topic}-value`, schema: '"string"' })
   }
   table<Write>(
     [
-      ["a tombstone", { ...compacted, record: tombstone }, "key-partitioner", "murmur2 hash of a key chose partition"],
+      ["a tombstone", { ...compacted, record: tombstone }],
       ["a key", { ...compacted, record: { key: "alice", value: "a" } }, "key-partitioner", "its old value"],
       ["a tombstone with its partition", { ...compacted, record: { ...tombstone, partition: 2 } }],
       ["a tombstone for the only partition", { ...compacted, partitions: 1, record: tombstone }],
       ["a key without compaction", { partitions: 6, record: { key: "alice", value: "a" } }],
-      ["an old timestamp", old, "older-than-retention", "10 days old"],
-      [
-        "a short retention",
-        { ...old, ageMs: 600_000, configs: { "retention.ms": "5m" } },
-        "older-than-retention",
-        "for 5 minutes"
-      ],
-      ["an old timestamp without retention", { ...old, configs: { "retention.ms": "-1" } }],
-      ["text beside a subject", { hasSubject: true, record: { value: "a" } }, "schema-not-used", "expect a schema"]
+      ["an old timestamp without retention", { ...old, configs: { "retention.ms": "-1" } }]
     ],
     {
       // Each file is checked separately, but a warning appears once.
@@ -190,10 +180,6 @@ describe("writing a record", () => {
           ? dialog.getByLabel("Null value").check()
           : dialog.getByLabel("Value", { exact: true }).fill(value))
         if (partition !== undefined) await dialog.getByLabel("Partition").fill(`${partition}`)
-        if (input.hasSubject) {
-          await expect.poll(() => dialog.getByLabel("Value subject").inputValue()).not.toBe("")
-          await dialog.getByLabel("Value subject").fill("")
-        }
         await click(page, "Send")
         await dialog.getByText("Committed at offset").waitFor()
         return shownIn(page)
@@ -202,6 +188,20 @@ describe("writing a record", () => {
     // The console has no field for a timestamp.
     (entrance, { ageMs }) => entrance !== "console" || ageMs === undefined
   )
+
+  test("the console writes text beside a subject if the user clears that subject", { tags: ["chromium"] }, async () => {
+    const topic = nextName()
+    await admin.createTopic({ topic })
+    await admin.registerSchema({ subject: `${topic}-value`, schema: '"string"' })
+    const page = await open(`topics/${topic}`)
+    await click(page, "Produce")
+    const dialog = page.getByRole("dialog")
+    await expect.poll(() => dialog.getByLabel("Value subject").inputValue()).not.toBe("")
+    await dialog.getByLabel("Value subject").fill("")
+    await click(page, "Send")
+    await dialog.getByText("Committed at offset").waitFor()
+    expect(await shownIn(page)).toEqual([expect.stringContaining("expect a schema")])
+  })
 
   test("an old timestamp that is replaced does not expire, and the command says that it is replaced", async () => {
     const [topic, timestamp] = ["replaced", Date.now() - old.ageMs]
@@ -216,11 +216,9 @@ describe("writing a record", () => {
 
   test("the warning names the partition that the record is in, and the command names its flag", async () => {
     await admin.createTopic({ topic: "customers", ...compacted })
-    const [place] = await admin.produce({ topic: "customers", records: [tombstone] })
-    expect(place!.findings).toMatchObject([
-      { reason: { partitioner: "murmur2", partition: place!.partition, isTombstone: true } }
-    ])
-    const words = ["produce", "customers", "-K", ":", "--tombstones", "--file", fileWith("alice:\n")]
+    const [place] = await admin.produce({ topic: "customers", records: [{ key: "alice", value: "a" }] })
+    expect(place!.findings).toMatchObject([{ reason: { partitioner: "murmur2", partition: place!.partition } }])
+    const words = ["produce", "customers", "-K", ":", "--file", fileWith("alice:a\n")]
     expect(warningsIn(await run(...words))).toEqual([
       expect.stringMatching(`partition ${place!.partition} .* Use --partition`)
     ])

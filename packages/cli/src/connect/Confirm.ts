@@ -7,7 +7,6 @@
 import type { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
 import { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 import type { Finding } from "@chronik-effect/core/model/Reason.ts"
-import { flagText } from "@chronik-effect/core/text/Command.ts"
 import { type Prepared, prepare } from "@chronik-effect/plans/engine/Engine.ts"
 import type { Kind, Plan } from "@chronik-effect/plans/engine/Plan.ts"
 import { CliFailure, EXIT_FAILED } from "@chronik-effect/platform/terminal/CliFailure.ts"
@@ -48,8 +47,6 @@ const agrees = Effect.fnUntraced(function* (
 function hintOf({ reason }: Finding): string {
   if (reason._tag === "quota-wildcard") return ` Use --default-${reason.type}.`
   if (reason._tag === "quota-overridden") return " For the default user, use --default-user."
-  if (reason._tag === "schema-not-used")
-    return ` To encode it, use ${flagText({ [reason.part === "key" ? "--key-schema" : "--schema"]: String(reason.subject) })}.`
   return reason._tag === "key-partitioner" ? " Use --partition." : ""
 }
 

@@ -64,7 +64,7 @@ describe("produce and consume", () => {
       { key: "c", value: { nested: [1] } }
     ]
     const lines = records.map((record) => JSON.stringify(record)).join("\n")
-    expect((await run(["produce", "json", "--json"], lines)).code).toBe(0)
+    expect((await run(["produce", "json", "--json", "--allow-expired"], lines)).code).toBe(0)
     const first = await consumed("json", "--json")
     const read = first
       .trim()
@@ -76,7 +76,7 @@ describe("produce and consume", () => {
       { valueBase64: "/wA=", keyBase64: "/g==" },
       { key: "c", value: '{"nested":[1]}' }
     ])
-    expect((await run(["produce", "copy", "--json"], first)).code).toBe(0)
+    expect((await run(["produce", "copy", "--json", "--allow-expired"], first)).code).toBe(0)
     expect((await consumed("copy", "--json")).replaceAll('"copy"', '"json"')).toBe(first)
   })
 

@@ -10,7 +10,7 @@ import { logsOf, type Query } from "./Browsing.ts"
 import type { Decoders, RecordItem } from "./Decoders.ts"
 import { Hidden } from "./Hidden.tsx"
 import { type ExportFormat, FORMATS } from "./RecordLines.ts"
-import { UNLIMITED_BYTES, wholeRecord } from "./WholeRecord.ts"
+import { wholeRecord } from "./WholeRecord.ts"
 
 const RECORDS_MAX = 10_000
 const BYTES_MAX = 100 * 2 ** 20
@@ -55,7 +55,7 @@ async function readLines(props: Props, format: ExportFormat, closed: AbortSignal
   }
   if (listed === undefined) {
     const limit = matches === undefined ? { limit: RECORDS_MAX + 1 } : {}
-    await follow("Records", { ...payload, ...limit, valueBytesMax: UNLIMITED_BYTES }, add, signal)
+    await follow("Records", { ...payload, ...limit }, add, signal)
   }
   for (const record of listed ?? []) if (!signal.aborted) add([await wholeRecord(record, signal)])
   return { lines, isCut: full.signal.aborted, findings }

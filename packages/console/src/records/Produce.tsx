@@ -1,6 +1,5 @@
 /** The dialog for producing a record. It stays open for the next record. */
 
-import type { Finding } from "@chronik-effect/core/model/Reason.ts"
 import { useId, useState } from "preact/hooks"
 import { call, type Success } from "../api/Calls.ts"
 import { useAction, useCall } from "../api/Hooks.ts"
@@ -34,8 +33,9 @@ const schemasOf = ({ key, value, message }: Subjects) => ({
   ...(value === "" ? {} : { valueSchema: { subject: value, ...(message === "" ? {} : { message }) } })
 })
 
-/** `PlainWarning` has said this before the record was sent. */
-const isNews = ({ reason }: Finding): boolean => reason._tag !== "schema-not-used"
+/** Returns why a part should have a subject, or undefined if nothing suggests that. */
+const evidenceOf = (part: Part, expected: Expected | undefined): string | undefined =>
+  expected?.subject ? `This topic's ${part}s use the subject ${expected.subject}.` : expected?.doubt
 
 export function Produce({ topic, partitions, onClose }: Props) {
   const [key, setKey] = useState("")
@@ -49,6 +49,10 @@ export function Produce({ topic, partitions, onClose }: Props) {
   const registry = useCall("SchemaRegistry", undefined).value
   const [done, setDone] = useState<Success<"Produce">[number]>()
   const { busy, error, run } = useAction()
+  const unencoded = {
+    key: subjects.key === "" && key !== "" ? evidenceOf("key", keys) : undefined,
+    value: subjects.value === "" && !isNull ? evidenceOf("value", values) : undefined
+  }
   const send = () =>
     run(async () => {
       setDone(undefined)
@@ -58,7 +62,9 @@ export function Produce({ topic, partitions, onClose }: Props) {
         headers: headersOf(headers),
         ...(partition === "" ? {} : { partition: Number(partition) })
       }
-      const asked = { topic, records: [record], ...schemasOf(subjects) }
+      // The user has seen `PlainWarning`.
+      const allowUnencoded = (unencoded.key ?? unencoded.value) !== undefined
+      const asked = { topic, records: [record], allowUnencoded, ...schemasOf(subjects) }
       const [place] = await call(subjects.key === "" && subjects.value === "" ? "Produce" : "ProduceWithSchema", asked)
       setDone(place)
     })
@@ -80,25 +86,26 @@ export function Produce({ topic, partitions, onClose }: Props) {
       </div>
       <Field label="Value" rows={6} value={value} onValue={setValue} isFirst disabled={isNull} />
       <Check label="Null value (tombstone)" value={isNull} onValue={setNull} />
-      {isNull && <p class="note">In a compacted topic, a tombstone deletes the key only from its own partition.</p>}
+      {isNull && partitions > 1 && (
+        <p class="note">In a compacted topic, a tombstone goes to all partitions, unless you enter one.</p>
+      )}
       {registry !== undefined && registry.kind !== "none" && (
         <SubjectFields topic={topic} subjects={subjects} onSubjects={(edit) => setChosen({ ...chosen, ...edit })} />
       )}
-      {subjects.key === "" && key !== "" && <PlainWarning part="key" expected={keys} />}
-      {subjects.value === "" && !isNull && <PlainWarning part="value" expected={values} />}
+      <PlainWarning part="key" reason={unencoded.key} />
+      <PlainWarning part="value" reason={unencoded.value} />
       <Field label="Headers, one per line" rows={2} value={headers} onValue={setHeaders} hint="name: value" />
       <p class="good" role="status">
         {done && `Committed at offset ${done.offset} of partition ${done.partition}.`}
       </p>
       <div aria-live="polite">
-        <Findings findings={done?.findings?.filter(isNews)} />
+        <Findings findings={done?.findings} />
       </div>
     </Dialog>
   )
 }
 
-function PlainWarning({ part, expected }: { readonly part: Part; readonly expected: Expected | undefined }) {
-  const reason = expected?.subject ? `This topic's ${part}s use the subject ${expected.subject}.` : expected?.doubt
+function PlainWarning({ part, reason }: { readonly part: Part; readonly reason: string | undefined }) {
   if (reason === undefined) return null
   return (
     <p class="warn">

@@ -1,4 +1,4 @@
-/** The buttons and the dialog that append a copy of a record, or a tombstone for its key, to the record's own partition. */
+/** The buttons and the dialog that append a copy of a record, or a tombstone for its key. */
 import { useState } from "preact/hooks"
 import { CallError, call, type Success } from "../api/Calls.ts"
 import { errorOf, useAction } from "../api/Hooks.ts"
@@ -66,7 +66,10 @@ const CopyEffect = ({ record: { partition, offset, key, value }, isCompacted }: 
 
 const TombstoneEffect = ({ record: { partition }, isCompacted }: EffectProps) => (
   <>
-    <p>This appends a tombstone to partition {partition}: a record with this key and a null value.</p>
+    <p>
+      This appends a tombstone to {isCompacted === false ? `partition ${partition}` : "every partition"}: a record with
+      this key and a null value.
+    </p>
     {isCompacted === undefined && (
       <p class="warn">
         You lack the permission to see this topic's cleanup policy. Unless it is compacted, the tombstone deletes
@@ -79,9 +82,7 @@ const TombstoneEffect = ({ record: { partition }, isCompacted }: EffectProps) =>
         more.
       </p>
     ) : (
-      <p>
-        Compaction later removes all earlier records of the key from that partition. Until then, they can still be read.
-      </p>
+      <p>Compaction later removes all earlier records of the key. Until then, they can still be read.</p>
     )}
   </>
 )

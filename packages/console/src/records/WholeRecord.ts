@@ -4,8 +4,6 @@ import type { RecordItem } from "./Decoders.ts"
 
 /** The size at which the list truncates values. */
 export const LISTED_BYTES_MAX = 64 * 1024
-/** No value is larger, because the protocol's sizes are 32-bit integers. */
-export const UNLIMITED_BYTES = 2 ** 31
 
 export const isTruncated = ({ valueBytes, decodedKey, decodedValue }: RecordItem): boolean =>
   valueBytes > LISTED_BYTES_MAX || decodedKey?.truncated === true || decodedValue?.truncated === true
@@ -14,7 +12,7 @@ export async function wholeRecord(record: RecordItem, signal: AbortSignal): Prom
   if (!isTruncated(record)) return record
   const { topic, partition, offset } = record
   const found: Array<RecordItem> = []
-  const asked = { topic, partitions: [partition], from: { offset }, limit: 1, valueBytesMax: UNLIMITED_BYTES }
+  const asked = { topic, partitions: [partition], from: { offset }, limit: 1 }
   await follow("Records", { ...asked, readable: true }, (items) => found.push(...items), signal)
   if (found[0]?.offset === offset) return found[0]
   const message = `Cannot read the whole record: offset ${offset} of partition ${partition} has been deleted.`

@@ -18,7 +18,7 @@ const recordWith = <Data extends Schema.Top>(data: Data) =>
   Schema.Struct({
     /** Text is written as UTF-8. */
     key: Schema.optional(Schema.NullOr(data)),
-    /** Null is a tombstone, which deletes the key from its own partition of a compacted topic. */
+    /** Null is a tombstone, which deletes the key from a compacted topic. Without `partition`, it goes to all partitions there. */
     value: Schema.NullOr(data),
     /** The fields whose text is base64-encoded bytes. */
     base64: Schema.optional(Schema.Array(Schema.Literals(["key", "value"]))),
@@ -99,14 +99,26 @@ const Places = Schema.Array(
   Schema.Struct({
     partition: Schema.Int,
     offset: Schema.Number,
-    /** What you should know about the write, such as timestamps that are past the retention. Only the first row can have it. */
+    /** What you should know about the write, such as a check that could not be made. Only the first row can have it. */
     findings: Schema.optional(Schema.Array(Finding))
   })
 )
 
-/** Writes records to a topic, and returns the partition and offset of each record once all are committed. */
+const WRITE = {
+  topic: Schema.String,
+  records: Schema.Array(RecordToProduce),
+  /** Whether to write records that are already older than the topic's retention. By default, the call rejects them. */
+  allowExpired: Schema.optional(Schema.Boolean),
+  /** Whether to write keys and values without a schema although the topic has a subject for them. By default, the call rejects them. */
+  allowUnencoded: Schema.optional(Schema.Boolean)
+}
+
+/**
+ * Writes records to a topic, and returns the partition and offset of each record once all are committed. For a tombstone
+ * that goes to all partitions, it returns the place in the partition of the key's hash.
+ */
 export const Produce = Rpc.make("Produce", {
-  payload: { topic: Schema.String, records: Schema.Array(RecordToProduce) },
+  payload: WRITE,
   success: Places,
   error: ResourceError
 })
@@ -125,8 +137,7 @@ export const SchemaChoice = Schema.Struct({
  */
 export const ProduceWithSchema = Rpc.make("ProduceWithSchema", {
   payload: {
-    topic: Schema.String,
-    records: Schema.Array(RecordToProduce),
+    ...WRITE,
     keySchema: Schema.optional(SchemaChoice),
     valueSchema: Schema.optional(SchemaChoice)
   },
@@ -146,8 +157,8 @@ export const ResendRecord = Rpc.make("ResendRecord", {
     partition: Schema.Int,
     offset: Schema.Int,
     /**
-     * Appends a tombstone for the record's key instead. It deletes the key only if the topic is compacted. It has no
-     * headers, except the one that names the key's schema.
+     * Appends a tombstone for the record's key instead. It deletes the key only if the topic is compacted, and then
+     * goes to all partitions. It has no headers, except the one that names the key's schema.
      */
     tombstone: Schema.optional(Schema.Boolean)
   },

@@ -5,9 +5,6 @@ import { ResourceError } from "./AdminErrors.ts"
 import { Finding } from "./Reasons.ts"
 import { SchemaTypeName } from "./SchemaRpcs.ts"
 
-/** The default of `valueBytesMax` on a node. Whole values could exceed the line limit of a program's own RPC client. */
-export const VALUE_BYTES_MAX = 65_536
-
 export const RecordHeaderView = Schema.Struct({
   name: Schema.String,
   /** The name's exact bytes, if `name` does not have them. */
@@ -94,7 +91,7 @@ export const Records = Rpc.make("Records", {
     search: Schema.optional(Schema.String),
     /** The maximum number of records. */
     limit: Schema.optional(Schema.Int),
-    /** The size at which values and their decoded JSON are truncated. Default: none in the admin clients, otherwise 65,536. */
+    /** The size at which values and their decoded JSON are truncated. By default, they are whole. */
     valueBytesMax: Schema.optional(Schema.Int),
     /** Whether each record also has its exact bytes, in the field `bytes`. */
     bytes: Schema.optional(Schema.Boolean),

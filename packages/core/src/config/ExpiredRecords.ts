@@ -5,8 +5,7 @@ import type { RetentionRules } from "./TopicSettings.ts"
 /** A record can be this old after an ordinary delay in its producer. */
 export const ORDINARY_AGE_MS = 3_600_000
 
-export type ExpiredReason = {
-  readonly _tag: "older-than-retention"
+interface Expired {
   readonly topic: string
   readonly timestampMs: number
   readonly ageMs: number
@@ -17,7 +16,7 @@ export type ExpiredReason = {
 export const isExpired = (rules: RetentionRules, timestampMs: number, nowMs: number): boolean =>
   timestampMs >= 0 && nowMs - timestampMs > limitOf(rules, "retentionMs")
 
-export const expiredSentence = ({ topic, timestampMs, ageMs, retentionMs }: Omit<ExpiredReason, "_tag">): string =>
+export const expiredSentence = ({ topic, timestampMs, ageMs, retentionMs }: Expired): string =>
   `Topic ${topic} received records that are already ${durationInWords(ageMs)} old (timestamp ${timestampMs}), but ` +
   `keeps records for ${durationInWords(retentionMs)}. The next retention check may delete them. To ` +
   "keep them, raise retention.ms now. Check this host's clock and that the producer's timestamps are in " +

@@ -36,7 +36,7 @@ async function fill(name = topic, configs: Record<string, string> = { "retention
     value: "x".repeat(1_000),
     createTimeMs: Date.now() - (9.5 - at) * DAY_MS
   }))
-  await admin.produce({ topic: name, records })
+  await admin.produce({ topic: name, records, allowExpired: true })
 }
 
 it("has a plan for every changing call, or a reason for none", () => {

@@ -51,8 +51,12 @@ it("checks what a user with the least permissions may see", async () => {
   const write = async (record: { readonly value: string | null; readonly createTimeMs?: number }) =>
     (await alice.produce({ topic, records: [{ key: "k", ...record }] }))[0]!.findings
   expect(await write({ value: "a" })).toBeUndefined()
-  expect(await write({ value: null })).toMatchObject([{ reason: { _tag: "key-partitioner", isTombstone: true } }])
-  expect(await write({ value: "a", createTimeMs: 1 })).toMatchObject([
+  // The topic may be compacted, and may have the default retention.
+  await write({ value: null })
+  const rows = await Array.fromAsync(alice.records({ topic }))
+  expect(rows.flatMap(({ value, partition }) => (value === null ? partition : [])).sort()).toEqual([0, 1, 2])
+  await expect(write({ value: "a", createTimeMs: 1 })).rejects.toThrow("an unknown time (7 days by default)")
+  expect(await write({ value: "a", createTimeMs: Date.now() - 86_400_000 })).toMatchObject([
     { level: "unknown", reason: { check: { _tag: "retention" } } }
   ])
   const login = ["-b", broker.bootstrap, "--user", "alice", "--password-file", fileWith("secret")]

@@ -131,7 +131,7 @@ describe("records and configs", () => {
   const read = (topic: string) => overRpc(node, (admin) => Stream.runCollect(admin.Records({ topic, bytes: true })))
 
   it("keep their exact bytes and their timestamp, also when they are copied", async () => {
-    for (const topic of ["bytes", "copy"]) await call(node, "CreateTopic", { topic })
+    for (const topic of ["bytes", "copy"]) await call(node, "CreateTopic", { topic, configs: { "retention.ms": -1 } })
     await overRpc(node, (admin) => admin.Produce({ topic: "bytes", records: [record] }))
     const headers = [
       { name: "binary", value: header },

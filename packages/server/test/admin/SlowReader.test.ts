@@ -17,7 +17,7 @@ it("a stalled reader costs little and affects no other client", async () => {
     const value = "x".repeat(VALUE_BYTES)
     for (let i = 0; i < RECORDS; i++) await call(node, "Produce", { topic: "large", records: [{ value }] })
     const { host, port } = node.report.admin!
-    const path = `/api/Records?topic=large&valueBytesMax=${VALUE_BYTES}`
+    const path = "/api/Records?topic=large"
     const request = http.get({ host, port, path, agent: false })
     // Reads the response headers but none of the records.
     await once(request, "response")

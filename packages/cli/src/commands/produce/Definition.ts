@@ -5,7 +5,10 @@ import { CLUSTER, ENCODING, REGISTRY, TOPIC } from "../../connect/ClientFlags.ts
 export const produce: Command = {
   name: "produce",
   doc: "Write records to a topic from standard input or files",
-  notes: ["By default, each input line becomes the value of one record."],
+  notes: [
+    "By default, each input line becomes the value of one record.",
+    "In a compacted topic, a tombstone that names no partition goes to all partitions, because clients hash keys differently."
+  ],
   arguments: [TOPIC],
   flags: [
     {
@@ -26,6 +29,8 @@ export const produce: Command = {
     { name: "header", alias: "H", value: "NAME=VALUE", doc: "Add this header to every record", repeated: true },
     { name: "json", describesInput: true, doc: 'Read each line as a JSON record, such as {"key":"a","value":"b"}' },
     { name: "tombstones", doc: "Send empty values as tombstones (null values)" },
+    { name: "allow-expired", doc: "Write records even if they are already older than the topic's retention" },
+    { name: "allow-unencoded", doc: "Write keys and values without a schema even if the topic has a subject for them" },
     {
       name: "partition",
       alias: "p",
@@ -47,9 +52,9 @@ export const produce: Command = {
   ],
   flagGroups: {
     Flags: "file key key-separator header json dry-run quiet",
-    Input: "whole tombstones",
+    Input: "whole tombstones allow-expired",
     Delivery: "partition acks compression",
-    Schemas: "schema schema-version schema-message key-schema key-schema-version key-schema-message"
+    Schemas: "schema schema-version schema-message key-schema key-schema-version key-schema-message allow-unencoded"
   },
   examples: [
     ["Write one record", "echo hello | chronik-effect produce orders"],

@@ -16,7 +16,7 @@ import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { Operation } from "@chronik-effect/core/security/Acl.ts"
 import { plural } from "@chronik-effect/core/text/Plural.ts"
 import { warningsFrom } from "@chronik-effect/plans/engine/Plan.ts"
-import { WRITE_SENTENCES, type WriteTarget } from "@chronik-effect/plans/kinds/WriteChecks.ts"
+import { type CheckedTarget, WRITE_SENTENCES } from "@chronik-effect/plans/kinds/WriteChecks.ts"
 import { warn } from "@chronik-effect/platform/terminal/Output.ts"
 import * as Effect from "effect/Effect"
 import type { Parsed } from "../../args/Command.ts"
@@ -101,7 +101,7 @@ export const previewTopic = Effect.fnUntraced(function* (
 })
 
 /** The registry serves only an optional check, so this never asks for its password. */
-export const registryOf = (parsed: Parsed, client: KafkaClient): WriteTarget["registry"] =>
+export const registryOf = (parsed: Parsed, client: KafkaClient): CheckedTarget["registry"] =>
   Effect.gen(function* () {
     if (lacksRegistryPassword(parsed)) return undefined
     const timeoutMs = timeoutOf(parsed)

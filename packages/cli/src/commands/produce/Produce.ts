@@ -9,13 +9,20 @@ import { type Acks, makeProducer } from "@chronik-effect/client/produce/Produce.
 import { errorName } from "@chronik-effect/core/model/ErrorCode.ts"
 import { Codec } from "@chronik-effect/core/record/RecordBatch.ts"
 import type { RecordHeader } from "@chronik-effect/core/record/Records.ts"
-import { command } from "@chronik-effect/core/text/Command.ts"
+import { command, flagText } from "@chronik-effect/core/text/Command.ts"
 import { plural } from "@chronik-effect/core/text/Plural.ts"
-import { makeWriteChecks } from "@chronik-effect/plans/kinds/WriteChecks.ts"
+import { makeSpreadTombstones } from "@chronik-effect/plans/kinds/Tombstones.ts"
+import {
+  makeWriteChecks,
+  suspectsOf,
+  type WriteAllowances,
+  type WriteRejection
+} from "@chronik-effect/plans/kinds/WriteChecks.ts"
+import { rulesOnce, type Written } from "@chronik-effect/plans/kinds/WriteTarget.ts"
 import { readWholeStream } from "@chronik-effect/platform/files/WholeFile.ts"
 import { fileFailure } from "@chronik-effect/platform/input/FileAccess.ts"
 import { readChoice, readInt } from "@chronik-effect/platform/input/Values.ts"
-import { CliFailure, usage } from "@chronik-effect/platform/terminal/CliFailure.ts"
+import { CliFailure, EXIT_FAILED, usage } from "@chronik-effect/platform/terminal/CliFailure.ts"
 import { stderr, warn } from "@chronik-effect/platform/terminal/Output.ts"
 import * as NodeStream from "@effect/platform-node/NodeStream"
 import * as Effect from "effect/Effect"
@@ -114,16 +121,22 @@ function chunksOf(path: string, whole: boolean, form: InputFormat, onWarning = w
 const highestPartition = (records: ReadonlyArray<PartitionedRecord>): number =>
   records.reduce((highest, { partition = 0 }) => Math.max(highest, partition), 0)
 
-/**
- * Parses and encodes JSON files before anything is written, and returns the highest partition that they name. Pipes are skipped,
- * because they cannot be read twice.
- */
-const checkFiles = (paths: ReadonlyArray<string>, form: InputFormat): Effect.Effect<number, CliFailure> =>
+/** What decides whether the topic can take all records of the files. */
+interface Survey {
+  readonly highest: number
+  readonly suspects: ReadonlyArray<Written>
+}
+
+/** Parses and encodes JSON files before anything is written. Pipes are skipped, because they cannot be read twice. */
+const checkFiles = (paths: ReadonlyArray<string>, form: InputFormat): Effect.Effect<Survey, CliFailure> =>
   Stream.fromIterable(paths.filter((path) => path !== STDIN && !path.startsWith("/dev/") && isFile(path))).pipe(
     Stream.flatMap((path) => chunksOf(path, false, form, () => {})),
     Stream.runFold(
-      () => 0,
-      (highest, { records }) => Math.max(highest, highestPartition(records))
+      (): Survey => ({ highest: 0, suspects: [] }),
+      ({ highest, suspects }, { records }) => ({
+        highest: Math.max(highest, highestPartition(records)),
+        suspects: suspectsOf([...suspects, ...records])
+      })
     )
   )
 
@@ -163,6 +176,23 @@ function deliveryOf(parsed: Parsed): { readonly acks: Acks; readonly codec: Code
   return { acks, codec: CODECS[readChoice(textOf(parsed, "compression") ?? "none", "--compression", names)] }
 }
 
+const allowancesOf = (parsed: Parsed): WriteAllowances => ({
+  allowExpired: isSet(parsed, "allow-expired"),
+  allowUnencoded: isSet(parsed, "allow-unencoded")
+})
+
+/** If records were written, `describeProgress` says which. */
+function rejected({ reason, message }: WriteRejection, { written }: Progress): CliFailure {
+  const advice =
+    reason._tag === "older-than-retention"
+      ? "To write it anyway, add --allow-expired."
+      : `To encode it, use ${flagText({ [reason.part === "key" ? "--key-schema" : "--schema"]: reason.subject })}. ` +
+        "To write it as it is, add --allow-unencoded."
+  return new CliFailure([`${message} ${advice}`, ...(written === 0 ? ["Nothing was written."] : [])], EXIT_FAILED, {
+    reason
+  })
+}
+
 function makeWarnOnce(): (message: string) => void {
   const printed = new Set<string>()
   return (message) => {
@@ -184,7 +214,7 @@ export async function produce(parsed: Parsed): Promise<number> {
   const warnOnce = makeWarnOnce()
   const form = { ...format, encoding: await encodingOf(parsed, warnOnce) }
   const isChecked = (form.json || form.encoding !== undefined) && !whole
-  const highest = isChecked ? await Effect.runPromise(checkFiles(sources, form)) : 0
+  const { highest, suspects } = await Effect.runPromise(checkFiles(isChecked ? sources : [], form))
   const progress: Progress = { written: 0, upTo: "", inFlight: 0, attempts: 0 }
   const watch = <A>(attempt: Effect.Effect<A, ClientError>): Effect.Effect<A, ClientError> => {
     progress.attempts++
@@ -202,7 +232,7 @@ export async function produce(parsed: Parsed): Promise<number> {
           : Effect.map(findOrCreate(client, topic), ({ partitions }) => partitions.length)
         if (partition !== undefined && partition >= partitions) return yield* noPartition(topic, partition, partitions)
         if (highest >= partitions) yield* requirePartition(recount, topic, highest)
-        const target = { topic, partitions, partition }
+        const target = { topic, partitions, partition, rules: yield* rulesOnce(client, topic) }
         const sender = isDryRun
           ? undefined
           : {
@@ -211,7 +241,15 @@ export async function produce(parsed: Parsed): Promise<number> {
               producer: yield* makeProducer(client, { acks, codec, idempotent: acks === -1, watch }),
               batchBytesMax: yield* firstBatchLimit(client, topic, acks)
             }
-        const check = yield* makeWriteChecks(client, { ...target, registry: registryOf(parsed, client) })
+        const checks = yield* makeWriteChecks({
+          ...target,
+          ...allowancesOf(parsed),
+          registry: registryOf(parsed, client)
+        })
+        const check = (records: ReadonlyArray<Written>) =>
+          Effect.mapError(checks(records), (one) => rejected(one, progress))
+        const spread = makeSpreadTombstones(client, target)
+        warnAboutFindings(yield* check(suspects))
         const sendChunk = Effect.fnUntraced(function* ({ records, end }: Chunk) {
           const needed = highestPartition(records)
           if (needed >= partitions) yield* requirePartition(recount, topic, needed)
@@ -219,7 +257,7 @@ export async function produce(parsed: Parsed): Promise<number> {
           progress.inFlight = records.length
           if (partition !== undefined && records.some((one) => (one.partition ?? partition) !== partition))
             warnOnce('--partition has no effect on the records that have a "partition" field.')
-          if (sender !== undefined) yield* sendRecords(sender, records)
+          if (sender !== undefined) yield* sendRecords(sender, yield* spread(records))
           warnAboutFindings(findings)
           Object.assign(progress, { written: progress.written + records.length, upTo: end, inFlight: 0, attempts: 0 })
         })

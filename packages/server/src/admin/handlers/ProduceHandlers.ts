@@ -1,6 +1,7 @@
 /** Admin handlers that write records, as they are, encoded with a schema, or copied from a stored record. */
 
 import { LATEST, listOffset } from "@chronik-effect/client/admin/TopicAdmin.ts"
+import type { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
 import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 import { readPage } from "@chronik-effect/client/jobs/Pages.ts"
 import { makeProducer } from "@chronik-effect/client/produce/Produce.ts"
@@ -14,7 +15,9 @@ import { roleOf } from "@chronik-effect/core/model/TopicRoles.ts"
 import type { RecordInput } from "@chronik-effect/core/record/BatchBuilder.ts"
 import { partitionOfKey } from "@chronik-effect/core/record/Partitioner.ts"
 import { Codec } from "@chronik-effect/core/record/RecordBatch.ts"
-import { makeWriteChecks } from "@chronik-effect/plans/kinds/WriteChecks.ts"
+import { inEveryPartition, makeSpreadTombstones, mayCompact } from "@chronik-effect/plans/kinds/Tombstones.ts"
+import { makeWriteChecks, type WriteAllowances, type WriteRejection } from "@chronik-effect/plans/kinds/WriteChecks.ts"
+import { rulesOnce, type WriteTarget } from "@chronik-effect/plans/kinds/WriteTarget.ts"
 import { decodeBase64 } from "@chronik-effect/platform/input/Base64.ts"
 import { schemaHeaderOf } from "@chronik-effect/schemas/records/Framing.ts"
 import { Effect } from "effect"
@@ -60,33 +63,51 @@ const outgoingOf = (records: ReadonlyArray<RecordToProduce>): Effect.Effect<Read
       )
     : Effect.succeed(records.map(toWrite))
 
+/** `at` is the index of the record in the request. The copies of a tombstone share it. */
+type Numbered = Outgoing & { readonly at: number }
+
+interface Place {
+  readonly partition: number
+  readonly offset: number
+}
+
+/** A write goes to one partition after the other, so it can fail halfway. */
+function withProgress(error: ClientError, order: ReadonlyArray<number>, failed: number): ClientError {
+  const at = order.indexOf(failed)
+  const sentences = [
+    at > 0 && `The records for these partitions were written: ${order.slice(0, at).join(", ")}.`,
+    error.retriable && `The records for partition ${failed} may have been written.`,
+    at < order.length - 1 && `The records for these partitions were not sent: ${order.slice(at + 1).join(", ")}.`
+  ]
+  return error.with({ message: [error.message, ...sentences.filter(Boolean)].join(" ") })
+}
+
+/** Returns the place of each record of the request. That of a tombstone is the place of its first copy. */
 const send = Effect.fnUntraced(function* (
   client: KafkaClient,
-  topic: string,
-  records: ReadonlyArray<Outgoing>,
+  { topic, partitions }: WriteTarget,
+  records: ReadonlyArray<Numbered>,
   timestamp: number
-) {
-  const { length: count } = (yield* client.placement(topic)).partitions
-  const keylessPartition = timestamp % count
-  const placed = records.map((input, at) => ({
-    at,
-    input: { timestamp, ...input },
-    partition: input.partition ?? (input.key === null ? keylessPartition : partitionOfKey(input.key, count))
-  }))
+): Effect.fn.Return<ReadonlyArray<Place>, ClientError> {
+  const keylessPartition = timestamp % partitions
+  const byPartition = Map.groupBy(
+    records,
+    ({ key, partition }) => partition ?? (key === null ? keylessPartition : partitionOfKey(key, partitions))
+  )
   const producer = yield* makeProducer(client)
-  const offsets: Array<{ readonly partition: number; readonly offset: number }> = []
-  for (const [partition, part] of Map.groupBy(placed, (one) => one.partition)) {
-    const inputs = part.map(({ input }) => input)
-    const { baseOffset } = yield* Effect.catchIf(
-      producer.send(topic, partition, inputs),
-      ({ code }) => code === ErrorCode.MESSAGE_TOO_LARGE && inputs.some(({ compress }) => compress),
-      () => producer.send(topic, partition, inputs, Codec.GZIP)
+  const places = new Map<Numbered, Place>()
+  for (const [partition, part] of byPartition) {
+    const inputs = part.map((input) => ({ timestamp, ...input }))
+    const { baseOffset } = yield* producer.send(topic, partition, inputs).pipe(
+      Effect.catchIf(
+        ({ code }) => code === ErrorCode.MESSAGE_TOO_LARGE && inputs.some(({ compress }) => compress),
+        () => producer.send(topic, partition, inputs, Codec.GZIP)
+      ),
+      Effect.mapError((error) => withProgress(error, [...byPartition.keys()], partition))
     )
-    part.forEach(({ at }, i) => {
-      offsets[at] = { partition, offset: baseOffset + i }
-    })
+    for (const [i, record] of part.entries()) places.set(record, { partition, offset: baseOffset + i })
   }
-  return offsets
+  return records.filter(({ at }, i) => at !== records[i - 1]?.at).map((record) => places.get(record)!)
 })
 
 const THROTTLE_MS_MAX = 15_000
@@ -105,25 +126,41 @@ interface ProduceParts {
   readonly stampMs: () => number
 }
 
-/** Checks the partitions first, so that one that does not exist leaves no records in the others. */
+const rejected = ({ reason, message }: WriteRejection): InvalidInput => {
+  const advice =
+    reason._tag === "older-than-retention"
+      ? 'To write it anyway, set "allowExpired".'
+      : 'Encode it with "produceWithSchema", or set "allowUnencoded".'
+  return new InvalidInput({ message: `${message} ${advice} Nothing was written.`, reason })
+}
+
+interface WriteRequest extends WriteAllowances {
+  readonly topic: string
+  /** Whether the only record is a tombstone for the whole topic, although it names a partition. */
+  readonly tombstone?: boolean | undefined
+}
+
+/** Checks all records first, so that a rejected one leaves none of the others in the topic. */
 const write = Effect.fnUntraced(function* (
   kafka: InternalClient,
   { registry, stampMs }: ProduceParts,
-  topic: string,
+  { topic, tombstone, allowExpired, allowUnencoded }: WriteRequest,
   records: ReadonlyArray<Outgoing>
 ) {
   const named = new Set(records.flatMap(({ partition }) => partition ?? []))
   // This also refreshes the partition count, which decides where a key belongs.
   yield* partitionsOf(kafka, topic, [...named])
-  const findings = yield* kafka(
-    Effect.fnUntraced(function* (client) {
-      const { length: partitions } = (yield* client.placement(topic)).partitions
-      const subjects = Effect.succeed(registry && new RegistryClient(registry.transport))
-      const check = yield* makeWriteChecks(client, { topic, partitions, registry: subjects })
-      return yield* check(records)
-    })
-  )
-  const written = yield* kafka((client) => send(client, topic, records, stampMs()))
+  const { length: partitions } = (yield* kafka((client) => client.placement(topic))).partitions
+  const target = { topic, partitions, rules: yield* kafka((client) => rulesOnce(client, topic)) }
+  const subjects = Effect.succeed(registry && new RegistryClient(registry.transport))
+  const check = yield* makeWriteChecks({ ...target, allowExpired, allowUnencoded, registry: subjects })
+  const findings = yield* Effect.mapError(check(records), rejected)
+  const numbered = records.map((record, at): Numbered => ({ ...record, at }))
+  const spread =
+    tombstone && (yield* mayCompact(target))
+      ? numbered.flatMap((record) => inEveryPartition(record, record.partition!, partitions))
+      : yield* kafka((client) => makeSpreadTombstones(client, target)(numbered))
+  const written = yield* kafka((client) => send(client, target, spread, stampMs()))
   if (kafka.isUser) yield* kafka((client) => awaitThrottle(client, topic, written))
   return withFindings(written, findings)
 })
@@ -166,13 +203,14 @@ const ENCODED =
   'is already encoded with a schema. Copy it with "produce", or pass the JSON of its "decodedKey" or "decodedValue".'
 
 export const produceHandlers = (kafka: InternalClient, parts: ProduceParts) => ({
-  Produce: ({ topic, records }: Input<"Produce">) =>
-    Effect.flatMap(outgoingOf(records), (outgoing) => write(kafka, parts, topic, outgoing)),
+  Produce: (request: Input<"Produce">) =>
+    Effect.flatMap(outgoingOf(request.records), (outgoing) => write(kafka, parts, request, outgoing)),
   ResendRecord: Effect.fnUntraced(function* (request: Input<"ResendRecord">) {
-    const [place] = yield* write(kafka, parts, request.topic, [yield* copyOf(kafka, request)])
+    // The topic already has these bytes.
+    const [place] = yield* write(kafka, parts, { ...request, allowUnencoded: true }, [yield* copyOf(kafka, request)])
     return place!
   }),
-  ProduceWithSchema: ({ topic, records, keySchema: key, valueSchema: value }: Input<"ProduceWithSchema">) =>
+  ProduceWithSchema: ({ records, keySchema: key, valueSchema: value, ...request }: Input<"ProduceWithSchema">) =>
     Effect.gen(function* () {
       if (key === undefined && value === undefined) {
         return yield* new InvalidInput({ message: "Set keySchema, valueSchema or both." })
@@ -182,6 +220,6 @@ export const produceHandlers = (kafka: InternalClient, parts: ProduceParts) => (
       const at = outgoing.findIndex((record) => (key && record.key?.[0] === 0) || (value && record.value?.[0] === 0))
       if (at >= 0) return yield* new InvalidInput({ message: `Record ${at + 1} ${ENCODED}` })
       const encoded = yield* withRegistry(parts.registry, (client) => encodeRecords(client, { key, value }, outgoing))
-      return yield* write(kafka, parts, topic, encoded)
+      return yield* write(kafka, parts, request, encoded)
     })
 })

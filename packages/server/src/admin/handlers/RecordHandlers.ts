@@ -14,12 +14,7 @@ import {
 import { RegistryClient } from "@chronik-effect/client/registry/RegistryClient.ts"
 import { InvalidInput, Unavailable } from "@chronik-effect/core/admin/AdminErrors.ts"
 import type { Input } from "@chronik-effect/core/admin/AdminRpcs.ts"
-import {
-  type DecodedView,
-  type ReadFrom,
-  type RecordView,
-  VALUE_BYTES_MAX
-} from "@chronik-effect/core/admin/RecordRpcs.ts"
+import type { DecodedView, ReadFrom, RecordView } from "@chronik-effect/core/admin/RecordRpcs.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import type { Finding } from "@chronik-effect/core/model/Reason.ts"
 import { MEMORY } from "@chronik-effect/platform/memory/MemoryBudgets.ts"
@@ -35,6 +30,9 @@ const CONCURRENCY = 16
 /** Counting the last records holds a few fetches per partition in memory. */
 const COUNTING_CONCURRENCY = 4
 const READ_COMMITTED = 1
+const PART_BYTES = 1024 * 1024
+/** A smaller `valueBytesMax` does not truncate the JSON of a key. */
+const KEY_JSON_BYTES_MIN = 65_536
 
 const startOf = (from: typeof ReadFrom.Type): StartAt => {
   if (from === "earliest") return { _tag: "Time", timestampMs: Admin.EARLIEST }
@@ -122,7 +120,7 @@ const truncatedViewOf = (decoded: Decoded, bytesMax: number): DecodedView => {
 
 /** A key is not truncated like a value, but its JSON needs a limit, because a few bytes can decode to megabytes. */
 export const decodedViewsOf = ({ key, value }: DecodedParts, valueBytesMax: number) => ({
-  ...(key && { decodedKey: truncatedViewOf(key, Math.max(valueBytesMax, VALUE_BYTES_MAX)) }),
+  ...(key && { decodedKey: truncatedViewOf(key, Math.max(valueBytesMax, KEY_JSON_BYTES_MIN)) }),
   ...(value && { decodedValue: truncatedViewOf(value, valueBytesMax) })
 })
 
@@ -135,6 +133,19 @@ const exactBytesOf = ({ key, value, headers }: FoundRecord): RecordView["bytes"]
 interface Found {
   readonly record: FoundRecord
   readonly parts: DecodedParts
+}
+
+/** A compressed page can be much larger than its fetch. Only one part at a time becomes JSON, and a line of the response. */
+function* partsOfPage(page: ReadonlyArray<FoundRecord>): Generator<ReadonlyArray<FoundRecord>> {
+  let from = 0
+  let bytes = 0
+  for (const [at, { key, value }] of page.entries()) {
+    bytes += (key?.length ?? 0) + (value?.length ?? 0)
+    if (bytes < PART_BYTES && at < page.length - 1) continue
+    yield page.slice(from, at + 1)
+    from = at + 1
+    bytes = 0
+  }
 }
 
 /** Decodes a page in slices, as the reader asks for them. */
@@ -173,7 +184,7 @@ const warningAbout = (findings: ReadonlyArray<Finding>): Stream.Stream<never> =>
 
 const readTopic = (kafka: InternalClient, request: Input<"Records">, decoder: RecordDecoder | undefined) =>
   Effect.gen(function* () {
-    const { topic, follow = false, valueBytesMax = VALUE_BYTES_MAX } = request
+    const { topic, follow = false, valueBytesMax = Number.POSITIVE_INFINITY } = request
     const client = yield* kafka.dedicated
     const { topicId, partitions: placed } = yield* client.placement(topic)
     const known = placed.map((one) => one.partitionIndex)
@@ -206,6 +217,7 @@ const readTopic = (kafka: InternalClient, request: Input<"Records">, decoder: Re
       )
     )
     const records = Stream.chunks(unfiltered).pipe(
+      Stream.flatMap((page) => Stream.fromIterable(partsOfPage(page))),
       Stream.flatMap((page) => decodePage(decoder, page)),
       Stream.filter(({ record, parts }) => search.matches(record, parts)),
       Stream.concat(warningAbout(hidden))
