@@ -168,7 +168,8 @@ const CASES: Readonly<Record<string, (node: SecuredNode) => Promise<void>>> = {
     onTestFinished(() => void vi.unstubAllEnvs())
     expect(await fibers()).toMatchObject(denied)
     vi.stubEnv("CHRONIK_ADMIN_KEY", "outdated")
-    expect((await fibers()).stderr).toContain("not the admin key")
+    expect(await fibers()).toMatchObject(denied)
+    expect((await fibers("--admin-key-file", file)).stderr).toContain("not the admin key")
   },
 
   "applies the host of an ACL": async (node) => {

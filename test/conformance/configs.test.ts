@@ -36,7 +36,6 @@ const DIFFERENT: Readonly<Record<string, string>> = {
   "socket.listen.backlog.size": "clients that all reconnect at once are not rejected",
   "process.roles": "every node is a broker; the voters are the controllers",
   "sasl.oauthbearer.allow.unverified.audience": "unset, so that a configuration without an audience keeps working",
-  "sasl.oauthbearer.allow.unverified.issuer": "unset, so that a configuration without an issuer keeps working",
   "sasl.enabled.mechanisms": "no Kerberos"
 }
 

@@ -31,7 +31,11 @@ const { privateKey, publicKey } = await generateKeyPair("ES256")
 const claims = new SignJWT({}).setProtectedHeader({ alg: "ES256" }).setSubject("carol")
 const token = await claims.setExpirationTime("1h").sign(privateKey)
 const keys = pathToFileURL(file(JSON.stringify({ keys: [await exportJWK(publicKey)] }))).href
-const secured = { listeners: "SASL_PLAINTEXT://127.0.0.1:0", "sasl.oauthbearer.jwks.endpoint.url": keys }
+const secured = {
+  listeners: "SASL_PLAINTEXT://127.0.0.1:0",
+  "sasl.oauthbearer.allow.unverified.issuer": "true",
+  "sasl.oauthbearer.jwks.endpoint.url": keys
+}
 const broker = await startBroker({ topics: ["orders"], config: secured, schemaRegistry: true, adminPort: 0 })
 
 let outages = 0

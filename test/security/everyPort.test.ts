@@ -1,11 +1,12 @@
 /** A node with logins asks for one at every port. Only its probes are open. */
-import { existsSync, mkdtempDisposableSync, readFileSync } from "node:fs"
+import { existsSync, mkdtempDisposableSync, readFileSync, writeFileSync } from "node:fs"
 import { tmpdir } from "node:os"
 import { join } from "node:path"
 import { connectAdmin } from "@chronik-effect/admin/promises.ts"
 import { keyFileIn, keyFolders } from "@chronik-effect/admin/transport/LocalKey.ts"
 import { type EmbeddedOptions, startEmbedded } from "@chronik-effect/embedded/index.ts"
 import { expect, it, onTestFinished, vi } from "vitest"
+import { commandLine } from "../support/CommandLine.ts"
 import { Site } from "../support/Site.ts"
 
 const users = { alice: "secret" }
@@ -52,6 +53,20 @@ it("admits an embedded broker's users and its own system user, and leaves no key
   expect(files.some(existsSync)).toBe(true)
   await broker.close()
   expect(files.some(existsSync)).toBe(false)
+})
+
+it("a command at the admin port acts as CHRONIK_USER, although it could use the node's key", async () => {
+  using folder = mkdtempDisposableSync(join(tmpdir(), "chronik-ports-"))
+  await using broker = await startEmbedded({ users, adminPort: 0 })
+  const fibers = () => commandLine("fibers", "--admin", broker.admin!)
+  expect(await fibers()).toMatchObject({ code: 0 })
+  writeFileSync(join(folder.path, "password"), users.alice)
+  vi.stubEnv("CHRONIK_USER", "alice").stubEnv("CHRONIK_PASSWORD_FILE", join(folder.path, "password"))
+  onTestFinished(() => void vi.unstubAllEnvs())
+  expect(await fibers()).toMatchObject({
+    code: 1,
+    stderr: expect.stringMatching(/User:alice lacks.*unset CHRONIK_USER/)
+  })
 })
 
 it("rejects users that no listener would ask for", async () => {

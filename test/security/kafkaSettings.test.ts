@@ -124,6 +124,7 @@ describe("combined settings", () => {
     ["sasl.enabled.mechanisms=GSSAPI", "must be one of"],
     ["sasl.kerberos.service.name=kafka", "configures Kerberos"],
     ["sasl.enabled.mechanisms=OAUTHBEARER", "Set sasl.oauthbearer.jwks.endpoint.url"],
+    ["sasl.oauthbearer.jwks.endpoint.url=file:/keys.json", "Set sasl.oauthbearer.expected.issuer."],
     ["ssl.enabled.protocols=TLSv1.1", "Expected TLSv1.2"],
     ["max.connections.per.ip.overrides=example.com:1", "Expected IP addresses"],
     ["sasl.jaas.config=com.example.LdapLoginModule required;", "login module other than"]
@@ -133,7 +134,7 @@ describe("combined settings", () => {
 
   it.each(["audience", "issuer"])("need an expected %s if it must be verified", (claim) => {
     const strict = `sasl.oauthbearer.allow.unverified.${claim}=false`
-    const keys = "sasl.oauthbearer.jwks.endpoint.url=file:/keys.json"
+    const keys = "sasl.oauthbearer.jwks.endpoint.url=file:/keys.json\nsasl.oauthbearer.allow.unverified.issuer=true"
     for (const prefix of ["", "listener.name.sasl_ssl.oauthbearer."])
       expect(() => properties(LISTENERS, keys, prefix + strict)).toThrow(`Set sasl.oauthbearer.expected.${claim}.`)
     for (const lines of [[strict], [keys], [keys, strict, `sasl.oauthbearer.expected.${claim}=a`]])
@@ -145,7 +146,8 @@ describe("combined settings", () => {
       LISTENERS,
       ...words(`inter.broker.listener.name=SASL_SSL sasl.mechanism.inter.broker.protocol=PLAIN ssl.keystore.type=pkcs12
         ssl.endpoint.identification.algorithm= ssl.enabled.protocols=TLSv1.2,TLSv1.1,TLSv1 ssl.truststore.type=JKS
-        sasl.kerberos.service.name=kafka sasl.enabled.mechanisms=PLAIN listener.name.sasl.ssl.ssl.client.auth=required`)
+        sasl.kerberos.service.name=kafka sasl.enabled.mechanisms=PLAIN listener.name.sasl.ssl.ssl.client.auth=required
+        ssl.truststore.location=/trust.jks`)
     )
     expect(Result.getOrThrow(makeNodeConfig(values)).broker.text("listener.name.sasl_ssl.ssl.client.auth")).toBe(
       "required"
@@ -164,6 +166,7 @@ describe("combined settings", () => {
     const text = [
       "config.providers=env",
       "config.providers.env.class=org.apache.kafka.common.config.provider.EnvVarConfigProvider",
+      "ssl.truststore.location=/ca.pem",
       ...["listeners", "ssl.client.auth", "ssl.key.password"].map((name) => `${name}=\${env:${name}}`)
     ].join("\n")
     const env = { listeners: "SSL://:1", "ssl.client.auth": "required", "ssl.key.password": "hunter2" }

@@ -141,6 +141,7 @@ describe("each listener has its own", () => {
       { ADMINS: "PLAINTEXT", SECURE: "SSL" },
       {
         "ssl.keystore.location": path("a-broker.pem"),
+        "ssl.truststore.location": path("a-broker.pem"),
         "listener.name.secure.ssl.client.auth": "required",
         "listener.name.secure.ssl.key.password": "hunter2"
       }
@@ -200,6 +201,7 @@ describe("each listener has its own", () => {
     await using broker = await startWith(
       { A: "SASL_PLAINTEXT", B: "SASL_PLAINTEXT" },
       {
+        "sasl.oauthbearer.allow.unverified.issuer": "true",
         "sasl.oauthbearer.jwks.endpoint.url": `file:${write("keys.json", JSON.stringify({ keys: [await exportJWK(publicKey)] }))}`,
         "listener.name.b.oauthbearer.sasl.oauthbearer.expected.audience": "kafka",
         "listener.name.b.sasl.oauthbearer.expected.issuer": "us"
@@ -434,7 +436,8 @@ describe("stores", { tags: ["openssl"] }, () => {
   it.each(["ssl.keystore.location", "ssl.truststore.location"])("names the invalid line of %s", async (config) => {
     const latin1 = path("latin1.pem")
     writeFileSync(latin1, `friendlyName: Müller\n${read("node.pem")}`, "latin1")
-    await expect(start({ "ssl.keystore.location": path("node.pem"), [config]: latin1 })).rejects.toThrow(
+    const stores = { "ssl.keystore.location": path("node.pem"), "ssl.truststore.location": path("node.pem") }
+    await expect(start({ ...stores, [config]: latin1 })).rejects.toThrow(
       "latin1.pem is not valid UTF-8 (line 1). Save a PEM file as UTF-8."
     )
   })

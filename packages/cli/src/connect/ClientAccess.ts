@@ -58,7 +58,6 @@ export const clientConfigOf = once((parsed, prefix): ClientConfig => {
   const fromFile: ClientConfig = path === undefined ? { properties: new Map() } : readCommandConfig(path, `--${prefix}`)
   const ca = setting(parsed, prefix, "tls-ca", "CHRONIK_TLS_CA")
   const authorities = ca === undefined || ca === "system" ? undefined : readText(ca, "CA file")
-  if (authorities === "") warn(`The CA file ${ca} is empty, so Node's default CAs are trusted.`)
   const trusting =
     ca === undefined ? fromFile.tls : { ...fromFile.tls, ...(authorities !== undefined && { authorities }) }
   const certificate = setting(parsed, prefix, "client-cert", "CHRONIK_CLIENT_CERT")

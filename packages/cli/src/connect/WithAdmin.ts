@@ -10,12 +10,13 @@ import { localAdminAddress } from "@chronik-effect/admin/transport/LocalCluster.
 import { linesOf } from "@chronik-effect/core/base/Escapes.ts"
 import { readPasswordFile, readText } from "@chronik-effect/platform/input/InputFiles.ts"
 import { readInt } from "@chronik-effect/platform/input/Values.ts"
+import { tlsProblem } from "@chronik-effect/platform/net/NetClient.ts"
 import { CliFailure, EXIT_FAILED, usage } from "@chronik-effect/platform/terminal/CliFailure.ts"
 import { reportLostOutput, stdout, type Text, warn } from "@chronik-effect/platform/terminal/Output.ts"
 import type { Parsed } from "../args/Command.ts"
 import { promptPassword } from "../args/Prompt.ts"
 import { readDuration } from "../args/Time.ts"
-import { loginFlagOf } from "./LoginFlags.ts"
+import { type LoginFlag, loginFlagOf } from "./LoginFlags.ts"
 
 export interface AdminTarget {
   readonly admin: AdminApi
@@ -34,22 +35,27 @@ const keyOf = (parsed: Parsed): string | undefined => {
 
 const PRIVATE_ADDRESS = /^(https:\/\/|(http:\/\/)?(localhost|127(\.\d+){3}|\[::1\])([:/]|$))/
 
-/** A login in the environment is often meant for the Kafka commands, so it applies only if the node rejects `withoutUser`. */
-async function loginOf(parsed: Parsed, address: string, withoutUser: AdminApi): Promise<AdminOptions | undefined> {
+function authoritiesOf(parsed: Parsed): string | undefined {
+  const file = textOf(parsed, "tls-ca", "CHRONIK_TLS_CA")
+  if (file === undefined || file === "system") return undefined
+  const authorities = readText(file, "CA file")
+  const problem = tlsProblem({ authorities })
+  if (problem !== undefined) throw usage(`${problem} Check ${file}.`)
+  return authorities
+}
+
+/**
+ * A login wins over the node's key. Its variable does not apply beside the flag for a key, or to the commands for a
+ * test broker, which no user may run.
+ */
+function loginFor(parsed: Parsed): LoginFlag | undefined {
   const login = loginFlagOf(parsed, "")
   if (login?.kind !== "user" && parsed.flags.has("password-file")) throw usage("--password-file needs --user.")
-  if (login === undefined) return undefined
-  if (!parsed.flags.has(login.kind)) {
-    const hasKey = textOf(parsed, "admin-key-file", "CHRONIK_ADMIN_KEY_FILE") || process.env.CHRONIK_ADMIN_KEY
-    const status = hasKey ? undefined : await withoutUser.status().catch((error: unknown) => error)
-    if (!isAdminError(status, "Unauthorized")) {
-      if (!isAdminError(status))
-        warn(
-          `This command ignores ${login.name}, and runs with the node's own permissions. To log in, pass --${login.kind}.`
-        )
-      return undefined
-    }
-  }
+  const needsKey = parsed.flags.has("admin-key-file") || parsed.path[0] === "testing"
+  return login !== undefined && needsKey && !parsed.flags.has(login.kind) ? undefined : login
+}
+
+async function credentialsOf(parsed: Parsed, login: LoginFlag, address: string): Promise<AdminOptions> {
   if (parsed.flags.has("admin-key-file")) throw usage(`Pass either ${login.name} or --admin-key-file, not both.`)
   if (!PRIVATE_ADDRESS.test(address)) {
     const secret = login.kind === "user" ? "password" : "token"
@@ -75,9 +81,9 @@ export async function withAdmin(
   if (!/^(https?:\/\/\S+|(\[[^\]\s]+\]|[^:\s]+):\d{1,5})$/.test(address)) {
     throw usage(`--admin must be HOST:PORT, such as 127.0.0.1:9094, but is "${address}".`)
   }
-  const key = keyOf(parsed)
-  const caFile = textOf(parsed, "tls-ca", "CHRONIK_TLS_CA")
-  const clients = openClients(caFile === undefined || caFile === "system" ? undefined : readText(caFile, "CA file"))
+  const login = loginFor(parsed)
+  const credentials = login === undefined ? { key: keyOf(parsed) } : await credentialsOf(parsed, login, address)
+  const clients = openClients(authoritiesOf(parsed))
   // A command that follows a stream would otherwise never end, as in `events | head`.
   stdout.onError((error) => {
     reportLostOutput(error)
@@ -87,17 +93,17 @@ export async function withAdmin(
     // If no address was given, pass none. The client then looks for a running dev cluster (`cluster dev`) itself. It
     // refuses to send the user's admin key to that cluster, because the key may be meant for a different broker.
     const node = given === undefined ? {} : { address: given }
-    const options = { ...node, timeoutMs, ...((await loginOf(parsed, address, clients.connect(node))) ?? { key }) }
+    const options = { ...node, timeoutMs, ...credentials }
     await run({ admin: clients.connect(options), testing: clients.connectTesting(options), address })
     return 0
   } catch (error) {
-    throw isAdminError(error) ? new CliFailure(message(error, address), EXIT_FAILED, { cause: error }) : error
+    throw isAdminError(error) ? new CliFailure(message(error, address, login), EXIT_FAILED, { cause: error }) : error
   } finally {
     await clients.close()
   }
 }
 
-const message = ({ _tag, message, reason }: AdminError, address: string): Text => {
+const message = ({ _tag, message, reason }: AdminError, address: string, login: LoginFlag | undefined): Text => {
   // A wait of the test kit adds a report.
   if (String(_tag) === "TimedOut") return linesOf(message)
   if (reason?._tag === "kafka-port") return `${message} Pass that with --admin.`
@@ -107,6 +113,8 @@ const message = ({ _tag, message, reason }: AdminError, address: string): Text =
       "it with --admin."
     )
   }
+  if (login?.name.startsWith("CHRONIK_") && (_tag === "Forbidden" || _tag === "Unauthorized"))
+    return `${message} To use the admin key instead, unset ${login.name}, or pass --admin-key-file.`
   return reason?._tag === "key-rejected" || reason?._tag === "login-not-offered"
     ? `${message} Pass the key file with --admin-key-file.`
     : message

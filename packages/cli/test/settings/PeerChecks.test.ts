@@ -20,7 +20,8 @@ it("requires a cluster secret on loopback if clients are authenticated or author
   const upgrade = /--cluster-secret-file.*--previous-cluster-secret-file none/
   expect(() => settled(SASL)).toThrow(upgrade)
   expect(() => settled({}, ACLS)).toThrow(upgrade)
-  expect(() => settled({ listener: "a=127.0.0.1:9092,protocol=SSL" }, ["ssl.client.auth=required"])).toThrow(upgrade)
+  const mutual = ["ssl.client.auth=required", "ssl.truststore.location=ca.pem"]
+  expect(() => settled({ listener: "a=127.0.0.1:9092,protocol=SSL" }, mutual)).toThrow(upgrade)
   expect(settled({ ...SASL, "cluster-secret-file": "long" }, ACLS).warnings).toEqual([])
 })
 
@@ -85,10 +86,10 @@ it("warns while the peer port accepts plaintext beside TLS, and rejects that set
   )
 })
 
-it.each(["required", "requested"])("warns if client certificates are %s without a trust store", (mode) => {
+it.each(["required", "requested"])("fails if client certificates are %s without a trust store", (mode) => {
   const flags = { listener: "a=127.0.0.1:9092,protocol=SSL", "cluster-secret-file": "long" }
   const warnings = (...set: ReadonlyArray<string>) => settled(flags, [`ssl.client.auth=${mode}`, ...set]).warnings
-  expect(warnings()).toEqual([expect.stringContaining("accepts a certificate from any public CA")])
+  expect(warnings).toThrow("would accept a client certificate from any public CA")
   expect(warnings("listener.name.a.ssl.truststore.location=ca.pem")).toEqual([])
 })
 

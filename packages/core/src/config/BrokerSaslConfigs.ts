@@ -75,8 +75,8 @@ export const SASL_CONFIGS: ReadonlyArray<ConfigDefinition> = [
   define(
     "sasl.oauthbearer.allow.unverified.issuer",
     "boolean",
-    null,
-    "Applies if sasl.oauthbearer.expected.issuer is unset. With false, a node that accepts tokens does not start. Otherwise a token may have any issuer.",
+    "false",
+    "Applies if sasl.oauthbearer.expected.issuer is unset. With true, a token may have any issuer. With false, a node that accepts tokens does not start.",
     KAFKA
   ),
   define("sasl.oauthbearer.sub.claim.name", "string", "sub", "The token claim that holds the user name.", KAFKA),

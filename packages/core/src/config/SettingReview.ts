@@ -88,9 +88,11 @@ export const reviewSettings = (given: ReadonlyMap<string, string>, node: Reviewe
   checkMembership(values, node, report)
   checkRegistry(values, node.listeners, report)
   const broker = new BrokerConfig("standalone", values)
-  for (const listener of node.listeners ?? []) checkEmptyValues(broker, listener, report)
+  for (const listener of node.listeners ?? []) {
+    checkEmptyValues(broker, listener, report)
+    checkTrustStore(broker, listener, report)
+  }
   const warnings = (node.listeners ?? []).flatMap((listener) => checkListener(broker, listener, report))
-  warnings.push(...(node.listeners ?? []).flatMap((listener) => trustWarnings(broker, listener)))
   if (broker.boolean(ALLOW_PLAINTEXT) && !peersUseTls(broker))
     report(ALLOW_PLAINTEXT, `${ALLOW_PLAINTEXT} needs security.inter.broker.protocol=SSL. Set both, or neither.`)
   if (node.hasPeers) warnings.push(...heartbeatWarnings(broker), ...plaintextWarnings(broker))
@@ -207,13 +209,8 @@ const checkEmptyValues = (broker: BrokerConfig, listener: Listener, report: Repo
   }
   const own = (key: string, mechanism?: string) => listenerKey(listener.name, key, mechanism)
   const view = listenerView(broker, listener.name)
-  if (clientAuthOf(broker, listener) !== "none") {
-    if (listener.protocol === "SSL") reject([own(MAPPING_RULES), MAPPING_RULES], "Set it to DEFAULT")
-    if (!TRUST_STORE.some((key) => view.text(key))) {
-      for (const key of TRUST_STORE)
-        reject([own(key), key], "Provide the CA certificates that sign the client certificates")
-    }
-  }
+  if (listener.protocol === "SSL" && clientAuthOf(broker, listener) !== "none")
+    reject([own(MAPPING_RULES), MAPPING_RULES], "Set it to DEFAULT")
   if (!listener.protocol.startsWith("SASL")) return
   reject([own(MECHANISMS), MECHANISMS], "List at least one mechanism, such as SCRAM-SHA-512")
   for (const mechanism of view.list(MECHANISMS)) reject([own("sasl.jaas.config", mechanism)], "Specify a login module")
@@ -222,23 +219,28 @@ const checkEmptyValues = (broker: BrokerConfig, listener: Listener, report: Repo
   }
 }
 
-const trustWarnings = (broker: BrokerConfig, listener: Listener): ReadonlyArray<string> => {
+const checkTrustStore = (broker: BrokerConfig, listener: Listener, report: Report): void => {
   const view = listenerView(broker, listener.name)
-  if (clientAuthOf(broker, listener) === "none" || TRUST_STORE.some((key) => view.text(key))) return []
-  return [
-    `The listener ${listener.name} checks client certificates but has no trust store, so it accepts a certificate ` +
-      "from any public CA. Set ssl.truststore.location to the CA that signs your clients' certificates."
-  ]
+  if (clientAuthOf(broker, listener) === "none" || TRUST_STORE.some((key) => view.text(key))) return
+  const keys = TRUST_STORE.flatMap((key) => [listenerKey(listener.name, key), key])
+  const key = keys.find((one) => broker.staticValues.has(one)) ?? "ssl.truststore.location"
+  report(
+    key,
+    `${key} is empty, so the listener ${listener.name} would accept a client certificate from any public CA. Set it to the CA that signs your clients' certificates.`
+  )
 }
 
 /** Reports each claim of a token that must be verified, but has no expected value. */
 const checkTokenClaims = (broker: BrokerConfig, listener: string, report: Report): void => {
   const view = listenerView(broker, listener, "OAUTHBEARER")
-  if (!view.text("sasl.oauthbearer.jwks.endpoint.url")) return
+  if (!view.text("sasl.oauthbearer.jwks.endpoint.url") || !view.list(MECHANISMS).includes("OAUTHBEARER")) return
   for (const claim of ["audience", "issuer"]) {
     const [allow, expected] = [`sasl.oauthbearer.allow.unverified.${claim}`, `sasl.oauthbearer.expected.${claim}`]
     if (booleanOf(view.text(allow) ?? "true") || listElements(view.text(expected) ?? "").length > 0) continue
-    report(allow, `${allow} is false, but ${listener} has no ${claim} to verify. Set ${expected}.`)
+    report(
+      allow,
+      `The listener ${listener} accepts tokens, but has no ${claim} to verify. Set ${expected}. To accept any ${claim}, set ${allow}=true.`
+    )
   }
 }
 

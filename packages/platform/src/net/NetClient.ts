@@ -186,7 +186,7 @@ export const tlsOptionsOf = (tls: ClientTls) => ({
 
 /** Returns why no connection can work with these settings. Node would throw, or would trust no certificate. */
 export function tlsProblem(tls: ClientTls): string | undefined {
-  if (tls.authorities && !tls.authorities.includes("CERTIFICATE-----"))
+  if (tls.authorities !== undefined && !tls.authorities.includes("CERTIFICATE-----"))
     return "The trusted CAs contain no PEM certificate."
   if (net.isIP(tls.servername ?? "") !== 0) return "The server name must be a host name, not an IP address."
   try {

@@ -120,6 +120,7 @@ it.for([
   await using broker = await startEmbedded({
     config: {
       listeners: "SASL_PLAINTEXT://127.0.0.1:0",
+      "sasl.oauthbearer.allow.unverified.issuer": "true",
       "sasl.oauthbearer.jwks.endpoint.url": `file:${file}`,
       ...audience
     }

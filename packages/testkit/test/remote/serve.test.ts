@@ -75,7 +75,7 @@ it("generates an admin key if the admin port listens beyond loopback", async () 
   onTestFinished(async () => void (await served.end("SIGTERM")))
   const address = `127.0.0.1:${served.report.admin!.port}`
   for (const path of ["metrics", "api/Topics"])
-    expect(await (await fetch(`http://${address}/${path}`)).text()).toContain("requires its admin key")
+    expect(await (await fetch(`http://${address}/${path}`)).text()).toMatch(/requires .*admin key/)
   if (process.platform === "linux") expect((await commandLine("fibers", "--admin", address)).code).toBe(0)
 })
 
@@ -101,7 +101,7 @@ it("requires the generated admin key if clients must authenticate, also after a 
   expect(await served.post("Reset", {}, { authorization: `Basic ${btoa("root:secret")}` })).toMatchObject({
     status: 403
   })
-  // The local key takes precedence over this variable.
+  // No user may run this command, so the variable does not apply.
   const env = { CHRONIK_USER: "root" }
   expect((await runCommand(["testing", "reset", "--admin", served.admin], { env })).code).toBe(0)
   expect(await served.end("SIGTERM")).toBe(0)

@@ -124,7 +124,7 @@ export const findS3Settings = Effect.fnUntraced(function* (
   if (profile.ca?.includes("CERTIFICATE-----") === false) {
     const cause = profile.invalidCa === undefined ? "" : `, but ${profile.invalidCa}`
     const text = `AWS_CA_BUNDLE or the profile's ca_bundle must name a readable file with PEM certificates${cause}.`
-    yield* hasKeys ? warn(text) : Effect.fail(rejected(text))
+    return yield* rejected(text)
   }
   for (const name of profile.unsupported ?? [])
     yield* warn(`The AWS setting ${name} is not supported, and has no effect.`)

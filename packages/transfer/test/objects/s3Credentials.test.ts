@@ -139,7 +139,7 @@ it.each<[string, Variables, RegExp]>([
   ["ignore_configured_endpoint_urls=true\nendpoint_url=http://a", { AWS_ENDPOINT_URL: "http://b" }, /^https:..bkt.s3/],
   ["ignore_configured_endpoint_urls=true", { ...KEYS, AWS_ENDPOINT_URL: "http://b" }, /not apply.*http:..b$/],
   ["ca_bundle=absent", {}, /PEM certificates.$/],
-  ["ca_bundle=absent", KEYS, /PEM certificates. https/],
+  ["ca_bundle=absent", KEYS, /PEM certificates.$/],
   ["region=eu-west-1", { AWS_PROFILE: "", AWS_DEFAULT_PROFILE: "work" }, /^https:..bkt.s3.eu-west-1/],
   ["", { AWS_SHARED_CREDENTIALS_FILE: "." }, /AWS_SHARED_CREDENTIALS_FILE: EISDIR/],
   ["[profile empty]", { AWS_PROFILE: "empty", AWS_WEB_IDENTITY_TOKEN_FILE: "token" }, /Set AWS_ROLE_ARN too/]

@@ -24,7 +24,11 @@ afterAll(() => rmSync(directory, { recursive: true }))
 
 /** Takes the settings without their common prefix. */
 const start = (settings: Settings = {}, others: Settings = {}): Promise<LoginNode> => {
-  const all = Object.entries({ "jwks.endpoint.url": pathToFileURL(join(directory, "keys.json")).href, ...settings })
+  const all = Object.entries({
+    "allow.unverified.issuer": "true",
+    "jwks.endpoint.url": pathToFileURL(join(directory, "keys.json")).href,
+    ...settings
+  })
   return startLoginNode({
     ...Object.fromEntries(all.map(([key, value]) => [`sasl.oauthbearer.${key}`, value])),
     ...others
