@@ -8,6 +8,8 @@ export interface Kind {
   readonly different?: ReadonlyArray<unknown>
   /** These fail both with and without `.not`. */
   readonly unclear?: ReadonlyArray<unknown>
+  /** These list only some of the value's fields. */
+  readonly partial?: ReadonlyArray<object>
   readonly rejected?: ReadonlyArray<readonly [expected: unknown, reason: string]>
 }
 
@@ -73,7 +75,8 @@ const contentKinds = (expect: ExpectStatic): Record<string, Kind> => ({
       { at: NOW, ms: NOW, links: [new URL("urn:a")] },
       expect.objectContaining({ at: NOW, links: expect.arrayContaining([/^urn/]) })
     ),
-    different: values({ at: NOW }, expect.objectContaining({ at: LATER }), expect.not.objectContaining({ at: NOW }))
+    partial: values({ at: NOW }),
+    different: values(expect.objectContaining({ at: LATER }), expect.not.objectContaining({ at: NOW }))
   }
 })
 

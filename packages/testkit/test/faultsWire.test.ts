@@ -1,5 +1,4 @@
 /** Faults and the request log, seen through exact requests. */
-// @isolated: the kit prints each warning once per process.
 
 import { gzipSync } from "node:zlib"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
@@ -14,7 +13,7 @@ import { IncrementalAlterConfigsApi } from "@chronik-effect/core/protocol/messag
 import { AlterUserScramCredentialsApi } from "@chronik-effect/core/protocol/messages/51_AlterUserScramCredentials.ts"
 import { buildBatch } from "@chronik-effect/core/record/BatchBuilder.ts"
 import { Codec } from "@chronik-effect/core/record/RecordBatch.ts"
-import { describe, expect, expectTypeOf, onTestFinished, test, vi } from "vitest"
+import { describe, expect, expectTypeOf, onTestFinished, test } from "vitest"
 import { IDLE_LIMITS } from "../src/harness/RequestLog.ts"
 import { type BrokerOptions, startBroker } from "../src/index.ts"
 import { connectTo, produceOf } from "./FaultWire.ts"
@@ -383,23 +382,8 @@ describe("mistakes", () => {
     faults.verify()
   })
 
-  test("verify() only warns about times that outlast a client's retries", async () => {
+  test("verify() requires all times, unless the test shows that fewer are right", async () => {
     const { faults, ask } = await start()
-    using warned = vi.spyOn(console, "warn").mockReturnValue()
-    for (const times of [10, 11]) {
-      faults.clear()
-      const fault = faults.on("ApiVersions").times(times).delay(0)
-      expect(faults.verify).toThrow("1 fault never struck")
-      await ask(ApiVersionsApi, 3, {})
-      if (times === 11) fault[Symbol.dispose]()
-      faults.verify()
-      expect(faults.unused()).toEqual([])
-      expect(warned).toHaveBeenLastCalledWith(expect.stringContaining(`${times} times] struck only 1`))
-    }
-  })
-
-  test("a strict verify() requires all times, unless the test shows that fewer are right", async () => {
-    const { faults, ask } = await start({ strict: true })
     const struckOnce = async (times: number) => {
       faults.clear()
       const fault = faults.on("ApiVersions").times(times).delay(0)
@@ -415,9 +399,7 @@ describe("mistakes", () => {
     expect(faults.verify).toThrow("struck 1 of 99 times")
     await ask(ApiVersionsApi, 3, {})
     faults.verify()
-    using warned = vi.spyOn(console, "warn").mockReturnValue()
     for (const times of [100, Number.POSITIVE_INFINITY]) await struckOnce(times).then(faults.verify)
-    expect(warned.mock.calls).toEqual([[expect.stringContaining("100 times] struck only 1")]])
   })
 
   test("a client id cannot add a line to the report", async () => {

@@ -10,7 +10,6 @@ import { AssignerProtocol, Kafka, logLevel, type PartitionAssigner, PartitionAss
 import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from "vitest"
 import { type Broker, clientSettings, startBroker } from "../src/index.ts"
 import { connectTo } from "./FaultWire.ts"
-import { QUICK_STRICT } from "./QuickStrict.ts"
 
 /** Set ROUNDS to search for rare races. */
 const ROUNDS = Number(process.env.ROUNDS ?? 2)
@@ -192,25 +191,18 @@ describe("waitUntilReady", () => {
   })
 })
 
-describe.for(["default", "strict"])("lag and waitUntilCaughtUp, %s", (mode) => {
+describe("lag and waitUntilCaughtUp", () => {
   beforeAll(async () => {
     const shared = broker
-    broker = await startBroker({ ...(mode === "strict" ? QUICK_STRICT : {}), partitions: 2, waitTimeout: "20 seconds" })
+    broker = await startBroker({ partitions: 2, waitTimeout: "20 seconds" })
     return async () => {
       await broker.close()
       broker = shared
     }
   })
 
-  /** A probable mistake fails a strict wait, and otherwise causes a warning. */
-  async function expectSuspicion(group: string, reason: string): Promise<void> {
-    const { waitUntilCaughtUp } = broker.group(group)
-    if (mode === "strict") return expect(waitUntilCaughtUp({ timeout: 0 })).rejects.toThrow(reason)
-    using warned = vi.spyOn(console, "warn").mockReturnValue()
-    await waitUntilCaughtUp({ timeout: 0 })
-    await waitUntilCaughtUp()
-    expect(warned.mock.calls).toEqual([[expect.stringContaining(reason)]])
-  }
+  const expectSuspicion = (group: string, reason: string): Promise<void> =>
+    expect(broker.group(group).waitUntilCaughtUp({ timeout: 0 })).rejects.toThrow(reason)
 
   test("an empty, auto-created topic whose name resembles another is suspicious", async () => {
     await broker.produce("prices-eu", { value: "a" })
@@ -289,8 +281,7 @@ describe.for(["default", "strict"])("lag and waitUntilCaughtUp, %s", (mode) => {
     await broker.produce(topic, { value: "new", partition: 0 })
     using warned = vi.spyOn(console, "warn").mockReturnValue()
     await group.waitUntilCaughtUp()
-    // By default, the first wait has already printed this warning.
-    expect(warned.mock.calls).toEqual(mode === "strict" ? [[expect.stringContaining("written before it joined")]] : [])
+    expect(warned.mock.calls).toEqual([[expect.stringContaining("written before it joined")]])
   })
 
   test("a record that is skipped while the group joins counts, even after a later one", async () => {

@@ -2,7 +2,7 @@
 import { mkdtempSync, readdirSync, rmSync } from "node:fs"
 import { tmpdir } from "node:os"
 import { join } from "node:path"
-import { afterAll, describe, type TestContext, vi } from "vitest"
+import { afterAll, describe, type TestContext } from "vitest"
 import { type Broker, type Snapshot, startBroker } from "../src/index.ts"
 import { brokerFixture } from "../src/runners/Fixture.ts"
 import { expect, test } from "../src/runners/vitest.ts"
@@ -126,22 +126,8 @@ describe("a failed test", () => {
   })
 })
 
-test.for([
-  ["unset", {}, undefined],
-  ["overridden", { strict: true }, { strict: false }],
-  ["cleared", { strict: true }, { strict: undefined as never }]
-] as const)("a fixture only warns about a fork's unused faults if strict is %s", async ([topic, options, changes]) => {
-  const { kit, verify } = await brokerFixture(options)
-  await using broker = kit
-  await using child = await broker.fork(changes)
-  child.faults.on("Produce", { topic }).disconnect()
-  using warned = vi.spyOn(console, "warn").mockReturnValue()
-  verify()
-  expect(warned.mock.calls).toEqual([[expect.stringContaining(`(topic "${topic}")] is unused`)]])
-})
-
-test("a strict fixture verifies the faults of its forks, also of closed ones", async () => {
-  const { kit, verify } = await brokerFixture({ strict: true })
+test("a fixture verifies the faults of its forks, also of closed ones", async () => {
+  const { kit, verify } = await brokerFixture({})
   await using broker = kit
   await using child = await broker.fork()
   const grandchild = await child.fork()

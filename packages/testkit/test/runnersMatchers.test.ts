@@ -146,7 +146,7 @@ test("toHaveRecordCount rejects too few and too many", async ({ broker }) => {
 
 test("a misspelled topic fails, also with .not", async ({ broker }) => {
   expect(await failureOf(expect(broker.topic("order")).not.toContainRecord({ value: "a" }))).toContain("does not exist")
-  expect(await failureOf(expect(broker.topic("order")).toHaveRecords([], SHORT))).toContain("does not exist")
+  expect(await failureOf(expect(broker.topic("order")).toHaveRecords([], { timeout: 0 }))).toContain("does not exist")
 })
 
 test("toBeCaughtUp waits for the commit, and toHaveStruck counts", async ({ broker, onTestFinished }) => {
@@ -203,6 +203,11 @@ test.for(Object.entries(kindsOf(expect)))("expected values: %s", async ([, kind]
   for (const one of kind.same ?? []) await judge(one, "passed", 'Expected topic "orders"')
   for (const one of kind.different ?? []) await judge(one, 'Topic "orders"', "passed")
   for (const one of kind.unclear ?? []) await judge(one, 'Topic "orders"', 'Expected topic "orders"')
+  for (const one of kind.partial ?? []) {
+    await expect(expect(orders).toContainRecord(one, { timeout: 0 })).rejects.toThrow('Topic "orders"')
+    await expect(expect(orders).not.toContainRecord(one)).rejects.toThrow("has the listed fields")
+    await expect(orders).not.toHaveRecords([one])
+  }
   for (const [one, reason] of kind.rejected ?? []) await judge(one, reason, reason)
 })
 
@@ -238,21 +243,34 @@ test("unusual counts, conditions and filters are errors, also with .not", async 
   expect(() => broker.requests({ node: 0 })).toThrow("There is no node 0")
 })
 
-test("input that a correct test may also have gets a warning", async ({ broker }) => {
+test("an undefined field of a filter gets a warning", async ({ broker }) => {
   using warned = vi.spyOn(console, "warn").mockReturnValue()
   await (await connectTo(broker.bootstrap)).ask(ProduceApi, 9, produceOf("orders", "a"))
   expect(broker.requests({ topic: undefined as never })).toHaveLength(1)
-  for (const topic of ["ordres", "orders-2", "refunds"]) expect(broker.requests({ topic })).toEqual([])
-  await expect(broker.topic("orders")).not.toContainRecord({ value: "b" }, { timeout: "1 hour" })
-  await broker.produce("orders", { value: { id: 1, item: "book" }, partition: 1 })
-  await expect(broker.topic("orders")).not.toContainRecord({ value: { id: 2 } })
-  expect(warned).toHaveBeenCalledTimes(3)
-  await expect(broker.topic("orders")).not.toContainRecord({ value: { id: 1 } })
-  expect(warned.mock.calls.flat()).toEqual(
-    ["filter.topic is undefined", '"ordres". Did you mean "orders"?', "does not wait", "has the listed fields"].map(
-      (text) => expect.stringContaining(text)
-    )
-  )
+  expect(warned.mock.calls).toEqual([[expect.stringContaining("filter.topic is undefined")]])
+})
+
+test("requests() rejects a name that is probably misspelled", async ({ broker }) => {
+  await (await connectTo(broker.bootstrap)).ask(ProduceApi, 9, produceOf("orders", "a"))
+  expect(() => broker.requests({ topic: "ordres" })).toThrow('"ordres". Did you mean "orders"?')
+  await broker.adminClient.createTopic({ topic: "borders" })
+  for (const topic of ["borders", "orders-2", "refunds"]) expect(broker.requests({ topic })).toEqual([])
+})
+
+test("a matcher that expects no record rejects a timeout", async ({ broker }) => {
+  const [orders, wait] = [broker.topic("orders"), { timeout: "1 hour" } as const]
+  await expect(expect(orders).not.toContainRecord({ value: "b" }, wait)).rejects.toThrow("does not wait")
+  await expect(expect(orders).toHaveRecordCount(0, wait)).rejects.toThrow("does not wait")
+  await expect(expect(orders).toHaveRecords([], wait)).rejects.toThrow("does not wait")
+  await expect(orders).toHaveRecordCount(0, { timeout: 0 })
+})
+
+test(".not.toContainRecord() fails if a value differs only in fields that the test leaves out", async ({ broker }) => {
+  const orders = broker.topic("orders")
+  await broker.produce("orders", { value: { id: 1, item: "book" } })
+  await expect(expect(orders).not.toContainRecord({ value: { id: 1 } })).rejects.toThrow("has the listed fields")
+  await expect(orders).not.toContainRecord({ value: { id: 2 } })
+  await expect(orders).not.toContainRecord({ value: '{"id":1}' })
 })
 
 test("the matchers run the calls of an Effect handle", async ({ broker }) => {

@@ -3,7 +3,6 @@ import { stripVTControlCharacters } from "node:util"
 import type { Broker, CaughtUpOptions, RecordToProduce, RequestQuery, WaitOptions } from "../src/index.ts"
 import { brokerFixture } from "../src/runners/Fixture.ts"
 import { type ExpectedRecord, expect, test } from "../src/runners/vitest.ts"
-import { QUICK_STRICT } from "./QuickStrict.ts"
 import * as Readers from "./services/Readers.ts"
 import type { Service } from "./services/Service.ts"
 import * as Writers from "./services/Writers.ts"
@@ -137,20 +136,10 @@ const TESTS: Readonly<Record<keyof typeof SERVICES, readonly [reason: string, Ch
   ]
 }
 
-/** A correct service may behave as these do with their bugs, so only a strict broker fails their tests. */
-const AMBIGUOUS: ReadonlyArray<Service> = [
-  Writers.givesUp,
-  Readers.startsAtLatest,
-  Readers.misspelledTopic,
-  Readers.ignoresBacklog,
-  Readers.workerAtLatest
-]
-
 /** Returns "passed", or the error's message without colors, indentation and escapes. */
 async function outcomeOf(service: Service, check: Check, bug: boolean): Promise<string> {
   const topics = ["orders", "invoices", "dead-letters"]
   const fixture = await brokerFixture({
-    ...(AMBIGUOUS.includes(service) ? QUICK_STRICT : {}),
     topics,
     waitTimeout: "1 minute",
     schemaRegistry: service === Writers.noSerializer

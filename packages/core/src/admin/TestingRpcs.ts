@@ -132,7 +132,7 @@ export const TestingStatus = Rpc.make("TestingStatus", {
     elapsedMs: Schema.Finite,
     /** The default timeout of a wait. */
     waitTimeoutMs: Schema.Finite,
-    /** The probable mistakes that `VerifyFaults` and `WaitUntilCaughtUp` have found since `Reset`, if any. */
+    /** The skipped records that `WaitUntilCaughtUp` has accepted since `Reset`, if any. */
     warnings: Schema.optional(Schema.Array(Schema.String))
   }),
   error: TestingError
@@ -184,7 +184,7 @@ export const OpenGate = Rpc.make("OpenGate", { payload: { id: Schema.Int }, succ
 /** Removes and forgets all faults. */
 export const ClearFaults = Rpc.make("ClearFaults", { error: TestingError })
 
-/** Fails if a fault has never struck or, with `--strict`, has `times` left, unless it is optional. */
+/** Fails if a fault has never struck or has `times` left, unless it is optional. */
 export const VerifyFaults = Rpc.make("VerifyFaults", { error: TestingError })
 
 /** Waits until a fault has struck `count` times in total. The default is 1. */
@@ -321,7 +321,7 @@ export const WaitUntilReady = Rpc.make("WaitUntilReady", {
 
 /**
  * Waits until a group exists, is not rebalancing, and has a lag of 0 and no pending dead letters. A group is not
- * caught up if it has committed beyond the end of a partition or, with `--strict`, has skipped the test's records.
+ * caught up if it has committed beyond the end of a partition, or has probably skipped the test's records by mistake.
  */
 export const WaitUntilCaughtUp = Rpc.make("WaitUntilCaughtUp", {
   payload: {

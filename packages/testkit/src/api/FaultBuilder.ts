@@ -12,7 +12,7 @@ import { kitCall } from "./Calls.ts"
 import type { WaitOptions } from "./Duration.ts"
 import type { Fault, FaultBuilder, Faults, Gate } from "./Faults.ts"
 import { checkedTimeoutMs, checkNode, type RequestFilter } from "./Requests.ts"
-import { warn, warnOfUndefined } from "./Warnings.ts"
+import { warnOfUndefined } from "./Warnings.ts"
 
 const FILTER = fields({ ...MATCH_CHECKS, where: predicate })
 
@@ -107,20 +107,6 @@ const builderOf = (chain: Chain, rule: Omit<FaultRule, "action">): FaultBuilder 
   }
 }
 
-/** Throws if a fault is unused. Prints and returns a warning for each fault that has hits left. */
-export function verify(harness: Harness): ReadonlyArray<string> {
-  verifyFaults(harness)
-  return harness.faults.all.flatMap(({ definition, hits, hitsRequired, isArmed }) => {
-    const { rule, optional, description } = definition
-    if ((!isArmed && hits >= hitsRequired) || optional === true || rule?.times === undefined) return []
-    const warning =
-      `The fault [${description}] struck only ${hits} of its times. Did the client give up, or swallow the error? ` +
-      'For "always", leave times() out.'
-    warn("verify()", warning)
-    return warning
-  })
-}
-
 export function makeFaults(harness: Harness): Faults {
   const on = (api: FaultRule["api"], filter: RequestFilter = {}): FaultBuilder => {
     harness.checkOpen()
@@ -153,7 +139,7 @@ export function makeFaults(harness: Harness): Faults {
       return disconnectAll(harness, options.node)
     },
     unused: () => harness.faults.unused().map((fault) => faultOf(harness, fault)),
-    verify: () => void verify(harness),
+    verify: () => verifyFaults(harness),
     clear: () => harness.faults.clear()
   }
 }

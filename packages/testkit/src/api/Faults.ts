@@ -29,8 +29,8 @@ export interface Gate<A extends ApiName = ApiName> extends Fault {
 /** Describes a fault. The chain must end with an action: `error`, `delay`, `hold`, `disconnect` or `evict`. */
 export interface FaultBuilder<A extends ApiName = ApiName> {
   /**
-   * Strikes only the next `count` matching requests. By default, a fault strikes until it is removed. `verify()` warns
-   * if hits are left, unless the test removes the fault. With `strict`, it throws instead if `count` is below 100.
+   * Strikes only the next `count` matching requests. By default, a fault strikes until it is removed. `verify()` throws
+   * if hits are left, unless the test removes the fault. A `count` of 100 or more means "always", so one hit is enough.
    */
   readonly times: (count: number) => FaultBuilder<A>
   /** Strikes before the broker handles the request. This is the default. */
@@ -62,7 +62,7 @@ export interface Faults {
   readonly fillDisk: (options?: { readonly node?: number }) => Fault
   /** Closes the connections of all clients, or only those to one node. Returns how many it closed. */
   readonly disconnectAll: (options?: { readonly node?: number }) => number
-  /** Returns the faults that have never struck or, with `strict`, have `times` left, unless they are optional. */
+  /** Returns the faults that have never struck or have `times` left, unless they are optional. */
   readonly unused: () => Array<Fault>
   /** Throws if there are unused faults. The test runner fixtures call this after each test. */
   readonly verify: () => void

@@ -71,8 +71,7 @@ export interface Group {
   readonly waitUntilReady: (options?: ReadyOptions) => Promise<void>
   /**
    * Waits until the group exists, is not rebalancing, and has a lag of 0 and no pending dead letters. A group is not
-   * caught up if it has committed beyond the end of a partition. If it has skipped the test's records, the wait warns,
-   * or fails with `strict`.
+   * caught up if it has committed beyond the end of a partition, or has probably skipped the test's records by mistake.
    * Jobs that wait for a retry count as lag. Until the test advances the clock, this wait skips their backoff.
    * A delayed job counts only once it is due.
    */

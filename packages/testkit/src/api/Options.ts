@@ -30,8 +30,7 @@ export interface KitOptions {
   /**
    * Whether to reject and to wait as a default Kafka does. For example, a session must last at least 6 s, a new group
    * waits 3 s, and the request that auto-creates a topic fails. The default `fetchWait` is then `"client"`, and the
-   * default `waitTimeout` is 20 seconds. Probable mistakes, such as skipped records, also fail the test instead of
-   * causing a warning. Default: false.
+   * default `waitTimeout` is 20 seconds. Default: false.
    */
   readonly strict?: boolean
 }

@@ -72,7 +72,6 @@ const faultsOf = (api: TestingApi, unfinished: Set<Error>): RemoteFaults => ({
     const [error] = unfinished
     if (error !== undefined) throw error
     await api.verifyFaults()
-    await printWarnings(api)
   }),
   clear: call(() => api.clearFaults().then(() => unfinished.clear()))
 })

@@ -36,7 +36,6 @@ import { durationMs } from "../rules/Duration.ts"
 import type { FaultRule } from "../rules/FaultRule.ts"
 import type { LoggedRequest } from "../rules/LoggedRequest.ts"
 import { checkRule, errorName } from "../rules/RuleChecks.ts"
-import { verify } from "./FaultBuilder.ts"
 import { caughtUp } from "./Group.ts"
 import { makeKit } from "./KitParts.ts"
 import { produceInOrder } from "./Produce.ts"
@@ -182,7 +181,7 @@ const queryOf = (filter: object): RequestQuery =>
 const handlersOf = (node: TestNode) => {
   const { harness } = node
   const kit = makeKit(harness)
-  // The calls that warn have an empty result, so `TestingStatus` returns their warnings.
+  // `WaitUntilCaughtUp` has an empty result, so `TestingStatus` returns its warnings.
   let warnings: ReadonlyArray<string> = []
   const keep = (found: ReadonlyArray<string>): void => {
     warnings = [...new Set([...warnings, ...found])].slice(-WARNINGS_MAX)
@@ -203,7 +202,7 @@ const handlersOf = (node: TestNode) => {
         })
       ),
     ClearFaults: () => attempt(kit.faults.clear),
-    VerifyFaults: () => attempt(() => keep(verify(harness))),
+    VerifyFaults: () => attempt(kit.faults.verify),
     Evict: ({ group, member }) => attempt(async () => ({ memberIds: await evictMembers(harness, group, member) })),
     DisconnectAll: () => attempt(() => ({ connections: kit.faults.disconnectAll() })),
     Reset: () =>

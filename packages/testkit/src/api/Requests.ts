@@ -1,5 +1,6 @@
 /** The log of the requests that clients have sent. */
 import { boolean, checkArgument, fields } from "@chronik-effect/core/base/Arguments.ts"
+import { printable } from "@chronik-effect/core/base/Printable.ts"
 import type { Harness } from "../harness/Harness.ts"
 import { findRequests, type LogQuery, waitForRequest } from "../operations/FaultCalls.ts"
 import { isTypoOf } from "../operations/Text.ts"
@@ -10,7 +11,7 @@ import { inapplicableField, LOG_FILTER_CHECKS } from "../rules/RuleChecks.ts"
 import { predicate } from "../rules/Where.ts"
 import { kitCall, timeoutMsOf } from "./Calls.ts"
 import type { WaitOptions } from "./Duration.ts"
-import { warn, warnOfUndefined } from "./Warnings.ts"
+import { warnOfUndefined } from "./Warnings.ts"
 
 /** `Value` if all of the APIs `A` have the field, or if `A` stands for any API. */
 type IfApplicable<A extends ApiName, Field extends keyof typeof FILTER_APIS, Value> = [ApiName] extends [A]
@@ -70,17 +71,23 @@ const checked = (caller: string, filter: LogQuery): LogQuery => {
 }
 
 /** A test that expects no requests would also pass with a misspelled name. */
-function warnOfTypos({ requests }: Harness, filter: LogQuery): void {
+function rejectTypos({ requests, nodes, claims }: Harness, filter: LogQuery): void {
   for (const field of ["topic", "group", "transactionalId", "clientId"] as const) {
     const written = filter[field]
     if (written === undefined) continue
+    if (field === "topic" && nodes.some((node) => node.knowsTopic(written))) continue
+    if (field === "group" && claims.groups().has(written)) continue
     const named = requests
       .find()
       .flatMap((one) => (field === "clientId" ? one[field] : one.parts.map((part) => part[field])))
     const meant = named.includes(written)
       ? undefined
       : [...new Set(named)].find((name) => name && isTypoOf(written, name))
-    if (meant) warn("requests()", `No request has the ${field} "${written}". Did you mean "${meant}"?`)
+    if (!meant) continue
+    throw new TypeError(
+      `requests(): No request has the ${field} "${written}". Did you mean "${printable(meant)}"? If not, leave ` +
+        `${field} out of the filter, and filter the result.`
+    )
   }
 }
 
@@ -101,7 +108,7 @@ export function makeRequests(harness: Harness): Requests {
       harness.checkOpen()
       const found = findRequests(harness, checked("requests()", filter))
       checkNode(harness, "requests()", filter.node)
-      if (found.length === 0) warnOfTypos(harness, filter)
+      if (found.length === 0) rejectTypos(harness, filter)
       return found
     },
     waitForRequest: kitCall(harness, (filter: LogQuery, options: WaitOptions = {}) =>

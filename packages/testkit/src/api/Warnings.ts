@@ -1,4 +1,4 @@
-/** Warns about input that is probably a mistake, but that a correct test may also have. */
+/** Warns about input that may be a mistake, but is common in correct tests. A probable mistake fails the test instead. */
 import { printable } from "@chronik-effect/core/base/Printable.ts"
 
 const WARNINGS_MAX = 100

@@ -28,7 +28,7 @@ export class InstalledFault {
   hits = 0
   /** How many more requests the fault may strike. */
   remaining: number
-  /** How often the fault must strike for a strict test to pass. */
+  /** How often the fault must strike for a test to pass. */
   hitsRequired: number
   isRemoved = false
   /** Set if the `where` function has thrown. The fault then strikes no more. */
@@ -74,19 +74,17 @@ export class InstalledFault {
   }
 }
 
-const isUnused = ({ hits, hitsRequired, failure }: InstalledFault, isStrict: boolean): boolean =>
-  failure !== undefined || (hits < hitsRequired && (isStrict || hits === 0))
+const isUnused = ({ hits, hitsRequired, failure }: InstalledFault): boolean =>
+  failure !== undefined || hits < hitsRequired
 
 export class FaultTable {
   readonly #changed: () => void
-  readonly #isStrict: () => boolean
   #faults: ReadonlyArray<InstalledFault> = []
   /** The newest faults that `clear` has taken. A remote test still holds their ids. */
   #cleared: ReadonlyArray<InstalledFault> = []
   #nextId = 1
 
-  constructor(changed: () => void, isStrict: () => boolean) {
-    this.#isStrict = isStrict
+  constructor(changed: () => void) {
     this.#changed = changed
   }
 
@@ -108,9 +106,7 @@ export class FaultTable {
 
   install(definition: FaultDefinition): InstalledFault {
     if (this.#faults.length >= FAULTS_MAX) {
-      this.#faults = this.#faults.filter(
-        (fault) => fault.isArmed || fault.waiting.size > 0 || isUnused(fault, this.#isStrict())
-      )
+      this.#faults = this.#faults.filter((fault) => fault.isArmed || fault.waiting.size > 0 || isUnused(fault))
     }
     if (this.#faults.length >= FAULTS_MAX) {
       throw new Error(`Cannot add a fault, because there are already ${FAULTS_MAX}. Clear the faults between tests.`)
@@ -120,12 +116,9 @@ export class FaultTable {
     return fault
   }
 
-  /**
-   * Returns the faults that never struck, including removed ones, and those whose `where` has thrown. A strict table
-   * adds those with `times` left, which a correct test also has if its client is meant to give up.
-   */
+  /** Returns the faults that have struck too seldom, including removed ones, and those whose `where` has thrown. */
   unused(): ReadonlyArray<InstalledFault> {
-    return this.#faults.filter((fault) => isUnused(fault, this.#isStrict()))
+    return this.#faults.filter(isUnused)
   }
 
   /** Removes all faults, and takes them out of `all`. */

@@ -32,15 +32,12 @@ export class Harness {
   waitTimeoutMs: number = WAIT_TIMEOUT_MS
   /** The longest wait of a Fetch. Undefined leaves the wait to the client. */
   fetchWaitMsMax: number | undefined = 100
-  /** Whether the nodes reject and wait as a default Kafka does, and a probable mistake fails the test. */
+  /** Whether the nodes reject and wait as a default Kafka does. */
   isStrict = false
   /** Replaces the client of a single node. */
   clusterClient: Caller | undefined = undefined
   readonly requests: RequestLog = new RequestLog()
-  readonly faults: FaultTable = new FaultTable(
-    () => this.changed(),
-    () => this.isStrict
-  )
+  readonly faults: FaultTable = new FaultTable(() => this.changed())
   /** The clients' open connections that have sent a request. */
   readonly connections: Set<ClientConnection> = new Set()
   readonly claims: Claims = new Claims()

@@ -1,7 +1,4 @@
-/**
- * Finds the mistakes that give a group a lag of 0 although it has not processed the test's records. Only a commit beyond
- * the end is certain to be one. A correct test may do the other things on purpose.
- */
+/** Finds the mistakes that give a group a lag of 0 although it has not processed the test's records. */
 import { listTopics } from "@chronik-effect/client/admin/TopicAdmin.ts"
 import type { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
 import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
@@ -25,7 +22,7 @@ export function commitBeyondEnd({ group, positions }: GroupView): string | undef
 
 export interface Skip {
   readonly message: string
-  /** Whether a strict harness fails the wait. Otherwise the test probably means the group to ignore old records. */
+  /** Whether the wait fails. Otherwise the test probably means the group to ignore old records. */
   readonly isSuspicious: boolean
 }
 

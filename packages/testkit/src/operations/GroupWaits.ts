@@ -20,10 +20,9 @@ import { lookUpTopic } from "./Topics.ts"
 import { type Outcome, waitFor } from "./Wait.ts"
 
 const NO_PARTITIONS = "The group has no partitions. Does its topic exist?"
-const DOUBTFUL = { value: undefined, isDoubtful: true }
 
-/** Returns a sentence that says why the wait goes on, or undefined if it is over, or `DOUBTFUL`. */
-type Obstacle = (client: KafkaClient) => Effect.Effect<string | undefined | typeof DOUBTFUL, ClientError>
+/** Returns a sentence that says why the wait goes on, or undefined if it is over. */
+type Obstacle = (client: KafkaClient) => Effect.Effect<string | undefined, ClientError>
 
 const waitWhile = (harness: Harness, group: string, what: string, timeoutMs: number | undefined, obstacle: Obstacle) =>
   waitFor<void>(harness, {
@@ -33,7 +32,7 @@ const waitWhile = (harness: Harness, group: string, what: string, timeoutMs: num
     check: () =>
       Effect.map(
         withClient(harness, obstacle),
-        (saw): Outcome<void> => (typeof saw === "string" ? { saw } : (saw ?? { value: undefined }))
+        (saw): Outcome<void> => (saw === undefined ? { value: undefined } : { saw })
       )
   })
 
@@ -147,7 +146,7 @@ function rejectedCommit({ requests }: Harness, group: string): string | undefine
 
 /**
  * Waits until a group has partitions, and has read and committed their records. `topic` selects one of its topics.
- * Returns a warning if the group has skipped records or may have misspelled its topic.
+ * Returns a warning if the group has skipped records, but probably on purpose.
  */
 export async function waitUntilCaughtUp(
   harness: Harness,
@@ -178,7 +177,7 @@ export async function waitUntilCaughtUp(
       const beyond = commitBeyondEnd(view)
       if (beyond !== undefined) return beyond
       const lost = yield* lostRecords(client, harness, view)
-      if (harness.isStrict && lost?.isSuspicious) return lost.message
+      if (lost?.isSuspicious) return lost.message
       const lag = totalLag(view)
       const hint =
         group.type !== "share" && positions.every(({ committed }) => committed === null)
@@ -204,12 +203,10 @@ export async function waitUntilCaughtUp(
       if (group.state !== "Stable" && group.state !== "Empty") return `The group is ${group.state}.`
       if (positions.length === 0) return NO_PARTITIONS
       const skip = yield* skippedRecords(client, harness, view)
-      const suspicion =
-        [lost, skip].find((one) => one?.isSuspicious)?.message ?? (yield* misspelledTopic(client, harness, view))
-      warning = suspicion ?? (lost ?? skip)?.message
-      if (suspicion === undefined) return undefined
-      // The consumer may be about to seek to the records that it has skipped.
-      return harness.isStrict ? suspicion : DOUBTFUL
+      // The wait goes on, because the consumer may be about to seek to the records that it has skipped.
+      if (skip?.isSuspicious) return skip.message
+      warning = (lost ?? skip)?.message
+      return yield* misspelledTopic(client, harness, view)
     })
   )
   return warning

@@ -11,11 +11,8 @@ import { watchLogs } from "./Changes.ts"
 import { report } from "./Report.ts"
 import { noteReport } from "./Reported.ts"
 
-/**
- * The result of a wait, or a sentence that says what the check saw instead. A wait returns a doubtful result only after
- * the clients have had a moment to change it.
- */
-export type Outcome<A> = { readonly value: A; readonly isDoubtful?: boolean } | { readonly saw: string }
+/** The result of a wait, or a sentence that says what the check saw instead. */
+export type Outcome<A> = { readonly value: A } | { readonly saw: string }
 
 export interface Wait<A> {
   /** Completes the sentence "Timed out waiting for …". */
@@ -32,8 +29,6 @@ export interface Wait<A> {
 const FIRST_CHECK_MS = 2_000
 /** After the default timeout, the report must be ready before a test runner gives up. */
 const LATE_REPORT_MS = 450
-/** A wait holds back a doubtful result for this long, or for half of its remaining time. */
-const DOUBT_MS = 500
 
 /** A wait may spend this long on checks before it begins to pause between them. */
 const UNPACED_MS = 50
@@ -72,23 +67,13 @@ export async function waitFor<A>(harness: Harness, wait: Wait<A>): Promise<A> {
   let saw = "The broker did not respond."
   const deadlineMs = nowMs() + timeoutMs
   const pauseAfter = makePacer(harness, deadlineMs)
-  let hasDoubted = false
-  /** The last check's result, while it is held back. */
-  let doubtful: { readonly value: A } | undefined
   const round = Effect.gen(function* () {
     const startMs = nowMs()
     const changed = harness.nextChange()
     yield* watchLogs(harness)
     const checked = wait.check()
     const outcome = Effect.isEffect(checked) ? yield* Effect.catchIf(checked, isTemporary, asOutcome) : checked
-    if ("value" in outcome) {
-      if (outcome.isDoubtful !== true || hasDoubted) return outcome
-      hasDoubted = true
-      doubtful = outcome
-      yield* Deferred.succeed(checkedOnce, undefined)
-      return yield* Effect.as(Effect.sleep(Math.min(DOUBT_MS, (deadlineMs - nowMs()) / 2)), undefined)
-    }
-    doubtful = undefined
+    if ("value" in outcome) return outcome
     saw = outcome.saw
     yield* Deferred.succeed(checkedOnce, undefined)
     const pauseMs = pauseAfter(nowMs() - startMs)
@@ -103,7 +88,7 @@ export async function waitFor<A>(harness: Harness, wait: Wait<A>): Promise<A> {
   )
   const timeout = Effect.sleep(timeoutMs).pipe(
     Effect.andThen(Effect.timeoutOption(Deferred.await(checkedOnce), Math.max(0, FIRST_CHECK_MS - timeoutMs))),
-    Effect.map(() => doubtful)
+    Effect.as(undefined)
   )
   const found = await Effect.runPromise(Effect.raceAllFirst([closed, checking, timeout]), { signal })
   if (found !== undefined) return found.value

@@ -4,13 +4,11 @@ import { mkdirSync, mkdtempSync } from "node:fs"
 import { join } from "node:path"
 import { checkArgument, recordOf, text } from "@chronik-effect/core/base/Arguments.ts"
 import { localPathArgument } from "@chronik-effect/platform/input/LocalPath.ts"
-import { warn } from "../api/Warnings.ts"
 import {
   type Broker,
   type BrokerOptions,
   type Cluster,
   type ClusterOptions,
-  type Faults,
   type ForkOptions,
   startBroker,
   startCluster
@@ -30,7 +28,7 @@ export interface ClusterFixtureOptions extends ClusterOptions, FixtureOptions {}
 
 export interface Fixture<A extends Broker | Cluster> {
   readonly kit: A
-  /** Verifies the faults of the kit and of its strict forks, and warns about those of other forks. */
+  /** Verifies the faults of the kit and of its forks. */
   readonly verify: () => void
   /** Returns the text to show below the error of a failed test. Never rejects, which would hide that error. */
   readonly explain: (testName: string, message: string) => Promise<string>
@@ -60,34 +58,20 @@ async function save(kit: Broker | Cluster, directory: string, testName: string):
   }
 }
 
-/** A test may leave a fork's faults unused on purpose, because the fork is its own and not the fixture's. */
-function warnOfUnused(faults: Faults): void {
-  for (const { description } of faults.unused()) {
-    warn(
-      "fork()",
-      `The fault [${description}] is unused. Call the fork's faults.verify() for details, or add optional().`
-    )
-  }
-}
-
 /** Adds a check of each fork's faults to `checks` when the fork starts. */
-function watchForks<A extends Broker | Cluster>(kit: A, isStrict: boolean, checks: Array<() => void>): A {
+function watchForks<A extends Broker | Cluster>(kit: A, checks: Array<() => void>): A {
   if (!("fork" in kit)) return kit
   const start = kit.fork
   const fork = async (options?: ForkOptions): Promise<Broker> => {
     const copy = await start(options)
-    const isCopyStrict = { strict: isStrict, ...options }.strict === true
-    checks.push(isCopyStrict ? copy.faults.verify : () => warnOfUnused(copy.faults))
-    return watchForks(copy, isCopyStrict, checks)
+    checks.push(copy.faults.verify)
+    return watchForks(copy, checks)
   }
   return Object.assign(kit, { fork })
 }
 
 const fixtureOf =
-  <Options extends Pick<BrokerOptions, "strict">, A extends Broker | Cluster>(
-    caller: string,
-    start: (options: Options) => Promise<A>
-  ) =>
+  <Options extends object, A extends Broker | Cluster>(caller: string, start: (options: Options) => Promise<A>) =>
   async (options: Options & FixtureOptions): Promise<Fixture<A>> => {
     checkArgument(
       caller,
@@ -103,7 +87,7 @@ const fixtureOf =
     const kit = await start(others as Options)
     const checks = [kit.faults.verify]
     return {
-      kit: watchForks(kit, options.strict === true, checks),
+      kit: watchForks(kit, checks),
       verify: () => {
         for (const check of checks) check()
       },

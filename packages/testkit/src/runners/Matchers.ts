@@ -11,7 +11,6 @@ import {
   text
 } from "@chronik-effect/core/base/Arguments.ts"
 import { plural } from "@chronik-effect/core/text/Plural.ts"
-import { warn } from "../api/Warnings.ts"
 import type {
   CaughtUpOptions,
   Fault,
@@ -92,9 +91,9 @@ const selectionOf = ({ timeout: _, ...selection }: WaitForRecordsOptions): Recor
 /** Returns the records once there are `count`, or those that there are at the timeout, with the wait's report. */
 async function awaitRecords(context: MatcherContext, topic: Topic, count: number, options: WaitForRecordsOptions) {
   if ((context.isNot === true || count === 0) && options.timeout !== undefined && options.timeout !== 0) {
-    warn(
-      `expect(topic("${topic.name}"))`,
-      "A matcher does not wait for records to stay away, despite its timeout. First wait until the service's group is caught up."
+    throw new TypeError(
+      `expect(topic("${topic.name}")): A matcher does not wait for records to stay away. Remove the timeout, and first ` +
+        "wait until the service's group is caught up."
     )
   }
   if (context.isNot === true) return { records: await topic.records(selectionOf(options)), report: "" }
@@ -136,8 +135,8 @@ async function toHaveRecords(
   return { pass: report === "" && this.equals(actual, expected), message }
 }
 
-/** Warns if `.not` passes only because a record's JSON has more fields than the test lists. */
-function warnOfPartialMatch(how: Comparer, expected: ExpectedRecord, records: ReadonlyArray<TopicRecord>): void {
+/** Throws if `.not` would pass only because a record's JSON has more fields than the test lists. */
+function rejectPartialMatch(how: Comparer, expected: ExpectedRecord, records: ReadonlyArray<TopicRecord>): void {
   const names = Object.keys(Object(expected.value))
   const found = records.find((record) => {
     const like = recordLike(expected, record, how)
@@ -145,10 +144,10 @@ function warnOfPartialMatch(how: Comparer, expected: ExpectedRecord, records: Re
     return names.length > 0 && how.equals({ ...like, value }, expected) && !how.equals(like, expected)
   })
   if (found === undefined) return
-  warn(
-    ".not.toContainRecord()",
-    `The value at ${found.topic}-${found.partition}@${found.offset} has the listed fields, but does not count because ` +
-      "it also has others. To compare only those fields, use expect.objectContaining()."
+  throw new Error(
+    `.not.toContainRecord(): The value at ${found.topic}-${found.partition}@${found.offset} has the listed fields, and ` +
+      "differs only because it also has others. To compare only those fields, use expect.objectContaining(). To rule " +
+      "out only this exact value, pass it as JSON text."
   )
 }
 
@@ -173,7 +172,7 @@ async function toContainRecord(
     classOf(expected.value) === "Object" &&
     !isMatcher(expected.value)
   ) {
-    warnOfPartialMatch(this, expected, await topic.records(selectionOf(options)))
+    rejectPartialMatch(this, expected, await topic.records(selectionOf(options)))
   }
   if (report === "") {
     const message = () => `Expected topic "${topic.name}" to have no such record, but it has:${listed(records)}`

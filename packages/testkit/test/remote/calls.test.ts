@@ -98,18 +98,23 @@ describe("reset and restart", () => {
 })
 
 describe("connectBroker", () => {
-  it("prints the broker's warnings in the test's process", async () => {
+  it("fails on a probable mistake, and prints the broker's warnings in the test's process", async () => {
     using warned = vi.spyOn(console, "warn").mockReturnValue()
     await broker.faults.on("Produce").times(7).delay(1)
     await send("book")
-    await broker.faults.verify()
+    await expect(broker.faults.verify()).rejects.toThrow("struck 1 of 7 times")
+    await expect(broker.requests({ topic: "ordres" })).rejects.toThrow('Did you mean "orders"?')
     const consumer = kafka().consumer({ groupId: "late", ...clientSettings.kafkajs.consumer })
     onTestFinished(() => consumer.disconnect())
     await consumer.connect()
     await consumer.subscribe({ topic: "orders" })
     await consumer.run({ eachMessage: async () => {} })
-    await broker.group("late").waitUntilCaughtUp(PATIENT)
-    expect(warned.mock.calls.join("\n")).toMatch(/struck only 1.*\n.*Group "late"/)
+    const group = broker.group("late")
+    await group.waitUntilReady(PATIENT)
+    await expect(group.waitUntilCaughtUp({ timeout: 0 })).rejects.toThrow('Group "late" skipped the records')
+    await send("pen")
+    await group.waitUntilCaughtUp(PATIENT)
+    expect(warned.mock.calls).toEqual([[expect.stringContaining('Group "late" skipped the records')]])
     await broker.reset()
     expect(await (await get("/api/TestingStatus")).json()).not.toHaveProperty("warnings")
   })
