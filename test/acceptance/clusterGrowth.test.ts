@@ -141,6 +141,8 @@ it(
     const { stdout: findings } = await command("doctor")
     expect(findings).toMatch(/^warning .*orders ha\w+ only 1 replica\..* --replication-factor 3"\.$/m)
     expect((await command("cluster", "status")).stdout).toContain("orders-2  only on node 1")
+    expect((await command("topic", "create", "later")).stdout).toContain("replication factor 3")
+    await run("topic", "delete", "later")
     await cluster("rebalance", "--replication-factor", "3")
     await settled({ 1: all, 2: all, 3: all })
     const { stderr: warning } = await command("topic", "create", "pair", "-r", "2")

@@ -75,8 +75,8 @@ export const growCluster = Effect.fnUntraced(function* (
   onProgress: (moves: number) => void
 ): Effect.fn.Return<ClusterStatus, ClientError> {
   let before = yield* clusterStatus(client)
-  const defaults = yield* defaultFactors(client, before)
-  if (!defaults.some((one) => !one.isSet && one.factor >= factor)) {
+  const defaults = (yield* defaultFactors(client, before)).filter(({ isSet }) => !isSet)
+  if (defaults.length === 0 || defaults.some((one) => one.factor < factor)) {
     const change = { _tag: "Set", name: REPLICAS_CONFIG, value: String(factor) } as const
     yield* alterConfigs(client, { kind: "broker", name: "" }, [change])
   }

@@ -38,7 +38,7 @@ export interface SourcedValue {
 
 /**
  * The hidden config that holds a desired number of replicas (`metadata/WantedReplicas`). Among the cluster-wide broker
- * configs, it replaces the built-in default of `default.replication.factor`, so a node's own setting still wins.
+ * configs, it raises the built-in default of `default.replication.factor`, so a node's own setting still wins.
  */
 export const REPLICAS_CONFIG = "cluster.replicas"
 export const DEFAULT_FACTOR = "default.replication.factor"
@@ -51,27 +51,32 @@ export class BrokerConfig {
   readonly staticValues: ReadonlyMap<string, string>
   readonly dynamicDefault: ReadonlyMap<string, string>
   readonly dynamicOwn: ReadonlyMap<string, string>
+  /** The default of `default.replication.factor` that follows from the number of nodes. */
+  readonly replicasByNodes: number
 
   constructor(
     profile: BrokerProfile,
     staticValues: ReadonlyMap<string, string>,
     dynamicDefault: ReadonlyMap<string, string> = NONE,
-    dynamicOwn: ReadonlyMap<string, string> = NONE
+    dynamicOwn: ReadonlyMap<string, string> = NONE,
+    replicasByNodes = 1
   ) {
     this.profile = profile
     this.staticValues = staticValues
     this.dynamicDefault = dynamicDefault
     this.dynamicOwn = dynamicOwn
+    this.replicasByNodes = replicasByNodes
   }
 
   /** Returns a copy with these dynamic values, which come from the metadata image. */
   withDynamic(clusterDefault: ReadonlyMap<string, string>, own: ReadonlyMap<string, string>): BrokerConfig {
-    return new BrokerConfig(this.profile, this.staticValues, clusterDefault, own)
+    return new BrokerConfig(this.profile, this.staticValues, clusterDefault, own, this.replicasByNodes)
   }
 
   /** Returns this node's config under the cluster's dynamic configs, which are listed by node id, or by "" for all nodes. */
-  under(dynamic: ReadonlyMap<string, ReadonlyMap<string, string>>): BrokerConfig {
-    return this.withDynamic(dynamic.get("") ?? new Map(), dynamic.get(this.text("node.id") ?? "") ?? new Map())
+  under(dynamic: ReadonlyMap<string, ReadonlyMap<string, string>>, replicasByNodes: number): BrokerConfig {
+    const own = dynamic.get(this.text("node.id") ?? "")
+    return new BrokerConfig(this.profile, this.staticValues, dynamic.get(""), own, replicasByNodes)
   }
 
   /** Returns the effective value: null if the key is known but unset, undefined if the key is unknown. */
@@ -121,11 +126,16 @@ export class BrokerConfig {
   }
 
   private default(name: string): string | null | undefined {
-    const ofCluster = name === DEFAULT_FACTOR ? this.dynamicDefault.get(REPLICAS_CONFIG) : undefined
-    // The stored text may come from a time when the key was unknown, and so was not validated.
-    if (ofCluster !== undefined && invalidReason(BROKER_CONFIGS.get(name)!, ofCluster) === undefined) return ofCluster
+    if (name === DEFAULT_FACTOR) return String(this.defaultFactor())
     const special = this.profile === "cluster" ? CLUSTER_DEFAULTS.get(name) : undefined
     return special ?? BROKER_CONFIGS.get(name)?.default
+  }
+
+  private defaultFactor(): number {
+    const stored = this.dynamicDefault.get(REPLICAS_CONFIG) ?? "1"
+    // The stored text may come from a time when the key was unknown, and so was not validated.
+    const isValid = invalidReason(BROKER_CONFIGS.get(DEFAULT_FACTOR)!, stored) === undefined
+    return Math.max(isValid ? integerOf(stored) : 1, this.replicasByNodes)
   }
 
   private requiredText(name: string): string {

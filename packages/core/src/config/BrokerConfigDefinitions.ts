@@ -78,8 +78,8 @@ const GENERAL: ReadonlyArray<ConfigDefinition> = [
     "default.replication.factor",
     "int",
     1,
-    "The default replication factor for a new topic. If it is not set, it is 3 in a cluster that was formed with at least " +
-      "three nodes, or the factor that `cluster rebalance` has last set.",
+    "The default replication factor for a new topic. If it is not set, it is the number of nodes, up to three, or a " +
+      "higher factor that `cluster rebalance` has set.",
     { ...KAFKA, min: 1, max: 32_767 }
   ),
   define("background.threads", "int", 10, noEffect(), { ...KAFKA, min: 1, ...CLUSTER_WIDE }),

@@ -7,8 +7,8 @@
  * the broker configs. `controller/ReplicationIncrease` adds the missing replicas when nodes join. If an operator
  * explicitly reduces a topic's replicas, the new number becomes the desired factor.
  *
- * The same key among the cluster-wide broker configs holds the cluster's default for new topics. A cluster whose
- * metadata lacks it keeps the default of one replica.
+ * The default for new topics is the number of nodes, up to three. The same key among the cluster-wide broker configs
+ * holds a lower bound for that default.
  */
 import { type BrokerConfig, DEFAULT_FACTOR, REPLICAS_CONFIG } from "../config/BrokerConfig.ts"
 import { booleanOf } from "../config/ConfigDefinition.ts"
@@ -58,6 +58,16 @@ const commandOf = (resourceType: ConfigResource, resource: string, count: number
 
 export const wantedReplicasCommand = (topicId: string, count: number): AlterConfigs =>
   commandOf(ConfigResource.TOPIC, topicId, count)
+
+/** Returns a node's config in this cluster. A node that is down stays registered, so it does not lower the default. */
+export const configIn = ({ brokerConfigs, brokers }: MetadataImage, broker: BrokerConfig): BrokerConfig =>
+  broker.under(brokerConfigs, Math.min(brokers.size, SAFE_REPLICAS))
+
+/** Returns the factor that a topic gets by default. Two replicas survive no failure, so such a topic awaits a third. */
+export const defaultReplicas = (broker: BrokerConfig): number => {
+  const factor = broker.integer(DEFAULT_FACTOR)
+  return factor === 1 || broker.isSet(DEFAULT_FACTOR) ? factor : Math.max(factor, SAFE_REPLICAS)
+}
 
 /**
  * Returns the command that sets the default of a new cluster, if one is due. It must precede the first registration in

@@ -8,6 +8,7 @@ import type { MetadataImage } from "../../src/metadata/MetadataImage.ts"
 import { replay } from "../../src/metadata/Replay.ts"
 import type { TopicRequest } from "../../src/metadata/TopicRequest.ts"
 import {
+  configIn,
   effectiveWantedReplicas,
   formationCommand,
   wantedReplicas,
@@ -99,6 +100,25 @@ describe("the cluster's default replication factor", () => {
     const image = made({ replicationFactor: -1, configs }, nodes(count), formed)
     expect(sizeOf(image, "t", formed)).toEqual({ has: count, wants: 3 })
     expect(image.topic("t")!.configs.get("min.insync.replicas")).toBe("3")
+  })
+
+  it.each([
+    [1, 1, { has: 1, wants: 0 }],
+    [2, 2, { has: 2, wants: 3 }],
+    [3, 3, { has: 3, wants: 0 }],
+    [5, 3, { has: 3, wants: 0 }]
+  ])("of %i nodes is %i", (count, factor, size) => {
+    const config = configIn(nodes(count), broker)
+    expect(config.integer("default.replication.factor")).toBe(factor)
+    expect(sizeOf(made({ replicationFactor: -1 }, nodes(count), config), "t", config)).toEqual(size)
+  })
+
+  it.each([
+    [2, 3],
+    [5, 5]
+  ])("with a stored factor of %i is %i on three nodes", (stored, factor) => {
+    const config = configIn(nodes(3), broker).withDynamic(new Map([["cluster.replicas", `${stored}`]]), new Map())
+    expect(config.integer("default.replication.factor")).toBe(factor)
   })
 
   it("does not soften a factor that an operator has set", () => {

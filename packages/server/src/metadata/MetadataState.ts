@@ -17,6 +17,7 @@ import type { CommandResult, MetadataImage } from "@chronik-effect/core/metadata
 import { additionOf, type MetadataMemory } from "@chronik-effect/core/metadata/MetadataMemory.ts"
 import { replay } from "@chronik-effect/core/metadata/Replay.ts"
 import { decodeSnapshot } from "@chronik-effect/core/metadata/Snapshot.ts"
+import { configIn } from "@chronik-effect/core/metadata/WantedReplicas.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import type { Snapshot } from "@chronik-effect/core/raft/Entry.ts"
 import type { MembershipChange } from "@chronik-effect/core/raft/Raft.ts"
@@ -95,7 +96,9 @@ export class State {
   readonly #log: MetadataLog["Service"]
   readonly #spans: Spans
   readonly #formats: Formats
-  #effective: { readonly from: MetadataImage["brokerConfigs"]; readonly config: BrokerConfig } | undefined
+  #effective:
+    | { readonly from: MetadataImage["brokerConfigs"]; readonly nodes: number; readonly config: BrokerConfig }
+    | undefined
   #listeners: ReadonlyArray<MetadataListener> = []
   #nextTicket = 0
   readonly #waiters = new Map<number, Waiter>()
@@ -320,9 +323,9 @@ export class State {
   }
 
   brokerConfig(): BrokerConfig {
-    const from = this.image.brokerConfigs
-    if (this.#effective?.from !== from) {
-      this.#effective = { from, config: this.#config.under(from) }
+    const { brokerConfigs: from, brokers } = this.image
+    if (this.#effective?.from !== from || this.#effective.nodes !== brokers.size) {
+      this.#effective = { from, nodes: brokers.size, config: configIn(this.image, this.#config) }
     }
     return this.#effective.config
   }

@@ -8,7 +8,7 @@ const ofDefaults = mutationsOf("defaults")
 const LEADER = "core/src/replication/Leader.ts"
 const EXITED = "three replicas reject writes as soon as two of them have exited"
 const LAGGED = "two replicas reject writes once the follower has lagged for too long"
-const OLD_CLUSTER = "a cluster from an earlier release keeps its default after a restart"
+const GROWN = "a grown cluster gives topics three replicas, and stores no default"
 
 export const DEFAULT_MUTATIONS: ReadonlyArray<Mutation> = [
   ofMajority(
@@ -55,17 +55,24 @@ export const DEFAULT_MUTATIONS: ReadonlyArray<Mutation> = [
     "a new cluster of three nodes gives topics three replicas"
   ),
   ofDefaults(
+    "the default ignores the nodes that have joined",
+    "core/src/metadata/WantedReplicas.ts",
+    "Math.min(brokers.size, SAFE_REPLICAS)",
+    "1",
+    GROWN
+  ),
+  ofDefaults(
     "every registration records the default",
     "core/src/metadata/WantedReplicas.ts",
     "image.brokers.size === 0 && ",
     "",
-    OLD_CLUSTER
+    GROWN
   ),
   ofDefaults(
     "a controller that has not replayed its log takes the cluster for a new one",
     "server/src/metadata/Forwarder.ts",
     "!this.#log.leadsAndCommittedBelow(image.offset) || ",
     "",
-    OLD_CLUSTER
+    GROWN
   )
 ]

@@ -30,7 +30,7 @@ const mustDefaultTo = (scene: Scene, count: number): void => {
   }
 }
 
-/** Makes the metadata look as if an earlier release had formed the cluster. */
+/** Makes the metadata look as if the cluster had grown from one node. */
 const forgetDefault = (scene: Scene): void => {
   const { services, process } = scene.cluster.node(scene.controller)
   const store = Context.get(services!, MetadataStore)
@@ -40,10 +40,17 @@ const forgetDefault = (scene: Scene): void => {
   scene.until("no node has a default", () => scene.cluster.nodes.every((one) => !imageAt(one)!.brokerConfigs.has("")))
 }
 
+const hasStoredDefault = (scene: Scene): boolean => imageAt(scene.cluster.node(scene.controller))!.brokerConfigs.has("")
+
 const newCluster = (scene: Scene): void => {
   mustDefaultTo(scene, 3)
+  scene.must("the default is stored for nodes that have yet to register", hasStoredDefault(scene))
   const listed = scene.ask("the cluster's configs", (kafka) => describeConfigs(kafka, { kind: "broker", name: "" }))
   scene.must("the default is not listed as a dynamic config", listed.length === 0)
+  mustIgnoreDownNode(scene)
+}
+
+const mustIgnoreDownNode = (scene: Scene): void => {
   const away = scene.othersThan(scene.controller)[0]!
   scene.cluster.node(away).crash("killed")
   scene.pass(200)
@@ -51,11 +58,13 @@ const newCluster = (scene: Scene): void => {
   scene.must("it has three replicas", created.replicationFactor === 3)
 }
 
-const oldCluster = (scene: Scene): void => {
+const grownCluster = (scene: Scene): void => {
   forgetDefault(scene)
   for (const node of scene.cluster.nodes) node.crash("killed")
   scene.begin()
-  mustDefaultTo(scene, 1)
+  scene.must("a restart stores no default", !hasStoredDefault(scene))
+  mustDefaultTo(scene, 3)
+  mustIgnoreDownNode(scene)
 }
 
 const grows = (scene: Scene): void => {
@@ -84,8 +93,8 @@ const grows = (scene: Scene): void => {
 
 export const DEFAULT_SCENES: ReadonlyArray<Play> = [
   { name: "a new cluster of three nodes gives topics three replicas", nodes: 3, play: newCluster },
-  { name: "a new cluster of two nodes gives topics one replica", nodes: 2, play: (scene) => mustDefaultTo(scene, 1) },
-  { name: "a cluster from an earlier release keeps its default after a restart", nodes: 3, play: oldCluster },
+  { name: "a new cluster of two nodes gives topics two replicas", nodes: 2, play: (scene) => mustDefaultTo(scene, 2) },
+  { name: "a grown cluster gives topics three replicas, and stores no default", nodes: 3, play: grownCluster },
   {
     name: "a node's own default replication factor wins over the cluster's",
     nodes: 3,

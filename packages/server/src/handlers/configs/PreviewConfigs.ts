@@ -6,6 +6,7 @@ import { topicSettings } from "@chronik-effect/core/config/TopicSettings.ts"
 import { ConfigOp } from "@chronik-effect/core/metadata/Command.ts"
 import { decideAlterConfigs } from "@chronik-effect/core/metadata/DecideConfigs.ts"
 import { replay } from "@chronik-effect/core/metadata/Replay.ts"
+import { configIn } from "@chronik-effect/core/metadata/WantedReplicas.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import {
   PreviewConfigsApi,
@@ -32,7 +33,7 @@ export const make = Effect.gen(function* () {
     if (Result.isFailure(decision))
       return { errorCode: decision.failure.errorCode, errorMessage: decision.failure.message }
     const { image } = replay(present, decision.success, present.offset)
-    const broker = metadata.brokerConfig().under(image.brokerConfigs)
+    const broker = configIn(image, metadata.brokerConfig())
     const stores = replicas.map(({ topic, partition }) => partitions.find(topic, partition)?.store)
     const byTopic = Map.groupBy(stores, (store) => store && image.topicById(store.identity.topicId))
     const topics = [...byTopic.keys()].filter((topic) => topic !== undefined)

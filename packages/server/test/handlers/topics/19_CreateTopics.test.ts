@@ -144,7 +144,7 @@ describe("CreateTopics", () => {
         )
         expect(response.topics.map((t) => [t.numPartitions, t.replicationFactor])).toEqual([
           [2, 2],
-          [2, 1]
+          [2, 2]
         ])
         expect(
           store
