@@ -1,6 +1,8 @@
-# Three nodes; clients in the Kubernetes cluster connect to kafka:9092. Needs Kubernetes 1.28 or later, for the pod index label.
-# Push the image to your registry, set its name below, and create the two secrets:
-#   kubectl create secret generic kafka --from-literal=cluster="$(openssl rand -base64 32)" --from-literal=admin="$(openssl rand -base64 32)"
+# Three nodes. Needs Kubernetes 1.28 or later, for the pod index label.
+# Clients in the Kubernetes cluster connect to kafka:9092 with SASL_PLAINTEXT and SCRAM-SHA-256, and log in as "admin".
+# Push the image to your registry, set its name below, and create the cluster secret, the admin key and the password:
+#   kubectl create secret generic kafka --from-literal=cluster="$(openssl rand -hex 24)" \
+#     --from-literal=admin="$(openssl rand -hex 24)" --from-literal=password="$(openssl rand -hex 24)"
 apiVersion: v1
 kind: Service
 metadata: { name: kafka }
@@ -53,13 +55,22 @@ spec:
             - { name: KAFKA_NODE_ID, valueFrom: { fieldRef: { fieldPath: "metadata.labels['apps.kubernetes.io/pod-index']" } } }
             - { name: KAFKA_CONTROLLER_QUORUM_VOTERS, value: "0@kafka-0.kafka-nodes:9093,1@kafka-1.kafka-nodes:9093,2@kafka-2.kafka-nodes:9093" }
             - { name: KAFKA_CONTROLLER_LISTENER_NAMES, value: "CONTROLLER" }
-            - { name: KAFKA_LISTENERS, value: "PLAINTEXT://:9092,CONTROLLER://:9093" }
-            - { name: KAFKA_ADVERTISED_LISTENERS, value: "PLAINTEXT://kafka-$(KAFKA_NODE_ID).kafka-nodes.$(NAMESPACE).svc:9092" }
+            - { name: KAFKA_LISTENERS, value: "CLIENTS://:9092,CONTROLLER://:9093" }
+            - { name: KAFKA_LISTENER_SECURITY_PROTOCOL_MAP, value: "CLIENTS:SASL_PLAINTEXT,CONTROLLER:PLAINTEXT" }
+            - { name: KAFKA_ADVERTISED_LISTENERS, value: "CLIENTS://kafka-$(KAFKA_NODE_ID).kafka-nodes.$(NAMESPACE).svc:9092" }
             - { name: KAFKA_DEFAULT_REPLICATION_FACTOR, value: "3" }
             - { name: KAFKA_MIN_INSYNC_REPLICAS, value: "2" }
+            - { name: KAFKA_SASL_ENABLED_MECHANISMS, value: "SCRAM-SHA-256,SCRAM-SHA-512" }
+            - { name: KAFKA_CLIENT_USERS, value: "admin" }
+            - { name: KAFKA_CLIENT_PASSWORDS_FILE, value: "/etc/kafka/secrets/password" }
+            - { name: KAFKA_AUTHORIZER_CLASS_NAME, value: "standard" }
+            - { name: KAFKA_SUPER_USERS, value: "User:admin" }
             - { name: CHRONIK_CLUSTER_SECRET_FILE, value: "/etc/kafka/secrets/cluster" }
             - { name: CHRONIK_ADMIN_KEY_FILE, value: "/etc/kafka/secrets/admin" }
             - { name: CHRONIK_ADMIN_HOST, value: "0.0.0.0" }
+            # For the commands that "kubectl exec" runs.
+            - { name: CHRONIK_USER, value: "admin" }
+            - { name: CHRONIK_PASSWORD_FILE, value: "/etc/kafka/secrets/password" }
           ports: [{ name: kafka, containerPort: 9092 }, { name: admin, containerPort: 9644 }]
           # The node derives its memory budgets from the limit. It has no CPU limit, because a throttled node misses heartbeats.
           resources: { requests: { cpu: "1", memory: 1Gi }, limits: { memory: 1Gi } }

@@ -53,13 +53,14 @@ env: []
 extraVolumes: []
 extraVolumeMounts: []
 
-# A Secret with the keys cluster-secret, admin-key, metrics-key and, with auth.enabled, admin-password.
+# A Secret with the keys cluster-secret, admin-key, metrics-key and, unless logins are off, admin-password.
 # By default, the first installation generates the Secret RELEASE-keys.
 existingSecret: ""
 
 auth:
-  # Requires SASL on all listeners, enables ACLs, and creates the super user "admin".
-  enabled: false
+  # Unless this is false, all listeners require SASL, ACLs apply, and the chart creates the super user "admin".
+  # A cluster that has run without logins needs an explicit value, so that an upgrade cannot lock its clients out.
+  enabled:
 
 tls:
   # A Secret with the keys tls.crt, tls.key and ca.crt. It enables TLS for clients and between nodes. The certificate
@@ -82,7 +83,7 @@ external:
   # A Secret with the keys tls.crt and tls.key, for TLS on this listener. The certificate needs to name only the host,
   # so it can come from a public issuer.
   tlsSecret: ""
-  # Allows this listener without auth.enabled.
+  # Allows this listener with auth.enabled=false.
   allowAnonymous: false
 
 schemaRegistry:

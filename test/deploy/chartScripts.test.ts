@@ -1,5 +1,5 @@
 /** The decisions of the chart's scripts that protect data. `npm run test:chart` runs them against a real cluster. */
-import { execFileSync } from "node:child_process"
+import { execFileSync, spawnSync } from "node:child_process"
 import { existsSync, globSync, mkdirSync, mkdtempDisposableSync, readFileSync, writeFileSync } from "node:fs"
 import { tmpdir } from "node:os"
 import { join } from "node:path"
@@ -31,12 +31,34 @@ it.each([undefined, false, true])("a pod sets its directory aside only after a r
   expect(existsSync(data)).toBe(removed !== true)
 })
 
+it.each([
+  ["a new volume", [], "true", true],
+  ["a volume that has had logins", ["node/cluster.json", "node.has-user"], "true", true],
+  ["a volume that has had none", ["node/cluster.json"], "true", false],
+  ["such a volume with auth.enabled=true", ["node/cluster.json"], "", true]
+])("a pod turns logins on by default only for a new volume: %s", (_, files, isDefault, starts) => {
+  using folder = mkdtempDisposableSync(join(tmpdir(), "chronik-pod-"))
+  mkdirSync(join(folder.path, "node"))
+  for (const file of files) writeFileSync(join(folder.path, file), "")
+  writeFileSync(join(folder.path, "chronik-effect"), '#!/bin/sh\necho "$1"', { mode: 0o755 })
+  const pod = { POD_NAME: "kafka-0", POD_IPS: "", INTERNAL_LISTENER: "a", REPLICAS: "1" }
+  const logins = { CHRONIK_USER: "admin", CHRONIK_PASSWORD_FILE: "password", LOGINS_BY_DEFAULT: isDefault }
+  const paths = { CHRONIK_DATA_DIR: join(folder.path, "node"), PATH: `${folder.path}:${process.env.PATH}` }
+  const ended = spawnSync("sh", [join(FILES, "start.sh")], { encoding: "utf8", env: { ...pod, ...logins, ...paths } })
+  expect(ended).toMatchObject(
+    starts
+      ? { status: 0, stdout: expect.stringContaining("serve") }
+      : { status: 1, stdout: "", stderr: expect.stringContaining("set auth.enabled=false") }
+  )
+})
+
 /** Runs the hook before an upgrade of five simulated nodes, in virtual time. A removal takes three polls. */
 async function shrink({
   replicas = 3,
   down = -1,
   factor = 3,
   auth = true,
+  hadAuth = true,
   phase = "pre",
   from = {},
   to = {},
@@ -66,8 +88,16 @@ async function shrink({
     const findings = { healthy: down < 0, controller: 0, problems, behind: [], rejectingWrites: [], ...health }
     return JSON.stringify({ ...findings, nodes, moves: Array(movesLeft).fill({}) })
   }
-  const release = { phase, storage, name: "kafka", replicas, fixed: { auth }, retention: to, generatedSecret: "" }
-  const state = { replicas: "5", fixed: '{"auth":true}', retention: JSON.stringify(from) }
+  const release = {
+    phase,
+    storage,
+    name: "kafka",
+    replicas,
+    fixed: { "auth.enabled": auth },
+    retention: to,
+    generatedSecret: ""
+  }
+  const state = { replicas: "5", fixed: JSON.stringify({ "auth.enabled": hadAuth }), retention: JSON.stringify(from) }
   const statefulSet = {
     metadata: { annotations: { "chronik-effect/storage": "10Gi", "chronik-effect/pod-hash": "old" } },
     spec: { replicas: 5, template: { spec: { containers: [{ image: "old" }] } } },
@@ -115,7 +145,8 @@ it.each([
   [{ storage: "20Gi" }, "storage cannot change from 10Gi to 20Gi"],
   [{ from: { "archive.retention.ms": -1 } }, "no longer sets archive.retention.ms"],
   [{ from: { "log.retention.ms": -1 } }, "no longer sets log.retention.ms"],
-  [{ auth: false }, "auth cannot change from true to false"]
+  [{ auth: false }, "auth.enabled cannot change from true to false"],
+  [{ hadAuth: false }, "To keep the cluster as it is, set auth.enabled=false."]
 ])("an upgrade with %j removes no node", async (change, reason) => {
   expect(await shrink(change)).toEqual({ removed: [], error: expect.stringContaining(reason) })
 })

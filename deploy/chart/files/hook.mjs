@@ -122,10 +122,12 @@ function rejectUnsafeChange(state) {
   const forgotten = "If you left out a value by mistake, pass all of your values again."
   for (const [key, value] of Object.entries(JSON.parse(state.fixed))) {
     if (fixed[key] === value) continue
+    const keep = key === "auth.enabled" ? `To keep the cluster as it is, set ${key}=${value}.` : forgotten
+    const values = `replicas=${state.replicas}${key === "auth.enabled" ? ` and ${key}=${fixed[key]}` : ""}`
     fail(
       `${key} cannot change from ${JSON.stringify(value)} to ${JSON.stringify(fixed[key])} one node at a time. ` +
-        `${forgotten} To change it, uninstall the release, delete the ConfigMap ${name}-state, and install again ` +
-        `with replicas=${state.replicas}. The volumes keep the records.`
+        `${keep} To change it, uninstall the release, delete the ConfigMap ${name}-state, and install again ` +
+        `with ${values}. The volumes keep the records.`
     )
   }
   const isSet = (config) =>

@@ -37,6 +37,12 @@ fi
 
 # Once per volume, because setting a password closes the user's connections.
 if [ -n "${CHRONIK_USER:-}" ] && [ ! -e "$CHRONIK_DATA_DIR.has-user" ]; then
+  # The hook rejects this upgrade earlier, but "kubectl apply" does not wait for hooks.
+  if [ -n "${LOGINS_BY_DEFAULT:-}" ] && [ -e "$CHRONIK_DATA_DIR/cluster.json" ]; then
+    echo "Node $node has run without logins, and the chart's default would lock its clients out. To keep the cluster as" \
+      "it is, set auth.enabled=false. To turn logins on, stop all pods, and install with auth.enabled=true." >&2
+    exit 1
+  fi
   chronik-effect user add "$CHRONIK_USER" --data-dir "$CHRONIK_DATA_DIR" --new-password-file "$CHRONIK_PASSWORD_FILE"
   sync -f "$CHRONIK_DATA_DIR"
   touch "$CHRONIK_DATA_DIR.has-user"

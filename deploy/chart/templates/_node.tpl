@@ -17,7 +17,7 @@
 {{- if (.Values.archive).readOnly }}
 {{- $_ := set $config "archive.read.only" "true" }}
 {{- end }}
-{{- if .Values.auth.enabled }}
+{{- if include "chronik.hasLogins" . }}
 {{- $_ := set $config "authorizer.class.name" "standard" }}
 {{- $_ = set $config "super.users" (list "User:admin" (get $config "super.users") | compact | join ";") }}
 {{- end -}}
@@ -93,6 +93,9 @@
         - { name: CHRONIK_METRICS_KEY_FILE, value: /etc/chronik/keys/metrics-key }
         - { name: CHRONIK_BOOTSTRAP_SERVER, value: "{{ $host }}:9092" }
         {{- include "chronik.clientEnv" . | indent 8 }}
+        {{- if kindIs "invalid" (.Values.auth).enabled }}
+        - { name: LOGINS_BY_DEFAULT, value: "true" }
+        {{- end }}
         {{- if .Values.external.enabled }}
         - name: EXTERNAL_LISTENER
           value: protocol={{ include "chronik.externalProtocol" . }},advertised={{ .Values.external.host }}

@@ -17,8 +17,13 @@
 {{ $account.name | default (dig "create" true $account | ternary (printf "%s-node" (include "chronik.name" .)) "default") }}
 {{- end }}
 
+{{/* Not empty unless the values turn logins off. */}}
+{{- define "chronik.hasLogins" -}}
+{{ if ne (toJson (.Values.auth).enabled) "false" }}true{{ end }}
+{{- end }}
+
 {{- define "chronik.protocol" -}}
-{{ if .Values.auth.enabled }}SASL_{{ end }}{{ if .Values.tls.existingSecret }}SSL{{ else }}PLAINTEXT{{ end }}
+{{ if include "chronik.hasLogins" . }}SASL_{{ end }}{{ if .Values.tls.existingSecret }}SSL{{ else }}PLAINTEXT{{ end }}
 {{- end }}
 
 {{- define "chronik.labels" -}}
@@ -60,7 +65,7 @@ labels: {{- include "chronik.labels" (first .) | nindent 2 }}
 {{- define "chronik.guarded" -}}
 replicas: {{ .Values.replicas }}
 fixed:
-  auth.enabled: {{ .Values.auth.enabled | default false }}
+  auth.enabled: {{ not (empty (include "chronik.hasLogins" .)) }}
   The use of tls.existingSecret: {{ not (empty .Values.tls.existingSecret) }}
   existingSecret: {{ include "chronik.secret" . | quote }}
 {{- $retention := dict }}
@@ -217,7 +222,7 @@ template:
 {{- else if include "chronik.internalConfig" (list . "ssl.truststore.certificates") }}ssl.truststore.certificates
 {{- else if include "chronik.internalConfig" (list . "ssl.key.password") }}ssl.key.password
 {{- else if include "chronik.internalConfig" (list . "ssl.keystore.password") }}ssl.keystore.password
-{{- else if and $rules (not .Values.auth.enabled) (not (regexMatch "(^|,)\\s*DEFAULT\\s*(,|$)" $rules)) }}ssl.principal.mapping.rules
+{{- else if and $rules (not (include "chronik.hasLogins" .)) (not (regexMatch "(^|,)\\s*DEFAULT\\s*(,|$)" $rules)) }}ssl.principal.mapping.rules
 {{- end }}
 {{- end }}
 
@@ -226,7 +231,7 @@ The variables with which commands authenticate. They depend on the configs as li
 of an upgrade has the new values, and logs in to nodes that have the old ones.
 */}}
 {{- define "chronik.clientEnv" -}}
-{{- if .Values.auth.enabled }}
+{{- if include "chronik.hasLogins" . }}
 - { name: CHRONIK_USER, value: admin }
 - { name: CHRONIK_PASSWORD_FILE, value: /etc/chronik/keys/admin-password }
 {{- /* Without TLS, anyone who poses as a node could ask for PLAIN, so it is only a last resort. */}}

@@ -41,11 +41,11 @@
 {{- $hasLogin = or $hasLogin (has .name (list "CHRONIK_BOOTSTRAP_SERVER" "CHRONIK_COMMAND_CONFIG" "CHRONIK_CLIENT_CERT" "CHRONIK_TOKEN_FILE" "CHRONIK_TOKEN_COMMAND")) }}
 {{- end }}
 {{- $mechanisms := include "chronik.internalConfig" (list . "sasl.enabled.mechanisms") }}
-{{- if and .Values.auth.enabled $mechanisms (not $hasLogin) (not (regexMatch "(?i)SCRAM|PLAIN|[?$]" $mechanisms)) }}
+{{- if and (include "chronik.hasLogins" .) $mechanisms (not $hasLogin) (not (regexMatch "(?i)SCRAM|PLAIN|[?$]" $mechanisms)) }}
 {{- fail "The hooks log in with a password, but sasl.enabled.mechanisms has neither SCRAM nor PLAIN. Add SCRAM-SHA-512, or restrict only listener.name.external.sasl.enabled.mechanisms." }}
 {{- end }}
 {{- /* As in Kafka, a listener with SASL obeys only the key with its prefix. */}}
-{{- $clientAuth := include "chronik.internalConfig" (list . (.Values.auth.enabled | default false | ternary "listener.name.internal.ssl.client.auth" "ssl.client.auth")) }}
+{{- $clientAuth := include "chronik.internalConfig" (list . (empty (include "chronik.hasLogins" .) | ternary "ssl.client.auth" "listener.name.internal.ssl.client.auth")) }}
 {{- $obstacle := include "chronik.certificateObstacle" . }}
 {{- if and .Values.tls.existingSecret (eq (lower $clientAuth) "required") $obstacle (not $hasLogin) }}
 {{- fail (printf "The hooks log in with the nodes' certificate, which may not work because of %s. Set that config only for listener.name.external, end mapping rules with DEFAULT, or set CHRONIK_CLIENT_CERT or CHRONIK_COMMAND_CONFIG in hooks.env." $obstacle) }}
@@ -58,8 +58,8 @@
 {{- if and .enabled (not .host) }}
 {{- fail "Set external.host to the host that outside clients connect to." }}
 {{- end }}
-{{- if and .enabled (not $.Values.auth.enabled) (not .allowAnonymous) }}
-{{- fail "Anyone who reaches the external listener could read and delete all records. Set auth.enabled, or external.allowAnonymous." }}
+{{- if and .enabled (not (include "chronik.hasLogins" $)) (not .allowAnonymous) }}
+{{- fail "Anyone who reaches the external listener could read and delete all records. Remove auth.enabled=false, or set external.allowAnonymous." }}
 {{- end }}
 {{- if and .enabled (eq .type "LoadBalancer") (gt (int $.Values.replicas) 1) (not (contains "{node}" .host)) }}
 {{- fail "Each node has its own load balancer, so external.host must contain {node}, as in kafka-{node}.example.com." }}

@@ -11,6 +11,11 @@ import { retry, run } from "./Programs.ts"
 export const CHART: string = join(REPOSITORY, "deploy/chart")
 const PARTITIONS = 6
 
+export const anonymous = (name: string): KafkaConfig => ({
+  brokers: [`${name}.default.svc:9092`],
+  logLevel: kafkajs.logLevel.NOTHING
+})
+
 export class Release {
   readonly name: string
   readonly #values: string
@@ -18,20 +23,30 @@ export class Release {
   #isWriting = true
   #clusterId: string | undefined
 
-  constructor(name: string, values: string, client: KafkaConfig = { brokers: [`${name}.default.svc:9092`] }) {
+  constructor(name: string, values: string, client?: KafkaConfig) {
     this.name = name
     this.#values = `--set config.num.partitions=${PARTITIONS} ${values}`
     void this.#write(client)
   }
 
-  async #write(client: KafkaConfig): Promise<void> {
-    const kafka = new kafkajs.Kafka({
-      ...client,
-      logLevel: kafkajs.logLevel.NOTHING,
-      requestTimeout: 5_000,
-      retry: { retries: 2 }
-    })
+  /** Returns the settings of a client that logs in as the notes say, or undefined until the password is generated. */
+  async client(): Promise<KafkaConfig | undefined> {
+    const password = (await api(`${CORE}/secrets/${this.name}-keys`))?.data["admin-password"]
+    if (password === undefined) return undefined
+    const sasl = { mechanism: "scram-sha-256", username: "admin", password: atob(password) } as const
+    return { ...anonymous(this.name), sasl }
+  }
+
+  async #write(given?: KafkaConfig): Promise<void> {
     for (let sent = 0; this.#isWriting; await pause(500)) {
+      const client = given ?? (await this.client())
+      if (client === undefined) continue
+      const kafka = new kafkajs.Kafka({
+        ...client,
+        logLevel: kafkajs.logLevel.NOTHING,
+        requestTimeout: 5_000,
+        retry: { retries: 2 }
+      })
       const producer = kafka.producer({ createPartitioner: kafkajs.Partitioners.DefaultPartitioner })
       try {
         for (await producer.connect(); this.#isWriting; await pause(100)) {
@@ -50,8 +65,8 @@ export class Release {
     }
   }
 
-  upgrade(flags = ""): Promise<string> {
-    return run(`helm upgrade --install ${this.#values} ${flags} ${this.name}`, CHART)
+  upgrade(flags = "", chart: string = CHART): Promise<string> {
+    return run(`helm upgrade --install ${this.#values} ${flags} ${this.name}`, chart)
   }
 
   command(command: string): Promise<string> {

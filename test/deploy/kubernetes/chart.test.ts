@@ -12,10 +12,10 @@ import type { ApiObject } from "./ControlPlane.ts"
 
 const CHART = resolve(import.meta.dirname, "../../../deploy/chart")
 const EVERYTHING =
-  "enabled=true,auth.enabled=true,tls.existingSecret=tls,schemaRegistry.enabled=true,external.enabled=true," +
+  "enabled=true,tls.existingSecret=tls,schemaRegistry.enabled=true,external.enabled=true," +
   "external.host=kafka-{node}.example.com,config.super.users=User:ops,config.log.retention.ms=604800000," +
   "monitoring.podMonitor=true,monitoring.alerts=true,monitoring.dashboard=true,monitoring.labels.release=prometheus"
-const MUTUAL_TLS = "tls.existingSecret=tls,config.ssl.client.auth=required"
+const MUTUAL_TLS = "auth.enabled=false,tls.existingSecret=tls,config.ssl.client.auth=required"
 
 /** With Go's defaults, garbage collection and idle threads take half of Helm's CPU time. */
 const HELM_ENV = { ...process.env, GOGC: "400", GOMAXPROCS: "1" }
@@ -57,6 +57,23 @@ it("has the package's version", () => {
 it("passes helm lint", { tags: ["helm"] }, () =>
   expect(helm(`lint --strict --set ${EVERYTHING}`)).toContain("0 chart(s) failed")
 )
+
+it.each([
+  ["replicas=3", true, true],
+  ["auth=null", true, true],
+  ["auth.enabled=true", true, false],
+  ["auth.enabled=false", false, false]
+])("with %s, a release has logins: %s", { tags: ["helm"] }, (values, hasLogins, isDefault) => {
+  const find = render(values)
+  const { listeners, broker } = settingsOf(find, "kafka-0").values
+  expect(listeners).toMatchObject([{ protocol: hasLogins ? "SASL_PLAINTEXT" : "PLAINTEXT" }])
+  expect(broker.get("authorizer.class.name") === "standard").toBe(hasLogins)
+  expect(JSON.parse(find("ConfigMap", "kafka-state").data.fixed)["auth.enabled"]).toBe(hasLogins)
+  const has = ({ spec }: ApiObject, variable: string): boolean =>
+    spec.template.spec.containers[0].env.some(({ name }: ApiObject) => name === variable)
+  expect(has(find("Job", "kafka-post-hook"), "CHRONIK_USER")).toBe(hasLogins)
+  expect(has(find("StatefulSet"), "LOGINS_BY_DEFAULT")).toBe(isDefault)
+})
 
 it("scales without changing the pods, and starts no node that the release lacks", { tags: ["helm"] }, () => {
   const [one, five] = [render("replicas=1"), render("replicas=5")]
@@ -143,7 +160,7 @@ it.each([
 
 it("keeps the large numbers that Helm reads as floats", { tags: ["helm"] }, () => {
   const find = render(
-    "replicas=1 --set-json config.log.retention.ms=9223372036854775807,config.message.max.bytes=1000000"
+    "replicas=1,auth.enabled=false --set-json config.log.retention.ms=9223372036854775807,config.message.max.bytes=1000000"
   )
   expect([...settingsOf(find, "kafka-0").values.broker.values()]).toEqual(["9223372036854775807", "1000000"])
 })
@@ -236,7 +253,7 @@ it.each([
   ["auth.enable=true", /enable.* not allowed/],
   ["replicas=2", "Two nodes reject writes"],
   ["external.enabled=true", "Set external.host"],
-  ["external.enabled=true,external.host=a", "Set auth.enabled, or external.allowAnonymous"],
+  ["external.enabled=true,external.host=a,auth.enabled=false", "or set external.allowAnonymous"],
   ["external.enabled=true,external.host=a,external.type=LoadBalancer,auth.enabled=true", "must contain {node}"],
   ["auth.enabled=true,config.sasl.enabled.mechanisms=OAUTHBEARER", "neither SCRAM nor PLAIN"],
   ["auth.enabled=true,env[0].name=CHRONIK_BROKER_SASL_ENABLED_MECHANISMS,env[0].value=OAUTHBEARER", "neither SCRAM"],
@@ -253,9 +270,9 @@ const OAUTH_ONLY = "auth.enabled=true,config.sasl.enabled.mechanisms=OAUTHBEARER
 it.each([
   ["auth.enabled=true,config.sasl.enabled.mechanisms=PLAIN", ["CHRONIK_SASL_MECHANISMS"]],
   ["auth.enabled=true,config.sasl.enabled.mechanisms=PLAIN\\,SCRAM-SHA-256", []],
-  ["tls.existingSecret=tls", ["CHRONIK_CLIENT_CERT"]],
-  [`tls.existingSecret=tls,${fromSecret("SSL_KEY_PASSWORD")}`, []],
-  [`tls.existingSecret=tls,${fromSecret("SSL_KEYSTORE_PASSWORD")}`, []],
+  ["auth.enabled=false,tls.existingSecret=tls", ["CHRONIK_CLIENT_CERT"]],
+  [`auth.enabled=false,tls.existingSecret=tls,${fromSecret("SSL_KEY_PASSWORD")}`, []],
+  [`auth.enabled=false,tls.existingSecret=tls,${fromSecret("SSL_KEYSTORE_PASSWORD")}`, []],
   [`${OAUTH_ONLY},${fromSecret("LISTENER_NAME_INTERNAL_SASL_ENABLED_MECHANISMS")}`, []],
   [`${OAUTH_ONLY},hooks.env[0].name=CHRONIK_BOOTSTRAP_SERVER,hooks.env[0].value=kafka:9094`, []]
 ])("accepts %s, and gives the hooks only the logins that are safe and usable", { tags: ["helm"] }, (values, names) => {

@@ -40,6 +40,7 @@ function containerOf(values: string, name: string): Container {
 }
 
 const [AUTH, TLS] = ["auth.enabled=true", "tls.existingSecret=tls"]
+const OPEN_TLS = `auth.enabled=false,${TLS}`
 const only = (mechanism: string): string => `config.sasl.enabled.mechanisms=${mechanism}`
 const REQUIRED = "config.ssl.client.auth=required"
 const RULE = "config.ssl.principal.mapping.rules=RULE:^CN=app$/app/"
@@ -51,9 +52,9 @@ it.each(
     [`${AUTH},${only("PLAIN")}`, `${AUTH},hooks.env[0].name=CHRONIK_SASL_MECHANISMS,hooks.env[0].value=PLAIN`],
     [`${AUTH},config.listener.name.INTERNAL.sasl.enabled.mechanisms=PLAIN,config.connections.max.reauth.ms=60000`],
     [`${AUTH},${TLS},${only("PLAIN")},config.listener.name.internal.ssl.client.auth=required`, `${AUTH},${TLS}`],
-    [`${TLS},${REQUIRED}`, TLS],
-    [`${TLS},${REQUIRED},${RULE}\\,DEFAULT,config.ssl.enabled.protocols=TLSv1.2`],
-    [`${TLS},config.ssl.client.auth=requested,${RULE}`]
+    [`${OPEN_TLS},${REQUIRED}`, OPEN_TLS],
+    [`${OPEN_TLS},${REQUIRED},${RULE}\\,DEFAULT,config.ssl.enabled.protocols=TLSv1.2`],
+    [`${OPEN_TLS},config.ssl.client.auth=requested,${RULE}`]
   ].map((all) => ({ all }))
 )("the hooks log in with $all.0", { tags: ["full", "helm"] }, async ({ all }) => {
   const pod = containerOf(all[0]!, "kafka")

@@ -1,12 +1,15 @@
 /** What an operator does with the chart, including the usual mistakes. */
 import assert from "node:assert/strict"
 import { existsSync, readFileSync, writeFileSync } from "node:fs"
+import { resolve } from "node:path"
 import { setDefaultCACertificates } from "node:tls"
 import kafkajs from "kafkajs"
+import { RELEASE } from "../../releases/Commits.ts"
+import { REPOSITORY } from "./Container.ts"
 import { api, CORE, HOST, makeCertificate } from "./ControlPlane.ts"
 import { exec, podNamed, ZONES } from "./Kubelet.ts"
 import { retry, run } from "./Programs.ts"
-import { CHART, Release } from "./Release.ts"
+import { anonymous, CHART, Release } from "./Release.ts"
 
 /** Leaves the volume as it is if the pod stops before its node learns of the removal. */
 async function forgetRemoval(pod: string): Promise<void> {
@@ -136,7 +139,7 @@ async function interrupt(): Promise<void> {
 }
 
 async function repair(): Promise<void> {
-  await using release = new Release("repair", "")
+  await using release = new Release("repair", "--set auth.enabled=false", anonymous("repair"))
   await assert.rejects(release.upgrade("--set config.log.retension.ms=1"), /Did you mean .*log.retention.ms/)
   await release.upgrade()
   await release.check("a misspelled config, and a second installation", 3)
@@ -159,6 +162,10 @@ async function repair(): Promise<void> {
   await release.upgrade("--set auth.enabled=true")
   await release.readBack("switch on authentication")
   await release.uninstall()
+  await run("kubectl delete configmap repair-state")
+  await release.upgrade()
+  await release.check("switch it off again", 3)
+  await release.uninstall()
   const erased = await run("kubectl delete pvc,secret,configmap -l app.kubernetes.io/instance=repair -o name")
   assert.equal(erased.trim().split("\n").length, 5, erased)
 }
@@ -173,7 +180,7 @@ async function secured(): Promise<void> {
   const client = { brokers: [0, 1, 2].map((node) => `${HOST}:${22_100 + node}`), ssl: true, sasl }
   await using release = new Release(
     "secured",
-    "--set auth.enabled=true,tls.existingSecret=tls,existingSecret=own,schemaRegistry.enabled=true " +
+    "--set tls.existingSecret=tls,existingSecret=own,schemaRegistry.enabled=true " +
       "--set config.listener.name.external.sasl.enabled.mechanisms=SCRAM-SHA-512 " +
       `--set monitoring.dashboard=true,external.enabled=true,external.host=${HOST},external.firstPort=22100`,
     client
@@ -227,10 +234,46 @@ async function rendered(): Promise<void> {
   assert.deepEqual(await apply(), await apply())
 }
 
+async function logins(): Promise<void> {
+  await using release = new Release("logins", "")
+  assert.match(await release.upgrade(), /with SASL_PLAINTEXT.*get secret logins-keys .*admin-password/s)
+  await release.check("install with the defaults", 3)
+  const stranger = new kafkajs.Kafka({ ...anonymous("logins"), retry: { retries: 0 } }).admin()
+  await assert.rejects(stranger.connect().then(stranger.listTopics).finally(stranger.disconnect), /Closed connection/)
+  const authorization = `Bearer ${atob((await release.keys())["metrics-key"]!)}`
+  const get = async (path: string, headers = {}) =>
+    (await fetch(`http://logins.default.svc:9644${path}`, { headers })).status
+  assert.deepEqual(
+    await Promise.all([get("/metrics"), get("/metrics", { authorization }), get("/api/Topics"), get("/caught-up")]),
+    [401, 200, 401, 200]
+  )
+  await release.command("fibers")
+  await run("helm test logins")
+}
+
+/** The previous release's chart has no logins by default. Its pods run today's image. */
+async function previous(): Promise<void> {
+  await run("git -c safe.directory=* -C", REPOSITORY, "archive", "-o", resolve("previous.tar"), RELEASE, "deploy/chart")
+  await run("tar -xf previous.tar")
+  await using release = new Release("previous", "", anonymous("previous"))
+  await release.upgrade("", "./deploy/chart")
+  await release.check("install the previous chart", 3)
+  const pods = () => [0, 1, 2].map((node) => podNamed(`previous-${node}`))
+  const [first, second, third] = pods()
+  await assert.rejects(release.upgrade(), /To keep the cluster as it is, set auth.enabled=false/)
+  assert.equal(pods()[2], third)
+  await assert.rejects(release.upgrade("--no-hooks --wait --timeout 15s"), /deadline exceeded|timed out/)
+  await retry(async () => assert.match(await run("kubectl logs previous-2"), /set auth.enabled=false/))
+  assert(pods()[0] === first && pods()[1] === second, "The other pods keep running.")
+  await release.upgrade("--no-hooks --wait --set auth.enabled=false")
+  await release.upgrade("--set auth.enabled=false")
+  await release.check("upgrades with the defaults, with and without hooks, and with auth.enabled=false", 3)
+}
+
 async function zones(): Promise<void> {
   await using release = new Release("zones", "--set replicas=4")
-  const admin = new kafkajs.Kafka({ brokers: ["zones.default.svc:9092"], logLevel: kafkajs.logLevel.NOTHING }).admin()
   const fewestZones = async (): Promise<number> => {
+    const admin = new kafkajs.Kafka((await release.client())!).admin()
     await admin.connect()
     const { topics } = await admin.fetchTopicMetadata({ topics: ["orders"] }).finally(admin.disconnect)
     return Math.min(...topics[0]!.partitions.map(({ replicas }) => new Set(replicas.map((node) => ZONES[node])).size))
@@ -275,7 +318,7 @@ async function declared(): Promise<void> {
   }
   await using release = new Release(
     "declared",
-    "--set-file apply=declared.json --set replicas=1,auth.enabled=true,applyJob.secrets={passwords} " +
+    "--set-file apply=declared.json --set replicas=1,applyJob.secrets={passwords} " +
       `--set external.enabled=true,external.host=${HOST},external.firstPort=22110,external.tlsSecret=public`,
     {
       brokers: [`${HOST}:22110`],
@@ -303,6 +346,8 @@ export const SCENARIOS: Readonly<Record<string, () => Promise<void>>> = {
   repair,
   secured,
   rendered,
+  logins,
+  previous,
   zones,
   salvage,
   declared

@@ -1,4 +1,6 @@
 import { readFileSync } from "node:fs"
+import { listenersOf } from "@chronik-effect/server/config/Listeners.ts"
+import * as Result from "effect/Result"
 import { expect, it } from "vitest"
 import { secretOfPassword } from "../../src/settings/PeerChecks.ts"
 import { PLAIN, settledWith } from "./Resolve.ts"
@@ -152,12 +154,22 @@ function variablesOf(file: string): Record<string, string> {
   return Object.fromEntries(Array.from(found, ([, name, value]) => [name, value!.replace(/\$\(\w+\)/g, "0")]))
 }
 
+const SECRETS = Object.fromEntries(
+  ["cluster", "admin", "password"].map((name) => [`/etc/kafka/secrets/${name}`, name.repeat(9)])
+)
+
+it("deploy/statefulset.yaml has logins and ACLs", () => {
+  const { values } = settledWith(variablesOf("statefulset.yaml"), SECRETS)
+  const { broker } = values
+  expect(Result.getOrThrow(listenersOf(values, broker))).toMatchObject([{ protocol: "SASL_PLAINTEXT" }])
+  expect(Object.fromEntries(broker)).toMatchObject({ "authorizer.class.name": "standard", "super.users": "User:admin" })
+})
+
 it.each([
   ["compose.yaml", undefined, 0],
   ["compose.cluster.yaml", 3, 1],
   ["statefulset.yaml", 3, 0]
 ])("accepts the settings of deploy/%s", (file, nodes, warnings) => {
-  const secrets = { "/etc/kafka/secrets/cluster": "c".repeat(44), "/etc/kafka/secrets/admin": "a".repeat(44) }
-  const result = settledWith(variablesOf(file), secrets)
+  const result = settledWith(variablesOf(file), SECRETS)
   expect([result.values.peers?.length, result.warnings.length]).toEqual([nodes, warnings])
 })
