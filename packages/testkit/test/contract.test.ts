@@ -125,8 +125,9 @@ function produceTests(): void {
   test.each<[unknown, string]>([
     [{ vaule: "x" }, 'record has no field "vaule". Did you mean "value"?'],
     [[{ value: "x" }, { key: "k" }], "records[1].value is required."],
-    [{ value: new Map() }, "record.value must be text, a Uint8Array, null or a JSON value"],
-    [{ value: { id: 1n } }, "cannot be written as JSON"],
+    [{ value: new Map() }, "record.value must be a JSON value, not an instance of Map"],
+    [{ value: { id: 1n } }, "record.value.id must be a JSON value"],
+    [[{ value: "x" }, { key: [Number.NaN], value: "x" }], "records[1].key[0] must be a JSON value, not NaN"],
     [{ value: "x", headers: { n: 1 } }, 'record.headers["n"] must be text'],
     [[{ value: "x" }, { value: "x", partition: 1 }], 'Topic "orders" has no partition 1.']
   ])("rejects wrong record %#, and writes nothing", async (records, message) => {

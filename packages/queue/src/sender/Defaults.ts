@@ -6,6 +6,7 @@
  * The schema's output cannot be stored, because a worker would transform it again, and it may hold computed data that does
  * not belong in a topic. So a payload only gains fields that the schema reads, and only if its output stays the same.
  */
+import { exactJson } from "@chronik-effect/core/base/ExactJson.ts"
 import { isSameValue } from "../api/Host.ts"
 
 /** A computation that yields JSON to validate, and continues with the schema's output or with `INVALID`. */
@@ -44,9 +45,9 @@ function withFields(json: string, fields: ReadonlyArray<Field>): string {
   const payload: unknown = JSON.parse(json)
   for (const { path, value } of fields) Object(valueAt(payload, path.slice(0, -1)))[path.at(-1)!] = value
   try {
-    return JSON.stringify(payload)
+    return exactJson("send()", "value", payload)
   } catch {
-    // A default that is a BigInt or has a cycle cannot be stored.
+    // A default that JSON would change cannot be stored.
     return json
   }
 }

@@ -8,7 +8,6 @@ import { type Pending, type Stored, sizeOf } from "@chronik-effect/client/produc
 import type { RecordInput } from "@chronik-effect/core/record/BatchBuilder.ts"
 import type * as Exit from "effect/Exit"
 import { randomUUID } from "../api/Host.ts"
-import { warnOnce } from "../api/Records.ts"
 import type { SendOptions, SentJob } from "../api/Types.ts"
 
 export type OnResult = (job: PendingJob, result: Exit.Exit<Stored, ClientError>) => void
@@ -85,8 +84,9 @@ export class PendingJob implements Pending {
 
   shrink(): boolean {
     const next = this.#omits === "nothing" && this.owner !== undefined ? "owner" : "all additions"
-    // A handler relies on the id that the sender has chosen.
-    if (this.#omits === next || (next === "all additions" && this.#chosenId !== undefined)) return false
+    // Only the id of a job in its own topic can be derived from its place.
+    const needsAdditions = this.#chosenId !== undefined || this.isDelayed || this.filled !== undefined
+    if (this.#omits === next || (next === "all additions" && needsAdditions)) return false
     this.#omits = next
     return true
   }
@@ -100,10 +100,6 @@ export class PendingJob implements Pending {
   sentAs({ partition, offset, appendTimeMs }: Stored): SentJob {
     const { topic, isDelayed } = this
     const isBare = this.#omits === "all additions"
-    if (isBare && (isDelayed || this.filled !== undefined)) {
-      const loss = isDelayed ? "its handler gets another id than its sender" : "its schema's defaults are not stored"
-      warnOnce(`a job barely fits ${topic}, so ${loss}. Raise the topic's max.message.bytes.`)
-    }
     const id = this.#chosenId ?? this.#id
     if (isDelayed) return { id, topic, partition: -1, offset: -1 }
     const timestamp = appendTimeMs > 0 ? appendTimeMs : this.#timestamp

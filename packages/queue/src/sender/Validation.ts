@@ -3,13 +3,15 @@
 import { reasonOf } from "../api/Failures.ts"
 import { isSameValue } from "../api/Host.ts"
 import { QueueError } from "../api/QueueError.ts"
-import { payloadOf, warnOnce } from "../api/Records.ts"
+import { payloadOf } from "../api/Records.ts"
 import type { StandardSchema } from "../api/Types.ts"
 import { defaultsOf, INVALID, type Validations } from "./Defaults.ts"
 import type { Prepare } from "./Sender.ts"
 
 const ISSUES_MAX = 10
 const RECHECK_MS = 20
+
+const warned = new Set<string>()
 
 type Eventually<A> = A | Promise<A>
 type Validated<T> = Awaited<ReturnType<StandardSchema<unknown, T>["~standard"]["validate"]>>
@@ -52,11 +54,14 @@ export function preparerOf(
     const message = `Cannot send to ${topic}, because the job's JSON is invalid: ${reasonOf(cause)}`
     throw new QueueError("INVALID_PAYLOAD", message, cause)
   }
-  const warn = (): void =>
-    warnOnce(
-      `the schema of ${topic} gives the same job different values, so each attempt may get another one. ` +
-        "Pass random values and times to send(), or use job.id and job.timestamp."
+  const warn = (): void => {
+    if (warned.has(topic)) return
+    warned.add(topic)
+    process.emitWarning(
+      `chronik-effect/queue: send(): the schema of ${topic} gives the same job different values, so each attempt may get ` +
+        "another one. Pass random values and times to send(), or use job.id and job.timestamp."
     )
+  }
   const again = (json: string): unknown => validated(schema, json, () => INVALID)
   const run = <A>(steps: Validations<A>, output?: unknown): Eventually<A> => {
     for (let step = steps.next(output); ;) {

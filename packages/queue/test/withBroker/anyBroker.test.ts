@@ -6,7 +6,7 @@ import { makeProducer } from "@chronik-effect/client/produce/Produce.ts"
 import { makeShareConsumer } from "@chronik-effect/client/share/ShareConsumer.ts"
 import { Deferred, Effect, Schema, type Scope, Stream, type Tracer } from "effect"
 import { Kafka, logLevel, Partitioners } from "kafkajs"
-import { describe, expect, it, vi } from "vitest"
+import { describe, expect, it } from "vitest"
 import { JobQueue } from "../../src/effect.ts"
 import { connectQueue, type Job, RejectJob } from "../../src/index.ts"
 import { anyBroker, forever, range, setUp } from "./Fixture.ts"
@@ -255,13 +255,14 @@ describe("send", () => {
   })
 })
 
-it("sends a job that JSON or UTF-8 changes, and warns once", async () => {
+it("rejects a job that JSON or UTF-8 would change", async () => {
   const t = await setUp(broker)
-  using warn = vi.spyOn(process, "emitWarning").mockReturnValue()
-  await t.queue.send(t.topic, [Number.NaN, Number.NaN, [1].values()], { key: "\ud83d" })
-  expect(warn.mock.calls.flat()).toEqual(
-    ["surrogate", "NaN as null", "Iterator"].map((text) => expect.stringContaining(text))
-  )
+  const topic = t.queue.topic(t.topic, { "~standard": { validate: (value) => ({ value }) } })
+  const value = { prices: [1, Number.NaN] }
+  for (const send of [() => t.send(value), () => topic.send(value), () => topic.send(value, { delayMs: 1 })])
+    await expect(send()).rejects.toThrow(new TypeError("send(): value.prices[1] must be a JSON value, not NaN."))
+  for (const options of [{ key: "\ud83d" }, { headers: { a: "\ud83d" } }, { headers: { "\ud83d": "a" } }])
+    await expect(t.queue.send(t.topic, 1, options)).rejects.toThrow("unpaired surrogate")
 })
 
 it("rejects invalid arguments", async () => {

@@ -4,7 +4,7 @@ import { withWait } from "@chronik-effect/client/jobs/JobHeaders.ts"
 import { listJobs } from "@chronik-effect/client/letters/JobList.ts"
 import { buildBatch } from "@chronik-effect/core/record/BatchBuilder.ts"
 import { Effect, Schema } from "effect"
-import { expect, it, vi } from "vitest"
+import { expect, it } from "vitest"
 import { JobQueue } from "../../src/effect.ts"
 import { anyBroker, setUp } from "./Fixture.ts"
 
@@ -50,16 +50,15 @@ it.each(["CreateTime", "LogAppendTime"])("a job without room for its id still ha
   expect(t.started).toMatchObject([{ id }, { id }])
 })
 
-it("a delayed job without room for its id runs, with a warning", async () => {
-  using warn = vi.spyOn(process, "emitWarning").mockReturnValue()
+it("a job without room for its defaults, or a delayed one without room for its id, is rejected", async () => {
   const t = await setUp(broker)
   const value = randomBytes(2_000)
   const waiting = withWait({ key: null, value, headers: [] }, { delayMs: 1, sinceMs: 0 })
   await t.create(1, { "max.message.bytes": `${buildBatch([waiting]).length}` })
-  await t.queue.send(t.topic, value, { delayMs: 1 })
-  expect(warn.mock.calls.join()).toContain("barely fits")
-  await t.work(() => {}, { format: "bytes" })
-  await t.untilStarted(1)
+  await expect(t.queue.send(t.topic, value, { delayMs: 1 })).rejects.toThrow("MESSAGE_TOO_LARGE")
+  const validate = (input: unknown) => ({ value: { key: randomUUID(), ...Object(input) } })
+  const topic = t.queue.topic(t.topic, { "~standard": { validate } })
+  await expect(topic.send({ text: "x".repeat(1_990) })).rejects.toThrow("MESSAGE_TOO_LARGE")
 })
 
 it("a random default is the same in each attempt", async () => {

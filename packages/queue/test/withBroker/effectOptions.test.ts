@@ -117,3 +117,14 @@ it.each<[string, () => unknown]>([
   ['Did you mean "requestTimeout"?', () => connectOptionsOf({ requestTimout: 1 } as never)],
   ["brokers is required", () => connectOptionsOf({ brokers: undefined } as never)]
 ])("rejects options: %s", (message, convert) => expect(convert).toThrow(message))
+
+it.each([
+  ["NaN", Number.NaN],
+  ["an Error", new Error("no")],
+  ["a Map", new Map([[1, 2]])]
+])("a schema that allows anything does not let JSON change %s", async (_, part) => {
+  await using broker = await startBroker()
+  const send = JobQueue.use((queue) => queue.topic("jobs", Schema.Struct({ part: Schema.Unknown })).send({ part }))
+  const sent = Effect.runPromise(Effect.provide(send, JobQueue.layer({ brokers: broker.brokers })))
+  await expect(sent).rejects.toThrow("part")
+})

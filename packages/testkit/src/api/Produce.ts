@@ -13,6 +13,7 @@ import {
   text
 } from "@chronik-effect/core/base/Arguments.ts"
 import { utf8Bytes } from "@chronik-effect/core/base/Bytes.ts"
+import { exactJson } from "@chronik-effect/core/base/ExactJson.ts"
 import { inCall } from "../harness/CallerSignal.ts"
 import type { Harness } from "../harness/Harness.ts"
 import { inCallOrder, loadSchemas, produce } from "../operations/Producing.ts"
@@ -24,13 +25,8 @@ import { choicesOf } from "./Schemas.ts"
 /** Works across realms, unlike `instanceof`. Jest runs tests in a realm of their own. */
 const classOf = (value: unknown): string => Object.prototype.toString.call(value).slice(8, -1)
 
-/** The classes that `JSON.stringify` does not turn into `{}` or drop. */
-const JSON_CLASSES: ReadonlySet<string> = new Set(["Object", "Array", "String", "Boolean", "Null", "Date"])
-
-const data = satisfying(
-  "text, a Uint8Array, null or a JSON value",
-  (value) => ArrayBuffer.isView(value) || Number.isFinite(value) || JSON_CLASSES.has(classOf(value))
-)
+/** `exactJson` checks it. */
+const data: Check = () => undefined
 
 const headerValue = satisfying(
   "text, a Uint8Array or null",
@@ -50,23 +46,22 @@ const RECORD: Checks<RecordToProduce> = {
   timestamp: (value, name) => integer(0)(classOf(value) === "Date" ? Number(value) : value, name)
 }
 
-function bytesOf(value: RecordData): Uint8Array | null {
+function bytesOf(name: string, value: RecordData): Uint8Array | null {
   if (value === null) return null
   if (typeof value === "string") return utf8Bytes(value)
   // Copy, because the caller may reuse its buffer before the record is written.
   if (ArrayBuffer.isView(value)) return new Uint8Array(value.buffer, value.byteOffset, value.byteLength).slice()
-  try {
-    return utf8Bytes(JSON.stringify(value))
-  } catch (cause) {
-    throw new TypeError(`produce(): a key or value cannot be written as JSON. ${cause}`, { cause })
-  }
+  return utf8Bytes(exactJson("produce()", name, value))
 }
 
-const encoded = ({ key = null, value, headers = {}, partition, timestamp }: RecordToProduce): OutgoingRecord => ({
-  key: bytesOf(key),
-  value: bytesOf(value),
+const encoded = (
+  { key = null, value, headers = {}, partition, timestamp }: RecordToProduce,
+  path: string
+): OutgoingRecord => ({
+  key: bytesOf(`${path}.key`, key),
+  value: bytesOf(`${path}.value`, value),
   headers: Object.entries(headers).flatMap(([name, values]) =>
-    [values].flat().map((one) => ({ key: name, value: bytesOf(one) }))
+    [values].flat().map((one) => ({ key: name, value: bytesOf(name, one) }))
   ),
   partition,
   ...(timestamp === undefined ? {} : { timestamp: Number(timestamp) })
@@ -76,7 +71,7 @@ const encoded = ({ key = null, value, headers = {}, partition, timestamp }: Reco
 export function outgoingRecords(...[topic, records]: Parameters<Produce>): Array<OutgoingRecord> {
   checkArgument("produce()", "topic", topic, text)
   checkArgument("produce()", Array.isArray(records) ? "records" : "record", records, oneOrList(fields(RECORD)))
-  return [records].flat().map(encoded)
+  return [records].flat().map((one, at) => encoded(one, Array.isArray(records) ? `records[${at}]` : "record"))
 }
 
 /** Writes checked records, after those of earlier calls. */

@@ -13,6 +13,7 @@ import {
   satisfying,
   text
 } from "@chronik-effect/core/base/Arguments.ts"
+import { exactJson } from "@chronik-effect/core/base/ExactJson.ts"
 import { inCall } from "../harness/CallerSignal.ts"
 import type { Harness } from "../harness/Harness.ts"
 import { loadSchemas } from "../operations/Producing.ts"
@@ -46,7 +47,11 @@ export function proposalOf(...[subject, schema, options = {}]: Parameters<Regist
   checkArgument("registerSchema()", "subject", subject, text)
   checkArgument("registerSchema()", "schema", schema, schemaData)
   checkArgument("registerSchema()", "options", options, fields(REGISTER))
-  return { ...options, subject, schema: typeof schema === "string" ? schema : JSON.stringify(schema) }
+  return {
+    ...options,
+    subject,
+    schema: typeof schema === "string" ? schema : exactJson("registerSchema()", "schema", schema)
+  }
 }
 
 export const makeRegisterSchema = (harness: Harness): RegisterSchema =>
