@@ -6,7 +6,9 @@ import { setShareOffsets, shareOffsets } from "@chronik-effect/client/admin/Shar
 import { createTopic } from "@chronik-effect/client/admin/TopicAdmin.ts"
 import { GroupMember } from "@chronik-effect/client/consume/GroupMember.ts"
 import { retryTopicOf, topicNameOf, waitTopicOf } from "@chronik-effect/client/jobs/JobTopics.ts"
+import { ownConfigsOf } from "@chronik-effect/client/jobs/KeptJobs.ts"
 import { makeProducer } from "@chronik-effect/client/produce/Produce.ts"
+import { UNFINISHED } from "@chronik-effect/core/config/TopicConfig.ts"
 import { REDRIVE_PREFIX } from "@chronik-effect/core/model/TopicRoles.ts"
 import { Operation, PatternType, Permission, ResourceType } from "@chronik-effect/core/security/Acl.ts"
 import { Effect } from "effect"
@@ -191,6 +193,20 @@ it("moves a queue's topics and groups with its job topic, even if the mirror had
     earlierTopics: topics,
     unknowns: [has("only pausing"), has("name no topic for them: late."), has("queue.retry.late.emails")]
   })
+})
+
+it("keeps the unfinished jobs of a queue whose source has no config for that, as in Apache Kafka", async () => {
+  await create("plain")
+  await createQueue("emails", "dlq.emails")
+  await createQueue("brief")
+  await run(
+    alterConfigs(source, { kind: "topic", name: "brief" }, [{ _tag: "Set", name: UNFINISHED, value: "expire" }])
+  )
+  await save({})
+  await reportOf()
+  const topics = ["emails", "dlq.emails", retryTopicOf("emails workers", "emails"), "brief", "plain"]
+  const configs = await run(Effect.forEach(topics, (topic) => ownConfigsOf(target, topic)))
+  expect(configs.map((own) => own!.get(UNFINISHED))).toEqual(["keep", "keep", "keep", "expire", undefined])
 })
 
 it("follows a queue that starts after the mirror, and keeps it whole if a cutover skips its job topic", async () => {

@@ -106,7 +106,7 @@ const select = Effect.fnUntraced(function* (
 ): Effect.fn.Return<{ mirror: Mirror; queues: Follower; companions: ReadonlyArray<string> }, ClientError> {
   const survey = new QueueSurvey(clusters, wants)
   yield* survey.refresh
-  const mirror: Mirror = { ...clusters, ...wants, wantsTopic: survey.wantsTopic }
+  const mirror: Mirror = { ...clusters, ...wants, wantsTopic: survey.wantsTopic, holdsJobs: survey.holdsJobs }
   return { mirror, queues: survey.follower(mirror, isCutover), companions: survey.companions }
 })
 

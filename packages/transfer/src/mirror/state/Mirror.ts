@@ -14,6 +14,8 @@ export interface Mirror {
   readonly clusterId: string
   readonly state: MirrorState
   readonly wantsTopic: (name: string, isMirrored: boolean) => boolean
+  /** Whether a topic of the source holds the jobs, retries or dead letters of a queue. */
+  readonly holdsJobs?: (name: string) => boolean
   /** Whether the topics are selected by their exact names, so that a hidden one cannot go unnoticed. */
   readonly namesItsTopics?: boolean
   readonly wantsGroup: (id: string) => boolean

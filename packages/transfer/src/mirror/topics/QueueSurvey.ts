@@ -8,7 +8,7 @@ import { ifOffered } from "@chronik-effect/client/connection/Refusal.ts"
 import { companionsOf, type Subscription } from "@chronik-effect/client/jobs/Companions.ts"
 import { mirrorPhase } from "@chronik-effect/core/config/MirrorSource.ts"
 import { IMPORT_SOURCE } from "@chronik-effect/core/config/TopicConfig.ts"
-import { WAIT_PREFIX } from "@chronik-effect/core/model/TopicRoles.ts"
+import { hasRole, WAIT_PREFIX } from "@chronik-effect/core/model/TopicRoles.ts"
 import { ShareFetchApi } from "@chronik-effect/core/protocol/messages/78_ShareFetch.ts"
 import * as Effect from "effect/Effect"
 import { DEAD_LETTER_TOPIC, ownConfigs } from "../../backup/ShareGroupConfigs.ts"
@@ -42,6 +42,8 @@ export class QueueSurvey {
   #queues: Queues
   #topics: ReadonlyArray<string> = []
   #groups: ReadonlySet<string> = new Set()
+  /** The companions that exist, and their job topics. */
+  #related: ReadonlySet<string> = new Set()
 
   constructor(clusters: Clusters, flags: TopicFlags) {
     this.#clusters = clusters
@@ -51,6 +53,8 @@ export class QueueSurvey {
   }
 
   readonly wantsTopic: Mirror["wantsTopic"] = (name, isMirrored) => selects(this.#flags, this.#queues, name, isMirrored)
+
+  readonly holdsJobs = (name: string): boolean => this.#related.has(name) && !hasRole(name, "wait", "redrive")
 
   /** They need not exist, or be visible. */
   get companions(): ReadonlyArray<string> {
@@ -81,6 +85,7 @@ export class QueueSurvey {
     }
     this.#queues = { owners, hasCopy, isMoved }
     this.#topics = names
+    this.#related = related
     this.#groups = new Set(listed.map(({ groupId }) => groupId))
   })
 

@@ -5,7 +5,7 @@ import { brokerError, ClientError, clientError } from "@chronik-effect/client/co
 import type { TopicMetadata } from "@chronik-effect/client/connection/KafkaClient.ts"
 import { type MirrorPhase, mirrorPhase, mirrorSource } from "@chronik-effect/core/config/MirrorSource.ts"
 import { hasTier } from "@chronik-effect/core/config/RestoredTier.ts"
-import { IMPORT_SOURCE, MAX_MESSAGE_BYTES_LIMIT } from "@chronik-effect/core/config/TopicConfig.ts"
+import { IMPORT_SOURCE, MAX_MESSAGE_BYTES_LIMIT, UNFINISHED } from "@chronik-effect/core/config/TopicConfig.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { SCHEMAS_TOPIC } from "@chronik-effect/core/model/TopicRoles.ts"
 import { chunksOf } from "effect/Array"
@@ -229,7 +229,7 @@ const signatureOf = ({ original, copy, mark }: Sides, { all }: TopicConfigs): st
 
 /** Returns what the copy should be, or why there can be none. */
 function wantedOf(
-  { clusterId }: Mirror,
+  { clusterId, holdsJobs }: Mirror,
   sides: Sides & { readonly factor: number; readonly copyFactor: number | undefined },
   source: TopicConfigs | string,
   current: TopicConfigs | string | undefined,
@@ -246,6 +246,10 @@ function wantedOf(
   const translation = translateConfigs(withStandIns(source, own), own, replicationFactor, target)
   if (typeof translation === "string") return { _tag: "topic-configs-unsupported", topic: name, detail: translation }
   const { configs, notes } = translation
+  if (target.canKeepUnfinished && !(UNFINISHED in configs) && holdsJobs?.(name)) {
+    configs[UNFINISHED] = "keep"
+    notes.push(`${UNFINISHED}=keep is set, because the topic belongs to a job queue.`)
+  }
   const reason = factor === 2 && replicationFactor > 2 ? ", because two replicas tolerate no failure here" : ""
   if (replicationFactor !== factor)
     notes.push(`The replication factor is ${replicationFactor} instead of ${factor}${reason}.`)
