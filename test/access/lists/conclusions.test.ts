@@ -110,7 +110,7 @@ it("backup and restore, with the documented permissions", async () => {
   await root.deleteTopic({ topic })
   await run("root", "acl add shop create,write,alter-configs --topic shop.*")
   await run("root", "acl add shop read,alter-configs --group shop.*")
-  expect(await run("shop", "restore", directory)).toContain(`unless the topic queue.keep.${topic} exists`)
+  expect(await run("shop", "restore", directory)).toMatch(/Restored/)
   expect(await denials()).toEqual([])
 })
 

@@ -11,6 +11,7 @@ const ORIGIN = "__queue.origin"
 const ERROR = "__queue.error"
 export const STACK = "__queue.stack"
 const WAIT = "__queue.wait"
+const WAIT_TEXT = /^(\d{1,15}) (\d{1,15})(?: (\S+))?/
 const REPEATS = "__queue.repeats"
 const SKIP = "__queue.skip"
 export const ERROR_LENGTH_MAX = 4_000
@@ -110,11 +111,19 @@ export const withWait = ({ key, value, headers }: Content, { delayMs, sinceMs, o
 
 /** Reverses `withWait`. A record without the header has no delay. */
 export function splitWait({ key, value, headers, timestamp }: ReadRecord): { content: Content; wait: Wait } {
-  const match = /^(\d{1,15}) (\d{1,15})(?: (\S+))?/.exec(headerText(headers, WAIT) ?? "")
+  const match = WAIT_TEXT.exec(headerText(headers, WAIT) ?? "")
   return {
     content: { key, value, headers: without(headers, WAIT) },
     wait: { delayMs: Number(match?.[1] ?? 0), sinceMs: Number(match?.[2]) || timestamp, owner: match?.[3] }
   }
+}
+
+/** Removes the header of `withWait` from a due job. A mover leaves it there only if the job has ended with its topic. */
+export function splitOwner(content: Content): { content: Content; owner: string | undefined } {
+  const owner = WAIT_TEXT.exec(headerText(content.headers, WAIT) ?? "")?.[3]
+  if (owner === undefined) return { content, owner }
+  const { key, value, headers } = content
+  return { content: { key, value, headers: without(headers, WAIT) }, owner }
 }
 
 /** A record for the clock partition. It shortens the waits that began up to the millisecond of its append. */

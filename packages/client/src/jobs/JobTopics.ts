@@ -1,12 +1,6 @@
 /** The names and the layout of the topics in which jobs wait. Workers of all releases must agree on them. */
 import { utf8Bytes } from "@chronik-effect/core/base/Bytes.ts"
-import {
-  DEAD_LETTER_PREFIX,
-  KEEP_PREFIX,
-  REDRIVE_PREFIX,
-  RETRY_PREFIX,
-  WAIT_PREFIX
-} from "@chronik-effect/core/model/TopicRoles.ts"
+import { DEAD_LETTER_PREFIX, REDRIVE_PREFIX, RETRY_PREFIX, WAIT_PREFIX } from "@chronik-effect/core/model/TopicRoles.ts"
 import { murmur2 } from "@chronik-effect/core/record/Partitioner.ts"
 
 export const VALID_NAME = /^(?!__)[\w.-]{1,249}$/
@@ -52,18 +46,6 @@ export function waitTopicOf(destination: string): string {
 
 /** The topic that stores a group's marks. This is also the transactional id of the group's redrives. */
 export const redriveLogOf = (group: string): string => topicNameOf(REDRIVE_PREFIX, group)
-
-/** While this empty topic exists, the delayed jobs and retries of `topic` do not end with it. */
-export const keepTopicOf = (topic: string): string => deadLetterTopicOf(topic, KEEP_PREFIX)
-
-/** Returns whether `name` is the wait topic of `topic`, or looks like its retry topic for some group. */
-export function mayHoldJobsOf(name: string, topic: string): boolean {
-  if (!name.startsWith(RETRY_PREFIX)) return name === waitTopicOf(topic)
-  const readable = name.slice(0, name.lastIndexOf("-"))
-  if (readable.length < READABLE_LENGTH_MAX) return readable.endsWith(`.${topic}`)
-  const words = readable.slice(RETRY_PREFIX.length).split(".")
-  return words.length === 1 || words.some((_, at) => topic.startsWith(words.slice(at).join(".")))
-}
 
 /** The partition of a wait topic whose records only tell the time. */
 export const CLOCK_PARTITION = 0

@@ -8,10 +8,9 @@ import * as Semaphore from "effect/Semaphore"
 import { ifAllowed } from "../admin/Permitted.ts"
 import type { ClientError } from "../connection/ClientError.ts"
 import type { KafkaClient } from "../connection/KafkaClient.ts"
-import { keepTopicOf } from "./JobTopics.ts"
 import { hasEnded, isReplaced, type Observed, ownerText, parseOwner, shortId, type TopicIds } from "./Ownership.ts"
 import { type Range, rangesOf, readPage } from "./Pages.ts"
-import { configsOf, topicExists } from "./TopicSetup.ts"
+import { configsOf } from "./TopicSetup.ts"
 
 /** One broker's metadata can be stale, so this many must agree on a new owner. All must agree before a job ends. */
 const WITNESSES = 3
@@ -55,21 +54,16 @@ const firstTimestampIn = Effect.fnUntraced(function* (
   return first?.timestamp ?? UNKNOWN_MS
 })
 
-/** The records of a restored topic do not tell its age, because it may have had none. */
+/** The records of a topic that is being restored do not tell its age yet. */
 const oldestMsOf = Effect.fnUntraced(function* (
   client: KafkaClient,
   topic: string
 ): Effect.fn.Return<number, ClientError> {
-  if (yield* topicExists(client, keepTopicOf(topic))) return UNKNOWN_MS
   if ((yield* configsOf(client, topic)).get("import.source")) return UNKNOWN_MS
   return Math.min(
     ...(yield* Effect.forEach(yield* rangesOf(client, topic), (range) => firstTimestampIn(client, range)))
   )
 })
-
-export const endedMessage = (topic: string, count: number, what: "delayed jobs" | "retries"): string =>
-  `Topic ${topic} was deleted and created again, so its earlier ${what} do not run. Dropped ${count} of them. ` +
-  `To keep the others, create the topic ${keepTopicOf(topic)}.`
 
 export class Owners {
   readonly #client: KafkaClient

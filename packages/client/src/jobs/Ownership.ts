@@ -1,5 +1,5 @@
 /**
- * Decides whether a delayed job or a retry has ended with its topic. A wrong answer loses a job, so every doubt keeps it.
+ * Decides whether a delayed job or a retry has ended with its topic, and so becomes a dead letter. In any doubt, it runs.
  *
  * A copy's owner names the id of its job topic, the id of the wait or retry topic that holds it, and the time. A mirror or
  * a restore of the cluster changes both ids, whereas a job topic that is created again changes only the first.
@@ -20,7 +20,7 @@ export interface Observed extends TopicIds {
   readonly oldestMs: number
 }
 
-/** Ids that collide in these characters only keep a job. */
+/** Ids that collide in these characters only let a job run. */
 export const shortId = (topicId: string): string => topicId.slice(0, 8)
 
 export const ownerText = ({ jobs, holder, atMs }: Owner): string => `${jobs}.${holder}.${Math.ceil(atMs).toString(36)}`

@@ -3,16 +3,10 @@
  * come from here. A copy of a job gets the protection of its original, so every name contains that topic or that group.
  */
 import { lettersGroupOf } from "@chronik-effect/core/model/LettersGroup.ts"
-import {
-  DEAD_LETTER_PREFIX,
-  KEEP_PREFIX,
-  REDRIVE_PREFIX,
-  RETRY_PREFIX,
-  WAIT_PREFIX
-} from "@chronik-effect/core/model/TopicRoles.ts"
+import { DEAD_LETTER_PREFIX, REDRIVE_PREFIX, RETRY_PREFIX, WAIT_PREFIX } from "@chronik-effect/core/model/TopicRoles.ts"
 import { Operation, ResourceType } from "@chronik-effect/core/security/Acl.ts"
 import type { Need, OperationName } from "@chronik-effect/core/security/Denial.ts"
-import { deadLetterTopicOf, keepTopicOf, readableOf, redriveLogOf, retryTopicOf, waitTopicOf } from "./JobTopics.ts"
+import { deadLetterTopicOf, readableOf, redriveLogOf, retryTopicOf, waitTopicOf } from "./JobTopics.ts"
 
 export const TASKS = ["produce", "consume", "send", "work", "redrive"] as const
 export type Task = (typeof TASKS)[number]
@@ -66,7 +60,6 @@ export function permissionsOf(task: Task, names: TaskNames): ReadonlyArray<Grant
   const retries = retriesOf(group, topic)
   const waiting = derived(retries, WAIT_PREFIX, waitTopicOf)
   const marks = derived(group, REDRIVE_PREFIX, redriveLogOf)
-  const keep = onTopic(derived(topic, KEEP_PREFIX, keepTopicOf), ["DESCRIBE"], "See whether jobs outlast their topic")
   switch (task) {
     case "produce":
       return [
@@ -92,8 +85,7 @@ export function permissionsOf(task: Task, names: TaskNames): ReadonlyArray<Grant
         ...onTopic(waiting, [...MAINTAIN, "READ", "DELETE"], "Store retries until they are due, and move them"),
         ...onTopic(delayed, ["READ", "WRITE", "DELETE", "DESCRIBE_CONFIGS"], "Move delayed jobs"),
         ...[waiting, delayed].flatMap((one) => onGroup(one, ["READ"], "Elect the worker that moves jobs")),
-        ...[waiting, delayed].flatMap((one) => onTransaction(one, ["WRITE"], "Move each job exactly once")),
-        ...keep
+        ...[waiting, delayed].flatMap((one) => onTransaction(one, ["WRITE"], "Move each job exactly once"))
       ]
     case "redrive":
       return [
@@ -104,8 +96,7 @@ export function permissionsOf(task: Task, names: TaskNames): ReadonlyArray<Grant
         ...onTransaction(marks, ["WRITE"], "Redrive each job exactly once"),
         ...onGroup({ ...deadLetter, name: lettersGroupOf(deadLetter.name) }, ["READ"], "Let marked letters expire"),
         ...[waiting, delayed].flatMap((one) => onTopic(one, ["READ"], "List waiting jobs")),
-        ...[waiting, delayed].flatMap((one) => onGroup(one, ["DESCRIBE"], "See which jobs have been moved")),
-        ...keep
+        ...[waiting, delayed].flatMap((one) => onGroup(one, ["DESCRIBE"], "See which jobs have been moved"))
       ]
   }
 }

@@ -15,7 +15,6 @@ import { deadLetterNameOf, findDeadLetterTopic, findJobGroup, type JobGroup, wai
 import { type Content, type History, splitHistory, splitWait } from "../jobs/JobHeaders.ts"
 import { isJobId, jobIdOf, shownIdOf, storedIdOf } from "../jobs/JobId.ts"
 import { retryTopicOf, waitTopicOf } from "../jobs/JobTopics.ts"
-import { Owners } from "../jobs/Owners.ts"
 import { rangesOf, scan } from "../jobs/Pages.ts"
 import { grantsOf, isDenial } from "../jobs/TaskAdvice.ts"
 import { WaitTimes } from "../jobs/WaitTimes.ts"
@@ -103,8 +102,6 @@ const listWaiting = Effect.fnUntraced(function* (client: KafkaClient, { name, to
       count += waiting.count
       if (waiting.undecided > 0) findings.push(...(yield* openTransactionsIn(client, waitTopicOf(destination))))
       const times = new WaitTimes()
-      const countByOwner = new Map<string | undefined, number>()
-      const earliest: Array<{ readonly job: (typeof jobs)[number]; readonly owner: string | undefined }> = []
       yield* scan(client, waiting.clock, (record) => times.add(record), scanBytesOf(limit))
       const isComplete = yield* scan(
         client,
@@ -115,21 +112,12 @@ const listWaiting = Effect.fnUntraced(function* (client: KafkaClient, { name, to
           const place = { ...range, offset: record.offset, timestamp: record.timestamp }
           const jobId = history ? jobIdOf(history, content) : (storedIdOf({ ...place, topic }, content) ?? null)
           const job = { ...listed(jobId, topic, content, history), dueAtMs: times.endOf(wait) }
-          const { owner } = history ?? wait
-          countByOwner.set(owner, (countByOwner.get(owner) ?? 0) + 1)
-          keepEarliest(earliest, { job, owner }, limit, (one) => one.job.dueAtMs)
+          keepEarliest(jobs, job, limit, ({ dueAtMs }) => dueAtMs)
         },
         scanBytesOf(limit)
       )
       if (!isComplete)
         findings.push(findingOf("unknown", SENTENCES, { _tag: "waiting-jobs-unread", topic: waitTopicOf(destination) }))
-      const owners = [...countByOwner.keys()]
-      const holder = destination === topic ? waitTopicOf(topic) : destination
-      const haveEnded = yield* new Owners(client, topic, holder).haveEnded(owners)
-      const ended = new Set(owners.filter((_, index) => haveEnded[index]))
-      for (const owner of ended) count = Math.max(0, count - countByOwner.get(owner)!)
-      for (const { job, owner } of earliest)
-        if (!ended.has(owner)) keepEarliest(jobs, job, limit, ({ dueAtMs }) => dueAtMs)
     }
   }
   if (!(yield* seesWhole(client, "topics")))

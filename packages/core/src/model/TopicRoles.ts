@@ -19,13 +19,10 @@ export const WAIT_PREFIX = "queue.wait."
 export const REDRIVE_PREFIX = "queue.redriven."
 /** The first word of a key in such a topic, if its record is a claim to a turn. */
 export const CLAIM_KEY = "claim"
-/** While such an empty topic exists, the waiting jobs of a deleted topic are kept. */
-export const KEEP_PREFIX = "queue.keep."
 /** Only a default, so it gives no role: a group's config names its dead-letter topic. */
 export const DEAD_LETTER_PREFIX = "dlq."
 
-export type TopicRole =
-  "offsets" | "transactions" | "share-state" | "schemas" | "mirror" | "retry" | "wait" | "redrive" | "keep"
+export type TopicRole = "offsets" | "transactions" | "share-state" | "schemas" | "mirror" | "retry" | "wait" | "redrive"
 
 const NAMES: ReadonlyMap<string, TopicRole> = new Map([
   [OFFSETS_TOPIC, "offsets"],
@@ -39,8 +36,7 @@ const NAMES: ReadonlyMap<string, TopicRole> = new Map([
 const PREFIXES: ReadonlyArray<readonly [prefix: string, role: TopicRole]> = [
   [RETRY_PREFIX, "retry"],
   [WAIT_PREFIX, "wait"],
-  [REDRIVE_PREFIX, "redrive"],
-  [KEEP_PREFIX, "keep"]
+  [REDRIVE_PREFIX, "redrive"]
 ]
 
 /** Returns undefined for a topic that a user has named. */

@@ -4,6 +4,7 @@ import {
   type Content,
   headerText,
   splitHistory,
+  splitOwner,
   splitRepeats,
   splitWait,
   type Wait,
@@ -44,6 +45,12 @@ export function dueContentOf(destination: string, partition: number, at: ReadRec
   return identified(destination, place, content)
 }
 
+/** Leaves its owner on a due job that has ended with its topic, so that each group makes it a dead letter. */
+export const endedOf = (copy: Copy): Copy => ({
+  ...copy,
+  record: { ...copy.record, ...withWait(copy.record, copy.job.wait) }
+})
+
 /** Returns what to store in place of a copy that has failed. */
 export function substituteOf(copy: Copy, isTooLarge: boolean): Copy {
   const { job, partition, record } = copy
@@ -74,7 +81,7 @@ export class FoundCopies {
   }
 
   addArrived(record: ReadRecord): void {
-    const fingerprint = fingerprintOf(splitRepeats(record).content)
+    const fingerprint = fingerprintOf(splitRepeats(splitOwner(record).content).content)
     this.#arrived.set(idOf(this.#destination, record), { fingerprint, atMs: record.timestamp })
   }
 

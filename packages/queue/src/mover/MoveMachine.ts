@@ -61,8 +61,7 @@ export interface Situation {
 
 export interface Outcome {
   readonly copy: Copy
-  /** A job has `ended` if its topic was deleted and created again, and then needs no copy. */
-  readonly result: "stored" | "ended" | "refused" | "too large"
+  readonly result: "stored" | "refused" | "too large"
 }
 
 const pauseUntil = (untilMs: number): Step => ({ _tag: "Wait", untilMs, watched: [] })

@@ -5,7 +5,8 @@ import { type ClientError, clientError } from "@chronik-effect/client/connection
 import { backoffMs } from "@chronik-effect/client/connection/Retry.ts"
 import { type Content, type Wait, withWait } from "@chronik-effect/client/jobs/JobHeaders.ts"
 import { CLOCK_PARTITION, partitionFor, waitTopicOf } from "@chronik-effect/client/jobs/JobTopics.ts"
-import { endedMessage, Owners } from "@chronik-effect/client/jobs/Owners.ts"
+import { keepUnfinished } from "@chronik-effect/client/jobs/KeptJobs.ts"
+import { Owners } from "@chronik-effect/client/jobs/Owners.ts"
 import { topicExists } from "@chronik-effect/client/jobs/TopicSetup.ts"
 import type { BatchingProducer } from "@chronik-effect/client/produce/BatchingProducer.ts"
 import { recover } from "@chronik-effect/client/share/ShareSession.ts"
@@ -14,7 +15,7 @@ import * as Deferred from "effect/Deferred"
 import * as Effect from "effect/Effect"
 import { isDeleted } from "../topics/Setup.ts"
 import { type Arrivals, UNWATCHED_MS_MAX } from "./Arrivals.ts"
-import { type Copy, idOf } from "./Copies.ts"
+import { type Copy, endedOf, idOf } from "./Copies.ts"
 import { Election, type Term } from "./Election.ts"
 import type { Position } from "./Lane.ts"
 import { MoveMachine, type Outcome, type Step } from "./MoveMachine.ts"
@@ -172,13 +173,13 @@ class Mover {
       case "Transact": {
         const positions = step.offsets.map((one) => ({ topic: topic.name, ...one }))
         return Effect.map(
-          this.#withoutEnded(step.copies, (copies) => this.#writer.transact(copies, { ...term.member, positions })),
+          this.#markingEnded(step.copies, (copies) => this.#writer.transact(copies, { ...term.member, positions })),
           (outcomes) => machine.confirmTransaction(outcomes)
         )
       }
       case "Copy":
         return Effect.map(
-          this.#withoutEnded(step.copies, (copies) => this.#writer.copy(copies)),
+          this.#markingEnded(step.copies, (copies) => this.#writer.copy(copies)),
           (outcomes) => machine.confirmCopy(outcomes, localMs())
         )
       case "Commit":
@@ -193,20 +194,22 @@ class Mover {
     }
   }
 
-  /** Leaves out the delayed jobs that have ended with their topic. The workers do that for retries. */
-  #withoutEnded(
+  /** Marks the delayed jobs that have ended with their topic. A retry always has its owner. */
+  #markingEnded(
     copies: ReadonlyArray<Copy>,
     write: (copies: ReadonlyArray<Copy>) => Effect.Effect<ReadonlyArray<Outcome>, ClientError>
   ): Effect.Effect<ReadonlyArray<Outcome>, ClientError> {
-    const { destination, onError } = this.#options
+    const { client, destination } = this.#options
     return Effect.gen({ self: this }, function* () {
       // Until a job is due, its topic may still be restored.
       const owners = copies.map(({ job, partition }) => (partition === undefined ? job.wait.owner : undefined))
       const haveEnded = yield* this.#owners.haveEnded(owners)
-      const ended = copies.filter((_, index) => haveEnded[index])
-      const written = yield* write(copies.filter((_, index) => !haveEnded[index]))
-      if (ended.length > 0) onError(clientError("unsupported", endedMessage(destination, ended.length, "delayed jobs")))
-      return [...written, ...ended.map((copy): Outcome => ({ copy, result: "ended" }))]
+      if (!haveEnded.includes(true)) return yield* write(copies)
+      // No sender or worker may have used the new topic yet.
+      yield* keepUnfinished(client, { name: destination }).pipe(recover(this.#report))
+      const originals = new Map(copies.map((copy, index) => [haveEnded[index] ? endedOf(copy) : copy, copy]))
+      const written = yield* write([...originals.keys()])
+      return written.map(({ copy, result }): Outcome => ({ copy: originals.get(copy)!, result }))
     })
   }
 

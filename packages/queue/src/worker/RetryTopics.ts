@@ -9,7 +9,7 @@ import type { ClientError } from "@chronik-effect/client/connection/ClientError.
 import { type Content, type History, withHistory } from "@chronik-effect/client/jobs/JobHeaders.ts"
 import { retryTopicOf, waitTopicOf } from "@chronik-effect/client/jobs/JobTopics.ts"
 import { keepUnfinished } from "@chronik-effect/client/jobs/KeptJobs.ts"
-import { endedMessage, Owners } from "@chronik-effect/client/jobs/Owners.ts"
+import { Owners } from "@chronik-effect/client/jobs/Owners.ts"
 import { type Doing, taskAdvice } from "@chronik-effect/client/jobs/TaskAdvice.ts"
 import {
   ensureRetryTopic,
@@ -24,7 +24,7 @@ import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { onTopic } from "@chronik-effect/core/security/Denial.ts"
 import * as Effect from "effect/Effect"
 import type * as Scope from "effect/Scope"
-import { QueueError } from "../api/QueueError.ts"
+import type { QueueError } from "../api/QueueError.ts"
 import { configError } from "../api/Reports.ts"
 import type { Delays } from "../mover/Delays.ts"
 import { Election } from "../mover/Election.ts"
@@ -34,7 +34,6 @@ import type { TopicLookups } from "./TopicLookups.ts"
 
 /** Brokers log each denied request. */
 const DENIED_INTERVAL_MS = 60_000
-const DROP_REPORT_MS = 1_000
 
 export interface RetryTopicsOptions {
   readonly delays: Delays
@@ -56,7 +55,7 @@ export class RetryTopics {
   readonly #direct: Setup
   readonly #delayed: Setup
   readonly #owners: Owners
-  #unreportedDrops = 0
+  readonly #delayedOwners: Owners
   #refusedAtMs = Number.NEGATIVE_INFINITY
   #isRead = false
   #hasWarnedOfDelays = false
@@ -66,6 +65,7 @@ export class RetryTopics {
     this.name = retryTopicOf(group, topic)
     this.#options = options
     this.#owners = new Owners(delays.client, topic, this.name)
+    this.#delayedOwners = new Owners(delays.client, topic, waitTopicOf(topic))
     const direct = [ensureRetryTopic(delays.client, group, topic), this.#read]
     const grow = growLike(delays.client, topic, this.name)
     this.#direct = new Setup(Effect.all(direct), grow, scope)
@@ -129,19 +129,10 @@ export class RetryTopics {
     return Effect.catchIf(Effect.as(sent, true), isForbidden, this.#refused)
   }
 
-  /** Returns whether to drop a retry, because it has ended with its topic. Drops that come together share a report. */
-  drops(owner: string): Effect.Effect<boolean> {
-    const { topic, scope, onError } = this.#options
-    return Effect.gen({ self: this }, function* () {
-      const [hasEnded = false] = yield* this.#owners.haveEnded([owner])
-      if (!hasEnded || this.#unreportedDrops++ > 0) return hasEnded
-      const report = Effect.sync(() => {
-        onError(new QueueError("CONFIG", endedMessage(topic, this.#unreportedDrops, "retries")))
-        this.#unreportedDrops = 0
-      })
-      yield* Effect.forkIn(Effect.ensuring(Effect.sleep(DROP_REPORT_MS), report), scope, { startImmediately: true })
-      return true
-    })
+  /** Returns whether a retry or a delayed job has ended with its topic. `source` is the topic that has delivered it. */
+  hasEnded(source: string, owner: string): Effect.Effect<boolean> {
+    const owners = source === this.name ? this.#owners : this.#delayedOwners
+    return Effect.map(owners.haveEnded([owner]), ([hasEnded]) => hasEnded === true)
   }
 
   /** Warns now if the first retry would fail, and looks for the topics until the scope closes. */

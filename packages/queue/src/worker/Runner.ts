@@ -6,6 +6,7 @@ import {
   type History,
   isProbe,
   splitHistory,
+  splitOwner,
   splitRepeats,
   withStack
 } from "@chronik-effect/client/jobs/JobHeaders.ts"
@@ -33,6 +34,7 @@ const DEFAULT_TIMEOUT_MS = 300_000
 /** How long a job in its last delivery keeps the worker from fetching. */
 const ISOLATION_MS_MAX = 10_000
 const WARNING_INTERVAL_MS = 60_000
+const ENDED = "Its topic was deleted and created again while it waited. Redrive the job to run it, or discard it."
 
 /** A job whose value is set once its payload has been parsed. */
 type StartedJob<T> = Job<T | undefined> & { value: T | undefined }
@@ -64,13 +66,15 @@ const copyOf = ({ key, value, headers }: Content): Content => ({
 /** Returns a job of `topic` as it was sent. A redriven job has no history if it is too large for one. */
 function unpack(topic: string, delivery: Delivery): { content: Content; origin: Omit<History, "error"> } {
   const { record, partition } = delivery
-  const { content, repeats } = splitRepeats(record)
+  const due = delivery.topic === topic ? splitOwner(record) : { content: record, owner: undefined }
+  const { content, repeats } = splitRepeats(due.content)
   const retried = delivery.topic === topic ? undefined : splitHistory(content)
   const attempts = (retried?.history.attempts ?? 0) + repeats
   // A stored job that was redriven may still have its stack trace.
   if (retried !== undefined)
     return { content: withStack(retried.content, ""), origin: { ...retried.history, attempts } }
-  return { content, origin: { topic, partition, offset: record.offset, timestamp: record.timestamp, attempts } }
+  const { offset, timestamp } = record
+  return { content, origin: { topic, partition, offset, timestamp, attempts, owner: due.owner } }
 }
 
 export class Runner<T> {
@@ -201,13 +205,16 @@ export class Runner<T> {
       isLost = true
       abort(jobError(job, "LOCK_LOST", "lost its lock and may run again", cause))
     })
-    if (origin.owner && (yield* retryTopics.drops(origin.owner))) return yield* delivery.acknowledge("accept")
+    // Without a dead letter, the job would be lost, so it runs.
+    const keepsLetters = deadLetters.topic !== undefined || deadLetters.brokerKeeps
+    const hasEnded = keepsLetters && origin.owner && (yield* retryTopics.hasEnded(delivery.topic, origin.owner))
     const moved = waitForMovers(uuid)
     if (moved !== undefined) yield* Effect.raceFirst(moved, Deferred.await(this.#context.abandoned))
     if (isLost) return
-    const error = isRescued
-      ? jobError(job, "LOCK_LOST", "ended without an outcome. It may be crashing its workers")
-      : yield* this.#limitedAttempt(job, delivery)
+    let error: QueueError | undefined
+    if (hasEnded) error = jobError(job, "REJECTED", "did not run", new RejectJob(ENDED))
+    else if (isRescued) error = jobError(job, "LOCK_LOST", "ended without an outcome. It may be crashing its workers")
+    else error = yield* this.#limitedAttempt(job, delivery)
     // A handler may have blocked the event loop until its lock expired. The job then returns, and a copy would double it.
     if (error !== undefined && rules.areKnown && deliveryCount < rules.deliveryLimit) consumer.expireLocks()
     if (error?.code === "TIMED_OUT" || error?.code === "CLOSED") {

@@ -53,18 +53,32 @@ describe("a delayed job and a waiting retry", () => {
     return { ...t, skip }
   }
 
-  it("end with their topic, unlike the next job of the same sender", async () => {
+  it("become dead letters in a new topic, unlike the next job of the same sender", async () => {
     const t = await inNewTopic()
     await t.queue.send(t.topic, "new", { delayMs: HOUR_MS })
     await t.queue.close()
     const next = await setUp(broker)
     await next.queue.work(t.topic, (job) => next.started.push(job), { onError: (error) => next.errors.push(error) })
     const { waiting } = await t.withClient((client) => listJobs(client, t.topic))
-    expect(waiting).toMatchObject({ count: 1, jobs: [{ value: '"new"' }] })
+    expect(waiting).toMatchObject({ count: 3 })
     await t.skip()
-    for (const what of ["delayed jobs", "retries"])
-      await expect.poll(() => next.errors.join()).toContain(`${what} do not run. Dropped 1 of them.`)
+    const letters = await next.deadLetters(2, `dlq.${t.topic}`)
+    const headers = { "__queue.error": expect.stringContaining("deleted and created again") }
+    expect(letters).toMatchObject([
+      { value: '"delayed"', headers },
+      { value: '"retry"', headers }
+    ])
     await expect.poll(() => next.started).toMatchObject([{ value: "new" }])
+    await next.queue.redrive(t.topic)
+    await expect.poll(() => next.started.map(({ value }) => value).sort()).toEqual(["delayed", "new", "retry"])
+    expect(next.started.flatMap(({ headers }) => Object.keys(headers))).toEqual([])
+  })
+
+  it("run in a new topic if their worker keeps no dead letters", async () => {
+    const t = await inNewTopic()
+    await t.work(undefined, { deadLetter: false })
+    await t.skip()
+    await t.untilConfirmed("accept delayed#1", "accept retry#2")
   })
 
   it("run if the topic's records are restored", async () => {
@@ -95,8 +109,7 @@ describe("finished retries", () => {
     await t.withClient((client) => deleteGroup(client, t.topic))
     await t.send("new")
     await t.work()
-    await expect.poll(() => t.errors.join()).toContain("retries do not run")
-    await t.untilConfirmed("accept new#1")
+    await t.untilConfirmed("reject undefined#2", "reject undefined#3", "accept new#1")
   })
 
   it("are deleted with their own group, and unfinished ones stay", async () => {

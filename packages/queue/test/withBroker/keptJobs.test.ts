@@ -3,7 +3,7 @@
 import { setShareOffsets } from "@chronik-effect/client/admin/ShareGroupAdmin.ts"
 import { EARLIEST, listOffset } from "@chronik-effect/client/admin/TopicAdmin.ts"
 import { RetryMsMax } from "@chronik-effect/client/connection/Retry.ts"
-import { keepTopicOf, retryTopicOf, waitTopicOf } from "@chronik-effect/client/jobs/JobTopics.ts"
+import { retryTopicOf, waitTopicOf } from "@chronik-effect/client/jobs/JobTopics.ts"
 import { Owners } from "@chronik-effect/client/jobs/Owners.ts"
 import { rangesOf, scan } from "@chronik-effect/client/jobs/Pages.ts"
 import { ensureWaitTopic } from "@chronik-effect/client/jobs/TopicSetup.ts"
@@ -94,12 +94,12 @@ it("keeps a job that becomes due while its topic is missing", async () => {
   const skip = () => t.withClient((client) => appendSkip(client, waitTopicOf(t.topic), 2 * HOUR_MS))
   await t.work()
   await t.queue.send(t.topic, "a", { delayMs: HOUR_MS })
-  await admin.createTopic({ topic: keepTopicOf(t.topic) })
   await admin.deleteTopic({ topic: t.topic })
   await skip()
   await expect.poll(() => t.errors.join(), { timeout: 60_000 }).toMatch(/1 due jobs stay.*UNKNOWN_TOPIC/)
   await t.create(1)
-  await expect.poll(() => skip().then(() => t.confirmed), { interval: 250 }).toEqual(["accept a#1"])
+  await expect.poll(() => skip().then(() => t.confirmed), { interval: 250 }).toEqual(["reject undefined#1"])
+  expect(await t.deadLetters(1)).toMatchObject([{ value: '"a"' }])
 })
 
 it("keeps a deleted group's retries if it cannot tell whether dead letters need them", async () => {

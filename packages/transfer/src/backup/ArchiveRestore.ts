@@ -114,7 +114,7 @@ export const checkArchiveRestore = Effect.fnUntraced(function* (
   const finish = openTopics(client, plans)
   const steps = { topics: plans, total: archivedBytes(choice), groups, copy, finish }
   const run = Effect.map(
-    performSteps(client, { ...steps, prepare: (plan) => closeTopic(client, plan, progress) }, progress),
+    performSteps({ ...steps, prepare: (plan) => closeTopic(client, plan, progress) }, progress),
     () => ({ ...choice, groups: groups.count, lost: parts.flatMap(({ losses }) => losses.lost) })
   )
   const outline: RestoreOutline = {

@@ -91,7 +91,7 @@ export const checkBackupRestore = Effect.fnUntraced(function* (
     const filling = { plans, unfinished, groups, canOffload, progress }
     const [copy, finish] = [writeTopics(client, filling), finishTopics(client, unfinished, filling)]
     const steps = { topics: unfinished, total: countRecords(unfinished), groups, copy, finish }
-    yield* performSteps(client, { ...steps, prepare: (plan) => prepareTopic(client, plan, progress) }, progress)
+    yield* performSteps({ ...steps, prepare: (plan) => prepareTopic(client, plan, progress) }, progress)
     return { alreadyRestored, groups: groups.count }
   })
   const outlines = pending.map((plan) => outlineTopic(plan, plan.savedName))

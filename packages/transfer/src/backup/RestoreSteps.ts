@@ -1,9 +1,7 @@
 /** The order in which `restore` writes, from a backup and from an archive alike (docs/internals/restore.md). */
 import type { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
-import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 import * as Effect from "effect/Effect"
 import type { TransferError } from "../errors/TransferError.ts"
-import { keepWaitingJobs } from "./KeptJobs.ts"
 import type { Progress } from "./Progress.ts"
 
 const TOPICS_AT_ONCE = 16
@@ -34,11 +32,9 @@ export interface PlannedGroups {
 
 /** Retention keeps only the jobs of groups that exist, so the groups come before any topic is finished. */
 export const performSteps = Effect.fnUntraced(function* <Topic extends { readonly name: string }, E>(
-  client: KafkaClient,
   { topics, total, prepare, groups, copy, finish }: RestoreSteps<Topic, E>,
   progress: Progress
 ): Effect.fn.Return<void, E | ClientError | TransferError> {
-  yield* keepWaitingJobs(client, topics, progress.warn)
   progress.start("Restoring", total)
   progress.isResumable = true
   yield* Effect.forEach(topics, prepare, { concurrency: TOPICS_AT_ONCE, discard: true })

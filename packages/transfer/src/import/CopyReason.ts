@@ -1,7 +1,6 @@
 /** The warnings of a backup or a restore. `--json` prints these reasons, so their tags and fields are public. */
 
 import { fewReplicasWarning } from "@chronik-effect/client/health/FewReplicas.ts"
-import { keepTopicOf } from "@chronik-effect/client/jobs/JobTopics.ts"
 import { sentenceOf } from "@chronik-effect/core/model/Reason.ts"
 import { flagText } from "@chronik-effect/core/text/Command.ts"
 import { sizeText } from "@chronik-effect/core/text/Units.ts"
@@ -58,9 +57,6 @@ const SENTENCES = {
     "If these topics are job queues, the backup may lack their delayed jobs, retries or dead letters, because ACLs can hide topics from this user.",
   "backup-may-lack-groups": () =>
     "The backup has only the offsets of the groups that this user may describe. ACLs can hide others.",
-  "waiting-jobs-unknown": ({ topics }: { topics: ReadonlyArray<string> }) =>
-    `ACLs can hide topics from this user, so it is unknown whether delayed jobs or retries wait for ${topics.length === 1 ? topics[0] : "the new topics"}. ` +
-    `The job queue drops such jobs unless the topic ${keepTopicOf(topics.length === 1 ? topics[0]! : "TOPIC")} exists.`,
   "share-group-missing": ({ group }: { group: string }) =>
     `The backup lacks share group ${group}: it was just deleted, or share groups are disabled.`,
   "backup-before-transaction": ({
@@ -104,10 +100,6 @@ const SENTENCES = {
     `Topic ${topic} gets ${config}=${value}, which was the default in the source cluster.`,
   "local-retention-fitted": ({ topic, config, value }: Topic & { config: string; value: string }) =>
     `Topic ${topic} gets ${config}=${value}, to match its total retention.`,
-  "keep-topic-created": ({ topic, keepTopic }: Topic & { keepTopic: string }) =>
-    `Created the empty topic ${keepTopic}, which keeps the delayed jobs and retries of ${topic}. Delete it after they have run.`,
-  "keep-topic-missing": ({ topic, keepTopic, detail }: Topic & { keepTopic: string; detail: string }) =>
-    `The job queue may DROP the delayed jobs and retries of ${topic}. To keep them, create the topic ${keepTopic} now. ${detail}`,
   "restore-resumed": ({ topic, time }: { topic: string | undefined; time: string }) =>
     `Resuming the restore of ${topic} as of ${time}. To start over, delete the topic.`,
   "topic-was-mirrored": ({ topic, time }: Topic & { time: string }) =>

@@ -302,7 +302,7 @@ describe("backup and restore", () => {
       copy: Effect.void,
       finish
     }
-    const restoring = on(target, (client) => performSteps(client, steps, { start: () => {} } as never))
+    const restoring = on(target, () => performSteps(steps, { start: () => {} } as never))
     await expect(restoring).rejects.toMatchObject({ reason })
   })
 

@@ -4,7 +4,6 @@ import type { ClientError } from "@chronik-effect/client/connection/ClientError.
 import { IMPORT_SOURCE } from "@chronik-effect/core/config/TopicConfig.ts"
 import { NEW_PARTITIONS_MAX } from "@chronik-effect/core/metadata/Decide.ts"
 import * as Effect from "effect/Effect"
-import { keepWaitingJobs } from "../../backup/KeptJobs.ts"
 import { importedEnd } from "../../import/Importer.ts"
 import { swapImportSources } from "../../import/ImportState.ts"
 import { alterCopies, createCopies, type Failures } from "../../import/TopicRequests.ts"
@@ -98,7 +97,6 @@ const advance = Effect.fnUntraced(function* (
   const fresh = topics.filter(({ state }) => state === "new")
   const empty = topics.filter(({ state }) => state === "empty")
   const short = copies.filter(({ targetPartitions, partitions }) => targetPartitions < partitions)
-  yield* keepWaitingJobs(target, [...fresh, ...empty], mirror.warn)
   return [
     ...(yield* alterCopies(target, guarded)),
     ...(yield* each(short, (one) =>
