@@ -21,7 +21,6 @@ import type { AdminClient } from "@chronik-effect/admin/index.ts"
 import { boolean, type Checks, satisfying, text } from "@chronik-effect/core/base/Arguments.ts"
 import { configOf } from "@chronik-effect/platform/input/EffectOptions.ts"
 import { yieldableError } from "@chronik-effect/platform/runtime/YieldableError.ts"
-import { defaultNodeConfig } from "@chronik-effect/server/config/NodeDefaults.ts"
 import { OBSERVER, type Observer } from "@chronik-effect/server/observe/Observer.ts"
 import type * as Config from "effect/Config"
 import * as Context from "effect/Context"
@@ -29,7 +28,7 @@ import * as Effect from "effect/Effect"
 import * as Layer from "effect/Layer"
 import { type EffectOptions, plainOption, withFields } from "./broker/EffectOptions.ts"
 import { EMBEDDED_CHECKS } from "./broker/OptionChecks.ts"
-import { readOptions, warnAbout } from "./broker/OptionReading.ts"
+import { readOptions } from "./broker/OptionReading.ts"
 import { type EmbeddedOptions as BrokerOptions, type EmbeddedBroker, startEmbedded } from "./index.ts"
 import { logLevelOf, makeLog } from "./telemetry/Logs.ts"
 import { makeMetricMirror } from "./telemetry/Metrics.ts"
@@ -127,24 +126,19 @@ const LAYER_CHECKS: Checks<LayerOptions> = {
 }
 
 function durableOptions(given: LayerOptions): LayerOptions {
-  if (given?.dataDir === null) {
-    const { dataDir } = defaultNodeConfig
-    warnAbout("layer()", `dataDir is null, so the data is stored in ${dataDir}. Set dataDir, or use layerMemory().`)
-    return durableOptions({ ...given, dataDir })
-  }
-  const options = readOptions<LayerOptions>("layer()", given, LAYER_CHECKS)
-  if (options.dataDir === undefined) {
-    warnAbout("layer()", "without dataDir, the data is lost when the broker closes. Set dataDir, or use layerMemory().")
-  }
-  return options
+  const options = readOptions("layer()", given, LAYER_CHECKS)
+  if (options.dataDir !== undefined) return options
+  throw new TypeError(
+    "layer(): dataDir is not set. Set it to a directory, or use layerMemory() for data that may be lost."
+  )
 }
 
 function memoryOptions(given: LayerOptions): LayerOptions {
   const options = readOptions("layerMemory()", given, LAYER_CHECKS)
-  if (options.dataDir !== undefined) {
-    warnAbout("layerMemory()", "dataDir is set, so the data is stored on disk. Remove dataDir, or use layer().")
-  }
-  return options
+  if (options.dataDir === undefined) return options
+  throw new TypeError(
+    "layerMemory(): dataDir is set, but the data would stay in memory. Remove dataDir, or use layer()."
+  )
 }
 
 const make = (read: () => LayerOptions): Layer.Layer<Broker, BrokerNotStarted> =>

@@ -1,6 +1,3 @@
-import { existsSync, mkdtempSync, rmSync } from "node:fs"
-import { tmpdir } from "node:os"
-import { join } from "node:path"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { MetadataApi } from "@chronik-effect/core/protocol/messages/03_Metadata.ts"
 import { FindCoordinatorApi } from "@chronik-effect/core/protocol/messages/10_FindCoordinator.ts"
@@ -9,7 +6,7 @@ import { DescribeConfigsApi } from "@chronik-effect/core/protocol/messages/32_De
 import { readOptions } from "@chronik-effect/embedded/broker/OptionReading.ts"
 import * as Chronik from "@chronik-effect/embedded/effect.ts"
 import { Effect, Layer } from "effect"
-import { expect, onTestFinished, test, vi } from "vitest"
+import { expect, test } from "vitest"
 import { applyKitOptions } from "../src/api/KitOptions.ts"
 import { BROKER_CHECKS } from "../src/api/OptionChecks.ts"
 import { Harness } from "../src/harness/Harness.ts"
@@ -17,13 +14,6 @@ import { clientSettings, startBroker, startCluster } from "../src/index.ts"
 import { connectTo } from "./FaultWire.ts"
 
 // The casts stand for callers that have no type checker.
-
-function collectWarnings(): ReadonlyArray<string> {
-  const warnings: Array<string> = []
-  const spy = vi.spyOn(process, "emitWarning").mockImplementation((warning) => void warnings.push(String(warning)))
-  onTestFinished(() => spy.mockRestore())
-  return warnings
-}
 
 test.for<[unknown, string]>([
   [{ partition: 3 }, 'startBroker(): there is no option "partition". Did you mean "partitions"?'],
@@ -39,17 +29,29 @@ test.for<[unknown, string]>([
   [{ users: { alice: 1234 } }, 'users["alice"] must be a string.'],
   [{ users: { alice: undefined } }, 'users["alice"] must be a string.'],
   [{ dataDir: "data", durability: "durabel" }, 'Did you mean "durable"?'],
+  [{ durability: "durable" }, "durability needs dataDir"],
+  [{ dataDir: "d", durability: "ephemeral" }, 'not "ephemeral"'],
+  [{ dataDir: null }, "dataDir must be the path of a directory, not null."],
+  [{ port: Number.NaN }, "port must be an integer from 0 to 65535, not NaN."],
+  [{ host: "" }, '"0.0.0.0" for all interfaces, not "".'],
+  [{ logLevel: "verbose" }, 'not "verbose"'],
+  [{ replicas: 3 }, 'there is no option "replicas".'],
+  [{ toString: 3 }, 'there is no option "toString".'],
+  [{ partitions: 3, config: { "num.partitions": 2 } }, 'partitions conflicts with config["num.partitions"].'],
+  [{ schemaRegistry: true, config: { "schema.registry.enable": false } }, "schemaRegistry conflicts with"],
+  [{ users: { alice: "a" }, config: { "sasl.jaas.config": "b" } }, "users conflicts with"],
+  [{ port: 1, config: { listeners: "PLAINTEXT://127.0.0.1:0" } }, "port conflicts with"],
   [{ strict: "no" }, 'strict must be true or false, not "no".'],
   [{ fetchWait: 0 }, 'fetchWait must be "client" or a duration of at least 1 ms, not 0.']
 ])("startBroker rejects %o", async ([options, message]) => {
   await expect(startBroker(options as never)).rejects.toThrow(message)
 })
 
-test.for<[given: unknown, read: object, warning?: string]>([
+test.for<[given: unknown, read: object]>([
   [null, {}],
   [
     { port: "19092", adminPort: "", partitions: 3n },
-    { port: 19092, adminPort: 0, partitions: 3 }
+    { port: 19092, partitions: 3 }
   ],
   [{ port: undefined, host: null, adminPort: null, users: false, config: [], logLevel: "", other: null }, {}],
   [Object.create({ partitions: "3" }), { partitions: 3 }],
@@ -66,23 +68,12 @@ test.for<[given: unknown, read: object, warning?: string]>([
     { dataDir: "d", durability: "unsafe-no-fsync" },
     { dataDir: "d", durability: "unsafe-no-fsync" }
   ],
-  [{ durability: "durable" }, {}, "the data is lost when the broker closes"],
-  [{ dataDir: "d", durability: "ephemeral" }, {}, "dataDir is ignored"],
-  [{ dataDir: null }, {}, "the data stays in memory"],
-  [{ port: Number.NaN }, { port: 0 }, "port is NaN"],
-  [{ host: "" }, { host: "" }, "all interfaces"],
-  [{ logLevel: "verbose" }, {}, 'logLevel "verbose" is ignored'],
-  [{ replicas: 3, toString: 3 }, {}, 'unknown options are ignored: "replicas", "toString".'],
-  [{ partition: 0, partitions: 3 }, { partitions: 3 }, 'ignored: "partition".'],
   [
-    { partitions: 3, config: { "num.partitions": 2 } },
-    { partitions: 3, config: { "num.partitions": "2" } },
-    "partitions is ignored"
+    { partitions: 2, config: { "num.partitions": 2 } },
+    { partitions: 2, config: { "num.partitions": "2" } }
   ]
-])("reads the options %o", ([given, read, warning]) => {
-  const warnings = collectWarnings()
+])("reads the options %o", ([given, read]) => {
   expect(readOptions("startBroker()", given as never, BROKER_CHECKS)).toStrictEqual(read)
-  expect(warnings).toEqual(warning === undefined ? [] : [expect.stringContaining(warning)])
 })
 
 test("a layer with a misspelled option fails with BrokerNotStarted", async () => {
@@ -92,15 +83,21 @@ test("a layer with a misspelled option fails with BrokerNotStarted", async () =>
   expect(error.message).toContain('layerMemory(): there is no option "metric". Did you mean "metrics"?')
 })
 
-test("both layers obey dataDir, and warn if it contradicts their name", async () => {
-  const warnings = collectWarnings()
-  const dataDir = mkdtempSync(join(tmpdir(), "chronik-options-"))
-  onTestFinished(() => rmSync(dataDir, { recursive: true }))
-  for (const layer of [Chronik.layer({ port: "0" } as never), Chronik.layerMemory({ dataDir } as never)]) {
-    await Effect.runPromise(Effect.scoped(Layer.build(layer)))
-  }
-  expect(existsSync(join(dataDir, "node.json"))).toBe(true)
-  expect(warnings).toEqual([expect.stringContaining("the data is lost"), expect.stringContaining("stored on disk")])
+test.for([
+  ["layer", {}, "dataDir is not set"],
+  ["layer", { dataDir: undefined }, "dataDir is not set"],
+  ["layer", { dataDir: null }, "dataDir must be"],
+  ["layer", { dataDir: " " }, "dataDir must be"],
+  ["layer", { dataDir: "data", durability: "ephemeral" }, "durability must be"],
+  ["layerMemory", { dataDir: "data" }, "Remove dataDir, or use layer()"]
+] as const)("%s with %o does not store its data elsewhere than its name says", async ([name, options, message]) => {
+  const layer = name === "layer" ? Chronik.layer : Chronik.layerMemory
+  const error = await Effect.runPromise(Effect.flip(Effect.scoped(Layer.build(layer(options as never)))))
+  expect(error).toMatchObject({
+    _tag: "BrokerNotStarted",
+    reason: { _tag: "invalid-input" },
+    message: expect.stringContaining(message)
+  })
 })
 
 /** The strict values are those of Apache Kafka 4.3.1. */

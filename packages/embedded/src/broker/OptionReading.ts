@@ -1,40 +1,30 @@
 /**
  * Reads the options of a broker in the caller's process. Programs pass environment variables and shared settings objects,
- * so a value is converted if its meaning is clear, and an option that has no effect causes a process warning.
+ * so a value is converted if its meaning is clear. An option that is invalid, or would have no effect, is an error.
  */
 import { type Check, checkArgument, fields } from "@chronik-effect/core/base/Arguments.ts"
-import { nearMiss } from "@chronik-effect/core/base/Suggest.ts"
-import { LOG_LEVELS } from "@chronik-effect/server/config/NodeSettings.ts"
 import type { EmbeddedOptions } from "./Options.ts"
 
 type Fields = Record<string, unknown>
-type Warn = (message: string) => void
 /** Returns the value in its documented form, or undefined to leave it out. It leaves an invalid value to its check. */
-type Conversion = (value: unknown, name: string, warn: Warn) => unknown
-
-export const warnAbout = (caller: string, message: string): void =>
-  process.emitWarning(`chronik-effect: ${caller}: ${message}`)
+type Conversion = (value: unknown) => unknown
 
 /** Unlike `instanceof`, this also works for values from another realm. */
 const kindOf = (value: unknown): string => Object.prototype.toString.call(value).slice(8, -1)
 const hasFields = (value: unknown): value is Fields => ["Object", "Module"].includes(kindOf(value))
 const isMap = (value: unknown): value is ReadonlyMap<string, unknown> => kindOf(value) === "Map"
 
-const number = (value: unknown): unknown => {
+const number: Conversion = (value) => {
   if (typeof value !== "string") return typeof value === "bigint" ? Number(value) : value
   if (value.trim() === "") return undefined
   return Number.isFinite(Number(value)) ? Number(value) : value
 }
 
-const port: Conversion = (value, name, warn) => {
-  if (!Number.isNaN(value)) return value === false ? undefined : (number(value) ?? 0)
-  warn(`${name} is NaN, so the broker picks a free port. Set it to a port number or to 0.`)
-  return 0
-}
+const port: Conversion = (value) => (value === false ? undefined : number(value))
 
 const flag: Conversion = (value) => (value === "true" || value === "false" ? value === "true" : value)
 
-const record = (value: unknown): unknown => {
+const record: Conversion = (value) => {
   if (!value || (Array.isArray(value) && value.length === 0)) return undefined
   if (isMap(value)) return Object.fromEntries(value)
   return hasFields(value) ? { ...value } : value
@@ -50,16 +40,13 @@ const config: Conversion = (value) => {
   return Object.fromEntries(set.map(([name, one]) => [name, hasText(one) ? String(one) : one]))
 }
 
-const logLevel: Conversion = (value, _name, warn) => {
+const logLevel: Conversion = (value) => {
   const level = String(value).toLowerCase().replace("warning", "warn")
-  if (["silent", "off", "false", "0"].includes(level)) return "none"
-  if (nearMiss(level, LOG_LEVELS) !== undefined) return level
-  if (level !== "") warn(`logLevel "${level}" is ignored. The levels are ${LOG_LEVELS.join(", ")}.`)
-  return undefined
+  return ["silent", "off", "false", "0"].includes(level) ? "none" : level || undefined
 }
 
-const topics: Conversion = (value, _name, warn) =>
-  Array.isArray(value) ? value.map((one) => (hasFields(one) ? converted(one, Object.keys(one), warn) : one)) : value
+const topics: Conversion = (value) =>
+  Array.isArray(value) ? value.map((one) => (hasFields(one) ? converted(one, []) : one)) : value
 
 const CONVERSIONS: ReadonlyMap<string, Conversion> = new Map(
   Object.entries({
@@ -70,72 +57,46 @@ const CONVERSIONS: ReadonlyMap<string, Conversion> = new Map(
   })
 )
 
-function converted(given: Fields, names: ReadonlyArray<string>, warn: Warn): Fields {
-  const entries = names.map((name) => {
-    const value = given[name] ?? undefined
+/** The `known` options may also be inherited. A null means unset, but not for `dataDir`, where that would lose the data. */
+function converted(given: Fields, known: ReadonlyArray<string>): Fields {
+  const entries = [...new Set([...known, ...Object.keys(given)])].map((name) => {
+    const value = name === "dataDir" ? given[name] : (given[name] ?? undefined)
     const convert = CONVERSIONS.get(name)
-    return [name, value === undefined || convert === undefined ? value : convert(value, name, warn)] as const
+    return [name, value === undefined || convert === undefined ? value : convert(value)] as const
   })
   return Object.fromEntries(entries.filter(([, value]) => value !== undefined))
 }
 
-function reviewNames(caller: string, given: Fields, known: ReadonlyArray<string>): void {
-  const unknown = Object.keys(given).filter((name) => !known.includes(name) && (given[name] ?? undefined) !== undefined)
-  const unused = known.filter((name) => given[name] === undefined)
-  for (const name of unknown) {
-    const meant = nearMiss(name, unused)
-    if (meant !== undefined) throw new TypeError(`${caller}: there is no option "${name}". Did you mean "${meant}"?`)
-  }
-  if (unknown.length === 0) return
-  const names = unknown.map((name) => JSON.stringify(name)).join(", ")
-  warnAbout(caller, `unknown options are ignored: ${names}. The options are ${known.join(", ")}.`)
+/** Without a directory, these say what happens anyway. */
+const TRUE_IN_MEMORY: ReadonlyArray<unknown> = ["", "ephemeral", "unsafe-no-fsync"]
+
+const withStorage = ({ durability = "", ...others }: Fields): Fields =>
+  durability === "" || (others.dataDir === undefined && TRUE_IN_MEMORY.includes(durability))
+    ? others
+    : { ...others, durability }
+
+function conflictIn({ config = {}, ...options }: EmbeddedOptions): string | undefined {
+  if (options.durability !== undefined && options.dataDir === undefined)
+    return "durability needs dataDir, or the data is lost when the broker closes. Set dataDir, or remove durability."
+  const differs = (option: unknown, name: string) => option !== undefined && String(option) !== config[name]
+  const overlaps = [
+    ["partitions", "num.partitions", differs(options.partitions, "num.partitions")],
+    ["schemaRegistry", "schema.registry.enable", differs(options.schemaRegistry, "schema.registry.enable")],
+    ["users", "sasl.jaas.config", Object.keys(options.users ?? {}).length > 0],
+    ["port", "listeners", options.port && config.listeners && !String(config.listeners).includes(`:${options.port}`)]
+  ] as const
+  const found = overlaps.find(([, name, isConflict]) => name in config && isConflict)
+  return found && `${found[0]} conflicts with config["${found[1]}"]. Remove one.`
 }
 
-/** Leaves `durability` in the options only if the broker has a directory. */
-function withStorage({ dataDir, durability, ...others }: Fields, warn: Warn): Fields {
-  if (durability === "ephemeral") {
-    if (dataDir !== undefined) warn('dataDir is ignored, because durability is "ephemeral". The data stays in memory.')
-    return others
-  }
-  if (dataDir !== undefined) return { ...others, dataDir, ...(durability !== "" && { durability }) }
-  if (durability && durability !== "unsafe-no-fsync") {
-    warn(
-      "durability has no effect without dataDir, so the data is lost when the broker closes. Set dataDir to keep it."
-    )
-  }
-  return others
-}
-
-function reviewOverlaps({ config = {}, ...options }: EmbeddedOptions, warn: Warn): void {
-  const ignored = (loser: string, winner: string) => warn(`${loser} is ignored, because ${winner} is set. Remove one.`)
-  const differs = (option: unknown, name: string) =>
-    option !== undefined && name in config && String(option) !== config[name]
-  if (differs(options.partitions, "num.partitions")) ignored("partitions", 'config["num.partitions"]')
-  if (differs(options.schemaRegistry, "schema.registry.enable")) {
-    ignored('config["schema.registry.enable"]', "schemaRegistry")
-  }
-  if (Object.keys(options.users ?? {}).length > 0 && "sasl.jaas.config" in config) {
-    ignored('config["sasl.jaas.config"]', "users")
-  }
-  if (options.port && config.listeners && !String(config.listeners).includes(`:${options.port}`)) {
-    ignored("port", 'config["listeners"]')
-  }
-  if (options.host === "")
-    warn('host is empty, so the broker listens on all interfaces. To confirm that, use "0.0.0.0".')
-}
-
-/** Returns the options in their documented form. Throws a `TypeError` for a misspelled name or an invalid value. */
+/** Returns the options in their documented form. Throws a `TypeError` for an unknown name or an invalid value. */
 export function readOptions<A extends EmbeddedOptions>(caller: string, given: A, checks: Record<string, Check>): A {
-  const warn: Warn = (message) => warnAbout(caller, message)
-  let options: unknown = given || {}
-  if (hasFields(options)) {
-    reviewNames(caller, options, Object.keys(checks))
-    if (options.dataDir === null) warn("dataDir is null, so the data stays in memory. To confirm that, leave it out.")
-    options = withStorage(converted(options, Object.keys(checks), warn), warn)
-  }
+  const raw: unknown = given || {}
+  const options = hasFields(raw) ? withStorage(converted(raw, Object.keys(checks))) : raw
   checkArgument(caller, "options", options, fields(checks))
   // The checks cover every field of `A`.
   const checked = options as A
-  reviewOverlaps(checked, warn)
+  const conflict = conflictIn(checked)
+  if (conflict !== undefined) throw new TypeError(`${caller}: ${conflict}`)
   return checked
 }
