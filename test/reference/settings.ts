@@ -166,7 +166,7 @@ export const settingsPage = (): string =>
     "Settings reference",
     "This page lists the [node settings](#node-settings), the [other environment variables](#other-environment-variables), and Kafka's [broker](#broker-configs), [topic](#topic-configs) and [group](#group-configs) configs.",
     "## Node settings",
-    "`serve` reads each setting from a flag, an environment variable, or the TOML file given with `--config`, in that order of precedence. An empty variable counts as unset. `config print` shows the effective values and their sources.",
+    "`serve` reads each setting from a flag, an environment variable, or the TOML file given with `--config`, in that order of precedence. An empty variable counts as unset. But if an empty or misspelled variable would leave `config`, `data-dir`, `archive`, `peer`, `listener` or `tls-client-ca` unset, the node does not start. A file named `*.toml` is TOML, with broker configs in its `[broker]` table. A file of Kafka's properties cannot have these settings. `config print` shows the effective values and their sources.",
     table(
       ["Flag", "Environment variable", "TOML key", "Default", "Description"],
       SETTINGS.map((one) => [

@@ -4,6 +4,7 @@
  * security setting is rejected, never ignored.
  */
 
+import { nearMiss } from "@chronik-effect/core/base/Suggest.ts"
 import { BROKER_CONFIGS } from "@chronik-effect/core/config/BrokerConfigDefinitions.ts"
 import { resolvePlaceholders } from "@chronik-effect/core/config/ConfigProviders.ts"
 import { harmlessHint, KERBEROS_KEY, keepsEmptyValue, verdictOf } from "@chronik-effect/core/config/SettingRule.ts"
@@ -51,15 +52,15 @@ function applyListeners(all: ReadonlyMap<string, KafkaProperty>, source: string,
   }
 }
 
-/** Keys whose placeholders are resolved at once. Other placeholders are resolved after all sources have been read. */
-const EARLY_KEYS = [...LISTENER_KEYS, "log.dirs", "log.dir", "node.id", "broker.id"]
+/** Keys that become the node's own settings. Only their placeholders are resolved before all sources have been read. */
+const TRANSLATED_KEYS = [...LISTENER_KEYS, "log.dirs", "log.dir", "node.id", "broker.id"]
 
 function resolveEarly(properties: Map<string, KafkaProperty>, { draft, environment }: Resolution): void {
   const values = new Map([
     ...draft.broker,
     ...Array.from(properties.values(), ({ name, value }) => [name, value] as const)
   ])
-  for (const property of EARLY_KEYS.flatMap((name) => properties.get(name) ?? [])) {
+  for (const property of TRANSLATED_KEYS.flatMap((name) => properties.get(name) ?? [])) {
     const value = resolvePlaceholders(property.name, property.value, values, environment)
     if (Result.isFailure(value)) throw usage(`In ${property.origin}: ${value.failure}`)
     properties.set(property.name, { ...property, value: value.success })
@@ -69,7 +70,6 @@ function resolveEarly(properties: Map<string, KafkaProperty>, { draft, environme
 /** Keeps one of `log.dirs` and `log.dir`. As in Kafka, `log.dirs` wins. */
 function chooseDirectory(properties: Map<string, KafkaProperty>, { environment, warnings }: Resolution): void {
   const [dirs, dir] = [properties.get("log.dirs"), properties.get("log.dir")]
-  for (const one of [dirs, dir]) if (one?.value === "") warnings.push(`${one.where} is empty, and has no effect.`)
   if (!dirs?.value.trim() || !dir?.value.trim() || dirs.value === dir.value) return
   const hasData = ({ value }: KafkaProperty) =>
     Result.isSuccess(environment.readText(`${expandHome(value, environment.env)}/node.json`))
@@ -95,12 +95,14 @@ function reviewNodeIds(properties: Map<string, KafkaProperty>, { warnings }: Res
 }
 
 /**
- * Keys that must not be empty, as in Kafka. Falling back to their defaults would give the node another identity or less
- * protection.
+ * Keys that must not be empty, as in Kafka. Falling back to their defaults would give the node another identity, another
+ * directory or less protection.
  */
 export const NEVER_EMPTY: ReadonlySet<string> = new Set([
   "node.id",
   "broker.id",
+  "log.dirs",
+  "log.dir",
   "listeners",
   "inter.broker.listener.name"
 ])
@@ -125,13 +127,32 @@ export interface KafkaProperty {
   readonly origin: string
 }
 
-export const propertiesOfFile = (path: string, text: string): ReadonlyArray<KafkaProperty> =>
-  parseProperties(text).map(({ name, value, line }) => ({
+const lettersOf = (name: string): string => name.replace(/[^a-z]/gi, "").toLowerCase()
+
+/** Fails for an unknown key that means one of the node's own settings or its directory, which would otherwise be lost. */
+function rejectOwnSetting({ name, value, where }: KafkaProperty): void {
+  if (TRANSLATED_KEYS.includes(name) || !isIgnored(name, value) || verdictOf(name, value).kind !== "unknown") return
+  const setting = settingByName.keys().find((one) => lettersOf(one) === lettersOf(name))
+  if (setting !== undefined) {
+    throw usage(
+      `${where} is a setting of the node, but the file is read as Kafka's properties. Pass --${setting} instead, or use ` +
+        `a file named *.toml, with ${setting} at the top and Kafka's configs in a [broker] table.`
+    )
+  }
+  const meant = nearMiss(name, TRANSLATED_KEYS)
+  if (meant !== undefined) throw usage(`${where} is unknown. Did you mean ${meant}?`)
+}
+
+export function propertiesOfFile(path: string, text: string): ReadonlyArray<KafkaProperty> {
+  const properties = parseProperties(text).map(({ name, value, line }) => ({
     name,
     value,
     where: `"${name}" in ${path} (line ${line})`,
     origin: path
   }))
+  properties.forEach(rejectOwnSetting)
+  return properties
+}
 
 /**
  * Reads the properties of one source into the draft (the settings read so far). The last property of each name takes

@@ -28,11 +28,12 @@ import { applyImageDefaults, mountedProperties, warnAboutIgnoredKafkaEnv, withKa
 import { checkListeners, resolveNonSecretValues } from "./ListenerChecks.ts"
 import { applyOtelVariables } from "./OtelVariables.ts"
 import { checkPeers, peerHostOf, secretsOf } from "./PeerChecks.ts"
-import { isPropertiesFile } from "./Properties.ts"
+import { formatOf, parseProperties } from "./Properties.ts"
 import { attempt, newResolution, type Resolution, throwProblems } from "./Resolution.ts"
 import { applyKafkaProperties, type KafkaProperty, propertiesOfFile } from "./ServerProperties.ts"
 import { SETTINGS, settingByName, variableOf } from "./Setting.ts"
 import { readSwitch } from "./Switch.ts"
+import { rejectLostVariables } from "./VariableChecks.ts"
 
 export type { SourceInput }
 
@@ -69,6 +70,7 @@ const OTHER_VARIABLES = [
   "CHRONIK_SCHEMA_REGISTRY_TOKEN_FILE",
   "CHRONIK_SAVE_ON_FAILURE"
 ]
+const KNOWN_VARIABLES = [...SETTINGS.map((setting) => variableOf(setting.name)), ...OTHER_VARIABLES]
 
 /**
  * Combines all sources. The properties of a Compose service have the lowest precedence. Throws a `CliFailure` that lists
@@ -122,6 +124,7 @@ function applySources(input: SourceInput, resolution: Resolution): void {
   applyFlags(flags, resolution)
   applyKafkaCluster(properties, resolution)
   applyOtelVariables(env, resolution)
+  rejectLostVariables(env, KNOWN_VARIABLES, path !== undefined, resolution)
   if (kafkaEnv) applyImageDefaults(input, resolution)
   else warnAboutIgnoredKafkaEnv(input, resolution)
 }
@@ -171,9 +174,8 @@ function applyEnvironment(env: SourceInput["env"], resolution: Resolution): void
     const text = injected.has(name) ? undefined : nonEmptyEnv(env, name)
     if (text !== undefined) applySetting(setting, text, `The variable ${name}`, name, resolution)
   }
-  const known = [...SETTINGS.map((setting) => variableOf(setting.name)), ...OTHER_VARIABLES]
   for (const name of Object.keys(env)) {
-    if (!name.startsWith(VARIABLE_PREFIX) || known.includes(name) || injected.has(name)) continue
+    if (!name.startsWith(VARIABLE_PREFIX) || KNOWN_VARIABLES.includes(name) || injected.has(name)) continue
     const text = nonEmptyEnv(env, name)
     if (text === undefined) continue
     if (name.startsWith(BROKER_VARIABLE_PREFIX)) {
@@ -184,7 +186,8 @@ function applyEnvironment(env: SourceInput["env"], resolution: Resolution): void
     const asConfig = isKafkaName(brokerNameOfVariable(name, VARIABLE_PREFIX))
       ? name.replace(VARIABLE_PREFIX, BROKER_VARIABLE_PREFIX)
       : undefined
-    const suggestion = known.find((one) => one === `${name}_FILE`) ?? nearest(name, known) ?? asConfig
+    const suggestion =
+      KNOWN_VARIABLES.find((one) => one === `${name}_FILE`) ?? nearest(name, KNOWN_VARIABLES) ?? asConfig
     const hold = SETTINGS.find((setting) => setting.name === "hold-upgrade")!
     const holdVariable = variableOf(hold.name)
     if (
@@ -205,8 +208,15 @@ function applyEnvironment(env: SourceInput["env"], resolution: Resolution): void
  * merge them with the `KAFKA_*` variables.
  */
 function applyFile(path: string, text: string, resolution: Resolution): ReadonlyArray<KafkaProperty> {
-  const table = path.endsWith(".properties") || isPropertiesFile(text, isKafkaName) ? undefined : parseFile(path, text)
-  if (table === undefined) return propertiesOfFile(path, text)
+  const format = formatOf(path, text, isKafkaName)
+  if (format === "properties") return propertiesOfFile(path, text)
+  if (format === "yaml") {
+    throw usage(
+      `The configuration file ${path} is YAML, but must be TOML or Kafka's server.properties. Write lines such as ` +
+        'data-dir = "./data" in a file named *.toml. For a YAML file with topics and users, use --apply.'
+    )
+  }
+  const table = parseFile(path, text)
   rejectTwoModes((name) => table[name] === true, `The keys "ephemeral" and "unsafe-no-fsync" of ${path}`)
   for (const [key, value] of Object.entries(table)) {
     if (key === BROKER_TABLE && isTable(value)) {
@@ -216,6 +226,13 @@ function applyFile(path: string, text: string, resolution: Resolution): Readonly
       continue
     }
     const setting = settingByName.get(key)
+    const [[dotted] = [key]] = flatten({ [key]: value }, "")
+    if (isKafkaName(dotted) && setting === undefined) {
+      throw usage(
+        `"${dotted}" in ${path}${lineOf(text, dotted)} is a broker config. Kafka's broker configs go in the ` +
+          `[${BROKER_TABLE}] table: move it to the end of the file, below a line "[${BROKER_TABLE}]".`
+      )
+    }
     if (setting === undefined) {
       const known = [...settingByName.keys(), BROKER_TABLE]
       throw usage(
@@ -236,7 +253,10 @@ function parseFile(path: string, text: string): Record<string, unknown> {
     const reason = error.message.split("\n")[0]!.replace(/^Invalid TOML document: /, "")
     // The line itself is not shown: it may hold a password.
     throw usage(
-      `The configuration file ${path} is not valid TOML: line ${error.line}, column ${error.column}: ${reason}.`
+      `The configuration file ${path} is not valid TOML: line ${error.line}, column ${error.column}: ${reason}.` +
+        (parseProperties(text).some(({ name }) => isKafkaName(name)) && !/^\s*\[/m.test(text)
+          ? " If it is Kafka's server.properties, name it *.properties."
+          : "")
     )
   }
 }

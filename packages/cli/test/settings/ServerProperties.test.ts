@@ -54,8 +54,35 @@ it("keeps a 64-bit number in TOML, and rejects a NUL in a path", () => {
   expect(() => read("log.dirs=/a\\u0000")).toThrow("NUL character")
 })
 
-it("warns about an empty log.dirs", () => {
-  expect(read("log.dirs=").warnings).toEqual([expect.stringContaining("is empty, and has no effect")])
+it("rejects an empty or misspelled log.dirs", () => {
+  expect(() => read("log.dirs=")).toThrow('"log.dirs" in a.properties (line 1) is empty')
+  expect(() => read("", {}, { KAFKA_LOG_DIRS: "" })).toThrow("KAFKA_LOG_DIRS is empty")
+  expect(() => read("log.dris=/a")).toThrow("Did you mean log.dirs?")
+})
+
+it.each([
+  [
+    "node.toml",
+    'data-dir = "/a"\nlog.retention.hours = 720',
+    '"log.retention.hours" in node.toml (line 2) is a broker config'
+  ],
+  ["NODE.TOML", "log.dirs=/a\nnum.partitions=3", "If it is Kafka's server.properties, name it *.properties."],
+  [
+    "node.conf",
+    'data-dir = "/a"\nlog.retention.hours = 720',
+    '"data-dir" in node.conf (line 1) is a setting of the node'
+  ],
+  ["a.properties", "num.partitions=3\narchive=/b", "Pass --archive instead"],
+  ["a.properties", "data.dir=/a", "Pass --data-dir instead"],
+  ["node.yml", "num.partitions: 3", "is YAML"],
+  ["node", "num.partitions: 3\nnode: # Ours.\n\n  dir: /a", "is YAML"]
+])("does not lose a setting of %s with %j", (name, text, message) => {
+  expect(() => readBytes(name, Buffer.from(text))).toThrow(message)
+})
+
+it("reads properties with colons, indentation and empty values under any name", () => {
+  const { dataDir, nodeId } = readBytes("kafka.conf", Buffer.from("  broker.rack:\n  log.dirs: /a\n  node.id 4"))
+  expect([dataDir, nodeId]).toEqual(["/a", 4])
 })
 
 it("rejects an advertised host that no response could hold", () => {

@@ -101,7 +101,7 @@ describe("user input", () => {
   })
 
   it("treats an empty variable as unset", () => {
-    const env = { CHRONIK_KAFKA_PORT: "", CHRONIK_CONFIG: "", CHRONIK_BROKER_LOG_RETENTION_MS: " " }
+    const env = { CHRONIK_KAFKA_PORT: "", CHRONIK_APPLY: "", CHRONIK_BROKER_LOG_RETENTION_MS: " " }
     expect(values({ env })).toEqual(defaultNodeConfig)
   })
 
