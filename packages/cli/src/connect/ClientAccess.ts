@@ -64,10 +64,6 @@ export const clientConfigOf = once((parsed, prefix): ClientConfig => {
   const tls = withCertificate(trusting, certificate, prefix)
   const problem = tls && tlsProblem(tls)
   if (problem !== undefined) throw usage(`${problem} Check ${[path, ca, certificate].filter(Boolean).join(" and ")}.`)
-  const hasAddress = prefix !== "" || given(parsed, "bootstrap-server", "CHRONIK_BOOTSTRAP_SERVER")
-  if (fromFile.properties.has("bootstrap.servers") && !hasAddress) {
-    warn(`bootstrap.servers in ${path} has no effect. Pass the address with --bootstrap-server.`)
-  }
   return { ...fromFile, ...(tls && { tls }) }
 })
 

@@ -1,4 +1,4 @@
-/** Reads the SASL and TLS settings of a Kafka client properties file (`--command-config`), and warns about the rest. */
+/** Reads the SASL and TLS settings of Java's or librdkafka's client properties (`--command-config`), and warns about the rest. */
 
 import { nearMiss } from "@chronik-effect/core/base/Suggest.ts"
 import { resolvePlaceholders } from "@chronik-effect/core/config/ConfigProviders.ts"
@@ -26,8 +26,35 @@ const PROTOCOL = "security.protocol"
 const KNOWN_ELSEWHERE =
   /^(bootstrap\.servers|config\.providers.*|schema\.registry\.url|(schema\.registry\.)?(basic|bearer)\.auth\.(user\.info|token|credentials\.source)|ssl\.\w+store\.type)$/
 
+/** librdkafka's names for what Java's client calls otherwise. */
+const JAVA_NAMES: Readonly<Record<string, string>> = {
+  "metadata.broker.list": "bootstrap.servers",
+  "ssl.ca.location": "ssl.truststore.location",
+  "ssl.ca.pem": "ssl.truststore.certificates",
+  "ssl.certificate.pem": "ssl.keystore.certificate.chain",
+  "ssl.key.pem": "ssl.keystore.key"
+}
+const ONLY_LIBRDKAFKA =
+  /^[ \t]*(metadata\.broker\.list|sasl\.(mechanisms|username|password|oauthbearer\.(method|client\.(id|secret)))|ssl\.(ca|certificate|key)\.location)[ \t]*=.*/gm
+const ONLY_JAVA = /^[ \t]*(sasl\.jaas\.config|ssl\.truststore\.|config\.providers)/m
+
+/** librdkafka's tools have no escapes. In a file that also has Java's names, that applies only to librdkafka's lines. */
+function withJavaEscapes(text: string): string {
+  const escaped = (part: string): string => part.replaceAll("\\", "\\\\")
+  return text.match(ONLY_LIBRDKAFKA) && !ONLY_JAVA.test(text) ? escaped(text) : text.replace(ONLY_LIBRDKAFKA, escaped)
+}
+
 function readProperties(path: string, flag: string): ReadonlyMap<string, string> {
-  return new Map(parseProperties(readText(path, `${flag} file`)).map(({ name, value }) => [name, value]))
+  const found = parseProperties(withJavaEscapes(readText(path, `${flag} file`)))
+  const properties = new Map(found.map(({ name, value }) => [name, value]))
+  for (const [name, javaName] of Object.entries(JAVA_NAMES)) {
+    const value = properties.get(name)
+    if (value === undefined || properties.has(javaName)) continue
+    properties.delete(name)
+    // This value asks for the system's CAs, which are the default.
+    if (value !== "probe") properties.set(javaName, value)
+  }
+  return properties
 }
 
 export function readCommandConfig(path: string, dashes: string = "--"): ClientConfig {
@@ -68,24 +95,29 @@ const withLineBreaks = (pem: string): string =>
   )
 
 function tlsIn(path: string, take: Take): ClientTls {
-  const pem = (key: string, store: string): string | undefined => {
+  const pem = (key: string, store: string, librdkafkaFile?: string): string | undefined => {
     const inline = take(key)
     if (inline) return withLineBreaks(inline)
-    const file = take(`${store}.location`)
+    const file = take(`${store}.location`) || (librdkafkaFile && take(librdkafkaFile))
     return file ? readPemStore(path, store, file) : undefined
   }
   const trust = {
     authorities: pem("ssl.truststore.certificates", "ssl.truststore"),
-    anyName: take("ssl.endpoint.identification.algorithm") === ""
+    anyName: /^(none)?$/i.test(take("ssl.endpoint.identification.algorithm") ?? "https")
   }
   const archive = take("ssl.keystore.type")?.toUpperCase() === "PKCS12" ? take("ssl.keystore.location") : undefined
   if (archive !== undefined) {
     return { ...trust, pfx: readBytes(archive, "ssl.keystore"), passphrase: take("ssl.keystore.password") }
   }
-  const [cert, key] = [pem("ssl.keystore.certificate.chain", "ssl.keystore"), pem("ssl.keystore.key", "ssl.keystore")]
+  const cert = pem("ssl.keystore.certificate.chain", "ssl.keystore", "ssl.certificate.location")
+  const key = pem("ssl.keystore.key", "ssl.keystore", "ssl.key.location")
   if (cert && key) return { ...trust, cert, key, passphrase: take("ssl.key.password") || undefined }
-  if (cert || key)
-    warn(`No client certificate is sent: ${path} needs both ssl.keystore.certificate.chain and ssl.keystore.key.`)
+  if (cert || key) {
+    throw usage(
+      `${path} has only half of a client certificate. Set both ssl.keystore.certificate.chain and ssl.keystore.key, ` +
+        "or both ssl.certificate.location and ssl.key.location."
+    )
+  }
   return trust
 }
 

@@ -16,7 +16,7 @@ import * as Exit from "effect/Exit"
 import type * as Scope from "effect/Scope"
 import type { Parsed } from "../args/Command.ts"
 import { readDuration } from "../args/Time.ts"
-import { accessOf } from "./ClientAccess.ts"
+import { accessOf, clientConfigOf, given } from "./ClientAccess.ts"
 import { settingAdvice, withFlagAdvice } from "./FlagAdvice.ts"
 import type { FlagPrefix } from "./LoginFlags.ts"
 import { explainUnknownTopic } from "./UnknownTopic.ts"
@@ -24,9 +24,9 @@ import { explainUnknownTopic } from "./UnknownTopic.ts"
 const DEFAULT_BOOTSTRAP = "127.0.0.1:9092"
 const DEFAULT_TIMEOUT_SECONDS = "30"
 
-/** An empty variable counts as unset. */
 const givenBootstrap = (parsed: Parsed): string | undefined =>
-  parsed.flags.get("bootstrap-server")?.[0] ?? (process.env.CHRONIK_BOOTSTRAP_SERVER || undefined)
+  given(parsed, "bootstrap-server", "CHRONIK_BOOTSTRAP_SERVER") ??
+  (clientConfigOf(parsed).properties.get("bootstrap.servers") || undefined)
 
 export function readBootstrap(text: string, flag: string): string {
   if (parseBootstrap(text) !== undefined) return text

@@ -281,11 +281,12 @@ const groupLines = (findings: ReadonlyArray<Finding>): ReadonlyArray<string> =>
 
 export async function doctor(parsed: Parsed): Promise<number> {
   const [address] = parsed.arguments
-  const flags = address === undefined ? parsed.flags : new Map([...parsed.flags, ["bootstrap-server", [address]]])
-  const bootstrap = bootstrapOf({ ...parsed, flags })
+  const asked =
+    address === undefined ? parsed : { ...parsed, flags: new Map([...parsed.flags, ["bootstrap-server", [address]]]) }
+  const bootstrap = bootstrapOf(asked)
   const addresses = parseBootstrap(bootstrap)
   if (addresses === undefined) throw usage(`The address must be HOST:PORT, but is "${bootstrap}".`)
-  const found = await examineOrAsk({ ...parsed, flags }, bootstrap, addresses)
+  const found = await examineOrAsk(asked, bootstrap, addresses)
   const own = found.flatMap((one) => (isCondition(one) ? [] : one))
   const conditions = withCauses(found.filter(isCondition))
   const findings = [...own, ...conditionFindings(conditions)]
