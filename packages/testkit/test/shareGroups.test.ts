@@ -1,11 +1,9 @@
 /** Share groups as an operator sees them: in the test kit, the admin API, the metrics and the command line. */
 // @isolated: the kit prints each warning once per process.
 
-import { execFile } from "node:child_process"
 import { mkdtempDisposableSync, readFileSync } from "node:fs"
 import { tmpdir } from "node:os"
 import { join } from "node:path"
-import { promisify } from "node:util"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { UpdateFeaturesApi } from "@chronik-effect/core/protocol/messages/57_UpdateFeatures.ts"
 import { describe, expect, onTestFinished, test, vi } from "vitest"
@@ -329,16 +327,6 @@ describe("the command line", () => {
       stdout: "",
       stderr: expect.stringContaining("starts at its end")
     })
-  })
-
-  test("consume --share warns about a pipe, unless it has --count", async () => {
-    const { broker } = await withJobs()
-    const piped = async (flags: string): Promise<string> => {
-      const line = `"$0" packages/cli/src/Main.ts ${CONSUME} -b ${broker.bootstrap} ${flags} | head -1`
-      return (await promisify(execFile)("sh", ["-c", line, process.execPath])).stderr
-    }
-    expect(await piped("--count 1")).not.toContain("pipe")
-    expect(await piped("")).toContain("Records are accepted once they are in the pipe")
   })
 
   test("consume --share accepts nothing if a buffered write fails later", async () => {

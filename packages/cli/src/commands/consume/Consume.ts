@@ -4,6 +4,7 @@
  */
 
 import { randomUUID } from "node:crypto"
+import { fstatSync } from "node:fs"
 import { groupOffsets } from "@chronik-effect/client/admin/GroupAdmin.ts"
 import { unfinishedRestore } from "@chronik-effect/client/admin/LogBounds.ts"
 import * as Admin from "@chronik-effect/client/admin/TopicAdmin.ts"
@@ -373,14 +374,28 @@ async function consumeInShareGroup(parsed: Parsed, topic: string, form: OutputFo
 const warnOfRestore = (client: KafkaClient, topic: string, partitions: ReadonlyArray<number>) =>
   Effect.map(unfinishedRestore(client, topic, partitions), (restore) => restore && warn(restore.message))
 
+/**
+ * A group is done with a record once it is printed. A pipe takes many records at once, and does not tell which of them
+ * its reader has used, so the user must say how many that will be.
+ */
+function countOf(parsed: Parsed): number {
+  const [count, group] = [textOf(parsed, "count"), textOf(parsed, "group")]
+  if (count === "all") return Number.POSITIVE_INFINITY
+  if (count !== undefined) return readInt(count, "--count", 0, 10 ** 15, "all or a number of records")
+  if (group === undefined || isSet(parsed, "follow") || isSet(parsed, "dry-run") || !fstatSync(1).isFIFO())
+    return Number.POSITIVE_INFINITY
+  throw usage([
+    `The output is a pipe, so group ${group} would also be done with records that its reader, such as "head", never reads. Nothing was consumed.`,
+    "Add --count N to take N records, or --count all if the reader takes them all. To only look at the topic, leave out --group."
+  ])
+}
+
 export async function consume(parsed: Parsed): Promise<number> {
   const topic = parsed.arguments[0]!
   const follow = isSet(parsed, "follow")
   const groupId = textOf(parsed, "group")
   const from = startOf(textOf(parsed, "from") ?? "earliest")
-  const count = textOf(parsed, "count")
-  const remaining =
-    count === undefined ? Number.POSITIVE_INFINITY : readInt(count, "--count", 0, 10 ** 15, "a number of records")
+  const remaining = countOf(parsed)
   const form = outputFormatOf(parsed)
   if (isSet(parsed, "share")) return consumeInShareGroup(parsed, topic, form, remaining)
   const level = readChoice(textOf(parsed, "isolation-level") ?? "read_committed", "--isolation-level", ISOLATION_LEVELS)

@@ -1,6 +1,5 @@
 /** `consume --share`: reads as a member of a share group, and accepts each record once it is printed. */
 
-import { fstatSync } from "node:fs"
 import { askingFirst } from "@chronik-effect/client/admin/AskingFirst.ts"
 import { describeConfigs } from "@chronik-effect/client/admin/ConfigAdmin.ts"
 import { resolveGroup } from "@chronik-effect/client/admin/GroupPositions.ts"
@@ -21,7 +20,6 @@ import { warnOfHidden } from "./ConsumeHidden.ts"
 
 /** The most records that the command holds at a time. */
 const RECORDS_MAX = 500
-const UNREAD = 'even if the reader, such as "head", never reads them. To take only some records, use --count.'
 
 export interface ShareRun {
   readonly group: string
@@ -76,8 +74,6 @@ export const consumeShared = Effect.fnUntraced(function* (
       `Share group ${group} will take records from ${topic}, and accept them.`,
       dryRunEnding(1)
     ])
-  if (count === Number.POSITIVE_INFINITY && fstatSync(1).isFIFO())
-    warn(`Records are accepted once they are in the pipe, ${UNREAD}`)
   let isNew = !(yield* shareOffsets(client, group)).some((one) => one.topic === topic)
   const fatal = Deferred.makeUnsafe<never, ClientError>()
   let lastError = clientError("timeout", `Share group ${group} could not fetch from ${topic} in time (--timeout).`)
@@ -102,11 +98,7 @@ export const consumeShared = Effect.fnUntraced(function* (
       )
     }
     if (deliveries.length === 0 && !follow) return yield* warnOfHiddenShares(client, run)
-    yield* Effect.tapError(printAndAccept(run, deliveries), ({ exitCode }) =>
-      Effect.sync(() => {
-        if (exitCode === 0 && printed > 0) warn(`The pipe was closed. The records in it stay accepted, ${UNREAD}`)
-      })
-    )
+    yield* printAndAccept(run, deliveries)
     printed += deliveries.length
   }
 })

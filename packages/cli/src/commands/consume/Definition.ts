@@ -22,7 +22,12 @@ export const consume: Command = {
       fallback: "earliest"
     },
     { name: "follow", alias: "f", doc: "Keep waiting for new records" },
-    { name: "count", alias: "n", value: "N", doc: "Exit after N records" },
+    {
+      name: "count",
+      alias: "n",
+      value: "N",
+      doc: 'Exit after N records, or "all". With --group, output to a pipe needs this flag or --follow'
+    },
     {
       name: "group",
       alias: "g",
