@@ -5,7 +5,7 @@
 import { isUtf8 } from "node:buffer"
 import { encodingOf } from "@chronik-effect/core/config/TextFile.ts"
 import type { RecordHeader } from "@chronik-effect/core/record/Records.ts"
-import { usage } from "@chronik-effect/platform/terminal/CliFailure.ts"
+import { CliFailure, usage } from "@chronik-effect/platform/terminal/CliFailure.ts"
 import type { RecordPart } from "@chronik-effect/schemas/records/Framing.ts"
 import { type PartitionedRecord, recordOfJson } from "./RecordJson.ts"
 
@@ -37,6 +37,18 @@ export const isSkipped = (line: Uint8Array, form: InputFormat): boolean =>
     (form.encoding?.parts.includes("value") === true && !form.tombstones)) &&
   (line.length === 0 || (line.length === 1 && line[0] === 0x0d))
 
+const ONE_LINE =
+  "Each line is one record. To write a JSON value that spans lines, use --whole. To write the items of an array, " +
+  `or several values, pass them through "jq -c '.[]'" or "jq -c" first.`
+
+/** Adds the cause to the error for a line that is an array or only the start of a JSON value. */
+export function withLineAdvice(error: unknown, line: Uint8Array, form: InputFormat): unknown {
+  const text = Buffer.from(line).toString().trim()
+  const isUnfinished = /^[[{]/.test(text) && !/[}\]]$/.test(text)
+  if (!(error instanceof CliFailure) || !(isUnfinished || (form.json && text.startsWith("[")))) return error
+  return usage([...error.lines, ONE_LINE])
+}
+
 /** Parses a line. `place` identifies the line in error messages. */
 export function recordOfLine(line: Uint8Array, form: InputFormat, place: string): PartitionedRecord {
   if (form.json) {
@@ -62,6 +74,9 @@ export const recordOf = (key: Uint8Array | null, value: Uint8Array, form: InputF
 })
 
 const CR = 0x0d
+const JSON_OPENING = /^\uFEFF?(\{|\[\s*\{?)\s*$/
+const JSON_MEMBER = /^\s+["{[]/
+const startOf = (line: Uint8Array): string => Buffer.from(line.subarray(0, 64)).toString()
 const UTF16_WITHOUT_MARK = /^\0?([\t\r -~]\0){3,}$/
 
 /**
@@ -82,6 +97,7 @@ export function lineCleaner(
     ["a byte that is not UTF-8", (line) => isParsed && !isUtf8(line)]
   ])
   let dropsCr = false
+  let opensJson = false
   return (given, number) => {
     let line = given
     if (number === 1) {
@@ -95,6 +111,9 @@ export function lineCleaner(
       dropsCr = isParsed && line.at(-1) === CR
     }
     if (dropsCr && line.at(-1) === CR) line = line.subarray(0, -1)
+    if (number === 1) opensJson = JSON_OPENING.test(startOf(line))
+    if (number === 2 && opensJson && JSON_MEMBER.test(startOf(line)))
+      throw usage([`The text of ${name} is indented JSON, whose lines are not records.`, ONE_LINE])
     if (form.json || isSkipped(line, form)) return line
     for (const [what, isIn] of oddities) {
       if (!isIn(line)) continue

@@ -31,7 +31,7 @@ const proposed = {
   subject: Schema.String,
   /** The schema's text. */
   schema: Schema.String,
-  /** Default: inferred from the text. */
+  /** Default: inferred from the text. The call fails if the text leaves a doubt. */
   type: Schema.optional(SchemaTypeName),
   references: Schema.optional(Schema.Array(SchemaReference))
 }

@@ -1,5 +1,6 @@
 /** Infers the type of a schema whose author did not state it. */
 import { hasProperty } from "effect/Predicate"
+import * as Result from "effect/Result"
 import type { SchemaType } from "../model/SchemaFormat.ts"
 
 const BY_FILE_NAME: ReadonlyArray<readonly [RegExp, SchemaType]> = [
@@ -11,7 +12,7 @@ const BY_FILE_NAME: ReadonlyArray<readonly [RegExp, SchemaType]> = [
 const JSON_SCHEMA_KEYWORDS = ["$schema", "$id", "$ref", "$defs", "definitions", "properties", "oneOf", "anyOf", "allOf"]
 const JSON_SCHEMA_TYPES: ReadonlySet<unknown> = new Set(["object", "number", "integer"])
 
-/** Both Avro and JSON Schema accept a few schemas, such as `{"type":"string"}`. They count as Avro, as in the REST API. */
+/** Both Avro and JSON Schema accept a few schemas, such as `{"type":"string"}`. `isAmbiguous` finds those. */
 const isJsonSchema = (schema: unknown): boolean => {
   if (typeof schema !== "object" || schema === null || Array.isArray(schema)) return typeof schema === "boolean"
   const { type, items } = schema as { readonly type?: unknown; readonly items?: unknown }
@@ -23,8 +24,8 @@ const isJsonSchema = (schema: unknown): boolean => {
 /** Ends the recursion at the items of the outermost array. */
 const isFlat = (items: unknown): boolean => typeof items === "object" && items !== null && !("items" in items)
 
-/** Why an inferred type may be wrong. */
-export type Doubt =
+/** Why the text has no certain type. */
+type Doubt =
   /** It has a schema in its field `schema`, as the requests and responses of a registry do. */
   | "wrapper"
   /** It has no keyword of its type. */
@@ -32,7 +33,7 @@ export type Doubt =
   /** It is valid both as Avro and as JSON Schema. */
   | "ambiguous"
 
-export interface Inference {
+interface Inference {
   readonly type: SchemaType
   readonly doubt?: Doubt | undefined
 }
@@ -57,7 +58,7 @@ function inferFromJson(schema: unknown, known: SchemaType | undefined): Inferenc
   return known === undefined && type === "AVRO" && isAmbiguous(schema) ? { type, doubt: "ambiguous" } : { type }
 }
 
-export function inferenceOf(text: string, fileName = "", stated?: SchemaType): Inference {
+function inferenceOf(text: string, fileName: string, stated: SchemaType | undefined): Inference {
   const known = stated ?? BY_FILE_NAME.find(([pattern]) => pattern.test(fileName))?.[1]
   let schema: unknown
   try {
@@ -70,4 +71,27 @@ export function inferenceOf(text: string, fileName = "", stated?: SchemaType): I
   return inferFromJson(schema, known)
 }
 
-export const inferType = (text: string, fileName = ""): SchemaType => inferenceOf(text, fileName).type
+const DOUBTS: Readonly<Record<Doubt, (option: string) => string>> = {
+  wrapper: () =>
+    'looks like a request or a response of a registry, which as a schema allows every record. Pass only the content of its field "schema".',
+  "no-keyword": (option) =>
+    `has no keyword of Avro, Protobuf or JSON Schema. Check that it is a schema, and state its type with ${option}.`,
+  ambiguous: (option) => `is valid both as Avro and as JSON Schema. State its type with ${option}.`
+}
+
+export interface TypeClues {
+  readonly fileName?: string | undefined
+  readonly stated?: SchemaType | undefined
+  /** The caller's name for `stated`, for messages. */
+  readonly option: string
+}
+
+/** Returns the type, or a sentence without its subject that says why it is not certain. */
+export function inferType(
+  text: string,
+  { fileName = "", stated, option }: TypeClues
+): Result.Result<SchemaType, string> {
+  if (text.trim() === "") return Result.fail("is empty. It must have the text of an Avro, Protobuf or JSON schema.")
+  const { type, doubt } = inferenceOf(text, fileName, stated)
+  return doubt === undefined ? Result.succeed(type) : Result.fail(DOUBTS[doubt](option))
+}

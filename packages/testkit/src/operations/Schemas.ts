@@ -10,7 +10,7 @@ import { rethrowAssertion } from "@chronik-effect/core/base/Assert.ts"
 import type { ReadRecord } from "@chronik-effect/core/record/Records.ts"
 import { inferType } from "@chronik-effect/schemas/records/InferType.ts"
 import { nodeRegistry } from "@chronik-effect/server/admin/handlers/NodeRegistry.ts"
-import { Effect } from "effect"
+import { Effect, Result } from "effect"
 import type { Harness } from "../harness/Harness.ts"
 import { limited } from "../harness/WaitLimit.ts"
 import type { DecodedViews, OutgoingRecord } from "./RecordTypes.ts"
@@ -75,5 +75,13 @@ export interface Proposal {
   readonly references?: ReadonlyArray<Reference> | undefined
 }
 
-export const register = (harness: Harness, { subject, schema, type = inferType(schema), references = [] }: Proposal) =>
-  callRegistry(harness, (client) => client.register(subject, { type, schema, references }))
+const typeOf = (schema: string): string =>
+  Result.getOrThrowWith(
+    inferType(schema, { option: 'the option "type"' }),
+    (why) => new TypeError(`registerSchema(): the schema ${why}`)
+  )
+
+export const register = async (
+  harness: Harness,
+  { subject, schema, type = typeOf(schema), references = [] }: Proposal
+) => callRegistry(harness, (client) => client.register(subject, { type, schema, references }))

@@ -32,7 +32,15 @@ import { isSet, warnIfOverridden } from "../../args/Flags.ts"
 import { warnAboutFindings } from "../../connect/Confirm.ts"
 import { withClient } from "../../connect/WithClient.ts"
 import { encodingOf } from "../../records/ProduceEncoding.ts"
-import { type InputFormat, isSkipped, Lines, lineCleaner, recordOf, recordOfLine } from "../../records/RecordInput.ts"
+import {
+  type InputFormat,
+  isSkipped,
+  Lines,
+  lineCleaner,
+  recordOf,
+  recordOfLine,
+  withLineAdvice
+} from "../../records/RecordInput.ts"
 import type { PartitionedRecord } from "../../records/RecordJson.ts"
 import { printDryRun } from "../../render/dryRun.ts"
 import { findOrCreate, openTopic, previewTopic, registryOf } from "./OpenTopic.ts"
@@ -107,7 +115,11 @@ function chunksOf(path: string, whole: boolean, form: InputFormat, onWarning = w
       const line = clean(given, lines.count)
       if (isSkipped(line, form)) continue
       const place = `${lines.count} of ${name}`
-      records.push(encode(recordOfLine(line, form, `Line ${place}`), `line ${place}`))
+      try {
+        records.push(encode(recordOfLine(line, form, `Line ${place}`), `line ${place}`))
+      } catch (error) {
+        throw withLineAdvice(error, line, form)
+      }
     }
     return { records, end: `line ${lines.count} of ${name}` }
   }

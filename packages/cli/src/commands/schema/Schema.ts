@@ -11,8 +11,8 @@ import { fileText } from "@chronik-effect/platform/input/FileText.ts"
 import { readStandardInput, readText } from "@chronik-effect/platform/input/InputFiles.ts"
 import { readChoice, readInt } from "@chronik-effect/platform/input/Values.ts"
 import { CliFailure, EXIT_FAILED, usage } from "@chronik-effect/platform/terminal/CliFailure.ts"
-import { print, stderr, type Text, warn } from "@chronik-effect/platform/terminal/Output.ts"
-import { type Doubt, inferenceOf } from "@chronik-effect/schemas/records/InferType.ts"
+import { print, stderr, type Text } from "@chronik-effect/platform/terminal/Output.ts"
+import { inferType } from "@chronik-effect/schemas/records/InferType.ts"
 import { registrationProblem } from "@chronik-effect/schemas/registry/Settings.ts"
 import * as Effect from "effect/Effect"
 import * as Result from "effect/Result"
@@ -81,14 +81,6 @@ function referenceOf(text: string) {
   return { name, subject, version: readVersion(version, "The version of a --reference") }
 }
 
-const DOUBTS: Readonly<Record<Doubt, string>> = {
-  wrapper:
-    "it looks like a request or a response of a registry, which as a schema allows every record. " +
-    'Pass only the content of its field "schema".',
-  "no-keyword": "it has no keyword of that type. Check that it is a schema, and state its type with --type.",
-  ambiguous: "it could also be a JSON Schema. State its type with --type."
-}
-
 /** Reads the schema of `register` and `check`. `bodyOf` looks up the references that name no version. */
 async function proposalOf(parsed: Parsed) {
   const file = parsed.arguments[1]!
@@ -98,8 +90,10 @@ async function proposalOf(parsed: Parsed) {
   const text = file === "-" ? fileText(await readStandardInput(), "on standard input") : readText(file, "schema file")
   // Only a line feed ends a Protobuf comment, which would swallow a file whose lines end with CR alone.
   const schema = text.includes("\n") ? text : text.replaceAll("\r", "\n")
-  const { type, doubt } = inferenceOf(schema, file, statedType)
-  if (doubt !== undefined) warn(`The file is read as a schema of type ${type}, but ${DOUBTS[doubt]}`)
+  const type = Result.getOrThrowWith(
+    inferType(schema, { fileName: file, stated: statedType, option: "--type" }),
+    (why) => usage(`${file === "-" ? "Standard input" : `The file ${file}`} ${why}`)
+  )
   const bodyOf = (client: RegistryClient): Effect.Effect<SchemaBody, RegistryError> =>
     Effect.map(
       Effect.forEach(references, ({ name, subject, version }) =>

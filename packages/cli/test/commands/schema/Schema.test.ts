@@ -60,13 +60,12 @@ describe("schema", () => {
     expect((await cli("schema", "import", "--from", broker.schemaRegistryUrl!)).stderr).toContain("the target itself")
   })
 
-  it("names the type that it has inferred, and says if there was no evidence", async () => {
+  it("rejects a registry's response, which as a schema would allow every record", async () => {
     expect(await cli("schema", "register", "body", file("body.json", { schema: '"int"' }))).toEqual({
-      code: 0,
-      stdout: expect.stringContaining("Its type is JSON."),
+      code: 2,
+      stdout: "",
       stderr: expect.stringContaining("looks like a request or a response of a registry")
     })
-    await cli("schema", "delete", "body", "--yes")
   })
 
   it("registers, checks, prints and deletes versions", async () => {

@@ -31,11 +31,13 @@ export const withRegistry = <A>(
     ? Effect.fail(new InvalidInput({ message: NO_REGISTRY }))
     : Effect.mapError(call(new RegistryClient(registry.transport)), fromRegistry)
 
-const bodyOf = ({ schema, type = inferType(schema), references = [] }: Input<"RegisterSchema">): SchemaBody => ({
-  type,
-  schema,
-  references
-})
+const bodyOf = ({ schema, type, references = [] }: Input<"RegisterSchema">): Effect.Effect<SchemaBody, InvalidInput> =>
+  type !== undefined
+    ? Effect.succeed({ type, schema, references })
+    : Effect.mapBoth(Effect.fromResult(inferType(schema, { option: '"type"' })), {
+        onSuccess: (inferred) => ({ type: inferred, schema, references }),
+        onFailure: (why) => new InvalidInput({ message: `The schema ${why}` })
+      })
 
 const listSubjects = Effect.fnUntraced(function* (client: RegistryClient, request: Input<"Subjects">) {
   const { page, leftOut } = yield* pageOf(yield* client.subjects(), (name) => name, request)
@@ -84,9 +86,11 @@ export const schemaHandlers = (registry: NodeRegistry | undefined) => {
       onResource((client) => client.version(subject, version)),
     SchemaById: (input: Input<"SchemaById">) => onResource((client) => schemaById(client, input)),
     CheckSchema: (input: Input<"CheckSchema">) =>
-      onResource((client) => client.check(input.subject, bodyOf(input), input.version)),
+      Effect.flatMap(bodyOf(input), (body) => onResource((client) => client.check(input.subject, body, input.version))),
     RegisterSchema: (input: Input<"RegisterSchema">) =>
-      onResource((client) => client.register(input.subject, bodyOf(input), input.normalize)),
+      Effect.flatMap(bodyOf(input), (body) =>
+        onResource((client) => client.register(input.subject, body, input.normalize))
+      ),
     DeleteSubject: ({ subject, permanent = false }: Input<"DeleteSubject">) =>
       onResource((client) => Effect.map(client.delete(subject, undefined, permanent), (versions) => ({ versions }))),
     DeleteSchemaVersion: ({ subject, version, permanent = false }: Input<"DeleteSchemaVersion">) =>
