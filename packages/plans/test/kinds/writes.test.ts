@@ -85,7 +85,10 @@ describe("a record that has already expired", () => {
       code: 1,
       stderr: expect.stringMatching(/10 days old .* for 7 days.* --allow-expired.\nNothing was written.\n$/)
     })
-    expect((await produce(topic, lines, "--dry-run")).code).toBe(1)
+    expect(await produce(topic, lines, "--dry-run")).toMatchObject({
+      code: 1,
+      stderr: expect.stringContaining("10 days old")
+    })
     expect((await stored(topic)).flat()).toEqual([])
     expect(await produce(topic, lines, "--allow-expired", "-q")).toMatchObject({ code: 0, stderr: "" })
   })

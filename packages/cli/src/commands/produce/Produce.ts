@@ -169,6 +169,14 @@ interface Progress {
 const REJECTION =
   /^((MESSAGE|RECORD_LIST)_TOO_LARGE|INVALID_(RECORD|TIMESTAMP|TOPIC_EXCEPTION)|TOPIC_AUTHORIZATION_FAILED|NOT_ENOUGH_REPLICAS)$/
 
+const watching =
+  (progress: Progress) =>
+  <A>(attempt: Effect.Effect<A, ClientError>): Effect.Effect<A, ClientError> => {
+    progress.attempts++
+    const discount = ({ code }: ClientError) => REJECTION.test(errorName(code)) && progress.attempts--
+    return Effect.tapError(attempt, (error) => Effect.sync(() => discount(error)))
+  }
+
 const describeProgress = ({ written, upTo, inFlight, attempts }: Progress, topic: string): string =>
   `${plural(written, "record")} written to ${topic}${written === 0 ? "" : `, up to and including ${upTo}`}.` +
   (attempts === 0 ? "" : ` The next ${plural(inFlight, "record")} may have been written, in part or in full.`)
@@ -228,11 +236,7 @@ export async function produce(parsed: Parsed): Promise<number> {
   const isChecked = (form.json || form.encoding !== undefined) && !whole
   const { highest, suspects } = await Effect.runPromise(checkFiles(isChecked ? sources : [], form))
   const progress: Progress = { written: 0, upTo: "", inFlight: 0, attempts: 0 }
-  const watch = <A>(attempt: Effect.Effect<A, ClientError>): Effect.Effect<A, ClientError> => {
-    progress.attempts++
-    const discount = ({ code }: ClientError) => REJECTION.test(errorName(code)) && progress.attempts--
-    return Effect.tapError(attempt, (error) => Effect.sync(() => discount(error)))
-  }
+  const watch = watching(progress)
   await withClient(
     parsed,
     (client) =>
