@@ -146,7 +146,7 @@ it(
     await cluster("rebalance", "--replication-factor", "3")
     await settled({ 1: all, 2: all, 3: all })
     const { stderr: warning } = await command("topic", "create", "pair", "-r", "2")
-    expect(warning).toMatch(/^warning: Topic pair has only 2 replicas\..*cluster reassign pair --replication-factor 3/)
+    expect(warning).toMatch(/^note: Topic pair has only 2 replicas\..*cluster reassign pair --replication-factor 3/)
     await run("topic", "delete", "pair")
     await flows()
 

@@ -47,7 +47,7 @@ describe("a replica that was down", { timeout: PATIENCE_MS }, () => {
     // The node that goes down has no replica of the second topic, so that topic's tombstone can be removed immediately.
     for (const topic of ["watched", "control"]) await ok("topic", "create", topic, ...configs)
     await ok("cluster", "reassign", "watched", "--replicas", "1,2,3")
-    await ok("cluster", "reassign", "control", "--replicas", "1,2")
+    await ok("cluster", "reassign", "control", "--replicas", "1,2", "--yes")
     const topics = ["watched", "control"]
     const toBoth = async (key: string, value: string | null) => {
       for (const topic of topics) await produce(topic, [{ key, value }])
@@ -69,7 +69,7 @@ describe("a replica that was down", { timeout: PATIENCE_MS }, () => {
     )
     await cluster.order("restart", 3)
     await cluster.statusWhere(({ healthy }) => healthy)
-    await ok("cluster", "reassign", "watched", "--replicas", "3")
+    await ok("cluster", "reassign", "watched", "--replicas", "3", "--yes")
     await cluster.statusWhere(({ moves }) => moves.length === 0)
     expect((await table("watched")).deleted ?? null).toBeNull()
     expect((await table("watched")).other).toBe(String(i - 1))

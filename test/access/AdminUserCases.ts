@@ -67,14 +67,16 @@ const CASES: Readonly<Record<string, (node: SecuredNode) => Promise<void>>> = {
     const blind = await guest.plan({ call: "alterConfigs", kind: "topic", name: topic, set: { "retention.ms": "1d" } })
     expect([blind.effects[1]?.count, blind.unknowns]).toEqual([undefined, denied])
     expect(blind.warnings).toEqual([`This change can delete records of ${topic}.`])
-    expect((await guest.applyPlan(blind)).repeated).toBe(false)
-    await expect(clientOf(node, "root").applyPlan(blind)).rejects.toMatchObject({ code: "STALE_PLAN" })
+    expect((await guest.applyPlan({ ...blind, yes: true })).repeated).toBe(false)
+    await expect(clientOf(node, "root").applyPlan({ ...blind, yes: true })).rejects.toMatchObject({
+      code: "STALE_PLAN"
+    })
     await grant(f, ["DELETE topic"])
     expect(JSON.stringify(await guest.plan({ call: "deleteTopic", topic }))).not.toContain(group)
     await grant(f, ["DESCRIBE group"])
     const plan = await guest.plan({ call: "deleteTopic", topic })
     expect(plan.effects).toMatchObject([{ topic }, { group }])
-    await guest.applyPlan(plan)
+    await guest.applyPlan({ ...plan, yes: true })
   },
 
   "hides the configs, sizes and offsets that Kafka's protocol hides": async (node) => {

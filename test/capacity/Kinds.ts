@@ -41,7 +41,7 @@ const mustSend = async (nodes: SmallNodes, name: string, bug: Bug): Promise<void
 const BY_PREFIX = {
   isCoordinated: true,
   advice: "group delete --prefix",
-  free: (nodes: SmallNodes) => must(nodes, "group", "delete", "--prefix", PREFIX)
+  free: (nodes: SmallNodes) => must(nodes, "group", "delete", "--prefix", PREFIX, "--yes")
 } as const
 
 const SHORT_EXPIRATION = [
@@ -119,7 +119,7 @@ export const KINDS: Readonly<Record<StateKind, Kind>> = {
   },
   partitions: {
     advice: "topic delete",
-    free: (nodes, name) => must(nodes, "topic", "delete", name),
+    free: (nodes, name) => must(nodes, "topic", "delete", name, "--yes"),
     rows: [
       {
         label: "written",

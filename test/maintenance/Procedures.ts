@@ -74,7 +74,7 @@ export const growTopic: Procedure = {
   topic: "grown",
   prepare: withRecords((cluster, topic) => ({
     run: async () => {
-      await cluster.run(`topic alter ${topic} --partitions 5 --yes`)
+      await cluster.run(`topic alter ${topic} --partitions 5`)
       await cluster.admin.produce({ topic, records: [{ partition: 4, value: "new" }] })
     }
   })),
@@ -156,7 +156,7 @@ export const applyFile: Procedure = {
         [`${topic}-new`]: { partitions: 2, replicationFactor: 3, configs: { "min.insync.replicas": 2 } }
       }
       writeFileSync(file, JSON.stringify({ topics }))
-      await cluster.run(`apply ${file} --yes`)
+      await cluster.run(`apply ${file}`)
       const { changes } = JSON.parse(await cluster.run(`apply ${file} --dry-run --json`))
       const exported = (await cluster.run("apply --export")).match(new RegExp(`^  ${topic}.*\n(    .*\n)*`, "gm"))
       return { changes, exported }

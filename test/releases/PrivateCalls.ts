@@ -46,7 +46,7 @@ async function runCommands(entry: string, source: Nodes, archive: string, target
   assert.equal(await committed("mirrored"), VALUES.length)
 
   await admin.createTopic({ topic: "lost", partitions: 1 })
-  await command("cluster", "reassign", "lost", "--replicas", "3")
+  await command("cluster", "reassign", "lost", "--replicas", "3", "--yes")
   await retried(async () => assert.deepEqual((await admin.cluster()).moves, []))
   await fill(target, "lost")
   await target.processes[2]!.end("SIGTERM")

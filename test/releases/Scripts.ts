@@ -20,7 +20,7 @@ const AFTER_WRITING = [
   "topic list --json",
   "topic describe orders --json",
   "topic describe missing --json",
-  "config alter topic orders --set cleanup.policy=compact",
+  "config alter topic orders --set cleanup.policy=compact --yes",
   "config alter topic orders --set retention.ms=soon",
   "config describe topic orders --json",
   "group reset billing --topic orders --to-earliest --execute",
@@ -31,7 +31,7 @@ const AFTER_WRITING = [
   "consume orders --json",
   "cluster status --json",
   "doctor --json",
-  "group delete billing",
+  "group delete billing --yes",
   "topic delete other --dry-run --json",
   "topic delete other"
 ]

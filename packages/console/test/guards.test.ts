@@ -45,7 +45,7 @@ async function run(...words: ReadonlyArray<string>): Promise<{ readonly stdout: 
 }
 
 const warningsIn = ({ stderr }: { readonly stderr: string }): ReadonlyArray<string> =>
-  stderr.split("\n").filter((line) => line.startsWith("warning: "))
+  stderr.split("\n").filter((line) => /^(warning|note): /.test(line))
 
 const findingsIn = ({ stdout }: { readonly stdout: string }): ReadonlyArray<Finding> => JSON.parse(stdout).findings
 
@@ -57,6 +57,9 @@ type Row<Input> = readonly [title: string, input: Input, tag?: string, phrase?: 
 
 /** Runs the operation on a resource of this name, and returns its findings or the warnings that a person sees. */
 type Entrance<Input> = (name: string, input: Input) => Promise<ReadonlyArray<Finding | string> | undefined>
+
+const WARNINGS: ReadonlyArray<string | undefined> = ["retention-unit", "key-partitioner", "offset-outside-log"]
+const levelOf = (tag: string | undefined): string => (WARNINGS.includes(tag) ? "warning" : "notice")
 
 function table<Input>(
   rows: ReadonlyArray<Row<Input>>,
@@ -71,7 +74,7 @@ function table<Input>(
           tag ? [expect.stringContaining(phrase)] : []
         )
         for (const one of found)
-          if (typeof one !== "string") expect(one).toMatchObject({ level: "warning", reason: { _tag: tag } })
+          if (typeof one !== "string") expect(one).toMatchObject({ level: levelOf(tag), reason: { _tag: tag } })
       })
 }
 
@@ -85,10 +88,18 @@ describe("creating a topic", () => {
   const pairsOf = ({ configs = {} }: NewTopic) => Object.entries(configs).map((pair) => pair.join("="))
   const create = (topic: string, input: NewTopic, ...more: ReadonlyArray<string>) => {
     const replicas = input.replicationFactor ? ["-r", `${input.replicationFactor}`] : []
-    return run("topic", "create", topic, ...replicas, ...pairsOf(input).flatMap((pair) => ["--config", pair]), ...more)
+    return run(
+      "topic",
+      "create",
+      topic,
+      ...replicas,
+      ...pairsOf(input).flatMap((pair) => ["--config", pair]),
+      "--yes",
+      ...more
+    )
   }
   const apply = (topic: string, input: NewTopic, ...more: ReadonlyArray<string>) =>
-    run("apply", fileWith(`topics: { ${topic}: ${JSON.stringify(input)} }`), ...more)
+    run("apply", fileWith(`topics: { ${topic}: ${JSON.stringify(input)} }`), "--yes", ...more)
   table<NewTopic>(
     [
       ["three replicas", { replicationFactor: 3 }],
@@ -113,6 +124,9 @@ describe("creating a topic", () => {
         await page.getByLabel("Name", { exact: true }).fill(topic)
         await page.locator("dialog [aria-busy=false]").waitFor({ state: "attached" })
         const shown = await shownIn(page)
+        const isMistake = input.configs?.["retention.ms"] !== undefined
+        expect(await page.getByRole("button", { name: "Create", exact: true }).isDisabled()).toBe(isMistake)
+        if (isMistake) await page.getByLabel("Continue despite the warning").check()
         await click(page, "Create")
         await page.waitForURL(`**/topics/${topic}`)
         return shown
@@ -254,7 +268,7 @@ describe("resetting a group", () => {
   }
   const reset = async (name: string, input: Reset, ...more: ReadonlyArray<string>) => {
     await prepare(name, input)
-    return run("group", "reset", name, "--topic", name, "--to-offset", `${input.offset}`, ...more)
+    return run("group", "reset", name, "--topic", name, "--to-offset", `${input.offset}`, "--yes", ...more)
   }
   table<Reset>(
     [
@@ -292,7 +306,11 @@ describe("resetting a group", () => {
     { input: { committed: 2, offset: 99 }, warnings: [expect.stringContaining("outside the log")] }
   ])("a plan's warnings stop a program only at a likely mistake: $input", async ({ input, warnings }) => {
     const plan = await admin.plan({ call: "resetGroup", ...(await prepare(nextName(), input)) })
-    expect(plan).toMatchObject({ warnings, unknowns: [], findings: [{ level: "warning" }] })
+    expect(plan).toMatchObject({
+      warnings,
+      unknowns: [],
+      findings: [{ level: warnings.length > 0 ? "warning" : "notice" }]
+    })
   })
 
   test("a plan does not count deleted records as skipped", async () => {

@@ -52,7 +52,7 @@ describe("views", () => {
     const { cli } = await withJobs()
     const name = "share.delivery.count.limit"
     await cli(`config alter group workers --set ${name}=4`)
-    expect((await cli("group delete workers")).code).toBe(0)
+    expect((await cli("group delete workers --yes")).code).toBe(0)
     expect(rowsOf((await cli("config describe group")).stdout).slice(1)).toEqual([["workers", name, "4"]])
     await cli(`config alter group workers --unset ${name}`)
     expect((await cli("config describe group --json")).stdout).toBe("[]\n")
@@ -313,7 +313,7 @@ describe("the command line", () => {
         lagMs: expect.any(Number)
       }
     ])
-    await cli("group delete workers")
+    await cli("group delete workers --yes")
     expect((await cli("group list")).stdout).toBe("There are no groups.\n")
   })
 
@@ -366,7 +366,7 @@ describe("the command line", () => {
     await target.cli("group reset workers --topic other --to-earliest --execute")
     expect((await target.cli("restore", folder.path)).stderr).toContain("not a share group")
     await expect(target.broker.topic("jobs").records()).rejects.toThrow("does not exist")
-    await target.cli("group delete workers")
+    await target.cli("group delete workers --yes")
     await target.cli("config alter group workers --set share.delivery.count.limit=4")
     expect(await target.cli("restore", folder.path)).toMatchObject({
       code: 0,

@@ -61,8 +61,8 @@ async function groups(team: User): Promise<void> {
   await team.run(`group reset ${name}.billing --topic ${name}.orders --to-earliest --execute`)
   await team.run(`group reset ${name}.copy --copy-from ${name}.billing --execute`)
   expect(await team.run(`group describe ${name}.copy`)).toContain(`${name}.orders`)
-  await team.run(`group delete ${name}.copy`)
-  await team.run(`group delete-offsets ${team.privateName} --topic ${name}.orders`)
+  await team.run(`group delete ${name}.copy --yes`)
+  await team.run(`group delete-offsets ${team.privateName} --topic ${name}.orders --yes`)
   expect(await team.run("group list")).toContain(`${name}.billing`)
 }
 
@@ -142,7 +142,7 @@ async function changes(team: User): Promise<void> {
   await team.run(`topic alter ${topic} --partitions 3`)
   await team.run(`config alter topic ${topic} --set retention.ms=1d`)
   expect(await team.run(`config describe topic ${topic}`)).toContain("86400000")
-  await team.run(`topic delete-records ${topic} --all`)
+  await team.run(`topic delete-records ${topic} --all --yes`)
   await team.run(`topic delete ${topic}`)
 }
 
@@ -172,7 +172,7 @@ async function adminApi(team: User): Promise<void> {
     { call: "deleteGroup", group: topic },
     { call: "deleteTopic", topic }
   ])
-    await team.result("ApplyPlan", await team.result("Plan", change))
+    await team.result("ApplyPlan", { ...Object(await team.result("Plan", change)), yes: true })
 }
 
 /** Sets up a second queue, and then removes it with the topics and groups that the library has added. */

@@ -88,7 +88,8 @@ export async function changeEverything(user: User, samples: Samples): Promise<Re
     if (tag === "ApplyPlan" || (AdminViews.requests.has(tag) && !ENDLESS.test(tag))) continue
     for (const payload of payloadsOf(payloadSchema.ast, samples)) {
       let reply = await user.call(tag, payload)
-      if (tag === "Plan" && reply.status === 200) reply = await user.call("ApplyPlan", JSON.parse(reply.text))
+      if (tag === "Plan" && reply.status === 200)
+        reply = await user.call("ApplyPlan", { ...JSON.parse(reply.text), yes: true })
       // The broker hides the tokens of other users.
       if (reply.status !== 403 && !reply.text.includes("DELEGATION_TOKEN_NOT_FOUND"))
         passed.push(`${tag} ${JSON.stringify(payload)}: ${reply.status} ${reply.text}`)

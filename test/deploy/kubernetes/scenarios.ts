@@ -155,7 +155,7 @@ async function repair(): Promise<void> {
   await assert.rejects(release.upgrade(accept), /The cluster is unhealthy: node 1/)
   assert.equal(podNamed("repair-2"), last)
   await release.upgrade(`${accept},allowUnhealthyUpgrade=true`)
-  await release.command("topic delete single")
+  await release.command("topic delete single --yes")
   await release.check("a lost volume with the last copy of another topic", 3)
   await release.uninstall()
   await run("kubectl delete configmap repair-state")

@@ -200,7 +200,14 @@ export class Operator {
     )
     if (attempts.length === 0) return
     const attempt = this.#random.pick(attempts)
-    const { isSuccess, text } = await this.#shell.run(["archive", "retire", ARCHIVE, "--timeline", attempt.timeline])
+    const { isSuccess, text } = await this.#shell.run([
+      "archive",
+      "retire",
+      ARCHIVE,
+      "--timeline",
+      attempt.timeline,
+      "--yes"
+    ])
     must("command-failed", isSuccess, text)
     attempt.retiredMs = this.#shell.nowMs
   }
@@ -359,7 +366,7 @@ export class Operator {
       // A cluster that has taken no writes looks like an abandoned attempt.
       const isLive = named === this.#production.history && named.stoppedMs === NEVER && ownWrites(named).length > 0
       must("harmful-advice", isProduction || !isLive, `A test cluster advises to retire production. ${message}`)
-      const { isSuccess, text } = await this.#shell.run(words)
+      const { isSuccess, text } = await this.#shell.run(words[1] === "retire" ? [...words, "--yes"] : words)
       must("advice-fails", isSuccess || words[1] !== "retire", text)
       if (named !== undefined) named.retiredMs = Math.min(named.retiredMs, this.#shell.nowMs)
     }
@@ -465,7 +472,7 @@ export class Operator {
     for (const timeline of kept) {
       const isShown = text.includes(timeline) || text.includes("further timelines")
       must("timeline-hidden", isShown, `Timeline ${timeline} stays, but doctor does not name it.`)
-      const retired = await shell.run(["archive", "retire", ARCHIVE, "--timeline", timeline])
+      const retired = await shell.run(["archive", "retire", ARCHIVE, "--timeline", timeline, "--yes"])
       must("command-failed", retired.isSuccess, retired.text)
     }
     for (const one of ledger.unretired) if (kept.includes(one.timeline)) one.retiredMs = shell.nowMs

@@ -88,7 +88,7 @@ export const CLUSTER: ReadonlyArray<Flag> = [
   }
 ]
 
-export const YES: Flag = { name: "yes", doc: "Do not ask on a terminal if the change looks like a mistake" }
+export const YES: Flag = { name: "yes", doc: "Make the change even if it looks like a mistake" }
 
 export const ADMIN: ReadonlyArray<Flag> = [
   JSON_OUTPUT,

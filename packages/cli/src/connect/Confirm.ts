@@ -1,21 +1,18 @@
-/**
- * Shows the plan of a destructive command, and asks before a likely mistake. Without a person to answer, the command
- * only warns. A script can inherit a terminal that no person watches, so there the command counts down, and asks only
- * after a key.
- */
+/** Shows the plan of a change. A plan with warnings needs a yes on a terminal or `--yes`, and fails otherwise. */
 
 import type { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
 import { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 import type { Finding } from "@chronik-effect/core/model/Reason.ts"
 import { type Prepared, prepare } from "@chronik-effect/plans/engine/Engine.ts"
-import type { Kind, Plan } from "@chronik-effect/plans/engine/Plan.ts"
+import { isWarning, type Kind, type Plan } from "@chronik-effect/plans/engine/Plan.ts"
+import { isRejection } from "@chronik-effect/plans/engine/Rejections.ts"
 import { CliFailure, EXIT_FAILED } from "@chronik-effect/platform/terminal/CliFailure.ts"
-import { hasTerminalInput, print, stderr, stdout, warn } from "@chronik-effect/platform/terminal/Output.ts"
+import { hasTerminalInput, note, print, stderr, stdout, warn } from "@chronik-effect/platform/terminal/Output.ts"
 import * as Effect from "effect/Effect"
 import type { Parsed } from "../args/Command.ts"
 import { isSet } from "../args/Flags.ts"
 import { ask, interrupted } from "../args/Prompt.ts"
-import { type Placement, placementOnTerminal } from "../process/Placement.ts"
+import { isInForeground } from "../process/Foreground.ts"
 import { dryRunEnding } from "../render/dryRun.ts"
 
 export type ShownPlan = Pick<Plan, "effects" | "warnings" | "unknowns"> & Partial<Pick<Plan, "findings">>
@@ -23,19 +20,14 @@ export type ShownPlan = Pick<Plan, "effects" | "warnings" | "unknowns"> & Partia
 /** The member of a `Prepared` to run. After a question, time has passed, so the plan must be checked again. */
 export type Step = "apply" | "perform"
 
-const COUNTDOWN_SECONDS = 10
+/** Input that is no terminal may be data, so it is never read as an answer. */
+const mayAsk = (): boolean => !process.env.CI && stderr.isTerminal && hasTerminalInput() && isInForeground() !== false
 
-/** Returns whether the user has said yes, or undefined if a countdown has ended. `outcome` says what happens then. */
-const agrees = Effect.fnUntraced(function* (
-  outcome: string,
-  placement: Placement
-): Effect.fn.Return<boolean | undefined, CliFailure> {
-  const countdown = placement === "typed" ? undefined : { seconds: COUNTDOWN_SECONDS, outcome }
-  const answer = yield* Effect.promise((signal) => ask("Continue? [y/N] ", { countdown, signal }))
-  if (answer._tag === "Unanswered") return undefined
+const agrees = Effect.fnUntraced(function* (): Effect.fn.Return<boolean, CliFailure> {
+  const answer = yield* Effect.promise((signal) => ask("Continue? [y/N] ", { signal }))
   if (answer._tag === "Line") return /^y(es)?$/i.test(answer.text.trim())
   // The terminal has passed Ctrl-C on as a key. The script around this command needs the signal too.
-  if (placement !== "unknown") {
+  if (isInForeground()) {
     process.kill(0, "SIGINT")
     // Bash goes on with its script unless the signal has also ended this command.
     process.once("exit", () => process.removeAllListeners("SIGINT").kill(process.pid, "SIGINT"))
@@ -53,17 +45,34 @@ function hintOf({ reason }: Finding): string {
 const textOf = (finding: Finding): string => finding.message + hintOf(finding)
 
 export function warnAboutFindings(findings: ReadonlyArray<Finding>): void {
-  for (const finding of findings) warn(textOf(finding))
+  for (const finding of findings) (isWarning(finding) ? warn : note)(textOf(finding))
 }
 
-/** The warnings come last, next to the question. */
-const textsOf = ({ unknowns, warnings, findings }: ShownPlan): ReadonlyArray<string> =>
-  findings === undefined
-    ? [...unknowns, ...warnings]
-    : ["unknown", "warning"].flatMap((level) => findings.filter((one) => one.level === level).map(textOf))
+const warningsOf = ({ warnings, findings }: ShownPlan): ReadonlyArray<string> =>
+  findings?.filter(isWarning).map(textOf) ?? warnings
 
+const notesOf = ({ unknowns, findings }: ShownPlan): ReadonlyArray<string> =>
+  findings?.filter((one) => !isWarning(one)).map(textOf) ?? unknowns
+
+/** The warnings come last, next to the question. */
 export function warnAbout(plans: ReadonlyArray<ShownPlan>): void {
-  for (const text of new Set(plans.flatMap(textsOf))) warn(text)
+  for (const text of new Set(plans.flatMap(notesOf))) note(text)
+  for (const text of new Set(plans.flatMap(warningsOf))) warn(text)
+}
+
+/** Returns the error of a change with warnings that has no yes. It advises `--yes` only if that would help. */
+export function unconfirmed(plans: ReadonlyArray<ShownPlan>): CliFailure {
+  const findings = plans.flatMap((plan) => plan.findings?.filter(isWarning) ?? [])
+  const rejection = findings.find(isRejection)
+  if (rejection !== undefined)
+    return new CliFailure(`Nothing was changed. ${rejection.message}`, EXIT_FAILED, { reason: rejection.reason })
+  return new CliFailure(
+    "Nothing was changed, because this looks like a mistake. To confirm it, add --yes.",
+    EXIT_FAILED,
+    {
+      reason: { _tag: "confirmation-needed", warnings: [...new Set(plans.flatMap(warningsOf))], findings }
+    }
+  )
 }
 
 /** A user may preview a change for another user to make, or for a time when the group's members have stopped. */
@@ -76,14 +85,10 @@ function failIfRejected(plans: ReadonlyArray<ShownPlan>): Effect.Effect<undefine
     : Effect.fail(new CliFailure("The broker would reject this change.", EXIT_FAILED, { reason: found.reason }))
 }
 
-/**
- * Prints plans, and asks once for all of them. Returns undefined in a dry run, and fails if the answer is no. With
- * `unconfirmed`, the change needs a yes or `--yes`, and fails with that error otherwise.
- */
+/** Prints plans, and asks once for all of them. Returns undefined in a dry run, and fails without a needed yes. */
 export const confirm = Effect.fnUntraced(function* (
   parsed: Parsed,
-  plans: ReadonlyArray<ShownPlan>,
-  unconfirmed?: CliFailure
+  plans: ReadonlyArray<ShownPlan>
 ): Effect.fn.Return<Step | undefined, CliFailure> {
   const isDryRun = isSet(parsed, "dry-run")
   if (isDryRun && isSet(parsed, "json")) {
@@ -97,18 +102,9 @@ export const confirm = Effect.fnUntraced(function* (
     print(dryRunEnding(effects.length))
     return yield* failIfRejected(plans)
   }
-  if (isSet(parsed, "yes")) return "perform"
-  const unattended = (step: Step) => (unconfirmed === undefined ? Effect.succeed(step) : Effect.fail(unconfirmed))
-  const mayAsk = !process.env.CI && stderr.isTerminal && hasTerminalInput()
-  if (!mayAsk || plans.every(({ warnings }) => warnings.length === 0)) return yield* unattended("perform")
-  const placement = placementOnTerminal()
-  if (placement === "background") return yield* unattended("perform")
-  const isAgreed = yield* agrees(
-    unconfirmed === undefined ? "The change will be made" : "The command will fail",
-    placement
-  )
-  if (isAgreed === undefined) return yield* unattended("apply")
-  return isAgreed ? "apply" : yield* Effect.fail(new CliFailure("Cancelled. This change was not made."))
+  if (isSet(parsed, "yes") || plans.every(({ warnings }) => warnings.length === 0)) return "perform"
+  if (!mayAsk()) return yield* Effect.fail(unconfirmed(plans))
+  return (yield* agrees()) ? "apply" : yield* Effect.fail(new CliFailure("Cancelled. This change was not made."))
 })
 
 /** Connects first, because a plan does not wait for a broker that is still starting, and would know nothing. */

@@ -6,7 +6,7 @@ import { rejectionFindings } from "@chronik-effect/plans/engine/Rejections.ts"
 import * as Effect from "effect/Effect"
 import { warnAboutFindings } from "./Confirm.ts"
 
-/** Changes nothing, and fails if the node would reject the operation. As in a plan, a missing permission only warns. */
+/** Changes nothing, and fails if the node would reject the operation. As in a plan, a missing permission is only a notice. */
 export const requireAccepted = (operation: Effect.Effect<unknown, ClientError>): Effect.Effect<void, ClientError> =>
   Effect.flatMap(rehearse(operation), (rejection) => {
     if (rejection === undefined) return Effect.void

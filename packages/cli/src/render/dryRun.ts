@@ -1,5 +1,5 @@
 /** Prints previews in one form, whether or not the change has a plan. */
-import { print, warn } from "@chronik-effect/platform/terminal/Output.ts"
+import { note, print, warn } from "@chronik-effect/platform/terminal/Output.ts"
 import type { Parsed } from "../args/Command.ts"
 import { isSet, wantsJson } from "../args/Flags.ts"
 
@@ -23,7 +23,8 @@ export function printDryRun(
     return
   }
   if (effects.length > 0) print(effects)
-  for (const text of [...unknowns, ...warnings]) warn(text)
+  for (const text of unknowns) note(text)
+  for (const text of warnings) warn(text)
   print(dryRunEnding(effects.length))
 }
 

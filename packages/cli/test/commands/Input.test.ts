@@ -159,8 +159,8 @@ it.each([
   [`${RESET} t --to-datetime -1h`, 0, "Nothing has changed"],
   [`${RESET} t --to-datetime -6M`, 0, "M means minutes"],
   ["consume t --from 01/05/2026", 0, "is read as 2026-01-0"],
-  ["topic create months --config retention.ms=6M", 0, "means minutes"],
-  ["topic create graves --config delete.retention.ms=6M", 0, "means minutes"],
+  ["topic create months --config retention.ms=6M", 1, "means minutes"],
+  ["topic create graves --config delete.retention.ms=6M", 1, "means minutes"],
   ["topic alter t --config segment.ms=1d --config segment.ms=1.1h", 0, "more than once"],
   ["acl add u read,write --group g", 0, "No ACL is added for write"]
 ])("%s exits with %i and says: %s", async (line, code, message) => {

@@ -108,11 +108,11 @@ it("retention in the wrong unit causes a warning from the command and from the n
   await using node = await startWatched()
   await node.run("topic create orders")
   const warning = "Topic orders now deletes records older than 10.1 minutes."
-  expect((await node.run("topic alter orders --config retention.ms=604800")).stderr).toMatch(
+  expect((await node.run("topic alter orders --config retention.ms=604800 --yes")).stderr).toMatch(
     /will delete records older than 10.1 minutes.*\nwarning: /
   )
   expect((await node.run("topic alter orders --unset retention.ms")).stderr).not.toContain("warning")
-  await node.run("config alter broker --set log.retention.ms=604800")
+  await node.run("config alter broker --set log.retention.ms=604800 --yes")
   expect(node.warnings).toEqual([expect.stringContaining(warning), expect.stringContaining(warning)])
 })
 
@@ -176,7 +176,7 @@ it("deleting __consumer_offsets causes a warning from the command and from the n
   await node.run("topic create orders")
   await node.run("group reset billing --topic orders --to-latest --execute")
   const warning = expect.stringContaining("Every group has lost its committed offsets")
-  expect(await node.run("topic delete __consumer_offsets orders")).toMatchObject({
+  expect(await node.run("topic delete __consumer_offsets orders --yes")).toMatchObject({
     code: 0,
     stderr: expect.stringMatching(/warning: .* the committed offsets of every group/)
   })

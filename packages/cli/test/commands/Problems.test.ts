@@ -261,7 +261,7 @@ describe("a topic with one partition being reassigned", () => {
 
   it("names the partition that is reassigned", async () => {
     await using cluster = await startCluster(moving)
-    const { stdout } = await cluster.run("cluster", "reassign", "t", "--partition", "0", "--replicas", "1")
+    const { stdout } = await cluster.run("cluster", "reassign", "t", "--yes", "--partition", "0", "--replicas", "1")
     expect(stdout).toBe("Reassigning t-0 to node 1.\n")
   })
 })

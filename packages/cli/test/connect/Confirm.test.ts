@@ -6,10 +6,10 @@ import { type Broker, startBroker } from "@chronik-effect/testkit/index.ts"
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from "vitest"
 import { commandLine, type Printed } from "../../../../test/support/CommandLine.ts"
 import { LAUNCHER } from "../../../../test/support/Launcher.ts"
-import { directoryWith, fileWith } from "../../../plans/test/apply/Files.ts"
+import { fileWith } from "../../../plans/test/apply/Files.ts"
 
 const QUESTION = "Continue? [y/N]"
-const COUNTDOWN = "in 10 s unless you press a key."
+const UNCONFIRMED = "Nothing was changed, because this looks like a mistake. To confirm it, add --yes."
 
 let broker: Broker
 let topics = 0
@@ -31,10 +31,7 @@ afterAll(() => broker.close())
 
 const PROGRAM = `"${process.execPath}" "${LAUNCHER}"`
 
-const onTerminal = (line: string, CI = "") => scriptOnTerminal(`set -m; ${PROGRAM} ${line}; exit $?`, CI)
-
-/** The command after it keeps a shell from replacing itself with the program. */
-const inScript = (line: string) => scriptOnTerminal(`${PROGRAM} ${line}; exit $?`)
+const onTerminal = (line: string) => scriptOnTerminal(`set -m; ${PROGRAM} ${line}; exit $?`)
 
 function typedInto(shell: string, line: string) {
   const terminal = scriptOnTerminal(`HISTFILE= exec ${shell} -i`)
@@ -42,9 +39,8 @@ function typedInto(shell: string, line: string) {
   return terminal
 }
 
-function scriptOnTerminal(script: string, CI = "") {
-  const env = { ...process.env, CI, CHRONIK_BOOTSTRAP_SERVER: broker.bootstrap, SCRIPT: script }
-  // Like an SSH server, the owner of the terminal does not have the command in its own command line.
+function scriptOnTerminal(script: string) {
+  const env = { ...process.env, CI: "", CHRONIK_BOOTSTRAP_SERVER: broker.bootstrap, SCRIPT: script }
   const child = spawn("script", ["-qec", 'eval "$SCRIPT"', "/dev/null"], { env })
   onTestFinished(() => void child.kill("SIGKILL"))
   let output = ""
@@ -53,7 +49,6 @@ function scriptOnTerminal(script: string, CI = "") {
   })
   return {
     asked: (count = 1, question = QUESTION) => expect.poll(() => output.split(question).length - 1).toBe(count),
-    output: () => output,
     hangUp: () => child.kill("SIGKILL"),
     type: (keys: string) => child.stdin.write(keys),
     ended: once(child, "close").then(([code]) => ({ code, output }))
@@ -76,21 +71,11 @@ describe.runIf(process.platform === "linux")("on a terminal", () => {
   })
 
   it.each([
-    ["topic alter", (topic: string) => `topic alter ${topic} --config max.compaction.lag.ms=6M`],
-    ["apply", (topic: string) => `apply ${fileWith(`topics: {${topic}: {configs: {max.compaction.lag.ms: 6M}}}`)}`]
+    ["topic alter", (topic: string) => `topic alter ${topic} --partitions 2`],
+    ["apply", (topic: string) => `apply ${fileWith(`topics: {${topic}: {partitions: 2}}`)}`]
   ])("%s prints a notice without a question", async (_, lineFor) => {
     const { code, output } = await onTerminal(lineFor(await busyTopic())).ended
-    expect({ code, output }).toEqual({ code: 0, output: expect.stringContaining("=6M means minutes") })
-  })
-
-  it("apply asks before it sets a retention that has no effect", async () => {
-    const topic = await busyTopic()
-    await run(`topic alter ${topic} --config cleanup.policy=compact --yes`)
-    const configs = "{cleanup.policy: compact, retention.ms: 30d}"
-    const terminal = onTerminal(`apply ${fileWith(`topics: {${topic}: {configs: ${configs}}}`)}`)
-    await terminal.asked()
-    terminal.type("no\n")
-    expect(await terminal.ended).toEqual({ code: 1, output: expect.stringContaining("has no effect") })
+    expect({ code, output }).toEqual({ code: 0, output: expect.stringMatching(/note: Topic \S+ has records/) })
   })
 
   it("group reset corrects a shift without a question", async () => {
@@ -108,58 +93,25 @@ describe.runIf(process.platform === "linux")("on a terminal", () => {
     expect({ code, output }).toEqual({ code: 0, output: expect.stringContaining("so its start is used") })
   })
 
-  const NPM = "--no --offline chronik-effect"
   it.each([
-    ["bash --norc", `${PROGRAM} WORDS`],
-    ["dash", `${PROGRAM} WORDS`],
-    ["bash --norc", `npx ${NPM} WORDS`],
-    ["dash", `npm exec ${NPM} -- WORDS`],
-    ["bash --norc", `${PROGRAM} WORDS | cat`],
-    ["bash --norc", `true | ${PROGRAM} WORDS </dev/tty`],
-    ["bash --norc", `(cd /; ${PROGRAM} WORDS; true)`],
-    ["bash --norc", `for i in 1; do timeout 600 ${PROGRAM} WORDS; done`],
-    ["bash --norc", `script -qec '${PROGRAM} WORDS' /dev/null`]
-  ])("a command that is typed into %s asks without a countdown: %s", async (shell, line) => {
-    // npm hides such an id in its own command line.
-    const topic = await busyTopic(`${topics++}-123e4567-e89b-42d3-a456-426614174000`)
-    const terminal = typedInto(shell, line.replace("WORDS", `topic delete '${topic}'`))
-    await terminal.asked()
-    terminal.type("n\r")
-    const { output } = await terminal.ended
-    expect([output.includes("Cancelled"), output.includes(COUNTDOWN), await exists(topic)]).toEqual([true, false, true])
-  })
-
-  it.each([
-    ["a file", (line: string) => `sh ${fileWith(`${line}\ntrue`)}`],
-    ["a list of commands", (line: string) => `sh -c '${line}; true'`],
-    ["a subshell", (line: string) => `bash ${fileWith(`(${line}; true); true`)}`],
-    [
-      "a launcher with its own terminal",
-      (line: string) => `sh ${fileWith(`script -qec 'exec ${line}' /dev/null; true`)}`
-    ],
-    ["npx", (line: string) => `sh ${fileWith(`${line.replace(PROGRAM, `npx ${NPM}`)}\ntrue`)}`],
-    [
-      "npm run",
-      (line: string) =>
-        `npm run --prefix ${directoryWith({ "package.json": JSON.stringify({ scripts: { x: line } }) })} x`
-    ]
-  ])("a script counts down, and asks only after a key: %s", async (_, around) => {
+    ["typed", (line: string) => line],
+    ["in a script", (line: string) => `sh ${fileWith(`${line}\ntrue`)}`],
+    ["run by npx", (line: string) => line.replace(PROGRAM, "npx --no --offline chronik-effect")]
+  ])("a command that is %s waits for the answer", async (_, around) => {
     const topic = await busyTopic()
     const terminal = typedInto("bash --norc", around(`${PROGRAM} topic delete ${topic}`))
-    await terminal.asked(1, COUNTDOWN)
-    expect(terminal.output()).not.toContain(QUESTION)
-    terminal.type("x")
     await terminal.asked()
-    terminal.type("y\r")
+    expect(await exists(topic)).toBe(true)
+    terminal.type("n\x7fy\r")
     expect(await terminal.ended).toMatchObject({ code: 0 })
     expect(await exists(topic)).toBe(false)
   })
 
-  it("Ctrl-C during a countdown also ends a bash script", async () => {
+  it("Ctrl-C also ends a bash script", async () => {
     const [first, second] = [await busyTopic(), await busyTopic()]
     const script = fileWith(`for t in ${first} ${second}; do ${PROGRAM} topic delete $t; done`)
     const terminal = typedInto("bash --norc", `bash ${script}`)
-    await terminal.asked(1, COUNTDOWN)
+    await terminal.asked()
     terminal.type("\x03")
     await terminal.asked(1, "Interrupted")
     terminal.type("exit\n")
@@ -167,62 +119,24 @@ describe.runIf(process.platform === "linux")("on a terminal", () => {
     expect([await exists(first), await exists(second)]).toEqual([true, true])
   })
 
-  it("a countdown ends as the command would without a terminal, but no question does", async () => {
-    const [typed, stopped, unattended, recreated, kept] = await Promise.all([
-      busyTopic(),
-      busyTopic(),
-      busyTopic(),
-      busyTopic(),
-      busyTopic()
-    ])
-    const waiting = [typedInto("bash --norc", `${PROGRAM} topic delete ${typed}`), inScript(`topic delete ${stopped}`)]
-    await waiting[1]!.asked(1, COUNTDOWN)
-    waiting[1]!.type("\r")
-    for (const terminal of waiting) await terminal.asked()
-    // These countdowns begin later, so any limit of the questions would end first.
-    const script = scriptOnTerminal(`${PROGRAM} topic delete ${unattended} && echo FINISHED`)
-    const stale = inScript(`topic delete ${recreated}`)
-    const loss = inScript(`apply ${fileWith(`topics: { ${kept}: { configs: { retention.ms: 30 } } }`)}`)
-    await stale.asked(1, COUNTDOWN)
-    await run(`topic delete ${recreated}`)
-    await busyTopic(recreated)
-    expect(await script.ended).toEqual({ code: 0, output: expect.stringMatching(/made in 10 s.*in 1 s.*FINISHED/s) })
-    expect(script.output()).not.toContain(QUESTION)
-    expect(await stale.ended).toEqual({ code: 1, output: expect.stringContaining("Make a new plan") })
-    expect(await loss.ended).toEqual({ code: 1, output: expect.stringMatching(/will fail in 10 s.*add --yes/s) })
-    expect((await broker.adminClient.topic({ topic: kept })).configs["retention.ms"]).not.toBe("30")
-    expect(await Promise.all([typed, stopped, unattended, recreated].map(exists))).toEqual([true, true, false, true])
-    for (const terminal of waiting) {
-      terminal.type("n\x7fy\r")
-      expect(await terminal.ended).toMatchObject({ code: 0 })
-    }
-    expect([await exists(typed), await exists(stopped)]).toEqual([false, false])
-  })
-
   it.each([
-    ["Ctrl-C", ["\x03"], /TRAPPED/],
-    ["Ctrl-C at the question", [" ", "\x03"], /TRAPPED/],
-    ["Ctrl-D", ["\x04"], /Cancelled/],
-    ["a whole line", ["n\n"], /Cancelled/]
-  ])("%s ends a countdown without the change, and restores the terminal", async (_, [first, second], ending) => {
+    ["Ctrl-C", "\x03", /TRAPPED/],
+    ["Ctrl-D", "\x04", /Cancelled/]
+  ])("%s restores the terminal", async (_, keys, ending) => {
     const topic = await busyTopic()
     const terminal = scriptOnTerminal(`trap "echo TRAPPED" INT; stty -g; ${PROGRAM} topic delete ${topic}; stty -g`)
-    await terminal.asked(1, COUNTDOWN)
-    terminal.type(first!)
-    if (second !== undefined) {
-      await terminal.asked()
-      terminal.type(second)
-    }
+    await terminal.asked()
+    terminal.type(keys)
     const { output } = await terminal.ended
     const lines = output.trim().split("\r\n")
     expect([output, lines.at(-1), await exists(topic)]).toEqual([expect.stringMatching(ending), lines[0], true])
   })
 
-  it("a terminal that closes during a countdown changes nothing, even if the script ignores that", async () => {
+  it("a terminal that closes during the question changes nothing, even if the script ignores that", async () => {
     const topic = await busyTopic()
     const status = fileWith("")
     const terminal = scriptOnTerminal(`trap "" HUP; ${PROGRAM} topic delete ${topic}; echo $? > ${status}`)
-    await terminal.asked(1, COUNTDOWN)
+    await terminal.asked()
     terminal.hangUp()
     await expect.poll(() => readFileSync(status, "utf8")).toMatch(/^[1-9]/)
     expect(await exists(topic)).toBe(true)
@@ -242,19 +156,16 @@ describe.runIf(process.platform === "linux")("on a terminal", () => {
     expect([await exists(first), await exists(second)]).toEqual([false, true])
   })
 
-  it("there is no question in a background job, which the system would stop", async () => {
+  it.each([
+    ["a background job, which the system would stop", (line: string) => `set -m; ${line} & wait $!`],
+    ["a command with piped input, which is no answer", (line: string) => `echo y | ${line}`],
+    ["a command with redirected warnings", (line: string) => `${line} 2>/dev/null`],
+    ["a command in CI", (line: string) => `CI=true ${line}`]
+  ])("%s fails without a question", async (_, around) => {
     const topic = await busyTopic()
-    const { ended } = scriptOnTerminal(`set -m; ${PROGRAM} topic delete ${topic} & wait $!`)
-    expect(await ended).toEqual({ code: 0, output: expect.not.stringContaining(QUESTION) })
-    expect(await exists(topic)).toBe(false)
-  })
-
-  it("a background job does not make a change that needs a yes", async () => {
-    const topic = await busyTopic()
-    const file = fileWith(`topics: { ${topic}: { configs: { retention.ms: 30 } } }`)
-    const { ended } = scriptOnTerminal(`set -m; ${PROGRAM} apply ${file} & wait $!`)
-    expect(await ended).toEqual({ code: 1, output: expect.stringContaining("add --yes") })
-    expect((await broker.adminClient.topic({ topic })).configs["retention.ms"]).not.toBe("30")
+    const { ended } = scriptOnTerminal(around(`${PROGRAM} topic delete ${topic}`))
+    expect(await ended).toEqual({ code: 1, output: expect.not.stringContaining(QUESTION) })
+    expect(await exists(topic)).toBe(true)
   })
 
   it("a new password is read twice, and is not shown", async () => {
@@ -270,7 +181,7 @@ describe.runIf(process.platform === "linux")("on a terminal", () => {
     const [first, second] = [await busyTopic(), await busyTopic()]
     const terminal = onTerminal(`topic delete ${first} ${second}`)
     await terminal.asked()
-    await run(`topic delete ${second}`)
+    await run(`topic delete ${second} --yes`)
     await busyTopic(second)
     terminal.type("YES\n")
     expect(await terminal.ended).toEqual({ code: 1, output: expect.stringContaining("Make a new plan") })
@@ -301,27 +212,25 @@ describe.runIf(process.platform === "linux")("on a terminal", () => {
     expect(await broker.topic(topic).records()).toMatchObject([{ value: "later" }])
   })
 
-  it.each([
-    ["--yes", ""],
-    ["</dev/null", ""],
-    ["2>/dev/null", ""],
-    ["", "true"]
-  ])("there is no question with '%s' and CI='%s'", async (suffix, ci) => {
+  it("there is no question with --yes", async () => {
     const topic = await busyTopic()
-    expect(await onTerminal(`topic delete ${topic} ${suffix}`, ci).ended).toMatchObject({ code: 0 })
+    expect(await onTerminal(`topic delete ${topic} --yes`).ended).toMatchObject({ code: 0 })
     expect(await exists(topic)).toBe(false)
   })
 
-  it.each(["delete", "alter -p 2"])("topic %s changes no topic before its question", async (command) => {
-    const empty = `empty-${topics++}`
-    await run(`topic create ${empty} -p 1`)
-    const before = await run(`topic describe ${empty}`)
-    const terminal = onTerminal(`topic ${command} ${empty} ${await busyTopic()}`)
-    await terminal.asked()
-    terminal.type("n\n")
-    expect(await terminal.ended).toEqual({ code: 1, output: expect.stringContaining("Cancelled") })
-    expect(await run(`topic describe ${empty}`)).toEqual(before)
-  })
+  it.each(["delete", "alter -p 2 --config retention.ms=30"])(
+    "topic %s changes no topic before its question",
+    async (command) => {
+      const empty = `empty-${topics++}`
+      await run(`topic create ${empty} -p 1`)
+      const before = await run(`topic describe ${empty}`)
+      const terminal = onTerminal(`topic ${command} ${empty} ${await busyTopic()}`)
+      await terminal.asked()
+      terminal.type("n\n")
+      expect(await terminal.ended).toEqual({ code: 1, output: expect.stringContaining("Cancelled") })
+      expect(await run(`topic describe ${empty}`)).toEqual(before)
+    }
+  )
 
   it("there is no question without a likely mistake", async () => {
     await run("topic create unused")
@@ -340,10 +249,103 @@ describe.runIf(process.platform === "linux")("on a terminal", () => {
   })
 })
 
-it("a script gets the plan and the warning on stderr, and continues", async () => {
-  await busyTopic("scripted")
-  const stderr = expect.stringMatching(/^Topic scripted will be deleted with up to 1 record.*\nwarning: /)
-  expect(await run("topic delete scripted")).toEqual({ code: 0, stdout: "Topic scripted deleted.\n", stderr })
+describe("without a terminal", () => {
+  /** Returns a topic with a record, and a group of the same name that has not read it. */
+  async function unreadTopic(): Promise<string> {
+    const topic = await busyTopic()
+    await run(`group reset ${topic} --topic ${topic} --to-earliest --execute`)
+    return topic
+  }
+  const lineOf = (words: string, topic: string): string =>
+    words.replaceAll("NAME", topic).replace(/topics: .*/, (yaml) => fileWith(yaml))
+  const stateOf = async (topic: string): Promise<unknown> => [
+    (await run("apply --export")).stdout,
+    (await run(`consume ${topic}`)).stdout,
+    (await run(`group reset ${topic} --shift-by 0 --json`)).stdout
+  ]
+
+  it.each([
+    "topic delete NAME",
+    "topic delete-records NAME --all",
+    "topic create NAME-new --config retention.ms=30",
+    "topic alter NAME --partitions 2 --config retention.ms=6M",
+    "topic alter NAME --config delete.retention.ms=6M",
+    "config alter topic NAME --set cleanup.policy=compact",
+    "group delete NAME",
+    "group delete --prefix NAME",
+    "group delete-offsets NAME --topic NAME",
+    "group reset NAME --to-datetime 2999-01-01T00:00:00Z --execute",
+    "acl add NAME read --topic NAME --deny --host 10.0.0.0/8",
+    "quota set --client-id NAME producer_byte_rate=10",
+    "apply topics: {NAME-new: {configs: {retention.ms: 30}}}",
+    "apply topics: {NAME: {partitions: 2, configs: {max.compaction.lag.ms: 6M}}}"
+  ])("a likely mistake changes nothing until it has --yes: %s", async (words) => {
+    const topic = await unreadTopic()
+    const [line, before] = [lineOf(words, topic), await stateOf(topic)]
+    const stderr = expect.stringMatching(new RegExp(`^warning: .*error: ${UNCONFIRMED}`, "ms"))
+    expect(await run(line)).toEqual({ code: 1, stdout: "", stderr })
+    expect(await stateOf(topic)).toEqual(before)
+    expect(await run(`${line} --yes`)).toMatchObject({ code: 0 })
+    expect(await stateOf(topic)).not.toEqual(before)
+  })
+
+  it.each([
+    "topic alter NAME --partitions 2",
+    "topic alter NAME --config retention.ms=1d --config max.message.bytes=100000",
+    "topic alter NAME --config min.insync.replicas=2",
+    "topic create NAME-new --config retention.ms=10m --config max.message.bytes=52428800",
+    "topic create NAME --if-not-exists --config retention.ms=30",
+    "config alter broker --set log.retention.ms=6d",
+    "config alter group NAME-workers --set share.delivery.count.limit=3",
+    "group reset NAME --to-latest --execute",
+    "group reset NAME-new --copy-from NAME --execute",
+    "acl add NAME read --topic *",
+    "quota set --for-user NAME producer_byte_rate=1MB",
+    "apply topics: {NAME: {partitions: 2}, NAME-new: {replicationFactor: 3}}"
+  ])("an ordinary change has no warning: %s", async (words) => {
+    const stderr = expect.not.stringContaining("warning")
+    expect(await run(lineOf(words, await unreadTopic()))).toMatchObject({ code: 0, stderr })
+  })
+
+  it("more partitions need a yes only if compaction depends on where the keys are", async () => {
+    await run("topic create table --config cleanup.policy=compact")
+    await broker.produce("table", [{ key: "a", value: "a" }])
+    const stderr = expect.stringContaining("tombstones will then no longer remove the older ones")
+    expect(await run("topic alter table --partitions 2")).toMatchObject({ code: 1, stderr })
+  })
+
+  it("a doubtful value that was confirmed once does not stop later runs of apply", async () => {
+    const fileFor = (more: string): string => fileWith(`topics: {brief: {configs: {retention.ms: 30}}${more}}`)
+    expect(await run(`apply ${fileFor("")} --check`)).toMatchObject({ code: 1 })
+    expect(await run(`apply ${fileFor("")} --yes`)).toMatchObject({ code: 0 })
+    expect(await run(`apply ${fileFor(", added: {}")}`)).toMatchObject({ code: 0 })
+  })
+
+  it("with --json, the error has the warnings as data", async () => {
+    const { code, stdout, stderr } = await run(`topic delete-records ${await busyTopic()} --all --json`)
+    expect([code, stdout, JSON.parse(stderr.trim().split("\n").at(-1)!).error.reason]).toMatchObject([
+      1,
+      "",
+      { _tag: "confirmation-needed", findings: [{ level: "warning", reason: { _tag: "topic-emptied" } }] }
+    ])
+  })
+
+  it("a change that the broker would reject does not advise --yes", async () => {
+    await run("topic create only-compacted --config cleanup.policy=compact")
+    const { code, stderr } = await run("topic delete-records only-compacted --all")
+    expect([code, stderr.includes("--yes")]).toEqual([1, false])
+    expect(stderr).toContain("error: Nothing was changed. The broker will reject this change")
+  })
+
+  it("the admin client applies a plan with warnings only with a yes", async () => {
+    const [topic, admin] = [await busyTopic(), broker.adminClient]
+    const plan = await admin.plan({ call: "deleteTopic", topic })
+    for (const request of [plan, { id: plan.id, change: plan.change, basis: plan.basis }, { ...plan, yes: false }])
+      await expect(admin.applyPlan(request)).rejects.toMatchObject({ reason: { _tag: "confirmation-needed" } })
+    expect(await exists(topic)).toBe(true)
+    await admin.applyPlan({ ...plan, yes: true })
+    expect(await exists(topic)).toBe(false)
+  })
 })
 
 it("a dry run shows the plan and changes nothing", async () => {
@@ -381,9 +383,9 @@ it("a dry run shows the plan and changes nothing", async () => {
   expect(await state()).toBe(before)
 })
 
-it("acl add warns that the topic * covers all subjects", async () => {
+it("acl add notes that the topic * covers all subjects", async () => {
   expect((await run("acl add eve read --topic *")).stderr).toContain(
-    "warning: An ACL for the topic * also covers all subjects"
+    "note: An ACL for the topic * also covers all subjects"
   )
   expect((await run("acl add eve read --topic orders-* --group *")).stderr).not.toContain("subjects")
 })
@@ -426,7 +428,9 @@ describe("topic delete-records", () => {
     })
     const { stdout } = await run("topic delete-records log --before-time 2020-01-03T00:00:00Z --json")
     expect(JSON.parse(stdout).startOffsets).toMatchObject([{ offset: 2 }, { offset: 1 }])
-    expect((await run("topic delete-records log --all")).stderr).toContain("warning: This change empties topic log")
+    expect((await run("topic delete-records log --all --yes")).stderr).toContain(
+      "warning: This change empties topic log"
+    )
     expect(await broker.topic("log").records()).toEqual([])
   })
 })

@@ -69,7 +69,7 @@ export const leavingFindings = (status: ClusterStatus, node: number): ReadonlyAr
     .map(({ topic, partition }) => ({ topic, partition }))
   return partitions.length === 0
     ? []
-    : [findingOf("warning", SENTENCES, { _tag: "no-leader-to-copy", node, partitions })]
+    : [findingOf("notice", SENTENCES, { _tag: "no-leader-to-copy", node, partitions })]
 }
 
 export const leavingProblem = (status: ClusterStatus, node: number): string | undefined =>

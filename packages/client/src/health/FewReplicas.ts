@@ -12,10 +12,10 @@ export const hasFewReplicas = (replicas: number, nodes: number): boolean =>
 export const fewReplicasWarning = (topics: ReadonlyArray<string>, replicas: number, nodes: number): string =>
   `${fewReplicasSentence({ topics, replicas })} ${fewReplicasAdvice({ topics, nodes })}`
 
-/** Returns the warning about a new topic, if it has too few replicas. Its reason is that of the lasting condition. */
+/** Returns the notice about a new topic, if it has too few replicas. Its reason is that of the lasting condition. */
 export const fewReplicasFindings = (topic: string, replicas: number, nodes: number): ReadonlyArray<Finding> => {
   const reason = { _tag: "few-replicas", topics: [topic], replicas, nodes }
   return hasFewReplicas(replicas, nodes)
-    ? [{ level: "warning", reason, message: fewReplicasWarning([topic], replicas, nodes) }]
+    ? [{ level: "notice", reason, message: fewReplicasWarning([topic], replicas, nodes) }]
     : []
 }

@@ -9,7 +9,7 @@ import { useAction, useCall } from "../api/Hooks.ts"
 import { bytes, count, plural } from "../model/Format.ts"
 import { goTo, hrefOf } from "../model/Route.ts"
 import { Dialog } from "../parts/Dialog.tsx"
-import { Bar, Field, Search } from "../parts/Fields.tsx"
+import { Bar, Check, Field, Search } from "../parts/Fields.tsx"
 import { useVisible } from "../parts/Filtered.tsx"
 import { InternalSwitch, isInternal, useInternalChoice } from "../parts/Internal.tsx"
 import { Empty, Findings, Problem, Waiting } from "../parts/Notes.tsx"
@@ -165,7 +165,9 @@ function NewTopic({ onClose }: { readonly onClose: () => void }) {
   }
   // The creation does not wait for the check, and reports an invalid input itself.
   const { plan, error: planError } = usePlan("CheckTopic", topic === "" || missed ? undefined : payload, 0)
-  const shown = plan?.findings ?? Object.entries(configsOf(configs)).flatMap(([name, text]) => unitFindings(name, text))
+  const warnings = Object.entries(configsOf(configs)).flatMap(([name, text]) => unitFindings(name, text))
+  const shown = plan?.findings ?? warnings
+  const [acceptedConfigs, setAcceptedConfigs] = useState<string>()
   const open = () => goTo("topics", topic)
   const create = () =>
     run(async () => {
@@ -197,7 +199,7 @@ function NewTopic({ onClose }: { readonly onClose: () => void }) {
       action="Create"
       busy={busy}
       error={error}
-      ready={topic !== ""}
+      ready={topic !== "" && (warnings.length === 0 || acceptedConfigs === configs)}
       onAction={create}
       onClose={onClose}
     >
@@ -210,6 +212,13 @@ function NewTopic({ onClose }: { readonly onClose: () => void }) {
       <div aria-live="polite" aria-busy={topic !== "" && !plan && !planError}>
         <Findings findings={shown} />
       </div>
+      {warnings.length > 0 && (
+        <Check
+          label="Continue despite the warning"
+          value={acceptedConfigs === configs}
+          onValue={(isOn) => setAcceptedConfigs(isOn ? configs : undefined)}
+        />
+      )}
     </Dialog>
   )
 }

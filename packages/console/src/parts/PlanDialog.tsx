@@ -108,8 +108,14 @@ export function PlanDialog({ change, ready = true, fits, isDangerous = true, onD
   const { busy, error, run } = useAction()
   const hasWarnings = plan !== undefined && plan.warnings.length > 0
   const apply = async (shown: Plan) => {
+    const { id, basis } = shown
     try {
-      await call("ApplyPlan", { id: shown.id, basis: shown.basis, change: withSecrets(shown, change) })
+      await call("ApplyPlan", {
+        id,
+        basis,
+        change: withSecrets(shown, change),
+        ...(accepted === shown && { yes: true })
+      })
     } catch (failure) {
       // After any other error, the plan stays, so that a retry after a lost response cannot act twice.
       if (errorOf(failure).code === "STALE_PLAN") setRound(round + 1)

@@ -140,11 +140,11 @@ export const ChangePlan = Schema.Struct({
   ...applied,
   /** Empty if the change would leave everything as it is. */
   effects: Schema.Array(PlanEffect),
-  /** The reasons why the change is likely to be a mistake. */
+  /** The reasons why the change is likely to be a mistake. If there are any, applying the plan needs `yes`. */
   warnings: Schema.Array(Schema.String),
   /** What the plan could not find out, and why. */
   unknowns: Schema.Array(Schema.String),
-  /** The warnings, the unknowns and facts that need no confirmation, each with its reason. */
+  /** The warnings, the notices and the unknowns, each with its reason. */
   findings: Schema.Array(Finding)
 })
 export type ChangePlan = typeof ChangePlan.Type
@@ -154,10 +154,14 @@ export const Plan = Rpc.make("Plan", { payload: Change, success: ChangePlan, err
 
 /**
  * Makes the change of a plan. If the plan's basis has changed, the call changes nothing, and fails with `InvalidInput`
- * and the code `STALE_PLAN`.
+ * and the code `STALE_PLAN`. A plan with warnings fails in the same way without `yes`, with the reason `confirmation-needed`.
  */
 export const ApplyPlan = Rpc.make("ApplyPlan", {
-  payload: Schema.Struct(applied).annotate(acceptsWhole(ChangePlan, "basis")),
+  payload: Schema.Struct({
+    ...applied,
+    /** Confirms the plan's warnings. */
+    yes: Schema.optional(Schema.Boolean)
+  }).annotate(acceptsWhole(ChangePlan, "basis")),
   success: Schema.Struct({
     /** True if an earlier call has applied this plan, so that this call changed nothing. */
     repeated: Schema.Boolean,

@@ -9,8 +9,11 @@ export const Reason = Schema.StructWithRest(Schema.Struct({ _tag: Schema.String 
 
 /** Something that the caller should know, although the call did not fail. */
 export const Finding = Schema.Struct({
-  /** A `warning` is a fact that was checked. An `unknown` is a check that could not be made, or a part that is missing. */
-  level: lenientLiterals(["warning", "unknown"]),
+  /**
+   * A `warning` is a likely mistake or a problem. A `notice` is a fact that is also true of intended changes. An
+   * `unknown` is a check that could not be made, or a part that is missing.
+   */
+  level: lenientLiterals(["warning", "notice", "unknown"]),
   reason: Reason,
   /** The reason in words, which may change between releases. */
   message: Schema.String

@@ -41,12 +41,12 @@ const SENTENCES: Sentences<SizeReason> = {
 
 type Configs = ReadonlyArray<{ readonly name: string; readonly value?: string | null }>
 
-/** Returns a warning for each config that `withinSizeLimit` lowers. */
+/** Returns a notice for each config that `withinSizeLimit` lowers. */
 export const sizeFindings = (configs: Configs): ReadonlyArray<Finding<SizeReason>> =>
   configs.flatMap(({ name, value }) => {
     if (!value || withinSizeLimit(name, value) === value) return []
     const [limit] = LIMITS.get(name)!
-    return findingOf("warning", SENTENCES, { _tag: "size-lowered", config: name, value: value.trim(), limit })
+    return findingOf("notice", SENTENCES, { _tag: "size-lowered", config: name, value: value.trim(), limit })
   })
 
-export const sizeWarnings = (configs: Configs): ReadonlyArray<string> => messagesOf(sizeFindings(configs), "warning")
+export const sizeWarnings = (configs: Configs): ReadonlyArray<string> => messagesOf(sizeFindings(configs), "notice")

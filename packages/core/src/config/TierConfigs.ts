@@ -125,7 +125,7 @@ export const tierFindings = (
   before?: EffectiveConfigs
 ): ReadonlyArray<Finding> =>
   tierReasons(after, before).map((reason) => ({
-    level: "warning",
+    level: reason._tag === "tier-disabled" || reason._tag === "tier-not-compacted" ? "warning" : "notice",
     reason: { ...reason, topic },
     message: `${before === undefined ? "Topic" : "After this change, topic"} ${topic} ${sentenceOf(SENTENCES, reason)}`
   }))

@@ -23,8 +23,11 @@ export const plainReason = <R extends Reason>(reason: R): R => JSON.parse(JSON.s
 
 /** Something that the caller of an operation should know, although the operation did not fail. */
 export interface Finding<R extends Reason = Reason> {
-  /** A `warning` is a fact that was checked. An `unknown` is a check that could not be made, or a part that is missing. */
-  readonly level: "warning" | "unknown"
+  /**
+   * A `warning` is a likely mistake or a problem, and stops a plan. A `notice` is a fact that is also true of intended
+   * changes. An `unknown` is a check that could not be made, or a part that is missing.
+   */
+  readonly level: "warning" | "notice" | "unknown"
   readonly reason: R
   readonly message: string
 }

@@ -42,12 +42,12 @@ const SENTENCES: Sentences<LoginReason> = {
     "Remove the user from that file."
 }
 
-/** Returns one warning for each user and kind. It leaves out the kinds of a newer release. */
+/** Returns one notice for each user and kind. It leaves out the kinds of a newer release. */
 export function loginFindings(logins: ReadonlyArray<NodeLogin>): ReadonlyArray<Finding<LoginReason>> {
   const known = logins.filter(({ kind }) => Object.hasOwn(SENTENCES, kind))
   return Array.from(Map.groupBy(known, ({ kind, user }) => `${kind} ${user}`).values(), (group) => {
     const all = <A>(of: (login: NodeLogin) => A): Array<A> => [...new Set(group.map(of))].filter((one) => one !== "")
-    return findingOf("warning", SENTENCES, {
+    return findingOf("notice", SENTENCES, {
       _tag: group[0]!.kind,
       user: group[0]!.user,
       nodes: all(({ node }) => node).sort((a, b) => a - b),

@@ -29,7 +29,12 @@ function untilVisible(
   { declared }: StateFile,
   { steps, prune }: Work
 ): Effect.Effect<void, ClientError> {
-  const subjects = new Set(steps.map(subjectOf))
+  const bySubject = Map.groupBy(steps, subjectOf)
+  // A start can skip the configs of a topic, and still add its partitions, or the reverse.
+  const isReviewed = (step: Step): boolean =>
+    bySubject
+      .get(subjectOf(step))
+      ?.some(({ kind }) => kind === step.kind || (kind !== "alterConfigs" && kind !== "addPartitions")) === true
   const created = new Set(
     ofKind(steps, "createTopic").flatMap(({ line, topic }) => [
       line,
@@ -41,7 +46,7 @@ function untilVisible(
     Effect.fnUntraced(function* () {
       const { present, unreadable } = yield* observe(target, declared, prune)
       const rest = differenceOf({ declared, present, prune, caller: target.caller })
-      const step = rest.steps.find((one) => isChange(one) && subjects.has(subjectOf(one)))
+      const step = rest.steps.find((one) => isChange(one) && isReviewed(one))
       const problem =
         [...unreadable.values()].find((error) => !lacksAuthorizer(error))?.message ??
         rest.conflicts.find(({ line }) => created.has(line))?.message ??

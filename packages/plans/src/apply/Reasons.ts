@@ -71,7 +71,7 @@ type Warning =
 /** `change` is the text of a step. */
 type StartWarning =
   | { readonly _tag: "acls-skipped" }
-  | { readonly _tag: "loss-skipped" | "password-skipped" | "drift-undone"; readonly change: string }
+  | { readonly _tag: "loss-skipped" | "mistake-skipped" | "password-skipped" | "drift-undone"; readonly change: string }
 
 type Unknown =
   | { readonly _tag: "password-unavailable"; readonly user: string; readonly detail: string }
@@ -134,6 +134,8 @@ const SENTENCES: Sentences<ApplyReason> = {
     "The ACLs are skipped, because the test broker has no authorizer. To test them, set authorizer.class.name.",
   "loss-skipped": ({ change }) =>
     `This change is skipped, because it may delete records: ${change}. Confirm it with "chronik-effect apply".`,
+  "mistake-skipped": ({ change }) =>
+    `This change is skipped, because it looks like a mistake: ${change}. Confirm it with "chronik-effect apply".`,
   "password-skipped": ({ change }) =>
     `This change is skipped, because another password was set without a file: ${change}. Update the file's password, or confirm it with "chronik-effect apply".`,
   "drift-undone": ({ change }) =>

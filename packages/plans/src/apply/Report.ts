@@ -4,7 +4,7 @@ import type { Finding } from "@chronik-effect/core/model/Reason.ts"
 import { type Acl, aclWithNames, PatternType, WILDCARD } from "@chronik-effect/core/security/Acl.ts"
 import { plural } from "@chronik-effect/core/text/Plural.ts"
 import { CliFailure, EXIT_USAGE } from "@chronik-effect/platform/terminal/CliFailure.ts"
-import { counted } from "../engine/Plan.ts"
+import { counted, reasonKey } from "../engine/Plan.ts"
 import { entityText } from "../kinds/QuotaWarnings.ts"
 import type { Remark } from "./Reasons.ts"
 import type { Place, SourceMap } from "./SourceMap.ts"
@@ -58,7 +58,7 @@ export type FileFinding = Finding & Place
 export function fileFindings(
   sources: SourceMap,
   remarks: ReadonlyArray<Remark>,
-  level: Finding["level"] = "warning"
+  level: Finding["level"] = "notice"
 ): ReadonlyArray<FileFinding> {
   const distinct = new Map(remarks.map((remark) => [JSON.stringify([remark.line, remark.reason]), remark]))
   return [...distinct.values()]
@@ -76,19 +76,25 @@ export const remarkLines = (sources: SourceMap, remarks: ReadonlyArray<Remark>):
 
 /** Drops the findings of plans that the file's own warnings already state, with a line. */
 export function notAmong(remarks: ReadonlyArray<Remark>, findings: ReadonlyArray<Finding>): ReadonlyArray<Finding> {
-  const stated = new Set(remarks.map(({ reason }) => JSON.stringify(reason)))
-  return findings.filter(({ reason }) => !stated.has(JSON.stringify(reason)))
+  const stated = new Set(remarks.map(reasonKey))
+  return findings.filter((one) => !stated.has(reasonKey(one)))
+}
+
+/** Returns the file's own warnings that a plan has too. The others are about values that the cluster already has. */
+export function among(remarks: ReadonlyArray<Remark>, findings: ReadonlyArray<Finding>): ReadonlyArray<Remark> {
+  const planned = new Set(findings.map(reasonKey))
+  return remarks.filter((one) => planned.has(reasonKey(one)))
 }
 
 /** The length to which a list is cut in the text. */
 export const SHOWN_MAX = 10
 
-/** Returns the first messages of each tag, because 1,000 topics can have the same warning. */
-export const firstMessages = (findings: ReadonlyArray<Finding>): ReadonlyArray<string> =>
-  [...Map.groupBy(findings, ({ reason }) => reason._tag).values()].flatMap((same) => [
-    ...same.slice(0, SHOWN_MAX).map(({ message }) => message),
+/** Keeps the first findings of each tag and level, and counts the rest, because 1,000 topics can have the same one. */
+export const firstFindings = (findings: ReadonlyArray<Finding>): ReadonlyArray<Finding> =>
+  [...Map.groupBy(findings, ({ level, reason }) => `${level} ${reason._tag}`).values()].flatMap((same) => [
+    ...same.slice(0, SHOWN_MAX),
     ...(same.length > SHOWN_MAX
-      ? [`The previous warning applies in ${counted(same.length - SHOWN_MAX, "more case")}.`]
+      ? [{ ...same[SHOWN_MAX]!, message: `The same applies in ${counted(same.length - SHOWN_MAX, "more case")}.` }]
       : [])
   ])
 

@@ -1,6 +1,7 @@
 /**
- * Applies a file while a broker starts. No person is there to confirm, so it never prunes or deletes records. A cluster
- * that has drifted from the file must still start, so such differences are only warnings.
+ * Applies a file while a broker starts. No person is there to confirm, so it never prunes, deletes records or makes a
+ * likely mistake. A cluster that has drifted from the file must still start, so such changes are only skipped. A new
+ * topic or ACL is not skipped, because clients would then run without it. Its likely mistake stops the start.
  */
 
 import type { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
@@ -8,6 +9,7 @@ import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.
 import type { MetadataImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
 import type { CliFailure } from "@chronik-effect/platform/terminal/CliFailure.ts"
 import * as Effect from "effect/Effect"
+import { isWarning } from "../engine/Plan.ts"
 import { creationFindings } from "./Creations.ts"
 import { differenceOf } from "./Difference.ts"
 import { driftOf } from "./Drift.ts"
@@ -15,11 +17,13 @@ import { isChange, perform } from "./Perform.ts"
 import { lossesOf, plansOf } from "./Plans.ts"
 import { type Remark, remarkOf } from "./Reasons.ts"
 import { loweringWarnings } from "./Replicas.ts"
-import { firstMessages, mistakesFailure, notAmong, remarkLines, stepText } from "./Report.ts"
+import { among, firstFindings, mistakesFailure, notAmong, remarkLines, stepText } from "./Report.ts"
 import { configMistakes, review } from "./Review.ts"
 import { type Declared, NO_PRUNING } from "./State.ts"
 import { type FileSource, readStateFile, type StateFile } from "./StateFile.ts"
 import { type Survey, survey } from "./Survey.ts"
+
+const ADVICE = 'Correct the file, or confirm it once with "chronik-effect apply FILE --yes".'
 
 export interface StartingBroker {
   /** The number of nodes, if it cannot grow. */
@@ -54,7 +58,7 @@ export function loadForStart(
   const { acls } = read.declared
   const warn = (remarks: ReadonlyArray<Remark>): void =>
     remarkLines(sources, remarks).forEach((line) => void broker.warn(line))
-  for (const message of firstMessages(read.gaps)) broker.warn(message)
+  for (const { message } of firstFindings(read.gaps)) broker.warn(message)
   warn(read.warnings)
   warn(loweringWarnings(read.declared, nodesMax))
   if (skipsAcls && acls?.[0]) warn([remarkOf(acls[0].line, { _tag: "acls-skipped" })])
@@ -68,7 +72,19 @@ export function loadForStart(
     if (mistakes.length > 0) return yield* Effect.fail(mistakesFailure(sources, mistakes))
     const plans = yield* plansOf(client, declared, steps)
     const losses = lossesOf(steps, plans)
-    const lossless = steps.filter((step) => !losses.has(step))
+    const ofCreations = yield* creationFindings(client, validated)
+    const doubts = plans.flatMap(({ steps: [step], plan }) =>
+      // The node's own access does not depend on ACLs.
+      plan.findings.flatMap((one) => (step && isWarning(one) && one.reason._tag !== "lockout" ? { step, ...one } : []))
+    )
+    const obstacles = [
+      ...(steps.some(isChange) ? read.gaps.filter(isWarning).map((gap) => ({ ...gap, line: 0 })) : []),
+      ...among(read.warnings, ofCreations),
+      ...doubts.flatMap(({ step, ...one }) => (step.kind === "createAcl" ? { ...one, line: step.line } : []))
+    ]
+    if (obstacles.length > 0) return yield* Effect.fail(mistakesFailure(sources, obstacles, ADVICE))
+    const doubtful = new Set(doubts.map(({ step }) => step)).difference(losses)
+    const lossless = steps.filter((step) => !losses.has(step) && !doubtful.has(step))
     const drift = image && (yield* driftOf(image, declared, lossless))
     const safe = lossless.filter((step) => !drift?.skipped.has(step))
     warn([
@@ -78,12 +94,12 @@ export function loadForStart(
       ...plans.flatMap(({ steps: [step], plan }) =>
         step === undefined || losses.has(step)
           ? []
-          : plan.findings.flatMap((finding) => (finding.level === "warning" ? { ...finding, line: step.line } : []))
+          : plan.findings.flatMap((finding) => (finding.level === "unknown" ? [] : { ...finding, line: step.line }))
       ),
-      ...Array.from(losses, (step) => remarkOf(step.line, { _tag: "loss-skipped", change: stepText(step) }))
+      ...Array.from(losses, (step) => remarkOf(step.line, { _tag: "loss-skipped", change: stepText(step) })),
+      ...Array.from(doubtful, (step) => remarkOf(step.line, { _tag: "mistake-skipped", change: stepText(step) }))
     ])
-    for (const message of firstMessages(notAmong(read.warnings, yield* creationFindings(client, validated))))
-      broker.warn(sources.at(0, message))
+    for (const { message } of firstFindings(notAmong(read.warnings, ofCreations))) broker.warn(sources.at(0, message))
     yield* perform({ client }, { ...read, declared }, { steps: safe, prune: NO_PRUNING }, plans)
     if (broker.onSurvey) broker.onSurvey(yield* survey({ client }, declared, present, NO_PRUNING), declared)
     return safe.filter(isChange).map(stepText)

@@ -314,8 +314,8 @@ export function parseStateFile({ name, files, skipped, empty }: Inputs, source: 
       .map(({ path }) => applyFinding("warning", { _tag: "export-truncated", path, missingLine: EXPORT_END })),
     ...skipped
       .filter((path) => !passwords.files.has(identityOf(resolve(path))))
-      .map((path) => applyFinding("warning", { _tag: "file-skipped", path })),
-    ...empty.map((path) => applyFinding("warning", { _tag: "directory-empty", path }))
+      .map((path) => applyFinding("notice", { _tag: "file-skipped", path })),
+    ...empty.map((path) => applyFinding("notice", { _tag: "directory-empty", path }))
   ]
   const mayBeCut = files.some((file) => file.path === STDIN_PATH && lacksEnd(file))
   return { sources, declared, mistakes: yaml.mistakes, warnings, gaps, mayBeCut, variables: [...passwords.variables] }

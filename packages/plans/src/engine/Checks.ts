@@ -1,5 +1,6 @@
 /** The observations that a plan can do without, and the unknown that it reports if one of them fails. It is pure. */
 
+import { isForbidden } from "@chronik-effect/client/admin/Permitted.ts"
 import { ClientError, lacksOf } from "@chronik-effect/client/connection/ClientError.ts"
 import { type Finding, findingOf, type Reason, type Sentences, sentenceOf } from "@chronik-effect/core/model/Reason.ts"
 import { lackText } from "@chronik-effect/core/security/Denial.ts"
@@ -112,7 +113,8 @@ export interface Failure {
 
 type CheckFailed = { readonly _tag: "check-failed"; readonly check: Check; readonly error: Failure }
 
-const SENTENCES: Sentences<CheckFailed> = {
+const SENTENCES: Sentences<CheckFailed | { readonly _tag: "deletion-unchecked" }> = {
+  "deletion-unchecked": () => "This change cannot be undone, and the cluster did not answer all its checks. Try again.",
   "check-failed": ({ check, error }) => `Could not check ${sentenceOf(SUBJECTS, check)}. ${endSentence(error.message)}`
 }
 
@@ -122,6 +124,18 @@ export function withoutGrant(failure: Failure): string {
   const { statement, reason } = failure
   return `${statement} ${lackText(reason._tag === "broker-error" ? reason.principal : undefined, lacksOf(failure))}`
 }
+
+/**
+ * Whether the cluster has failed a check that may have found a mistake. A missing permission or API is no such failure,
+ * because it would stop every change of that user. The broker's acceptance is checked by the change itself.
+ */
+export const isOutage = (check: Check, failure: Failure): boolean =>
+  check._tag !== "acceptance" &&
+  failure instanceof ClientError &&
+  failure.kind !== "unsupported" &&
+  !isForbidden(failure)
+
+export const deletionUnchecked = (): Finding => findingOf("warning", SENTENCES, { _tag: "deletion-unchecked" })
 
 export const unchecked = (check: Check, failure: Failure): Finding =>
   findingOf("unknown", SENTENCES, {

@@ -8,7 +8,6 @@ import { askingFirst } from "@chronik-effect/client/admin/AskingFirst.ts"
 import { ClientError, clientError } from "@chronik-effect/client/connection/ClientError.ts"
 import { rehearse } from "@chronik-effect/client/connection/Rehearsal.ts"
 import { RetryMsMax } from "@chronik-effect/client/connection/Retry.ts"
-import { isLikelyMistake } from "@chronik-effect/core/admin/Notices.ts"
 import { makeUuid } from "@chronik-effect/core/base/Uuid.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { type Finding, messagesOf } from "@chronik-effect/core/model/Reason.ts"
@@ -17,9 +16,9 @@ import * as Clock from "effect/Clock"
 import * as Effect from "effect/Effect"
 import * as Predicate from "effect/Predicate"
 import type { Attempts } from "./Attempts.ts"
-import { unchecked } from "./Checks.ts"
+import { deletionUnchecked, isOutage, unchecked } from "./Checks.ts"
 import { failedChecks } from "./Lists.ts"
-import { distinct, type Kind, type Look, type Plan, verdictOf } from "./Plan.ts"
+import { distinct, isWarning, type Kind, type Look, type Plan, verdictOf } from "./Plan.ts"
 import { GroupsMax } from "./Readers.ts"
 import { rejectionFindings } from "./Rejections.ts"
 
@@ -56,7 +55,7 @@ export interface Prepared<Result = unknown, E = ClientError, C = Plan["change"],
   readonly perform: Effect.Effect<Result, E>
 }
 
-/** Observes and decides. Its findings are the warnings, followed by the unknowns. */
+/** Observes and decides. Its findings are the warnings and the notices, followed by the unknowns. */
 export const observeAndDecide = Effect.fnUntraced(function* <C, Seen, Result, Target, E>(
   kind: Kind<C, Seen, Result, Target, E>,
   target: Target,
@@ -64,6 +63,7 @@ export const observeAndDecide = Effect.fnUntraced(function* <C, Seen, Result, Ta
   { allLooksMs = ALL_LOOKS_MS, rehearses = false }: { readonly allLooksMs?: number; readonly rehearses?: boolean } = {}
 ) {
   const unknowns: Array<Finding> = []
+  let hasOutage = false
   let endMs = (yield* Clock.currentTimeMillis) + allLooksMs
   const retryMs = Math.min(RETRY_MS, yield* RetryMsMax)
   const late = Effect.fail(clientError("timeout", "The cluster did not respond in time."))
@@ -74,10 +74,16 @@ export const observeAndDecide = Effect.fnUntraced(function* <C, Seen, Result, Ta
         duration > 0 ? Effect.timeoutOrElse(askingFirst(observation), { duration, orElse: () => late }) : late
       ),
       Effect.provideService(RetryMsMax, retryMs),
-      Effect.catch((error) => Effect.sync(() => void unknowns.push(unchecked(check, error))))
+      Effect.catch((error) =>
+        Effect.sync(() => {
+          hasOutage ||= isOutage(check, error)
+          return void unknowns.push(unchecked(check, error))
+        })
+      )
     )
   const seen = yield* kind.observe(target, change, look)
-  const { warnings, ...decision } = kind.decide(seen, change)
+  const { warnings, deletes, ...decision } = kind.decide(seen, change)
+  const doubts = deletes && hasOutage && !warnings.some(isWarning) ? [deletionUnchecked()] : []
   const rehearsed = rehearses ? kind.rehearsal?.(decision.change, seen) : undefined
   // Slow observations must not leave the rehearsal without time.
   endMs = Number.POSITIVE_INFINITY
@@ -86,7 +92,7 @@ export const observeAndDecide = Effect.fnUntraced(function* <C, Seen, Result, Ta
   const rejection = operation ? yield* look({ _tag: "acceptance" }, rehearse(operation)) : undefined
   const rejections = rejection ? rejectionFindings(rejection, warnings) : []
   unknowns.sort((a, b) => (a.message < b.message ? -1 : 1))
-  return { ...decision, seen, findings: distinct([...warnings, ...rejections, ...unknowns]) }
+  return { ...decision, seen, findings: distinct([...warnings, ...doubts, ...rejections, ...unknowns]) }
 })
 
 const decideNow: typeof observeAndDecide = (...all) => Effect.withSpan(observeAndDecide(...all), "Plan.observe")
@@ -138,8 +144,7 @@ export const prepare = Effect.fn("Plan.prepare")(function* <C, Seen, Result, Tar
       id: makeUuid(runtime.randomBytes(16)),
       change: shown,
       effects,
-      // Programs apply a plan only if it has no warnings, so a notice is only in the findings.
-      warnings: findings.filter(isLikelyMistake).map(({ message }) => message),
+      warnings: messagesOf(findings, "warning"),
       unknowns: messagesOf(findings, "unknown"),
       findings,
       basis

@@ -29,7 +29,10 @@ export interface Decision<C> {
   /** The same without its secrets, if it has any. */
   readonly shown?: C
   readonly effects: ReadonlyArray<PlanEffect>
+  /** The warnings and the notices. */
   readonly warnings: ReadonlyArray<Finding>
+  /** Whether the change may delete something for good. A check that the cluster fails to answer then stops it. */
+  readonly deletes?: boolean | undefined
   readonly basis: Basis
 }
 
@@ -84,13 +87,25 @@ export function verdictOf(planned: Plan["basis"], present: Basis): Verdict {
 export const present = <A>(items: ReadonlyArray<A | false | "" | null | undefined>): ReadonlyArray<A> =>
   items.filter((item): item is A => Boolean(item))
 
-/** Returns a warning for each reason whose condition holds. */
-export const warningsFrom = <R extends Reason>(
+type FindingsFrom = <R extends Reason>(
   sentences: Sentences<R>,
   reasons: NoInfer<ReadonlyArray<R | false | undefined>>
-): ReadonlyArray<Finding<R>> => present<R>(reasons).map((reason) => findingOf("warning", sentences, reason))
+) => ReadonlyArray<Finding<R>>
 
-export const reasonKey = ({ reason }: Finding): string => JSON.stringify(reason)
+const findingsFrom =
+  (level: Finding["level"]): FindingsFrom =>
+  (sentences, reasons) =>
+    present(reasons).map((reason) => findingOf(level, sentences, reason))
+
+/** Returns a warning for each reason whose condition holds. It stops the change, so an ordinary one must not have it. */
+export const warningsFrom: FindingsFrom = findingsFrom("warning")
+
+/** Returns a notice for each reason whose condition holds. */
+export const noticesFrom: FindingsFrom = findingsFrom("notice")
+
+export const isWarning = ({ level }: Finding): boolean => level === "warning"
+
+export const reasonKey = ({ reason }: Pick<Finding, "reason">): string => JSON.stringify(reason)
 
 /** Drops the findings that repeat an earlier reason. */
 export const distinct = (findings: ReadonlyArray<Finding>): ReadonlyArray<Finding> => [

@@ -17,11 +17,16 @@ const SENTENCES: Sentences<RejectionReason> = {
 /** The warnings that say on any broker why a change will fail, and what to do first. */
 const EXPLAINED: ReadonlyArray<string> = ["deletion-forbidden", "active-members"]
 
+export const isRejection = ({ reason }: Finding): boolean =>
+  reason._tag === "change-rejected" || EXPLAINED.includes(reason._tag)
+
 export const changeRejected = (message: string): Finding =>
   findingOf("warning", SENTENCES, { _tag: "change-rejected", error: { message } })
 
 export function rejectionFindings(error: ClientError, warnings: ReadonlyArray<Finding>): ReadonlyArray<Finding> {
   const _tag = isForbidden(error) ? "not-permitted" : "change-rejected"
   if (_tag === "change-rejected" && warnings.some(({ reason }) => EXPLAINED.includes(reason._tag))) return []
-  return [findingOf("warning", SENTENCES, { _tag, error: { message: withoutGrant(error), reason: error.reason } })]
+  // A user may preview a change for another user to make.
+  const level = _tag === "not-permitted" ? "notice" : "warning"
+  return [findingOf(level, SENTENCES, { _tag, error: { message: withoutGrant(error), reason: error.reason } })]
 }

@@ -58,6 +58,7 @@ export const abortTransaction: Kind<Abort, Seen> = {
       change,
       effects: [{ kind: "records", topic, partition, from: offset, text }],
       warnings: warningsFrom(SENTENCES, [isLive && { _tag: "transaction-not-hanging", producerId }]),
+      deletes: true,
       basis: { [`the id of topic ${topic}`]: topicId, "the transaction's producer": String(producerId) }
     }
   },

@@ -18,7 +18,7 @@ import {
 import { Authorizer, type Requester } from "@chronik-effect/core/security/Authorizer.ts"
 import { parsePrincipal, principalText } from "@chronik-effect/core/security/Principal.ts"
 import * as Result from "effect/Result"
-import { type Decision, distinct, fingerprint, type PlanEffect, warningsFrom } from "../engine/Plan.ts"
+import { type Decision, distinct, fingerprint, noticesFrom, type PlanEffect, warningsFrom } from "../engine/Plan.ts"
 
 export interface AccessSettings {
   /** Apache Kafka hides the values of this config and the next, which are then undefined. */
@@ -115,6 +115,10 @@ const SENTENCES: Sentences<AclReason> = {
     "An ACL for the topic * also covers all subjects of the schema registry, and the topic _schemas. To avoid that, name topics or a prefix."
 }
 
+/** Apache Kafka never tells whether a resource without ACLs is open, so only a known opening stops a removal. */
+const isMistake = (reason: AclReason): boolean =>
+  reason._tag === "lockout" || reason._tag === "host-range" || (reason._tag === "last-acl" && reason.isCertain)
+
 /** Warns if the caller could no longer change ACLs. A caller that does not know its address tries each that ACLs name. */
 function lockout({ acls, settings, caller }: SeenAccess, after: ReadonlyArray<Acl>): ReadonlyArray<AclReason> {
   if (caller === undefined) return []
@@ -191,12 +195,13 @@ export function decideAcls(
       text: creates ? creationText(acl, settings) : deletionText(acl, isGranted)
     })
   )
+  const reasons = [
+    ...lockout(seen, creates ? [...others, ...changed] : others),
+    ...openings(seen, changed, others, creates),
+    ...(creates ? changed.flatMap((acl) => breadth(acl, settings)) : [])
+  ]
   const warnings = distinct(
-    warningsFrom(SENTENCES, [
-      ...lockout(seen, creates ? [...others, ...changed] : others),
-      ...openings(seen, changed, others, creates),
-      ...(creates ? changed.flatMap((acl) => breadth(acl, settings)) : [])
-    ])
+    reasons.flatMap((reason) => (reason && isMistake(reason) ? warningsFrom : noticesFrom)(SENTENCES, [reason]))
   )
   // The checksum covers what the user was shown.
   const shown = [...effects.map(({ text }) => text), ...warnings.map(({ message }) => message)]

@@ -35,6 +35,7 @@ import {
   idFact,
   type Kind,
   type Look,
+  noticesFrom,
   type PlanEffect,
   present,
   sumOf,
@@ -68,6 +69,8 @@ interface Seen extends Transition {
   readonly lowersSizes: boolean
   /** The topic itself, or the topics that inherit a changed value. */
   readonly topics: ReadonlyArray<Affected> | undefined
+  /** False if topics that could not be seen may inherit it too. */
+  readonly hasAllTopics: boolean
   readonly losses: ReadonlyArray<Loss>
   readonly readers: ReadonlyArray<Reader>
   readonly released: ReadonlyArray<PlanEffect>
@@ -119,26 +122,28 @@ const lookAtValues = Effect.fnUntraced(function* (
   return ownTransition(change.kind, described, edits, yield* look({ _tag: "broker-defaults" }, ofBroker))
 })
 
+type Heirs = Pick<Seen, "topics" | "hasAllTopics">
+
 /** Returns the topics whose effective configs change with those of a broker, or of all brokers. */
 const heirsOf = Effect.fnUntraced(function* (
   client: KafkaClient,
   node: string,
   broker: Transition,
   look: Look
-): Effect.fn.Return<ReadonlyArray<Affected>, ClientError> {
+): Effect.fn.Return<Heirs, ClientError> {
   const { before, after } = inheritedTransition(new Map(), broker)
   const changed = [...TOPIC_CONFIGS.keys()].filter(
     (name) =>
       before(name).text !== after(name).text || (name === "retention.ms" && before(name).isSet !== after(name).isSet)
   )
-  if (changed.length === 0) return []
+  if (changed.length === 0) return { topics: [], hasAllTopics: true }
   const configurationKeys = [...new Set([...changed, ...LOSS_CONFIGS])]
   const all = (yield* listTopics(client)).flatMap((topic) => {
     const partitions = topic.partitions.filter(({ replicaNodes }) => node === "" || replicaNodes.includes(Number(node)))
     return partitions.length > 0 ? { ...topic, partitions } : []
   })
   const heirs: Array<Affected> = []
-  yield* look({ _tag: "inheriting-topics" }, requireWhole(client, "topics"))
+  const isWhole = yield* look({ _tag: "inheriting-topics" }, Effect.as(requireWhole(client, "topics"), true))
   const denied = yield* topicsWithClosedConfigs(client)
   const closed = all.map(({ name }) => name ?? "").filter((name) => denied.has(name))
   const open = all.filter(({ name }) => !denied.has(name ?? ""))
@@ -164,7 +169,7 @@ const heirsOf = Effect.fnUntraced(function* (
       { _tag: "topic-configs", topics: closed },
       Effect.fail({ message: "The broker did not describe them." })
     )
-  return heirs
+  return { topics: heirs, hasAllTopics: isWhole === true && closed.length === 0 }
 })
 
 /** A share group keeps its unfinished records by default only while it starts at the earliest offset. */
@@ -245,7 +250,10 @@ function lossWarnings(seen: Seen, change: Change): ReadonlyArray<Finding> {
         dependsOnIdle: dependsOnIdle(lost),
         isEstimate: lost.some(({ isBound }) => isBound)
       },
-      isBlind && { _tag: "record-loss-unknown" },
+      isBlind && { _tag: "record-loss-unknown" }
+    ]),
+    // The topics that were seen have their own warning if they lose records.
+    ...(seen.hasAllTopics ? noticesFrom : warningsFrom)(CONFIG_SENTENCES, [
       threat && { _tag: "default-deletes-records", deletes: threat.text }
     ]),
     ...seen.losses.flatMap(({ topic }) => roleWarnings(topic)),
@@ -264,7 +272,7 @@ function replicaWarnings(topics: ReadonlyArray<Affected>): ReadonlyArray<Finding
     })
   const failing = shortOf(quorumOf)
   const short = failing.length > 0 ? failing : shortOf((_, wanted) => wanted)
-  return warningsFrom(CONFIG_SENTENCES, [
+  return (failing.length > 0 ? warningsFrom : noticesFrom)(CONFIG_SENTENCES, [
     short.length > 0 && {
       _tag: "too-few-in-sync",
       topics: short.map(({ topic }) => topic),
@@ -307,8 +315,10 @@ export const alterConfigs: Kind<Change, Seen> = {
     for (const one of sets) edits.set(one.name, lowersSizes ? withinSizeLimit(one.name, one.value) : one.value)
     const values = yield* lookAtValues(client, change, edits, look)
     const own = kind === "topic" ? [{ topic: name, metadata, ...values }] : []
-    const topics =
-      kind === "broker" ? yield* look({ _tag: "inheriting-topics" }, heirsOf(client, name, values, look)) : own
+    const { topics, hasAllTopics = false }: Partial<Heirs> =
+      kind === "broker"
+        ? ((yield* look({ _tag: "inheriting-topics" }, heirsOf(client, name, values, look))) ?? {})
+        : { topics: own, hasAllTopics: true }
     const preview: Preview = (logs) =>
       previewConfigs(client, change, new Map([...edits].filter(([config]) => !isSecret(config))), logs)
     const losses = yield* lookAtLosses({ client, preview, look }, topics ?? [])
@@ -318,6 +328,7 @@ export const alterConfigs: Kind<Change, Seen> = {
       edits,
       lowersSizes,
       topics,
+      hasAllTopics,
       losses,
       released:
         kind === "group" && values.before(OFFSET_RESET).text !== values.after(OFFSET_RESET).text
@@ -357,6 +368,8 @@ export const alterConfigs: Kind<Change, Seen> = {
         ...(seen.lowersSizes ? sizeFindings(sets) : []),
         ...replicaWarnings(topics)
       ],
+      // A share group that no longer keeps its records has no other sign of a loss that could not be counted.
+      deletes: change.kind === "group" && seen.before(OFFSET_RESET).text === "earliest" && edits.has(OFFSET_RESET),
       basis: basisOf(seen, change)
     }
   },

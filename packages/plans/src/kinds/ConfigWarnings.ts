@@ -7,18 +7,24 @@ import { unitFindings } from "@chronik-effect/core/config/RetentionChange.ts"
 import { type EffectiveConfigs, tierFindings } from "@chronik-effect/core/config/TierConfigs.ts"
 import { IMPORT_SOURCE } from "@chronik-effect/core/config/TopicConfig.ts"
 import type { Finding, Sentences } from "@chronik-effect/core/model/Reason.ts"
-import { counted, listed, warningsFrom } from "../engine/Plan.ts"
+import { counted, listed, noticesFrom, warningsFrom } from "../engine/Plan.ts"
 import type { Transition, Values } from "./ConfigValues.ts"
 
-/** What follows if one of these configs is lowered. */
-const LOWERED: ReadonlyArray<readonly [RegExp, string]> = [
+type Consequences = ReadonlyArray<readonly [names: RegExp, consequence: string]>
+
+/** The configs that protect stored data, with what follows if one is lowered. */
+const PROTECTIONS: Consequences = [
   [/^min\.insync\.replicas$/, "writes will be accepted with fewer replicas in sync"],
+  [/min\.compaction\.lag\.ms$/, "compaction will delete the older records of a key sooner"],
+  [/^archive\..*retention/, "older restore points will be deleted"]
+]
+
+/** The limits for clients, which operators tune in both directions. */
+const LIMITS: Consequences = [
   [/^(max\.message|message\.max|max\.decompressed\.message)\.bytes$/, "larger records will be rejected"],
   [/delete\.retention\.ms$/, "a slow consumer of a compacted topic can miss deletions"],
-  [/min\.compaction\.lag\.ms$/, "compaction will delete the older records of a key sooner"],
   [/share\.delivery\.count\.limit$/, "records will be given up after fewer deliveries"],
-  [/share\.record\.lock\.duration\.ms$/, "a record that takes longer will be delivered again"],
-  [/^archive\..*retention/, "older restore points will be deleted"]
+  [/share\.record\.lock\.duration\.ms$/, "a record that takes longer will be delivered again"]
 ]
 
 type ConfigReason =
@@ -42,7 +48,8 @@ type ConfigReason =
       readonly isEstimate: boolean
     }
 
-const consequenceOf = (config: string): string | undefined => LOWERED.find(([names]) => names.test(config))?.[1]
+const consequenceOf = (config: string, among: Consequences = [...PROTECTIONS, ...LIMITS]): string | undefined =>
+  among.find(([names]) => names.test(config))?.[1]
 
 export const CONFIG_SENTENCES: Sentences<ConfigReason> = {
   "config-lowered": ({ config, from, to }) =>
@@ -73,10 +80,13 @@ export function valueWarnings(name: string, typed: string | undefined, values: T
   const [from, to] = [values.before(name).text, values.after(name).text]
   if (from === to || to === undefined) return []
   const isLower = !!from && !!to && Number(to) >= 0 && (Number(to) < Number(from) || Number(from) < 0)
+  const lowered = (among: Consequences): ConfigReason | false =>
+    isLower && consequenceOf(name, among) !== undefined && { _tag: "config-lowered", config: name, from, to }
   return [
     ...unitFindings(name, typed),
+    ...noticesFrom(CONFIG_SENTENCES, [lowered(LIMITS)]),
     ...warningsFrom(CONFIG_SENTENCES, [
-      isLower && consequenceOf(name) !== undefined && { _tag: "config-lowered", config: name, from, to },
+      lowered(PROTECTIONS),
       name === "unclean.leader.election.enable" && booleanOf(to ?? "") && { _tag: "unclean-election", config: name },
       name === DEAD_LETTER_TOPIC && !!from && !to && { _tag: "dead-letters-disabled", config: name }
     ])
@@ -101,8 +111,10 @@ function setsIdleRetention({ before, after }: Transition): boolean {
 
 export const topicWarnings = (topic: string, { before, after }: Transition): ReadonlyArray<Finding> => [
   ...tierFindings(topic, effectiveOf(after), effectiveOf(before)),
+  ...noticesFrom(CONFIG_SENTENCES, [
+    setsIdleRetention({ before, after }) && { _tag: "retention-without-delete", topic }
+  ]),
   ...warningsFrom(CONFIG_SENTENCES, [
-    setsIdleRetention({ before, after }) && { _tag: "retention-without-delete", topic },
     !!mirrorPhase(before(IMPORT_SOURCE).text) && !after(IMPORT_SOURCE).text && { _tag: "mirror-without-cutover", topic }
   ])
 ]

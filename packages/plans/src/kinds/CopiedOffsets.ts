@@ -6,15 +6,16 @@ import { findTopic } from "@chronik-effect/client/admin/TopicAdmin.ts"
 import { type ClientError, clientError } from "@chronik-effect/client/connection/ClientError.ts"
 import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 import { withoutRetryTopics } from "@chronik-effect/client/jobs/GroupTopics.ts"
+import type { Finding } from "@chronik-effect/core/model/Reason.ts"
 import * as Effect from "effect/Effect"
 import { keyOf, requirePartitions } from "../engine/Logs.ts"
-import { type ChangeOf, listed } from "../engine/Plan.ts"
-import type { GroupReason } from "./GroupWarnings.ts"
+import { type ChangeOf, listed, noticesFrom, warningsFrom } from "../engine/Plan.ts"
+import { GROUP_SENTENCES } from "./GroupWarnings.ts"
 
 export interface CopiedOffsets {
   readonly to: { readonly offsets: ReadonlyArray<TopicPartition & { readonly offset: number }> }
   /** Why the copy may not continue exactly where its source has stopped. */
-  readonly reasons: ReadonlyArray<GroupReason | false>
+  readonly findings: ReadonlyArray<Finding>
 }
 
 /** Returns the offsets of `group` in `topics`, by default in all its topics. Fails if there is none to copy. */
@@ -42,10 +43,14 @@ export const copiedOffsets = Effect.fnUntraced(function* (
   for (const one of offsets) wanted.delete(keyOf(one))
   return {
     to: { offsets },
-    reasons: [
-      members.length > 0 && { _tag: "source-active", group, members: members.length },
-      isShare && { _tag: "source-is-share-group", group },
-      wanted.size > 0 && { _tag: "source-lacks-offsets", group, partitions: [...wanted.values()] }
+    findings: [
+      ...warningsFrom(GROUP_SENTENCES, [
+        members.length > 0 && { _tag: "source-active", group, members: members.length }
+      ]),
+      ...noticesFrom(GROUP_SENTENCES, [
+        isShare && { _tag: "source-is-share-group", group },
+        wanted.size > 0 && { _tag: "source-lacks-offsets", group, partitions: [...wanted.values()] }
+      ])
     ]
   }
 })

@@ -28,6 +28,7 @@ import {
   idFact,
   type Kind,
   type Look,
+  noticesFrom,
   type PlanEffect,
   warningsFrom
 } from "../engine/Plan.ts"
@@ -87,7 +88,12 @@ const lookAtOffsets = Effect.fnUntraced(function* (
 const unreadIn = (log: Span, { from, lag = Number.POSITIVE_INFINITY }: Offset): number =>
   Math.min(lag, countOf([{ ...log, start: Math.max(log.start, from) }]))
 
-function lossOfOffsets({ offsets, logs = [] }: Seen, group: string): Omit<Decision<never>, "change"> {
+/** `hasMovedOn` says that the group runs without these topics, so their unread records are no sign of a mistake. */
+function lossOfOffsets(
+  { offsets, logs = [] }: Seen,
+  group: string,
+  hasMovedOn = false
+): Omit<Decision<never>, "change"> {
   const unread = logs.reduce((sum, log, at) => sum + unreadIn(log, offsets![at]!), 0)
   return {
     effects: offsets?.map(({ lag: _, ...one }) => ({
@@ -97,10 +103,13 @@ function lossOfOffsets({ offsets, logs = [] }: Seen, group: string): Omit<Decisi
       to: null,
       text: `In ${keyOf(one)}, group ${group} will lose its offset ${one.from}.`
     })) ?? [{ kind: "offsets", group, text: `Group ${group} will lose an unknown number of offsets.` }],
-    warnings: warningsFrom(GROUP_SENTENCES, [
-      moverReason(group),
-      unread > 0 && { _tag: "unread-records", group, records: unread }
-    ]),
+    warnings: [
+      ...warningsFrom(GROUP_SENTENCES, [moverReason(group)]),
+      ...(hasMovedOn ? noticesFrom : warningsFrom)(GROUP_SENTENCES, [
+        unread > 0 && { _tag: "unread-records", group, records: unread }
+      ])
+    ],
+    deletes: offsets?.length !== 0,
     basis: offsetsFact(group, offsets)
   }
 }
@@ -118,7 +127,7 @@ export const deleteGroup: Kind<ChangeOf<"deleteGroup">, Seen, { readonly warning
   }),
   decide: (seen, change) => {
     const [{ group }, { state }] = [change, seen]
-    const { effects, warnings, basis } = lossOfOffsets(seen, group)
+    const { effects, warnings, deletes, basis } = lossOfOffsets(seen, group)
     const retries = state.type === "share" ? ", with any retries that it has finished" : ""
     return {
       change,
@@ -134,6 +143,7 @@ export const deleteGroup: Kind<ChangeOf<"deleteGroup">, Seen, { readonly warning
           !!state.waiting && { _tag: "jobs-outlive-group", group, jobs: state.waiting }
         ])
       ],
+      deletes,
       basis
     }
   },
@@ -163,16 +173,13 @@ export const deleteOffsets: Kind<ChangeOf<"deleteOffsets">, Seen & Effect.Succes
   }),
   decide: (seen, change) => {
     const [{ group, topic }, { state, isShare }] = [change, seen]
-    const { effects, warnings, basis } = lossOfOffsets(seen, group)
+    const isRead = isShare || state.subscribed.includes(topic)
+    const { effects, warnings, deletes, basis } = lossOfOffsets(seen, group, state.members > 0 && !isRead)
     return {
       change: isShare ? change : { ...change, partitions: seen.chosen },
       effects: [...effects, ...seen.records],
-      warnings: [
-        ...warningsFrom(GROUP_SENTENCES, [
-          (isShare || state.subscribed.includes(topic)) && membersReason(group, state)
-        ]),
-        ...warnings
-      ],
+      warnings: [...warningsFrom(GROUP_SENTENCES, [isRead && membersReason(group, state)]), ...warnings],
+      deletes,
       basis: { ...idFact(topic, seen.topicId), ...basis }
     }
   },

@@ -16,7 +16,7 @@ import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import type { Sentences } from "@chronik-effect/core/model/Reason.ts"
 import * as Effect from "effect/Effect"
 import { requireWhole } from "../engine/Lists.ts"
-import { counted, type Kind, listed, type PlanEffect, present, warningsFrom } from "../engine/Plan.ts"
+import { counted, type Kind, listed, noticesFrom, type PlanEffect, present, warningsFrom } from "../engine/Plan.ts"
 import { GROUP_SENTENCES, moverReason } from "./GroupWarnings.ts"
 
 const GROUPS_PER_REQUEST = 500
@@ -132,10 +132,8 @@ export const deleteGroupsByPrefix: Kind<PrefixChange, Seen, Deletions> = {
       shown: { prefix },
       effects: present<PlanEffect>([ids.length > 0 && { kind: "offsets", count: ids.length, text }]),
       warnings: [
-        ...warningsFrom(SENTENCES, [
-          ids.length > 0 && { _tag: "offsets-unchecked", groups: ids.length },
-          shareGroups > 0 && { _tag: "share-groups-unchecked", groups: shareGroups }
-        ]),
+        ...warningsFrom(SENTENCES, [ids.length > 0 && { _tag: "offsets-unchecked", groups: ids.length }]),
+        ...noticesFrom(SENTENCES, [shareGroups > 0 && { _tag: "share-groups-unchecked", groups: shareGroups }]),
         ...warningsFrom(GROUP_SENTENCES, [ids.map(moverReason).find(Boolean)])
       ],
       basis: {}

@@ -17,7 +17,7 @@ import type { Finding, Sentences } from "@chronik-effect/core/model/Reason.ts"
 import { anonymous } from "@chronik-effect/core/security/Principal.ts"
 import * as Effect from "effect/Effect"
 import * as HashMap from "effect/HashMap"
-import { counted, warningsFrom } from "../engine/Plan.ts"
+import { counted, noticesFrom, present, warningsFrom } from "../engine/Plan.ts"
 
 const NOUNS = { "client-id": "client ID", ip: "IP address", user: "user" } as const
 
@@ -90,7 +90,13 @@ const nameReasons = ({ entity }: ClientQuota, logins: Logins): ReadonlyArray<Quo
     return !logins.includes(name) && { _tag: "quota-unknown-user", entity, name, similar: nearest(name, logins) }
   })
 
-/** Returns the warnings about `some` of `all` quotas. */
+/** Such a quota is right for a user with a certificate or a token, or in a file that is also applied to other clusters. */
+const mayFitElsewhere = (reason: QuotaReason): boolean =>
+  reason._tag === "quota-unknown-user"
+    ? reason.similar === undefined
+    : reason._tag === "quota-without-logins" || reason._tag === "quota-above-one-thread"
+
+/** Returns the findings about `some` of `all` quotas. */
 export function quotaWarnings(
   some: ReadonlyArray<ClientQuota>,
   all: ReadonlyArray<ClientQuota>,
@@ -108,6 +114,8 @@ export function quotaWarnings(
       if (entityKey(by) !== entityKey(entity)) return { _tag: "quota-overridden", entity, key, by }
       return key === "request_percentage" && value >= 100 && { _tag: "quota-above-one-thread", entity, key }
     })
-    return warningsFrom(QUOTA_SENTENCES, [...nameReasons(quota, logins), ...ineffective])
+    return present([...nameReasons(quota, logins), ...ineffective]).flatMap((reason) =>
+      (mayFitElsewhere(reason) ? noticesFrom : warningsFrom)(QUOTA_SENTENCES, [reason])
+    )
   })
 }

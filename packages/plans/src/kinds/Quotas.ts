@@ -38,7 +38,9 @@ function warningsOf({ quotas = [], logins }: Seen, set: ClientQuota, result: Cli
   const tiny = [...set.values]
     .filter(([key, value]) => key.endsWith("_byte_rate") && value < BYTE_RATE_MIN)
     .flatMap(([key, value]) => warningsFrom(QUOTA_SENTENCES, [{ _tag: "quota-unit", entity: set.entity, key, value }]))
-  return [...tiny, ...quotaWarnings([set], after, logins), ...quotaWarnings(others, after, withoutUsers)].filter(
+  // A more specific quota is the way to make an exception, so its effect on other quotas is no mistake.
+  const overridden = quotaWarnings(others, after, withoutUsers).map((one): Finding => ({ ...one, level: "notice" }))
+  return [...tiny, ...quotaWarnings([set], after, logins), ...overridden].filter(
     (warning) => !known.has(reasonKey(warning))
   )
 }

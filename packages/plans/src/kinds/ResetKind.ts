@@ -13,12 +13,22 @@ import { type ClientError, clientError } from "@chronik-effect/client/connection
 import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 import { skipRecords } from "@chronik-effect/client/consume/SkipRecords.ts"
 import { withoutRetryTopics } from "@chronik-effect/client/jobs/GroupTopics.ts"
+import type { Finding } from "@chronik-effect/core/model/Reason.ts"
 import * as Clock from "effect/Clock"
 import * as Effect from "effect/Effect"
 import { identity } from "effect/Function"
 import { requireWhole } from "../engine/Lists.ts"
 import { keyOf, logsOf, requirePartitions, type Span } from "../engine/Logs.ts"
-import { type ChangeOf, counted, idFact, type Kind, type PlanEffect, sumOf, warningsFrom } from "../engine/Plan.ts"
+import {
+  type ChangeOf,
+  counted,
+  idFact,
+  type Kind,
+  noticesFrom,
+  type PlanEffect,
+  sumOf,
+  warningsFrom
+} from "../engine/Plan.ts"
 import { upTo } from "../engine/Wording.ts"
 import { copiedOffsets } from "./CopiedOffsets.ts"
 import { type GroupState, lookAtGroup, offsetsFact } from "./GroupState.ts"
@@ -42,8 +52,8 @@ interface Moves {
   readonly ref: GroupRef
   readonly moves: ReadonlyArray<Move>
   readonly target: ResetTarget
-  /** The warnings about the group whose offsets are copied. */
-  readonly sourceReasons: ReadonlyArray<GroupReason | false>
+  /** The findings about the group whose offsets are copied. */
+  readonly sourceFindings: ReadonlyArray<Finding>
 }
 
 const isExact = (to: Change["to"]) => typeof to === "object" && "offsets" in to
@@ -72,7 +82,7 @@ export const movesOf = Effect.fnUntraced(function* (
     )
   if (isExact(to) && topics)
     return yield* clientError("unsupported", '"to.offsets" names its partitions. Leave out "topics".')
-  const source = isCopy(to) ? yield* copiedOffsets(client, to.copyFrom, topics) : { to, reasons: [] }
+  const source = isCopy(to) ? yield* copiedOffsets(client, to.copyFrom, topics) : { to, findings: [] }
   const exact = isExact(source.to) ? source.to.offsets : undefined
   const scopes = exact
     ? Array.from(
@@ -91,7 +101,7 @@ export const movesOf = Effect.fnUntraced(function* (
   const skip = typeof to === "object" && "skip" in to ? to.skip : 0
   const skipping = (move: Move) =>
     Effect.map(skipRecords(client, move, move.to, skip), (found) => ({ ...move, ...found }))
-  return { ref, target, sourceReasons: source.reasons, moves: skip ? yield* Effect.forEach(moves, skipping) : moves }
+  return { ref, target, sourceFindings: source.findings, moves: skip ? yield* Effect.forEach(moves, skipping) : moves }
 })
 
 /** Only the offsets within the log have records to skip or repeat. Without `log`, their number is unknown. */
@@ -109,11 +119,11 @@ function effectOf(group: string, { skipped, ...move }: Move, log: Span | undefin
 
 const isMoving = ({ from, to }: Move): boolean => from !== null && from !== to
 
-function targetReasons(
+function targetFindings(
   { group, to, topics }: Change,
   { moves, target, nowMs }: Seen,
   logOf: ReadonlyMap<string, Span>
-): ReadonlyArray<GroupReason | false> {
+): ReadonlyArray<Finding> {
   const moved = [...new Set(moves.filter(isMoving).map(({ topic }) => topic))]
   const where = (applies: (move: Move) => boolean): ReadonlyArray<TopicPartition> =>
     moves.filter(applies).map(({ topic, partition }) => ({ topic, partition }))
@@ -124,17 +134,26 @@ function targetReasons(
   const uncommitted = where(({ from }) => target._tag === "Shift" && from === null)
   const cut = where((move) => target._tag === "Time" && move.to > 0 && move.to === logOf.get(keyOf(move))?.start)
   const timeMs = target._tag === "Time" ? target.timestampMs : 0
+  // An offset or a number of records is seldom meant for several topics, unlike a time or an end of the log.
+  const isCounted = target._tag === "Offset" || target._tag === "Shift"
   return [
-    topics === undefined && !isExact(to) && moved.length > 1 && { _tag: "all-topics-reset", group, topics: moved },
-    partitions.length > 0 && { _tag: "offset-outside-log", group, partitions },
-    limited.length > 0 && { _tag: "shift-limited", group, partitions: limited },
-    uncommitted.length > 0 && { _tag: "shift-without-offset", group, partitions: uncommitted },
-    cut.length > 0 && { _tag: "time-before-log", group, partitions: cut },
-    timeMs > SECONDS.min && timeMs < SECONDS.max && { _tag: "time-before-1974", group, timeMs },
-    timeMs > nowMs + CLOCK_SKEW_MS && { _tag: "time-in-future", group, timeMs }
+    ...(isCounted ? warningsFrom : noticesFrom)(GROUP_SENTENCES, [
+      topics === undefined && !isExact(to) && moved.length > 1 && { _tag: "all-topics-reset", group, topics: moved }
+    ]),
+    ...noticesFrom(GROUP_SENTENCES, [
+      limited.length > 0 && { _tag: "shift-limited", group, partitions: limited },
+      uncommitted.length > 0 && { _tag: "shift-without-offset", group, partitions: uncommitted },
+      cut.length > 0 && { _tag: "time-before-log", group, partitions: cut }
+    ]),
+    ...warningsFrom(GROUP_SENTENCES, [
+      partitions.length > 0 && { _tag: "offset-outside-log", group, partitions },
+      timeMs > SECONDS.min && timeMs < SECONDS.max && { _tag: "time-before-1974", group, timeMs },
+      timeMs > nowMs + CLOCK_SKEW_MS && { _tag: "time-in-future", group, timeMs }
+    ])
   ]
 }
 
+/** These records are gone already, and a reset is the remedy for such a group, so they do not stop it. */
 function lossReasons(
   group: string,
   moves: ReadonlyArray<Move>,
@@ -190,15 +209,18 @@ export const resetGroup: Kind<Change, Seen, ReadonlyArray<Move>> = {
     return {
       change: { call, group, to: { offsets }, share: ref.isShare },
       effects: [...moves.map((move) => effectOf(group, move, logOf.get(keyOf(move)))), ...released],
-      warnings: warningsFrom(GROUP_SENTENCES, [
-        state.type === "none" && moves.length > 0 && { _tag: "group-created", group },
-        membersReason(group, state),
-        moverReason(group),
-        ...seen.sourceReasons,
-        ...targetReasons(change, seen, logOf),
-        ...lossReasons(group, moves.filter(isMoving), logOf),
-        !!state.waiting && { _tag: "jobs-outlive-reset", group, jobs: state.waiting }
-      ]),
+      warnings: [
+        ...noticesFrom(GROUP_SENTENCES, [
+          state.type === "none" && moves.length > 0 && { _tag: "group-created", group }
+        ]),
+        ...warningsFrom(GROUP_SENTENCES, [membersReason(group, state), moverReason(group)]),
+        ...seen.sourceFindings,
+        ...targetFindings(change, seen, logOf),
+        ...noticesFrom(GROUP_SENTENCES, [
+          ...lossReasons(group, moves.filter(isMoving), logOf),
+          !!state.waiting && { _tag: "jobs-outlive-reset", group, jobs: state.waiting }
+        ])
+      ],
       basis: {
         ...Object.fromEntries(ids.flatMap(([topic, id]) => Object.entries(idFact(topic, id)))),
         [`the type of group ${group}`]: ref.isShare ? "share" : "consumer",

@@ -7,7 +7,7 @@ import { readOnlyProblem } from "@chronik-effect/schemas/registry/Settings.ts"
 import * as Effect from "effect/Effect"
 import * as Schema from "effect/Schema"
 import { levelLabel } from "../engine/Checks.ts"
-import { type ChangeOf, counted, type Kind, listed, warningsFrom } from "../engine/Plan.ts"
+import { type ChangeOf, counted, type Kind, listed, noticesFrom } from "../engine/Plan.ts"
 import { changeRejected } from "../engine/Rejections.ts"
 
 type Deletion = ChangeOf<"deleteSubject" | "deleteSchemaVersion">
@@ -104,7 +104,7 @@ const deletion: SchemaKind<Deletion, Versions, { readonly versions: ReadonlyArra
       change,
       effects: [{ kind: "schemas", name: subject, count: versions?.length, text }],
       warnings: [
-        ...warningsFrom(SENTENCES, [permanent && { _tag: "records-undecodable", subject }]),
+        ...noticesFrom(SENTENCES, [permanent && { _tag: "records-undecodable", subject }]),
         ...rejectionsOf(obstacle)
       ],
       basis: { [`the versions of ${subject}`]: versions?.join(), [`the schema id of ${subject}`]: lastId?.toString() }
@@ -139,7 +139,7 @@ const setCompatibility: SchemaKind<ChangeOf<"setCompatibility">, Level> = {
       change,
       effects: from === to && !level?.inherited ? [] : [{ kind: "value", name: subject ?? undefined, from, to, text }],
       warnings: [
-        ...warningsFrom(SENTENCES, [isWeaker && { _tag: "weaker-compatibility", subject, to }]),
+        ...noticesFrom(SENTENCES, [isWeaker && { _tag: "weaker-compatibility", subject, to }]),
         ...rejectionsOf(level?.obstacle)
       ],
       basis: { [`the ${levelLabel(subject)}`]: was }

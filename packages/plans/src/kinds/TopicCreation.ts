@@ -72,10 +72,14 @@ const observeWith = Effect.fnUntraced(function* (
   return yield* Effect.as(lookAtDefaults(seen, change, look), seen)
 })
 
+/** Returns the likely mistakes of a creation. They need no broker, so a creation without one needs no plan first. */
+export const creationWarnings = ({ configs = {} }: Pick<Creation, "configs">): ReadonlyArray<Finding> =>
+  Object.entries(configs).flatMap(([name, value]) => unitFindings(name, String(value).trim()))
+
 export const createTopic: Kind<Creation, SeenCreation, Created> = {
   observe: (client, change, look) => observeWith(client, change, look, true),
   decide: ({ nodes, lowersSizes, topic: made }, change) => {
-    const { topic, configs = {} } = change
+    const { topic } = change
     const partitions = sizeOf(made.partitions, change.partitions)
     const replicas = sizeOf(made.replicationFactor, change.replicationFactor)
     const sizes = present([
@@ -87,7 +91,7 @@ export const createTopic: Kind<Creation, SeenCreation, Created> = {
       change,
       effects: [{ kind: "partitions", topic, from: null, to: partitions, text }],
       warnings: [
-        ...Object.entries(configs).flatMap(([name, value]) => unitFindings(name, String(value).trim())),
+        ...creationWarnings(change),
         ...(lowersSizes ? sizeFindings(configsOf(change)) : []),
         ...tierFindings(topic, effectiveOf(made)),
         ...(replicas === undefined || nodes === undefined ? [] : fewReplicasFindings(topic, replicas, nodes))

@@ -10,6 +10,7 @@ import { countWaiting, waitingIn } from "@chronik-effect/client/jobs/GroupTopics
 import { retryTopicOf } from "@chronik-effect/client/jobs/JobTopics.ts"
 import { configsOf } from "@chronik-effect/client/jobs/TopicSetup.ts"
 import type { ArchiveStatus } from "@chronik-effect/core/archive/Status.ts"
+import { listElements } from "@chronik-effect/core/config/ConfigDefinition.ts"
 import { durationInWords } from "@chronik-effect/core/config/RetentionChange.ts"
 import { forbidsDeleteRecords } from "@chronik-effect/core/config/TopicSettings.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
@@ -36,6 +37,7 @@ import {
   idFact,
   type Kind,
   listed,
+  noticesFrom,
   type PlanEffect,
   present,
   warningsFrom
@@ -55,7 +57,7 @@ type TopicReason = { readonly topic: string } & (
   | { readonly _tag: "deletion-forbidden" }
   | { readonly _tag: "topic-emptied"; readonly records: number }
   | { readonly _tag: "internal-topic-grows" }
-  | { readonly _tag: "keys-move" }
+  | { readonly _tag: "keys-move"; readonly isCompacted: boolean }
 )
 
 const SENTENCES: Sentences<TopicReason> = {
@@ -73,8 +75,9 @@ const SENTENCES: Sentences<TopicReason> = {
   "topic-emptied": ({ topic, records }) => `This change empties topic ${topic}, which has ${upTo(records, "record")}.`,
   "internal-topic-grows": ({ topic }) =>
     `The internal topic ${topic} depends on its partition count, so its records may no longer be found.`,
-  "keys-move": ({ topic }) =>
-    `Topic ${topic} has records. New records of a key can go to another partition, and be read before the older ones.`
+  "keys-move": ({ topic, isCompacted }) =>
+    `Topic ${topic} has records. New records of a key can go to another partition, and be read before the older ones.` +
+    (isCompacted ? " Compaction and tombstones will then no longer remove the older ones." : "")
 }
 
 interface TopicSeen {
@@ -159,6 +162,7 @@ export const deleteTopic: Kind<ChangeOf<"deleteTopic">, TopicUse> = {
           archive !== undefined && isBehind(archive) && { _tag: "archive-lacks-records", topic, lagMs: archive.lagMs }
         ])
       ],
+      deletes: count !== 0,
       basis: idFact(topic, metadata?.topicId)
     }
   },
@@ -242,6 +246,7 @@ export const deleteRecords: Kind<ChangeOf<"deleteRecords">, RecordsSeen, { reado
         ...unreadWarnings(readers, deleted),
         ...warningsFrom(SENTENCES, [empties && total > 0 && { _tag: "topic-emptied", topic, records: total }])
       ],
+      deletes: effects.length > 0,
       basis: idFact(topic, metadata?.topicId)
     }
   },
@@ -260,24 +265,27 @@ export const deleteRecords: Kind<ChangeOf<"deleteRecords">, RecordsSeen, { reado
   })
 }
 
-export const addPartitions: Kind<ChangeOf<"addPartitions">, TopicSeen> = {
+export const addPartitions: Kind<ChangeOf<"addPartitions">, TopicSeen & { readonly isCompacted: boolean }> = {
   validate: (client, { topic, partitions }) => Admin.addPartitions(client, topic, partitions, true),
   observe: Effect.fnUntraced(function* (client, { topic }, look) {
     const metadata = yield* lookAtTopic(client, topic, look)
-    return { metadata, logs: metadata && (yield* look({ _tag: "records", topic }, logsOf(client, placesOf(metadata)))) }
+    const logs = metadata && (yield* look({ _tag: "records", topic }, logsOf(client, placesOf(metadata))))
+    const configs =
+      countOf(logs ?? []) > 0 ? yield* look({ _tag: "cleanup-policy", topic }, configsOf(client, topic)) : undefined
+    return { metadata, logs, isCompacted: listElements(configs?.get("cleanup.policy") ?? "").includes("compact") }
   }),
-  decide: ({ metadata, logs }, change) => {
+  decide: ({ metadata, logs, isCompacted }, change) => {
     const { topic, partitions: to } = change
     const from = metadata?.partitions.length
     const text = `Topic ${topic} will grow${from ? ` from ${from}` : ""} to ${counted(to, "partition")}, and cannot shrink again.`
     return {
       change,
       effects: [{ kind: "partitions", topic, from, to, text }],
-      warnings: warningsFrom(SENTENCES, [
-        stateIn(topic)
-          ? { _tag: "internal-topic-grows", topic }
-          : countOf(logs ?? []) > 0 && { _tag: "keys-move", topic }
-      ]),
+      warnings: stateIn(topic)
+        ? warningsFrom(SENTENCES, [{ _tag: "internal-topic-grows", topic }])
+        : (isCompacted ? warningsFrom : noticesFrom)(SENTENCES, [
+            countOf(logs ?? []) > 0 && { _tag: "keys-move", topic, isCompacted }
+          ]),
       basis: { ...idFact(topic, metadata?.topicId), [`the partition count of ${topic}`]: from?.toString() }
     }
   },

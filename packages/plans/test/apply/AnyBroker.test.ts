@@ -134,7 +134,7 @@ for (const isKafka of [false, true]) {
         "alice.txt": "two"
       })
       expect((await apply(file, "--dry-run")).stderr).toContain(
-        `warning: On the cluster at ${broker.sasl}, the passwords of these users will be replaced: alice.`
+        `note: On the cluster at ${broker.sasl}, the passwords of these users will be replaced: alice.`
       )
       expect(await changes(file)).toEqual([
         "grow topic orders from 3 to 4 partitions",

@@ -60,17 +60,17 @@ test("a mistake that only the broker knows is reported beside an invalid config 
   )
 })
 
-test("a local retention without a tier is applied with a warning, for a new topic and an old one", async () => {
+test("a local retention without a tier is applied with a notice, for a new topic and an old one", async () => {
   await using broker = await startBroker({ topics: ["old"] })
   const file = fileWith("topics: { new: &t { configs: { local.retention.ms: 1d } }, old: *t }")
   const { changes, findings } = JSON.parse((await commandLine("apply", file, "--json", "-b", broker.bootstrap)).stdout)
   expect(changes).toHaveLength(2)
   expect(findings).toMatchObject(
-    ["new", "old"].map((topic) => ({ level: "warning", reason: { _tag: "local-retention-without-tier", topic } }))
+    ["new", "old"].map((topic) => ({ level: "notice", reason: { _tag: "local-retention-without-tier", topic } }))
   )
 })
 
-test.runIf(process.platform === "linux")("neither a new topic's warning nor an extra causes a question", async () => {
+test.runIf(process.platform === "linux")("neither a new topic's notice nor an extra causes a question", async () => {
   await using broker = await startBroker({ topics: ["extra"] })
   const file = fileWith("topics: { new: { configs: { local.retention.ms: 1d } } }")
   const line = `"${process.execPath}" "${LAUNCHER}" apply "${file}" -b ${broker.bootstrap}`
@@ -84,7 +84,7 @@ test("topics with too few replicas are created without a confirmation, and each 
   const file = fileWith(`${manyTopics(12, "partitions: 1, replicationFactor: 2")}  safe: { partitions: 1 }`)
   const { code, stdout, stderr } = await commandLine("apply", file, "--json", "-b", cluster.bootstrap)
   const { changes, findings, warnings } = JSON.parse(stdout)
-  expect([code, changes.length, warnings.length]).toEqual([0, 13, 12])
+  expect([code, changes.length, warnings.length]).toEqual([0, 13, 0])
   expect(findings).toMatchObject(
     Array.from({ length: 12 }, (_, i) => ({ reason: { _tag: "few-replicas", topics: [`topic-${i}`], replicas: 2 } }))
   )

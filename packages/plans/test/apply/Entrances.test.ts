@@ -58,6 +58,15 @@ test.each(["retention.ms: 1h", "retention.ms: 3h", "retention.bytes: 1", "cleanu
   }
 )
 
+test("a start skips a likely mistake in a change, and fails for one in a new topic", async () => {
+  const file = fileWith("topics: { orders: { partitions: 2, configs: { retention.ms: 30 } } }")
+  await expect(startBroker({ apply: file })).rejects.toThrow(/:1: retention.ms=30 keeps records for only.*--yes/s)
+  await using broker = await startBroker({ topics: ["orders"] })
+  await using fork = await broker.fork({ apply: file })
+  expect(await exportOf(fork)).toContain("partitions: 2")
+  expect(await exportOf(fork)).not.toContain("configs:")
+})
+
 test("a shorter retention of an empty topic needs no confirmation", async () => {
   await using broker = await startBroker({ topics: ["orders"] })
   const file = fileWith("topics: { orders: { configs: { retention.ms: 1h } } }")

@@ -11,14 +11,14 @@ const ORDERS = "topics:\n  orders: { replicationFactor: 3, configs: { min.insync
 const exportOf = async ({ bootstrap }: { bootstrap: string }) =>
   (await commandLine("apply", "--export", "-b", bootstrap)).stdout
 
-test("a standalone node gets one replica with a warning, and no entrance undoes another", async () => {
+test("a standalone node gets one replica with a notice, and no entrance undoes another", async () => {
   await using broker = await startBroker({ topics: [{ name: "old", config: { "min.insync.replicas": "2" } }] })
   const file = fileWith(`${ORDERS}  old: { configs: { min.insync.replicas: 2 } }`)
   const apply = ({ bootstrap }: { bootstrap: string }, ...words: Array<string>) =>
     commandLine("apply", file, ...words, "-b", bootstrap)
   expect(JSON.parse((await apply(broker, "--json")).stdout)).toMatchObject({
     changes: [{ text: "create topic orders (1 replica, min.insync.replicas=1)" }],
-    findings: [{ level: "warning", line: 2, reason: { _tag: "replicas-lowered", nodes: 1 } }]
+    findings: [{ level: "notice", line: 2, reason: { _tag: "replicas-lowered", nodes: 1 } }]
   })
   expect((await commandLine("produce", "orders", "--file", fileWith("a"), "-b", broker.bootstrap)).code).toBe(0)
   expect(await apply(broker, "--prune")).toMatchObject({
@@ -37,7 +37,7 @@ test.each([
     topics: [{ name: "old", config: { "min.insync.replicas": values.stored } }]
   })
   const file = fileWith(`topics: { old: { configs: { min.insync.replicas: ${values.written} } } }`)
-  expect((await commandLine("apply", file, "-b", broker.bootstrap)).code).toBe(0)
+  expect((await commandLine("apply", file, "--yes", "-b", broker.bootstrap)).code).toBe(0)
   expect(await exportOf(broker)).toContain(`min.insync.replicas: ${values.kept}`)
 })
 

@@ -39,8 +39,11 @@ const sharing = (...names: ReadonlyArray<string>): ReadonlyArray<Handler> => [
 
 function copy(group: ReadonlyArray<Handler>, topics?: Parameters<typeof copiedOffsets>[2]) {
   const cluster = withTopics({ t: ledBy(1, 1), u: ledBy(1), [RETRIES]: ledBy(1) })
-  const { to, reasons } = play([cluster, ...group], (client) => copiedOffsets(client, "g", topics)).result
-  return [to.offsets.map(({ topic, partition, offset }) => `${topic}-${partition}@${offset}`), reasons.filter(Boolean)]
+  const { to, findings } = play([cluster, ...group], (client) => copiedOffsets(client, "g", topics)).result
+  return [
+    to.offsets.map(({ topic, partition, offset }) => `${topic}-${partition}@${offset}`),
+    findings.map(({ reason }) => reason)
+  ]
 }
 
 it("copies all topics by default, and says where the source has no offset or is still reading", () => {

@@ -1,9 +1,11 @@
 /** What the plans about records, configs, offsets and schemas show, through the admin API of a real broker. */
+
 import { makeKafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 import { waitTopicOf } from "@chronik-effect/client/jobs/JobTopics.ts"
 import { AdminRpcs, AdminViews } from "@chronik-effect/core/admin/AdminRpcs.ts"
 import type { Change, ChangePlan as Plan } from "@chronik-effect/core/admin/PlanRpcs.ts"
 import { Change as ChangeSchema } from "@chronik-effect/core/admin/PlanRpcs.ts"
+import { messagesOf } from "@chronik-effect/core/model/Reason.ts"
 import { connectQueue, RejectJob } from "@chronik-effect/queue/index.ts"
 import { startBroker } from "@chronik-effect/testkit/index.ts"
 import { Effect } from "effect"
@@ -22,6 +24,7 @@ beforeEach(() => broker.reset())
 const [topic, group] = ["orders", "billing"]
 const has = (text: string): string => expect.stringContaining(text)
 const stale = (reason: string) => ({ _tag: "InvalidInput", code: "STALE_PLAN", message: has(reason) })
+const noticesOf = ({ findings }: Plan) => messagesOf(findings, "notice")
 const lossesOf = ({ effects }: Plan) =>
   effects.filter(({ kind }) => kind === "records").map((one) => [one.topic, one.count])
 const configure = (set: Record<string, string | number>, reset: Array<string> = []): Promise<Plan> =>
@@ -119,10 +122,11 @@ describe("a topic", () => {
     expect(plan.warnings).toEqual([has('lacks "delete"')])
   })
 
-  it("warns about the order of keys before it grows", async () => {
+  it("notes the order of keys before it grows", async () => {
     await fill()
     const plan = await admin.plan({ call: "addPartitions", topic, partitions: 3 })
-    expect(plan).toMatchObject({ effects: [{ from: 1, to: 3 }], warnings: [has("another partition")] })
+    expect(plan).toMatchObject({ effects: [{ from: 1, to: 3 }], warnings: [] })
+    expect(noticesOf(plan)).toEqual([has("another partition")])
     await admin.addPartitions({ topic, partitions: 2 })
     await expect(admin.applyPlan(plan)).rejects.toMatchObject(stale("changed from 1 to 2"))
   })
@@ -171,7 +175,7 @@ describe("a config change", () => {
     const plan = await configure({}, ["retention.ms"])
     expect(plan.effects).toMatchObject([{ from: "-1", to: `${5 * DAY_MS}` }, { count: 5 }])
     await admin.alterConfigs({ kind: "broker", name: "", set: { "log.retention.ms": "1d" } })
-    await expect(admin.applyPlan(plan)).rejects.toMatchObject(stale("the default for retention.ms"))
+    await expect(admin.applyPlan({ ...plan, yes: true })).rejects.toMatchObject(stale("the default for retention.ms"))
   })
 
   it("depends on the cleanup policy that made it harmless", async () => {
@@ -190,24 +194,25 @@ describe("a config change", () => {
     await Promise.all([fill(), ...heirs.map((heir) => fill(heir, {}))])
     const plan = await admin.plan({ call: "alterConfigs", kind: "broker", name, set: { "log.retention.ms": "2d" } })
     expect(lossesOf(plan)).toEqual(heirs.map((heir) => [heir, 8]))
-    expect(plan.warnings).toEqual([expect.stringMatching(/96 records.* and 2 more/), has("Every topic that inherits")])
+    expect(plan.warnings).toEqual([expect.stringMatching(/96 records.* and 2 more/)])
+    expect(noticesOf(plan)).toEqual([has("Every topic that inherits")])
     await admin.alterConfigs({ kind: "topic", name: topic, reset: ["retention.ms"] })
-    await expect(admin.applyPlan(plan)).rejects.toMatchObject(stale("the list of topics"))
+    await expect(admin.applyPlan({ ...plan, yes: true })).rejects.toMatchObject(stale("the list of topics"))
   })
 
   it("warns about lowered and unsafe values, and has no effect if nothing differs", async () => {
     await admin.createTopic({ topic, configs: { "min.insync.replicas": 2 } })
     expect(await configure({ "min.insync.replicas": 2 }, ["segment.ms"])).toMatchObject({ effects: [], warnings: [] })
     expect((await configure({}, ["min.insync.replicas"])).warnings).toEqual([has("lowered from 2 to 1")])
-    expect((await configure({ "min.insync.replicas": 3 })).warnings).toEqual([has("exceed the in-sync replicas")])
-    expect((await configure({ "max.message.bytes": "1GB" })).warnings).toEqual([has("is lowered to 16711680")])
+    expect(noticesOf(await configure({ "min.insync.replicas": 3 }))).toEqual([has("exceed the in-sync replicas")])
+    expect(noticesOf(await configure({ "max.message.bytes": "1GB" }))).toEqual([has("is lowered to 16711680")])
     const ofGroup = await admin.plan({
       call: "alterConfigs",
       kind: "group",
       name: group,
       set: { "share.delivery.count.limit": 2 }
     })
-    expect(ofGroup.warnings).toEqual([has("lowered from 5 to 2")])
+    expect(noticesOf(ofGroup)).toEqual([has("lowered from 5 to 2")])
   })
 
   it("keeps a secret out of the plan, and never stores its placeholder", async () => {
@@ -225,8 +230,12 @@ describe("a group", () => {
     const plan = await admin.plan({ call: "resetGroup", group, to: "earliest" })
     expect(plan).toMatchObject({
       effects: [{ topic }, { topic: "payments", from: 10, to: 0 }],
-      warnings: [has("orders, payments")]
+      warnings: []
     })
+    expect(noticesOf(plan)).toEqual([has("orders, payments")])
+    expect((await admin.plan({ call: "resetGroup", group, to: { shift: -1 } })).warnings).toEqual([
+      has("orders, payments")
+    ])
     const { result } = await admin.applyPlan(plan)
     await admin.resetGroup({ group, to: "latest" })
     expect(await admin.applyPlan(plan)).toEqual({ repeated: true, result })
@@ -258,8 +267,8 @@ describe("a group", () => {
       [has("7 unread records")]
     ])
     await commit(4)
-    await expect(admin.applyPlan(plan)).rejects.toMatchObject(stale("the offsets of group billing"))
-    await admin.applyPlan(await admin.plan(change))
+    await expect(admin.applyPlan({ ...plan, yes: true })).rejects.toMatchObject(stale("the offsets of group billing"))
+    await admin.applyPlan({ ...(await admin.plan(change)), yes: true })
     expect((await admin.groups({ topic })).groups).toEqual([])
   })
 })
@@ -287,7 +296,7 @@ it("shows a queue's workers and waiting jobs, and discards only the dead jobs th
   expect(deletion.warnings).toEqual(expect.arrayContaining([has("active member"), has("Such jobs stay stored")]))
 })
 
-it("deletes no schema version that it has not shown, and warns about a weaker level", async () => {
+it("deletes no schema version that it has not shown, and notes a weaker level", async () => {
   const subject = "orders-value"
   await admin.registerSchema({ subject, schema: '"int"' })
   const plan = await admin.plan({ call: "deleteSubject", subject })
@@ -295,10 +304,11 @@ it("deletes no schema version that it has not shown, and warns about a weaker le
   await expect(admin.applyPlan(plan)).rejects.toMatchObject(stale("changed from 1 to 1,2"))
   await admin.applyPlan(await admin.plan({ call: "deleteSchemaVersion", subject, version: 2 }))
   const forGood = await admin.plan({ call: "deleteSubject", subject, permanent: true })
-  expect(forGood).toMatchObject({ effects: [{ count: 2 }], warnings: [has("no longer be decoded")], unknowns: [] })
+  expect(forGood).toMatchObject({ effects: [{ count: 2 }], warnings: [], unknowns: [] })
+  expect(noticesOf(forGood)).toEqual([has("no longer be decoded")])
   expect((await admin.applyPlan(forGood)).result).toEqual({ versions: [1, 2] })
   const level = (compatibility: "FULL" | "FORWARD") => admin.plan({ call: "setCompatibility", subject, compatibility })
-  expect([(await level("FULL")).warnings, (await level("FORWARD")).warnings]).toEqual([[], [has("break consumers")]])
+  expect([await level("FULL"), await level("FORWARD")].map(noticesOf)).toEqual([[], [has("break consumers")]])
 })
 
 it("foresees that a schema which another one references cannot be deleted", async () => {
@@ -312,7 +322,7 @@ it("foresees that a schema which another one references cannot be deleted", asyn
   expect(await warningsOf(false)).toEqual([has("This change will fail. The schema with id")])
   await expect(admin.deleteSubject({ subject: "money" })).rejects.toThrow("references exist")
   await admin.deleteSubject({ subject: "order" })
-  expect([await warningsOf(false), await warningsOf(true)]).toEqual([[], [has("decoded"), has("first, permanently")]])
+  expect([await warningsOf(false), await warningsOf(true)]).toEqual([[], [has("first, permanently")]])
   await admin.deleteSubject({ subject: "money" })
 })
 
@@ -386,8 +396,8 @@ describe("under faults", () => {
   it("a plan whose attempt has failed is not attempted again", async () => {
     await fill(topic, { "cleanup.policy": "compact" })
     const plan = await admin.plan({ call: "deleteRecords", topic, partition: 0 })
-    await expect(admin.applyPlan(plan)).rejects.toThrow("POLICY_VIOLATION")
-    await expect(admin.applyPlan(plan)).rejects.toMatchObject(stale("An earlier attempt"))
+    await expect(admin.applyPlan({ ...plan, yes: true })).rejects.toThrow("POLICY_VIOLATION")
+    await expect(admin.applyPlan({ ...plan, yes: true })).rejects.toMatchObject(stale("An earlier attempt"))
   })
 })
 
@@ -400,7 +410,7 @@ it.each([
   await fill(topic, { "cleanup.policy": policy, "retention.ms": "-1" })
   const plan = await admin.plan({ call: "deleteRecords", topic, partition: 0, offset: 4 })
   expect(plan.warnings.some((text) => text.includes("The broker will reject"))).toBe(isForbidden)
-  const applied = admin.applyPlan(plan)
+  const applied = admin.applyPlan({ ...plan, yes: true })
   await (isForbidden ? expect(applied).rejects.toThrow("POLICY_VIOLATION") : applied)
   expect((await admin.topic({ topic })).partitions[0]!.startOffset).toBe(isForbidden ? 0 : 4)
 })

@@ -72,7 +72,7 @@ async function create(topic: string, generation: number): Promise<Model> {
 }
 
 const outcomeOf = (plan: Plan): Promise<string> =>
-  admin.applyPlan(plan).then(
+  admin.applyPlan({ ...plan, yes: true }).then(
     ({ repeated }) => (repeated ? "repeated" : "applied"),
     ({ code, message }) => (code === "STALE_PLAN" ? "stale" : message)
   )

@@ -21,7 +21,7 @@ it("logs a likely mistake of a direct call, and names the topic of a plan in the
   await admin.deleteTopic({ topic: "unused" })
   await expect(admin.addPartitions({ topic, partitions: 1 })).rejects.toThrow("INVALID_PARTITIONS")
   expect(await admin.alterConfigs({ kind: "topic", name: topic, set: { "retention.ms": 30 } })).toBeUndefined()
-  await admin.applyPlan(await admin.plan({ call: "deleteTopic", topic }))
+  await admin.applyPlan({ ...(await admin.plan({ call: "deleteTopic", topic })), yes: true })
   await expect.poll(() => lines.join(), IN_TIME).toContain("DeleteTopics orders: done")
   expect(lines.filter((line) => line.includes("may be a mistake"))).toEqual([
     expect.stringMatching(/alterConfigs.*only 30 milliseconds/)
@@ -39,12 +39,12 @@ it("applies a plan on another node, and deletes a topic whose leader is down", {
   })
   const plan = await first.plan({ call: "alterConfigs", kind: "broker", name: "", set: { "log.retention.ms": "1h" } })
   expect([plan.effects.at(-1), plan.unknowns]).toMatchObject([{ topic, count: 3 }, []])
-  expect((await second.applyPlan(plan)).repeated).toBe(false)
-  await expect(first.applyPlan(plan)).rejects.toMatchObject({ code: "STALE_PLAN" })
+  expect((await second.applyPlan({ ...plan, yes: true })).repeated).toBe(false)
+  await expect(first.applyPlan({ ...plan, yes: true })).rejects.toMatchObject({ code: "STALE_PLAN" })
   await cluster.kill(3)
   const deletion = await first.plan({ call: "deleteTopic", topic })
   expect(deletion.unknowns).toContainEqual(expect.stringContaining("Could not check the records of orders"))
-  await second.applyPlan(deletion)
+  await second.applyPlan({ ...deletion, yes: true })
   await expect(second.plan({ call: "deleteTopic", topic })).rejects.toMatchObject({ _tag: "NotFound" })
 })
 
@@ -93,10 +93,10 @@ it("does not rewind a group again after a restart", async () => {
   await broker.produce(topic, { value: "a" })
   await admin.resetGroup({ ...scope, to: "latest" })
   const plan = await admin.plan({ call: "resetGroup", ...scope, to: "earliest" })
-  await admin.applyPlan(plan)
+  await admin.applyPlan({ ...plan, yes: true })
   await admin.resetGroup({ ...scope, to: "latest" })
   await broker.restart()
-  await expect(admin.applyPlan(plan)).rejects.toMatchObject({
+  await expect(admin.applyPlan({ ...plan, yes: true })).rejects.toMatchObject({
     code: "STALE_PLAN",
     message: expect.stringContaining("before a restart")
   })

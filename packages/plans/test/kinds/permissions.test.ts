@@ -83,7 +83,7 @@ it("a user who may describe a topic, but not delete it, sees that in the plan an
   const { plan } = await asAlice(broker, (client) =>
     prepare(KINDS.deleteTopic, client, { call: "deleteTopic", topic: "orders" })
   )
-  expect(plan.findings.filter(({ level }) => level === "warning")).toMatchObject([
+  expect(plan.findings.filter(({ level }) => level === "notice")).toMatchObject([
     { reason: { _tag: "not-permitted" }, message: expect.stringContaining("TOPIC_AUTHORIZATION_FAILED") }
   ])
   expect(plan.warnings).toEqual([])

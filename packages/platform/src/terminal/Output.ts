@@ -88,6 +88,9 @@ export const print = (text: Text): void => stdout.print(text)
 
 export const warn = (message: string): void => stderr.print(`warning: ${message}`)
 
+/** Prints a fact that is no sign of a mistake. */
+export const note = (message: string): void => stderr.print(`note: ${message}`)
+
 export function printError([first, ...rest]: ReadonlyArray<string>): void {
   stderr.print([`${stderr.paint("red", "error:")} ${first}`, ...rest])
 }

@@ -166,6 +166,6 @@ it.each([
   const parts = plan.effects.flatMap(({ topic, when = [] }) => (topic === t.topic ? when : []))
   expect(parts).toMatchObject(count === 0 ? [] : [{ count, event: count === 1 ? "segment-expiry" : "undo-delay" }])
   expect(warnings.includes(`have not read: ${t.topic} (up to 1 record)`)).toBe(count === 2 && kind === "topic")
-  await shared.adminClient.applyPlan(plan)
+  await shared.adminClient.applyPlan({ ...plan, yes: true })
   expect((await t.later(t.topic))[0]!.includes("2")).toBe(count < 2)
 })

@@ -169,7 +169,7 @@ it("describes a mirrored topic, and warns if it is opened by hand", async () => 
   expect((await cli("topic", "describe", "left")).stdout).toContain("The topic is mirrored")
   expect((await cli("doctor")).stdout).toMatch(/ok .*left.* is mirrored/)
   const warning = "left is no longer mirrored, but had no cutover"
-  expect((await cli("config", "alter", "topic", "left", "--unset", "import.source")).stderr).toContain(warning)
+  expect((await cli("config", "alter", "topic", "left", "--unset", "import.source", "--yes")).stderr).toContain(warning)
   expect(node.errors.join()).toContain(warning)
 })
 

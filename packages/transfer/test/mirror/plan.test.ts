@@ -73,7 +73,7 @@ it("names the config if a denial locks out the cutover, and its advice works", a
   await mirror()
   await atSource("acl add User:* write --deny --topic t")
   for (const flags of [[], ["--topic", "t"]]) expect(await fails(cutover(...flags))).toContain(OPEN)
-  await atSource("acl remove User:* --deny --topic t")
+  await atSource("acl remove User:* --deny --topic t --yes")
   await succeeds(paste((await plan()).fence.add.join("\n")))
   await succeeds(cutover())
 })

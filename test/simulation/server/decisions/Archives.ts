@@ -224,6 +224,6 @@ export const keepsTimeline: Decision = {
     const { notices } = historiesIn(world.shell).find(({ id }) => id === world.timeline)!
     return notices.length > 0 ? `It is ${notices[0]!.kind}.` : restores(world, world.timeline, world.lastMark)
   },
-  opposite: ({ shell, timeline }) => shell.run(["archive", "retire", ARCHIVE, "--timeline", timeline]),
+  opposite: ({ shell, timeline }) => shell.run(["archive", "retire", ARCHIVE, "--timeline", timeline, "--yes"]),
   hasNoEntrance: true
 }

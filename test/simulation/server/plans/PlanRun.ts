@@ -32,7 +32,9 @@ interface Run {
 function apply(world: SeededCluster, plan: ChangePlan, change: Change): string | ReadonlyArray<Rejected> {
   // A plan holds no password.
   const secret = "password" in change && { password: change.password }
-  const outcome = world.attempt((admin) => admin.ApplyPlan({ ...plan, change: { ...plan.change, ...secret } }))
+  const outcome = world.attempt((admin) =>
+    admin.ApplyPlan({ ...plan, change: { ...plan.change, ...secret }, yes: true })
+  )
   if (Result.isFailure(outcome)) return outcome.failure.message
   const { result } = outcome.success
   const refused = Predicate.hasProperty(result, "refused") ? result.refused : change.call === "reassign" && result

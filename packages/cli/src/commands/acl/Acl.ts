@@ -17,7 +17,7 @@ import type { Rule } from "@chronik-effect/core/security/Authorizer.ts"
 import { parsePrincipal, principalText } from "@chronik-effect/core/security/Principal.ts"
 import { createAcls, deleteAcls } from "@chronik-effect/plans/kinds/Acls.ts"
 import { type CliFailure, usage } from "@chronik-effect/platform/terminal/CliFailure.ts"
-import { print, warn } from "@chronik-effect/platform/terminal/Output.ts"
+import { note, print, warn } from "@chronik-effect/platform/terminal/Output.ts"
 import * as Effect from "effect/Effect"
 import * as Result from "effect/Result"
 import type { Parsed } from "../../args/Command.ts"
@@ -85,7 +85,7 @@ export async function remove(parsed: Parsed): Promise<number> {
   const removed = await withClient(withSaslUserOnly(parsed), (client) => removeMatching(parsed, client))
   if (removed) show(parsed, removed, "No ACLs match. Nothing was removed.")
   if (removed?.length && wordsOf(parsed).tasks.length > 0)
-    warn("Tasks share permissions. If the user keeps another task for these names, add it again.")
+    note("Tasks share permissions. If the user keeps another task for these names, add it again.")
   return 0
 }
 

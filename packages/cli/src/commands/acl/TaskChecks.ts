@@ -18,7 +18,7 @@ import {
   ResourceType
 } from "@chronik-effect/core/security/Acl.ts"
 import { type CliFailure, usage } from "@chronik-effect/platform/terminal/CliFailure.ts"
-import { warn } from "@chronik-effect/platform/terminal/Output.ts"
+import { note, warn } from "@chronik-effect/platform/terminal/Output.ts"
 import * as Effect from "effect/Effect"
 import type { Parsed } from "../../args/Command.ts"
 import { isSet } from "../../args/Flags.ts"
@@ -59,7 +59,7 @@ export const checkTasks = Effect.fnUntraced(function* (
   acls: ReadonlyArray<Acl>
 ): Effect.fn.Return<void, ClientError | CliFailure> {
   const { tasks } = wordsOf(parsed)
-  if (tasks.includes("consume") && !parsed.flags.has("group")) warn("A consumer that joins a group also needs --group.")
+  if (tasks.includes("consume") && !parsed.flags.has("group")) note("A consumer that joins a group also needs --group.")
   if (tasks.every((task) => task === "produce" || task === "consume")) return
   const added = acls.filter(({ resourceType }) => resourceType === ResourceType.TOPIC)
   yield* checkOwners(parsed, client, added)

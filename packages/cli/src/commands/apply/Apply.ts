@@ -6,7 +6,6 @@ import type { ClientError } from "@chronik-effect/client/connection/ClientError.
 import type { KafkaClientOptions } from "@chronik-effect/client/connection/ClientOptions.ts"
 import { type KafkaClient, makeKafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 import { RetryMsMax } from "@chronik-effect/client/connection/Retry.ts"
-import { isLikelyMistake } from "@chronik-effect/core/admin/Notices.ts"
 import { type Finding, messagesOf } from "@chronik-effect/core/model/Reason.ts"
 import { plural } from "@chronik-effect/core/text/Plural.ts"
 import { creationFindings } from "@chronik-effect/plans/apply/Creations.ts"
@@ -18,7 +17,14 @@ import { lossesOf, type Planned, plansOf, rejectionsOf } from "@chronik-effect/p
 import { isSystemTopic } from "@chronik-effect/plans/apply/Protected.ts"
 import { applyFinding, remarkOf } from "@chronik-effect/plans/apply/Reasons.ts"
 import { loweringWarnings, nodesMaxFor } from "@chronik-effect/plans/apply/Replicas.ts"
-import { fileFindings, firstMessages, mistakesFailure, notAmong, stepText } from "@chronik-effect/plans/apply/Report.ts"
+import {
+  among,
+  fileFindings,
+  firstFindings,
+  mistakesFailure,
+  notAmong,
+  stepText
+} from "@chronik-effect/plans/apply/Report.ts"
 import { configMistakes, review } from "@chronik-effect/plans/apply/Review.ts"
 import type { SourceMap } from "@chronik-effect/plans/apply/SourceMap.ts"
 import {
@@ -33,7 +39,7 @@ import {
 } from "@chronik-effect/plans/apply/State.ts"
 import { DOCUMENT_END, emptySection, readStateFile, type StateFile } from "@chronik-effect/plans/apply/StateFile.ts"
 import { survey } from "@chronik-effect/plans/apply/Survey.ts"
-import { present } from "@chronik-effect/plans/engine/Plan.ts"
+import { isWarning, present } from "@chronik-effect/plans/engine/Plan.ts"
 import { readStandardInput } from "@chronik-effect/platform/input/InputFiles.ts"
 import { readChoice } from "@chronik-effect/platform/input/Values.ts"
 import { CliFailure, EXIT_FAILED, EXIT_USAGE, usage } from "@chronik-effect/platform/terminal/CliFailure.ts"
@@ -42,7 +48,7 @@ import * as Effect from "effect/Effect"
 import type { Scope } from "effect/Scope"
 import type { Parsed } from "../../args/Command.ts"
 import { isGiven, isSet } from "../../args/Flags.ts"
-import { confirm, type ShownPlan, warnAbout } from "../../connect/Confirm.ts"
+import { confirm, unconfirmed, warnAbout, warnAboutFindings } from "../../connect/Confirm.ts"
 import { bootstrapOf, clientOptionsOf, withClient } from "../../connect/WithClient.ts"
 import { extrasJson, extrasParagraphs } from "../../render/extras.ts"
 
@@ -130,6 +136,8 @@ interface Decided {
   readonly steps: ReadonlyArray<Step>
   readonly plans: ReadonlyArray<Planned>
   readonly losses: ReadonlySet<Step>
+  /** The findings about new topics. */
+  readonly ofCreations: ReadonlyArray<Finding>
 }
 
 /** Returns the users whose passwords were not compared: those whose password the command has, or the others. */
@@ -145,18 +153,21 @@ function unavailablePasswords({ sources, declared }: StateFile): ReadonlyArray<F
   return fileFindings(sources, remarks, "unknown")
 }
 
-/** Returns the findings that come with the changes. A person at a terminal must confirm their warnings. */
-function findingsOf(cluster: string, file: StateFile, { steps, plans, losses }: Decided): ReadonlyArray<Finding> {
+/** Returns the findings that come with the changes. A doubtful value that the cluster already has does not stop a run. */
+function findingsOf(
+  cluster: string,
+  { sources, declared, warnings: remarks, gaps }: StateFile,
+  { steps, plans, losses, ofCreations }: Decided
+): ReadonlyArray<Finding> {
   const replaced = ofKind(steps, "changePassword").map(({ name }) => name)
-  const uncompared = uncomparedOf(steps, file.declared, true)
+  const uncompared = uncomparedOf(steps, declared, true)
+  const planned = [...ofCreations, ...plans.flatMap(({ plan }) => plan.findings)]
   return present([
-    ...(steps.some(isChange) ? fileFindings(file.sources, file.warnings) : []),
-    ...notAmong(
-      file.warnings,
-      plans.flatMap(({ plan }) => plan.findings)
-    ),
+    ...gaps.map((gap): Finding => (steps.some(isChange) ? gap : { ...gap, level: "notice" })),
+    ...fileFindings(sources, among(remarks, planned), "warning"),
+    ...notAmong(remarks, planned),
     uncompared.length > 0 && applyFinding("unknown", { _tag: "passwords-not-compared", users: uncompared }),
-    replaced.length > 0 && applyFinding("warning", { _tag: "passwords-replaced", cluster, users: replaced }),
+    replaced.length > 0 && applyFinding("notice", { _tag: "passwords-replaced", cluster, users: replaced }),
     losses.size > 0 && applyFinding("warning", { _tag: "changes-delete", cluster, count: losses.size })
   ])
 }
@@ -174,34 +185,15 @@ const withTexts = (findings: ReadonlyArray<Finding>) => ({
   findings
 })
 
-/** Only these notices cause a question: the run may stop halfway, or the file declares a retention that never runs. */
-const DOUBTS: ReadonlyArray<string> = ["not-permitted", "retention-without-delete"]
-
-const shownPlan = (findings: ReadonlyArray<Finding>) => ({
-  ...withTexts(findings.filter((one) => isLikelyMistake(one) || DOUBTS.includes(one.reason._tag))),
-  effects: [],
-  findings
-})
-
-function confirmationNeeded(sources: SourceMap, losses: ReadonlySet<Step>): CliFailure {
+/** Adds the steps that delete something to the error of a run without a yes. */
+function withLosses(failure: CliFailure, sources: SourceMap, losses: ReadonlySet<Step>): CliFailure {
+  if (losses.size === 0 || failure.reason._tag !== "confirmation-needed") return failure
   const heading = "Nothing was changed, because these changes delete something. To confirm them, add --yes."
   const lines = [...losses].sort((a, b) => a.line - b.line).map((step) => sources.at(step.line, stepText(step)))
   return new CliFailure([heading, ...lines], EXIT_FAILED, {
-    reason: { _tag: "confirmation-needed", changes: [...losses].map((step) => changeJson(sources, step, losses)) }
+    reason: { ...failure.reason, changes: [...losses].map((step) => changeJson(sources, step, losses)) }
   })
 }
-
-/** Asks a person if there is one. */
-const confirmed = Effect.fnUntraced(function* (
-  parsed: Parsed,
-  plans: ReadonlyArray<Planned>,
-  shown: ShownPlan,
-  unconfirmed: CliFailure | undefined
-): Run {
-  if ((yield* confirm(parsed, [shown], unconfirmed)) === "apply") {
-    yield* Effect.forEach(plans, ({ check }) => check, AT_ONCE)
-  }
-})
 
 function summaryOf(steps: ReadonlyArray<Step>, declared: Declared, dryRun: boolean): string {
   const changes = steps.filter(isChange).length
@@ -233,7 +225,7 @@ const applyFile = Effect.fnUntraced(function* (
     return yield* Effect.fail(mistakesFailure(sources, [...mistakes, ...conflicts]))
   const file = { ...written, declared }
   const { extras, unknowns } = yield* survey(target, declared, found.present, prune)
-  const ofCreations = notAmong(file.warnings, yield* creationFindings(target.client, found.validated))
+  const ofCreations = yield* creationFindings(target.client, found.validated)
   const plans = yield* plansOf(target.client, declared, steps)
   const rejections = rejectionsOf(steps, plans)
   if (rejections.length > 0) return yield* Effect.fail(mistakesFailure(sources, rejections))
@@ -241,11 +233,14 @@ const applyFile = Effect.fnUntraced(function* (
   const lockouts = plans.filter(({ plan }) => plan.findings.some(({ reason }) => reason._tag === "lockout"))
   const losses = new Set([...lossesOf(steps, plans), ...lockouts.flatMap((one) => one.steps)])
   if (file.mayBeCut && losses.size > 0) return yield* Effect.fail(inputMayBeCut())
-  const decided = { steps, plans, losses }
   const lowering = loweringWarnings(written.declared, target.nodesMax)
-  const notes = [...fileFindings(sources, [...lowering, ...found.warnings]), ...unknowns]
-  const repeated = [...unavailablePasswords(file), ...ofCreations]
-  const shown = shownPlan(findingsOf(bootstrapOf(parsed), file, decided))
+  const findings = [
+    ...fileFindings(sources, [...lowering, ...found.warnings]),
+    ...unknowns,
+    ...unavailablePasswords(file),
+    ...findingsOf(bootstrapOf(parsed), file, { steps, plans, losses, ofCreations })
+  ]
+  const shown = [{ ...withTexts(firstFindings(findings)), effects: [] }]
   const changes = steps.filter(isChange)
   const effects = plans.flatMap(({ plan }) => plan.effects)
   // The steps already say what happens to values and to access.
@@ -254,18 +249,17 @@ const applyFile = Effect.fnUntraced(function* (
     ...effects.filter(({ kind }) => kind !== "value" && kind !== "access").map(({ text }) => text)
   ]
   if (lines.length > 0 && !dryRun) stderr.print(lines)
-  // These never cause a question.
-  for (const message of [...notes.map((note) => note.message), ...firstMessages(repeated)]) warn(message)
-  const unconfirmed = losses.size > 0 && !isSet(parsed, "yes") ? confirmationNeeded(sources, losses) : undefined
-  if (dryRun) warnAbout([shown])
+  if (dryRun) warnAbout(shown)
   else {
-    yield* confirmed(parsed, plans, shown, unconfirmed)
+    const confirmed = yield* Effect.mapError(confirm(parsed, shown), (failure) => withLosses(failure, sources, losses))
+    if (confirmed === "apply") yield* Effect.forEach(plans, ({ check }) => check, AT_ONCE)
     yield* perform(target, file, { steps, prune }, plans)
   }
   if (isSet(parsed, "json")) {
     const listed = changes.map((step) => changeJson(sources, step, losses))
-    const findings = withTexts([...file.gaps, ...notes, ...repeated, ...shown.findings])
-    print(JSON.stringify({ dryRun, changes: listed, extras: extrasJson(extras, declared), effects, ...findings }))
+    print(
+      JSON.stringify({ dryRun, changes: listed, extras: extrasJson(extras, declared), effects, ...withTexts(findings) })
+    )
   } else {
     const paragraphs = extrasParagraphs(extras, declared)
     print([
@@ -274,7 +268,8 @@ const applyFile = Effect.fnUntraced(function* (
       ...paragraphs.flatMap(({ heading, items }) => [heading, ...items.map((item) => `  ${item}`)])
     ])
   }
-  if (isSet(parsed, "check") && unconfirmed !== undefined) return yield* Effect.fail(unconfirmed)
+  if (isSet(parsed, "check") && !isSet(parsed, "yes") && findings.some(isWarning))
+    return yield* Effect.fail(withLosses(unconfirmed(shown), sources, losses))
 })
 
 function readPipedInput(): Promise<Uint8Array> {
@@ -315,7 +310,7 @@ export async function apply(parsed: Parsed): Promise<number> {
   const file = readStateFile({ paths, stdin, env: process.env, isDryRun })
   const prune = pruningOf(parsed, file)
   if (prune.size > 0) checkComplete(file)
-  for (const message of firstMessages(file.gaps)) warn(message)
+  if (file.mistakes.length > 0) warnAboutFindings(firstFindings(file.gaps))
   const logins = await clientOptionsOf(parsed, bootstrapOf(parsed))
   await withClient(parsed, (client) => {
     const connect = Effect.gen(function* () {

@@ -10,7 +10,7 @@ export const apply: Command = {
     "Several files and YAML documents are read as one file. A dry run needs none of their passwords.",
     'To apply a file whenever a local broker starts, pass --apply to "serve", "cluster dev" or "run".',
     "Also lists what the cluster has beyond the file. Only --prune and --prune-only delete that.",
-    "A run that deletes something, including records through a shorter retention, asks first. Without a terminal, it needs --yes."
+    "A run that deletes something, including records through a shorter retention, or that looks like a mistake asks first. Without a terminal, it needs --yes."
   ],
   arguments: [
     {
@@ -30,7 +30,7 @@ export const apply: Command = {
       repeated: true,
       doc: "Prune only these: topics, configs, users, acls or quotas. Separate several with commas"
     },
-    { name: "yes", doc: "Confirm the changes that delete something" },
+    { name: "yes", doc: "Confirm the changes that delete something or look like a mistake" },
     { name: "export", doc: "Print the cluster's present state as such a file" },
     JSON_OUTPUT,
     ...CLUSTER

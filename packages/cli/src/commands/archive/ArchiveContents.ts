@@ -152,7 +152,12 @@ const retirementWarnings = (all: ReadonlyArray<TimelineHistory>, id: string): Re
   const isNewest = all.every((one) => (one.newest?.timeMs ?? 0) <= newest.timeMs)
   if (isNewest) return [`Timeline ${id} has the archive's newest point (${timeOf(newest)}). ${check}`]
   const isRestored = children.some((child) => !isGivenUp(child) && holdsAll(child) && !hasOutlived(old, child))
-  return isRestored || isAttempt(old) ? [] : [`No cluster was restored with all records of timeline ${id}. ${check}`]
+  // Production goes on after a rehearsal has ended.
+  const parentMs = all.find((one) => one.id === old.parent)?.newest?.timeMs ?? 0
+  const isRehearsal = children.length === 0 && parentMs > newest.timeMs
+  return isRestored || isRehearsal || isAttempt(old)
+    ? []
+    : [`No cluster was restored with all records of timeline ${id}. ${check}`]
 }
 
 const EXPIRY = "Another cluster of this archive will delete its points, by default in 2 to 4 hours."

@@ -38,7 +38,9 @@ export async function recover(parsed: Parsed): Promise<number> {
     else warnAbout(plans)
   })
   const report = await Effect.runPromise(
-    Effect.mapError(recoverDirectory({ directory, execute, reviewOthers }), ({ message }) => new CliFailure(message))
+    Effect.mapError(recoverDirectory({ directory, execute, reviewOthers }), (error) =>
+      error instanceof CliFailure ? error : new CliFailure(error.message)
+    )
   )
   print(isSet(parsed, "json") ? JSON.stringify(report) : recoveryText(report, addExecute(parsed)))
   return 0

@@ -1,23 +1,22 @@
 /** The `directory` commands. They need only the data directory. */
 
 import { CliFailure, usage } from "@chronik-effect/platform/terminal/CliFailure.ts"
-import { print, warn } from "@chronik-effect/platform/terminal/Output.ts"
+import { print } from "@chronik-effect/platform/terminal/Output.ts"
 import * as Effect from "effect/Effect"
 import type { Parsed } from "../../args/Command.ts"
 import { isSet } from "../../args/Flags.ts"
-import { confirm } from "../../connect/Confirm.ts"
+import { confirm, warnAbout } from "../../connect/Confirm.ts"
 import { addExecute } from "../../render/dryRun.ts"
 import { renderTable } from "../../render/table.ts"
-
-const UNCONFIRMED =
-  "Nothing was deleted, because the deletion was not confirmed on a terminal. To delete these files, add --yes."
 
 const load = () => import("@chronik-effect/server/cluster/DirectoryEdits.ts")
 
 type EditName = Parameters<Awaited<ReturnType<typeof load>>["editDirectory"]>[0]["name"]
 
 const run = <A>(effect: Effect.Effect<A, { readonly message: string }>): Promise<A> =>
-  Effect.runPromise(Effect.mapError(effect, ({ message }) => new CliFailure(message)))
+  Effect.runPromise(
+    Effect.mapError(effect, (error) => (error instanceof CliFailure ? error : new CliFailure(error.message)))
+  )
 
 function directoryOf({ flags }: Parsed): string {
   const directory = flags.get("data-dir")?.[0]
@@ -42,13 +41,12 @@ export async function list(parsed: Parsed): Promise<number> {
 export async function edit(name: EditName, parsed: Parsed): Promise<number> {
   const request = { directory: directoryOf(parsed), name, path: parsed.arguments[0] ?? "" }
   const editing = (await load()).editDirectory(request, ({ effect, warning }) => {
-    const warnings = warning === undefined ? [] : [warning]
+    const texts = warning === undefined ? [] : [warning]
+    // The other edits do only what their names say, and --execute confirms that. A deletion may hit a last copy.
+    const plan = { effects: [], warnings: name === "delete" ? texts : [], unknowns: name === "delete" ? [] : texts }
     print(effect)
-    if (isSet(parsed, "execute")) {
-      const unconfirmed = name === "delete" ? new CliFailure(UNCONFIRMED) : undefined
-      return Effect.as(confirm(parsed, [{ effects: [], warnings, unknowns: [] }], unconfirmed), true)
-    }
-    for (const text of warnings) warn(text)
+    if (isSet(parsed, "execute")) return Effect.as(confirm(parsed, [plan]), true)
+    warnAbout([plan])
     return Effect.succeed(false)
   })
   print((await run(editing)) ? "Done." : `Nothing was changed. ${addExecute(parsed)} to make this change.`)

@@ -11,7 +11,7 @@ import { deleteGroup, deleteOffsets } from "@chronik-effect/plans/kinds/GroupKin
 import { deleteGroupsByPrefix } from "@chronik-effect/plans/kinds/GroupsByPrefix.ts"
 import { resetGroup } from "@chronik-effect/plans/kinds/ResetKind.ts"
 import { CliFailure, usage } from "@chronik-effect/platform/terminal/CliFailure.ts"
-import { print, warn } from "@chronik-effect/platform/terminal/Output.ts"
+import { note, print, warn } from "@chronik-effect/platform/terminal/Output.ts"
 import * as Effect from "effect/Effect"
 import type { Parsed } from "../../args/Command.ts"
 import { isSet } from "../../args/Flags.ts"
@@ -76,7 +76,7 @@ export async function reset(parsed: Parsed): Promise<number> {
         if (plan.effects.length === 0) return yield* Effect.as(requireGroup(client, groupId), { moves: [], findings })
         if (!execute) {
           if (!isSet(parsed, "json")) warnAbout([plan])
-          for (const { kind, text } of plan.effects) if (kind !== "offsets") warn(text)
+          for (const { kind, text } of plan.effects) if (kind !== "offsets") note(text)
           return { moves: plan.effects.filter(({ kind }) => kind === "offsets"), findings }
         }
         yield* rejectLiveGroup(client, groupId)
@@ -134,7 +134,7 @@ const removeByPrefix = Effect.fnUntraced(function* (parsed: Parsed, client: Kafk
   const prepared = yield* planOf(deleteGroupsByPrefix, client, { prefix })
   const { idle, active, isComplete } = prepared.seen
   const warnAboutKept = (groups: ReadonlyArray<string>): void => {
-    if (groups.length > 0) warn(`Skipping ${counted(groups.length, "group")} with members: ${listed(groups)}.`)
+    if (groups.length > 0) note(`Skipping ${counted(groups.length, "group")} with members: ${listed(groups)}.`)
   }
   warnAboutKept(active)
   if (idle.length + active.length === 0 && prefix.endsWith("*"))

@@ -44,6 +44,7 @@ export const topic: Command = {
         },
         CONFIG,
         { name: "if-not-exists", doc: "Do not fail if a topic already exists" },
+        YES,
         { ...JSON_OUTPUT, doc: "Print one JSON line per topic" },
         ...CLUSTER
       ],

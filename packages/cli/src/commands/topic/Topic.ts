@@ -17,14 +17,19 @@ import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { plural } from "@chronik-effect/core/text/Plural.ts"
 import type { Prepared } from "@chronik-effect/plans/engine/Engine.ts"
 import { alterConfigs } from "@chronik-effect/plans/kinds/ConfigKind.ts"
-import { type Created, type Creation, createTopic } from "@chronik-effect/plans/kinds/TopicCreation.ts"
+import {
+  type Created,
+  type Creation,
+  createTopic,
+  creationWarnings
+} from "@chronik-effect/plans/kinds/TopicCreation.ts"
 import { addPartitions, deleteTopic } from "@chronik-effect/plans/kinds/TopicKinds.ts"
 import { CliFailure, usage } from "@chronik-effect/platform/terminal/CliFailure.ts"
 import { print, stderr, type Text } from "@chronik-effect/platform/terminal/Output.ts"
 import * as Effect from "effect/Effect"
 import type { Parsed } from "../../args/Command.ts"
 import { isSet } from "../../args/Flags.ts"
-import { confirm, planOf, type ShownPlan, warnAboutFindings } from "../../connect/Confirm.ts"
+import { confirm, planOf, type ShownPlan, type Step, warnAboutFindings } from "../../connect/Confirm.ts"
 import { textIfEmpty } from "../../connect/EmptyList.ts"
 import { explainUnknownTopic } from "../../connect/UnknownTopic.ts"
 import { withClient } from "../../connect/WithClient.ts"
@@ -48,20 +53,21 @@ async function forEachTopic(
   return 0
 }
 
-export function create(parsed: Parsed): Promise<number> {
+export async function create(parsed: Parsed): Promise<number> {
   const settings = {
     partitions: optionalInt(parsed, "partitions", 100_000, "a partition count"),
     replicationFactor: optionalInt(parsed, "replication-factor", 1_000, "a replication factor"),
     configs: Object.fromEntries(typedPairs(parsed, "config"))
   }
-  if (isSet(parsed, "dry-run")) return planCreations(parsed, settings)
+  const isPlanned = isSet(parsed, "dry-run") || creationWarnings(settings).length > 0
+  if (isPlanned && (await planCreations(parsed, settings)) === undefined) return 0
   const json = isSet(parsed, "json")
   return forEachTopic(parsed, (client, topic) =>
     Effect.gen(function* () {
       // The checks do not wait for a broker that is still starting.
       yield* client.atAny(() => client.metadata([]))
       const created = yield* createTopic.perform(client, { ...settings, topic })
-      warnAboutFindings(created.findings)
+      if (!isPlanned) warnAboutFindings(created.findings)
       return json
         ? JSON.stringify({ name: topic, created: true, ...created })
         : `Topic ${topic} created${sizeOf(created)}.`
@@ -80,7 +86,7 @@ export function create(parsed: Parsed): Promise<number> {
 const mayExist = (parsed: Parsed, { code }: ClientError): boolean =>
   code === ErrorCode.TOPIC_ALREADY_EXISTS && isSet(parsed, "if-not-exists")
 
-async function planCreations(parsed: Parsed, settings: Omit<Creation, "topic">): Promise<number> {
+async function planCreations(parsed: Parsed, settings: Omit<Creation, "topic">): Promise<Step | undefined> {
   const [collision] = collisionsAmong(parsed.arguments).values()
   if (collision !== undefined) throw new CliFailure(`${collision}.`)
   const planFor = (client: KafkaClient, topic: string): Effect.Effect<ShownPlan, ClientError> =>
@@ -91,13 +97,12 @@ async function planCreations(parsed: Parsed, settings: Omit<Creation, "topic">):
         () => Effect.succeed({ effects: [], warnings: [], unknowns: [] })
       )
     )
-  await withClient(parsed, (client) =>
+  return withClient(parsed, (client) =>
     Effect.flatMap(
       Effect.forEach(new Set(parsed.arguments), (topic) => planFor(client, topic)),
       (plans) => confirm(parsed, plans)
     )
   )
-  return 0
 }
 
 const sizeOf = (made: Created): string =>

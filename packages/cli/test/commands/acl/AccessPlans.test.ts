@@ -114,7 +114,7 @@ it("a plan for ACLs is stale only if its consequences change", async () => {
 
 it("users can remove themselves completely, with a warning", async () => {
   const stderr = expect.stringContaining("You are authenticated as alice")
-  expect(await run("alice", "user remove alice")).toMatchObject({ code: 0, stderr })
+  expect(await run("alice", "user remove alice --yes")).toMatchObject({ code: 0, stderr })
   expect(await admin.users()).toMatchObject([{ user: "root" }])
   expect((await admin.plan({ call: "deleteUser", user: "root" })).warnings.join()).toContain("the last user")
 })
@@ -152,7 +152,7 @@ it("a plan shows a lowered quota, and is stale after another change", async () =
     warnings: [expect.stringContaining("only 10 bytes")]
   })
   await admin.alterQuotas({ entity, reset: ["producer_byte_rate"] })
-  await expect(admin.applyPlan(plan)).rejects.toMatchObject(STALE)
+  await expect(admin.applyPlan({ ...plan, yes: true })).rejects.toMatchObject(STALE)
 })
 
 it("a plan expires a token without showing its secret", async () => {

@@ -123,7 +123,9 @@ it("shows a tiered topic that offloads, cannot offload, loses its objects and is
     expect((await node.archive("status")).stdout).toMatch(/newest point is \S+Z\./)
     const OFF = "topic alter t --unset remote.storage.enable"
     expect(await node.kafka(OFF)).toMatchObject(failsWith("stderr", "invalid to disable remote storage"))
-    expect((await node.kafka(`${OFF} --config remote.log.delete.on.disable=true`)).stderr).toContain("are deleted")
+    expect((await node.kafka(`${OFF} --config remote.log.delete.on.disable=true --yes`)).stderr).toContain(
+      "are deleted"
+    )
   }
   await using node = await start({ dataDir, isArchiveOff: true })
   expect((await node.kafka("topic describe t")).stdout).toMatch(/RECORDS\n.* 1 +2 +1\n/)
@@ -155,7 +157,8 @@ it("retires a timeline, but never the last one with a point", async () => {
     failsWith("stderr", "was not made")
   )
   expect((await commandLine("archive", "status", archive, "--json")).stdout).not.toContain('"retired"')
-  expect(await retire(ids[1]!)).toMatchObject({
+  expect(await retire(ids[1]!)).toMatchObject({ code: 1, stderr: expect.stringContaining("add --yes") })
+  expect(await retire(ids[1]!, "--yes")).toMatchObject({
     stdout: expect.stringContaining("is retired"),
     stderr: expect.stringContaining("has the archive's newest point")
   })

@@ -16,13 +16,14 @@ beforeAll(async () => {
 })
 afterAll(() => site[Symbol.asyncDispose]())
 
-it("cluster reassign warns if --replicas lowers the replication factor", async () => {
+it("cluster reassign needs a yes if --replicas lowers the replication factor", async () => {
   expect(await run("cluster reassign payments --replicas 2,1,3")).toMatchObject({
     code: 0,
     stderr: expect.not.stringContaining("warning")
   })
   const stderr = expect.stringContaining("this leaves 1 replica instead of 3. The replicas are a list of node IDs")
-  expect(await run("cluster reassign payments --replicas 3")).toMatchObject({ code: 0, stderr })
+  expect(await run("cluster reassign payments --replicas 3")).toMatchObject({ code: 1, stderr })
+  expect(await run("cluster reassign payments --replicas 3 --yes")).toMatchObject({ code: 0, stderr })
 })
 
 it("cluster remove-node names the node that is down, if it is asked to remove another one", async () => {
@@ -37,6 +38,13 @@ it("cluster recover asks on a terminal before it splits a running cluster", asyn
     code: 1,
     stderr
   })
+  expect((await previewRecovery()).stdout).toContain("Removed nodes: 1, 2.")
+})
+
+it("cluster recover does not split a running cluster without a terminal", async () => {
+  const stderr = expect.stringMatching(/still accepts connections.*add --yes/s)
+  const recovery = await commandLine("cluster", "recover", "--data-dir", site.dataDir(3), "--execute")
+  expect(recovery).toMatchObject({ code: 1, stderr })
   expect((await previewRecovery()).stdout).toContain("Removed nodes: 1, 2.")
 })
 

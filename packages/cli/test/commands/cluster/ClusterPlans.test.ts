@@ -43,18 +43,18 @@ it("a reassignment to one node warns before it happens", async () => {
   expect(await json("topic describe lost")).toEqual(before)
   const plan = await admin.plan({ call: "reassign", topic: "lost", replicas: [3] })
   expect(plan).toMatchObject({ change: { partitions: [0, 1] }, warnings: [expect.stringContaining("1 replica")] })
-  expect((await admin.applyPlan(plan)).result).toEqual([])
+  expect((await admin.applyPlan({ ...plan, yes: true })).result).toEqual([])
   await settled()
 })
 
 it("a new replication factor makes the moves that its plan shows, and an older plan is then stale", async () => {
   const older = await admin.plan({ call: "reassign", topic: "orders", replicas: [1, 2] })
   const plan = await admin.plan({ call: "setReplicationFactor", topic: "orders", replicationFactor: 2 })
-  expect((await admin.applyPlan(plan)).result).toEqual({ moves: 2, refused: [] })
+  expect((await admin.applyPlan({ ...plan, yes: true })).result).toEqual({ moves: 2, refused: [] })
   await settled()
   const replicas = (await admin.topic({ topic: "orders" })).partitions.map((one) => one.replicas.join())
   expect(replicas).toEqual(plan.effects.map(({ to }) => to))
-  await expect(admin.applyPlan(older)).rejects.toMatchObject({ code: "STALE_PLAN" })
+  await expect(admin.applyPlan({ ...older, yes: true })).rejects.toMatchObject({ code: "STALE_PLAN" })
 })
 
 it("the end of an upgrade, a feature flag and a forgotten node have plans", async () => {
@@ -62,7 +62,10 @@ it("the end of an upgrade, a feature flag and a forgotten node have plans", asyn
   expect(stdout).toContain("The data format will rise from 20 to 21")
   expect((await admin.plan({ call: "finishUpgrade" })).effects).toMatchObject([{ from: 20 }])
   const lower = await admin.plan({ call: "updateFeature", feature: "group.version", level: 0, downgrade: true })
-  expect(lower).toMatchObject({ effects: [{ from: 1, to: 0 }], warnings: [expect.stringContaining("stop working")] })
+  expect(lower).toMatchObject({
+    effects: [{ from: 1, to: 0 }],
+    findings: [{ level: "notice", reason: { _tag: "feature-downgrade" } }]
+  })
   await expect(admin.plan({ call: "forgetNode", node: 2 })).rejects.toThrow("is up or has replicas")
 })
 
@@ -100,7 +103,7 @@ it("reset-partition moves groups back, and names a group that it cannot move", a
     })
   expect(await offsetsOf("billing")).toEqual([1, 1])
   const stderr = expect.stringContaining("Group active was not moved")
-  expect(await run("cluster reset-partition lost -p 0 --execute")).toMatchObject({ code: 0, stderr })
+  expect(await run("cluster reset-partition lost -p 0 --execute --yes")).toMatchObject({ code: 0, stderr })
   for (const group of ["billing", "workers"]) expect(await offsetsOf(group)).toEqual([0, 1])
   await admin.resetPartition({ topic: "lost", partition: 1, execute: true })
   for (const group of ["billing", "workers"]) expect(await offsetsOf(group)).toEqual([0, 0])

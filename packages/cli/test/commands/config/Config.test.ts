@@ -20,7 +20,7 @@ describe("config", () => {
   ])("sets, shows and unsets a config of %j", async (resource, called, name, setBy) => {
     const nothing = await commandLine("config", "describe", ...resource, ...at)
     expect(nothing.stdout).toBe(`No configs are set for ${called}. Use --all to show the effective values.\n`)
-    const set = await commandLine("config", "alter", ...resource, "--set", `${name}=60000`, ...at)
+    const set = await commandLine("config", "alter", ...resource, "--set", `${name}=60000`, "--yes", ...at)
     const stderr = expect.stringMatching(/^warning: .* keeps records for only 1 minute\./m)
     expect(set).toEqual({ code: 0, stdout: `${name} = 60000 is set for ${called}.\n`, stderr })
     const shown = await commandLine("config", "describe", ...resource, ...at)

@@ -87,7 +87,7 @@ it("names the partitions in which the source has no offset, and leaves them alon
 
 it("warns of an offset outside the log, and takes the nearest one", async () => {
   await admin.deleteRecords({ topic: "payments", partition: 0, offset: 7 })
-  expect((await copy("--copy-from", "old", "--execute")).stderr).toContain("outside the log of payments-0")
+  expect((await copy("--copy-from", "old", "--execute", "--yes")).stderr).toContain("outside the log of payments-0")
   expect(await offsetsOf("new")).toContain("payments-0 7")
 })
 
@@ -100,7 +100,7 @@ it("warns of a source with members, and rejects a target with members", async ()
   await consumer.subscribe({ topic: "orders" })
   await consumer.run({ autoCommit: false, eachMessage: async () => {} })
   expect(await reasonsOf("old")).toEqual([CREATED, { _tag: "source-active", group: "old", members: 1 }])
-  expect((await copy("--copy-from", "old", "--execute")).code).toBe(0)
+  expect((await copy("--copy-from", "old", "--execute", "--yes")).code).toBe(0)
   const back = await commandLine("group", "reset", "old", "--copy-from", "new", "--execute", "-b", broker.bootstrap)
   expect(back.stderr).toContain("Group old has 1 member")
 })

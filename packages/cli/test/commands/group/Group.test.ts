@@ -94,7 +94,7 @@ describe("group reset", () => {
     ["the start", ["--to-earliest"], 0],
     ["the end", ["--to-latest"], 10],
     ["an offset", ["--to-offset", "3"], 3],
-    ["an offset beyond the log", ["--to-offset", "300"], 10],
+    ["an offset beyond the log", ["--to-offset", "300", "--yes"], 10],
     ["further back", ["--shift-by", "-2"], 3],
     ["further back than the log goes", ["--shift-by=-100"], 0],
     ["a time", ["--to-datetime", "1970-01-01T00:00:07Z"], 7],
@@ -143,7 +143,7 @@ describe("group delete", () => {
   it("removes a group and its offsets, and fails for an unknown group", async () => {
     await using((client) => fill(client, "dropped", 1))
     await using((client) => GroupAdmin.setGroupOffsets(client, "gone", [{ topic: "dropped", partition: 0, offset: 5 }]))
-    const deleted = await commandLine("group", "delete", "gone", ...at)
+    const deleted = await commandLine("group", "delete", "gone", "--yes", ...at)
     expect(deleted).toEqual({
       code: 0,
       stdout: "Group gone deleted.\n",
@@ -180,7 +180,7 @@ describe("group delete", () => {
     expect(preview.stderr).toContain("This includes 1 share group.")
     expect(await remaining()).toHaveLength(1_005)
 
-    const deleted = await commandLine("group", "delete", "--prefix", "req-", ...at)
+    const deleted = await commandLine("group", "delete", "--prefix", "req-", "--yes", ...at)
     expect(await remaining()).toEqual(["a-req-1", "req", "req-live"])
     await consumer.disconnect()
     expect(deleted).toEqual({

@@ -177,7 +177,7 @@ describe("group delete-offsets", () => {
     const line = `group delete-offsets ${group} --topic ${old}`
     expect((await cli(`${line} --dry-run`)).stdout).toContain(`In ${old}-0, group ${group} will lose its offset 0.`)
     expect(await places(group)).toEqual([`${kept}-0`, `${old}-0`])
-    expect(await cli(line)).toMatchObject({ code: 0, stdout: expect.stringContaining("have been deleted") })
+    expect(await cli(`${line} --yes`)).toMatchObject({ code: 0, stdout: expect.stringContaining("have been deleted") })
     expect(await places(group)).toEqual([`${kept}-0`])
     expect(await cli(line)).toMatchObject({ code: 0, stdout: `Group ${group} has no offsets in ${old}.\n` })
   })

@@ -46,7 +46,7 @@ test("accepts addresses and numbers as Kafka's tools write them", async () => {
 test("a quota without effect warns", async () => {
   const warning = async (who: string) => {
     onTestFinished(async () => void (await quota(`delete ${who}`)))
-    return (await quota(`set ${who} producer_byte_rate=1MB`)).stderr.replace(/^The .* will be .*\n/, "")
+    return (await quota(`set ${who} producer_byte_rate=1MB --yes`)).stderr.replace(/^The .* will be .*\n/, "")
   }
   expect(await warning("--for-user User:alice")).toContain(
     "user alice has no effect, because no listener authenticates"

@@ -37,7 +37,7 @@ describe("chronik-effect", () => {
     await using broker = await serve("--ephemeral")
     const at = ["-b", broker.bootstrap]
     expect(
-      await runCommand(["topic", "create", "orders", "-p", "2", "--config", "retention.ms=5000", ...at])
+      await runCommand(["topic", "create", "orders", "-p", "2", "--config", "retention.ms=5s", ...at])
     ).toMatchObject({
       code: 0,
       stdout: "Topic orders created with 2 partitions and replication factor 1.\n"

@@ -1,16 +1,15 @@
 /** Admin handlers that make and apply plans with the caller's identity, and the warnings for calls without a plan. */
 
 import { type ClientError, clientError } from "@chronik-effect/client/connection/ClientError.ts"
-import type { ResourceError } from "@chronik-effect/core/admin/AdminErrors.ts"
+import { InvalidInput, type ResourceError } from "@chronik-effect/core/admin/AdminErrors.ts"
 import type { Input } from "@chronik-effect/core/admin/AdminRpcs.ts"
-import { isLikelyMistake } from "@chronik-effect/core/admin/Notices.ts"
 import { printable } from "@chronik-effect/core/base/Printable.ts"
 import { makeUuid } from "@chronik-effect/core/base/Uuid.ts"
 import type { Finding } from "@chronik-effect/core/model/Reason.ts"
 import type { Requester } from "@chronik-effect/core/security/Authorizer.ts"
 import { Attempts } from "@chronik-effect/plans/engine/Attempts.ts"
 import { applyOnce, findingsOf, prepare } from "@chronik-effect/plans/engine/Engine.ts"
-import { type Change, type ChangeOf, fingerprint, type Kind } from "@chronik-effect/plans/engine/Plan.ts"
+import { type Change, type ChangeOf, fingerprint, isWarning, type Kind } from "@chronik-effect/plans/engine/Plan.ts"
 import { abortIfHanging } from "@chronik-effect/plans/kinds/AbortTransaction.ts"
 import { KINDS } from "@chronik-effect/plans/kinds/Kinds.ts"
 import { type Move, resetGroup } from "@chronik-effect/plans/kinds/ResetKind.ts"
@@ -77,6 +76,15 @@ const UNKNOWN_PLAN =
   "This plan may have been applied already: it is from before a restart, or an old plan of another node. Nothing was " +
   "changed. Make a new plan."
 
+/** A plan returns only its id, its change and its basis, and may return to another node. So the basis has its warnings. */
+const WARNINGS = "the warnings to confirm"
+
+const unconfirmed = (warnings: string): InvalidInput =>
+  new InvalidInput({
+    message: `Nothing was changed, because this looks like a mistake. ${printable(warnings)} To confirm it, add "yes": true to the plan.`,
+    reason: { _tag: "confirmation-needed" }
+  })
+
 /** Each call of a user has new handlers, so the attempts belong to the node. */
 const attemptsByNode = new WeakMap<object, Attempts>()
 
@@ -97,18 +105,19 @@ export const planHandlers = Effect.fnUntraced(function* (
       withKind(change.call, (kind, target) =>
         Effect.map(prepare(kind, target, change), ({ plan }) => ({
           ...plan,
-          id: attempts.nextId(clock.currentTimeMillisUnsafe())
+          id: attempts.nextId(clock.currentTimeMillisUnsafe()),
+          basis: { ...plan.basis, ...(plan.warnings.length > 0 && { [WARNINGS]: plan.warnings.join(" ") }) }
         }))
       ),
-    ApplyPlan: (plan: Input<"ApplyPlan">) => {
-      const { id, change } = plan
+    ApplyPlan: ({ id, change, yes, basis: { [WARNINGS]: warnings, ...basis } }: Input<"ApplyPlan">) => {
+      if (warnings !== undefined && yes !== true) return Effect.fail(unconfirmed(warnings))
       const key = JSON.stringify([user?.principal, id, resourceOf(change), fingerprint(change)])
       const isUnknown = attempts.find(key) === undefined && attempts.mayHaveMissed(id, clock.currentTimeMillisUnsafe())
       if (isUnknown && REPEATABLE.includes(change.call))
         return Effect.fail(adminErrorOf(clientError("stale", UNKNOWN_PLAN)))
       return inTurn(
         resourceOf(change),
-        withKind(change.call, (kind, target) => applyOnce(kind, target, plan, attempts, key))
+        withKind(change.call, (kind, target) => applyOnce(kind, target, { change, basis }, attempts, key))
       )
     }
   }
@@ -166,7 +175,7 @@ export const withWarnings = Effect.fnUntraced(function* <Handlers extends object
       const findings = yield* withKind(change.call, (kind, target) => findingsOf(kind, target, change))
       // A static password needs no confirmation, but the caller must learn that the change has not ended it.
       const warnings = findings
-        .filter((one) => isLikelyMistake(one) || one.reason._tag === "static-password")
+        .filter((one) => isWarning(one) || one.reason._tag === "static-password")
         .map(({ message }) => message)
       const result = yield* change.call === "resetGroup" ? reset(change, handler(request), findings) : handler(request)
       if (warnings.length === 0 || request?.dryRun) return result
