@@ -13,9 +13,10 @@ const IMAGE_VARIABLES = /^ENV (.*)/m.exec(readFileSync(join(REPOSITORY, "Dockerf
 export async function buildImage(): Promise<void> {
   const cli = join(REPOSITORY, "packages/cli")
   await run("env", "-C", REPOSITORY, process.execPath, join(cli, "build.ts"), "--if-changed")
-  for (const folder of ["bin", "dist"]) cpSync(join(cli, folder), `image/opt/${folder}`, { recursive: true })
+  for (const path of ["package.json", "packages/cli/bin", "packages/cli/dist"])
+    cpSync(join(REPOSITORY, path), `image/opt/${path}`, { recursive: true })
   cpSync(process.execPath, "image/opt/bin/node")
-  symlinkSync("chronik-effect.js", "image/opt/bin/chronik-effect")
+  symlinkSync("../packages/cli/bin/chronik-effect.js", "image/opt/bin/chronik-effect")
   for (const folder of ["usr", "dev", "proc", "etc"]) mkdirSync(`image/${folder}`)
   for (const folder of ["bin", "lib", "lib64"]) symlinkSync(`usr/${folder}`, `image/${folder}`)
   writeFileSync("image/etc/hosts", "")
