@@ -118,16 +118,18 @@ function tightenedRetention(state) {
   return next.policies.every((one) => current.policies.includes(one)) ? lowered : [...lowered, "log.cleanup.policy"]
 }
 
+/** A node also rejects a dropped retention, but only after its pod has stopped, and only if it has recorded the old one. */
 function rejectUnsafeChange(state) {
   const forgotten = "If you left out a value by mistake, pass all of your values again."
   for (const [key, value] of Object.entries(JSON.parse(state.fixed))) {
     if (fixed[key] === value) continue
-    const keep = key === "auth.enabled" ? `To keep the cluster as it is, set ${key}=${value}.` : forgotten
-    const values = `replicas=${state.replicas}${key === "auth.enabled" ? ` and ${key}=${fixed[key]}` : ""}`
+    const isAuth = key === "auth.enabled"
+    const keep = isAuth ? `To keep the cluster as it is, set ${key}=${value}.` : forgotten
+    const auth = value ? ",auth.enabled=false,config.authorizer.class.name=" : ",auth.enabled=true"
     fail(
       `${key} cannot change from ${JSON.stringify(value)} to ${JSON.stringify(fixed[key])} one node at a time. ` +
         `${keep} To change it, uninstall the release, delete the ConfigMap ${name}-state, and install again ` +
-        `with ${values}. The volumes keep the records.`
+        `with "--set replicas=${state.replicas}${isAuth ? auth : ""}". The volumes keep the records.`
     )
   }
   const isSet = (config) =>

@@ -88,7 +88,9 @@
 {{- if and (hasPrefix "archive." $key) (not $archive.location) }}
 {{- fail (printf "config sets %s, but nothing is archived. Set archive.location." $key) }}
 {{- end }}
-{{- if regexMatch "^((advertised\\.)?listeners|log\\.dirs?|(node|broker)\\.id|controller\\.quorum\\.voters|authorizer\\.class\\.name|security\\.inter\\.broker\\.protocol|ssl\\.(key|trust)store\\.location|schema\\.registry\\.(enable|port))$" $key }}
+{{- /* With an empty authorizer, a node starts without the ACLs that have protected its data. */}}
+{{- $endsAcls := and (eq $key "authorizer.class.name") (not $value) (not (include "chronik.hasLogins" $)) }}
+{{- if and (not $endsAcls) (regexMatch "^((advertised\\.)?listeners|log\\.dirs?|(node|broker)\\.id|controller\\.quorum\\.voters|authorizer\\.class\\.name|security\\.inter\\.broker\\.protocol|ssl\\.(key|trust)store\\.location|schema\\.registry\\.(enable|port))$" $key) }}
 {{- fail (printf "The chart sets %s itself. Remove it from config, and use the chart's values." $key) }}
 {{- end }}
 {{- if and (has $key (list "default.replication.factor" "min.insync.replicas")) (gt (int $value) (int $.Values.replicas)) }}

@@ -62,7 +62,8 @@ it.each([
   ["replicas=3", true, true],
   ["auth=null", true, true],
   ["auth.enabled=true", true, false],
-  ["auth.enabled=false", false, false]
+  ["auth.enabled=false", false, false],
+  ["auth.enabled=false,config.authorizer.class.name=", false, false]
 ])("with %s, a release has logins: %s", { tags: ["helm"] }, (values, hasLogins, isDefault) => {
   const find = render(values)
   const { listeners, broker } = settingsOf(find, "kafka-0").values
@@ -259,6 +260,7 @@ it.each([
   ["auth.enabled=true,env[0].name=CHRONIK_BROKER_SASL_ENABLED_MECHANISMS,env[0].value=OAUTHBEARER", "neither SCRAM"],
   [`${MUTUAL_TLS},config.ssl.principal.mapping.rules=RULE:^CN=app$/app/`, "because of ssl.principal.mapping.rules"],
   [`${MUTUAL_TLS},config.listener.name.internal.ssl.truststore.location=/a`, "because of ssl.truststore.location"],
+  ["config.authorizer.class.name=", "The chart sets authorizer.class.name itself"],
   ["config.listeners=x", "The chart sets listeners itself"],
   ["replicas=1,config.min.insync.replicas=2", "needs as many nodes"]
 ])("rejects %s", { tags: ["helm"] }, (values, reason) => expect(() => render(values)).toThrow(reason))

@@ -163,7 +163,7 @@ async function repair(): Promise<void> {
   await release.readBack("switch on authentication")
   await release.uninstall()
   await run("kubectl delete configmap repair-state")
-  await release.upgrade()
+  await release.upgrade("--set config.authorizer.class.name=")
   await release.check("switch it off again", 3)
   await release.uninstall()
   const erased = await run("kubectl delete pvc,secret,configmap -l app.kubernetes.io/instance=repair -o name")
