@@ -102,7 +102,10 @@ it("apply", async () => {
 })
 
 it("backup and restore, with the documented permissions", async () => {
-  const { root, run, denials } = await startShop(["read,describe-configs --topic shop.*", "describe --group shop.*"])
+  const { root, run, denials } = await startShop([
+    "read,describe-configs --topic shop.*",
+    "describe,describe-configs --group shop.*"
+  ])
   const directory = join(dirname(fileWith("")), "backup")
   expect(await run("root", "backup --dry-run", directory)).not.toContain(HIDDEN)
   expect(await run("shop", `backup --dry-run --topic ${topic}`, directory)).toContain("may lack their delayed jobs")

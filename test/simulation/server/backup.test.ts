@@ -66,7 +66,7 @@ it("a backup and a restore survive a leader failure, and a restore fits into a s
       })
     )
     const progress = new TerminalProgress({ isTerminal: false, print: () => undefined }, true)
-    const plan = scene.ask("the plan", (kafka) => planBackup(kafka, [], true, progress))
+    const plan = scene.ask("the plan", (kafka) => planBackup(kafka, { topics: [], withGroups: true }, progress))
     const backup = withFailover(
       scene,
       "t",

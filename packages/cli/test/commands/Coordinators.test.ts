@@ -13,7 +13,7 @@ const config = {
   "transaction.state.log.min.isr": "1"
 }
 
-it("backup and transaction list warn of an unavailable coordinator", async () => {
+it("backup fails for an unavailable coordinator, and transaction list warns", async () => {
   await using cluster = await startCluster({ nodes: 3, adminPort: 0, config, waitTimeout: "90 seconds" })
   const admin = cluster.adminClient
   const directory = temporaryDirectory()
@@ -25,7 +25,7 @@ it("backup and transaction list warn of an unavailable coordinator", async () =>
   expect((await run("transaction", "describe", "none")).stderr).toContain("TRANSACTIONAL_ID_NOT_FOUND")
   expect(await run("transaction", "list")).toEqual({ code: 0, stdout: "There are no transactional IDs.\n", stderr: "" })
 
-  // A backup first waits for all coordinators, so it warns only of one that fails afterward.
+  // A backup first waits for all coordinators, so it fails only for one that fails afterward.
   using gate = cluster.faults.on("ListGroups").hold()
   const backup = run("backup", directory, "--json")
   await gate.waitUntilHeld()
@@ -33,9 +33,7 @@ it("backup and transaction list warn of an unavailable coordinator", async () =>
   const findings = [{ reason: { _tag: "coordinator-unavailable", listed: "transactions" } }]
   await expect.poll(() => admin.transactions(), { timeout: 60_000 }).toMatchObject({ findings })
   gate.open()
-  const { code, stdout, stderr } = await backup
-  expect(code, stderr).toBe(0)
-  expect(JSON.parse(stdout).findings).toMatchObject([{ reason: { _tag: "coordinator-unavailable", listed: "groups" } }])
+  expect(await backup).toMatchObject({ code: 1, stderr: expect.stringContaining('"groups-unlisted"') })
 
   expect(await run("transaction", "list")).toEqual({
     code: 0,

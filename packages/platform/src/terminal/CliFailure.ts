@@ -6,6 +6,8 @@ import type { Reason } from "@chronik-effect/core/model/Reason.ts"
 
 export const EXIT_FAILED = 1
 export const EXIT_USAGE = 2
+/** The command has finished, but its result lacks data, or may lack some. */
+export const EXIT_LOSSES = 3
 /** A verification could not read its store, so it has found neither damage nor an intact copy. */
 export const EXIT_UNCHECKED = 4
 

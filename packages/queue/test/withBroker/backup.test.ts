@@ -43,7 +43,7 @@ async function withLetters() {
   await worker.stop()
   const plan = (timeoutMs = 30_000) =>
     makeKafkaClient({ ...BACKUP, timeoutMs, bootstrap: source.bootstrap }).pipe(
-      Effect.flatMap((client) => planBackup(client, [], true, progress)),
+      Effect.flatMap((client) => planBackup(client, { topics: [], withGroups: true }, progress)),
       Effect.scoped,
       Effect.runPromise
     )
@@ -109,7 +109,7 @@ it("waits for a mover's transaction, behind which other jobs are stored", async 
   expect(t.progress.warnings).toEqual([])
 })
 
-it("fails if a job is behind a transaction that stays open, and only warns about that transaction alone", async () => {
+it("fails if a job is behind a transaction that stays open, but not for that transaction alone", async () => {
   const t = await withLetters()
   await t.queue.send(t.topic, 4, { delayMs: 3_600_000 })
   const gate = source.faults.on("EndTxn", { where: ({ request }) => request?.transactionalId === "long" }).hold()
@@ -121,9 +121,9 @@ it("fails if a job is behind a transaction that stays open, and only warns about
   )
   await gate.waitUntilHeld()
   await t.plan(3_000)
-  expect(t.progress.warnings).toEqual([expect.stringContaining("has an open transaction")])
+  expect(t.progress.warnings).toEqual([])
   await source.produce(t.topic, { value: "5" })
-  await expect(t.plan(3_000)).rejects.toThrow("would lack jobs that are behind an open transaction")
+  await expect(t.plan(3_000)).rejects.toThrow("would lack the records behind an open transaction")
   gate.open()
   await committed
 })

@@ -183,30 +183,31 @@ it("rejects bytes that the workers of a typed topic could not read", async () =>
   await expect(jobs.send(Uint8Array.of(1))).rejects.toThrow("the job's JSON is invalid")
 })
 
-it("warns about the waiting jobs that a backup leaves out", async () => {
-  const warningsOf = async (...topics: Array<string>) => {
+it("backs up a job topic with its waiting jobs, unless their topics are skipped", async () => {
+  const topicsOf = async (...skipped: Array<string>) => {
     const progress = new TerminalProgress({ isTerminal: false, print: () => true }, true)
     const client = makeKafkaClient({ bootstrap: broker.bootstrap })
+    const selection = { topics: ["jobs"], skipped, withGroups: true }
     const plan = await Effect.runPromise(
-      Effect.scoped(Effect.flatMap(client, (one) => planBackup(one, topics, true, progress)))
+      Effect.scoped(Effect.flatMap(client, (one) => planBackup(one, selection, progress)))
     )
-    expect(plan.topics[0]!.name).toBe(topics[0] ?? waitTopicOf("jobs"))
-    return progress.warnings.join()
+    return plan.topics.map(({ name }) => name)
   }
   const queue = await deploy(({ attempt }) => attempt === 1 && down())
-  expect(await warningsOf("jobs")).toBe("")
   await queue.send("jobs", 1)
   await queue.send("jobs", 2, { delayMs: 600_000 })
   await group.waitUntilCaughtUp()
-  expect(await warningsOf("jobs")).toContain([RETRIES, waitTopicOf("jobs"), waitTopicOf(RETRIES)].join(" --topic "))
-  expect(await warningsOf()).toBe("")
+  const topics = await topicsOf()
+  expect(topics.slice(0, 2)).toEqual([waitTopicOf("jobs"), waitTopicOf(RETRIES)])
+  expect(topics).toEqual(expect.arrayContaining(["jobs", RETRIES]))
+  expect(await topicsOf(waitTopicOf("jobs"))).toEqual(topics.slice(1))
 })
 
 it("fails a backup that has missed a waiting job, but not one that began after the move", async () => {
   using directory = mkdtempDisposableSync(join(tmpdir(), "chronik-queue-"))
   const progress = new TerminalProgress({ isTerminal: false, print: () => true }, true)
   const { withClient } = await setUp(broker)
-  const plan = () => withClient((client) => planBackup(client, [], true, progress))
+  const plan = () => withClient((client) => planBackup(client, { topics: [], withGroups: true }, progress))
   const queue = await deploy(() => {})
   await queue.send("jobs", 1, { delayMs: 600_000 })
   const before = await plan()

@@ -28,7 +28,10 @@ import type { RestoreOptions } from "./RestorePlan.ts"
 
 type Reading<A> = Effect.fn.Return<A, ArchiveError | StoreError>
 
-export interface ArchiveOptions extends RestoreOptions, PointRequest {}
+export interface ArchiveOptions extends RestoreOptions, PointRequest {
+  /** Whether to restore a protected topic into a cluster in which every client could read it. */
+  readonly allowUnprotected?: boolean
+}
 
 /** A topic as of one point. */
 interface Version {
@@ -92,7 +95,9 @@ class Chooser {
   }
 
   warnOf({ findings }: ChosenPoint): void {
+    const { topics } = this.#options
     for (const { message, reason } of findings) {
+      if (reason._tag === "partition-behind" && topics.size > 0 && !topics.has(reason.topic)) continue
       if (!this.#warned.has(message)) this.#progress.warn(message, reason)
       this.#warned.add(message)
     }

@@ -10,26 +10,26 @@ import type { KafkaClient, TopicMetadata } from "@chronik-effect/client/connecti
 import { bytesOf } from "@chronik-effect/core/archive/Catalog.ts"
 import type { Configs } from "@chronik-effect/core/archive/ClusterState.ts"
 import { hasTier } from "@chronik-effect/core/config/RestoredTier.ts"
-import { Operation } from "@chronik-effect/core/security/Acl.ts"
+import { type Acl, covers, Operation, ResourceType } from "@chronik-effect/core/security/Acl.ts"
 import * as Effect from "effect/Effect"
 import type { ArchiveError } from "../archive/Documents.ts"
 import { Obstacles } from "../errors/Obstacles.ts"
 import { TransferError } from "../errors/TransferError.ts"
 import { type GroupPosition, readGroups } from "../import/ArchivedGroups.ts"
-import { warnOf } from "../import/CopyReason.ts"
 import { requireImportAccess } from "../import/Importer.ts"
 import { importSources } from "../import/ImportState.ts"
 import { meetKnownLosses } from "../import/KnownLosses.ts"
 import { Losses, type LostOffsets } from "../import/Losses.ts"
+import { openAmong } from "../import/OpenTopics.ts"
 import { type CheckedRestore, outlineOf, outlinePoint, type RestoreOutline } from "../import/Outline.ts"
 import type { Point } from "../import/Point.ts"
 import { copyLogs, logsOf, openTopics, sourceOf } from "../import/RestoreLogs.ts"
 import type { ObjectStore, StoreError } from "../objects/ObjectStore.ts"
 import { type ArchiveOptions, type Choice, type ChosenTarget, chooseTopics, partsOf } from "./ArchiveChoice.ts"
-import { omittedCompanions } from "./BackupPlan.ts"
 import { beginImports, closeTopic, importObstacle } from "./ClosedTopics.ts"
 import { checkRoom, checkTopicAccess } from "./ClusterChecks.ts"
 import type { Progress } from "./Progress.ts"
+import { warnOfOmittedJobs } from "./QueueTopics.ts"
 import { planGroups, type SavedGroups } from "./Restore.ts"
 import {
   checkSource,
@@ -76,6 +76,7 @@ export const checkArchiveRestore = Effect.fnUntraced(function* (
   const obstacles = new Obstacles<Failure>(doubts)
   const { targets } = choice
   if (targets.length > 0) yield* obstacles.check(checkSupport(client, targets[0]!.name))
+  if (!options.allowUnprotected) yield* obstacles.check(checkProtection(client, targets))
   const review: Review = { destination: yield* destinationOf(client, cluster.brokers), options, progress, obstacles }
   const plans: Array<Plan> = []
   for (const target of targets) {
@@ -88,10 +89,7 @@ export const checkArchiveRestore = Effect.fnUntraced(function* (
   const { warn } = progress
   const policy = { skips: options.skipsDamaged === true, flag: "--skip-damaged", warn }
   const parts = partsOf(choice).map((part) => ({ ...part, losses: new Losses(store, part.point, policy) }))
-  // A renamed copy has no use for the job queue's topics of its original.
-  const isRenamed = targets.some(({ name, topic }) => name !== topic.name)
-  const present = new Set(isRenamed ? [] : cluster.topics.map(({ name }) => name))
-  const saved = (yield* obstacles.check(groupsOf(store, parts, { ...options, present }, progress))) ?? {
+  const saved = (yield* obstacles.check(groupsOf(client, store, parts, review))) ?? {
     offsets: [],
     shareGroups: []
   }
@@ -179,6 +177,26 @@ const checkSupport = Effect.fnUntraced(function* (client: KafkaClient, topic: st
   yield* requireImportAccess(client, topic)
 })
 
+/** Fails if every client could read a topic that the archive's ACLs protect. A restore of topics copies no ACL. */
+const checkProtection = Effect.fnUntraced(function* (
+  client: KafkaClient,
+  targets: ReadonlyArray<ChosenTarget>
+): Effect.fn.Return<void, Failure> {
+  const secured = targets.filter(({ point }) => point.catalog.state.acls.length > 0)
+  if (secured.length === 0) return
+  const { hasAuthorizer, names } = yield* openAmong(
+    client,
+    secured.map(({ name }) => name)
+  )
+  const open = new Set(names)
+  // A cluster with an authorizer may be the archived one, in which a topic without ACLs was open too.
+  const wasProtected = ({ point, topic }: ChosenTarget): boolean =>
+    !hasAuthorizer ||
+    point.catalog.state.acls.some((acl) => acl.resourceType === ResourceType.TOPIC && covers(acl as Acl, topic.name))
+  const topics = secured.filter((one) => open.has(one.name) && wasProtected(one)).map(({ name }) => name)
+  if (topics.length > 0) return yield* new TransferError({ _tag: "topics-exposed", names: topics, hasAuthorizer })
+})
+
 /** Fails unless the topic has always been empty, or is an unfinished restore of the same topic and point. */
 const checkExisting = Effect.fnUntraced(function* (
   client: KafkaClient,
@@ -203,10 +221,10 @@ const checkExisting = Effect.fnUntraced(function* (
 
 /** Each topic gets the offsets of its own point. A share group gets its configs from the newest point that it needs. */
 const groupsOf = Effect.fnUntraced(function* (
+  client: KafkaClient,
   store: ObjectStore,
   parts: ReadonlyArray<Choice & { readonly losses: Losses }>,
-  { withGroups, present }: { readonly withGroups: boolean; readonly present: ReadonlySet<string | null> },
-  progress: Progress
+  { options: { withGroups }, progress }: Review
 ): Effect.fn.Return<SavedGroups, Failure> {
   const names = new Map(parts.flatMap(({ targets }) => targets.map(({ topic, name }) => [topic.name, name] as const)))
   const shareConfigs = new Map<string, Configs>()
@@ -219,12 +237,12 @@ const groupsOf = Effect.fnUntraced(function* (
     for (const { group, isShare } of all) if (isShare) shareConfigs.set(group, configs.get(group) ?? {})
   }
   const shareGroups = Array.from(shareConfigs, ([group, configs]) => ({ group, configs }))
-  const topics = new Map(
-    parts.flatMap(({ point }) => point.catalog.state.topics.map((one) => [one.name, one] as const))
-  )
-  const omitted = omittedCompanions([...topics.values()], new Set(names.keys()), { offsets, shareGroups }).filter(
-    (name) => !present.has(name)
-  )
-  if (omitted.length > 0) warnOf(progress, { _tag: "queue-topics-not-restored", topics: omitted })
+  const topics = new Map<string, boolean>()
+  for (const {
+    point: { catalog }
+  } of parts)
+    for (const topic of catalog.state.topics)
+      topics.set(topic.name, topics.get(topic.name) || logsOf(catalog, topic).some(({ extents }) => extents.length > 0))
+  yield* warnOfOmittedJobs(client, { topics, offsets, shareGroups }, names, progress)
   return { offsets: offsets.map((one) => ({ ...one, topic: names.get(one.topic)! })), shareGroups }
 })

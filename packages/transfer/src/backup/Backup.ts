@@ -1,7 +1,7 @@
 /**
  * Copies topics into a directory or a bucket.
  *
- * The manifest fixes the offset ranges before any record is copied. The files are the only record of progress: a resumed backup keeps
+ * Each run fixes its offset ranges before it copies a record. The files are the only record of progress: a resumed backup keeps
  * the valid batches of each file and fetches from the end of the last one.
  */
 
@@ -23,7 +23,7 @@ import * as Scope from "effect/Scope"
 import { orFileError } from "../errors/FileErrors.ts"
 import { TransferError } from "../errors/TransferError.ts"
 import { warnOf } from "../import/CopyReason.ts"
-import { planBackup, warnOfHidden } from "./BackupPlan.ts"
+import { byUrgency, planBackup, type Selection } from "./BackupPlan.ts"
 import { type BatchFile, openBatchFile } from "./BatchFile.ts"
 import { isBucket, useStore } from "./Bucket.ts"
 import { CONCURRENCY, fetchBatches } from "./FetchBatches.ts"
@@ -35,6 +35,7 @@ import {
   type Manifest,
   readManifest,
   type SavedPartition,
+  type SavedTopic,
   writeManifest
 } from "./Manifest.ts"
 import type { Progress } from "./Progress.ts"
@@ -48,12 +49,9 @@ const LEFTOVERS = [LOCK_FOLDER, `${MANIFEST}.tmp`, "lost+found"]
  */
 const CATCH_UPS_MAX = 8
 
-export interface BackupOptions {
+export interface BackupOptions extends Selection {
   /** A path, or the URL of a bucket. */
   readonly directory: string
-  /** The topics to back up. Empty means all topics except the internal ones. */
-  readonly topics: ReadonlyArray<string>
-  readonly withGroups: boolean
 }
 
 export const backUp = Effect.fnUntraced(function* (
@@ -133,32 +131,41 @@ export const checkBackup = Effect.fnUntraced(function* (
   options: BackupOptions,
   progress: Progress
 ): Effect.fn.Return<Manifest, ClientError | TransferError, FileSystem> {
-  const { directory, topics, withGroups } = options
+  const { directory } = options
   const exists =
     isBucket(directory) || (yield* FileSystem.use((fs) => fs.exists(directory)).pipe(orFileError("read", directory)))
-  return yield* exists
-    ? planOrResume(client, options, progress, true)
-    : planBackup(client, [...new Set(topics)].sort(), withGroups, progress)
+  return yield* exists ? planOrResume(client, options, progress, true) : planBackup(client, options, progress)
 })
 
 const planOrResume = Effect.fnUntraced(function* (
   client: KafkaClient,
-  { directory, topics, withGroups }: BackupOptions,
+  options: BackupOptions,
   progress: Progress,
   isDryRun: boolean = false
 ): Effect.fn.Return<Manifest, ClientError | TransferError, FileSystem> {
-  const selection = [...new Set(topics)].sort()
-  const unfinished = yield* readUnfinishedManifest(directory)
-  if (unfinished === undefined) {
-    const plan = yield* planBackup(client, selection, withGroups, progress)
-    if (!isDryRun) yield* writeManifest(directory, plan)
-    return plan
-  }
+  const unfinished = yield* readUnfinishedManifest(options.directory)
+  const plan = yield* unfinished
+    ? planAgain(client, options, unfinished, progress)
+    : planBackup(client, options, progress)
+  if (!isDryRun) yield* writeManifest(options.directory, plan)
+  return plan
+})
+
+/** A resumed backup has what a new one would have. It keeps what names its files: its start and the order of its topics. */
+const planAgain = Effect.fnUntraced(function* (
+  client: KafkaClient,
+  options: BackupOptions,
+  unfinished: Manifest,
+  progress: Progress
+): Effect.fn.Return<Manifest, ClientError | TransferError> {
+  const { startedAt, selection } = unfinished
+  const places = new Map(unfinished.topics.map(({ name }, index) => [name, index]))
   const cannotResume = (detail: string) =>
-    new TransferError({ _tag: "backup-not-resumable", location: directory, detail })
-  if (unfinished.selection.join() !== selection.join() || unfinished.withGroups !== withGroups) {
-    return yield* cannotResume("it was started with other values of --topic or --skip-groups")
-  }
+    new TransferError({ _tag: "backup-not-resumable", location: options.directory, detail })
+  const isSame =
+    selection.join() === [...new Set(options.topics)].sort().join() && unfinished.withGroups === options.withGroups
+  if (!isSame || options.skipped?.some((name) => places.has(name)))
+    return yield* cannotResume("it was started with other values of --topic, --skip-topic or --skip-groups")
   const current = yield* client.atAny(() => client.metadata(null))
   if (current.clusterId !== unfinished.clusterId) return yield* cannotResume("it was started on another cluster")
   const ids = new Map(current.topics.map(({ name, topicId }) => [name, topicId]))
@@ -167,10 +174,25 @@ const planOrResume = Effect.fnUntraced(function* (
     const fate = ids.has(deleted.name) || (yield* seesWhole(client, "topics")) ? "deleted" : "deleted or hidden by ACLs"
     return yield* cannotResume(`topic ${deleted.name} has been ${fate} since it started`)
   }
-  warnOf(progress, { _tag: "backup-resumed", startedAt: unfinished.startedAt })
-  yield* warnOfHidden(client, unfinished, progress)
-  return unfinished
+  // The files may have a key whose tombstone compaction has removed since.
+  for (const { name } of unfinished.topics.filter(isCompacted)) {
+    const kept = (yield* Admin.topicConfigs(client, name)).find((config) => config.name === "delete.retention.ms")
+    if (Date.now() - Date.parse(startedAt) > Number(kept?.value ?? 0))
+      return yield* cannotResume(`it is older than the delete.retention.ms of topic ${name}`)
+  }
+  const plan = yield* planBackup(
+    client,
+    { ...options, topics: selection.length > 0 ? [...places.keys()] : [] },
+    progress
+  )
+  const placeOf = ({ name }: SavedTopic): number => places.get(name) ?? places.size
+  const topics = plan.topics.toSorted((a, b) => placeOf(a) - placeOf(b))
+  if (unfinished.topics.some(({ topicId }, index) => topics[index]?.topicId !== topicId))
+    return yield* cannotResume("a topic has been deleted since it started")
+  return { ...plan, startedAt, selection, topics }
 })
+
+const isCompacted = ({ inherited, configs }: SavedTopic): boolean => hasPolicy({ ...inherited, ...configs }, "compact")
 
 /** Copies the records that `plan` lists into the partition files, and returns the manifest of the complete backup. */
 export const copyTopics = Effect.fnUntraced(function* (
@@ -184,10 +206,10 @@ export const copyTopics = Effect.fnUntraced(function* (
     "Backing up",
     ranges.reduce((sum, { startOffset, endOffset }) => sum + endOffset - startOffset, 0)
   )
-  const topics = yield* Effect.forEach(plan.topics, (topic, topicIndex) => {
+  const topics = [...plan.topics]
+  for (const [topicIndex, topic] of [...plan.topics.entries()].sort(([, a], [, b]) => byUrgency(a, b))) {
     // A newer mark would hide a dead letter whose redriven job is beyond the planned end offsets.
-    const catchesUp =
-      !topic.name.startsWith(REDRIVE_PREFIX) && hasPolicy({ ...topic.inherited, ...topic.configs }, "compact")
+    const catchesUp = !topic.name.startsWith(REDRIVE_PREFIX) && isCompacted(topic)
     const copy = (range: SavedPartition, partition: number) =>
       Effect.flatMap(openBatchFile(fileOf(directory, plan, topicIndex, partition), "write"), (file) =>
         copyPartition(
@@ -202,11 +224,9 @@ export const copyTopics = Effect.fnUntraced(function* (
           catchesUp
         )
       ).pipe(Effect.scoped)
-    return Effect.map(Effect.forEach(topic.partitions, copy, { concurrency: CONCURRENCY }), (partitions) => ({
-      ...topic,
-      partitions
-    }))
-  })
+    const partitions = yield* Effect.forEach(topic.partitions, copy, { concurrency: CONCURRENCY })
+    topics[topicIndex] = { ...topic, partitions }
+  }
   return { ...plan, complete: true, topics }
 })
 
@@ -233,8 +253,7 @@ interface Copy {
 const jobsMissed = (topic: string): ClientError =>
   clientError(
     "unsupported",
-    `The backup would lack waiting jobs, because the queue has moved them out of ${topic} since the backup began. ` +
-      "Resuming cannot help. While the queue's workers run, start a new backup in another directory."
+    `The backup would lack waiting jobs, because the queue has moved them out of ${topic} since the backup began.`
   )
 
 const copyPartition = Effect.fnUntraced(function* (
@@ -248,41 +267,49 @@ const copyPartition = Effect.fnUntraced(function* (
   for (;;) {
     const batch = file.read() ?? (yield* file.retry(() => file.read()))
     if (batch === undefined) break
-    progress.advance(RecordBatch.endOffset(batch, 0) - offset)
-    offset = RecordBatch.endOffset(batch, 0)
+    // The cluster may have deleted what an earlier run has copied.
+    const next = Math.max(offset, RecordBatch.endOffset(batch, 0))
+    progress.advance(next - offset)
+    offset = next
     // Lets the event loop handle signals and responses.
     yield* Effect.yieldNow
   }
   file.truncate()
-  offset = yield* copyRange(copy, offset, endOffset)
+  let copied = yield* extend(copy, { startOffset, endOffset: offset }, endOffset)
   // For a compacted topic, also copy the records after the planned end. Compaction may have removed a record before it
   // was copied, in favor of a newer record beyond that end, and the backup would then lose the key.
   for (let round = 0; catchesUp && round < CATCH_UPS_MAX; round++) {
     const currentEnd = yield* Admin.lastStableOffset(client, source.topic, source.partition)
-    if (currentEnd <= offset) break
-    offset = yield* copyRange(copy, offset, currentEnd)
+    if (currentEnd <= copied.endOffset) break
+    copied = yield* extend(copy, copied, currentEnd)
   }
   yield* file.flush()
-  return { startOffset, endOffset: offset, bytes: file.position, sha256: file.sha256 }
+  return { ...copied, bytes: file.position, sha256: file.sha256 }
 })
 
-/** Copies a range of offsets, and returns the offset after the last copied batch. */
-const copyRange = Effect.fnUntraced(function* (
+/**
+ * Copies the offsets from the end of `copied` up to `end`, and returns the range that the file then has. If the cluster
+ * deletes records meanwhile, the range starts after them, as the log does, so that it never has a hole.
+ */
+const extend = Effect.fnUntraced(function* (
   copy: Copy,
-  startOffset: number,
-  endOffset: number
-): Effect.fn.Return<number, ClientError> {
-  let offset = startOffset
-  while (offset < endOffset) {
-    const { batches, nextOffset } = yield* Effect.catch(
-      fetchBatches(copy.client, copy.source, offset, endOffset),
-      (error) => Effect.map(skipDeleted(copy, offset, endOffset, error), (nextOffset) => ({ batches: [], nextOffset }))
-    )
-    yield* copy.file.append(batches)
-    copy.progress.advance(nextOffset - offset)
-    offset = nextOffset
+  copied: SavedPartition,
+  end: number
+): Effect.fn.Return<SavedPartition, ClientError> {
+  let { startOffset, endOffset } = copied
+  while (endOffset < end) {
+    const from = endOffset
+    const read = yield* Effect.result(fetchBatches(copy.client, copy.source, from, end))
+    if (read._tag === "Success") {
+      yield* copy.file.append(read.success.batches)
+      endOffset = read.success.nextOffset
+    } else {
+      startOffset = yield* skipDeleted(copy, from, end, read.failure)
+      endOffset = startOffset
+    }
+    copy.progress.advance(endOffset - from)
   }
-  return offset
+  return { startOffset, endOffset }
 })
 
 /**

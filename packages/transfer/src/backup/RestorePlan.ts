@@ -179,7 +179,10 @@ export const planConfigs = Effect.fnUntraced(function* <Topic extends TopicShape
   const check = (all: Configs) =>
     validate(client, { ...saved, replicationFactor, configs: all }, existing !== undefined)
   if (UNFINISHED in configs && !(UNFINISHED in options.configs) && !(yield* canKeepUnfinished(check))) {
-    if (configs[UNFINISHED] === "keep") warnOf(progress, { _tag: "unfinished-not-kept", topic: name })
+    if (configs[UNFINISHED] === "keep" && !("retention.ms" in options.configs)) {
+      configs["retention.ms"] = "-1"
+      warnOf(progress, { _tag: "unfinished-not-kept", topic: name })
+    }
     delete configs[UNFINISHED]
   }
   const obstacle = hasTier(configs) && !(TIERED in options.configs) ? yield* tierObstacle(check) : undefined

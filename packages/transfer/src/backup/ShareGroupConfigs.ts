@@ -27,19 +27,16 @@ export const ownConfigs = (
     )
   )
 
-/** Only warns of a missing permission, so that a new share group does not stop a scheduled backup. */
+/** Without its configs, a restored group would discard the records that fail. */
 export const saveShareGroup = (
   client: KafkaClient,
-  group: string,
-  progress: Progress
-): Effect.Effect<SavedShareGroup, ClientError> =>
+  group: string
+): Effect.Effect<SavedShareGroup, ClientError | TransferError> =>
   askingFirst(ownConfigs(client, group)).pipe(
-    Effect.catchIf(
-      ({ code }) => code === ErrorCode.GROUP_AUTHORIZATION_FAILED,
-      () => {
-        warnOf(progress, { _tag: "group-configs-denied", group })
-        return Effect.succeed({})
-      }
+    Effect.mapError((error) =>
+      error.code === ErrorCode.GROUP_AUTHORIZATION_FAILED
+        ? new TransferError({ _tag: "group-configs-denied", group })
+        : error
     ),
     Effect.map((configs) => ({ group, configs }))
   )

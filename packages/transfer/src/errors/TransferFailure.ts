@@ -27,11 +27,16 @@ const grantOf = ({ operations, ...resource }: Lack): string =>
 
 const newPlace = ({ isBucket }: { isBucket: boolean }): string => `Choose a new ${isBucket ? "prefix" : "directory"}.`
 
-export const unfinishedText = ({ topic }: Topic): string =>
-  `Topic ${topic} cannot be backed up, because its restore is unfinished.`
+const skipText = ({ topic }: Topic): string => `To leave the topic out, pass ${flagText({ "--skip-topic": topic })}.`
 
 export const recreatedText = ({ topic, earlierTime }: Topic & { earlierTime: string }): string =>
   `Topic ${topic} was deleted and created again. For the topic that was deleted, use ${flagText({ "--at": earlierTime })}.`
+
+/** Says how to protect topics in a cluster that would open them to every client. */
+export const closingAdvice = (hasAuthorizer: boolean): string =>
+  hasAuthorizer
+    ? 'It has allow.everyone.if.no.acl.found=true, so first give each of them an ACL with "acl add".'
+    : "It has no authorizer, so start its nodes with authorizer.class.name=standard and super.users."
 
 const FILES = {
   "file-failed": ({ detail }: Path & Detail) => detail,
@@ -62,7 +67,18 @@ const BACKUP = {
     `Cannot resume the backup in ${location}: ${detail}. Start a new backup in another directory.`,
   "backup-part-damaged": ({ path }: Path) =>
     `An object in ${path} is damaged. Delete all objects there, so that they are copied again.`,
-  "restore-unfinished": unfinishedText,
+  "restore-unfinished": (reason: Topic) =>
+    `Topic ${reason.topic} cannot be backed up, because its restore is unfinished. Finish it, or delete the topic. ${skipText(reason)}`,
+  "topic-mirrored": ({ topic }: Topic) =>
+    `Topic ${topic} is mirrored, so it may lack records of its source. Run "mirror cutover" first, or back up the source.`,
+  "transaction-open": (reason: Topic & { partition: number; offset: number }) =>
+    `The backup would lack the records behind an open transaction in ${reason.topic}-${reason.partition}, at offset ${reason.offset}. ` +
+    `"transaction list" shows it. Try again after it has ended, or wait longer with --timeout. ${skipText(reason)}`,
+  "groups-unlisted": ({ detail }: Detail) => `The groups cannot be backed up. ${detail} Then try again.`,
+  "group-configs-denied": ({ group }: Group) => {
+    const lack: Lack = { resourceType: "group", resource: group, operations: ["describe-configs"] }
+    return `${needsText(lack)} to back up that share group. ${grantOf(lack)} To back up no group, pass --skip-groups.`
+  },
   "topic-not-visible": ({ topic }: Topic) => `Topic ${topic} does not exist, is internal, or is hidden from this user.`
 }
 
@@ -92,6 +108,9 @@ const RESTORE = {
   "records-would-expire": ({ topic, oldestTime, retentionMs }: Topic & { oldestTime: string; retentionMs: number }) =>
     `Topic ${topic} has records from ${oldestTime}, which retention.ms=${retentionMs} would delete right after the restore. ` +
     "Keep them with --config retention.ms=-1 or a longer time, or accept that with --allow-expired.",
+  "topics-exposed": ({ names, hasAuthorizer }: { names: ReadonlyArray<string>; hasAuthorizer: boolean }) =>
+    `The archive's ACLs protect these topics, but this cluster would let every client read them: ${names.join(", ")}. ` +
+    `${closingAdvice(hasAuthorizer)} To restore them without protection, pass --allow-unprotected.`,
   "tier-cannot-be-offloaded": ({
     detail,
     neededBytes,

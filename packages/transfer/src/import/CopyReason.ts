@@ -1,11 +1,12 @@
 /** The warnings of a backup or a restore. `--json` prints these reasons, so their tags and fields are public. */
 
 import { fewReplicasWarning } from "@chronik-effect/client/health/FewReplicas.ts"
-import { sentenceOf } from "@chronik-effect/core/model/Reason.ts"
+import { type Reason, sentenceOf } from "@chronik-effect/core/model/Reason.ts"
 import { flagText } from "@chronik-effect/core/text/Command.ts"
 import { sizeText } from "@chronik-effect/core/text/Units.ts"
+import type { ArchiveReason } from "../archive/ArchiveReason.ts"
 import type { ReasonsOf, Warn } from "../errors/Findings.ts"
-import { recreatedText, unfinishedText } from "../errors/TransferFailure.ts"
+import { recreatedText } from "../errors/TransferFailure.ts"
 
 type Topic = { topic: string }
 type Partition = Topic & { partition: number }
@@ -19,7 +20,6 @@ export const partialTopicText = ({ topic, time }: Topic & { time: string }): str
   `The archive has only part of topic ${topic} as of ${time}, because the topic was being restored.`
 
 const SENTENCES = {
-  "restore-unfinished": unfinishedText,
   "topic-partial": (reason: Topic & { time: string }) => `${partialTopicText(reason)} It is left out.`,
   "archived-topic-recreated": recreatedText,
   "topic-search-incomplete": ({ topics }: { topics: ReadonlyArray<string> }) =>
@@ -39,19 +39,15 @@ const SENTENCES = {
     'Without "alter" on the cluster, this user cannot close the topics to other clients. Keep their producers and consumers stopped until the restore has finished.',
   "complete-topics-unfinished": ({ detail }: { detail: string }) =>
     `Some topics have all their records, but could not be finished. ${detail}`,
-  "backup-resumed": ({ startedAt }: { startedAt: string }) =>
-    `Resuming the backup that started at ${startedAt}. It does not include newer records.`,
   "deleted-before-backup": ({
     topic,
     partition,
     firstOffset,
     lastOffset
   }: Partition & { firstOffset: number; lastOffset: number }) =>
-    `The cluster deleted offsets ${firstOffset} to ${lastOffset} of ${topic}-${partition} before they were copied.`,
+    `The cluster deleted offsets ${firstOffset} to ${lastOffset} of ${topic}-${partition} before they were copied, so the backup starts after them too.`,
   "topic-mirrored": ({ topic }: Topic) =>
     `Topic ${topic} is mirrored. The backup has only the records that were copied so far.`,
-  "queue-topics-not-backed-up": ({ topics }: { topics: ReadonlyArray<string> }) =>
-    `The backup lacks the job queue's delayed jobs and retries, or its dead letters. To include them, add ${flagText({ "--topic": topics })}.`,
   "backup-may-lack-topics": () => "The backup has only the topics that this user may describe. ACLs can hide others.",
   "backup-may-lack-jobs": () =>
     "If these topics are job queues, the backup may lack their delayed jobs, retries or dead letters, because ACLs can hide topics from this user.",
@@ -59,15 +55,6 @@ const SENTENCES = {
     "The backup has only the offsets of the groups that this user may describe. ACLs can hide others.",
   "share-group-missing": ({ group }: { group: string }) =>
     `The backup lacks share group ${group}: it was just deleted, or share groups are disabled.`,
-  "backup-before-transaction": ({
-    topic,
-    partition,
-    endOffset,
-    highWatermark
-  }: Partition & { endOffset: number; highWatermark: number }) =>
-    `${topic}-${partition} has an open transaction. The backup ends before it, at offset ${endOffset} of ${highWatermark}.`,
-  "group-configs-denied": ({ group }: { group: string }) =>
-    `The backup lacks the configs of share group ${group}. Allow this user DescribeConfigs on it.`,
   "group-config-kept": ({
     group,
     config,
@@ -95,7 +82,7 @@ const SENTENCES = {
   "min-insync-replicas-lowered": ({ topic, replicationFactor }: Topic & { replicationFactor: number }) =>
     `Topic ${topic} gets min.insync.replicas=${replicationFactor} to match its replication factor.`,
   "unfinished-not-kept": ({ topic }: Topic) =>
-    `Topic ${topic} does not get retention.unfinished=keep, which this cluster does not support, so its unfinished jobs can expire. To keep them, set retention.ms=-1 on it.`,
+    `Topic ${topic} does not get retention.unfinished=keep, which this cluster does not support. It gets retention.ms=-1 instead, so that no job expires.`,
   "source-default-set": ({ topic, config, value }: Topic & { config: string; value: string }) =>
     `Topic ${topic} gets ${config}=${value}, which was the default in the source cluster.`,
   "local-retention-fitted": ({ topic, config, value }: Topic & { config: string; value: string }) =>
@@ -128,6 +115,17 @@ const SENTENCES = {
 export type CopyReason = ReasonsOf<typeof SENTENCES>
 
 export const copyText = (reason: CopyReason): string => sentenceOf<CopyReason>(SENTENCES, reason)
+
+const OMISSIONS: ReadonlySet<string> = new Set<(CopyReason | ArchiveReason)["_tag"]>([
+  "topic-partial",
+  "partition-behind",
+  "more-partitions-behind",
+  "queue-topics-not-restored",
+  "group-records-deleted"
+])
+
+/** Returns whether a warning says that a restore lacks data, although no flag has asked for that. */
+export const isOmission = ({ _tag }: Reason): boolean => OMISSIONS.has(_tag)
 
 export const warnOf = (to: { readonly warn: Warn } | undefined, reason: CopyReason): void =>
   to?.warn(copyText(reason), reason)

@@ -51,6 +51,8 @@ class Following {
   active: ReadonlyArray<MirroredTopic> = []
   /** When the last round of the groups began, if it has reached them all. */
   #groupsCopiedAt = Number.NEGATIVE_INFINITY
+  /** The topics that get no records, because the target would expose them. */
+  readonly #exposed = new Map<Follower, ReadonlyArray<string>>()
   readonly #syncGroups: ReturnType<typeof makeGroupSync>
   readonly #mirror: Mirror
   readonly #syncTopics: Effect.Effect<Topics, ClientError>
@@ -75,7 +77,7 @@ class Following {
       this.topics = yield* this.#syncTopics
       const { mirrored, moved, problems } = this.topics
       this.active = mirrored.filter(({ phase }) => phase === "mirror")
-      this.copies.select(this.active)
+      this.#select()
       const taken = mirrored.find(({ phase }) => phase === "cutover")
       if (taken !== undefined) {
         const reason: MirrorReason = { _tag: "cutover-pending", topic: taken.name }
@@ -84,8 +86,13 @@ class Following {
       return [...problems, ...(yield* lateWrites(this.#mirror, moved, pollBounds))]
     })
 
+  #select(): void {
+    const exposed = new Set([...this.#exposed.values()].flat())
+    this.copies.select(this.active.filter(({ name }) => !exposed.has(name)))
+  }
+
   /** No broker fences the settings, so they must not follow a topic that was cut over since the topics' last round. */
-  readonly followSettings = ({ sync }: Follower): Step =>
+  readonly followSettings = (follower: Follower): Step =>
     Effect.gen({ self: this }, function* () {
       const { state } = this.#mirror
       yield* state.refresh
@@ -93,7 +100,11 @@ class Following {
       if (this.active.every(isMoved)) return []
       const { mirrored, moved, problems } = this.topics
       const left = mirrored.filter((topic) => !isMoved(topic))
-      return yield* sync({ mirrored: left, moved: [...moved, ...mirrored.filter(isMoved)], problems })
+      const found = yield* follower.sync({ mirrored: left, moved: [...moved, ...mirrored.filter(isMoved)], problems })
+      const exposed = found.flatMap((one) => (one._tag === "topics-exposed" ? one.names : []))
+      this.#exposed.set(follower, exposed)
+      if (exposed.length > 0) this.#select()
+      return found
     })
 
   readonly checkLeaders = (troubles: Troubles): Step =>

@@ -265,8 +265,12 @@ it("finishes a named topic of a failed restore, while another one stays damaged"
   expect(await restore(archive)).toEqual(failure("Cannot read offsets 0 to 0 of rotten-0"))
   expect(await restore(archive, "--topic", "sound")).toEqual(RESTORED)
   expect(await logOf("sound")).toEqual({ start: 0, end: 1, offsets: [0] })
-  const backup = await commandLine("backup", join(folder, "all-but-one"), "-b", bootstrap)
-  expect(backup).toMatchObject({ code: 0, stderr: expect.stringContaining("Topic rotten cannot be backed up") })
+  const backup = (...flags: Array<string>) =>
+    commandLine("backup", join(folder, "all-but-one"), ...flags, "-b", bootstrap)
+  expect(await backup()).toMatchObject({ code: 1, stderr: expect.stringContaining("its restore is unfinished") })
+  const all = await on(Admin.listTopics)
+  const others = all.flatMap(({ name }) => (name === "sound" ? [] : ["--skip-topic", name!]))
+  expect(await backup(...others)).toMatchObject({ code: 0, stdout: expect.stringContaining("1 topic") })
 })
 
 it("verifies the records of a deleted topic, which the newest point lacks", async () => {

@@ -226,7 +226,7 @@ describe("backup and restore", () => {
         }
       })
     )
-    expect((await backup("gaps")).stderr).toContain("gaps-0 has an open transaction")
+    expect(await backup("gaps", "--timeout", "2s")).toMatchObject({ code: 0, stderr: "" })
     expect(await restore("gaps", "--topic", "gaps=renamed")).toMatchObject({ code: 0 })
     expect((await contentOf(target, "renamed")).map(({ value }) => value)).toEqual(["a", "b", "c"])
     for (const [before, offset] of [
@@ -262,7 +262,7 @@ describe("backup and restore", () => {
     await on(target, (client) => Admin.deleteRecords(client, "trimmed", 0, 2))
     const { code, stderr } = await restore("trimmed")
     expect([code, stderr.match(/has since lost records that group \S+/g)]).toEqual([
-      0,
+      3,
       ["has since lost records that group trimmed-1"]
     ])
   })
@@ -329,10 +329,9 @@ describe("backup and restore", () => {
     else expect([code, stderr, retention]).toEqual([1, expect.stringContaining("active members"), "-1"])
   })
 
-  it("resume after an interruption without duplicates", async () => {
+  it("resume after an interruption without duplicates, and with what was written meanwhile", async () => {
     await create(source, "resumed")
     for (const one of large(9)) await write(source, "resumed", [one])
-    const expected = await contentOf(source, "resumed")
     interruptIn("Backing up")
     expect(await backup("resumed")).toMatchObject({
       code: 130,
@@ -342,31 +341,85 @@ describe("backup and restore", () => {
     const file = join(folder, "resumed", "0-0.batches")
     appendFileSync(file, readFileSync(file).subarray(0, 1_000))
     await write(source, "resumed", [record("after the start")])
-    const { warnings, findings } = JSON.parse((await backup("resumed", "--json")).stdout)
-    const reason = { _tag: "backup-resumed", startedAt: expect.any(String) }
-    expect(findings).toEqual([{ level: "warning", reason, message: warnings[0] }])
+    const expected = await contentOf(source, "resumed")
+    expect(await backup("resumed")).toMatchObject({ code: 0, stderr: "" })
     interruptIn("Restoring")
     expect(await restore("resumed")).toMatchObject({ code: 130 })
-    expect(JSON.parse((await restore("resumed", "--json")).stdout)).toMatchObject({ records: 9, alreadyRestored: 1 })
+    expect(JSON.parse((await restore("resumed", "--json")).stdout)).toMatchObject({ records: 10, alreadyRestored: 1 })
     expect(await contentOf(target, "resumed")).toEqual(expected)
     expect(await configsOf(target, "resumed")).toEqual({ "retention.bytes": "-1" })
   })
 })
 
 describe("backup", () => {
-  it("continues after records that were deleted meanwhile, and follows a compacted topic to its current end", async () => {
-    await create(source, "moving", { "cleanup.policy": "compact,delete" })
-    for (const one of large(9)) await write(source, "moving", [one])
+  it.each(["plain", "committed"])(
+    "fails, and is no backup, if a %s record is behind an open transaction",
+    async (kind) => {
+      const topic = `behind-${kind}`
+      const [open, other] = [new Writer(`open-${kind}`, 2), new Writer(`other-${kind}`, 2)]
+      await create(source, topic)
+      await on(source, (client) =>
+        Effect.andThen(open.initialize(client, 60_000), () => open.send(client, topic, record("open")))
+      )
+      if (kind === "plain") await write(source, topic, [record("a")])
+      else {
+        await on(source, (client) => other.initialize(client, 60_000))
+        await on(source, (client) =>
+          Effect.andThen(other.send(client, topic, record("a")), () => other.end(client, true))
+        )
+      }
+      const stderr = expect.stringContaining(`behind an open transaction in ${topic}-0, at offset 0`)
+      expect(await backup(topic, "--timeout", "2s")).toMatchObject({ code: 1, stderr })
+      expect(await restore(topic, "--verify-only")).toMatchObject({ code: 1 })
+      await on(source, (client) => open.end(client, false))
+      expect([(await backup(topic)).code, (await restore(topic)).code]).toEqual([0, 0])
+      expect((await contentOf(target, topic)).map(({ value }) => value)).toEqual(["a"])
+    }
+  )
+
+  it("does not wait for a transaction that begins after it", async () => {
+    await using cluster = await startCluster({ nodes: 1, config: { "transaction.state.log.num.partitions": 1 } })
+    const [first, second] = [new Writer("first", 2), new Writer("second", 2)]
+    await on(cluster, (client) => Admin.createTopic(client, { name: "steady", partitions: 1 }))
+    for (const writer of [first, second]) await on(cluster, (client) => writer.initialize(client, 60_000))
+    await on(cluster, (client) => first.send(client, "steady", record("a")))
+    await write(cluster, "steady", [record("b")])
+    const result = commandLine("backup", join(folder, "steady"), "-b", cluster.bootstrap)
+    await expect.poll(() => cluster.requests({ api: "ListOffsets", topic: "steady" }).length).toBeGreaterThan(3)
+    await on(cluster, (client) => second.send(client, "steady", record("later")))
+    await write(cluster, "steady", [record("behind the later one")])
+    await on(cluster, (client) => first.end(client, true))
+    expect([(await result).code, (await restore("steady")).code]).toEqual([0, 0])
+    expect((await contentOf(target, "steady")).map(({ value }) => value)).toEqual(["a", "b"])
+  })
+
+  it.each(["two runs", "two reads"])("has no hole if records are deleted between %s", async (moment) => {
+    const topic = `moving-${moment.at(-2)}`
+    await using cluster = await startCluster({ nodes: 1 })
+    const configs = new Map([["cleanup.policy", "compact,delete"]])
+    await on(cluster, (client) => Admin.createTopic(client, { name: topic, partitions: 1, configs }))
+    for (const one of large(9)) await write(cluster, topic, [one])
+    const run = () => commandLine("backup", join(folder, topic), "-b", cluster.bootstrap)
+    const gate = cluster.faults
+      .on("Fetch", { where: ({ request }) => request?.topics[0]?.partitions[0]?.fetchOffset !== 0 })
+      .hold()
+    if (moment === "two runs") interruptIn("Backing up")
+    const result = run()
+    await (moment === "two runs" ? result : gate.waitUntilHeld())
+    await on(cluster, (client) => Admin.deleteRecords(client, topic, 0, 8))
+    await write(cluster, topic, [record("newest")])
+    gate.open()
+    expect(await (moment === "two runs" ? run() : result)).toMatchObject({ code: 0 })
+    await restore(topic)
+    expect(await contentOf(target, topic)).toEqual(await contentOf(cluster, topic))
+  })
+
+  it("does not resume once a tombstone may be gone", async () => {
+    await create(source, "forgetful", { "cleanup.policy": "compact", "delete.retention.ms": "0" })
+    await write(source, "forgetful", [record("a")])
     interruptIn("Backing up")
-    await backup("moving")
-    await on(source, (client) => Admin.deleteRecords(client, "moving", 0, 8))
-    await write(source, "moving", [record("newest")])
-    expect(await backup("moving")).toMatchObject({
-      code: 0,
-      stderr: expect.stringMatching(/deleted offsets \d to 7 of moving-0/)
-    })
-    await restore("moving")
-    expect((await contentOf(target, "moving")).at(-1)?.value).toBe("newest")
+    await backup("forgetful")
+    expect(await backup("forgetful")).toMatchObject({ code: 1, stderr: expect.stringContaining("delete.retention.ms") })
   })
 
   it("does not resume with a topic that was recreated", async () => {

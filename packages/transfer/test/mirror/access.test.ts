@@ -240,7 +240,7 @@ test("the plan says if only one side has an authorizer", async () => {
   const plain = await pair.connect(broker)
   const plan = async (changes: Partial<Mirror>) => (await run(aclFollower(await open(changes)).plan)).differences
   expect(await plan({ source: plain })).toEqual([has("Only the target has an authorizer")])
-  expect(await plan({ target: plain })).toEqual([has("every client may do everything")])
+  expect(await plan({ target: plain })).toEqual([has("no ACL is copied")])
   expect(await plan({ source: plain, target: plain })).toEqual([])
 })
 

@@ -176,7 +176,9 @@ it("describes a mirrored topic, and warns if it is opened by hand", async () => 
 it("restores a mirrored topic as a writable one, and never into one", async () => {
   await write(await createTopic(peer, "saved", MARK), [batchAt([2]), placeholderFor(batchAt([3]))])
   const [backup, archive] = [join(folder, "backup"), join(folder, "archive")]
-  expect((await cli("backup", backup, "--topic", "saved")).stderr).toContain("Topic saved is mirrored")
+  const stderr = expect.stringContaining("Topic saved is mirrored")
+  expect(await cli("backup", backup, "--topic", "saved")).toMatchObject({ code: 1, stderr })
+  expect(await cli("backup", backup)).toMatchObject({ code: 0, stderr })
   expect(readFileSync(join(backup, "manifest.json"), "utf8")).not.toContain(MIRROR)
   await new HandMadeArchive(makeDirectoryStore(archive)).add(
     [topicOf("saved", { configs: MARK })],

@@ -15,7 +15,7 @@ import { Effect } from "effect"
 import { beforeEach, expect, it } from "vitest"
 import { commandLine } from "../../../../test/support/CommandLine.ts"
 import { mirrorWants, SELECTION_KEY, type Selection } from "../../../cli/src/commands/mirror/MirrorSelection.ts"
-import { omittedCompanions } from "../../src/backup/BackupPlan.ts"
+import { omittedCompanions } from "../../src/backup/QueueTopics.ts"
 import { DEAD_LETTER_TOPIC } from "../../src/backup/ShareGroupConfigs.ts"
 import { readHistories } from "../../src/mirror/cutover/Tails.ts"
 import { readBounds } from "../../src/mirror/source/Bounds.ts"
@@ -148,11 +148,11 @@ it("says that it cannot know about recent producers, unless the source denies wr
     stderr: has("only pausing: open."),
     stdout: has("It is unknown whether anything was left behind")
   })
-  expect(await reportOf("--topic", "fenced")).toMatchObject({ unknowns: [] })
+  expect(await reportOf("--topic", "fenced", "--skip", "acls")).toMatchObject({ unknowns: [] })
   await create("__amazon_msk_canary")
   await addAcl(Permission.ALLOW, Operation.ALL, "hosted")
   await addAcl(Permission.DENY, Operation.WRITE, "hosted")
-  expect(await reportOf("--topic", "hosted")).toMatchObject({
+  expect(await reportOf("--topic", "hosted", "--skip", "acls")).toMatchObject({
     unknowns: [has("only pausing: hosted.")],
     findings: [{ level: "unknown", reason: { _tag: "producers-may-pause", names: ["hosted"] }, message: has("hosted") }]
   })
@@ -250,7 +250,13 @@ it("refuses to leave a hidden wait topic behind, unless it is skipped", async ()
 it("names the same companions for a backup, also without their group", () => {
   const companions = [waitTopicOf("a.b"), retryTopicOf("g.h", "a.b"), "dlq.g.h"]
   const all = ["a.b", "b", waitTopicOf("b"), ...companions].map((name) => ({ name }))
-  expect(omittedCompanions(all, new Set(["a.b"]), { offsets: [] })).toEqual(companions)
+  expect(
+    omittedCompanions(
+      all.map(({ name }) => name),
+      new Set(["a.b"]),
+      { offsets: [] }
+    )
+  ).toEqual(companions)
 })
 
 it("moves the named groups of a source that lists none, and fails for one that it cannot move", async () => {

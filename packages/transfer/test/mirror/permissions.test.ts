@@ -77,9 +77,10 @@ test("the documented permissions suffice, and a cutover obeys the mirror's choic
     ...login(target, "mover")
   ]
   expect(await commandLine("mirror", "--dry-run", ...both)).toMatchObject({
-    code: 0,
-    stdout: expect.stringContaining("The source has a schema registry")
+    code: 1,
+    stdout: expect.stringContaining("Both clusters have a schema registry")
   })
+  expect(await commandLine("mirror", "--dry-run", ...both, "--skip", "schemas")).toMatchObject({ code: 0 })
   expect(await admin(target, "topic list --json")).not.toContain("_mirror")
 
   const url = source.schemaRegistryUrl!.replace("//", "//reader:secret@")

@@ -95,10 +95,10 @@ const allowing =
   }
 
 const OF_THE_PLAN: Array<Case> = [
-  ["Set authorizer.class.name=standard and super.users", restartingWith(CLOSED), CLOSED],
+  ["start its nodes with authorizer.class.name=standard and super.users", restartingWith(CLOSED), CLOSED],
   [
     "Add the user to the target's super.users",
-    restartingWith({ config: { ...OPENED.config, ...CLOSED.config } }, "acl add app read --topic orders"),
+    restartingWith({ config: { ...OPENED.config, ...CLOSED.config } }, "acl add app read --topic *"),
     CLOSED,
     OPENED
   ],
@@ -153,7 +153,8 @@ const OF_THE_PLAN: Array<Case> = [
   [
     "Describe on the topic __consumer_offsets",
     allowing("describe", "--topic __consumer_offsets", "acl add other all --group mirror-*"),
-    OPENED
+    OPENED,
+    CLOSED
   ]
 ]
 
@@ -193,7 +194,8 @@ const OF_THE_CUTOVER: Array<Case> = [
       await run(setGroupOffsets(site.source, WAITING, [{ topic: WAITING, partition: 0, offset: 0 }]))
       return allowing("read,describe-configs", `--topic ${WAITING}`)(site)
     },
-    OPENED
+    OPENED,
+    CLOSED
   ],
   [
     "Stop its consumers",

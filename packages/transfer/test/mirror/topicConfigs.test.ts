@@ -32,7 +32,7 @@ it.each([
   ["must be at least 1", { own: { "flush.messages": "0" } }, {}],
   ["only to the source", { own: { "leader.replication.throttled.replicas": "0:1" } }, {}],
   ["needs --schema-registry", { own: { "confluent.value.schema.validation": "true" } }, {}],
-  ["needs data format 19", { own: { "retention.unfinished": "keep" } }, {}],
+  ["needs data format 19", { own: { "retention.unfinished": "expire" } }, {}],
   ["needs --archive", { own: TIER }, {}],
   [
     "needs cleanup.policy",
@@ -43,6 +43,10 @@ it.each([
   ["Tiered storage stays on", { current: TIER, canTier: true }, TIER]
 ])("reports: %s", (note, input, configs) => {
   expect(translate(input)).toEqual({ configs, notes: [expect.stringContaining(note)] })
+})
+
+it("lets no job expire in a target that cannot keep the unfinished ones", () => {
+  expect(translate({ own: { "retention.unfinished": "keep" } })).toMatchObject({ configs: { "retention.ms": "-1" } })
 })
 
 it("does not impose the limits that a source lacks", () => {

@@ -165,7 +165,7 @@ it("restores from an archive and from a backup of the tier wait longer than the 
     duringOutage("t", START, (kafka) =>
       Effect.flatMap(checkArchiveRestore(kafka, from, OPTIONS, progress), ({ run }) => run)
     )
-    const plan = scene.ask("the plan", (kafka) => planBackup(kafka, [], false, progress))
+    const plan = scene.ask("the plan", (kafka) => planBackup(kafka, { topics: [], withGroups: false }, progress))
     const backup = scene.ask("the backup", (kafka) => copyTopics(kafka, directory, plan, progress))
     const saved = scene.finish("the verification", verifyTopics(directory, backup, ["t"], progress))
     const options = { ...OPTIONS, topics: new Map([["t", "copy"]]), configs: { "max.message.bytes": "150000" } }

@@ -5,16 +5,19 @@ import { flagText } from "@chronik-effect/core/text/Command.ts"
 import { plural } from "@chronik-effect/core/text/Plural.ts"
 import { sizeText } from "@chronik-effect/core/text/Units.ts"
 import { runWithFiles, withFiles } from "@chronik-effect/platform/input/FileAccess.ts"
-import { CliFailure, EXIT_UNCHECKED, usage } from "@chronik-effect/platform/terminal/CliFailure.ts"
+import { CliFailure, EXIT_LOSSES, EXIT_UNCHECKED, usage } from "@chronik-effect/platform/terminal/CliFailure.ts"
 import { print, stderr } from "@chronik-effect/platform/terminal/Output.ts"
 import { ArchiveError } from "@chronik-effect/transfer/archive/Documents.ts"
 import { backUp, checkBackup } from "@chronik-effect/transfer/backup/Backup.ts"
 import { readManifest } from "@chronik-effect/transfer/backup/Manifest.ts"
+import { warnOfOmittedJobs } from "@chronik-effect/transfer/backup/QueueTopics.ts"
 import { checkReplace } from "@chronik-effect/transfer/backup/ReplaceCheck.ts"
 import { checkBackupRestore, countRecords } from "@chronik-effect/transfer/backup/Restore.ts"
 import type { RestoreOptions } from "@chronik-effect/transfer/backup/RestorePlan.ts"
 import { completeManifest, verifyTopics } from "@chronik-effect/transfer/backup/Verify.ts"
+import { isOmission } from "@chronik-effect/transfer/import/CopyReason.ts"
 import { StoreError } from "@chronik-effect/transfer/objects/ObjectStore.ts"
+import * as Effect from "effect/Effect"
 import type { Parsed } from "../../args/Command.ts"
 import { isSet } from "../../args/Flags.ts"
 import { fromTransfer, withClient } from "../../connect/WithClient.ts"
@@ -44,19 +47,23 @@ async function runWithProgress(
       throw new CliFailure([...error.lines, advice], error.exitCode, { cause: error })
     })
     .finally(() => progress.clear())
-  if (summary === undefined) return 0
+  const isWhole = !progress.findings.some(({ reason }) => isOmission(reason))
+  if (summary === undefined) return isWhole ? 0 : EXIT_LOSSES
   const { sentence: message, fields } = summary
   const { warnings, findings } = progress
   if (isSet(parsed, "json")) print(JSON.stringify({ ...fields, warnings, findings }))
-  else if (!isSet(parsed, "quiet")) print(message)
-  return 0
+  else if (!isSet(parsed, "quiet")) print(isWhole ? message : `${message} Some data is missing, as the warnings say.`)
+  return isWhole ? 0 : EXIT_LOSSES
 }
 
 const directoryOf = (parsed: Parsed): string => backupPath(parsed.arguments[0]!)
 
 export function backup(parsed: Parsed): Promise<number> {
   const directory = directoryOf(parsed)
-  const options = { directory, topics: parsed.flags.get("topic") ?? [], withGroups: !isSet(parsed, "skip-groups") }
+  const [named, skipped] = [parsed.flags.get("topic") ?? [], parsed.flags.get("skip-topic") ?? []]
+  const both = named.find((name) => skipped.includes(name))
+  if (both !== undefined) throw usage(`--topic and --skip-topic both name ${both}. Remove one of them.`)
+  const options = { directory, topics: named, skipped, withGroups: !isSet(parsed, "skip-groups") }
   return runWithProgress(parsed, async (progress) => {
     const work = isSet(parsed, "dry-run") ? checkBackup : backUp
     const manifest = await withClient(parsed, (client) => withFiles(work(client, options, progress)))
@@ -129,14 +136,16 @@ export function restore(parsed: Parsed): Promise<number> {
       return { sentence: `The backup from ${manifest.startedAt} is intact: ${content}.`, fields: { topics, records } }
     }
     const change = { call: "restore", location: directory, time: manifest.startedAt } as const
-    const restored = await withClient(parsed, (client) =>
-      runRestore(
-        parsed,
-        change,
-        checkBackupRestore(client, verified, options, progress, manifest.shareGroups),
-        progress
-      )
+    const hasRecords = new Map(
+      manifest.topics.map(({ name, partitions }) => [name, partitions.some(({ bytes }) => bytes !== 0)])
     )
+    const restored = await withClient(parsed, (client) => {
+      const check = Effect.andThen(
+        warnOfOmittedJobs(client, { ...manifest, topics: hasRecords }, options.topics, progress),
+        checkBackupRestore(client, verified, options, progress, manifest.shareGroups)
+      )
+      return runRestore(parsed, change, check, progress)
+    })
     if (restored === undefined) return undefined
     const { alreadyRestored, groups } = restored
     const earlier = alreadyRestored === 0 ? "" : ` The cluster already had ${alreadyRestored} of these records.`

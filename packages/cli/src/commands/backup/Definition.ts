@@ -21,7 +21,14 @@ export const backup: Command = {
   ],
   arguments: LOCATION,
   flags: [
-    { name: "topic", value: "TOPIC", doc: "Back up this topic", fallback: "all topics", repeated: true },
+    {
+      name: "topic",
+      value: "TOPIC",
+      doc: "Back up this topic, with its job queue's topics",
+      fallback: "all topics",
+      repeated: true
+    },
+    { name: "skip-topic", value: "TOPIC", doc: "Leave out this topic", repeated: true },
     ...COMMON
   ],
   examples: [["Back up one topic", "chronik-effect backup backups/monday --topic orders"]],
@@ -35,7 +42,8 @@ export const restore: Command = {
   notes: [
     `The command restores to a running cluster. Each target topic must be empty or not exist yet. Records from an archive keep their offsets. ${RESUME}`,
     'If all nodes are lost, start new ones from the archive with "serve --restore-from".',
-    'You lose what was written after the backup, or after the archive\'s restore point. The archive of "serve --archive" is normally less than 10 seconds behind, and by default reaches back seven days.'
+    'You lose what was written after the backup, or after the archive\'s restore point. The archive of "serve --archive" is normally less than 10 seconds behind, and by default reaches back seven days.',
+    "The exit code is 3 if the command has finished, but the result lacks data that its warnings name."
   ],
   arguments: LOCATION,
   flags: [
@@ -80,11 +88,15 @@ export const restore: Command = {
     },
     { name: "unset", value: "NAME", doc: "Do not restore this topic config", repeated: true },
     { name: "allow-expired", doc: "Restore even if retention will delete some records right away" },
+    {
+      name: "allow-unprotected",
+      doc: "Restore even if every client could then read topics that the archive's ACLs protect"
+    },
     ...COMMON
   ],
   flagGroups: {
     Flags: "topic at skip-groups dry-run quiet json",
-    "Restored topics": "replication-factor config unset allow-expired",
+    "Restored topics": "replication-factor config unset allow-expired allow-unprotected",
     Checks: "verify-only check-replace",
     Repairs: "timeline skip-damaged"
   },

@@ -84,7 +84,13 @@ export async function restoreArchive(
   if (IMPORT_SOURCE in common.configs) throw usage(`--config cannot set ${IMPORT_SOURCE}, which the restore uses.`)
   const [atMs] = parsed.flags.get("at")?.map((text) => readPointTime(text, "--at")) ?? []
   const [timeline] = parsed.flags.get("timeline")?.map((text) => readTimeline(text, "--timeline")) ?? []
-  const options = { ...common, atMs, timeline, skipsDamaged: isSet(parsed, "skip-damaged") }
+  const options = {
+    ...common,
+    atMs,
+    timeline,
+    skipsDamaged: isSet(parsed, "skip-damaged"),
+    allowUnprotected: isSet(parsed, "allow-unprotected")
+  }
   if (isSet(parsed, "verify-only")) {
     if (options.skipsDamaged) throw usage("--verify-only restores nothing, so remove --skip-damaged.")
     const verified = await Effect.runPromise(withStore(location, (store) => verify(store, options, progress)))

@@ -11,11 +11,13 @@ import { flagText } from "@chronik-effect/core/text/Command.ts"
 import { readChoice } from "@chronik-effect/platform/input/Values.ts"
 import { CliFailure, usage } from "@chronik-effect/platform/terminal/CliFailure.ts"
 import { aclFollower } from "@chronik-effect/transfer/mirror/settings/Acls.ts"
+import { exposureFollower } from "@chronik-effect/transfer/mirror/settings/Exposure.ts"
 import { quotaFollower } from "@chronik-effect/transfer/mirror/settings/Quotas.ts"
 import { schemaFollower } from "@chronik-effect/transfer/mirror/settings/Schemas.ts"
 import { userDifferences } from "@chronik-effect/transfer/mirror/settings/Users.ts"
 import { type Review, reviewing } from "@chronik-effect/transfer/mirror/state/Entries.ts"
 import type { Follower, Mirror } from "@chronik-effect/transfer/mirror/state/Mirror.ts"
+import { hasRegistry } from "@chronik-effect/transfer/mirror/topics/TopicTarget.ts"
 import { topicUnknowns } from "@chronik-effect/transfer/mirror/topics/UnknownConfigs.ts"
 import * as Effect from "effect/Effect"
 import * as Schema from "effect/Schema"
@@ -113,14 +115,20 @@ const registryCalls = Effect.fnUntraced(function* (
   }
 })
 
-const overlookedRegistry = ({ source }: Mirror): Effect.Effect<ReadonlyArray<string>, ClientError> =>
-  Effect.map(topicUnlessHidden(source, SCHEMAS_TOPIC), (topic) =>
-    topic?.partitions.length
-      ? [
-          `The source has a schema registry (the topic ${SCHEMAS_TOPIC}), whose schemas are not copied. Pass --from-schema-registry URL or --skip schemas.`
-        ]
-      : []
-  )
+/** A target without a registry leaves the clients with the source's, so only a second registry is a problem. */
+const overlookedRegistry = Effect.fnUntraced(function* ({
+  source,
+  target
+}: Mirror): Effect.fn.Return<Review, ClientError> {
+  if (!(yield* topicUnlessHidden(source, SCHEMAS_TOPIC))?.partitions.length) return {}
+  if (yield* hasRegistry(target, yield* target.atAny(() => target.metadata([]))))
+    return { problems: [{ _tag: "registry-overlooked" }] }
+  return {
+    differences: [
+      `The source has a schema registry (the topic ${SCHEMAS_TOPIC}), whose schemas are not copied. Pass --from-schema-registry URL or --skip schemas.`
+    ]
+  }
+})
 
 /** Kafka's ACLs do not apply to any other registry. */
 const hiddenSubjects = Effect.fnUntraced(function* ({ source }: Mirror): Effect.fn.Return<Review, ClientError> {
@@ -147,8 +155,8 @@ export const followersOf = Effect.fnUntraced(function* (
   const save = Effect.suspend(() => Effect.as(mirror.state.set([[CHOICES, choices]]), {}))
   const notCopied = Effect.zipWith(
     userDifferences(mirror, registry !== undefined),
-    registry || skipped.includes("schemas") ? Effect.succeed([]) : overlookedRegistry(mirror),
-    (users, schemas) => ({ differences: [...users, ...schemas] })
+    registry || skipped.includes("schemas") ? Effect.succeed<Review>({}) : overlookedRegistry(mirror),
+    (users, schemas) => ({ ...schemas, differences: [...users, ...(schemas.differences ?? [])] })
   )
   return [
     reviewing(mirror, (topics) =>
@@ -156,7 +164,7 @@ export const followersOf = Effect.fnUntraced(function* (
         ? save
         : Effect.zipWith(notCopied, topicUnknowns(mirror, topics), (known, unknowns) => ({ ...known, unknowns }))
     ),
-    ...(skipped.includes("acls") ? [] : [aclFollower(mirror, user, sourceUser)]),
+    ...(skipped.includes("acls") ? [] : [aclFollower(mirror, user, sourceUser), exposureFollower(mirror, sourceUser)]),
     ...(skipped.includes("quotas") ? [] : [quotaFollower(mirror, user)]),
     ...(calls
       ? [reviewing(mirror, () => hiddenSubjects(mirror)), schemaFollower(mirror, calls.from, calls.to, isCutover)]

@@ -1,7 +1,7 @@
 /** `salvage`: copies whatever is intact in a damaged data directory to a new one. It needs no running node. */
 
 import { resolve } from "node:path"
-import { CliFailure, usage } from "@chronik-effect/platform/terminal/CliFailure.ts"
+import { CliFailure, EXIT_LOSSES, usage } from "@chronik-effect/platform/terminal/CliFailure.ts"
 import { localCommand } from "@chronik-effect/platform/terminal/LocalCommand.ts"
 import { print } from "@chronik-effect/platform/terminal/Output.ts"
 import type { SalvageReport } from "@chronik-effect/server/salvage/Report.ts"
@@ -10,9 +10,6 @@ import type { Parsed } from "../../args/Command.ts"
 import { isSet } from "../../args/Flags.ts"
 import { dryRunEnding } from "../../render/dryRun.ts"
 import { renderTable } from "../../render/table.ts"
-
-/** The new directory is complete and starts, but something is or may be lost. */
-const EXIT_LOSSES = 3
 
 export async function salvage(parsed: Parsed): Promise<number> {
   const [directory, target] = [parsed.flags.get("data-dir")?.[0], parsed.flags.get("to")?.[0]]

@@ -178,6 +178,7 @@ const prepare = Effect.fnUntraced(function* (
   const start: Observations = { topics, first, last: first, idleMs: options.idleMs }
   const check = (news: Partial<Reading>) => judge({ ...start, last: { ...first, ...news } })
   yield* judge(start)
+  const follow = ({ sync }: Follower) => Effect.flatMap(sync(taken), (problems) => check({ problems }))
   yield* changePhase(mirror, topics, "mirror", "cutover")
   const copies = new Copies(mirror)
   copies.select(topics)
@@ -185,11 +186,15 @@ const prepare = Effect.fnUntraced(function* (
   const observed = Map.groupBy(copies.all, ({ topic }) => topic.name)
   const copyOf = (topic: string, partition: number) => observed.get(topic)![partition]!
   yield* check({ bounds: (topic, partition) => copyOf(topic, partition).bounds! })
+  yield* Effect.forEach(
+    options.followers.filter(({ protectsRecords }) => protectsRecords),
+    follow
+  )
   const move = copyAndVerify(copies, options.inform).pipe(
     Effect.andThen(() => moveGroups(mirror, topics, groups, copies.copiedEnd)),
     Effect.tap(({ problems }) => check({ problems }))
   )
-  const settings = options.followers.map(({ sync }) => Effect.flatMap(sync(taken), (problems) => check({ problems })))
+  const settings = options.followers.filter(({ protectsRecords }) => !protectsRecords).map(follow)
   const poll = Effect.flatMap(readBounds(mirror.source, topics), (bounds) => check({ bounds }))
   const [moved, watched] = yield* Effect.raceFirst(
     Effect.all([move, watchProducers(mirror, topics, start, copies, options), Effect.all(settings, AT_ONCE)], AT_ONCE),

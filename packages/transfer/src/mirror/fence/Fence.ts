@@ -17,7 +17,7 @@ import {
   WILDCARD_PRINCIPAL
 } from "@chronik-effect/core/security/Acl.ts"
 import * as Effect from "effect/Effect"
-import { coveredBy } from "./Coverage.ts"
+import { coveredBy } from "../../import/Coverage.ts"
 import { isForTopics, isWide } from "./Revocations.ts"
 
 export interface Fences {

@@ -18,9 +18,9 @@ import {
 import { type Argument, command, type Flags } from "@chronik-effect/core/text/Command.ts"
 import { chunksOf } from "effect/Array"
 import * as Effect from "effect/Effect"
+import { coveredBy, coversAny } from "../../import/Coverage.ts"
 import { describeAt } from "../../import/TopicRequests.ts"
 import { naming } from "../state/Entries.ts"
-import { coveredBy, coversAny } from "./Coverage.ts"
 import { ALL_BUT_WRITE, APACHE_AUTHORIZER, deniesWrites, fenceGrants, isMsk, OPEN } from "./Fence.ts"
 import { isForTopics } from "./Revocations.ts"
 

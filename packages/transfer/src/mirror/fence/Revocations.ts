@@ -12,7 +12,7 @@ import {
   WILDCARD_PRINCIPAL
 } from "@chronik-effect/core/security/Acl.ts"
 import { SUBJECT_PREFIX } from "@chronik-effect/core/security/SubjectAcls.ts"
-import { coveredBy, coversAny } from "./Coverage.ts"
+import { coveredBy, coversAny } from "../../import/Coverage.ts"
 
 /** What the target has. */
 export interface Moved {

@@ -20,7 +20,7 @@ import {
 } from "@chronik-effect/core/security/Acl.ts"
 import * as Effect from "effect/Effect"
 import * as Schema from "effect/Schema"
-import { coversAny } from "../fence/Coverage.ts"
+import { coversAny } from "../../import/Coverage.ts"
 import { deniesWrites, fenceGrants } from "../fence/Fence.ts"
 import { fatesOf, isForTopics } from "../fence/Revocations.ts"
 import { listAt, withOffsets } from "../groups/GroupList.ts"
@@ -57,7 +57,7 @@ const isSupported = (acl: Acl): boolean =>
   acl.operation <= Operation.TWO_PHASE_COMMIT &&
   (acl.patternType === PatternType.LITERAL || acl.patternType === PatternType.PREFIXED)
 
-const isPortable = (acl: Acl): boolean => isSupported(acl) && !deniesWrites(acl)
+export const isPortable = (acl: Acl): boolean => isSupported(acl) && !deniesWrites(acl)
 
 const undo = (command: string): string =>
   `If that only stops the source's clients, undo it after the cutover with "${command}".`
@@ -98,7 +98,10 @@ const roleDenials = (selected: Acls): ReadonlyArray<MirrorReason> =>
 const notNarrowed = (acls: Acls): ReadonlyArray<MirrorReason> => named("acls-not-narrowed", acls.map(storedAcl))
 
 /** Returns the mirrored topics, or those that the plan expects, those that are cut over, and all topics of the target. */
-const topicNames = Effect.fnUntraced(function* (mirror: Mirror, topics: Topics | undefined) {
+export const topicNames = Effect.fnUntraced(function* (
+  mirror: Mirror,
+  topics: Topics | undefined
+): Effect.fn.Return<Record<"mirrored" | "moved" | "present", ReadonlyArray<string>>, ClientError> {
   const read = (client: KafkaClient) =>
     Effect.map(
       client.atAny(() => client.metadata(null)),

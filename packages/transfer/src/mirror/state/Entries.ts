@@ -81,11 +81,7 @@ export const readEntries = Effect.fnUntraced(function* <A extends Entry>(
   const byId = (all: ReadonlyArray<A>) => new Map(all.map((one) => [one.id, one]))
   if (!("code" in target)) return { source: byId(source), target: byId(target) }
   return target.code === ErrorCode.SECURITY_DISABLED
-    ? {
-        differences: [
-          "The target has no authorizer, so no ACL is copied, and every client may do everything. Set authorizer.class.name=standard and super.users there."
-        ]
-      }
+    ? { differences: ["The target has no authorizer, so no ACL is copied."] }
     : { problems: [{ _tag: "target-settings-unreadable", kind, ...failureOf(target) }] }
 })
 

@@ -8,6 +8,7 @@ import { plural } from "@chronik-effect/core/text/Plural.ts"
 import { endSentence } from "@chronik-effect/core/text/Sentence.ts"
 import { sizeText } from "@chronik-effect/core/text/Units.ts"
 import type { ReasonsOf } from "../../errors/Findings.ts"
+import { closingAdvice } from "../../errors/TransferFailure.ts"
 import { type ImportReason, importText } from "../../schemas/ImportReason.ts"
 import type { Side } from "./Sides.ts"
 
@@ -158,6 +159,14 @@ const SENTENCES = {
       `The source's ACLs would take these permissions from the mirror's User:${reason.user}`,
       "Add the user to the target's super.users, or pass --skip acls."
     )(reason),
+  "topics-exposed": (reason: Names & { hasAuthorizer: boolean }) =>
+    listing(
+      "The source may protect these topics, but the target would let every client read them",
+      `${closingAdvice(reason.hasAuthorizer)} To copy them without protection, pass --skip acls.`
+    )(reason),
+  "registry-overlooked": () =>
+    "Both clusters have a schema registry, so the target's would give the ids in the copied records to other schemas. " +
+    "Pass --from-schema-registry URL, or --skip schemas.",
   "schemas-not-copied": ({ cause }: { cause: ImportReason }) =>
     `Cannot copy the schemas. ${importText(cause)} Resolve this, or pass --skip schemas.`,
   "more-schema-problems": ({ count }: { count: number }) =>

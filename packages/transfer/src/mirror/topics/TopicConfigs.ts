@@ -85,6 +85,8 @@ export function translateConfigs(
   if (Number(source.own["segment.bytes"]) < SEGMENT_BYTES_MIN)
     replace("segment.bytes", SEGMENT_BYTES_MIN, "That is the minimum.")
   if (all["delete.retention.ms"] === "-1") replace("delete.retention.ms", LONG_MAX, "Tombstones are kept forever.")
+  if (all[UNFINISHED] === "keep" && !rules.canKeepUnfinished && all["retention.ms"] !== "-1")
+    replace("retention.ms", -1, "Otherwise, unfinished jobs would expire.")
   // The target always waits for a majority, so a default up to that makes no difference.
   const pinsInSync = Number(all[IN_SYNC]) > (replicas >> 1) + 1 || Number(rules.defaults.get(IN_SYNC)) > replicas
   if (Number(all[IN_SYNC]) > replicas) replace(IN_SYNC, replicas, "That is the replication factor.")
@@ -116,8 +118,7 @@ function dropReason(name: string, value: string, { canValidate, canKeepUnfinishe
   const definition = TOPIC_CONFIGS.get(name)
   if (definition === undefined) return "The target does not have this config."
   if (isLocal(name)) return "It applies only to the source."
-  if (!canKeepUnfinished && name === UNFINISHED)
-    return "It needs data format 19 on the target. Without it, dead letters and jobs that no worker has seen can expire."
+  if (!canKeepUnfinished && name === UNFINISHED) return "It needs data format 19 on the target."
   if (!canValidate && VALIDATION_CONFIGS.some((one) => one === name))
     return booleanOf(value) ? "It needs --schema-registry on every node of the target." : "It is off by default."
   return invalidReason(definition, value)?.concat(".")

@@ -1,0 +1,55 @@
+/** A mirror opens no topic that its source protects, and overlooks no registry. */
+import type { BrokerOptions } from "@chronik-effect/testkit/index.ts"
+import { expect, it, onTestFinished } from "vitest"
+import { exposureFollower } from "../../src/mirror/settings/Exposure.ts"
+import { contents, expectSame, startMirror, write } from "./Commands.ts"
+import { fails, operatorOf, succeeds } from "./Operator.ts"
+import { startPair } from "./Pair.ts"
+
+const CLOSED = { "authorizer.class.name": "standard", "super.users": "User:ANONYMOUS" }
+const OPENED = { ...CLOSED, "allow.everyone.if.no.acl.found": true }
+const CONFIGS = { none: {}, closed: CLOSED, opened: OPENED }
+
+const start = async (source: BrokerOptions, target: BrokerOptions) => {
+  const pair = await startPair({ source: { ...source, topics: ["news", "salaries"] }, target })
+  onTestFinished(pair.close)
+  const operator = operatorOf(pair)
+  const problems = async (...flags: Array<string>) =>
+    (await operator.plan(...flags)).findings.filter(({ level }) => level === "problem").map(({ reason }) => reason)
+  return { ...operator, pair, problems }
+}
+
+it.for([
+  ["closed", "none", ["news", "salaries"]],
+  ["opened", "none", ["salaries"]],
+  ["closed", "opened", ["news"]],
+  ["opened", "opened", []],
+  ["closed", "closed", []]
+] as const)("if the source is %s and the target's authorizer is %s, the plan rejects %j", async ([from, to, names]) => {
+  const { atSource, problems } = await start({ config: CONFIGS[from] }, { config: CONFIGS[to] })
+  await atSource("acl add hr read --topic salaries --yes")
+  expect(await problems()).toMatchObject(names.length === 0 ? [] : [{ _tag: "topics-exposed", names }])
+  expect(await problems("--skip", "acls")).toEqual([])
+})
+
+it("copies no record of an exposed topic, and cuts it over only with --skip acls", async () => {
+  const { pair, atSource, mirror, cutover } = await start({ config: OPENED }, {})
+  await mirror()
+  await atSource("acl add hr read --topic salaries --yes")
+  for (const topic of ["salaries", "news"]) await write(pair.source, topic, "a")
+  const opened = await pair.open()
+  await using running = startMirror(opened, { followers: [exposureFollower(opened)] })
+  await running.reported(/every client read them: salaries/)
+  await expectSame(pair, "news")
+  expect(await fails(cutover())).toContain("topics-exposed")
+  expect((await contents(pair.target, "salaries")).records).toEqual([])
+  await succeeds(cutover("--skip", "acls"))
+  await expectSame(pair, "salaries")
+})
+
+it("does not start without the source's schemas, if the target has a registry of its own", async () => {
+  const { pair, problems } = await start({}, { schemaRegistry: true })
+  await operatorOf(pair).atSource("topic create _schemas --config cleanup.policy=compact")
+  expect(await problems()).toEqual([{ _tag: "registry-overlooked" }])
+  expect(await problems("--skip", "schemas")).toEqual([])
+})
