@@ -78,9 +78,9 @@ async function loseTier(site: Site, configs: Record<string, string>) {
 
 export const ARCHIVE_CASES: Cases<ArchiveReason> = {
   "archive-not-configured": async (site) => {
-    const { store } = await startArchiving(site)
-    await site.restart()
-    return { remedy: () => site.restart(archivingTo(store)) }
+    const archiving = archivingTo(new MemoryStore(), {})
+    await site.startCluster(3, (id) => (id === 3 ? { isArchiveOff: true } : archiving))
+    return { reason: { node: 3 }, remedy: () => site.restart({ ...archiving, nodeId: 3 }) }
   },
   "archive-settings-differ": async (site) => {
     const store = new MemoryStore()

@@ -66,11 +66,10 @@ export const SETTING_CASES: Cases<SettingReason> = {
   "limit-nearly-full": limitNearlyFull,
   "acls-not-enforced": async (site) => {
     const enforcing = { config: { "authorizer.class.name": "standard", "super.users": "User:ANONYMOUS" } }
-    const { admin } = await site.start(enforcing)
-    await admin.createAcls({
+    await site.startCluster(3, (id) => (id === 1 ? {} : enforcing))
+    await site.node(2).admin.createAcls({
       acls: [{ principal: "User:billing", resourceType: "topic", resourceName: "orders", operation: "read" }]
     })
-    await site.restart()
     return { reason: { acls: 1 }, remedy: () => site.restart(enforcing) }
   },
   "plaintext-peers": plaintextPeers,

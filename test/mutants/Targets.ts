@@ -13,6 +13,10 @@ export const TARGETS: Readonly<Record<string, Target>> = {
     sources: ["packages/core/src/log/*.ts"],
     tests: ["packages/core/test/log/*.test.ts"]
   },
+  "missing-settings": {
+    sources: ["packages/core/src/{metadata/Protection,metadata/OmittedConfigs,config/KeepingConfigs}.ts"],
+    tests: ["packages/core/test/metadata/{Protection,DecideConfigs}.test.ts", "test/durability/missingSettings.test.ts"]
+  },
   share: {
     sources: ["packages/core/src/share/*.ts"],
     tests: ["packages/core/test/share/*.test.ts"]

@@ -5,6 +5,7 @@ import { Effect, Layer } from "effect"
 import { layerDevWarnings } from "./config/Logging.ts"
 import type { NodeConfigShape } from "./config/NodeConfig.ts"
 import { MetadataStore } from "./metadata/MetadataStore.ts"
+import { checkProtection } from "./metadata/ProtectionRecord.ts"
 import { watchRestore } from "./metadata/RestoreWatch.ts"
 import { KafkaListener } from "./network/KafkaListener.ts"
 import type * as Startup from "./restore/Startup.ts"
@@ -27,8 +28,10 @@ export const restoreLayers = (
     Effect.gen(function* () {
       const { disconnectAll } = yield* KafkaListener
       yield* watchRestore((hasBegun) => hasBegun && disconnectAll())
-      if (restore !== undefined || isRestoring((yield* MetadataStore).image()))
-        yield* (yield* load(code)).completeRestore(host)
+      if (restore === undefined && !isRestoring((yield* MetadataStore).image())) return
+      yield* (yield* load(code)).completeRestore(host)
+      // Only the node that has restored the ACLs has checked its settings against them.
+      yield* checkProtection
     })
   ).pipe(Layer.provide(layerDevWarnings(dev)))
 })

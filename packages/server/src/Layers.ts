@@ -9,7 +9,7 @@ import { compress, decompress } from "@chronik-effect/platform/compression/Compr
 import { divideMemory, MEMORY } from "@chronik-effect/platform/memory/MemoryBudgets.ts"
 import { heapBytesMax, memoryBytes, openFilesMax } from "@chronik-effect/platform/runtime/Host.ts"
 import type { ObjectStore } from "@chronik-effect/transfer/objects/ObjectStore.ts"
-import { Context, Effect, Layer } from "effect"
+import { Context, Deferred, Effect, Layer } from "effect"
 import * as AccessControl from "./access/AccessControl.ts"
 import { Deadlines } from "./actor/Deadlines.ts"
 import { superviseConnection } from "./actor/SupervisedConnection.ts"
@@ -41,6 +41,7 @@ import { layerStoredState } from "./memory/StoredState.ts"
 import { layerLossWarnings } from "./metadata/LossWarnings.ts"
 import { MetadataLog, START_BLOCKS } from "./metadata/MetadataLog.ts"
 import { MetadataStore } from "./metadata/MetadataStore.ts"
+import { checkProtection, layerProtectionRecord } from "./metadata/ProtectionRecord.ts"
 import { METADATA_LOG_ID } from "./metadata/RaftRecords.ts"
 import { watchRestore } from "./metadata/RestoreWatch.ts"
 import { layerStoreChanges } from "./metadata/StoreChanges.ts"
@@ -110,24 +111,25 @@ const layerMigration = (directory: string) =>
 const RETENTION_INTERVAL = "log.retention.check.interval.ms"
 const DEDUPE_BYTES = "log.cleaner.dedupe.buffer.size"
 
-/** The log cleaner, with the current broker configs. */
-const Cleaning = Layer.unwrap(
-  Effect.map(MetadataStore, (metadata) =>
-    LogCleaner.layer({
-      compress,
-      settings: () => {
-        const broker = metadata.brokerConfig()
-        const isSized = broker.sources(DEDUPE_BYTES)[0]!.source !== ConfigSource.DEFAULT
-        return {
-          enabled: broker.boolean("log.cleaner.enable"),
-          backoffMs: broker.integer("log.cleaner.backoff.ms"),
-          dedupeBufferBytes: isSized ? broker.integer(DEDUPE_BYTES) : MEMORY.cleanerBytes,
-          ioBytesPerSecondMax: broker.double("log.cleaner.io.max.bytes.per.second")
+/** The log cleaner, with the current broker configs. It waits until the node has checked that none of them is missing. */
+const layerCleaning = (checked: Deferred.Deferred<void>) =>
+  Layer.unwrap(
+    Effect.map(MetadataStore, (metadata) =>
+      LogCleaner.layer({
+        compress,
+        settings: () => {
+          const broker = metadata.brokerConfig()
+          const isSized = broker.sources(DEDUPE_BYTES)[0]!.source !== ConfigSource.DEFAULT
+          return {
+            enabled: Deferred.isDoneUnsafe(checked) && broker.boolean("log.cleaner.enable"),
+            backoffMs: broker.integer("log.cleaner.backoff.ms"),
+            dedupeBufferBytes: isSized ? broker.integer(DEDUPE_BYTES) : MEMORY.cleanerBytes,
+            ioBytesPerSecondMax: broker.double("log.cleaner.io.max.bytes.per.second")
+          }
         }
-      }
-    })
+      })
+    )
   )
-)
 
 const Scrubbing = Layer.unwrap(
   Effect.map(MetadataStore, (metadata) =>
@@ -403,9 +405,9 @@ const Coordinators = layerTransactionHandlers.pipe(
 )
 
 /** The partitions' files, and the background work on them. */
-const layerLogs = (config: NodeConfigShape, { descriptors, ...platform }: Platform) =>
+const layerLogs = (config: NodeConfigShape, { descriptors, ...platform }: Platform, checked: Deferred.Deferred<void>) =>
   Layer.mergeAll(
-    Cleaning,
+    layerCleaning(checked),
     Scrubbing,
     layerIdleProducers(config.broker.integer("producer.id.min.idle.ms")),
     Retention.layer({
@@ -453,12 +455,15 @@ export const layerNode = <OM, EM, RM, EP, RP, OR, ER, RR, RS>(
     Layer.provideMerge(layerClock(config, platform)),
     Layer.provideMerge(layerIdentity(config, platform))
   )
+  const checked = Deferred.makeUnsafe<void>()
+  const Checks = Layer.effectDiscard(Effect.andThen(checkProtection, Deferred.succeed(checked, undefined)))
   const Serving = layerHandlers.pipe(
     Layer.provideMerge(ShareGroups.layer),
     Layer.provideMerge(layerArchiveIfUsed(config, platform)),
     Layer.provideMerge(Coordinators),
     Layer.provideMerge(Layer.provideMerge(Upgrade.layer, layerMigration(directory))),
-    Layer.provideMerge(Layer.provideMerge(layerTierCheck, Registration))
+    Layer.provideMerge(Layer.provide(Checks, layerTierCheck)),
+    Layer.provideMerge(Registration)
   )
   const restore = restoreLayers(config, { objectStore: platform.objectStore, rejected }, platform.restoreCode)
   const Listener = registry.Running.pipe(
@@ -471,7 +476,8 @@ export const layerNode = <OM, EM, RM, EP, RP, OR, ER, RR, RS>(
     ),
     Layer.provideMerge(Layer.provideMerge(restore.Claimed, layerSaslIfUsed(config)))
   )
-  return Layer.effectDiscard(Effect.flatMap(Upgrade, ({ confirmStart }) => confirmStart)).pipe(
+  return layerProtectionRecord.pipe(
+    Layer.provideMerge(Layer.effectDiscard(Effect.flatMap(Upgrade, ({ confirmStart }) => confirmStart))),
     Layer.provideMerge(
       Layer.mergeAll(
         layerExposeToAdmin(nodeRef),
@@ -489,7 +495,7 @@ export const layerNode = <OM, EM, RM, EP, RP, OR, ER, RR, RS>(
     Layer.provideMerge(AccessControl.layer),
     Layer.provideMerge(Replicas),
     Layer.provideMerge(Layer.merge(WalNotifications, layerClusterEvents)),
-    Layer.provideMerge(Layer.provide(layerLogs(config, platform), layerImport(config))),
+    Layer.provideMerge(Layer.provide(layerLogs(config, platform, checked), layerImport(config))),
     Layer.provideMerge(layerStoreChanges.pipe(Layer.provideMerge(Metadata))),
     Layer.provideMerge(Storage),
     Layer.provideMerge(Base),

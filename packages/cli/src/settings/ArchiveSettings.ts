@@ -123,10 +123,6 @@ export function archiveOf(
     warnings.push("Remove --restore-skip-damaged after this restore, or the next one also drops what it cannot read.")
   if (archive !== undefined && booleanOf(broker.get("archive.read.only") ?? "false"))
     warnings.push("With archive.read.only, nothing is backed up or offloaded. Remove it unless this is a rehearsal.")
-  if (archive !== undefined && durability === "ephemeral" && restore === undefined)
-    warnings.push(
-      "With --ephemeral, each start is a new cluster. To continue this archive next time, add --restore-from."
-    )
   return {
     ...(archive !== undefined && { archive: locate(archive, "--archive") }),
     ...(restore?.from !== undefined && { restore: { ...restore, from: locate(restore.from, "--restore-from") } })

@@ -6,11 +6,13 @@
 import { usage } from "@chronik-effect/platform/terminal/CliFailure.ts"
 import type { Advertised, ListenerSetting } from "@chronik-effect/server/config/Listeners.ts"
 import { isSecurityProtocol, SECURITY_PROTOCOLS } from "@chronik-effect/server/config/Listeners.ts"
+import type { NodeSettings } from "@chronik-effect/server/config/NodeSettings.ts"
 
 type Draft = { -readonly [Key in keyof ListenerSetting]: ListenerSetting[Key] }
 
-export function readListeners(text: string, where: string): ReadonlyArray<ListenerSetting> {
+export function readListeners(text: string, where: string): Pick<NodeSettings, "listeners" | "statedProtocols"> {
   const listeners: Array<Draft> = []
+  const statedProtocols: Array<string> = []
   for (const part of text.split(",")) {
     const match = /^\s*([A-Za-z0-9_.-]+)\s*(?:=|:\/\/)\s*(\S*)\s*$/.exec(part)
     if (match === null) throw misread(where, part)
@@ -19,8 +21,9 @@ export function readListeners(text: string, where: string): ReadonlyArray<Listen
     if (/^advertised$/i.test(name) && last !== undefined) last.advertised = advertisedOf(value, where)
     else if (/^protocol$/i.test(name) && last !== undefined) last.protocol = protocolOf(value, where)
     else listeners.push(listenerOf(name.toUpperCase(), value, where))
+    if (/^protocol$/i.test(name) || isSecurityProtocol(name.toUpperCase())) statedProtocols.push(listeners.at(-1)!.name)
   }
-  return listeners
+  return { listeners, statedProtocols }
 }
 
 const misread = (where: string, part: string) =>

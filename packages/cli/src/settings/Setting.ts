@@ -119,7 +119,7 @@ export const SETTINGS: ReadonlyArray<Setting> = [
     repeated: true,
     show: ({ listeners }) => (listeners ?? []).map(listenerText).join(","),
     read: (text, where, draft) => {
-      draft.listeners = readListeners(text, where)
+      Object.assign(draft, readListeners(text, where))
       clearOtherListeners(draft)
     }
   },

@@ -40,8 +40,7 @@ it.each(["10m", "3600000", "-1"])("accepts a retention of %s", (text) =>
   expect(() => settings(`--archive a --set archive.retention.ms=${text}`)).not.toThrow()
 )
 
-it("warns about an ephemeral node, and about a directory for several hosts", () => {
-  expect(settings("--ephemeral --archive a").warnings.join()).toContain("each start is a new cluster")
+it("warns about a directory for several hosts", () => {
   const cluster = "--host 0.0.0.0 --peer 1@a:1,2@b:1,3@c:1 --cluster-secret-file s --archive a"
   expect(settings(cluster, {}, "s".repeat(32)).warnings.join()).toContain("same shared file system")
 })

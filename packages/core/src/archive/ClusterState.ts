@@ -22,8 +22,10 @@ import { isUnsetDefault, LOCAL_RETENTION } from "../config/RestoredTier.ts"
 import { topicSettings } from "../config/TopicSettings.ts"
 import { topicConfigValue } from "../config/TopicValues.ts"
 import type { MetadataImage, TopicImage } from "../metadata/MetadataImage.ts"
+import { protectionsOf } from "../metadata/Protection.ts"
 import { replicationFactorOf } from "../metadata/ReplicationFactor.ts"
 import { hasRecords, isTiered, tierOf } from "../metadata/Tiers.ts"
+import { VARIABLES } from "../metadata/Variables.ts"
 import { REPLICAS_CONFIG, wantedReplicas } from "../metadata/WantedReplicas.ts"
 
 const Configs = Schema.Record(Text, Text)
@@ -65,6 +67,8 @@ const Quota = Struct({
   values: Schema.Record(Text, Finite)
 })
 
+const Protection = Struct({ configs: Configs, hasLogins: Flag, openListeners: List(Text), hasArchive: Flag })
+
 export const ClusterState = Struct({
   /** The size of the cluster, which limited the replication factors. */
   nodes: Int,
@@ -80,7 +84,9 @@ export const ClusterState = Struct({
   users: List(Struct({ name: Text, credentials: List(Credential) })),
   acls: List(Acl),
   quotas: List(Quota),
-  features: Schema.Record(Text, Int)
+  features: Schema.Record(Text, Int),
+  /** The settings with which the nodes protected the data, from data format 21 on. */
+  protections: optionalKey(List(Protection))
 })
 export type ClusterState = typeof ClusterState.Type
 
@@ -172,5 +178,6 @@ export const clusterStateOf = (image: MetadataImage, broker: BrokerConfig): Clus
     })
   ),
   quotas: sorted(image.clientQuotas).map(([, { entity, values }]) => ({ entity, values: recordOf(values) })),
-  features: recordOf(image.features)
+  features: recordOf(image.features),
+  ...(image.format >= VARIABLES.protection.firstFormat && { protections: protectionsOf(image) })
 })

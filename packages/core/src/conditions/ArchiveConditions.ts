@@ -212,8 +212,7 @@ const alerts = ["ChronikArchiveWarning"]
 export const ARCHIVE_CONDITIONS: Rows<ArchiveReason> = {
   "archive-not-configured": {
     severity: "problem",
-    summary:
-      "The cluster has had an archive or was restored from one, but a node runs without it. New records may have no backup.",
+    summary: "The cluster has an archive, but a node runs without it. New records may have no backup.",
     remedy:
       'Restart the nodes with the same --archive. If you have turned the archive off on purpose, use "--archive off" on all nodes.',
     observation: ({ node, location }) =>

@@ -120,7 +120,7 @@ const PROVIDER_KEY = /^config\.providers(\.[^.]+\.(class|param\.(allowed\.paths|
 export const isAboutSecurity = (name: string): boolean => ABOUT_SECURITY.test(name)
 
 /** The keys for which Kafka treats an empty value as unset. */
-const UNSET_IF_EMPTY = /(^allow\.everyone\..*|^java\.security\..*|store\.type)$/
+const UNSET_IF_EMPTY = /(^authorizer\.class\.name|^allow\.everyone\..*|^java\.security\..*|store\.type)$/
 
 /**
  * Whether an empty value counts as a value for this key, rather than as unset. In Kafka, an empty value overrides the

@@ -177,6 +177,14 @@ const checkResourceCount = (name: string, existing: Named, advice: string): Reje
 
 // --- brokers
 
+/** Returns the broker's config with other dynamic values, either for one node or, with the resource "", for all. */
+export const brokerWith = (
+  broker: BrokerConfig,
+  resource: string,
+  values: ReadonlyMap<string, string>
+): BrokerConfig =>
+  resource === "" ? broker.withDynamic(values, broker.dynamicOwn) : broker.withDynamic(broker.dynamicDefault, values)
+
 const brokerTarget = (name: string, image: MetadataImage, broker: BrokerConfig): Decision<ConfigTarget> => {
   const own = broker.text("node.id") ?? ""
   if (name !== "") {
@@ -204,10 +212,7 @@ const brokerTarget = (name: string, image: MetadataImage, broker: BrokerConfig):
         ) ??
         brokerValuesProblem(values, set)
       if (problem !== undefined) return problem
-      const changed =
-        resource === ""
-          ? broker.withDynamic(values, broker.dynamicOwn)
-          : broker.withDynamic(broker.dynamicDefault, values)
+      const changed = brokerWith(broker, resource, values)
       const ruleProblem = brokerRulesProblem(changed) ?? tieredDefaultProblem(image, broker, changed)
       return ruleProblem === undefined ? undefined : invalidRequest(ruleProblem)
     },

@@ -45,7 +45,9 @@ export const FORMATS: Formats = [
       CompareAndSet: 1,
       AdvanceTiers: 1
     }
-  }
+  },
+  // Adds the variable `protection`.
+  { format: 21, commands: {} }
 ]
 
 export const newestOf = (formats: Formats): Format => formats.at(-1)!

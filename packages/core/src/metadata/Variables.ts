@@ -127,6 +127,31 @@ const SCRUB_PASS: Codec<ScrubPass> = {
   }
 }
 
+/** The settings with which a node protects its data (`Protection.ts`). */
+export interface Protection {
+  /** Its static values of the authorizer, and of the configs that keep data. */
+  readonly configs: Readonly<Record<string, string>>
+  /** Whether any listener asks for a login. */
+  readonly hasLogins: boolean
+  readonly openListeners: ReadonlyArray<string>
+  readonly hasArchive: boolean
+}
+
+interface ProtectionRecord {
+  readonly directoryId: string
+  readonly settings: Protection
+}
+
+const isProtectionRecord = structOf<ProtectionRecord>({
+  directoryId: isText,
+  settings: structOf<Protection>({
+    configs: recordOf(isText),
+    hasLogins: oneOf(true, false),
+    openListeners: listOf(isText),
+    hasArchive: oneOf(true, false)
+  })
+})
+
 const TEXT: Codec<string> = { decode: (text) => text, encode: (text) => text }
 
 interface Table {
@@ -141,6 +166,8 @@ interface Table {
   /** Where the next sweep and the scrub continue. */
   readonly sweep: Variable<SweepWindows>
   readonly scrub: Variable<ScrubPass>
+  /** By node id, the settings of that node's last start. */
+  readonly protection: Variable<ProtectionRecord>
 }
 
 const required = <A>(name: string, firstFormat: number, codec: Codec<A>): Variable<A> =>
@@ -155,7 +182,8 @@ export const VARIABLES: Table = {
   restorePlan: required("restore-plan", FORMAT_BASE, jsonOf(isRestoreSource)),
   restoredFrom: required("restored-from", FORMAT_BASE, TEXT),
   sweep: dispensable("archive-sweep", FORMAT_BASE, jsonOf(isSweepWindows)),
-  scrub: dispensable("archive-scrub", FORMAT_BASE, SCRUB_PASS)
+  scrub: dispensable("archive-scrub", FORMAT_BASE, SCRUB_PASS),
+  protection: required("protection/", 21, jsonOf(isProtectionRecord))
 }
 
 /** Returns the first data format in which a node may write the variable with this name. */

@@ -10,6 +10,7 @@
 
 import { desiredMembershipOf } from "../metadata/DesiredMembership.ts"
 import type { MetadataImage } from "../metadata/MetadataImage.ts"
+import { isUnchecked } from "../metadata/Protection.ts"
 import { type Configuration, type Member, sameMember } from "../raft/Entry.ts"
 import type { MembershipChange } from "../raft/Membership.ts"
 import { majority } from "../raft/Quorum.ts"
@@ -45,6 +46,18 @@ export const desiredRole = (image: MetadataImage, node: number, isConfigured: bo
       if (isConfigured) return "votes"
       return image.brokers.has(node) ? "may vote" : "unknown"
   }
+}
+
+/** Like `desiredRole`, but a learner stays one while it may still reject its settings, because its exit could end the quorum. */
+export const roleUntilChecked = (
+  image: MetadataImage,
+  { learners }: Configuration,
+  node: number,
+  isConfigured: boolean
+): DesiredRole => {
+  const role = desiredRole(image, node, isConfigured)
+  const mustWait = learners.some((learner) => learner.node === node && isUnchecked(image, learner))
+  return mustWait && (role === "votes" || role === "may vote") ? "listens" : role
 }
 
 /**

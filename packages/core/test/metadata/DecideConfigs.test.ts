@@ -194,3 +194,44 @@ it("an entry about a resource that this version cannot configure changes nothing
   expect(result).toMatchObject({ _tag: "Rejected", errorCode: ErrorCode.INVALID_REQUEST })
   expect(after.brokerConfigs.size).toBe(0)
 })
+
+describe("an AlterConfigs request that leaves configs out", () => {
+  type Configs = Record<string, string>
+  const entries = (configs: Configs) => Object.entries(configs).map(([name, value]) => ({ name, value }))
+  const replace = (resourceType: number, before: Configs, after: Configs) => {
+    const resource = { resourceType, resourceName: resourceType === 2 ? "t" : "" }
+    const stored = Result.getOrThrow(decideReplaceConfigs({ ...resource, values: entries(before) }, image, broker))
+    const next = replay(image, stored, image.offset).image
+    const values = entries(after)
+    return rejection(decideReplaceConfigs({ ...resource, values }, next, broker.under(next.brokerConfigs)))?.message
+  }
+  const COMPACT = { "cleanup.policy": "compact" }
+  const SIZE = { "max.message.bytes": "5000000" }
+
+  it.for<[number, Configs, Configs, string]>([
+    [
+      2,
+      { ...COMPACT, "segment.ms": "5" },
+      SIZE,
+      "cleanup.policy=compact, which would delete records older than 7 days"
+    ],
+    [2, { "retention.ms": "-1", "retention.bytes": "9" }, SIZE, "retention.ms=-1, which"],
+    [2, { ...COMPACT, "retention.ms": "-1" }, {}, "retention.ms=-1 and cleanup.policy=compact, which"],
+    [2, COMPACT, { "retention.ms": "5" }, "cleanup.policy=compact, which"],
+    [2, { ...COMPACT, "min.compaction.lag.ms": "9" }, COMPACT, "min.compaction.lag.ms=9, which"],
+    [2, { ...COMPACT, "delete.retention.ms": "86400001" }, COMPACT, "delete.retention.ms=86400001, which"],
+    [4, { "log.retention.ms": "-1" }, { "message.max.bytes": "5000000" }, "log.retention.ms=-1, which would delete"]
+  ])("is rejected if that alone would delete data (%#)", ([type, before, after, cause]) => {
+    expect(replace(type, before, after)).toContain(`The request leaves out ${cause}`)
+  })
+
+  it.for<[number, Configs, Configs]>([
+    [2, { "retention.ms": "1000", "segment.ms": "5" }, SIZE],
+    [2, { "retention.ms": "-1" }, { "retention.ms": "1000" }],
+    [2, { ...COMPACT, "retention.ms": "-1" }, COMPACT],
+    [2, { "min.compaction.lag.ms": "9" }, {}],
+    [4, { "log.retention.ms": "1000" }, {}]
+  ])("is accepted otherwise (%#)", ([type, before, after]) => {
+    expect(replace(type, before, after)).toBeUndefined()
+  })
+})

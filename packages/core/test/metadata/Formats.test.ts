@@ -15,7 +15,7 @@ it("never changes what a format allows, so anything new needs a row of its own",
     const [snapshot] = unpack(encodeSnapshot(imageOf(format))) as ReadonlyArray<unknown>
     return `${format}: snapshot ${snapshot}, commands ${crc32(JSON.stringify(commands))}`
   })
-  expect(rows).toEqual(["20: snapshot 7, commands 4181971313"])
+  expect(rows).toEqual(["20: snapshot 7, commands 4181971313", "21: snapshot 7, commands 2745614147"])
   expect(FORMATS.map(({ format }) => format)).toEqual(FORMATS.map((_, i) => FORMAT_BASE + i))
 })
 

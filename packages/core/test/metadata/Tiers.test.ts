@@ -103,8 +103,8 @@ describe("turning tiered storage on", () => {
     const image = after(empty, create({ "retention.ms": "-1" }))
     const replace = (configs: Configs) =>
       reason(decideReplaceConfigs({ ...TOPIC, values: changesOf(configs) }, image, broker))
-    expect(replace(ON)).toContain("omits retention.ms, so this tiered topic would delete records older than 7 days")
-    expect([replace({ ...ON, "retention.ms": "5" }), replace({})]).toEqual(["accepted", "accepted"])
+    expect(replace(ON)).toContain("leaves out retention.ms=-1, which would delete records older than 7 days")
+    expect(replace({ ...ON, "retention.ms": "5" })).toBe("accepted")
   })
 
   it.each(["__consumer_offsets", "_schemas"])("is rejected for %s", (name) => {

@@ -37,7 +37,7 @@ export const layer: Layer.Layer<AccessControl, never, MetadataStore | NodeConfig
     if (!hasAuthorizer(broker)) {
       yield* deriveConditions(() => {
         const acls = HashMap.size(store.image().acls)
-        return acls === 0 ? [] : [{ _tag: "acls-not-enforced", acls }]
+        return acls === 0 || broker.isSet("authorizer.class.name") ? [] : [{ _tag: "acls-not-enforced", acls }]
       })
       return { authorizer: undefined, audit }
     }

@@ -35,6 +35,7 @@ import { Tuning } from "./service/Tuning.ts"
 import { startSweeper } from "./sweep/Sweeping.ts"
 import { makeTierReader } from "./tier/TierReader.ts"
 import { tierRetention } from "./tier/TierRetention.ts"
+import { rejectUsedArchive } from "./timeline/UsedArchive.ts"
 import { makeBacklog } from "./upload/Backlog.ts"
 import { Participant } from "./upload/Participant.ts"
 import { Uploader } from "./upload/Uploader.ts"
@@ -176,6 +177,7 @@ const make = Effect.fnUntraced(function* (location: string, replacement: ObjectS
   const isReadOnly = broker.boolean("archive.read.only")
   const opened = replacement ?? (yield* openStore(location, processEnvironment.env))
   const { store, totals } = counted(isReadOnly ? readOnlyStore(opened) : opened)
+  if (!isReadOnly) yield* rejectUsedArchive(store)
   const retentionMs = broker.integer("archive.retention.ms")
   const parts: ArchiverParts = {
     ...(yield* Tuning),

@@ -12,7 +12,7 @@ import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import type { QuorumRequest } from "@chronik-effect/core/node/ControllerDriver.ts"
 import { replayAll } from "@chronik-effect/core/node/KnownHistory.ts"
 import { type DiscoveryPorts, PeerDiscovery } from "@chronik-effect/core/node/PeerDiscovery.ts"
-import { desiredRole, nextVoterChange } from "@chronik-effect/core/node/VoterPlan.ts"
+import { nextVoterChange, roleUntilChecked } from "@chronik-effect/core/node/VoterPlan.ts"
 import type { Member } from "@chronik-effect/core/raft/Entry.ts"
 import { containsMember } from "@chronik-effect/core/raft/Membership.ts"
 import { command } from "@chronik-effect/core/text/Command.ts"
@@ -116,7 +116,8 @@ export const makeParticipants = Effect.fnUntraced(function* (shared: SharedStore
     dueMs = host.nowMs() + CHECK_MS
     discovery.tick()
     if (!log.leadsAndCommittedBelow(metadata.image().offset)) return undefined
-    const wishOf = (node: number) => desiredRole(metadata.image(), node, discovery.isConfigured(node))
+    const wishOf = (node: number) =>
+      roleUntilChecked(metadata.image(), log.configuration(), node, discovery.isConfigured(node))
     // The log rejects the change while another change is in progress or a learner is lagging. The next check retries.
     const change = nextVoterChange(log.configuration(), present(), wishOf)
     if (change?._tag !== "TransferLeadership") return change

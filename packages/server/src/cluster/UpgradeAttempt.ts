@@ -1,5 +1,6 @@
 /** One attempt to end an upgrade: surveys the members' releases, and proposes what `core/metadata/Upgrade` decides. */
 import { newestOf } from "@chronik-effect/core/metadata/Formats.ts"
+import { FORMAT_BASE } from "@chronik-effect/core/metadata/MetadataImage.ts"
 import {
   decideUpgrade,
   membersOf,
@@ -91,7 +92,10 @@ export const attempt = Effect.fnUntraced(function* (
   const image = metadata.image()
   const members = membersOf(image, configuration())
   const releases = yield* Effect.forEach(members, (node) => releaseOf(parts, node), { concurrency: "unbounded" })
-  const survey = new Map(members.map((node, i) => [node, releases[i]]))
+  // A conversion stops at the previous release's format, so that it needs no node beyond that release.
+  const formatMax = image.format < FORMAT_BASE ? FORMAT_BASE : Number.POSITIVE_INFINITY
+  const capped = releases.map((release) => release && { ...release, format: Math.min(release.format, formatMax) })
+  const survey = new Map(members.map((node, i) => [node, capped[i]]))
   const { status, command } = decideUpgrade({ image, configuration: configuration(), survey, isRequested })
   if (command === undefined) return { status, hasEnded: false }
   if (parts.lacksSpace()) return yield* new UpgradeUnconfirmed({ message: DISK_FULL })

@@ -15,6 +15,7 @@ import { IMPORT_SOURCE } from "@chronik-effect/core/config/TopicConfig.ts"
 import { topicSettings } from "@chronik-effect/core/config/TopicSettings.ts"
 import { decideCreateTopic, NEW_PARTITIONS_MAX } from "@chronik-effect/core/metadata/Decide.ts"
 import type { MetadataImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
+import { missingProtection, storedInArchive } from "@chronik-effect/core/metadata/Protection.ts"
 import { hasRecords, type Tier } from "@chronik-effect/core/metadata/Tiers.ts"
 import { OFFSETS_TOPIC, SCHEMAS_TOPIC } from "@chronik-effect/core/model/TopicRoles.ts"
 import { loadPoint } from "@chronik-effect/transfer/archive/LostEntries.ts"
@@ -32,6 +33,7 @@ import type { ObjectStore } from "@chronik-effect/transfer/objects/ObjectStore.t
 import { Clock, Effect, Result } from "effect"
 import { usesSasl } from "../config/Listeners.ts"
 import { NodeConfig } from "../config/NodeConfig.ts"
+import { startOf } from "../config/StartProtection.ts"
 import { Disk } from "../io/disk/Disk.ts"
 import type { NewTopic } from "../metadata/TopicCreation.ts"
 import { boundariesOf, checkTiers, chooseTiers, inheritedParts } from "./InheritedTiers.ts"
@@ -88,16 +90,14 @@ export const readSource = Effect.fnUntraced(function* (store: ObjectStore, { tim
   return { store, point, warnings, losses } satisfies Source
 })
 
-/** An archive does not have the nodes' own settings, so an operator can forget those that its contents need. */
-export const checkSettings = Effect.fnUntraced(function* ({ acls, users, topics }: ClusterState) {
-  const { archive, isArchiveOff, broker, listeners } = yield* NodeConfig
-  if (archive === undefined && !isArchiveOff)
-    yield* Effect.logWarning(
-      'The restored cluster will have no backup. Set --archive to a location, or to "off" if it needs none.'
-    )
-  if (acls.length > 0 && !broker.text("authorizer.class.name"))
-    yield* Effect.logWarning("The archive has ACLs, but this node does not enforce them without authorizer.class.name.")
-  if (users.length > 0 && !listeners.some(({ protocol }) => usesSasl(protocol)))
+/** Fails if the node lacks a setting that has protected the archived data. */
+export const checkSettings = Effect.fnUntraced(function* ({ acls, users, topics, protections = [] }: ClusterState) {
+  const config = yield* NodeConfig
+  const { broker, listeners } = config
+  const problems = missingProtection(storedInArchive(protections, acls.length > 0), startOf(config, broker))
+  if (problems.length > 0) return yield* restoreFailed({ _tag: "protection-missing", detail: problems.join("\n") })
+  // A point from before data format 21 does not say whether its users had to log in.
+  if (protections.length === 0 && users.length > 0 && !listeners.some(({ protocol }) => usesSasl(protocol)))
     yield* Effect.logWarning("The archive has users, but this node has no listener with SASL.")
   if (topics.some(({ name }) => name === SCHEMAS_TOPIC) && !broker.boolean("schema.registry.enable"))
     yield* Effect.logWarning("The archive has schemas. To serve them, start the nodes with --schema-registry.")

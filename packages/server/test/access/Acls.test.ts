@@ -14,7 +14,6 @@ import { make as makeDelete } from "../../src/handlers/security/31_DeleteAcls.ts
 import { make as makeAlter } from "../../src/handlers/security/51_AlterUserScramCredentials.ts"
 import { make as makeQuestion } from "../../src/handlers/security/DescribePermission.ts"
 import { MetadataStore } from "../../src/metadata/MetadataStore.ts"
-import { NodeHealth } from "../../src/observe/NodeHealth.ts"
 import type { Ambient } from "../Ambient.ts"
 import { may } from "../handlers/access/GuardCheck.ts"
 import { ask, onCluster } from "../handlers/ClusterHarness.ts"
@@ -117,22 +116,19 @@ it.effect.each<[Settings, boolean]>([
   )
 )
 
-it.effect.each<[ReadonlyArray<Acl>]>([[[]], [[READ_A]]])(
-  "a node without an authorizer serves no ACLs, and warns of stored ones (%#)",
-  ([acls]) =>
-    onNode(
-      { settings: OFF, acls },
-      Effect.gen(function* () {
-        const disabled = { errorCode: ErrorCode.SECURITY_DISABLED }
-        expect([yield* create(may(WRITE, "a")), yield* remove({}), yield* list({})]).toMatchObject([
-          { results: [disabled] },
-          { filterResults: [{ ...disabled, matchingAcls: [] }] },
-          { ...disabled, resources: [] }
-        ])
-        expect(yield* stored).toEqual(acls)
-        expect((yield* NodeHealth).warnings).toEqual(acls.map(() => ({ _tag: "acls-not-enforced", acls: 1 })))
-      })
-    )
+it.effect.each<[ReadonlyArray<Acl>]>([[[]], [[READ_A]]])("a node without an authorizer serves no ACLs (%#)", ([acls]) =>
+  onNode(
+    { settings: OFF, acls },
+    Effect.gen(function* () {
+      const disabled = { errorCode: ErrorCode.SECURITY_DISABLED }
+      expect([yield* create(may(WRITE, "a")), yield* remove({}), yield* list({})]).toMatchObject([
+        { results: [disabled] },
+        { filterResults: [{ ...disabled, matchingAcls: [] }] },
+        { ...disabled, resources: [] }
+      ])
+      expect(yield* stored).toEqual(acls)
+    })
+  )
 )
 
 it.effect.each<[Partial<Acl>, string | undefined]>([

@@ -1,18 +1,15 @@
 /**
  * AlterConfigs (key 33): replaces all configs of a topic, broker, group or client metrics subscription. A key that the
- * request omits loses its value. Only old tools use this API; IncrementalAlterConfigs changes single keys.
+ * request omits loses its value, unless that would delete data (`core/metadata/OmittedConfigs.ts`). Only old tools use
+ * this API; IncrementalAlterConfigs changes single keys.
  *
  * Versions: v2 flexible.
  *
  * Edge cases: a null value gets INVALID_REQUEST, loggers cannot be changed through this API, and `validateOnly` changes
  * nothing.
  */
-import { TIERED } from "@chronik-effect/core/config/TierConfigs.ts"
-import { IMPORT_SOURCE } from "@chronik-effect/core/config/TopicConfig.ts"
-import { ConfigResource } from "@chronik-effect/core/metadata/Command.ts"
+import { displayText } from "@chronik-effect/core/config/ConfigDefinition.ts"
 import { decideReplaceConfigs } from "@chronik-effect/core/metadata/DecideConfigs.ts"
-import { disablingProblem, omissionProblem } from "@chronik-effect/core/metadata/TieredTopics.ts"
-import { isTiered } from "@chronik-effect/core/metadata/Tiers.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import {
   AlterConfigsApi,
@@ -26,37 +23,14 @@ import { MetadataStore } from "../../metadata/MetadataStore.ts"
 import { withUsableStores } from "../../metadata/StoreChanges.ts"
 import type { Handler } from "../request/Handler.ts"
 
-type Resource = AlterConfigsRequest["resources"][number]
-
-/** Returns whether the new configs would turn off a topic's tier, or reset a retention that keeps its records. */
-function deletesTieredRecords(
-  store: MetadataStore["Service"],
-  { resourceType, resourceName, configs }: Resource
-): boolean {
-  const topic = resourceType === ConfigResource.TOPIC ? store.image().topic(resourceName) : undefined
-  if (topic === undefined) return false
-  const after = { configs: new Map(configs.map(({ name, value }) => [name, value ?? ""])) }
-  const omitted = [...topic.configs.keys()].filter((name) => !after.configs.has(name) && name !== IMPORT_SOURCE)
-  const loss = isTiered(after)
-    ? omissionProblem(topic.configs, omitted, store.brokerConfig())
-    : disablingProblem(topic, after)
-  return loss !== undefined
-}
-
 /** KafkaJS hides the response's message, and shows only "Configuration is invalid". */
-const logKeptTier = (
-  store: MetadataStore["Service"],
-  resources: ReadonlyArray<Resource>,
-  responses: ReadonlyArray<ResourceResponse>
-): Effect.Effect<void> => {
-  const rejected = new Set(
-    responses.filter(({ errorCode }) => errorCode === ErrorCode.INVALID_CONFIG).map(({ resourceName }) => resourceName)
-  )
-  const kept = resources.find((one) => rejected.has(one.resourceName) && deletesTieredRecords(store, one))
-  if (kept === undefined) return Effect.void
-  return Effect.logWarning(
-    `Rejected an AlterConfigs request that would delete records of topic ${kept.resourceName}. It replaces all configs, so list all that the topic has, including ${TIERED} and its retention.`
-  )
+const logRejection = (responses: ReadonlyArray<ResourceResponse>): Effect.Effect<void> => {
+  const rejected = responses.find(({ errorCode }) => errorCode === ErrorCode.INVALID_CONFIG)
+  if (rejected === undefined) return Effect.void
+  const resource = displayText(rejected.resourceName)
+  return Effect.annotateLogs(Effect.logWarning(`Rejected an AlterConfigs request. ${rejected.errorMessage}`), {
+    resource
+  })
 }
 
 export const make = Effect.gen(function* () {
@@ -74,7 +48,7 @@ export const make = Effect.gen(function* () {
           liveStores
         )
       ).pipe(
-        Effect.tap((responses) => logKeptTier(store, resources, responses)),
+        Effect.tap(logRejection),
         Effect.map((responses) => ({ throttleTimeMs: 0, responses }))
       )
     }

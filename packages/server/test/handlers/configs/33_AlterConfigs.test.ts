@@ -34,6 +34,7 @@ describe("AlterConfigs", () => {
             "segment.ms": String(version + 1)
           })
         }
+        yield* ask(handler, 2, { resources: [of(2, "t", ["cleanup.policy", "delete"])] })
         yield* ask(handler, 2, { resources: [of(2, "t")] })
         expect(store.image().topic("t")!.configs.size).toBe(0)
       })
@@ -55,18 +56,17 @@ describe("AlterConfigs", () => {
     )
   )
 
-  it.effect.each<[string, ReadonlyArray<Value>, number]>([
-    ["turns off a tier", [["retention.ms", "-1"]], 1],
-    ["omits a tier's retention", [["remote.storage.enable", "true"]], 1],
-    ["has an invalid value", [...TIER, ["segment.ms", "x"]], 0]
-  ])("logs a rejected request only if it would delete records: %s", ([_, values, count]) =>
+  it.effect.each<[string, ReadonlyArray<Value>]>([
+    ["invalid to disable remote storage", [["retention.ms", "-1"]]],
+    ["leaves out retention.ms=-1", [["remote.storage.enable", "true"]]]
+  ])("logs the reason of a rejection, which KafkaJS hides: %s", ([reason, values]) =>
     onCluster({ commands: [registration(1), { ...creation("t", 1), configs: TIER }] }, () =>
       Effect.gen(function* () {
         const lines: Array<string> = []
         const logger = Logger.layer([Logger.make(({ message }) => void lines.push(String(message)))])
         const { responses } = yield* Effect.provide(ask(yield* make, 2, { resources: [of(2, "t", ...values)] }), logger)
         expect(responses).toMatchObject([{ errorCode: ErrorCode.INVALID_CONFIG }])
-        expect(lines).toEqual(Array(count).fill(expect.stringContaining("would delete records of topic t")))
+        expect(lines).toEqual([expect.stringContaining(reason)])
       })
     )
   )

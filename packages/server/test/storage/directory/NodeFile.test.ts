@@ -1,5 +1,5 @@
 import { isUuid } from "@chronik-effect/core/base/Uuid.ts"
-import { FORMAT, openNodeFile, replaceNodeFile } from "@chronik-effect/server/storage/directory/NodeFile.ts"
+import { openNodeFile, replaceNodeFile } from "@chronik-effect/server/storage/directory/NodeFile.ts"
 import { expect, it } from "@effect/vitest"
 import { Effect } from "effect"
 import { SimulatedDisk } from "../../../../../test/durability/SimulatedDisk.ts"
@@ -13,7 +13,7 @@ it.effect("a new directory gets its ids once and counts its starts", () =>
     const disk = make()
     const first = yield* openNodeFile("/data", { nodeId: 3 }).pipe(on(disk))
     const second = yield* openNodeFile("/data", { nodeId: 3 }).pipe(on(disk))
-    expect(first).toMatchObject({ format: FORMAT, nodeId: 3, incarnation: 1 })
+    expect(first).toMatchObject({ format: 20, nodeId: 3, incarnation: 1 })
     expect([isUuid(first.directoryId), isUuid(first.clusterId)]).toEqual([true, true])
     expect(second).toEqual({ ...first, incarnation: 2 })
     expect(JSON.parse(Buffer.from(readWhole(disk, "/data/node.json")).toString())).toEqual(second)
@@ -59,11 +59,11 @@ it.effect("a directory of another node, cluster or format, or with a broken file
     const put = (text: string) => writeWhole(disk, "/data", "node.json", new TextEncoder().encode(text))
     put(`{ "format": 1 }`)
     expect(yield* rejection(3)).toContain(
-      "it has format 1, but this version supports formats 2 to 20. Run the version that"
+      "it has format 1, but this version supports formats 2 to 21. Run the version that"
     )
-    put(`{ "format": 21, "anything": "else" }`)
+    put(`{ "format": 22, "anything": "else" }`)
     expect(yield* rejection(3)).toContain(
-      "it has format 21, but this version supports formats 2 to 20. A newer version wrote"
+      "it has format 22, but this version supports formats 2 to 21. A newer version wrote"
     )
     put(`{ "format": 2.5 }`)
     expect(yield* rejection(3)).toContain("fields are missing")

@@ -1,0 +1,135 @@
+/**
+ * Decides whether a node may start with its settings: a missing setting never lowers the protection of stored data. Each
+ * node records its protecting settings in the metadata, and its next start must repeat them or state other values.
+ *
+ * A node on a new directory has no record of its own, so it must match every member's. Before format 21 there are no
+ * records, and only stored ACLs and timelines show how a cluster was protected.
+ */
+import { HashMap } from "effect"
+import { BrokerConfig } from "../config/BrokerConfig.ts"
+import { ARCHIVE_RETENTION, KEEPING_CONFIGS, loweredConfigs, OFFSETS_RETENTION } from "../config/KeepingConfigs.ts"
+import type { Member } from "../raft/Entry.ts"
+import { flagText } from "../text/Command.ts"
+import type { MetadataImage } from "./MetadataImage.ts"
+import { type Protection, VARIABLES } from "./Variables.ts"
+
+export const AUTHORIZER = "authorizer.class.name"
+
+export interface StartListener {
+  readonly name: string
+  /** Undefined if it asks for a login. Otherwise the setting that says that it does not, and whether the node has it. */
+  readonly open: { readonly setting: string; readonly isStated: boolean } | undefined
+}
+
+/** A node's settings at its start. */
+export interface Start {
+  readonly broker: BrokerConfig
+  readonly listeners: ReadonlyArray<StartListener>
+  /** `off` also stands for a node that only reads its archive. */
+  readonly archive: "on" | "off" | "missing"
+}
+
+/** What the stored data says about its protection. */
+export interface Stored {
+  readonly records: ReadonlyArray<Protection>
+  readonly hasAcls: boolean
+  readonly hasArchive: boolean
+}
+
+const RECORDED: ReadonlySet<string> = new Set([AUTHORIZER, ...KEEPING_CONFIGS.flatMap(({ names }) => names)])
+
+export const protectionOf = ({ broker, listeners, archive }: Start): Protection => ({
+  configs: Object.fromEntries([...RECORDED].flatMap((name) => staticEntry(broker, name))),
+  hasLogins: listeners.some(({ open }) => open === undefined),
+  openListeners: listeners.flatMap(({ name, open }) => (open === undefined ? [] : name)).sort(),
+  hasArchive: archive === "on"
+})
+
+const staticEntry = ({ staticValues }: BrokerConfig, name: string): ReadonlyArray<[string, string]> =>
+  staticValues.has(name) ? [[name, staticValues.get(name)!]] : []
+
+/** Returns the different records of the registered nodes, in an order that depends only on their contents. */
+export const protectionsOf = (image: MetadataImage): ReadonlyArray<Protection> => {
+  const all = [...image.brokers.keys()].flatMap(
+    (node) => VARIABLES.protection.read(image, String(node))?.settings ?? []
+  )
+  return [...new Map(all.map((one) => [JSON.stringify(one), one]))]
+    .sort(([a], [b]) => (a < b ? -1 : 1))
+    .map(([, one]) => one)
+}
+
+/** Returns whether the node may yet reject its own settings, because it has never started on this directory. */
+export const isUnchecked = (image: MetadataImage, { node, directoryId }: Member): boolean =>
+  image.format >= VARIABLES.protection.firstFormat &&
+  VARIABLES.protection.read(image, String(node))?.directoryId !== directoryId
+
+/** Returns what a registered node must match. */
+export const storedFor = (image: MetadataImage, node: number, directoryId: string): Stored => {
+  const own = VARIABLES.protection.read(image, String(node))
+  const records = own?.directoryId === directoryId ? [own.settings] : protectionsOf(image)
+  return {
+    records,
+    hasAcls: !HashMap.isEmpty(image.acls),
+    hasArchive:
+      records.length > 0 ? records.some(({ hasArchive }) => hasArchive) : VARIABLES.ownership.keys(image).length > 0
+  }
+}
+
+/** Returns what a restored cluster must match. Its topics keep the archived defaults by themselves. */
+export const storedInArchive = (records: ReadonlyArray<Protection>, hasAcls: boolean): Stored => ({
+  records: records.map((record) => ({
+    ...record,
+    configs: Object.fromEntries(
+      Object.entries(record.configs).filter(([name]) =>
+        [AUTHORIZER, OFFSETS_RETENTION, ARCHIVE_RETENTION, "log.cleaner.enable"].includes(name)
+      )
+    )
+  })),
+  hasAcls,
+  hasArchive: true
+})
+
+/** One name that has kept its value is no statement: it may have stood behind a name that takes precedence. */
+function missingConfigs({ configs }: Protection, { broker, archive }: Start): ReadonlyArray<string> {
+  const before = new BrokerConfig(
+    broker.profile,
+    new Map(Object.entries(configs)),
+    broker.dynamicDefault,
+    broker.dynamicOwn
+  )
+  const isStated = (name: string): boolean => (broker.staticValues.get(name) ?? configs[name]) !== configs[name]
+  return loweredConfigs(before, broker)
+    .filter(({ names }) => !names.some(isStated) && (archive === "on" || !names.includes(ARCHIVE_RETENTION)))
+    .map(({ names: [name], valueOn, deleted }) => {
+      const lower = valueOn(broker)
+      return (
+        `The data was kept with ${name}=${valueOn(before)}. Without that setting, this node would delete ` +
+        `${deleted(lower)}. Set it again, or confirm the change with ${name}=${lower}.`
+      )
+    })
+}
+
+const missingLogins = ({ hasLogins, openListeners }: Protection, { listeners }: Start): ReadonlyArray<string> =>
+  listeners.flatMap(({ name, open }) =>
+    !hasLogins || open === undefined || open.isStated || openListeners.includes(name)
+      ? []
+      : `The data was protected by logins, but the listener ${name} would ask for none. Set the listeners and their ` +
+        `logins again, or confirm the change with ${open.setting}.`
+  )
+
+const NO_AUTHORIZER =
+  `The data was protected by ACLs, but without an authorizer every client could read and delete it. Set ${AUTHORIZER}=standard ` +
+  `and super.users again, or confirm the change with an empty value: ${flagText({ "--set": `${AUTHORIZER}=` })}`
+
+const NO_ARCHIVE =
+  'The data was kept in an archive, but this node would back up nothing. Set --archive again, or confirm the change with "--archive off".'
+
+/** Returns one message for each protection that the start would lose only because a setting is missing. */
+export function missingProtection({ records, hasAcls, hasArchive }: Stored, start: Start): ReadonlyArray<string> {
+  const hadAuthorizer = hasAcls || records.some(({ configs }) => configs[AUTHORIZER])
+  return [
+    ...new Set(records.flatMap((record) => [...missingConfigs(record, start), ...missingLogins(record, start)])),
+    ...(hasArchive && start.archive === "missing" ? [NO_ARCHIVE] : []),
+    ...(hadAuthorizer && !start.broker.staticValues.has(AUTHORIZER) ? [NO_AUTHORIZER] : [])
+  ]
+}

@@ -1,0 +1,39 @@
+/** Describes how a node's settings protect its data, for `core/metadata/Protection.ts`. */
+import type { BrokerConfig } from "@chronik-effect/core/config/BrokerConfig.ts"
+import { clientAuthOf, listenerKey } from "@chronik-effect/core/config/ListenerConfig.ts"
+import type { Start, StartListener } from "@chronik-effect/core/metadata/Protection.ts"
+import { flagText } from "@chronik-effect/core/text/Command.ts"
+import { type ListenerSetting, usesSasl } from "./Listeners.ts"
+import type { NodeConfigShape } from "./NodeConfig.ts"
+
+const CLIENT_AUTH = "ssl.client.auth"
+
+function openingOf(listener: ListenerSetting, config: NodeConfigShape): StartListener["open"] {
+  const { name, host, port, protocol } = listener
+  const { broker, isEmbedded, statedProtocols = [] } = config
+  if (usesSasl(protocol) || clientAuthOf(broker, listener) === "required") return undefined
+  const hasProtocol = statedProtocols.includes(name) || broker.isSet("listeners")
+  const authKey = listenerKey(name, CLIENT_AUTH)
+  if (protocol === "SSL")
+    return {
+      setting: `${authKey}=none`,
+      isStated: [authKey, CLIENT_AUTH].some((key) => broker.text(key) && broker.isSet(key))
+    }
+  const address = `${host.includes(":") ? `[${host}]` : host}:${port}`
+  const setting = isEmbedded
+    ? `the config listeners=PLAINTEXT://${address}`
+    : flagText({ "--listener": `${name}=${address},protocol=PLAINTEXT` })
+  return { setting, isStated: hasProtocol }
+}
+
+function archiveOf({ archive, isArchiveOff, broker, durability }: NodeConfigShape): Start["archive"] {
+  if (archive !== undefined) return broker.boolean("archive.read.only") ? "off" : "on"
+  return isArchiveOff || durability === "ephemeral" ? "off" : "missing"
+}
+
+/** `broker` has the cluster's dynamic configs too. */
+export const startOf = (config: NodeConfigShape, broker: BrokerConfig): Start => ({
+  broker,
+  listeners: config.listeners.map((listener) => ({ name: listener.name, open: openingOf(listener, config) })),
+  archive: archiveOf(config)
+})
