@@ -24,7 +24,10 @@ import { Context, Effect, Exit, Layer, Scope, Stream } from "effect"
 import { expect } from "vitest"
 import type { MemoryStore } from "../../packages/transfer/test/objects/MemoryStore.ts"
 import { Peer } from "../support/raw/Peer.ts"
-import { NOW, produce, type Topic, utf8 } from "../support/raw/Requests.ts"
+import { createTopic, NOW, produce, type Topic, utf8 } from "../support/raw/Requests.ts"
+
+/** The flags with which `serve` keeps as much as these nodes do. */
+export const KEEPING_FLAGS = ["--set", "log.cleaner.enable=false"]
 
 export const newDisk = () => DiskMemory.emptyImage()
 
@@ -90,6 +93,14 @@ export const startNode = async (
         timeoutMs: 10_000
       })
   }
+}
+
+/** Starts a cluster that already has a topic with another cluster's archive. A new cluster would not start. */
+export const startBesideArchive = async (store: ObjectStore, tuning: Partial<Tuning> = {}) => {
+  const disk = newDisk()
+  const first = await startNode(store, {}, disk, { archive: undefined })
+  await createTopic(first.peer, "earlier").then(first.stop)
+  return startNode(store, {}, disk, {}, tuning)
 }
 
 export const pointOf = (store: ObjectStore, request: PointRequest = {}) =>

@@ -22,7 +22,7 @@ import { describe, expect, test } from "vitest"
 import { MemoryStore, storeFailure } from "../../packages/transfer/test/objects/MemoryStore.ts"
 import { createTopic, deleteTopic, NOW } from "../support/raw/Requests.ts"
 import { committedValues, TransactionClient } from "../support/raw/TransactionClient.ts"
-import { archived, keysIn, newDisk, pointOf, startNode } from "./ArchivingNode.ts"
+import { archived, keysIn, newDisk, pointOf, startBesideArchive, startNode } from "./ArchivingNode.ts"
 import { sweepOnce } from "./Sweeps.ts"
 
 const run = Effect.runPromise
@@ -467,7 +467,7 @@ describe("other writers", () => {
   test("another cluster writes nothing", async () => {
     await using node = await setUp()
     const keys = [...node.store.objects.keys()]
-    await using other = await startNode(node.store)
+    await using other = await startBesideArchive(node.store)
     expect(await other.failedSync()).toContain("is the archive of another cluster")
     expect([other.archive.status().lagMs, [...node.store.objects.keys()]]).toEqual([null, keys])
   })

@@ -12,7 +12,7 @@ import { MemoryStore, storeFailure } from "../../packages/transfer/test/objects/
 import { temporaryDirectory } from "../support/BrokerProcess.ts"
 import { commandLine } from "../support/CommandLine.ts"
 import { createTopic } from "../support/raw/Requests.ts"
-import { keysIn, newDisk, startNode } from "./ArchivingNode.ts"
+import { KEEPING_FLAGS, keysIn, newDisk, startBesideArchive, startNode } from "./ArchivingNode.ts"
 import { LARGE, startTieredNode } from "./TieredNode.ts"
 
 vi.setConfig({ testTimeout: 60_000 })
@@ -24,7 +24,16 @@ afterAll(() => rmSync(folder, { recursive: true }))
 afterEach(() => void vi.restoreAllMocks())
 
 const KEPT = { "retention.ms": "-1" }
-const SERVE = ["serve", "--data-dir", join(folder, "unused"), "--kafka-port", "0", "--admin-port", "0"]
+const SERVE = [
+  "serve",
+  "--data-dir",
+  join(folder, "unused"),
+  "--kafka-port",
+  "0",
+  "--admin-port",
+  "0",
+  ...KEEPING_FLAGS
+]
 
 const on = ({ services }: Node, ...argv: ReadonlyArray<string>) =>
   commandLine(...argv, "-b", `127.0.0.1:${Context.get(services, KafkaListener).port}`)
@@ -159,7 +168,14 @@ test("damaged groups do not hide a missing pack", async () => {
   for (const key of keysIn(store, "packs")) store.objects.set(key, Buffer.alloc(store.objects.get(key)!.length))
   store.objects.delete(records!)
   captureLog()
-  const { stderr } = await commandLine(...SERVE, "--restore-from", copyOf(store, "twice"), "--dry-run")
+  const { stderr } = await commandLine(
+    ...SERVE,
+    "--restore-from",
+    copyOf(store, "twice"),
+    "--archive",
+    "off",
+    "--dry-run"
+  )
   expect(stderr).toMatch(/has 2 obstacles:\n.* of __consumer_offsets-0.*\n.* of orders-0/)
 })
 
@@ -201,7 +217,7 @@ test.each(["archive", "backup"])("restore from the %s does not wait for an archi
     if (kind === "archive") copyOf(source.store, `tiered-${kind}`)
     else expect((await on(source, "backup", location)).code).toBe(0)
   }
-  await using node = await startNode(await otherClustersArchive(), {}, newDisk(), {}, { packBytes: 65_536 })
+  await using node = await startBesideArchive(await otherClustersArchive(), { packBytes: 65_536 })
   await node.failedSync()
   const restore = (...flags: Array<string>) => on(node, "restore", location, "--allow-expired", ...flags)
   const nodeDisk: Disk["Service"] = Context.getUnsafe(node.services, Disk)
@@ -247,26 +263,6 @@ test("a resumed restore fails if the archive in which it has left the tiers reje
   await expect(start()).rejects.toMatchObject({ reason: { _tag: "archive-not-writable" } })
   store.fault = undefined
   await (await start()).stop()
-})
-
-test("a restored cluster without --archive has a problem until it gets a location or off", async () => {
-  const store = await tieredArchive()
-  const data = newDisk()
-  const isReported = async (settings: object) => {
-    await using node = await startNode(store, {}, data, { archive: undefined, ...settings })
-    return (await on(node, "doctor", "--json")).stdout.includes("archive-not-configured")
-  }
-  expect(await isReported({ restore: { from: store.location } })).toBe(true)
-  expect(await isReported({})).toBe(true)
-  expect(await isReported({ isArchiveOff: true })).toBe(false)
-  expect(await isReported({ archive: store.location })).toBe(false)
-
-  const log = captureLog()
-  const dryRun = [...SERVE, "--restore-from", copyOf(store, "plain"), "--dry-run"]
-  await commandLine(...dryRun, "--archive", "off")
-  expect(log()).not.toContain("will have no backup")
-  await commandLine(...dryRun)
-  expect(log()).toContain("will have no backup")
 })
 
 test("a node that keeps its data directory says that it skips the restore, and how to drop a time", async () => {

@@ -14,7 +14,7 @@ import { MemoryStore, storeFailure } from "../../packages/transfer/test/objects/
 import { temporaryDirectory } from "../support/BrokerProcess.ts"
 import { commandLine } from "../support/CommandLine.ts"
 import { createTopic } from "../support/raw/Requests.ts"
-import { keysIn, newDisk, pointOf, startNode } from "./ArchivingNode.ts"
+import { KEEPING_FLAGS, keysIn, newDisk, pointOf, startNode } from "./ArchivingNode.ts"
 import { heldNode } from "./HeldNodes.ts"
 import { LARGE, startTieredNode } from "./TieredNode.ts"
 
@@ -82,7 +82,19 @@ test("a dry run shows the point, the topics and what is left out, and changes no
   expect(imageOf(node).topic("old")).toBeDefined()
 
   const dataDir = join(folder, "unused")
-  const serve = ["serve", "--data-dir", dataDir, "--kafka-port", "0", "--admin-port", "0", "--dry-run"]
+  const serve = [
+    "serve",
+    "--data-dir",
+    dataDir,
+    "--kafka-port",
+    "0",
+    "--admin-port",
+    "0",
+    ...KEEPING_FLAGS,
+    "--archive",
+    "off",
+    "--dry-run"
+  ]
   const { stdout } = await commandLine(...serve, "--restore-from", location, "--restore-at", at)
   const gone = `with 0 records as of ${lastOfGone}. For those, run "restore ${location} --topic gone --at ${lastOfGone}"`
   expect(stdout).toContain(`${later}\nLeft out: topic gone, ${gone}.\n`)
@@ -127,7 +139,16 @@ test("a leftover hold leaves the tier in the archive", async () => {
   const store = await tieredArchive()
   const packs = keysIn(store, "packs")
   const location = copyOf(store, "tier")
-  const flags = ["--data-dir", join(folder, "unused"), "--kafka-port", "0", "--admin-port", "0", "--hold-upgrade"]
+  const flags = [
+    "--data-dir",
+    join(folder, "unused"),
+    "--kafka-port",
+    "0",
+    "--admin-port",
+    "0",
+    ...KEEPING_FLAGS,
+    "--hold-upgrade"
+  ]
   const { stdout } = await commandLine(
     "serve",
     ...flags,
@@ -149,7 +170,16 @@ test("the plan warns if --archive belongs to another cluster", async () => {
   const [older, newer] = [copyOf(await tieredArchive(), "older"), copyOf(await tieredArchive(), "newer")]
   const log = vi.spyOn(console, "error").mockReturnValue()
   onTestFinished(() => log.mockRestore())
-  const flags = ["--data-dir", join(folder, "unused"), "--kafka-port", "0", "--admin-port", "0", "--dry-run"]
+  const flags = [
+    "--data-dir",
+    join(folder, "unused"),
+    "--kafka-port",
+    "0",
+    "--admin-port",
+    "0",
+    ...KEEPING_FLAGS,
+    "--dry-run"
+  ]
   const warns = async (archive: string) => {
     log.mockClear()
     expect((await commandLine("serve", ...flags, "--restore-from", newer, "--archive", archive)).code).toBe(0)

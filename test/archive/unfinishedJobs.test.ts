@@ -16,7 +16,7 @@ test.each([false, true])("a restore with holdsUpgrade=%s keeps unfinished jobs",
   await createTopic(source.peer, "pings", EXPIRE)
   await source.sync()
   await source.stop()
-  const settings = { archive: undefined, restore: { from: store.location }, holdsUpgrade }
+  const settings = { archive: undefined, isArchiveOff: true, restore: { from: store.location }, holdsUpgrade }
   await using restored = await startNode(store, {}, newDisk(), settings)
   const image = Context.get(restored.services, MetadataStore).image()
   expect(["jobs", "pings"].map((name) => Object.fromEntries(image.topic(name)!.configs))).toEqual([KEEP, EXPIRE])

@@ -238,7 +238,7 @@ async function restore(): Promise<void> {
   }
   for (let round = 0; round < Number(values.rounds); round++) {
     const plain = await rateOf(() => Effect.runPromise(download(location)))
-    const restored = await rateOf(() => start(["--restore-from", location], 0))
+    const restored = await rateOf(() => start(["--restore-from", location, "--archive", "off"], 0))
     console.log(`download ${plain} MB/s; start with a restore ${restored} MB/s, peak memory ${peakMb(running[0]!)} MB`)
     await stopAll()
   }

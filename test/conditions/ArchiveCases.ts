@@ -79,7 +79,8 @@ async function loseTier(site: Site, configs: Record<string, string>) {
 export const ARCHIVE_CASES: Cases<ArchiveReason> = {
   "archive-not-configured": async (site) => {
     const archiving = archivingTo(new MemoryStore(), {})
-    await site.startCluster(3, (id) => (id === 3 ? { isArchiveOff: true } : archiving))
+    await site.startCluster(3)
+    for (const nodeId of [1, 2]) await site.restart({ ...archiving, nodeId })
     return { reason: { node: 3 }, remedy: () => site.restart({ ...archiving, nodeId: 3 }) }
   },
   "archive-settings-differ": async (site) => {

@@ -6,6 +6,7 @@ import { ALLOW_PLAINTEXT } from "@chronik-effect/core/config/PeerTls.ts"
 import { ConfigOp, ConfigResource } from "@chronik-effect/core/metadata/Command.ts"
 import { NAMED_RESOURCES_MAX } from "@chronik-effect/core/metadata/ConfigTarget.ts"
 import { IncrementalAlterConfigsApi } from "@chronik-effect/core/protocol/messages/44_IncrementalAlterConfigs.ts"
+import { MetadataStore } from "@chronik-effect/server/metadata/MetadataStore.ts"
 import { NodeHealth } from "@chronik-effect/server/observe/NodeHealth.ts"
 import { Context, Effect } from "effect"
 import { expect } from "vitest"
@@ -67,9 +68,15 @@ export const SETTING_CASES: Cases<SettingReason> = {
   "acls-not-enforced": async (site) => {
     const enforcing = { config: { "authorizer.class.name": "standard", "super.users": "User:ANONYMOUS" } }
     await site.startCluster(3, (id) => (id === 1 ? {} : enforcing))
-    await site.node(2).admin.createAcls({
-      acls: [{ principal: "User:billing", resourceType: "topic", resourceName: "orders", operation: "read" }]
-    })
+    const acl = {
+      resourceType: 2,
+      patternType: 3,
+      resourceName: "orders",
+      principal: "User:billing",
+      host: "*"
+    } as const
+    const metadata = Context.getUnsafe(site.node(2).services, MetadataStore)
+    await Effect.runPromise(metadata.propose({ _tag: "CreateAcls", acls: [{ ...acl, operation: 3, permission: 3 }] }))
     return { reason: { acls: 1 }, remedy: () => site.restart(enforcing) }
   },
   "plaintext-peers": plaintextPeers,

@@ -88,7 +88,8 @@ const expectHeldData = async (site: Site): Promise<void> => {
   }
 }
 
-it.each([true, undefined])("opens a cluster that was held at format 14, with the hold %s", async (holdsUpgrade) => {
+it("opens a cluster that was held at format 14", async () => {
+  const holdsUpgrade = true
   await using site = new Site()
   unpackHeldCluster(site.folder)
   await site.startCluster(3, () => ({ holdsUpgrade, config: UNEXPIRING }))
@@ -113,6 +114,6 @@ it("marks one of its directories before it recovers it", async () => {
   expect(recovered).toMatchObject({ code: 0 })
   expect(readdirSync(join(site.dataDir(1), "metadata"))).not.toEqual([])
   expect(formatOf(site.dataDir(1))).toBe(FORMAT_BASE)
-  await site.start({ config: UNEXPIRING })
+  await site.start({ holdsUpgrade: true, config: UNEXPIRING })
   await expectHeldData(site)
 })

@@ -144,6 +144,7 @@ describe("a restore", () => {
     const restore = { from: archive }
     const { message } = await site.start({ restore, archive }).catch((error) => error)
     expect(message.split("\n")).toEqual([
+      expect.stringContaining("has 4 obstacles"),
       expect.stringContaining("offsets.retention.minutes=525600"),
       expect.stringContaining("archive.retention.ms=-1"),
       expect.stringContaining("protected by logins"),

@@ -109,7 +109,10 @@ const OPERATIONS: Readonly<Record<string, (site: Site) => Promise<void>>> = {
   },
   async "is restored from its archive"(site) {
     await expectSuccess(["archive", "sync", "--admin", site.nodes.adminAddresses[0]!])
-    await expectIntact(site, await startEmptyNode("--restore-from", join(site.directory, "archive")))
+    await expectIntact(
+      site,
+      await startEmptyNode("--archive", "off", "--restore-from", join(site.directory, "archive"))
+    )
   },
   async "is restored from a backup"({ nodes, logs, age, directory }) {
     const restored = await startEmptyNode()

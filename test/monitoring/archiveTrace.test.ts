@@ -68,7 +68,7 @@ it("shows the steps of an archive round on all nodes, and the steps of a restore
   await expect.poll(() => steps().filter((path) => !path.startsWith("archive round > "))).toEqual([])
 
   await using restored = new Site()
-  await restored.start({ otlp, restore: { from: archive } })
+  await restored.start({ otlp, isArchiveOff: true, restore: { from: archive } })
   await expect
     .poll(() => pathsTo(/^Restore\./))
     .toEqual(["Restore.cluster", "Restore.cluster > Restore.copyRecords", "Restore.cluster > Restore.createTopics"])

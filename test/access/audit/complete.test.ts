@@ -5,6 +5,7 @@ import { afterAll, beforeAll, expect, it, onTestFinished } from "vitest"
 import { BrokerProcess } from "../../support/BrokerProcess.ts"
 import { runCommand } from "../../support/CommandProcess.ts"
 import { PATIENCE_MS } from "../../support/cluster/DevCluster.ts"
+import { freePort } from "../../support/Ports.ts"
 import { eventually } from "../../support/Until.ts"
 import { AuditedCluster } from "./AuditedCluster.ts"
 
@@ -115,8 +116,12 @@ it(
   "logs the restore of a whole cluster",
   async () => {
     await cluster.run("root", "archive sync")
-    const flags = cluster.words("--restore-from @archive --set audit.log.enable=true --admin-port off")
-    const node = await BrokerProcess.make({ args: flags })
+    const flags = cluster.words(
+      "--restore-from @archive --archive off --set authorizer.class.name= --set audit.log.enable=true --admin-port off"
+    )
+    const port = await freePort()
+    const args = [...flags, "--listener", `clients=127.0.0.1:${port},protocol=PLAINTEXT`]
+    const node = await BrokerProcess.make({ args, port, hasListeners: true })
     onTestFinished(() => node.dispose())
     await node.start()
     await eventually("the audit line", () => /audit: Node:1 from \S+ Restore the point of .*: done/.test(node.output))

@@ -98,7 +98,7 @@ const check = async (key: string, harm: Harm): Promise<void> => {
   // With an archive, the new cluster serves the tier from the damaged objects instead of copying it.
   for (const archive of [undefined, intact.location]) {
     const setting = { from: intact.location, skipsDamaged: lost.length > 0 }
-    await using node = await start(copyWith(key, harmed), { archive, restore: setting })
+    await using node = await start(copyWith(key, harmed), { archive, isArchiveOff: !archive, restore: setting })
     expect(await contentsOf(node)).toEqual(restored)
   }
 

@@ -203,7 +203,7 @@ describe("an AlterConfigs request that leaves configs out", () => {
     const stored = Result.getOrThrow(decideReplaceConfigs({ ...resource, values: entries(before) }, image, broker))
     const next = replay(image, stored, image.offset).image
     const values = entries(after)
-    return rejection(decideReplaceConfigs({ ...resource, values }, next, broker.under(next.brokerConfigs)))?.message
+    return rejection(decideReplaceConfigs({ ...resource, values }, next, broker.under(next.brokerConfigs, 1)))?.message
   }
   const COMPACT = { "cleanup.policy": "compact" }
   const SIZE = { "max.message.bytes": "5000000" }

@@ -275,7 +275,8 @@ export const restoreCluster = Effect.fn("Restore.cluster")(function* (store: Obj
   })
   const { stage } = planOf(metadata.image())!
   if (stage !== "topics") {
-    yield* checkSettings(state)
+    const obstacles = new Obstacles<Error>()
+    yield* Effect.andThen(checkSettings(state, obstacles), obstacles.requireNone)
     yield* Effect.logInfo("The restore continues where it was interrupted.")
     if (stage !== "state") yield* copy(yield* checkAgain(metadata, source, open))
     return yield* finish

@@ -90,12 +90,15 @@ export const readSource = Effect.fnUntraced(function* (store: ObjectStore, { tim
   return { store, point, warnings, losses } satisfies Source
 })
 
-/** Fails if the node lacks a setting that has protected the archived data. */
-export const checkSettings = Effect.fnUntraced(function* ({ acls, users, topics, protections = [] }: ClusterState) {
+/** Adds an obstacle for each missing setting that has protected the archived data. */
+export const checkSettings = Effect.fnUntraced(function* (
+  { acls, users, topics, protections = [] }: ClusterState,
+  obstacles: Obstacles<Error>
+) {
   const config = yield* NodeConfig
   const { broker, listeners } = config
   const problems = missingProtection(storedInArchive(protections, acls.length > 0), startOf(config, broker))
-  if (problems.length > 0) return yield* restoreFailed({ _tag: "protection-missing", detail: problems.join("\n") })
+  for (const detail of problems) obstacles.add(restoreFailed({ _tag: "protection-missing", detail }))
   // A point from before data format 21 does not say whether its users had to log in.
   if (protections.length === 0 && users.length > 0 && !listeners.some(({ protocol }) => usesSasl(protocol)))
     yield* Effect.logWarning("The archive has users, but this node has no listener with SASL.")
@@ -215,7 +218,7 @@ export const reviewRestore = Effect.fnUntraced(function* (
 ) {
   const { point } = source
   const { image, broker } = site
-  yield* obstacles.check(checkSettings(point.catalog.state))
+  yield* checkSettings(point.catalog.state, obstacles)
   const topics = yield* reviewTopics(point, site)
   const missing = topics.filter(({ topic }) => image.topic(topic.name) === undefined)
   for (const { request } of missing.filter(({ topic }) => !topic.internal)) {

@@ -85,7 +85,10 @@ export const checkRestore = (
     if (key.includes("/packs/")) reads++
   }
   for (const node of cluster.nodes) {
-    node.settings = { restore: { from: LOCATION }, ...(archive !== "none" && { archive: LOCATION }) }
+    node.settings = {
+      restore: { from: LOCATION },
+      ...(archive === "none" ? { isArchiveOff: true } : { archive: LOCATION })
+    }
     node.sizes = { ...node.sizes, objectStore: () => store }
   }
   const hasEnded = (): boolean => cluster.serves || cluster.unexplained.length > 0

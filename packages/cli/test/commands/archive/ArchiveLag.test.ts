@@ -51,11 +51,7 @@ it("shows an archive that works, fails, is forgotten, is turned off and is damag
   }
   rmSync(archive)
   renameSync(`${archive}.away`, archive)
-  {
-    await using node = await start({ dataDir })
-    expect(await node.kafka("doctor")).toMatchObject(failsWith("stdout", "no node runs with --archive"))
-    expect(await node.metric("enabled")).toBe(0)
-  }
+  await expect(start({ dataDir })).rejects.toThrow("this node would back up nothing")
   {
     await using node = await start({ dataDir, isArchiveOff: true })
     expect((await node.kafka("doctor")).code).toBe(0)

@@ -46,7 +46,7 @@ export function archiveMetrics(
   page.labelled(
     "chronik_archive_enabled",
     "gauge",
-    "1 with --archive. 0 if the cluster has had an archive, and this node has neither a location nor --archive off.",
+    "1 with --archive. 0 if another node has an archive, and this node has neither a location nor --archive off.",
     series(item && Number(status !== undefined))
   )
   page.labelled(
