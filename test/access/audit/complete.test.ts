@@ -2,7 +2,7 @@
 
 import { redriveLogOf } from "@chronik-effect/client/jobs/JobTopics.ts"
 import { afterAll, beforeAll, expect, it, onTestFinished } from "vitest"
-import { BrokerProcess } from "../../support/BrokerProcess.ts"
+import { BrokerProcess, temporaryDirectory } from "../../support/BrokerProcess.ts"
 import { runCommand } from "../../support/CommandProcess.ts"
 import { PATIENCE_MS } from "../../support/cluster/DevCluster.ts"
 import { freePort } from "../../support/Ports.ts"
@@ -121,7 +121,7 @@ it(
     )
     const port = await freePort()
     const args = [...flags, "--listener", `clients=127.0.0.1:${port},protocol=PLAINTEXT`]
-    const node = await BrokerProcess.make({ args, port, hasListeners: true })
+    const node = new BrokerProcess({ args, port, hasListeners: true, dataDir: temporaryDirectory() })
     onTestFinished(() => node.dispose())
     await node.start()
     await eventually("the audit line", () => /audit: Node:1 from \S+ Restore the point of .*: done/.test(node.output))

@@ -184,7 +184,10 @@ const PREVIEWS: ReadonlyArray<readonly [line: string, stdout: RegExp]> = [
   ["backup @/empty", will("will be backed up")],
   ["restore @/backup --topic orders=copy", will("orders as copy")],
   ["restore @/archive --topic orders=copy", will("orders as copy")],
-  ["serve --restore-from @/archive --archive off --data-dir @/restored", will("will be restored")],
+  [
+    "serve --restore-from @/archive --archive off --set authorizer.class.name= --data-dir @/restored",
+    will("will be restored")
+  ],
   ["mirror --from SOURCE --skip schemas", /theirs.*Nothing was written/s],
   ["doctor --write", will("temporary topic")],
   ["bench -p 2", will("produce workload will run for 12 s on a temporary topic with 2 partitions")],
