@@ -92,8 +92,8 @@ describe("a redrive", () => {
 
   it.each(["true", "false"])("restores the broker's letters, also of a retry, with copies: %s", async (copies) => {
     const t = await start()
-    await t.configure("errors.deadletterqueue.copy.record.enable", copies)
     await (await t.work()).stop()
+    await t.configure("errors.deadletterqueue.copy.record.enable", copies)
     await t.work(reject, { deadLetter: false })
     await t.queue.send(t.topic, "a", { headers: { type: "mail" } })
     for (const runs of [2, 3]) {
@@ -108,8 +108,10 @@ describe("a redrive", () => {
 
   it("reports the letters that it cannot restore, and keeps them listed", async () => {
     const t = await start()
+    await (await t.work()).stop()
     await t.configure("errors.deadletterqueue.copy.record.enable", "false")
-    await t.work(({ value }) => t.started.filter((job) => job.value === value).length === 1 && reject())
+    const isFirstRun = (value: unknown) => t.started.filter((job) => job.value === value).length === 1
+    await t.work(({ value }) => isFirstRun(value) && reject(), { deadLetter: false })
     await t.send("a", "b")
     await t.untilDead(2)
     await t.withClient((client) => deleteRecords(client, t.topic, 0, 1))

@@ -169,11 +169,11 @@ describe("a dead letter", () => {
     await t.work(reject, { group: `${t.topic}: ü` })
     await t.work(reject, { deadLetter: false })
     await t.withClient((client) =>
-      createTopic(client, { name: `dlq.${t.topic}`, configs: new Map([["retention.ms", "1000"]]) })
+      createTopic(client, { name: `dlq.${t.topic}`, configs: new Map([["retention.bytes", "1000"]]) })
     )
     await t.work(reject)
     expect(t.errors.filter(({ code }) => code === "CONFIG")).toMatchObject([
-      { message: expect.stringContaining("Set retention.ms=604800000 on it") }
+      { message: expect.stringContaining("Set retention.bytes=-1 on it") }
     ])
   })
 })
